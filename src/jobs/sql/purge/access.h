@@ -4,7 +4,8 @@
 
 #include "engine/request/request.h"
 
-/* Returns `rc`, the result of a survey. If the table is missing, adds similar names to `err`. */
+/* Returns `rc`, the result of a survey. If the table is missing or denied, it connects to list the
+ * tables, and may add similar names to `err`. */
 enum dr_code dr_sql_purge_suggest_tables(const struct dr_request *r, enum dr_code rc,
                                          struct dr_err *err);
 /* Whether this is a dry run on a read-only database, or by a login that may not delete. Warns of

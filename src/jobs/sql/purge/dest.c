@@ -70,6 +70,7 @@ enum dr_code dr_sql_purge_guard_dest(const struct dr_request *r, struct dr_err *
     return DR_OK;
 }
 
+/* Fills the purge's `move`, and may warn. */
 static enum dr_code survey_access(const struct dr_request *r, struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;

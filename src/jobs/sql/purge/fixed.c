@@ -99,6 +99,8 @@ static enum dr_code guard_fixed(const struct dr_request *r, const struct dr_coll
     return DR_OK;
 }
 
+/* Sets the purge's `fixed`, and fills r->slices. If r->early_slices is yet to be made, it fills
+ * that instead, and returns DR_STOPPED. If it is made, `s` takes its slices from there. */
 static enum dr_code make_slices(const struct dr_request *r, struct dr_sql_selection *s,
                                 struct dr_err *err)
 {
