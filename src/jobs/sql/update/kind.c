@@ -73,7 +73,8 @@ static json_t *list_assignments(json_t *set, enum dr_dialect dialect)
     return list;
 }
 
-/* Gives each assigned column a computed mask. */
+/* Fills `s`, and gives each assigned column a computed mask in the update's survey. May set its
+ * `may_stop_matching`. */
 static enum dr_code read_set(const struct dr_request *r, const json_t *list, struct dr_sql_set *s,
                              struct dr_err *err)
 {
@@ -139,6 +140,8 @@ static bool draws_numbers(const struct dr_sql_set *s)
     return false;
 }
 
+/* May warn, and set the request's `no_rehearsal`. Where nothing can be rehearsed, it reads the
+ * update's `examples` from the server. */
 static void predict(const struct dr_request *r, const struct dr_sql_set *s,
                     const struct dr_stored_moment *moment)
 {
@@ -166,7 +169,8 @@ static void predict(const struct dr_request *r, const struct dr_sql_set *s,
     }
 }
 
-/* Tells the survey whether it must compute values. */
+/* Tells the survey whether it must compute values, by `keeps_own_values` and the purge's
+ * `kept_set`. */
 static enum dr_code choose_kept(const struct dr_request *r, const struct dr_sql_set *s,
                                 struct dr_err *err)
 {
@@ -182,7 +186,8 @@ static enum dr_code choose_kept(const struct dr_request *r, const struct dr_sql_
     return DR_OK;
 }
 
-/* Runs before the survey of the rows, and again with its moment. */
+/* Runs before the survey of the rows, and again with its moment. Sets "assignments" in r->json and
+ * the update's masks, and then calls choose_kept or predict. */
 static enum dr_code check_set(const struct dr_request *r, struct dr_sqldb *db,
                               const struct dr_stored_moment *moment, struct dr_err *err)
 {
@@ -216,6 +221,7 @@ static enum dr_code visit(const struct dr_request *r, const struct dr_stored_mom
     return dr_sql_purge_suggest_tables(r, rc, err);
 }
 
+/* Also sets r->mask, and "where" and "assignments" in r->json. */
 static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
                            struct dr_survey **out, struct dr_err *err)
 {
@@ -230,7 +236,8 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
 }
 
 /* One pass reads no more than the plain UPDATE, and a backfill or a join may well select all rows.
- */
+ * So it sets r->allow_scan and r->may_select_all, except in a policy. Also sets r->why_alone, and
+ * completes r->json. */
 static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
     const struct sql_update *u = r->details;
