@@ -164,7 +164,8 @@ static enum dr_code add_root(struct map_reader *r, const struct dr_subject_link 
     return DR_OK;
 }
 
-/* The place that gives the values of the person's rows in `table`, however they are reached. */
+/* The place that gives the values of the person's rows in `table`, however they are reached. Adds
+ * one that only gives values if there is none. */
 static enum dr_code find_source(struct map_reader *r, const struct dr_subject_link *link,
                                 const char *table, const struct dr_subject_place **out)
 {
@@ -311,7 +312,8 @@ static void mark_reached(json_t *reached, const char *url, const char *table, bo
     }
 }
 
-/* Two places of people: each finds its row by the key, which becomes an identity. */
+/* Two places of people: each finds its row by the key, which becomes an identity. Adds those
+ * lookups, and sets `goes_up` and `is_same_person`. */
 static enum dr_code share_key(struct map_reader *r, struct dr_subject_link *link,
                               struct dr_subject_place *own, struct dr_subject_place *other)
 {
@@ -326,7 +328,8 @@ static enum dr_code share_key(struct map_reader *r, struct dr_subject_link *link
     return map_add_lookup(r, link, (struct map_comparison){link->column, .path = identity}, own);
 }
 
-/* If the link's table has further identities, a request may name the person by one of them. */
+/* If the link's table has further identities, a request may name the person by one of them. Adds a
+ * place for that table, and a lookup to `people`. */
 static enum dr_code add_lead(struct map_reader *r, const struct dr_subject_link *link,
                              struct dr_subject_place *people)
 {
@@ -354,7 +357,8 @@ static enum dr_code add_lead(struct map_reader *r, const struct dr_subject_link 
         r, link, (struct map_comparison){link->to_column, p, .path = link->column}, people);
 }
 
-/* Several links may lead up to one table, as the two addresses of an order do. */
+/* Several links may lead up to one table, as the two addresses of an order do. Adds the lookup, and
+ * a place if none has it yet. Sets link->goes_up. */
 static enum dr_code lead_up(struct map_reader *r, struct dr_subject_link *link, bool is_person)
 {
     struct dr_subject_place *p = NULL;
@@ -376,7 +380,8 @@ static enum dr_code lead_up(struct map_reader *r, struct dr_subject_link *link, 
     return map_add_lookup(r, link, c, p);
 }
 
-/* Sets *is_done_out unless neither end of the link is reached yet. */
+/* Adds the places and lookups of a same_person link, and marks its other end in `reached`. Sets
+ * *is_done_out unless neither end of the link is reached yet. */
 static enum dr_code join_tables(struct map_reader *r, struct dr_subject_link *link, json_t *reached,
                                 bool *is_done_out)
 {
@@ -442,7 +447,7 @@ static enum dr_code imply_same_people(struct map_reader *r)
 /* ---- rules ---- */
 
 /* A rule is a child of its store's first place with a lookup. The walk applies it under the others
- * too. That place must not need the rule's values itself. */
+ * too. That place must not need the rule's values itself. Its own children get that root too. */
 static enum dr_code attach_rule(struct map_reader *r, struct dr_subject_place *rule)
 {
     const struct dr_subject_map *m = r->map;

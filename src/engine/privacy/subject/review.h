@@ -15,10 +15,11 @@
 
 /* Reads the file beside the map at `path`. *text_out (dr_free) is NULL if there is none. Blocks. */
 DR_MUST enum dr_code dr_review_load(const char *path, char **text_out, struct dr_err *err);
-/* Sets map->reviewed, unless `text` is NULL. */
+/* Sets map->reviewed, to NULL if `text` is NULL. An earlier review is not released. */
 DR_MUST enum dr_code dr_review_parse(struct dr_subject_map *map, const char *text,
                                      struct dr_err *err);
-/* Puts the texts of both files into a job, so that a daemon opens no file that a sender names. */
+/* Reads the map at `path` and its review, and sets the job's "map", "map_name" and "map_reviewed",
+ * so that a daemon opens no file that a sender names. Blocks. */
 DR_MUST enum dr_code dr_review_add_map(json_t *job, const char *path, struct dr_err *err);
 
 /* All that a comparison needs to know about the store of `place`, in a form that a step can keep.
