@@ -103,7 +103,8 @@ static bool was_theirs_then(const struct attempt *a, const char *name, const cha
     return !has_next_owner;
 }
 
-/* Whether the record has the value under that identifier, and it counts at the item's time. */
+/* Whether the record has the value under that identifier, and it counts at the item's time. May set
+ * item->is_late. */
 static bool is_member(const struct attempt *a, const char *name, const char *value, size_t bytes)
 {
     char hash[DR_KEYED_HASH_BYTES];
@@ -251,7 +252,8 @@ static bool is_one_person(const struct attempt *a, const struct erasure_place *p
     return is_member(a, dr_str_text(&name), dr_str_text(&value), value.len);
 }
 
-/* Whether a value of the item at `path` fits the template. */
+/* Whether a value of the item at `path` fits the template. May add to item->fitting, and set
+ * item->is_late. */
 static bool path_fits(struct attempt a, const char *path, const char *template)
 {
     a.template = template;

@@ -38,11 +38,13 @@ typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
  * hashes would differ. */
 bool erasure_json_value(const json_t *value, erasure_take take, void *arg);
 
-/* Hashes a record for dr_put.erasure. Release *out also after a failure. */
+/* Hashes a record for dr_put.erasure. Creates and commits the installation's hash key if there is
+ * none. *out borrows `covers`. Release *out also after a failure. */
 DR_MUST enum dr_code dr_erasure_draft(struct dr_queue *q, const struct dr_erasure_record *erasure,
                                       struct dr_erasure_draft *out, struct dr_err *err);
-/* Asks the store for each place's aliases, at `url` unless that is NULL. The object `answers`
- * remembers them, since many erasures name the same collection. */
+/* Asks the store for each place's aliases, at `url` unless that is NULL, and adds them to the
+ * place. The object `answers` remembers them, since many erasures name the same collection. After a
+ * failure it has an empty answer for that collection. */
 DR_MUST enum dr_code dr_erasure_find_aliases(struct dr_queue *q, const char *url, json_t *answers,
                                              struct dr_arena *a, struct erasure_place *places,
                                              struct dr_err *err);

@@ -30,7 +30,8 @@ struct tombstones {
     uint64_t added;               /* hashes that tracing has found */
     bool is_folded;               /* the values were hashed after erasure_fold */
 };
-/* Adds an erasure to a list. With `may_merge` it joins marks that have its key and places. */
+/* Loads an erasure from the queue, and puts it at the front of a list. With `may_merge` it may
+ * instead join marks that have its key and places, whose sets and `until` then grow. */
 DR_MUST enum dr_code tombstones_add(struct dr_queue *q, const struct dr_erasure *e, bool may_merge,
                                     struct tombstones **list, struct dr_err *err);
 void tombstones_destroy(struct tombstones *list); /* accepts NULL */
@@ -42,13 +43,17 @@ bool tombstones_cover(const struct tombstones *m, const struct tombstones *earli
  * m->again, agrees with that on every identity that both have. */
 bool tombstones_agree(const struct tombstones *m, const struct erasure_sets *people,
                       const struct tombstones *earlier);
-/* Marks for a record that is not stored yet. */
+/* Marks for a record that is not stored yet. They borrow `places`. Destroy *out also after a
+ * failure. */
 DR_MUST enum dr_code tombstones_draft(const struct dr_erasure_record *erasure,
                                       struct erasure_place *places, struct tombstones **out,
                                       struct dr_err *err);
-/* Forgets what tracing has added to `sets`, and the shared values but for identities. */
+/* Reloads `sets` and `seen` from m->stored, which forgets what tracing has added, and merges the
+ * other stored sets into today's. Then removes the shared values from `sets`, but for
+ * identities. */
 DR_MUST enum dr_code tombstones_reset(struct tombstones *m, struct dr_err *err);
-/* Replaces the stored hashes of one erasure, unless they have changed since they were loaded. */
+/* Replaces the hashes of one erasure in the queue. If they have changed since they were loaded, it
+ * does nothing, and still returns DR_OK. m->stored keeps the old ones. */
 DR_MUST enum dr_code tombstones_store(struct dr_queue *q, const struct tombstones *m,
                                       bool is_traced, struct dr_err *err);
 void tombstones_clear(struct tombstones *m); /* empties all its sets */
@@ -71,8 +76,10 @@ struct erasure_origin {
     const char *url, *database_id;
     dr_wall_ms at;
 };
-/* Sets `nearby` in each of the list. Returns whether any erasure can concern that archive. */
+/* Frees and replaces `nearby` in each of the list. Returns whether any erasure can concern that
+ * archive. */
 bool tombstones_select(struct tombstones *list, const struct erasure_origin *origin);
+/* The same for the archive of an operation. Reads the queue. */
 DR_MUST enum dr_code tombstones_select_for(struct tombstones *list, struct dr_queue *q,
                                            const struct dr_op *op, bool *is_any_out,
                                            struct dr_err *err);
@@ -94,6 +101,7 @@ struct erasure_item { /* zeroed but for the first members; release it with erasu
     bool is_late; /* it has matched a traced value, but was archived after the source of that */
     bool has_failed;
 };
+/* DR_OK unless item->has_failed, which means that a result of an earlier call may be incomplete. */
 DR_MUST enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err);
 bool erasure_place_has_table(const struct erasure_place *place,
                              const struct dr_archived_table *table);
@@ -104,7 +112,8 @@ const struct dr_value *erasure_item_column(const struct erasure_item *item, cons
  * Overwrites `fitting`, `columns`, `is_successor` and `is_unconfirmed`, and may set `is_late`. */
 bool erasure_item_fits(struct erasure_item *item, const struct tombstones *tombstones,
                        const struct erasure_place *place);
-/* Whether the place has people, and the item has the key that one of the erased had at its time. */
+/* Whether the place has people, and the item has the key that one of the erased had at its time.
+ * Overwrites `columns`, and may set `is_late`. */
 bool erasure_item_has_key(struct erasure_item *item, const struct tombstones *tombstones,
                           const struct erasure_place *place);
 /* Calls `take` for each value of a column or path until it returns true, and returns that. May
@@ -112,7 +121,8 @@ bool erasure_item_has_key(struct erasure_item *item, const struct tombstones *to
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);
 bool erasure_item_has(struct erasure_item *item, const char *path);
 
-/* After a fit of a document: appends the exact paths of the values that the place clears. */
+/* After a fit of a document: appends the exact paths of the values that the place clears.
+ * Overwrites `text`, may add to `fitting`, and may set `is_late`. */
 void erasure_item_locate(struct erasure_item *item, const struct tombstones *tombstones,
                          const struct erasure_place *place, json_t *paths);
 /* Whether the record has a value of every identifier that the place compares. */
@@ -122,7 +132,8 @@ bool erasure_place_may_fit(const struct erasure_place *place, const struct tombs
 bool erasure_item_names_other(struct erasure_item *item, const struct tombstones *list,
                               const struct erasure_place *place);
 
-/* Joins the names of place.together, and their members of `values`. False if one is missing. */
+/* Appends the joined names of place.together to `name`, and their members of `values` to `value`.
+ * False if the place has none or one is missing; a part may have been appended then. */
 bool erasure_join(const struct erasure_place *place, const json_t *values, struct dr_str *name,
                   struct dr_str *value);
 
@@ -134,7 +145,8 @@ enum erasure_owner {                 /* of several matches, the last of these co
                                         is erased */
                      ERASURE_THEIRS,
 };
-/* Whose an item is, by one of m->nearby. People of `list` do not count as other owners. */
+/* Whose an item is, by one of m->nearby. People of `list` do not count as other owners. Changes the
+ * item as erasure_item_fits does, for the last place that it tries, which need not be `place`. */
 enum erasure_owner erasure_item_owner(struct erasure_item *item, const struct tombstones *list,
                                       const struct tombstones *m,
                                       const struct erasure_place *place);
