@@ -91,7 +91,8 @@ def fetch_npm_clients():
 
 def main():
     """Uses the optimised build if the tests have begun one, so that nothing is compiled twice."""
-    variant = "plain" if Path(VARIANTS["plain"][0]).exists() else "unoptimised"
+    variant = "plain" if Path(VARIANTS["plain"][0], "CMakeCache.txt").exists() else "unoptimised"
+    print(f"building {VARIANTS[variant][0]}/drover; the first time takes minutes", file=sys.stderr)
     set_environment("build")
     made = subprocess.run(build("drover", variant, []).command, capture_output=True, text=True, check=False)
     if made.returncode != 0:
