@@ -41,8 +41,8 @@ enum dr_key_trait {
     DR_KEY_HASHED = 1 << 4,    /* the steps refer to it, so dr_plan_hash_keys covers it */
     DR_KEY_NAMES = 1 << 5,     /* a space around a value is probably a mistake */
     DR_KEY_IN_TARGET = 1 << 6, /* not shown in a confirmation, which would not hide a password */
-    DR_KEY_METHOD = 1 << 7,    /* says how items go, not which; a count leaves it out */
-    DR_KEY_READ = 1 << 8,      /* dr_request_read_keys reads it */
+    DR_KEY_METHOD = 1 << 7,    /* says how or whether items go, not which; counts omit it */
+    DR_KEY_READ = 1 << 8,      /* dr_request_read_other_keys reads it into its field */
 
     DR_KEY_SELECTS = DR_KEY_PLAIN | DR_KEY_HASHED,
     DR_KEY_TARGET = DR_KEY_PLAIN | DR_KEY_NAMES | DR_KEY_IN_TARGET,

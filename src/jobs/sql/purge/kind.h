@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The kind "sql.purge". Its job keys are listed in jobs/README.md. */
+/* The kind "sql.purge". kind.c and options.h have its options and job keys. */
 #pragma once
 
 #include "engine/request/request.h"
