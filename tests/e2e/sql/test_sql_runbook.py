@@ -160,6 +160,8 @@ def all_refusals_come_at_once(site):
     unfinished = {"sqlite": "SAVEPOINT a;", "postgres": "\\set AUTOCOMMIT off\n", "mariadb": "SET autocommit = 0;"}
     for sql in (unfinished[site.dialect] + lines[0], lines[0] + "ROLLBACK;", "SELECT 1;"):
         run(site, sql, code=4)
+    if site.dialect == "postgres":
+        run(site, "\\unset AUTOCOMMIT\n" + lines[0], code=4)
     if site.dialect == "mariadb":
         sql = "DELIMITER $$\nCREATE PROCEDURE p() BEGIN SELECT 1; SELECT 2; END$$\nDELIMITER ;\nDROP TABLE u;"
         assert refused_lines(site, sql) == [2, 4]

@@ -154,10 +154,13 @@ static enum dr_code set_variable(struct run_file *f, const char *arguments, stru
     return DR_OK;
 }
 
+/* psql turns a switch off when it is unset. */
 static enum dr_code unset_variable(struct run_file *f, const char *arguments, struct dr_err *err)
 {
     if (strcmp(arguments, "ON_ERROR_STOP") == 0) {
         f->stops_on_error = false;
+    } else if (strcmp(arguments, "AUTOCOMMIT") == 0) {
+        f->transaction.is_implied = true;
     }
     (void)json_object_del(f->variables, arguments);
     return DR_OK;
