@@ -7,7 +7,8 @@
 
 enum dr_commit { DR_COMMIT_UNKNOWN, DR_COMMIT_DONE, DR_COMMIT_NOT_DONE };
 
-/* The answer for one frame of the step. Without one, records the question: quarantine the step. */
+/* The answer for one frame of the step. Without one, records the question, and the caller must
+ * quarantine the step. */
 DR_MUST enum dr_code dr_queue_ask_outcome(struct dr_queue *q, const struct dr_lease *l,
                                           uint64_t frame, enum dr_commit *out, struct dr_err *err);
 /* Puts quarantined steps back (step_id 0: all). `outcome` is NULL, "committed" or "not-committed".

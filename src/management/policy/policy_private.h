@@ -42,7 +42,7 @@ DR_MUST enum dr_code dr_policy_set_add_row(struct dr_policy_set *set,
                                            const struct dr_policy_row *row, struct dr_err *err);
 /* The absolute form of a file's path; the path itself if its folder is missing. */
 const char *dr_policy_whole_path(struct dr_arena *a, const char *path);
-/* A stored text as JSON; NULL if it is empty. */
+/* A stored text as JSON; NULL if it is empty or damaged. */
 json_t *dr_policy_parse_stored(const char *text);
 
 /* ---- job.c ---- */

@@ -177,7 +177,9 @@ static bool is_insert_enough(const struct sql_run *r)
 }
 
 /* Writes and reads back until each item is written and equal, or stays out. Every turn but a
- * limited number of retries rejects a row for good, so this ends. */
+ * limited number of retries rejects a row for good, so this ends. It may also find items SAME and
+ * set the loader's `has_rows_there` (sql_rows_look), and a repair on SQLite may leave triggers off
+ * (sql_rows_scan_and_repair). */
 static void write_checked(struct sql_run *r, struct sql_list items)
 {
     if (is_insert_enough(r)) {

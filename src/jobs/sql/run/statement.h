@@ -11,7 +11,9 @@ enum { DR_SQL_RUN_BYTES_MAX = 2 * 1024 * 1024, DR_SQL_RUN_STATEMENTS_MAX = 10000
 struct dr_sql_run_reader {
     struct dr_sql_reading reading;
     struct dr_arena *arena; /* of all texts */
-    /* Whether the expression needs no other table than `from`. */
+    /* Whether the expression needs no other table than `from`. May ask the server. After any error
+     * but its rejection the answer is true, and `arg` keeps the error for the caller of the reader.
+     */
     bool (*accepts)(void *arg, const char *from, const char *expression);
     void *arg;
 };

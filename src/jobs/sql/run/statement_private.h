@@ -56,7 +56,8 @@ bool rewrite_reads_own_table(const struct rewriting *r, const struct dr_node *to
 struct dr_nodes rewrite_terms_of(const struct rewriting *r, const struct dr_node *clause);
 /* Whether the node is that name in an expression, without a qualifier. */
 bool rewrite_is_bare_name(const struct rewriting *r, const struct dr_node *n, const char *name);
-/* Whether the expression needs no other table than the target. In a join it asks the server. */
+/* Whether the expression needs no other table of the statement's FROM than the target; a subquery
+ * may read others. In a join it asks reader->accepts, so it is also true after an error. */
 bool rewrite_is_own(const struct rewriting *r, const struct dr_node *expression);
 /* "WITH ..." for the queries that the part sees, from these tokens; or "". May refuse. */
 const char *rewrite_with(struct rewriting *r, const char **text);

@@ -35,8 +35,8 @@ static bool means_hex(enum dr_subject_type type, struct dr_str *text)
     return subject_convert(DR_SUBJECT_UUID, text);
 }
 
-/* Replaces `text` by its bytes, written \x00ff. A UUID stands for its 16 bytes, and a text that is
- * not in hex for its own. */
+/* Replaces `text` by its bytes, written \x00ff. Unless the type is a string, a UUID stands for its
+ * 16 bytes. A text that is not in hex stands for its own. */
 static void fit_bytes(enum dr_subject_type type, struct dr_str *text)
 {
     DR_AUTO(str) struct dr_str hex = {0};
