@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The build of drover: one library, one program, the tests. The Makefile has the entry points.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 file(STRINGS src/base/version.h VERSION_LINE REGEX "^#define DROVER_VERSION ")
 string(REGEX MATCH "[0-9.]+" VERSION_NUMBER "${VERSION_LINE}")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS src/base/version.h)
@@ -33,7 +33,7 @@ set(DROVER_SANITIZE "" CACHE STRING "Empty, address or thread")
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE RelWithDebInfo)
 endif()
-set(CMAKE_C_STANDARD 17)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)

@@ -8,7 +8,6 @@
 #include <netinet/tcp.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -105,7 +104,7 @@ static bool read_answer(int fd, char *text)
 static void *run_client(void *unused)
 {
     (void)unused;
-    static _Thread_local char answer[ANSWER_BYTES];
+    static thread_local char answer[ANSWER_BYTES];
     char request[REQUEST_BYTES];
     int fd = connect_here();
     for (uint64_t i = 0; i < load.each; i++) {

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +14,7 @@ enum { EXIT_CANNOT_START = 127, LOADER_WORDS = 3 };
 
 static char prefix[PATH_MAX];
 
-static _Noreturn void fail(const char *what)
+[[noreturn]] static void fail(const char *what)
 {
     (void)fprintf(stderr, "drover: cannot start: %s: %s\n", what, strerror(errno));
     exit(EXIT_CANNOT_START);

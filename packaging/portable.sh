@@ -33,7 +33,7 @@ add_program() {
     mv bin/drover libexec/drover
     # Unlike RUNPATH, an RPATH also applies to the modules and to what the libraries need.
     patchelf --force-rpath --set-rpath '$ORIGIN/../lib' libexec/drover
-    "${CC:-cc}" -std=c17 -D_GNU_SOURCE -O2 -Wall -Wextra -static -s -o bin/drover "$here/launcher.c"
+    "${CC:-cc}" -std=c23 -D_GNU_SOURCE -O2 -Wall -Wextra -static -s -o bin/drover "$here/launcher.c"
 }
 
 # The machine's older NSS modules need the parts that are empty today, such as libpthread.

@@ -46,7 +46,7 @@ function(probe name headers names)
     list(TRANSFORM names REPLACE ".+" " ^ (uintptr_t)\\0")
     string(JOIN "" text "#include <stdint.h>\n" ${headers} "int main(void) { return (int)(0" ${names} ")")
     file(WRITE ${PROBES}/${name}.c "${text}; }\n")
-    execute_process(COMMAND ${CMAKE_C_COMPILER} ${PROBE_OPTIONS} -std=c17 -D_GNU_SOURCE -w -MD -MF - -Wl,--trace
+    execute_process(COMMAND ${CMAKE_C_COMPILER} ${PROBE_OPTIONS} -std=c23 -D_GNU_SOURCE -w -MD -MF - -Wl,--trace
                             ${name}.c -o ${name} ${ARGN}
         WORKING_DIRECTORY ${PROBES} RESULT_VARIABLE failed OUTPUT_VARIABLE files ERROR_FILE ${PROBES}/${name}.log)
     string(REGEX MATCHALL "/[^ \n()]+" files "${files}")

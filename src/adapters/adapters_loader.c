@@ -13,7 +13,7 @@ static struct dr_module manticore = {.name = "manticore", .package = "drover-man
 static struct dr_module mariadb = {.name = "mariadb", .package = "drover-mariadb"};
 static struct dr_module postgresql = {.name = "postgresql", .package = "drover-postgresql"};
 
-static _Thread_local struct dr_err load_failure;
+static thread_local struct dr_err load_failure;
 
 static enum dr_code refuse_store(const char *url, void **impl_out, struct dr_err *err)
 {

@@ -6,7 +6,6 @@
 #include <microhttpd.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "api/api.h"
 #include "base/clock.h"

@@ -3,7 +3,6 @@
  * so both use the same rules and calls. Pure, except for dr_api_cluster_op. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "api/api.h"

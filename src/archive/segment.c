@@ -3,6 +3,7 @@
 #include "archive/segment.h"
 
 #include <assert.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <xxhash.h>
@@ -42,8 +43,7 @@ int64_t archive_written_step(const struct dr_archive_location *location)
 int64_t archive_shift_step(const struct dr_archive_location *location, int64_t number)
 {
     int64_t id = 0;
-    return number <= 0 || __builtin_add_overflow(number, location->step_shift, &id) || id < 0 ? 0
-                                                                                              : id;
+    return number <= 0 || ckd_add(&id, number, location->step_shift) || id < 0 ? 0 : id;
 }
 
 char *archive_folder_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES])

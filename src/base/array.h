@@ -10,7 +10,7 @@
 #define DR_ARRAY_GROW(items, count, room) DR_ARRAY_GROW_IN(NULL, items, count, room)
 /* The same for an array that an arena owns. */
 #define DR_ARRAY_GROW_IN(arena, items, count, room)                                                \
-    dr_array_grow(arena, &(items), sizeof(__typeof__(*(items))), count, &(room))
+    dr_array_grow(arena, &(items), sizeof(typeof(*(items))), count, &(room))
 
 void dr_array_grow(struct dr_arena *a, void *items_address, size_t item_bytes, size_t count,
                    size_t *room);

@@ -5,7 +5,6 @@
  * jitter" form: half of the delay is fixed so that a retry is never immediate. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct dr_backoff {

@@ -3,7 +3,6 @@
  * is the nonce, the ciphertext and the tag. Any thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

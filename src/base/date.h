@@ -2,7 +2,6 @@
 /* Dates as people write them. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The accepted forms, for messages. */

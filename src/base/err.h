@@ -7,7 +7,6 @@
 #pragma once
 
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #define DR_MUST __attribute__((warn_unused_result))

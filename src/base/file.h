@@ -3,7 +3,6 @@
  * Every failure names the path and what to do (dr_fail_errno). Blocking; any thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

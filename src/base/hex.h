@@ -2,7 +2,6 @@
 /* Hexadecimal digits and UUIDs. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/str.h"

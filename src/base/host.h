@@ -2,7 +2,6 @@
 /* Host names as HTTP clients write them. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { DR_HOST_BYTES = 256 };

@@ -2,8 +2,6 @@
 /* Instants as people write them in a filter. Pure. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/clock.h"
 
 /* Reads "2019-01-31" and then optionally a time and an offset, as dr_parse_date does. Unlike it,

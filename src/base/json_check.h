@@ -2,7 +2,6 @@
 /* Checks JSON as text. A tree would round its numbers, and takes too long. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum { DR_JSON_CHECK_DEPTH_MAX = 1024 };

@@ -3,7 +3,6 @@
  * here allocates or validates. Escapes in keys are not decoded. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* The text of one value, without white space around it. `at` is NULL if there is no such value. */

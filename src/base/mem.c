@@ -4,10 +4,8 @@
 
 #include <assert.h>
 #include <malloc.h>
-#include <stdalign.h>
 #include <stdarg.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

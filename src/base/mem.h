@@ -33,7 +33,7 @@ DR_MUST void *dr_try_malloc(size_t bytes);
 DR_MUST void *dr_try_calloc(size_t count, size_t bytes_each);
 DR_MUST void *dr_try_realloc(void *old, size_t bytes);
 /* Reports that memory has run out, and exits. */
-_Noreturn void dr_mem_exit(void);
+[[noreturn]] void dr_mem_exit(void);
 
 /* Releases a local variable's memory when its block ends, by calling dr_auto_KIND with its address:
  *
@@ -43,7 +43,7 @@ _Noreturn void dr_mem_exit(void);
 #define DR_AUTO(kind) __attribute__((cleanup(dr_auto_##kind)))
 /* Defines a KIND for pointers. For a struct, define dr_auto_KIND as its `fini` function. */
 #define DR_DEFINE_AUTO(kind, type, destroy)                                                        \
-    static inline void dr_auto_##kind(__typeof__(type) *p)                                         \
+    static inline void dr_auto_##kind(typeof(type) *p)                                             \
     {                                                                                              \
         destroy(*p);                                                                               \
     }

@@ -5,8 +5,6 @@
  * functions. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/err.h"
 
 struct dr_module {
@@ -23,4 +21,4 @@ DR_MUST enum dr_code dr_module_load(struct dr_module *m, struct dr_err *err);
 void *dr_module_symbol(struct dr_module *m, const char *name);
 
 /* The function of that name in a loaded module. */
-#define DR_MODULE_FUNCTION(m, function) ((__typeof__(&(function)))dr_module_symbol(m, #function))
+#define DR_MODULE_FUNCTION(m, function) ((typeof(&(function)))dr_module_symbol(m, #function))

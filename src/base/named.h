@@ -8,8 +8,6 @@
  * The list belongs to the process. Any thread may call these. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "base/json.h"
 

@@ -3,8 +3,6 @@
  * process that works for others passes on only the messages that are known to quote none. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "base/mem.h"
 

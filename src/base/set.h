@@ -6,8 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/mem.h"
 
 #define DR_SET_NONE SIZE_MAX

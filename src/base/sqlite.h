@@ -9,7 +9,6 @@
 #pragma once
 
 #include <sqlite3.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -2,7 +2,6 @@
 /* Growing byte string, and small text helpers. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,8 +2,6 @@
 /* Finds the names that a person may have meant. Pure. */
 #pragma once
 
-#include <stdbool.h>
-
 enum { DR_CANDIDATES_MAX = 5, DR_CANDIDATE_BYTES = 132 };
 
 /* Optimal string alignment distance: a swap of neighbours counts one. UINT32_MAX for words of 64

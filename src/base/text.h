@@ -3,7 +3,6 @@
  * names. Any thread. No message shows any of the text. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

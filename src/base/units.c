@@ -3,6 +3,7 @@
 #include "base/units.h"
 
 #include <assert.h>
+#include <stdckdint.h>
 #include <string.h>
 
 #include "base/words.h"
@@ -57,9 +58,9 @@ static bool read_decimal(const char **at, struct decimal *out)
         return false;
     }
     while (dr_is_digit(*s)) {
-        if (__builtin_mul_overflow(out->digits, 10, &out->digits) ||
-            __builtin_add_overflow(out->digits, *s - '0', &out->digits) ||
-            (is_fraction && __builtin_mul_overflow(out->scale, 10, &out->scale))) {
+        if (ckd_mul(&out->digits, out->digits, 10) ||
+            ckd_add(&out->digits, out->digits, *s - '0') ||
+            (is_fraction && ckd_mul(&out->scale, out->scale, 10))) {
             return false;
         }
         s++;
@@ -89,8 +90,7 @@ static uint64_t read_unit(const char **at, const struct unit *table)
 static bool multiply_exactly(struct decimal n, uint64_t factor, uint64_t *out)
 {
     uint64_t product = 0;
-    if (factor == 0 || __builtin_mul_overflow(n.digits, factor, &product) ||
-        product % n.scale != 0) {
+    if (factor == 0 || ckd_mul(&product, n.digits, factor) || product % n.scale != 0) {
         return false;
     }
     *out = product / n.scale;
@@ -116,8 +116,7 @@ bool dr_parse_span_ms(const char *text, uint64_t bare_ms, uint64_t *ms_out)
         }
         /* Units must get smaller: "1m1d" is more likely a month and a day than a minute. */
         const uint64_t factor = is_bare ? bare_ms : read_unit(&text, span_units);
-        if (factor >= previous || !multiply_exactly(n, factor, &ms) ||
-            __builtin_add_overflow(total, ms, &total)) {
+        if (factor >= previous || !multiply_exactly(n, factor, &ms) || ckd_add(&total, total, ms)) {
             return false;
         }
         previous = factor;

@@ -5,7 +5,6 @@
  * parser returns false on anything else and on overflow, and then leaves its result untouched. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

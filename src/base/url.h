@@ -3,7 +3,6 @@
  * address it may name several hosts or none. What the parts mean is up to the adapter. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

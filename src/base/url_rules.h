@@ -2,8 +2,6 @@
 /* How the URLs of one store are read. Part of its description (store/description.h). */
 #pragma once
 
-#include <stdbool.h>
-
 enum { DR_STORES_MAX = 24 };
 
 struct dr_url_rules {

@@ -2,7 +2,6 @@
 /* Comparing texts and words. Pure, and independent of the locale. */
 #pragma once
 
-#include <stdbool.h>
 #include <string.h>
 
 static inline bool dr_starts_with(const char *text, const char *prefix)

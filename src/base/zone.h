@@ -3,7 +3,6 @@
  * many zones at once, so named zones are read from the system's tzdata here. Any thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,8 +11,6 @@
  * Every function accepts NULL for `causes`. The first refusal then ends the loop. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "base/mem.h"
 

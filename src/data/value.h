@@ -6,7 +6,6 @@
  * function says otherwise. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,8 +5,6 @@
  * and when the sentence is shown. Scripts read the codes, so a released one keeps its name. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/json.h"
 #include "base/mem.h"
 

@@ -3,7 +3,6 @@
  * the descriptions at start-up. jobs/README.md says how to add one. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

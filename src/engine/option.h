@@ -3,7 +3,6 @@
  * descriptions: cli/ and api/ turn them into commands, help, completion and routes. */
 #pragma once
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/err.h"

@@ -4,7 +4,6 @@
  * snapshot. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/clock.h"

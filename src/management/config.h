@@ -3,7 +3,6 @@
  * that nobody changes afterwards, so any thread may read it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -4,7 +4,6 @@
  * far it has read, and the sizes of the holds. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/clock.h"

@@ -250,8 +250,8 @@ static unsigned long long take_unsigned(char size, va_list *args)
     }
 }
 
-_Static_assert(sizeof(size_t) == sizeof(long) && sizeof(intmax_t) == sizeof(long),
-               "read_size() takes z and j for l");
+static_assert(sizeof(size_t) == sizeof(long) && sizeof(intmax_t) == sizeof(long),
+              "read_size() takes z and j for l");
 
 /* Reads "h", "hh", "l", "ll", "z", "j" and tells it in one letter, 'L' for "ll", 0 for none. */
 static char read_size(const char **at)

@@ -6,7 +6,6 @@
  * still works when memory is short. No secrets and no user rows: see dr_url_redact(). */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/clock.h"

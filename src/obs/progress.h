@@ -4,7 +4,6 @@
  * A struct dr_progress is a plain value that belongs to one thread at a time. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
 #include <assert.h>
 #include <netdb.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>

@@ -3,7 +3,6 @@
  * that worked last, and is lost with the process. Any thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/clock.h"

@@ -13,7 +13,6 @@
  * stops without applying the entry. A restart tries it again. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

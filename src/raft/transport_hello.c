@@ -20,7 +20,7 @@ enum {
     TO_ADDRESS_AT = FROM_ADDRESS_AT + DR_NODE_ADDRESS_BYTES_MAX,
     MAC_AT = TO_ADDRESS_AT + DR_NODE_ADDRESS_BYTES_MAX,
 };
-_Static_assert(MAC_AT + HELLO_MAC_BYTES == HELLO_ANSWER_BYTES, "the answer has no gaps");
+static_assert(MAC_AT + HELLO_MAC_BYTES == HELLO_ANSWER_BYTES, "the answer has no gaps");
 
 static const char challenge_magic[4] = {'D', 'R', 'R', 'C'};
 static const char answer_magic[4] = {'D', 'R', 'R', 'H'};

@@ -4,7 +4,6 @@
  * sides use the same. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -3,8 +3,6 @@
  * archive, and why an item did not come back. Pure. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "base/json.h"
 #include "base/mem.h"

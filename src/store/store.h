@@ -10,7 +10,6 @@
  * shard that holds a part of it; a *chunk* is a half-open range of its shard key on one node. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

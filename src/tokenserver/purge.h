@@ -4,7 +4,6 @@
  * repeats a DELETE. Nodes are called concurrently, each with its own circuit breaker. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

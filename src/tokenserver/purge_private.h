@@ -3,7 +3,6 @@
  * folder and its tests. One thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/backoff.h"

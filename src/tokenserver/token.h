@@ -4,7 +4,6 @@
  * from randomness where a caller gives NULL. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -2,7 +2,6 @@
 /* What token.c and hawk.c share: MACs and base64. For this folder and its tests. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -55,7 +55,7 @@ FUZZ_HARNESS(raft_hello, 1500)
     const size_t bytes = in->bytes;
     unsigned char challenge[HELLO_CHALLENGE_BYTES] = {0};
     unsigned char text[HELLO_ANSWER_BYTES] = {0};
-    _Static_assert(sizeof(struct hello_ends) <= HELLO_ANSWER_BYTES, "the ends come out of it");
+    static_assert(sizeof(struct hello_ends) <= HELLO_ANSWER_BYTES, "the ends come out of it");
     if (bytes == 0) {
         return false;
     }

@@ -44,7 +44,7 @@ struct fuzz_harness {
 #define is_ok(code, err) fuzz_judge(__FILE__, __LINE__, code, err)
 #define must_succeed(code, err) must_equal((code) == DR_OK ? "" : (err)->msg, "")
 
-_Noreturn void fuzz_fail(const char *file, int line, const char *what);
+[[noreturn]] void fuzz_fail(const char *file, int line, const char *what);
 void fuzz_compare(const char *file, int line, const char *a, const char *b); /* each may be NULL */
 bool fuzz_judge(const char *file, int line, enum dr_code code, struct dr_err *err);
 /* Writes a temporary file, and returns its path. The next call replaces it. */

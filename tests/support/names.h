@@ -4,7 +4,6 @@
 #pragma once
 
 #include <ctype.h>
-#include <stdbool.h>
 
 #include "support/asserts.h"
 

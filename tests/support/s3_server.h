@@ -2,7 +2,6 @@
 /* SeaweedFS for C tests, through s3_server.sh. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -178,8 +178,8 @@ static const struct dr_context fake_world = {.catalog = &fake_port};
 
 static DR_UNUSED const char *node_path(int node)
 {
-    static _Thread_local char path[4][160];
-    static _Thread_local unsigned next;
+    static thread_local char path[4][160];
+    static thread_local unsigned next;
     char *out = path[next++ % 4];
     (void)snprintf(out, sizeof path[0], "%s/n%d.db", folder, node);
     return out;
@@ -246,7 +246,7 @@ static DR_UNUSED void make_world(const char *holders)
 /* "n0,n1" of the catalog. */
 static DR_UNUSED const char *holders_now(void)
 {
-    static _Thread_local char text[64];
+    static thread_local char text[64];
     json_t *record = read_record();
     const json_t *list =
         json_object_get(json_array_get(json_object_get(record, "shards"), 0), "holders");

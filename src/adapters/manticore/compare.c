@@ -4,6 +4,7 @@
  * the other copy. A row is a difference only if it stays as it is on both, also after each node has
  * applied the other's writes. */
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -166,8 +167,7 @@ static struct range next_range(const struct compare *c, struct range done)
     double growth = p->at > p->room / GROWTH_MAX ? (double)p->room / p->at : GROWTH_MAX;
     double width = ((double)((uint64_t)done.last - (uint64_t)first) + 1) * growth;
     struct range next = {.first = done.last + 1};
-    if (width >= (double)INT64_MAX ||
-        __builtin_add_overflow(done.last, (int64_t)width, &next.last)) {
+    if (width >= (double)INT64_MAX || ckd_add(&next.last, done.last, (int64_t)width)) {
         next.last = INT64_MAX;
     }
     return next;

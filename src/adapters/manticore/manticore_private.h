@@ -4,7 +4,6 @@
 #pragma once
 
 #include <mysql.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "adapters/manticore/manticore_store.h"

@@ -345,7 +345,7 @@ DR_MUST enum dr_code search_stream_put_back(const struct search_index *x,
                                             const struct search_group *g);
 
 /* ---- the store's functions ---- */
-#define STORE_OP(name) __typeof__(*((struct dr_store_ops *)NULL)->name) search_store_##name
+#define STORE_OP(name) typeof(*((struct dr_store_ops *)NULL)->name) search_store_##name
 STORE_OP(survey_spec);
 STORE_OP(outline);
 STORE_OP(count);

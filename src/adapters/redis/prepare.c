@@ -131,7 +131,7 @@ static enum dr_code read_logged(struct redis_erase_run *run, struct dr_err *err)
         redis_call_add(s, &call[made], "0", 1);
         redis_call_add(s, &call[made], "4095", 4);
     }
-    _Static_assert(LOGGED_BYTES_MAX == 4096, "must match the GETRANGE above");
+    static_assert(LOGGED_BYTES_MAX == 4096, "must match the GETRANGE above");
     enum dr_code rc = redis_exchange(s, run->range->node, call, count, NULL, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const redisReply *r = call[i].reply;

@@ -3,6 +3,7 @@
 #include <endian.h>
 #include <float.h>
 #include <math.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -130,8 +131,7 @@ static bool convert_unsigned(const struct dr_value *v, struct cursor c, struct p
     }
     uint64_t n = 0;
     do {
-        if (!is_at_digit(&c) || __builtin_mul_overflow(n, 10, &n) ||
-            __builtin_add_overflow(n, *c.at++ - '0', &n)) {
+        if (!is_at_digit(&c) || ckd_mul(&n, n, 10) || ckd_add(&n, n, *c.at++ - '0')) {
             return false;
         }
     } while (c.at < c.end);

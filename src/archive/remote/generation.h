@@ -3,7 +3,6 @@
  * (engine/archive_registry/generation.h). Calls block. No state; any thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -25,7 +25,7 @@ struct remote_bucket {
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct remote_bucket *buckets;
-static _Thread_local struct dr_remote_watcher *watcher;
+static thread_local struct dr_remote_watcher *watcher;
 
 struct remote_bucket *remote_bucket_of(const char *url)
 {

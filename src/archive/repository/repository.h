@@ -5,7 +5,6 @@
 #pragma once
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

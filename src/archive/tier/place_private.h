@@ -2,8 +2,6 @@
 /* What place.c does for a place that is a folder. Paths are absolute. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "archive/tier/place.h"
 
 struct tier_draft { /* a file under a hidden name */

@@ -3,8 +3,6 @@
  * Tests run those of examples.txt in order, and parse those of examples_more.txt. Pure. */
 #pragma once
 
-#include <stdbool.h>
-
 struct dr_example {
     char sentence[256];
     char command[256]; /* without "drover " */

@@ -2,8 +2,6 @@
 /* Help, manual pages and completions, generated from the table of commands. Pure. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "base/str.h"
 #include "cli/options/command_table.h"

@@ -2,8 +2,6 @@
 /* The list of exit codes, from which the enum and the manual are generated. Pure. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "engine/operation/error_source.h"
 #include "engine/queue/queue.h"

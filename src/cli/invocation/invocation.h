@@ -3,7 +3,6 @@
  * gets it. One thread; the pool has its own. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

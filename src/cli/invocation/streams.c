@@ -3,7 +3,7 @@
 #define DR_CLI_OWN_STREAMS
 #include "cli/invocation/streams.h"
 
-static _Thread_local FILE *own_out, *own_messages;
+static thread_local FILE *own_out, *own_messages;
 
 FILE *dr_cli_stdout(void)
 {

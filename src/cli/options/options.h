@@ -7,7 +7,6 @@
  * --verbose where a command has that. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

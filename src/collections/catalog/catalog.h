@@ -11,7 +11,6 @@
  * state as it is and says why: validation here looks at replicated state only. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

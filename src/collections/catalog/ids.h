@@ -7,7 +7,6 @@
  * shard key never enters a hash. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

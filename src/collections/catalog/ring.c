@@ -35,7 +35,7 @@ struct node {
 /* Unused slots hold the greatest short key. The first of them has the owner of what follows the
  * bucket's last node. */
 struct line {
-    _Alignas(64) uint16_t key[LINE_NODES];
+    alignas(64) uint16_t key[LINE_NODES];
     uint16_t location[LINE_NODES]; /* of the shard in shard_id */
 };
 

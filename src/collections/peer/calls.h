@@ -3,7 +3,6 @@
  * collections/cluster/cluster.h. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -4,7 +4,6 @@
  * the legal holds. A struct dr_prepared belongs to one thread; any thread may have one. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

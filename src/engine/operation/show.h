@@ -2,7 +2,6 @@
 /* Formats operations and steps, as JSON and for people. Any thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

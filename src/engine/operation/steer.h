@@ -3,7 +3,6 @@
  * the queue handle may be shared. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

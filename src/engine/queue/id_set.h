@@ -3,7 +3,6 @@
  * hold a long history in a few kilobytes. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

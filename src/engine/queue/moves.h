@@ -2,8 +2,6 @@
 /* The one table through which a step's status moves, and the status of an operation. Pure. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "engine/queue/queue.h"
 
 enum dr_step_event {

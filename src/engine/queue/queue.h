@@ -18,7 +18,6 @@
  *   undone -> undoing (another round of the rollback). */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/cipher.h"

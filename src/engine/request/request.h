@@ -3,7 +3,6 @@
  * lists them); a kind reads its own keys into `details`. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -9,7 +9,6 @@
  * spans may be strings with units. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/clock.h"

@@ -2,8 +2,6 @@
 /* The text form of quiet windows, between tuning.c (JSON) and quiet.c (time). */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/str.h"
 #include "engine/request/tuning.h"
 

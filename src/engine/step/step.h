@@ -5,8 +5,6 @@
  * is safe to repeat. One thread per run. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "engine/archive_registry/registry.h"
 #include "engine/queue/queue.h"

@@ -7,7 +7,6 @@
  * must only reach the address it was signed for. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -15,7 +15,6 @@
  *   DR_NOT_FOUND     the bucket exists and says that the object does not */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/clock.h"

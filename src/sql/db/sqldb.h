@@ -9,7 +9,6 @@
  * (defaults: connect 5 s, read and write 60 s). */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

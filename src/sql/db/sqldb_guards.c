@@ -60,7 +60,7 @@ enum dr_code dr_sqldb_open_guarded(const char *url, const struct dr_sqldb_guards
 /* ---- the fence ---- */
 
 #ifdef DROVER_FAULTS
-static _Thread_local bool expects_guards; /* only for the assertion below */
+static thread_local bool expects_guards; /* only for the assertion below */
 #endif
 
 void dr_sqldb_expect_guards(bool is_on)

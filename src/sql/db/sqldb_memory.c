@@ -18,8 +18,8 @@
 enum { SPARES_MAX = 16, AGE_MS_MAX = 30000 }; /* statistics change without a new version */
 enum { RECENT_MS_MAX = 5000 };
 
-static _Thread_local json_t *memories; /* by URL */
-static _Thread_local unsigned depth;
+static thread_local json_t *memories; /* by URL */
+static thread_local unsigned depth;
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static json_t *spares[SPARES_MAX];

@@ -18,7 +18,7 @@ static struct {
     char *url; /* NULL: the slot is free */
     struct sqldb_spare spare;
 } slots[SPARES_MAX];
-static _Thread_local bool is_used, is_passed;
+static thread_local bool is_used, is_passed;
 
 void dr_sqldb_spare_use(bool is_on)
 {

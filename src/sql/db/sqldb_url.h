@@ -3,7 +3,6 @@
  * forms. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

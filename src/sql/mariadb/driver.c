@@ -47,7 +47,7 @@ static bool verify_authority_and_name(MYSQL *mysql, bool is_on)
 #if MARIADB_PACKAGE_VERSION_ID >= 30402
 /* From 3.4 on, the library checks the authority and the host's name together or not at all. Cloud
  * SQL's certificates name no host, so a callback takes only the verdict on the chain. */
-static _Thread_local const MYSQL *connecting; /* the callback gets no handle that it can read */
+static thread_local const MYSQL *connecting; /* the callback gets no handle that it can read */
 
 static int judge_chain(void *tls, unsigned flags)
 {

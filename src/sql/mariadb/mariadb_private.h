@@ -3,7 +3,6 @@
 #pragma once
 
 #include <mysql.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

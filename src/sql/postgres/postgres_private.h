@@ -3,7 +3,6 @@
 #pragma once
 
 #include <libpq-fe.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/clock.h"

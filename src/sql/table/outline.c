@@ -110,7 +110,7 @@ json_t *dr_outline_column(const char *name, const char *class_name, bool is_null
                      is_nullable, "is_indexed", is_indexed, "time", time);
 }
 
-static _Thread_local dr_mono_ms list_until; /* 0 outside of dr_outline_list */
+static thread_local dr_mono_ms list_until; /* 0 outside of dr_outline_list */
 
 bool dr_outline_is_late(void)
 {

@@ -3,8 +3,6 @@
  * Only the shape of the expression is read here; the server evaluates its parts. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/err.h"
 
 /* What a partition allows in one column, as SQL constants. */

@@ -2,7 +2,6 @@
 /* Checks and scans SQL expressions that users write, before they go into a statement. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -16,7 +16,7 @@
 #include "sql/db/sqldb_guards.h"
 #include "sql/walk/undo_check.h"
 
-static _Thread_local unsigned changes_running;
+static thread_local unsigned changes_running;
 
 bool dr_sql_is_guarded(void)
 {

@@ -3,7 +3,6 @@
  * "slow" delays every fsync, and a port's number blocks what the peer sends to that port. */
 #include <errno.h>
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>

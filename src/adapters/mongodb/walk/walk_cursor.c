@@ -13,8 +13,8 @@
 
 enum { VERSION = 1, HEAD_BYTES = 2, KEY_BYTES_MAX = 3 * 1024 };
 
-_Static_assert(HEAD_BYTES + 4 + KEY_BYTES_MAX + 5 + 8 * MONGODB_IDS_MAX <= DR_CURSOR_BYTES_MAX,
-               "the longest position fits a cursor");
+static_assert(HEAD_BYTES + 4 + KEY_BYTES_MAX + 5 + 8 * MONGODB_IDS_MAX <= DR_CURSOR_BYTES_MAX,
+              "the longest position fits a cursor");
 
 void mongodb_position_fini(struct mongodb_position *p)
 {

@@ -29,8 +29,8 @@ const char *dr_q_migration(int64_t version)
     static const char *const migrations[] = {
         schema_1_sql, schema_2_sql, schema_3_sql, schema_4_sql,  schema_5_sql,  schema_6_sql,
         schema_7_sql, schema_8_sql, schema_9_sql, schema_10_sql, schema_11_sql, schema_12_sql};
-    _Static_assert(sizeof migrations / sizeof *migrations == DROVER_FORMAT,
-                   "each version needs its schema_N.sql");
+    static_assert(sizeof migrations / sizeof *migrations == DROVER_FORMAT,
+                  "each version needs its schema_N.sql");
     return migrations[version];
 }
 

@@ -3,6 +3,7 @@
  * thread may read it. keyseq_walk.c walks it, and keyseq_match.c recognizes its keys. */
 #include "jobs/redis/stats/keyseq.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -127,7 +128,7 @@ static enum dr_code check_section(const struct dr_keyseq *s, const struct keyseq
 static uint64_t multiply(uint64_t a, uint64_t b)
 {
     uint64_t product;
-    bool is_over = __builtin_mul_overflow(a, b, &product);
+    bool is_over = ckd_mul(&product, a, b);
     return is_over || product > INT64_MAX ? INT64_MAX : product;
 }
 

@@ -26,7 +26,6 @@
  * Source of the key format: apisonator's stats keys (see docs/guides/3scale.md). */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
