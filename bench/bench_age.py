@@ -16,9 +16,9 @@ from typing import Callable
 from memory_bucket import MemoryBucket
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests" / "support"))
-from harness import ask  # type: ignore[import]  # noqa: E402
-from long_history import OVERVIEW, LongHistory  # type: ignore[import]  # noqa: E402
-from sql_database import Database  # type: ignore[import]  # noqa: E402
+from harness import ask  # type: ignore[import-not-found]  # noqa: E402
+from long_history import OVERVIEW, LongHistory  # type: ignore[import-not-found]  # noqa: E402
+from sql_database import Database  # type: ignore[import-not-found]  # noqa: E402
 
 POLICIES, NIGHTS_TODAY, IDLE_SECONDS, IDLE_ROUNDS = 20, 10, 5, 3
 Cost = tuple[float, float]  # milliseconds, MiB

@@ -15,8 +15,8 @@ import plot
 import shapes
 from bench_shapes import KINDS, installed, settle
 from bench_sql import OPTIONS
-from far_link import far_port  # type: ignore[import]  # bench_sql has put its folder on the path
-from sql_database import Database  # type: ignore[import]
+from far_link import far_port  # type: ignore[import-not-found]  # bench_sql has put its folder on the path
+from sql_database import Database  # type: ignore[import-not-found]
 
 ROWS = {"postgres": 600000, "mariadb": 300000, "mysql": 200000}
 STEADY, SATURATING = 500, 0  # transactions a second

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """One key among archived rows, against a filter that must read them all, and grep in a compressed export.
 bench_archive_find.py DROVER DIR ROWS ROUNDS"""

@@ -11,8 +11,8 @@ import urllib.parse
 
 from bench_sql import AGAIN, COLUMNS, FILL, HALF, OPTIONS, SUPPORT, drover
 from bench_sql_rollback import Cost, measure, roll_back
-from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
-from tcp_proxy import Rule, TcpProxy  # type: ignore[import]
+from sql_database import Database  # type: ignore[import-not-found]  # bench_sql has put its folder on the path
+from tcp_proxy import Rule, TcpProxy  # type: ignore[import-not-found]
 
 DELAY_SECONDS = 0.03
 PLACES = {"data folder": "", "bucket": "s3://drover/bench"}

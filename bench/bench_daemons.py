@@ -8,9 +8,9 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests" / "support"))
-from daemons_site import Machine, Site, until  # type: ignore[import]  # noqa: E402
-from harness import start_over  # type: ignore[import]  # noqa: E402
-from s3_client import why_no_bucket  # type: ignore[import]  # noqa: E402
+from daemons_site import Machine, Site, until  # type: ignore[import-not-found]  # noqa: E402
+from harness import start_over  # type: ignore[import-not-found]  # noqa: E402
+from s3_client import why_no_bucket  # type: ignore[import-not-found]  # noqa: E402
 
 ROWS, BATCH, IDLE_DAEMONS, IDLE_SECONDS = 1000, 100, 10, 10
 WISH_RUN, WISH_PAUSE = 1, 2

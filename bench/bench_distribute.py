@@ -15,8 +15,8 @@ import time
 from collections.abc import Iterable
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/e2e/tables"))
-from table_distribute_site import PATIENT, Site, start_server  # type: ignore[import]  # noqa: E402
-from table_standby import postgres_program  # type: ignore[import]  # noqa: E402
+from table_distribute_site import PATIENT, Site, start_server  # type: ignore[import-not-found]  # noqa: E402
+from table_standby import postgres_program  # type: ignore[import-not-found]  # noqa: E402
 
 
 def dump_and_load(site: Site) -> float:

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A purge, an export and a rollback with an encrypted archive, against the same with a plain one.
 bench_encryption.py DROVER DIR ROWS ROUNDS"""
@@ -11,7 +11,7 @@ import sys
 import time
 
 from bench_sql import AGAIN, BATCH, COLUMNS, OPTIONS, WHERE
-from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
+from sql_database import Database  # type: ignore[import-not-found]  # bench_sql has put its folder on the path
 
 # Values that compress to about half. The cost of encryption grows with the compressed size.
 FILL = ("CREATE TABLE base (%s); INSERT INTO base SELECT n, n * 7919::bigint %% 1000000, 'user' || n || '@example.com',"

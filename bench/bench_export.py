@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """`drover archive export` in each format, against the database's own export of the same rows. All write to a file.
 bench_export.py DROVER DIR ROWS ROUNDS [postgres|mariadb ...]"""
@@ -12,7 +12,7 @@ from typing import Optional
 
 from bench_sql import OPTIONS
 from bench_sql_rollback import Cost, measure
-from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
+from sql_database import Database  # type: ignore[import-not-found]  # bench_sql has put its folder on the path
 
 FORMATS = ("csv --exact", "csv", "jsonl", "sql", "parquet")
 FILL = {

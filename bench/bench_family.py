@@ -23,8 +23,8 @@ import shapes
 from bench_sql import OPTIONS
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests" / "family"))
-from family_shop import CHILDREN, Application, Site, create_shop  # type: ignore[import]  # noqa: E402
-from harness import start_over  # type: ignore[import]  # noqa: E402
+from family_shop import CHILDREN, Application, Site, create_shop  # type: ignore[import-not-found]  # noqa: E402
+from harness import start_over  # type: ignore[import-not-found]  # noqa: E402
 
 SCRIPT_USERS = 500  # 10,000 rows, like drover's largest batch
 

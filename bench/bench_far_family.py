@@ -13,8 +13,8 @@ from typing import Iterator
 
 from bench_shapes import installed
 from bench_sql import OPTIONS
-from far_link import far_port  # type: ignore[import]  # bench_sql has put its folder on the path
-from sql_database import Database  # type: ignore[import]
+from far_link import far_port  # type: ignore[import-not-found]  # bench_sql has put its folder on the path
+from sql_database import Database  # type: ignore[import-not-found]
 
 FAMILIES, TABLES, AWAY_MS = 1000, 24, 30
 CONTESTANTS = (("--batch-min 1000", False), ("", False), ("", True))  # options, and whether a client is at work

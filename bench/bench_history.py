@@ -18,8 +18,8 @@ import urllib.request
 from memory_bucket import MemoryBucket
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests" / "support"))
-from daemons_site import until  # type: ignore[import]  # noqa: E402
-from sql_database import Database  # type: ignore[import]  # noqa: E402
+from daemons_site import until  # type: ignore[import-not-found]  # noqa: E402
+from sql_database import Database  # type: ignore[import-not-found]  # noqa: E402
 
 QUESTIONS = ("health", "status", "status --json", "/metrics", "/alerts", "archive list",
              "status --since 7d", "/history", "status --table x")

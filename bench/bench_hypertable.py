@@ -11,7 +11,7 @@ import sys
 import time
 
 from bench_sql import OPTIONS
-from sql_database import HERE, Database  # type: ignore[import]  # bench_sql has put its folder on the path
+from sql_database import HERE, Database  # type: ignore[import-not-found]  # bench_sql has put its folder on the path
 
 OLD = "time < '2020-02-20'"
 KEYS = {"none": "", "time, device": ", PRIMARY KEY (time, device)", "device, time": ", PRIMARY KEY (device, time)"}

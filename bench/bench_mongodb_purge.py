@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A purge of the older half of a collection on a replica set of three, against one deleteMany.
 bench_mongodb_purge.py DROVER DIR DOCUMENTS ROUNDS"""
@@ -12,8 +12,8 @@ import time
 from typing import Any
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/support"))
-from mongo_bson import Date  # type: ignore[import]  # noqa: E402
-from mongo_set import ReplicaSet, find_mongod  # type: ignore[import]  # noqa: E402
+from mongo_bson import Date  # type: ignore[import-not-found]  # noqa: E402
+from mongo_set import ReplicaSet, find_mongod  # type: ignore[import-not-found]  # noqa: E402
 
 DAY_MS = 86400000
 CONCERN = {"w": "majority", "j": True}

@@ -13,8 +13,8 @@ from typing import Any
 
 SUPPORT = pathlib.Path(__file__).resolve().parents[1] / "tests/support"
 sys.path.insert(0, str(SUPPORT))
-from opensearch_server import AS_SHIPPED, cluster  # type: ignore[import]  # noqa: E402
-from peak import MEASURE  # type: ignore[import]  # noqa: E402
+from opensearch_server import AS_SHIPPED, cluster  # type: ignore[import-not-found]  # noqa: E402
+from peak import MEASURE  # type: ignore[import-not-found]  # noqa: E402
 
 QUERY = {"range": {"tenant": {"lt": 50}}}
 BULK_HELPER = """

@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 from bench_sql import COLUMNS, FILL, HALF, OPTIONS, WHERE, drover
 from bench_sql_rollback import Cost, measure
-from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
+from sql_database import Database  # type: ignore[import-not-found]  # bench_sql has put its folder on the path
 
 BOUNDS = [HALF // 2 * n for n in range(5)]
 TABLE = f"CREATE TABLE t ({COLUMNS.replace(' PRIMARY KEY', '')}, PRIMARY KEY (id, due)) PARTITION BY RANGE (due)"

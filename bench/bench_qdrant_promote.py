@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A promotion in place on three real peers, with no points and with many. The time is that of the whole command.
 bench_qdrant_promote.py DROVER DIR POINTS ROUNDS"""
@@ -12,7 +12,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/support"))
-import qdrant_server  # type: ignore[import]  # noqa: E402
+import qdrant_server  # type: ignore[import-not-found]  # noqa: E402
 
 PEERS, SHARDS, DIMENSIONS, BATCH = 3, 6, 64, 2000
 

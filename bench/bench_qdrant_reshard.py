@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The copy of `drover qdrant reshard` against Qdrant's migration tool, on three peers with two replicas of each shard.
 bench_qdrant_reshard.py DROVER DIR POINTS ROUNDS [DIMENSIONS]
@@ -17,7 +17,7 @@ import time
 from typing import Any
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/support"))
-from qdrant_server import HOST, Cluster, is_available  # type: ignore[import]  # noqa: E402
+from qdrant_server import HOST, Cluster, is_available  # type: ignore[import-not-found]  # noqa: E402
 
 SHARDS = 3
 TOOL_BATCHES = (50, 500)  # its default, and one that is faster

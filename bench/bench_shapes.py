@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Seven everyday jobs, done by drover, by a script that does the same work (shapes.py) and by pt-archiver, in turn on
-fresh copies of one table. Needs Debian's python3-psycopg2 and python3-mysqldb."""
+fresh copies of one table. Run it with the Python of `tests/support/conda.sh bin drivers`."""
 import argparse
 import os
 import shutil
@@ -11,7 +11,7 @@ from typing import Callable, Iterable, Iterator
 
 import shapes
 from bench_sql import BATCH, OPTIONS
-from sql_database import Database, why_missing  # type: ignore[import]  # bench_sql has put its folder on the path
+from sql_database import Database, why_missing  # type: ignore[import-not-found]  # on the path by bench_sql
 
 KINDS, ROWS, SMALL_ROUNDS = ("postgres", "mariadb", "mysql"), 500000, 11
 # Title, whose speed, and as a multiple of whose. One DELETE, which archives nothing, shows what the server allows.

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 
 from bench_sql import AGAIN, BATCH, COLUMNS, FILL, OPTIONS, WHERE, drover
-from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
+from sql_database import Database  # type: ignore[import-not-found]  # bench_sql has put its folder on the path
 
 PT = "pt-archiver --dest --bulk-insert"
 

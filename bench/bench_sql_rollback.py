@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A rollback of half a table, against COPY and LOAD DATA of the same rows into the same table.
 bench_sql_rollback.py DROVER DIR ROWS ROUNDS [mariadb|postgres ...]"""
@@ -13,7 +13,7 @@ import time
 from typing import Callable, NamedTuple
 
 from bench_sql import AGAIN, COLUMNS, FILL, OPTIONS, WHERE, drover
-from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
+from sql_database import Database  # type: ignore[import-not-found]  # bench_sql has put its folder on the path
 
 BULK = {"mariadb": "LOAD DATA", "postgres": "COPY"}
 DUMP = {"mariadb": f"SELECT * FROM base WHERE {WHERE} ORDER BY id;",

@@ -15,10 +15,10 @@ from typing import Any
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent / "tests"
 sys.path[:0] = str(TESTS / "support"), str(TESTS / "e2e/policies")
-import wide_site  # type: ignore[import]  # noqa: E402
-from draft_site import without_reviews  # type: ignore[import]  # noqa: E402
-from shop import Shop, email  # type: ignore[import]  # noqa: E402
-from sql_database import Database, why_missing  # type: ignore[import]  # noqa: E402
+import wide_site  # type: ignore[import-not-found]  # noqa: E402
+from draft_site import without_reviews  # type: ignore[import-not-found]  # noqa: E402
+from shop import Shop, email  # type: ignore[import-not-found]  # noqa: E402
+from sql_database import Database, why_missing  # type: ignore[import-not-found]  # noqa: E402
 
 EACH = 3
 OBJECTS_MAX = 6000

@@ -4,7 +4,7 @@ bench_shapes.py. The older half goes, which is the rows of one year. Then the ti
 
 The script pipes the old rows from the server's shell into DuckDB, which writes a Parquet file with zstd for each month.
 It syncs the files, and then deletes 5,000 rows a transaction. It keeps no archive, and misses rows that change between
-the copy and the DELETE. Needs Debian's python3-psycopg2 and python3-mysqldb."""
+the copy and the DELETE. Run it with the Python of `tests/support/conda.sh bin drivers`."""
 import argparse
 import contextlib
 import dataclasses
@@ -20,7 +20,7 @@ from typing import Callable
 import shapes
 from bench_shapes import ROWS, installed, run_drover, settle
 from bench_sql import OPTIONS, SUPPORT
-from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
+from sql_database import Database  # type: ignore[import-not-found]  # bench_sql has put its folder on the path
 
 KINDS, YEAR_SECONDS = ("postgres", "mariadb"), 365 * 86400
 PRIME = 1000003  # multiplying by it shuffles the rows

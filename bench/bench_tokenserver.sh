@@ -7,6 +7,6 @@
 set -eu
 build=$(cd "$1" && pwd)
 here=$(cd "$(dirname "$0")" && pwd)
-python=python3
-"$python" -c 'import pymysql' 2>/dev/null || python=/usr/bin/python3 # Debian's own has its packages
+"$here/../tests/support/conda.sh" install drivers
+python=$("$here/../tests/support/conda.sh" bin drivers)/python3
 "$python" "$here/bench_tokenserver.py" "$build/drover" "$build/bench_node" "${2:-20000}" "${3:-5000}" "${4:-3}" "${5:-100000}"

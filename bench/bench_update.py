@@ -16,7 +16,7 @@ from typing import Any, BinaryIO
 import shapes
 from bench_shapes import KINDS, ROWS, installed, run, settle
 from bench_sql import BATCH, OPTIONS
-from sql_database import Database, renew_sqlite  # type: ignore[import]  # on the path by bench_sql
+from sql_database import Database, renew_sqlite  # type: ignore[import-not-found]  # on the path by bench_sql
 
 SET = "price = price * 100"
 # Title, condition, and the keys in a range with BATCH selected rows.

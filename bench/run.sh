@@ -31,13 +31,15 @@ done
 echo "== Redis"
 bench/bench_redis.sh build/bench "$dir/redis" "${BENCH_KEYS:-1000000}" "${BENCH_REDIS_ROUNDS:-3}"
 echo "== SQL"
+tests/support/conda.sh install drivers
+with_drivers=$(tests/support/conda.sh bin drivers)/python3
 chmod o+x "$dir"
 cmake --build build/bench --target installed >/dev/null
-/usr/bin/python3 bench/bench_shapes.py build/bench/installed/bin/drover "$dir/shapes" --rows "${BENCH_SHAPE_ROWS:-500000}" --rounds "${BENCH_SHAPE_ROUNDS:-5}"
-/usr/bin/python3 bench/bench_update.py build/bench/installed/bin/drover "$dir/update" --rows "${BENCH_SHAPE_ROWS:-500000}" --rounds "${BENCH_SHAPE_ROUNDS:-5}"
-/usr/bin/python3 bench/bench_tier.py build/bench/installed/bin/drover "$dir/tier" --rows "${BENCH_SHAPE_ROWS:-500000}"
-/usr/bin/python3 bench/bench_application.py build/bench/installed/bin/drover "$dir/application"
-/usr/bin/python3 bench/bench_far_family.py build/bench/installed/bin/drover "$dir/far-family"
+"$with_drivers" bench/bench_shapes.py build/bench/installed/bin/drover "$dir/shapes" --rows "${BENCH_SHAPE_ROWS:-500000}" --rounds "${BENCH_SHAPE_ROUNDS:-5}"
+"$with_drivers" bench/bench_update.py build/bench/installed/bin/drover "$dir/update" --rows "${BENCH_SHAPE_ROWS:-500000}" --rounds "${BENCH_SHAPE_ROUNDS:-5}"
+"$with_drivers" bench/bench_tier.py build/bench/installed/bin/drover "$dir/tier" --rows "${BENCH_SHAPE_ROWS:-500000}"
+"$with_drivers" bench/bench_application.py build/bench/installed/bin/drover "$dir/application"
+"$with_drivers" bench/bench_far_family.py build/bench/installed/bin/drover "$dir/far-family"
 bench/bench_sql.sh build/bench "$dir/sql" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_sql_rollback.py build/bench/drover "$dir/rollback" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_export.py build/bench/drover "$dir/export" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"

@@ -8,11 +8,11 @@ import os
 import time
 from typing import Any, BinaryIO, Callable, Iterable, Iterator
 
-import MySQLdb  # type: ignore[import]
-import psycopg2  # type: ignore[import]
+import MySQLdb  # type: ignore[import-untyped]
+import psycopg2  # type: ignore[import-untyped]
 
 from bench_sql import BATCH
-from sql_database import Database  # type: ignore[import]  # bench_sql has put its folder on the path
+from sql_database import Database  # type: ignore[import-not-found]  # bench_sql has put its folder on the path
 
 ROWS_OF_ACCOUNT, KEPT = 100, 75
 START = "TIMESTAMP '2020-01-01 00:00:00'"

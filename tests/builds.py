@@ -33,12 +33,12 @@ def link(name, target):
 
 
 def prepare_programs():
-    """Start-up is much of the tests' time. A version manager's Python takes several times as long as the system's, and
-    so does the Perl script that Debian puts in front of psql."""
+    """Start-up is much of the tests' time. A version manager's script in front of Python takes several times as long
+    as Python itself, and so does the Perl script that Debian puts in front of psql."""
     for folder, _, _ in VARIANTS.values():
         link(f"{folder}/as-installed/drover", "../installed/bin/drover")
         link(f"{folder}/as-installed/drover-sample", "../drover-sample")
-    link(f"{QUICK_PROGRAMS}/python3", shutil.which("python3", path=os.defpath) or sys.executable)
+    link(f"{QUICK_PROGRAMS}/python3", sys.executable)
     for psql in sorted(Path("/usr/lib/postgresql").glob("*/bin/psql"))[-1:]:
         link(f"{QUICK_PROGRAMS}/psql", psql)
     compileall.compile_dir("tests", quiet=1)

@@ -11,6 +11,7 @@ set -eu
 cache=$("$(dirname "$0")/server_cache.sh")
 
 # NAME PACKAGE...
+# "drivers" and "linters" bring Python 3.14, since conda-forge has no builds of them for 3.15 yet.
 table='mongodb mongodb=8.0
 mongo-tools mongo-tools=100
 mysql mysql-server=8.4 mysql-client=8.4
@@ -21,6 +22,8 @@ minio minio-server=2025.01 minio-client
 postgres postgresql=18
 kubernetes kubernetes-server=1.34 kubernetes-helm=4 etcd=3.4
 opensearch opensearch=3.5
+drivers django=6 psycopg2=2.9 mysqlclient=2.2 pymysql=1 pyyaml=6 python=3.14
+linters mypy=1.20 flake8=7 python=3.14
 actionlint actionlint=1.7'
 # Only for `make soak` and `make bench`, and installed only by name.
 named_only='opensearch-2 opensearch=2.19 openjdk=21

@@ -1,17 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each application has a database and a twin, which is cleaned without drover. In the end the two must be equal,
 and after the rollbacks each database must be as it was."""
-import importlib.util
 import pathlib
 import re
 import shlex
 
+import drivers
 import servers
 from harness import must, same
 from page import ROOT
 
 DATA = pathlib.Path(__file__).with_name("recipes_data")
-DJANGO = f"python3 {shlex.quote(str(DATA / 'django_site.py'))}"
 
 # The DAG "yearly" has only old runs. Run 150 is old, but still running.
 AIRFLOW_ROWS = """
@@ -78,11 +77,13 @@ def prepare(host):
     add_from_sql(host, "jobs", (DATA / "procrastinate.sql").read_text() + JOBS_ROWS, JOBS_CLEAN)
     zabbix = (ROOT / "tests/family/schemas/zabbix.sql").read_text()
     add_from_sql(host, "zabbix", re.split("-- purge:", zabbix)[0] + ZABBIX_ROWS, ZABBIX_CLEAN)
-    if all(map(importlib.util.find_spec, ("django", "psycopg2"))):
-        add_database(host, "django", lambda db: host.run(f"{DJANGO} create {db}"),
-                     lambda db: host.run(f"{DJANGO} clean {db}"))
+    python, why_not = drivers.find_python()
+    if why_not:
+        host.missing["django|auth_user"] = why_not
     else:
-        host.missing["django|auth_user"] = "install the packages python3-django and python3-psycopg2"
+        django = shlex.join([python, str(DATA / "django_site.py")])
+        add_database(host, "django", lambda db: host.run(f"{django} create {db}"),
+                     lambda db: host.run(f"{django} clean {db}"))
 
 
 def check(host):

@@ -12,6 +12,7 @@ import sys
 import tempfile
 
 import paths
+import debian_libraries  # noqa: F401
 import jsonschema
 import yaml
 from page import PATHS, ROOT, Page

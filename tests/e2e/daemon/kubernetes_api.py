@@ -11,6 +11,7 @@ import ssl
 import urllib.error
 import urllib.request
 
+import debian_libraries  # noqa: F401
 import yaml
 from harness import SUPPORT, run_command, running, wait_for
 from ports import reserve_port

@@ -309,7 +309,8 @@ def every_url_parameter(folder):
             here, there = (f"{scheme}://a@{address}/0?" for address in (home, other))
             inner = urllib.parse.quote(there + "password_env=SHOP", safe="")
             for name, (touches, role) in (MARKS[engine] | {"new": ("", "admin")}).items():
-                given = name if "=" in name else f"{name}={ {'variable': 'SHOP', 'store': inner}.get(touches, 1)}"
+                value = {"variable": "SHOP", "store": inner}.get(touches, 1)
+                given = name if "=" in name else f"{name}={value}"
                 assert denies(there + given) == (role == "admin" or touches in ("variable", "store")), (engine, name)
                 assert denies(f"{here}password_env=SHOP&{given}") \
                     == (role == "admin" or touches in ("address", "store")), name

@@ -13,14 +13,21 @@ import sys
 import urllib.parse
 
 import paths  # noqa: F401
+import drivers
 from draft_site import without_reviews
+from harness import IS_LONG, REFUSED, UNHEALTHY, case, run_cases, run_drover, skip_suite_if
 from sql_site import Site
-import django
-from django.apps import AppConfig
-from django.apps.registry import Apps
-from django.conf import settings
-from django.db import connections, models, transaction
-from harness import IS_LONG, REFUSED, UNHEALTHY, case, run_cases, run_drover
+
+PYTHON, WHY_NOT = drivers.find_python()
+skip_suite_if(WHY_NOT, "erasures among Django's models")
+if not os.path.samefile(sys.executable, PYTHON):
+    os.execv(PYTHON, [PYTHON, *sys.argv])
+
+import django  # noqa: E402
+from django.apps import AppConfig  # noqa: E402
+from django.apps.registry import Apps  # noqa: E402
+from django.conf import settings  # noqa: E402
+from django.db import connections, models, transaction  # noqa: E402
 
 USERS, ROWS, ANN = 4, 7, "user1@example.org"
 # What happens when the parent is deleted, whether the key may be NULL, and how often it is chosen.

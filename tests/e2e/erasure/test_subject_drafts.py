@@ -10,6 +10,7 @@ import sys
 from subprocess import PIPE
 
 import paths  # noqa: F401
+import debian_libraries  # noqa: F401
 import yaml
 from draft_site import ENGINES, ODD, Shop, assert_has_no_password, draft, drover, fill_mongodb, save, without_reviews
 from mongo_bson import Oid

@@ -5,6 +5,7 @@ import pathlib
 import re
 
 import sql_site
+import debian_libraries  # noqa: F401
 import yaml
 from mongo_bson import Date, Long, Oid
 from harness import run_drover

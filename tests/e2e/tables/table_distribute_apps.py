@@ -4,13 +4,13 @@ import concurrent.futures
 import os
 import re
 import shutil
-import subprocess
 import threading
 
 from table_distribute_site import PATIENT
 from table_lib import HERE
 from table_standby import postgres_program
 from table_steps import YES, kill_at
+import drivers
 from harness import Skipped, must, run_command
 
 SYSBENCH_ROWS = 20000
@@ -84,12 +84,12 @@ def a_benchmark_keeps_its_balances(site):
 
 
 def django_keeps_working(site):
-    driver = {"postgres": "psycopg2", "mariadb": "MySQLdb"}[site.kind]
-    if subprocess.run(["/usr/bin/python3", "-c", f"import django, {driver}"], capture_output=True).returncode != 0:
-        raise Skipped(f"install the packages python3-django and python3-{driver.lower()}")
+    python, why_not = drivers.find_python()
+    if why_not:
+        raise Skipped(why_not)
 
     def django(phase):
-        run("/usr/bin/python3", HERE / "table_distribute_django.py", site.url("shop"), phase)
+        run(python, HERE / "table_distribute_django.py", site.url("shop"), phase)
 
     django("create")
     django("plain")
