@@ -48,7 +48,9 @@ add_libraries() {
     mkdir lib/sasl2 # stays empty, so that the machine's plugins are not loaded
     bundle lib/ossl-modules "$system"/ossl-modules/legacy.so
     [ ! -d "$system/libmariadb3" ] || bundle lib/mariadb "$system"/libmariadb3/plugin/*.so
-    find "$build/installed/bin/drover" lib -type f \( -name drover -o -name '*.so' \) -exec ldd {} + >"$work/needed"
+    # A compiler from elsewhere may have put its own libstdc++ in front of Debian's.
+    find "$build/installed/bin/drover" lib -type f \( -name drover -o -name '*.so' \) \
+        -exec env LD_LIBRARY_PATH="$system" ldd {} + >"$work/needed"
     ! grep 'not found' "$work/needed" || die "a library is missing on this machine"
     awk '$2 == "=>" { print $3 }' "$work/needed" | sort -u | while read -r library; do
         [ -e "glibc/${library##*/}" ] || bundle lib "$library"
