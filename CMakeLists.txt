@@ -7,6 +7,12 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS src/base/version.
 # Line numbers are enough for a backtrace, and compile a fifth faster. A Debug build also describes the variables.
 set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1" CACHE STRING "The compiler's options for the default build type")
 project(drover VERSION ${VERSION_NUMBER} LANGUAGES C)
+set(OLDEST_GNU 16)
+set(OLDEST_Clang 22)
+if(CMAKE_C_COMPILER_VERSION VERSION_LESS "${OLDEST_${CMAKE_C_COMPILER_ID}}")
+    message(FATAL_ERROR "drover needs GCC ${OLDEST_GNU} or Clang ${OLDEST_Clang}, but ${CMAKE_C_COMPILER} has version "
+                        "${CMAKE_C_COMPILER_VERSION}. tools/toolchain.sh installs GCC; then run make clean.")
+endif()
 
 option(DROVER_STORE_SQLITE "Store adapter for SQLite files" ON)
 option(DROVER_STORE_REDIS "Store adapter for Redis servers and clusters" ON)

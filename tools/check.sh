@@ -44,8 +44,12 @@ on_files() {
 }
 lint_scripts() {
     result=0
-    on_files '\.py$' flake8 || result=1
-    on_files '^(?!tests/).*\.py$' mypy || result=1
+    if echo "$files" | grep -q '\.py$'; then # Debian's linters cannot read the newer syntax
+        tests/support/conda.sh install linters
+        linters=$(tests/support/conda.sh bin linters) || { echo "check: $linters" >&2; return 1; }
+        on_files '\.py$' "$linters/flake8" || result=1
+        on_files '^(?!tests/).*\.py$' "$linters/mypy" || result=1
+    fi
     on_files '\.sh$|^\.ci/run$' shellcheck --severity=warning --format=gcc || result=1
     return "$result"
 }
@@ -66,7 +70,7 @@ check_reference() {
 }
 run_tidy() { # STATES
     echo "$files" | grep -q '^src/.*\.c$' || return 0
-    CMAKE_GENERATOR=Ninja cmake -S . -B build/check -DCMAKE_C_COMPILER=clang -DDROVER_FAULTS=ON \
+    CMAKE_GENERATOR=Ninja cmake -S . -B build/check -DCMAKE_C_COMPILER=clang-22 -DDROVER_FAULTS=ON \
         -DDROVER_REQUIRE_PARTS=ON -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON >/dev/null &&
         cmake --build build/check --target generated_sources >/dev/null && # headers that clang-tidy has to see
         on_files '^src/.*\.c$' tools/tidy.py build/check "$1"

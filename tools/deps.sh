@@ -5,12 +5,14 @@
 #
 # Says nothing and touches nothing when all packages are there. On a terminal, it asks before it uses sudo, so
 # name all tasks in one call. For `build` and `demo`, the libraries of optional parts may stay missing. Without apt
-# it checks only for programs, and CMake names the missing libraries.
+# it checks only for programs, and CMake names the missing libraries. The compiler, CMake, Python and Node.js
+# are not Debian's; see toolchain.sh.
 set -eu
 want=""
 optional=""
 libraries="libhiredis-dev libmicrohttpd-dev libmongoc-dev libssl-dev libmariadb-dev libpq-dev libcurl4-openssl-dev libexpat1-dev libraft-dev libuv1-dev libgrpc-dev libprotobuf-c-dev protobuf-c-compiler"
 for_tests="ninja-build mold libcmocka-dev libfaketime sqlite3 jq python3 python3-yaml python3-jsonschema redis-server redis-tools curl mariadb-server mariadb-client postgresql postgresql-client openssl iproute2 git"
+clang="clang-22 libclang-rt-22-dev"
 case $(cat /etc/debian_version 2>/dev/null) in
 12*) repack=postgresql-15-repack ;;
 13*) repack=postgresql-17-repack ;;
@@ -18,13 +20,13 @@ case $(cat /etc/debian_version 2>/dev/null) in
 esac
 for task in "$@"; do
     case "$task" in
-    build) want="$want gcc libc6-dev make cmake pkg-config libsqlite3-dev libjansson-dev libyaml-dev libzstd-dev libxxhash-dev libsodium-dev libunistring-dev tzdata" ;;
+    build) want="$want gcc libc6-dev make pkg-config libsqlite3-dev libjansson-dev libyaml-dev libzstd-dev libxxhash-dev libsodium-dev libunistring-dev tzdata" ;;
     test) want="$want $for_tests" ;;
-    test-all) want="$want $for_tests $repack ccache debootstrap patchelf zsh fish clang libclang-rt-dev mariadb-plugin-spider nodejs npm nutcracker pgbouncer sysbench python3-django python3-psycopg2 python3-mysqldb chromium fonts-dejavu-core" ;;
-    check) want="$want clang-format clang-tidy cppcheck flake8 mypy shellcheck clang libclang-rt-dev" ;;
+    test-all) want="$want $for_tests $repack ccache debootstrap patchelf zsh fish $clang mariadb-plugin-spider nutcracker pgbouncer sysbench chromium fonts-dejavu-core" ;;
+    check) want="$want clang-format clang-tidy-22 cppcheck shellcheck $clang" ;;
     package) want="$want dpkg-dev patchelf" ;;
     demo) want="$want sqlite3 ninja-build" ;;
-    bench) want="$want hyperfine time percona-toolkit sysbench python3-pymysql python3-psycopg2 python3-mysqldb etcd-server etcd-client" ;;
+    bench) want="$want hyperfine time percona-toolkit sysbench etcd-server etcd-client" ;;
     *) echo "deps.sh: unknown task '$task'" >&2; exit 2 ;;
     esac
 done
@@ -40,8 +42,6 @@ find_missing() {
         case "$seen " in *" $package "*) continue ;; esac
         seen="$seen $package"
         state=$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null || true)
-        # The makers of Node.js ship npm inside their own package, which Debian's npm cannot stand beside.
-        if [ "$package" = npm ] && command -v npm >/dev/null; then state=installed; fi
         [ "$state" = installed ] || printf ' %s' "$package"
     done
 }
@@ -87,17 +87,18 @@ install_optional() {
     fi
 }
 
+code=0
+case " $* " in *" build "*) need_program "cmake 4.4 or later (tools/toolchain.sh can)" cmake ;; esac
 if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
-    code=0
     case " $* " in *" build "*)
-        need_program "cmake 3.25 or later" cmake
         need_program pkg-config "${PKG_CONFIG:-pkg-config}" pkgconf
-        need_program "a C compiler (gcc or clang)" "${CC:-cc}" gcc clang
+        need_program "a C compiler (GCC 16 or Clang 22)" "${CC:-cc}" gcc clang
         ;;
     esac
     case " $* " in *" demo "*) need_program "the program sqlite3" sqlite3 ;; esac
     exit "$code"
 fi
+[ "$code" = 0 ] || exit "$code"
 
 # Optional packages that were declined or failed. They are tried again after a day, or after `make clean`.
 given_up=${DEPS_FOLDER:-build}/not-installed.txt

@@ -17,6 +17,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+PROGRAM = "clang-tidy-22"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "drover/tidy"
 
 
@@ -37,8 +38,8 @@ class Tidy:
     def __init__(self, build: str, states: str) -> None:
         self.build, self.begun = Path(build).resolve(), time.time()
         extra = ["-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={states}"]
-        self.command = ["clang-tidy", "--quiet", "-p", build, *(f"--extra-arg={word}" for word in extra)]
-        self.version = subprocess.check_output(["clang-tidy", "--version"], text=True)
+        self.command = [PROGRAM, "--quiet", "-p", build, *(f"--extra-arg={word}" for word in extra)]
+        self.version = subprocess.check_output([PROGRAM, "--version"], text=True)
         entries = json.loads(Path(build, "compile_commands.json").read_text())
         self.compilers = {Path(entry["file"]).resolve(): shlex.split(entry["command"]) for entry in entries}
 

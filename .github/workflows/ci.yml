@@ -33,7 +33,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      # For conda-forge's servers and actionlint.
+      # For the compiler and the other tools that Debian has too old, and for conda-forge's servers.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

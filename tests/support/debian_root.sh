@@ -34,6 +34,14 @@ make_root() { # make_root RELEASE FOLDER
     fi
 }
 
+# lend_micromamba FOLDER: for tools/toolchain.sh, with the authorities that this machine trusts for downloads.
+lend_micromamba() {
+    program=$(command -v micromamba) || skip_all "micromamba is not on PATH"
+    install -D "$program" "$1/usr/local/bin/micromamba"
+    mkdir -p "$1/usr/local/share"
+    [ ! -d /usr/local/share/ca-certificates ] || cp -R /usr/local/share/ca-certificates "$1/usr/local/share"
+}
+
 in_root() { # in_root FOLDER COMMANDS
     env -i http_proxy="${http_proxy:-}" PATH=/usr/local/bin:/usr/bin:/usr/sbin DEBIAN_FRONTEND=noninteractive \
         chroot "$1" sh -exc "$2"

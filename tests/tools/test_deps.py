@@ -3,7 +3,7 @@
 # labels: core no-build
 """tools/deps.sh asks on a terminal before it uses sudo: test_deps.py [BUILD] [NAME...]
 
-PATH has only stand-ins for id, sudo, apt-get and dpkg-query, and a few plain tools, so nothing is installed."""
+PATH has only stand-ins for id, sudo, cmake, apt-get and dpkg-query, and a few plain tools. Nothing is installed."""
 import contextlib
 import fcntl
 import os
@@ -23,6 +23,7 @@ QUESTION = "[y/N]"
 END_OF_INPUT = "\x04"
 STAND_INS = {
     "id": 'echo "$USER_ID"',
+    "cmake": "",
     "sudo": 'echo sudo >>"$SITE/calls"; exec "$@"',
     "dpkg-query": 'test -e "$SITE/missing/$4" || echo installed',
     "apt-get": '''echo apt-get >>"$SITE/calls"
@@ -93,17 +94,17 @@ def command_in(screen):
 def yes_installs_the_packages_that_were_named(machine):
     for keys in ("y\n", "YES\n"):
         (machine.folder / "calls").write_text("")
-        machine.uninstall("cmake", "libpq-dev")
+        machine.uninstall("pkg-config", "libpq-dev")
         question, _ = machine.on_terminal("build", keys=keys)
-        must({"cmake", "libpq-dev", "sudo"} <= set(question.split()) and "gcc" not in question, question)
+        must({"pkg-config", "libpq-dev", "sudo"} <= set(question.split()) and "gcc" not in question, question)
         same((machine.missing(), machine.calls()), (set(), {"sudo", "apt-get"}))
 
 
 def any_other_answer_prints_the_command_and_fails(machine):
-    machine.uninstall("cmake", "libpq-dev")
+    machine.uninstall("pkg-config", "libpq-dev")
     for keys in ("n\n", "\n", "yesterday\n", END_OF_INPUT):
         _, after = machine.on_terminal("build", keys=keys, code=1)
-        same(command_in(after)[-2:], ["cmake", "libpq-dev"])
+        same(command_in(after)[-2:], ["pkg-config", "libpq-dev"])
         same(machine.calls(), set())
 
 
@@ -122,7 +123,7 @@ def the_tests_need_a_library_that_was_declined(machine):
 
 
 def one_question_covers_all_tasks(machine):
-    machine.uninstall("cmake", "sqlite3", "libpq-dev")
+    machine.uninstall("pkg-config", "sqlite3", "libpq-dev")
     question, _ = machine.on_terminal("build", "test", "demo", keys="y\n")
     same(question.split().count("sqlite3"), 1)
     for task in ("build", "test", "demo"):
@@ -130,33 +131,40 @@ def one_question_covers_all_tasks(machine):
 
 
 def the_question_is_shown_when_output_goes_to_a_file(machine):
-    machine.uninstall("cmake")
+    machine.uninstall("pkg-config")
     with open(machine.folder / "log", "w") as log:
         machine.on_terminal("build", keys="y\n", output=log)
     same(machine.missing(), set())
 
 
 def without_a_terminal_it_goes_ahead(machine):
-    machine.uninstall("cmake")
+    machine.uninstall("pkg-config")
     must(QUESTION not in run_command([DEPS, "build"], env=machine.env).stderr, "it asked")
     same((machine.missing(), machine.calls()), (set(), {"sudo", "apt-get"}))
 
 
 def root_is_not_asked_and_needs_no_sudo(machine):
     machine.env["USER_ID"] = "0"
-    machine.uninstall("cmake")
+    machine.uninstall("pkg-config")
     machine.on_terminal("build")
     same((machine.missing(), machine.calls()), (set(), {"apt-get"}))
 
 
 def without_sudo_it_only_prints_the_command(machine):
     (machine.bin / "sudo").unlink()
-    machine.uninstall("cmake")
-    same(command_in(machine.on_terminal("build", code=1)[1])[-1], "cmake")
+    machine.uninstall("pkg-config")
+    same(command_in(machine.on_terminal("build", code=1)[1])[-1], "pkg-config")
+
+
+def without_cmake_it_names_the_toolchain_and_installs_nothing(machine):
+    (machine.bin / "cmake").unlink()
+    machine.uninstall("pkg-config")
+    must("tools/toolchain.sh" in machine.on_terminal("build", code=1)[1], "it does not say where CMake comes from")
+    same(machine.calls(), set())
 
 
 def only_the_large_tests_need_a_browser(machine):
-    large = {"chromium", "nodejs", "clang", "debootstrap"}
+    large = {"chromium", "clang-22", "debootstrap"}
     machine.uninstall("postgresql", *large)
     run_command([DEPS, "build", "test"], env=machine.env)
     same(machine.missing(), large)
@@ -177,4 +185,5 @@ if __name__ == "__main__":
         no_goes_on_without_optional_libraries_and_is_remembered, the_tests_need_a_library_that_was_declined,
         one_question_covers_all_tasks, the_question_is_shown_when_output_goes_to_a_file,
         without_a_terminal_it_goes_ahead, root_is_not_asked_and_needs_no_sudo,
-        without_sudo_it_only_prints_the_command, only_the_large_tests_need_a_browser], open_machine))
+        without_sudo_it_only_prints_the_command, without_cmake_it_names_the_toolchain_and_installs_nothing,
+        only_the_large_tests_need_a_browser], open_machine))

@@ -23,11 +23,13 @@ mount -t proc proc "$root/proc"
 print_first_use >"$root/srv/first-use.sh"
 
 commit_working_tree "$root/srv/drover.git"
-inside 'apt-get install -qy --no-install-recommends git make
+lend_micromamba "$root"
+inside 'apt-get install -qy --no-install-recommends git make ca-certificates
     git clone -q file:///srv/drover.git /srv/drover
+    /srv/drover/tools/toolchain.sh gcc cmake
     GZIP_LEVEL=1 make -C /srv/drover package portable install DESTDIR=/srv/staged'
 find "$root/srv/drover" \( -name '*.deb' -o -name 'drover-*.tar.gz' \) -exec mv -t "$root/tmp" {} +
-rm -rf "$root/srv/drover"
+rm -rf "$root/srv/drover" "$root/usr/local/lib/toolchain" "$root"/usr/local/bin/*
 
 lend_sqlite "$root"
 inside 'tar -C /opt -xf /tmp/drover-*.tar.gz; ln -s /opt/drover-*/bin/drover /usr/local/bin

@@ -32,7 +32,10 @@ in_stage() { # in_stage COMMAND...: a user without a group gets the one of its p
 
 copy() { # copy [--from=STAGE] PATTERN FOLDER
     from=$ROOTS/context
-    case $1 in --from=*) from=$ROOTS/${1#*=} && shift ;; esac
+    case $1 in
+    --from=mambaorg/micromamba:*) lend_micromamba "$root" && return ;; # this machine's stands in for the image's
+    --from=*) from=$ROOTS/${1#*=} && shift ;;
+    esac
     case $#:$2 in
     2:/*/) to=$root$2 ;;
     2:*/ | 2:.) to=$root$folder/$2 ;;

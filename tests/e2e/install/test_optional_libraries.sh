@@ -150,7 +150,7 @@ test_libraries_that_must_be_there() {
 fake_apt() {
     rm -rf "${work:?}/bin" "$work/deps"
     mkdir "$work/bin"
-    for program in find grep mkdir mktemp rm sed tail; do ln -s "$(command -v $program)" "$work/bin"; done
+    for program in cmake find grep mkdir mktemp rm sed tail; do ln -s "$(command -v $program)" "$work/bin"; done
     echo " $2 " >"$work/missing"
     : >"$work/calls"
     printf '#!/bin/sh\necho %s\n' "$1" >"$work/bin/id"
@@ -171,7 +171,7 @@ SCRIPT
 deps() { env -u CC -u PKG_CONFIG PATH="$work/bin" DEPS_FOLDER="$work/deps" tools/deps.sh "$@"; }
 
 test_deps() {
-    fake_apt 0 "cmake libraft-dev libpq-dev" libraft-dev
+    fake_apt 0 "pkg-config libraft-dev libpq-dev" libraft-dev
     check "an optional package that apt lacks" ends 0 deps build
     check "the others are installed" grep -qx " libraft-dev " "$work/missing"
     : >"$work/calls"
@@ -184,7 +184,7 @@ test_deps() {
     check "an optional package, not root" ends 0 deps build
     fake_apt 1000 libjansson-dev none
     check "a required package, not root" ends 1 deps build
-    rm "$work/bin/apt-get" "$work/bin/dpkg-query"
+    rm "$work/bin/apt-get" "$work/bin/dpkg-query" "$work/bin/cmake"
     check "no apt, no tools" ends 1 deps build
     check "the tools are named" names cmake pkg-config compiler
     for program in cmake pkg-config cc; do ln -s "$(command -v $program)" "$work/bin"; done
