@@ -38,6 +38,8 @@ class Tidy:
     def __init__(self, build: str, states: str) -> None:
         self.build, self.begun = Path(build).resolve(), time.time()
         extra = ["-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={states}"]
+        # The analyser knows only the older form of va_start, and would take every va_list for uninitialised.
+        extra += ["-D__builtin_c23_va_start(list,...)=__builtin_va_start(list,0)"]
         self.command = [PROGRAM, "--quiet", "-p", build, *(f"--extra-arg={word}" for word in extra)]
         self.version = subprocess.check_output([PROGRAM, "--version"], text=True)
         entries = json.loads(Path(build, "compile_commands.json").read_text())

@@ -92,6 +92,7 @@ static bool read_range(const struct field *f, const char **at, uint64_t *bits)
         return false;
     }
     for (int n = first; n <= last; n += step) {
+        // NOLINTNEXTLINE(clang-analyzer-core.BitwiseShift): no field has a value above 59
         *bits |= UINT64_C(1) << (f->words == weekdays ? n % 7 : n);
     }
     return true;

@@ -90,6 +90,7 @@ static bool parse_clock(const char *text, struct at_time *out)
     int hour = 0;
     int minute = 0;
     int used = 0;
+    // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): two digits fit
     if (sscanf(text, "%2d:%2d%n", &hour, &minute, &used) != 2 || text[used] != '\0' || hour < 0 ||
         hour > 23 || minute < 0 || minute > 59) {
         return false;

@@ -72,6 +72,7 @@ void manticore_folder_remove(struct manticore_store *s, const char *name, struct
     rewinddir(folder);
     while (is_unused && (file = readdir(folder)) != NULL) {
         if (is_leftover(file->d_name)) {
+            // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): dirfd cannot fail here
             (void)unlinkat(dirfd(folder), file->d_name, 0);
         }
     }

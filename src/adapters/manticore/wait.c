@@ -146,7 +146,8 @@ static double seconds_of(const char *text)
 {
     double n = 0;
     char unit[4] = "";
-    int got = sscanf(text, "%lf%3s", &n, unit); /* NOLINT(cert-err34-c) */
+    // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion)
+    int got = sscanf(text, "%lf%3s", &n, unit);
     if (got < 1) {
         return 0;
     }

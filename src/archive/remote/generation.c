@@ -74,6 +74,7 @@ static int64_t scan_folder(const char *folder, int64_t kept_from)
         }
         highest = generation > highest ? generation : highest;
         if (generation < kept_from) {
+            // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): dirfd cannot fail here
             (void)unlinkat(dirfd(dir), entry->d_name, 0);
         }
     }

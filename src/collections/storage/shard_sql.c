@@ -454,7 +454,7 @@ static enum dr_code read_page(struct dr_sqldb *db, const char *name, const struc
                               bool is_first, uint32_t limit, struct page *p, struct dr_err *err)
 {
     struct dr_value param[2] = {blob_of(is_first ? &q->key : &p->last), int_of(limit)};
-    const char *where = "";
+    const char *where = NULL;
     const char *doc = "doc";
     switch (q->ask) {
     case SHARD_ONE:

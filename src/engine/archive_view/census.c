@@ -3,6 +3,7 @@
  */
 #include "engine/archive_view/census.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -116,6 +117,7 @@ static size_t choose(const struct dr_census *c, struct dr_remote_folder **folder
                      const json_t *state)
 {
     const json_t *damaged = json_object_get(state, "damaged");
+    assert(c->count > 0);
     size_t next = (size_t)dr_json_get_integer(state, "next") % c->count;
     for (uint64_t objects = 0; objects < OBJECTS_MAX && !folder[next]->is_wanted;) {
         folder[next]->is_wanted = true;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the tables whose rows refer to held rows, on any level, and writes a condition for each.
  * Runs on the connection's thread. */
+#include <assert.h>
 #include <string.h>
 
 #include "base/array.h"
@@ -250,6 +251,7 @@ static bool is_same_rows(const struct dr_legal_hold *a, const struct dr_legal_ho
 static void add_later(struct dr_legal_hold *hold, const struct dr_legal_hold *child,
                       struct dr_legal_hold **before)
 {
+    assert(hold != NULL);
     bool is_again = false;
     struct dr_legal_hold *last = hold;
     for (struct dr_legal_hold *e = hold; e != NULL; last = e, e = e->next_child) {

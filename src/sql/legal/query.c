@@ -71,6 +71,7 @@ const char *hold_tighten(const struct dr_legal_hold *hold, const char *text, str
         if (name != NULL && name != from && dr_sql_token_is(t, "= in") && t.at[1] != '>') {
             dr_str_addf(buffer, " IS NOT NULL AND %.*s", (int)(from - name), name);
         }
+        // NOLINTNEXTLINE(clang-analyzer-core.NullPointerArithm): both point into `text`
         dr_str_addn(buffer, from, (size_t)(t.at - from) + t.len);
         if (dr_sql_token_is(t, "( and or where") && !dr_sql_token_is(last, "position")) {
             name = t.at + t.len;

@@ -8,6 +8,7 @@
  * old values in memory. */
 #include "sql/rows/update.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -277,6 +278,7 @@ static const char *name_key_range(struct dr_sql_script *x, const struct dr_sql_u
             high = key->i;
         }
     }
+    assert(u->count > 0);
     const uint64_t width = (uint64_t)(high - low) + 1;
     if (width / u->count >= NUMBERS_PER_ROW_MAX) {
         return NULL;

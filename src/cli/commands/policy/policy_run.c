@@ -390,7 +390,7 @@ static enum dr_code end_interrupted(struct session *s, struct dr_err *err)
     halt_runs(s);
     DR_JSON_EACH (one, s->progress.active) {
         const int64_t op_id = dr_json_get_integer(one, "operation");
-        struct dr_op op;
+        struct dr_op op = {0};
         if (op_id == 0 || !is_mine(s, dr_json_get_integer(one, "run"))) {
             continue;
         }

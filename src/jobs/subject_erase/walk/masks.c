@@ -50,8 +50,9 @@ static json_t *resolve(struct subject_search *s, const struct subject_site *site
             is_template = true;
             field = find_field(s, site, source, path);
         }
-        if (field == NULL || (is_template && (source == site->place || site->is_person) &&
-                              json_object_get(site->place->mask, field) != NULL)) {
+        const bool is_masked = field != NULL && json_object_get(site->place->mask, field) != NULL;
+        const bool is_of_own_item = source == site->place || site->is_person;
+        if (field == NULL || (is_template && is_of_own_item && is_masked)) {
             subject_fail(s, DR_INPUT,
                          "%s: a mask cannot use {%s}; use a field of %s that is not masked, or the "
                          "value by which it is found",
