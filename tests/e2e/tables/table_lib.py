@@ -83,7 +83,8 @@ class Drover:
         if code != DONE:
             return []
         steps = json.loads(out)
-        with contextlib.closing(sqlite3.connect(f"file:{self.data}/queue.db?mode=ro", SECONDS_MAX, uri=True)) as db:
+        queue = f"file:{self.data}/queue.db?mode=ro"
+        with contextlib.closing(sqlite3.connect(queue, timeout=SECONDS_MAX, uri=True)) as db:
             commands = dict(db.execute("SELECT id, query FROM steps WHERE op_id = ?", (op,)))
         return [dict(step, verb=verb_of(commands[step["id"]])) for step in steps]
 
