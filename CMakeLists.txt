@@ -48,6 +48,10 @@ string(REPLACE "-DNDEBUG" "" CMAKE_C_FLAGS_RELWITHDEBINFO "${CMAKE_C_FLAGS_RELWI
 string(REPLACE "-DNDEBUG" "" CMAKE_C_FLAGS_RELEASE "${CMAKE_C_FLAGS_RELEASE}")
 
 add_compile_options(-pipe -fstack-protector-strong)
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
+    # Otherwise {0} clears only a union's first member. protobuf-c's messages would then hold pointers that it frees.
+    add_compile_options(-fzero-init-padding-bits=all)
+endif()
 # The search for warnings takes a tenth of the build, so only builds for work on the code pay for it.
 if(DROVER_WERROR OR DROVER_TESTS OR DROVER_FUZZ OR CMAKE_BUILD_TYPE STREQUAL "Debug")
     add_compile_options(-Wall -Wextra -Wconversion -Wshadow -Wvla -Wformat=2 -Wno-format-nonliteral
