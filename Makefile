@@ -48,6 +48,7 @@ quick:
 # Before every submission: what usually fails in CI, in at most ten minutes. It takes BASE too.
 preflight:
 	@tools/deps.sh build test check
+	@tests/support/conda.sh install drivers
 	@failed=0; tools/check.sh --changed $(BASE) || failed=1; tests/run.sh preflight || failed=1; \
 		tools/reference.py --check build/core/drover || failed=1; exit $$failed
 

@@ -11,7 +11,7 @@ set -eu
 want=""
 optional=""
 libraries="libhiredis-dev libmicrohttpd-dev libmongoc-dev libssl-dev libmariadb-dev libpq-dev libcurl4-openssl-dev libexpat1-dev libraft-dev libuv1-dev libgrpc-dev libprotobuf-c-dev protobuf-c-compiler"
-for_tests="ninja-build mold libcmocka-dev libfaketime sqlite3 jq python3 python3-yaml python3-jsonschema redis-server redis-tools curl mariadb-server mariadb-client postgresql postgresql-client openssl iproute2 git"
+for_tests="ninja-build mold libcmocka-dev libfaketime sqlite3 jq python3 python3-yaml redis-server redis-tools curl mariadb-server mariadb-client postgresql postgresql-client openssl iproute2 git"
 clang="clang-22 libclang-rt-22-dev"
 case $(cat /etc/debian_version 2>/dev/null) in
 12*) repack=postgresql-15-repack ;;

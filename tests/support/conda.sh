@@ -22,7 +22,7 @@ minio minio-server=2025.01 minio-client
 postgres postgresql=18
 kubernetes kubernetes-server=1.34 kubernetes-helm=4 etcd=3.4
 opensearch opensearch=3.5
-drivers django=6 psycopg2=2.9 mysqlclient=2.2 pymysql=1 pyyaml=6 python=3.14
+drivers django=6 psycopg2=2.9 mysqlclient=2.2 pymysql=1 pyyaml=6 jsonschema=4 python=3.14
 linters mypy=1.20 flake8=7 python=3.14
 actionlint actionlint=1.7'
 # Only for `make soak` and `make bench`, and installed only by name.

@@ -12,12 +12,14 @@ import sys
 import tempfile
 
 import paths
-import debian_libraries  # noqa: F401
-import jsonschema
-import yaml
+import drivers
 from page import PATHS, ROOT, Page
 from pages.jobs import REFUSED, WITHOUT_EXAMPLE
 from harness import INPUT, attempt, choose, finish, run_drover
+
+drivers.enter("the JSON Schemas")
+import jsonschema  # noqa: E402
+import yaml  # noqa: E402
 
 UNKNOWN = "????????"
 COMMANDS = {"job": ["plan"], "config": ["alerts", "rules", "--config"], "policies": ["policy", "check"],

@@ -15,14 +15,10 @@ import urllib.parse
 import paths  # noqa: F401
 import drivers
 from draft_site import without_reviews
-from harness import IS_LONG, REFUSED, UNHEALTHY, case, run_cases, run_drover, skip_suite_if
+from harness import IS_LONG, REFUSED, UNHEALTHY, case, run_cases, run_drover
 from sql_site import Site
 
-PYTHON, WHY_NOT = drivers.find_python()
-skip_suite_if(WHY_NOT, "erasures among Django's models")
-if not os.path.samefile(sys.executable, PYTHON):
-    os.execv(PYTHON, [PYTHON, *sys.argv])
-
+drivers.enter("erasures among Django's models")
 import django  # noqa: E402
 from django.apps import AppConfig  # noqa: E402
 from django.apps.registry import Apps  # noqa: E402
