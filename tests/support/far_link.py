@@ -33,7 +33,8 @@ def carry(listener, port, one_way_s):
 def far_port(port, round_trip_ms):
     """Yields a port that leads to `port`."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
-        relay = multiprocessing.Process(target=carry, args=(listener, port, round_trip_ms / 2000), daemon=True)
+        forking = multiprocessing.get_context("fork")  # any other way would run the suite again
+        relay = forking.Process(target=carry, args=(listener, port, round_trip_ms / 2000), daemon=True)
         relay.start()
         try:
             yield listener.getsockname()[1]
