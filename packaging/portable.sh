@@ -44,6 +44,13 @@ add_glibc() {
     done
 }
 
+# A newer compiler may also have pointed the library's name at a version of its own, beside Debian's.
+bundle_library() { # bundle_library PATH
+    packaged=$(dpkg-query --search "$1.*" 2>/dev/null | sed -n 's/^[^ ]*: //p' | head -n 1)
+    cp -L "${packaged:-$1}" "lib/${1##*/}"
+    realpath "${packaged:-$1}" >>"$work/bundled"
+}
+
 add_libraries() {
     mkdir lib/sasl2 # stays empty, so that the machine's plugins are not loaded
     bundle lib/ossl-modules "$system"/ossl-modules/legacy.so
@@ -53,7 +60,7 @@ add_libraries() {
         -exec env LD_LIBRARY_PATH="$system" ldd {} + >"$work/needed"
     ! grep 'not found' "$work/needed" || die "a library is missing on this machine"
     awk '$2 == "=>" { print $3 }' "$work/needed" | sort -u | while read -r library; do
-        [ -e "glibc/${library##*/}" ] || bundle lib "$library"
+        [ -e "glibc/${library##*/}" ] || bundle_library "$library"
     done
 }
 
