@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each application has a database and a twin, which is cleaned without drover. In the end the two must be equal,
 and after the rollbacks each database must be as it was."""
+import os
 import pathlib
 import re
 import shlex
 
 import drivers
+import samples
 import servers
 from harness import must, same
 from page import ROOT
@@ -86,7 +88,16 @@ def prepare(host):
                      lambda db: host.run(f"{django} clean {db}"))
 
 
+def serve(host):
+    host.db.sql(samples.SHOP)
+    os.environ.update(DROVER_TOKEN="t" * 32, PYTHONPATH=str(ROOT / "clients"))
+    host.write("tokens", f"operate:airflow:{os.environ['DROVER_TOKEN']}\n")
+    host.daemon("drover serve --tokens tokens")
+
+
 def check(host):
+    same([(found["status"], found["items"]["undone"]) for found in host.operations()
+          if found["target"] == "public.sessions"], [("rolled back", 50)])
     for name, before in host.before.items():
         rows = rows_of(host, name)
         must(rows != before, f"nothing was deleted in {name}")
