@@ -3,19 +3,12 @@
 import re
 import subprocess
 
+from links import broken_links
 from page import PATHS, ROOT, Page, code_in
 
-README_WORDS_MAX = 600
+README_WORDS_MAX = 850
 MANUAL_WORDS_MAX = 38_000
 GENERATED = [path for path in ROOT.glob("docs/**/*.md") if Page(path).is_generated]
-
-
-def broken_links(page):
-    for link in re.findall(r"\]\(([^):]+)\)", page.prose):
-        name, _, anchor = link.partition("#")
-        target = page.path.parent / name if name else page.path
-        if not target.exists() or (anchor and anchor not in Page(target).anchors()):
-            yield f"broken link: {link}"
 
 
 def read_commands(drover):

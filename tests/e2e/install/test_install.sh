@@ -56,6 +56,11 @@ for page in usr/share/man/man1/*; do
     same "$page has examples" "$(zgrep -A 1 '^.SH EXAMPLES' "$page" | tail -n 1)" .TP
 done
 
+expect 0 "the installed manual has no dead link" -- python3 -B "$root/tests/docs/links.py" usr/share/doc/drover
+rm usr/share/doc/drover/clients/drover_table.py
+expect 1 "a missing target is found" "drover_table.py" -- python3 -B "$root/tests/docs/links.py" usr/share/doc/drover
+dpkg-deb -x debs/drover_*.deb .
+
 expect 0 "install with DESTDIR" -- env DESTDIR="$top/staged" cmake --install "$build" --prefix /usr
 files() { (cd "$1" && find usr -type f ! -name copyright | sed 's/\.gz$//' | sort); }
 same "it installs the packages' files" "$(files staged)" "$(files .)"
