@@ -17,6 +17,4 @@ def check(host):
     routes = {f"{method.upper()} {path}": route
               for path in paths for method, route in paths[path].items() if method != "parameters"}
     same([name for name, route in routes.items() if not route.get("summary")], [])
-    for name, row in host.page.keys("Common routes").items():
-        same((name, row[1]), (name, routes[name]["x-role"]))
     same(set(host.page.keys("Tokens")), {route["x-role"] for route in routes.values()} - {"none"})

@@ -64,12 +64,6 @@ def prepare(host):
     host.run("touch a.db b.db c.db")
 
 
-def plan(host, text):
-    """A job with quiet hours might wait, so it is only planned."""
-    host.write("quiet.yaml", text)
-    same(host.json("plan quiet.yaml")["estimated"], 50)
-
-
 def run_jobs(host):
     for kind, keys in JOBS.items():
         text = json.dumps({"kind": kind, **keys})

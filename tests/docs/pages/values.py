@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A sharded table, statistics, and the list that an example reads."""
+"""A sharded table, statistics, and lists of names on standard input."""
 import samples
 from harness import same
 
@@ -11,5 +11,6 @@ def prepare(host):
 
 
 def check(host):
+    host.run("drover redis purge-stats --url redis://stats --service - --allow-scan --yes <closed.txt")
     same(host.redis("DBSIZE"), ["0"])
     same(host.run("seq 3 | drover table route orders -"), host.run("drover table route orders 1 2 3"))
