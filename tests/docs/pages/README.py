@@ -52,16 +52,23 @@ def pattern_of(shown):
     return "".join(r"(?:.*\n)+" if line == "..." else in_line(line) + "\n" for line in shown.splitlines())
 
 
+def play(command, shown):
+    """Runs the command and compares the whole screen."""
+    answer = re.search(f"{QUESTION}(.*)", shown)
+    screen = run_on_terminal(command, answer and answer[1])
+    must(re.fullmatch(pattern_of(shown), screen), f"it printed:\n{screen}")
+
+
 def terminal(host, text):
-    """Runs the command and compares the whole screen. Then runs the undo that the screen offers."""
-    command, shown = re.fullmatch(r"\$ ((?:.*\\\n)*.*)\n((?s:.*))", text).groups()
+    """Runs the statement, and then the undo that its screen offers."""
+    statement, undo = re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", text, re.M)
     before = host.db.sql(DIGEST)
-    host.output = run_on_terminal(command, re.search(f"{QUESTION}(.*)", shown)[1])
-    must(re.fullmatch(pattern_of(shown), host.output), f"it printed:\n{host.output}")
-    deleted, total = (int(n.replace(",", "")) for n in re.search(r"([\d,]+) of about ([\d,]+)", shown).groups())
+    play(*statement)
+    deleted = int(re.search(r"deletes ([\d,]+)", statement[1])[1].replace(",", ""))
     same(host.run("psql postgres://app@db/shop -Atc \"SELECT count(*), min(created) > now() - interval '90 days' "
-                  "FROM events\"").strip(), f"{total - deleted}|t")
-    host.run(re.search("undo until .*: (.*)", shown)[1])
+                  "FROM events\"").strip(), f"{250000 - deleted}|t")
+    same(undo[0], re.search("undo until .*: (.*)", statement[1])[1])
+    play(*undo)
     same(host.db.sql(DIGEST), before)
     samples.app_db(host)
     host.run("drover sql purge --url sqlite:app.db --table sessions --where 'id <= 500' --yes")
