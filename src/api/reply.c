@@ -102,17 +102,17 @@ static void name_field(const struct dr_err_place *place, char *buf, size_t buf_b
 }
 
 static void fail_at(struct dr_call *c, unsigned status, const char *code, const char *message,
-                    const struct dr_err_place *place)
+                    const struct dr_err *details)
 {
     char field[API_FIELD_BYTES] = "";
     char shown[DR_ERR_BYTES];
     message = dr_secret_hide(message, strlen(message), shown, sizeof shown);
     if (c->is_catalog) {
-        dr_rest_fail_early(c, status, code, message, place);
+        dr_rest_fail_early(c, status, code, message, &details->place);
         return;
     }
     if (status == MHD_HTTP_BAD_REQUEST) {
-        name_field(place, field, sizeof field);
+        name_field(&details->place, field, sizeof field);
     }
     json_t *error = json_pack("{s:s, s:s}", "code", code, "message", message);
     if (error == NULL) { /* the message may quote a name that is not UTF-8 */
@@ -120,6 +120,10 @@ static void fail_at(struct dr_call *c, unsigned status, const char *code, const 
     }
     if (error != NULL && field[0] != '\0') {
         (void)json_object_set_new(error, "field", json_string(field));
+    }
+    json_t *cited = dr_cited_to_json(&details->cited);
+    if (cited != NULL) {
+        (void)json_object_set_new(error, "job_keys", cited);
     }
     if (c->refusals != NULL) {
         (void)json_object_set(error, "refusals", c->refusals);
@@ -132,8 +136,8 @@ static void fail_at(struct dr_call *c, unsigned status, const char *code, const 
 
 void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const char *message)
 {
-    static const struct dr_err_place nowhere;
-    fail_at(c, status, code, message, &nowhere);
+    static const struct dr_err no_details;
+    fail_at(c, status, code, message, &no_details);
 }
 
 void dr_call_fail_err(struct dr_call *c, enum dr_code code, const struct dr_err *err)
@@ -148,7 +152,7 @@ void dr_call_fail_err(struct dr_call *c, enum dr_code code, const struct dr_err 
         err = &whole;
     }
     const char *message = err->msg[0] != '\0' ? err->msg : dr_code_text(code);
-    fail_at(c, status, dr_code_name(code), message, &err->place);
+    fail_at(c, status, dr_code_name(code), message, err);
 }
 
 /* Not const only because the library's parameter is not; nobody writes to it. */

@@ -96,6 +96,7 @@ void dr_err_clear(struct dr_err *err)
     err->code = DR_OK;
     err->consent = 0;
     err->msg[0] = '\0';
+    err->cited.keys[0] = '\0';
     err->withheld.text[0] = '\0';
     clear_place(&err->place);
 }
@@ -112,15 +113,17 @@ static void format_subject(struct dr_err_place *place, const char *fmt, size_t f
     memcpy(head, fmt, fmt_bytes);
     head[fmt_bytes] = '\0';
     (void)dr_secret_vformat(place->subject, sizeof place->subject, head, args);
+    dr_cited_take(&(struct dr_cited_keys){0}, place->subject);
 }
 
-/* Makes an error that has a message and perhaps a subject. Callers copy it to `err` afterwards,
- * because an argument may be the old message of that same `err`. */
+/* Makes an error with a message, its cited keys and its subject. Callers copy it to `err`
+ * afterwards, because an argument may be the old message of that same `err`. */
 DR_PRINTF(3, 0)
 static void make_error(struct dr_err *made, enum dr_code code, const char *fmt, va_list args)
 {
     *made = (struct dr_err){.code = code};
     (void)dr_secret_vformat(made->msg, sizeof made->msg, fmt, args);
+    dr_cited_take(&made->cited, made->msg);
     const char *colon = strstr(fmt, ": ");
     if (colon != NULL) {
         format_subject(&made->place, fmt, (size_t)(colon - fmt), args);
@@ -161,6 +164,7 @@ enum dr_code dr_fail_from(struct dr_err *err, enum dr_code code, const struct dr
     if (begins_with_cause) {
         made.place = cause->place;
     }
+    dr_cited_add_all(&made.cited, &cause->cited);
     made.withheld = cause->withheld;
     *err = made;
     return code;
@@ -204,6 +208,7 @@ void dr_wrap(struct dr_err *err, const char *fmt, ...)
             return;
         }
     }
+    dr_cited_take(&err->cited, text);
     memcpy(err->msg, text, sizeof text);
     err->place = place;
 }

@@ -9,6 +9,8 @@
 #include <stdarg.h>
 #include <stddef.h>
 
+#include "base/cited.h"
+
 #define DR_MUST __attribute__((warn_unused_result))
 #define DR_PRINTF(fmt, args) __attribute__((format(printf, fmt, args)))
 #define DR_UNUSED __attribute__((unused))
@@ -81,6 +83,7 @@ struct dr_err {
     char msg[DR_ERR_BYTES]; /* always NUL-terminated; "" when code is DR_OK */
     unsigned consent;       /* the option that lifts this refusal (data/consent.h), or 0 */
     struct dr_err_place place;
+    struct dr_cited_keys cited;
     struct dr_err_withheld withheld;
 };
 
@@ -96,11 +99,11 @@ void dr_err_clear(struct dr_err *err);
 /* Sets code and message, and returns the code. `err` may be NULL. */
 enum dr_code dr_fail(struct dr_err *err, enum dr_code code, const char *fmt, ...) DR_PRINTF(3, 4);
 
-/* Fails with the message, the place and the withheld text of `cause`, but without its consent. */
+/* Fails with all that `cause` says, but without its consent. */
 enum dr_code dr_fail_as(struct dr_err *err, enum dr_code code, const struct dr_err *cause);
 
-/* Like dr_fail, for a message that has cause->msg as an argument. Keeps the cause's withheld text,
- * and also its place if its message comes first. `cause` may be `err`. */
+/* Like dr_fail, for a message that has cause->msg as an argument. Keeps the cause's cited keys and
+ * withheld text, and also its place if its message comes first. `cause` may be `err`. */
 enum dr_code dr_fail_from(struct dr_err *err, enum dr_code code, const struct dr_err *cause,
                           const char *fmt, ...) DR_PRINTF(4, 5);
 

@@ -68,8 +68,10 @@ bool dr_redact_reveal(struct dr_err *err)
         return false;
     }
     const struct dr_err_place place = err->place;
+    const struct dr_cited_keys cited = err->cited;
     (void)dr_fail(err, err->code, "%.*s%s%s", (int)(at - err->msg), err->msg, err->withheld.text,
                   at + strlen(placeholder));
     err->place = place;
+    err->cited = cited;
     return true;
 }

@@ -94,8 +94,7 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
         if (!may_quote_rows) {
             (void)dr_redact_reveal(&err);
         }
-        dr_cli_print_failure(&c, rc, err.msg[0] != '\0' ? err.msg : dr_code_text(rc),
-                             is_json_asked(argc, argv));
+        dr_cli_print_failure(&c, rc, &err, is_json_asked(argc, argv));
     }
     if (dr_policy_has_stragglers()) {
         _exit((int)flush_output((enum dr_exit)exit_code));

@@ -88,7 +88,7 @@ enum dr_code dr_age_choose_type(const struct dr_age *age, const char *location, 
                    ? DR_OK
                    : dr_fail(err, DR_REFUSED,
                              "%s holds %s, not %s; correct or leave out "
-                             "\"older_than.type\"",
+                             "‹older_than.type›",
                              location, list_seen(seen, buf), types[age->type].words);
     }
     for (enum dr_time_type t = DR_TIME_DATE; t < DR_TIME_TYPES; t++) {
@@ -97,7 +97,7 @@ enum dr_code dr_age_choose_type(const struct dr_age *age, const char *location, 
     return *out != DR_TIME_UNKNOWN || seen == 0
                ? DR_OK
                : dr_fail(err, DR_REFUSED,
-                         "%s holds %s, so it is not clear how to read it; set \"older_than.type\" "
+                         "%s holds %s, so it is not clear how to read it; set ‹older_than.type› "
                          "to %s. Values in another form will stay",
                          location, list_seen(seen, buf),
                          times == 0 ? "seconds, milliseconds, microseconds, nanoseconds or julian"

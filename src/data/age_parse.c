@@ -365,7 +365,7 @@ static void refuse_separate(struct dr_jr *jr)
     const json_t *value = NULL;
     if (dr_jr_any(jr, "field", false, &value) || dr_jr_any(jr, "field_type", false, &value)) {
         jr->rc = dr_fail(jr->err, DR_INPUT,
-                         "%s: \"field\" and \"field_type\" go with an \"older_than\" that is only "
+                         "%s: ‹field› and ‹field_type› go with an ‹older_than› that is only "
                          "an age, such as \"30d\"",
                          jr->path);
     }

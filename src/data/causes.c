@@ -53,6 +53,7 @@ void dr_causes_add(struct dr_causes *causes, const struct dr_err *why, const cha
         .consent = why->consent,
         .message = why->msg,
         .brief = brief,
+        .cited = why->cited,
         .withheld = &why->withheld,
     };
     append(causes, cause, NULL);
@@ -91,6 +92,9 @@ enum dr_code dr_causes_raise(const struct dr_causes *causes, struct dr_err *err)
         return DR_OK;
     }
     (void)dr_fail(err, first->code, "%s", first->message);
+    if (err != NULL) {
+        err->cited = first->cited;
+    }
     (void)dr_withhold_from(err, first->withheld, first->code);
     return dr_needs_consent(err, first->consent, first->code);
 }

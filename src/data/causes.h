@@ -20,6 +20,7 @@ struct dr_refusal_cause {
     unsigned consent; /* as in struct dr_err */
     const char *message;
     const char *brief; /* the message without the remedy that its consent implies, or all of it */
+    struct dr_cited_keys cited;
     const struct dr_err_withheld *withheld; /* as in struct dr_err, or NULL */
 };
 

@@ -74,7 +74,8 @@ void dr_warnings_add(struct dr_warnings *list, const struct dr_warning *w)
                                         .text = keep(list->arena, w->text),
                                         .collection = keep(list->arena, w->collection),
                                         .accept = keep(list->arena, w->accept),
-                                        .policy = keep(list->arena, w->policy)};
+                                        .policy = keep(list->arena, w->policy),
+                                        .cited = w->cited};
         append(list, dr_arena_memdup(list->arena, &copy, sizeof copy));
     }
 }
@@ -86,21 +87,22 @@ void dr_warnings_add_all(struct dr_warnings *list, const struct dr_warnings *fro
     }
 }
 
-struct dr_warning *dr_warn(struct dr_warnings *list, enum dr_warning_code code, const char *fmt,
-                           ...)
+DR_PRINTF(3, 0)
+static struct dr_warning *add_once(struct dr_warnings *list, struct dr_warning added,
+                                   const char *fmt, va_list args)
 {
     char text[TEXT_BYTES];
     if (list == NULL) {
         return NULL;
     }
-    va_list args;
-    va_start(args, fmt);
     (void)dr_secret_vformat(text, sizeof text, fmt, args);
-    va_end(args);
+    dr_cited_take(&added.cited, text);
     make_valid(text);
-    const bool is_full = list->count >= WARNINGS_MAX;
-    const struct dr_warning added = {.code = is_full ? DR_WARN_OTHER : code,
-                                     .text = is_full ? "further warnings are not shown" : text};
+    added.text = text;
+    if (list->count >= WARNINGS_MAX) {
+        added =
+            (struct dr_warning){.code = DR_WARN_OTHER, .text = "further warnings are not shown"};
+    }
     for (struct dr_warning *w = list->first; w != NULL; w = w->next) {
         if (strcmp(w->text, added.text) == 0) {
             return w;
@@ -108,6 +110,25 @@ struct dr_warning *dr_warn(struct dr_warnings *list, enum dr_warning_code code, 
     }
     dr_warnings_add(list, &added);
     return list->last;
+}
+
+struct dr_warning *dr_warn(struct dr_warnings *list, enum dr_warning_code code, const char *fmt,
+                           ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    struct dr_warning *added = add_once(list, (struct dr_warning){.code = code}, fmt, args);
+    va_end(args);
+    return added;
+}
+
+void dr_warn_from(struct dr_warnings *list, enum dr_warning_code code,
+                  const struct dr_cited_keys *cited, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    (void)add_once(list, (struct dr_warning){.code = code, .cited = *cited}, fmt, args);
+    va_end(args);
 }
 
 void dr_warnings_sort(struct dr_warnings *list)
@@ -146,10 +167,10 @@ static json_t *record_json(const struct dr_warning *w)
     static const char *const risks[] = {"loss", "leftover", "service", "none"};
     static const char *const lifetimes[] = {"job", "plan", "run", "undo"};
     const struct dr_warning_type *type = &types[w->code];
-    return json_pack("{s:s, s:s, s:s?, s:s, s:s, s:b, s:s*, s:s*}", "code", type->name, "message",
-                     w->text, "collection", w->collection, "risk", risks[type->risk], "lifetime",
-                     lifetimes[type->lifetime], "hint", w->is_hint, "accept", w->accept, "policy",
-                     w->policy);
+    return json_pack("{s:s, s:s, s:s?, s:s, s:s, s:b, s:s*, s:s*, s:o*}", "code", type->name,
+                     "message", w->text, "collection", w->collection, "risk", risks[type->risk],
+                     "lifetime", lifetimes[type->lifetime], "hint", w->is_hint, "accept", w->accept,
+                     "policy", w->policy, "job_keys", dr_cited_to_json(&w->cited));
 }
 
 json_t *dr_warning_json(enum dr_warning_code code, json_t *text)
@@ -180,12 +201,13 @@ static enum dr_warning_code find_code(const char *name)
 void dr_warnings_add_json(struct dr_warnings *list, const json_t *records)
 {
     DR_JSON_EACH (record, records) {
-        const struct dr_warning w = {.code = find_code(dr_json_get_string(record, "code")),
-                                     .is_hint = dr_json_get_flag(record, "hint"),
-                                     .text = dr_json_get_string(record, "message"),
-                                     .collection = dr_json_get_text(record, "collection"),
-                                     .accept = dr_json_get_text(record, "accept"),
-                                     .policy = dr_json_get_text(record, "policy")};
+        struct dr_warning w = {.code = find_code(dr_json_get_string(record, "code")),
+                               .is_hint = dr_json_get_flag(record, "hint"),
+                               .text = dr_json_get_string(record, "message"),
+                               .collection = dr_json_get_text(record, "collection"),
+                               .accept = dr_json_get_text(record, "accept"),
+                               .policy = dr_json_get_text(record, "policy")};
+        dr_cited_add_json(&w.cited, json_object_get(record, "job_keys"));
         dr_warnings_add(list, &w);
     }
 }

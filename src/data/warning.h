@@ -97,6 +97,7 @@ struct dr_warning {
     const char *collection; /* NULL: it is about the whole job */
     const char *accept;     /* the name by which a person must accept it first, or NULL */
     const char *policy;     /* the policy that it is about, or NULL */
+    struct dr_cited_keys cited;
 };
 
 /* A list lives as long as its arena. A NULL list is empty, and discards what is added. */
@@ -108,6 +109,10 @@ struct dr_warning *dr_warnings_first(const struct dr_warnings *list);
  * thousand, one last record says that there are more. */
 struct dr_warning *dr_warn(struct dr_warnings *list, enum dr_warning_code code, const char *fmt,
                            ...) DR_PRINTF(3, 4);
+/* Like dr_warn, for a sentence that quotes an error or another warning, and keeps its cited keys.
+ */
+void dr_warn_from(struct dr_warnings *list, enum dr_warning_code code,
+                  const struct dr_cited_keys *cited, const char *fmt, ...) DR_PRINTF(4, 5);
 /* Both add copies, without looking for repetitions. */
 void dr_warnings_add(struct dr_warnings *list, const struct dr_warning *w);
 void dr_warnings_add_all(struct dr_warnings *list, const struct dr_warnings *from);
@@ -116,8 +121,8 @@ void dr_warnings_sort(struct dr_warnings *list);
 /* "one; two" in the list's arena, or NULL if the list is empty. */
 const char *dr_warnings_join(const struct dr_warnings *list);
 
-/* [{"code", "message", "collection", "risk", "lifetime", "hint"}], some with "accept" or
- * "policy". */
+/* [{"code", "message", "collection", "risk", "lifetime", "hint"}], some with "accept", "policy"
+ * or "job_keys". */
 json_t *dr_warnings_to_json(const struct dr_warnings *list);
 /* One such record, for a survey that reports in JSON. Releases `text`; NULL if that is NULL. */
 json_t *dr_warning_json(enum dr_warning_code code, json_t *text);

@@ -52,8 +52,8 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *stored,
     }
     DR_JSON_MEMBERS (key, value, stored) {
         if (!dr_is_listed(key, store->holds->keys) && !dr_is_listed(key, from_maps)) {
-            return dr_fail(err, DR_INPUT, "\"%s\" does not apply to %s; a hold there takes: %s",
-                           key, s->shown_url, dr_legal_shown_keys(store->holds));
+            return dr_fail(err, DR_INPUT, "‹%s› does not apply to %s; a hold there takes: %s", key,
+                           s->shown_url, dr_legal_shown_keys(store->holds));
         }
     }
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);

@@ -159,13 +159,16 @@ static void saved_text_reads_like_clean_text(void **state)
 static void messages_name_what_the_user_typed(void **state)
 {
     static const char *const rows[][2] = {
-        {"t: set \"whole_collection\": true", "t: set --allow-all"},
+        {"t: set ‹whole_collection›: true", "t: set --allow-all"},
         {"job: tuning.batch_items_max: no", "--batch-max: no"},
-        {"raise \"max_items\"", "raise --max-items"},
-        {"use \"mode\": \"drop\" or \"key\": [\"a\", \"b\"].",
-         "use --mode drop or --order-by a,b."},
+        {"raise ‹max_items›", "raise --max-items"},
+        {"use ‹mode›: \"drop\" or ‹key›: [\"a\", \"b\"].", "use --mode drop or --order-by a,b."},
+        {"‹mode› and ‹key› differ", "--mode and --order-by differ"},
         {"column \"key\" is missing \"", "column \"key\" is missing \""},
-        {"set \"temp_index\": true", "set \"temp_index\": true"},
+        {"no column \"max_items\"; leave out ‹key›",
+         "no column \"max_items\"; leave out --order-by"},
+        {"the index begins with \"key\"", "the index begins with \"key\""},
+        {"set ‹temp_index›: true", "set \"temp_index\": true"},
     };
     char buf[DR_ERR_BYTES];
     uint32_t used = 0;
@@ -173,8 +176,10 @@ static void messages_name_what_the_user_typed(void **state)
     const struct dr_command *run = dr_command_find((const char *[]){"run"}, 1, &used);
     (void)state;
     for (size_t i = 0; i < COUNT(rows); i++) {
-        assert_string_equal(dr_cli_reword(sql, rows[i][0], buf, sizeof buf), rows[i][1]);
-        assert_string_equal(dr_cli_reword(run, rows[i][0], buf, sizeof buf), rows[i][0]);
+        struct dr_err e = {0};
+        (void)dr_fail(&e, DR_INPUT, "%s", rows[i][0]);
+        assert_string_equal(dr_cli_reword(sql, e.msg, &e.cited, buf, sizeof buf), rows[i][1]);
+        assert_string_equal(dr_cli_reword(run, e.msg, &e.cited, buf, sizeof buf), e.msg);
     }
 }
 

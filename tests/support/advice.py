@@ -40,6 +40,11 @@ def tokens_of(path):
 
 
 def texts_of(tokens):
+    """The string literals as a message shows them, with cited keys in double quotes."""
+    return [re.sub("[‹›]", '"', text) for text in literals_of(tokens)]
+
+
+def literals_of(tokens):
     """The string literals, with neighbours joined as the compiler does."""
     texts, is_joined = [], False
     for token in tokens:

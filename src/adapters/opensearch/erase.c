@@ -124,7 +124,7 @@ enum dr_code search_store_check_undo(void *impl, const struct dr_range *range,
     if (rc == DR_REFUSED && !dr_json_get_flag(s->job, "allow_misfits")) {
         (void)DR_REFUSE_WITHOUT(DR_CONSENT_MISFITS, err,
                                 "the documents of %s might not come back: %s; set "
-                                "\"allow_misfits\": true to delete them anyway",
+                                "‹allow_misfits›: true to delete them anyway",
                                 index, why.msg);
         return dr_withhold_from(err, &why.withheld, DR_REFUSED);
     }

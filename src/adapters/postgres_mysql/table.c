@@ -134,7 +134,7 @@ enum dr_code sql_store_table_usable(const struct sql_store_table *t, bool allow_
         (void)dr_fail(err, DR_UNSUPPORTED,
                       "table %s has no usable key: a primary key or a unique index over columns "
                       "that are never NULL is needed to identify its rows; add one, or set "
-                      "\"allow_no_key\": true to work row by row",
+                      "‹allow_no_key›: true to work row by row",
                       t->shown);
         return dr_needs_consent(err, DR_CONSENT_NO_KEY, DR_UNSUPPORTED);
     }

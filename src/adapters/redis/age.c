@@ -176,7 +176,7 @@ enum dr_code redis_age_guard(struct redis_spec *p, struct dr_err *err)
                ? DR_OK
                : dr_fail(err, DR_REFUSED,
                          "%s is not a plausible time in any of %" PRIu64
-                         " keys; check \"older_than.column\", which names a hash's field, or set "
-                         "\"older_than.type\" if it is right%s",
+                         " keys; check ‹older_than.column›, which names a hash's field, or set "
+                         "‹older_than.type› if it is right%s",
                          location, p->times_asked, dr_candidates_text(&p->fields));
 }

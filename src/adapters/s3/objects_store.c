@@ -101,7 +101,7 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
     enum dr_code rc = dr_s3_create(url, &s->s3, err);
     if (rc == DR_OK && strchr(s->bucket = dr_s3_url(s->s3) + strlen("s3://"), '/') != NULL) {
         rc = dr_fail(err, DR_INPUT,
-                     "name the bucket alone, as s3://%.*s, and the folder in \"prefixes\"",
+                     "name the bucket alone, as s3://%.*s, and the folder in ‹prefixes›",
                      (int)strcspn(s->bucket, "/"), s->bucket);
     } else if (rc == DR_OK) {
         dr_s3_hide_names(s->s3);

@@ -174,11 +174,10 @@ enum dr_code objects_check_undo(void *impl, const struct dr_range *range,
         }
     }
     if (rc == DR_CONFLICT) {
-        return dr_fail_from(
-            err, DR_REFUSED, &why,
-            "the objects of %s would not come back whole: %s; set \"irreversible\": "
-            "true to delete them anyway",
-            s->bucket, why.msg);
+        return dr_fail_from(err, DR_REFUSED, &why,
+                            "the objects of %s would not come back whole: %s; set ‹irreversible›: "
+                            "true to delete them anyway",
+                            s->bucket, why.msg);
     }
     if (rc != DR_OK && r.warnings != NULL) {
         struct dr_warning *w =

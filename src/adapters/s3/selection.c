@@ -55,13 +55,13 @@ static enum dr_code add_entries(const json_t *spec, const char *key, struct dr_a
     const json_t *list = json_object_get(spec, key);
     const bool is_prefix = strcmp(key, "prefixes") == 0;
     if (list != NULL && json_array_size(list) == 0) {
-        return dr_fail(err, DR_INPUT, "\"%s\" must be a list with at least one entry", key);
+        return dr_fail(err, DR_INPUT, "‹%s› must be a list with at least one entry", key);
     }
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *fault = find_fault(json_array_get(list, i), is_prefix);
         const char *text = json_string_value(json_array_get(list, i));
         if (fault != NULL) {
-            return dr_fail(err, DR_INPUT, "\"%s\": entry %zu %s", key, i + 1, fault);
+            return dr_fail(err, DR_INPUT, "‹%s›: entry %zu %s", key, i + 1, fault);
         }
         text = dr_arena_printf(arena, "%s%s", text,
                                is_prefix && text[strlen(text) - 1] != '/' ? "/" : "");

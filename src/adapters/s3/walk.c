@@ -63,9 +63,9 @@ static const char *find_obstacle(const char *name, const struct found *f, bool *
     }
     *is_of_archive_out = true;
     if (f->bytes > (uint64_t)DR_OBJECTS_ARCHIVED_GB_MAX << 30) {
-        return "is larger than 100 GB and cannot be archived; set \"irreversible\": true";
+        return "is larger than 100 GB and cannot be archived; set ‹irreversible›: true";
     }
-    return f->is_cold ? "is in cold storage and cannot be archived; set \"irreversible\": true"
+    return f->is_cold ? "is in cold storage and cannot be archived; set ‹irreversible›: true"
                       : NULL;
 }
 

@@ -112,7 +112,7 @@ static enum dr_code refuse_without_place(const struct dr_jr *jr, struct dr_err *
 {
     DR_JSON_MEMBERS (key, value, jr->object) {
         if (dr_is_listed(key, DR_TIER_KEYS)) {
-            return dr_fail(err, DR_INPUT, "%s.%s: needs \"tier_to\"", jr->path, key);
+            return dr_fail(err, DR_INPUT, "%s.%s: needs ‹tier_to›", jr->path, key);
         }
     }
     return DR_OK;

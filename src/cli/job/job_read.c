@@ -84,7 +84,8 @@ void dr_cli_reword_warnings(const struct dr_cli *c, struct dr_request *r)
 {
     char text[WARNING_BYTES];
     for (struct dr_warning *w = dr_warnings_first(r->warnings); w != NULL; w = w->next) {
-        w->text = dr_arena_strdup(r->arena, dr_cli_reword(c->command, w->text, text, sizeof text));
+        (void)dr_cli_reword(c->command, w->text, &w->cited, text, sizeof text);
+        w->text = dr_arena_strdup(r->arena, text);
     }
 }
 

@@ -72,21 +72,6 @@ static const char *reword_location(const struct dr_command *command, const char 
     return at + length;
 }
 
-/* After these, a quoted word is a key of the job and not a name of the user's. */
-static const char *const advice_words[] = {" with ", " without ", " set ",       " Set ",  " use ",
-                                           " give ", " add ",     " leave out ", " needs "};
-
-static bool follows_advice(const char *text, const char *at)
-{
-    for (size_t i = 0; i < sizeof advice_words / sizeof advice_words[0]; i++) {
-        const size_t length = strlen(advice_words[i]);
-        if ((size_t)(at - text) >= length && strncmp(at - length, advice_words[i], length) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Writes a JSON string, or a list of strings, as an option's value. Returns the rest. */
 static const char *reword_value(const char *at, struct dr_str *out)
 {
@@ -108,29 +93,32 @@ static const char *reword_value(const char *at, struct dr_str *out)
     return end + 1;
 }
 
-/* Rewrites the key that opens at `quote`. Returns the rest, or NULL when there is no such key. */
-static const char *reword_key(const struct dr_command *command, const char *text, const char *quote,
-                              struct dr_str *out)
+/* Rewrites the key that opens at `quote`, with its value. Returns the rest, or NULL if the message
+ * does not cite such a key, or no option sets it. */
+static const char *reword_key(const struct dr_command *command, const struct dr_cited_keys *cited,
+                              const char *quote, struct dr_str *out)
 {
-    const size_t length = key_length(command, quote + 1);
-    const char *at = quote + 1 + length;
-    const struct dr_option *o = skip(&at, "\"") ? option_of(command, quote + 1, length) : NULL;
-    if (o == NULL || (quote > text && quote[-1] != ' ' && quote[-1] != '(')) {
+    const char *key = quote + 1;
+    const size_t length = dr_cited_key_length(key);
+    const char *at = key + length;
+    if (!skip(&at, "\"") || !dr_cited_has(cited, key, length)) {
         return NULL;
     }
-    const bool is_set = o->type == DR_OPT_FLAG && skip(&at, ": true");
-    const bool has_value =
-        o->type != DR_OPT_FLAG && dr_starts_with(at, ": ") && strspn(at + 2, "\"[0123456789") > 0;
-    const bool has_underscore = memchr(quote + 1, '_', length) != NULL;
-    const bool is_marked = is_set || has_value || has_underscore || follows_advice(text, quote);
-    if (!is_marked) {
+    const struct dr_option *o = option_of(command, key, length);
+    if (o == NULL) {
         return NULL;
     }
     dr_str_addf(out, "--%s", dr_option_shown(o));
+    if (o->type == DR_OPT_FLAG) {
+        (void)skip(&at, ": true");
+        return at;
+    }
+    const bool has_value = dr_starts_with(at, ": ") && strspn(at + 2, "\"[0123456789") > 0;
     return has_value ? reword_value(at + 2, out) : at;
 }
 
-char *dr_cli_reword(const struct dr_command *command, const char *text, char *buf, size_t buf_bytes)
+char *dr_cli_reword(const struct dr_command *command, const char *text,
+                    const struct dr_cited_keys *cited, char *buf, size_t buf_bytes)
 {
     DR_AUTO(str) struct dr_str out = {0};
     if (command == NULL || strstr(command->args, "JOB") != NULL) {
@@ -138,7 +126,7 @@ char *dr_cli_reword(const struct dr_command *command, const char *text, char *bu
         return buf;
     }
     for (const char *at = reword_location(command, text, &out); *at != '\0';) {
-        const char *rest = *at == '"' ? reword_key(command, text, at, &out) : NULL;
+        const char *rest = *at == '"' ? reword_key(command, cited, at, &out) : NULL;
         if (rest != NULL) {
             at = rest;
         } else {

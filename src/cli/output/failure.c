@@ -12,16 +12,17 @@
 #include "engine/job/refusals.h"
 #include "engine/operation/show.h"
 
-static const char *reword(const struct dr_cli *c, const char *message, char buf[DR_ERR_BYTES])
+static const char *reword(const struct dr_cli *c, const char *message,
+                          const struct dr_cited_keys *cited, char buf[DR_ERR_BYTES])
 {
     return dr_cli_has_kind_config(c) ? message
-                                     : dr_cli_reword(c->command, message, buf, DR_ERR_BYTES);
+                                     : dr_cli_reword(c->command, message, cited, buf, DR_ERR_BYTES);
 }
 
 static const char *print_message(const struct dr_cli *c, enum dr_code code, const char *message,
-                                 char buf[DR_ERR_BYTES])
+                                 const struct dr_cited_keys *cited, char buf[DR_ERR_BYTES])
 {
-    message = reword(c, message, buf);
+    message = reword(c, message, cited, buf);
     const bool has_name = code == DR_USAGE && dr_starts_with(message, "drover ");
     dr_cli_print_error("%s", message + (has_name ? strlen("drover ") : 0));
     return message;
@@ -139,27 +140,30 @@ static void print_listed(const struct dr_cli *c, const char *message, struct dr_
     }
 }
 
-static void print_others(const struct dr_cli *c, const json_t *refusal)
+static void print_others(const struct dr_cli *c, const json_t *refusal,
+                         const struct dr_cited_keys *cited)
 {
     char text[DR_ERR_BYTES];
     DR_AUTO(str) struct dr_str lines = {0};
     DR_JSON_EACH (other, json_object_get(refusal, "others")) {
-        dr_str_addf(&lines, "  also: %s\n", reword(c, dr_or_empty(json_string_value(other)), text));
+        const char *message = dr_or_empty(json_string_value(other));
+        dr_str_addf(&lines, "  also: %s\n", reword(c, message, cited, text));
     }
     dr_cli_write(dr_str_text(&lines), stderr);
 }
 
 /* Leaves `line` empty if the keys belong into a job file. */
-static void print_refusals(const struct dr_cli *c, struct dr_str *line)
+static void print_refusals(const struct dr_cli *c, const struct dr_cited_keys *cited,
+                           struct dr_str *line)
 {
     char text[DR_ERR_BYTES];
     DR_AUTO(str) struct dr_str options = {0};
     for (size_t i = 0; i < json_array_size(c->refusals); i++) {
         const json_t *refusal = json_array_get(c->refusals, i);
         if (i > 0) {
-            (void)print_message(c, DR_REFUSED, dr_json_get_string(refusal, "message"), text);
+            (void)print_message(c, DR_REFUSED, dr_json_get_string(refusal, "message"), cited, text);
         }
-        print_others(c, refusal);
+        print_others(c, refusal, cited);
     }
     if (count_keys(c->refusals) == 0) {
         return;
@@ -171,18 +175,19 @@ static void print_refusals(const struct dr_cli *c, struct dr_str *line)
     }
 }
 
-void dr_cli_print_failure(const struct dr_cli *c, enum dr_code code, const char *message,
+void dr_cli_print_failure(const struct dr_cli *c, enum dr_code code, const struct dr_err *err,
                           bool is_json)
 {
+    const char *message = err->msg[0] != '\0' ? err->msg : dr_code_text(code);
     char text[DR_ERR_BYTES];
     DR_AUTO(str) struct dr_str line = {0};
     (void)fflush(stdout);
     if (dr_refusals_are_listed(c->refusals)) {
         print_listed(c, message, &line);
     } else {
-        message = print_message(c, code, message, text);
+        message = print_message(c, code, message, &err->cited, text);
         if (c->refusals != NULL) {
-            print_refusals(c, &line);
+            print_refusals(c, &err->cited, &line);
         }
     }
     if (!is_json) {

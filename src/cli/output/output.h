@@ -80,5 +80,5 @@ void dr_cli_print_unit_warnings(const struct dr_cli *c);
 /* --- failure.c -------------------------------------------------------------------------------- */
 /* Sets c->line. Call it before the URLs in argv are overwritten. */
 void dr_cli_note_line(struct dr_cli *c, int argc, const char *const *argv);
-void dr_cli_print_failure(const struct dr_cli *c, enum dr_code code, const char *message,
+void dr_cli_print_failure(const struct dr_cli *c, enum dr_code code, const struct dr_err *err,
                           bool is_json);

@@ -149,14 +149,17 @@ static enum dr_code code_of(uint32_t status, const char *text)
 static enum dr_code fail_answer(const struct dr_http_answer *a, const json_t *json,
                                 struct dr_err *err)
 {
+    const json_t *error = json_object_get(json, "error");
     const char *text = dr_json_get_text(json_object_get(json, "status"), "error");
     if (text == NULL) {
-        text = dr_json_get_text(json_object_get(json, "error"), "message");
+        text = dr_json_get_text(error, "message");
     }
     if (text == NULL) {
         text = a->detail[0] != '\0' ? a->detail : "no reason was given";
     }
-    return dr_fail(err, code_of(a->status, text), "%.*s", SHOWN_BYTES, text);
+    (void)dr_fail(err, code_of(a->status, text), "%.*s", SHOWN_BYTES, text);
+    dr_cited_add_json(&err->cited, json_object_get(error, "job_keys"));
+    return err->code;
 }
 
 /* The code and the place of one of our own errors, which give the local command's exit code. */

@@ -47,7 +47,7 @@ struct search {
     json_t *job;      /* with the keys that were found so far */
     json_t *refusals; /* the result */
     json_t *heads;    /* {KEY: the cause in the message of its refusal}; "" stands for no key */
-    struct dr_err_withheld *withheld; /* of the first error */
+    struct dr_err *first_error; /* gets the cited keys and the withheld text of the causes */
     bool has_many_tables;
 };
 
@@ -124,7 +124,7 @@ static bool needs_children(const struct dr_prepared *p, struct dr_err *why)
         return false;
     }
     (void)DR_REFUSE_WITHOUT(DR_CONSENT_CHILDREN, why,
-                            "no row would go without \"with_children\": true");
+                            "no row would go without ‹with_children›: true");
     return true;
 }
 
@@ -185,12 +185,14 @@ static bool would_scan(const struct dr_refusal_cause *cause)
     return false;
 }
 
-/* An error has room for one withheld text, so the earliest stays. */
-static void keep_withheld(struct search *s, const struct dr_refusal_cause *first)
+/* Gives the first error what belongs to the messages of these causes. An error has room for one
+ * withheld text, so the earliest stays. */
+static void adopt_causes(struct search *s, const struct dr_refusal_cause *first)
 {
     for (const struct dr_refusal_cause *c = first; c != NULL; c = c->next) {
-        if (c->withheld != NULL && s->withheld->text[0] == '\0') {
-            *s->withheld = *c->withheld;
+        dr_cited_add_all(&s->first_error->cited, &c->cited);
+        if (c->withheld != NULL && s->first_error->withheld.text[0] == '\0') {
+            s->first_error->withheld = *c->withheld;
         }
     }
 }
@@ -201,7 +203,8 @@ static bool lift_one(struct search *s, const struct dr_causes *causes, const str
 {
     const struct dr_refusal_cause *first = dr_causes_first(causes);
     assert(first != NULL);
-    keep_withheld(s, first);
+    adopt_causes(s, first);
+    dr_cited_add_all(&s->first_error->cited, &why->cited);
     for (const struct dr_refusal_cause *c = first; c != NULL; c = c->next) {
         DR_AUTO(json) json_t *job = with_consent(s, c);
         if (job == NULL) {
@@ -263,7 +266,7 @@ json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_co
                        .job = json_copy(p->job),
                        .refusals = json_array(),
                        .heads = json_object(),
-                       .withheld = &first->withheld};
+                       .first_error = first};
     if (dr_causes_first(p->request->causes) == NULL) {
         dr_causes_add(p->request->causes, first, NULL);
     }
@@ -335,6 +338,15 @@ void dr_refusals_print(const json_t *refusals, struct dr_str *out)
     print_keyed(refusals, SIZE_MAX, out);
 }
 
+static void cite_keys(const json_t *refusals, struct dr_cited_keys *cited)
+{
+    DR_AUTO(json) json_t *keys = json_array();
+    DR_JSON_EACH (refusal, refusals) {
+        (void)json_array_append(keys, json_object_get(refusal, "key"));
+    }
+    dr_cited_add_json(cited, keys);
+}
+
 void dr_refusals_append(const json_t *refusals, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};
@@ -346,6 +358,7 @@ void dr_refusals_append(const json_t *refusals, struct dr_err *err)
         print_listed(refusals, LISTED_BYTES_MAX, &text);
     } else {
         print_keyed(refusals, LISTED_BYTES_MAX, &text);
+        cite_keys(refusals, &err->cited);
     }
     dr_copy_text(err->msg, sizeof err->msg, dr_str_text(&text));
 }
@@ -360,6 +373,6 @@ void dr_refusals_predict(const struct dr_job_rules *rules, const struct dr_conte
     DR_AUTO(json) json_t *refusals = dr_refusals_collect(rules, context, p, &why);
     if (json_array_size(refusals) > 1) {
         dr_refusals_append(refusals, &why);
-        dr_warn(p->request->warnings, DR_WARN_ITEMS_STAY, "%s", why.msg);
+        dr_warn_from(p->request->warnings, DR_WARN_ITEMS_STAY, &why.cited, "%s", why.msg);
     }
 }

@@ -242,8 +242,7 @@ static enum dr_code rename_key(json_t *request, const char *other, const char *k
         return DR_OK;
     }
     if (json_object_get(request, key) != NULL) {
-        return dr_fail(err, DR_INPUT, "\"%s\" and \"%s\" are the same; give one of them", other,
-                       key);
+        return dr_fail(err, DR_INPUT, "‹%s› and ‹%s› are the same; give one of them", other, key);
     }
     DR_TRY(dr_json_set(request, key, json_incref(value), err));
     (void)json_object_del(request, other);

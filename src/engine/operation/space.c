@@ -24,14 +24,14 @@ static enum dr_code measure_table(struct dr_plan *p, const struct dr_plan_table 
     DR_TRY(dr_store_measure(store, &size, err));
     if (size.asks_analyze && !size.may_analyze) {
         return size.remedy == NULL
-                   ? dr_fail(err, DR_INPUT, "%s: \"analyze\" needs one SQL database", p->target)
+                   ? dr_fail(err, DR_INPUT, "%s: ‹analyze› needs one SQL database", p->target)
                    : dr_fail(err, DR_REFUSED,
                              "%s: this login may not analyze it; that takes its owner in "
                              "PostgreSQL, and INSERT in MariaDB and MySQL",
                              t->table);
     }
     if (dr_plan_reclaims(p) && size.remedy == NULL) {
-        return dr_fail(err, DR_INPUT, "%s: \"reclaim\" needs one SQL database", p->target);
+        return dr_fail(err, DR_INPUT, "%s: ‹reclaim› needs one SQL database", p->target);
     }
     /* Statistics can be missing or old, but the plan has counted at least the selected rows. */
     uint64_t rows = t->rows_total > 0 ? t->rows_total : size.rows;

@@ -83,7 +83,7 @@ enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_colle
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_ALL, err,
             "%s: every %s may be selected: the count failed, and no %s was found that "
-            "stays; set \"whole_collection\": true if that is intended, or let the count "
+            "stays; set ‹whole_collection›: true if that is intended, or let the count "
             "finish (for an SQL server, raise read_timeout in the URL)",
             c->name, item, item);
     }
@@ -91,12 +91,12 @@ enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_colle
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_ALL, err,
             "%s: the filter matches every %s that was sampled, and perhaps all %" PRIu64
-            "; set \"whole_collection\": true if that is intended%s",
+            "; set ‹whole_collection›: true if that is intended%s",
             c->name, item, c->rows_total, dr_plan_earlier_shares_text(p, c));
     }
     return DR_REFUSE_WITHOUT(DR_CONSENT_ALL, err,
                              "%s: the filter matches every %s (%" PRIu64
-                             "); set \"whole_collection\": true if that is intended%s",
+                             "); set ‹whole_collection›: true if that is intended%s",
                              c->name, item, c->rows_total, dr_plan_earlier_shares_text(p, c));
 }
 
@@ -117,7 +117,7 @@ static enum dr_code refuse_hidden(const struct dr_plan *p, struct dr_err *err)
             DR_CONSENT_ROW_SECURITY, err,
             "%s: row security shows this login no row at all, so rows may be due that "
             "it cannot see; use a login that sees them, such as one with BYPASSRLS, or "
-            "set \"allow_row_security\": true if this login has no rows",
+            "set ‹allow_row_security›: true if this login has no rows",
             c->name);
         DR_TRY(dr_causes_defer(p->request->causes, rc, err));
     }
@@ -199,12 +199,12 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
     if (c->has_triggers && !p->request->allow_triggers) {
         return DR_REFUSE_WITHOUT(DR_CONSENT_TRIGGERS, err,
                                  "%s has triggers, and what they change is not archived; set "
-                                 "\"allow_triggers\": true to let them run",
+                                 "‹allow_triggers›: true to let them run",
                                  c->name);
     }
     if (!p->request->irreversible && (p->can & DR_CAN_RESTORE) == 0) {
         return dr_fail(err, DR_UNSUPPORTED,
-                       "%s: this store cannot put items back; set \"irreversible\": true to delete "
+                       "%s: this store cannot put items back; set ‹irreversible›: true to delete "
                        "without undo",
                        c->name);
     }
@@ -238,8 +238,8 @@ enum dr_code dr_plan_guard_items(const struct dr_plan *p, struct dr_err *err)
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
-                   "%s: %s%" PRIu64 " %s would be %s, max_items allows %" PRIu64
-                   "; narrow the job or raise \"max_items\"",
+                   "%s: %s%" PRIu64 " %s would be %s, ‹max_items› allows %" PRIu64
+                   "; narrow the job or raise ‹max_items›",
                    p->target, doubtful > 0 ? "about " : "", p->estimated,
                    p->request->kind->say.items, p->request->kind->say.done, limit);
 }

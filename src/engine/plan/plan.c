@@ -141,7 +141,7 @@ static enum dr_code add_steps(struct dr_plan *p, struct dr_err *err)
     dr_plan_finish_scope(p);
     DR_TRY(p->part_count > 0 || has_erase_step(p) ? dr_plan_guard_items(p, err) : DR_OK);
     if (p->request->run_time_s > 0 && p->step_count > 0 && (p->is_atomic || !has_erase_step(p))) {
-        return dr_fail(err, DR_INPUT, "%s: this job must not end half way; leave out \"run_time\"",
+        return dr_fail(err, DR_INPUT, "%s: this job must not end half way; leave out ‹run_time›",
                        p->target);
     }
     return DR_OK;

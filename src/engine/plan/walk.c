@@ -193,7 +193,7 @@ enum dr_code dr_walk_drop(const struct dr_plan *p, struct dr_walk *w, struct dr_
     const struct dr_collection *c = w->part.surveyed;
     if ((p->can & DR_CAN_COMMAND) == 0) {
         return dr_fail(err, DR_UNSUPPORTED,
-                       "%s: this store cannot drop collections; leave out \"drop_when_empty\"",
+                       "%s: this store cannot drop collections; leave out ‹drop_when_empty›",
                        c->name);
     }
     if (c->drop_refusal != NULL) {
@@ -203,14 +203,14 @@ enum dr_code dr_walk_drop(const struct dr_plan *p, struct dr_walk *w, struct dr_
         if (o->kind == DR_OBSTACLE_TRIGGER && !p->request->irreversible) {
             return dr_fail(err, DR_REFUSED,
                            "%s: a rollback would not create its trigger %s again; leave out "
-                           "\"drop_when_empty\"",
+                           "‹drop_when_empty›",
                            c->name, o->text);
         }
     }
     if (c->drop_text == NULL || (c->create_text == NULL && !p->request->irreversible)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the store does not say how to %s it, so dropping it could not be %s; "
-                       "leave out \"drop_when_empty\"",
+                       "leave out ‹drop_when_empty›",
                        c->name, c->drop_text == NULL ? "drop" : "create",
                        c->drop_text == NULL ? "planned" : "undone");
     }

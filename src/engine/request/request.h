@@ -101,9 +101,9 @@ struct dr_request {
     uint64_t earlier_items; /* of the same job's last run that was not undone; 0: none is known */
     struct dr_earlier_run earlier_run[DR_EARLIER_RUNS_MAX]; /* the newest first */
     size_t earlier_run_count;
-    const char *spelling_hint;    /* the first warning about look-alike text, or NULL */
-    struct dr_warnings *warnings; /* complete after dr_request_resolve */
-    struct dr_causes *causes;     /* why its plan is refused; they stay, so parse again to replan */
+    const struct dr_warning *spelling_hint; /* the first about look-alike text, or NULL */
+    struct dr_warnings *warnings;           /* complete after dr_request_resolve */
+    struct dr_causes *causes; /* why its plan is refused; they stay, so parse again to replan */
 };
 
 /* Names nobody may erase: built-in ones (admin, config, local, system*, sqlite_*, drover_*) and

@@ -53,18 +53,19 @@ void dr_request_check_spelling(struct dr_request *r)
         }
         const struct dr_warning *w =
             dr_warn(r->warnings, DR_WARN_AMBIGUOUS_INPUT,
-                    "the text given with \"%s\" has %s and is used exactly so; retype it "
+                    "the text given with ‹%s› has %s and is used exactly so; retype it "
                     "unless it is stored that way",
                     key, found);
         if (r->spelling_hint == NULL) {
-            r->spelling_hint = w->text;
+            r->spelling_hint = w;
         }
     }
 }
 
 void dr_request_explain(const struct dr_request *r, enum dr_code rc, struct dr_err *err)
 {
-    if ((rc == DR_NOT_FOUND || rc == DR_INPUT) && r->spelling_hint != NULL) {
-        (void)dr_fail_from(err, rc, err, "%s; %s", err->msg, r->spelling_hint);
+    if ((rc == DR_NOT_FOUND || rc == DR_INPUT) && r->spelling_hint != NULL && err != NULL) {
+        (void)dr_fail_from(err, rc, err, "%s; %s", err->msg, r->spelling_hint->text);
+        dr_cited_add_all(&err->cited, &r->spelling_hint->cited);
     }
 }

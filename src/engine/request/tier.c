@@ -17,10 +17,10 @@ static const char *find_obstacle(const struct dr_request *r, const json_t *job)
         return "a table that drover has sharded cannot have a cold tier; gather it first";
     }
     if (r->irreversible || (mode != NULL && strcmp(mode, "rows") != 0)) {
-        return "the files are written from the archive, so leave out \"irreversible\" and \"mode\"";
+        return "the files are written from the archive, so leave out ‹irreversible› and ‹mode›";
     }
     if (json_object_get(job, "dest") != NULL || json_object_get(job, "dest_table") != NULL) {
-        return "rows go either to a history table or to a cold tier; leave out \"dest\"";
+        return "rows go either to a history table or to a cold tier; leave out ‹dest›";
     }
     return NULL;
 }

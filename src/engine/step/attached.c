@@ -336,7 +336,7 @@ enum dr_code dr_step_erase_groups(struct dr_step_run *run, const struct dr_budge
     if (env->may_erase != NULL && !env->may_erase(env->arg, report->read)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the next %" PRIu64
-                       " items can only go together; raise \"max_items\" and retry",
+                       " items can only go together; raise ‹max_items› and retry",
                        run->spec.range.collection, report->read);
     }
     DR_TRY(record_cleanup(run, err));

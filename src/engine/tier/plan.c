@@ -80,7 +80,7 @@ static enum dr_code check_encryption(const struct planner *g, struct dr_err *err
     if (is_encrypted && !g->plan->request->allow_unencrypted_tier) {
         return DR_REFUSE_WITHOUT(DR_CONSENT_UNENCRYPTED_TIER, err,
                                  "the archives are encrypted, but the files in %s would not be; "
-                                 "set \"allow_unencrypted_tier\": true if that is intended",
+                                 "set ‹allow_unencrypted_tier›: true if that is intended",
                                  g->settings->place);
     }
     if (is_encrypted) {

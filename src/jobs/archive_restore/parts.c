@@ -124,7 +124,7 @@ static enum dr_code check_same_table(const struct restore_job *job,
     if (next == first || (job->into == NULL && dr_rows_are_namesakes(first, next))) {
         return DR_OK;
     }
-    return dr_fail(err, DR_INPUT, "both %s and %s have such rows; choose one with \"table\"",
+    return dr_fail(err, DR_INPUT, "both %s and %s have such rows; choose one with ‹table›",
                    first->shown, next->shown);
 }
 
@@ -226,7 +226,7 @@ static void take_findings(struct planning *g, const char *title, const struct dr
     for (const struct dr_warning *w = dr_warnings_first(dr_plan_warnings(child, p->arena));
          w != NULL; w = w->next) {
         if (!w->is_hint) {
-            dr_warn(p->warnings, w->code, "%s", w->text);
+            dr_warn_from(p->warnings, w->code, &w->cited, "%s", w->text);
         }
     }
     if (child->about != NULL && child->about[0] != '\0' && p->step_count < LISTED_MAX) {

@@ -81,7 +81,7 @@ static enum dr_code add_table(struct surveyor *v, const struct dr_archived_table
     DR_JSON_EACH (other, v->tables) {
         if (strcmp(dr_json_get_text(other, "to"), to) == 0) {
             return dr_fail(err, DR_REFUSED,
-                           "%s and %s would both go into %s; restore them one by one with \"into\"",
+                           "%s and %s would both go into %s; restore them one by one with ‹into›",
                            dr_json_get_text(other, "table"), t->shown, to);
         }
     }
@@ -139,7 +139,7 @@ enum dr_code restore_check_limit(const struct dr_request *r, uint64_t items, str
     return r->max_items == 0 || items <= r->max_items
                ? DR_OK
                : dr_fail(err, DR_REFUSED,
-                         "%" PRIu64 " items would be restored, but \"max_items\" allows %" PRIu64,
+                         "%" PRIu64 " items would be restored, but ‹max_items› allows %" PRIu64,
                          items, r->max_items);
 }
 

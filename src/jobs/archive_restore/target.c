@@ -35,7 +35,7 @@ static enum dr_code judge_other_database(const struct restore_selection *s, cons
     }
     return dr_fail(err, DR_REFUSED,
                    "the address of operation %" PRId64 " leads to another database now; if it is "
-                   "the copy that replaces the first one, set \"same_database\": true",
+                   "the copy that replaces the first one, set ‹same_database›: true",
                    s->source.id);
 }
 
@@ -190,7 +190,7 @@ static enum dr_code check_into(const struct dr_store_description *store,
     return s->table != NULL ? DR_OK
                             : dr_fail(err, DR_INPUT,
                                       "job.into: takes the rows of one table, but the archive has "
-                                      "%" PRIu32 "; choose one with \"table\"",
+                                      "%" PRIu32 "; choose one with ‹table›",
                                       dr_rows_table_count(s->rows));
 }
 

@@ -22,7 +22,7 @@ static enum dr_code add_term(struct dr_filter *f, const struct dr_request *r, en
                               .len = DAY_BYTES};
     }
     if (f->term_count == DR_FILTER_TERMS_MAX) {
-        return dr_fail(err, DR_INPUT, "with \"older_than\" a filter has at most %d conditions",
+        return dr_fail(err, DR_INPUT, "with ‹older_than› a filter has at most %d conditions",
                        DR_FILTER_TERMS_MAX - 2);
     }
     const struct dr_value *kept = dr_arena_memdup(r->arena, &v, sizeof v);

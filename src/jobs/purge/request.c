@@ -53,7 +53,7 @@ static enum dr_code parse_filter(struct dr_jr *jr, struct dr_request *r, const j
     if (rc == DR_REFUSED && json_object_size(neutral) == 0) {
         (void)dr_fail_from(err, rc, err, "%s, or %s", err->msg,
                            r->age != NULL
-                               ? "leave out \"filter\""
+                               ? "leave out ‹filter›"
                                : "empty the table with drover tenant drop (the kind tenant.drop)");
     }
     if (rc != DR_OK && rc != DR_NOMEM) {
@@ -96,7 +96,7 @@ enum dr_code dr_purge_guard(const struct dr_request *r, struct dr_err *err)
     if (dr_filter_is_catch_all(filter) && !r->whole_collection) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the filter matches every row or nearly so; narrow it, or set "
-                       "\"whole_collection\": true if that is intended",
+                       "‹whole_collection›: true if that is intended",
                        r->target);
     }
     return DR_OK;

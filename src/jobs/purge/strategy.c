@@ -144,7 +144,7 @@ static enum dr_code choose_temp_index(struct dr_plan *p, struct dr_walk *w, cons
     if (c->table == NULL) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "%s: the store does not report the table's name, so no temporary index can "
-                       "be made; use \"allow_scan\" instead of \"temp_index\"",
+                       "be made; use ‹allow_scan› instead of ‹temp_index›",
                        c->name);
     }
     const char *name = temp_index_name(p, c->name, field);
@@ -185,8 +185,8 @@ static enum dr_code choose_scan(struct dr_plan *p, struct dr_walk *w, const char
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_SCAN, err,
             "%s: neither shard key nor index fits the filter, so %s would read all %s rows on "
-            "%" PRIu64 " node%s (%s). Set \"allow_scan\": true to accept that, or create "
-            "an index on %s, or set \"temp_index\": true",
+            "%" PRIu64 " node%s (%s). Set ‹allow_scan›: true to accept that, or create "
+            "an index on %s, or set ‹temp_index›: true",
             c->name, dr_strategy_name(strategy), dr_human_count(c->rows_total, rows, sizeof rows),
             w->count, w->count == 1 ? "" : "s", dr_strategy_efficiency(strategy), on);
     }
@@ -238,8 +238,8 @@ enum dr_code dr_purge_choose(struct dr_plan *p, struct dr_walk *w, struct dr_err
         const enum dr_code rc = dr_fail(
             err, field == NULL ? DR_REFUSED : DR_UNSUPPORTED,
             field == NULL ? "%s: no index can serve this filter (eq, in, lt, le, gt or ge on a "
-                            "field is needed); set \"allow_scan\": true to read every row"
-                          : "%s: this store cannot make a temporary index; set \"allow_scan\": "
+                            "field is needed); set ‹allow_scan›: true to read every row"
+                          : "%s: this store cannot make a temporary index; set ‹allow_scan›: "
                             "true to read every row",
             c->name);
         return dr_needs_consent(err, DR_CONSENT_SCAN, rc);

@@ -18,7 +18,7 @@ enum dr_code subject_read_map(const json_t *given, const char *name, struct dr_s
         const char *text = json_string_value(given);
         if (text != NULL && text[strspn(text, " \r\n")] != '\0' && strpbrk(text, ":{") == NULL) {
             return dr_fail(err, DR_INPUT,
-                           "\"map\" takes the map itself, not a path; leave it out for the default "
+                           "‹map› takes the map itself, not a path; leave it out for the default "
                            "map");
         }
         return text == NULL ? dr_subject_map_load(NULL, out, err)
@@ -40,7 +40,7 @@ static enum dr_code check_note(const json_t *job, const json_t *people, struct d
             if (json_string_length(value) >= TELLING_DIGITS_MIN &&
                 strcasestr(note, json_string_value(value)) != NULL) {
                 return dr_fail(err, DR_INPUT,
-                               "\"note\" is kept in the certificate, so it must not contain the "
+                               "‹note› is kept in the certificate, so it must not contain the "
                                "person's %s; use the number of the request",
                                name);
             }
@@ -123,10 +123,10 @@ static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
 {
     const struct subject_erasure *e = r->details;
     if (e->map == NULL && e->no_map.code == DR_OK) {
-        return dr_fail(err, DR_INPUT, "\"people_count\" belongs to a stored job; give \"people\"");
+        return dr_fail(err, DR_INPUT, "\"people_count\" belongs to a stored job; give ‹people›");
     }
     return e->received_ms > r->planned_at + DR_DAY_MS
-               ? dr_fail(err, DR_INPUT, "\"received\" lies in the future")
+               ? dr_fail(err, DR_INPUT, "‹received› lies in the future")
                : DR_OK;
 }
 

@@ -298,14 +298,14 @@ enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
     }
     if (most != 0 && estimated > most) {
         return dr_fail(err, DR_REFUSED,
-                       "%s: %s items are selected, which is more than \"max_items\" allows",
+                       "%s: %s items are selected, which is more than ‹max_items› allows",
                        p->target, dr_plan_count_text(p, estimated));
     }
     if (most != 0 && e->uncounted != NULL) {
         return dr_fail(err, DR_REFUSED,
                        "%s: its items could not be counted, so the limit cannot be kept; add an "
                        "index, raise read_timeout in the URL of an SQL server, or leave out "
-                       "\"max_items\"",
+                       "‹max_items›",
                        e->uncounted->name);
     }
     add_certificate(p, e, add_searches(p, &e->search));

@@ -94,7 +94,7 @@ static enum dr_code guard_job(struct dr_plan *p, struct dr_err *err)
                 dr_fail(err, DR_REFUSED,
                         "%s: row security may hide rows from this login, and dropping the table "
                         "would lose them; use a login with BYPASSRLS, or leave out "
-                        "\"drop_when_empty\"",
+                        "‹drop_when_empty›",
                         c->name);
             DR_TRY(dr_causes_defer(p->request->causes, rc, err));
         }

@@ -509,7 +509,7 @@ static enum dr_code choose_type(const struct writing *w, struct dr_sql_age *x, s
     if (!may_contain_number(w) && x->seen == 1) {
         return dr_fail(err, DR_REFUSED,
                        "%s holds no time such as 2026-01-31 or 2026-01-31T10:00:00Z; select its "
-                       "rows with \"where\"",
+                       "rows with ‹where›",
                        location);
     }
     enum dr_code rc = dr_age_choose_type(x->age, location, x->seen, &x->type, err);
@@ -537,9 +537,8 @@ static enum dr_code warn_of_other_digits(struct dr_sqldb *db, struct writing *w,
     add_digits(w, "<", x->age->cutoff < 0 ? 0 : x->age->cutoff / DR_SECOND_MS, other);
     if (dr_sql_number(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 1", w->table->quoted, w->sql.data)) {
         dr_warn(x->warnings, DR_WARN_ITEMS_STAY,
-                "%s.%s is read as %s, so old rows with %s stay; select them with \"where\"",
-                x->table, w->column->name, dr_age_digits_words(x->digits),
-                dr_age_digits_words(other));
+                "%s.%s is read as %s, so old rows with %s stay; select them with ‹where›", x->table,
+                w->column->name, dr_age_digits_words(x->digits), dr_age_digits_words(other));
     }
     dr_str_clear(&w->sql);
     return sql.rc;

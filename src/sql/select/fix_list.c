@@ -35,7 +35,7 @@ enum dr_code selection_fix_read_list(struct fixing *x, struct dr_err *err)
         return DR_REFUSE_WITHOUT(
             is_short ? DR_CONSENT_SCAN : DR_CONSENT_REPEATED_SCAN, err,
             "%s: no index begins with %s, so the table would be read again for every few "
-            "thousand keys; create an index, or set \"allow_scan\": true",
+            "thousand keys; create an index, or set ‹allow_scan›: true",
             x->table->name, names);
     }
     x->verdict.why = "they are listed";

@@ -289,7 +289,7 @@ enum dr_code selection_kept_read(struct selection_kept *k, const struct dr_sql_s
     }
     if (s->kept != NULL && (s->newest != NULL || s->list != NULL)) {
         return dr_fail(err, DR_REFUSED,
-                       "%s: \"kept\" selects the rows, so leave out \"keep_newest\" and \"keys\"",
+                       "%s: \"kept\" selects the rows, so leave out ‹keep_newest› and ‹keys›",
                        k->table->name);
     }
     DR_TRY(selection_read_set_settings(k->db, k->table->dialect, k->arena, &k->reading, err));

@@ -103,14 +103,14 @@ static enum dr_code read_server_clock(struct dr_sql_moment *m, struct dr_arena *
     DR_TRY(choose_zone(m, a, err));
     if (!dr_sql_is_zone_name(m->clock.zone)) {
         return dr_fail(err, DR_INPUT,
-                       "the time zone \"%.80s\" cannot be used; name one with \"where_timezone\"",
+                       "the time zone \"%.80s\" cannot be used; name one with ‹where_timezone›",
                        m->clock.zone);
     }
     enum dr_code rc = dr_sql_query_in(m->db, dr_purge_zone(m->clock.zone), NULL, clock_query(m, a),
                                       take_clock, &m->clock, err);
     if (is_rejected(rc) && m->named_zone != NULL) {
         return dr_fail(err, DR_INPUT,
-                       "\"where_timezone\": the server does not know the zone %s; %sgive an offset "
+                       "‹where_timezone›: the server does not know the zone %s; %sgive an offset "
                        "such as +01:00",
                        m->named_zone,
                        is_postgres(m) ? "" : "load its zone tables (mariadb-tzinfo-to-sql) or ");
@@ -130,7 +130,7 @@ static enum dr_code read_own_clock(struct dr_sql_moment *m, struct dr_arena *a, 
     }
     if (!is_known || !dr_sql_is_zone_name(dr_zone_name(&zone))) {
         return dr_fail(err, DR_INPUT,
-                       "\"where_timezone\": this machine does not know the zone %.80s; give one "
+                       "‹where_timezone›: this machine does not know the zone %.80s; give one "
                        "such as Europe/Berlin or +01:00",
                        m->named_zone == NULL ? zone.name : m->named_zone);
     }

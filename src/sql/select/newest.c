@@ -62,7 +62,7 @@ enum dr_code selection_ranking_find(struct dr_sqldb *db, const struct dr_sql_sel
     }
     if (r->count == r->by + 1) {
         return dr_fail(err, DR_REFUSED,
-                       "%s has no key, so \"keep_newest\" cannot tell its rows apart; add a "
+                       "%s has no key, so ‹keep_newest› cannot tell its rows apart; add a "
                        "primary key",
                        t->name);
     }
@@ -73,7 +73,7 @@ enum dr_code selection_ranking_find(struct dr_sqldb *db, const struct dr_sql_sel
                       : DR_REFUSE_WITHOUT(
                             s->is_few ? DR_CONSENT_REPEATED_SCAN : DR_CONSENT_SCAN, err,
                             "%s: no index begins with %s, so the table would be read again for "
-                            "every row; create an index, or set \"allow_scan\": true",
+                            "every row; create an index, or set ‹allow_scan›: true",
                             t->name, r->part[0]->name);
 }
 

@@ -190,7 +190,7 @@ static const char *explain(const struct dr_sql_obstacle *o, const struct dr_sql_
 {
     if (o->kind == DR_OBSTACLE_TRIGGER) {
         return "the job or its rollback would run them, and what they change "
-               "is not archived; set \"allow_triggers\": true to let them run";
+               "is not archived; set ‹allow_triggers›: true to let them run";
     }
     if (o->kind == DR_OBSTACLE_HEIR) {
         return "these tables inherit from it, and their rows would stay; purge each of them under "

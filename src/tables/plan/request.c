@@ -256,7 +256,7 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
     }
     if (jr->rc == DR_OK && r->irreversible) {
         return dr_fail(err, DR_INPUT,
-                       "%s.irreversible: table jobs cannot be irreversible; use \"hold_s\": 0",
+                       "%s.irreversible: table jobs cannot be irreversible; use ‹hold_s›: 0",
                        jr->path);
     }
     r->database = t->table;

@@ -3,15 +3,18 @@
 # labels: preflight
 """Every option that a message names exists, and a refusal that names one has a row in a suite that follows it.
 
-Those suites are the tables of support/advice.py, one for each store. This one needs no server."""
+Those suites are the tables of support/advice.py, one for each store. This one needs no database server."""
+import contextlib
 import json
 import pathlib
 import re
+import sqlite3
 import sys
 
 import paths  # noqa: F401
-from advice import OPTION, SOURCES, commands, job_keys, keys_of_kinds, names_in, refusals_of, texts_of, tokens_of
-from harness import INPUT, SUPPORT, must, run_drover, run_each, same, scratch_folder
+from advice import (OPTION, SOURCES, commands, job_keys, keys_of_kinds, literals_of, names_in, refusals_of, texts_of,
+                    tokens_of)
+from harness import INPUT, SUPPORT, must, run_drover, run_each, same, scratch_folder, serving
 
 FOLDERS_OF_JOBS = ("jobs", "adapters", "sql", "engine/plan", "engine/job", "engine/request")
 OF_OTHER_PROGRAMS = {"--cluster", "--profile", "--uri", "--version", "--no-kill-backend", "--wait-timeout",
@@ -103,6 +106,36 @@ def every_option_in_any_message_exists(_):
     same(unknown, set())
 
 
+def is_key_or_option(name):
+    option = "--" + name.replace("_", "-")
+    return name in job_keys() or any(option in options for options in commands().values())
+
+
+def advice_cites_its_keys_and_only_keys(_):
+    """A key in plain double quotes would reach the command line as a key, not as its option."""
+    advised = re.compile(r'(?:[Ss]et|leave out|raise|use|give|add) "([a-z_.]+)"')
+    uncited, unknown = set(), set()
+    for path in (path for folder in FOLDERS_OF_JOBS for path in (SOURCES / folder).rglob("*.c")):
+        for text in literals_of(tokens_of(path)):
+            uncited |= {(path.name, key) for key in advised.findall(text) if key in job_keys()}
+            unknown |= {(path.name, key) for key in re.findall("‹([a-z_.]+)›", text) if not is_key_or_option(key)}
+    same(uncited, set(), "keys without ‹ ›")
+    same(unknown, set(), "words in ‹ › that no job has")
+
+
+def keys_become_options_and_columns_stay_also_through_a_daemon(folder):
+    with contextlib.closing(sqlite3.connect(f"{folder}/app.db")) as db:
+        db.executescript("CREATE TABLE t (id INTEGER PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)")
+    purge = ("sql", "purge", "--url", f"sqlite:{folder}/app.db", "--table", "t", "--where", "id < 3", "--yes")
+
+    with serving("--data", f"{folder}/served", "--no-catalog") as daemon:
+        for place in (), ("--server", daemon.url):
+            too_many = run_drover(f"{folder}/data", *place, *purge, "--max-items", 1, code=None).stderr
+            must("--max-items" in too_many and "max_items" not in too_many, too_many)
+            no_column = run_drover(f"{folder}/data", *place, *purge, "--order-by", "archive_days", code=None).stderr
+            must('"archive_days"' in no_column and "--archive-days" not in no_column, no_column)
+
+
 def an_unknown_key_of_a_policy_gets_only_public_keys(folder):
     public = set().union(*keys_of_kinds().values())
     sql = {"store": "sqlite:app.db", "table": "t", "where": "id = 1"}
@@ -127,5 +160,7 @@ def an_unknown_key_of_a_policy_gets_only_public_keys(folder):
 
 
 sys.exit(run_each([every_refusal_that_names_an_option_has_a_row, every_consent_has_a_row,
-                   every_option_in_any_message_exists, an_unknown_key_of_a_policy_gets_only_public_keys],
+                   every_option_in_any_message_exists, advice_cites_its_keys_and_only_keys,
+                   keys_become_options_and_columns_stay_also_through_a_daemon,
+                   an_unknown_key_of_a_policy_gets_only_public_keys],
                   lambda _: scratch_folder()))

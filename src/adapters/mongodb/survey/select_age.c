@@ -122,12 +122,12 @@ static enum dr_code settle(struct mongodb_scope *c, const struct mongodb_sample 
     if (*out != DR_TIME_UNKNOWN) {
         return *out != DR_TIME_JULIAN && may_contain(sample, *out)
                    ? DR_OK
-                   : dr_fail(err, DR_REFUSED, "%s: \"%s\": %s does not fit a sample of %s (%s)", ns,
+                   : dr_fail(err, DR_REFUSED, "%s: ‹%s›: %s does not fit a sample of %s (%s)", ns,
                              key, dr_time_type_name(*out), field, seen);
     }
     if (sample->total == 0 && !sample->is_empty) {
         return dr_fail(err, DR_REFUSED,
-                       "%s: no %sdocument has a value in %s; check the name, or set \"%s\" if it "
+                       "%s: no %sdocument has a value in %s; check the name, or set ‹%s› if it "
                        "is right",
                        ns, sample->is_partial ? "sampled " : "", field, key);
     }
@@ -139,8 +139,8 @@ static enum dr_code settle(struct mongodb_scope *c, const struct mongodb_sample 
                ? DR_OK
                : dr_fail(err, DR_REFUSED,
                          "%s: a sample of %s does not show how to read it as a time (%s); set "
-                         "\"%s\" to date, text, seconds, milliseconds, microseconds or objectid, "
-                         "or select by \"filter\"",
+                         "‹%s› to date, text, seconds, milliseconds, microseconds or objectid, "
+                         "or select by ‹filter›",
                          ns, field, seen, key);
 }
 
@@ -219,7 +219,7 @@ static enum dr_code guard_tenants(const struct mongodb_scope *c,
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
-                   "%s: the tenants of \"older_than.ages\" cannot be compared with %s (in a "
+                   "%s: the tenants of ‹older_than.ages› cannot be compared with %s (in a "
                    "sample, %s); check the name",
                    c->s->coll.ns, c->age->tenant, sample->total == 0 ? "no values" : seen);
 }

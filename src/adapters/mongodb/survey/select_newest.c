@@ -36,8 +36,8 @@ static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
     bool is_indexed = dr_json_get_flag(c->job, "allow_scan");
     if (coll->kind == MONGODB_TIMESERIES ||
         mongodb_gridfs_sibling(coll->name, ".files", "", unused)) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: \"keep_newest\" does not apply to time series or GridFS", coll->ns);
+        return dr_fail(err, DR_REFUSED, "%s: ‹keep_newest› does not apply to time series or GridFS",
+                       coll->ns);
     }
     for (uint32_t i = 0; i <= rule->per_count; i++) {
         const char *field = i < rule->per_count ? rule->per[i] : rule->by;
@@ -57,7 +57,7 @@ static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
                : DR_REFUSE_WITHOUT(
                      DR_CONSENT_REPEATED_SCAN, err,
                      "%s: no index begins with %s, so the collection would be read again for "
-                     "every parent; create an index, or set \"allow_scan\": true",
+                     "every parent; create an index, or set ‹allow_scan›: true",
                      coll->ns, rule->per_count > 0 ? rule->per[0] : rule->by);
 }
 

@@ -79,7 +79,7 @@ static enum dr_code take_chunk(void *arg, const bson_t *doc, struct dr_err *err)
 
 static enum dr_code fail_large(struct dr_err *err)
 {
-    return dr_fail(err, DR_BUSY, "measuring them would take long; \"chunk_sizes\": true does it");
+    return dr_fail(err, DR_BUSY, "measuring them would take long; ‹chunk_sizes›: true does it");
 }
 
 /* Documents are counted on the chunk's shard, bytes from their average size: a full read of every

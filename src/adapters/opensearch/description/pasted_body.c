@@ -44,18 +44,18 @@ enum dr_code pasted_check_key(const struct pasted_reader *r, const char *key, co
     if (dr_is_listed(key, limiting_keys) || (is_size && r->is_delete)) {
         return dr_fail(r->err, DR_INPUT,
                        "the request's %s stops after some documents, but drover takes all that "
-                       "match; remove it, and limit a purge with \"max_items\"",
+                       "match; remove it, and limit a purge with ‹max_items›",
                        key);
     }
     if (is_size) {
         dr_warn(r->warnings, DR_WARN_SELECTS_MORE,
                 "the request's size is only a page size, so all matching documents are deleted; "
-                "set \"max_items\" for a limit");
+                "set ‹max_items› for a limit");
         return DR_OK;
     }
     if (strcmp(key, "requests_per_second") == 0) {
         dr_warn(r->warnings, DR_WARN_REMARK,
-                "the request's requests_per_second is ignored; set \"rate\" instead");
+                "the request's requests_per_second is ignored; set ‹rate› instead");
         return DR_OK;
     }
     if (dr_is_listed(key, narrowing_keys)) {

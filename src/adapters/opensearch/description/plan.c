@@ -62,12 +62,11 @@ static enum dr_code guard_job(struct dr_plan *p, struct dr_err *err)
     if (dr_plan_guard_filter(p, &all, "document", err) == DR_OK) {
         return DR_OK;
     }
-    return DR_REFUSE_WITHOUT(
-        DR_CONSENT_ALL, err,
-        "%s: every document may be selected, since no open index keeps any "
-        "and a closed one cannot be counted; set \"whole_collection\": true if "
-        "that is intended",
-        p->target);
+    return DR_REFUSE_WITHOUT(DR_CONSENT_ALL, err,
+                             "%s: every document may be selected, since no open index keeps any "
+                             "and a closed one cannot be counted; set ‹whole_collection›: true if "
+                             "that is intended",
+                             p->target);
 }
 
 static enum dr_code tell_undo(struct dr_plan *p, const char *index, const json_t *planned,
@@ -78,13 +77,13 @@ static enum dr_code tell_undo(struct dr_plan *p, const char *index, const json_t
     if (dr_is_same_text(loss, DR_OPENSEARCH_NO_SOURCE)) {
         return dr_fail(
             err, DR_REFUSED,
-            "%s has no _source to archive; set \"irreversible\": true to delete without an undo",
+            "%s has no _source to archive; set ‹irreversible›: true to delete without an undo",
             index);
     }
     if (loss != NULL && !p->request->allow_misfits) {
         return DR_REFUSE_WITHOUT(DR_CONSENT_MISFITS, err,
                                  "a rollback could not restore %s exactly, because %s; set "
-                                 "\"allow_misfits\": true to accept that",
+                                 "‹allow_misfits›: true to accept that",
                                  index, loss);
     }
     dr_warn(loss != NULL ? p->warnings : NULL, DR_WARN_INCOMPLETE_UNDO,

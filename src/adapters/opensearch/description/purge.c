@@ -51,7 +51,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
                        jr->path);
     }
     if (drops && r->age == NULL) {
-        return dr_fail(err, DR_INPUT, "%s.drop_indices: needs \"older_than\"", jr->path);
+        return dr_fail(err, DR_INPUT, "%s.drop_indices: needs ‹older_than›", jr->path);
     }
     r->guarded = (struct dr_names){.count = 1, .name = &r->target};
     return store_job(jr, query, r, err);

@@ -181,7 +181,7 @@ static enum dr_code choose_type(struct aging *a, struct dr_err *err)
     if (point != NULL) {
         return dr_fail(err, DR_REFUSED,
                        "no point has a plausible time in %s; check the name, or set "
-                       "\"older_than.type\" if it is right%s",
+                       "‹older_than.type› if it is right%s",
                        field, dr_candidates_text(&a->names));
     }
     DR_TRY(dr_age_choose_type(age, field, seen, &a->type, err));
@@ -361,7 +361,7 @@ static enum dr_code choose_strategy(struct dr_plan *p, struct dr_plan_part *part
     if (c->rows_total > SCANNED_POINTS_MAX && !p->request->allow_scan && !dr_plan_is_nightly(p)) {
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_SCAN, err,
-            "%s: %s, so all %s points would be read; set \"allow_scan\": true, or "
+            "%s: %s, so all %s points would be read; set ‹allow_scan›: true, or "
             "create the index: %s",
             p->target, part->why, dr_plan_count_text(p, c->rows_total), request);
     }
@@ -378,7 +378,7 @@ static enum dr_code plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
     if (lossy != NULL && !p->request->irreversible && c->rows_matched > 0) {
         return dr_fail(err, DR_REFUSED,
                        "%s: a rollback would change vectors of the datatype %s; set "
-                       "\"irreversible\": true to purge without an archive",
+                       "‹irreversible›: true to purge without an archive",
                        p->target, lossy);
     }
     if (lossy != NULL && !p->request->irreversible) {

@@ -60,8 +60,8 @@ static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
     return d->selection.entry->text[0] != '\0' || r->age != NULL || r->whole_collection
                ? DR_OK
                : dr_fail(err, DR_REFUSED,
-                         "no objects are named; give \"prefixes\", \"keys\" or \"older_than\", or "
-                         "set \"whole_collection\": true");
+                         "no objects are named; give ‹prefixes›, ‹keys› or ‹older_than›, or "
+                         "set ‹whole_collection›: true");
 }
 
 /* Where this bucket holds drover's archives, or NULL. */

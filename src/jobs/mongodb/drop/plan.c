@@ -207,7 +207,7 @@ static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *
     return DR_REFUSE_WITHOUT(
         DR_CONSENT_REPEATED_SCAN, err,
         "%s: %s, so %s (%s) would go through %s documents on %" PRIu32
-        " shard%s. Set \"allow_scan\": true to accept that, or set \"temp_index\": "
+        " shard%s. Set ‹allow_scan›: true to accept that, or set ‹temp_index›: "
         "true, or create an index: %s",
         c->name, why, dr_strategy_name(strategy), dr_strategy_efficiency(strategy),
         dr_human_count(c->rows_total, rows, sizeof rows),
@@ -243,7 +243,7 @@ static enum dr_code plan_temp_index(struct dr_plan *p, struct dr_walk *w, struct
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_REPEATED_SCAN, err,
             "%s: no index can serve this filter, it compares no field that every "
-            "match has; set \"allow_scan\": true to read all documents",
+            "match has; set ‹allow_scan›: true to read all documents",
             c->name);
     }
     if ((p->can & bits) != bits) {
@@ -351,7 +351,7 @@ static enum dr_code stop_balancer(struct dr_plan *p, struct dr_walk *w, struct d
     }
     if ((p->can & DR_CAN_COMMAND) == 0) {
         return dr_fail(err, DR_UNSUPPORTED,
-                       "%s: this store runs no commands; leave out \"stop_balancer\"", c->name);
+                       "%s: this store runs no commands; leave out ‹stop_balancer›", c->name);
     }
     w->temporary[w->temporary_count++] = (struct dr_temporary){
         .make = command_text(p, "config", no_balance_command(c->name, true)),

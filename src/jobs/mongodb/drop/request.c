@@ -79,7 +79,7 @@ static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, struct d
     d->has_filter = true;
     if (r->collections.count != 1) {
         return dr_fail(err, DR_INPUT,
-                       "%s.filter: needs exactly one collection in \"collections\", found %u",
+                       "%s.filter: needs exactly one collection in ‹collections›, found %u",
                        jr->path, r->collections.count);
     }
     if (d->drop_when_empty) {
@@ -94,14 +94,14 @@ static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, struct d
 const char *dr_mongodb_empty_filter_remedy(const struct dr_request *r)
 {
     if (!dr_mongodb_drop_of(r)->is_purge) {
-        return "to delete them all, leave out \"filter\"";
+        return "to delete them all, leave out ‹filter›";
     }
     if (r->age != NULL || json_object_get(r->json, "tenant_field") != NULL) {
-        return "to select only by age or tenant, leave out \"filter\"";
+        return "to select only by age or tenant, leave out ‹filter›";
     }
     if (json_object_get(r->json, "mask") != NULL) {
         return "to mask all documents, use the filter {\"_id\": {\"$exists\": true}} and set "
-               "\"whole_collection\": true";
+               "‹whole_collection›: true";
     }
     return "to empty a collection, use drover mongodb drop (the kind mongodb.drop) with no filter";
 }
@@ -110,7 +110,7 @@ static enum dr_code guard_filter(const struct dr_request *r, struct dr_err *err)
 {
     const json_t *filter = json_object_get(r->json, "filter");
     if (json_object_size(filter) == 0) {
-        return dr_fail(err, DR_REFUSED, "\"filter\": {} matches every document of %s.%s; %s",
+        return dr_fail(err, DR_REFUSED, "‹filter›: {} matches every document of %s.%s; %s",
                        r->database, r->collections.name[0], dr_mongodb_empty_filter_remedy(r));
     }
     const char *bad = find_bad_operator(filter, 0);
@@ -137,7 +137,7 @@ static enum dr_code read_status(struct dr_jr *jr, struct dr_err *err)
     }
     if (has_url && !has_name) {
         return dr_fail(err, DR_INPUT,
-                       "%s.status_database: \"status_store\" says where, this must say in which "
+                       "%s.status_database: ‹status_store› says where, this must say in which "
                        "database the status documents go",
                        jr->path);
     }

@@ -76,7 +76,7 @@ static enum dr_code read_tenant(struct dr_jr *jr, struct dr_request *r, struct d
         return jr->rc;
     }
     if (field == NULL) {
-        return dr_fail(err, DR_INPUT, "%s: \"tenant\" needs \"tenant_field\"", jr->path);
+        return dr_fail(err, DR_INPUT, "%s: ‹tenant› needs ‹tenant_field›", jr->path);
     }
     if (json_is_integer(value)) {
         json_t *text = json_sprintf("%" JSON_INTEGER_FORMAT, json_integer_value(value));
@@ -111,16 +111,16 @@ enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, stru
     DR_TRY(read_tenant(jr, r, err));
     if (r->age == NULL && !has(r, "tenant_field") && !has(r, "filter")) {
         return dr_fail(err, DR_INPUT,
-                       "%s: select documents with \"older_than\", \"keep_newest\", "
-                       "\"tenant_field\" or \"filter\"; %s",
+                       "%s: select documents with ‹older_than›, ‹keep_newest›, "
+                       "‹tenant_field› or ‹filter›; %s",
                        jr->path, dr_mongodb_empty_filter_remedy(r));
     }
     if (json_equal(json_object_get(r->json, "field"), json_object_get(r->json, "tenant_field"))) {
-        return dr_fail(err, DR_INPUT, "%s: \"field\" and \"tenant_field\" must differ", jr->path);
+        return dr_fail(err, DR_INPUT, "%s: ‹field› and ‹tenant_field› must differ", jr->path);
     }
     return r->collections.count > 0 || has(r, "tenant_field")
                ? DR_OK
-               : dr_fail(err, DR_INPUT, "%s: an age needs \"collections\"", jr->path);
+               : dr_fail(err, DR_INPUT, "%s: an age needs ‹collections›", jr->path);
 }
 
 enum dr_code dr_mongodb_purge_guard(const struct dr_request *r, struct dr_err *err)

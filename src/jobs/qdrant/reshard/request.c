@@ -34,7 +34,7 @@ static enum dr_code check_dedicated(const char *path, const json_t *list, const 
                                     struct dr_err *err)
 {
     if (field == NULL) {
-        return dr_fail(err, DR_INPUT, "%s: \"dedicated\" needs \"shard_key_field\"", path);
+        return dr_fail(err, DR_INPUT, "%s: ‹dedicated› needs ‹shard_key_field›", path);
     }
     if (!(json_array_size(list) > 0)) {
         return dr_fail(err, DR_INPUT, "%s.dedicated: expected a tenant", path);
@@ -74,7 +74,7 @@ enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
     dr_request_read_other_keys(jr, r);
     DR_TRY(jr->rc);
     if (r->irreversible) {
-        return dr_fail(err, DR_INPUT, "%s: a copy cannot be irreversible; use \"hold_s\": 0",
+        return dr_fail(err, DR_INPUT, "%s: a copy cannot be irreversible; use ‹hold_s›: 0",
                        jr->path);
     }
     r->database = DR_QDRANT_DATABASE;

@@ -43,9 +43,9 @@ static enum dr_code choose_new_name(struct surveyor *v, struct dr_err *err)
                                      : dr_arena_printf(v->arena, "%s_%d", v->job->collection, n);
         DR_TRY(is_taken(v, *name, &is_used, err));
     }
-    return is_used ? dr_fail(err, DR_EXISTS, "the name %s is taken; choose another with \"into\"",
-                             *name)
-                   : DR_OK;
+    return is_used
+               ? dr_fail(err, DR_EXISTS, "the name %s is taken; choose another with ‹into›", *name)
+               : DR_OK;
 }
 
 static bool has_aliases(const struct surveyor *v)
@@ -59,8 +59,8 @@ static enum dr_code check_alias(const struct surveyor *v, struct dr_err *err)
     if (!has_aliases(v) && v->request->grace_s > 0) {
         return dr_fail(err, DR_REFUSED,
                        "%s has no alias to switch, and its own name is free only after the drop; "
-                       "create one for the application with \"alias\", or give up the rollback "
-                       "with \"hold_s\": 0",
+                       "create one for the application with ‹alias›, or give up the rollback "
+                       "with ‹hold_s›: 0",
                        old);
     }
     if (alias == NULL) {
@@ -70,8 +70,7 @@ static enum dr_code check_alias(const struct surveyor *v, struct dr_err *err)
     bool exists = false;
     DR_TRY(reshard_exists(v->client, alias, &exists, err));
     if (exists || (target != NULL && strcmp(target, old) != 0)) {
-        return dr_fail(err, DR_EXISTS, "the name %s is taken; choose another with \"alias\"",
-                       alias);
+        return dr_fail(err, DR_EXISTS, "the name %s is taken; choose another with ‹alias›", alias);
     }
     return DR_OK;
 }
@@ -157,14 +156,14 @@ static enum dr_code check_tenants(struct surveyor *v, struct dr_err *err)
     if (v->is_sample_whole && v->sampled > 0 && v->untagged == v->sampled) {
         return dr_fail(err, DR_REFUSED,
                        "no point of %s has a string or an unsigned integer in the field %s; check "
-                       "\"shard_key_field\"",
+                       "‹shard_key_field›",
                        v->name[RESHARD_OLD], v->job->field);
     }
     if (v->tenants.count >= RESHARD_KEYS_MAX &&
         json_object_get(v->request->json, "dedicated") == NULL) {
         return dr_fail(err, DR_REFUSED,
                        "%s has at least %zu values, and a collection gets at most %d shard keys; "
-                       "name the large tenants with \"dedicated\"",
+                       "name the large tenants with ‹dedicated›",
                        v->job->field, v->tenants.count, RESHARD_KEYS_MAX);
     }
     return DR_OK;

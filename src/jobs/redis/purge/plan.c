@@ -125,7 +125,7 @@ static enum dr_code guard_all(struct dr_plan *p, const json_t *census, bool is_e
     }
     return DR_REFUSE_WITHOUT(
         DR_CONSENT_ALL, err,
-        "%s: %s %s keys are selected; set \"whole_collection\": true if that is intended%s",
+        "%s: %s %s keys are selected; set ‹whole_collection›: true if that is intended%s",
         p->target, is_exact ? "all" : "perhaps all", dr_plan_count_text(p, c.rows_total),
         dr_plan_earlier_shares_text(p, &c));
 }

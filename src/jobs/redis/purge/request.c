@@ -105,7 +105,7 @@ static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_e
     return d->idle_ms == 0 ? DR_OK
                            : dr_fail(err, DR_INPUT,
                                      "%s.older_than: reading a key's time would end its idle time; "
-                                     "leave out \"idle\"",
+                                     "leave out ‹idle›",
                                      jr->path);
 }
 
@@ -140,7 +140,7 @@ static enum dr_code read_listed(struct dr_request *r, const json_t *keys,
         const char *text = dr_arena_strdup(r->arena, json_string_value(json_array_get(keys, i)));
         enum dr_code rc = dr_redis_name_parse(text, r->arena, &key, err);
         if (rc != DR_OK) {
-            dr_wrap(err, "\"keys\", entry %zu", i + 1);
+            dr_wrap(err, "‹keys›, entry %zu", i + 1);
             return rc;
         }
         if (patterns->has(patterns->state, key.data, key.bytes)) {
@@ -201,14 +201,14 @@ enum dr_code dr_redis_purge_guard(const struct dr_request *r, struct dr_err *err
     const struct dr_redis_purge *d = r->details;
     const json_t *match = json_object_get(r->json, "match");
     if (d->is_listed != d->has_list) {
-        return dr_fail(err, DR_INPUT, "\"listed_keys\" belongs to a stored job; give \"keys\"");
+        return dr_fail(err, DR_INPUT, "\"listed_keys\" belongs to a stored job; give ‹keys›");
     }
     if (d->is_listed || d->all_keys) {
         return DR_OK;
     }
     if (match == NULL) {
         return dr_fail(err, DR_REFUSED,
-                       "no keys are named; give \"match\", a list of keys, or \"all_keys\": true");
+                       "no keys are named; give ‹match›, a list of keys, or ‹all_keys›: true");
     }
     for (size_t i = 0; i < json_array_size(match); i++) {
         const char *text = json_string_value(json_array_get(match, i));
@@ -217,7 +217,7 @@ enum dr_code dr_redis_purge_guard(const struct dr_request *r, struct dr_err *err
         if (dr_redis_pattern_is_catch_all(pattern)) {
             return dr_fail(err, DR_REFUSED,
                            "the pattern %.100s matches every key; if you mean that, set "
-                           "\"all_keys\": true",
+                           "‹all_keys›: true",
                            text);
         }
     }

@@ -28,7 +28,7 @@ static enum dr_code read_names(const json_t *job, const char *key, struct dr_are
                                              : dr_redis_name_parse(dr_arena_strdup(a, text), a,
                                                                    &out->at[out->count], err);
         if (rc == DR_INPUT) {
-            dr_wrap(err, "\"%s\", entry %zu", key, out->count + 1);
+            dr_wrap(err, "‹%s›, entry %zu", key, out->count + 1);
         }
         DR_TRY(rc);
     }

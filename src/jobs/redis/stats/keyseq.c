@@ -39,13 +39,13 @@ static enum dr_code read_period(const json_t *job, const char *path, struct dr_k
         return DR_OK;
     }
     if (from == NULL || to == NULL) {
-        return dr_fail(err, DR_INPUT, "%s.%s: missing; a period needs \"from\" and \"to\"", path,
+        return dr_fail(err, DR_INPUT, "%s.%s: missing; a period needs ‹from› and ‹to›", path,
                        from == NULL ? "from" : "to");
     }
     DR_TRY(read_moment(from, path, "from", &s->from, err));
     DR_TRY(read_moment(to, path, "to", &s->to, err));
     if (s->from > s->to) {
-        return dr_fail(err, DR_INPUT, "%s.from: out of order: it is later than \"to\"", path);
+        return dr_fail(err, DR_INPUT, "%s.from: out of order: it is later than ‹to›", path);
     }
     s->has_period = true;
     return DR_OK;
@@ -79,7 +79,7 @@ static enum dr_code read_lists(const json_t *job, const char *path, struct dr_ke
                             dr_json_get_flag(job, "zero_values");
     if (r.rc == DR_OK && s->list[LIST_SERVICE].count == 0 && !is_marked && !s->takes_all_services) {
         r.rc = dr_fail(err, DR_INPUT,
-                       "%s.services: no service is named; name one, or say \"marked\": true", path);
+                       "%s.services: no service is named; name one, or say ‹marked›: true", path);
     }
     return r.rc;
 }

@@ -154,7 +154,7 @@ static enum dr_code guard_scan(const struct dr_plan *p, const struct dr_collecti
     }
     return DR_REFUSE_WITHOUT(DR_CONSENT_SCAN, err,
                              "%s: %s on %" PRIu64
-                             " node%s (low). Set \"allow_scan\": true to accept that, or "
+                             " node%s (low). Set ‹allow_scan›: true to accept that, or "
                              "list applications and metrics and a period that is short enough",
                              p->target, why, c->chunk_count, c->chunk_count == 1 ? "" : "s");
 }
@@ -173,7 +173,7 @@ static enum dr_code cut_slices(struct dr_plan *p, const struct dr_collection *c,
     uint64_t most = STEPS_MAX / services / s->servers;
     if (s->slices > most) {
         return dr_fail(err, DR_REFUSED,
-                       "%s: more than %d steps of %" PRIu64 " keys; raise \"partition_keys\", "
+                       "%s: more than %d steps of %" PRIu64 " keys; raise ‹partition_keys›, "
                        "shorten the period, or use strategy \"scan\"",
                        p->target, STEPS_MAX, s->per_step);
     }
@@ -207,7 +207,7 @@ static enum dr_code plan_unmarking(struct dr_plan *p, const struct dr_collection
     if ((p->can & DR_CAN_COMMAND) == 0) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "%s: this store cannot take services off the marked "
-                       "set; leave out \"marked\"",
+                       "set; leave out ‹marked›",
                        p->target);
     }
     s->marked_set = dr_plan_text(p, "%s", set);
@@ -268,7 +268,7 @@ enum dr_code dr_redis_stats_plan(struct dr_plan *p, struct dr_err *err)
     if (!dr_keyseq_has_buckets(seq)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the period does not contain a whole bucket (an hour is 10:00:00 to "
-                       "10:59:59 UTC); make it longer, or set \"overlapping\": true",
+                       "10:59:59 UTC); make it longer, or set ‹overlapping›: true",
                        p->target);
     }
     p->is_upper_bound = true;

@@ -235,7 +235,7 @@ static enum dr_code check_marked(const struct dr_redis_stats *p, const char **na
     for (uint32_t i = 0; i < p->service_count; i++) {
         if (bsearch(&p->service[i], name, count, sizeof *name, dr_compare_texts) == NULL) {
             return dr_fail(err, DR_REFUSED,
-                           "service %s is not marked for deletion; leave out \"marked\" or the "
+                           "service %s is not marked for deletion; leave out ‹marked› or the "
                            "service",
                            p->service[i]);
         }

@@ -73,7 +73,7 @@ static void guard_table(const struct family_model *m, const json_t *job,
                     "%s needs a primary key, or a unique index over columns that are NOT NULL%s",
                     t->shown,
                     is_linked     ? ""
-                    : db->x.is_pg ? "; or set \"allow_no_key\": true"
+                    : db->x.is_pg ? "; or set ‹allow_no_key›: true"
                                   : "; nothing refers to it, so leave out --with-children");
         db->err.consent = !is_linked && db->x.is_pg ? DR_CONSENT_NO_KEY : DR_CONSENT_NONE;
         family_defer(db, causes);
@@ -164,7 +164,7 @@ static void guard_zone(const struct family_model *m, const struct family_table *
         if (strcmp(t->handle.at[i]->described->base_type, "timestamp") == 0) {
             dr_sql_fail(&m->db->x, DR_REFUSED,
                         "%s has a TIMESTAMP in its key; write the expression in UTC and set "
-                        "\"where_timezone\" to UTC, which changes what the expression selects",
+                        "‹where_timezone› to UTC, which changes what the expression selects",
                         t->shown);
         }
     }

@@ -90,7 +90,7 @@ static void seed_tenant_row(struct family_model *m, const json_t *tenant)
     const struct family_column *c =
         name == NULL ? NULL : family_model_column(m, "--tenant-row", name, &t);
     if (c != NULL && t->is_kept) {
-        dr_sql_fail(&m->db->x, DR_INPUT, "\"keep\" names %s, which has the tenant's row", t->shown);
+        dr_sql_fail(&m->db->x, DR_INPUT, "‹keep› names %s, which has the tenant's row", t->shown);
     } else if (c != NULL) {
         t->tenant_key = c->name;
         t->seed = family_has_value(m->db, t, c->name, dr_json_get_text(tenant, "value"));
@@ -129,7 +129,7 @@ static void seed(struct family_model *m, const json_t *job)
     }
     struct family_table *t = need_table(m, dr_json_get_text(job, "table"));
     if (t != NULL && t->is_kept) {
-        dr_sql_fail(&m->db->x, DR_INPUT, "\"keep\" names %s, the table to purge", t->shown);
+        dr_sql_fail(&m->db->x, DR_INPUT, "‹keep› names %s, the table to purge", t->shown);
     } else if (t != NULL) {
         const struct dr_stored_moment moment = dr_stored_moment_of(job);
         const char *zone = dr_purge_zone_of(&moment);
@@ -403,7 +403,7 @@ static void cut_chain(struct family_model *m, struct family_table *t, const char
     if (!is_known) {
         dr_sql_fail(
             &m->db->x, DR_INPUT,
-            "\"cut_chain\": no foreign key leads from %s.%s to the same table; for one that is "
+            "‹cut_chain›: no foreign key leads from %s.%s to the same table; for one that is "
             "not declared, add a relation (--relation %s.%s=%s)",
             t->shown, name, t->name, name, t->name);
     }

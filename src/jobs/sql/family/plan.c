@@ -122,7 +122,7 @@ static void warn_of_implied_children(struct dr_plan *p)
         json_object_get(job, "with_children") == NULL &&
         dr_json_get_count(p->extra, "rows") > own) {
         dr_warn(p->warnings, DR_WARN_UNCHOSEN_ROWS,
-                "children that cascade are deleted too; write \"with_children\": false to keep "
+                "children that cascade are deleted too; write ‹with_children›: false to keep "
                 "them, or true to confirm that");
     }
 }

@@ -116,8 +116,8 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, struct d
     const struct dr_sql_purge *p = dr_sql_purge_of(r);
     if (dr_sql_purge_is_move(r)) {
         return dr_fail(err, DR_INPUT,
-                       "%s.dest: moves the rows of one table, without \"with_children\", "
-                       "\"skip_referenced\" or \"cut_chain\"; move the children first",
+                       "%s.dest: moves the rows of one table, without ‹with_children›, "
+                       "‹skip_referenced› or ‹cut_chain›; move the children first",
                        jr->path);
     }
     if (p->drops_partitions) {
@@ -125,7 +125,7 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, struct d
                        jr->path);
     }
     if (p->mode != DR_SQL_ROWS || p->key_count > 0) {
-        return dr_fail(err, DR_INPUT, "%s: \"mode\" and \"key\" apply only to a table by itself",
+        return dr_fail(err, DR_INPUT, "%s: ‹mode› and ‹key› apply only to a table by itself",
                        jr->path);
     }
     return DR_OK;
@@ -182,7 +182,7 @@ static enum dr_code guard_newest(const struct dr_request *r, const json_t *tree,
             strcmp(dr_json_get_text(line, "action"), "delete") == 0) {
             return dr_fail(err, DR_REFUSED,
                            "%s: the newest rows could be deleted as children (%s); use "
-                           "\"cut_chain\", or leave out \"keep_newest\"",
+                           "‹cut_chain›, or leave out ‹keep_newest›",
                            r->target, dr_json_get_text(line, "via"));
         }
     }

@@ -34,9 +34,9 @@ void family_unlink_mark(struct family_model *m, const json_t *job)
     for (size_t i = 0; i < json_array_size(names); i++) {
         struct family_table *t = NULL;
         struct family_column *c =
-            family_model_column(m, "\"set_null\"", json_string_value(json_array_get(names, i)), &t);
+            family_model_column(m, "‹set_null›", json_string_value(json_array_get(names, i)), &t);
         if (c != NULL && t->is_kept) {
-            dr_sql_fail(&m->db->x, DR_INPUT, "both \"keep\" and \"set_null\" name %s", t->shown);
+            dr_sql_fail(&m->db->x, DR_INPUT, "both ‹keep› and ‹set_null› name %s", t->shown);
         } else if (c != NULL) {
             c->is_unlinked = true;
         }
@@ -80,7 +80,7 @@ void family_unlink_check(struct family_model *m)
             const struct family_column *c = &t->column[k];
             if (c->is_unlinked && !family_is_reference(t, c)) {
                 dr_sql_fail(&m->db->x, DR_INPUT,
-                            "\"set_null\": %s.%s has no foreign key; name its parent with "
+                            "‹set_null›: %s.%s has no foreign key; name its parent with "
                             "--relation %s.%s=PARENT",
                             t->shown, c->name, t->shown, c->name);
             }

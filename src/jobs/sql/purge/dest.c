@@ -58,13 +58,13 @@ enum dr_code dr_sql_purge_guard_dest(const struct dr_request *r, struct dr_err *
     const struct dr_sql_purge *p = r->details;
     if (p->mode != DR_SQL_ROWS) {
         return dr_fail(err, DR_REFUSED,
-                       "%s.%s: TRUNCATE and DROP move no rows; leave out \"mode\" or \"dest\"",
+                       "%s.%s: TRUNCATE and DROP move no rows; leave out ‹mode› or ‹dest›",
                        r->database, p->table);
     }
     if (r->irreversible) {
         return dr_fail(err, DR_REFUSED,
                        "%s.%s: a move needs its archive to go on after a crash; instead of "
-                       "\"irreversible\", set \"archive_days\": 1",
+                       "‹irreversible›, set ‹archive_days›: 1",
                        r->database, p->table);
     }
     return DR_OK;

@@ -93,7 +93,7 @@ static enum dr_code guard_fixed(const struct dr_request *r, const struct dr_coll
     const bool has_last = json_object_get(r->json, "last_key") != NULL;
     if (has_last || dr_json_get_flag(r->json, "drop_partitions")) {
         return dr_fail(err, DR_REFUSED,
-                       "%s: the keys are fixed by the plan, because %s; leave out \"%s\"", c->name,
+                       "%s: the keys are fixed by the plan, because %s; leave out ‹%s›", c->name,
                        f->why, has_last ? "last_key" : "drop_partitions");
     }
     return DR_OK;
@@ -141,7 +141,7 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
 {
     struct dr_sql_purge *p = r->details;
     if (p->is_listed && p->list == NULL) {
-        return dr_fail(err, DR_INPUT, "\"listed_keys\" belongs to a stored job; give \"keys\"");
+        return dr_fail(err, DR_INPUT, "\"listed_keys\" belongs to a stored job; give ‹keys›");
     }
     s->warnings = r->warnings;
     s->schema = r->database;

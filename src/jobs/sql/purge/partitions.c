@@ -14,7 +14,7 @@ enum dr_code dr_sql_purge_read_partitions(struct dr_jr *jr, struct dr_request *r
         (p->mode == DR_SQL_ROWS && !dr_sql_purge_is_move(r))) {
         return jr->rc;
     }
-    return dr_fail(err, DR_INPUT, "%s.drop_partitions: cannot be combined with \"%s\"", jr->path,
+    return dr_fail(err, DR_INPUT, "%s.drop_partitions: cannot be combined with ‹%s›", jr->path,
                    p->mode == DR_SQL_ROWS ? "dest" : "mode");
 }
 

@@ -66,7 +66,7 @@ static enum dr_code guard_key(struct dr_plan *p, const struct dr_sql_survey *f, 
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_NO_KEY, err,
             "%s: no usable key: no primary key and no unique index over columns that "
-            "are never NULL. Add one, or set \"allow_no_key\": true to change rows one "
+            "are never NULL. Add one, or set ‹allow_no_key›: true to change rows one "
             "at a time by all their columns, which is slow",
             p->target);
     }
@@ -88,7 +88,7 @@ static enum dr_code guard_all_rows(struct dr_plan *p, const struct dr_collection
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_ALL, err,
             "%s: the expression selects all %s rows that row security shows this "
-            "login; hidden rows were not counted, and stay. Set \"whole_collection\": "
+            "login; hidden rows were not counted, and stay. Set ‹whole_collection›: "
             "true if that is intended",
             p->target, dr_plan_count_text(p, c->rows_total));
     }
@@ -96,13 +96,13 @@ static enum dr_code guard_all_rows(struct dr_plan *p, const struct dr_collection
     if (p->request->mask != NULL || earlier[0] != '\0') {
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_ALL, err,
-            "%s: all %s rows would be %s; set \"whole_collection\": true if that is intended%s",
+            "%s: all %s rows would be %s; set ‹whole_collection›: true if that is intended%s",
             p->target, dr_plan_count_text(p, c->rows_total), p->request->kind->say.done, earlier);
     }
     return DR_REFUSE_WITHOUT(
         DR_CONSENT_ALL, err,
         "%s: the expression selects all %s rows. If you mean that, set "
-        "\"whole_collection\": true. \"mode\": \"truncate\" or \"mode\": \"drop\" is "
+        "‹whole_collection›: true. ‹mode›: \"truncate\" or ‹mode›: \"drop\" is "
         "faster, but keeps no archive%s%s",
         p->target, dr_plan_count_text(p, c->rows_total), f->advice == NULL ? "" : "; ",
         dr_or_empty(f->advice));
@@ -134,8 +134,8 @@ static enum dr_code guard_unindexed_walk(struct dr_plan *p, const struct dr_coll
     return DR_REFUSE_WITHOUT(
         DR_CONSENT_SCAN, err,
         "%s: the statement uses no index (%s): every batch would read or sort the whole "
-        "table. Refresh the table's statistics (ANALYZE), set \"key\" to indexed "
-        "columns, or set \"allow_scan\": true",
+        "table. Refresh the table's statistics (ANALYZE), set ‹key› to indexed "
+        "columns, or set ‹allow_scan›: true",
         p->target, f->plan);
 }
 
@@ -179,14 +179,14 @@ static enum dr_code guard_full_scan(struct dr_plan *p, const struct dr_collectio
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_SCAN, err,
             "%s: no index serves the expression, so scan (low) would read %s rows for "
-            "the %s that match. Set \"allow_scan\": true to accept that, "
+            "the %s that match. Set ‹allow_scan›: true to accept that, "
             "or %s",
             p->target, rows, matched, remedy);
     }
     return DR_REFUSE_WITHOUT(
         DR_CONSENT_SCAN, err,
         "%s: a walk by its key would scan (low) %s rows for the %s that match. Index %s "
-        "fits better: use \"key\": [\"%s\"], or set \"allow_scan\": "
+        "fits better: use ‹key›: [\"%s\"], or set ‹allow_scan›: "
         "true",
         p->target, rows, matched, better->name, better->field[0]);
 }
@@ -433,7 +433,7 @@ enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
     const struct dr_collection *c = dr_plan_find(p, purge_of(p)->table);
     if (c == NULL || (c->chunk_count != 1 && !c->is_view)) {
         return dr_fail(err, DR_NOT_FOUND,
-                       "%s: there is no such table; check \"database\" and \"table\"", p->target);
+                       "%s: there is no such table; check ‹database› and ‹table›", p->target);
     }
     struct dr_walk *w = dr_plan_alloc(p, sizeof *w);
     if (p->survey->sql == NULL) {

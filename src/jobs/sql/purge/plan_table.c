@@ -99,7 +99,7 @@ static enum dr_code guard_max_items(const struct dr_plan *p, const struct dr_col
     const char *remedy = sees_all ? "raise read_timeout in the URL" : "use a login with BYPASSRLS";
     return dr_fail(err, DR_REFUSED,
                    "%s: its rows could not all be counted, so the limit cannot be kept; %s, or "
-                   "leave out \"max_items\"",
+                   "leave out ‹max_items›",
                    p->target, remedy);
 }
 
@@ -116,14 +116,14 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
         return dr_fail(err, DR_REFUSED,
                        "%s: other tables refer to it, so the server would refuse %s or they would "
                        "lose what they refer to; purge the children first and drop their "
-                       "constraints, or use \"mode\": \"rows\" or --with-children",
+                       "constraints, or use ‹mode›: \"rows\" or --with-children",
                        p->target, is_drop ? "to drop it" : "TRUNCATE");
     }
     if (c->sight != DR_SEES_ALL && c->rows_total == 0 && !p->request->allow_row_security) {
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_ROW_SECURITY, err,
             "%s: row security shows this login no row at all, but %s would destroy the "
-            "hidden rows; use a login that sees them, or set \"allow_row_security\": "
+            "hidden rows; use a login that sees them, or set ‹allow_row_security›: "
             "true if that is intended",
             p->target, is_drop ? "dropping the table" : "TRUNCATE");
     }
@@ -132,15 +132,14 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
         return dr_fail(err, DR_REFUSED, "%s cannot be dropped: %s", p->target, c->drop_refusal);
     }
     if (!is_drop && strcmp(p->survey->sql->dialect, "sqlite") == 0) {
-        return dr_fail(
-            err, DR_REFUSED,
-            "%s: SQLite has no TRUNCATE; use \"mode\": \"drop\", or \"mode\": \"rows\" with "
-            "\"whole_collection\": true",
-            p->target);
+        return dr_fail(err, DR_REFUSED,
+                       "%s: SQLite has no TRUNCATE; use ‹mode›: \"drop\", or ‹mode›: \"rows\" with "
+                       "‹whole_collection›: true",
+                       p->target);
     }
     if ((p->can & DR_CAN_COMMAND) == 0) {
-        return dr_fail(err, DR_UNSUPPORTED,
-                       "%s: this store runs no commands; use \"mode\": \"rows\"", p->target);
+        return dr_fail(err, DR_UNSUPPORTED, "%s: this store runs no commands; use ‹mode›: \"rows\"",
+                       p->target);
     }
     return DR_OK;
 }

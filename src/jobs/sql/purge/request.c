@@ -445,7 +445,7 @@ enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err)
     }
     if (p->mode != DR_SQL_ROWS && !r->irreversible) {
         return dr_fail(err, DR_REFUSED,
-                       "%s.%s: %s cannot be undone%s; set \"irreversible\": true if that is "
+                       "%s.%s: %s cannot be undone%s; set ‹irreversible›: true if that is "
                        "intended, or use mode \"rows\"",
                        r->database, p->table, p->mode == DR_SQL_DROP ? "a drop" : "TRUNCATE",
                        p->grace_until > 0 ? " after its grace period" : "");

@@ -176,7 +176,7 @@ static enum dr_code refuse_children(const struct run *run, const struct dr_sql_f
         DR_CONSENT_CHILDREN, err,
         "rows of %s refer to the selected rows (on delete: %s); delete them or "
         "set the reference to NULL in an earlier statement, or set "
-        "\"with_children\": true",
+        "‹with_children›: true",
         k->child_table, dr_sql_action_name(k->on_delete));
 }
 
@@ -286,7 +286,7 @@ static enum dr_code check_speed(const struct making *m, struct dr_err *err)
     }
     return DR_REFUSE_WITHOUT(DR_CONSENT_REPEATED_SCAN, err,
                              "each row of %s takes a scan to find its partner; index the partner's "
-                             "side of the join, or set \"allow_scan\": true",
+                             "side of the join, or set ‹allow_scan›: true",
                              m->part->table);
 }
 
@@ -457,7 +457,7 @@ static enum dr_code check_job(struct making *m, bool leaves_children, const json
     if (!m->job.has_condition && !run->request->whole_collection) {
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_ALL, err,
-            "the statement has no WHERE; set \"whole_collection\": true if that is intended");
+            "the statement has no WHERE; set ‹whole_collection›: true if that is intended");
     }
     const bool looks_up = json_array_size(m->job.values) > 0 || !run->x.is_pg;
     if (m->job.partners != NULL && looks_up && !run->request->allow_scan) {

@@ -176,7 +176,7 @@ static enum dr_code check_max_items(struct dr_plan *p, uint64_t rows, struct dr_
 {
     const uint64_t max_items = p->request->tuning.max_items;
     if (max_items > 0 && rows > max_items) {
-        return dr_fail(err, DR_REFUSED, "%s rows are selected, but \"max_items\" allows %s",
+        return dr_fail(err, DR_REFUSED, "%s rows are selected, but ‹max_items› allows %s",
                        dr_plan_count_text(p, rows), dr_plan_count_text(p, max_items));
     }
     return DR_OK;

@@ -117,12 +117,12 @@ static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
     if (r->irreversible) {
         return dr_fail(err, DR_REFUSED,
                        "an update needs its archive to change each row exactly once; instead of "
-                       "\"irreversible\", set \"archive_days\": 1");
+                       "‹irreversible›, set ‹archive_days›: 1");
     }
     if (dr_sql_purge_of(r)->where && !json_object_get(r->json, "where") && !r->whole_collection) {
         return DR_REFUSE_WITHOUT(DR_CONSENT_ALL, err,
-                                 "without \"where\", every row would be updated; set "
-                                 "\"whole_collection\": true if that is intended");
+                                 "without ‹where›, every row would be updated; set "
+                                 "‹whole_collection›: true if that is intended");
     }
     return DR_OK;
 }
