@@ -1,19 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Python from conda-forge that has Django, the databases' drivers and jsonschema."""
-import functools
 import os
 import sys
 
-from harness import SUPPORT, run_command, skip_suite_if
+from conda import find_programs
+from harness import skip_suite_if
 
 
-@functools.cache
 def find_python():
     """Returns its path and None, or None and the reason why there is none."""
-    found = run_command([SUPPORT / "conda.sh", "bin", "drivers"], code=None)
-    if found.returncode != 0:
-        return None, found.stdout.strip()
-    return f"{found.stdout.strip()}/python3", None
+    folder, why_missing = find_programs("drivers")
+    return (f"{folder}/python3", None) if folder else (None, why_missing)
 
 
 def enter(what):

@@ -18,6 +18,7 @@ import tempfile
 import time
 from pathlib import Path
 
+from conda import find_programs
 from mongo_bson import from_ejson
 from mongo_client import Client
 from ports import reserve_port
@@ -55,8 +56,8 @@ def wait_for(server, attempt):
 
 
 def serve_set(folder, name, is_locked):
-    found = subprocess.run([HERE / "conda.sh", "bin", "mongodb"], capture_output=True, text=True)
-    program = f"{found.stdout.strip()}/mongod" if found.returncode == 0 else shutil.which("mongod")
+    programs = find_programs("mongodb").folder
+    program = f"{programs}/mongod" if programs else shutil.which("mongod")
     key_file, port = Path(folder, "key"), reserve_port()
     key_file.touch(0o600)
     key_file.write_text("onlyfortests")

@@ -4,6 +4,7 @@ import contextlib
 import subprocess
 from pathlib import Path
 
+from conda import find_programs
 from mongo_client import Client
 from ports import reserve_port
 from harness import wait_for
@@ -13,9 +14,8 @@ WAIT_S = 300
 
 def find_mongod():
     """The program, or None."""
-    found = subprocess.run([Path(__file__).with_name("conda.sh"), "bin", "mongodb"], capture_output=True, text=True,
-                           check=False)
-    return Path(found.stdout.strip(), "mongod") if found.returncode == 0 else None
+    folder = find_programs("mongodb").folder
+    return folder and folder / "mongod"
 
 
 class ReplicaSet:

@@ -11,6 +11,7 @@ import subprocess
 
 import column_types
 from column_types import BAD_TEXT
+from conda import find_programs
 from harness import SUPPORT, run_command, scratch_folder, skip_suite_if
 
 INSTANT = "TIMESTAMP WITH TIME ZONE"
@@ -22,9 +23,9 @@ decimal.getcontext().prec = 100
 
 def find_duckdb(what):
     """Skips the suite without it."""
-    found = run_command([SUPPORT / "conda.sh", "bin", "duckdb"], code=None)
-    skip_suite_if(found.returncode and found.stdout.strip(), what)
-    os.environ["DUCKDB"] = f"{found.stdout.strip()}/duckdb"
+    folder, why_missing = find_programs("duckdb")
+    skip_suite_if(why_missing, what)
+    os.environ["DUCKDB"] = f"{folder}/duckdb"
 
 
 @contextlib.contextmanager

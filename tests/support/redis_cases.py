@@ -2,8 +2,9 @@
 """Runs test cases on Redis and Valkey. The script's arguments are BUILD [--long] [NAME...]."""
 import contextlib
 
+from conda import find_programs
 from redis_site import Site
-from harness import DROVER, IS_LONG, SUPPORT, Skipped, run_command, run_each, scratch_folder
+from harness import DROVER, IS_LONG, Skipped, run_each, scratch_folder
 
 REDIS, VALKEY = "redis", "valkey"
 cases = {}
@@ -18,13 +19,13 @@ def case(*kinds, long=(REDIS, VALKEY)):
 
 
 def main():
-    valkey = run_command([SUPPORT / "conda.sh", "bin", "valkey"], code=None)
-    programs = {REDIS: "redis-server", VALKEY: f"{valkey.stdout.strip()}/valkey-server"}
+    valkey = find_programs("valkey")
+    programs = {REDIS: "redis-server", VALKEY: f"{valkey.folder}/valkey-server"}
 
     @contextlib.contextmanager
     def open_site(name):
-        if name.startswith(VALKEY) and valkey.returncode != 0:
-            raise Skipped(valkey.stdout.strip())
+        if name.startswith(VALKEY) and valkey.why_missing:
+            raise Skipped(valkey.why_missing)
         with scratch_folder() as folder, contextlib.closing(Site(DROVER, programs[name.split()[0]], folder)) as site:
             yield site
     return run_each(cases, open_site)

@@ -13,7 +13,8 @@ import urllib.request
 
 import debian_libraries  # noqa: F401
 import yaml
-from harness import SUPPORT, run_command, running, wait_for
+from conda import find_programs
+from harness import run_command, running, wait_for
 from ports import reserve_port
 
 TOKEN = "of-the-test"
@@ -25,9 +26,7 @@ ANY_MONITOR = {
     "spec": {"group": MONITORS, "scope": "Namespaced", "names": {"plural": "servicemonitors", "kind": "ServiceMonitor"},
              "versions": [{"name": "v1", "served": True, "storage": True, "schema": {
                  "openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}}]}}
-FOUND = run_command([SUPPORT / "conda.sh", "bin", "kubernetes"], code=None)
-PROGRAMS = pathlib.Path(FOUND.stdout.strip())
-WHY_MISSING = FOUND.stdout.strip() if FOUND.returncode else ""
+PROGRAMS, WHY_MISSING = find_programs("kubernetes")
 
 
 class ApiServer(contextlib.ExitStack):

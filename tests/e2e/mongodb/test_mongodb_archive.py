@@ -17,7 +17,8 @@ from test_mongodb_rollback import on_cluster
 import mongo_tool
 from mongo_bson import MAXKEY, MINKEY, Bin, Date, Dec, Long, Odd, Oid, Regex, Ts, decode, ejson, encode, from_ejson
 import snapshot
-from harness import INPUT, KILLED, SUPPORT, run_command, same
+from conda import find_programs
+from harness import INPUT, KILLED, run_command, same
 
 OID, UUID = "65a1b2c3d4e5f60718293a4b", "0123e567-e89b-42d3-a456-426614174000"
 BINARY_UUID = Bin(4, bytes.fromhex(UUID.replace("-", "")))
@@ -29,12 +30,7 @@ EVERY_TYPE = [
     MAXKEY, {}, [], {"z": 1, "a": [[], {"": None}], "a.b": 2, 'a "b"': 3}]
 
 
-def find_programs(name):
-    found = subprocess.run([SUPPORT / "conda.sh", "bin", name], capture_output=True, text=True, check=False)
-    return Path(found.stdout.strip()) if found.returncode == 0 else None
-
-
-TOOLS, DUCKDB = find_programs("mongo-tools"), find_programs("duckdb")
+TOOLS, DUCKDB = find_programs("mongo-tools").folder, find_programs("duckdb").folder
 
 
 def export(drover, *words, source="1", exit_code=0):

@@ -18,7 +18,8 @@ from mongo_bson import Date, Dec, Long, Ts
 from mongo_client import Client
 from ports import reserve_port
 from secrecy import MARK, Vault
-from harness import SUPPORT, same
+from conda import find_programs
+from harness import same
 
 NS = f"{TENANT}.c"
 YEAR_2001, YEAR_2200 = Date(10**12), Date(7258118400000)
@@ -330,8 +331,8 @@ def connect(port):
 @contextlib.contextmanager
 def mongod(folder, *options):
     """Yields the process and its port."""
-    found = subprocess.run([SUPPORT / "conda.sh", "bin", "mongodb"], capture_output=True, text=True, check=False)
-    program = f"{found.stdout.strip()}/mongod" if found.returncode == 0 else shutil.which("mongod")
+    programs = find_programs("mongodb").folder
+    program = f"{programs}/mongod" if programs else shutil.which("mongod")
     port = reserve_port()
     folder.mkdir()
     with subprocess.Popen(

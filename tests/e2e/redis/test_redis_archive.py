@@ -19,7 +19,8 @@ import snapshot
 from redis_cases import case, cases
 from redis_site import pairs
 from secrecy import MARK, Vault
-from harness import DAMAGED, INPUT, KILLED, SUPPORT, run_command, same
+from conda import find_programs
+from harness import DAMAGED, INPUT, KILLED, run_command, same
 
 cases.clear()  # those of the rollback
 FRAME_OF_ONE_ITEM = rb"\xf7DF\xfe\x02\x01.{18}\x01\0\0\0"
@@ -143,8 +144,8 @@ def plain_strings_are_exported(site):
 
 @case()
 def duckdb_reads_parquet(site):
-    found = subprocess.run([SUPPORT / "conda.sh", "bin", "duckdb"], capture_output=True, text=True, check=False)
-    assert found.returncode == 0, found.stdout
+    programs, why_missing = find_programs("duckdb")
+    assert programs, why_missing
     server = site.server()
     fill_every_encoding(server)
     before = held_by(server)
@@ -152,7 +153,7 @@ def duckdb_reads_parquet(site):
     export(site, "--format", "parquet", "--output", f"{site.folder}/out")
     query = ("SELECT type, value::VARCHAR AS value, hex(key) AS key, epoch_ms(expires_at) AS expiry"
              f" FROM '{site.folder}/out/stats.parquet'")
-    rows = json.loads(subprocess.check_output([f"{found.stdout.strip()}/duckdb", "-no-init", "-json", "-c", query]))
+    rows = json.loads(subprocess.check_output([programs / "duckdb", "-no-init", "-json", "-c", query]))
     assert_equal_keys({bytes.fromhex(row["key"]): (row["type"].encode(), JOIN[row["type"]]([json.loads(row["value"])]),
                                                    row["expiry"] or -1) for row in rows}, before)
 

@@ -18,12 +18,13 @@ from urllib.parse import parse_qsl, unquote
 from xml.etree import ElementTree
 
 import paths  # noqa: F401
-from harness import (BLOCKED, KILLED, REFUSED, STORE, SUPPORT, ask, returns, run_command, run_drover, run_each,
+from conda import find_programs
+from harness import (BLOCKED, KILLED, REFUSED, STORE, ask, returns, run_command, run_drover, run_each,
                      same, scratch_folder, serving, skip_suite_if)
 from pasting import follow_printed_lines
 from s3_client import exchange, minio_server, send
 
-MINIO = run_command([SUPPORT / "conda.sh", "bin", "minio"], code=None)
+MINIO = find_programs("minio")
 SCRATCH, SSE = "a/.drover-rehearsal", "x-amz-server-side-encryption"
 numbers = itertools.count()
 cases = []
@@ -117,7 +118,7 @@ class Site:
         policy.write_text(json.dumps({"Version": "2012-10-17", "Statement": [
             {"Effect": "Allow", "Action": ["s3:List*", "s3:GetBucket*"], "Resource": bucket},
             {"Effect": "Allow", "Action": ["s3:GetObject*", *actions], "Resource": bucket + "/a/*"}]}))
-        run_command([MINIO.stdout.strip() + "/mc", "admin", "user", "svcacct", "add", "own", "drover-test",
+        run_command([MINIO.folder / "mc", "admin", "user", "svcacct", "add", "own", "drover-test",
                      "--access-key", name, "--secret-key", "secret-of-a-user", "--policy", policy])
         self.variables = {"AWS_ACCESS_KEY_ID": name, "AWS_SECRET_ACCESS_KEY": "secret-of-a-user"}
 
@@ -295,8 +296,8 @@ def printed_lines_work_as_printed(s):
 
 
 def main():
-    skip_suite_if(MINIO.returncode and MINIO.stdout.strip(), "MinIO", len(cases))
-    with scratch_folder() as folder, minio_server(MINIO.stdout.strip(), folder) as settings:
+    skip_suite_if(MINIO.why_missing, "MinIO", len(cases))
+    with scratch_folder() as folder, minio_server(str(MINIO.folder), folder) as settings:
         os.environ.update(settings)
         send("PUT", "/vault")
         relay = ThreadingHTTPServer(("127.0.0.1", 0), Relay)

@@ -6,11 +6,11 @@ DuckDB reads the files. Without DuckDB, only the counts of `drover tier` are jud
 import collections
 import dataclasses
 import datetime
-import functools
 import json
 import pathlib
 
-from harness import DONE, SUPPORT, run_command
+from conda import find_programs
+from harness import DONE, run_command
 from sim_jobs import PolicyRun, Purge, PurgeElsewhere
 from sim_rows import ANYTHING, STAMP, OneOf, matches, mention_in
 
@@ -19,10 +19,9 @@ TIME_COLUMN, TABLES_WITH_TIME = "created", ("orders", "log")
 SETTLED = ("done", "stopped", "rolled back", "rollback blocked", "planned", None)  # None: its records are pruned
 
 
-@functools.cache
 def find_duckdb():
-    found = run_command([SUPPORT / "conda.sh", "bin", "duckdb"], code=None)
-    return None if found.returncode else f"{found.stdout.strip()}/duckdb"
+    folder = find_programs("duckdb").folder
+    return folder and f"{folder}/duckdb"
 
 
 def with_parsed_times(row):

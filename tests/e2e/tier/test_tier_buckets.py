@@ -12,7 +12,8 @@ import sys
 import urllib.parse
 
 import paths  # noqa: F401
-from harness import (DROVER, FULL, IS_LONG, KILLED, REFUSED, STORE, SUPPORT, attempt, choose, finish, run_command,
+from conda import find_programs
+from harness import (DROVER, FULL, IS_LONG, KILLED, REFUSED, STORE, attempt, choose, finish,
                      running, scratch_folder, skip, until)
 from lake import Lake
 from parquet_readers import find_duckdb
@@ -184,11 +185,11 @@ def run_on(server, package, start):
     chosen = choose({f"{server} {function.__name__}": function for function in CASES})
     if not chosen:
         return
-    programs = run_command([SUPPORT / "conda.sh", "bin", package], code=None)
-    if programs.returncode:
-        skip(server, programs.stdout.strip(), len(chosen))
+    programs = find_programs(package)
+    if programs.why_missing:
+        skip(server, programs.why_missing, len(chosen))
         return
-    with scratch_folder() as folder, start(programs.stdout.strip(), folder) as settings:
+    with scratch_folder() as folder, start(str(programs.folder), folder) as settings:
         os.environ.update(settings)
         for bucket in "lake", "versioned":
             exchange("PUT", f"/{bucket}", b"", None, {})
