@@ -159,7 +159,7 @@ def forms_of(schema: Json) -> list[Json]:
 def type_names(schema: Json) -> list[str]:
     if "$ref" in schema:
         name = schema["$ref"].rpartition("/")[2]
-        return [link(f"A {name}", "map-keys.md" if name == "place" else "", name)]
+        return [link("An entry", "map-keys.md", "entry") if name == "place" else link(f"A {name}", text=name)]
     if "enum" in schema:
         return [f"`{value}`" for value in schema["enum"]]
     types = schema.get("type", [])
@@ -285,7 +285,7 @@ def map_page(schema: Json, tuning: Json) -> str:
     return page("Map keys", "Every key of the map that tells an [erasure](../guides/erasure.md) where a person is. "
                 "A dot stands for a nested key, `[]` for each item of a list, and NAME for a name that you choose.",
                 *with_contents({"The file": [key_table(keys_in(schema, tuning))],
-                                "A place": [key_table(keys_in(schema["definitions"]["place"], tuning))]}))
+                                "An entry": [key_table(keys_in(schema["definitions"]["place"], tuning))]}))
 
 
 def configuration_page(schema: Json, tuning: Json) -> str:

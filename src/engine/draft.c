@@ -35,30 +35,59 @@ bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_
     return true;
 }
 
+bool dr_option_names_unit(const char *name, size_t length)
+{
+    const char *dash = memrchr(name, '-', length);
+    if (dash == NULL) {
+        return false;
+    }
+    const size_t rest = length - (size_t)(dash - name);
+    return (rest == strlen("-ms") && dr_starts_with(dash, "-ms")) ||
+           (rest == strlen("-days") && dr_starts_with(dash, "-days"));
+}
+
+/* What a bare number means. */
+struct bare_unit {
+    const char *name, *suffix, *others;
+};
+
+static const struct bare_unit *bare_unit_of(const struct dr_option *o)
+{
+    static const struct bare_unit seconds = {"second", "s", "m, h, d"};
+    static const struct bare_unit days = {"day", "d", "w"};
+    static const struct bare_unit milliseconds = {"millisecond", "ms", "s, m"};
+    if (o->type == DR_OPT_DURATION || o->type == DR_OPT_SIGNED_DURATION) {
+        return &seconds;
+    }
+    if (o->type == DR_OPT_DAYS) {
+        return &days;
+    }
+    return o->type == DR_OPT_MS ? &milliseconds : NULL;
+}
+
 bool dr_option_unit_warning(const struct dr_option *o, const char *text, char *buf,
                             size_t buf_bytes)
 {
-    uint64_t seconds = 0;
-    if ((o->type != DR_OPT_DURATION && o->type != DR_OPT_SIGNED_DURATION) ||
-        !dr_is_bare_number(text) || !dr_option_parse_number(o, text, &seconds) || seconds == 0 ||
-        seconds > UINT32_MAX) {
+    const char *name = dr_option_shown(o);
+    const struct bare_unit *unit = bare_unit_of(o);
+    uint64_t count = 0;
+    if (unit == NULL || dr_option_names_unit(name, strlen(name)) || !dr_is_bare_number(text) ||
+        !dr_option_parse_number(o, text, &count) || count == 0 || count > UINT32_MAX) {
         return false;
     }
-    const unsigned n = (unsigned)seconds;
+    const unsigned n = (unsigned)count;
     const char *plural = n == 1 ? "" : "s";
     if (strcmp(o->name, "hold") != 0) {
-        (void)snprintf(buf, buf_bytes,
-                       "--%s %u means %u second%s; write %us, or another unit (m, h, d)",
-                       dr_option_shown(o), n, n, plural, n);
+        (void)snprintf(buf, buf_bytes, "--%s %u means %u %s%s; write %u%s, or another unit (%s)",
+                       name, n, n, unit->name, plural, n, unit->suffix, unit->others);
         return true;
     }
     struct dr_zone zone;
     char until[DR_ZONE_TIME_BYTES];
     dr_zone_here(&zone);
     (void)dr_zone_time_text(&zone, dr_wall_now() + (int64_t)n * DR_SECOND_MS, until, sizeof until);
-    (void)snprintf(buf, buf_bytes,
-                   "--hold %u: the grace period is %u second%s, until %s; for days write %ud", n, n,
-                   plural, until, n);
+    (void)snprintf(buf, buf_bytes, "--%s %u means %u second%s, until %s; for days write %ud", name,
+                   n, n, plural, until, n);
     return true;
 }
 

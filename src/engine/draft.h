@@ -10,8 +10,11 @@
 /* A count, size or time span in the unit of the option's type. False if `text` is not one. */
 bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_t *out);
 enum { DR_UNIT_WARNING_BYTES = 256 };
-/* "--hold 7" means seconds because scripts rely on it, but a person may have meant days. Writes
- * that warning. False for zero, and for a name that states its unit (--archive-days). */
+/* Whether the first `length` bytes of an option's name end in a unit, as archive-days does. */
+bool dr_option_names_unit(const char *name, size_t length);
+/* "--grace-period 7" means seconds or days, by the command, because scripts rely on it. A person
+ * may have meant another unit, so this writes a warning. False for zero, and if the shown name has
+ * the unit. */
 bool dr_option_unit_warning(const struct dr_option *o, const char *text, char *buf,
                             size_t buf_bytes);
 

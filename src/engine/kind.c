@@ -52,6 +52,12 @@ bool dr_kinds_is_update(const char *name)
     return kind != NULL && kind->is_update;
 }
 
+const char *dr_kinds_shown(const char *name)
+{
+    const struct dr_kind *kind = dr_kinds_find(name);
+    return kind != NULL && kind->shown_as != NULL ? kind->shown_as : name;
+}
+
 const struct dr_kind_words *dr_kinds_words(const char *name)
 {
     static const struct dr_kind_words general = {"delete", "deletes", "deleted", "items"};

@@ -41,8 +41,9 @@ struct dr_kind_policy {
 };
 
 struct dr_kind {
-    const char *name;    /* the "kind" of a job */
-    const char *summary; /* one line, for help, manual and OpenAPI */
+    const char *name;     /* the "kind" of a job */
+    const char *summary;  /* one line, for help, manual and OpenAPI */
+    const char *shown_as; /* in text for people, if that is not its name */
     struct dr_kind_words say;
     const struct dr_form *form;     /* its command line, or NULL */
     const char *schema;             /* YAML about its keys (engine/schema/README.md), or NULL */
@@ -108,5 +109,7 @@ const struct dr_kind *dr_kinds_at(size_t i);           /* NULL after the last on
 bool dr_kinds_is_update(const char *name);
 /* All names, separated by spaces. */
 const char *dr_kinds_names(void);
+/* What text for people calls a kind. `name` itself if that is plain, or unknown. */
+const char *dr_kinds_shown(const char *name);
 /* The words of a kind; general ones if the name is unknown. */
 const struct dr_kind_words *dr_kinds_words(const char *name);

@@ -133,8 +133,9 @@ struct dr_form_route {
 
 /* The short form of a kind: a command that builds a job from its options and runs it. */
 struct dr_form {
-    const char *command; /* one or two words */
-    const char *summary; /* one line, no full stop */
+    const char *command;  /* one or two words */
+    const char *shown_as; /* the command for people, if that is another; both are accepted */
+    const char *summary;  /* one line, no full stop */
     const char *help;
     const struct dr_option *options;
     const char *name_key;  /* the job's key for a NAME after the command; NULL: it takes none */

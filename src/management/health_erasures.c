@@ -79,7 +79,7 @@ enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report
         err));
     DR_TRY(dr_finding_add(r, "waiting_tasks", false, json_array_size(l.waiting_tasks),
                           json_incref(l.waiting_tasks),
-                          "these outside places of erasures are due, but wait because of a legal "
+                          "these outside systems of erasures are due, but wait because of a legal "
                           "hold; drover subject tasks says why",
                           err));
     return dr_finding_add(r, "unfinalized_erasures", false, json_array_size(l.unfinal),

@@ -133,7 +133,7 @@ enum dr_code dr_findings_of_tables(struct dr_queue *q, const struct dr_context *
         {"table_mismatch", true, json_array_size(h.missing), h.missing,
          "look at the node first; a table without a lost shard's other copies needs a restore"},
         {"table_mismatch", false, json_array_size(h.fronts), h.fronts,
-         "drover table node-up FRONT updates a front, and drover table exec changes a column"},
+         "drover table node-up ROUTER updates a router, and drover table exec changes a column"},
         {"non_primary_clusters", true, json_array_size(h.clusters), h.clusters,
          "drover health --recover repairs clusters and wrappers; bring back a node that does not "
          "answer, or run drover table node-down NODE"},

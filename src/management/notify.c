@@ -156,8 +156,8 @@ static json_t *payload_json(struct dr_notifier *n, const struct dr_op *op, const
     json_t *operation = dr_show_op_brief_json(n->queue, op);
     json_t *emptied = dr_emptied_json(n->queue, op);
     (void)gethostname(host, sizeof host - 1);
-    dr_str_addf(&text, "Operation %lld (%s of %s) is %s%s%s", (long long)op->id, op->kind,
-                op->target,
+    dr_str_addf(&text, "Operation %lld (%s of %s) is %s%s%s", (long long)op->id,
+                dr_kinds_shown(op->kind), op->target,
                 op->status == DR_O_PLANNED ? "waiting for approval" : dr_op_status_name(op->status),
                 reason[0] != '\0' ? ": " : "", reason);
     DR_JSON_EACH (name, emptied) {

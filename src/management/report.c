@@ -204,15 +204,11 @@ enum dr_code dr_report_op(struct dr_queue *q, int64_t op_id, json_t **out, struc
 
 static void print_head(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
 {
-    char url[URL_BYTES];
     char when[WHEN_BYTES];
     char took[HMS_BYTES];
     char count[NUMBER_BYTES];
     char counts[DR_SHOW_COUNTS_BYTES];
-    dr_str_addf(out, "operation: %lld (%s)\nkind:      %s\ntarget:    %s\nstore:     %s\n",
-                (long long)op->id, op->group, op->kind, op->target,
-                dr_named_show(op->store_url, url, sizeof url));
-    dr_selection_print(q, op, out);
+    dr_show_identity(q, op, out);
     dr_str_addf(out, "status:    %s%s%s\n", dr_show_status(q, op),
                 op->request_reason[0] == '\0' ? "" : ": ", op->request_reason);
     dr_str_addf(out, "started:   %s\n", dr_show_when(op->started_at, when, sizeof when));

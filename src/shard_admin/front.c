@@ -26,7 +26,7 @@ static void put_server(struct admin_script *x, const char *name, const char *nod
     x->sql.rc = dr_sqldb_url_parse(first, &url, x->sql.err);
     if (url.is_login_temporary) {
         x->sql.rc = dr_fail(x->sql.err, DR_REFUSED,
-                            "a front stores the logins of its nodes, so they cannot come from "
+                            "a router stores the logins of its nodes, so they cannot come from "
                             "password_command or as JSON; use a plain password_file");
     }
     if (dr_sql_ok(&x->sql) && (!exists || x->sql.is_pg)) { /* it may lack its user mapping */
@@ -97,8 +97,8 @@ static void refuse_second_counter(struct admin_script *x, struct admin_script *m
         dr_json_get_length(admin_facts(model, model->id->name), "numbered") > 0) {
         x->sql.rc =
             dr_fail(x->sql.err, DR_REFUSED,
-                    "%s numbers its rows, and a second front would give out the same numbers; "
-                    "to replace the front, declare it down and --remove it",
+                    "%s numbers its rows, and a second router would give out the same numbers; "
+                    "to replace the router, declare it down and --remove it",
                     f->id.name);
     }
 }
@@ -107,7 +107,7 @@ static void make_new(struct admin_script *x, struct admin_script *model, const s
 {
     const struct admin_front *engine = engine_of(x);
     if (json_array_size(admin_comment(x, f->id.name)) > 0) {
-        x->sql.rc = dr_fail(x->sql.err, DR_REFUSED, "the front already has another table named %s",
+        x->sql.rc = dr_fail(x->sql.err, DR_REFUSED, "the router already has another table named %s",
                             f->id.name);
     }
     refuse_second_counter(x, model, f);
@@ -235,7 +235,7 @@ enum dr_code dr_front_lock(struct dr_store *s, const struct dr_front *f, uint32_
     struct admin_script x = admin_begin(s, &f->id, err);
     if (!admin_is_stamped(&x) && dr_sql_ok(&x.sql)) {
         dr_sql_fail(&x.sql, DR_CONFLICT,
-                    "the front's table %s is missing or belongs to someone else", f->id.name);
+                    "the router's table %s is missing or belongs to someone else", f->id.name);
     }
     (void)find_servers(&x, f->node_urls, ADD_MISSING);
     engine_of(&x)->lock(&x, wait_ms, wait_ms + LOCK_GRACE_MS);

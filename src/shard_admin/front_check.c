@@ -72,7 +72,7 @@ enum dr_code dr_front_compare(const json_t *front, const json_t *shard, bool wit
     const char *on_front = only_in(front, shard, "columns");
     const char *on_shard = only_in(shard, front, "columns");
     if (on_front != NULL && on_shard != NULL) {
-        return dr_fail(err, DR_REFUSED, "the front has %s, but the shard has %s", on_front,
+        return dr_fail(err, DR_REFUSED, "the router has %s, but the shard has %s", on_front,
                        on_shard);
     }
     if (on_shard != NULL) {
@@ -81,7 +81,7 @@ enum dr_code dr_front_compare(const json_t *front, const json_t *shard, bool wit
     if (on_front == NULL && with_rules) {
         on_front = only_in(front, shard, "rules");
     }
-    return on_front == NULL ? DR_OK : dr_fail(err, DR_REFUSED, "only the front has %s", on_front);
+    return on_front == NULL ? DR_OK : dr_fail(err, DR_REFUSED, "only the router has %s", on_front);
 }
 
 bool dr_front_misplaces(const json_t *front, const char *shard, const char *url)
@@ -174,7 +174,7 @@ static enum dr_code refuse_new_key(const json_t *before, struct dr_err *err)
 {
     return dr_fail(err, DR_REFUSED,
                    "the shard key %s decides where each row lives, so its values, type and "
-                   "collation cannot be changed, and rows must be inserted through a front",
+                   "collation cannot be changed, and rows must be inserted through a router",
                    admin_at(json_object_get(before, "key"), 0));
 }
 
@@ -198,8 +198,8 @@ static enum dr_code judge_change(const struct admin_script *x, const json_t *bef
         !(x->sql.dialect == DR_SQL_MARIADB && is_alone &&
           dr_json_get_length(after, "columns") == dr_json_get_length(before, "columns"))) {
         return dr_fail(x->sql.err, DR_REFUSED,
-                       "every shard and front would number the column by itself and give out the "
-                       "same numbers; add a plain column, and fill it through a front");
+                       "every shard and router would number the column by itself and give out the "
+                       "same numbers; add a plain column, and fill it through a router");
     }
     return dr_json_get_length(after, "flaws") > dr_json_get_length(before, "flaws")
                ? refuse_flaw(after, before, x->sql.err)
@@ -252,8 +252,8 @@ enum dr_code dr_front_try_change(struct dr_store *s, const struct dr_shard_id *i
     } else if (dr_sql_ok(&x.sql) && admin_altered_table(&x, text, id->name).len > 0 &&
                admin_replaces_table(&x, text, is_front && x.sql.dialect == DR_SQL_MARIADB)) {
         dr_sql_fail(&x.sql, DR_REFUSED,
-                    "the table's name, and the engine and partitions of a front, cannot be "
-                    "changed; for options of the shards, add --on-fronts never");
+                    "the table's name, and the engine and partitions of a router, cannot be "
+                    "changed; for options of the shards, add --on-routers never");
     }
     if (!dr_sql_ok(&x.sql) || !dr_sql_begins_with(text, definitions)) {
         return admin_end(&x);
@@ -266,7 +266,7 @@ enum dr_code dr_front_try_change(struct dr_store *s, const struct dr_shard_id *i
     } else if (!dr_sql_ok(&x.sql) && !is_front) { /* its stand-in lacks some names and rights */
         dr_sql_ignore_error(&x.sql, x.sql.rc);
     } else if (!dr_sql_ok(&x.sql) && x.sql.rc != DR_BUSY && x.sql.rc != DR_UNREACHABLE) {
-        dr_wrap(err, "the statement would fail on the front");
+        dr_wrap(err, "the statement would fail on the router");
         x.sql.rc = DR_REFUSED;
     }
     return end_trial(&x);
@@ -315,8 +315,8 @@ enum dr_code dr_front_check_rows(struct dr_store *s, const struct dr_front *f, s
                         : has_stray_row_spider(&x, key, shard)) {
             x.sql.rc =
                 dr_fail(err, DR_REFUSED,
-                        "this front would look for rows of %s in other shards: it hashes the "
-                        "key %s differently from the front that wrote them",
+                        "this router would look for rows of %s in other shards: it hashes the "
+                        "key %s differently from the router that wrote them",
                         admin_at(f->tables, shard), key);
         }
     }

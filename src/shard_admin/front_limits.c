@@ -15,13 +15,13 @@ static const struct {
     const char *effect;
 } limits[] = {
     {DR_SQL_POSTGRES, NULL,
-     "these fail on a front: UPDATE of the shard key, ON CONFLICT with columns, MERGE, COPY t TO, "
+     "these fail on a router: UPDATE of the shard key, ON CONFLICT with columns, MERGE, COPY t TO, "
      "WHERE CURRENT OF, PREPARE TRANSACTION"},
     {DR_SQL_POSTGRES, NULL,
      "concurrent updates of one row can fail, and so can SELECT FOR UPDATE: the application must "
-     "retry. A front suits tables that are mostly appended to"},
+     "retry. A router suits tables that are mostly appended to"},
     {DR_SQL_MARIADB, NULL,
-     "Spider fronts are experimental. They suit statements by key and plain comparisons, not a "
+     "Spider routers are experimental. They suit statements by key and plain comparisons, not a "
      "stock ORM application. Test yours first; aggregates and writes travel row by row "
      "(docs/guides/fronts.md)"},
     {DR_SQL_POSTGRES, "snapshots",
@@ -97,7 +97,7 @@ enum dr_code dr_front_add_limits(struct dr_store *s, bool is_new_table, json_t *
     if (lines[0] != '\0') {
         add_limit(&x, list, "settings",
                   dr_sql_format(&x.sql,
-                                "COUNT(*) ... WHERE a = 3 OR b = 4 is wrong unless the front's "
+                                "COUNT(*) ... WHERE a = 3 OR b = 4 is wrong unless the router's "
                                 "configuration has these lines: %s. drover tries to set them until "
                                 "the next restart, but the application must reconnect",
                                 lines));

@@ -57,7 +57,7 @@ static void prepare(struct admin_script *x)
         x, "SELECT 1 FROM information_schema.ENGINES WHERE ENGINE = 'SPIDER' AND SUPPORT <> 'NO'");
     if (dr_sql_ok(&x->sql) && json_array_size(found) == 0) {
         dr_sql_fail(&x->sql, DR_REFUSED,
-                    "the front lacks the Spider engine; install mariadb-plugin-spider there");
+                    "the router lacks the Spider engine; install mariadb-plugin-spider there");
     }
 }
 
@@ -73,7 +73,7 @@ static void add_server(struct admin_script *x, const char *name, const struct dr
     (void)hosts; /* Spider knows one address, which `table node failover` changes */
     if (url->tls >= DR_SQL_TLS_REQUIRE) {
         x->sql.rc = dr_fail(x->sql.err, DR_REFUSED,
-                            "a node's URL requires TLS, but a Spider front connects without it");
+                            "a node's URL requires TLS, but a Spider router connects without it");
     }
     dr_sql_exec(
         &x->sql,
@@ -407,7 +407,7 @@ static void link_to(struct admin_script *x, struct admin_layout layout)
     static const char before[] = "\n PARTITION BY KEY (";
     const char *from = strstr(admin_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name), before);
     if (from == NULL) {
-        dr_sql_fail(&x->sql, DR_CONFLICT, "the front's table %s is no longer partitioned by key",
+        dr_sql_fail(&x->sql, DR_CONFLICT, "the router's table %s is no longer partitioned by key",
                     x->id->name);
         return;
     }

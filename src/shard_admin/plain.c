@@ -129,17 +129,19 @@ enum dr_code dr_plain_check_server(struct dr_store *s, bool is_front, struct dr_
     static const char *const flaws[DR_SQL_DIALECTS][2] = {
         [DR_SQL_MARIADB] =
             {"SELECT 'this needs MariaDB' FROM DUAL WHERE @@version NOT LIKE '%MariaDB%'",
-             "SELECT 'a front needs MariaDB with mariadb-plugin-spider' FROM DUAL WHERE NOT EXISTS "
+             "SELECT 'a router needs MariaDB with mariadb-plugin-spider' FROM DUAL WHERE NOT "
+             "EXISTS "
              "(SELECT 1 FROM information_schema.ENGINES WHERE ENGINE = 'SPIDER' AND SUPPORT <> "
              "'NO')"},
-        [DR_SQL_POSTGRES] = {"SELECT 'this needs PostgreSQL 14 or later' WHERE "
-                             "current_setting('server_version_num')::int < 140000",
-                             "SELECT 'a front needs a superuser, or the extension postgres_fdw and "
-                             "USAGE on its wrapper' "
-                             "WHERE current_setting('is_superuser') = 'off' AND NOT EXISTS (SELECT "
-                             "FROM pg_foreign_data_wrapper "
-                             "WHERE fdwname = 'postgres_fdw' AND "
-                             "has_foreign_data_wrapper_privilege(oid, 'USAGE'))"},
+        [DR_SQL_POSTGRES] =
+            {"SELECT 'this needs PostgreSQL 14 or later' WHERE "
+             "current_setting('server_version_num')::int < 140000",
+             "SELECT 'a router needs a superuser, or the extension postgres_fdw and "
+             "USAGE on its wrapper' "
+             "WHERE current_setting('is_superuser') = 'off' AND NOT EXISTS (SELECT "
+             "FROM pg_foreign_data_wrapper "
+             "WHERE fdwname = 'postgres_fdw' AND "
+             "has_foreign_data_wrapper_privilege(oid, 'USAGE'))"},
     };
     struct admin_script x = admin_begin(s, NULL, err);
     for (int i = 0; i < (is_front ? 2 : 1); i++) {
@@ -242,7 +244,7 @@ static void check_link(struct admin_script *node, struct dr_store *front)
     const char *own = admin_text(&x, "%s WHERE NOT @@global.spider_same_server_link", server);
     if (dr_sql_ok(&x.sql) && own[0] != '\0' && strcmp(own, admin_text(node, "%s", server)) == 0) {
         dr_sql_fail(&x.sql, DR_REFUSED,
-                    "it is the front's own server; set spider_same_server_link = 1 there");
+                    "it is the router's own server; set spider_same_server_link = 1 there");
     }
     if (admin_end(&x) != DR_OK) {
         node->sql.rc = x.sql.rc;

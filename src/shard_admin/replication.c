@@ -35,7 +35,7 @@ static struct dr_replication_risk spider_risk(struct admin_script *x, bool has_t
     if (has_counted(x, "'WSREP_CLUSTER_SIZE'") ||
         (is_logged && has_counted(x, "'SLAVES_CONNECTED', 'SLAVE_CONNECTIONS'"))) {
         return (struct dr_replication_risk){
-            true, "a front would stop this server's replicas, or make them repeat its writes on "
+            true, "a router would stop this server's replicas, or make them repeat its writes on "
                   "the shards; have them ignore the table (docs/guides/sharding.md)"};
     }
     if (has_table && is_replica(x)) {

@@ -179,8 +179,8 @@ enum dr_code dr_shard_arm_fence(struct dr_store *s, const struct dr_shard_id *id
     if (s->ops->shard->arm_fence == NULL) {
         return dr_shard_fence(s, id, false, DR_SHARD_FENCE_WAIT_MS, err);
     }
-    return wrap_shard(s, id, "prepare the fence of", s->ops->shard->arm_fence(s->impl, id, err),
-                      err);
+    return wrap_shard(s, id, "prepare the write pause of",
+                      s->ops->shard->arm_fence(s->impl, id, err), err);
 }
 
 enum dr_code dr_shard_soft_drop(struct dr_store *s, const struct dr_shard_id *id, bool is_on,

@@ -405,7 +405,7 @@ static void test_drift_pauses_and_a_resume_grants_the_same_slack_again(void **st
     assert_int_equal(dr_control_reserve(r.c, r.op, 5, why, sizeof why), 5);
     dr_control_settle(r.c, r.op, 5, 1);
     assert_int_equal(dr_control_reserve(r.c, r.op, 5, why, sizeof why), 0);
-    assert_non_null(strstr(why, "drift"));
+    assert_non_null(strstr(why, "overrun"));
     dr_control_refresh(r.c);
     assert_int_equal(dr_queue_set_desired_state(r.q, r.op, DR_DESIRED_RUN, "me", "", &r.err),
                      DR_OK);

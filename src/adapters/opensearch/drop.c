@@ -71,7 +71,7 @@ static enum dr_code check_drop(const struct search_index *x, struct dr_arena *ar
         c->drop_refusal = dr_arena_printf(
             arena,
             "its data stream now maps %.150s differently, and could not take its documents back; "
-            "with --allow-misfits it is dropped, and returns outside the data stream",
+            "with --allow-rejected it is dropped, and returns outside the data stream",
             misfit);
     }
     return DR_OK;

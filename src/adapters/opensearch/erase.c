@@ -138,6 +138,6 @@ enum dr_code search_store_check_undo(void *impl, const struct dr_range *range,
             rc == DR_REFUSED  ? DR_WARN_INCOMPLETE_UNDO
             : rc == DR_DENIED ? DR_WARN_MISSING_PRIVILEGE
                               : DR_WARN_NOT_CHECKED,
-            "the undo's rehearsal failed: %s", why.msg);
+            "the trial of the undo failed: %s", why.msg);
     return DR_OK;
 }

@@ -165,7 +165,7 @@ static const char *find_obstacle(const struct survey *v, const struct search_ind
     }
     if (is_erasing) {
         return "documents stay, because of a write block; to lift it for the erasure, add "
-               "options: {lift_blocks: true} to the place";
+               "options: {lift_blocks: true} to the entry";
     }
     const bool could_drop = is_due_whole(v, x, c) && !dr_json_get_flag(s->job, "drop_indices");
     return dr_arena_printf(s->arena,

@@ -34,7 +34,7 @@ enum dr_code sql_store_position_read(const struct sql_store_walk *w, const struc
     }
     return is_good ? DR_OK
                    : dr_fail(err, DR_CORRUPT,
-                             "%s: the cursor is damaged or belongs to another walk; start the "
+                             "%s: the cursor is damaged or belongs to another scan; start the "
                              "range from its beginning",
                              w->table->shown);
 }

@@ -181,13 +181,13 @@ static enum dr_code check_last(const struct sql_store_walk *w, struct dr_err *er
 {
     if (w->spec.last.parts > w->ref_count) {
         return dr_fail(err, DR_INPUT,
-                       "last_key: %" PRIu32 " values for a walk over %" PRIu32 " columns of %s",
+                       "last_key: %" PRIu32 " values for a scan of %" PRIu32 " columns of %s",
                        w->spec.last.parts, w->ref_count, w->table->shown);
     }
     for (uint32_t i = 0; i < w->spec.last.parts; i++) {
         enum dr_value_type type = w->spec.last.part[i].type;
         if (type == DR_V_MIN || type == DR_V_MAX || type == DR_V_TAGGED) {
-            return dr_fail(err, DR_INPUT, "last_key: only values of the key can bound a walk");
+            return dr_fail(err, DR_INPUT, "last_key: only values of the key can bound a scan");
         }
     }
     return DR_OK;
@@ -210,7 +210,7 @@ enum dr_code sql_store_walk_plan(struct sql_store *s, const struct dr_range *r, 
     switch (r->access) {
     case DR_BY_INDEX:
         if (out->table->key_count == 0) {
-            return dr_fail(err, DR_UNSUPPORTED, "table %s: walking an index needs a unique key",
+            return dr_fail(err, DR_UNSUPPORTED, "table %s: scanning an index needs a unique key",
                            r->collection);
         }
         DR_TRY(plan_index(out, r->index, err));

@@ -181,7 +181,7 @@ enum dr_code objects_check_undo(void *impl, const struct dr_range *range,
     }
     if (rc != DR_OK && r.warnings != NULL) {
         struct dr_warning *w =
-            dr_warn(r.warnings, DR_WARN_NOT_CHECKED, "the undo was not rehearsed: %s", why.msg);
+            dr_warn(r.warnings, DR_WARN_NOT_CHECKED, "the undo was not tried: %s", why.msg);
         w->is_hint = !is_tried;
     }
     dr_copy_text(check->obstacle, sizeof check->obstacle, rc == DR_OK ? "" : why.msg);

@@ -63,7 +63,7 @@ enum dr_code sharded_begin(struct sharded_store *s, const char *collection, stru
     }
     DR_TRY(rc);
     if (json_is_string(json_object_get(s->map, "front"))) {
-        return dr_fail(err, DR_REFUSED, "%s has a front; give the front's URL with --url",
+        return dr_fail(err, DR_REFUSED, "%s has a router; give the router's URL with --url",
                        s->table);
     }
     return DR_OK;

@@ -39,7 +39,7 @@ static enum dr_code write_position(const struct sharded_store *s, uint32_t shard
     struct dr_cursor *c = &b->after;
     c->len = b->is_end ? 0 : c->len;
     if (c->len > DR_CURSOR_BYTES_MAX - POSITION_BYTES) {
-        return dr_fail(err, DR_UNSUPPORTED, "%s: a key is too long to walk by", s->table);
+        return dr_fail(err, DR_UNSUPPORTED, "%s: a key is too long to scan by", s->table);
     }
     memmove(c->data + POSITION_BYTES, c->data, c->len);
     c->len += POSITION_BYTES;

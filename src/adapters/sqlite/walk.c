@@ -57,12 +57,12 @@ static enum dr_code make_span(const struct sqlite_walk *w, const struct dr_range
 {
     *out = (struct sqlite_span){0};
     if (r->from.parts > w->key_count || r->upto.parts > w->key_count) {
-        return dr_fail(err, DR_INPUT, "%s: bounds with more parts than the walk has keys",
+        return dr_fail(err, DR_INPUT, "%s: bounds with more parts than the scan has keys",
                        r->collection);
     }
     span_upto_bound(&r->upto, out);
     if (w->last.parts > w->ref_count) {
-        return dr_fail(err, DR_INPUT, "%s: a last key of %" PRIu32 " values for a walk by %" PRIu32,
+        return dr_fail(err, DR_INPUT, "%s: a last key of %" PRIu32 " values for a scan by %" PRIu32,
                        r->collection, w->last.parts, w->ref_count);
     }
     if (w->last.parts > 0) {
@@ -82,7 +82,7 @@ static enum dr_code make_span(const struct sqlite_walk *w, const struct dr_range
     }
     if (!is_good) {
         return dr_fail(err, DR_CORRUPT,
-                       "%s: the cursor is damaged or belongs to another walk; start the range from "
+                       "%s: the cursor is damaged or belongs to another scan; start the range from "
                        "its beginning",
                        r->collection);
     }

@@ -181,7 +181,7 @@ static const struct dr_option tune_options[] = {
     {"max-items", "N", "pause beyond N items, 0 for no limit", DR_OPT_U64,
      .key = "tuning.max_items"},
     {"fence-ms", "MS", "the longest that the switch of an SQL table may block writes", DR_OPT_MS,
-     .key = "tuning.fence_ms"},
+     .key = "tuning.fence_ms", .shown_as = "write-pause-ms"},
     {0},
 };
 static const struct dr_option retry_options[] = {
@@ -420,8 +420,8 @@ static const struct dr_command other_commands[] = {
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"rollback", "OP", 1, 1, "put everything back",
      "Stops the operation, puts every item back from the archive, and checks it. An item whose "
-     "key is taken is a conflict, and is left alone. Items that today's store does not take "
-     "unchanged (misfits) and damaged items are listed, and the exit code is 9. Run it again at "
+     "key is taken is a conflict, and is left alone. Items that today's store rejects or would "
+     "change, and damaged items, are listed, and the exit code is 9. Run it again at "
      "any time to put back what is missing then. A COLUMN may be written as TABLE.COLUMN. If "
      "another process owns the data folder, it does the work and this command follows it. After a "
      "partial rollback with --to-step, drover run OP continues from that step.",
@@ -556,7 +556,8 @@ static const struct dr_command other_commands[] = {
      .action = dr_cli_archive_verify, .last = {DR_USES_ARCHIVE, DR_PASSES_UNUSABLE},
      .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"archive conflicts", "OP", 1, 1, "list the rows that a rollback did not put back",
-     "Prints one JSON object for each conflict, misfit and damaged frame of the last rollback or "
+     "Prints one JSON object for each conflict, rejected row and damaged batch of the last "
+     "rollback or "
      "restore, also if the list is encrypted.",
      no_options, .action = dr_cli_archive_conflicts,
      .last = {DR_USES_UNDONE_OR_RESTORE, DR_PASSES_UNUSABLE},
@@ -598,7 +599,7 @@ static const struct dr_command other_commands[] = {
      "(docs/guides/erasure.md).",
      no_options, .action = dr_cli_subject_tasks, .last = {DR_USES_ERASURE, DR_PASSES_UNUSABLE},
      .reach = {DR_WAY_SENT, DR_ROLE_READ}},
-    {"subject confirm", "OP PLACE", 2, 2, "record that an outside place was erased",
+    {"subject confirm", "OP ENTRY", 2, 2, "record that an outside system was erased",
      "Puts your name and the time into the certificate. A command or webhook is then no longer "
      "called.",
      no_options, .action = dr_cli_subject_confirm, .last = {DR_USES_ERASURE}, .owns_briefly = true,
@@ -610,7 +611,7 @@ static const struct dr_command other_commands[] = {
      dr_cli_settle_options, .action = dr_cli_subject_settle, .last = {DR_USES_ERASURE},
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"subject replay", "", 0, 0, "erase people again after a database was restored",
-     "Reads the identifying columns and keys in every place of the map, and erases those whose "
+     "Reads the identifying columns and keys in every entry of the map, and erases those whose "
      "keyed hashes are on record. Give --since the time of the backup, so that somebody who has "
      "signed up again before it stays (docs/guides/erasure.md).",
      dr_cli_replay_options, .action = dr_cli_subject_replay, .last = {DR_USES_ERASURE},
@@ -660,7 +661,7 @@ static const struct dr_command other_commands[] = {
      "Looks at the SQL and MongoDB stores of the maps. Exits with 13 if a table is left out or "
      "missing, or if a column that touches a person is new since the review. Doubtful columns are "
      "warnings, unless --fail-on or the map's "
-     "fail_on names their type: unsearched (addresses or ids without a link or place), undecided, "
+     "fail_on names their type: unsearched (addresses or ids without a link or entry), undecided, "
      "polymorphic, key_value, json, or changed (since the review, but not personal by its name). "
      "It changes nothing (docs/guides/erasure.md).",
      dr_cli_subject_check_options, .action = dr_cli_subject_check, .prints_advice = true,
@@ -672,9 +673,10 @@ static const struct dr_command other_commands[] = {
      dr_cli_subject_review_options, .action = dr_cli_subject_review, .prints_advice = true,
      .reach.why_local = drafts},
     {"legal-hold add", "NAME [IDENTITY=VALUE...]", 1, 1 + DR_SUBJECT_IDENTITIES_MAX,
-     "keep chosen items from every deletion",
+     "keep selected items from every deletion",
      "Checks the selection, and says how many items it holds. Once it has returned, no operation "
-     "deletes or masks them, their parents stay, and archives that may contain them do not expire.",
+     "deletes or masks them or deletes their parents, and archives that may contain them do not "
+     "expire.",
      .action = dr_cli_legal_add, .reach = {DR_WAY_SENT, DR_ROLE_HOLDS, .is_heavy = true}},
     {"legal-hold list", "", 0, 0, "list the legal holds",
      "ITEMS is the count at the time when the legal hold was added.", dr_cli_legal_list_options,
@@ -683,7 +685,7 @@ static const struct dr_command other_commands[] = {
      "The legal hold stays on record. What no other one selects can be deleted again.",
      dr_cli_legal_release_options, .action = dr_cli_legal_release,
      .reach = {DR_WAY_SENT, DR_ROLE_HOLDS}},
-    {"tier", "[PLACE]", 0, 1, "list and check the cold tiers",
+    {"tier", "[FOLDER|URL]", 0, 1, "list and check the cold tiers",
      "Shows the tables that purges with --tier-to have written, and compares their files with "
      "drover's record; exits with 7 if they differ (docs/guides/cold-tier.md).",
      dr_cli_tier_options, .action = dr_cli_tier,
@@ -721,7 +723,8 @@ static struct dr_command command_of(const struct dr_kind *kind)
     const struct dr_form *form = kind->form;
     const uint32_t words = form->name_key != NULL ? 1 : 0;
     return (struct dr_command){
-        .name = form->command,
+        .name = form->shown_as != NULL ? form->shown_as : form->command,
+        .sent_as = form->shown_as != NULL ? form->command : NULL,
         .args = words == 0                ? ""
                 : form->name_word != NULL ? form->name_word
                                           : "NAME",

@@ -8,6 +8,7 @@
 #include "cli/output/output.h"
 #include "cli/remote/remote.h"
 #include "cli/work/work.h"
+#include "engine/draft.h"
 #include "management/report.h"
 
 /* --- the arguments ---------------------------------------------------------------------------- */
@@ -22,11 +23,22 @@ static bool is_forwarded(const struct dr_cli *c, const struct dr_option *o)
     return c->command->reach.way != DR_WAY_JOB || !(o->is_url || o->is_many);
 }
 
+/* Every release knows an option's name. If that states a unit which the user's spelling lacked, the
+ * alias is sent, so that the daemon's plan warns of a bare number. */
+static const char *name_for_daemon(const struct dr_given *given)
+{
+    const struct dr_option *o = given->option;
+    const bool adds_unit =
+        !given->has_unit_in_name && dr_option_names_unit(o->name, strlen(o->name));
+    return adds_unit && o[1].type == DR_OPT_ALIAS ? o[1].name : o->name;
+}
+
 /* NULL if an argument is not valid UTF-8. */
 static json_t *arguments_of(const struct dr_cli *c)
 {
     json_t *list = json_array();
-    for (const char *name = c->command->name; *name != '\0'; name += strspn(name, " ")) {
+    const char *command = c->command->sent_as != NULL ? c->command->sent_as : c->command->name;
+    for (const char *name = command; *name != '\0'; name += strspn(name, " ")) {
         const size_t length = strcspn(name, " ");
         dr_json_push(&list, json_stringn(name, length));
         name += length;
@@ -34,7 +46,7 @@ static json_t *arguments_of(const struct dr_cli *c)
     for (uint32_t i = 0; i < c->args->given_count; i++) {
         const struct dr_given *given = &c->args->given[i];
         if (is_forwarded(c, given->option)) {
-            dr_json_push(&list, json_sprintf("--%s%s%s", given->option->name,
+            dr_json_push(&list, json_sprintf("--%s%s%s", name_for_daemon(given),
                                              given->text != NULL ? "=" : "",
                                              given->text != NULL ? given->text : ""));
         }

@@ -16,11 +16,12 @@
     X(BUSY, 6, "another drover is using the table or the data folder")                             \
     X(DAMAGED, 7, "data folder or archive damaged, or of a newer version")                         \
     X(EARLY, 8, "ended early: stopped on request, or paused at a limit")                           \
-    X(BLOCKED, 9, "blocked: steps are in quarantine, or misfits or damage did not come back")      \
+    X(BLOCKED, 9,                                                                                  \
+      "blocked: steps are in quarantine, or rejected or damaged items did not come back")          \
     X(ROLLED_BACK, 10, "the operation was rolled back instead of completed")                       \
     X(NOT_FOUND, 11, "not found")                                                                  \
     X(FULL, 12, "disk full or not writable")                                                       \
-    X(UNHEALTHY, 13, "an issue, an alert, a rehearsal's difference, or an unverified erasure")     \
+    X(UNHEALTHY, 13, "an issue, an alert, a difference after a trial, or an unverified erasure")   \
     X(SKIPPED, 14, "done, but an update skipped rows that the application had changed")            \
     X(INTERRUPTED, 130, "interrupted; the state is saved")
 

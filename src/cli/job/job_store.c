@@ -67,7 +67,7 @@ static enum dr_code find_repeat(struct dr_cli *c, const json_t *job, int64_t *op
 
 static void say_stored(const struct dr_cli *c, int64_t op_id)
 {
-    dr_cli_say(c, "operation %lld is stored; from another terminal: drover explain %lld",
+    dr_cli_say(c, "operation %lld has started; from another terminal: drover explain %lld",
                (long long)op_id, (long long)op_id);
 }
 

@@ -19,12 +19,12 @@ static void print_rehearsal(const struct dr_rehearsal *r, int64_t op_id)
 {
     char forward[32];
     char undo[32];
-    (void)printf(
-        "rehearsal (operation %lld): %llu steps done in %s, %llu undone in %s, %llu of them "
-        "left something different\n",
-        (long long)op_id, (unsigned long long)r->steps,
-        dr_human_ms(r->forward_us / 1000, forward, sizeof forward), (unsigned long long)r->undone,
-        dr_human_ms(r->undo_us / 1000, undo, sizeof undo), (unsigned long long)r->differing);
+    (void)printf("trial (operation %lld): %llu steps done in %s, %llu undone in %s, %llu of them "
+                 "left something different\n",
+                 (long long)op_id, (unsigned long long)r->steps,
+                 dr_human_ms(r->forward_us / 1000, forward, sizeof forward),
+                 (unsigned long long)r->undone, dr_human_ms(r->undo_us / 1000, undo, sizeof undo),
+                 (unsigned long long)r->differing);
     DR_JSON_EACH (one, r->differences) {
         (void)printf("  step %lld: %s\n", dr_json_get_integer(one, "step"),
                      dr_json_get_text(one, "title"));

@@ -49,7 +49,7 @@ static enum dr_code check_job(struct dr_cli *c, json_t *job, const char *name, s
     const char *key = dr_cli_idempotency_key(c);
     if (dr_args_has(c->args, "rehearse")) {
         return dr_fail(err, DR_USAGE,
-                       "--rehearse cannot be used with a daemon: it runs the steps in the "
+                       "--trial cannot be used with a daemon: it runs the steps in the "
                        "command's own process");
     }
     if (has_open_ended_url(job)) {
@@ -76,7 +76,8 @@ static enum dr_code confirm_request(struct dr_cli *c, const struct dr_request *r
     dr_copy_text(op.target, sizeof op.target, dr_request_target(r));
     DR_TRY(dr_plan_scope_of_request(r, &summary, err));
     dr_cli_recall_plan(c, summary);
-    (void)snprintf(what, sizeof what, "This is %s of %s, at the daemon.", r->kind->name, op.target);
+    (void)snprintf(what, sizeof what, "This is %s of %s, at the daemon.",
+                   dr_kinds_shown(r->kind->name), op.target);
     return dr_cli_confirm_op(c, what, &op, err);
 }
 

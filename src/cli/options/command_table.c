@@ -103,6 +103,9 @@ const struct dr_command *dr_command_find(const char *const *word, uint32_t word_
 {
     for (uint32_t i = 0; i < command_count; i++) {
         *used_out = match_name(commands[i].name, word, word_count);
+        if (*used_out == 0 && commands[i].sent_as != NULL) {
+            *used_out = match_name(commands[i].sent_as, word, word_count);
+        }
         if (*used_out > 0) {
             return &commands[i];
         }

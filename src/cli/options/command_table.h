@@ -70,6 +70,7 @@ struct dr_command {
     /* *exit_out is preset to 0; a failure's exit code follows from code and place. */
     enum dr_code (*action)(struct dr_cli *c, int *exit_out, struct dr_err *err);
     const struct dr_kind *kind; /* of a short form; else NULL */
+    const char *sent_as; /* an older name, which still works and which daemons get; or NULL */
     struct dr_reach reach;
     struct dr_last last;
     bool prints_advice;    /* its standard output may suggest commands, and has no rows */

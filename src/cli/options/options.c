@@ -175,9 +175,10 @@ static void forget_option(struct dr_args *a, const struct dr_option *o)
     a->given_count = kept;
 }
 
-static enum dr_code keep_option(struct dr_args *a, const struct dr_option *o, const char *text,
-                                struct dr_err *err)
+static enum dr_code keep_option(struct dr_args *a, struct dr_given given, struct dr_err *err)
 {
+    const struct dr_option *o = given.option;
+    const char *text = given.text;
     if (o->is_optparse && text != NULL) {
         if (text[0] == '\0') {
             return DR_OK;
@@ -195,7 +196,7 @@ static enum dr_code keep_option(struct dr_args *a, const struct dr_option *o, co
     if (text != NULL) {
         DR_TRY(check_value(o, text, err));
     }
-    a->given[a->given_count++] = (struct dr_given){.option = o, .text = text};
+    a->given[a->given_count++] = given;
     return DR_OK;
 }
 
@@ -239,10 +240,11 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
         if (equals != NULL) {
             return dr_fail(err, DR_USAGE, "--%s takes no value", dr_option_shown(o));
         }
-        return keep_option(a, o, NULL, err);
+        return keep_option(a, (struct dr_given){.option = o}, err);
     }
+    const bool has_unit_in_name = dr_option_names_unit(name, length);
     if (equals != NULL) {
-        return keep_option(a, o, equals + 1, err);
+        return keep_option(a, (struct dr_given){o, equals + 1, has_unit_in_name}, err);
     }
     /* "--data --json" is a forgotten value far more often than a folder named "--json". With a
      * space after the dashes it is a comment of SQL. "--note -n" must not end a dry run. */
@@ -255,7 +257,7 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
     if (o->type == DR_OPT_NAME && note_dash(a, argv[*at], err) != DR_OK) {
         return DR_USAGE;
     }
-    return keep_option(a, o, argv[*at], err);
+    return keep_option(a, (struct dr_given){o, argv[*at], has_unit_in_name}, err);
 }
 
 /* -f FILE and -fFILE, as in psql. */
@@ -263,13 +265,13 @@ static enum dr_code take_file(int argc, const char *const *argv, int *at,
                               const struct dr_option *file, struct dr_args *a, struct dr_err *err)
 {
     if (argv[*at][2] != '\0') {
-        return keep_option(a, file, argv[*at] + 2, err);
+        return keep_option(a, (struct dr_given){.option = file, .text = argv[*at] + 2}, err);
     }
     if (*at + 1 >= argc || (argv[*at + 1][0] == '-' && argv[*at + 1][1] != '\0')) {
         return dr_fail(err, DR_USAGE, "-f needs a value: -f %s", file->value);
     }
     *at += 1;
-    return keep_option(a, file, argv[*at], err);
+    return keep_option(a, (struct dr_given){.option = file, .text = argv[*at]}, err);
 }
 
 enum dr_code dr_args_parse(int argc, const char *const *argv, const struct dr_option *global,
@@ -303,7 +305,7 @@ enum dr_code dr_args_parse(int argc, const char *const *argv, const struct dr_op
         const struct dr_option *file =
             dr_starts_with(text, "-f") ? dr_option_find(own, "file") : NULL;
         if (letter != NULL) {
-            DR_TRY(keep_option(out, letter, NULL, err));
+            DR_TRY(keep_option(out, (struct dr_given){.option = letter}, err));
         } else if (file != NULL) {
             DR_TRY(take_file(argc, argv, &i, file, out, err));
         } else if (text[1] != '-') {

@@ -17,7 +17,8 @@ enum { DR_ARGS_WORDS_MAX = 12000, DR_ARGS_OPTIONS_MAX = 12000, DR_SUGGEST_DISTAN
 
 struct dr_given {
     const struct dr_option *option;
-    const char *text; /* NULL for a flag */
+    const char *text;      /* NULL for a flag */
+    bool has_unit_in_name; /* as it was typed: --hold-days, but not --grace-period */
 };
 
 struct dr_args {

@@ -565,10 +565,9 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
                     is_repeated_rollback(c->queue, op) ? "back in all" : "put back",
                     dr_show_undo_counts(&rest, counts));
     } else if (op->items_done > 0 || (!op->is_atomic && dr_show_has_count(op))) {
+        const bool says_moved = op->source_op == 0 && !c->is_quiet && is_move(c->queue, op);
         dr_str_addf(&what, "%s %s%s, ", dr_show_items(op, op->items_done, done),
-                    op->source_op != 0                      ? "in place"
-                    : !c->is_quiet && is_move(c->queue, op) ? "moved"
-                                                            : dr_kinds_words(op->kind)->done,
+                    says_moved ? "moved" : dr_kinds_words(op->kind)->done,
                     dr_show_undo_counts(op, counts));
     } else {
         const uint64_t planned = count_planned(c->queue, op);
@@ -578,9 +577,9 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
         }
     }
     say_parts(c, op);
-    dr_cli_say(c, "operation %lld (%s %s) is %s: %stook %s", (long long)op->id, op->kind,
-               op->target, dr_show_status(c->queue, op), dr_str_text(&what),
-               dr_human_ms(dr_show_took_ms(c->queue, op), took, sizeof took));
+    dr_cli_say(c, "operation %lld (%s %s) is %s: %stook %s", (long long)op->id,
+               dr_kinds_shown(op->kind), op->target, dr_show_status(c->queue, op),
+               dr_str_text(&what), dr_human_ms(dr_show_took_ms(c->queue, op), took, sizeof took));
     if (dr_op_is_incomplete(op)) {
         say_incomplete(c, op);
         return;

@@ -36,6 +36,13 @@ static const char *name_of(int64_t op_id, const char *type, char name[WORD_BYTES
 
 static const char *label_of(const char *key, char word[WORD_BYTES])
 {
+    static const char *const shown[][2] = {
+        {"chosen", "selected"}, {"place", "entry"}, {"places", "entries"}};
+    for (size_t i = 0; i < sizeof shown / sizeof shown[0]; i++) {
+        if (strcmp(key, shown[i][0]) == 0) {
+            return shown[i][1];
+        }
+    }
     dr_copy_text(word, WORD_BYTES, key);
     for (char *at = strchr(word, '_'); at != NULL; at = strchr(at, '_')) {
         *at = ' ';
@@ -102,10 +109,10 @@ static const char *meaning_of(const json_t *facts, const char *key)
         {"archived_for_rollback", "if so, a copy exists until the archive expires"},
         {"part_of", "only the certificate of that operation speaks for the whole erasure"},
         {"chosen", "rows that matched the selection at the start"},
-        {"kept", "chosen rows that stay, because retained data depends on them"},
+        {"kept", "selected rows that stay, because retained data depends on them"},
         {"held", "selected rows that stay because of legal holds"},
-        {"no_longer_selected", "chosen rows that stay, because they stopped matching"},
-        {"remaining", "chosen rows that should have been deleted and still exist"},
+        {"no_longer_selected", "selected rows that stay, because they stopped matching"},
+        {"remaining", "selected rows that should have been deleted and still exist"},
         {"orphans", "rows that still refer to a deleted row"},
         {"selected_later", "rows that began to match after the start; they stay"},
         {"deleted", "rows in all tables"},
@@ -348,10 +355,13 @@ static void drop_zero_columns(json_t *list)
 static void print_list(const char *name, json_t *list, struct dr_str *out)
 {
     struct dr_column column[DR_COLUMNS_MAX];
+    char head[DR_COLUMNS_MAX][WORD_BYTES];
     size_t count = 0;
     DR_JSON_MEMBERS (key, value, json_array_get(list, 0)) {
         if (count < DR_COLUMNS_MAX) {
-            column[count++] = (struct dr_column){.head = key, .is_number = json_is_integer(value)};
+            column[count] = (struct dr_column){.head = label_of(key, head[count]),
+                                               .is_number = json_is_integer(value)};
+            count++;
         }
     }
     if (!dr_is_listed(name, "tables stores places")) {

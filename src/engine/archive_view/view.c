@@ -295,7 +295,7 @@ json_t *dr_archive_view_gaps(const struct dr_rows *rows)
     json_t *list = json_array();
     if (gaps.damaged_frames > 0 || gaps.damaged_items > 0) {
         add_gap(&list, DR_LOOK_DAMAGED,
-                json_sprintf("the archive is damaged, so some rows are lost (unreadable frames: "
+                json_sprintf("the archive is damaged, so some rows are lost (unreadable batches: "
                              "%" PRIu64 ", items: at least %" PRIu64 "); restore it from a backup",
                              gaps.damaged_frames, gaps.damaged_items));
     }

@@ -85,13 +85,13 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     json_t *waiting_tasks = dr_json_share(lists, "waiting_tasks");
     if (json_array_size(waiting_tasks) > 0) {
         is_waiting = true;
-        (void)dr_fail(&why, DR_REFUSED, "outside places are due, but must wait: %s",
+        (void)dr_fail(&why, DR_REFUSED, "outside systems are due, but must wait: %s",
                       dr_json_get_string(json_array_get(waiting_tasks, 0), "waits_because"));
     }
     if (json_array_size(tasks) > 0) {
         is_waiting = true;
-        (void)dr_fail(&why, DR_REFUSED, "outside places are due; see drover subject tasks %" PRId64,
-                      e->op_id);
+        (void)dr_fail(&why, DR_REFUSED,
+                      "outside systems are due; see drover subject tasks %" PRId64, e->op_id);
     }
     if (!is_waiting && e->is_closing && !e->is_closed) {
         is_waiting = true;

@@ -89,7 +89,7 @@ enum dr_code dr_erasure_settle(struct dr_queue *q, int64_t op_id, const char *no
     if (e.verdict != DR_ERASURE_UNVERIFIED && !has_unverified_certificate(q, &e)) {
         return dr_fail(err, DR_REFUSED,
                        "erasure %" PRId64
-                       " has no doubt to settle; for an outside place, use drover subject confirm",
+                       " has no doubt to settle; for an outside system, use drover subject confirm",
                        op_id);
     }
     DR_AUTO(json)

@@ -27,8 +27,8 @@ static const char *name_obstacle(const struct dr_undo_check *check)
     if (check->obstacle[0] != '\0') {
         return check->obstacle;
     }
-    return check->may_rehearse ? "drover has no rehearsal for this store"
-                               : "the rehearsal is limited to the first tables";
+    return check->may_rehearse ? "drover has no trial for this store"
+                               : "the trial is limited to the first tables";
 }
 
 static void note_untested(struct dr_plan *p, const struct dr_plan_part *part, const char *why)
@@ -60,7 +60,7 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
     DR_TRY(dr_store_check_undo(store, &range, &check, err));
     if (check.misfit[0] != '\0') {
         dr_warn(p->warnings, DR_WARN_INCOMPLETE_UNDO,
-                "rows of %s will be misfits in a rollback: %s", part->collection, check.misfit);
+                "rows of %s will be rejected in a rollback: %s", part->collection, check.misfit);
     }
     if (check.rehearsed == 0 && check.obstacle[0] != '\0' && r->obstacle == NULL) {
         r->obstacle = dr_plan_text(p, "%s: %s", part->collection, check.obstacle);
@@ -95,7 +95,7 @@ static void tell_rehearsals(struct dr_plan *p, const struct rehearsals *r)
         r->asked == 1 ? ""
                       : dr_plan_text(p, " of %" PRIu32 " of %" PRIu32 " tables", r->done, r->asked);
     dr_plan_add_scope(p, "rehearsal",
-                      "rehearsed on %" PRIu64 " row%s%s: %s, restored and compared in a "
+                      "tried on %" PRIu64 " row%s%s: %s, restored and compared in a "
                       "transaction that was rolled back%s%s",
                       r->items, r->items == 1 ? "" : "s", share,
                       p->request->mask != NULL ? p->request->kind->say.done : "deleted",
@@ -144,7 +144,7 @@ enum dr_code dr_promise_check(struct dr_plan *p, struct dr_store *store, struct 
             rc = check_part(p, store, request, p->part[i], &r, err);
         } else if (p->part[i]->steps > 0) {
             const char *why = p->part[i]->untested;
-            note_untested(p, p->part[i], why != NULL ? why : "these steps cannot be rehearsed");
+            note_untested(p, p->part[i], why != NULL ? why : "these steps cannot be tried");
         }
     }
     tell_rehearsals(p, &r);

@@ -103,8 +103,8 @@ static void tell_state(struct telling *t)
     char done[TEXT_BYTES];
     char total[DR_SHOW_ITEMS_BYTES];
     char counts[DR_SHOW_COUNTS_BYTES];
-    dr_str_addf(t->out, "Operation %lld (%s of %s) is %s", (long long)op->id, op->kind, op->target,
-                dr_show_status(t->q, op));
+    dr_str_addf(t->out, "Operation %lld (%s of %s) is %s", (long long)op->id,
+                dr_kinds_shown(op->kind), op->target, dr_show_status(t->q, op));
     if (dr_show_has_count(op)) {
         dr_str_addf(t->out, ": %s of about %s %s",
                     dr_human_count(op->items_done, done, sizeof done),
@@ -126,6 +126,9 @@ static void tell_state(struct telling *t)
         break;
     case DR_DESIRED_STOP:
         tell_who(t, "Stop requested");
+        if (op->status == DR_O_STOPPED && op->parent_id == 0) {
+            dr_str_addf(t->out, "To go on: drover run %lld\n", (long long)op->id);
+        }
         break;
     case DR_DESIRED_ROLLBACK:
         tell_who(t, "Rollback requested");

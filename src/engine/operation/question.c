@@ -84,8 +84,8 @@ static void describe(const struct dr_op *op, const json_t *job, const json_t *su
     const struct dr_kind *kind = dr_kinds_find(op->kind);
     const struct dr_kind_words *say = dr_kinds_words(op->kind);
     if (kind != NULL && kind->fixed_store != NULL) {
-        (void)snprintf(buf, buf_bytes, "This is %s of %s in %s steps.%s", op->kind, op->target,
-                       dr_human_count(op->steps, count, sizeof count),
+        (void)snprintf(buf, buf_bytes, "This is %s of %s in %s steps.%s", dr_kinds_shown(op->kind),
+                       op->target, dr_human_count(op->steps, count, sizeof count),
                        op->is_irreversible ? " It cannot be undone." : "");
     } else {
         /* Steps that are commands have no count of their own. */
@@ -125,7 +125,8 @@ json_t *dr_question_of_rollback(const struct dr_op *op, const json_t *summary, i
                        op->target, (long long)to_step);
     } else if (op->is_atomic || !dr_show_has_count(op) ||
                (op->archive_until == 0 && !op->is_irreversible)) {
-        (void)snprintf(what, sizeof what, "This undoes %s of %s.", op->kind, op->target);
+        (void)snprintf(what, sizeof what, "This undoes %s of %s.", dr_kinds_shown(op->kind),
+                       op->target);
     } else if (op->items_undone > 0) {
         (void)snprintf(what, sizeof what,
                        "This puts back what is missing now of %s, even if your application has "

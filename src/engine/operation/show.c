@@ -101,7 +101,7 @@ const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_
     } parts[] = {{op->source_op == 0 ? op->items_undone : 0, "put back", ""},
                  {op->items_skipped, "skipped", ""},
                  {op->items_conflict, "conflict", "s"},
-                 {op->items_misfit, "misfit", "s"},
+                 {op->items_misfit, "rejected", ""},
                  {op->items_damaged, "damaged", ""},
                  {op->items_left_out, "of erased people left out", ""}};
     buf[0] = '\0';
@@ -188,8 +188,9 @@ void dr_show_incomplete(const struct dr_op *op, struct dr_str *out)
     }
     dr_str_addf(out, "not everything is back; drover report %lld lists the rest. ", id);
     if (op->items_misfit > 0) {
-        dr_str_add(out, "Misfits stay in the archive until you remove their cause, or add the "
-                        "option that it names. ");
+        dr_str_add(out,
+                   "Rejected items stay in the archive until you remove their cause, or add the "
+                   "option that it names. ");
     }
     if (op->items_damaged > 0) {
         dr_str_addf(out, "Copy the files that drover archive verify %lld names from a backup. ",
@@ -416,8 +417,8 @@ static enum dr_code add_child_line(void *arg, const struct dr_op *child, struct 
 {
     char items[COUNT_BYTES];
     const struct family *f = arg;
-    dr_str_addf(f->out, "part:      %lld, %s of %s: %s, %s %s\n", (long long)child->id, child->kind,
-                child->target, dr_show_status(f->q, child),
+    dr_str_addf(f->out, "part:      %lld, %s of %s: %s, %s %s\n", (long long)child->id,
+                dr_kinds_shown(child->kind), child->target, dr_show_status(f->q, child),
                 dr_human_count(child->items_done, items, sizeof items),
                 dr_kinds_words(child->kind)->done);
     return DR_OK;
@@ -455,16 +456,24 @@ static void add_time(const char *label, dr_wall_ms at, struct dr_str *out)
     }
 }
 
+void dr_show_identity(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
+{
+    char url[URL_BYTES];
+    const struct dr_kind *kind = dr_kinds_find(op->kind);
+    dr_str_addf(out, "operation: %lld (%s)\nkind:      %s\ntarget:    %s\n", (long long)op->id,
+                op->group, dr_kinds_shown(op->kind), op->target);
+    if (kind == NULL || kind->fixed_store == NULL) {
+        dr_str_addf(out, "store:     %s\n", dr_named_show(op->store_url, url, sizeof url));
+    }
+    dr_selection_print(q, op, out);
+}
+
 void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
 {
     char a[COUNT_BYTES];
     char percent[COUNT_BYTES];
     char counts[DR_SHOW_COUNTS_BYTES];
-    char url[URL_BYTES];
-    dr_str_addf(out, "operation: %lld (%s)\nkind:      %s\ntarget:    %s\nstore:     %s\n",
-                (long long)op->id, op->group, op->kind, op->target,
-                dr_named_show(op->store_url, url, sizeof url));
-    dr_selection_print(q, op, out);
+    dr_show_identity(q, op, out);
     dr_str_addf(out, "status:    %s", dr_show_status(q, op));
     if (op->waiting[0] != '\0') {
         dr_str_addf(out, ", waiting: %s", op->waiting);
@@ -516,7 +525,7 @@ void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, struct dr_str *
     char text[COUNT_BYTES];
     show_percent(op, percent, sizeof percent);
     dr_str_addf(out, "%5lld  %-20s %-17s %-24s %6s %11s", (long long)op->id, dr_show_status(q, op),
-                op->kind, op->target, percent,
+                dr_kinds_shown(op->kind), op->target, percent,
                 dr_show_has_count(op) ? dr_human_count(op->items_done, text, sizeof text) : "-");
     dr_str_addf(out, "%c %s\n", dr_queue_lacks_last_batch(q, op) ? '+' : ' ',
                 dr_show_when(op->started_at, text, sizeof text));

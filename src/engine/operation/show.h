@@ -17,6 +17,8 @@ json_t *dr_show_listed_op_json(struct dr_queue *q, const struct dr_op *op, const
 /* Without selection and note, which can be large and can name people: for events and notifications.
  * `q` may be NULL for an operation that is not stored (id 0). */
 json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op);
+/* The first lines of a status or a report: number, kind, target, store and selection. */
+void dr_show_identity(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
 void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
 /* A line for its parent, and one for each child. */
 void dr_show_family(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);

@@ -79,7 +79,7 @@ void dr_outside_certify(json_t *facts, const json_t *command)
             (void)json_object_set(facts, "verified", json_false());
             (void)json_object_set_new(
                 facts, "result",
-                json_string("NOT VERIFIED EVERYWHERE. An outside place needs values that are "
+                json_string("NOT VERIFIED EVERYWHERE. An outside system needs values that are "
                             "unknown, or that somebody else has too."));
         }
     }
@@ -138,7 +138,7 @@ static void warn_of_tasks(int64_t op_id, const json_t *facts, struct dr_warnings
 {
     if (find_row(json_object_get(facts, "outside"), "status", "pending") != NULL) {
         (void)dr_warn(list, DR_WARN_OUTSIDE_PARTIES,
-                      "the pending outside places of erasure %" PRId64
+                      "the pending outside systems of erasure %" PRId64
                       " will not be called; they become tasks for a person",
                       op_id);
     }
@@ -155,7 +155,7 @@ enum dr_code dr_outside_warn_of_own(struct dr_queue *q, int64_t op_id, bool is_r
     DR_JSON_EACH (row, json_object_get(facts, "outside")) {
         if (dr_json_has_text(row, "status", "confirmed")) {
             (void)dr_warn(list, DR_WARN_OUTSIDE_PARTIES,
-                          "the outside place %s has erased its data, which does not come back",
+                          "the outside system %s has erased its data, which does not come back",
                           dr_json_get_string(row, "place"));
         }
     }
@@ -252,7 +252,7 @@ enum dr_code dr_outside_confirm(struct dr_queue *q, const struct dr_erasure *e, 
                    : dr_fail(err, DR_REFUSED, "%s is not due; see drover subject tasks %" PRId64,
                              place, e->op_id);
     }
-    DR_AUTO(free) char *line = dr_asprintf("confirmed the outside place %s", place);
+    DR_AUTO(free) char *line = dr_asprintf("confirmed the outside system %s", place);
     DR_AUTO(json)
     json_t *change = json_pack("{ss ss ss so sn}", "place", place, "status", "confirmed",
                                "confirmed_by", by, "at", dr_json_time(dr_queue_now(q)), "error");

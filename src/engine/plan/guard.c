@@ -174,9 +174,10 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
                                       struct dr_err *err)
 {
     if (c->is_view) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s is a view and holds no data; name the collections it reads from",
-                       c->name);
+        return dr_fail(
+            err, DR_REFUSED,
+            "%s is a view and holds no data; name the tables or collections that it reads from",
+            c->name);
     }
     if (c->is_system) {
         return dr_fail(err, DR_REFUSED, "%s belongs to the database system and is never deleted",

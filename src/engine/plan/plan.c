@@ -126,7 +126,7 @@ static enum dr_code add_steps(struct dr_plan *p, struct dr_err *err)
     if (p->request->allow_misfits && !p->request->irreversible) {
         dr_plan_add_scope(p, "misfits",
                           "rows that could not be put back are archived and purged too; a rollback "
-                          "lists them as misfits until the database accepts them");
+                          "lists them as rejected until the database accepts them");
     }
     if (p->request->analyze && p->table_count > 0) {
         add_analyze(p);

@@ -38,7 +38,7 @@ static void add_head(const struct dr_plan *p, bool is_dry_run, struct dr_str *ou
     char url[URL_BYTES];
     const struct dr_request *r = p->request;
     dr_str_add(out, is_dry_run ? "DRY RUN - nothing is touched\n" : "PLAN\n");
-    dr_str_addf(out, "%s of ", r->kind_name);
+    dr_str_addf(out, "%s of ", dr_kinds_shown(r->kind_name));
     dr_print_cell(out, p->target, 0, false);
     bool has_store = r->store_url != NULL && r->kind->fixed_store == NULL;
     plan_print_line(out, has_store ? " on " : "",

@@ -83,7 +83,7 @@ static void add_hold(struct dr_plan *p, dr_wall_ms start)
         dr_plan_add_scope(p, "hold", "none; what goes out of use is dropped at once");
         return;
     }
-    add_period(p, "hold", "held", start, ms,
+    add_period(p, "hold", "kept", start, ms,
                " or later (counted from the end of the work); then dropped for good");
 }
 
@@ -164,12 +164,25 @@ static void print_after(const char *lead, const char *text, struct dr_str *out)
     }
 }
 
+/* Labels are stored, and scripts read them in JSON, so only their text for people differs. */
+static const char *shown_label(const char *label)
+{
+    static const char *const shown[][2] = {
+        {"hold", "grace period"}, {"misfits", "rejected rows"}, {"rehearsal", "trial"}};
+    for (size_t i = 0; i < sizeof shown / sizeof shown[0]; i++) {
+        if (strcmp(label, shown[i][0]) == 0) {
+            return shown[i][1];
+        }
+    }
+    return label;
+}
+
 void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_str *out)
 {
     DR_JSON_EACH (line, scope) {
         const char *label = dr_json_get_string(line, "label");
         if (only_label == NULL ? strcmp(label, "warning") != 0 : strcmp(label, only_label) == 0) {
-            print_after("", label, out);
+            print_after("", shown_label(label), out);
             const char *text = dr_json_get_string(line, "text");
             const char *lead = strcmp(label, "where") == 0 ? " " : ": ";
             plan_print_line(out, text[0] == '\0' ? "" : lead, text);
@@ -182,7 +195,7 @@ void dr_plan_print_nothing_due(const json_t *summary, struct dr_str *out)
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
     const struct dr_warning *w = dr_warnings_first(dr_plan_stored_warnings(summary, arena));
     const json_t *scope = json_object_get(summary, "scope");
-    print_after("nothing due: ", dr_json_get_string(summary, "kind"), out);
+    print_after("nothing due: ", dr_kinds_shown(dr_json_get_string(summary, "kind")), out);
     print_after(" of ", dr_json_get_string(summary, "target"), out);
     while (w != NULL && w->code != DR_WARN_SKIPPED) {
         w = w->next;

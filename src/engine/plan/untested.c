@@ -12,7 +12,7 @@ void dr_plan_mark_untested(struct dr_plan *p, const char *reason)
 
 void dr_plan_tell_used_numbers(struct dr_plan *p, const char *names)
 {
-    dr_plan_add_scope(p, "numbers", "rehearsing the undo may have used up a few of %s", names);
+    dr_plan_add_scope(p, "numbers", "trying the undo may have used up a few of %s", names);
 }
 
 bool dr_plan_is_rehearsed(const struct dr_plan *p)
@@ -43,7 +43,7 @@ bool dr_plan_explain_untested(const struct dr_plan *p, struct dr_str *out)
     if (reason == NULL && dr_plan_is_rehearsed(p)) {
         return false;
     }
-    dr_str_add(out, reason != NULL ? reason : "nothing could be rehearsed");
+    dr_str_add(out, reason != NULL ? reason : "nothing could be tried");
     if (count > 1) {
         dr_str_addf(out, " (and %zu more)", count - 1);
     }

@@ -150,7 +150,7 @@ static const char *explain_whole(struct dr_plan *p, const struct dr_collection *
 {
     const struct dr_chunk *node = NULL;
     if (c->sharding == DR_UNSHARDED) {
-        return dr_plan_text(p, "unsharded: walks the primary key on %s", c->chunk[0].node);
+        return dr_plan_text(p, "unsharded: scans the primary key on %s", c->chunk[0].node);
     }
     uint32_t nodes = dr_walk_nodes(p, c, &node);
     return dr_plan_text(
@@ -181,7 +181,7 @@ enum dr_code dr_walk_whole(struct dr_plan *p, struct dr_walk *w, struct dr_err *
         return DR_OK;
     }
     if ((p->can & way->can) == 0) {
-        return dr_fail(err, DR_UNSUPPORTED, "%s: this store cannot walk %s", c->name, way->what);
+        return dr_fail(err, DR_UNSUPPORTED, "%s: this store cannot scan %s", c->name, way->what);
     }
     DR_TRY(dr_walk_check_chunks(p, w, err));
     dr_walk_choose(p, w, way->strategy, way->access, explain_whole(p, c));

@@ -10,7 +10,7 @@ enum { DR_ARCHIVE_DAYS_WITH_TIER = 36500 };
 
 /* clang-format off */
 #define DR_OPTIONS_TIER \
-    {"tier-to", "PLACE", "keep the rows as Parquet in this folder, or at the URL of a bucket", \
+    {"tier-to", "FOLDER|URL", "keep the rows as Parquet in this folder, or at the URL of a bucket", \
      DR_OPT_TEXT, .key = "tier_to", .shown = 9, .traits = DR_KEY_PLAIN | DR_KEY_METHOD}, \
     {"tier-by", "day|month|year|none", "the periods of those files (default: month)", \
      DR_OPT_TEXT, .key = "tier_by", .traits = DR_KEY_PLAIN | DR_KEY_METHOD}, \

@@ -119,11 +119,13 @@ void dr_rollback_print_counts(const json_t *preview, struct dr_str *out)
     const char *separator = "causes:    ";
     dr_str_addf(out, "restored:  %s, of which %s are missing now\n", count_of(items, "undone", a),
                 count_of(items, "missing", b));
-    for (const char *const *key = (const char *[]){"conflicts", "misfits", "damaged", NULL};
-         *key != NULL; key++) {
-        if (dr_json_get_integer(items, *key) > 0) {
-            dr_str_addf(out, "%s:%*s%s\n", *key, (int)(sizeof "conflicts" - strlen(*key)), "",
-                        count_of(items, *key, a));
+    static const struct {
+        const char *key, *label;
+    } lines[] = {
+        {"conflicts", "conflicts: "}, {"misfits", "rejected:  "}, {"damaged", "damaged:   "}};
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        if (dr_json_get_integer(items, lines[i].key) > 0) {
+            dr_str_addf(out, "%s%s\n", lines[i].label, count_of(items, lines[i].key, a));
         }
     }
     if (dr_json_get_integer(items, "left_out") > 0) {

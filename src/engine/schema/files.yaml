@@ -130,10 +130,10 @@ policies:
 lookup: &lookup
   additionalProperties:
     type: [string, object]
-    description: an identity or PLACE.FIELD
+    description: an identity or ENTRY.FIELD
     additionalProperties: false
     properties:
-      from: {<<: *text, description: an identity or PLACE.FIELD}
+      from: {<<: *text, description: an identity or ENTRY.FIELD}
       as: {<<: *text, enum: [any, string, integer, objectid, uuid, hex], description: the type in which the value is stored}
       ignore_case: {<<: *flag, description: compare without regard to case}
 
@@ -141,12 +141,12 @@ place:
   <<: *closed
   properties:
     outside: {<<: *text, description: 'a party in the configuration, instead of a store'}
-    send: {<<: *object, description: what that party gets; each value is an identity or PLACE.FIELD, additionalProperties: *text}
+    send: {<<: *object, description: what that party gets; each value is an identity or ENTRY.FIELD, additionalProperties: *text}
     early: {<<: *flag, description: tell that party without waiting for the undo period}
     store: {<<: *text, description: a URL or the name of a store}
     database: {<<: *text, description: the database or schema}
-    table: {<<: *text, description: the table; by default the name of the place}
-    collection: {<<: *text, description: the collection; by default the name of the place}
+    table: {<<: *text, description: the table; by default the name of the entry}
+    collection: {<<: *text, description: the collection; by default the name of the entry}
     index: {<<: *text, description: 'the same as collection; also an alias, a pattern or a data stream'}
     find:
       <<: *lookup
@@ -165,7 +165,7 @@ place:
     owners: {<<: *name_or_names, description: before version 3; columns whose reference makes a row the person's}
     mentions: {<<: *name_or_names, description: before version 3; columns that only name the person in somebody else's row}
     shared: {<<: *text, enum: [erase, keep], description: what happens to items that also belong to others}
-    review: {<<: *text, description: 'an open question; `subject check` fails, and from version 2 on the place is skipped'}
+    review: {<<: *text, description: 'an open question; `subject check` fails, and from version 2 on the entry is skipped'}
     not_exported: {<<: *name_or_names, description: columns or fields that the access report leaves out}
     relations:
       type: array
@@ -174,7 +174,7 @@ place:
         <<: *closed
         required: [column, of]
         properties:
-          table: {<<: *text, description: the child table; by default the table of the place}
+          table: {<<: *text, description: the child table; by default the table of the entry}
           column: {<<: *name_or_names, description: the child's columns}
           of: {<<: *text, description: the parent table}
           references: {<<: *name_or_names, description: the parent's columns}
@@ -213,7 +213,7 @@ map: &map
   title: drover's map of where a person is
   required: [identities, places]
   properties:
-    version: {type: integer, minimum: 1, maximum: 3, description: 'with 3, `links` decides what each link means; from 2 on, a place is skipped while it has a `review`'}
+    version: {type: integer, minimum: 1, maximum: 3, description: 'with 3, `links` decides what each link means; from 2 on, an entry is skipped while it has a `review`'}
     identities: {<<: *texts, description: 'what a request can name a person by, such as email'}
     stores: {<<: *object, description: URLs by name, additionalProperties: *text}
     places: {<<: *object, description: where people are stored, additionalProperties: {allOf: [*place, {anyOf: [{required: [store]}, {required: [outside, send]}]}]}}

@@ -429,7 +429,7 @@ static void count_lost_as_damaged(const struct dr_step_run *run, struct dr_check
     }
     const uint64_t lost = m->done - counted;
     dr_undo_list_damage(run->env->undo, l->checkpoint.undo_position, run->spec.range.collection,
-                        lost, "no readable frame of the archive holds them");
+                        lost, "no readable batch of the archive holds them");
     m->damaged += lost;
 }
 

@@ -373,7 +373,9 @@ static bool fill_row(void *lines, uint64_t row, struct dr_str *cell)
     } else if (items > 1) {
         dr_str_addf(&cell[1], "(%lld items)", (long long)items);
     }
-    dr_str_add(&cell[2], dr_json_get_text_or(line, "fate", "conflict"));
+    const char *disposition = dr_json_get_text_or(line, "fate", "conflict");
+    const bool is_rejected = strcmp(disposition, dr_disposition_name(DR_DISPOSITION_MISFIT)) == 0;
+    dr_str_add(&cell[2], is_rejected ? "rejected" : disposition);
     const char *reason = dr_json_get_string(line, "reason");
     const bool is_repeated =
         row > 0 && dr_json_has_text(json_array_get(lines, row - 1), "reason", reason);

@@ -520,11 +520,12 @@ static void find_guard(struct op_control *o, bool is_more)
                        dr_human_count(o->max_items, limit, sizeof limit));
     } else if (o->done > o->drift_limit) {
         o->guard_cause = DR_CAUSE_DRIFT;
-        (void)snprintf(o->guard_reason, sizeof o->guard_reason,
-                       "drift: %s items are deleted, but the plan counted %s; check the selection, "
-                       "then resume",
-                       dr_human_count(o->done, done, sizeof done),
-                       dr_human_count(o->estimated, limit, sizeof limit));
+        (void)snprintf(
+            o->guard_reason, sizeof o->guard_reason,
+            "overrun: %s items are deleted, but the plan counted %s; check the selection, "
+            "then resume",
+            dr_human_count(o->done, done, sizeof done),
+            dr_human_count(o->estimated, limit, sizeof limit));
     }
 }
 

@@ -54,7 +54,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 static const struct dr_form form = {
     .command = "restore",
-    .summary = "bring chosen rows back from an archive, here or elsewhere",
+    .summary = "bring selected rows back from an archive, here or elsewhere",
     .help = "Restores the rows, documents or keys that operation OP deleted and that COLUMN=VALUE, "
             "--key, --filter or --table selects, as a new operation. From a purge with children, a "
             "row comes back with all that belonged to it. Newer data is kept, and every item "
@@ -71,7 +71,7 @@ const struct dr_kind dr_archive_restore_kind = {
     .name = "archive.restore",
     .reads_archive = true,
     .schema = schema_yaml,
-    .summary = "Restore chosen items from the archive of another operation",
+    .summary = "Restore selected items from the archive of another operation",
     .say = {"restore", "restores", "restored", "items"},
     .form = &form,
     .runner = &restore_runner,

@@ -10,7 +10,7 @@
  * dr_sql_family_adopt from their `finish`. */
 /* clang-format off */
 #define DR_OPTIONS_FAMILY \
-    {"keep", "TABLE", "never touch this table, so its parents stay; may be repeated", \
+    {"keep", "TABLE", "never touch this table, and keep its parents; may be repeated", \
      DR_OPT_TEXT, .key = "keep", .is_many = true, .shown = 7, \
      .traits = DR_KEY_PLAIN | DR_KEY_NAMES, .safe_edit = DR_EDIT_MORE_ITEMS}, \
     {"set-null", "TABLE.COL", "unlink these children instead of deleting them; may be repeated", \

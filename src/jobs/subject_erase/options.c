@@ -39,7 +39,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 const struct dr_form subject_form = {
     .command = "subject erase",
-    .summary = "erase a person in every place of a map",
+    .summary = "erase a person in every entry of a map",
     .help = "Name the person as email=ann@example.com, or many with --people-from. Collects all "
             "identifiers, shows the plan, asks once, erases in every store, looks again and writes "
             "a certificate. One rollback undoes it until it is final (docs/guides/erasure.md).",

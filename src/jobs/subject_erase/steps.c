@@ -75,7 +75,7 @@ static void warn_of_held_family(struct preparer *p, const struct subject_site *s
     dr_warn(p->search->warnings, DR_WARN_ITEMS_STAY,
             "%s: rows stay with all their children, because legal hold %s covers them or a row "
             "that refers to them, such as a held person's reply; to erase a child table that is "
-            "not held, give it a place with \"find\"",
+            "not held, give it an entry with \"find\"",
             site->name, dr_str_text(&names));
 }
 
@@ -147,7 +147,7 @@ static bool plan_child(struct preparer *p, const struct subject_site *site, cons
     }
     if (is_consent_of_place(s->err.consent)) {
         (void)dr_fail_from(&s->err, rc, &s->err,
-                           "%s; that key goes under the \"options\" of this place in the map",
+                           "%s; that key goes under the \"options\" of this entry in the map",
                            s->err.msg);
     }
     dr_wrap(&s->err, "%s", site->place->where);

@@ -33,8 +33,8 @@ const char *draft_question_text(enum question question)
                              "post. With shared: erase, those go too. With keep, they stay, and so "
                              "must the row that they refer to, unless you mask it or choose "
                              "mention.",
-        [ASK_RECORDS] = "Does the law allow deleting these records? If not, give their table a "
-                        "place with a mask.",
+        [ASK_RECORDS] = "Does the law allow deleting these records? If not, give their table an "
+                        "entry with a mask.",
         [ASK_OWNER] = "Are these the person's own rows? They will be deleted.",
         [ASK_ADDRESS] = "Is a row with the person's address the person's? It will be deleted.",
         [ASK_FOREIGN_ID] = "Are these the ids of your people? No table here has them. Their rows "

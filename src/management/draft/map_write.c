@@ -161,7 +161,7 @@ static void add_gaps(const struct drafter *d, struct dr_str *out)
             }
         }
         if (json_array_size(personal) > 0 && !is_placed(table)) {
-            dr_str_add(out, "# Needs a link, a place, or a reason under not_personal: ");
+            dr_str_add(out, "# Needs a link, an entry, or a reason under not_personal: ");
             draft_add_table(out, d->outline, table);
             draft_add_names(out, ", with ", personal);
             dr_str_addc(out, '\n');

@@ -377,7 +377,7 @@ static enum dr_code examine_table(const struct examining *x, const struct dr_sql
     if (t->shard_of != NULL) {
         return dr_fail(err, DR_INPUT,
                        "%s is a shard, which may move; hold the table with --url " DR_SHARDED_URL
-                       " --table %s, or through its front",
+                       " --table %s, or through its router",
                        t->name, t->shard_of);
     }
     record_table(t, hold);

@@ -361,16 +361,15 @@ enum dr_code dr_sql_batch_judge_misfit(const struct dr_sql_batch *b, const struc
                                          range->undoes_without_triggers, b->arena, &remedy, err));
     }
     if (!range->allows_misfits) {
-        const char *finding =
-            dr_arena_printf(b->arena, "%s: in a rehearsal, rows did not come back (%.300s)",
-                            range->collection, reason);
+        const char *finding = dr_arena_printf(
+            b->arena, "%s: in a trial, rows did not come back (%.300s)", range->collection, reason);
         return dr_sql_trial_refuse(finding, remedy, check->used_numbers, err);
     }
     if (remedy.text != NULL) {
         reason = dr_arena_printf(b->arena, "%s; %s", reason, remedy.text);
     }
     dr_copy_text(check->misfit, sizeof check->misfit, reason);
-    dr_copy_text(check->obstacle, sizeof check->obstacle, "the rehearsal has found misfits");
+    dr_copy_text(check->obstacle, sizeof check->obstacle, "the trial has found rejected rows");
     return DR_OK;
 }
 
@@ -408,7 +407,7 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr
             (row->outcome == DR_ROW_REJECTED && row->reject.cause == DR_REJECT_TRIGGERED);
         if (is_back && row->outcome == DR_ROW_REJECTED && changed == NULL) {
             changed = row->reject.reason;
-            dr_warn(check->warnings, DR_WARN_INCOMPLETE_UNDO, "a row in a rehearsal: %s", changed);
+            dr_warn(check->warnings, DR_WARN_INCOMPLETE_UNDO, "a row in a trial: %s", changed);
         }
         if (is_back) {
             row->outcome = is_judged ? DR_ROW_SAME : DR_ROW_PENDING;

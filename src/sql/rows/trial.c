@@ -159,7 +159,7 @@ static const char *find_doubt(struct sql_run *r, const struct dr_sql_table *t, u
     if (found.count == 0) {
         return NULL;
     }
-    return dr_arena_printf(a, "the rehearsal may have missed the triggers of its partition %s",
+    return dr_arena_printf(a, "the trial may have missed the triggers of its partition %s",
                            dr_sql_cell(&found, 0, 0));
 }
 
@@ -211,7 +211,7 @@ enum dr_code dr_sql_trial_refuse_veto(const char *table, struct dr_err *err)
     const struct dr_err cause = *err;
     return dr_fail_from(
         err, DR_REFUSED, &cause,
-        "%s: in a rehearsal, a trigger got in the way of the first rows (%.400s); change "
+        "%s: in a trial, a trigger got in the way of the first rows (%.400s); change "
         "the trigger, or leave such rows out of the condition. If it waits for other rows to go "
         "first, name them with --with-children and --relation",
         table, cause.msg);
@@ -263,7 +263,7 @@ enum dr_code dr_sql_trial_refuse(const char *finding, struct dr_sql_remedy remed
                                               : DR_CONSENT_MISFITS,
                              err, "%s; %s, " DR_SQL_MISFIT_OPTIONS "%s%s", finding,
                              remedy.text != NULL ? remedy.text : "correct that",
-                             has_used ? ". The rehearsal may have used up a few numbers of " : "",
+                             has_used ? ". The trial may have used up a few numbers of " : "",
                              dr_or_empty(used_numbers));
 }
 

@@ -34,7 +34,7 @@ enum dr_code dr_sql_sight_misfits(const struct dr_sql_undo_check_table *t,
     const char *condition = ask(&x, sight_insertable_sql, t->schema, t->table);
     *out = (struct dr_sql_condition){
         .reason = "row security may not let this login put some of the rows back (WITH CHECK); a "
-                  "rollback would list them as misfits"};
+                  "rollback would list them as rejected"};
     if (condition[0] != '\0') {
         struct dr_str sql = {0};
         dr_sql_add_where(&sql, condition);

@@ -22,7 +22,7 @@ struct dr_sql_condition {
 
 /* What follows the remedy for rows that could not be put back. */
 #define DR_SQL_MISFIT_OPTIONS                                                                      \
-    "or use --allow-misfits, which archives and purges them anyway, or --irreversible, which "     \
+    "or use --allow-rejected, which archives and purges them anyway, or --irreversible, which "    \
     "gives up the undo"
 
 /* The rows that the server would take back: small enough for max_allowed_packet, and accepted by

@@ -51,7 +51,7 @@ enum dr_table_state { DR_TABLE_MAKING, DR_TABLE_READY, DR_TABLE_CHANGING, DR_TAB
 const char *dr_table_state_name(enum dr_table_state s); /* "making" ... */
 
 /* Why drover cannot route the rows of a table that has a front. */
-#define DR_TABLE_FRONT_ROUTES "its front decides where a row lives; send plain SQL there"
+#define DR_TABLE_FRONT_ROUTES "its router decides where a row lives; send plain SQL there"
 
 struct dr_table_node {
     const char *name; /* "db1:3306/shop"; unique in the table; ascending */

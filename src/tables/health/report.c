@@ -104,17 +104,18 @@ static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
         struct dr_err difference = {0};
         const char *url = holder == NULL ? NULL : dr_record_node_url(table, holder);
         if (url != NULL && dr_front_misplaces(front, dr_json_get_string(shard, "table"), url)) {
-            tell(h->missing, table, node,
-                 json_sprintf("the front is stale, and leaves out the rows of %s: run drover table "
-                              "node up %s",
-                              dr_json_get_string(shard, "table"), dr_shell_quote(node).text));
+            tell(
+                h->missing, table, node,
+                json_sprintf("the router is stale, and leaves out the rows of %s: run drover table "
+                             "node up %s",
+                             dr_json_get_string(shard, "table"), dr_shell_quote(node).text));
             break;
         }
         if (facts != NULL && dr_front_compare(front, facts, true, &difference) != DR_OK) {
             tell(h->missing, table, node,
                  json_sprintf(
-                     "it differs from %s: %s. If a migration ran on the front, repeat it "
-                     "on the shards: drover table exec %s --on-fronts never --do ... --undo ...",
+                     "it differs from %s: %s. If a migration ran on the router, repeat it "
+                     "on the shards: drover table exec %s --on-routers never --do ... --undo ...",
                      dr_json_get_string(shard, "table"), difference.msg, name));
             break;
         }
@@ -156,15 +157,16 @@ static void look_at_node(const struct dr_seen *seen, struct dr_table_health *h, 
     } else if (!dr_json_get_flag(node, "down") &&
                dr_record_lists(message_text, "lost_fronts", table_name) &&
                strcmp(dr_json_get_string(table, "state"), "ready") == 0) {
-        json_t *why = json_sprintf("the front lacks the table: run drover table node down %s, then "
-                                   "drover table node up %s",
-                                   dr_shell_quote(name).text, dr_shell_quote(name).text);
+        json_t *why =
+            json_sprintf("the router lacks the table: run drover table node down %s, then "
+                         "drover table node up %s",
+                         dr_shell_quote(name).text, dr_shell_quote(name).text);
         tell(h->missing, table, name, why);
     } else if (dr_json_get_flag(node, "front") &&
                dr_record_lists(message_text, "stale_fronts", table_name)) {
         tell(h->missing, table, name,
              json_sprintf(
-                 "the front is a stale copy, such as a restored dump: run drover table node-up %s",
+                 "the router is a stale copy, such as a restored dump: run drover table node-up %s",
                  dr_shell_quote(name).text));
     } else if (dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
         look_at_front(seen, h, table, name);
@@ -205,7 +207,7 @@ static void look_at_table(struct dr_queue *q, const struct dr_seen *seen, struct
     }
     const char *lost = is_in_use ? lost_front(seen, nodes) : NULL;
     if (lost != NULL) {
-        tell(h->missing, table, lost, json_string("no front of the table answers"));
+        tell(h->missing, table, lost, json_string("no router of the table answers"));
     }
     look_at_lock(q, seen, h, table);
     for (size_t s = 0; is_in_use && seen->nodes != NULL && s < json_array_size(shards); s++) {

@@ -148,7 +148,7 @@ static enum dr_code choose_cluster(const struct transfer *t, struct site_name *o
         }
     }
     return dr_fail(err, DR_REFUSED,
-                   "these nodes share %d clusters already; use a longer --fence-ms",
+                   "these nodes share %d clusters already; use a longer --write-pause-ms",
                    CLUSTERS_PER_SET_MAX);
 }
 

@@ -93,8 +93,8 @@ static enum dr_code check_runs_once(const struct table_plan_planner *p, struct d
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
-                   "%s: a statement that changes rows would reach them again through each front; "
-                   "add --on-fronts never, or --on-fronts last if it changes none",
+                   "%s: a statement that changes rows would reach them again through each router; "
+                   "add --on-routers never, or --on-routers last if it changes none",
                    p->table);
 }
 
@@ -132,7 +132,7 @@ enum dr_code table_plan_hold(struct table_plan_planner *p, struct dr_err *err)
     add_final(
         p, DR_TABLE_CATALOG_NODE,
         table_plan_entry(p, "table_hold", json_pack("{s:I,s:I}", "from", from, "until", until)),
-        "change the end of the hold");
+        "change the end of the grace period");
     return DR_OK;
 }
 
@@ -337,7 +337,7 @@ enum dr_code table_plan_for_node(struct dr_plan *plan, struct dr_err *err)
         const bool is_stale = dr_json_get_flag(named, "is_stale");
         if (dr_json_get_flag(named, "is_former_silent")) {
             dr_warn(plan->warnings, DR_WARN_DATA_AT_RISK,
-                    "the former front does not answer; if it returns as a separate database, it "
+                    "the former router does not answer; if it returns as a separate database, it "
                     "can change the live rows until you run DROP TABLE %s there",
                     p.table);
         }

@@ -130,7 +130,7 @@ static void add_passage(const struct course *c, const char *stem, const uint64_t
                            swap_command(c, shards, !is_to_plain, true),
                            is_to_plain ? "switch to the ordinary table" : "switch to the shards");
     table_plan_add_grace_period(p, STAGE_GRACE_PERIOD,
-                                is_to_plain ? "hold the shards" : "hold the ordinary table");
+                                is_to_plain ? "keep the shards" : "keep the ordinary table");
     json_decref(plain);
 }
 
@@ -152,7 +152,7 @@ static void add_distribution(const struct course *c)
     }
     table_plan_add_command(p, STAGE_FRONT, c->home, front_command(c, DR_TC_FRONT),
                            front_command(c, DR_TC_UNFRONT),
-                           table_plan_text(p, "make the front as %s", c->parked_front.text));
+                           table_plan_text(p, "make the router as %s", c->parked_front.text));
     add_passage(c, dr_shard_stem(p->table, "").text, &rows);
     for (uint32_t s = 0; s < p->to.shard_count; s++) { /* which checks that each one is there */
         table_plan_add_command(
@@ -181,7 +181,7 @@ static void add_gathering(const struct course *c)
     add_drop(c, STAGE_CLOSE, c->home, p->table, "stop noting changes of");
     if (p->front_count > 0) {
         table_plan_add_command(p, STAGE_RETIRE_FRONT, c->home, front_command(c, DR_TC_UNFRONT),
-                               NULL, "drop the front");
+                               NULL, "drop the router");
     }
     add_drop(c, STAGE_RETIRE, c->home, c->parked_plain.text, "forget the name");
     for (uint32_t s = 0; s < p->from.shard_count; s++) {

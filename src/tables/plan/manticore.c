@@ -240,7 +240,7 @@ static void plan_drop(struct table_plan_planner *p)
 {
     table_plan_add_first(p);
     add_publish(p, false);
-    table_plan_add_grace_period(p, HOLD, "hold the tables");
+    table_plan_add_grace_period(p, HOLD, "keep the tables");
     for_each_group(p, manticore_plan_same_holders, add_drop);
     add_ending(p);
 }
@@ -355,7 +355,7 @@ static enum dr_code plan_rebalance(struct table_plan_planner *p, struct dr_err *
         has_replaced = has_replaced || table_plan_change_of(p, s).leaving.count > 0;
     }
     if (has_replaced && p->job->grace_s > 0) {
-        table_plan_add_grace_period(p, HOLD, "hold the replaced copies");
+        table_plan_add_grace_period(p, HOLD, "keep the replaced copies");
         for_each_group(p, manticore_plan_same_holders, add_last_compare);
     }
     add_ending(p);

@@ -150,7 +150,7 @@ static enum dr_code check_node_ports(struct table_plan_planner *p, uint32_t node
             n->name, clusters * PORTS_PER_CLUSTER, clusters, ports,
             added->unlockable == 0
                 ? ""
-                : ". Shards that are too large for --fence-ms get a cluster of their own");
+                : ". Shards that are too large for --write-pause-ms get a cluster of their own");
     }
     if (ports > 0 && added->back > 0 && with_rollback > ports) {
         dr_warn(p->plan->warnings, DR_WARN_INCOMPLETE_UNDO,
@@ -199,13 +199,13 @@ static void warn_of_updates(struct table_plan_planner *p)
         dr_warn(p->plan->warnings, DR_WARN_AFFECTS_APPLICATION,
                 "%s has run UPDATE statements, and one that sets a string, JSON or "
                 "multi-value column can deadlock a shard that is being sent; pause them "
-                "until the job ends, or raise --fence-ms until this warning is gone",
+                "until the job ends, or raise --write-pause-ms until this warning is gone",
                 updating->name);
     }
     if (has_small) {
         dr_plan_add_scope(p->plan, "writes",
                           "%s has run UPDATE statements, so the whole table refuses writes while "
-                          "a shard is sent, within --fence-ms",
+                          "a shard is sent, within --write-pause-ms",
                           updating->name);
     }
 }

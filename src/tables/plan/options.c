@@ -9,7 +9,8 @@
     {"give-up", "AGE", "roll everything back if a step keeps failing this long", DR_OPT_DURATION, \
      .key = (give_up_key)}, \
     {"dry-run", NULL, "only print the plan", .type = DR_OPT_FLAG}, \
-    {"rehearse", NULL, "run and undo every step, and check that nothing changed", .type = DR_OPT_FLAG}, \
+    {"rehearse", NULL, "run and undo every step, and check that nothing changed", \
+     .type = DR_OPT_FLAG, .shown_as = "trial"}, \
     {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, .key = "note"}, \
     DR_OPTIONS_IDEMPOTENCY, \
     {"key", "TEXT", "the same as --idempotency-key", .type = DR_OPT_ALIAS}, \
@@ -18,13 +19,19 @@
     {"dry-run", NULL, "only print the plan", .type = DR_OPT_FLAG}, \
     {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, .key = "note"}, \
     DR_OPTIONS_IDEMPOTENCY
+#define OPT_GRACE_PERIOD(help) \
+    {"hold", "AGE", (help), DR_OPT_DURATION, .key = "hold_s", .shown_as = "grace-period"}
+#define OPT_WRITE_PAUSE \
+    {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS, \
+     .key = "fence_ms", .shown_as = "write-pause-ms"}
 #define OPT_ACCEPT \
     {"accept", "NAME", "something that the plan lists and that may stop working; repeat it", \
      DR_OPT_TEXT, .key = "accept", .is_many = true}
 /* clang-format on */
 
 #define ABOUT_FRONTS                                                                               \
-    " A front on PostgreSQL suits tables that are mostly appended to. One on MariaDB (Spider) is " \
+    " A router on PostgreSQL suits tables that are mostly appended to. One on MariaDB (Spider) "   \
+    "is "                                                                                          \
     "experimental: it suits statements by key and plain comparisons, not a stock ORM application."
 
 static const struct dr_option create_options[] = {
@@ -37,7 +44,7 @@ static const struct dr_option create_options[] = {
     {"node", "[NAME=]URL", "a database for shards; repeat it", DR_OPT_TEXT, .key = "nodes",
      .is_many = true, .is_required = true, .is_url = true},
     {"front", "[NAME=]URL", "a database that presents the shards as one table; may be repeated",
-     DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
+     DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true, .shown_as = "router"},
     OPT_ACCEPT,
     {"if-not-exists", NULL, "do nothing if the table exists", DR_OPT_FLAG, .key = "if_not_exists"},
     OPT_TABLE_JOB("timeout_s"),
@@ -49,14 +56,12 @@ static const struct dr_option rebalance_options[] = {
     {"add", "[NAME=]URL", "a new node; may be repeated", DR_OPT_TEXT, .key = "add", .is_many = true,
      .is_url = true},
     {"front", "[NAME=]URL", "a database that presents the shards as one table; may be repeated",
-     DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
+     DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true, .shown_as = "router"},
     {"remove", "NODE", "a node that leaves, or is given up; repeat it, or - for standard input",
      DR_OPT_NAME, .key = "remove", .is_many = true, .is_url = true},
     OPT_ACCEPT,
-    {"hold", "AGE", "grace period: keep the old copies this long (default 1h)", DR_OPT_DURATION,
-     .key = "hold_s"},
-    {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS,
-     .key = "fence_ms"},
+    OPT_GRACE_PERIOD("keep the old copies this long (default 1h)"),
+    OPT_WRITE_PAUSE,
     OPT_TABLE_JOB("give_up_s"),
     DR_OPTIONS_SPEED,
     {0},
@@ -65,10 +70,8 @@ static const struct dr_option rebalance_options[] = {
 static const struct dr_option reshard_options[] = {
     {"shards", "N", "the number of shards, 1 to 3000", DR_OPT_U64, .key = "shards"},
     {"rf", "N", "the number of copies of each shard", DR_OPT_U64, .key = "rf"},
-    {"hold", "AGE", "grace period: keep the old shards this long (default 1h)", DR_OPT_DURATION,
-     .key = "hold_s"},
-    {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS,
-     .key = "fence_ms"},
+    OPT_GRACE_PERIOD("keep the old shards this long (default 1h)"),
+    OPT_WRITE_PAUSE,
     OPT_TABLE_JOB("give_up_s"),
     DR_OPTIONS_SPEED,
     {0},
@@ -77,15 +80,14 @@ static const struct dr_option reshard_options[] = {
 /* clang-format off */
 #define OPT_PLAIN_JOB \
     OPT_ACCEPT, \
-    {"hold", "AGE", "grace period of what is replaced (default 1h)", DR_OPT_DURATION, .key = "hold_s"}, \
-    {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS, \
-     .key = "fence_ms"}, \
+    OPT_GRACE_PERIOD("keep what is replaced this long (default 1h)"), \
+    OPT_WRITE_PAUSE, \
     OPT_TABLE_JOB("give_up_s"), \
     DR_OPTIONS_SPEED
 /* clang-format on */
 
 static const struct dr_option distribute_options[] = {
-    {"url", "URL", "the table's database, which becomes its front", DR_OPT_TEXT, .key = "url",
+    {"url", "URL", "the table's database, which becomes its router", DR_OPT_TEXT, .key = "url",
      .is_required = true, .is_url = true},
     {"node", "[NAME=]URL", "a database for shards; repeat it", DR_OPT_TEXT, .key = "nodes",
      .is_many = true, .is_required = true, .is_url = true},
@@ -96,15 +98,14 @@ static const struct dr_option distribute_options[] = {
 };
 
 static const struct dr_option undistribute_options[] = {
-    {"url", "URL", "the database that gets a table which has no front", DR_OPT_TEXT, .key = "url",
+    {"url", "URL", "the database that gets a table which has no router", DR_OPT_TEXT, .key = "url",
      .is_url = true},
     OPT_PLAIN_JOB,
     {0},
 };
 
 static const struct dr_option drop_options[] = {
-    {"hold", "AGE", "grace period: wait this long before dropping it (default 1d)", DR_OPT_DURATION,
-     .key = "hold_s"},
+    OPT_GRACE_PERIOD("wait this long before dropping it (default 1d)"),
     {"if-exists", NULL, "do nothing if the table does not exist", DR_OPT_FLAG, .key = "if_exists"},
     OPT_TABLE_JOB("give_up_s"),
     DR_OPTIONS_SPEED,
@@ -116,10 +117,9 @@ static const struct dr_option exec_options[] = {
      .is_required = true},
     {"undo", "SQL", "the statement that undoes it", DR_OPT_TEXT, .key = "undo",
      .is_required = true},
-    {"on-fronts", "last|first|never", "when fronts get the statement (default last)", DR_OPT_TEXT,
-     .key = "on_fronts"},
-    {"hold", "AGE", "grace period: allow a rollback for this long (default 0s)", DR_OPT_DURATION,
-     .key = "hold_s"},
+    {"on-fronts", "last|first|never", "when routers get the statement (default last)", DR_OPT_TEXT,
+     .key = "on_fronts", .shown_as = "on-routers"},
+    OPT_GRACE_PERIOD("allow a rollback for this long (default 0s)"),
     {"lock-ms", "MS", "how long one try waits for the table's lock (default 2000)", DR_OPT_MS,
      .key = "fence_ms"},
     {"give-up", "AGE", "roll everything back if a step keeps failing this long", DR_OPT_DURATION,
@@ -187,8 +187,10 @@ const struct dr_form dr_table_create_form = {
 const struct dr_form dr_table_rebalance_form = {
     .command = "table rebalance",
     .summary = "move shards to add or remove nodes, or to balance them",
-    .help = "Copies each shard while it is in use, switches to the new copy within --fence-ms, and "
-            "drops the old one after --hold. The operation can be paused, stopped and rolled back "
+    .help = "Copies each shard while it is in use, switches to the new copy within "
+            "--write-pause-ms, and "
+            "drops the old one after --grace-period. The operation can be paused, stopped and "
+            "rolled back "
             "until that grace period is over. A node that does not answer is given up only when "
             "--remove names "
             "it." ABOUT_FRONTS,
@@ -202,7 +204,8 @@ const struct dr_form dr_table_reshard_form = {
     .command = "table reshard",
     .summary = "change the number of shards or of their copies",
     .help = "Copies all rows to new shards while the table is in use, switches to them within "
-            "--fence-ms, and drops the old ones after --hold. Until then the operation can be "
+            "--write-pause-ms, and drops the old ones after --grace-period. Until then the "
+            "operation can be "
             "paused, stopped and rolled back, and the nodes need space for both. Needs --shards, "
             "--rf or both.",
     .options = reshard_options,
@@ -214,9 +217,9 @@ const struct dr_form dr_table_distribute_form = {
     .command = "table distribute",
     .summary = "shard an existing table while it is in use",
     .help = "For a table [SCHEMA.]NAME on PostgreSQL or MariaDB. Copies its rows to shards by the "
-            "first column of its primary key, and puts a front in its place, with the same name, "
+            "first column of its primary key, and puts a router in its place, with the same name, "
             "grants and numbering. It first lists what would stop working; settle that or --accept "
-            "it. During the grace period of --hold, a rollback brings the table back with the rows "
+            "it. During the --grace-period, a rollback brings the table back with the rows "
             "written "
             "since (docs/guides/sharding.md)." ABOUT_FRONTS,
     .options = distribute_options,
@@ -228,9 +231,11 @@ const struct dr_form dr_table_distribute_form = {
 const struct dr_form dr_table_undistribute_form = {
     .command = "table undistribute",
     .summary = "gather a sharded table into an ordinary one",
-    .help = "Copies all rows to one table on PostgreSQL or MariaDB, which then replaces the front. "
-            "A table without a front needs --url. The shards are dropped after --hold; until then "
-            "the operation can be rolled back (docs/guides/sharding.md).",
+    .help =
+        "Copies all rows to one table on PostgreSQL or MariaDB, which then replaces the router. "
+        "A table without a router needs --url. The shards are dropped after --grace-period; until "
+        "then "
+        "the operation can be rolled back (docs/guides/sharding.md).",
     .options = undistribute_options,
     .name_key = "table",
     .is_detached = true,
@@ -249,19 +254,20 @@ const struct dr_form dr_table_drop_form = {
 
 const struct dr_form dr_table_exec_form = {
     .command = "table exec",
-    .summary = "run a statement on all shards and fronts",
+    .summary = "run a statement on all shards and routers",
     .help = "For columns, indexes and grants. If the statement fails anywhere, --undo runs "
-            "wherever it had succeeded. Use --on-fronts first to drop a column.",
+            "wherever it had succeeded. Use --on-routers first to drop a column.",
     .options = exec_options,
     .name_key = "table",
 };
 
 const struct dr_form dr_table_grace_form = {
     .command = "table hold",
+    .shown_as = "table grace-period",
     .summary = "end a grace period early, or prolong it",
     .help = "A move or a drop keeps the old tables for a grace period. When that ends, the "
             "operation can no longer be rolled back. To protect data from deletion, use drover "
-            "legal-hold add instead.",
+            "legal-hold add instead. Also written: drover table hold NAME.",
     .options = grace_options,
     .name_key = "table",
 };
@@ -289,7 +295,7 @@ const struct dr_form dr_table_up_form = {
     .command = "table node-up",
     .summary = "empty a node that was down and take it in again",
     .help = "Also written: table node up NAME. Drops its outdated copies; drover table rebalance "
-            "then gives it shards again. A front is brought up to date, also if it was not down.",
+            "then gives it shards again. A router is brought up to date, also if it was not down.",
     .options = small_options,
     .name_key = "node",
 };
@@ -298,7 +304,7 @@ const struct dr_form dr_table_failover_form = {
     .command = "table node-failover",
     .summary = "follow a node to its new primary",
     .help = "Also written: table node failover NAME. Run it after a standby was promoted. Maps and "
-            "fronts then name the new primary first and forget the hosts that do not answer, so a "
+            "routers then name the new primary first and forget the hosts that do not answer, so a "
             "former primary that comes back gets no writes. Use --url to add a standby.",
     .options = failover_options,
     .name_key = "node",

@@ -194,16 +194,16 @@ static enum dr_code check_fronts(const struct table_plan_planner *p, struct dr_e
         staying += p->node[n].is_front && !p->node[n].is_leaving;
     }
     if (strcmp(p->engine, "postgres") != 0 && strcmp(p->engine, "mysql") != 0) {
-        flaw = "a front needs PostgreSQL or MariaDB";
+        flaw = "a router needs PostgreSQL or MariaDB";
     } else if (p->record != NULL && p->front_count == p->job->front_count) {
         flaw =
-            "it was created without a front, and a front would look for its rows in other shards";
+            "it was created without a router, and a router would look for its rows in other shards";
     } else if (p->rf != 1) {
-        flaw = "a front writes one copy; use --rf 1, and the database's replication for standbys";
+        flaw = "a router writes one copy; use --rf 1, and the database's replication for standbys";
     } else if (staying == 0) {
-        flaw = "its last front cannot be removed; add another with --front in the same job";
+        flaw = "its last router cannot be removed; add another with --router in the same job";
     } else if (p->front_count > DR_TABLE_NAMES_MAX) {
-        return dr_fail(err, DR_REFUSED, "%s: a table has at most %d fronts", p->table,
+        return dr_fail(err, DR_REFUSED, "%s: a table has at most %d routers", p->table,
                        DR_TABLE_NAMES_MAX);
     }
     return flaw == NULL ? DR_OK : dr_fail(err, DR_REFUSED, "%s: %s", p->table, flaw);

@@ -580,7 +580,7 @@ static const struct dr_kind drop = {
 
 static const struct dr_kind exec = {
     .name = "table.exec",
-    .summary = "Run a statement on all shards and fronts of a table",
+    .summary = "Run a statement on all shards and routers of a table",
     .form = &dr_table_exec_form,
     .parse = parse_exec,
     TABLE_KIND,

@@ -88,7 +88,7 @@ static enum dr_code location(struct table_plan_planner *p, uint32_t shards, stru
     }
     if (p->front_count > 0 && p->rf != 1) {
         return dr_fail(err, DR_REFUSED,
-                       "%s: a front writes one copy; use the database's replication for standbys",
+                       "%s: a router writes one copy; use the database's replication for standbys",
                        p->table);
     }
     return dr_placement_new(count, shards, p->rf, p->plan->arena, &p->to, err);
@@ -170,7 +170,7 @@ static void add_steps(struct table_plan_planner *p, json_t *from, json_t *to)
     table_plan_add_command(p, STAGE_SWITCH, p->node[p->from.holder[0][0]].name,
                            table_plan_named(p, p->table, there),
                            table_plan_named(p, p->table, back), "switch to the new shards");
-    table_plan_add_grace_period(p, STAGE_GRACE_PERIOD, "hold the old shards");
+    table_plan_add_grace_period(p, STAGE_GRACE_PERIOD, "keep the old shards");
     add_retirement(p, to);
     table_plan_add_last(p, STAGE_END);
 }

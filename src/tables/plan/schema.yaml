@@ -11,7 +11,7 @@ table.create:
         additionalProperties: false
         properties: {url: {<<: *text, description: its URL}, name: {<<: *text, description: its name in the map}}
     timeout_s: {<<: *span, description: roll back if a step keeps failing this long (default 30s)}
-    fronts: &fronts {<<: *nodes, description: databases that show the shards as one table}
+    fronts: &fronts {<<: *nodes, description: routers; databases that show the shards as one table}
 table.rebalance:
   required: [table]
   properties:

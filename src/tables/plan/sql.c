@@ -256,7 +256,7 @@ static enum dr_code plan_rebalance(struct table_plan_planner *p, struct dr_err *
         }
     }
     if (has_moves) {
-        table_plan_add_grace_period(p, STAGE_GRACE_PERIOD, "hold the replaced copies");
+        table_plan_add_grace_period(p, STAGE_GRACE_PERIOD, "keep the replaced copies");
     }
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         add_retire(p, s);
@@ -280,7 +280,7 @@ static void plan_drop(struct table_plan_planner *p)
                 table_plan_text(p, "take %s on %s out of use", table_plan_shard_name(p, s), node));
         }
     }
-    table_plan_add_grace_period(p, STAGE_GRACE_PERIOD, "hold the tables");
+    table_plan_add_grace_period(p, STAGE_GRACE_PERIOD, "keep the tables");
     drop_fronts(p);
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         for (uint32_t i = 0; i < p->from.count[s]; i++) {

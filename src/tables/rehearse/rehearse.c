@@ -497,7 +497,7 @@ static enum dr_code go_back(struct stage *t, struct dr_err *why, struct dr_err *
     DR_TRY(dr_queue_op(t->queue, t->op_id, op, err));
     if (op->status != DR_O_ROLLED_BACK && why->code == DR_OK) {
         return dr_fail(err, DR_CONFLICT,
-                       "operation %" PRId64 " is %s after the rehearsal; see drover "
+                       "operation %" PRId64 " is %s after the trial; see drover "
                        "explain %" PRId64,
                        t->op_id, dr_op_status_name(op->status), t->op_id);
     }
@@ -528,7 +528,7 @@ enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_context *context,
     *out = (struct dr_rehearsal){.differences = json_array()};
     if (dr_plan_is_irreversible(p->plan)) {
         return dr_fail(err, DR_REFUSED,
-                       "an irreversible operation has no rollback commands to rehearse");
+                       "an irreversible operation has no rollback commands to try");
     }
     enum dr_code rc = put_on_stage(&t, err);
     *op_id_out = t.op_id;

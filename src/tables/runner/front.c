@@ -144,7 +144,7 @@ enum dr_code fleet_fronts_lock(struct fleet *f, const struct dr_shard_id *id, dr
             continue;
         }
         if (f->locked.count == DR_TABLE_NAMES_MAX) {
-            return dr_fail(err, DR_CORRUPT, "table %s has too many fronts", id->table);
+            return dr_fail(err, DR_CORRUPT, "table %s has too many routers", id->table);
         }
         f->locked.name[f->locked.count++] = dr_json_get_string(node, "name");
         DR_TRY(act(f, id, dr_json_get_string(node, "name"), LOCK, until - dr_mono_now(), err));

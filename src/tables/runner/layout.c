@@ -177,10 +177,11 @@ static enum dr_code check_time(const struct dr_shard_id *id, dr_mono_ms until, s
 {
     return until == 0 || dr_mono_now() < until
                ? DR_OK
-               : dr_fail(err, DR_BUSY,
-                         "table %s: the switch did not fit into --fence-ms; writes go on, and it "
-                         "is tried again",
-                         id->table);
+               : dr_fail(
+                     err, DR_BUSY,
+                     "table %s: the switch did not fit into --write-pause-ms; writes go on, and it "
+                     "is tried again",
+                     id->table);
 }
 
 static enum dr_code fail_different(const struct transfer *t, const struct dr_shard_compared *seen,

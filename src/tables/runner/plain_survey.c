@@ -70,11 +70,11 @@ static enum dr_code check_gathering(const json_t *request, const json_t *record,
     if (strcmp(engine, "postgres") != 0 && strcmp(engine, "mysql") != 0) {
         flaw = "only a table on PostgreSQL or MariaDB can be gathered";
     } else if (fronts > 1) {
-        flaw = "it has several fronts; remove all but one with drover table rebalance --remove";
+        flaw = "it has several routers; remove all but one with drover table rebalance --remove";
     } else if (fronts == 1 && has_url) {
-        flaw = "it is gathered in the database of its front; leave out --url";
+        flaw = "it is gathered in the database of its router; leave out --url";
     } else if (fronts == 0 && !has_url) {
-        flaw = "it has no front; name the database for the ordinary table with --url";
+        flaw = "it has no router; name the database for the ordinary table with --url";
     }
     return flaw == NULL ? DR_OK : dr_fail(err, DR_REFUSED, "%s: %s", table, flaw);
 }

@@ -24,7 +24,8 @@ static enum dr_code drop_empty(struct dr_store *s, const struct dr_table_command
     if (facts.exists && facts.rows > 0) {
         enum dr_code undone = dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, NULL);
         return dr_fail(err, DR_REFUSED, "shard %s holds %" PRIu64 " rows%s; use drover table drop",
-                       c->shard.name, facts.rows, undone == DR_OK ? "" : " and is still fenced");
+                       c->shard.name, facts.rows,
+                       undone == DR_OK ? "" : " and its writes are still paused");
     }
     return dr_shard_drop(s, &c->shard, false, err);
 }

@@ -172,10 +172,11 @@ static enum dr_code look_at_former(struct prober *p, struct dr_store *s,
     }
     p->is_refused = answers && before[0] != '\0' && strcmp(before, after) != 0;
     if (p->is_refused) {
-        return dr_fail(err, DR_REFUSED,
-                       "the present front still works, and both would write the shards; to give it "
-                       "up, first run DROP TABLE %s there, which deletes no rows",
-                       p->table);
+        return dr_fail(
+            err, DR_REFUSED,
+            "the present router still works, and both would write the shards; to give it "
+            "up, first run DROP TABLE %s there, which deletes no rows",
+            p->table);
     }
     return answers ? DR_OK : dr_json_set(node, "is_former_silent", json_true(), err);
 }
@@ -195,7 +196,7 @@ static enum dr_code look_at_front(struct prober *p, struct dr_store *s, json_t *
         strstr("table.rebalance table.reshard table.exec table.undistribute", p->kind) != NULL;
     if (p->is_refused) {
         return dr_fail(err, DR_REFUSED,
-                       "it is a stale copy of the front; run drover table node-up %s",
+                       "it is a stale copy of the router; run drover table node-up %s",
                        dr_shell_quote(name).text);
     }
     return is_stale ? dr_json_set(node, "is_stale", json_true(), err) : DR_OK;

@@ -91,7 +91,7 @@ def all_advice_names_what_exists(s):
 
 RENAMED = [
     ("sql purge", "--key", "--order-by"), ("sql mask", "--key", "--order-by"), ("sql purge", "--store", "--url"),
-    ("sql purge", "--limit-per-batch", "--batch-max"), ("sql purge", "--hold-days", "--hold"),
+    ("sql purge", "--limit-per-batch", "--batch-max"), ("sql purge", "--hold-days", "--grace-period"),
     ("sql purge", "--dest-table", "--into"), ("sql purge", "--whole-table", "--allow-all"),
     ("s3 purge", "--whole-collection", "--allow-all"),
     ("s3 purge", "--object", "--key"), ("tenant drop", "--tenant-column", "--tenant"),
@@ -99,7 +99,13 @@ RENAMED = [
     ("qdrant reshard", "--shard-number", "--shards"), ("collection create", "--replication-factor", "--rf"),
     ("pause", "--reason", "--note"), ("stop", "--now", "--rollback"), ("rollback", "--to", "--to-step"),
     ("sql purge", "--field-type", "--column-type"), ("mongodb purge", "--field-timezone", "--column-timezone"),
-    ("cleanup", "--state", "--history"), ("cleanup", "--groups", "--failed"), ("submit", "--key", "--idempotency-key")]
+    ("cleanup", "--state", "--history"), ("cleanup", "--groups", "--failed"), ("submit", "--key", "--idempotency-key"),
+    ("sql purge", "--hold", "--grace-period"), ("table drop", "--hold", "--grace-period"),
+    ("qdrant reshard", "--hold", "--grace-period"), ("sql purge", "--allow-misfits", "--allow-rejected"),
+    ("opensearch purge", "--allow-misfits", "--allow-rejected"), ("tune", "--lanes", "--concurrency"),
+    ("sql purge", "--drift", "--max-overrun"), ("table reshard", "--rehearse", "--trial"),
+    ("table reshard", "--fence-ms", "--write-pause-ms"), ("tune", "--fence-ms", "--write-pause-ms"),
+    ("table create", "--front", "--router")]
 
 
 @case

@@ -133,7 +133,7 @@ expect_json 0 "nothing due at the daemon" '.nothing_due' -- d run none --yes --s
 expect_json 0 "a table job goes to the daemon" '.status == "done"' -- \
     d table create logs --columns 'id BIGINT PRIMARY KEY' --shards 1 --rf 1 --node sqlite:node.db --yes
 expect 0 "and makes the table here" 'logs_s0' -- sqlite3 node.db .tables
-expect 3 "its question shows the hold" "^hold: .*\\b90 minutes.*$day" -- \
+expect 3 "its question shows the hold" "^grace period: .*\\b90 minutes.*$day" -- \
     python3 "$here/confirm.py" no "$drover" table drop logs --hold 90m
 
 start run slow --yes
@@ -142,5 +142,5 @@ kill "$daemon"
 wait "$daemon"
 ended 1 "following ends when the daemon does"
 truth "and says how to go on" has 'drover run 5' run.out
-expect 0 "a table's plan shows the hold" "^hold: .*\\b7 days.*$day" -- d table drop logs --hold 7d --dry-run
+expect 0 "a table's plan shows the hold" "^grace period: .*\\b7 days.*$day" -- d table drop logs --hold 7d --dry-run
 finish

@@ -19,7 +19,7 @@ expect 4 "a mistake names the option" '--batch-max: ' -- drop --batch-max 2M --d
 touch "$top/a.db"
 expect 0 "a table" -- "$drover" table create logs --columns 'id BIGINT PRIMARY KEY' --shards 2 --rf 1 \
     --node "sqlite:$top/a.db" --give-up 5m --yes
-bare='^warning: --hold 7\b.*\b7d\b'
+bare='^warning: --grace-period 7\b.*\b7d\b'
 expect 0 "a bare hold in the plan" "$bare" -- "$drover" table drop logs --hold 7 --dry-run
 hold_s='[.step_list[].query | fromjson | .hold_s // empty]'
 expect_json 0 "is in seconds" "$hold_s == [7]" -- "$drover" table drop logs --hold 7 --dry-run

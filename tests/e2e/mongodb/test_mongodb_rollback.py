@@ -310,7 +310,7 @@ def index_added_after_planning(cluster, drover):
     shop.insert(numbered(5))
     with FailPoint(cluster.router, "failCommand", failCommands=["delete"], errorCode=24):
         drover.start("mongodb", "drop", "--uri", shop.uri, "--database", TENANT, "--drop-when-empty", "--yes")
-        wait_for("the plan", lambda: "is stored" in (drover.folder / "output").read_text())
+        wait_for("the plan", lambda: "drover explain" in (drover.folder / "output").read_text())
         shop.index("late", {"n": 1})
     drover.finish(9)
     assert "late" in shop.definition()[1]

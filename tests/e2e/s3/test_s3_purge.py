@@ -157,7 +157,7 @@ def the_marker_of_a_folder_goes_with_its_objects(s):
     s.bucket = "versioned"
     s.put("4/scans/1.pdf")
     s.put("4/scans/", b"")
-    assert "rehearsed" not in s.purge(prefix="4").stderr
+    assert "tried" not in s.purge(prefix="4").stderr
     assert s.objects() == {}
 
 

@@ -34,7 +34,7 @@ def front(gateway, name):
 def an_update_runs_once(case, gateway):
     update = ("table", "exec", "users", "--do", "UPDATE {shard} SET n = n + 1",
               "--undo", "UPDATE {shard} SET n = n - 1")
-    case.drover.must(*update, *YES, wanted=REFUSED, says="--on-fronts never")
+    case.drover.must(*update, *YES, wanted=REFUSED, says="--on-routers never")
     case.drover.must(*update, "--on-fronts", "never", *YES)
     must(ask(gateway, "f1", "SELECT DISTINCT n FROM users") == [("1",)], "the rows were not updated once")
 

@@ -62,7 +62,7 @@ def updates_during_a_move(case):
         updating = pool.submit(update_rows, case, ending, has_begun)
         try:
             case.until(has_begun.is_set)
-            case.drover.must(*case.rebalance_args(*NO_LOCK, "--dry-run", remove=(3,)), says="UPDATE*--fence-ms")
+            case.drover.must(*case.rebalance_args(*NO_LOCK, "--dry-run", remove=(3,)), says="UPDATE*--write-pause-ms")
             case.read_meanwhile(lambda: case.drover.must(*case.rebalance_args(add=(4,), remove=(3,))))
         finally:
             ending.set()

@@ -89,7 +89,7 @@ def a_copy_is_shut_out_until_it_is_named_the_front(site):
     site.drover.must(*failover, site.url("staging"), wanted=REFUSED, says="DROP TABLE users")
     site.drover.must(*failover, site.url("shop") + "?connect_timeout=9")
     site.ask("ALTER DATABASE shop RENAME TO former", database="drover")
-    site.drover.must("health", wanted=UNHEALTHY, says="no front")
+    site.drover.must("health", wanted=UNHEALTHY, says="no router")
     must(site.rows("former") == rows, "the live rows have changed")
     site.insert(5, "former")
     site.drover.must(*failover, site.url("staging"), says="warning*former")

@@ -140,7 +140,7 @@ def a_rehearsal_that_fails_refuses_the_plan(db):
                "INSERT INTO doomed VALUES (1), (2), (3), (4), (5);")
     for options in (), ("--with-children",):
         said = db.purge("doomed", "id < 3", *options, url=url, code=REFUSED)
-        assert "--irreversible" in said and "--allow-misfits" in said
+        assert "--irreversible" in said and "--allow-rejected" in said
     assert len(db.rows("doomed")) == 5
     db.purge("doomed", "id < 2", "--allow-misfits", url=url)
     assert roll_back(db, code=BLOCKED) == (0, 0, 1)
@@ -163,7 +163,7 @@ def orphans_are_archived_on_request_and_come_back_with_their_parent(db):
                         (("purge", *place, "--filter", '{"id": {"le": 10}}', "--allow-scan", "--yes"), 10),
                         (("tenant", "drop", *place, "--yes"), 20)):
         shutil.rmtree(db.data, ignore_errors=True)
-        assert "--allow-misfits" in db.drover(*words, "--dry-run", code=0 if db.kind == "postgres" else REFUSED)
+        assert "--allow-rejected" in db.drover(*words, "--dry-run", code=0 if db.kind == "postgres" else REFUSED)
         scope = json.JSONDecoder().raw_decode(db.drover(*words, "--allow-misfits", "--dry-run", "--json"))[0]["scope"]
         assert any(line["label"] == "warning" and "sale" in line["text"] for line in scope), scope
         db.drover(*words, "--allow-misfits")

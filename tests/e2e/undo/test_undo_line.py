@@ -150,7 +150,7 @@ def a_trigger_that_cannot_be_off_is_named_and_dropping_it_works(db):
     whole = fill_builds(db)
     for form in FORMS:
         said = db.purge("builds", "id < 9", "--allow-triggers", *form, code=REFUSED)
-        assert "give_id" in said and "--allow-misfits" in said and OWNER_OPTION not in said, said
+        assert "give_id" in said and "--allow-rejected" in said and OWNER_OPTION not in said, said
     assert "undo_untested" in plan(db, "builds", "id < 9", "--allow-triggers", "--allow-misfits")
     db.purge("builds", "id < 9", "--allow-triggers", "--allow-misfits")
     db.admin("DROP TRIGGER give_id;")

@@ -85,12 +85,12 @@ enum dr_code mongodb_legal_check_collation(struct mongodb_store *s,
     DR_TRY(mongodb_legal_count(s, c->database, c->name, query, "simple", &exact, err));
     return exact == collated
                ? DR_OK
-               : dr_fail(
-                     err, code,
-                     "%s: the filter of the legal hold depends on the collation, which this "
-                     "collection is "
-                     "not walked with; use a hold that lists each spelling with $in, or has $regex",
-                     c->ns);
+               : dr_fail(err, code,
+                         "%s: the filter of the legal hold depends on the collation, which this "
+                         "collection is "
+                         "not scanned with; use a hold that lists each spelling with $in, or has "
+                         "$regex",
+                         c->ns);
 }
 
 static bool is_uuid(const char *text)

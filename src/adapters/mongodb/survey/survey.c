@@ -176,7 +176,7 @@ static const char *why_not(const struct mongodb_store *s, const bson_t *indexes)
     case MONGODB_SHARDED:
         return mongodb_find_key_index(&s->coll, indexes, &key) != NULL
                    ? NULL
-                   : "no complete index begins with the shard key, so chunks cannot be walked; "
+                   : "no complete index begins with the shard key, so chunks cannot be scanned; "
                      "create an index on the shard key";
     case MONGODB_PLAIN:
         break;

@@ -29,7 +29,7 @@ void mongodb_position_fini(struct mongodb_position *p)
 static enum dr_code fail_damaged(struct dr_err *err)
 {
     return dr_fail(err, DR_CORRUPT,
-                   "the saved position of a walk over MongoDB is damaged; run the step again from "
+                   "the saved position of a scan of MongoDB is damaged; run the step again from "
                    "its beginning");
 }
 

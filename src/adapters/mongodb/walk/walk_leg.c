@@ -34,7 +34,7 @@ static enum dr_code find_index(struct mongodb_walk *w, struct dr_err *err)
     }
     if (mongodb_index_has_holes(&index) && w->query == NULL) {
         return dr_fail(err, DR_CONFLICT,
-                       "%s: the index %s is sparse or partial, so a walk over it would miss "
+                       "%s: the index %s is sparse or partial, so a scan of it would miss "
                        "documents; plan again",
                        r->collection, r->index);
     }

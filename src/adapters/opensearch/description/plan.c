@@ -181,7 +181,7 @@ enum dr_code search_plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
         DR_TRY(guard_job(p, err));
     }
     part->strategy = DR_BY_INDEXED;
-    part->why = "walks each shard by sequence number";
+    part->why = "scans each shard by sequence number";
     part->is_estimate_known = c->is_counted;
     if (lock != NULL) {
         part->first_stage = STAGES * (uint32_t)(c - p->survey->collection + 1);

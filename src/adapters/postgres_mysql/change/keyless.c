@@ -529,7 +529,7 @@ static enum dr_code enter_table(struct sql_store *s, const struct sql_store_walk
         return DR_OK;
     }
     if (from != NULL && from->len > 0 && w->table->time == NULL) {
-        return dr_fail(err, DR_CORRUPT, "%s: the cursor is damaged or belongs to another walk",
+        return dr_fail(err, DR_CORRUPT, "%s: the cursor is damaged or belongs to another scan",
                        w->table->shown);
     }
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);

@@ -278,7 +278,7 @@ static enum dr_code read_tasks(struct dr_cli *c, json_t **out, struct dr_err *er
 enum dr_code dr_cli_subject_tasks(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     static const struct dr_column columns[] = {
-        {.head = "operation", .is_number = true}, {.head = "place"}, {.head = "task"}};
+        {.head = "operation", .is_number = true}, {.head = "entry"}, {.head = "task"}};
     DR_AUTO(json) json_t *lists = NULL;
     struct dr_str out = {0};
     DR_TRY(dr_cli_queue(c, true, err));

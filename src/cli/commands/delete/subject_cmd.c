@@ -174,7 +174,7 @@ const struct dr_command dr_cli_subject_find_command = {
     0,
     DR_SUBJECT_IDENTITIES_MAX,
     "show where a person is",
-    "Follows the map from an identity such as email=ann@example.com, and counts what each place "
+    "Follows the map from an identity such as email=ann@example.com, and counts what each entry "
     "holds (docs/guides/erasure.md). Changes nothing.",
     find_options,
     .action = find,

@@ -440,7 +440,7 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
     if (s.damaged > 0) {
         return dr_fail(err, DR_CORRUPT,
                        "%llu files of operation %lld are damaged or missing, with %llu of %llu "
-                       "frames; the first is %s",
+                       "batches; the first is %s",
                        (unsigned long long)s.damaged, (long long)op.id,
                        (unsigned long long)s.damaged_frames, (unsigned long long)s.frames,
                        s.first_damage);
@@ -456,7 +456,7 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
     }
     (void)printf("operation %lld: %s, %s: all checksums match%s\n", (long long)op.id,
                  dr_show_items(&op, s.items, items), dr_human_bytes(s.bytes, bytes, sizeof bytes),
-                 dr_uid_is_encrypted(op.uid) ? ", and every frame is authentic" : "");
+                 dr_uid_is_encrypted(op.uid) ? ", and no file was altered" : "");
     return DR_OK;
 }
 

@@ -41,7 +41,7 @@ static void print_table(const json_t *t)
     }
     json_array_foreach(json_object_get(t, "nodes"), i, one)
     {
-        (void)printf("%s %s%s%s%s\n", dr_json_get_flag(one, "front") ? "front" : "node",
+        (void)printf("%s %s%s%s%s\n", dr_json_get_flag(one, "front") ? "router" : "node",
                      dr_json_get_string(one, "name"),
                      dr_json_get_flag(one, "down") ? " (down)" : "",
                      dr_json_get_flag(one, "leaving") ? " (leaving)" : "",

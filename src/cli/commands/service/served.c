@@ -122,7 +122,7 @@ static enum dr_code check_way(const struct request *r, struct dr_err *err)
     }
     if (dr_args_has(c->args, "rehearse")) {
         return dr_fail(err, DR_USAGE,
-                       "--rehearse cannot be used with a daemon: it runs the steps in the "
+                       "--trial cannot be used with a daemon: it runs the steps in the "
                        "command's own process");
     }
     const bool may_follow = way == DR_WAY_JOB || dr_command_is(c->command, "watch") ||

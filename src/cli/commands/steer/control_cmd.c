@@ -7,6 +7,7 @@
 #include "cli/commands/get_back/get_back.h"
 #include "cli/commands/steer/steer.h"
 #include "cli/job/job.h"
+#include "cli/options/reword.h"
 #include "cli/output/output.h"
 #include "cli/state/state.h"
 #include "cli/work/work.h"
@@ -125,6 +126,26 @@ enum dr_code dr_cli_stop_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
                             "it stops after the current batch and keeps what is done", err);
 }
 
+/* As the option takes it. */
+static void add_tuning_value(const struct dr_option *o, const json_t *value, struct dr_str *out)
+{
+    if (json_is_string(value)) {
+        dr_str_add(out, json_string_value(value));
+    } else if (json_is_true(value)) {
+        dr_str_add(out, "yes");
+    } else if (json_is_array(value)) {
+        const char *separator = "";
+        DR_JSON_EACH (window, value) {
+            dr_str_addf(out, "%s%s", separator, json_string_value(window));
+            separator = "; ";
+        }
+        dr_str_add(out, json_array_size(value) == 0 ? "none" : "");
+    } else {
+        const bool is_ms = o != NULL && o->type == DR_OPT_MS;
+        dr_str_addf(out, "%.10g%s", json_number_value(value), is_ms ? "ms" : "");
+    }
+}
+
 static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *tuning,
                                  struct dr_err *err)
 {
@@ -137,14 +158,11 @@ static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *
     }
     dr_str_addf(&out, "tuning of operation %lld:\n", (long long)op_id);
     DR_JSON_MEMBERS (key, value, tuning) {
-        if (json_is_string(value)) {
-            dr_str_addf(&out, "  %-18s%s\n", key, json_string_value(value));
-        } else if (json_is_array(value)) {
-            DR_AUTO(free) char *text = dr_json_text(value);
-            dr_str_addf(&out, "  %-18s%s\n", key, text != NULL ? text : "?");
-        } else {
-            dr_str_addf(&out, "  %-18s%.10g\n", key, json_number_value(value));
-        }
+        const struct dr_option *o = dr_cli_option_of_key(c->command, key);
+        /* Only the rollback has an option for "throttle_rollback". */
+        dr_str_addf(&out, "  --%-16s", o != NULL ? dr_option_shown(o) : "throttled");
+        add_tuning_value(o, value, &out);
+        dr_str_addc(&out, '\n');
     }
     dr_cli_put_text(&out);
     return DR_OK;

@@ -44,7 +44,7 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
         return DR_OK;
     }
     if (dr_op_is_incomplete(op)) {
-        dr_cli_say(q->c, "%soperation %lld left misfits or damage; see drover report %lld",
+        dr_cli_say(q->c, "%soperation %lld left rejected or damaged items; see drover report %lld",
                    op->source_op != 0 ? "" : "the rollback of ", (long long)op->id,
                    (long long)op->id);
     }

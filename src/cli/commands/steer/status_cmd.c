@@ -71,7 +71,14 @@ struct step_list {
     json_t *list; /* NULL: printed at once */
     uint64_t count, count_max;
     bool is_cut;
+    const struct dr_kind_words *words; /* of the operation */
 };
+
+/* The stored kind "erase" also stands for steps that delete, mask or update. */
+static const char *step_word(const struct step_list *l, const struct dr_step *s)
+{
+    return s->kind == DR_STEP_ERASE ? l->words->verb : dr_step_kind_name(s->kind);
+}
 
 static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, struct dr_err *err)
 {
@@ -86,7 +93,7 @@ static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, st
         return dr_json_add(l->list, dr_show_step_json(s), err);
     }
     dr_cli_put_line("%7lld  %-11s %-8s %5u  %-18s %12llu %12llu  %s%s%s%s%s", (long long)s->id,
-                    dr_show_step_status(s->status), dr_step_kind_name(s->kind), s->stage, s->node,
+                    dr_show_step_status(s->status), step_word(l, s), s->stage, s->node,
                     (unsigned long long)s->estimated, (unsigned long long)s->done, s->title,
                     s->last_error[0] != '\0' ? "; " : "", s->last_error,
                     s->waits_because[0] != '\0' ? "; " : "", s->waits_because);
@@ -100,6 +107,7 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct step_list l = {.count_max = dr_args_u64(c->args, "limit", STEPS_DEFAULT)};
     DR_TRY(parse_status(c, &status, err));
     DR_TRY(dr_cli_op(c, &op, err));
+    l.words = dr_kinds_words(op.kind);
     if (c->is_json) {
         l.list = json_array();
     } else {

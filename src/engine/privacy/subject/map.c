@@ -156,7 +156,7 @@ static enum dr_code read_map(struct map_reader *r)
     DR_TRY(map_read_links(r, links));
     DR_TRY(map_imply_places(r));
     if (m->place_count == 0) {
-        return dr_yaml_fail(r->document, NULL, "places", r->err, "name at least one place");
+        return dr_yaml_fail(r->document, NULL, "places", r->err, "name at least one entry");
     }
     return map_order_places(r);
 }

@@ -93,7 +93,7 @@ static enum dr_code check_unruled(struct map_reader *r, const struct dr_subject_
         if (p->link == NULL && is_place_of(p, link->url, table) && p->action != DR_SUBJECT_DELETE &&
             !only_clears(p)) {
             return dr_fail(r->err, DR_INPUT,
-                           "%s: the place %s speaks only for the rows that it finds; add a place "
+                           "%s: the entry %s speaks only for the rows that it finds; add an entry "
                            "for %s without \"find\" that says what happens to this link's rows",
                            link->where, p->name, table);
         }
@@ -462,7 +462,7 @@ static enum dr_code attach_rule(struct map_reader *r, struct dr_subject_place *r
     }
     if (rule->root == NULL) {
         return dr_fail(r->err, DR_INPUT,
-                       "%s: no identity reaches this store; give one of its places \"find\"",
+                       "%s: no identity reaches this store; give one of its entries \"find\"",
                        rule->where);
     }
     for (uint32_t i = 0; i < m->place_count; i++) {

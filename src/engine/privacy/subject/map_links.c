@@ -191,7 +191,7 @@ enum dr_code map_read_links(struct map_reader *r, const json_t *stores)
         DR_TRY(map_read_store(r, stores, name, &store));
         if (!store.traits->is_sql) {
             return dr_yaml_fail(r->document, stores, name, r->err,
-                                "only SQL stores have links; give this store's places \"find\"");
+                                "only SQL stores have links; give this store's entries \"find\"");
         }
         if (!json_is_array(entries)) {
             return dr_yaml_fail(r->document, stores, name, r->err,

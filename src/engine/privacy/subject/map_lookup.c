@@ -62,14 +62,14 @@ static enum dr_code add_reference(struct lookup_reader *l, struct dr_subject_ter
     const char *path;
     if (!dr_subject_map_resolve(l->reader->map, name, &source, &path)) {
         return dr_fail(l->reader->err, DR_INPUT,
-                       "%s: \"%.100s\" is neither an identity nor PLACE.FIELD of a place in this "
+                       "%s: \"%.100s\" is neither an identity nor ENTRY.FIELD of an entry in this "
                        "map",
                        t->where, name);
     }
     if (l->has_source && source != l->lookup->source) {
         return refuse(l, t,
                       "values that are used together must all be identities, or all come from one "
-                      "place; for alternatives, write a list");
+                      "entry; for alternatives, write a list");
     }
     l->has_source = true;
     l->lookup->source = source;
@@ -161,7 +161,7 @@ static enum dr_code read_long_form(const struct lookup_reader *l, const json_t *
     const char *type = types[DR_SUBJECT_ANY];
     if (json_object_get(value, "from") == NULL) {
         return refuse(l, t,
-                      "expected an identity, PLACE.FIELD, a template in quotes, or {from: ..., as: "
+                      "expected an identity, ENTRY.FIELD, a template in quotes, or {from: ..., as: "
                       "...}");
     }
     dr_jr_init(&jr, value, "value", l->reader->err);
@@ -370,7 +370,7 @@ static enum dr_code check_elements(struct map_reader *r, const json_t *node,
     const char *mistake = NULL;
     if (!are_inside) {
         mistake = "expected the path of an array, with which every field under \"find\" and "
-                  "\"mask\" begins; give other fields a place of their own";
+                  "\"mask\" begins; give other fields an entry of their own";
     } else if (p->action != DR_SUBJECT_KEEP && (p->traits->is_sql || !p->traits->can_mask)) {
         mistake = "this store can only report elements; write \"action: keep\" with a \"reason\"";
     } else if (p->action != DR_SUBJECT_KEEP && p->mask == NULL) {
@@ -397,7 +397,7 @@ enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct d
                                   dr_str_text(&usable)));
     }
     if (p->lookup_count == 0) {
-        return dr_fail(r->err, DR_INPUT, "%s: no identity reaches this place; give it %s", p->where,
+        return dr_fail(r->err, DR_INPUT, "%s: no identity reaches this entry; give it %s", p->where,
                        dr_str_text(&usable));
     }
     if (json_object_get(node, "when") != NULL &&

@@ -29,10 +29,11 @@ static enum dr_code refuse_cycle(struct map_reader *r, uint32_t count)
         p = first_missing(p, count);
         dr_str_addf(&names, ", which needs %s", p->name);
     } while (p != first);
-    return dr_fail(r->err, DR_INPUT,
-                   "%s: the places form a cycle: %s%s; move one of these lookups to a second place "
-                   "with the same \"table\"",
-                   first->where, first->name, dr_str_text(&names));
+    return dr_fail(
+        r->err, DR_INPUT,
+        "%s: the entries form a cycle: %s%s; move one of these lookups to a second entry "
+        "with the same \"table\"",
+        first->where, first->name, dr_str_text(&names));
 }
 
 static enum dr_code sort_places(struct map_reader *r)

@@ -12,7 +12,7 @@ static enum dr_code read_sent(struct map_reader *r, const json_t *send, struct d
         const char *path;
         if (!dr_subject_map_resolve(m, dr_or_empty(json_string_value(value)), &source, &path)) {
             return dr_yaml_fail(r->document, send, name, r->err,
-                                "expected an identity, or PLACE.FIELD of a place in a store");
+                                "expected an identity, or ENTRY.FIELD of an entry in a store");
         }
         if (source != NULL) {
             m->place[source->index]->only_limits_export = false;
@@ -51,8 +51,8 @@ enum dr_code map_read_outside(struct map_reader *r, const json_t *places)
         DR_TRY(map_finish_object(r, &jr));
         if (json_object_size(send) == 0 || (m->place_count == 0 && !dr_subject_map_has_links(m))) {
             return dr_fail(r->err, DR_INPUT,
-                           "%s: an outside place needs a value under \"send\", and a map with at "
-                           "least one place in a store",
+                           "%s: an outside system needs a value under \"send\", and a map with at "
+                           "least one entry in a store",
                            p->where);
         }
         DR_TRY(read_sent(r, send, p));

@@ -57,7 +57,7 @@ enum dr_code map_set_aside(struct dr_subject_map *m, struct dr_err *err)
     m->place_count -= m->inactive_count;
     if (m->place_count == 0) {
         return dr_fail(err, DR_REFUSED,
-                       "%s: no place is confirmed; answer each \"review\", and remove it", m->name);
+                       "%s: no entry is confirmed; answer each \"review\", and remove it", m->name);
     }
     return DR_OK;
 }

@@ -483,7 +483,7 @@ enum dr_code map_append_place(struct map_reader *r, struct dr_subject_place plac
     place.index = m->place_count;
     *out = dr_arena_memdup(m->arena, &place, sizeof place);
     if (m->place_count == DR_SUBJECT_PLACES_MAX) {
-        return dr_fail(r->err, DR_INPUT, "%s: a map has at most %d places", place.where,
+        return dr_fail(r->err, DR_INPUT, "%s: a map has at most %d entries", place.where,
                        DR_SUBJECT_PLACES_MAX);
     }
     DR_ARRAY_GROW_IN(m->arena, m->place, m->place_count, r->place_room);
@@ -498,7 +498,7 @@ static enum dr_code add_place(struct map_reader *r, const json_t *places, const 
     json_t *node = json_object_get(places, name);
     if (!map_is_name(name) || json_object_get(r->indexes, name) != NULL) {
         return dr_yaml_fail(r->document, places, name, r->err,
-                            "each place needs a name of its own, without braces; give the table's "
+                            "each entry needs a name of its own, without braces; give the table's "
                             "name under \"table\"");
     }
     if (parent == NULL && has_key(node, "outside")) {
@@ -514,7 +514,7 @@ static enum dr_code add_place(struct map_reader *r, const json_t *places, const 
         return read_action(r, json_string_value(node), p);
     }
     if (!json_is_object(node)) {
-        return refuse_place(r, p, "expected the keys of a place");
+        return refuse_place(r, p, "expected the keys of an entry");
     }
     return read_place(r, node, parent, p);
 }

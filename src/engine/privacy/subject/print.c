@@ -42,7 +42,7 @@ static bool fill_place(void *places, uint64_t row, struct dr_str *cell)
 
 void dr_subject_print_places(const json_t *found, struct dr_str *out)
 {
-    static const struct dr_column columns[] = {{"PLACE", false, WIDTH_MAX},
+    static const struct dr_column columns[] = {{"ENTRY", false, WIDTH_MAX},
                                                {"STORE", false, WIDTH_MAX},
                                                {"TABLE", false, WIDTH_MAX},
                                                {"ITEMS", true, 0},
@@ -64,10 +64,10 @@ void dr_subject_print_not_found(const json_t *found, struct dr_str *out)
     const json_t *missing = json_object_get(found, "not_found");
     const size_t count = json_array_size(missing);
     if (count > 0 && dr_json_get_count(found, "people") == 1) {
-        dr_str_add(out, "the person is in no place of the map; check the spelling");
+        dr_str_add(out, "the person is in no entry of the map; check the spelling");
     } else if (count > 0) {
         dr_print_count(out, count);
-        dr_str_add(out, " of the people are in no place of the map; their positions in the list:");
+        dr_str_add(out, " of the people are in no entry of the map; their positions in the list:");
         for (size_t i = 0; i < count && i < POSITIONS_SHOWN; i++) {
             dr_str_addf(out, "%s %" JSON_INTEGER_FORMAT, i > 0 ? "," : "",
                         json_integer_value(json_array_get(missing, i)));

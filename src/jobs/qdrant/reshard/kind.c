@@ -35,9 +35,9 @@ static const struct dr_option options[] = {
     {"writes-stopped", NULL, "nothing writes to the collection, so do not pause before the switch",
      DR_OPT_FLAG, .key = "writes_stopped", .traits = DR_KEY_PLAIN | DR_KEY_READ,
      .at = offsetof(struct reshard_job, has_stopped_writes)},
-    {"hold", "AGE", "grace period: keep the old collection this long (default 1d)", DR_OPT_DURATION,
+    {"hold", "AGE", "keep the old collection this long (default 1d)", DR_OPT_DURATION,
      .key = "hold_s", .traits = DR_KEY_PLAIN | DR_KEY_READ,
-     .at = offsetof(struct reshard_job, grace_s), .max = GRACE_S_MAX},
+     .at = offsetof(struct reshard_job, grace_s), .max = GRACE_S_MAX, .shown_as = "grace-period"},
     {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"},
     DR_OPTIONS_REPORT,
@@ -52,7 +52,7 @@ static const struct dr_form form = {
     .help = "Creates a collection with the same settings and other shards, and copies the points "
             "while the application works. It then pauses: stop the writers, and continue with "
             "drover run OP. When a comparison finds no difference, the aliases move to the new "
-            "collection. The old one is dropped after --hold. Until then, drover rollback "
+            "collection. The old one is dropped after --grace-period. Until then, drover rollback "
             "switches back with what was written since (docs/guides/qdrant-sharding.md).",
     .options = options,
 };

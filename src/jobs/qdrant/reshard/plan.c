@@ -125,7 +125,7 @@ static void add_steps(struct dr_plan *p, const struct reshard_task *t)
         {is_live, "pause", "", "pause, for the application to stop writing"},
         {true, "switch", "return", "compare until nothing differs, then switch"},
         {true, "late", "", "carry over writes that crossed the switch"},
-        {is_held, "hold", "", dr_plan_text(p, "hold %s", old)},
+        {is_held, "hold", "", dr_plan_text(p, "keep %s for the grace period", old)},
         {is_held, "check", "", dr_plan_text(p, "check that %s is unchanged", old)},
         {true, "drop", NULL, dr_plan_text(p, "drop %s", old)},
     };

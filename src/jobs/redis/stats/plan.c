@@ -154,7 +154,7 @@ static enum dr_code guard_scan(const struct dr_plan *p, const struct dr_collecti
     }
     return DR_REFUSE_WITHOUT(DR_CONSENT_SCAN, err,
                              "%s: %s on %" PRIu64
-                             " node%s (low). Set ‹allow_scan›: true to accept that, or "
+                             " node%s. Set ‹allow_scan›: true to accept that, or "
                              "list applications and metrics and a period that is short enough",
                              p->target, why, c->chunk_count, c->chunk_count == 1 ? "" : "s");
 }

@@ -26,8 +26,9 @@ static const struct dr_option keys[] = {
 
 const struct dr_kind dr_sql_family_kind = {
     .name = DR_SQL_FAMILY_NAME,
+    .shown_as = "sql.purge with children",
     .schema = schema_yaml,
-    .summary = "Delete chosen rows of an SQL database with everything that belongs to them",
+    .summary = "Delete selected rows of an SQL database with everything that belongs to them",
     .say = {"delete", "deletes", "deleted", "rows"},
     .policy = {.engines = "sqlite mysql postgres",
                .keys = "with_children skip_referenced cut_chain set_null keep relations tenant",

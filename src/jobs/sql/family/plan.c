@@ -27,8 +27,7 @@ static bool fill_line(void *tree, uint64_t row, struct dr_str *cell)
     dr_str_addf(&cell[0], "%*s%s", 2 * (depth < INDENT_MAX ? depth : INDENT_MAX), "",
                 dr_json_get_text(line, "table"));
     dr_str_add(&cell[1], dr_json_get_text(line, "via"));
-    dr_str_add(&cell[2],
-               has_action(line, "keep") ? "parents stay" : dr_json_get_text(line, "action"));
+    dr_str_add(&cell[2], has_action(line, "keep") ? "kept" : dr_json_get_text(line, "action"));
     dr_print_count(&cell[3], dr_json_get_count(line, "rows"));
     dr_str_add(&cell[4], depth == 0 ? "-" : index != NULL ? index : "MISSING");
     return true;
@@ -138,13 +137,13 @@ static void add_warnings(struct dr_plan *p)
     if (dr_json_get_count(p->facts, "kept") > p->held) {
         dr_warn(p->warnings,
                 is_keeping_intended(p) ? DR_WARN_KEPT_AS_ASKED : DR_WARN_REFERENCED_ROWS,
-                "%s of the %s chosen rows stay, because rows that are kept depend on them",
+                "%s of the %s selected rows stay, because rows that are kept depend on them",
                 dr_plan_count_text(p, dr_json_get_count(p->facts, "kept") - p->held),
                 dr_plan_count_text(p, dr_json_get_count(p->facts, "chosen")));
     }
     if (dr_json_get_count(p->extra, "unchosen") > 0) {
         dr_warn(p->warnings, DR_WARN_UNCHOSEN_ROWS,
-                "%s rows of %s that were not chosen go too, because they depend on chosen rows",
+                "%s rows of %s that were not selected go too, because they depend on selected rows",
                 dr_plan_count_text(p, dr_json_get_count(p->extra, "unchosen")), p->target);
     }
 }
@@ -174,7 +173,7 @@ static void add_undo_check(struct dr_plan *p)
     dr_warnings_add_json(p->warnings, json_object_get(undo_check, "warnings"));
     if (dr_json_get_count(undo_check, "rehearsed") > 0) {
         dr_plan_add_scope(p, "rehearsal",
-                          "rehearsed on %s of the rows: deleted, restored and compared in a "
+                          "tried on %s of the rows: deleted, restored and compared in a "
                           "transaction that was rolled back",
                           dr_plan_count_text(p, dr_json_get_count(undo_check, "rehearsed")));
     } else if (obstacle != NULL) {
@@ -207,7 +206,7 @@ static void add_steps(struct dr_plan *p, bool is_one_stage)
         {.kind = DR_STEP_COPY,
          .query = command(p, "collect"),
          .rollback_query = DR_PLAN_UNDO_NOTHING,
-         .title = "collect the keys of the chosen rows"},
+         .title = "collect the keys of the selected rows"},
         {.kind = DR_STEP_ERASE,
          .query = command(p, "erase"),
          .rollback_query = p->request->irreversible ? NULL : command(p, "restore"),

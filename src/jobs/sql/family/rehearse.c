@@ -43,7 +43,7 @@ bool family_is_changed(const struct family_table *t)
 
 void family_tell_misfits(struct dr_warnings *warnings, const char *table, const char *reason)
 {
-    dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO, "rows of %s will be misfits in a rollback: %s",
+    dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO, "rows of %s will be rejected in a rollback: %s",
             table, reason);
 }
 
@@ -121,7 +121,7 @@ static void take_reject(void *arg, const struct family_section *s, const struct 
     struct rehearsal *h = arg;
     struct dr_arena *a = h->run->db.x.arena;
     if (reject->cause == DR_REJECT_TRIGGERED) { /* the row is back */
-        dr_warn(h->warnings, DR_WARN_INCOMPLETE_UNDO, "a row of %s in a rehearsal: %s", s->shown,
+        dr_warn(h->warnings, DR_WARN_INCOMPLETE_UNDO, "a row of %s in a trial: %s", s->shown,
                 reject->reason);
     } else if (h->failed == NULL) {
         h->failed = dr_arena_memdup(a, s, sizeof *s);
@@ -272,13 +272,13 @@ static void judge_failure(struct rehearsal *h)
                                  ? h->reason
                                  : dr_sql_format(&db->x, "%s; %s", h->reason, remedy.text);
         family_tell_misfits(h->warnings, shown, reason);
-        h->result.obstacle = "the rehearsal has found misfits";
+        h->result.obstacle = "the trial has found rejected rows";
     } else if (family_ok(db)) {
         const char *rows =
             h->failed == NULL ? "rows" : dr_sql_format(&db->x, "the row %.200s", dr_redact(h->key));
         const char *finding = dr_sql_format(
-            &db->x, "a rollback could not put %s of %s back, as a rehearsal has shown: %.300s",
-            rows, shown, h->reason);
+            &db->x, "a rollback could not put %s of %s back, as a trial has shown: %.300s", rows,
+            shown, h->reason);
         db->x.rc = dr_sql_trial_refuse(finding, remedy, h->result.used_numbers, &db->err);
         (void)dr_withhold(&db->err, h->failed != NULL ? h->key : NULL, db->x.rc);
     }
@@ -352,7 +352,7 @@ struct family_rehearsal family_rehearse(struct family_run *r, struct dr_warnings
                           .warnings = warnings,
                           .is_tried = family_alloc(&r->db, m->table_count, sizeof(bool))};
     if (root == NULL) {
-        return (struct family_rehearsal){.obstacle = "no chosen row has a key"};
+        return (struct family_rehearsal){.obstacle = "no selected row has a key"};
     }
     study_triggers(&h);
     bool goes_on = h.result.obstacle == NULL && family_ok(&r->db) && run_round(&h, root);
@@ -366,7 +366,7 @@ struct family_rehearsal family_rehearse(struct family_run *r, struct dr_warnings
     }
     for (size_t i = 0; i < m->table_count; i++) {
         if (fires(m->table[i]) && !h.is_tried[i]) {
-            note_obstacle(&h, m->table[i], "the rehearsal has not met its triggers");
+            note_obstacle(&h, m->table[i], "the trial has not met its triggers");
         }
     }
     if (h.result.obstacle == NULL) {

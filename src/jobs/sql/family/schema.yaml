@@ -10,8 +10,8 @@ sql.purge-family:
       properties:
         column: {<<: *text, description: the column that names the tenant}
         value: {<<: *id, description: the tenant}
-        row: {<<: *text, description: TABLE.COLUMN by which the tenant's own row is chosen too}
-    with_children: {<<: *flag, description: delete the rows that depend on the chosen ones (default true)}
+        row: {<<: *text, description: TABLE.COLUMN by which the tenant's own row is selected too}
+    with_children: {<<: *flag, description: delete the rows that depend on the selected ones (default true)}
     skip_referenced: {<<: *flag, description: keep rows that are still referenced}
     cut_chain: {<<: *texts, description: columns that are set to NULL where they refer to a purged row}
     set_null: {<<: *texts, description: TABLE.COLUMN of children that are unlinked instead of deleted}

@@ -26,7 +26,7 @@ enum dr_code dr_sql_purge_read_age(struct dr_jr *jr, struct dr_request *r, struc
     }
     if (r->age->newest.count > 0 && (p->is_listed || dr_sql_purge_is_sharded(r))) {
         return dr_fail(err, DR_INPUT, "%s.keep_newest: does not apply to %s", jr->path,
-                       p->is_listed ? "a list of keys" : "a sharded table without a front");
+                       p->is_listed ? "a list of keys" : "a sharded table without a router");
     }
     return DR_OK;
 }

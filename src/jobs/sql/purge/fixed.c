@@ -121,7 +121,7 @@ static enum dr_code make_slices(const struct dr_request *r, struct dr_sql_select
     }
     early->rows = fixed->rows;
     early->is_made = true;
-    return dr_fail(err, DR_STOPPED, "only the rows were to be chosen");
+    return dr_fail(err, DR_STOPPED, "only the rows were to be selected");
 }
 
 /* From now on only the slices select rows, so the survey's way to find them no longer applies. */

@@ -26,7 +26,7 @@
      .key = "keys_columns", .is_many = true, .shown = 5, .traits = DR_KEY_PLAIN}
 
 #define DR_OPTION_SQL_KEY \
-    {"key", "COL", "walk by this column (default: the best index); may be repeated", \
+    {"key", "COL", "scan by this column (default: the best index); may be repeated", \
      DR_OPT_TEXT, .key = "key", .is_many = true, .shown = 2, \
      .traits = DR_KEY_TARGET | DR_KEY_HASHED, .shown_as = "order-by"}
 

@@ -178,14 +178,14 @@ static enum dr_code guard_full_scan(struct dr_plan *p, const struct dr_collectio
         }
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_SCAN, err,
-            "%s: no index serves the expression, so scan (low) would read %s rows for "
+            "%s: no index serves the expression, so a full table scan would read %s rows for "
             "the %s that match. Set ‹allow_scan›: true to accept that, "
             "or %s",
             p->target, rows, matched, remedy);
     }
     return DR_REFUSE_WITHOUT(
         DR_CONSENT_SCAN, err,
-        "%s: a walk by its key would scan (low) %s rows for the %s that match. Index %s "
+        "%s: a scan by its key would read %s rows for the %s that match. Index %s "
         "fits better: use ‹key›: [\"%s\"], or set ‹allow_scan›: "
         "true",
         p->target, rows, matched, better->name, better->field[0]);
@@ -419,7 +419,7 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
     DR_TRY(dr_causes_defer(p->request->causes, guard_all_rows(p, c, f, err), err));
     if (is_all_dropped) {
         w->part.strategy = DR_BY_CHUNK_RANGE;
-        w->part.why = "whole partitions are dropped; a walk takes what is written meanwhile";
+        w->part.why = "whole partitions are dropped; a scan takes what is written meanwhile";
     } else {
         DR_TRY(guard_unindexed_walk(p, c, f, err));
         DR_TRY(choose_strategy(p, c, f, w, err));

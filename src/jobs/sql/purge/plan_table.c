@@ -47,7 +47,7 @@ static void add_grace_period(struct dr_plan *p, struct dr_plan_part *part, const
     const struct dr_store_command wait = {.action = DR_DO_WAIT_UNTIL, .until = until};
     add_command(p, part,
                 (struct command_step){.stage = DR_STAGE_VERIFY,
-                                      .title = dr_plan_text(p, "hold until %s:", date),
+                                      .title = dr_plan_text(p, "wait until %s:", date),
                                       .command = &wait,
                                       .undo = DR_PLAN_UNDO_NOTHING});
 }

@@ -29,7 +29,7 @@ enum dr_code dr_sql_purge_read_sharded(const struct dr_jr *jr, struct dr_request
         const char *text = json_string_value(value);
         if (value != NULL && !json_is_false(value) && (text == NULL || strcmp(text, "rows") != 0)) {
             return dr_fail(err, DR_INPUT,
-                           "%s.%s: does not apply to a sharded table without a front", jr->path,
+                           "%s.%s: does not apply to a sharded table without a router", jr->path,
                            refused[i]);
         }
     }

@@ -257,7 +257,7 @@ static void release(void *details)
 static const struct dr_option options[] = {
     DR_OPTION_STORE,
     {"file", "FILE", "read the statements from this file; also -f", .type = DR_OPT_TEXT},
-    {"with-children", NULL, "also delete all rows that depend on the chosen ones", DR_OPT_FLAG,
+    {"with-children", NULL, "also delete all rows that depend on the selected ones", DR_OPT_FLAG,
      .key = "with_children", .traits = DR_KEY_PLAIN},
     DR_OPTION_SQL_REPLICA,
     DR_OPTIONS_SQL_GUARDS,

@@ -191,7 +191,7 @@ static enum dr_code warn_of_unchanged_rows(const struct run_turn *turn, struct d
     }
     DR_AUTO(free)
     char *text =
-        dr_asprintf("%" PRIu64 " of the chosen rows of %s no longer matched, or were gone; "
+        dr_asprintf("%" PRIu64 " of the selected rows of %s no longer matched, or were gone; "
                     "the statement may still have changed their partners in its other tables",
                     child->items_estimated - child->items_done, child->target);
     return dr_queue_note(turn->env->queue, l->op_id, DR_NOTE_WARNING, text, err);

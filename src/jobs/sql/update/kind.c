@@ -154,7 +154,7 @@ static void predict(const struct dr_request *r, const struct dr_sql_set *s,
                 "leave them out");
     }
     if (draws_numbers(s)) {
-        ((struct dr_request *)r)->no_rehearsal = "a rehearsal would use up numbers of a sequence";
+        ((struct dr_request *)r)->no_rehearsal = "a trial would use up numbers of a sequence";
         return;
     }
     DR_AUTO(free) char *slice = NULL;

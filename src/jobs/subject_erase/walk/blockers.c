@@ -137,7 +137,7 @@ static void refuse(struct subject_search *s, const struct subject_link *l, uint6
     const struct dr_subject_place *pending = subject_pending_place(s, l);
     if (pending != NULL) {
         subject_fail(s, DR_REFUSED,
-                     "%s: this place is not confirmed, but its rows refer to rows of %s, which "
+                     "%s: this entry is not confirmed, but its rows refer to rows of %s, which "
                      "are deleted; answer the \"review\", and remove it",
                      pending->where, l->parent->name);
     } else if (l->is_unclear) {

@@ -64,7 +64,7 @@ static const char *advise_decision(const struct dr_subject_link *entry)
     if (entry->review != NULL) {
         return "the link has no decision; answer its \"review\", and remove that";
     }
-    return "the place of its table has a \"review\"; answer it, and remove it";
+    return "the entry of its table has a \"review\"; answer it, and remove it";
 }
 
 /* ---- rows that refer to the person's ---- */
@@ -140,7 +140,7 @@ static const char *advise_on_blocking(const struct subject_link *l)
 static const char *advise_on_link(const struct subject_search *s, const struct subject_link *l)
 {
     if (l->lacks_rule) {
-        return "the place of their table speaks only for the rows that it finds; add one without "
+        return "the entry of their table speaks only for the rows that it finds; add one without "
                "\"find\" that says what happens to these";
     }
     if (l->meaning == DR_SUBJECT_NO_MEANING) {

@@ -395,10 +395,11 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
         add_by_values(&w);
         json_decref(w.spared);
     } else if (needs_keys && has_several_mentions) {
-        subject_fail(s, DR_REFUSED,
-                     "%s: others are mentioned with similar values; give each column of the mask a "
-                     "place of its own",
-                     site->place->where);
+        subject_fail(
+            s, DR_REFUSED,
+            "%s: others are mentioned with similar values; give each column of the mask an "
+            "entry of its own",
+            site->place->where);
     } else if (needs_keys && t != NULL && !has_keys) {
         subject_fail(s, DR_REFUSED,
                      "%s: the table has no key, so the person's rows cannot be told from those "

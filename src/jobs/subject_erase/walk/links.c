@@ -582,7 +582,7 @@ static void check_reached(struct subject_search *s, const struct subject_site *s
     }
     if (!is_reached) {
         subject_fail(s, DR_INPUT,
-                     "%s: no identity reaches this place, because no foreign key leads to it "
+                     "%s: no identity reaches this entry, because no foreign key leads to it "
                      "from %s; give it \"find\" or \"relations\"",
                      site->place->where, site->root->name);
     } else if (site->place->mentions == NULL && site->place->owners == NULL) {

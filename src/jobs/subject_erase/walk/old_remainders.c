@@ -65,7 +65,7 @@ static struct subject_site *find_deferred(struct subject_search *s, const struct
         site->is_remainder = true;
         site->reason = entry != NULL && entry->action == DR_SUBJECT_KEEP
                            ? entry->reason
-                           : "no place of the map reaches these rows";
+                           : "no entry of the map reaches these rows";
     } else if (site != NULL) {
         site->is_releasing = entry->is_releasing;
         site->has_own_job = true;
@@ -116,7 +116,7 @@ void subject_links_report_missed(struct subject_search *s)
                                     "%s misses the rows that belong to %s; list the table under "
                                     "the \"children\" of %s too%s",
                                     entry->name, s->link[i]->parent->name, site->root->name,
-                                    entry->wanted.count > 0 ? ", and take values from both places"
+                                    entry->wanted.count > 0 ? ", and take values from both entries"
                                                             : ""));
             }
         }

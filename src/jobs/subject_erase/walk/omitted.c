@@ -107,7 +107,7 @@ void subject_omit(struct subject_search *s)
             const char *reason =
                 dr_arena_printf(s->arena, "%s does nothing until %s", p->name,
                                 p->review != NULL ? "its \"review\" is removed"
-                                                  : "the place that leads to it is confirmed");
+                                                  : "the entry that leads to it is confirmed");
             dr_warn(s->warnings, DR_WARN_NOT_SEARCHED, "%s", reason);
             subject_push(s, s->unsearched,
                          json_pack("{s:s, s:s, s:s}", "store", p->store, "table",

@@ -21,7 +21,7 @@ static json_t *collect(struct subject_search *s, const struct dr_subject_place *
     if (!is_pending && subject_values_make(s, &site) && p->sharing == DR_SUBJECT_UNDECIDED) {
         *is_complete = false;
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
-                "%s: values of %s are left out, because somebody else has them too; give the place "
+                "%s: values of %s are left out, because somebody else has them too; give the entry "
                 "\"shared: keep\" or \"shared: erase\"",
                 p->name, one.lookup->term->field);
     }
@@ -104,7 +104,7 @@ static void warn_of_unsent(struct subject_search *s, const struct dr_subject_pla
     if (gets_addresses && json_object_size(unsent) > 0) {
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
                 "%s: further addresses in the person's rows that are not sent: %zu; add their "
-                "column to \"send\", or let the places of people and addresses find each other",
+                "column to \"send\", or let the entries of people and addresses find each other",
                 p->name, json_object_size(unsent));
     }
 }

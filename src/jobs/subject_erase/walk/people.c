@@ -626,7 +626,7 @@ static void report(const struct resolver *r)
         subject_fail(s, DR_REFUSED,
                      "the identifiers lead to more than one person, live or erased; use an "
                      "identity that only one "
-                     "has, give each identifier a request of its own, or give the place \"people: "
+                     "has, give each identifier a request of its own, or give the entry \"people: "
                      "false\" if a person has several items there, or is there under another name");
     }
     if (json_array_size(s->refused) > 0) {

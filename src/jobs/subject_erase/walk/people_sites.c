@@ -99,11 +99,12 @@ void subject_people_choose_sites(struct subject_search *s)
             site->is_person && site->table != NULL ? subject_find_joined(site->table) : NULL;
         for (uint32_t k = p->lookup_count; k < p->lookup_count + p->lead_count; k++) {
             if (subject_key_lookup(site) == NULL || !subject_compares_key(site, &p->lookup[k])) {
-                subject_fail(s, DR_INPUT,
-                             "%s: the places form a cycle, which may only lead to the primary key "
-                             "of a place of people; give that place \"people: true\", or move this "
-                             "lookup to a second place with the same \"table\"",
-                             p->lookup[k].term[0].where);
+                subject_fail(
+                    s, DR_INPUT,
+                    "%s: the entries form a cycle, which may only lead to the primary key "
+                    "of an entry of people; give that entry \"people: true\", or move this "
+                    "lookup to a second entry with the same \"table\"",
+                    p->lookup[k].term[0].where);
             }
         }
         for (uint32_t k = 0; site->is_person && k < p->lookup_count; k++) {

@@ -106,7 +106,7 @@ static void need_column(struct subject_search *s, const struct dr_sql_table *t, 
     if (!is_there) {
         subject_fail(
             s, DR_INPUT,
-            "%s: the table %s has no column %s; correct that name, or the place's \"table\"", where,
+            "%s: the table %s has no column %s; correct that name, or the entry's \"table\"", where,
             t->name, name);
     }
 }

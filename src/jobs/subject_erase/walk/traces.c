@@ -312,8 +312,8 @@ static void note_parents(struct subject_search *s, const struct subject_site *si
                                "kept", false));
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
                 "%s looks personal and is not in the map; rows that stay, "
-                "although only the person's %s.%s refers to them: %zu; add a "
-                "place for that table, or list it under \"not_personal\"",
+                "although only the person's %s.%s refers to them: %zu; add an "
+                "entry for that table, or list it under \"not_personal\"",
                 k->parent_table, name, last_column(k), json_object_size(values));
     }
 }
