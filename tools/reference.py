@@ -12,6 +12,7 @@ import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import groupby
 from pathlib import Path
 from typing import Any
 
@@ -85,6 +86,11 @@ def option_table(options: list[Json]) -> str:
          codes(f"--{name}" for name in option["names"][1:])) for option in options))
 
 
+def command_table(commands: list[Json]) -> str:
+    return table(("command", "purpose"), (
+        (link(f"drover {command['name']}", text=command["name"]), escape(command["summary"])) for command in commands))
+
+
 def command_section(command: Json, groups: dict[str, list[Json]]) -> Iterator[str]:
     name, options = command["name"], command["options"]
     yield f"### drover {name}"
@@ -117,10 +123,9 @@ def commands_page(described: Json, manual: str) -> str:
     tuning = [option for option in shared if (option["key"] or "").startswith("tuning.")]
     groups = {"Options of jobs": [option for option in shared if option not in tuning],
               "Speed and quiet hours": tuning}
+    tasks = {task: list(listed) for task, listed in groupby(commands, key=lambda command: command["group"])}
     sections = {
-        "List of commands": [table(("command", "purpose"), (
-            (link(f"drover {command['name']}", text=command["name"]), escape(command["summary"]))
-            for command in commands))],
+        "List of commands": [part for task, listed in tasks.items() for part in (f"**{task}**", command_table(listed))],
         "Options of all commands": [option_table(described["options"]),
                                     "`-h` is `--help`, `-y` is `--yes`, `-q` is `--quiet`, and `-n` is `--dry-run`."],
         **{title: ["Each command says which of these it takes.", option_table(group)]
@@ -128,7 +133,8 @@ def commands_page(described: Json, manual: str) -> str:
         "Environment": [table(("variable", "meaning"), manual_items(manual, "ENVIRONMENT")),
                         "A bucket has [variables of its own](../operating/protecting-archives.md)."],
         "Exit codes": [table(("code", "meaning"), manual_items(manual, "EXIT STATUS"))],
-        "Each command": [part for command in commands for part in command_section(command, groups)]}
+        **{task: [part for command in listed for part in command_section(command, groups)]
+           for task, listed in tasks.items()}}
     return page("Commands", "Every command and option. `drover help COMMAND` shows the same in a terminal. OP is an "
                 f"operation's number or `last`, and JOB is a job file. {VALUES}", *with_contents(sections))
 

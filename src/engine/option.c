@@ -6,9 +6,10 @@
 
 /* A name has one meaning in all commands. */
 static const char common_names[] =
-    "add collection database dry-run field filter from hold into keys-from listen map mask match "
-    "max-items node object older-than oneshot prefix reason remove rf secret-file service set "
-    "shard-number shards table tenant-column tenant-field to tokens url where with-children";
+    "add all archives collection database dry-run field file filter format from hold index into "
+    "keys-from listen live map mask match max-items node object older-than oneshot output prefix "
+    "query reason remove rf search secret-file service set shard-number shards since status table "
+    "tenant-column tenant-field to tokens until url where with-children";
 
 enum dr_option_rank dr_option_rank_of(const struct dr_option *option)
 {

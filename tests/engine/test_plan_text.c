@@ -131,7 +131,7 @@ static void print_is_aligned_and_hides_secrets(void **state)
         "acme.orders    shard-range   high            6        300        300\n"
         "    why: range-sharded by (customer): one step per chunk, 3 chunks on 2 nodes\n"
         "acme.settings  shard-range   high            2          5          5\n"
-        "    why: unsharded: walks the primary key on s1\n"
+        "    why: unsharded: scans the primary key on s1\n"
         "warning: acme.orders: has?[31m colours\n"
         "\n"
         "#  STAGE  NODE  STEP                                                   ITEMS  UNDO\n"
@@ -144,7 +144,7 @@ static void print_is_aligned_and_hides_secrets(void **state)
         "   ... and 9 more\n"
         "\n"
         "total: 12 steps, 1,234,972 of 1,234,972 items to delete\n"
-        "undo: from the archive, kept 30 days; untested: nothing could be rehearsed\n"
+        "undo: from the archive, kept 30 days; untested: nothing could be tried\n"
         "speed: at most 100 items/s: 3h 25m 49s or longer; 1 step at once per node, batches of up "
         "to 10,000\n"
         "plan hash: %016llx\n",

@@ -499,8 +499,9 @@ static const struct dr_command other_commands[] = {
      no_options, .action = dr_cli_alerts_test,
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},
     {"alerts rules", "", 0, 0, "print alert rules for Prometheus",
-     "The rules apply the configured thresholds to the metrics of drover serve.", no_options,
-     .action = dr_cli_alerts_rules, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
+     "The rules apply the configured thresholds to the metrics of drover serve. Prometheus also "
+     "reads their JSON form.",
+     no_options, .action = dr_cli_alerts_rules, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"tune", "OP", 1, 1, "read or change speed, batches and quiet hours",
      "Without options, prints the tuning. A change takes effect within a second. --quiet-hours "
      "replaces all windows; an empty one removes them.",
@@ -700,8 +701,8 @@ static const struct dr_command other_commands[] = {
      "operation's target and today's counts.",
      history_options, .action = dr_cli_audit, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"help", "[COMMAND|all]", 0, 3, "explain a command",
-     "Without COMMAND, lists the main commands by task. drover help all --json describes every "
-     "command and option.",
+     "Without COMMAND, lists the main commands by task. With --json, describes the "
+     "commands and their options.",
      no_options, .action = dr_cli_help, .is_about_program = true, .reach.why_local = describes},
     {"manual", "[GROUP]", 0, 1, "print the manual page",
      "Prints roff. To read it: drover manual | man -l -", no_options, .action = dr_cli_manual,

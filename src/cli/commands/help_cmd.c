@@ -47,20 +47,37 @@ enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str out = {0};
     uint32_t used = 0;
+    const char *words = NULL;
     const struct dr_command *command = dr_command_find(c->word, c->word_count, &used);
     if (command != NULL) {
+        words = command->name;
         dr_help_command(command, &out);
     } else if (c->word_count == 0) {
         dr_help_overview(&out);
     } else if (c->word_count == 1 && strcmp(c->word[0], "all") == 0) {
-        if (dr_args_has(c->args, "json")) {
-            return dr_cli_put_json(dr_help_all_json(), err);
-        }
         dr_help_all(&out);
-    } else if (c->word_count > 1 || !dr_help_group(c->word[0], &out)) {
+    } else if (c->word_count == 1 && dr_help_group(c->word[0], &out)) {
+        words = c->word[0];
+    } else {
         return dr_command_unknown(c->word, c->word_count, err);
     }
+    /* --help beside a command's usual options still prints text. */
+    const bool is_beside_command = command != NULL && dr_args_has(c->args, "help");
+    if (dr_args_has(c->args, "json") && !is_beside_command) {
+        return dr_cli_put_json(dr_help_json(words), err);
+    }
     dr_cli_put_text(&out);
+    return DR_OK;
+}
+
+static enum dr_code put_document(const struct dr_cli *c, const char *format, struct dr_str *text,
+                                 struct dr_err *err)
+{
+    if (c->is_json) {
+        return dr_cli_put_json(json_pack("{s:s, s:s}", "format", format, "text", dr_str_text(text)),
+                               err);
+    }
+    dr_cli_put_text(text);
     return DR_OK;
 }
 
@@ -73,14 +90,12 @@ enum dr_code dr_cli_manual(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return dr_fail(err, DR_USAGE, "\"%.60s\" is not a group of commands, such as sql or table",
                        c->word[0]);
     }
-    dr_cli_put_text(&out);
-    return DR_OK;
+    return put_document(c, "roff", &out, err);
 }
 
 enum dr_code dr_cli_completion(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str out = {0};
     DR_TRY(dr_help_completion(c->word[0], &out, err));
-    dr_cli_put_text(&out);
-    return DR_OK;
+    return put_document(c, c->word[0], &out, err);
 }

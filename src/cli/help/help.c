@@ -7,41 +7,81 @@
 #include <text/cli/help/overview.txt.h>
 
 #include "base/json_build.h"
+#include "base/mem.h"
 #include "cli/help/examples.h"
+#include "cli/help/tasks.h"
 #include "engine/draft.h"
 
-enum { EXAMPLES_SHOWN = 2, FEW_OPTIONS = 8, TEXT_WIDTH = 76 };
+enum { EXAMPLES_SHOWN = 2, FEW_OPTIONS = 8, TEXT_WIDTH = 76, LINE_WIDTH = 80, NAME_WIDTH = 26 };
+
+/* A name and its meaning, which begins in the next line if the name is long. */
+static void add_item(const char *name, const char *meaning, struct dr_str *out)
+{
+    DR_AUTO(free) char *indent = dr_asprintf("  %*s  ", NAME_WIDTH, "");
+    DR_AUTO(str) struct dr_str filled = {0};
+    dr_help_fill(meaning, indent, LINE_WIDTH, &filled);
+    if (strlen(name) > NAME_WIDTH) {
+        dr_str_addf(out, "  %s\n%s", name, dr_str_text(&filled));
+    } else {
+        dr_str_addf(out, "  %-*s  %s", NAME_WIDTH, name, dr_str_text(&filled) + strlen(indent));
+    }
+}
 
 static void add_option(const struct dr_option *o, struct dr_str *out)
 {
     char left[64];
     (void)snprintf(left, sizeof left, "--%s%s%s", dr_option_shown(o), o->value != NULL ? " " : "",
                    o->value != NULL ? o->value : "");
-    dr_str_addf(out, "  %-27s %s\n", left, o->help);
+    add_item(left, o->help, out);
 }
 
 /* A short list stays in one piece. */
+static enum dr_option_rank rank_in(const struct dr_option *options, const struct dr_option *o)
+{
+    size_t count = 0;
+    while (options[count].name != NULL) {
+        count++;
+    }
+    return count <= FEW_OPTIONS ? DR_OPTION_COMMON : dr_option_rank_of(o);
+}
+
+/* Sorts by rank, with the required options first. */
+static size_t order_in(const struct dr_option *options, const struct dr_option *o)
+{
+    const bool is_needed = o->is_required || o->is_required_unless_sharded;
+    const size_t group = is_needed ? 0 : 1 + rank_in(options, o);
+    return group * DR_ARGS_OPTIONS_MAX + (size_t)(o - options);
+}
+
+const struct dr_option *dr_help_next_option(const struct dr_option *options,
+                                            const struct dr_option *previous)
+{
+    const size_t from = previous != NULL ? order_in(options, previous) + 1 : 0;
+    const struct dr_option *next = NULL;
+    size_t next_order = SIZE_MAX;
+    for (const struct dr_option *o = options; o->name != NULL; o++) {
+        const size_t order = order_in(options, o);
+        if (dr_option_is_listed(o) && order >= from && order < next_order) {
+            next = o;
+            next_order = order;
+        }
+    }
+    return next;
+}
+
 static void add_options(const struct dr_option *options, struct dr_str *out)
 {
     static const char *const headings[DR_OPTION_RANKS] = {"options", "more options",
                                                           "speed and quiet hours"};
-    size_t count = 0;
-    size_t shown = 0;
-    while (options[count].name != NULL) {
-        count++;
-    }
-    for (unsigned rank = 0; rank < DR_OPTION_RANKS; rank++) {
-        const size_t before = shown;
-        for (const struct dr_option *o = options; o->name != NULL; o++) {
-            if (!dr_option_is_listed(o) ||
-                (count <= FEW_OPTIONS ? DR_OPTION_COMMON : dr_option_rank_of(o)) != rank) {
-                continue;
-            }
-            if (shown++ == before) {
-                dr_str_addf(out, "\n%s:\n", headings[before == 0 ? 0 : rank]);
-            }
-            add_option(o, out);
+    const struct dr_option *previous = NULL;
+    for (const struct dr_option *o = dr_help_next_option(options, NULL); o != NULL;
+         o = dr_help_next_option(options, o)) {
+        const enum dr_option_rank rank = rank_in(options, o);
+        if (previous == NULL || rank != rank_in(options, previous)) {
+            dr_str_addf(out, "\n%s:\n", headings[previous == NULL ? DR_OPTION_COMMON : rank]);
         }
+        add_option(o, out);
+        previous = o;
     }
 }
 
@@ -57,7 +97,16 @@ static void add_line(const struct dr_command *c, struct dr_str *out)
     const char *more = strstr(c->args, " [COLUMN"); /* too long for a list */
     (void)snprintf(left, sizeof left, "%s %.*s", c->name,
                    (int)(more != NULL ? more - c->args : (long)sizeof left), c->args);
-    dr_str_addf(out, "  %-27s %s\n", left, c->summary);
+    add_item(left, c->summary, out);
+}
+
+bool dr_help_is_named(const struct dr_command *command, const char *words)
+{
+    if (words == NULL) {
+        return true;
+    }
+    const size_t length = strlen(words);
+    return strncmp(command->name, words, length) == 0 && strcspn(command->name + length, " ") == 0;
 }
 
 bool dr_help_group(const char *first, struct dr_str *out)
@@ -106,11 +155,13 @@ void dr_help_overview(struct dr_str *out)
 
 void dr_help_all(struct dr_str *out)
 {
-    uint32_t count;
-    const struct dr_command *c = dr_command_table(&count);
-    dr_str_add(out, "usage: drover COMMAND [ARGUMENTS] [OPTIONS]\n\n");
-    for (uint32_t i = 0; i < count; i++) {
-        add_line(&c[i], out);
+    DR_AUTO(free) struct dr_task_entry *list = dr_help_by_task();
+    dr_str_add(out, "usage: drover COMMAND [ARGUMENTS] [OPTIONS]\n");
+    for (const struct dr_task_entry *entry = list; entry->command != NULL; entry++) {
+        if (entry->is_first) {
+            dr_str_addf(out, "\n%s:\n", entry->heading);
+        }
+        add_line(entry->command, out);
     }
     dr_str_add(out, "\noptions of all commands:\n");
     for (const struct dr_option *o = dr_global_options(); o->name != NULL; o++) {
@@ -125,7 +176,8 @@ static void add_examples(const struct dr_command *command, struct dr_str *out)
     struct dr_example example = {0};
     for (unsigned shown = 0; shown < EXAMPLES_SHOWN && dr_example_next(&example);) {
         if (dr_example_is_of(&example, command->name)) {
-            dr_str_addf(out, "  %s\n    drover %s\n", example.sentence, example.command);
+            dr_help_fill(example.sentence, "  ", LINE_WIDTH, out);
+            dr_str_addf(out, "    drover %s\n", example.command);
             shown++;
         }
     }
@@ -144,7 +196,9 @@ static void add_global_names(struct dr_str *out)
 
 void dr_help_command(const struct dr_command *command, struct dr_str *out)
 {
-    dr_str_addf(out, "drover %s: %s\n\n", command->name, command->summary);
+    DR_AUTO(free) char *title = dr_asprintf("drover %s: %s", command->name, command->summary);
+    dr_help_fill(title, "", LINE_WIDTH, out);
+    dr_str_addc(out, '\n');
     add_examples(command, out);
     dr_str_add(out, "\nusage: ");
     add_usage(command, out);
@@ -161,10 +215,8 @@ void dr_help_command(const struct dr_command *command, struct dr_str *out)
 static json_t *options_json(const struct dr_option *options)
 {
     json_t *list = json_array();
-    for (const struct dr_option *o = options; o->name != NULL; o++) {
-        if (!dr_option_is_listed(o)) {
-            continue;
-        }
+    for (const struct dr_option *o = dr_help_next_option(options, NULL); o != NULL;
+         o = dr_help_next_option(options, o)) {
         json_t *names = json_pack("[s, s*]", dr_option_shown(o), o->shown_as ? o->name : NULL);
         for (const struct dr_option *alias = o + 1; alias->type == DR_OPT_ALIAS; alias++) {
             dr_json_push(&names, json_string(alias->name));
@@ -181,22 +233,30 @@ static json_t *options_json(const struct dr_option *options)
     return list;
 }
 
-json_t *dr_help_all_json(void)
+static json_t *command_json(const struct dr_task_entry *entry)
 {
-    uint32_t count;
-    const struct dr_command *table = dr_command_table(&count);
-    json_t *list = json_array();
-    for (const struct dr_command *c = table; c < table + count; c++) {
-        json_t *examples = json_array();
-        for (struct dr_example example = {0}; dr_example_next(&example);) {
-            if (dr_example_is_of(&example, c->name)) {
-                dr_json_push(&examples, json_pack("[s, s]", example.sentence, example.command));
-            }
+    const struct dr_command *c = entry->command;
+    json_t *examples = json_array();
+    for (struct dr_example example = {0}; dr_example_next(&example);) {
+        if (dr_example_is_of(&example, c->name)) {
+            dr_json_push(&examples, json_pack("[s, s]", example.sentence, example.command));
         }
-        dr_json_push(&list, json_pack("{s:s, s:s, s:s, s:s, s:s?, s:o, s:o}", "name", c->name,
-                                      "arguments", c->args, "summary", c->summary, "help", c->help,
-                                      "kind", c->kind != NULL ? c->kind->name : NULL, "examples",
-                                      examples, "options", options_json(c->options)));
     }
-    return json_pack("{s:o, s:o}", "commands", list, "options", options_json(dr_global_options()));
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?, s:o, s:o}", "name", c->name, "group",
+                     entry->heading, "arguments", c->args, "summary", c->summary, "help", c->help,
+                     "kind", c->kind != NULL ? c->kind->name : NULL, "examples", examples,
+                     "options", options_json(c->options));
+}
+
+json_t *dr_help_json(const char *words)
+{
+    DR_AUTO(free) struct dr_task_entry *list = dr_help_by_task();
+    json_t *commands = json_array();
+    for (const struct dr_task_entry *entry = list; entry->command != NULL; entry++) {
+        if (dr_help_is_named(entry->command, words)) {
+            dr_json_push(&commands, command_json(entry));
+        }
+    }
+    return json_pack("{s:o, s:o}", "commands", commands, "options",
+                     options_json(dr_global_options()));
 }

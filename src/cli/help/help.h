@@ -14,8 +14,15 @@ void dr_help_fill(const char *text, const char *indent, size_t width, struct dr_
 /* One screen: the main commands, by task. */
 void dr_help_overview(struct dr_str *out);
 void dr_help_all(struct dr_str *out);
-/* The same with every detail, for tools/reference.py. The caller owns it. */
-json_t *dr_help_all_json(void);
+/* Whether the command's name begins with these whole words. NULL names every command. */
+bool dr_help_is_named(const struct dr_command *command, const char *words);
+/* Every detail of the commands that are so named, as tools/reference.py reads it. The caller owns
+ * it. */
+json_t *dr_help_json(const char *words);
+/* The listed options, with the everyday ones first. NULL stands before the first and after the
+ * last. */
+const struct dr_option *dr_help_next_option(const struct dr_option *options,
+                                            const struct dr_option *previous);
 /* The commands that begin with this word; false when none has a second one. */
 bool dr_help_group(const char *first, struct dr_str *out);
 void dr_help_command(const struct dr_command *command, struct dr_str *out);

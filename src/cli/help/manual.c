@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes manual pages from the command table and examples.txt. Pure. */
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "base/version.h"
-#include "base/words.h"
 #include "cli/help/examples.h"
 #include "cli/help/help.h"
+#include "cli/help/tasks.h"
 #include "cli/invocation/exits.h"
 
 static const struct {
@@ -50,6 +52,7 @@ static const struct {
     {"DROVER_COMPARE_SECONDS",
      "the pause between comparisons of a collection's replicas (default 5)"},
     {"DROVER_PORTABLE", "set by the launcher of the portable build"},
+    {"COLUMNS", "the width of tables when standard output is not a terminal (default: no limit)"},
     {"NO_COLOR", "turns colour off"},
     {"TZ", "the machine's time zone"},
     {"TZDIR", "the folder of the time zone files"},
@@ -107,18 +110,12 @@ static void add_roff_item(const char *name, const char *value, const char *text,
 
 static void add_roff_options(const struct dr_option *options, struct dr_str *out)
 {
-    for (const struct dr_option *o = options; o->name != NULL; o++) {
+    for (const struct dr_option *o = dr_help_next_option(options, NULL); o != NULL;
+         o = dr_help_next_option(options, o)) {
         char name[64];
         (void)snprintf(name, sizeof name, "--%s", dr_option_shown(o));
-        if (dr_option_is_listed(o)) {
-            add_roff_item(name, o->value, o->help, out);
-        }
+        add_roff_item(name, o->value, o->help, out);
     }
-}
-
-static bool is_in_group(const char *command, const char *group)
-{
-    return group == NULL || (dr_starts_with(command, group) && command[strlen(group)] == ' ');
 }
 
 static void add_roff_examples(const char *group, struct dr_str *out)
@@ -138,32 +135,35 @@ static void add_roff_examples(const char *group, struct dr_str *out)
     }
 }
 
-/* Returns how many commands the group has; NULL stands for all groups. */
-static uint32_t add_roff_commands(const char *group, struct dr_str *out)
+static void add_roff_command(const struct dr_command *c, struct dr_str *out)
 {
-    uint32_t count;
-    const struct dr_command *c = dr_command_table(&count);
-    dr_str_add(out, ".SH COMMANDS\n");
-    uint32_t added = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        if (!is_in_group(c[i].name, group)) {
-            continue;
-        }
-        added++;
-        dr_str_add(out, ".SS \"");
-        add_roff(c[i].name, out);
-        if (c[i].args[0] != '\0') {
-            dr_str_addc(out, ' ');
-            add_roff(c[i].args, out);
-        }
-        dr_str_add(out, "\"\n");
-        add_roff(c[i].summary, out);
-        dr_str_add(out, ".\n");
-        add_roff(c[i].help, out);
-        dr_str_addc(out, '\n');
-        add_roff_options(c[i].options, out);
+    dr_str_add(out, ".SS \"");
+    add_roff(c->name, out);
+    if (c->args[0] != '\0') {
+        dr_str_addc(out, ' ');
+        add_roff(c->args, out);
     }
-    return added;
+    dr_str_add(out, "\"\n");
+    add_roff(c->summary, out);
+    dr_str_add(out, ".\n");
+    add_roff(c->help, out);
+    dr_str_addc(out, '\n');
+    add_roff_options(c->options, out);
+}
+
+static void add_roff_commands(struct dr_str *out)
+{
+    DR_AUTO(free) struct dr_task_entry *list = dr_help_by_task();
+    for (const struct dr_task_entry *entry = list; entry->command != NULL; entry++) {
+        if (entry->is_first) {
+            dr_str_add(out, ".SH COMMANDS: ");
+            for (const char *at = entry->heading; *at != '\0'; at++) {
+                dr_str_addc(out, (char)toupper((unsigned char)*at));
+            }
+            dr_str_addc(out, '\n');
+        }
+        add_roff_command(entry->command, out);
+    }
 }
 
 static void add_roff_route_sections(struct dr_str *out)
@@ -184,20 +184,21 @@ static void add_roff_route_sections(struct dr_str *out)
 void dr_help_manual(struct dr_str *out)
 {
     dr_str_addf(out,
-                ".TH DROVER 1 \"\" \"drover %s\" \"User Commands\"\n.SH NAME\ndrover \\- delete "
-                "and move sharded data safely\n.SH SYNOPSIS\n.B drover\n\\fICOMMAND\\fR "
+                ".TH DROVER 1 \"\" \"drover %s\" \"User Commands\"\n.SH NAME\ndrover \\- delete, "
+                "update and move data in live databases, with an undo\n.SH SYNOPSIS\n.B "
+                "drover\n\\fICOMMAND\\fR "
                 "[\\fIARGUMENTS\\fR] [\\fIOPTIONS\\fR]\n",
                 DROVER_VERSION);
     add_roff_examples(NULL, out);
     dr_str_add(out, ".SH DESCRIPTION\n");
     add_roff("drover plans a job, stores it as an operation, and works through it in small "
-             "batches. What is deleted is archived first. An operation can be "
+             "batches. What is deleted or changed is archived first. An operation can be "
              "paused, resumed, stopped, explained and rolled back at any moment, also after a "
              "crash. Operations and archives are kept in the data folder. JOB is a JSON or YAML "
              "file or - for standard input, OP the number "
              "of an operation. Data goes to standard output and messages to standard error.\n",
              out);
-    (void)add_roff_commands(NULL, out);
+    add_roff_commands(out);
     dr_str_add(out, ".SH OPTIONS OF ALL COMMANDS\n");
     add_roff(DR_HELP_SHORTCUTS "\n", out);
     add_roff_options(dr_global_options(), out);
@@ -226,7 +227,16 @@ bool dr_help_group_manual(const char *group, struct dr_str *out)
                 DROVER_VERSION);
     dr_str_addf(out, ".SH NAME\ndrover-%s \\- the %s commands of drover\n", group, group);
     add_roff_examples(group, out);
-    uint32_t count = add_roff_commands(group, out);
+    dr_str_add(out, ".SH COMMANDS\n");
+    uint32_t count = 0;
+    const struct dr_command *table = dr_command_table(&count);
+    bool is_group = false;
+    for (const struct dr_command *c = table; c < table + count; c++) {
+        if (dr_help_is_named(c, group) && !dr_command_is(c, group)) {
+            add_roff_command(c, out);
+            is_group = true;
+        }
+    }
     dr_str_add(out, ".SH SEE ALSO\n\\fBdrover\\fR(1) lists the common options and exit codes.\n");
-    return count > 0;
+    return is_group;
 }

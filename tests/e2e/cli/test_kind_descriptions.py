@@ -71,8 +71,9 @@ def test_the_api_and_the_help_agree(folder, kinds):
     truth("every kind is listed", {job["kind"] for _, job in SHORT_FORMS if job} <= {k["name"] for k in kinds})
     for command in filter(None, (kind["command"] for kind in kinds)):
         text = drover(folder, "help", *command["name"].split()).stdout
-        shown = {o["key"] for o in command["options"] if o["key"] and o["help"] in text}
-        missing = [o["name"] for o in command["options"] if o["help"] not in text and o["key"] not in shown]
+        unwrapped = " ".join(text.split())
+        shown = {o["key"] for o in command["options"] if o["key"] and o["help"] in unwrapped}
+        missing = [o["name"] for o in command["options"] if o["help"] not in unwrapped and o["key"] not in shown]
         options = [f"--{o['name']}" + ("=7" if o["placeholder"] else "") for o in command["options"]]
         truth(f"{command['name']} takes the API's names",
               drover(folder, *command["name"].split(), *options, "--help").stdout == text)

@@ -9,9 +9,9 @@ import paths  # noqa: F401
 from harness import same
 from newcomer_site import PURGE, case, here_and_at_a_daemon, run_registered
 
-# wording: these words are what the suite looks for
+# wording: these words are what the suite looks for. An operation's stored name may begin with its kind.
 PRIVATE = re.compile(r"misfit|rehears|\b(?:lanes?|walk(?:s|ed|ing)?|fenc(?:e|ed|ing)|drift|fronts?|frames?|chosen|"
-                     r"authentic|wish|fate|glimpse)\b|purge-family|parents stay|\(low\)|\d is stored|"
+                     r"authentic|wish|fate|glimpse)\b|purge-family(?!-)|parents stay|\(low\)|\d is stored|"
                      r"--hold\b|^hold:|(?<!in )(?<!its )\bplaces?\b|rows? in place|store: +subject:", re.I | re.M)
 
 
@@ -80,7 +80,7 @@ def an_erasure_is_plain(s):
 def a_sharded_table_is_plain(s):
     (s.folder / "node.db").touch()
     s.run("table create logs --columns 'id BIGINT PRIMARY KEY' --shards 2 --rf 1 --node sqlite:node.db --yes")
-    must_be_plain(s, "table drop logs --grace-period 2d --dry-run --verbose")
+    must_be_plain(s, "table drop logs --grace-period 2d --dry-run")
     assert "hold" in [line["label"] for line in s.json("table drop logs --hold 2d --dry-run")["scope"]]
     same(s.run("help table hold").stdout, s.run("help table grace-period").stdout)
 
@@ -116,7 +116,7 @@ def a_bare_duration_warns_unless_the_name_has_its_unit(s):
     drop = f"sql purge --url sqlite:{s.folder}/app.db --table events --mode drop --irreversible --dry-run"
 
     def warnings(options):
-        return [each["text"] for each in s.json(f"{drop} {options}")["warnings"] if each["code"] == "ambiguous_input"]
+        return [each["message"] for each in s.json(f"{drop} {options}")["warnings"] if each["code"] == "ambiguous_input"]
 
     for options, advice in ("--hold 7", "7d"), ("--grace-period=7", "7d"), ("--hold 1d --max-delay 10", "10ms"):
         same([advice in text for text in warnings(options)], [True], options)

@@ -26,7 +26,8 @@ static bool fill_line(void *tree, uint64_t row, struct dr_str *cell)
     int depth = (int)dr_json_get_count(line, "depth");
     dr_str_addf(&cell[0], "%*s%s", 2 * (depth < INDENT_MAX ? depth : INDENT_MAX), "",
                 dr_json_get_text(line, "table"));
-    dr_str_add(&cell[1], dr_json_get_text(line, "via"));
+    dr_str_add(&cell[1], dr_json_has_text(line, "via", "chosen") ? "selected"
+                                                                 : dr_json_get_text(line, "via"));
     dr_str_add(&cell[2], has_action(line, "keep") ? "kept" : dr_json_get_text(line, "action"));
     dr_print_count(&cell[3], dr_json_get_count(line, "rows"));
     dr_str_add(&cell[4], depth == 0 ? "-" : index != NULL ? index : "MISSING");
@@ -53,11 +54,11 @@ static void warn_of_index(struct dr_plan *p, const json_t *line)
 
 static void add_tree(struct dr_plan *p, json_t *tree)
 {
-    static const struct dr_column columns[] = {{"TABLE", false, 0},
-                                               {"REACHED BY", false, 0},
-                                               {"ACTION", false, 0},
-                                               {"ROWS", true, 0},
-                                               {"INDEX", false, 0}};
+    static const struct dr_column columns[] = {{.head = "TABLE"},
+                                               {.head = "REACHED BY"},
+                                               {.head = "ACTION"},
+                                               {.head = "ROWS", .is_number = true},
+                                               {.head = "INDEX"}};
     struct dr_str text = {0};
     dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(tree), fill_line,
                      tree, &text);
