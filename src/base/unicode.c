@@ -8,6 +8,7 @@
 #include <unictype.h>
 #include <uninorm.h>
 #include <unistr.h>
+#include <uniwidth.h>
 
 const char *dr_unicode_compose(const char *text, char buf[DR_COMPOSED_BYTES])
 {
@@ -71,4 +72,12 @@ void dr_unicode_fold(const char *data, size_t bytes, struct dr_str *out)
             dr_str_add(out, buf);
         }
     }
+}
+
+size_t dr_unicode_width(const char *data, size_t bytes, size_t *used_out)
+{
+    ucs4_t character = 0;
+    *used_out = (size_t)u8_mbtouc(&character, (const uint8_t *)data, bytes);
+    const int width = uc_width(character, "UTF-8");
+    return width < 0 ? 1 : (size_t)width;
 }

@@ -75,6 +75,7 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
 
     dr_commands_register();
     dr_cli_choose_colour(is_json_asked(argc, argv));
+    dr_cli_choose_line_width();
     if (is_version_asked(argc, argv)) {
         argv = version_argv;
     }

@@ -15,6 +15,7 @@
 #include "engine/operation/show.h"
 #include "engine/operation/stored.h"
 #include "engine/option.h"
+#include "engine/plan/layout.h"
 #include "store/description.h"
 
 enum { FACTS = 128, NUMBER_BYTES = 32, PAIR_BYTES = 72, ERROR_BYTES = 640 };
@@ -363,65 +364,81 @@ static char *show_pair(uint64_t done, uint64_t total, char *buf, size_t buf_byte
     return buf;
 }
 
-struct widths {
-    int collection, node, chunks, items; /* 0: the column is left out */
-    bool is_undo;                        /* the table counts what was put back */
+enum { NAME_CELL, NODE_CELL, STATUS_CELL, CHUNKS_CELL, ITEMS_CELL, ERROR_CELL, CELLS };
+
+struct table {
+    bool is_undo; /* it counts what was put back */
     bool is_interrupted;
+    bool is_shown[CELLS];
+    struct dr_column column[CELLS]; /* those that are shown */
+    struct dr_layout layout;
 };
 
-struct cells {
-    const char *status;
-    char chunks[PAIR_BYTES], items[PAIR_BYTES];
-};
-
-static struct cells cells_of(const struct dr_account_row *r, const struct widths *w)
+static const char *status_text(const struct table *t, const struct dr_account_row *r)
 {
-    const bool is_undo = w->is_undo;
-    const bool is_cut = w->is_interrupted && r->status == DR_ROW_IN_PROGRESS;
-    struct cells c = {.status = is_cut ? DR_SHOW_INTERRUPTED : dr_row_status_name(r->status)};
-    if (is_undo && r->status == DR_ROW_PENDING) {
-        c.status = r->steps_undone > 0 ? "rolled back" : "untouched";
+    if (t->is_undo && r->status == DR_ROW_PENDING) {
+        return r->steps_undone > 0 ? "rolled back" : "untouched";
     }
-    (void)show_pair(is_undo ? r->steps_undone : r->steps_done, r->steps, c.chunks, sizeof c.chunks);
-    (void)show_pair(is_undo ? r->put_back : r->done, is_undo ? r->erased : r->total, c.items,
-                    sizeof c.items);
-    return c;
+    const bool is_cut = t->is_interrupted && r->status == DR_ROW_IN_PROGRESS;
+    return is_cut ? DR_SHOW_INTERRUPTED : dr_row_status_name(r->status);
 }
 
-static int wider(int width, const char *text)
-{
-    int own = (int)strlen(text);
-    return own > width ? own : width;
-}
-
-static void measure_row(struct widths *w, const struct dr_account_row *r)
-{
-    const struct cells c = cells_of(r, w);
-    w->chunks = wider(w->chunks, c.chunks);
-    w->items = wider(w->items, c.items);
-}
-
-static void print_cells(const struct widths *w, const char *name, const char *node,
-                        const struct cells *c, const char *error, struct dr_str *out)
-{
-    dr_str_addf(out, "%-*s  ", w->collection, name);
-    if (w->node > 0) {
-        dr_str_addf(out, "%-*s  ", w->node, dr_or_empty(node));
-    }
-    dr_str_addf(out, "%-11s  ", c->status);
-    if (w->chunks > 0) {
-        dr_str_addf(out, "%*s  ", w->chunks, c->chunks);
-    }
-    dr_str_addf(out, "%*s%s%s\n", w->items, c->items, error != NULL ? "  " : "",
-                dr_or_empty(error));
-}
-
-static void print_row(const struct widths *w, const struct dr_account_row *r, const char *name,
+/* Only measures the row if `out` is NULL. */
+static void print_row(struct table *t, const struct dr_account_row *r, const char *name,
                       struct dr_str *out)
 {
-    const struct cells c = cells_of(r, w);
-    const char *remark = r->has_attached ? "(files and their chunks)" : NULL;
-    print_cells(w, name, r->node, &c, r->error != NULL ? r->error : remark, out);
+    char chunks[PAIR_BYTES], items[PAIR_BYTES];
+    const char *remark = r->has_attached ? "(files and their chunks)" : "";
+    (void)show_pair(t->is_undo ? r->steps_undone : r->steps_done, r->steps, chunks, sizeof chunks);
+    (void)show_pair(t->is_undo ? r->put_back : r->done, t->is_undo ? r->erased : r->total, items,
+                    sizeof items);
+    const char *all[CELLS] = {name,
+                              dr_or_empty(r->node),
+                              status_text(t, r),
+                              chunks,
+                              items,
+                              r->error != NULL ? r->error : remark};
+    const char *cell[CELLS] = {0};
+    for (size_t i = 0, count = 0; i < CELLS; i++) {
+        if (t->is_shown[i]) {
+            cell[count++] = all[i];
+        }
+    }
+    if (out == NULL) {
+        dr_layout_measure(&t->layout, cell);
+    } else {
+        dr_layout_add_row(&t->layout, cell, out);
+    }
+}
+
+static void lay_out(struct table *t, const struct dr_account *a, const char *heading,
+                    const char *done, bool is_whole)
+{
+    bool has_nodes = is_whole;
+    bool has_errors = is_whole;
+    for (uint32_t i = 0; i < a->row_count; i++) {
+        has_nodes = has_nodes || strcmp(a->row[i].node, a->row[0].node) != 0;
+        has_errors = has_errors || a->row[i].error != NULL;
+    }
+    const struct dr_column all[CELLS] = {{.head = heading},
+                                         {.head = "NODE"},
+                                         {.head = "STATUS", .width_min = strlen("in progress")},
+                                         {.head = "CHUNKS", .is_number = true},
+                                         {.head = done, .is_number = true},
+                                         {.head = has_errors ? "ERROR" : "", .is_prose = true}};
+    size_t count = 0;
+    for (size_t i = 0; i < CELLS; i++) {
+        t->is_shown[i] = (i != NODE_CELL || has_nodes) && (i != CHUNKS_CELL || is_whole);
+        if (t->is_shown[i]) {
+            t->column[count++] = all[i];
+        }
+    }
+    dr_layout_init(&t->layout, t->column, count);
+    for (uint32_t i = 0; i < a->row_count; i++) {
+        print_row(t, &a->row[i], a->row[i].collection, NULL);
+    }
+    print_row(t, &a->total, "TOTAL", NULL);
+    dr_layout_fit(&t->layout);
 }
 
 bool dr_account_is_whole(const char *kind_name)
@@ -433,34 +450,21 @@ bool dr_account_is_whole(const char *kind_name)
 void dr_account_print(const struct dr_account *a, const char *store_url, const char *kind,
                       uint32_t rows_max, struct dr_str *out)
 {
-    const char *heading = dr_nouns_of(store_url)->heading;
-    const bool is_undo = a->total.steps_undone > 0;
+    char done[PAIR_BYTES];
     const bool is_whole = dr_account_is_whole(kind);
-    struct cells head = {"STATUS", "CHUNKS", ""};
-    dr_copy_text(head.items, sizeof head.items, is_undo ? "put back" : dr_kinds_words(kind)->done);
-    for (char *c = head.items; *c != '\0'; c++) {
+    struct table t = {.is_undo = a->total.steps_undone > 0,
+                      .is_interrupted = a->is_interrupted && !is_whole};
+    uint32_t left_out = 0;
+    dr_copy_text(done, sizeof done, t.is_undo ? "put back" : dr_kinds_words(kind)->done);
+    for (char *c = done; *c != '\0'; c++) {
         *c = (char)toupper((unsigned char)*c);
     }
-    struct widths w = {wider(0, heading),    wider(0, "NODE"), wider(0, "CHUNKS"),
-                       wider(0, head.items), is_undo,          a->is_interrupted && !is_whole};
-    bool has_nodes = is_whole;
-    bool has_errors = is_whole;
-    uint32_t left_out = 0;
-    for (uint32_t i = 0; i < a->row_count; i++) {
-        w.collection = wider(w.collection, a->row[i].collection);
-        w.node = wider(w.node, a->row[i].node);
-        measure_row(&w, &a->row[i]);
-        has_nodes = has_nodes || strcmp(a->row[i].node, a->row[0].node) != 0;
-        has_errors = has_errors || a->row[i].error != NULL;
-    }
-    measure_row(&w, &a->total);
-    w.node = has_nodes ? w.node : 0;
-    w.chunks = is_whole ? w.chunks : 0;
-    print_cells(&w, heading, "NODE", &head, has_errors ? "ERROR" : NULL, out);
+    lay_out(&t, a, dr_nouns_of(store_url)->heading, done, is_whole);
+    dr_layout_add_heads(&t.layout, out);
     for (uint32_t i = 0; i < a->row_count; i++) {
         const struct dr_account_row *r = &a->row[i];
         if (rows_max == 0 || i < rows_max || r->status == DR_ROW_FAILED) {
-            print_row(&w, r, r->collection, out);
+            print_row(&t, r, r->collection, out);
         } else {
             left_out++;
         }
@@ -469,7 +473,7 @@ void dr_account_print(const struct dr_account *a, const char *store_url, const c
         dr_str_addf(out, "... and %u more\n", left_out);
     }
     if (is_whole || a->row_count != 1) {
-        print_row(&w, &a->total, "TOTAL", out);
+        print_row(&t, &a->total, "TOTAL", out);
     }
 }
 

@@ -92,6 +92,29 @@ static enum dr_code write_report(struct dr_cli *c, const json_t *output, enum dr
     return rc;
 }
 
+/* Adds the width for tables. An older daemon refuses that before it does anything, and is asked
+ * again without it. */
+static enum dr_code send_with_width(struct dr_cli *c, const struct dr_cli_request *request,
+                                    json_t **output_out, struct dr_err *err)
+{
+    if (dr_layout_line_width() == 0) {
+        return dr_cli_request(c, request, output_out, err);
+    }
+    DR_AUTO(json) json_t *body = json_copy((json_t *)request->body);
+    struct dr_cli_request with_width = *request;
+    DR_TRY(dr_json_set(body, "width", json_integer((json_int_t)dr_layout_line_width()), err));
+    with_width.body = body;
+    const enum dr_code rc = dr_cli_request(c, &with_width, output_out, err);
+    if (rc != DR_INPUT ||
+        !dr_json_has_text(json_object_get(*output_out, "error"), "field", "body.width")) {
+        return rc;
+    }
+    json_decref(*output_out);
+    *output_out = NULL;
+    dr_err_clear(err);
+    return dr_cli_request(c, request, output_out, err);
+}
+
 enum dr_code dr_cli_call(struct dr_cli *c, const json_t *body, json_t **output_out, int *exit_out,
                          struct dr_err *err)
 {
@@ -103,7 +126,7 @@ enum dr_code dr_cli_call(struct dr_cli *c, const json_t *body, json_t **output_o
         .is_repeatable = true,
         .is_slow =
             !has_ended && (c->command->reach.is_heavy || dr_command_is(c->command, "rollback"))};
-    enum dr_code rc = dr_cli_request(c, &request, output_out, err);
+    enum dr_code rc = send_with_width(c, &request, output_out, err);
     if ((rc == DR_OK || rc == DR_NOT_FOUND) && !c->has_commands) {
         c->error_source = DR_AT_STORE;
         return dr_fail(

@@ -15,11 +15,29 @@ void dr_cli_print_error(const char *fmt, ...) DR_PRINTF(1, 2); /* and with "drov
 /* Print to standard output and release. NULL is DR_INPUT. */
 DR_MUST enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err);
 void dr_cli_put_text(struct dr_str *s);
+/* As dr_cli_write, for one line on standard output, which may suggest a command. */
+void dr_cli_put_line(const char *fmt, ...) DR_PRINTF(1, 2);
+
+/* --- table.c ---------------------------------------------------------------------------------- */
+/* Lets this thread's tables fit the terminal at standard output, or else $COLUMNS. */
+void dr_cli_choose_line_width(void);
 /* Prints a table with one row for each member of `list`. */
 void dr_cli_put_columns(const struct dr_column *columns, size_t count, json_t *list,
                         dr_print_row_fn *fill);
-/* As dr_cli_write, for one line on standard output, which may suggest a command. */
-void dr_cli_put_line(const char *fmt, ...) DR_PRINTF(1, 2);
+
+/* A table of any length. Fill `cell` as a dr_print_row_fn would, and end the row. Rows are printed
+ * in pages, the last of them by dr_cli_table_finish. Release it with DR_AUTO(cli_table). */
+struct dr_cli_table {
+    struct dr_str cell[DR_COLUMNS_MAX + 1];
+    struct dr_layout layout;
+    struct dr_str page; /* the cells that are not printed yet, each with its NUL */
+    bool has_begun;
+};
+
+void dr_cli_table_init(struct dr_cli_table *t, const struct dr_column *columns, size_t count);
+void dr_cli_table_end_row(struct dr_cli_table *t);
+void dr_cli_table_finish(struct dr_cli_table *t);
+void dr_auto_cli_table(struct dr_cli_table *t);
 
 /* --- colour.c --------------------------------------------------------------------------------- */
 /* Writes lines for people, in colour if `to` is this process's terminal. */

@@ -40,16 +40,6 @@ void dr_cli_print_error(const char *fmt, ...)
     va_end(list);
 }
 
-void dr_cli_put_columns(const struct dr_column *columns, size_t count, json_t *list,
-                        dr_print_row_fn *fill)
-{
-    DR_AUTO(str) struct dr_str out = {0};
-    dr_print_columns(columns, count, json_array_size(list), fill, list, &out);
-    if (out.len > 0) {
-        dr_cli_write(out.data + 1, stdout); /* without the table's empty first line */
-    }
-}
-
 enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err)
 {
     if (j == NULL) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Prints archived rows for a terminal: as a table if that is narrow enough, and otherwise one value
- * a line. Pure. */
+ * a line. Any thread. */
 #include <string.h>
 
 #include "cli/output/output.h"
@@ -97,6 +97,11 @@ static size_t widen(struct group *g, size_t width, const json_t *text)
     return own > width ? own : width;
 }
 
+static size_t line_width_max(void)
+{
+    return dr_layout_line_width() > 0 ? dr_layout_line_width() : LINE_WIDTH_MAX - GAP;
+}
+
 static bool fits_in_lines(struct group *g, size_t width[COLUMNS_MAX])
 {
     const size_t count = json_array_size(g->columns);
@@ -108,7 +113,7 @@ static bool fits_in_lines(struct group *g, size_t width[COLUMNS_MAX])
         }
         total += width[k] + GAP;
     }
-    return count <= COLUMNS_MAX && total <= LINE_WIDTH_MAX;
+    return count <= COLUMNS_MAX && total <= line_width_max() + GAP;
 }
 
 /* The heads if `row` is NULL. */

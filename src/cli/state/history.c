@@ -117,9 +117,13 @@ static bool fill_total(void *totals, uint64_t row, struct dr_str *cell)
 
 void dr_cli_print_totals(const json_t *totals)
 {
-    static const struct dr_column columns[] = {{"TABLE", false, 0},     {"ITEMS", true, 0},
-                                               {"WERE", false, 0},      {"PUT BACK", true, 0},
-                                               {"OPERATIONS", true, 0}, {"STORE", false, 0}};
+    static const struct dr_column columns[] = {
+        {.head = "TABLE"},
+        {.head = "ITEMS", .is_number = true},
+        {.head = "WERE"},
+        {.head = "PUT BACK", .is_number = true},
+        {.head = "OPERATIONS", .is_number = true, .drop_order = 1},
+        {.head = "STORE"}};
     json_t *tables = json_object_get(totals, "tables");
     struct dr_str out = {0};
     if (json_array_size(tables) > 0) {

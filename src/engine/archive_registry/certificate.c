@@ -360,7 +360,8 @@ static void print_list(const char *name, json_t *list, struct dr_str *out)
     DR_JSON_MEMBERS (key, value, json_array_get(list, 0)) {
         if (count < DR_COLUMNS_MAX) {
             column[count] = (struct dr_column){.head = label_of(key, head[count]),
-                                               .is_number = json_is_integer(value)};
+                                               .is_number = json_is_integer(value),
+                                               .is_prose = !json_is_integer(value)};
             count++;
         }
     }

@@ -513,22 +513,28 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
     add_undo(q, op, out);
 }
 
-void dr_show_op_head(struct dr_str *out)
-{
-    dr_str_addf(out, "%5s  %-20s %-17s %-24s %6s %11s  %s\n", "OP", "STATUS", "KIND", "TARGET",
-                "DONE", "ITEMS", "STARTED");
-}
+const struct dr_column dr_show_op_columns[DR_SHOW_OP_COLUMNS] = {
+    {.head = "OP", .is_number = true},
+    {.head = "STATUS"},
+    {.head = "KIND", .drop_order = 1},
+    {.head = "TARGET"},
+    {.head = "DONE", .is_number = true, .drop_order = 3},
+    {.head = "ITEMS", .is_number = true},
+    {.head = "STARTED", .drop_order = 2}};
 
-void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
+void dr_show_op_cells(struct dr_queue *q, const struct dr_op *op, struct dr_str *cell)
 {
-    char percent[COUNT_BYTES];
     char text[COUNT_BYTES];
-    show_percent(op, percent, sizeof percent);
-    dr_str_addf(out, "%5lld  %-20s %-17s %-24s %6s %11s", (long long)op->id, dr_show_status(q, op),
-                dr_kinds_shown(op->kind), op->target, percent,
-                dr_show_has_count(op) ? dr_human_count(op->items_done, text, sizeof text) : "-");
-    dr_str_addf(out, "%c %s\n", dr_queue_lacks_last_batch(q, op) ? '+' : ' ',
-                dr_show_when(op->started_at, text, sizeof text));
+    dr_str_addf(&cell[0], "%lld", (long long)op->id);
+    dr_str_add(&cell[1], dr_show_status(q, op));
+    dr_str_add(&cell[2], dr_kinds_shown(op->kind));
+    dr_str_add(&cell[3], op->target);
+    show_percent(op, text, sizeof text);
+    dr_str_add(&cell[4], text);
+    dr_str_add(&cell[5],
+               dr_show_has_count(op) ? dr_human_count(op->items_done, text, sizeof text) : "-");
+    dr_str_add(&cell[5], dr_queue_lacks_last_batch(q, op) ? "+" : "");
+    dr_str_add(&cell[6], dr_show_when(op->started_at, text, sizeof text));
 }
 
 json_t *dr_show_step_json(const struct dr_step *s)

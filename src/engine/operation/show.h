@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/str.h"
+#include "engine/plan/layout.h"
 #include "engine/queue/queue.h"
 
 /* The count of late items is null if it cannot be read from `q`. NULL on a failure. */
@@ -22,8 +23,10 @@ void dr_show_identity(struct dr_queue *q, const struct dr_op *op, struct dr_str 
 void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
 /* A line for its parent, and one for each child. */
 void dr_show_family(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
-void dr_show_op_head(struct dr_str *out);
-void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
+/* The table of operations: its columns, and the cells of one row. */
+enum { DR_SHOW_OP_COLUMNS = 7 };
+extern const struct dr_column dr_show_op_columns[DR_SHOW_OP_COLUMNS];
+void dr_show_op_cells(struct dr_queue *q, const struct dr_op *op, struct dr_str *cell);
 
 #define DR_SHOW_INTERRUPTED "interrupted"
 /* Whether it is unfinished and no process works on it, as after a kill or Ctrl-C. */

@@ -2,18 +2,26 @@
 /* Prints text in columns. No state. */
 #include "engine/plan/columns.h"
 
-#include <assert.h>
 #include <string.h>
+
+#include "base/unicode.h"
 
 enum { TAB_WIDTH = 4, INDENT_MIN = 6 };
 
+size_t dr_print_width_of(const char *text, size_t bytes)
+{
+    size_t width = 0;
+    for (size_t at = 0, used = 0; at < bytes; at += used) {
+        used = 1;
+        width +=
+            (unsigned char)text[at] < 0x80 ? 1 : dr_unicode_width(text + at, bytes - at, &used);
+    }
+    return width;
+}
+
 size_t dr_print_width(const char *text)
 {
-    size_t count = 0;
-    for (const char *at = text; *at != '\0'; at++) {
-        count += ((unsigned char)*at & 0xc0) != 0x80;
-    }
-    return count;
+    return dr_print_width_of(text, strlen(text));
 }
 
 static void add_clean(struct dr_str *out, const char *text, size_t bytes)
@@ -34,13 +42,17 @@ static void add_blanks(struct dr_str *out, size_t count)
     }
 }
 
-/* Bytes of the first `characters` of a text. */
-static size_t bytes_of_characters(const char *text, size_t characters)
+/* Bytes of the longest beginning of a text that fits into `width`. */
+static size_t bytes_within(const char *text, size_t width)
 {
+    const size_t bytes = strlen(text);
     size_t at = 0;
-    while (text[at] != '\0' && (characters > 0 || ((unsigned char)text[at] & 0xc0) == 0x80)) {
-        characters -= ((unsigned char)text[at] & 0xc0) != 0x80;
-        at++;
+    for (size_t used = 0; at < bytes; at += used) {
+        const size_t own = dr_unicode_width(text + at, bytes - at, &used);
+        if (own > width) {
+            break;
+        }
+        width -= own;
     }
     return at;
 }
@@ -52,8 +64,10 @@ void dr_print_cell(struct dr_str *out, const char *text, size_t width, bool is_n
     size_t blanks = width > length ? width - length : 0;
     add_blanks(out, is_number ? blanks : 0);
     if (length > width && width > 3) {
-        add_clean(out, text, bytes_of_characters(text, width - 3));
+        const size_t bytes = bytes_within(text, width - 3);
+        add_clean(out, text, bytes);
         dr_str_add(out, "...");
+        add_blanks(out, width - 3 - dr_print_width_of(text, bytes));
     } else {
         add_clean(out, text, strlen(text));
     }
@@ -117,58 +131,41 @@ void dr_print_count(struct dr_str *out, uint64_t n)
     dr_str_add(out, dr_human_count(n, text, sizeof text));
 }
 
-static void widen(const struct dr_column *column, const char *text, size_t *width)
-{
-    size_t length = dr_print_width(text);
-    length = column->width_max > 0 && length > column->width_max ? column->width_max : length;
-    *width = length > *width ? length : *width;
-}
-
-static bool fill_row(dr_print_row_fn *fill, void *arg, uint64_t row, struct dr_str *cell)
+/* Points `text` to the cells. */
+static bool fill_row(dr_print_row_fn *fill, void *arg, uint64_t row, struct dr_str *cell,
+                     const char **text)
 {
     for (size_t i = 0; i <= DR_COLUMNS_MAX; i++) {
         dr_str_clear(&cell[i]);
     }
-    return fill(arg, row, cell);
-}
-
-/* Prints the heads if `cell` is NULL. */
-static void add_row(const struct dr_column *column, size_t count, const size_t *width,
-                    const struct dr_str *cell, struct dr_str *out)
-{
-    for (size_t i = 0; i < count; i++) {
-        bool is_last = i + 1 == count;
-        const char *text = cell == NULL ? column[i].head : dr_str_text(&cell[i]);
-        if (is_last && !column[i].is_number) {
-            dr_print_lines(out, text);
-        } else {
-            dr_print_cell(out, text, width[i], column[i].is_number);
-        }
-        dr_str_add(out, is_last ? "\n" : "  ");
+    const bool is_good = fill(arg, row, cell);
+    for (size_t i = 0; i <= DR_COLUMNS_MAX; i++) {
+        text[i] = dr_str_text(&cell[i]);
     }
+    return is_good;
 }
 
 bool dr_print_columns(const struct dr_column *column, size_t count, uint64_t rows,
                       dr_print_row_fn *fill, void *arg, struct dr_str *out)
 {
     struct dr_str cell[DR_COLUMNS_MAX + 1] = {0};
-    size_t width[DR_COLUMNS_MAX] = {0};
+    const char *text[DR_COLUMNS_MAX + 1];
+    struct dr_layout layout;
     bool is_good = true;
-    assert(count <= DR_COLUMNS_MAX);
+    dr_layout_init(&layout, column, count);
     for (uint64_t row = 0; is_good && row < rows; row++) {
-        is_good = fill_row(fill, arg, row, cell);
-        for (size_t i = 0; i < count; i++) {
-            widen(&column[i], column[i].head, &width[i]);
-            widen(&column[i], dr_str_text(&cell[i]), &width[i]);
-        }
+        is_good = fill_row(fill, arg, row, cell, text);
+        dr_layout_measure(&layout, text);
     }
+    dr_layout_fit(&layout);
     dr_str_addc(out, '\n');
-    add_row(column, count, width, NULL, out);
+    dr_layout_add_heads(&layout, out);
     for (uint64_t row = 0; is_good && row < rows; row++) {
-        is_good = fill_row(fill, arg, row, cell);
-        add_row(column, count, width, cell, out);
-        dr_str_add(out, dr_str_text(&cell[count]));
+        is_good = fill_row(fill, arg, row, cell, text);
+        dr_layout_add_row(&layout, text, out);
+        dr_str_add(out, text[count]);
     }
+    dr_layout_add_footer(&layout, out);
     for (size_t i = 0; i <= DR_COLUMNS_MAX; i++) {
         dr_str_fini(&cell[i]);
     }

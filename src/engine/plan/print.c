@@ -12,7 +12,7 @@
 #include "store/description.h"
 #include "store/mask.h"
 
-enum { CELL_BYTES = 48, URL_BYTES = 1024, TITLE_WIDTH_MAX = 90 };
+enum { CELL_BYTES = 48, URL_BYTES = 1024 };
 
 void plan_print_line(struct dr_str *out, const char *head, const char *text)
 {
@@ -87,9 +87,12 @@ void plan_print_parts(const struct dr_plan *p, bool with_strategy, struct dr_str
     const char *items = p->request->mask == NULL              ? "TO DELETE"
                         : dr_mask_is_update(p->request->mask) ? "TO UPDATE"
                                                               : "TO MASK";
-    const struct dr_column full[] = {{heading, false, 0},      {"STRATEGY", false, 0},
-                                     {"EFFICIENCY", false, 0}, {"STEPS", true, 0},
-                                     {items, true, 0},         {"OF TOTAL", true, 0}};
+    const struct dr_column full[] = {{.head = heading},
+                                     {.head = "STRATEGY"},
+                                     {.head = "EFFICIENCY", .drop_order = 1},
+                                     {.head = "STEPS", .is_number = true},
+                                     {.head = items, .is_number = true},
+                                     {.head = "OF TOTAL", .is_number = true}};
     const struct dr_column brief[] = {full[0], full[4], full[5]};
     struct listing l = {.plan = p};
     if (with_strategy) {
@@ -139,9 +142,10 @@ static bool fill_step_row(void *arg, uint64_t row, struct dr_str *cell)
 static enum dr_code add_steps(const struct dr_plan *p, uint64_t steps_max, struct dr_str *out,
                               struct dr_err *err)
 {
-    static const struct dr_column columns[] = {{"#", true, 0},     {"STAGE", true, 0},
-                                               {"NODE", false, 0}, {"STEP", false, TITLE_WIDTH_MAX},
-                                               {"ITEMS", true, 0}, {"UNDO", false, 0}};
+    static const struct dr_column columns[] = {
+        {.head = "#", .is_number = true},     {.head = "STAGE", .is_number = true, .drop_order = 2},
+        {.head = "NODE", .drop_order = 1},    {.head = "STEP", .is_prose = true},
+        {.head = "ITEMS", .is_number = true}, {.head = "UNDO"}};
     struct listing l = {.plan = p};
     char more[CELL_BYTES];
     uint64_t shown = steps_max == 0 || steps_max > p->step_count ? p->step_count : steps_max;

@@ -22,7 +22,7 @@
 #include "engine/plan/columns.h"
 #include "engine/queue/documents.h"
 
-enum { HEAD_BYTES = 256 * 1024, KEY_WIDTH_MAX = 60, COUNT_BYTES = 32 };
+enum { HEAD_BYTES = 256 * 1024, COUNT_BYTES = 32 };
 
 static const char file_name[] = "conflicts.jsonl";
 static const char line_label[] = "conflict";
@@ -386,9 +386,9 @@ static bool fill_row(void *lines, uint64_t row, struct dr_str *cell)
 void dr_conflicts_print_rows(json_t *lines, size_t rows_max, struct dr_str *out)
 {
     static const struct dr_column columns[] = {{.head = "TABLE"},
-                                               {.head = "KEY", .width_max = KEY_WIDTH_MAX},
+                                               {.head = "KEY"},
                                                {.head = "IS"},
-                                               {.head = "NOT PUT BACK BECAUSE"}};
+                                               {.head = "NOT PUT BACK BECAUSE", .is_prose = true}};
     size_t count = json_array_size(lines);
     dr_print_columns(columns, sizeof columns / sizeof columns[0],
                      count < rows_max ? count : rows_max, fill_row, lines, out);

@@ -22,7 +22,7 @@ class Site:
 
     def __init__(self, folder):
         self.folder = pathlib.Path(folder)
-        self.env = {name: value for name, value in os.environ.items() if name != "NO_COLOR"}
+        self.env = {name: value for name, value in os.environ.items() if name not in ("NO_COLOR", "COLUMNS")}
         self.env |= {"DROVER_DATA": f"{folder}/data", "TERM": "xterm"}
         self.started = []
         self.sql("CREATE TABLE events (id INTEGER PRIMARY KEY, note TEXT, loose)")
@@ -36,9 +36,9 @@ class Site:
     def rows(self):
         return self.sql("SELECT count(*) FROM events")[0][0]
 
-    def start(self, line, *words, stdin=subprocess.DEVNULL, out=subprocess.PIPE, **env):
+    def start(self, line, *words, stdin=subprocess.DEVNULL, out=subprocess.PIPE, messages=None, **env):
         self.started.append(subprocess.Popen([DROVER, *shlex.split(line), *words], cwd=self.folder, text=True,
-                                             env=self.env | env, stdin=stdin, stdout=out, stderr=out))
+                                             env=self.env | env, stdin=stdin, stdout=out, stderr=messages or out))
         return self.started[-1]
 
     def run(self, line, *words, code=0, **how):

@@ -109,7 +109,7 @@ static enum dr_code put_list(const struct dr_cli *c, json_t *list, const char *n
     static const struct dr_column columns[] = {{.head = "operation", .is_number = true},
                                                {.head = "state"},
                                                {.head = "people", .is_number = true},
-                                               {.head = "received"},
+                                               {.head = "received", .drop_order = 1},
                                                {.head = "due"},
                                                {.head = "done"},
                                                {.head = "final"}};
@@ -277,8 +277,9 @@ static enum dr_code read_tasks(struct dr_cli *c, json_t **out, struct dr_err *er
 
 enum dr_code dr_cli_subject_tasks(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    static const struct dr_column columns[] = {
-        {.head = "operation", .is_number = true}, {.head = "entry"}, {.head = "task"}};
+    static const struct dr_column columns[] = {{.head = "operation", .is_number = true},
+                                               {.head = "entry"},
+                                               {.head = "task", .is_prose = true}};
     DR_AUTO(json) json_t *lists = NULL;
     struct dr_str out = {0};
     DR_TRY(dr_cli_queue(c, true, err));

@@ -25,7 +25,7 @@
 #include "engine/queue/documents.h"
 #include "engine/queue/import.h"
 
-enum { WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160, TARGET_UPTO = 31 };
+enum { WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160 };
 enum { OPENED_MAX = 8 }; /* with more archives in buckets, the list is made from the census */
 
 struct segments {
@@ -38,6 +38,7 @@ struct segments {
     char first_damage[512];
     struct dr_err locked;           /* why only checksums can be checked, or DR_OK */
     json_t *list;                   /* archive list --json */
+    struct dr_cli_table *table;     /* archive list for people */
     bool is_cut;                    /* by --limit */
     const struct dr_census *census; /* or NULL */
     const json_t *unreachable;      /* the census's, or NULL */
@@ -160,44 +161,51 @@ static json_t *op_json(const struct dr_op *op, const struct segments *s)
 static const char *remark(const struct segments *s)
 {
     if (s->damaged > 0) {
-        return "  DAMAGED, see archive verify";
+        return "DAMAGED, see archive verify";
     }
     if (s->locked.code != DR_OK) {
-        return "  encrypted, NO KEY HERE";
+        return "encrypted, NO KEY HERE";
     }
-    return s->is_encrypted ? "  encrypted" : "";
+    return s->is_encrypted ? "encrypted" : "";
 }
+
+static const struct dr_column list_columns[] = {
+    {.head = "OP", .is_number = true},
+    {.head = "TARGET"},
+    {.head = "STATUS", .drop_order = 3},
+    {.head = "SIZE", .is_number = true, .drop_order = 2},
+    {.head = "ITEMS", .is_number = true},
+    {.head = "STARTED", .drop_order = 1},
+    {.head = "KEPT UNTIL"},
+    {.head = "", .is_prose = true}};
 
 /* Takes the reference to `archive`. */
 static enum dr_code add_line(struct segments *all, json_t *archive, const struct dr_op *op,
                              const struct segments *s, struct dr_err *err)
 {
     char bytes[COUNT_BYTES];
-    char items[COUNT_BYTES];
-    char started[WHEN_BYTES];
     char when[WHEN_BYTES];
-    struct dr_str line = {0};
     all->files += s->files;
     if (all->list != NULL || archive == NULL) {
         return dr_json_add(all->list, archive, err);
     }
-    dr_str_addf(&line, "%5lld  ", dr_json_get_integer(archive, "operation"));
-    dr_cli_add_visible(json_object_get(archive, "target"), &line);
-    dr_str_addf(&line, "%*s %-20s %10s %11s  %-20s  %s%s",
-                line.len < TARGET_UPTO ? (int)(TARGET_UPTO - line.len) : 0, "",
-                dr_json_get_text(archive, "status"), dr_human_bytes(s->bytes, bytes, sizeof bytes),
-                dr_human_count(op->items_done, items, sizeof items),
-                dr_show_when(op->started_at, started, sizeof started),
-                op->is_kept_for_tier ? "with its cold tier"
-                                     : dr_show_when(op->archive_until, when, sizeof when),
-                remark(s));
+    struct dr_str *cell = all->table->cell;
+    dr_str_addf(&cell[0], "%lld", dr_json_get_integer(archive, "operation"));
+    dr_cli_add_visible(json_object_get(archive, "target"), &cell[1]);
+    dr_str_add(&cell[2], dr_json_get_string(archive, "status"));
+    dr_str_add(&cell[3], dr_human_bytes(s->bytes, bytes, sizeof bytes));
+    dr_print_count(&cell[4], op->items_done);
+    dr_str_add(&cell[5], dr_show_when(op->started_at, when, sizeof when));
+    dr_str_add(&cell[6], op->is_kept_for_tier ? "with its cold tier"
+                                              : dr_show_when(op->archive_until, when, sizeof when));
+    dr_str_add(&cell[7], remark(s));
     if (s->is_unknown) {
-        dr_str_add(&line, "\n       not imported: ");
-        dr_cli_add_visible(json_object_get(archive, "path"), &line);
+        dr_str_add(&cell[8], "    not imported: ");
+        dr_cli_add_visible(json_object_get(archive, "path"), &cell[8]);
+        dr_str_addc(&cell[8], '\n');
     }
-    dr_str_addc(&line, '\n');
+    dr_cli_table_end_row(all->table);
     json_decref(archive);
-    dr_cli_put_text(&line);
     return DR_OK;
 }
 
@@ -388,7 +396,8 @@ static enum dr_code list_bucket(struct segments *all, struct dr_err *err)
 enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op = {.id = 0};
-    struct segments all = {.c = c};
+    DR_AUTO(cli_table) struct dr_cli_table table = {0};
+    struct segments all = {.c = c, .table = &table};
     const bool has_bucket = c->word_count == 0 && c->context.archive_url != NULL;
     DR_TRY(dr_cli_read_filter_or_op(c, &all.filter, err));
     enum dr_code rc = c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err);
@@ -399,16 +408,15 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
     if (c->is_json) {
         all.list = json_array();
     } else {
-        (void)printf("%5s  %-24s %-20s %10s %11s  %-20s  %s\n", "OP", "TARGET", "STATUS", "SIZE",
-                     "ITEMS", "STARTED", "KEPT UNTIL");
+        dr_cli_table_init(&table, list_columns, sizeof list_columns / sizeof list_columns[0]);
     }
     DR_AUTO(json) json_t *list = all.list;
     DR_TRY(op.id != 0 ? list_op(&all, &op, err) : c->queue != NULL ? list_ops(&all, err) : DR_OK);
+    rc = has_bucket && !all.is_cut ? list_bucket(&all, err) : DR_OK;
+    dr_cli_table_finish(&table);
+    DR_TRY(rc);
     if (all.is_cut) {
-        (void)fflush(stdout);
         dr_cli_say(c, "these are the newest archives; --limit 0 lists all");
-    } else if (has_bucket) {
-        DR_TRY(list_bucket(&all, err));
     }
     if (all.files == 0 && dr_history_is_filtered(&all.filter)) {
         dr_cli_say_no_match(c, &all.filter);

@@ -11,7 +11,7 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/plan/columns.h"
 
-enum { TARGET_WIDTH_MAX = 40, DAY_BYTES = 10 };
+enum { DAY_BYTES = 10 };
 
 static void print_number(struct dr_str *out, long long number, const char *otherwise)
 {
@@ -45,11 +45,14 @@ static bool fill_row(void *answer, uint64_t row, struct dr_str *cell)
 
 static void print_table(json_t *answer)
 {
-    static const struct dr_column columns[] = {
-        {"OP", true, 0},          {"WAS", true, 0},
-        {"RESULT", false, 0},     {"TARGET", false, TARGET_WIDTH_MAX},
-        {"STATUS", false, 0},     {"ITEMS", true, 0},
-        {"KEPT UNTIL", false, 0}, {"STORE", false, 0}};
+    static const struct dr_column columns[] = {{.head = "OP", .is_number = true},
+                                               {.head = "WAS", .is_number = true, .drop_order = 3},
+                                               {.head = "RESULT"},
+                                               {.head = "TARGET"},
+                                               {.head = "STATUS"},
+                                               {.head = "ITEMS", .is_number = true},
+                                               {.head = "KEPT UNTIL", .drop_order = 2},
+                                               {.head = "STORE", .drop_order = 1}};
     DR_AUTO(str) struct dr_str out = {0};
     dr_print_columns(columns, sizeof columns / sizeof columns[0],
                      dr_json_get_length(answer, "archives"), fill_row, answer, &out);

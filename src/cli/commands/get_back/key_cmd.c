@@ -229,17 +229,24 @@ static enum dr_code add_own_rows(json_t **rows, json_t *counts, struct dr_err *e
     return rc;
 }
 
-static void print_rows(const struct dr_cli *c, const json_t *rows)
+static bool fill_key(void *rows, uint64_t row, struct dr_str *cell)
+{
+    const json_t *key = json_array_get(rows, row);
+    dr_str_add(&cell[0], dr_json_get_string(key, "id"));
+    dr_str_add(&cell[1], dr_json_get_string(key, "role"));
+    dr_str_addf(&cell[2], "%lld", dr_json_get_integer(key, "operations"));
+    return true;
+}
+
+static void print_rows(const struct dr_cli *c, json_t *rows)
 {
     if (json_array_size(rows) == 0) {
         dr_cli_say(c, "no keys; drover key create makes one");
         return;
     }
-    (void)printf("%-16s  %-9s  %10s\n", "KEY", "ROLE", "OPERATIONS");
-    DR_JSON_EACH (row, rows) {
-        (void)printf("%-16s  %-9s  %10lld\n", dr_json_get_text(row, "id"),
-                     dr_json_get_text(row, "role"), dr_json_get_integer(row, "operations"));
-    }
+    static const struct dr_column columns[] = {
+        {.head = "KEY"}, {.head = "ROLE"}, {.head = "OPERATIONS", .is_number = true}};
+    dr_cli_put_columns(columns, sizeof columns / sizeof columns[0], rows, fill_key);
 }
 
 enum dr_code dr_cli_key_list(struct dr_cli *c, int *exit_out, struct dr_err *err)

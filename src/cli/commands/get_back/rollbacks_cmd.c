@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The command rollbacks. Main thread, or that of a client's connection. */
-#include <stdio.h>
-
 #include "base/mem.h"
 #include "cli/commands/get_back/get_back.h"
 #include "cli/output/output.h"
@@ -26,17 +24,29 @@ static json_t *run_json(const struct dr_rollback_run *r)
                      dr_show_text_json(dr_encryption_conceal(r->first_error)));
 }
 
-static void print_run(const struct dr_rollback_run *r)
+static const struct dr_column columns[] = {{.is_number = true}, {0}, {0}, {0}, {0},
+                                           {.is_prose = true}};
+
+static void add_row(const struct dr_rollback_run *r, struct dr_cli_table *table)
 {
     char when[WHEN_BYTES];
     char took[32];
-    (void)printf("%5lld  op %-5lld %-20s %-8s %-8s %llu of %llu steps in %s%s%s%s%s\n",
-                 (long long)r->id, (long long)r->op_id,
-                 dr_show_when(r->started_at, when, sizeof when), r->trigger, r->result,
-                 (unsigned long long)r->undone, (unsigned long long)r->steps,
-                 dr_human_ms(r->worked_ms, took, sizeof took), r->reason[0] != '\0' ? "; " : "",
-                 r->reason, r->first_error[0] != '\0' ? "; could not be undone at once: " : "",
-                 dr_encryption_conceal(r->first_error));
+    struct dr_str *cell = table->cell;
+    dr_str_addf(&cell[0], "%lld", (long long)r->id);
+    dr_str_addf(&cell[1], "op %lld", (long long)r->op_id);
+    dr_str_add(&cell[2], dr_show_when(r->started_at, when, sizeof when));
+    dr_str_add(&cell[3], r->trigger);
+    dr_str_add(&cell[4], r->result);
+    dr_str_addf(&cell[5], "%llu of %llu steps in %s", (unsigned long long)r->undone,
+                (unsigned long long)r->steps, dr_human_ms(r->worked_ms, took, sizeof took));
+    if (r->reason[0] != '\0') {
+        dr_str_addf(&cell[5], "; %s", r->reason);
+    }
+    if (r->first_error[0] != '\0') {
+        dr_str_addf(&cell[5], "; could not be undone at once: %s",
+                    dr_encryption_conceal(r->first_error));
+    }
+    dr_cli_table_end_row(table);
 }
 
 enum dr_code dr_cli_rollbacks(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -46,18 +56,21 @@ enum dr_code dr_cli_rollbacks(struct dr_cli *c, int *exit_out, struct dr_err *er
     DR_AUTO(json) json_t *list = c->is_json ? json_array() : NULL;
     uint32_t count = RUNS_PAGE;
     int64_t before = 0;
+    DR_AUTO(cli_table) struct dr_cli_table table = {0};
+    dr_cli_table_init(&table, columns, sizeof columns / sizeof columns[0]);
     DR_TRY(c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err));
     while (count == RUNS_PAGE) {
         DR_TRY(dr_queue_rollbacks(c->queue, op.id, before, run, RUNS_PAGE, &count, err));
         for (uint32_t i = 0; i < count; i++) {
             before = run[i].id;
             if (list == NULL) {
-                print_run(&run[i]);
+                add_row(&run[i], &table);
             } else {
                 DR_TRY(dr_json_add(list, run_json(&run[i]), err));
             }
         }
     }
+    dr_cli_table_finish(&table);
     if (list == NULL && before == 0) {
         dr_cli_say(c, "there have been no rollbacks");
     }

@@ -78,10 +78,18 @@ static void print_verdict(const json_t *problems, bool has_read)
 static void print_place(const json_t *tier, const struct dr_tier_question *question)
 {
     static const struct dr_column of_tables[] = {
-        {"TABLE", false, 0}, {"ROWS", true, 0}, {"SIZE", true, 0},  {"FILES", true, 0},
-        {"FROM", false, 0},  {"TO", false, 0},  {"KEEP", false, 0}, {"BY", false, 0}};
-    static const struct dr_column of_files[] = {
-        {"FILE", false, 0}, {"ROWS", true, 0}, {"SIZE", true, 0}, {"OPERATIONS", false, 0}};
+        {.head = "TABLE"},
+        {.head = "ROWS", .is_number = true},
+        {.head = "SIZE", .is_number = true},
+        {.head = "FILES", .is_number = true, .drop_order = 1},
+        {.head = "FROM"},
+        {.head = "TO"},
+        {.head = "KEEP"},
+        {.head = "BY", .drop_order = 2}};
+    static const struct dr_column of_files[] = {{.head = "FILE"},
+                                                {.head = "ROWS", .is_number = true},
+                                                {.head = "SIZE", .is_number = true},
+                                                {.head = "OPERATIONS", .is_prose = true}};
     json_t *tables = json_object_get(tier, "tables");
     DR_AUTO(json) json_t *files = json_array();
     dr_cli_put_line("%s", dr_json_get_string(tier, "place"));

@@ -184,11 +184,11 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 
 static void print_list(json_t *list)
 {
-    static const struct dr_column columns[] = {{"NAME", false, 0},
-                                               {"STATE", false, 0},
-                                               {"ITEMS", true, 0},
-                                               {"STORE", false, 0},
-                                               {"SELECTION", false, 0}};
+    static const struct dr_column columns[] = {{.head = "NAME"},
+                                               {.head = "STATE"},
+                                               {.head = "ITEMS", .is_number = true},
+                                               {.head = "STORE", .drop_order = 1},
+                                               {.head = "SELECTION", .is_prose = true}};
     if (json_array_size(list) == 0) {
         (void)puts("no legal holds");
         return;

@@ -19,7 +19,7 @@
 #include "engine/queue/policies.h"
 #include "management/policy/runner.h"
 
-enum { RUNS_DEFAULT = 20, TEXT_BYTES = 64, NAME_WIDTH_MAX = 48 };
+enum { RUNS_DEFAULT = 20, TEXT_BYTES = 64 };
 
 /* --- the file and the queue ------------------------------------------------------------------- */
 
@@ -307,7 +307,8 @@ static bool fill_plan(void *list, uint64_t row, struct dr_str *cell)
     const json_t *p = json_array_get(list, row);
     const json_t *plan = json_object_get(p, "plan");
     dr_str_add(&cell[0], dr_json_get_string(p, "name"));
-    dr_str_add(&cell[1], json_is_object(plan) ? dr_json_get_string(plan, "kind") : "-");
+    dr_str_add(&cell[1],
+               json_is_object(plan) ? dr_kinds_shown(dr_json_get_string(plan, "kind")) : "-");
     dr_str_add(&cell[2], json_is_object(plan) ? dr_json_get_string(plan, "target") : "-");
     add_count(&cell[3], json_is_false(json_object_get(plan, "estimate_known")) ? NULL : plan,
               "estimated");
@@ -327,13 +328,13 @@ static bool fill_plan(void *list, uint64_t row, struct dr_str *cell)
 
 enum dr_code dr_cli_policy_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    static const struct dr_column columns[] = {{"POLICY", false, NAME_WIDTH_MAX},
-                                               {"KIND", false, 0},
-                                               {"TARGET", false, NAME_WIDTH_MAX},
-                                               {"DUE NOW", true, 0},
-                                               {"HELD", true, 0},
-                                               {"CUTOFF", false, 0},
-                                               {"OLDEST", false, 0},
+    static const struct dr_column columns[] = {{.head = "POLICY"},
+                                               {.head = "KIND", .drop_order = 1},
+                                               {.head = "TARGET"},
+                                               {.head = "DUE NOW", .is_number = true},
+                                               {.head = "HELD", .is_number = true, .drop_order = 3},
+                                               {.head = "CUTOFF", .drop_order = 4},
+                                               {.head = "OLDEST", .drop_order = 2},
                                                {0}};
     DR_AUTO(policy_set) struct dr_policy_set *set = NULL;
     DR_TRY(load_needed(c, NULL, &set, err));
@@ -459,15 +460,16 @@ static bool is_unattended(const struct dr_cli *c, const json_t *list)
 
 enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    static const struct dr_column columns[] = {{"POLICY", false, NAME_WIDTH_MAX},
-                                               {"STATE", false, 0},
-                                               {"LAST RUN", false, 0},
-                                               {"RESULT", false, 0},
-                                               {"ITEMS", true, 0},
-                                               {"OVERDUE", true, 0},
-                                               {"NEXT RUN", false, 0},
-                                               {"ZONE", false, 0},
-                                               {0}};
+    static const struct dr_column columns[] = {
+        {.head = "POLICY"},
+        {.head = "STATE"},
+        {.head = "LAST RUN"},
+        {.head = "RESULT"},
+        {.head = "ITEMS", .is_number = true, .drop_order = 1},
+        {.head = "OVERDUE", .is_number = true},
+        {.head = "NEXT RUN"},
+        {.head = "ZONE", .drop_order = 2},
+        {0}};
     DR_AUTO(json) json_t *answer = NULL;
     struct dr_cli_look look;
     DR_TRY(dr_cli_policy_look(c, &look, err));
@@ -508,14 +510,14 @@ static bool fill_run(void *list, uint64_t row, struct dr_str *cell)
 
 enum dr_code dr_cli_policy_runs(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    static const struct dr_column columns[] = {{"RUN", true, 0},
-                                               {"POLICY", false, NAME_WIDTH_MAX},
-                                               {"STARTED", false, 0},
-                                               {"RESULT", false, 0},
-                                               {"CUTOFF", false, 0},
-                                               {"ITEMS", true, 0},
-                                               {"HELD", true, 0},
-                                               {"OPERATION", true, 0},
+    static const struct dr_column columns[] = {{.head = "RUN", .is_number = true},
+                                               {.head = "POLICY"},
+                                               {.head = "STARTED"},
+                                               {.head = "RESULT"},
+                                               {.head = "CUTOFF", .drop_order = 1},
+                                               {.head = "ITEMS", .is_number = true},
+                                               {.head = "HELD", .is_number = true, .drop_order = 3},
+                                               {.head = "OPERATION", .is_number = true},
                                                {0}};
     const uint64_t limit = dr_args_u64(c->args, "limit", RUNS_DEFAULT);
     const struct dr_policy_runs_query query = {

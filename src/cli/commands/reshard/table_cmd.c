@@ -17,14 +17,20 @@ static long long how_many(const json_t *t, const char *key)
                                  : (long long)json_array_size(list);
 }
 
-static void print_line(const json_t *t)
+static bool fill_table(void *list, uint64_t row, struct dr_str *cell)
 {
-    (void)printf("%-24s %-10s %-10s %6lld %3lld %5lld  %s%s%s\n", dr_json_get_string(t, "name"),
-                 dr_json_get_string(t, "state"), dr_json_get_string(t, "engine"),
-                 how_many(t, "shards"), dr_json_get_integer(t, "rf"), how_many(t, "nodes"),
-                 dr_json_get_string(t, "what"),
-                 dr_json_get_string(t, "operation")[0] != '\0' ? " by " : "",
-                 dr_json_get_string(t, "operation"));
+    const json_t *t = json_array_get(list, row);
+    dr_str_add(&cell[0], dr_json_get_string(t, "name"));
+    dr_str_add(&cell[1], dr_json_get_string(t, "state"));
+    dr_str_add(&cell[2], dr_json_get_string(t, "engine"));
+    dr_str_addf(&cell[3], "%lld", how_many(t, "shards"));
+    dr_str_addf(&cell[4], "%lld", dr_json_get_integer(t, "rf"));
+    dr_str_addf(&cell[5], "%lld", how_many(t, "nodes"));
+    dr_str_add(&cell[6], dr_json_get_string(t, "what"));
+    if (dr_json_get_string(t, "operation")[0] != '\0') {
+        dr_str_addf(&cell[6], " by %s", dr_json_get_string(t, "operation"));
+    }
+    return true;
 }
 
 static void print_table(const json_t *t)
@@ -118,11 +124,14 @@ static enum dr_code show(struct dr_cli *c, const json_t *list, struct dr_err *er
         dr_cli_say(c, "there is no sharded table; make one with: drover table create");
         return DR_OK;
     }
-    (void)printf("%-24s %-10s %-10s %6s %3s %5s  %s\n", "TABLE", "STATE", "ENGINE", "SHARDS", "RF",
-                 "NODES", "HELD BY");
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        print_line(json_array_get(list, i));
-    }
+    static const struct dr_column columns[] = {{.head = "TABLE"},
+                                               {.head = "STATE"},
+                                               {.head = "ENGINE", .drop_order = 1},
+                                               {.head = "SHARDS", .is_number = true},
+                                               {.head = "RF", .is_number = true},
+                                               {.head = "NODES", .is_number = true},
+                                               {.head = "HELD BY", .is_prose = true}};
+    dr_cli_put_columns(columns, sizeof columns / sizeof columns[0], (json_t *)list, fill_table);
     return DR_OK;
 }
 

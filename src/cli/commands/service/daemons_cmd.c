@@ -6,7 +6,7 @@
 #include "engine/plan/columns.h"
 #include "engine/queue/daemons.h"
 
-enum { NAME_WIDTH_MAX = 60, TIME_BYTES = 32 };
+enum { TIME_BYTES = 32 };
 
 static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 {
@@ -33,13 +33,13 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 
 static void print_table(struct dr_cli *c, json_t *list)
 {
-    static const struct dr_column columns[] = {{"DAEMON", false, NAME_WIDTH_MAX},
-                                               {"HOST", false, NAME_WIDTH_MAX},
-                                               {"VERSION", false, 0},
-                                               {"ROLE", false, 0},
-                                               {"STATE", false, 0},
-                                               {"LAST SEEN", true, 0},
-                                               {"OPERATIONS", false, 0}};
+    static const struct dr_column columns[] = {{.head = "DAEMON"},
+                                               {.head = "HOST", .drop_order = 1},
+                                               {.head = "VERSION"},
+                                               {.head = "ROLE"},
+                                               {.head = "STATE"},
+                                               {.head = "LAST SEEN", .is_number = true},
+                                               {.head = "OPERATIONS", .is_prose = true}};
     if (json_array_size(list) == 0) {
         dr_cli_say(c, "%s",
                    dr_queue_is_shared(c->queue)

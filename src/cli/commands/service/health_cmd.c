@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/yaml.h"
 #include "cli/commands/service/service.h"
 #include "cli/invocation/served.h"
 #include "cli/output/output.h"
@@ -123,11 +124,28 @@ static enum dr_code rules_of(struct dr_cli *c, struct dr_alert_rules *rules, str
 enum dr_code dr_cli_alerts_rules(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_alert_rules rules;
-    struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {0};
     DR_TRY(rules_of(c, &rules, err));
     dr_alerts_prometheus(&rules, &out);
+    if (c->is_json) {
+        struct dr_yaml *document = NULL;
+        DR_TRY(dr_yaml_parse("rules", dr_str_text(&out), &document, err));
+        json_t *groups = json_incref(dr_yaml_root(document));
+        dr_yaml_destroy(document);
+        return dr_cli_put_json(groups, err);
+    }
     dr_cli_put_text(&out);
     return DR_OK;
+}
+
+static bool fill_alert(void *list, uint64_t row, struct dr_str *cell)
+{
+    const json_t *alert = json_array_get(list, row);
+    const char *calm = dr_json_get_flag(alert, "unknown") ? "unknown" : "ok";
+    dr_str_add(&cell[0], dr_json_get_flag(alert, "firing") ? "FIRING" : calm);
+    dr_str_add(&cell[1], dr_json_get_string(alert, "alert"));
+    dr_str_add(&cell[2], dr_json_get_string(alert, "text"));
+    return true;
 }
 
 static enum dr_code put_alerts(struct dr_cli *c, const struct dr_alert *alert, bool *any_out,
@@ -138,18 +156,18 @@ static enum dr_code put_alerts(struct dr_cli *c, const struct dr_alert *alert, b
     for (int i = 0; i < DR_ALERT_COUNT; i++) {
         const struct dr_alert *a = &alert[i];
         *any_out = *any_out || a->is_firing;
-        if (!c->is_json) {
-            const char *calm = a->is_unknown ? "unknown" : "ok";
-            dr_cli_put_line("%-8s %-24s %s", a->is_firing ? "FIRING" : calm, a->name, a->text);
-            continue;
-        }
         DR_TRY(dr_json_add(list,
                            json_pack("{s:s,s:b,s:b,s:f,s:f,s:s}", "alert", a->name, "firing",
                                      a->is_firing, "unknown", a->is_unknown, "value", a->value,
                                      "limit", a->limit, "text", a->text),
                            err));
     }
-    return c->is_json ? dr_cli_put_json(json_incref(list), err) : DR_OK;
+    if (c->is_json) {
+        return dr_cli_put_json(json_incref(list), err);
+    }
+    static const struct dr_column columns[] = {{0}, {0}, {.is_prose = true}};
+    dr_cli_put_columns(columns, sizeof columns / sizeof columns[0], list, fill_alert);
+    return DR_OK;
 }
 
 static enum dr_code look_for_alerts(struct dr_cli *c, struct dr_health_report *out,
@@ -216,11 +234,14 @@ enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err 
     return DR_OK;
 }
 
-static void print_test_result(const json_t *one)
+static bool fill_test_result(void *list, uint64_t row, struct dr_str *cell)
 {
-    const char *verdict = dr_json_get_flag(one, "accepted") ? "accepted" : "FAILED";
-    dr_cli_put_line("%-8s %-8s %-8s %s", verdict, dr_json_get_string(one, "receiver"),
-                    dr_json_get_string(one, "state"), dr_json_get_string(one, "answer"));
+    const json_t *one = json_array_get(list, row);
+    dr_str_add(&cell[0], dr_json_get_flag(one, "accepted") ? "accepted" : "FAILED");
+    dr_str_add(&cell[1], dr_json_get_string(one, "receiver"));
+    dr_str_add(&cell[2], dr_json_get_string(one, "state"));
+    dr_str_add(&cell[3], dr_json_get_string(one, "answer"));
+    return true;
 }
 
 enum dr_code dr_cli_alerts_test(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -235,9 +256,9 @@ enum dr_code dr_cli_alerts_test(struct dr_cli *c, int *exit_out, struct dr_err *
     if (c->is_json) {
         return dr_cli_put_json(json_incref(result), err);
     }
-    DR_JSON_EACH (one, json_object_get(result, "messages")) {
-        print_test_result(one);
-    }
+    static const struct dr_column columns[] = {{0}, {0}, {0}, {.is_prose = true}};
+    dr_cli_put_columns(columns, sizeof columns / sizeof columns[0],
+                       json_object_get(result, "messages"), fill_test_result);
     return DR_OK;
 }
 

@@ -10,6 +10,7 @@
 #include "cli/dispatch/dispatch.h"
 #include "cli/job/job.h"
 #include "cli/work/work.h"
+#include "engine/plan/layout.h"
 
 enum {
     OUTPUT_BYTES_MAX = 24 * 1024 * 1024,
@@ -28,7 +29,8 @@ struct request {
     const json_t *arguments, *job;
     const char *job_name;
     int64_t stored_id, ended_id;
-    char **argv; /* copies, because commands overwrite passwords in them */
+    int64_t line_width; /* of the client's terminal, or 0 */
+    char **argv;        /* copies, because commands overwrite passwords in them */
     int argc;
     struct dr_args args;
     struct dr_cli_stop stop;
@@ -46,6 +48,7 @@ static enum dr_code read_body(const json_t *body, struct request *r, struct dr_e
     (void)dr_jr_object(&reader, "job", false, &r->job);
     (void)dr_jr_string(&reader, "job_name", false, &r->job_name);
     (void)dr_jr_bool(&reader, "terminal", false, &r->served.has_terminal);
+    (void)dr_jr_i64(&reader, "width", false, DR_LINE_WIDTH_MIN, DR_LINE_WIDTH_MAX, &r->line_width);
     (void)dr_jr_string(&reader, "confirmed", false, &r->served.confirmed);
     (void)dr_jr_i64(&reader, "stored", false, 1, INT64_MAX, &r->stored_id);
     (void)dr_jr_i64(&reader, "ended", false, 1, INT64_MAX, &r->ended_id);
@@ -180,7 +183,9 @@ static enum dr_code run_collecting(struct request *r, int *exit_out, struct dr_e
         dr_mem_exit();
     }
     dr_cli_redirect(out, messages);
+    dr_layout_set_line_width((size_t)r->line_width);
     enum dr_code rc = run(r, exit_out, err);
+    dr_layout_set_line_width(0);
     dr_cli_redirect(NULL, NULL);
     const bool is_cut = fflush(out) != 0 || ferror(out) != 0;
     (void)fclose(out);

@@ -23,7 +23,7 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 static void print_table(json_t *list)
 {
     static const struct dr_column columns[] = {
-        {"NAME", false, 0}, {"URL", false, 0}, {"STATE", false, 0}};
+        {.head = "NAME"}, {.head = "URL"}, {.head = "STATE", .is_prose = true}};
     if (json_array_size(list) == 0) {
         (void)puts("no stores; name them under \"stores\" in the configuration");
         return;

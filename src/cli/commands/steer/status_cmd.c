@@ -68,7 +68,8 @@ static enum dr_code parse_status(const struct dr_cli *c, enum dr_step_status *ou
 }
 
 struct step_list {
-    json_t *list; /* NULL: printed at once */
+    json_t *list; /* NULL: they go into the table */
+    struct dr_cli_table *table;
     uint64_t count, count_max;
     bool is_cut;
     const struct dr_kind_words *words; /* of the operation */
@@ -78,6 +79,32 @@ struct step_list {
 static const char *step_word(const struct step_list *l, const struct dr_step *s)
 {
     return s->kind == DR_STEP_ERASE ? l->words->verb : dr_step_kind_name(s->kind);
+}
+
+static const struct dr_column step_columns[] = {
+    {.head = "STEP", .is_number = true}, {.head = "STATUS"},
+    {.head = "KIND", .drop_order = 3},   {.head = "STAGE", .is_number = true, .drop_order = 2},
+    {.head = "NODE", .drop_order = 1},   {.head = "ESTIMATED", .is_number = true, .drop_order = 4},
+    {.head = "DONE", .is_number = true}, {.head = "WHAT", .is_prose = true}};
+
+static void add_step_row(const struct step_list *l, const struct dr_step *s)
+{
+    struct dr_str *cell = l->table->cell;
+    dr_str_addf(&cell[0], "%lld", (long long)s->id);
+    dr_str_add(&cell[1], dr_show_step_status(s->status));
+    dr_str_add(&cell[2], step_word(l, s));
+    dr_str_addf(&cell[3], "%u", s->stage);
+    dr_str_add(&cell[4], s->node);
+    dr_str_addf(&cell[5], "%llu", (unsigned long long)s->estimated);
+    dr_str_addf(&cell[6], "%llu", (unsigned long long)s->done);
+    dr_str_add(&cell[7], s->title);
+    if (s->last_error[0] != '\0') {
+        dr_str_addf(&cell[7], "; %s", s->last_error);
+    }
+    if (s->waits_because[0] != '\0') {
+        dr_str_addf(&cell[7], "; %s", s->waits_because);
+    }
+    dr_cli_table_end_row(l->table);
 }
 
 static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, struct dr_err *err)
@@ -92,11 +119,7 @@ static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, st
     if (l->list != NULL) {
         return dr_json_add(l->list, dr_show_step_json(s), err);
     }
-    dr_cli_put_line("%7lld  %-11s %-8s %5u  %-18s %12llu %12llu  %s%s%s%s%s", (long long)s->id,
-                    dr_show_step_status(s->status), step_word(l, s), s->stage, s->node,
-                    (unsigned long long)s->estimated, (unsigned long long)s->done, s->title,
-                    s->last_error[0] != '\0' ? "; " : "", s->last_error,
-                    s->waits_because[0] != '\0' ? "; " : "", s->waits_because);
+    add_step_row(l, s);
     return DR_OK;
 }
 
@@ -104,20 +127,24 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
     enum dr_step_status status;
-    struct step_list l = {.count_max = dr_args_u64(c->args, "limit", STEPS_DEFAULT)};
+    DR_AUTO(cli_table) struct dr_cli_table table = {0};
+    struct step_list l = {.table = &table,
+                          .count_max = dr_args_u64(c->args, "limit", STEPS_DEFAULT)};
     DR_TRY(parse_status(c, &status, err));
     DR_TRY(dr_cli_op(c, &op, err));
     l.words = dr_kinds_words(op.kind);
     if (c->is_json) {
         l.list = json_array();
     } else {
-        (void)printf("%7s  %-11s %-8s %5s  %-18s %12s %12s  %s\n", "STEP", "STATUS", "KIND",
-                     "STAGE", "NODE", "ESTIMATED", "DONE", "WHAT");
+        dr_cli_table_init(&table, step_columns, sizeof step_columns / sizeof step_columns[0]);
     }
     enum dr_code rc = dr_each_step(c->queue, op.id, status, list_step, &l, err);
     if (rc != DR_OK) {
         json_decref(l.list);
         return rc;
+    }
+    if (!c->is_json) {
+        dr_cli_table_finish(&table);
     }
     if (!c->is_json && dr_show_is_interrupted(c->queue, &op)) {
         dr_cli_say(c, "operation %lld is interrupted; go on with: drover %s %lld", (long long)op.id,
@@ -133,7 +160,8 @@ struct audit_list {
     struct dr_id_set *candidates; /* for a filter by store, table or policy */
     struct dr_cli *c;
     struct dr_op_filter filter;
-    json_t *list;    /* NULL: printed at once */
+    json_t *list; /* NULL: they go into the table */
+    struct dr_cli_table *table;
     int64_t op_id;   /* of the last line */
     struct dr_op op; /* its id is 0 if that line has none, or it has been cleaned up */
     bool is_in_place;
@@ -154,24 +182,29 @@ static json_t *audit_json(const struct dr_audit *a, const struct dr_op *op)
         "items", is_known ? json_integer((json_int_t)op->items_done) : json_null());
 }
 
-static void print_audit(const struct dr_audit *a, const struct dr_op *op)
+static const struct dr_column audit_columns[] = {{0}, {0}, {0}, {.is_prose = true}};
+
+static void add_audit_row(const struct dr_audit *a, const struct dr_op *op,
+                          struct dr_cli_table *table)
 {
     char when[WHEN_BYTES];
     char items[DR_SHOW_ITEMS_BYTES];
     char counts[DR_SHOW_COUNTS_BYTES];
-    DR_AUTO(str) struct dr_str line = {0};
-    dr_str_addf(&line, "%s  op %-5lld %-24s %s", dr_show_when(a->at, when, sizeof when),
-                (long long)a->op_id, a->by, a->what);
+    struct dr_str *what = &table->cell[3];
+    dr_str_add(&table->cell[0], dr_show_when(a->at, when, sizeof when));
+    dr_str_addf(&table->cell[1], "op %lld", (long long)a->op_id);
+    dr_str_add(&table->cell[2], a->by);
+    dr_str_add(what, a->what);
     if (op->id != 0) {
-        dr_str_add(&line, "  [");
-        dr_print_cell(&line, op->target, 0, false);
+        dr_str_add(what, "  [");
+        dr_print_cell(what, op->target, 0, false);
         if (dr_show_has_count(op)) {
-            dr_str_addf(&line, ": %s %s%s", dr_show_items(op, op->items_done, items),
+            dr_str_addf(what, ": %s %s%s", dr_show_items(op, op->items_done, items),
                         dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts));
         }
-        dr_str_addc(&line, ']');
+        dr_str_addc(what, ']');
     }
-    (void)puts(dr_str_text(&line));
+    dr_cli_table_end_row(table);
 }
 
 /* The period is that of the line, and the rest is that of its operation. */
@@ -197,7 +230,7 @@ static enum dr_code list_audit(struct audit_list *l, const struct dr_audit *a, s
     }
     l->count += l->is_in_place;
     if (l->is_in_place && l->list == NULL) {
-        print_audit(a, &l->op);
+        add_audit_row(a, &l->op, l->table);
     }
     return l->is_in_place && l->list != NULL ? dr_json_add(l->list, audit_json(a, &l->op), err)
                                              : DR_OK;
@@ -208,7 +241,10 @@ enum dr_code dr_cli_audit(struct dr_cli *c, int *exit_out, struct dr_err *err)
     DR_AUTO(json) json_t *list = c->is_json ? json_array() : NULL;
     DR_AUTO(free) struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
     DR_AUTO(id_set) struct dr_id_set candidates = {0};
-    struct audit_list l = {.c = c, .list = list, .op_id = -1, .candidates = &candidates};
+    DR_AUTO(cli_table) struct dr_cli_table table = {0};
+    dr_cli_table_init(&table, audit_columns, sizeof audit_columns / sizeof audit_columns[0]);
+    struct audit_list l = {
+        .c = c, .list = list, .table = &table, .op_id = -1, .candidates = &candidates};
     int64_t after = 0;
     int64_t last = INT64_MAX;
     DR_TRY(dr_cli_read_filter(c, &l.filter, err));
@@ -231,6 +267,7 @@ enum dr_code dr_cli_audit(struct dr_cli *c, int *exit_out, struct dr_err *err)
             }
         }
     }
+    dr_cli_table_finish(&table);
     if (l.count == 0 && dr_history_is_filtered(&l.filter)) {
         dr_cli_say_no_match(c, &l.filter);
     }

@@ -48,7 +48,8 @@ static enum dr_code watch_one(struct dr_cli *c, int *exit_out, struct dr_err *er
 
 struct table {
     struct dr_queue *queue;
-    struct dr_str text; /* not printed yet */
+    struct dr_str text; /* JSON that is not printed yet */
+    struct dr_cli_table rows;
     bool is_json;
     uint64_t count, limit;
     int64_t last_id; /* of the last one that is listed */
@@ -101,7 +102,8 @@ static enum dr_code add_to_table(struct dr_history_walk *w, const struct dr_op *
     if (t->is_json) {
         DR_TRY(add_json(t, w, op, err));
     } else {
-        dr_show_op_line(t->queue, op, &t->text);
+        dr_show_op_cells(t->queue, op, t->rows.cell);
+        dr_cli_table_end_row(&t->rows);
     }
     t->count++;
     t->last_id = op->id;
@@ -114,6 +116,7 @@ static enum dr_code add_to_table(struct dr_history_walk *w, const struct dr_op *
 static void dr_auto_table(struct table *t)
 {
     dr_str_fini(&t->text);
+    dr_auto_cli_table(&t->rows);
 }
 
 struct listed {
@@ -127,14 +130,14 @@ static enum dr_code print_list(struct dr_cli *c, const struct dr_op_filter *filt
     DR_AUTO(table)
     struct table t = {.queue = c->queue, .is_json = c->is_json, .limit = dr_cli_list_limit(c)};
     struct dr_history_walk walk = {.filter = filter, .each = add_to_table, .arg = &t};
-    if (!t.is_json) {
-        dr_show_op_head(&t.text);
-    }
+    dr_cli_table_init(&t.rows, dr_show_op_columns, DR_SHOW_OP_COLUMNS);
     DR_TRY(dr_history_each(c->queue, &walk, err));
     if (t.is_json) {
         dr_str_add(&t.text, t.count == 0 ? "[]\n" : "\n]\n");
+        flush_table(&t);
+    } else {
+        dr_cli_table_finish(&t.rows);
     }
-    flush_table(&t);
     *out = (struct listed){t.count, walk.is_over ? t.last_id : 0};
     return DR_OK;
 }
@@ -233,20 +236,38 @@ static enum dr_code read_table(struct dr_cli *c, struct dr_str *out, bool *is_mo
     return rc;
 }
 
-/* Both tables list the operations in the same order. */
-static void put_new_lines(const char *table, const char *before)
+/* The line's words with one space between them, as a table's columns may have moved. */
+static void add_words(const char *line, size_t bytes, struct dr_str *out)
 {
-    const char *end = before + strlen(before);
+    for (size_t i = strspn(line, " "); i < bytes; i++) {
+        if (line[i] != ' ' || line[i + 1] != ' ') {
+            dr_str_addc(out, line[i]);
+        }
+    }
+}
+
+/* Prints the lines that the last table lacked, whose words are in `seen`, and replaces those. Both
+ * tables list the operations in the same order. */
+static void put_new_lines(const char *table, struct dr_str *seen)
+{
+    struct dr_str words = {0};
+    const char *before = dr_str_text(seen);
+    const char *end = before + seen->len;
     for (size_t bytes = 0; *table != '\0'; table += bytes) {
+        const size_t from = words.len;
         bytes = strcspn(table, "\n");
         bytes += table[bytes] == '\n';
-        const char *same = memmem(before, (size_t)(end - before), table, bytes);
+        add_words(table, bytes, &words);
+        const char *same =
+            memmem(before, (size_t)(end - before), dr_str_text(&words) + from, words.len - from);
         if (same == NULL) {
             (void)fwrite(table, 1, bytes, stdout);
         } else {
-            before = same + bytes;
+            before = same + (words.len - from);
         }
     }
+    dr_str_fini(seen);
+    *seen = words;
 }
 
 static enum dr_code watch_all(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -260,19 +281,20 @@ static enum dr_code watch_all(struct dr_cli *c, int *exit_out, struct dr_err *er
     DR_TRY(c->server != NULL ? DR_OK : dr_cli_queue(c, true, err));
     for (;;) {
         DR_AUTO(str) struct dr_str table = {0};
+        dr_cli_choose_line_width(); /* the window may have been resized */
         DR_TRY(read_table(c, &table, &is_moving, exit_out, err));
         if (!is_terminal && !c->is_json) {
-            put_new_lines(dr_str_text(&table), dr_str_text(&before));
+            put_new_lines(dr_str_text(&table), &before);
         } else if (c->is_json || strcmp(dr_str_text(&table), dr_str_text(&before)) != 0) {
             (void)fputs(is_terminal ? "\033[H\033[J" : "", stdout);
             dr_cli_write(dr_str_text(&table), stdout);
+            dr_str_clear(&before);
+            dr_str_add(&before, dr_str_text(&table));
         }
         (void)fflush(stdout);
         if (!is_moving || ferror(stdout) != 0) {
             return DR_OK;
         }
-        dr_str_clear(&before);
-        dr_str_add(&before, dr_str_text(&table));
         (void)dr_wait_ms(is_terminal ? LOOK_MS : PLAIN_TABLE_MS, NULL, NULL);
     }
 }

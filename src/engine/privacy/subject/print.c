@@ -7,7 +7,7 @@
 #include "engine/plan/columns.h"
 #include "engine/privacy/subject/subject.h"
 
-enum { POSITIONS_SHOWN = 10, WIDTH_MAX = 40 };
+enum { POSITIONS_SHOWN = 10, TEXT_BYTES = 40 };
 
 /* ---- the terminal ---- */
 
@@ -42,11 +42,11 @@ static bool fill_place(void *places, uint64_t row, struct dr_str *cell)
 
 void dr_subject_print_places(const json_t *found, struct dr_str *out)
 {
-    static const struct dr_column columns[] = {{"ENTRY", false, WIDTH_MAX},
-                                               {"STORE", false, WIDTH_MAX},
-                                               {"TABLE", false, WIDTH_MAX},
-                                               {"ITEMS", true, 0},
-                                               {"ACTION", false, 0}};
+    static const struct dr_column columns[] = {{.head = "ENTRY"},
+                                               {.head = "STORE"},
+                                               {.head = "TABLE"},
+                                               {.head = "ITEMS", .is_number = true},
+                                               {.head = "ACTION", .is_prose = true}};
     json_t *places = json_object_get(found, "places");
     dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(places),
                      fill_place, places, out);
@@ -83,7 +83,7 @@ static void add_value(const json_t *value, struct dr_str *out);
 /* Extended JSON has {"$oid": "..."} and {"$date": {"$numberLong": "..."}}. */
 static bool add_wrapped(const json_t *value, struct dr_str *out)
 {
-    char when[WIDTH_MAX];
+    char when[TEXT_BYTES];
     int64_t ms = 0;
     void *only = json_object_size(value) == 1 ? json_object_iter((json_t *)value) : NULL;
     if (only == NULL || json_object_iter_key(only)[0] != '$') {
@@ -128,7 +128,7 @@ static void add_value(const json_t *value, struct dr_str *out)
             add_value(entry, out);
         }
     } else if (!json_is_null(value)) {
-        char text[WIDTH_MAX];
+        char text[TEXT_BYTES];
         const size_t len =
             json_dumpb(value, text, sizeof text, JSON_ENCODE_ANY | JSON_REAL_PRECISION(15));
         dr_str_addn(out, text, len <= sizeof text ? len : 0);

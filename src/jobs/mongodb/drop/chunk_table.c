@@ -146,13 +146,13 @@ static void add_sums(struct dr_str *out, const struct sums *s)
 
 void dr_chunk_table_print(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out)
 {
-    static const struct dr_column columns[] = {{"COLLECTION", false, 0},
-                                               {"SHARD", false, 0},
-                                               {"CHUNK", true, 0},
-                                               {"MIN", false, BOUND_WIDTH_MAX},
-                                               {"MAX", false, BOUND_WIDTH_MAX},
-                                               {"MB", true, 0},
-                                               {"DOCUMENTS", true, 0}};
+    static const struct dr_column columns[] = {{.head = "COLLECTION"},
+                                               {.head = "SHARD"},
+                                               {.head = "CHUNK", .is_number = true},
+                                               {.head = "MIN", .width_max = BOUND_WIDTH_MAX},
+                                               {.head = "MAX", .width_max = BOUND_WIDTH_MAX},
+                                               {.head = "MB", .is_number = true},
+                                               {.head = "DOCUMENTS", .is_number = true}};
     struct sums s = {0};
     struct cursor at = {.plan = p};
     char more[NUMBER_BYTES];
