@@ -186,7 +186,7 @@ static void print_says_what_cannot_be_undone(void **state)
     free_world(w);
 }
 
-static void print_cuts_titles_at_a_character(void **state)
+static void print_never_cuts_a_name(void **state)
 {
     (void)state;
     char name[400] = "acme.";
@@ -200,12 +200,9 @@ static void print_cuts_titles_at_a_character(void **state)
     w->collection[2].name = name;
     plan_ok(w);
     print_plan(w, true, 0, &text);
-    const char *cut = strstr(dr_str_text(&text), "\xc3\xbc...");
     const char *title = strstr(dr_str_text(&text), "delete acme.");
-    assert_non_null(cut); /* after a whole character */
     assert_non_null(title);
-    assert_int_equal(cut + 2 - title, 12 + 2 * (90 - 12 - 3)); /* the column is full */
-    assert_has(cut, "...      5  ");
+    assert_memory_equal(title + strlen("delete "), name, strlen(name));
     dr_str_fini(&text);
     free_world(w);
 }
@@ -252,7 +249,7 @@ int main(void)
         cmocka_unit_test(step_kinds_have_names),
         cmocka_unit_test(print_is_aligned_and_hides_secrets),
         cmocka_unit_test(print_says_what_cannot_be_undone),
-        cmocka_unit_test(print_cuts_titles_at_a_character),
+        cmocka_unit_test(print_never_cuts_a_name),
         cmocka_unit_test(json_has_parts_totals_and_steps),
     };
     return cmocka_run_group_tests_name("plan_text", tests, NULL, NULL);

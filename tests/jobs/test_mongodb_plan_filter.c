@@ -103,7 +103,7 @@ static void reading_everything_needs_consent(void **state)
 {
     (void)state;
     struct world *w = make_filtered(FILTERED "}", SURVEYED("scan", ""));
-    refuse(w, DR_REFUSED, "evidence, so scan (low) would go through 300 documents on 2 shards");
+    refuse(w, DR_REFUSED, "evidence*scan*300 documents on 2 shards");
     w = make_filtered(FILTERED "}", SURVEYED("scan", ""));
     make_plain(w);
     refuse(w, DR_REFUSED, "on 1 shard.");

@@ -251,7 +251,7 @@ static const json_t *find_obstacle(enum dr_passes passes, const json_t *later, c
 static void describe(const json_t *op, struct dr_str *out)
 {
     const bool is_interrupted = dr_json_get_flag(op, "interrupted");
-    dr_str_addf(out, "%s of ", dr_json_get_string(op, "kind"));
+    dr_str_addf(out, "%s of ", dr_kinds_shown(dr_json_get_string(op, "kind")));
     dr_cli_add_visible(json_object_get(op, "target"), out);
     dr_str_addf(out, ", %s",
                 is_interrupted ? DR_SHOW_INTERRUPTED : dr_json_get_string(op, "status"));

@@ -184,11 +184,11 @@ static enum dr_code choose_scan(struct dr_plan *p, struct dr_walk *w, const char
         const char *on = field == NULL ? w->range.filter->term[0].field : field;
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_SCAN, err,
-            "%s: neither shard key nor index fits the filter, so %s would read all %s rows on "
-            "%" PRIu64 " node%s (%s). Set ‹allow_scan›: true to accept that, or create "
+            "%s: neither shard key nor index fits the filter, so a %s would read all %s rows on "
+            "%" PRIu64 " node%s. Set ‹allow_scan›: true to accept that, or create "
             "an index on %s, or set ‹temp_index›: true",
             c->name, dr_strategy_name(strategy), dr_human_count(c->rows_total, rows, sizeof rows),
-            w->count, w->count == 1 ? "" : "s", dr_strategy_efficiency(strategy), on);
+            w->count, w->count == 1 ? "" : "s", on);
     }
     const char *why =
         is_broadcast

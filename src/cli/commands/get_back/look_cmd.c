@@ -154,10 +154,14 @@ enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err)
 /* "operation 7 (KIND of TARGET, STATUS; NOTE)" */
 static void add_about(const json_t *about, struct dr_str *out)
 {
-    static const char *const before[][2] = {
-        {" (", "kind"}, {" of ", "target"}, {", ", "status"}, {"; ", "note"}};
+    static const char *const before[][2] = {{" of ", "target"}, {", ", "status"}, {"; ", "note"}};
     const bool is_known = json_is_string(json_object_get(about, "kind"));
     dr_str_addf(out, "operation %lld", dr_json_get_integer(about, "operation"));
+    if (is_known) {
+        DR_AUTO(json) json_t *kind = json_string(dr_kinds_shown(dr_json_get_string(about, "kind")));
+        dr_str_add(out, " (");
+        dr_cli_add_visible(kind, out);
+    }
     for (size_t i = 0; is_known && i < sizeof before / sizeof before[0]; i++) {
         const json_t *text = json_object_get(about, before[i][1]);
         dr_str_add(out, json_string_length(text) > 0 ? before[i][0] : "");

@@ -198,7 +198,6 @@ static const char *index_statement(struct dr_plan *p, const struct dr_collection
 static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *c, const char *why,
                                  struct dr_err *err)
 {
-    const enum dr_strategy strategy = DR_BY_FULL_SCAN;
     char rows[40];
     if (p->request->allow_scan || (c->rows_total == 0 && c->is_counted && c->rows_matched == 0)) {
         dr_plan_advise_index(p, index_statement(p, c));
@@ -206,11 +205,10 @@ static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *
     }
     return DR_REFUSE_WITHOUT(
         DR_CONSENT_REPEATED_SCAN, err,
-        "%s: %s, so %s (%s) would go through %s documents on %" PRIu32
+        "%s: %s, so a full scan would go through %s documents on %" PRIu32
         " shard%s. Set ‹allow_scan›: true to accept that, or set ‹temp_index›: "
         "true, or create an index: %s",
-        c->name, why, dr_strategy_name(strategy), dr_strategy_efficiency(strategy),
-        dr_human_count(c->rows_total, rows, sizeof rows),
+        c->name, why, dr_human_count(c->rows_total, rows, sizeof rows),
         c->sharding == DR_UNSHARDED ? 1 : p->survey->node_count,
         c->sharding == DR_UNSHARDED || p->survey->node_count == 1 ? "" : "s",
         index_statement(p, c));
