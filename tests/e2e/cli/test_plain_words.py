@@ -16,7 +16,8 @@ PRIVATE = re.compile(r"misfit|rehears|\b(?:lanes?|walk(?:s|ed|ing)?|fenc(?:e|ed|
 
 
 def private_words(text):
-    return {found[0] for found in PRIVATE.finditer(re.sub(r"docs/[\w/-]+\.md", "", text))}
+    unwrapped = re.sub(r"\n +", " ", text)
+    return {found[0] for found in PRIVATE.finditer(re.sub(r"docs/[\w/-]+\.md", "", unwrapped))}
 
 
 def must_be_plain(site, line, *words, code=0):
