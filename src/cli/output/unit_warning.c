@@ -51,7 +51,7 @@ void dr_cli_print_unit_warnings(const struct dr_cli *c)
 {
     char text[DR_UNIT_WARNING_BYTES];
     const bool has_plan = dr_option_find(c->command->options, "idempotency-key") != NULL;
-    if (has_plan || c->command->logs_warnings) {
+    if (has_plan || c->command->logs_warnings || dr_command_is(c->command, "help")) {
         return;
     }
     for (uint32_t i = 0; i < c->args->given_count; i++) {

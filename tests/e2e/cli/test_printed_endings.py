@@ -154,7 +154,7 @@ def watch_prints_nothing_while_nothing_changes(s):
     with s.terminal() as (ours, theirs):
         one = s.start("watch 1", out=theirs)
         table, line = s.start("watch"), s.start("watch 1")
-        assert table.stdout.readline().startswith("   OP") and "interrupted" in table.stdout.readline()
+        assert table.stdout.readline().startswith("OP ") and "interrupted" in table.stdout.readline()
         assert "drover run 1" in line.stderr.readline() and "interrupted" in line.stderr.readline()
         same(select.select([table.stdout, line.stderr], [], [], 6)[0], [])  # longer than the time between two looks
         one.kill()
