@@ -427,10 +427,10 @@ static void the_help_of_a_command_has_usage_and_options(void **state)
     uint32_t count;
     const struct dr_command *c = dr_command_table(&count);
     for (uint32_t i = 0; i < count; i++) {
-        assert_has(dr_str_text(&out), c[i].summary);
+        assert_has(dr_str_text(&out), c[i].name);
     }
     for (const char *line = dr_str_text(&out); line != NULL;) {
-        assert_true(strcspn(line, "\n") <= 100);
+        assert_true(strcspn(line, "\n") <= 80);
         line = strchr(line, '\n');
         line = line != NULL ? line + 1 : NULL;
     }
