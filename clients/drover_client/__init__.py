@@ -7,7 +7,7 @@
     operation = drover.run(job, key="sessions-2026-03-01", timeout=3600)
     drover.rollback(operation, reason="a test")
 
-Every failure is a DroverError. The router for sharded tables is the module `drover_table`.
+Every failure is a DroverError. The module `drover_table` reads and writes sharded tables.
 """
 from .client import Client
 from .errors import (Blocked, Denied, DroverError, EndedEarly, Incomplete, InvalidRequest, NotFound, OperationError,

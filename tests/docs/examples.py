@@ -47,7 +47,7 @@ def check_output(block, output):
 
 def run_until_hold(host, script):
     def is_holding():
-        number = re.search(r"operation (\d+) is stored", shell.output()) or re.match(r"drover run (\d+)", script)
+        number = re.search(r"operation (\d+) has started", shell.output()) or re.match(r"drover run (\d+)", script)
         steps = host.json(f"steps {number[1]} --status waiting") if number else []
         return any("grace period" in step["last_error"] for step in steps)
     shell = Shell(script)

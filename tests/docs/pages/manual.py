@@ -29,7 +29,7 @@ def marks_of(command):
     """A manual page has no place for marks."""
     if "subject check" in command or "subject review" in command:  # the draft still has its reviews
         return {"exit": "13"}
-    return {"holds": ""} if "--hold" in command and "--hold 0s" not in command else {}
+    return {"holds": ""} if "--grace-period" in command and "--grace-period 0s" not in command else {}
 
 
 def check(host):
