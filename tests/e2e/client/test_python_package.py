@@ -12,6 +12,7 @@ import sys
 import tomllib
 
 import paths
+from conda import find_programs
 from harness import DROVER, SUPPORT, Skipped, run_command, run_each, same, scratch_folder, serving
 
 CLIENTS = paths.TESTS.parent / "clients"
@@ -30,10 +31,10 @@ print(json.dumps([importlib.metadata.version("drover-client"), "%d.%d" % sys.ver
 
 def programs_of(name):
     run_command([SUPPORT / "conda.sh", "install", name], code=None)
-    found = run_command([SUPPORT / "conda.sh", "bin", name], code=None)
-    if found.returncode != 0:
-        raise Skipped((found.stdout + found.stderr).strip())
-    return pathlib.Path(found.stdout.strip())
+    folder, why_missing = find_programs(name)
+    if why_missing:
+        raise Skipped(why_missing)
+    return folder
 
 
 @contextlib.contextmanager
