@@ -29,4 +29,4 @@ def check(host):
 
     sources = "".join(path.read_text(encoding="utf-8") for path in ROOT.glob("src/**/*.c") if path.name != "fault.c")
     same(set(Page(PATHS["commands"]).keys("Environment")),
-         set(re.findall(r'getenv\("((?:DROVER_|TZ|NO_COLOR)\w*)"', sources)))
+         set(re.findall(r'getenv\("((?:DROVER_|TZ|NO_COLOR|COLUMNS)\w*)"', sources)))
