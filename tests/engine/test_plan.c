@@ -236,7 +236,6 @@ static void reading_everything_needs_consent(void **state)
     (void)state;
     struct world *w = make_purge("orders", "{\"total\": {\"lt\": 50}}");
     refuse(w, DR_REFUSED, dr_strategy_name(DR_BY_BROADCAST));
-    assert_has(w->err.msg, dr_strategy_name(DR_BY_BROADCAST));
     assert_has(w->err.msg, "300");
     assert_has(w->err.msg, "allow_scan");
     assert_has(w->err.msg, "total");

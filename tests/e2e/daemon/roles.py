@@ -96,7 +96,8 @@ def purge(url, **more):
 def every_option(folder, local):
     completion = folder.run("completion", "bash").stdout
     commands = re.findall(r"' ([a-z0-9 -]+) -'\) REPLY='(.+)'", completion)
-    marked_as = {"--note": "--reason", "--rollback": "--now", "--to-step": "--to", "--history": "--state"}
+    marked_as = {"--note": "--reason", "--rollback": "--now", "--to-step": "--to", "--history": "--state",
+                 "--concurrency": "--lanes", "--write-pause-ms": "--fence-ms"}
     walked = 0
     with daemon(folder) as caller:
         for name, options in commands:

@@ -112,7 +112,8 @@ def test_every_command_goes_to_the_daemon_or_says_why_not(folder):
     nowhere = f"http://127.0.0.1:{reserve_port()}"
     with served(folder) as (_, port):
         described = json.loads(ask(port, "GET", "/kinds")[1])["kinds"]
-    kinds = {kind["command"]["name"] for kind in described if kind["command"]}
+    kinds = {command["name"] for command in folder.json("help", "all")["commands"] if command["kind"]}
+    check.same(len(kinds), sum(bool(kind["command"]) for kind in described), "the daemon has the same short forms")
     for name in commands_of(folder):
         usage = re.search(rf"usage: drover {name}([^\n]*)", folder.run("help", *name.split()).stdout)[1]
         words = [job if word == "JOB" else "1" for word in re.sub(r"\[.*?\]", "", usage).split()]
