@@ -1,6 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Make Debian packages of a build's target "installed": deb.sh BUILD OUTPUT
+# DEB_HOST_ARCH names the architecture of a cross-build.
 set -eu
 umask 022
 unset DESTDIR # `make package install DESTDIR=...` means it for the second target
@@ -37,7 +38,7 @@ package() { # package NAME SUMMARY
     cat >"$1/DEBIAN/control" <<CONTROL
 Package: $1
 Version: $version
-Architecture: $(dpkg --print-architecture)
+Architecture: ${DEB_HOST_ARCH:-$(dpkg --print-architecture)}
 Maintainer: ${DEBFULLNAME:-local build} <${DEBEMAIL:-root@localhost}>
 Section: database
 Priority: optional

@@ -12,6 +12,14 @@
 
 enum { EXIT_CANNOT_START = 127, LOADER_WORDS = 3 };
 
+#if defined(__x86_64__)
+#define MACHINE_LOADER "/lib64/ld-linux-x86-64.so.2"
+#elif defined(__aarch64__)
+#define MACHINE_LOADER "/lib/ld-linux-aarch64.so.1"
+#else
+#error "the portable archive is made only for x86-64 and arm64"
+#endif
+
 static char prefix[PATH_MAX];
 
 [[noreturn]] static void fail(const char *what)
@@ -45,7 +53,7 @@ static char *in_archive(const char *name)
 static bool has_recent_glibc(void)
 {
     static const char mark[] = "release version 2.";
-    const int fd = open("/lib64/ld-linux-x86-64.so.2", O_RDONLY | O_CLOEXEC);
+    const int fd = open(MACHINE_LOADER, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         return false;
     }

@@ -1,8 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Make the portable archive of a build's target "installed", on Debian for x86-64: portable.sh BUILD OUTPUT
-# GZIP_LEVEL is gzip's level of compression.
+# Make the portable archive of a build's target "installed", on Debian: portable.sh BUILD OUTPUT
+# GZIP_LEVEL is gzip's level of compression. DEB_HOST_ARCH names the architecture of a cross-build.
 #
+#   README.md        portable.md: how to start, and where the manual is
 #   bin/drover       launcher.c
 #   libexec/drover   the program, with its modules in lib/drover
 #   lib              Debian's libraries and their plugins, unchanged
@@ -16,16 +17,28 @@ build=$(cd "$1" && pwd)
 mkdir -p "$2"
 output=$(cd "$2" && pwd)
 name=drover-$("$build/installed/bin/drover" --version | sed -n 's/^drover //p')
-system=/usr/lib/x86_64-linux-gnu
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 die() { echo "portable.sh: $*" >&2; exit 1; }
 
+case ${DEB_HOST_ARCH:-$(dpkg --print-architecture)} in
+amd64) machine=x86_64 loader=ld-linux-x86-64.so.2 ;;
+arm64) machine=aarch64 loader=ld-linux-aarch64.so.1 ;;
+*) die "the archive is made only for x86-64 and arm64" ;;
+esac
+system=/usr/lib/$machine-linux-gnu
+
+# A newer compiler may have pointed a library's name at a version of its own. So where Debian has a file
+# with a longer version in its name, that one is copied.
 bundle() { # bundle FOLDER FILE...
-    mkdir -p "$1"
-    cp -RL -t "$@"
+    folder=$1
     shift
-    realpath "$@" >>"$work/bundled"
+    mkdir -p "$folder"
+    for file in "$@"; do
+        packaged=$(dpkg-query --search "$file.[0-9]*" 2>/dev/null | sed -n 's/^[^ ]*: //p' | head -n 1)
+        cp -RL "${packaged:-$file}" "$folder/${file##*/}"
+        realpath "${packaged:-$file}" >>"$work/bundled"
+    done
 }
 
 add_program() {
@@ -38,17 +51,10 @@ add_program() {
 
 # The machine's older NSS modules need the parts that are empty today, such as libpthread.
 add_glibc() {
-    for part in ld-linux-x86-64.so.2 libc.so.6 libm.so.6 libresolv.so.2 libanl.so.1 libdl.so.2 libnsl.so.1 \
+    for part in "$loader" libc.so.6 libm.so.6 libresolv.so.2 libanl.so.1 libdl.so.2 libnsl.so.1 \
         libnss_compat.so.2 libpthread.so.0 librt.so.1 libutil.so.1 gconv; do
         bundle glibc "$system/$part"
     done
-}
-
-# A newer compiler may also have pointed the library's name at a version of its own, beside Debian's.
-bundle_library() { # bundle_library PATH
-    packaged=$(dpkg-query --search "$1.*" 2>/dev/null | sed -n 's/^[^ ]*: //p' | head -n 1)
-    cp -L "${packaged:-$1}" "lib/${1##*/}"
-    realpath "${packaged:-$1}" >>"$work/bundled"
 }
 
 add_libraries() {
@@ -57,10 +63,10 @@ add_libraries() {
     [ ! -d "$system/libmariadb3" ] || bundle lib/mariadb "$system"/libmariadb3/plugin/*.so
     # A compiler from elsewhere may have put its own libstdc++ in front of Debian's.
     find "$build/installed/bin/drover" lib -type f \( -name drover -o -name '*.so' \) \
-        -exec env LD_LIBRARY_PATH="$system" ldd {} + >"$work/needed"
+        -exec env LD_LIBRARY_PATH="$system" LD_TRACE_LOADED_OBJECTS=1 "$system/$loader" {} \; >"$work/needed"
     ! grep 'not found' "$work/needed" || die "a library is missing on this machine"
     awk '$2 == "=>" { print $3 }' "$work/needed" | sort -u | while read -r library; do
-        [ -e "glibc/${library##*/}" ] || bundle_library "$library"
+        [ -e "glibc/${library##*/}" ] || bundle lib "$library"
     done
 }
 
@@ -80,13 +86,11 @@ add_licenses() {
     {
         echo "# The files in lib and glibc, except drover's own, are unchanged copies from these Debian packages."
         echo "# bin/drover contains parts of libc6. To get a package's source: apt-get source SOURCE=VERSION"
-        echo "# package version source source-version"
         # shellcheck disable=SC2086
-        dpkg-query --show --showformat '${Package} ${Version} ${source:Package} ${source:Version}\n' $packages
+        "$here/libraries.sh" / $packages
     } >licenses/packages.txt
 }
 
-[ "$(dpkg --print-architecture)" = amd64 ] || die "the archive is made only for x86-64"
 command -v patchelf >/dev/null || die "patchelf is missing; install the package patchelf"
 cmake --install "$build" --prefix "$work/$name" --strip >/dev/null
 cd "$work/$name"
@@ -94,7 +98,8 @@ add_program
 add_glibc
 add_libraries
 add_licenses
-mv glibc/ld-linux-x86-64.so.2 glibc/drover
-archive=$output/$name-linux-x86_64.tar.gz
+mv "glibc/$loader" glibc/drover
+sed 1d "$here/portable.md" >README.md
+archive=$output/$name-linux-$machine.tar.gz
 tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner -I "gzip -n -${GZIP_LEVEL:-6}" -cf "$archive" "$name"
 echo "$archive: $(du -m --apparent-size "$archive" | cut -f 1) MiB, $(du -sm . | cut -f 1) MiB unpacked"

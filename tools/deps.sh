@@ -1,12 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Installs the Debian packages that tasks need: deps.sh TASK...
-# The tasks are build, demo, test, test-all, check, package and bench.
+# The tasks are build, demo, test, test-all, check, package, release and bench.
 #
 # Says nothing and touches nothing when all packages are there. On a terminal, it asks before it uses sudo, so
 # name all tasks in one call. For `build` and `demo`, the libraries of optional parts may stay missing. Without apt
 # it checks only for programs, and CMake names the missing libraries. The compiler, CMake, Python and Node.js
-# are not Debian's; see toolchain.sh.
+# are not Debian's; see toolchain.sh. With DEB_HOST_ARCH=arm64, `build` installs that architecture's libraries.
 set -eu
 want=""
 optional=""
@@ -25,6 +25,7 @@ for task in "$@"; do
     test-all) want="$want $for_tests $repack ccache debootstrap patchelf zsh fish $clang mariadb-plugin-spider nutcracker pgbouncer sysbench chromium fonts-dejavu-core" ;;
     check) want="$want clang-format clang-tidy-22 cppcheck shellcheck $clang" ;;
     package) want="$want dpkg-dev patchelf" ;;
+    release) want="$want mmdebstrap qemu-user-static buildah" ;;
     demo) want="$want sqlite3 ninja-build" ;;
     bench) want="$want hyperfine time percona-toolkit sysbench etcd-server etcd-client" ;;
     *) echo "deps.sh: unknown task '$task'" >&2; exit 2 ;;
@@ -34,6 +35,13 @@ case " $* " in
 " build " | " build demo " | " demo build ") optional=$libraries ;;
 *" build "*) want="$want $libraries" ;;
 esac
+
+for_arm64() { echo "$*" | sed -E 's/lib[^ ]*-dev/&:arm64/g'; }
+if [ "${DEB_HOST_ARCH:-}" = arm64 ] && [ "$(uname -m)" != aarch64 ]; then
+    want="$(for_arm64 "$want" libgcc-12-dev) pkgconf:arm64 binutils-aarch64-linux-gnu clang-22"
+    want=$(echo "$want" | sed 's/ pkg-config / /')
+    optional=$(for_arm64 "$optional")
+fi
 
 # Prints those of the packages that are not installed, each once.
 find_missing() {
@@ -53,7 +61,7 @@ need_program() {
     for program in "$@"; do
         if command -v "${program%% *}" >/dev/null; then return; fi
     done
-    echo "deps.sh: install $description first" >&2
+    echo "deps.sh: install $description" >&2
     code=1
 }
 
@@ -88,7 +96,10 @@ install_optional() {
 }
 
 code=0
-case " $* " in *" build "*) need_program "cmake 4.4 or later (tools/toolchain.sh can)" cmake ;; esac
+case " $* " in *" build "*)
+    need_program "cmake 4.4 or later, for example by running: tools/toolchain.sh cmake" cmake
+    ;;
+esac
 if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
     case " $* " in *" build "*)
         need_program pkg-config "${PKG_CONFIG:-pkg-config}" pkgconf
