@@ -6,7 +6,7 @@ CMAKE_FLAGS ?=
 prefix ?= $(PREFIX)
 MAKEFLAGS += --no-print-directory
 
-.PHONY: all deps demo quick preflight test test-all coverage check format reference bench fuzz soak clean installed install package portable
+.PHONY: all deps demo quick preflight test test-all coverage check format reference bench fuzz soak clean installed install package portable release
 
 # Ninja starts the compiler with less overhead than make. A folder keeps the generator that it was made with.
 all: deps
@@ -32,6 +32,11 @@ package: installed
 portable: installed
 	@tools/deps.sh package
 	@packaging/portable.sh $(B) $(B)/packages
+
+# Everything that a release has, for x86-64 and arm64, in $(B)/release. Needs root and micromamba.
+release:
+	@tools/deps.sh release
+	@JOBS=$(JOBS) packaging/release.sh $(B)
 
 demo:
 	@DEPS_FOLDER=$(B) tools/deps.sh build demo
@@ -91,7 +96,7 @@ fuzz:
 # SLICE=NAME runs one slice, and SLICE=list names them.
 soak:
 ifneq ($(SLICE),list)
-	@tools/deps.sh build test-all demo check package
+	@tools/deps.sh build test-all demo check package release
 	@for source in conda debian13 prometheus; do tests/support/$$source.sh install || exit; done
 	@tests/support/opensearch_server.py install
 endif

@@ -59,6 +59,8 @@ SLICES = {
     "daemons": ("long e2e/daemon/(?!test_api_answers)", "long forms: several daemons"),
     "install": ("long " + suites("clean_root|container"),
                 "builds and packages in a new Debian 12 and 13, and the Containerfile"),
+    "release": ("long " + suites("release.sh"), "`make release`, and every file that it makes"),
+    "arm64": ("long " + suites("arm64"), "the quick C programs on arm64, under qemu-user"),
     "libraries": ("long " + suites("portable|optional_libraries|other_libraft"),
                   "the portable archive, and builds with other libraries"),
     "debian-13-scripts": ("long " + suites("debian13.sh 1"),

@@ -25,9 +25,10 @@ opensearch opensearch=3.5
 drivers django=6 psycopg2=2.9 mysqlclient=2.2 pymysql=1 pyyaml=6 jsonschema=4 python=3.14
 linters mypy=1.20 flake8=7 python=3.14
 actionlint actionlint=1.7'
-# Only for `make soak` and `make bench`, and installed only by name.
+# Only for `make soak`, `make bench` and `make release`, and installed only by name.
 named_only='opensearch-2 opensearch=2.19 openjdk=21
-opensearch-py opensearch-py=2.5'
+opensearch-py opensearch-py=2.5
+hatchling hatchling=1 python=3.15'
 
 look_up() { # NAME: sets $packages, $prefix and $given
     packages=$(printf '%s\n' "$table" "$named_only" | sed -n "s/^$1 //p")

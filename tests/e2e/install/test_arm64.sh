@@ -1,0 +1,36 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# labels: soak-only no-build network
+# The C programs of `make quick`, built for arm64 and run under qemu-user (`make soak`). test_arm64.sh [PATTERN...]
+#
+# They use the compiler and libraries of `make release`, but need a build of their own, with fault points.
+set -eu
+project=$(cd "$(dirname "$0")/../../.." && pwd)
+cd "$project"
+if [ "${1:-}" != --inside ]; then
+    . tests/support/debian_root.sh
+    command -v micromamba >/dev/null || skip_all "micromamba is not on PATH"
+    why=$(packaging/emulate.py true 2>&1) || skip_all "$why"
+    programs=$(tests/run.sh quick --list "$@" | sed -n 's|.*/\(.*\)\.c$|\1|p')
+    # shellcheck disable=SC2086
+    exec packaging/build_root.sh build/release-roots/arm64 arm64 tests/e2e/install/test_arm64.sh --inside $programs
+fi
+shift
+DEPS_FOLDER=/tests tools/deps.sh build package
+apt-get install -qy --no-install-recommends libcmocka-dev:arm64 sqlite3 >/dev/null
+cmake -S . -B /tests -G Ninja -DDROVER_TESTS=ON -DDROVER_FAULTS=ON -DCMAKE_C_FLAGS_RELWITHDEBINFO=-O0 >/dev/null
+cmake --build /tests -j "$(nproc)" --target "$@" >/tests/build.log || { grep -v '^\[' /tests/build.log; exit 1; }
+mount -t tmpfs tmpfs /tmp
+passed=0 failed=0
+for program in "$@"; do
+    if timeout 1200 "/tests/$program" >/tests/log 2>&1; then
+        passed=$((passed + 1))
+        echo "ok $program"
+    else
+        failed=$((failed + 1))
+        echo "FAIL $program"
+        grep -vE '^\[ +(RUN|OK) +\]' /tests/log | tail -n 30
+    fi
+done
+echo "$passed passed, $failed failed, 0 skipped"
+[ "$failed" = 0 ]
