@@ -31,7 +31,8 @@ def every_command_is_in_one_group_of_help_and_manual(s):
     tasks = (SUPPORT.parents[1] / "src/cli/help/tasks.txt").read_text()
     listed = {line.partition(": ")[0]: line.partition(": ")[2].split(", ") for line in tasks.splitlines()}
     groups = groups_in(s.run("help all").stdout)
-    sections = dict(re.findall(r"(?ms)^\.SH COMMANDS: (.*?)$(.*?)(?=^\.SH )", s.run("manual").stdout.replace("\\-", "-")))
+    manual = s.run("manual").stdout.replace("\\-", "-")
+    sections = dict(re.findall(r"(?ms)^\.SH COMMANDS: (.*?)$(.*?)(?=^\.SH )", manual))
     same((list(groups), list(sections)), (list(listed), [name.upper() for name in listed]))
     for command in commands:
         name, group = command["name"], command["group"]

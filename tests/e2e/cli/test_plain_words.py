@@ -117,7 +117,8 @@ def a_bare_duration_warns_unless_the_name_has_its_unit(s):
     drop = f"sql purge --url sqlite:{s.folder}/app.db --table events --mode drop --irreversible --dry-run"
 
     def warnings(options):
-        return [each["message"] for each in s.json(f"{drop} {options}")["warnings"] if each["code"] == "ambiguous_input"]
+        plan = s.json(f"{drop} {options}")
+        return [each["message"] for each in plan["warnings"] if each["code"] == "ambiguous_input"]
 
     for options, advice in ("--hold 7", "7d"), ("--grace-period=7", "7d"), ("--hold 1d --max-delay 10", "10ms"):
         same([advice in text for text in warnings(options)], [True], options)
