@@ -577,8 +577,9 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
         }
     }
     say_parts(c, op);
-    dr_cli_say(c, "operation %lld (%s %s) is %s: %stook %s", (long long)op->id,
-               dr_kinds_shown(op->kind), op->target, dr_show_status(c->queue, op),
+    const char *kind = dr_kinds_shown(op->kind);
+    dr_cli_say(c, "operation %lld (%s%s %s) is %s: %stook %s", (long long)op->id, kind,
+               strchr(kind, ' ') != NULL ? " of" : "", op->target, dr_show_status(c->queue, op),
                dr_str_text(&what), dr_human_ms(dr_show_took_ms(c->queue, op), took, sizeof took));
     if (dr_op_is_incomplete(op)) {
         say_incomplete(c, op);

@@ -14,13 +14,15 @@
 #include "engine/plan/layout.h"
 
 #include <assert.h>
+#include <stdint.h>
 #include <string.h>
 
 #include "base/words.h"
 #include "engine/plan/columns.h"
 
-/* Columns are left out only if narrowing the others to ROOMY_WIDTH is not enough. */
-enum { GAP = 2, ROOMY_WIDTH = 24, NARROWEST = 4 };
+/* Columns of text are narrowed to ROOMY_WIDTH before any is left out, and further only after that.
+ */
+enum { GAP = 2, ROOMY_WIDTH = 24, TIGHT_WIDTH = 12, NARROWEST = 4 };
 
 static thread_local size_t line_width;
 
@@ -48,6 +50,7 @@ void dr_layout_init(struct dr_layout *l, const struct dr_column *column, size_t 
     for (size_t i = 0; i < count; i++) {
         const size_t head = head_width(&column[i]);
         l->width[i] = head > column[i].width_min ? head : column[i].width_min;
+        l->shortest[i] = SIZE_MAX;
     }
 }
 
@@ -62,34 +65,62 @@ void dr_layout_measure(struct dr_layout *l, const char *const *cell)
     for (size_t i = 0; i < l->count; i++) {
         const size_t width = shown_width(&l->column[i], cell[i]);
         l->width[i] = width > l->width[i] ? width : l->width[i];
+        l->shortest[i] = width < l->shortest[i] ? width : l->shortest[i];
     }
 }
 
-/* Whether the table fits if no column of text is wider than `cap`. */
-static bool fits(const struct dr_layout *l, size_t cap)
+/* How narrow a column becomes if text is held to `cap`. A roomy column stays wide enough for one of
+ * its values, so that not every row needs a second line. */
+static size_t narrowed_width(const struct dr_layout *l, size_t i, size_t cap)
+{
+    const struct dr_column *column = &l->column[i];
+    if (cap == ROOMY_WIDTH && !column->is_prose && l->shortest[i] > cap &&
+        l->shortest[i] <= line_width / 2) {
+        cap = l->shortest[i];
+    }
+    if (head_width(column) > cap) {
+        cap = head_width(column);
+    }
+    return column->is_number || l->width[i] < cap ? l->width[i] : cap;
+}
+
+/* By how much the table is too wide if text is held to `cap`. */
+static size_t excess(const struct dr_layout *l, size_t cap)
 {
     size_t total = 0;
     for (size_t i = 0; i < l->count; i++) {
-        const bool is_capped = !l->column[i].is_number && l->width[i] > cap;
-        if (!l->is_dropped[i]) {
-            total += GAP + (is_capped ? cap : l->width[i]);
-        }
+        total += l->is_dropped[i] ? 0 : GAP + narrowed_width(l, i, cap);
     }
-    return total <= line_width + GAP;
+    return total > line_width + GAP ? total - line_width - GAP : 0;
 }
 
-/* The widest column of text that can become narrower, or l->count. */
-static size_t find_widest(const struct dr_layout *l)
+/* The column that can give up the most, or l->count if none can. */
+static size_t find_slackest(const struct dr_layout *l, size_t cap)
 {
-    size_t widest = l->count;
+    size_t found = l->count;
+    size_t most = 0;
     for (size_t i = 0; i < l->count; i++) {
-        const bool has_slack = l->width[i] > NARROWEST && l->width[i] > head_width(&l->column[i]);
-        const bool is_wider = widest == l->count || l->width[i] > l->width[widest];
-        if (!l->is_dropped[i] && !l->column[i].is_number && has_slack && is_wider) {
-            widest = i;
+        const size_t slack = l->is_dropped[i] ? 0 : l->width[i] - narrowed_width(l, i, cap);
+        if (slack > most) {
+            found = i;
+            most = slack;
         }
     }
-    return widest;
+    return found;
+}
+
+/* Takes what is needed from as few columns as possible. */
+static void narrow(struct dr_layout *l, size_t cap)
+{
+    while (excess(l, SIZE_MAX) > 0) {
+        const size_t i = find_slackest(l, cap);
+        if (i == l->count) {
+            return;
+        }
+        const size_t slack = l->width[i] - narrowed_width(l, i, cap);
+        const size_t needed = excess(l, SIZE_MAX);
+        l->width[i] -= needed < slack ? needed : slack;
+    }
 }
 
 void dr_layout_fit(struct dr_layout *l)
@@ -97,17 +128,14 @@ void dr_layout_fit(struct dr_layout *l)
     if (line_width == 0) {
         return;
     }
-    for (unsigned order = 1; order <= l->count && !fits(l, ROOMY_WIDTH); order++) {
+    for (unsigned order = 1; order <= l->count && excess(l, ROOMY_WIDTH) > 0; order++) {
         for (size_t i = 0; i < l->count; i++) {
             l->is_dropped[i] = l->is_dropped[i] || l->column[i].drop_order == order;
         }
     }
-    for (size_t i = 0; i < l->count; i++) {
-        l->width[i] = l->width[i] < line_width ? l->width[i] : line_width;
-    }
-    for (size_t i = find_widest(l); i < l->count && !fits(l, line_width); i = find_widest(l)) {
-        l->width[i]--;
-    }
+    narrow(l, ROOMY_WIDTH);
+    narrow(l, TIGHT_WIDTH);
+    narrow(l, NARROWEST);
 }
 
 /* --- rows ------------------------------------------------------------------------------------- */

@@ -23,6 +23,7 @@ struct dr_layout {
     const struct dr_column *column; /* borrowed */
     size_t count;
     size_t width[DR_COLUMNS_MAX];
+    size_t shortest[DR_COLUMNS_MAX]; /* the width of each column's narrowest value */
     bool is_dropped[DR_COLUMNS_MAX];
 };
 

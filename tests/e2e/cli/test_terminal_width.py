@@ -80,6 +80,21 @@ def a_plain_status_needs_one_line_in_80_columns(s):
 
 
 @case
+def one_long_name_costs_only_its_own_row_a_line(s):
+    for table in "short", LONG, "brief":
+        purge(s, table)
+    rows = [line for line in shown(s, 80, "status")[1:] if not line.startswith("(")]
+    same(len(rows), 4, rows)
+
+
+@case
+def a_suggested_command_is_not_broken(s):
+    s.run(PURGE, "id <= 10", "--yes")
+    s.run("rollback 1 --yes --note", "it was wrong, so look at it with drover archive show 1 --limit 0")
+    assert any("drover archive show 1 --limit 0" in line for line in shown(s, 80, "rollbacks"))
+
+
+@case
 def wide_and_combining_characters_keep_columns_straight(s):
     for table in "注文", "cafe\N{COMBINING ACUTE ACCENT}s", "orders":
         purge(s, table)
