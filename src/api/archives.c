@@ -77,6 +77,9 @@ void dr_api_selection_fini(struct dr_api_selection *s)
 
 static const char *selection_words(const struct dr_archive_view *look)
 {
+    if (look->value != NULL) {
+        return "by a value in any column";
+    }
     if (look->key_count > 0) {
         return look->filter != NULL ? "by key and filter" : "by key";
     }
@@ -208,8 +211,12 @@ static enum dr_code audit_search(struct dr_call *c, const struct dr_archive_view
 static enum dr_code search(struct dr_call *c, const struct dr_archive_view *look,
                            struct dr_err *err)
 {
-    if (look->key_count == 0 && look->filter == NULL) {
-        return dr_fail(err, DR_INPUT, "body.keys: is missing; a search needs keys or a filter");
+    if (look->value != NULL && look->value[0] == '\0') {
+        return dr_fail(err, DR_INPUT, "body.value: must not be empty");
+    }
+    if (look->key_count == 0 && look->filter == NULL && look->value == NULL) {
+        return dr_fail(err, DR_INPUT,
+                       "body.keys: is missing; a search needs keys, a filter or a value");
     }
     DR_TRY(dr_archive_view_find(c->api->serve->queue, look, &c->reply, err));
     return audit_search(c, look, err);
@@ -225,6 +232,8 @@ static enum dr_code answer_rows(struct dr_call *c, read_fn *run, bool has_pages,
     (void)dr_jr_bool(&r, "cells", false, &s.look.wants_cells);
     if (has_pages) {
         (void)dr_jr_string(&r, "after", false, &s.look.after);
+    } else {
+        (void)dr_jr_string(&r, "value", false, &s.look.value);
     }
     DR_TRY(dr_api_selection_read(&r, &s, err));
     return read_in_turn(c, run, &s.look, err);

@@ -13,6 +13,8 @@ struct rows_walk {
     const char **typed; /* the keys of the query */
     bool *is_found;
     size_t typed_count;
+    const char *any_value;          /* the value of the query */
+    struct dr_str cell;             /* for comparing with it */
     const struct rows_table *table; /* NULL: all */
     struct dr_archived_position after;
     dr_wall_ms from, upto;
@@ -52,6 +54,7 @@ void rows_walk_destroy(struct dr_rows *r)
     json_decref(w->filter);
     rows_scratch_fini(&w->scratch);
     dr_str_fini(&w->texts);
+    dr_str_fini(&w->cell);
     dr_free(w->is_hidden);
     dr_free(w->value);
     r->walk = NULL;
@@ -177,6 +180,7 @@ enum dr_code dr_rows_select(struct dr_rows *r, const struct dr_rows_query *query
     r->walk = w;
     w->arena = dr_arena_create(ROWS_ARENA_BYTES);
     w->filter = query->filter == NULL ? NULL : json_deep_copy(query->filter);
+    w->any_value = query->value == NULL ? NULL : dr_arena_strdup(w->arena, query->value);
     w->value = dr_calloc(r->tables.columns_max + 1, sizeof *w->value);
     w->parts = (struct dr_parts){.get = get_part, .arg = r};
     w->after = query->after;
@@ -472,6 +476,10 @@ enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_row **out,
         DR_TRY(w->decoding != NULL ? go_on_decoding(r, err)
                : w->has_frame      ? take_item(r, err)
                                    : next_frame(r, err));
+        if (w->row.value != NULL && w->any_value != NULL &&
+            !rows_has_value(&w->row, w->any_value, &w->cell)) {
+            continue;
+        }
         if (w->row.value != NULL && r->sieve.rejects != NULL && !w->is_counting) {
             DR_TRY(sift(r, err));
         }

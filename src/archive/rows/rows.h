@@ -156,6 +156,9 @@ struct dr_rows_query {
      * that cannot hold one of them are not read. */
     const char *const *key;
     size_t key_count;
+    /* A text that some column must equal, or some string or whole number in a column's JSON. The
+     * case of ASCII letters does not count. It may be NULL, and must not be empty. */
+    const char *value;
     struct dr_archived_position after; /* goes on after this row */
     dr_wall_ms from, upto;             /* of archived_at, where that is known; 0: no bound */
 };

@@ -332,3 +332,8 @@ void rows_doubts_fini(struct rows_doubts *d);
 /* --- reader.c --- */
 
 void rows_walk_destroy(struct dr_rows *r);
+
+/* ---- any_column.c ---- */
+
+/* Whether the row has the `value` of a struct dr_rows_query. */
+bool rows_has_value(const struct dr_archived_row *row, const char *value, struct dr_str *scratch);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Searches many archives for the rows with a key. Any thread. */
+/* Searches many archives for the rows with a key, a filter or a value. Any thread. */
 #include "engine/archive_view/view.h"
 
 #include <string.h>
@@ -67,8 +67,11 @@ static bool has_columns(const struct dr_sql_shape *shape, const json_t *filter)
 static enum dr_code search_table(struct search *s, struct visit *v,
                                  const struct dr_archived_table *table, struct dr_err *err)
 {
-    const struct dr_rows_query query = {
-        .table = table, .filter = s->filter, .key = s->look->key, .key_count = s->look->key_count};
+    const struct dr_rows_query query = {.table = table,
+                                        .filter = s->filter,
+                                        .key = s->look->key,
+                                        .key_count = s->look->key_count,
+                                        .value = s->look->value};
     const struct dr_archived_row *row = NULL;
     enum dr_code rc = dr_rows_select(v->rows, &query, err);
     if (rc == DR_INPUT) { /* another archive may know the table with other columns */
@@ -204,7 +207,7 @@ static enum dr_code begin_search(const struct dr_archive_view *look, struct sear
                          .found = json_array(),
                          .gaps = json_array(),
                          .limit = dr_archive_view_limit(look)};
-    if (look->key_count == 0 && look->filter == NULL) {
+    if (look->key_count == 0 && look->filter == NULL && look->value == NULL) {
         return dr_fail(err, DR_INPUT, "a search needs a key or a filter");
     }
     return look->filter == NULL

@@ -27,6 +27,7 @@ struct dr_archive_view {
     const char *filter; /* JSON text */
     const char *const *key;
     size_t key_count;
+    const char *value;           /* only for a search: in any column (struct dr_rows_query) */
     const char *after;           /* "next" of an earlier answer */
     dr_wall_ms from, upto;       /* of the deletion */
     uint64_t limit;              /* of rows; 0 or too many: DR_LOOK_ROWS_MAX */
