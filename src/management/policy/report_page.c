@@ -29,7 +29,7 @@ static const char head[] =
     "small,time,span{display:block}span{white-space:pre-wrap}small{color:#555}time,code,.whole{"
     "white-space:nowrap}\n"
     ".number{text-align:right;white-space:nowrap;min-width:0}\n"
-    "</style>\n<h1>Data retention report</h1>\n";
+    "</style>\n<main><h1>Data retention report</h1>\n";
 
 static const char *count_text(const json_t *object, const char *key, char word[WORD_BYTES])
 {
@@ -292,7 +292,7 @@ static const struct section {
 
 static void add_section(struct dr_str *out, const struct section *s, const json_t *rows)
 {
-    dr_str_addf(out, "<section id=%s><h2>%s</h2><p>%s</p>\n", s->key, s->title,
+    dr_str_addf(out, "<section id=%s tabindex=0><h2>%s</h2><p>%s</p>\n", s->key, s->title,
                 json_array_size(rows) == 0 ? "None." : s->note);
     if (json_array_size(rows) > 0) {
         dr_str_add(out, "<table><thead><tr>");
@@ -386,5 +386,5 @@ void dr_policy_report_page(const json_t *report, struct dr_str *out)
         "A removed item stays in drover's archive until that expires. Installation:</small>",
         time_text(report, "made_at", made), DR_POLICY_RUNS_KEPT);
     add_text(out, "small", report, "installation");
-    dr_str_add(out, "</p></html>\n");
+    dr_str_add(out, "</p></main></html>\n");
 }
