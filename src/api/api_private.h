@@ -354,7 +354,7 @@ DR_API_HANDLER(dr_api_op_rollbacks);
 /* --- history.c --- */
 struct dr_api_filter { /* zeroed it is empty */
     struct dr_op_filter filter;
-    json_t *texts; /* that the filter borrows */
+    json_t *texts; /* that the filter borrows, and the audit's "by" */
 };
 /* Reads the filter of operations from the query. An empty value is left out. Release *out in any
  * case. */
@@ -363,3 +363,6 @@ DR_MUST enum dr_code dr_api_filter_read(const struct dr_call *c, struct dr_api_f
 void dr_api_filter_fini(struct dr_api_filter *f);
 #define dr_auto_api_filter dr_api_filter_fini
 enum dr_code dr_api_history(struct dr_call *c, struct dr_err *err);
+
+/* --- audit.c --- */
+enum dr_code dr_api_audit_log(struct dr_call *c, struct dr_err *err);

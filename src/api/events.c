@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/api_private.h"
+#include "api/order_private.h"
 #include "base/backoff.h"
 #include "base/json_build.h"
 #include "base/mem.h"
@@ -24,6 +24,7 @@ struct stream {
     int64_t offset;
     int64_t is_folded;
     struct dr_api_filter asked;
+    struct dr_api_order order;
     struct dr_op_ids found; /* by the filter */
     int64_t passed;         /* matches before those */
     dr_mono_ms next_search;
@@ -253,9 +254,11 @@ static enum dr_code take_if_ended(struct dr_history_walk *w, const struct dr_op 
     return DR_OK;
 }
 
-/* A filter may have to read every operation, so it gets only a small share of the time. */
+/* A filter or an order may have to read every operation, so it gets only a small share of the time.
+ */
 static enum dr_code search(struct stream *s, struct dr_err *err)
 {
+    struct dr_queue *q = s->api->serve->queue;
     const dr_mono_ms begun = dr_mono_now();
     struct dr_history_walk w = {.filter = &s->asked.filter, .each = take_if_ended, .arg = s};
     if (begun < s->next_search) {
@@ -263,25 +266,29 @@ static enum dr_code search(struct stream *s, struct dr_err *err)
     }
     s->found.count = 0;
     s->passed = 0;
-    DR_TRY(dr_each_unsettled_op(s->api->serve->queue, take_if_open, s, err));
-    DR_TRY(dr_history_each(s->api->serve->queue, &w, err));
+    if (s->order.key != SORT_NONE) {
+        DR_TRY(dr_api_order_find(q, &s->asked.filter, &s->order, &s->found, err));
+    } else {
+        DR_TRY(dr_each_unsettled_op(q, take_if_open, s, err));
+        DR_TRY(dr_history_each(q, &w, err));
+    }
     s->next_search = begun + (dr_mono_now() - begun) * SEARCH_REST_RATIO;
     return DR_OK;
 }
 
 static enum dr_code read_list(struct stream *s, json_t **out, struct dr_err *err)
 {
-    const bool is_filtered = dr_history_is_filtered(&s->asked.filter);
+    const bool needs_search = dr_history_is_filtered(&s->asked.filter) || s->order.key != SORT_NONE;
     DR_AUTO(json) json_t *list = json_array();
     DR_AUTO(json) json_t *needing_attention = json_array();
     json_decref(s->old_titles);
     s->old_titles = s->titles;
     s->titles = json_object();
-    DR_TRY(is_filtered ? search(s, err)
-                       : dr_queue_latest(s->api->serve->queue, s->is_folded == 0, s->offset,
-                                         &s->found, err));
+    DR_TRY(needs_search ? search(s, err)
+                        : dr_queue_latest(s->api->serve->queue, s->is_folded == 0, s->offset,
+                                          &s->found, err));
     DR_TRY(add_ops(s, &s->found, &list, err));
-    if (!is_filtered && s->offset == 0 && s->found.count == DR_WATCH_OPS) {
+    if (!needs_search && s->offset == 0 && s->found.count == DR_WATCH_OPS) {
         DR_TRY(add_needing_attention(s, &needing_attention, err));
     }
     *out = json_pack("{s:O, s:O, s:i}", "operations", list, "attention", needing_attention, "limit",
@@ -355,7 +362,9 @@ static enum dr_code read_query(const struct dr_call *c, struct stream *s, struct
     DR_TRY(dr_api_filter_read(c, &s->asked, err));
     DR_TRY(dr_call_query_i64(c, "folded", 0, 1, &s->is_folded, err));
     DR_TRY(dr_call_query_i64(c, "operation", 1, INT64_MAX, &s->op_id, err));
-    return dr_call_query_i64(c, "offset", 0, INT32_MAX, &s->offset, err);
+    DR_TRY(dr_call_query_i64(c, "offset", 0, INT32_MAX, &s->offset, err));
+    s->order = (struct dr_api_order){.leaves_out_parts = s->is_folded != 0, .offset = s->offset};
+    return dr_api_order_read(c, &s->order, err);
 }
 
 static enum dr_code open_stream(struct dr_call *c, struct stream *s, struct dr_err *err)

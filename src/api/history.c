@@ -14,8 +14,8 @@ enum { TEXT_BYTES_MAX = 1023 };
 enum dr_code dr_api_filter_read(const struct dr_call *c, struct dr_api_filter *out,
                                 struct dr_err *err)
 {
-    static const char *const names[] = {"since",  "until",  "store", "table",
-                                        "policy", "status", "search"};
+    static const char *const names[] = {"since",  "until",  "store",  "table",
+                                        "policy", "status", "search", "by"};
     out->texts = json_object();
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         DR_AUTO(free) char *text = dr_strdup(dr_or_empty(dr_call_query(c, names[i])));
@@ -58,11 +58,18 @@ enum dr_code dr_api_history(struct dr_call *c, struct dr_err *err)
     DR_AUTO(api_filter) struct dr_api_filter f = {0};
     DR_AUTO(json) json_t *totals = NULL;
     struct dr_history_figures figures;
+    DR_AUTO(json) json_t *days = NULL;
     dr_wall_ms first_expiry = 0;
+    int64_t is_by_day = 0;
+    DR_TRY(dr_call_query_i64(c, "by_day", 0, 1, &is_by_day, err));
     DR_TRY(dr_api_filter_read(c, &f, err));
     c->error_source = DR_AT_DATA;
     DR_TRY(dr_history_totals(q, &f.filter, 0, &totals, err));
     DR_TRY(add_warnings(q, &f.filter, totals, err));
+    if (is_by_day != 0) {
+        DR_TRY(dr_history_days(q, &f.filter, &days, err));
+        DR_TRY(dr_json_set(totals, "days", json_incref(days), err));
+    }
     DR_TRY(dr_history_figures(q, &figures, err));
     DR_TRY(dr_queue_first_expiry(q, &first_expiry, err));
     DR_TRY(dr_json_set(totals, "archives",

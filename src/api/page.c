@@ -7,14 +7,17 @@
 #include <text/api/page/api.js.h>
 #include <text/api/page/app.js.h>
 #include <text/api/page/archive.js.h>
+#include <text/api/page/audit.js.h>
 #include <text/api/page/catalog.js.h>
 #include <text/api/page/charts.js.h>
 #include <text/api/page/daemons.js.h>
 #include <text/api/page/dom.js.h>
 #include <text/api/page/download.js.h>
 #include <text/api/page/erasures.js.h>
+#include <text/api/page/filters.js.h>
 #include <text/api/page/find.js.h>
 #include <text/api/page/format.js.h>
+#include <text/api/page/found.js.h>
 #include <text/api/page/health.js.h>
 #include <text/api/page/icon.svg.h>
 #include <text/api/page/index.html.h>
@@ -24,6 +27,7 @@
 #include <text/api/page/names.js.h>
 #include <text/api/page/offers.js.h>
 #include <text/api/page/operation.js.h>
+#include <text/api/page/operations.js.h>
 #include <text/api/page/outcome.js.h>
 #include <text/api/page/overview.js.h>
 #include <text/api/page/plan.js.h>
@@ -50,12 +54,15 @@ static const struct {
     {"/page/api.js", SCRIPT, api_js},
     {"/page/app.js", SCRIPT, app_js},
     {"/page/archive.js", SCRIPT, archive_js},
+    {"/page/audit.js", SCRIPT, audit_js},
     {"/page/catalog.js", SCRIPT, catalog_js},
     {"/page/charts.js", SCRIPT, charts_js},
     {"/page/dom.js", SCRIPT, dom_js},
     {"/page/download.js", SCRIPT, download_js},
+    {"/page/filters.js", SCRIPT, filters_js},
     {"/page/find.js", SCRIPT, find_js},
     {"/page/format.js", SCRIPT, format_js},
+    {"/page/found.js", SCRIPT, found_js},
     {"/page/daemons.js", SCRIPT, daemons_js},
     {"/page/health.js", SCRIPT, health_js},
     {"/page/job.js", SCRIPT, job_js},
@@ -64,6 +71,7 @@ static const struct {
     {"/page/names.js", SCRIPT, names_js},
     {"/page/offers.js", SCRIPT, offers_js},
     {"/page/operation.js", SCRIPT, operation_js},
+    {"/page/operations.js", SCRIPT, operations_js},
     {"/page/outcome.js", SCRIPT, outcome_js},
     {"/page/overview.js", SCRIPT, overview_js},
     {"/page/plan.js", SCRIPT, plan_js},

@@ -12,8 +12,12 @@ static const char *const page_query[] = {"before", "limit", NULL};
 static const char *const step_query[] = {"after", "limit", "status", NULL};
 #define FILTER_QUERY "since", "until", "store", "table", "policy", "status", "search"
 static const char *const list_query[] = {"before", "limit", FILTER_QUERY, NULL};
-static const char *const history_query[] = {FILTER_QUERY, NULL};
-static const char *const event_query[] = {"operation", "offset", "folded", FILTER_QUERY, NULL};
+static const char *const history_query[] = {"by_day", FILTER_QUERY, NULL};
+static const char *const audit_query[] = {"before", "limit",  "operation", "by",
+                                          "since",  "until",  "store",     "table",
+                                          "policy", "search", NULL};
+static const char *const event_query[] = {"operation", "offset",     "folded",
+                                          "sort",      FILTER_QUERY, NULL};
 static const char *const all_query[] = {"all", NULL};
 static const char *const keep_query[] = {"keep", NULL};
 static const char *const question_query[] = {"before", NULL};
@@ -41,6 +45,7 @@ static const struct dr_route routes[] = {
     JOB("/operations", "submitOperation", dr_api_submit),
     OURS("GET", "/operations", "listOperations", DR_ROLE_READ, list_query, BODY_NONE, dr_api_list),
     OURS("GET", "/history", "getHistory", DR_ROLE_READ, history_query, BODY_NONE, dr_api_history),
+    OURS("GET", "/audit", "listAudit", DR_ROLE_READ, audit_query, BODY_NONE, dr_api_audit_log),
     OURS("GET", "/operations/{id}", "getOperation", DR_ROLE_READ, no_query, BODY_NONE, dr_api_get),
     OURS("GET", "/operations/{id}/steps", "listSteps", DR_ROLE_READ, step_query, BODY_NONE,
          dr_api_steps),

@@ -1,41 +1,45 @@
 // SPDX-License-Identifier: Apache-2.0
 // The buttons that steer an operation, and their questions.
 import {get, may, post} from './api.js';
-import {VERBATIM, button, dialog, field, h} from './dom.js';
-import {isBlocked} from './format.js';
+import {VERBATIM, button, dialog, emphasis, field, h} from './dom.js';
+import {isBlocked, losesData} from './format.js';
 import {storeAddress} from './names.js';
 import {questionText, scopeFacts, undoNote} from './plan.js';
 
 const steer = (op, action, body) => post(`operations/${op.id}/${action}`, body);
 const storeOf = op => !op.store.endsWith(':') && h('p', 'Server: ', h('code', op.store_name ? `${op.store_name} (${storeAddress(op.store)})` : op.store));
+/** Undoing the creation of a table, or a copy of one, drops it. */
+const undoLosesData = op => !losesData(op);
+const workLosesData = op => (op.wish === 'rollback' ? undoLosesData(op) : losesData(op));
 const reasonInput = () => h('input', {maxlength: 200});
 
 /** Asks the daemon's `question`, which is the one that the terminal asks. */
-export function ask(verb, question, content, submit) {
+export function ask(verb, question, content, submit, options) {
   const answer = question.name !== null && h('input', {...VERBATIM, required: true, autofocus: true});
   const parts = [questionText(question), content, answer && field(['Type ', h('code', question.name), ' to go on'], answer)];
   if (question.needs_acceptance) return dialog(`${verb}?`, parts.slice(0, -1));
   return dialog(`${verb}?`, parts, verb, async () => {
     if (answer && !question.answers.includes(answer.value)) throw new Error('That is not the name. Nothing was done.');
     await submit();
-  });
+  }, options);
 }
 
-/** For what a command does without a question, because a click is easier to make by mistake. */
-export const askForName = (verb, name, text, content, submit) => ask(verb, {text, name, answers: [name]}, content, submit);
+/** For what a command destroys without a question, because a click is easier to make by mistake. */
+export const askForName = (verb, name, text, content, submit) => ask(verb, {text, name, answers: [name]}, content, submit, {destroys: true});
 
 export const getQuestion = (op, before) => get(`operations/${op.id}/question?before=${before}`);
 
 export async function approve(op) {
   const [question, {plan}] = await Promise.all([getQuestion(op, 'start'), get(`operations/${op.id}/plan`)]);
-  ask('Start', question, [plan && undoNote(plan), storeOf(op), scopeFacts(plan)], () => steer(op, 'resume'));
+  ask('Start', question, [plan && undoNote(plan), storeOf(op), scopeFacts(plan)], () => steer(op, 'resume'), {destroys: losesData(op)});
 }
 
 async function rollBack(op) {
   const [question, {plan}] = await Promise.all([getQuestion(op, 'rollback'),
     get(`operations/${op.id}/plan`).catch(() => ({}))]); // must not prevent a rollback
   const reason = reasonInput();
-  ask('Roll back', question, [storeOf(op), scopeFacts(plan), field('Note (optional)', reason)], () => steer(op, 'rollback', {reason: reason.value}));
+  ask('Roll back', question, [storeOf(op), scopeFacts(plan), field('Note (optional)', reason)],
+    () => steer(op, 'rollback', {reason: reason.value}), {destroys: undoLosesData(op)});
 }
 
 function stop(op) {
@@ -80,23 +84,29 @@ async function tune(op) {
 
 const pauseButton = (op, attributes) => button('Pause', () => steer(op, 'pause'), attributes);
 
-export const retryButton = (op, onDone, attributes) => may('operate') && button('Try again', () => steer(op, 'retry').then(onDone), attributes);
+/** A button that sets the operation to work. `isMain` fills it. */
+function workButton(op, label, action, isMain) {
+  const destroys = workLosesData(op);
+  return button(label, action, {class: isMain ? emphasis(destroys) : destroys && 'danger'});
+}
 
-export function mainButton(op, attributes) {
+export const retryButton = (op, onDone, isMain) => may('operate') && workButton(op, 'Try again', () => steer(op, 'retry').then(onDone), isMain);
+
+export function mainButton(op, isMain) {
   if (!may('operate') || (op.ended_at && op.status !== 'stopped')) return null;
-  if (!op.approved) return (!op.irreversible || may('admin')) && button('Approve', () => approve(op), attributes);
-  if (op.wish === 'pause' || op.wish === 'stop') return button('Resume', () => steer(op, 'resume'), attributes);
-  return isBlocked(op) ? retryButton(op, undefined, attributes) : pauseButton(op, attributes);
+  if (!op.approved) return (!op.irreversible || may('admin')) && workButton(op, 'Approve', () => approve(op), isMain);
+  if (op.wish === 'pause' || op.wish === 'stop') return workButton(op, 'Resume', () => steer(op, 'resume'), isMain);
+  return isBlocked(op) ? retryButton(op, undefined, isMain) : pauseButton(op, {class: isMain && 'primary'});
 }
 
 export function allButtons(op) {
-  const asking = (label, action) => button(label, () => action(op), {'data-key': label});
+  const asking = (label, action, destroys) => button(label, () => action(op), {'data-key': label, class: destroys && 'danger'});
   return may('operate') && [
-    mainButton(op, {class: 'primary'}),
+    mainButton(op, true),
     isBlocked(op) && pauseButton(op, {'data-key': 'Pause'}),
     !op.ended_at && asking('Tune', tune),
     !op.ended_at && op.wish !== 'rollback' && asking('Stop', stop),
-    op.can_roll_back && !op.parent && op.wish !== 'rollback' && asking('Roll back', rollBack),
-    op.can_roll_back_again && asking('Roll back again', rollBack),
+    op.can_roll_back && !op.parent && op.wish !== 'rollback' && asking('Roll back', rollBack, undoLosesData(op)),
+    op.can_roll_back_again && asking('Roll back again', rollBack, undoLosesData(op)),
   ];
 }

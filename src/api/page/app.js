@@ -2,6 +2,7 @@
 // Signs in and shows the view that the address names: #/VIEW/NAME/TAB?QUERY.
 import {get, session, showConnection, signIn, signOut} from './api.js';
 import {archiveView} from './archive.js';
+import {auditView} from './audit.js';
 import {collectionsView, tablesView} from './catalog.js';
 import {daemonsView} from './daemons.js';
 import {button, errorNote, field, form, h, render} from './dom.js';
@@ -23,13 +24,14 @@ const VIEWS = new Map([
   ['policies', place => (place.name ? policyView : policiesView)(place)],
   ['erasures', erasuresView],
   ['operations', place => (place.name ? (place.tab === 'archive' ? archiveView : operationView) : listView)(place)],
+  ['audit', auditView],
   ['tables', tablesView],
   ['collections', collectionsView],
   ['daemons', daemonsView],
   ['health', healthView],
   ['new', jobView],
 ]);
-const MENU = ['overview', 'operations', 'archives', 'policies', 'erasures', 'health', 'daemons', 'tables', 'collections'];
+const MENU = ['overview', 'operations', 'archives', 'policies', 'erasures', 'audit', 'health', 'daemons', 'tables', 'collections'];
 const unused = new Set(['tables', 'collections']);
 
 const main = document.querySelector('main');

@@ -4,16 +4,16 @@
 import {get, may, postText, session} from './api.js';
 import {VERBATIM, button, card, field, form, h, render} from './dom.js';
 import {askForDownload} from './download.js';
-import {badge, count, counted, when, who} from './format.js';
+import {count, counted} from './format.js';
+import {followed, foundView} from './found.js';
 import {jobForm} from './job.js';
 import {readCondition} from './match.js';
-import {erasureNotes, nameOf, operationLink} from './names.js';
+import {erasureNotes, nameOf} from './names.js';
 import {operationHeading} from './operation.js';
 import {isRestore} from './outcome.js';
 import {gapNotes, rowGrid} from './rows.js';
 
 const PAGE_ROWS = 25;
-let handedOver; // the row that a search of all archives leads to
 
 /** `condition` is COLUMN=VALUE words, or a JSON filter. That is sent as typed, since JavaScript would round large numbers. */
 function selectionOf(table, keys, condition) {
@@ -43,40 +43,15 @@ function restoreCard(id, selection) {
   });
 }
 
-const RETURNS = {back: ['done', 'Put back'], failed: ['failed', 'Not put back'], copied: ['plain', 'Copied elsewhere'], unknown: ['unknown', 'Perhaps put back']};
-
-function returnOf({returned}) {
-  if (!returned) return badge('plain', 'Not put back');
-  const {state, by, operation, reason} = returned;
-  return [badge(...RETURNS[state]), h('small', `${by} `, operationLink(operation), reason && `: ${reason}`)];
-}
-
-export function foundView({found, more, searched, gaps}) {
-  const link = row => h('a', {href: `#/operations/${row.operation}/archive?${new URLSearchParams({table: row.table})}`,
-    onclick() {
-      handedOver = row;
-      if (this.hash === location.hash) dispatchEvent(new Event('hashchange'));
-    }}, h('bdi', `${row.table} ${row.key ?? ''}`));
-  const lead = row => [[link(row), h('small', `${row.action} `, when(row.deleted_at ?? row.ended_at)),
-    h('small', operationLink(row.operation), row.started_by && [' by ', h('bdi', who(row.started_by))]), returnOf(row)]];
-  // A table's columns may differ from one operation to the next.
-  const groups = Map.groupBy(found, row => JSON.stringify([row.table, row.columns]));
-  const grid = rows => rowGrid({table: rows[0].table, key: [], columns: rows[0].columns},
-    rows, ['Archived row'], lead);
-  return [gapNotes(gaps), [...groups.values()].map(grid),
-    h(found.length > 0 ? 'p.muted' : 'p.empty', {role: 'status'},
-      `${more ? 'The first ' : ''}${count(found.length)} found. Archives searched: ${count(searched)}.${found.length > 0 ? ' To restore a row, open it.' : ''}`)];
-}
-
 function rowsPanel(id, table, knownGaps) {
-  const start = handedOver?.operation === id ? handedOver.key : null;
+  const start = followed.row?.operation === id ? followed.row.key : null;
   const key = h('input', {...VERBATIM, type: 'search', name: 'key', value: start, disabled: table.key.length === 0});
   const filter = h('input', {...VERBATIM, type: 'search', name: 'filter'});
   const [result, restore] = [h('div'), h('div', {tabindex: -1})];
   const ticked = new Set();
   const typed = () => selectionOf(table.table, key.value === '' ? [] : [key.value], filter.value.trim());
   let latest = 0;
-  handedOver = undefined;
+  followed.row = undefined;
 
   /** Shows what `load` gives, unless a later request has been made meanwhile. */
   async function show(load) {
@@ -130,6 +105,10 @@ function rowsPanel(id, table, knownGaps) {
         turnButton('Next', [...trail, {after: next, first: first + rows.length}], !next))];
   }
 
+  async function findAll(searched) {
+    return foundView(await postText('archives/find', searched.text({cells: true})), () => show(() => findAll(searched)));
+  }
+
   function search({submitter}) {
     ticked.clear();
     result.replaceChildren(); // rows of an earlier search must not stand under a failed one
@@ -137,7 +116,7 @@ function rowsPanel(id, table, knownGaps) {
       const searched = typed();
       if (submitter?.name !== 'all') return loadPage(searched, [{first: 1}]);
       if (!searched.isNarrowed) throw new Error('Give a key or a filter to search all archives.');
-      return foundView(await postText('archives/find', searched.text({cells: true})));
+      return findAll(searched);
     });
   }
 

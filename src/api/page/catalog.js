@@ -16,7 +16,7 @@ const entry = (name, state, details, nodes) => h('section.card',
 async function tableEntry({name}) {
   const info = await read('tables', name);
   const nodes = info.nodes.map(node => ({
-    name: [node.name, node.leaving && ' (leaving)', node.coming && ' (joining)', node.front && ' (front)',
+    name: [node.name, node.leaving && ' (leaving)', node.coming && ' (joining)', node.front && ' (router)',
       node.down && [' ', badge('dead', 'Down')]],
     url: node.url,
     shards: info.shards.filter(shard => shard.holders.includes(node.name)).map(({shard}) => badge('', shard)),

@@ -47,6 +47,48 @@ export function dayChart(days, key, tone) {
     h('div.axis', h('span', dayName(days[0].day)), h('span', `today: ${count(values.at(-1))}`)));
 }
 
+const DAY_MS = 864e5;
+const DAYS_DEFAULT = 30;
+const DAYS_MAX = 366;
+// From the bottom of a bar to its top.
+const SHARES = [
+  {name: 'Deleted', tone: 'good', of: ({deleted}) => deleted.items - deleted.put_back},
+  {name: 'Changed', tone: 'busy', of: ({deleted, ...others}) => sum(Object.values(others).map(each => each.items - each.put_back))},
+  {name: 'Put back', tone: 'undo', of: actions => sum(Object.values(actions).map(each => each.put_back))},
+];
+
+/** Each date of the period, and of the days before it on which one of its operations started. */
+function datesOf({from, upto, days}) {
+  const dayOf = time => Math.floor(new Date(time) / DAY_MS);
+  const last = dayOf(Math.min(Date.now(), upto ? new Date(upto) - 1 : Infinity));
+  const begun = Math.min(last, from ? dayOf(from) : last - DAYS_DEFAULT + 1, ...days.slice(0, 1).map(({day}) => dayOf(day)));
+  const first = Math.max(begun, last - DAYS_MAX + 1);
+  return Array.from({length: last - first + 1}, (_, i) => new Date((first + i) * DAY_MS).toISOString().slice(0, 10));
+}
+
+/** What went each day, from GET /history?by_day=1. A click on a day lists its operations, with the rest of `filter`. */
+export function historyChart(history, filter = {}) {
+  const byDate = new Map(history.days.map(({day, actions}) => [day, SHARES.map(share => share.of(actions))]));
+  const dates = datesOf(history);
+  const valuesOf = date => byDate.get(date) ?? SHARES.map(() => 0);
+  const words = values => SHARES.map(({name}, i) => values[i] > 0 && `${count(values[i])} ${name.toLowerCase()}`).filter(Boolean).join(', ');
+  const totals = SHARES.map((_, i) => sum(dates.map(date => valuesOf(date)[i])));
+  const top = roundUp(Math.max(2, ...dates.map(date => sum(valuesOf(date)))));
+  function bar(date, x) {
+    const values = valuesOf(date);
+    const height = Math.max(4, 100 * sum(values) / top); // a day with few items must differ from one with none
+    const y = shares => 100 - height * sum(values.slice(0, shares)) / sum(values);
+    const onclick = () => (location.hash = `/operations?${new URLSearchParams({...filter, since: date, until: date})}`);
+    return sum(values) > 0 && h('g', {'data-day': date, onclick}, h('title', `${dayName(date)}: ${words(values)}`),
+      SHARES.map(({tone}, i) => values[i] > 0 && h(`path.filled.${tone}`, {d: `M${x + 0.12} ${y(i)}h.76V${y(i + 1)}h-.76z`})));
+  }
+  return h('div.chart.days',
+    h('div.scale', [top, 0].map(value => h('span', rough(value)))),
+    drawing({viewBox: `0 0 ${dates.length} 100`, 'aria-label': `Items each day. In all: ${words(totals) || 'none'}`},
+      [h('path.grid', {d: [0, 100].map(y => `M0 ${y}H${dates.length}`).join('')}), dates.map(bar)]),
+    h('div.axis', h('span', dayName(dates[0])), legend(SHARES), h('span', `${dayName(dates.at(-1))} (UTC)`)));
+}
+
 // From the bottom of a cell to its top; `at` is the place in a cell of GET /operations/{id}/map.
 const DONE = {name: 'Done', tone: 'good', at: 3};
 const UNDONE = {name: 'Undone', tone: 'undo', at: 4};

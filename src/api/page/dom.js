@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Builds and updates elements. Strings only ever become text nodes or attribute values.
 
-const SVG_TAGS = new Set(['svg', 'path', 'title']);
+const SVG_TAGS = new Set(['svg', 'g', 'path', 'title']);
 const present = children => children.flat(Infinity).filter(child => child || child === 0);
 
 /** h('a.button', {href}, 'text'). The attributes are optional; false and null are left out. */
@@ -58,7 +58,7 @@ export const folded = (list, shown, view) =>
   [view(list.slice(0, shown)), list.length > shown && h('details', h('summary', `${list.length - shown} more`), view(list.slice(shown)))];
 
 export const table = (heads, rows) => h('table.stacked',
-  h('thead', h('tr', heads.map(head => h('th', head)))),
+  h('thead', h('tr', heads.map(head => h(head ? 'th' : 'td', head)))),
   h('tbody', rows.map(row => h('tr', row.map((cell, i) => h('td', {'data-label': heads[i]}, cell))))));
 
 /** A failure of the action is shown in a dialog. */
@@ -92,9 +92,13 @@ export function form(content, buttons, submit) {
   return element;
 }
 
-export function dialog(title, content, verb, submit) {
+/** The class of a button that deletes or overwrites data, or else of the view's main button. */
+export const emphasis = destroys => (destroys ? 'primary danger' : 'primary');
+
+/** `destroys` says that `submit` deletes or overwrites data. */
+export function dialog(title, content, verb, submit, {destroys} = {}) {
   const close = () => element.close();
-  const buttons = [button(verb ? 'Cancel' : 'Close', close), verb && h('button.primary', verb)];
+  const buttons = [button(verb ? 'Cancel' : 'Close', close), verb && h('button', {class: emphasis(destroys)}, verb)];
   const element = h('dialog', {'aria-label': title, onclose: () => element.remove()},
     h('h2', title), form(content, buttons, () => submit().then(close)));
   document.body.append(element);

@@ -21,12 +21,12 @@ export const needsPerson = ({state, status, overdue, tasks, waiting_tasks: waiti
 async function showTask({operation, place, task, error}) {
   const identifiers = await post(`erasures/${operation}/tasks`, {}).then(({tasks}) => facts(
     Object.entries(tasks.find(each => each.place === place)?.identifiers ?? {}).map(([name, values]) => [name, values.join(', ')])), errorNote);
-  dialog(place, [h('p', task ?? error ?? 'Its party will be called.'), identifiers], may('operate') && 'Confirm as erased',
+  dialog(place, [h('p', task ?? error ?? 'drover will ask the service to erase the person.'), identifiers], may('operate') && 'Confirm as erased',
     () => post(`erasures/${operation}/confirm`, {place}));
 }
 
 const showWaitingTask = ({place, task, waits_because: reason}) =>
-  dialog(place, [h('p.warn', `Not yet: ${reason}`), h('p', task ?? 'Its party will be called.')]);
+  dialog(place, [h('p.warn', `Not yet: ${reason}`), h('p', task ?? 'drover will ask the service to erase the person.')]);
 
 function settle({operation, caveat}) {
   const note = h('input', {required: true, autofocus: true, maxlength: 200});

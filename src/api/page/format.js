@@ -9,14 +9,22 @@ export const counted = (n, noun) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
 export const rough = new Intl.NumberFormat('en', {notation: 'compact', maximumSignificantDigits: 3}).format;
 export const who = name => name?.replace(/^api:/, '');
 export const capital = text => text.charAt(0).toUpperCase() + text.slice(1);
-export const title = key => capital(key.replace(/[_-]/g, ' ')).replace(/\b(url|sql|ttl|rf)\b/gi, word => word.toUpperCase());
+// Names in the API that users do not know.
+const PLAIN_WORDS = new Map(Object.entries({misfit: 'rejected', misfits: 'rejected', wish: 'request', fate: 'outcome', late: 'stayed',
+  lanes: 'concurrency', front: 'router', place: 'entry', places: 'entries', rehearsal: 'trial', walk: 'scan'}));
+export const title = key => capital(key.split(/[_ -]/).map(word => PLAIN_WORDS.get(word) ?? word).join(' '))
+  .replace(/\b(url|sql|ttl|rf)\b/gi, word => word.toUpperCase());
 export const wordsOf = ({kind}) =>
   session.kinds.find(({name}) => name === kind)?.words ?? {does: 'changes', done: 'done', items: 'items'};
+/** Whether the work of an operation or policy deletes or overwrites data. A kind that is not known does. */
+export const losesData = ({kind}) => kind?.endsWith('.drop') || !['restores', 'copies', 'promotes'].includes(wordsOf({kind}).does);
 const itemsWord = (n, op) => (n === 1 ? wordsOf(op).items.replace(/s$/, '') : wordsOf(op).items);
 export const countedItems = (n, op) => `${count(n)} ${itemsWord(n, op)}`;
 
 const CLOCK = {day: 'numeric', month: 'short', year: 'numeric', hour: '2-digit', minute: '2-digit'};
 const localClock = new Intl.DateTimeFormat('en-GB', {...CLOCK, timeZoneName: 'short'});
+const exactClock = new Intl.DateTimeFormat('en-GB', {...CLOCK, second: '2-digit', timeZoneName: 'short'});
+export const whenExactly = time => exactClock.format(new Date(time));
 
 /** A time with its zone: a policy's `zone` if the browser knows that one, or else the browser's. */
 export function when(time, zone) {

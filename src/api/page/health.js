@@ -4,7 +4,7 @@ import {askForName, retryButton} from './actions.js';
 import {get, may, poll, post} from './api.js';
 import {button, card, dialog, facts, field, folded, h, table} from './dom.js';
 import {badge, count, duration, title, when} from './format.js';
-import {operationLink, policyLink, storeName} from './names.js';
+import {kindName, operationLink, policyLink, storeName} from './names.js';
 
 const REFRESH_MS = 30000; // each check asks all nodes
 const DETAILS_SHOWN = 5;
@@ -16,6 +16,7 @@ const RETRIED = ['failed_operations', 'rollback_failures', 'quarantine'];
 function show(value, key = '') {
   if (value == null) return '';
   if (key === 'operation' && Number.isInteger(value)) return operationLink(value);
+  if (key === 'kind') return kindName({kind: value});
   if (key === 'policy') return policyLink(value);
   if (key.endsWith('_ms')) return duration(value / 1000);
   if (Array.isArray(value)) return value.length > 0 ? value.map(item => h('div', show(item))) : 'none';
@@ -27,7 +28,7 @@ function show(value, key = '') {
 function detailTable({type, details}, refresh) {
   const keys = [...new Set([...LEADING_KEYS, ...details.flatMap(Object.keys)])]
     .filter(key => key !== 'group' && details.some(detail => (detail[key] ?? '') !== ''));
-  const action = ({operation: id}) => RETRIED.includes(type) && id && retryButton({id}, refresh);
+  const action = ({operation: id, kind}) => RETRIED.includes(type) && id && retryButton({id, kind}, refresh);
   return folded(details, DETAILS_SHOWN, some => table([...keys.map(key => title(key.replace(/_(ms|at)$/, ''))), ''],
     some.map(detail => [...keys.map(key => show(detail[key], key)), action(detail)])));
 }
@@ -47,7 +48,7 @@ function recover(report, refresh) {
   dialog('Recover?', [h('p', text), choice], 'Recover', async () => {
     dialog('Result of the recovery', show(await post(`health/recover${keep.value && `?keep=${encodeURIComponent(keep.value)}`}`)));
     refresh();
-  });
+  }, {destroys: true});
 }
 
 async function cleanUp(refresh) {
@@ -68,7 +69,7 @@ function testAlerts() {
 }
 
 export function healthLink(signal) {
-  const link = h('a', {href: '#/health'});
+  const link = h('a', {href: '#/health'}, badge('plain', 'Health'));
   poll(link, 2 * REFRESH_MS, signal,
     () => get('health').then(report => badge(report.overall_status), () => badge('unknown', 'Health unknown')));
   return link;
@@ -84,9 +85,9 @@ export function healthView({signal}) {
         h('div', h('h1', 'Health ', badge(report.overall_status)), h('small', `Checked ${when(report.timestamp)}`)),
         h('div.buttons',
           button('Check now', refresh),
-          may('operate') && button('Recover', () => recover(report, refresh)),
+          may('operate') && button('Recover', () => recover(report, refresh), {class: 'danger'}),
           may('operate') && button('Test alerts', testAlerts),
-          may('admin') && button('Clean up', () => cleanUp(refresh)))),
+          may('admin') && button('Clean up', () => cleanUp(refresh), {class: 'danger'}))),
       report.issues.map(finding => findingCard(finding, 'issue', refresh)),
       report.warnings.map(finding => findingCard(finding, 'warning', refresh)),
       h('details.card', h('summary', `All ${checks.length} checks`),

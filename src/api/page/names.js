@@ -39,10 +39,14 @@ export const isErasure = ({kind}) => kind === 'subject.erase';
 /** `notes` is from erasureNotes. */
 export const nameOf = (op, notes) => (isErasure(op) && notes(op.id, op.status)) || op.target;
 
+/** A text of the daemon, which may name a kind that has no command of its own. */
+export const withPlainKind = text => text.replace('sql.purge-family', 'sql.purge with children');
+export const kindName = ({kind}) => kind && withPlainKind(kind);
+
 /** The line under an operation's name. */
 export const contextOf = (op, name) => h('small', joined([
   `#${op.id}`,
-  op.kind,
+  kindName(op),
   name !== op.target && op.target,
   storeName(op.store),
   op.policy && ['policy ', policyLink(op.policy)],

@@ -5,7 +5,7 @@ import {get, poll, request, watch} from './api.js';
 import {lineChart} from './charts.js';
 import {button, card, dialog, facts, figure, h, render, saveBlob, table} from './dom.js';
 import {amount, badge, count, countedItems, duration, percent, progressBar, progressTone, rough, stateOf, stayed, waitingReason, when, who, wordsOf} from './format.js';
-import {contextOf, erasureNotes, nameOf, operationLink, storeName} from './names.js';
+import {contextOf, erasureNotes, kindName, nameOf, operationLink, storeName, withPlainKind} from './names.js';
 import {notRestored, notRestoredCard, rollbackCounts, selectionCard} from './outcome.js';
 import {planView} from './plan.js';
 import {quarantinePanel, stepPanels} from './steps.js';
@@ -23,7 +23,7 @@ function timeFigure({started_at: started, ended_at: ended, progress: {eta_s: eta
 // Only on request: finding the next steps may read most of a large plan.
 async function explain(op) {
   const {explanation} = await get(`operations/${op.id}/explain`);
-  dialog('What it is doing', explanation.map(line => h('p', line)));
+  dialog('What it is doing', explanation.map(line => h('p', withPlainKind(line))));
 }
 
 export function operationHeading(op, name, current, buttons) {
@@ -32,7 +32,8 @@ export function operationHeading(op, name, current, buttons) {
     h('div.heading',
       h('div', h('h1', h('bdi', name), ' ', badge(stateOf(op))), contextOf(op, name)),
       buttons && h('div.buttons', buttons)),
-    h('nav.parts', {'aria-label': 'Parts of the operation'}, tab('Overview', ''), tab('Archive', '/archive')),
+    h('nav.parts', {'aria-label': 'Parts of the operation'}, tab('Overview', ''), tab('Archive', '/archive'),
+      h('a', {href: `#/audit?operation=${op.id}`}, 'Audit log')),
   ];
 }
 
@@ -93,7 +94,7 @@ async function certificateButton({id, status}) {
 }
 
 const childRow = op => [
-  h('div.name', operationLink(op.id, op.target), h('small', `#${op.id} · ${op.kind}${op.part ? ` · ${op.part}` : ''}`)),
+  h('div.name', operationLink(op.id, op.target), h('small', `#${op.id} · ${kindName(op)}${op.part ? ` · ${op.part}` : ''}`)),
   storeName(op.store),
   h('div', badge(stateOf(op)), op.waiting && h('small', op.waiting)),
   `${countedItems(op.items.done, op)} ${wordsOf(op).done}`,

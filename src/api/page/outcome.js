@@ -29,7 +29,7 @@ export const selectionCard = ({selection, kind, note}) =>
 
 export const troubleFigures = ({conflicts, misfits, damaged}) => [
   figure('Conflicts', count(conflicts), 'changed, taken or held'),
-  figure('Misfits', count(misfits), 'the store does not take them'),
+  figure('Rejected', count(misfits), 'the store does not take them'),
   figure('Damaged', count(damaged), 'unreadable in the archive'),
 ];
 
@@ -38,7 +38,7 @@ const itemsOf = lines => lines.reduce((sum, line) => sum + (line.items ?? 1), 0)
 function reasonRow(lines) {
   const [{table: name, fate = 'conflict', reason}] = lines;
   const keys = lines.map(line => line.key).filter(Boolean);
-  return [name, badge(fate, fate === 'damaged' ? `${count(itemsOf(lines))} damaged` : counted(itemsOf(lines), fate)), reason,
+  return [name, badge(fate, fate === 'conflict' ? counted(itemsOf(lines), fate) : `${count(itemsOf(lines))} ${title(fate).toLowerCase()}`), reason,
     keys.length > 0 && h('div', folded(keys, KEYS_SHOWN, some => h('div.chips', some.map(valueText))))];
 }
 

@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 // The first view: what needs a person, what is running, what has gone, and what runs next.
 import {get, may, poll, session, watch} from './api.js';
+import {historyChart} from './charts.js';
 import {card, figure, folded, h, render, table} from './dom.js';
 import {needsPerson as isErasureWaiting} from './erasures.js';
 import {findBox} from './find.js';
 import {badge, count, counted, title, when} from './format.js';
-import {operationRow, placed, totalsTable} from './list.js';
+import {LAST_MONTH, totalsTable} from './list.js';
 import {joined, policyLink, storeName} from './names.js';
+import {operationsTable, placed} from './operations.js';
 import {concernOf} from './policy.js';
 
 const REFRESH_MS = 10000;
 const HEALTH_MS = 60000; // each check asks all nodes
-const PERIOD = {since: '30d'};
-const SHOWN = 5;
+const SHOWN = 8;
 const TABLES_SHOWN = 10;
 
 function size(bytes) {
@@ -46,8 +47,10 @@ function concerns({policies, erasures, health}, shownIds) {
   ].flat().filter(Boolean);
 }
 
-const section = (key, heading, rows, empty) => h('section', {'data-key': key}, h('h2', heading),
-  rows.length > 0 ? folded(rows, SHOWN, some => h('ul.card', some)) : h('p.card.muted', empty));
+const section = (key, heading, operations, others, empty) => h('section.card', {'data-key': key}, h('h2', heading),
+  operations.length > 0 && folded(operations, SHOWN, some => operationsTable([['rows', some]])),
+  others.length > 0 && folded(others, SHOWN, some => h('ul.concerns', some)),
+  operations.length + others.length === 0 && h('p.muted', empty));
 
 function nextRuns(policies) {
   if (policies.length === 0) return h('p.muted', 'Nothing is scheduled. A ', viewLink('policies', 'policy'), ' runs a job every night.');
@@ -67,25 +70,26 @@ function otherChanges({deleted, ...others}) {
 function gone(history) {
   if (history?.failure) return h('p.note.bad', history.failure);
   if (!history?.tables.length) return h('p.muted', history ? 'Nothing was deleted or changed.' : 'Counting…');
-  return folded(history.tables, TABLES_SHOWN, some => totalsTable(some, PERIOD));
+  return folded(history.tables, TABLES_SHOWN, some => totalsTable(some, LAST_MONTH));
 }
 
 function content(known) {
   const {events, policies, erasures, health, history} = known;
   const places = events ? placed(events) : new Map();
   const [waiting, open] = ['attention', 'open'].map(place => places.get(place) ?? []);
-  const needs = [...waiting.map(operationRow), ...concerns(known, new Set(waiting.flatMap(op => [op.id, ...op.children])))];
+  const others = concerns(known, new Set(waiting.flatMap(op => [op.id, ...op.children])));
   const isComplete = events && policies && erasures && health;
   const next = (policies?.policies ?? []).filter(policy => policy.next_run_at).sort((a, b) => a.next_run_at.localeCompare(b.next_run_at));
   const {archives, actions} = history ?? {};
   return [[
-    h('section.card', h('div.figures.alone',
-      figure('Need a person', isComplete && count(needs.length), health?.overall_status && viewLink('health', badge(health.overall_status))),
+    h('section.card.charted', h('div.figures.alone',
+      figure('Need a person', isComplete && count(waiting.length + others.length), health?.overall_status && viewLink('health', badge(health.overall_status))),
       figure('Running or waiting', events && count(open.length)),
       figure('Deleted in 30 days', actions && count(actions.deleted.items), actions && otherChanges(actions)),
-      figure('Archives', archives && size(archives.bytes), archives && `of ${counted(archives.count, 'operation')}`))),
-    section('attention', 'Needs a person', needs, isComplete ? 'Nothing needs a person.' : 'Looking…'),
-    section('open', 'Running', open.map(operationRow), events ? 'Nothing is running.' : 'Looking…'),
+      figure('Archives', archives && size(archives.bytes), archives && `of ${counted(archives.count, 'operation')}`)),
+    history?.days && historyChart(history)),
+    section('attention', 'Needs a person', waiting, others, isComplete ? 'Nothing needs a person.' : 'Looking…'),
+    section('open', 'Running', open, [], events ? 'Nothing is running.' : 'Looking…'),
   ], [
     h('section.card', {'data-key': 'gone'}, h('h2', 'The last 30 days'), gone(history)),
     h('section.card', {'data-key': 'next'}, h('h2', 'Next runs'), policies?.policies && nextRuns(next)),
@@ -103,7 +107,7 @@ export function overviewView({signal}) {
     async () => learn(name, await get(path).catch(error => ({failure: error.message}))));
   learn('events', undefined);
   watch({folded: 1}, signal, state => learn('events', state));
-  ask('history', `history?${new URLSearchParams(PERIOD)}`, REFRESH_MS);
+  ask('history', `history?${new URLSearchParams({...LAST_MONTH, by_day: 1})}`, REFRESH_MS);
   ask('policies', 'policies', REFRESH_MS);
   ask('erasures', 'erasures', REFRESH_MS);
   ask('health', 'health', HEALTH_MS);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows the summary of a plan.
 import {facts, figure, h, table} from './dom.js';
-import {capital, count} from './format.js';
+import {capital, count, title} from './format.js';
+import {withPlainKind} from './names.js';
 import {isRestore, notRestoredTable, troubleFigures} from './outcome.js';
 
 const EXAMPLES_SHOWN = 3;
@@ -19,7 +20,7 @@ function warningFact({code, collection, message, risk, hint}) {
 }
 
 export const scopeFacts = plan => facts([
-  ...(plan?.scope ?? []).filter(line => line.label !== 'warning').map(({label, text}) => [capital(label), text && h('span.written', text)]),
+  ...(plan?.scope ?? []).filter(line => line.label !== 'warning').map(({label, text}) => [label === 'hold' ? 'Grace period' : title(label), text && h('span.written', withPlainKind(text))]),
   ...warningsOf(plan).map(warningFact),
 ]);
 

@@ -60,7 +60,7 @@ const holdRow = hold => [
   h('div', h('span.written', hold.selection_text), h('small', storeName(hold.store))),
   hold.reason,
   h('div', when(hold.added_at), h('small', `by ${who(hold.added_by)}`)),
-  session.holds && button('Release', () => release(hold), {'data-key': `release ${hold.name}`}),
+  session.holds && button('Release', () => release(hold), {'data-key': `release ${hold.name}`, class: 'danger'}),
 ];
 
 function holdsCard(holds) {

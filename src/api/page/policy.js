@@ -3,9 +3,9 @@
 import {ask} from './actions.js';
 import {get, may, poll, post} from './api.js';
 import {dayChart} from './charts.js';
-import {button, card, dialog, errorNote, facts, field, h, render, table} from './dom.js';
+import {button, card, dialog, emphasis, errorNote, facts, field, h, render, table} from './dom.js';
 import {badge, capital, count, countedItems, duration, title, when, who, wordsOf} from './format.js';
-import {operationLink, policyLink, storeName} from './names.js';
+import {kindName, operationLink, policyLink, storeName} from './names.js';
 import {selectionFacts} from './outcome.js';
 
 export const REFRESH_MS = 5000;
@@ -60,13 +60,13 @@ function changes(policy) {
 
 export function approvalCard(policy, refresh) {
   const answer = verb => steer(policy, verb, {approval: policy.approval.id}).then(refresh);
-  const approve = () => ask('Approve', policy.approval.question, changes(policy), () => answer('approve'));
+  const approve = () => ask('Approve', policy.approval.question, changes(policy), () => answer('approve'), {destroys: true});
   return h('section.card.approval', {'data-key': policy.approval.id},
     h('div.heading',
       h('div', h('h2', policyLink(policy.name), ' waits for approval'), h('small', `since ${when(policy.approval.since, policy.timezone)}`)),
       h('div.buttons',
         may('operate') && button('Reject', () => answer('reject')),
-        may('admin') ? button('Approve', approve, {class: 'primary'}) : h('small', 'An admin can approve.'))),
+        may('admin') ? button('Approve', approve, {class: emphasis(true)}) : h('small', 'An admin can approve.'))),
     changes(policy));
 }
 
@@ -85,12 +85,13 @@ export function nightCharts(policy, signal) {
 
 function buttons(policy, refresh) {
   const isHalted = policy.state === 'paused' || policy.state === 'suspended' || policy.cause !== null;
+  const destroys = verb => verb !== 'pause';
   function ask(verb, label, text) {
     const reason = h('input', {maxlength: 200});
     dialog(`${label}?`, [h('p', text), verb !== 'run' && field('Note (optional)', reason)], label,
-      () => steer(policy, verb, {reason: reason.value}).then(refresh));
+      () => steer(policy, verb, {reason: reason.value}).then(refresh), {destroys: destroys(verb)});
   }
-  const asking = (verb, label, text) => button(label, () => ask(verb, label, text), {'data-key': verb});
+  const asking = (verb, label, text) => button(label, () => ask(verb, label, text), {'data-key': verb, class: destroys(verb) && 'danger'});
   return may('operate') && h('div.buttons',
     policy.state === 'active' && asking('run', 'Run now', `This ${wordsOf(policy).does} what is due in ${policy.target}.`),
     isHalted
@@ -139,7 +140,7 @@ export function policyView({name, query, signal}) {
     if (!policy) return h('div.heading', h('div', h('h1', h('bdi', name)), h('small', 'This policy is not in the file.')));
     const [tone, concern] = (!policy.approval && concernOf(policy)) || [];
     return [
-      h('div.heading', h('div', h('h1', h('bdi', name), ' ', stateBadge(policy)), h('small', policy.kind)), buttons(policy, refresh)),
+      h('div.heading', h('div', h('h1', h('bdi', name), ' ', stateBadge(policy)), h('small', kindName(policy))), buttons(policy, refresh)),
       policy.approval && approvalCard(policy, refresh),
       h('section.card', concern && h(`p.note.${tone}`, concern), summary(policy)),
     ];

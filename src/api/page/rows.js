@@ -15,8 +15,8 @@ function showRow({table, columns}, row) {
   ]);
 }
 
-/** `lead` gives a row's further cells, which stand under `leadHeads` before its values. */
-export function rowGrid(table, rows, leadHeads = [], lead = () => []) {
+/** `lead` gives a row's further cells, which stand under `leadHeads` before its values. `label` must be unique in the view. */
+export function rowGrid(table, rows, leadHeads = [], lead = () => [], label = `Rows of ${table.table}`) {
   const head = ({name, type, logical}) =>
     h('th', {scope: 'col'}, h('bdi', name), h('small', type || (logical !== 'other' && logical), table.key.includes(name) && ' · key'));
   const line = (row, i) => h('tr',
@@ -25,7 +25,7 @@ export function rowGrid(table, rows, leadHeads = [], lead = () => []) {
       row.part && [' ', h('small', row.part)],
       row.uncertain && [' ', h('span.badge.warn', 'May be unchanged')]),
     row.cells.map(text => h('td', cell(text))));
-  return h('div.rows', {tabindex: 0, role: 'region', 'aria-label': `Rows of ${table.table}`},
+  return h('div.rows', {tabindex: 0, role: 'region', 'aria-label': label},
     h('table',
       h('thead', h('tr', leadHeads.map(name => h(name ? 'th' : 'td', name)), h('td'), table.columns.map(head))),
       h('tbody', rows.map(line))));

@@ -91,6 +91,7 @@ struct dr_tally_walk {
     /* A key may come several times, also with negative counts. It must not use the queue. */
     void (*visit)(void *arg, const struct dr_table_tally *tally);
     void *arg;
+    bool is_by_day; /* as in struct dr_totals_query */
 };
 /* Visits what the operations that match have changed, including those that were pruned. */
 DR_MUST enum dr_code dr_history_each_tally(struct dr_queue *q, const struct dr_tally_walk *w,
@@ -112,6 +113,14 @@ void dr_history_add_to_action(json_t *actions, const char *action, int64_t items
  * policy. That tells a wrong name from a quiet week. */
 DR_MUST enum dr_code dr_history_check_names(struct dr_queue *q, const struct dr_op_filter *f,
                                             struct dr_err *err);
+
+/* ---- days.c ---- */
+
+/* The "actions" of dr_history_totals, by the day (UTC) on which each operation started:
+ * [{"day": "2026-03-01", "actions"}], oldest first and without days on which nothing changed.
+ * Release *out in any case. */
+DR_MUST enum dr_code dr_history_days(struct dr_queue *q, const struct dr_op_filter *f, json_t **out,
+                                     struct dr_err *err);
 
 /* ---- figures.c ---- */
 

@@ -106,7 +106,7 @@ enum dr_code dr_history_each_tally(struct dr_queue *q, const struct dr_tally_wal
                                    struct dr_err *err)
 {
     const struct dr_op_filter *f = w->filter;
-    const struct dr_totals_query stored = {f->from, f->upto, visit_stored, (void *)w};
+    const struct dr_totals_query stored = {f->from, f->upto, visit_stored, (void *)w, w->is_by_day};
     DR_AUTO(rest) struct rest rest = {.walk = w};
     DR_TRY(dr_queue_totals(q, &stored, &rest.unsummarized, err));
     if (f->search != NULL && w->search_from == INT64_MAX) {
@@ -238,7 +238,8 @@ enum dr_code dr_history_totals(struct dr_queue *q, const struct dr_op_filter *f,
 {
     dr_wall_ms complete_from = 0;
     DR_AUTO(json) json_t *sums = json_object();
-    const struct dr_tally_walk w = {f, search_from, add_tally, sums};
+    const struct dr_tally_walk w = {
+        .filter = f, .search_from = search_from, .visit = add_tally, .arg = sums};
     *out = NULL;
     DR_TRY(dr_history_each_tally(q, &w, err));
     DR_TRY(dr_queue_totals_complete_from(q, &complete_from, err));
@@ -262,7 +263,8 @@ static void add_pruned_items(void *items, const struct dr_table_tally *tally)
 enum dr_code dr_history_pruned_items(struct dr_queue *q, const struct dr_op_filter *f,
                                      uint64_t *out, struct dr_err *err)
 {
-    const struct dr_tally_walk w = {f, INT64_MAX, add_pruned_items, out};
+    const struct dr_tally_walk w = {
+        .filter = f, .search_from = INT64_MAX, .visit = add_pruned_items, .arg = out};
     *out = 0;
     return dr_history_each_tally(q, &w, err);
 }

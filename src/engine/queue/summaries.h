@@ -90,6 +90,7 @@ struct dr_totals_query {
     /* A key may come several times, also with negative counts. Texts are borrowed. */
     void (*visit)(void *arg, const struct dr_table_tally *tally);
     void *arg;
+    bool is_by_day; /* each tally is of one day, in which its last_at lies */
 };
 /* Visits the sums of the summarized operations that started on the whole days of the period, and of
  * the pruned ones that started in the period. Adds the unsummarized ones to *unsummarized, as they

@@ -35,3 +35,8 @@ struct dr_step_states {
 /* The next steps of an operation with an id above `after`. */
 DR_MUST enum dr_code dr_queue_step_states(struct dr_queue *q, int64_t op_id, int64_t after,
                                           struct dr_step_states *out, struct dr_err *err);
+
+/* As dr_queue_audits, but newest first, from below the id `before`. */
+DR_MUST enum dr_code dr_queue_audits_before(struct dr_queue *q, int64_t op_id, int64_t before,
+                                            struct dr_audit *a, uint32_t max, uint32_t *count_out,
+                                            struct dr_err *err);

@@ -164,6 +164,7 @@ PAIRS = """
     listStores|stores
     listOperations|status
     getHistory|status --since 7d
+    listAudit|audit
     getOperation|status 9
     watchOperations|watch 9
     listSteps|steps 9

@@ -259,7 +259,7 @@ const journeys = {
     await visit(`operations/${id}`);
     await stateIs('Rollback blocked');
     await see(where, '.card:has(h2:text-is("Selection"))');
-    await see('id = 7', 'tr:has(.badge:text-is("1 misfit"))');
+    await see('id = 7', 'tr:has(.badge:text-is("1 rejected"))');
     await see('id = 3', 'tr:has(.badge:text-is("1 conflict"))');
     const counts = () => page.locator('.card:has(h2:text-is("Rollback")) strong').allInnerTexts();
     assert.deepEqual(await counts(), ['38', '1', '1', '0']);

@@ -54,7 +54,7 @@ await travel({
     await until(async () => (await daemon.json('/policies')).policies[0].last_run?.status === 'done');
     await page.goto(`${daemon.url}/#/operations`);
     await enter('Token', tokenOf('admin'));
-    await see(/ shop /, rowOf(1));
+    await see(/^shop$/, rowOf(1));
     await page.locator(rowOf(1)).getByRole('link', {name: 'old-sessions'}).click();
     await see('old-sessions', 'h1');
     await visit('operations/1');
@@ -99,16 +99,16 @@ await travel({
     assert.equal((await daemon.json(`/erasures/${id}`)).note, null);
   },
 
-  async 'misfits with one reason share a row'() {
+  async 'rejected rows with one reason share a row'() {
     ops.blocked = await blockRollback('orders');
     await visit(`operations/${ops.blocked}`);
     const rows = '.card:has(h2:text-is("Not put back")) tbody tr';
-    await see('30 misfits', rows);
+    await see('30 rejected', rows);
     await see(/^25%$/, '.figures');
     assert.match(drover('status', String(ops.blocked)), /\(25%\)/);
     assert.equal(await page.locator(rows).count(), 1);
     assert.equal(await page.locator(`${rows} code:visible`).count(), 3);
-    await checkLayout('misfits');
+    await checkLayout('rejected');
     await page.locator(`${rows} summary`).click();
     await see(/^id = 30$/, rows);
   },
@@ -179,6 +179,7 @@ await travel({
     await reaches(id, 'done');
     await reaches(await submit({kind: 'sql.purge', store: `sqlite:${top}/other.db`, table: 'logs', where: 'id <= 3'}), 'done');
     await visit('operations?since=7d');
+    await page.locator('[data-key=totals] summary').click();
     await page.getByLabel('Download main.logs').click();
     const [download] = await Promise.all([page.waitForEvent('download'), page.keyboard.press('Tab').then(() => page.keyboard.press('Enter'))]);
     const expected = drover('archive', 'export', '--since', '7d', '--table', 'logs', '--format', 'csv');
@@ -196,7 +197,7 @@ await travel({
     await see('user_id', '.rows th');
     assert.doesNotMatch(page.url(), /user_id/);
     await checkLayout('find');
-    await enter('Search all archives', 'id');
+    await enter('Search all archives', 'id=7 name');
     await see('is not COLUMN=VALUE', '[role=alert]');
     assert.equal(await page.locator('.rows').count(), 0);
   },
@@ -226,7 +227,7 @@ await travel({
     async function isFirst() {
       await visit('operations');
       await page.locator(rowOf(ops.blocked)).waitFor();
-      assert.equal(await page.locator('section[data-key]').first().getAttribute('data-key'), 'attention');
+      assert.equal(await page.locator('tbody[data-key]').first().getAttribute('data-key'), 'attention');
       assert.deepEqual([await idsUnder('attention'), await idsUnder('open')], [[ops.planned, ops.second, ops.blocked], [ops.slow, ops.queued]]);
     }
     await isFirst();
@@ -268,7 +269,7 @@ await travel({
   async 'the menu has no unused views, and at most two lines on a phone'() {
     await page.setViewportSize(SCREENS.phone);
     const menu = page.locator('header nav a');
-    assert.deepEqual(await menu.allInnerTexts(), ['Overview', 'Operations', 'Archives', 'Policies', 'Erasures', 'Health']);
+    assert.deepEqual(await menu.allInnerTexts(), ['Overview', 'Operations', 'Archives', 'Policies', 'Erasures', 'Audit', 'Health']);
     assert.ok(new Set(await menu.evaluateAll(links => links.map(link => link.offsetTop))).size <= 2);
     assert.deepEqual(problems, []);
   },

@@ -7,6 +7,7 @@
 #include "base/words.h"
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue/reclaimed.h"
+#include "engine/queue/watch.h"
 
 /* As stored in audit.event. */
 static const char *const event_names[] = {
@@ -93,6 +94,18 @@ enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t after, s
         "SELECT id, op_id, at, by, what FROM audit WHERE id>?1 AND op_id=?2 ORDER BY id LIMIT ?3";
     return dr_q_page(&q->r, (struct queue_page){fill_audit, a, sizeof *a, max, count_out}, err,
                      op_id == 0 ? all : own, "iii", after, op_id, (int64_t)max);
+}
+
+enum dr_code dr_queue_audits_before(struct dr_queue *q, int64_t op_id, int64_t before,
+                                    struct dr_audit *a, uint32_t max, uint32_t *count_out,
+                                    struct dr_err *err)
+{
+    static const char all[] =
+        "SELECT id, op_id, at, by, what FROM audit WHERE id<?1 AND ?2=0 ORDER BY id DESC LIMIT ?3";
+    static const char own[] = "SELECT id, op_id, at, by, what FROM audit WHERE id<?1 AND op_id=?2"
+                              " ORDER BY id DESC LIMIT ?3";
+    return dr_q_page(&q->r, (struct queue_page){fill_audit, a, sizeof *a, max, count_out}, err,
+                     op_id == 0 ? all : own, "iii", before, op_id, (int64_t)max);
 }
 
 enum dr_code dr_queue_audit_range(struct dr_queue *q, dr_wall_ms from, dr_wall_ms upto,

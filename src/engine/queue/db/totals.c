@@ -70,12 +70,14 @@ enum dr_code dr_queue_totals(struct dr_queue *q, const struct dr_totals_query *q
                              struct dr_id_set *unsummarized, struct dr_err *err)
 {
     const struct dr_days days = dr_days_within(query->from, query->upto);
-    const struct dr_days shorter = dr_days_in_spans(days, SHORT_SPAN_DAYS);
+    const struct dr_days none = {days.upto, days.upto};
+    const struct dr_days shorter =
+        query->is_by_day ? none : dr_days_in_spans(days, SHORT_SPAN_DAYS);
     const struct dr_days longer = dr_days_in_spans(shorter, LONG_SPAN_DAYS);
     struct totals_reading r = {query, unsummarized};
-    return dr_q_each(&q->r, take_total, &r, err, totals_sql, "iiiiiiii", query->from,
+    return dr_q_each(&q->r, take_total, &r, err, totals_sql, "iiiiiiiii", query->from,
                      end_of(query->upto), days.from, shorter.from, longer.from, longer.upto,
-                     shorter.upto, days.upto);
+                     shorter.upto, days.upto, (int64_t)query->is_by_day);
 }
 
 enum dr_code dr_queue_totals_complete_from(struct dr_queue *q, dr_wall_ms *out, struct dr_err *err)
