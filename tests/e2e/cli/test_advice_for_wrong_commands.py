@@ -116,7 +116,7 @@ def one_name_is_shown_and_the_old_one_works(s):
         offered = re.search(f"' {command} -'\\) REPLY='(.*)'", completion)[1].split()
         for names in re.findall(r"--[a-z-]+", text), offered:
             assert shown in names and old not in names, (command, old)
-        value = ["1"] if re.search(f"(?m)^  {shown} [A-Z]", text) else []
+        value = ["1"] if re.search(f"(?m)^  {shown} [\\[A-Z]", text) else []
         for name in old, shown:
             same(s.run(command, name, *value, "--help").stderr, "")
     assert "archive restore" not in s.run("help all").stdout + completion
