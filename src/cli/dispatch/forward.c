@@ -106,7 +106,7 @@ static enum dr_code send_with_width(struct dr_cli *c, const struct dr_cli_reques
     with_width.body = body;
     const enum dr_code rc = dr_cli_request(c, &with_width, output_out, err);
     if (rc != DR_INPUT ||
-        !dr_json_has_text(json_object_get(*output_out, "error"), "field", "body.width")) {
+        !dr_json_has_text(json_object_get(*output_out, "error"), "field", "width")) {
         return rc;
     }
     json_decref(*output_out);

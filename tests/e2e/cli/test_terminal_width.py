@@ -125,7 +125,7 @@ class OlderDaemon(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        refusal = {"error": {"code": "INPUT", "message": "unknown key", "field": "body.width"}}
+        refusal = {"error": {"code": "INPUT", "message": "unknown key", "field": "width"}}
         text = json.dumps(refusal if "width" in body else {"exit_code": 0, "stdout": "table\n", "stderr": ""}).encode()
         self.send_response(400 if "width" in body else 200)
         self.send_header("Drover-Commands", "1")
