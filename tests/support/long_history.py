@@ -15,7 +15,8 @@ from ports import reserve_port
 DAY_MS = 86_400_000
 ROWS_PER_RUN = 3
 RARE_TABLE = "mails"  # purged once, in the first night
-OVERVIEW = ["/events?folded=1", "/history?since=30d&by_day=1", "/policies", "/erasures", "/health"]  # what that page asks
+# What that page asks.
+OVERVIEW = ["/events?folded=1", "/history?since=30d&by_day=1", "/policies", "/erasures", "/health"]
 ROUTES = [*OVERVIEW, "/metrics", "/operations", "/audit", f"/operations?table={RARE_TABLE}"]
 
 # The columns of a copy that differ from the first night's. `n` is the number of its night.
