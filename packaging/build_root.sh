@@ -50,6 +50,7 @@ flock 9
 mount --bind -o ro "$project" "$root/src"
 mount --rbind /dev "$root/dev"
 mount -t proc proc "$root/proc"
+mount -t tmpfs tmpfs "$root/tmp"
 # shellcheck disable=SC2086
 inside tools/toolchain.sh $tools
 inside "$@"

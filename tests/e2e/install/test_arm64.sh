@@ -20,17 +20,15 @@ DEPS_FOLDER=/tests tools/deps.sh build package
 apt-get install -qy --no-install-recommends libcmocka-dev:arm64 sqlite3 >/dev/null
 cmake -S . -B /tests -G Ninja -DDROVER_TESTS=ON -DDROVER_FAULTS=ON -DCMAKE_C_FLAGS_RELWITHDEBINFO=-O0 >/dev/null
 cmake --build /tests -j "$(nproc)" --target "$@" >/tests/build.log || { grep -v '^\[' /tests/build.log; exit 1; }
-mount -t tmpfs tmpfs /tmp
-passed=0 failed=0
-for program in "$@"; do
-    if timeout 1200 "/tests/$program" >/tests/log 2>&1; then
-        passed=$((passed + 1))
-        echo "ok $program"
-    else
-        failed=$((failed + 1))
-        echo "FAIL $program"
-        grep -vE '^\[ +(RUN|OK) +\]' /tests/log | tail -n 30
-    fi
+rm -rf /tests/failed /tests/passed
+mkdir /tests/failed /tests/passed
+printf '%s\n' "$@" | xargs -P "$(nproc)" -I NAME \
+    sh -c 'if timeout 1200 /tests/NAME >/tests/failed/NAME 2>&1; then mv /tests/failed/NAME /tests/passed; fi'
+for log in /tests/failed/*; do
+    [ -f "$log" ] || continue
+    echo "FAIL ${log##*/}"
+    grep -vE '^\[ +(RUN|OK) +\]' "$log" | tail -n 30
 done
-echo "$passed passed, $failed failed, 0 skipped"
-[ "$failed" = 0 ]
+passed=$(find /tests/passed -type f | wc -l)
+echo "$passed passed, $(($# - passed)) failed, $(cat /tests/passed/* | grep -c '^SKIP') skipped"
+[ "$passed" = $# ]
