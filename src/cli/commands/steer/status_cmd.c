@@ -8,6 +8,7 @@
 #include "cli/output/output.h"
 #include "cli/state/history.h"
 #include "cli/state/state.h"
+#include "engine/history/audit.h"
 #include "engine/operation/explain.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
@@ -157,30 +158,11 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
 }
 
 struct audit_list {
-    struct dr_id_set *candidates; /* for a filter by store, table or policy */
-    struct dr_cli *c;
-    struct dr_op_filter filter;
+    struct dr_audit_filter *chosen;
     json_t *list; /* NULL: they go into the table */
     struct dr_cli_table *table;
-    int64_t op_id;   /* of the last line */
-    struct dr_op op; /* its id is 0 if that line has none, or it has been cleaned up */
-    bool is_in_place;
     uint64_t count;
 };
-
-static json_t *audit_json(const struct dr_audit *a, const struct dr_op *op)
-{
-    char when[WHEN_BYTES];
-    char url[DR_ARCHIVE_URL_BYTES];
-    const bool is_known = op->id != 0;
-    return json_pack(
-        "{s:I, s:I, s:s, s:o, s:o, s:s?, s:o, s:o, s:o}", "id", (json_int_t)a->id, "operation",
-        (json_int_t)a->op_id, "at", dr_wall_text(a->at, when, sizeof when), "by",
-        dr_show_text_json(a->by), "what", dr_show_text_json(a->what), "kind",
-        is_known ? op->kind : NULL, "target", dr_show_text_json(is_known ? op->target : NULL),
-        "store", dr_show_text_json(is_known ? dr_url_redact(op->store_url, url, sizeof url) : NULL),
-        "items", is_known ? json_integer((json_int_t)op->items_done) : json_null());
-}
 
 static const struct dr_column audit_columns[] = {{0}, {0}, {0}, {.is_prose = true}};
 
@@ -207,69 +189,51 @@ static void add_audit_row(const struct dr_audit *a, const struct dr_op *op,
     dr_cli_table_end_row(table);
 }
 
-/* The period is that of the line, and the rest is that of its operation. */
-static struct dr_op_filter place_of(const struct dr_op_filter *f)
-{
-    return (struct dr_op_filter){.store = f->store, .table = f->table, .policy = f->policy};
-}
-
 static enum dr_code list_audit(struct audit_list *l, const struct dr_audit *a, struct dr_err *err)
 {
-    const struct dr_op_filter place = place_of(&l->filter);
-    if (dr_history_is_filtered(&place) && !dr_id_set_has(l->candidates, a->op_id)) {
+    bool is_match = false;
+    DR_TRY(dr_history_audit_matches(l->chosen, a, &is_match, err));
+    if (!is_match) {
         return DR_OK;
     }
-    if (a->op_id != l->op_id) {
-        l->op_id = a->op_id;
-        l->is_in_place = !dr_history_is_filtered(&place);
-        if (dr_queue_op(l->c->queue, a->op_id, &l->op, NULL) != DR_OK) {
-            l->op.id = 0;
-        } else {
-            DR_TRY(dr_history_matches(l->c->queue, &place, &l->op, &l->is_in_place, err));
-        }
+    l->count++;
+    if (l->list != NULL) {
+        return dr_json_add(l->list, dr_history_audit_json(a, &l->chosen->op), err);
     }
-    l->count += l->is_in_place;
-    if (l->is_in_place && l->list == NULL) {
-        add_audit_row(a, &l->op, l->table);
-    }
-    return l->is_in_place && l->list != NULL ? dr_json_add(l->list, audit_json(a, &l->op), err)
-                                             : DR_OK;
+    add_audit_row(a, &l->chosen->op, l->table);
+    return DR_OK;
 }
 
 enum dr_code dr_cli_audit(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *list = c->is_json ? json_array() : NULL;
     DR_AUTO(free) struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
-    DR_AUTO(id_set) struct dr_id_set candidates = {0};
+    struct dr_op op = {0};
+    struct dr_op_filter filter = {0};
     DR_AUTO(cli_table) struct dr_cli_table table = {0};
     dr_cli_table_init(&table, audit_columns, sizeof audit_columns / sizeof audit_columns[0]);
-    struct audit_list l = {
-        .c = c, .list = list, .table = &table, .op_id = -1, .candidates = &candidates};
     int64_t after = 0;
     int64_t last = INT64_MAX;
-    DR_TRY(dr_cli_read_filter(c, &l.filter, err));
-    DR_TRY(c->word_count > 0 ? dr_cli_op(c, &l.op, err) : dr_cli_queue(c, true, err));
-    const int64_t op_id = l.op.id;
-    const struct dr_op_filter place = place_of(&l.filter);
-    if (dr_history_is_filtered(&place)) {
+    DR_TRY(dr_cli_read_filter(c, &filter, err));
+    DR_TRY(c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err));
+    DR_AUTO(audit_filter) struct dr_audit_filter chosen = {.queue = c->queue, .filter = &filter};
+    struct audit_list l = {.chosen = &chosen, .list = list, .table = &table};
+    if (filter.store != NULL || filter.table != NULL || filter.policy != NULL) {
         dr_cli_catch_up_history(c);
-        DR_TRY(dr_history_candidates(c->queue, &place, &candidates, err));
     }
-    if (op_id == 0 && (l.filter.from != 0 || l.filter.upto != 0)) {
-        DR_TRY(dr_queue_audit_range(c->queue, l.filter.from, l.filter.upto, &after, &last, err));
+    if (op.id == 0 && (filter.from != 0 || filter.upto != 0)) {
+        DR_TRY(dr_queue_audit_range(c->queue, filter.from, filter.upto, &after, &last, err));
     }
     for (uint32_t count = DR_PAGE; count == DR_PAGE && after < last;) {
-        DR_TRY(dr_queue_audits(c->queue, op_id, after, page, DR_PAGE, &count, err));
+        DR_TRY(dr_queue_audits(c->queue, op.id, after, page, DR_PAGE, &count, err));
         for (uint32_t i = 0; i < count; i++) {
             after = page[i].id;
-            if (dr_history_has_time(&l.filter, page[i].at)) {
-                DR_TRY(list_audit(&l, &page[i], err));
-            }
+            DR_TRY(list_audit(&l, &page[i], err));
         }
     }
     dr_cli_table_finish(&table);
-    if (l.count == 0 && dr_history_is_filtered(&l.filter)) {
-        dr_cli_say_no_match(c, &l.filter);
+    if (l.count == 0 && dr_history_is_filtered(&filter)) {
+        dr_cli_say_no_match(c, &filter);
     }
     return list != NULL ? dr_cli_put_json(json_incref(list), err) : DR_OK;
 }
