@@ -47,9 +47,11 @@ static json_t *command_json(const struct dr_form *form)
         dr_json_put(&one, "required_unless_sharded", json_boolean(o->is_required_unless_sharded));
         dr_json_push(&options, one);
     }
-    return json_pack("{s:s, s:s, s:s?, s:b, s:b, s:o}", "name", form->command, "help", form->help,
-                     "name_key", form->name_key, "takes_list", dr_form_takes_list(form),
-                     "takes_match", dr_form_takes_match(form), "options", options);
+    const char *label = form->shown_as != NULL ? form->shown_as : form->command;
+    return json_pack("{s:s, s:s, s:s, s:s?, s:b, s:b, s:o}", "name", form->command, "label", label,
+                     "help", form->help, "name_key", form->name_key, "takes_list",
+                     dr_form_takes_list(form), "takes_match", dr_form_takes_match(form), "options",
+                     options);
 }
 
 static json_t *kind_json(const struct dr_kind *kind)

@@ -132,7 +132,7 @@ const hasShardedTables = async ({options}) => session.catalog && options.some(op
 export async function jobView({name}) {
   const choices = [...session.kinds.filter(kind => kind.command), {name: 'job file', summary: 'paste a job as JSON'}];
   const chosen = choices.find(kind => kind.name === name);
-  const label = kind => kind.command?.name ?? kind.name;
+  const label = kind => kind.command?.label ?? kind.name;
   if (chosen) {
     return [
       h('div.heading', h('div', h('h1', `New job: ${label(chosen)}`), h('small', capital(chosen.summary)))),
