@@ -118,6 +118,11 @@ enum dr_code dr_dir_make(const char *path, struct dr_err *err)
     return make_one_dir(part, err);
 }
 
+int dr_dir_fd(DIR *dir)
+{
+    return dirfd(dir);
+}
+
 enum dr_code dr_dir_sync(const char *path, struct dr_err *err)
 {
     int fd = -1;

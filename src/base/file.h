@@ -3,6 +3,7 @@
  * Every failure names the path and what to do (dr_fail_errno). Blocking; any thread. */
 #pragma once
 
+#include <dirent.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -12,6 +13,8 @@
 DR_MUST enum dr_code dr_dir_make(const char *path, struct dr_err *err);
 /* fsync the folder itself, so that a created or renamed entry survives a power cut. */
 DR_MUST enum dr_code dr_dir_sync(const char *path, struct dr_err *err);
+/* dirfd(3), which cannot fail for a folder that is open. */
+int dr_dir_fd(DIR *dir);
 /* open(2) with O_CLOEXEC and mode 0600. */
 DR_MUST enum dr_code dr_file_open(const char *path, int flags, int *fd_out, struct dr_err *err);
 DR_MUST enum dr_code dr_file_write_all(int fd, const char *path, const void *data, size_t bytes,

@@ -109,8 +109,7 @@ struct dr_warning *dr_warnings_first(const struct dr_warnings *list);
  * thousand, one last record says that there are more. */
 struct dr_warning *dr_warn(struct dr_warnings *list, enum dr_warning_code code, const char *fmt,
                            ...) DR_PRINTF(3, 4);
-/* Like dr_warn, for a sentence that quotes an error or another warning, and keeps its cited keys.
- */
+/* Like dr_warn, for a sentence that quotes another message. It keeps that one's cited keys. */
 void dr_warn_from(struct dr_warnings *list, enum dr_warning_code code,
                   const struct dr_cited_keys *cited, const char *fmt, ...) DR_PRINTF(4, 5);
 /* Both add copies, without looking for repetitions. */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "adapters/manticore/manticore_private.h"
+#include "base/file.h"
 #include "base/words.h"
 
 /* The node's data_dir if this process can write to a folder of that name, else NULL. */
@@ -72,8 +73,7 @@ void manticore_folder_remove(struct manticore_store *s, const char *name, struct
     rewinddir(folder);
     while (is_unused && (file = readdir(folder)) != NULL) {
         if (is_leftover(file->d_name)) {
-            // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): dirfd cannot fail here
-            (void)unlinkat(dirfd(folder), file->d_name, 0);
+            (void)unlinkat(dr_dir_fd(folder), file->d_name, 0);
         }
     }
     (void)closedir(folder);

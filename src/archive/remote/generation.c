@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "archive/remote/remote_private.h"
+#include "base/file.h"
 #include "base/host.h"
 #include "base/json.h"
 #include "base/str.h"
@@ -74,8 +75,7 @@ static int64_t scan_folder(const char *folder, int64_t kept_from)
         }
         highest = generation > highest ? generation : highest;
         if (generation < kept_from) {
-            // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): dirfd cannot fail here
-            (void)unlinkat(dirfd(dir), entry->d_name, 0);
+            (void)unlinkat(dr_dir_fd(dir), entry->d_name, 0);
         }
     }
     (void)closedir(dir);

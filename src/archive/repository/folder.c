@@ -108,8 +108,7 @@ static enum dr_code visit_entry(DIR *entries, const char *folder, const char *fi
     if (strcmp(file, ".") == 0 || strcmp(file, "..") == 0) {
         return DR_OK;
     }
-    // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): dirfd cannot fail here
-    const int failure = FAILURE_OF(fstatat(dirfd(entries), file, &info, 0));
+    const int failure = FAILURE_OF(fstatat(dr_dir_fd(entries), file, &info, 0));
     (void)snprintf(name, sizeof name, "%s%s%s", folder, file, S_ISDIR(info.st_mode) ? "/" : "");
     if (failure != 0) {
         return failure == ENOENT ? DR_OK : dr_fail_errno(err, failure, "look at", name);

@@ -162,8 +162,7 @@ static enum dr_code list(const struct walk *w, const char *folder, int depth, st
     for (const struct dirent *entry; rc == DR_OK && (entry = readdir(dir)) != NULL;) {
         DR_AUTO(free) char *name = dr_asprintf("%s/%s", folder, entry->d_name);
         struct stat st;
-        // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): dirfd cannot fail here
-        if (tier_is_hidden(entry->d_name) || fstatat(dirfd(dir), entry->d_name, &st, 0) != 0) {
+        if (tier_is_hidden(entry->d_name) || fstatat(dr_dir_fd(dir), entry->d_name, &st, 0) != 0) {
             continue;
         }
         if (!S_ISDIR(st.st_mode)) {
