@@ -464,6 +464,15 @@ static enum dr_code sift(struct dr_rows *r, struct dr_err *err)
     return rc;
 }
 
+/* Applies the query's value, if it has one. */
+static void drop_row_without_value(struct rows_walk *w)
+{
+    if (w->row.value != NULL && w->any_value != NULL &&
+        !rows_has_value(&w->row, w->any_value, &w->cell)) {
+        w->row.value = NULL;
+    }
+}
+
 enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_row **out, struct dr_err *err)
 {
     struct rows_walk *w = r->walk;
@@ -476,12 +485,10 @@ enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_row **out,
         DR_TRY(w->decoding != NULL ? go_on_decoding(r, err)
                : w->has_frame      ? take_item(r, err)
                                    : next_frame(r, err));
-        if (w->row.value != NULL && w->any_value != NULL &&
-            !rows_has_value(&w->row, w->any_value, &w->cell)) {
-            continue;
-        }
+        drop_row_without_value(w);
         if (w->row.value != NULL && r->sieve.rejects != NULL && !w->is_counting) {
             DR_TRY(sift(r, err));
+            drop_row_without_value(w); /* it may have been a mention, which the sieve has cleared */
         }
         if (w->row.value != NULL && !was_given(w)) {
             ((struct rows_table *)w->row.table)->uncertain += w->row.is_uncertain;

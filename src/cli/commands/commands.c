@@ -286,6 +286,7 @@ static const struct dr_option show_options[] = {
 };
 static const struct dr_option find_options[] = {
     DR_OPTIONS_LOOK,
+    {"value", "TEXT", "only rows with this id or address in any column", .type = DR_OPT_TEXT},
     {"limit", "N", "at most N rows (default 100, up to 10,000)", .type = DR_OPT_U64},
     {0},
 };
@@ -705,15 +706,17 @@ static const struct dr_command other_commands[] = {
      "commands and their options.",
      no_options, .action = dr_cli_help, .is_about_program = true, .reach.why_local = describes},
     {"manual", "[GROUP]", 0, 1, "print the manual page",
-     "Prints roff. To read it: drover manual | man -l -", no_options, .action = dr_cli_manual,
-     .is_about_program = true, .reach.why_local = describes},
+     "Prints roff, also with --json. To read it: drover manual | man -l -", no_options,
+     .action = dr_cli_manual, .is_about_program = true, .reach.why_local = describes},
     {"schema", "policies|job|config|map", 1, 1, "print the JSON Schema of a file, for editors",
      "With it an editor completes keys and marks mistakes, in YAML and in JSON "
      "(docs/reference/values.md).",
      no_options, .action = dr_cli_schema, .is_about_program = true, .reach.why_local = describes},
     {"completion", "bash|zsh|fish", 1, 1, "print a completion script for a shell",
-     "For bash: drover completion bash >/etc/bash_completion.d/drover", no_options,
-     .action = dr_cli_completion, .is_about_program = true, .reach.why_local = describes},
+     "Prints the script, also with --json. For bash: drover completion bash "
+     ">/etc/bash_completion.d/drover",
+     no_options, .action = dr_cli_completion, .is_about_program = true,
+     .reach.why_local = describes},
     {"version", "", 0, 0, "print the version and the stores built in",
      "The same as drover --version.", no_options, .action = dr_cli_version,
      .is_about_program = true, .reach.why_local = describes},

@@ -64,6 +64,13 @@ static bool has_columns(const struct dr_sql_shape *shape, const json_t *filter)
     return count > 0 && count == json_object_size(filter);
 }
 
+static bool is_part_of(const struct dr_archived_position *row,
+                       const struct dr_archived_position *item)
+{
+    return row->part > 1 && row->step_id == item->step_id && row->frame == item->frame &&
+           row->item == item->item;
+}
+
 static enum dr_code search_table(struct search *s, struct visit *v,
                                  const struct dr_archived_table *table, struct dr_err *err)
 {
@@ -83,14 +90,16 @@ static enum dr_code search_table(struct search *s, struct visit *v,
         return DR_OK;
     }
     v->is_searched = true;
+    struct dr_archived_position last_hit = {0};
     while (rc == DR_OK && !s->has_more) {
         DR_TRY(dr_rows_next(v->rows, &row, err));
         if (row == NULL) {
             break;
         }
-        if (row->position.part > 1) { /* a big key is one match */
+        if (is_part_of(&row->position, &last_hit)) { /* a big key is one match */
             continue;
         }
+        last_hit = row->position;
         s->has_more = json_array_size(s->found) >= s->limit || s->bytes >= DR_LOOK_PAGE_BYTES;
         if (!s->has_more) {
             add_hit(s, v, row);
@@ -208,7 +217,7 @@ static enum dr_code begin_search(const struct dr_archive_view *look, struct sear
                          .gaps = json_array(),
                          .limit = dr_archive_view_limit(look)};
     if (look->key_count == 0 && look->filter == NULL && look->value == NULL) {
-        return dr_fail(err, DR_INPUT, "a search needs a key or a filter");
+        return dr_fail(err, DR_INPUT, "a search needs a key, a filter or a value");
     }
     return look->filter == NULL
                ? DR_OK

@@ -470,6 +470,18 @@ def the_undo_of_a_mask_brings_no_mention_back(site):
     assert shop.db.rows("posts", columns="body || coalesce(edited_by, '')") == ["a", "b2"]
 
 
+@case("sqlite")
+def a_search_for_a_value_does_not_find_a_cleared_mention(site):
+    shop = forum(site, "INSERT INTO posts VALUES (5, 2, 1, 'a');")
+    shop.purge("posts", "id > 0")
+
+    def count_found(value):
+        return len(shop.json("archive", "find", "--table", "posts", "--value", value)["found"])
+    assert (count_found(1), count_found(2)) == (1, 1)
+    shop.erase_finally(who="ann@x")
+    assert (count_found(1), count_found(2)) == (0, 1)
+
+
 # ---- after a restore ----
 
 @case("sqlite")

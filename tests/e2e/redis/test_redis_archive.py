@@ -259,6 +259,17 @@ def filters_and_keys_choose_whole_keys(site):
 
 
 @case(REDIS)
+def a_value_is_found_once_in_any_part_of_a_big_key(site):
+    server = site.server()
+    members = [f"member {i:0100}" for i in range(20000)]
+    server("RPUSH", key("big"), "twice", *members, "twice", "last")
+    site.purge(server.url, layout=TYPES)
+    assert len(exported(site)) > 1
+    for value, count in ("twice", 1), ("last", 1), ("absent", 0):
+        same(len(site.run("archive", "find", "--value", value)["found"]), count, value)
+
+
+@case(REDIS)
 def a_killed_purge_exports_each_key_once(site):
     server = site.server()
     fill(server, 50)

@@ -422,8 +422,14 @@ static enum dr_code find(struct dr_cli *c, struct dr_cli_rows *r, struct dr_err 
 {
     DR_AUTO(json) json_t *result = NULL;
     r->look.limit = dr_args_u64(c->args, "limit", HITS_SHOWN_DEFAULT);
-    if (r->look.key_count == 0 && r->look.filter == NULL) {
-        return dr_fail(err, DR_USAGE, "drover archive find needs COLUMN=VALUE, --key or --filter");
+    r->look.value = dr_args_text(c->args, "value", NULL);
+    if (r->look.value != NULL && r->look.value[0] == '\0') {
+        return dr_fail(err, DR_USAGE, "--value must not be empty");
+    }
+    if (r->look.key_count == 0 && r->look.filter == NULL && r->look.value == NULL) {
+        return dr_fail(err, DR_USAGE,
+                       "drover archive find needs COLUMN=VALUE, --key or --filter; to search every "
+                       "column, use --value");
     }
     if (c->word_count > 0 && names_operation(c->word[0])) {
         return dr_fail(err, DR_NOT_FOUND,
