@@ -70,17 +70,6 @@ enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code put_document(const struct dr_cli *c, const char *format, struct dr_str *text,
-                                 struct dr_err *err)
-{
-    if (c->is_json) {
-        return dr_cli_put_json(json_pack("{s:s, s:s}", "format", format, "text", dr_str_text(text)),
-                               err);
-    }
-    dr_cli_put_text(text);
-    return DR_OK;
-}
-
 enum dr_code dr_cli_manual(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str out = {0};
@@ -90,12 +79,14 @@ enum dr_code dr_cli_manual(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return dr_fail(err, DR_USAGE, "\"%.60s\" is not a group of commands, such as sql or table",
                        c->word[0]);
     }
-    return put_document(c, "roff", &out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }
 
 enum dr_code dr_cli_completion(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str out = {0};
     DR_TRY(dr_help_completion(c->word[0], &out, err));
-    return put_document(c, c->word[0], &out, err);
+    dr_cli_put_text(&out);
+    return DR_OK;
 }

@@ -242,10 +242,11 @@ static json_t *command_json(const struct dr_task_entry *entry)
             dr_json_push(&examples, json_pack("[s, s]", example.sentence, example.command));
         }
     }
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?, s:o, s:o}", "name", c->name, "group",
-                     entry->heading, "arguments", c->args, "summary", c->summary, "help", c->help,
-                     "kind", c->kind != NULL ? c->kind->name : NULL, "examples", examples,
-                     "options", options_json(c->options));
+    json_t *names = json_pack("[s, s*]", c->name, c->sent_as);
+    return json_pack("{s:s, s:o, s:s, s:s, s:s, s:s, s:s?, s:o, s:o}", "name", c->name, "names",
+                     names, "group", entry->heading, "arguments", c->args, "summary", c->summary,
+                     "help", c->help, "kind", c->kind != NULL ? c->kind->name : NULL, "examples",
+                     examples, "options", options_json(c->options));
 }
 
 json_t *dr_help_json(const char *words)

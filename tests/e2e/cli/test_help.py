@@ -61,9 +61,14 @@ def help_fits_80_columns_except_for_examples_to_paste(s):
 
 
 @case
+def scripts_of_earlier_releases_find_what_they_expect(s):
+    for words in "manual", "completion fish":
+        same(s.run(f"{words} --json").stdout, s.run(words).stdout, words)
+    assert any("table hold" in command["names"] for command in s.json("help all")["commands"])
+
+
+@case
 def commands_about_the_program_print_json_too(s):
-    same(s.json("manual"), {"format": "roff", "text": s.run("manual").stdout})
-    same(s.json("completion fish"), {"format": "fish", "text": s.run("completion fish").stdout})
     same([command["name"] for command in s.json("help sql run")["commands"]], ["sql run"])
     same({command["name"].split()[0] for command in s.json("help key")["commands"]}, {"key"})
     alerts = re.findall(r"- alert: (\w+)", s.run("alerts rules").stdout)
