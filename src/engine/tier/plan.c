@@ -50,8 +50,23 @@ static enum dr_code check_allowed(const struct dr_job_rules *rules, const char *
     }
     return dr_fail(err, DR_REFUSED,
                    "a daemon writes a cold tier only to the places under \"tiers\" in its "
-                   "configuration, and %s is not one of them",
+                   "configuration; add %s there, and reload the daemon with SIGHUP",
                    place);
+}
+
+/* A daemon that owns the data folder will run this plan. It may have another configuration than
+ * this process, so that is only a warning. */
+static void warn_of_daemon(const struct planner *g, const struct dr_job_rules *rules)
+{
+    struct dr_owner owner = {0};
+    struct dr_err why = {0};
+    if (g->queue != NULL && !dr_queue_is_shared(g->queue)) {
+        dr_queue_owner(g->queue, &owner);
+    }
+    if (owner.is_daemon && check_allowed(rules, g->settings->place, &why) != DR_OK) {
+        dr_warn(g->plan->warnings, DR_WARN_WILL_WAIT, "drover serve will run this job, but %s",
+                why.msg);
+    }
 }
 
 enum dr_code dr_tier_guard_daemon(const struct dr_context *context, int64_t op_id,
@@ -514,13 +529,14 @@ enum dr_code dr_tier_plan(const struct dr_context *context, const struct dr_job_
     DR_AUTO(planner)
     struct planner g = {.queue = context == NULL ? NULL : context->queue,
                         .plan = plan,
-
                         .settings = plan->request->tier};
     if (g.settings == NULL) {
         return DR_OK;
     }
     if (context != NULL && context->is_daemon) {
         DR_TRY(check_allowed(rules, g.settings->place, err));
+    } else {
+        warn_of_daemon(&g, rules);
     }
     if (check_place(&g, err) != DR_OK) {
         dr_wrap(err, "the cold tier %s cannot be written", g.settings->place);

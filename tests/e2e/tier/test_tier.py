@@ -464,6 +464,12 @@ def lost_and_changed_files_are_found_and_written_again(site):
     same(site.json("tier", site.place, "--repair")["lost_rows"], 124)
 
 
+@case("sqlite")
+def views_without_a_tier_are_empty_and_get_a_warning(site):
+    run = site.run("tier", "--sql", "duckdb")
+    same((run.stdout, "--tier-to" in run.stderr), ("", True))
+
+
 # ---- daemons and policies ----
 
 @case("sqlite")
@@ -475,6 +481,9 @@ def a_daemon_writes_only_where_it_may(site):
         for place in (f"{site.place}2", f"{site.place}/../x", "s3://lake/shop"):
             status, text = ask(daemon.port, "POST", "/operations", {**job, "tier_to": place})
             assert status in (400, 409, 422), (status, text)
+        for place, is_warned in (f"{site.place}2", True), (site.place, False):
+            plan = site.run(*site.words(place=place), "--config", config, "--dry-run")
+            same('"tiers"' in plan.stdout + plan.stderr, is_warned, place)
         site.run(*site.words(place=f"{site.place}2"), code=(BLOCKED, REFUSED))  # planned here, and left to the daemon
         same(len(site.rows("events")), ROWS)
         site.run("stop", "last", "--yes", code=None)

@@ -117,12 +117,16 @@ static void print_sql(const json_t *tiers)
 
 static void print_tiers(const json_t *tiers, const struct dr_tier_question *question)
 {
+    static const char none[] = "no cold tiers; drover sql purge --tier-to writes one";
     if (question->dialect != NULL) {
+        if (json_array_size(tiers) == 0) {
+            dr_cli_warn("%s", none);
+        }
         print_sql(tiers);
         return;
     }
     if (json_array_size(tiers) == 0) {
-        dr_cli_put_line("no cold tiers; drover sql purge --tier-to writes one");
+        dr_cli_put_line("%s", none);
     }
     for (size_t i = 0; i < json_array_size(tiers); i++) {
         if (i > 0) {
