@@ -129,7 +129,7 @@ static enum dr_code read_policies_path(struct dr_cli *c, struct dr_err *err)
 /* In the order of docs/operating/install.md. */
 static const char *default_data_dir(struct dr_cli *c)
 {
-    static const char here[] = "./drover-data";
+    static const char here[] = DR_CLI_LOCAL_DIR;
     const char *named = getenv("DROVER_DATA");
     const char *state = getenv("XDG_STATE_HOME");
     const char *home = getenv("HOME");

@@ -6,11 +6,24 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/module.h"
 #include "cli/output/output.h"
 #include "cli/state/state.h"
 #include "engine/operation/show.h"
 #include "engine/queue/legal_holds.h"
 #include "obs/log.h"
+
+/* Where the operations may be instead, as a further sentence, or "". */
+static const char *suggest_other_folder(const struct dr_cli *c)
+{
+    if (c->state_dir != NULL && access(DR_CLI_SERVICE_DIR, F_OK) == 0) {
+        return ". For the service's operations, use sudo -u drover drover";
+    }
+    if (strcmp(c->data_dir, DR_CLI_LOCAL_DIR) == 0 && dr_is_installed()) {
+        return ". Runs from before this folder existed are usually in ~/.local/state/drover";
+    }
+    return "";
+}
 
 enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)
 {
@@ -33,13 +46,10 @@ enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)
                        c->data_dir, c->context.archive_url);
     }
     if (rc == DR_NOT_FOUND && must_exist) {
-        const bool has_service = c->state_dir != NULL && access(DR_CLI_SERVICE_DIR, F_OK) == 0;
         return dr_fail(err, DR_NOT_FOUND,
                        "no operations in %s: nothing was run there yet; name another folder with "
                        "--data DIR or $DROVER_DATA%s",
-                       c->data_dir,
-                       has_service ? ". For the service's operations, use sudo -u drover drover"
-                                   : "");
+                       c->data_dir, suggest_other_folder(c));
     }
     if (rc == DR_NOT_FOUND) {
         /* A parent that refuses new folders (as /proc does) looks like a missing one. */

@@ -7,6 +7,7 @@
 struct dr_admit_plan; /* engine/worker/admit.h */
 
 /* --- open.c ----------------------------------------------------------------------------------- */
+#define DR_CLI_LOCAL_DIR "./drover-data"
 #define DR_CLI_SERVICE_DIR "/var/lib/drover"
 /* Open the data folder's queue once; `must_exist` for commands that only read or steer. */
 DR_MUST enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err);

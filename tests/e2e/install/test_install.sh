@@ -21,6 +21,9 @@ truth "it leaves the state folder alone" test ! -e home/.local/state/drover/queu
 expect 0 "the same without its own folders" -- sh -ec "$(block sh README.md | sed '/^cd /d; s/ --data data//')"
 same "rows after the purge, the restore and the rollback" "$(grep -xE '[0-9]+' "$out" | xargs)" "19000 19001 20000"
 truth "the state folder is used" test -f home/.local/state/drover/queue.db
+mkdir drover-data
+expect 11 "a new folder here does not hide where earlier runs are" ".local/state/drover" -- drover status 1
+rm -r drover-data
 block json docs/reference/jobs.md >job.json
 expect 0 "the sample job and configuration" "100 rows" -- drover run job.json --yes --config etc/drover/drover.json
 
