@@ -33,7 +33,7 @@ static enum dr_code read_operation(struct dr_audit_filter *f, int64_t op_id, str
     f->is_in_place = !has_place;
     const bool may_match = op_id != 0 && (!has_place || dr_id_set_has(&f->candidates, op_id));
     const enum dr_code rc = may_match ? dr_queue_op(f->queue, op_id, &f->op, err) : DR_NOT_FOUND;
-    if (rc == DR_NOT_FOUND) {
+    if (rc == DR_NOT_FOUND || rc == DR_CORRUPT) { /* one damaged record must not hide the log */
         dr_err_clear(err);
         f->op.id = 0;
         return DR_OK;

@@ -203,7 +203,7 @@ static const char *explain(const struct dr_sql_obstacle *o, const struct dr_sql_
     }
     return intent->children == DR_CHILDREN_FOLLOWED
                ? "these partitions lack the foreign key that their siblings have, so their rows "
-                 "would stay as orphans; add the key, or name each in \"relations\" (--relation)"
+                 "would stay as orphans; add the key, or name each in ‹relations›"
                : "rows of these tables refer to it, and would be changed without an archive or "
                  "left as orphans; use drover sql purge --with-children, which deletes the "
                  "children first";
