@@ -7,7 +7,7 @@ import {askForDownload} from './download.js';
 import {count, counted} from './format.js';
 import {followed, foundView} from './found.js';
 import {jobForm} from './job.js';
-import {readCondition} from './match.js';
+import {namedColumns, readCondition} from './match.js';
 import {erasureNotes, nameOf} from './names.js';
 import {operationHeading} from './operation.js';
 import {isRestore} from './outcome.js';
@@ -24,7 +24,7 @@ function selectionOf(table, keys, condition) {
   if (condition) words += ` where ${condition}`;
   const json = members => JSON.stringify({table, keys: keys.length > 0 ? keys : undefined, ...members})
     .replace(/}$/, () => (filter ? `,"filter":${filter}}` : '}'));
-  return {keys, words, match, json, text: more => json({match, ...more}), isNarrowed: keys.length > 0 || condition !== ''};
+  return {keys, words, match, filter, json, text: more => json({match, ...more}), isNarrowed: keys.length > 0 || condition !== ''};
 }
 
 function restoreCard(id, selection) {
@@ -106,7 +106,8 @@ function rowsPanel(id, table, knownGaps) {
   }
 
   async function findAll(searched) {
-    return foundView(await postText('archives/find', searched.text({cells: true})), () => show(() => findAll(searched)));
+    const answer = await postText('archives/find', searched.text({cells: true}));
+    return foundView(answer, {columns: namedColumns(searched)}, () => show(() => findAll(searched)));
   }
 
   function search({submitter}) {

@@ -4,9 +4,19 @@ import {get} from './api.js';
 import {h, table} from './dom.js';
 import {filterForm, filterMistake, linkTo, readFilter} from './filters.js';
 import {capital, countedItems, whenExactly, who, wordsOf} from './format.js';
-import {joined, kindName, operationLink, storeName} from './names.js';
+import {joined, kindName, operationLink, wrappingStoreName} from './names.js';
 
 const FIELDS = ['by', 'operation', 'store', 'table', 'policy', 'since', 'until'];
+// An operation's first line is one of these words, whatever its kind.
+const OPENING_WORDS = ['submitted', 'planned'];
+
+function whatText({what, kind}) {
+  if (kind === null || !OPENING_WORDS.includes(what)) return capital(what);
+  // The kinds for sharded tables share the verb "copy", which is wrong for one that drops.
+  if (kind.startsWith('table.')) return `${capital(what)} a ${kind} job`;
+  const {verb, items} = wordsOf({kind});
+  return `${capital(what)} a job to ${verb} ${items}`;
+}
 
 function operationCell({operation: id, kind, target, items}) {
   if (id === 0) return null;
@@ -20,9 +30,9 @@ async function lines(filter, before) {
   const row = line => [
     h('time', {datetime: line.at}, whenExactly(line.at)),
     line.by && h('a', {href: linkTo('audit', {...filter, by: who(line.by)})}, h('bdi', who(line.by))),
-    h('bdi', capital(line.what)),
+    h('bdi', whatText(line)),
     operationCell(line),
-    storeName(line.store) || null,
+    wrappingStoreName(line.store) || null,
   ];
   return [
     audit.length === 0

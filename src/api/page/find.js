@@ -4,7 +4,7 @@ import {post, session} from './api.js';
 import {roleNotice} from './archive.js';
 import {VERBATIM, button, form, h} from './dom.js';
 import {foundView} from './found.js';
-import {matchWords} from './match.js';
+import {matchWords, namedColumns} from './match.js';
 
 const NAMES_COLUMN = /^(['"]?)[^\s=@'"]+\1=[^=]|^"[^"]+"=/;
 const IN_QUOTES = /^"([^"]+)"$/;
@@ -29,7 +29,8 @@ export function findBox() {
     const answer = await find(selection).catch(error => (wider && error.status === 400 ? {found: []} : Promise.reject(error)));
     if (wider && answer.found.length === 0) return show([wider]);
     const again = selections => () => show(selections).then(() => result.focus());
-    return result.replaceChildren(h('div.result', foundView(answer, again([selection, wider])),
+    const sought = {columns: namedColumns(selection), value: selection.value};
+    return result.replaceChildren(h('div.result', await foundView(answer, sought, again([selection, wider])),
       wider && h('div.buttons', button('Look in the other columns too', again([wider])))));
   }
   function search() {

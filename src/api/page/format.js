@@ -15,7 +15,7 @@ const PLAIN_WORDS = new Map(Object.entries({misfit: 'rejected', misfits: 'reject
 export const title = key => capital(key.split(/[_ -]/).map(word => PLAIN_WORDS.get(word) ?? word).join(' '))
   .replace(/\b(url|sql|ttl|rf)\b/gi, word => word.toUpperCase());
 export const wordsOf = ({kind}) =>
-  session.kinds.find(({name}) => name === kind)?.words ?? {does: 'changes', done: 'done', items: 'items'};
+  session.kinds.find(({name}) => name === kind)?.words ?? {verb: 'change', does: 'changes', done: 'done', items: 'items'};
 /** Whether the work of an operation or policy deletes or overwrites data. A kind that is not known does. */
 export const losesData = ({kind}) => kind?.endsWith('.drop') || !['restores', 'copies', 'promotes'].includes(wordsOf({kind}).does);
 const itemsWord = (n, op) => (n === 1 ? wordsOf(op).items.replace(/s$/, '') : wordsOf(op).items);

@@ -4,9 +4,10 @@ import {ask} from './actions.js';
 import {get, may, post} from './api.js';
 import {button, h} from './dom.js';
 import {badge, capital, count, counted, when, who} from './format.js';
+import {hitsOf} from './match.js';
 import {operationLink} from './names.js';
 import {planView} from './plan.js';
-import {gapNotes, rowGrid} from './rows.js';
+import {gapNotes, rowFacts, rowGrid} from './rows.js';
 
 const RETURNS = {back: ['done', 'Put back'], failed: ['failed', 'Not put back'], copied: ['plain', 'Copied elsewhere'], unknown: ['unknown', 'Perhaps put back']};
 const COMPARED_TYPES = ['integer', 'decimal', 'boolean', 'text', 'uuid', 'date', 'time', 'timestamp', 'timestamptz', 'other'];
@@ -57,10 +58,10 @@ async function awaitEnd(op) {
   return op;
 }
 
-async function restore(row, searchAgain) {
+async function restore(table, row, searchAgain) {
   const job = {kind: 'archive.restore', operation: row.operation, table: row.table, ...await selectionOf(row)};
   const plan = await post('plans', {job});
-  const content = [rowGrid({...row, key: []}, [row]), planView(plan)];
+  const content = [rowFacts(table, row), planView(plan)];
   ask('Restore', plan.question, content, async () => {
     const op = await awaitEnd(await post('operations', job));
     if (op.status === 'done') await searchAgain();
@@ -83,20 +84,30 @@ function archiveLink(row) {
   return h('a', {href, onclick}, h('bdi', `${row.table} ${row.key ?? ''}`));
 }
 
-/** `searchAgain` shows the result anew after a restore. */
-export function foundView({found, more, searched, gaps, without_archive: unsearched}, searchAgain) {
-  const restoreButton = row => may('operate') && row.returned?.state !== 'back' &&
-    button('Restore', () => restore(row, searchAgain), {class: 'primary', 'aria-label': `Restore ${row.table} ${row.key ?? 'row'} from operation ${row.operation}`});
-  const lead = row => [
+/** A found row does not name the columns of its key. If its archive cannot be asked for them, the row is shown without. */
+async function tableOf({operation, table, columns}) {
+  const {tables} = await get(`operations/${operation}/archive`).catch(() => ({tables: []}));
+  return {table, columns, key: tables.find(each => each.table === table)?.key ?? []};
+}
+
+/** `sought` is what hitsOf takes. `searchAgain` shows the result anew after a restore. */
+export async function foundView({found, more, searched, gaps, without_archive: unsearched}, sought, searchAgain) {
+  const restoreButton = (table, row) => may('operate') && row.returned?.state !== 'back' &&
+    button('Restore', () => restore(table, row, searchAgain), {class: 'primary', 'aria-label': `Restore ${row.table} ${row.key ?? 'row'} from operation ${row.operation}`});
+  const lead = (table, row) => [
     [archiveLink(row), h('small',
       `${capital(row.action)} `, row.started_by && ['by ', h('bdi.who', who(row.started_by)), ' '], 'in ', operationLink(row.operation), h('br'),
       when(row.deleted_at ?? row.ended_at), row.note && [h('br'), h('bdi', `“${row.note}”`)])],
-    h('div.return', restoreButton(row), returnOf(row)),
+    h('div.return', restoreButton(table, row), returnOf(row)),
   ];
   // A table's columns may differ from one operation to the next.
-  const groups = Map.groupBy(found, row => JSON.stringify([row.table, row.columns]));
-  const grid = (rows, i) => rowGrid({table: rows[0].table, key: [], columns: rows[0].columns}, rows, ['Archived row', 'State'], lead, `Result ${i + 1}: ${rows[0].table}`);
-  return [gapNotes(gaps), [...groups.values()].map(grid),
+  const groups = Map.groupBy(found.map(row => ({...row, hits: hitsOf(row, sought)})), row => JSON.stringify([row.table, row.columns]));
+  const grids = [];
+  for (const rows of groups.values()) { // in turn, because the daemon limits its readers of archives
+    const table = await tableOf(rows[0]);
+    grids.push(rowGrid(table, rows, ['Archived row', 'State'], row => lead(table, row), `Result ${grids.length + 1}: ${table.table}`));
+  }
+  return [gapNotes(gaps), grids,
     h(found.length > 0 ? 'p.muted' : 'p.empty', {role: 'status'},
       `${more ? 'The first ' : ''}${count(found.length)} found. Archives searched: ${count(searched)}.`,
       found.length === 0 && unsearched > 0 && ` Without an archive to search: ${counted(unsearched, 'operation')}.`)];

@@ -7,6 +7,8 @@ const STORE_NAME = /[?&]drover\.store=([^&#\s]+)/;
 
 /** The name that a stored URL carries, or else the URL. Kinds without one store have only a scheme. */
 export const storeName = url => (url?.endsWith(':') ? '' : url?.match(STORE_NAME)?.[1] ?? url);
+/** storeName for a narrow column. It wraps between user, host and path, and inside one only if that fills a line. */
+export const wrappingStoreName = url => storeName(url) && h('span.address', storeName(url).split(/(?<=[@,?&]|\/(?!\/))/).map(part => h('span', part)));
 export const storeAddress = url => url.split(STORE_NAME)[0];
 
 export const operationLink = (id, text = `#${id}`) => h('a', {href: `#/operations/${id}`}, text);

@@ -58,11 +58,26 @@ const finds = (...rows) => until(async () => String(await found()) === String(ro
 const search = text => enter('Search all archives', text);
 const auditColumn = n => page.locator(`.audit tbody td:nth-child(${n})`).allInnerTexts();
 const ops = {};
+const LAPTOP = {width: 1280, height: 800};
+const POSTGRES_URL = 'postgres://app@127.0.0.1:35209/site';
 
 async function signInAs(role) {
   await press('Sign out', 'header');
   await enter('Token', tokenOf(role));
   await see(TOKENS[role].split(':')[1], 'header');
+}
+
+/** Whether all of the element is on the screen, and not cut off by what it scrolls in. */
+const isInSight = locator => locator.evaluate(element => new Promise(resolve =>
+  new IntersectionObserver(([{intersectionRatio}]) => resolve(intersectionRatio > 0.99)).observe(element)));
+
+/** Shows a view as if the store were PostgreSQL, by changing its URL in the answers of one route. */
+async function visitAsPostgres(place, route) {
+  await page.route(url => url.pathname === route, async call => {
+    const response = await call.fetch();
+    await call.fulfill({response, json: JSON.parse(await response.text(), (key, value) => (key === 'store' && value ? POSTGRES_URL : value))});
+  }, {times: 1});
+  await visit(place);
 }
 
 async function isRed(name, within = 'main') {
@@ -190,6 +205,32 @@ await travel({
     assert.equal(sql('shop.db', 'SELECT group_concat(id) FROM teams WHERE id <= 3 UNION ALL SELECT group_concat(id) FROM seats WHERE team <= 3'), '2\n4,5');
   },
 
+  async 'in a wide table, the key and what was searched for come first'() {
+    sql('shop.db', `CREATE TABLE accounts (password TEXT, last_login TIMESTAMP, is_superuser BOOLEAN, username TEXT, first_name TEXT,
+        last_name TEXT, email TEXT, settings TEXT, id INTEGER PRIMARY KEY);
+      INSERT INTO accounts SELECT 'pbkdf2_sha256$' || hex(sha3(value)), '2025-11-24 14:55:10.060808', 0, 'member' || value, 'Zoë', 'Miller',
+        'member' || value || '@example.com', json_object('theme', printf('%.150c', 'x'), 'phone', '556-' || value), value
+      FROM generate_series(1230, 1239)`);
+    await purge('accounts', 'id <= 1233', 'operate');
+    const searches = [['556-1231', 1231, 'settings'], ['username=member1232', 1232, 'username'], ['MEMBER1230@example.com', 1230, 'email']];
+    await page.setViewportSize(LAPTOP);
+    for (const [text, id, column] of searches) {
+      await search(text);
+      await finds(`accounts ${id}`);
+      assert.deepEqual((await page.locator('.rows th bdi').allInnerTexts()).slice(0, 3), ['id', column, 'password']);
+      assert.match(await page.locator('.rows mark').innerText(), new RegExp(`^.{0,20}${id}`));
+      assert.ok(await isInSight(page.locator('.rows mark')), text);
+    }
+    await checkLayout('wide-found');
+    await page.setViewportSize(LAPTOP);
+    await page.locator('.rows .primary').click();
+    await see('member1230@example.com', 'dialog');
+    assert.deepEqual((await page.locator('.row-facts :is(dt, dd)').allInnerTexts()).slice(0, 4), ['id', '1230', 'email', 'member1230@example.com']);
+    assert.ok(await isInSight(page.locator('dialog mark')));
+    await checkLayout('wide-restore');
+    await press('Cancel', 'dialog');
+  },
+
   async 'an erased person is not found, and each role gets only its own'() {
     const {operation: id} = await daemon.json('/erasures', {people: {email: 'user5@example.com'}});
     await reaches(id, 'done');
@@ -229,6 +270,39 @@ await travel({
     await see(/^Until must be/, '[role=alert]');
     assert.deepEqual(await daemon.json('/audit?until=2020-01-01'), {audit: [], next: null});
     assert.equal((await daemon.json(`/audit?limit=${all.length}`)).next, null);
+  },
+
+  async 'the audit log says what was submitted, and keeps an address and its port on one line'() {
+    await visitAsPostgres('audit?search=submitted', '/audit');
+    await see('35209', '.audit');
+    const whatOf = kind => page.locator(`.audit tr:has-text("${kind}") td:nth-child(3)`).first().innerText();
+    assert.match(await whatOf('sql.purge'), /delete/);
+    assert.match(await whatOf('archive.restore'), /restore/);
+    await visitAsPostgres('audit', '/audit');
+    await see(/^Found archived rows/, '.audit');
+    for (const width of [375, 820, 1024, 1280]) {
+      await page.setViewportSize({...LAPTOP, width});
+      const lineCount = await page.locator('.audit').getByText('127.0.0.1:35209').first().evaluate(element => {
+        const range = new Range();
+        range.selectNodeContents(element);
+        return range.getClientRects().length;
+      });
+      assert.equal(lineCount, 1, `at ${width} px`);
+      assert.ok(await page.evaluate(() => document.documentElement.scrollWidth) <= width, `fits ${width} px`);
+    }
+    await checkLayout('audit-address');
+  },
+
+  async 'what a job calls its database is a schema in PostgreSQL'() {
+    const id = await purge('accounts', 'id = 1239', 'operate', {database: 'main'});
+    const label = page.locator('.card:has(h2:text-is("Selection")) dt').first();
+    await visit(`operations/${id}`);
+    assert.equal(await label.innerText(), 'Database');
+    await visit('audit');
+    await page.locator('.audit').waitFor();
+    await visitAsPostgres(`operations/${id}`, `/operations/${id}`);
+    assert.equal(await label.innerText(), 'Schema');
+    await checkLayout('schema');
   },
 
   async 'buttons that destroy are red and have a bin, and no others'() {
