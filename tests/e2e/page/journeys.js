@@ -70,7 +70,7 @@ const journeys = {
   async 'every kind has a form'() {
     for (const {name, command} of (await daemon.json('/kinds')).kinds.filter(kind => kind.command)) {
       await visit(`new/${name}`);
-      await see(`New job: ${command.name}`);
+      await see(`New job: ${command.label}`);
       const shown = await page.locator('main [name]').evaluateAll(inputs => inputs.map(input => input.name));
       assert.deepEqual(command.options.filter(option => option.key && option.listed && !shown.includes(option.name)), []);
     }

@@ -337,7 +337,7 @@ await travel({
     const words = [];
     for (const {name, command} of (await daemon.json('/kinds')).kinds.filter(kind => kind.command)) {
       await visit(`new/${name}`);
-      await see(`New job: ${command.name}`);
+      await see(`New job: ${command.label}`);
       words.push(...await privateWords(page));
     }
     assert.deepEqual([...new Set(words)], []);
