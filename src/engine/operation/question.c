@@ -70,6 +70,30 @@ static const char *name_items(const struct dr_op *op, const json_t *summary, uin
     return buf;
 }
 
+/* Whether the plan is of a file with lines that could not be counted exactly. */
+static bool is_approximate(const json_t *summary)
+{
+    return dr_json_get_flag(json_object_get(summary, "layout"), "approximate");
+}
+
+/* Appends the items that a job will change, as exactly as its plan knows their number. */
+static void add_planned_items(const struct dr_op *op, const json_t *summary, struct dr_str *out)
+{
+    char named[ITEMS_BYTES];
+    /* Steps that are commands have no count of their own. */
+    const uint64_t selected =
+        dr_show_has_count(op) ? op->items_estimated : dr_json_get_count(summary, "estimated");
+    const uint64_t staying = dr_json_get_count(summary, "staying");
+    const uint64_t items = selected > staying ? selected - staying : 0;
+    const bool is_exact =
+        !is_approximate(summary) && !json_is_false(json_object_get(summary, "estimate_known"));
+    if (!is_exact && items == 0) {
+        dr_str_addf(out, "an unknown number of %s of %s", dr_show_noun(op), op->target);
+    } else {
+        dr_str_addf(out, "%s%s", is_exact ? "" : "about ", name_items(op, summary, items, named));
+    }
+}
+
 /* Until when an irreversible job only renames what it removes; 0 if it does not. */
 static dr_wall_ms grace_end(const json_t *job)
 {
@@ -88,17 +112,15 @@ static void describe(const struct dr_op *op, const json_t *job, const json_t *su
                        op->target, dr_human_count(op->steps, count, sizeof count),
                        op->is_irreversible ? " It cannot be undone." : "");
     } else {
-        /* Steps that are commands have no count of their own. */
-        const uint64_t items = dr_show_has_count(op)
-                                   ? op->items_estimated
-                                   : (uint64_t)dr_json_get_integer(summary, "estimated");
-        const uint64_t staying = dr_json_get_count(summary, "staying");
-        (void)snprintf(buf, buf_bytes, "This %s %s%s.", say->does,
-                       name_items(op, summary, items > staying ? items - staying : 0, count),
-                       !op->is_irreversible ? ""
-                       : grace_end(job) > dr_wall_now()
-                           ? " after the grace period, without an archive"
-                           : ", permanently and without an archive");
+        DR_AUTO(str) struct dr_str items = {0};
+        add_planned_items(op, summary, &items);
+        (void)snprintf(
+            buf, buf_bytes, "This %s %s%s.%s", say->does, items.data,
+            !op->is_irreversible             ? ""
+            : grace_end(job) > dr_wall_now() ? " after the grace period, without an archive"
+                                             : ", permanently and without an archive",
+            is_approximate(summary) ? " Not every line has an exact count, so more may change."
+                                    : "");
     }
 }
 

@@ -28,6 +28,8 @@ void plan_print_line(struct dr_str *out, const char *head, const char *text);
 /* "1,234"; ">= 1,234" where a count failed, "up to 1,234" where nothing can be counted beforehand,
  * "about 1,234" for a share, and "unknown" where there is nothing to go by. */
 void plan_print_estimate(const struct dr_plan *p, uint64_t n, bool is_known, struct dr_str *out);
+/* The same for a sum over the whole plan, which its facts may also call "approximate". */
+void plan_print_total(const struct dr_plan *p, uint64_t n, struct dr_str *out);
 void plan_print_parts(const struct dr_plan *p, bool with_strategy, struct dr_str *out);
 
 /* "about " if the number of all items is an estimate; otherwise "". */

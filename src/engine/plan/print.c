@@ -33,6 +33,18 @@ void plan_print_estimate(const struct dr_plan *p, uint64_t n, bool is_known, str
     dr_print_count(out, n);
 }
 
+void plan_print_total(const struct dr_plan *p, uint64_t n, struct dr_str *out)
+{
+    if (!dr_json_get_flag(p->facts, "approximate")) {
+        plan_print_estimate(p, n, p->is_estimate_known, out);
+    } else if (n == 0) {
+        dr_str_add(out, "an unknown number of");
+    } else {
+        dr_str_add(out, "about ");
+        dr_print_count(out, n);
+    }
+}
+
 static void add_head(const struct dr_plan *p, bool is_dry_run, struct dr_str *out)
 {
     char url[URL_BYTES];
@@ -234,7 +246,7 @@ static void add_totals(const struct dr_plan *p, struct dr_str *out)
     }
     dr_str_addf(out, "total: %s step%s, ", dr_human_count(p->step_count, number, sizeof number),
                 p->step_count == 1 ? "" : "s");
-    plan_print_estimate(p, p->estimated, p->is_estimate_known, out);
+    plan_print_total(p, p->estimated, out);
     const uint64_t last = p->part_count > 0 ? p->total : p->estimated;
     if (p->part_count > 0) {
         dr_str_addf(out, " of %s%s", plan_about_total(p),

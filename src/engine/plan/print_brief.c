@@ -53,7 +53,7 @@ static void add_what(const struct dr_plan *p, struct dr_str *out)
     const struct dr_nouns *nouns = dr_nouns_of(r->store_url);
     const char *items = r->kind->say.items;
     dr_str_addf(out, "%s ", p->is_move ? "move" : r->kind->say.verb);
-    plan_print_estimate(p, dr_plan_going(p), p->is_estimate_known, out);
+    plan_print_total(p, dr_plan_going(p), out);
     if (p->total > 0 && p->part_count > 0) {
         dr_str_addf(out, " of %s%s", plan_about_total(p),
                     dr_human_count(p->total, text, sizeof text));

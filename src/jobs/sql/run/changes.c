@@ -49,9 +49,45 @@ static void pass_on_warnings(struct run *run, const struct dr_plan *plan)
     }
 }
 
+/* Adds what the current statement's plan has rehearsed to the file's request. Several lines may
+ * change one table, so a reason names its line. */
+static void note_rehearsal(struct run *run, const struct dr_plan *plan)
+{
+    DR_AUTO(str) struct dr_str why = {0};
+    const int line = (int)dr_json_get_integer(run->current, "line");
+    run->request->children.is_rehearsed |= dr_plan_is_rehearsed(plan);
+    if (!dr_plan_explain_untested(plan, &why)) {
+        return;
+    }
+    const char *reason = dr_sql_format(&run->x, "line %d, %s: %s", line, plan->target, why.data);
+    if (plan->estimated > 0 && dr_plan_going(plan) == 0) {
+        reason = dr_sql_format(&run->x,
+                               "line %d can delete no row yet, because other rows still refer to "
+                               "those that it selects",
+                               line);
+    }
+    dr_child_note_untested(run->request, reason);
+}
+
+/* A statement without rows has no rehearsal, but earlier statements may give it some. */
+static void note_if_empty(struct run *run)
+{
+    const json_t *step = run->current;
+    if (dr_json_get_count(step, "rows") == 0 && !dr_json_get_flag(step, "approximate")) {
+        const int line = (int)dr_json_get_integer(step, "line");
+        dr_child_note_untested(run->request,
+                               dr_sql_format(&run->x, "line %d selects no row yet", line));
+    }
+}
+
+/* Whether a job selects the rows of its statement, or was narrowed to look for a refusal. */
+enum selection { AS_WRITTEN, NARROWED };
+
 /* Plans `job` without storing it. Sets run->previewed and the current step's "rows", also after a
- * failure. The file's request gets the plan's warnings, and what it has rehearsed. */
-static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *err)
+ * failure, and its "approximate". The file's request gets the plan's warnings, and what a job
+ * AS_WRITTEN has rehearsed. */
+static enum dr_code preview(struct run *run, const json_t *job, enum selection selection,
+                            struct dr_err *err)
 {
     DR_AUTO(json) json_t *child_job = run_child_job(run->request, run->current);
     run_fill_job(child_job, run->x.dialect, run->values, run->x.arena);
@@ -67,8 +103,12 @@ static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *e
     json_int_t rows = 0;
     if (rc == DR_OK) {
         pass_on_warnings(run, p.plan);
-        dr_child_note_rehearsal(run->request, p.plan);
         rows = (json_int_t)p.plan->estimated;
+    }
+    if (rc == DR_OK && selection == AS_WRITTEN) {
+        note_rehearsal(run, p.plan);
+        (void)json_object_set_new(run->current, "approximate",
+                                  json_boolean(!p.plan->is_estimate_known));
     }
     (void)json_object_set_new(run->current, "rows", json_integer(rows));
     return rc;
@@ -111,7 +151,7 @@ static enum dr_code check_untouched(struct run *run, const json_t *job, struct d
     DR_AUTO(json) json_t *narrowed = json_copy((json_t *)job);
     DR_TRY(dr_json_set(narrowed, "where", json_string(where), err));
     DR_TRY(dr_json_set(narrowed, "max_items", json_integer(0), err));
-    const enum dr_code rc = preview(run, narrowed, &why);
+    const enum dr_code rc = preview(run, narrowed, NARROWED, &why);
     if (rc != DR_REFUSED || why.consent != DR_CONSENT_NONE) {
         return DR_OK;
     }
@@ -156,7 +196,7 @@ static enum dr_code postpone_check(struct run *run, json_t *job, struct dr_err *
     json_t *no_rows = json_sprintf("1 = 0 AND %s", dr_json_get_text(job, "where"));
     DR_TRY(dr_json_set(job, "where", no_rows, err));
     (void)json_object_del(job, "kept"); /* whose query would still give the rows */
-    return preview(run, job, err);
+    return preview(run, job, NARROWED, err);
 }
 
 /* Turns `job` into the job of one of several statements, and previews it. Notes what it changes in
@@ -170,7 +210,7 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
     const bool is_previewed = rc == DR_OK;
     DR_TRY(note_set_columns(run, job, err));
     if (is_previewed) {
-        rc = preview(run, job, err);
+        rc = preview(run, job, AS_WRITTEN, err);
     }
     if (dr_json_get_text(job, "where") == NULL) {
         DR_TRY(rc); /* it has failed before it became a job */
@@ -189,6 +229,9 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
         DR_TRY(dr_json_set(run->current, "is_dependent", json_true(), err));
         dr_warn(run->request->warnings, DR_WARN_NOT_CHECKED,
                 "later statements read what earlier ones change, so their counts may change");
+    }
+    if (is_dependent && rc == DR_OK) {
+        note_if_empty(run);
     }
     DR_TRY(note_changed_table(run, job, err));
     if (rc == DR_OK || !may_pass_later) {

@@ -16,6 +16,8 @@ enum { GROUPED_ROWS = 5000 };
 /* Lookups are slow if TRIED_ROWS of them take TRIED_MS_MAX in each of TRIES tries. They are then
  * refused if all of them would take more than LOOKUPS_MS_MAX. */
 enum { TRIED_ROWS = 100, TRIES = 3, TRIED_MS_MAX = 50, LOOKUPS_MS_MAX = 30000 };
+/* A refusal names so many child tables, and counts the rest. */
+enum { NAMED_CHILDREN_MAX = 8 };
 
 /* Makes a statement in the client's form the next one of run->x. Fails that script if the statement
  * cannot be translated. */
@@ -163,27 +165,49 @@ static bool may_lose_references(const struct making *m, const struct dr_sql_fore
     return false;
 }
 
-static enum dr_code refuse_children(const struct run *run, const struct dr_sql_foreign_key *k,
-                                    struct dr_err *err)
+/* Appends "a, b (on delete cascade) and c" for {TABLE: its action}. The catalog reads RESTRICT and
+ * NO ACTION as one, so neither is named. */
+static void name_children(json_t *children, struct dr_str *out)
 {
+    const size_t count = json_object_size(children);
+    size_t named = 0;
+    DR_JSON_MEMBERS (table, number, children) {
+        const enum dr_sql_action action = (enum dr_sql_action)json_integer_value(number);
+        if (named == NAMED_CHILDREN_MAX) {
+            dr_str_addf(out, " and %zu more", count - named);
+            return;
+        }
+        if (named++ > 0) {
+            dr_str_add(out, named == count ? " and " : ", ");
+        }
+        dr_str_add(out, table);
+        if (action != DR_SQL_RESTRICT && action != DR_SQL_UNKNOWN_ACTION) {
+            dr_str_addf(out, " (on delete %s)", dr_sql_action_name(action));
+        }
+    }
+}
+
+static enum dr_code refuse_children(const struct run *run, json_t *children, struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str tables = {0};
+    name_children(children, &tables);
     if (run->request->is_rehearsed) { /* the file has begun, and takes no further option */
         return dr_fail(err, DR_REFUSED,
                        "rows of %s refer to the selected rows; delete them and retry, or roll the "
                        "file back and run it with --with-children",
-                       k->child_table);
+                       tables.data);
     }
-    return DR_REFUSE_WITHOUT(
-        DR_CONSENT_CHILDREN, err,
-        "rows of %s refer to the selected rows (on delete: %s); delete them or "
-        "set the reference to NULL in an earlier statement, or set "
-        "‹with_children›: true",
-        k->child_table, dr_sql_action_name(k->on_delete));
+    return DR_REFUSE_WITHOUT(DR_CONSENT_CHILDREN, err,
+                             "rows of %s refer to the selected rows; delete them or set the "
+                             "reference to NULL in an earlier statement, or set "
+                             "‹with_children›: true",
+                             tables.data);
 }
 
-/* A purge leaves a row that has children, whereas a DELETE cascades or fails. So this refuses the
- * statement if the server finds a child that would stay. Otherwise it may add a warning. */
-static enum dr_code check_children(struct making *m, const struct dr_sql_foreign_key *k,
-                                   const json_t *variables, struct dr_err *err)
+/* Whether the server finds a row that refers to a selected one by this key, and would stay.
+ * Otherwise it may add a warning. Errors stay in run->x. */
+static bool leaves_child(struct making *m, const struct dr_sql_foreign_key *k,
+                         const json_t *variables)
 {
     struct run *run = m->run;
     const char *child = k->root_table != NULL ? k->root_table : k->child_table;
@@ -195,7 +219,7 @@ static enum dr_code check_children(struct making *m, const struct dr_sql_foreign
     const bool has_variables = json_object_get(m->job.kept, "variables") != NULL;
     const bool can_ask = k->columns.count > 0 && k->is_readable && !has_variables;
     if (!can_ask || k->is_implied || may_lose_references(m, k, child, has_child_part)) {
-        return run->x.rc;
+        return false;
     }
     const char *child_table = has_child_part ? child : k->child_table;
     const char *parents = ASK(run,
@@ -203,11 +227,30 @@ static enum dr_code check_children(struct making *m, const struct dr_sql_foreign
                               "(SELECT %s FROM %s.%s WHERE (%s) IS NOT TRUE)",
                               m->part->from, m->job.selects, parent_columns, child_columns,
                               quote(run, k->child_schema), quote(run, child_table), deleted);
-    if (parents != NULL) {
-        return refuse_children(run, k, err);
+    if (parents == NULL) {
+        warn_of_later_children(m, k);
     }
-    warn_of_later_children(m, k);
-    return run->x.rc;
+    return parents != NULL;
+}
+
+/* A purge leaves a row that has children, whereas a DELETE cascades or fails. So this refuses the
+ * statement if a child would stay. */
+static enum dr_code check_children(struct making *m, const json_t *variables, struct dr_err *err)
+{
+    const struct dr_sql_table *t = m->table[m->number];
+    DR_AUTO(json) json_t *children = json_object();
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->child[i];
+        const char *table = k->child_table;
+        if (strcmp(k->child_schema, t->schema) != 0) {
+            table = dr_sql_format(&m->run->x, "%s.%s", k->child_schema, table);
+        }
+        if (json_object_get(children, table) == NULL && leaves_child(m, k, variables)) {
+            DR_TRY(dr_json_set(children, table, json_integer(k->on_delete), err));
+        }
+        DR_TRY(m->run->x.rc);
+    }
+    return json_object_size(children) > 0 ? refuse_children(m->run, children, err) : DR_OK;
 }
 
 /* The columns of the target's key, each with its table; or SQLite's rowid. */
@@ -464,9 +507,7 @@ static enum dr_code check_job(struct making *m, bool leaves_children, const json
         DR_TRY(check_speed(m, err));
     }
     if (leaves_children && !has_chosen_rows(run)) {
-        for (uint32_t i = 0; i < t->child_count; i++) {
-            DR_TRY(check_children(m, &t->child[i], variables, err));
-        }
+        DR_TRY(check_children(m, variables, err));
     }
     const bool has_key = t->key.count > 0 || run->x.dialect == DR_SQL_SQLITE;
     if (!has_key) {

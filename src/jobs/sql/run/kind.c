@@ -61,16 +61,39 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
     return DR_OK;
 }
 
+static bool has_exact_count(const json_t *step)
+{
+    return !dr_json_get_flag(step, "is_dependent") && !dr_json_get_flag(step, "approximate");
+}
+
+/* A change with children reaches tables that it does not name, so any other may share its rows. */
+static bool has_exact_total(const json_t *steps)
+{
+    size_t changes = 0;
+    bool has_children = false;
+    DR_JSON_EACH (step, steps) {
+        const json_t *job = json_object_get(step, "job");
+        if (!has_exact_count(step)) {
+            return false;
+        }
+        changes += job != NULL;
+        has_children |= dr_json_has_text(job, "kind", DR_SQL_FAMILY_NAME);
+    }
+    return !has_children || changes == 1;
+}
+
 /* Appends ", 12 rows:", or as much as is known of that number. */
 static void describe_rows(struct dr_plan *p, const json_t *step, struct dr_str *text)
 {
     const uint64_t rows = dr_json_get_count(step, "rows");
-    if (!dr_json_get_flag(step, "is_dependent")) {
-        dr_str_addf(text, ", %s row%s:", dr_plan_count_text(p, rows), rows == 1 ? "" : "s");
-    } else if (rows > 0) {
-        dr_str_addf(text, ", rows not known (%s match now):", dr_plan_count_text(p, rows));
-    } else {
+    const char *about = dr_json_get_flag(step, "approximate") ? "about " : "";
+    const char *count = dr_plan_count_text(p, rows);
+    if (rows == 0 && !has_exact_count(step)) {
         dr_str_add(text, ", rows not known:");
+    } else if (dr_json_get_flag(step, "is_dependent")) {
+        dr_str_addf(text, ", rows not known (%s%s match now):", about, count);
+    } else {
+        dr_str_addf(text, ", %s%s row%s:", about, count, rows == 1 ? "" : "s");
     }
 }
 
@@ -191,6 +214,9 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
     uint32_t changed_from = 0; /* the first step of the latest change */
     p->selection = dr_json_get_text(p->request->json, "sql"); /* it has the values of variables */
     p->facts = json_pack("{s:{}}", "changes");
+    if (!has_exact_total(run->steps)) {
+        DR_TRY(dr_json_set(p->facts, "approximate", json_true(), err));
+    }
     for (uint32_t i = 0; i < json_array_size(run->steps); i++) {
         json_t *step = json_array_get(run->steps, i);
         const char *title = dr_plan_text(p, "line %d", (int)dr_json_get_integer(step, "line"));

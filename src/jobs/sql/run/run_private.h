@@ -32,8 +32,8 @@ struct run {
     struct dr_sql_script x;
     struct dr_sql_run_reader reader;
     /* Each has "line", "sql" and "settings". A change has "keys" for its job; its preview adds
-     * "job", "rows" and "is_dependent". An own step is stored whole as its command, and may have
-     * "about" for the plan. */
+     * "job", "rows", "approximate" and "is_dependent". An own step is stored whole as its command,
+     * and may have "about" for the plan. */
     json_t *steps;
     json_t *current; /* one of them */
     json_t *changed; /* by earlier statements: {TABLE: whether one was a DELETE} */
