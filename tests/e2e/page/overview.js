@@ -256,7 +256,7 @@ await travel({
     await visit('new');
     const links = page.locator('.choices a strong');
     await links.first().waitFor();
-    const commands = (await daemon.json('/kinds')).kinds.filter(kind => kind.command).map(kind => kind.command.name);
+    const commands = (await daemon.json('/kinds')).kinds.filter(kind => kind.command).map(kind => kind.command.label);
     assert.deepEqual((await links.allTextContents()).sort(), [...commands, 'job file'].sort());
     assert.deepEqual(await page.locator('.choices .card').first().locator('strong').allTextContents(),
       ['sql purge', 'sql update', 'sql mask', 'sql run']);
