@@ -2,7 +2,7 @@
 // The rows that a search of all archives has found: who deleted each and when, and its restore.
 import {ask} from './actions.js';
 import {get, may, post} from './api.js';
-import {button, h} from './dom.js';
+import {button, emphasis, h} from './dom.js';
 import {badge, capital, count, counted, when, who} from './format.js';
 import {hitsOf} from './match.js';
 import {operationLink} from './names.js';
@@ -18,6 +18,8 @@ const RESTORE_WAIT_MS = 10000;
 export const followed = {};
 
 const isSame = (row, other) => JSON.stringify(row.cells) === JSON.stringify(other.cells);
+// The restore of an updated or masked row replaces today's values.
+const overwrites = row => row.action !== 'deleted';
 // A big Redis key has several rows, but is one item.
 const isRedisKey = ({columns}) => columns.map(({name}) => name).join() === 'key,type,value,expires_at,part';
 
@@ -35,15 +37,15 @@ function difference(row, other, filter) {
  * then needed becomes part of the operation, which everybody may read, so it has no more values than it takes.
  */
 async function selectionOf(row) {
-  const firstTwo = async selection =>
-    (await post(`operations/${row.operation}/archive/rows`, {table: row.table, ...selection, cells: true, limit: 2})).rows;
-  const isAlone = rows => rows.length === 1 && isSame(row, rows[0]);
+  const firstTwo = selection => post(`operations/${row.operation}/archive/rows`, {table: row.table, ...selection, cells: true, limit: 2});
+  // A page may also end after one large row.
+  const isAlone = ({rows, next}) => rows.length === 1 && next === null && isSame(row, rows[0]);
   const byKey = {keys: [row.key]};
   if (row.key !== null && (isRedisKey(row) || isAlone(await firstTwo(byKey)))) return byKey;
   for (let filter = {}, selection = {}; ; selection = {filter}) {
-    const rows = await firstTwo(selection);
-    if (isAlone(rows)) return selection;
-    const term = rows.map(other => difference(row, other, filter)).find(Boolean);
+    const selected = await firstTwo(selection);
+    if (isAlone(selected)) return selection;
+    const term = selected.rows.map(other => difference(row, other, filter)).find(Boolean);
     if (!term) throw new Error('No key or value tells this row from the others in its archive. Open the archive to restore them together.');
     filter = {...filter, [term[0]]: term[1]};
   }
@@ -58,15 +60,20 @@ async function awaitEnd(op) {
   return op;
 }
 
+/** Nobody has typed that filter, so the dialog must say who will see it. */
+const filterNote = ({filter}) => filter && h('p.note.warn', {'data-note': 'filter'},
+  'No key selects this row alone. So the restore selects it by ', h('code', JSON.stringify(filter)),
+  ', which everybody who can see operations will be able to read.');
+
 async function restore(table, row, searchAgain) {
   const job = {kind: 'archive.restore', operation: row.operation, table: row.table, ...await selectionOf(row)};
   const plan = await post('plans', {job});
-  const content = [rowFacts(table, row), planView(plan)];
+  const content = [rowFacts(table, row), filterNote(job), planView(plan)];
   ask('Restore', plan.question, content, async () => {
     const op = await awaitEnd(await post('operations', job));
     if (op.status === 'done') await searchAgain();
     else location.hash = `/operations/${op.id}`;
-  });
+  }, {destroys: overwrites(row)});
 }
 
 function returnOf({returned}) {
@@ -93,7 +100,7 @@ async function tableOf({operation, table, columns}) {
 /** `sought` is what hitsOf takes. `searchAgain` shows the result anew after a restore. */
 export async function foundView({found, more, searched, gaps, without_archive: unsearched}, sought, searchAgain) {
   const restoreButton = (table, row) => may('operate') && row.returned?.state !== 'back' &&
-    button('Restore', () => restore(table, row, searchAgain), {class: 'primary', 'aria-label': `Restore ${row.table} ${row.key ?? 'row'} from operation ${row.operation}`});
+    button('Restore', () => restore(table, row, searchAgain), {class: emphasis(overwrites(row)), 'aria-label': `Restore ${row.table} ${row.key ?? 'row'} from operation ${row.operation}`});
   const lead = (table, row) => [
     [archiveLink(row), h('small',
       `${capital(row.action)} `, row.started_by && ['by ', h('bdi.who', who(row.started_by)), ' '], 'in ', operationLink(row.operation), h('br'),

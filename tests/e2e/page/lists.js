@@ -175,7 +175,8 @@ await travel({
   async 'a row without a key is chosen by its values, and refused if those are not its own'() {
     await purge('notes', "email <> 'kept'", 'admin', {allow_scan: true});
     await search('bo@example.com');
-    await page.locator('tr:has(.absent) button.primary').click();
+    await page.locator('tr:has(.absent) button.primary:not(.danger)').click();
+    await see('{"body":{"is_null":true}}', 'dialog [data-note=filter]');
     await press('Restore', 'dialog');
     await see(/^Put back$/, 'main');
     await search('twin@example.com');
@@ -185,6 +186,17 @@ await travel({
     assert.equal(sql('shop.db', "SELECT email, body IS NULL FROM notes WHERE email <> 'kept'"), 'bo@example.com|1');
     const [restore] = (await daemon.json('/operations?limit=1')).operations;
     assert.deepEqual(restore.selection.filter, {body: {is_null: true}});
+  },
+
+  async 'the restore of an updated row looks like an overwrite'() {
+    sql('shop.db', "CREATE TABLE plans (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO plans VALUES (1, 'old-plan'), (2, 'other')");
+    const {id} = await daemon.json('/operations', {kind: 'sql.update', store: 'shop', table: 'plans', where: 'id = 1', set: ["name = 'new-plan'"]});
+    await reaches(id, 'done');
+    await search('old-plan');
+    await page.locator('.rows button.danger').click();
+    await page.locator('dialog button.danger').click();
+    await see(/^Put back$/, 'main');
+    assert.equal(sql('shop.db', 'SELECT name FROM plans WHERE id = 1'), 'old-plan');
   },
 
   async 'a row that a pasted statement deleted comes back with its own children, and no others'() {
