@@ -100,6 +100,15 @@ static dr_wall_ms grace_end(const json_t *job)
     return dr_json_get_integer(job, "hold_until");
 }
 
+static const char *describe_permanence(const struct dr_op *op, const json_t *job)
+{
+    if (!op->is_irreversible) {
+        return "";
+    }
+    return grace_end(job) > dr_wall_now() ? " after the grace period, without an archive"
+                                          : ", permanently and without an archive";
+}
+
 /* Kinds with a fixed store change structure, so their size is given in steps. */
 static void describe(const struct dr_op *op, const json_t *job, const json_t *summary, char *buf,
                      size_t buf_bytes)
@@ -115,10 +124,7 @@ static void describe(const struct dr_op *op, const json_t *job, const json_t *su
         DR_AUTO(str) struct dr_str items = {0};
         add_planned_items(op, summary, &items);
         (void)snprintf(
-            buf, buf_bytes, "This %s %s%s.%s", say->does, items.data,
-            !op->is_irreversible             ? ""
-            : grace_end(job) > dr_wall_now() ? " after the grace period, without an archive"
-                                             : ", permanently and without an archive",
+            buf, buf_bytes, "This %s %s%s.%s", say->does, items.data, describe_permanence(op, job),
             is_approximate(summary) ? " Not every line has an exact count, so more may change."
                                     : "");
     }
