@@ -18,17 +18,25 @@ fi
 shift
 DEPS_FOLDER=/tests tools/deps.sh build package
 apt-get install -qy --no-install-recommends libcmocka-dev:arm64 sqlite3 >/dev/null
+tools/toolchain.sh python # for the tests' stand-ins
 cmake -S . -B /tests -G Ninja -DDROVER_TESTS=ON -DDROVER_FAULTS=ON -DCMAKE_C_FLAGS_RELWITHDEBINFO=-O0 >/dev/null
 cmake --build /tests -j "$(nproc)" --target "$@" >/tests/build.log || { grep -v '^\[' /tests/build.log; exit 1; }
-rm -rf /tests/failed /tests/passed
-mkdir /tests/failed /tests/passed
+rm -rf /tests/failed /tests/passed /tests/skipped
+mkdir /tests/failed /tests/passed /tests/skipped
 printf '%s\n' "$@" | xargs -P "$(nproc)" -I NAME \
     sh -c 'if timeout 1200 /tests/NAME >/tests/failed/NAME 2>&1; then mv /tests/failed/NAME /tests/passed; fi'
 for log in /tests/failed/*; do
     [ -f "$log" ] || continue
+    if grep -q 'io_setup: function not implemented' "$log"; then
+        echo "SKIP ${log##*/}: libraft needs the kernel's asynchronous I/O, which qemu-user lacks"
+        mv "$log" /tests/skipped
+        continue
+    fi
     echo "FAIL ${log##*/}"
     grep -vE '^\[ +(RUN|OK) +\]' "$log" | tail -n 30
 done
 passed=$(find /tests/passed -type f | wc -l)
-echo "$passed passed, $(($# - passed)) failed, $(cat /tests/passed/* | grep -c '^SKIP') skipped"
-[ "$passed" = $# ]
+skipped=$(find /tests/skipped -type f | wc -l)
+failed=$(($# - passed - skipped))
+echo "$passed passed, $failed failed, $((skipped + $(cat /tests/passed/* | grep -c '^SKIP' || true))) skipped"
+[ "$failed" = 0 ] && [ "$passed" -gt 0 ]
