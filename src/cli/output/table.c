@@ -49,6 +49,9 @@ void dr_cli_table_init(struct dr_cli_table *t, const struct dr_column *columns, 
 
 void dr_auto_cli_table(struct dr_cli_table *t)
 {
+    if (t->page.len > 0) { /* a listing that fails half way still shows what it has found */
+        dr_cli_table_finish(t);
+    }
     for (size_t i = 0; i <= DR_COLUMNS_MAX; i++) {
         dr_str_fini(&t->cell[i]);
     }
