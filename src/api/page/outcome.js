@@ -9,7 +9,6 @@ const REASONS_SHOWN = 5;
 const KEYS_SHOWN = 3;
 const LEADING_KEYS = ['database', 'table', 'collection', 'collections', 'where', 'filter', 'older_than'];
 const STORE_KEYS = ['store', 'url', 'dest'];
-const POSTGRES_URL = /^(jdbc:)?postgres(ql)?[:+]/;
 
 export const isRestore = ({kind}) => kind === 'archive.restore';
 export const notRestored = ({items}) => items.conflicts + items.misfits + items.damaged;
@@ -17,19 +16,16 @@ export const notRestored = ({items}) => items.conflicts + items.misfits + items.
 const valueText = value => h('code', inWords(value));
 
 /** What is selected comes first. A key whose option is shown under another name takes that name. */
-export function selectionFacts(selection, {kind, store}) {
+export function selectionFacts(selection, kind) {
   const options = session.kinds.find(({name}) => name === kind)?.command?.options ?? [];
-  function labelOf(key) {
-    if (key === 'database' && POSTGRES_URL.test(store)) return 'Schema';
-    return title(options.find(option => option.key === key && option.label !== option.name)?.label ?? key);
-  }
+  const labelOf = key => title(options.find(option => option.key === key && option.label !== option.name)?.label ?? key);
   const shown = (key, value) => (value === true ? 'yes' : valueText(STORE_KEYS.includes(key) && typeof value === 'string' ? storeName(value) : value));
   const rank = ([key]) => [...LEADING_KEYS, key].indexOf(key);
   return Object.entries(selection ?? {}).sort((a, b) => rank(a) - rank(b)).map(([key, value]) => [labelOf(key), shown(key, value)]);
 }
 
-export const selectionCard = ({selection, kind, store, note}) =>
-  (Object.keys(selection ?? {}).length > 0 || note) && card('Selection', facts([...selectionFacts(selection, {kind, store}), ['Note', note]]));
+export const selectionCard = ({selection, kind, note}) =>
+  (Object.keys(selection ?? {}).length > 0 || note) && card('Selection', facts([...selectionFacts(selection, kind), ['Note', note]]));
 
 export const troubleFigures = ({conflicts, misfits, damaged}) => [
   figure('Conflicts', count(conflicts), 'changed, taken or held'),

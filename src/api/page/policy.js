@@ -112,7 +112,7 @@ const runRow = (run, zone) => [
 const summary = policy => facts([
   ['Description', policy.description],
   ['Data', `${policy.target} in ${storeName(policy.store)}`],
-  ...selectionFacts(Object.fromEntries(Object.entries(policy.text ?? {}).filter(([key]) => SELECTING_KEYS.includes(key))), policy),
+  ...selectionFacts(Object.fromEntries(Object.entries(policy.text ?? {}).filter(([key]) => SELECTING_KEYS.includes(key))), policy.kind),
   ['Kept for', policy.keeps],
   ['Schedule', [h('code', policy.schedule), ` ${policy.timezone ?? ''}`]],
   ['Next run', when(policy.next_run_at, policy.timezone)],

@@ -305,18 +305,6 @@ await travel({
     await checkLayout('audit-address');
   },
 
-  async 'what a job calls its database is a schema in PostgreSQL'() {
-    const id = await purge('accounts', 'id = 1239', 'operate', {database: 'main'});
-    const label = page.locator('.card:has(h2:text-is("Selection")) dt').first();
-    await visit(`operations/${id}`);
-    assert.equal(await label.innerText(), 'Database');
-    await visit('audit');
-    await page.locator('.audit').waitFor();
-    await visitAsPostgres(`operations/${id}`, `/operations/${id}`);
-    assert.equal(await label.innerText(), 'Schema');
-    await checkLayout('schema');
-  },
-
   async 'buttons that destroy are red and have a bin, and no others'() {
     const {id} = await daemon.json('/plans', {job: purgeJob('orders', 'id = 20'), keep: true});
     await daemon.json('/legal-holds', {name: 'case-17', reason: 'Litigation', person: {email: 'user19@example.com'}});
