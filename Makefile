@@ -78,7 +78,7 @@ check:
 	@tools/check.sh
 
 format:
-	@clang-format -i $$(git ls-files --cached --others --exclude-standard '*.c' '*.h')
+	@clang-format-22 -i $$(git ls-files --cached --others --exclude-standard '*.c' '*.h')
 
 # Writes the generated pages of docs/reference. `make check` fails when they are out of date.
 reference:

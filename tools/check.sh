@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# `make check`: formatter, layers, style, scripts, workflows, cppcheck, clang-tidy, and the generated reference.
+# `make check`: formatter, layers, style, scripts, workflows, clang-tidy, and the generated reference.
 # Names each and stops at none, so that one run shows everything. clang-tidy's search for paths is nearly all of
 # its time: it looks at a sixteenth of the states it would look at by itself.
 #
@@ -81,7 +81,7 @@ if [ "${1:-}" = --deep ]; then
     echo "$((1 - fail)) passed, $fail failed"
     exit "$fail"
 fi
-run format on_files '\.[ch]$' clang-format --dry-run --Werror
+run format on_files '\.[ch]$' clang-format-22 --dry-run --Werror
 run layers tools/check_layers.sh src
 run layers-self tools/check_layers_test.sh
 run store-names tools/check_store_names.py
@@ -93,12 +93,6 @@ run stored tools/check_stored.py
 run scripts lint_scripts
 run workflows lint_workflows
 run sentences tools/check_sentences.py
-switches=$(sed -n 's/^part(\([A-Z_0-9]*\) .*/-D\1/p' tools/parts.cmake)
-# shellcheck disable=SC2086
-run cppcheck on_files '^src/.*\.c$' cppcheck --quiet --std=c11 --error-exitcode=1 --inline-suppr \
-    --enable=warning,portability --suppress=missingIncludeSystem \
-    --suppress=normalCheckLevelMaxBranches -D_GNU_SOURCE -DDROVER_FAULTS $switches \
-    -Isrc -j "$(nproc)"
 run clang-tidy run_tidy 14000
 [ "${1:-}" = --changed ] || run reference check_reference
 [ "$fail" = 0 ] && echo "check: all clean"

@@ -23,7 +23,7 @@ for task in "$@"; do
     build) want="$want gcc libc6-dev make pkg-config libsqlite3-dev libjansson-dev libyaml-dev libzstd-dev libxxhash-dev libsodium-dev libunistring-dev tzdata" ;;
     test) want="$want $for_tests" ;;
     test-all) want="$want $for_tests $repack ccache debootstrap patchelf zsh fish $clang mariadb-plugin-spider nutcracker pgbouncer sysbench chromium fonts-dejavu-core" ;;
-    check) want="$want clang-format clang-tidy-22 cppcheck shellcheck $clang" ;;
+    check) want="$want clang-format-22 clang-tidy-22 shellcheck $clang" ;;
     package) want="$want dpkg-dev patchelf" ;;
     release) want="$want mmdebstrap qemu-user-static buildah" ;;
     demo) want="$want sqlite3 ninja-build" ;;

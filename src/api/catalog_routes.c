@@ -26,29 +26,20 @@ static const char *const read_query[] = {"consistency", "timeout", NULL};
 
 #define C "/collections/{collection}"
 #define ROUTE(method, path, id, role, query, body, run, verb, check)                               \
-    {                                                                                              \
-        {{method, path, id, role, query}, RUN(run), 0, body, true, false}, VERB(verb), check       \
-    }
+    {{{method, path, id, role, query}, RUN(run), 0, body, true, false}, VERB(verb), check}
 #define POINTS(method, path, id, role, query, run, verb, check)                                    \
-    {                                                                                              \
-        {{method, path, id, role, query},                                                          \
-         RUN(run),                                                                                 \
-         DR_API_POINTS_BYTES_MAX,                                                                  \
-         BODY_MUST,                                                                                \
-         true,                                                                                     \
-         false},                                                                                   \
-            VERB(verb), check                                                                      \
-    }
+    {{{method, path, id, role, query}, RUN(run), DR_API_POINTS_BYTES_MAX, BODY_MUST, true, false}, \
+     VERB(verb),                                                                                   \
+     check}
 #define PEER(path, id)                                                                             \
-    {                                                                                              \
-        {{"POST", path, id, DR_ROLE_NONE, no_query},                                               \
-         RUN(internal),                                                                            \
-         DR_API_PEER_BYTES_MAX,                                                                    \
-         BODY_MAY,                                                                                 \
-         true,                                                                                     \
-         true},                                                                                    \
-            NULL, NULL                                                                             \
-    }
+    {{{"POST", path, id, DR_ROLE_NONE, no_query},                                                  \
+      RUN(internal),                                                                               \
+      DR_API_PEER_BYTES_MAX,                                                                       \
+      BODY_MAY,                                                                                    \
+      true,                                                                                        \
+      true},                                                                                       \
+     NULL,                                                                                         \
+     NULL}
 
 static const struct dr_rest_route routes[] = {
     ROUTE("GET", "/", "getVersion", DR_ROLE_NONE, no_query, BODY_NONE, root, NULL, NULL),

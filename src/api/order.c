@@ -28,9 +28,9 @@ struct ranking {
 enum dr_code dr_api_order_read(const struct dr_call *c, struct dr_api_order *order,
                                struct dr_err *err)
 {
-    static const char *const names[] = {
-        [SORT_ID] = "id",       [SORT_TARGET] = "target",   [SORT_STATUS] = "status",
-        [SORT_ITEMS] = "items", [SORT_STARTED] = "started", [SORT_DURATION] = "duration"};
+    static const char *const names[] = {[SORT_ID] = "id",           [SORT_TARGET] = "target",
+                                        [SORT_STATUS] = "status",   [SORT_ITEMS] = "items",
+                                        [SORT_STARTED] = "started", [SORT_DURATION] = "duration"};
     const char *text = dr_call_query(c, "sort");
     if (text == NULL) {
         return DR_OK;

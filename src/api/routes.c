@@ -27,15 +27,15 @@ static const char *const day_query[] = {"policy", "days", "utc_offset", NULL};
 static const char *const report_query[] = {"from", "to", "format", NULL};
 
 #define OURS(method, path, name, role, query, body, run)                                           \
-    {                                                                                              \
-        {method, path, name, role, query}, run, 0, body, false, false                              \
-    }
+    {{method, path, name, role, query}, run, 0, body, false, false}
 
 #define JOB(path, name, run)                                                                       \
-    {                                                                                              \
-        {"POST", path, name, DR_ROLE_OPERATE, no_query}, run, DR_API_JOB_BYTES_MAX, BODY_MUST,     \
-            false, false                                                                           \
-    }
+    {{"POST", path, name, DR_ROLE_OPERATE, no_query},                                              \
+     run,                                                                                          \
+     DR_API_JOB_BYTES_MAX,                                                                         \
+     BODY_MUST,                                                                                    \
+     false,                                                                                        \
+     false}
 
 static const struct dr_route routes[] = {
     OURS("GET", "/kinds", "listKinds", DR_ROLE_READ, no_query, BODY_NONE, dr_api_kinds),

@@ -35,7 +35,7 @@ static int compare_texts(const void *a, const void *b)
 
 static void sort_random_texts(unsigned seed, size_t count, size_t run_bytes)
 {
-    char(*text)[TEXT_BYTES] = dr_calloc(count + 1, sizeof *text);
+    char (*text)[TEXT_BYTES] = dr_calloc(count + 1, sizeof *text);
     struct dr_sorter *sorter = dr_sorter_create(run_bytes);
     const char *next = NULL;
     for (size_t i = 0; i < count; i++) {

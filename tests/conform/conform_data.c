@@ -7,14 +7,8 @@
 
 #include "conform/conform.h"
 
-#define INT(x)                                                                                     \
-    {                                                                                              \
-        .type = DR_V_INT, .i = (x)                                                                 \
-    }
-#define TEXT(x)                                                                                    \
-    {                                                                                              \
-        .type = DR_V_TEXT, .data = (x), .len = sizeof(x) - 1                                       \
-    }
+#define INT(x) {.type = DR_V_INT, .i = (x)}
+#define TEXT(x) {.type = DR_V_TEXT, .data = (x), .len = sizeof(x) - 1}
 #define LOWEST                                                                                     \
     {                                                                                              \
         .parts = 1, .part = { {.type = DR_V_MIN} }                                                 \

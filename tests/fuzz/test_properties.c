@@ -17,7 +17,7 @@ static struct progress {
     uint64_t inputs, accepted;
     bool is_finished;
     struct fuzz_bytes input;
-} * progress;
+} *progress;
 
 static uint64_t read_setting(const char *name)
 {

@@ -49,13 +49,9 @@ static void check(const struct example *examples, size_t count)
 
 #define PG "postgresql"
 #define SAME(engine, declared, kind)                                                               \
-    {                                                                                              \
-        engine, engine, declared, DR_LOGICAL_##kind, .expected = " " declared                      \
-    }
+    {engine, engine, declared, DR_LOGICAL_##kind, .expected = " " declared}
 #define CASE(from, to, declared, kind, ...)                                                        \
-    {                                                                                              \
-        from, to, declared, DR_LOGICAL_##kind, .expected = __VA_ARGS__                             \
-    }
+    {from, to, declared, DR_LOGICAL_##kind, .expected = __VA_ARGS__}
 
 static void test_the_same_engine_keeps_declared_types(void **state)
 {

@@ -176,14 +176,30 @@ static enum dr_code gauge(void *impl, const char *collection, const char *query,
     {                                                                                              \
         .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE |  \
                DR_CAN_WITNESS | DR_CAN_COUNT,                                                      \
-        .open = open_store, .close = close_store, .survey = sql_store_survey,                      \
-        .epoch = sql_store_epoch_now, .health = sql_store_health, .count = sql_store_count,        \
-        .scan = sql_store_scan, .erase = sql_store_erase, .take = sql_store_take,                  \
-        .probe = sql_store_probe, .restore = sql_store_restore, .run = sql_store_command,          \
-        .legacy = (legacy_form), .survey_spec = sql_store_survey_spec, .shard = (shard_ops),       \
-        .identify = identify, .measure = measure, .check_undo = sql_store_check_undo,              \
-        .legal = &sql_store_legal_ops, .partition = &sql_store_partition_ops, .gauge = gauge,      \
-        .ping = sql_store_ping, .guard = guard, .connection = connection,                          \
+        .open = open_store,                                                                        \
+        .close = close_store,                                                                      \
+        .survey = sql_store_survey,                                                                \
+        .epoch = sql_store_epoch_now,                                                              \
+        .health = sql_store_health,                                                                \
+        .count = sql_store_count,                                                                  \
+        .scan = sql_store_scan,                                                                    \
+        .erase = sql_store_erase,                                                                  \
+        .take = sql_store_take,                                                                    \
+        .probe = sql_store_probe,                                                                  \
+        .restore = sql_store_restore,                                                              \
+        .run = sql_store_command,                                                                  \
+        .legacy = (legacy_form),                                                                   \
+        .survey_spec = sql_store_survey_spec,                                                      \
+        .shard = (shard_ops),                                                                      \
+        .identify = identify,                                                                      \
+        .measure = measure,                                                                        \
+        .check_undo = sql_store_check_undo,                                                        \
+        .legal = &sql_store_legal_ops,                                                             \
+        .partition = &sql_store_partition_ops,                                                     \
+        .gauge = gauge,                                                                            \
+        .ping = sql_store_ping,                                                                    \
+        .guard = guard,                                                                            \
+        .connection = connection,                                                                  \
     }
 
 const struct dr_store_ops *dr_store_mysql_ops(void)

@@ -36,8 +36,8 @@ void dr_gauges_update(struct dr_cluster *c)
         return;
     }
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
-    uint64_t value[GAUGE_COUNT] = {
-        [LEADER] = dr_member_leader(c), [MEMBERS] = dr_catalog_peer_count(cat)};
+    uint64_t value[GAUGE_COUNT] = {[LEADER] = dr_member_leader(c),
+                                   [MEMBERS] = dr_catalog_peer_count(cat)};
     for (uint32_t i = 0; i < dr_catalog_collection_count(cat); i++) {
         const struct dr_collection_info *info = dr_catalog_collection_at(cat, i);
         value[DEAD] += count_dead(info);

@@ -294,7 +294,4 @@ static inline void stop_servers(void)
     }
 }
 
-#define PROMISE(what)                                                                              \
-    {                                                                                              \
-#what, what, begin, end, NULL                                                              \
-    }
+#define PROMISE(what) {#what, what, begin, end, NULL}

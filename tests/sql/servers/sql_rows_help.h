@@ -317,10 +317,7 @@ struct rows_case {
     CMUnitTestFunction test;
     unsigned engines;
 };
-#define CASE(test, engines)                                                                        \
-    {                                                                                              \
-#test, test, engines                                                                       \
-    }
+#define CASE(test, engines) {#test, test, engines}
 
 static DR_UNUSED bool has_mysql(void)
 {

@@ -749,8 +749,8 @@ static void a_statement_keeps_its_question_marks(void **state)
 
 static void quotes_and_comments_do_not_hide_a_new_shard_key(void **state)
 {
-    static const char *const values[KINDS][2] = {
-        [MARIA] = {"'it\\'s'", "'' # it's\n"}, [PG] = {"$$it's$$", "E'it\\'s'"}};
+    static const char *const values[KINDS][2] = {[MARIA] = {"'it\\'s'", "'' # it's\n"},
+                                                 [PG] = {"$$it's$$", "E'it\\'s'"}};
     struct dr_shard_id id = id_of("t_quotes");
     char sql[128];
     (void)state;

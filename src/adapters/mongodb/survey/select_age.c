@@ -199,7 +199,7 @@ static json_t *query_before(const struct dr_age *age, const struct form *form, i
 }
 
 static void add_branch(const struct dr_age *age, const struct form *form, struct dr_age_span span,
-                       const char *operator, json_t * tenants, json_t **branches)
+                       const char *operator, json_t *tenants, json_t **branches)
 {
     if (!span.is_forever) {
         json_t *branch = query_before(age, form, dr_age_cutoff_s(age, span));

@@ -53,16 +53,23 @@ static json_t *join_filters(const json_t *a, const json_t *b, bool is_negated, d
 #endif
 
 #define SEARCH(word, its_title)                                                                    \
-    {                                                                                              \
-        .name = #word, .title = (its_title), .part = "opensearch",                                 \
-        .url = {#word " " #word "+https", ":9200", .allows_user_alone = true},                     \
-        .example_url = #word "://host.invalid", .exemptions = exemptions,                          \
-        .nouns = {"index", "INDEX", "documents"}, .holds = &holds, .url_access = parameters_txt,   \
-        .identity = {.lasting = "search-cluster:"}, .restore = {.prerequisite = "the mapping"},    \
-        .outline = DR_OUTLINE_GROUPS, .join_filters = join_filters,                                \
-        .subject = &dr_opensearch_subject, .purge = &dr_opensearch_purge,                          \
-        .decoder = &rows_opensearch_decoder, .ops = OPS                                            \
-    }
+    {.name = #word,                                                                                \
+     .title = (its_title),                                                                         \
+     .part = "opensearch",                                                                         \
+     .url = {#word " " #word "+https", ":9200", .allows_user_alone = true},                        \
+     .example_url = #word "://host.invalid",                                                       \
+     .exemptions = exemptions,                                                                     \
+     .nouns = {"index", "INDEX", "documents"},                                                     \
+     .holds = &holds,                                                                              \
+     .url_access = parameters_txt,                                                                 \
+     .identity = {.lasting = "search-cluster:"},                                                   \
+     .restore = {.prerequisite = "the mapping"},                                                   \
+     .outline = DR_OUTLINE_GROUPS,                                                                 \
+     .join_filters = join_filters,                                                                 \
+     .subject = &dr_opensearch_subject,                                                            \
+     .purge = &dr_opensearch_purge,                                                                \
+     .decoder = &rows_opensearch_decoder,                                                          \
+     .ops = OPS}
 
 const struct dr_store_description dr_opensearch_description = SEARCH(opensearch, "OpenSearch");
 const struct dr_store_description dr_elasticsearch_description =

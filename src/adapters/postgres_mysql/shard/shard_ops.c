@@ -501,11 +501,20 @@ static enum dr_code connect_shards(void *impl, struct dr_sqldb **out, struct dr_
 
 #define OPS                                                                                        \
     {                                                                                              \
-        .ensure = shard_ensure, .drop = shard_drop, .capture = shard_capture,                      \
-        .fence = sql_shard_fence, .soft_drop = shard_soft_drop, .copy = sql_shard_copy,            \
-        .follow = sql_shard_follow, .digest = sql_shard_digest, .compare = sql_shard_compare,      \
-        .facts = shard_facts, .records = sql_shard_records, .connect = connect_shards,             \
-        .arm_fence = shard_arm_fence, .layout = &shard_layout_ops,                                 \
+        .ensure = shard_ensure,                                                                    \
+        .drop = shard_drop,                                                                        \
+        .capture = shard_capture,                                                                  \
+        .fence = sql_shard_fence,                                                                  \
+        .soft_drop = shard_soft_drop,                                                              \
+        .copy = sql_shard_copy,                                                                    \
+        .follow = sql_shard_follow,                                                                \
+        .digest = sql_shard_digest,                                                                \
+        .compare = sql_shard_compare,                                                              \
+        .facts = shard_facts,                                                                      \
+        .records = sql_shard_records,                                                              \
+        .connect = connect_shards,                                                                 \
+        .arm_fence = shard_arm_fence,                                                              \
+        .layout = &shard_layout_ops,                                                               \
     }
 
 const struct dr_shard_ops sql_shard_ops_mariadb = OPS;

@@ -18,8 +18,8 @@ enum { ROUTED_KEYS_MAX = 4000, STATEMENT_BYTES = 1024 * 1024 };
 
 const char *shard_read_field(const char *at, struct dr_str *out)
 {
-    static const char escaped[256] = {
-        ['b'] = '\b', ['f'] = '\f', ['n'] = '\n', ['r'] = '\r', ['t'] = '\t', ['v'] = '\v'};
+    static const char escaped[256] = {['b'] = '\b', ['f'] = '\f', ['n'] = '\n',
+                                      ['r'] = '\r', ['t'] = '\t', ['v'] = '\v'};
     dr_str_clear(out);
     for (;;) {
         const char *from = at;

@@ -79,8 +79,8 @@ void sql_shard_add_keys(struct dr_str *to, const struct sql_shard_table *t, cons
 enum dr_code shard_add_literal(struct dr_sql_script *x, const struct sql_shard_column *c,
                                const char *text)
 {
-    static const char *const allowed[] = {
-        [SQL_SHARD_PLAIN] = "0123456789+-.eE", [SQL_SHARD_HEX] = "0123456789ABCDEF"};
+    static const char *const allowed[] = {[SQL_SHARD_PLAIN] = "0123456789+-.eE",
+                                          [SQL_SHARD_HEX] = "0123456789ABCDEF"};
     if (c->kind == SQL_SHARD_QUOTED) {
         dr_sql_quote_text(&x->text, x->dialect, text);
     } else if (text[strspn(text, allowed[c->kind])] != '\0' ||

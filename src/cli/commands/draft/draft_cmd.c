@@ -32,10 +32,7 @@ const struct dr_option dr_cli_policy_suggest_options[] = {
     {0},
 };
 
-#define OPT_OUTPUT                                                                                 \
-    {                                                                                              \
-        "output", "FILE", "write the map to this new file", .type = DR_OPT_TEXT                    \
-    }
+#define OPT_OUTPUT {"output", "FILE", "write the map to this new file", .type = DR_OPT_TEXT}
 
 const struct dr_option dr_cli_subject_map_options[] = {
     OPT_SOURCE,

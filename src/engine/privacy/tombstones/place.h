@@ -12,7 +12,7 @@ struct erasure_fields { /* columns or dotted paths, in their order. NULL reads a
         const char *path, *text;
         size_t bytes;
         bool flag;
-    } * first;
+    } *first;
 };
 struct erasure_names {
     size_t count, room;

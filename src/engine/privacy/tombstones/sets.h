@@ -12,7 +12,7 @@ struct erasure_sets {
         size_t count;
         struct dr_set members; /* private */
         char name[];
-    } * first;
+    } *first;
 };
 struct erasure_member {
     const char *text;

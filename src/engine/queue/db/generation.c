@@ -218,7 +218,7 @@ static enum dr_code run_note_found(struct dr_queue *q, struct queue_job *job, st
     static const char sql[] =
         "UPDATE policy_facts SET value=CASE WHEN CAST(value AS bigint)>?1 THEN"
         " CAST(CAST(value AS bigint)-?1 AS text) ELSE '0' END WHERE name=?2";
-    return dr_q_run(&q->w, err, sql, "is", (int64_t) * (uint64_t *)job->arg, DR_FACT_LOST_ERASURES);
+    return dr_q_run(&q->w, err, sql, "is", (int64_t)*(uint64_t *)job->arg, DR_FACT_LOST_ERASURES);
 }
 
 enum dr_code dr_queue_note_found_erasures(struct dr_queue *q, uint64_t count, struct dr_err *err)

@@ -70,7 +70,7 @@ static enum dr_code withdraw(struct dr_queue *q, const struct dr_id_list *ids, j
     };
     DR_AUTO(free) char *list = dr_id_list_json(ids);
     DR_TRY(dr_q_each(&q->w, add_figures, sums, err, figures, "s", list));
-    DR_TRY(dr_q_run(&q->w, err, add_totals_sql, "sii", list, (int64_t)-1, (int64_t) false));
+    DR_TRY(dr_q_run(&q->w, err, add_totals_sql, "sii", list, (int64_t)-1, (int64_t)false));
     for (size_t i = 0; i < sizeof removals / sizeof removals[0]; i++) {
         DR_TRY(dr_q_run(&q->w, err, removals[i], "s", list));
     }
@@ -82,7 +82,7 @@ enum dr_code dr_q_prune_summaries(struct dr_queue *q, const struct dr_id_list *i
 {
     DR_AUTO(free) char *list = dr_id_list_json(ids);
     DR_AUTO(json) json_t *sums = json_object();
-    DR_TRY(dr_q_run(&q->w, err, add_totals_sql, "sii", list, (int64_t)1, (int64_t) true));
+    DR_TRY(dr_q_run(&q->w, err, add_totals_sql, "sii", list, (int64_t)1, (int64_t)true));
     DR_TRY(dr_q_run(&q->w, err, note_pruned_sql, "s", list));
     DR_TRY(withdraw(q, ids, sums, err));
     return put_figures(q, 0, sums, err);
@@ -174,7 +174,7 @@ static enum dr_code replace_summaries(struct dr_queue *q, const struct summaries
     }
     DR_TRY(put_figures(q, 0, sums, err));
     DR_TRY(dr_q_add_terms(q, all->at, all->ids.count, err));
-    DR_TRY(dr_q_run(&q->w, err, add_totals_sql, "sii", list, (int64_t)1, (int64_t) false));
+    DR_TRY(dr_q_run(&q->w, err, add_totals_sql, "sii", list, (int64_t)1, (int64_t)false));
     dr_fault_point("queue.summaries.uncommitted");
     return dr_q_run(&q->w, err, stamp, "s", list);
 }

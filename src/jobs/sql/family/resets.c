@@ -30,7 +30,7 @@ static bool is_reset(const struct undoing *u, uint32_t k)
 }
 
 static void add_equal(const struct undoing *u, uint32_t k, const struct dr_sql_row *row,
-                      const char *operator, struct dr_str * sql)
+                      const char *operator, struct dr_str *sql)
 {
     dr_str_addf(sql, "%s %s ", u->location.column[k]->quoted, operator);
     dr_sql_table_add_literal(u->location.table, u->location.column[k], &row->value[k], sql);

@@ -19,7 +19,7 @@ struct command {
         const char *rare;      /* one of its ids that cannot occur by chance, or "" */
         json_t *set;           /* owned; see dr_subject_probe.values */
         bool is_id, is_unique;
-    } * kind;
+    } *kind;
 };
 
 /* What the command says about a table. */

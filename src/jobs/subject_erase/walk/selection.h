@@ -27,7 +27,7 @@ struct dr_subject_scan {
         const char *path;
         json_t *values; /* {FOLDED TEXT: TEXT}; NULL: any */
         bool is_id;     /* the field equals the value */
-    } * probe;
+    } *probe;
 };
 
 const char *dr_subject_text(const struct dr_subject_selection *sel, size_t n, uint32_t term);
