@@ -76,12 +76,12 @@ static uint64_t look_up_batches(const struct dr_ring *ring)
 
 static void measure_lookups(uint32_t shards)
 {
-    struct dr_err err = {0};
-    struct dr_ring *ring = NULL;
+    struct dr_err err = {};
+    struct dr_ring *ring = nullptr;
     uint32_t *shard_id = dr_calloc(shards, sizeof *shard_id);
     int64_t singly_us[ROUNDS];
     int64_t batch_us[ROUNDS];
-    if (shard_id == NULL) {
+    if (shard_id == nullptr) {
         exit(1);
     }
     for (uint32_t i = 0; i < shards; i++) {
@@ -109,9 +109,9 @@ static void measure_lookups(uint32_t shards)
 /* Apply and go over to the new state; microseconds of the apply. */
 static int64_t apply(struct dr_catalog **c, const char *entry, uint64_t index)
 {
-    struct dr_catalog *after = NULL;
+    struct dr_catalog *after = nullptr;
     struct dr_apply_result result;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     int64_t start = cpu_us();
     must(dr_catalog_apply(*c, index, entry, strlen(entry), &after, &result, &err), &err);
     int64_t us = cpu_us() - start;
@@ -127,15 +127,15 @@ static int64_t apply(struct dr_catalog **c, const char *entry, uint64_t index)
 
 static void measure_promotion(uint32_t shards)
 {
-    struct dr_err err = {0};
-    char *text = NULL;
+    struct dr_err err = {};
+    char *text = nullptr;
     int64_t apply_us[ROUNDS];
     int64_t all_us[ROUNDS];
     for (unsigned round = 0; round < ROUNDS; round++) {
-        struct dr_catalog *c = NULL;
+        struct dr_catalog *c = nullptr;
         struct dr_peer peer = {.id = 1, .format = DR_CATALOG_FORMAT};
         json_t *body = json_pack("{s:i}", "shard_number", (int)shards);
-        must(dr_catalog_create(NULL, &c, &err), &err);
+        must(dr_catalog_create(nullptr, &c, &err), &err);
         must(dr_entry_peer(&peer, &text, &err), &err);
         (void)apply(&c, text, 1);
         dr_free(text);
@@ -143,7 +143,7 @@ static void measure_promotion(uint32_t shards)
         (void)apply(&c, text, 2);
         dr_free(text);
         int64_t start = cpu_us();
-        must(dr_entry_promote(c, "c", NULL, &text, &err), &err);
+        must(dr_entry_promote(c, "c", nullptr, &text, &err), &err);
         apply_us[round] = apply(&c, text, 3);
         all_us[round] = cpu_us() - start;
         dr_free(text);

@@ -35,7 +35,7 @@ static void must(enum dr_code rc)
 
 static void make_file(const char *path, uint64_t rows)
 {
-    struct dr_sqlite s = {0};
+    struct dr_sqlite s = {};
     (void)unlink(path);
     must(dr_sqlite_open(&s, path, DR_SQLITE_CREATE, 1000, &err));
     must(dr_sqlite_execf(
@@ -65,9 +65,9 @@ static void copy_file(const char *from, const char *to)
 
 static double run_bare(const char *path, uint64_t batch)
 {
-    struct dr_sqlite s = {0};
+    struct dr_sqlite s = {};
     char sql[256];
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     int64_t begin = dr_mono_us();
     must(dr_sqlite_open(&s, path, 0, 1000, &err));
     must(dr_sqlite_exec(&s, "PRAGMA synchronous=FULL", &err));
@@ -91,7 +91,7 @@ static double run_drover(const char *drover, const char *dir, const char *path, 
     snprintf(job, sizeof job, "%s/job.json", dir);
     snprintf(data, sizeof data, "%s/data", dir);
     FILE *f = fopen(job, "w");
-    if (f == NULL) {
+    if (f == nullptr) {
         perror(job);
         exit(1);
     }
@@ -117,7 +117,7 @@ static double run_drover(const char *drover, const char *dir, const char *path, 
 
 static void expect_empty(const char *path)
 {
-    struct dr_sqlite s = {0};
+    struct dr_sqlite s = {};
     int64_t left = -1;
     must(dr_sqlite_open(&s, path, DR_SQLITE_READONLY, 1000, &err));
     must(dr_sqlite_int(&s, "SELECT count(*) FROM t", -1, &left, &err));
@@ -141,9 +141,9 @@ int main(int argc, char **argv)
         fprintf(stderr, "usage: bench_erase DROVER DIR ROWS BATCH ROUNDS\n");
         return 2;
     }
-    uint64_t rows = strtoull(argv[3], NULL, 10);
-    uint64_t batch = strtoull(argv[4], NULL, 10);
-    int rounds = (int)strtol(argv[5], NULL, 10);
+    uint64_t rows = strtoull(argv[3], nullptr, 10);
+    uint64_t batch = strtoull(argv[4], nullptr, 10);
+    int rounds = (int)strtol(argv[5], nullptr, 10);
     if (rows < 1 || batch < 1 || rounds < 1 || rounds > ROUNDS_MAX) {
         fprintf(stderr, "bench_erase: ROWS and BATCH from 1, ROUNDS from 1 to %d\n", ROUNDS_MAX);
         return 2;

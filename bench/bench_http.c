@@ -56,7 +56,7 @@ static size_t write_request(char *out)
     }
     (void)snprintf(digits, sizeof digits, "%06u",
                    (unsigned)(atomic_fetch_add(&load.number, 1) % 1000000));
-    for (char *at = body; (at = strstr(at, "######")) != NULL;) {
+    for (char *at = body; (at = strstr(at, "######")) != nullptr;) {
         memcpy(at, digits, 6);
     }
     int bytes =
@@ -75,14 +75,14 @@ static size_t whole_bytes(const char *text)
 {
     static const char name[] = "\r\nContent-Length:";
     const char *end = strstr(text, "\r\n\r\n");
-    if (end == NULL) {
+    if (end == nullptr) {
         return 0;
     }
     const char *length = strcasestr(text, name);
-    if (length == NULL || length > end) {
+    if (length == nullptr || length > end) {
         stop("an answer without a length");
     }
-    return (size_t)(end + 4 - text) + strtoul(length + sizeof name - 1, NULL, 10);
+    return (size_t)(end + 4 - text) + strtoul(length + sizeof name - 1, nullptr, 10);
 }
 
 static bool read_answer(int fd, char *text)
@@ -98,7 +98,7 @@ static bool read_answer(int fd, char *text)
         text[have] = '\0';
         want = want == 0 ? whole_bytes(text) : want;
     }
-    return strncmp(text, "HTTP/1.1 200", 12) == 0 && strstr(text, load.want) != NULL;
+    return strncmp(text, "HTTP/1.1 200", 12) == 0 && strstr(text, load.want) != nullptr;
 }
 
 static void *run_client(void *unused)
@@ -117,7 +117,7 @@ static void *run_client(void *unused)
         }
     }
     (void)close(fd);
-    return NULL;
+    return nullptr;
 }
 
 int main(int argc, char **argv)
@@ -138,12 +138,12 @@ int main(int argc, char **argv)
     load.each = requests / clients;
     int64_t begin = dr_mono_us();
     for (uint64_t i = 0; i < clients; i++) {
-        if (pthread_create(&thread[i], NULL, run_client, NULL) != 0) {
+        if (pthread_create(&thread[i], nullptr, run_client, nullptr) != 0) {
             stop("no thread");
         }
     }
     for (uint64_t i = 0; i < clients; i++) {
-        (void)pthread_join(thread[i], NULL);
+        (void)pthread_join(thread[i], nullptr);
     }
     double seconds = (double)(dr_mono_us() - begin) / 1e6;
     if (atomic_load(&load.failed) != 0) {

@@ -34,7 +34,7 @@ static json_t *make_job(void)
     static const char *const lists[] = {"services", "applications", "metrics"};
     static const int counts[] = {3, 20, 10};
     struct dr_str text;
-    json_t *job = NULL;
+    json_t *job = nullptr;
     dr_str_init(&text);
     dr_str_addf(
         &text,
@@ -105,9 +105,9 @@ static double classify(const struct dr_keyseq *s)
 /* Make the plan and walk its steps, as a put into the queue does. */
 static double partition(const json_t *job)
 {
-    struct dr_request *request = NULL;
-    struct dr_plan *plan = NULL;
-    struct dr_plan_iter *it = NULL;
+    struct dr_request *request = nullptr;
+    struct dr_plan *plan = nullptr;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step step;
     bool has_step = true;
     const char *node = "127.0.0.1:1";
@@ -157,7 +157,7 @@ int main(int argc, char **argv)
     }
     static double rates[4][ROUNDS_MAX];
     json_t *job = make_job();
-    struct dr_keyseq *s = NULL;
+    struct dr_keyseq *s = nullptr;
     must(dr_keyseq_create(job, "job", &s, &err));
     for (uint64_t i = 0; i < rounds; i++) {
         rates[0][i] = generate(s);

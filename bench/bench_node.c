@@ -66,7 +66,7 @@ static int open_node(void)
 static void welcome(int epoll, int listener)
 {
     const int yes = 1;
-    int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+    int fd = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
     if (fd < 0 || fd >= FDS_MAX) {
         fail("accept");
     }
@@ -110,8 +110,8 @@ static int answer_due(void)
 int main(int argc, char **argv)
 {
     int listener[NODES_MAX];
-    int nodes = argc == 3 ? (int)strtol(argv[1], NULL, 10) : 0;
-    int64_t delay_us = argc == 3 ? (int64_t)(strtod(argv[2], NULL) * 1000) : 0;
+    int nodes = argc == 3 ? (int)strtol(argv[1], nullptr, 10) : 0;
+    int64_t delay_us = argc == 3 ? (int64_t)(strtod(argv[2], nullptr) * 1000) : 0;
     if (nodes < 1 || nodes > NODES_MAX) {
         fprintf(stderr, "usage: bench_node NODES MS\n");
         return 2;

@@ -64,7 +64,7 @@ static enum dr_code next_step(void *arg, struct dr_plan_step *step, bool *has_ou
                               .kind = DR_STEP_ERASE,
                               .node = node[s->number % 4],
                               .query = s->query,
-                              .rollback_query = s->with_rollback ? "{\"do\":\"restore\"}" : NULL,
+                              .rollback_query = s->with_rollback ? "{\"do\":\"restore\"}" : nullptr,
                               .stage = 1,
                               .estimated = 100,
                               .is_estimate_known = true,
@@ -97,7 +97,7 @@ struct job {
 static void *complete_all(void *arg)
 {
     struct job *j = arg;
-    struct dr_lease lease[LEASE_MAX] = {0};
+    struct dr_lease lease[LEASE_MAX] = {};
     struct dr_lease_rules rules = {
         .worker = "bench", .lease_ms = 60000, .per_node_default = 1000000};
     struct dr_finish f = {.outcome = DR_OUT_DONE, .duration_ms = 1};
@@ -111,7 +111,7 @@ static void *complete_all(void *arg)
         }
         j->done += count;
     }
-    return NULL;
+    return nullptr;
 }
 
 /* What one child measures; the result goes through a pipe. */
@@ -130,10 +130,10 @@ struct result {
 
 static struct result measure(const struct task *t)
 {
-    struct result r = {0};
-    struct dr_queue *q = NULL;
+    struct result r = {};
+    struct dr_queue *q = nullptr;
     struct rusage usage;
-    if (state_url == NULL) {
+    if (state_url == nullptr) {
         must(dr_queue_open(t->dir, false, &q, &err));
     } else {
         char url[DR_URL_BYTES];
@@ -145,17 +145,17 @@ static struct result measure(const struct task *t)
     int64_t begin = dr_mono_us();
     put(q, t->steps, t->with_rollback);
     r.put_s = (double)(dr_mono_us() - begin) / 1e6;
-    struct job job[THREADS_MAX] = {0};
+    struct job job[THREADS_MAX] = {};
     uint64_t done = 0;
     begin = dr_mono_us();
     for (unsigned i = 0; i < t->threads; i++) {
         job[i] = (struct job){.q = q, .lease = t->lease, .is_durable = t->is_durable};
-        if (pthread_create(&job[i].thread, NULL, complete_all, &job[i]) != 0) {
+        if (pthread_create(&job[i].thread, nullptr, complete_all, &job[i]) != 0) {
             _exit(1);
         }
     }
     for (unsigned i = 0; i < t->threads; i++) {
-        (void)pthread_join(job[i].thread, NULL);
+        (void)pthread_join(job[i].thread, nullptr);
         done += job[i].done;
     }
     must(dr_queue_flush(q, &err));
@@ -182,7 +182,7 @@ static void in_child(void (*work)(const struct task *, struct result *), const s
     }
     pid_t pid = fork();
     if (pid == 0) {
-        struct result r = {0};
+        struct result r = {};
         work(t, &r);
         _exit(write(pipes[1], &r, sizeof r) == (ssize_t)sizeof r ? 0 : 1);
     }
@@ -205,8 +205,8 @@ static void work_queue(const struct task *t, struct result *r)
 /* What a script does: a table of steps, one UPDATE and one commit per finished step. */
 static void work_script(const struct task *t, struct result *r)
 {
-    struct dr_sqlite s = {0};
-    sqlite3_stmt *st = NULL;
+    struct dr_sqlite s = {};
+    sqlite3_stmt *st = nullptr;
     char path[4200];
     (void)snprintf(path, sizeof path, "mkdir -p '%s'", t->dir);
     if (system(path) != 0) {
@@ -272,7 +272,7 @@ static void contest(const char *dir, int64_t steps, int rounds)
                              .lease = way[w].lease,
                              .is_durable = way[w].is_durable,
                              .with_rollback = true};
-            struct result result = {0};
+            struct result result = {};
             in_child(w == 0 ? work_script : work_queue, &t, &result);
             rate[w][r] = (double)n / result.complete_s;
             if (w == WAYS - 1) {
@@ -298,7 +298,7 @@ static void cost_of_rollback(const char *dir, int64_t steps, int rounds)
             int with = (k + r) % 2;
             struct task t = {
                 .dir = dir, .steps = steps, .threads = 4, .lease = 256, .with_rollback = with == 1};
-            struct result result = {0};
+            struct result result = {};
             in_child(work_queue, &t, &result);
             took[with][r] = result.put_s + result.complete_s;
         }
@@ -312,7 +312,7 @@ static void memory(const char *dir)
 {
     for (int64_t n = 1000; n <= MEMORY_STEPS; n *= 1000) {
         struct task t = {.dir = dir, .steps = n, .threads = 4, .lease = 256, .with_rollback = true};
-        struct result r = {0};
+        struct result r = {};
         in_child(work_queue, &t, &r);
         printf("memory: %8" PRId64 " steps put and completed in %.1f s, peak %.1f MiB\n", n,
                r.put_s + r.complete_s, (double)r.rss_kib / 1024.0);
@@ -326,17 +326,17 @@ int main(int argc, char **argv)
         return 2;
     }
     char dir[4096];
-    int64_t steps = argc > 2 ? strtoll(argv[2], NULL, 10) : 40000;
-    int rounds = argc > 3 ? (int)strtol(argv[3], NULL, 10) : 5;
+    int64_t steps = argc > 2 ? strtoll(argv[2], nullptr, 10) : 40000;
+    int rounds = argc > 3 ? (int)strtol(argv[3], nullptr, 10) : 5;
     if (steps < 100 || rounds < 1 || rounds > ROUNDS_MAX) {
         fprintf(stderr, "bench_queue: STEPS from 100, ROUNDS from 1 to %d\n", ROUNDS_MAX);
         return 2;
     }
     (void)snprintf(dir, sizeof dir, "%s/data", argv[1]);
-    setvbuf(stdout, NULL, _IOLBF, 0);
-    state_url = argc > 4 ? argv[4] : NULL;
+    setvbuf(stdout, nullptr, _IOLBF, 0);
+    state_url = argc > 4 ? argv[4] : nullptr;
     contest(dir, steps, rounds);
-    if (state_url == NULL) {
+    if (state_url == nullptr) {
         cost_of_rollback(dir, steps, rounds);
         memory(dir);
     }

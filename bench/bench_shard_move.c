@@ -43,7 +43,7 @@ static enum dr_code compare_all(struct dr_store *from, struct dr_store *to,
     static struct dr_cursor cursor;
     const struct dr_budget budget = {
         .items_max = 100000, .bytes_max = UINT64_C(32) << 20, .ms_max = 2000};
-    struct dr_shard_compared one = {0};
+    struct dr_shard_compared one = {};
     uint64_t total = 0;
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && !one.is_end) {
@@ -77,9 +77,9 @@ static enum dr_code move(struct dr_store *from, struct dr_store *to, const struc
 
 int main(int argc, char **argv)
 {
-    struct dr_err err = {0};
-    struct dr_store *from = NULL;
-    struct dr_store *to = NULL;
+    struct dr_err err = {};
+    struct dr_store *from = nullptr;
+    struct dr_store *to = nullptr;
     if (argc != 6) {
         fprintf(stderr, "usage: bench_shard_move SOURCE TARGET NAME prepare|move COLUMNS\n");
         return 2;

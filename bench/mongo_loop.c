@@ -51,7 +51,7 @@ static void delete_many(struct loop *l, const bson_t *query)
 static void append_value(bson_t *list, uint32_t at, const bson_iter_t *value)
 {
     char buf[KEY_BYTES];
-    const char *name = NULL;
+    const char *name = nullptr;
     (void)bson_uint32_to_string(at, &name, buf, sizeof buf);
     (void)bson_append_iter(list, name, -1, value);
 }
@@ -80,7 +80,7 @@ static void add_one(struct loop *l, mongoc_bulk_operation_t *bulk, const bson_it
     bson_t query = BSON_INITIALIZER;
     (void)bson_append_iter(&query, "_id", -1, id);
     (void)bson_append_iter(&query, l->key, -1, key);
-    if (!mongoc_bulk_operation_remove_one_with_opts(bulk, &query, NULL, &e)) {
+    if (!mongoc_bulk_operation_remove_one_with_opts(bulk, &query, nullptr, &e)) {
         stop_on(&e, "deleteOne");
     }
     bson_destroy(&query);
@@ -108,7 +108,7 @@ static bool run_batch(struct loop *l)
     bson_t ids = BSON_INITIALIZER;
     bson_t keys = BSON_INITIALIZER;
     bson_t unordered = BSON_INITIALIZER;
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     uint32_t found = 0;
     bson_t *opts = BCON_NEW("limit", BCON_INT64(l->batch), "projection", "{", "_id", BCON_INT32(1),
                             l->key, BCON_INT32(1), "}");
@@ -116,7 +116,8 @@ static bool run_batch(struct loop *l)
     BSON_APPEND_BOOL(&unordered, "ordered", false);
     mongoc_bulk_operation_t *bulk =
         mongoc_collection_create_bulk_operation_with_opts(l->collection, &unordered);
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(l->collection, &empty, opts, NULL);
+    mongoc_cursor_t *cursor =
+        mongoc_collection_find_with_opts(l->collection, &empty, opts, nullptr);
     while (mongoc_cursor_next(cursor, &doc)) {
         bson_iter_t id;
         bson_iter_t key;
@@ -153,8 +154,9 @@ static void dump(const struct loop *l)
 {
     bson_error_t e;
     bson_t empty = BSON_INITIALIZER;
-    const bson_t *doc = NULL;
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(l->collection, &empty, NULL, NULL);
+    const bson_t *doc = nullptr;
+    mongoc_cursor_t *cursor =
+        mongoc_collection_find_with_opts(l->collection, &empty, nullptr, nullptr);
     while (mongoc_cursor_next(cursor, &doc)) {
         (void)fwrite(bson_get_data(doc), doc->len, 1, stdout);
     }
@@ -167,14 +169,14 @@ static void dump(const struct loop *l)
 static void insert(struct loop *l)
 {
     bson_reader_t *reader = bson_reader_new_from_fd(fileno(stdin), false);
-    const bson_t *doc = bson_reader_read(reader, NULL);
+    const bson_t *doc = bson_reader_read(reader, nullptr);
     BSON_APPEND_BOOL(&l->opts, "ordered", false);
-    while (doc != NULL) {
+    while (doc != nullptr) {
         mongoc_bulk_operation_t *bulk =
             mongoc_collection_create_bulk_operation_with_opts(l->collection, &l->opts);
-        for (uint32_t n = 0; doc != NULL && n < l->batch; n++) {
+        for (uint32_t n = 0; doc != nullptr && n < l->batch; n++) {
             mongoc_bulk_operation_insert(bulk, doc);
-            doc = bson_reader_read(reader, NULL);
+            doc = bson_reader_read(reader, nullptr);
         }
         execute(l, bulk);
         mongoc_bulk_operation_destroy(bulk);
@@ -203,12 +205,12 @@ int main(int argc, char **argv)
     }
     const char *way = argv[6];
     struct loop l = {.key = argv[4], .opts = BSON_INITIALIZER};
-    l.batch = (uint32_t)strtoul(argv[5], NULL, DECIMAL);
+    l.batch = (uint32_t)strtoul(argv[5], nullptr, DECIMAL);
     l.with_key = strcmp(way, "ids-key") == 0;
     l.is_one_by_one = strcmp(way, "one") == 0;
     mongoc_init();
     mongoc_client_t *client = mongoc_client_new(argv[1]);
-    if (client == NULL || l.batch == 0) {
+    if (client == nullptr || l.batch == 0) {
         (void)fprintf(stderr, "mongo_loop: a URI and a batch from 1 on are needed\n");
         return 2;
     }

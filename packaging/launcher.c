@@ -35,13 +35,13 @@ static void find_prefix(void)
     }
     for (int level = 0; level < 2; level++) {
         char *slash = strrchr(prefix, '/');
-        *(slash != NULL ? slash : prefix) = '\0';
+        *(slash != nullptr ? slash : prefix) = '\0';
     }
 }
 
 static char *in_archive(const char *name)
 {
-    char *path = NULL;
+    char *path = nullptr;
     if (asprintf(&path, "%s/%s", prefix, name) < 0) {
         fail(name);
     }
@@ -58,9 +58,10 @@ static bool has_recent_glibc(void)
         return false;
     }
     const size_t bytes = (size_t)lseek(fd, 0, SEEK_END);
-    const char *loader = mmap(NULL, bytes, PROT_READ, MAP_PRIVATE, fd, 0);
-    const char *found = loader == MAP_FAILED ? NULL : memmem(loader, bytes, mark, sizeof mark - 1);
-    return found != NULL && strtol(found + sizeof mark - 1, NULL, 10) >= __GLIBC_MINOR__;
+    const char *loader = mmap(nullptr, bytes, PROT_READ, MAP_PRIVATE, fd, 0);
+    const char *found =
+        loader == MAP_FAILED ? nullptr : memmem(loader, bytes, mark, sizeof mark - 1);
+    return found != nullptr && strtol(found + sizeof mark - 1, nullptr, 10) >= __GLIBC_MINOR__;
 }
 
 /* A variable that the user has set keeps its value. */
@@ -120,7 +121,7 @@ int main(int argc, char **argv)
     set_default("GCONV_PATH", in_archive("glibc/gconv"));
     char *loader = in_archive("glibc/drover");
     char **words = calloc((size_t)argc + LOADER_WORDS + 1, sizeof *words);
-    if (words == NULL) {
+    if (words == nullptr) {
         fail(loader);
     }
     words[0] = loader;

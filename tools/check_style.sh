@@ -38,7 +38,7 @@ LC_ALL=C awk '
     /rc = rc == DR_OK/ { complain(FNR, "write the condition as an if, or leave with goto out") }
     previous ~ /if \(rc != DR_OK\) [{]$/ && /^ *return rc;/ { complain(FNR, "use DR_TRY") }
     previous ~ /= dr_(arena_(create|alloc|strdup|printf)|[cm]alloc|strdup|asprintf)\(.*;$/ &&
-        /^ *if \([a-z_]+ == NULL\) [{]$/ && index(previous, substr($2, 2) " = dr_") {
+        /^ *if \([a-z_]+ == nullptr\) [{]$/ && index(previous, substr($2, 2) " = dr_") {
         complain(FNR, "this allocation cannot fail")
     }
     /json_(string_value|integer_value|is_true)\(json_object_get\(/ && FILENAME !~ /\/base\// {

@@ -149,5 +149,5 @@ list(JOIN LEFT_OUT " " LEFT_OUT)
 file(CONFIGURE OUTPUT generated/parts.h @ONLY CONTENT [[
 #define PARTS_BUILT_IN "@BUILT_IN@"
 #define PARTS_LEFT_OUT "@LEFT_OUT@"
-#define PARTS_ADVICE {@rows@{NULL, NULL}}
+#define PARTS_ADVICE {@rows@{nullptr, nullptr}}
 ]])

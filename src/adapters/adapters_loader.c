@@ -17,7 +17,7 @@ static thread_local struct dr_err load_failure;
 
 static enum dr_code refuse_store(const char *url, void **impl_out, struct dr_err *err)
 {
-    *impl_out = NULL;
+    *impl_out = nullptr;
     return dr_fail_as(err, DR_UNSUPPORTED, &load_failure);
 }
 
@@ -48,7 +48,7 @@ const struct dr_store_ops *dr_store_mongodb_ops(void)
 const struct dr_document_ops *dr_store_mongodb_documents(struct dr_err *err)
 {
     static const struct dr_document_ops *_Atomic ops;
-    if (ops == NULL && dr_module_load(&mongodb, err) == DR_OK) {
+    if (ops == nullptr && dr_module_load(&mongodb, err) == DR_OK) {
         ops = DR_MODULE_FUNCTION(&mongodb, dr_store_mongodb_documents)(err);
     }
     return ops;

@@ -20,7 +20,7 @@ static enum dr_code copy_key(const json_t *key, size_t i, char **out, struct dr_
         return dr_fail(err, DR_INPUT, "body.keys[%zu]: must not be null", i);
     }
     *out = json_is_string(key) ? dr_strdup(json_string_value(key)) : dr_json_text_in_order(key);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code copy_keys(const json_t *keys, struct dr_api_selection *s, struct dr_err *err)
@@ -41,27 +41,27 @@ static enum dr_code copy_keys(const json_t *keys, struct dr_api_selection *s, st
 enum dr_code dr_api_selection_read(struct dr_jr *r, struct dr_api_selection *out,
                                    struct dr_err *err)
 {
-    const json_t *filter = NULL;
-    const json_t *keys = NULL;
-    const json_t *match = NULL;
+    const json_t *filter = nullptr;
+    const json_t *keys = nullptr;
+    const json_t *match = nullptr;
     DR_AUTO(json) json_t *matched = json_object();
     (void)dr_jr_string(r, "table", false, &out->look.table);
     (void)dr_jr_object(r, "filter", false, &filter);
     (void)dr_jr_array(r, "keys", false, DR_ROWS_KEYS_MAX, &keys);
     (void)dr_jr_any(r, "match", false, &match);
     DR_TRY(dr_jr_finish(r));
-    if (match != NULL) {
+    if (match != nullptr) {
         DR_TRY(dr_api_read_match(match, r->object, matched, err));
         filter = matched;
     }
-    if (filter != NULL) {
+    if (filter != nullptr) {
         out->filter = dr_json_text_in_order(filter);
         out->look.filter = out->filter;
-        if (out->filter == NULL) {
+        if (out->filter == nullptr) {
             return dr_fail_text(err);
         }
     }
-    return keys != NULL ? copy_keys(keys, out, err) : DR_OK;
+    return keys != nullptr ? copy_keys(keys, out, err) : DR_OK;
 }
 
 void dr_api_selection_fini(struct dr_api_selection *s)
@@ -77,13 +77,13 @@ void dr_api_selection_fini(struct dr_api_selection *s)
 
 static const char *selection_words(const struct dr_archive_view *look)
 {
-    if (look->value != NULL) {
+    if (look->value != nullptr) {
         return "by a value in any column";
     }
     if (look->key_count > 0) {
-        return look->filter != NULL ? "by key and filter" : "by key";
+        return look->filter != nullptr ? "by key and filter" : "by key";
     }
-    return look->filter != NULL ? "by filter" : "without a filter";
+    return look->filter != nullptr ? "by filter" : "without a filter";
 }
 
 enum dr_code dr_api_audit(struct dr_call *c, int64_t op_id, char *line, struct dr_err *err)
@@ -108,8 +108,8 @@ enum dr_code dr_api_audit_rows(struct dr_call *c, int64_t op_id, const char *act
 {
     char line[DR_REASON_BYTES];
     (void)snprintf(line, sizeof line, "%s, %s, from %s%s", action, selection_words(look),
-                   look->table != NULL ? "table " : "any table",
-                   look->table != NULL ? look->table : "");
+                   look->table != nullptr ? "table " : "any table",
+                   look->table != nullptr ? look->table : "");
     return dr_api_audit(c, op_id, line, err);
 }
 
@@ -145,14 +145,14 @@ static enum dr_code read_in_turn(struct dr_call *c, read_fn *run,
 static enum dr_code read_tables(struct dr_call *c, const struct dr_archive_view *look,
                                 struct dr_err *err)
 {
-    struct dr_rows *rows = NULL;
-    json_t *tables = NULL;
+    struct dr_rows *rows = nullptr;
+    json_t *tables = nullptr;
     DR_TRY(dr_api_open_archive(c, &rows, err));
     enum dr_code rc = dr_archive_view_tables(rows, &tables, err);
     if (rc == DR_OK) {
         c->reply = json_pack("{s:I, s:o, s:o}", "operation", (json_int_t)c->op_id, "tables", tables,
                              "gaps", dr_archive_view_gaps(rows));
-        rc = c->reply == NULL ? dr_fail_text(err) : DR_OK;
+        rc = c->reply == nullptr ? dr_fail_text(err) : DR_OK;
     }
     dr_rows_close(rows);
     return rc;
@@ -160,7 +160,7 @@ static enum dr_code read_tables(struct dr_call *c, const struct dr_archive_view 
 
 enum dr_code dr_api_archive(struct dr_call *c, struct dr_err *err)
 {
-    return read_in_turn(c, read_tables, NULL, err);
+    return read_in_turn(c, read_tables, nullptr, err);
 }
 
 static enum dr_code page_and_audit(struct dr_call *c, struct dr_rows *rows,
@@ -169,11 +169,11 @@ static enum dr_code page_and_audit(struct dr_call *c, struct dr_rows *rows,
     char action[ACTION_BYTES];
     DR_TRY(dr_archive_view_rows(rows, look, &c->reply, err));
     dr_json_put(&c->reply, "gaps", dr_archive_view_gaps(rows));
-    if (c->reply == NULL) {
+    if (c->reply == nullptr) {
         return dr_fail_text(err);
     }
     struct dr_archive_view done = *look;
-    if (done.table == NULL && dr_rows_table_count(rows) == 1) {
+    if (done.table == nullptr && dr_rows_table_count(rows) == 1) {
         done.table = dr_rows_table_at(rows, 0)->shown;
     }
     (void)snprintf(action, sizeof action, "read archived rows (%zu)",
@@ -184,7 +184,7 @@ static enum dr_code page_and_audit(struct dr_call *c, struct dr_rows *rows,
 static enum dr_code read_rows(struct dr_call *c, const struct dr_archive_view *look,
                               struct dr_err *err)
 {
-    struct dr_rows *rows = NULL;
+    struct dr_rows *rows = nullptr;
     DR_TRY(dr_api_open_archive(c, &rows, err));
     const enum dr_code rc = page_and_audit(c, rows, look, err);
     dr_rows_close(rows);
@@ -211,10 +211,10 @@ static enum dr_code audit_search(struct dr_call *c, const struct dr_archive_view
 static enum dr_code search(struct dr_call *c, const struct dr_archive_view *look,
                            struct dr_err *err)
 {
-    if (look->value != NULL && look->value[0] == '\0') {
+    if (look->value != nullptr && look->value[0] == '\0') {
         return dr_fail(err, DR_INPUT, "body.value: must not be empty");
     }
-    if (look->key_count == 0 && look->filter == NULL && look->value == NULL) {
+    if (look->key_count == 0 && look->filter == nullptr && look->value == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "body.keys: is missing; a search needs keys, a filter or a value");
     }
@@ -265,15 +265,15 @@ enum dr_code dr_api_archives_import(struct dr_call *c, struct dr_err *err)
     struct dr_jr r;
     const struct dr_context *context = c->api->serve->context;
     struct dr_import request = {.by = c->who,
-                                .archive_url = context == NULL ? NULL : context->archive_url};
+                                .archive_url = context == nullptr ? nullptr : context->archive_url};
     dr_jr_init(&r, c->json, "body", err);
     (void)dr_jr_string(&r, "path", false, &request.path);
     (void)dr_jr_bool(&r, "dry_run", false, &request.is_dry_run);
     DR_TRY(dr_jr_finish(&r));
-    if (request.path != NULL) {
+    if (request.path != nullptr) {
         DR_TRY(check_path(request.path, err));
     }
-    request.path = request.path != NULL ? request.path : request.archive_url;
+    request.path = request.path != nullptr ? request.path : request.archive_url;
     DR_TRY(dr_api_begin_plan(c->api, err));
     enum dr_code rc = dr_registry_import(c->api->serve->queue, &request, &c->reply, err);
     dr_api_end_plan(c->api);

@@ -58,7 +58,7 @@ enum dr_code dr_api_audit_log(struct dr_call *c, struct dr_err *err)
 {
     struct reading r = {.before = INT64_MAX, .limit = LINES_DEFAULT};
     DR_AUTO(json) json_t *list = json_array();
-    DR_AUTO(api_filter) struct dr_api_filter asked = {0};
+    DR_AUTO(api_filter) struct dr_api_filter asked = {};
     DR_TRY(dr_call_query_i64(c, "operation", 1, INT64_MAX, &r.op_id, err));
     DR_TRY(dr_call_query_i64(c, "before", 1, INT64_MAX, &r.before, err));
     DR_TRY(dr_call_query_i64(c, "limit", 1, LINES_MAX, &r.limit, err));
@@ -72,5 +72,5 @@ enum dr_code dr_api_audit_log(struct dr_call *c, struct dr_err *err)
     DR_TRY(read_lines(&f, &r, list, err));
     c->reply = json_pack("{s:O, s:o}", "audit", list, "next",
                          r.has_more ? json_integer(r.before) : json_null());
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    return c->reply == nullptr ? dr_fail_text(err) : DR_OK;
 }

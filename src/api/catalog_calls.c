@@ -14,11 +14,11 @@ enum { INTERNAL_NAME_BYTES = 128 };
 
 static bool take_timeout(struct dr_call *c, uint64_t *ms_out)
 {
-    struct dr_fault f = {0};
+    struct dr_fault f = {};
     uint64_t seconds = 0;
     const char *text = dr_call_query(c, "timeout");
     *ms_out = 0;
-    if (text == NULL) {
+    if (text == nullptr) {
         return true;
     }
     if (!dr_parse_u64(text, &seconds)) {
@@ -38,26 +38,26 @@ static bool take_points_query(struct dr_call *c, struct dr_cluster_caller *who)
     const char *wait = dr_call_query(c, "wait");
     const char *ordering = dr_call_query(c, "ordering");
     const char *level = dr_call_query(c, "consistency");
-    const char *wrong = NULL;
-    if (wait != NULL && strcmp(wait, "true") != 0 && strcmp(wait, "false") != 0) {
+    const char *wrong = nullptr;
+    if (wait != nullptr && strcmp(wait, "true") != 0 && strcmp(wait, "false") != 0) {
         wrong = "wait: expected `true` or `false`";
     } else if (!dr_parse_ordering(ordering, who)) {
         wrong = "ordering: expected `weak`, `medium` or `strong`";
     } else if (!dr_parse_consistency(level, who)) {
         wrong = "consistency: expected a number of replicas, `majority`, `quorum` or `all`";
     }
-    if (wrong != NULL) {
+    if (wrong != nullptr) {
         struct dr_fault f = {.kind = DR_FAULT_FORMAT};
         dr_copy_text(f.text, sizeof f.text, wrong);
         dr_rest_fault(c, "query parameters", &f);
     }
-    return wrong == NULL;
+    return wrong == nullptr;
 }
 
 static bool check_name(struct dr_call *c, bool is_new)
 {
-    struct dr_fault f = {0};
-    if (c->param != NULL && !dr_check_name(c->param, is_new, &f)) {
+    struct dr_fault f = {};
+    if (c->param != nullptr && !dr_check_name(c->param, is_new, &f)) {
         dr_rest_fault(c, "path parameters", &f);
         return false;
     }
@@ -68,8 +68,8 @@ static bool ask_verb(struct dr_call *c, const json_t *body, const struct dr_clus
                      struct dr_cluster_reply *reply)
 {
     const struct dr_rest_route *route = (const struct dr_rest_route *)c->route;
-    struct dr_fault f = {0};
-    if (route->check != NULL && !route->check(body, &f)) {
+    struct dr_fault f = {};
+    if (route->check != nullptr && !route->check(body, &f)) {
         dr_rest_fault(c, "JSON body", &f);
         return false;
     }
@@ -87,7 +87,7 @@ static bool ask_points(struct dr_call *c, const json_t *body, struct dr_cluster_
 
 enum dr_code dr_rest_collection(struct dr_call *c, struct dr_err *err)
 {
-    struct dr_cluster_reply reply = {0};
+    struct dr_cluster_reply reply = {};
     struct dr_cluster_caller who = {.who = c->who};
     bool is_asked = check_name(c, false) && take_timeout(c, &who.timeout_ms) &&
                     ask_verb(c, c->json, &who, &reply);
@@ -101,14 +101,14 @@ enum dr_code dr_rest_create(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_rest_table(struct dr_call *c, struct dr_err *err)
 {
-    struct dr_cluster_reply reply = {0};
+    struct dr_cluster_reply reply = {};
     const struct dr_cluster_caller who = {.who = c->who};
     return ask_verb(c, c->json, &who, &reply) ? dr_rest_answer(c, &reply, err) : DR_OK;
 }
 
 enum dr_code dr_rest_points(struct dr_call *c, struct dr_err *err)
 {
-    struct dr_cluster_reply reply = {0};
+    struct dr_cluster_reply reply = {};
     return ask_points(c, c->json, &reply) ? dr_rest_answer(c, &reply, err) : DR_OK;
 }
 
@@ -116,12 +116,12 @@ enum dr_code dr_rest_point(struct dr_call *c, struct dr_err *err)
 {
     int64_t number = 0;
     char text[DR_CATALOG_API_TEXT_BYTES];
-    struct dr_cluster_reply reply = {0};
+    struct dr_cluster_reply reply = {};
     json_t *id = dr_parse_i64(c->param2, &number) && number >= 0 ? json_integer(number)
                                                                  : json_string(c->param2);
     DR_AUTO(json)
     json_t *body = json_pack("{s:[o], s:b, s:b}", "ids", id, "with_payload", 1, "with_vector", 1);
-    if (body == NULL) {
+    if (body == nullptr) {
         dr_rest_fail(c, MHD_HTTP_BAD_REQUEST, "Bad request: the point's id is not valid UTF-8");
         return DR_OK;
     }
@@ -145,7 +145,7 @@ enum dr_code dr_rest_point(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_rest_index(struct dr_call *c, struct dr_err *err)
 {
-    struct dr_cluster_reply reply = {0};
+    struct dr_cluster_reply reply = {};
     DR_AUTO(json)
     json_t *body = json_pack("{s:s}", "field_name", c->param2); /* the verb refuses NULL */
     bool is_asked = ask_points(c, body, &reply);
@@ -156,7 +156,7 @@ enum dr_code dr_rest_root(struct dr_call *c, struct dr_err *err)
 {
     c->reply = json_pack("{s:s, s:s, s:s}", "title", DR_CATALOG_API_TITLE, "version",
                          DR_CATALOG_API_VERSION, "drover", DROVER_VERSION);
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    return c->reply == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* --- the cluster ---------------------------------------------------------------------------------
@@ -185,8 +185,8 @@ static bool take_force(struct dr_call *c, bool *out)
 {
     static const struct dr_fault wrong = {DR_FAULT_FORMAT, "force: expected `true` or `false`"};
     const char *force = dr_call_query(c, "force");
-    *out = force != NULL && strcmp(force, "true") == 0;
-    if (force == NULL || *out || strcmp(force, "false") == 0) {
+    *out = force != nullptr && strcmp(force, "true") == 0;
+    if (force == nullptr || *out || strcmp(force, "false") == 0) {
         return true;
     }
     dr_rest_fault(c, "query parameters", &wrong);
@@ -195,7 +195,7 @@ static bool take_force(struct dr_call *c, bool *out)
 
 enum dr_code dr_rest_remove_peer(struct dr_call *c, struct dr_err *err)
 {
-    struct dr_cluster_reply reply = {0};
+    struct dr_cluster_reply reply = {};
     struct dr_cluster_caller who = {.who = c->who};
     uint64_t id = 0;
     bool is_forced = false;
@@ -208,7 +208,7 @@ enum dr_code dr_rest_remove_peer(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_rest_recover(struct dr_call *c, struct dr_err *err)
 {
-    struct dr_cluster_reply reply = {0};
+    struct dr_cluster_reply reply = {};
     const struct dr_cluster_caller who = {.who = c->who};
     bool is_forced = false;
     if (!take_force(c, &is_forced)) {
@@ -224,7 +224,7 @@ enum dr_code dr_rest_recover(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_rest_transfer_leader(struct dr_call *c, struct dr_err *err)
 {
-    struct dr_cluster_reply reply = {0};
+    struct dr_cluster_reply reply = {};
     uint64_t id = 0;
     if (!take_peer(c, &id)) {
         return DR_OK;
@@ -237,9 +237,9 @@ enum dr_code dr_rest_transfer_leader(struct dr_call *c, struct dr_err *err)
 enum dr_code dr_rest_internal(struct dr_call *c, struct dr_err *err)
 {
     char name[INTERNAL_NAME_BYTES];
-    struct dr_cluster_reply reply = {0};
-    (void)snprintf(name, sizeof name, "%s%s%s", c->param, c->param2 != NULL ? "/" : "",
-                   c->param2 != NULL ? c->param2 : "");
+    struct dr_cluster_reply reply = {};
+    (void)snprintf(name, sizeof name, "%s%s%s", c->param, c->param2 != nullptr ? "/" : "",
+                   c->param2 != nullptr ? c->param2 : "");
     dr_cluster_internal(c->api->serve->cluster, name, c->json, &reply);
     return dr_rest_answer(c, &reply, err);
 }

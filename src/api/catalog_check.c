@@ -78,9 +78,9 @@ static bool is_of(enum kind kind, const json_t *j)
 static bool follows(const json_t *body, const char *prefix, const struct rule *rules,
                     struct dr_fault *f)
 {
-    for (const struct rule *r = rules; r->key != NULL; r++) {
+    for (const struct rule *r = rules; r->key != nullptr; r++) {
         const json_t *j = json_object_get(body, r->key);
-        bool is_absent = j == NULL || json_is_null(j);
+        bool is_absent = j == nullptr || json_is_null(j);
         if (is_absent && r->is_required) {
             f->kind = DR_FAULT_FORMAT;
             (void)snprintf(f->text, sizeof f->text, "missing field `%s%s`", prefix, r->key);
@@ -104,13 +104,13 @@ bool dr_check_create(const json_t *body, struct dr_fault *f)
         {"write_consistency_factor", COUNT, false},
         {"sharding_method", TEXT, false},
         {"on_disk_payload", BOOL, false},
-        {0},
+        {},
     };
     if (!follows(body, "", rules, f)) {
         return false;
     }
     const char *method = dr_json_get_text(body, "sharding_method");
-    if (method != NULL && strcmp(method, "auto") != 0 && strcmp(method, "custom") != 0) {
+    if (method != nullptr && strcmp(method, "auto") != 0 && strcmp(method, "custom") != 0) {
         return fault(f, DR_FAULT_FORMAT, "", "sharding_method",
                      "unknown variant, expected `auto` or `custom`");
     }
@@ -119,11 +119,11 @@ bool dr_check_create(const json_t *body, struct dr_fault *f)
 
 bool dr_check_update(const json_t *body, struct dr_fault *f)
 {
-    static const struct rule rules[] = {{"params", OBJECT, false}, {0}};
+    static const struct rule rules[] = {{"params", OBJECT, false}, {}};
     static const struct rule inner[] = {
         {"replication_factor", COUNT, false},
         {"write_consistency_factor", COUNT, false},
-        {0},
+        {},
     };
     return follows(body, "", rules, f) &&
            follows(json_object_get(body, "params"), "params.", inner, f);
@@ -136,36 +136,36 @@ static const struct rule create_key_rules[] = {
     {"replication_factor", COUNT, false},
     {"placement", LIST, false},
     {"initial_state", TEXT, false},
-    {0},
+    {},
 };
 static const struct rule drop_key_rules[] = {
     {"shard_key", KEY, true},
     {"confirm_drop_promoted", BOOL, false},
-    {0},
+    {},
 };
 static const struct rule transfer_rules[] = {
     {"shard_id", U32, true}, {"from_peer_id", U64, true}, {"to_peer_id", U64, true},
-    {"method", TEXT, false}, {"to_shard_id", U32, false}, {0},
+    {"method", TEXT, false}, {"to_shard_id", U32, false}, {},
 };
 static const struct rule replica_rules[] = {
     {"shard_id", U32, true},
     {"peer_id", U64, true},
-    {0},
+    {},
 };
-static const struct rule promote_rules[] = {{"default_shard_key", KEY, false}, {0}};
+static const struct rule promote_rules[] = {{"default_shard_key", KEY, false}, {}};
 static const struct rule resharding_rules[] = {
     {"direction", TEXT, true},
     {"peer_id", U64, false},
     {"shard_key", KEY, false},
-    {0},
+    {},
 };
 static const struct rule replicate_points_rules[] = {
     {"from_shard_key", KEY, true},
     {"to_shard_key", KEY, true},
     {"filter", OBJECT, false},
-    {0},
+    {},
 };
-static const struct rule no_rules[] = {{0}};
+static const struct rule no_rules[] = {{}};
 
 static const struct {
     const char *name;
@@ -211,7 +211,7 @@ bool dr_check_cluster_op(const json_t *body, struct dr_fault *f)
     char prefix[PATH_BYTES];
     int chosen = -1;
     for (int i = 0; i < OPERATION_COUNT; i++) {
-        if (json_object_get(body, operations[i].name) == NULL) {
+        if (json_object_get(body, operations[i].name) == nullptr) {
             continue;
         }
         if (chosen >= 0) {
@@ -245,7 +245,7 @@ bool dr_check_cluster_op(const json_t *body, struct dr_fault *f)
 
 bool dr_check_aliases(const json_t *body, struct dr_fault *f)
 {
-    static const struct rule rules[] = {{"actions", LIST, true}, {0}};
+    static const struct rule rules[] = {{"actions", LIST, true}, {}};
     return follows(body, "", rules, f);
 }
 
@@ -257,15 +257,15 @@ static bool has_id(const json_t *point)
 
 bool dr_check_upsert(const json_t *body, struct dr_fault *f)
 {
-    static const struct rule rules[] = {{"points", LIST, false}, {"batch", OBJECT, false}, {0}};
-    static const struct rule inner[] = {{"ids", LIST, true}, {0}};
+    static const struct rule rules[] = {{"points", LIST, false}, {"batch", OBJECT, false}, {}};
+    static const struct rule inner[] = {{"ids", LIST, true}, {}};
     char path[PATH_BYTES];
     const json_t *points = json_object_get(body, "points");
     const json_t *batch = json_object_get(body, "batch");
     if (!follows(body, "", rules, f)) {
         return false;
     }
-    if ((points == NULL) == (batch == NULL)) {
+    if ((points == nullptr) == (batch == nullptr)) {
         return fault(f, DR_FAULT_FORMAT, "", "points", "either `points` or `batch` is needed");
     }
     for (size_t i = 0; i < json_array_size(points); i++) {
@@ -276,21 +276,21 @@ bool dr_check_upsert(const json_t *body, struct dr_fault *f)
                          "expected an unsigned integer or a UUID string");
         }
     }
-    return batch == NULL || follows(batch, "batch.", inner, f);
+    return batch == nullptr || follows(batch, "batch.", inner, f);
 }
 
 bool dr_check_points_delete(const json_t *body, struct dr_fault *f)
 {
-    static const struct rule rules[] = {{"points", LIST, false}, {"filter", OBJECT, false}, {0}};
+    static const struct rule rules[] = {{"points", LIST, false}, {"filter", OBJECT, false}, {}};
     if (!follows(body, "", rules, f)) {
         return false;
     }
     /* An empty filter would erase everything; whoever wants that deletes the collection. */
     const json_t *filter = json_object_get(body, "filter");
-    if (filter != NULL && json_object_size(filter) == 0) {
+    if (filter != nullptr && json_object_size(filter) == 0) {
         return fault(f, DR_FAULT_RANGE, "", "filter", "is empty and would select every point");
     }
-    if ((json_object_get(body, "points") == NULL) == (filter == NULL)) {
+    if ((json_object_get(body, "points") == nullptr) == (filter == nullptr)) {
         return fault(f, DR_FAULT_FORMAT, "", "points", "either `points` or `filter` is needed");
     }
     return true;
@@ -298,13 +298,13 @@ bool dr_check_points_delete(const json_t *body, struct dr_fault *f)
 
 bool dr_check_points_get(const json_t *body, struct dr_fault *f)
 {
-    static const struct rule rules[] = {{"ids", LIST, true}, {0}};
+    static const struct rule rules[] = {{"ids", LIST, true}, {}};
     return follows(body, "", rules, f);
 }
 
 bool dr_check_count(const json_t *body, struct dr_fault *f)
 {
-    static const struct rule rules[] = {{"filter", OBJECT, false}, {"exact", BOOL, false}, {0}};
+    static const struct rule rules[] = {{"filter", OBJECT, false}, {"exact", BOOL, false}, {}};
     return follows(body, "", rules, f);
 }
 
@@ -314,7 +314,7 @@ bool dr_check_scroll(const json_t *body, struct dr_fault *f)
         {"offset", KEY, false},
         {"limit", COUNT, false},
         {"filter", OBJECT, false},
-        {0},
+        {},
     };
     return follows(body, "", rules, f);
 }
@@ -325,10 +325,10 @@ bool dr_check_name(const char *name, bool is_new, struct dr_fault *f)
     if (length == 0 || length > DR_CATALOG_API_NAME_BYTES_MAX) {
         return fault(f, DR_FAULT_RANGE, "", "collection_name", "must have 1 to 255 characters");
     }
-    if (strchr(name, '/') != NULL) {
+    if (strchr(name, '/') != nullptr) {
         return fault(f, DR_FAULT_RANGE, "", "collection_name", "cannot contain \"/\"");
     }
-    if (is_new && strpbrk(name, "<>:\"\\|?*") != NULL) {
+    if (is_new && strpbrk(name, "<>:\"\\|?*") != nullptr) {
         return fault(f, DR_FAULT_RANGE, "", "collection_name",
                      "cannot contain any of < > : \" \\ | ? *");
     }

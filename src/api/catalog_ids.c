@@ -7,8 +7,8 @@
 
 enum { DIGITS_MIN = 19, DIGITS_MAX = 20 };
 
-static const char *const id_keys[] = {"id", "ids", "points", "offset", "next_page_offset", NULL};
-static const char *const payload_keys[] = {"payload", "payloads", NULL};
+static const char *const id_keys[] = {"id", "ids", "points", "offset", "next_page_offset", nullptr};
+static const char *const payload_keys[] = {"payload", "payloads", nullptr};
 
 struct id_scan {
     const char *at;
@@ -32,16 +32,16 @@ static size_t token_length(const char *at)
 
 static bool is_key_among(const struct id_scan *s, const char *const *keys)
 {
-    while (*keys != NULL &&
+    while (*keys != nullptr &&
            (strlen(*keys) + 2 != s->length || memcmp(*keys, s->at + 1, s->length - 2) != 0)) {
         keys++;
     }
-    return *keys != NULL;
+    return *keys != nullptr;
 }
 
 static bool is_large(const struct id_scan *s)
 {
-    char text[DIGITS_MAX + 1] = {0};
+    char text[DIGITS_MAX + 1] = {};
     uint64_t number = 0;
     size_t quote = *s->at == '"';
     if (s->length < DIGITS_MIN + 2 * quote || s->length > DIGITS_MAX + 2 * quote) {
@@ -76,7 +76,7 @@ static bool find_id(struct id_scan *s)
 
 bool dr_rest_respell_ids(struct dr_str *text, bool as_strings)
 {
-    struct dr_str out = {0};
+    struct dr_str out = {};
     const char *begin = dr_str_text(text);
     const char *copied = begin;
     struct id_scan s = {.at = begin};

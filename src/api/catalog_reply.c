@@ -19,7 +19,7 @@ static double seconds_since(const struct dr_call *c)
  * time is written here, to the microsecond. Its key is the last one of every envelope. */
 char *dr_rest_text(json_t *reply, bool has_numeric_ids)
 {
-    struct dr_str s = {0};
+    struct dr_str s = {};
     const json_t *time = json_object_get(reply, "time");
     if (!json_is_real(time)) {
         return dr_json_text(reply);
@@ -31,8 +31,8 @@ char *dr_rest_text(json_t *reply, bool has_numeric_ids)
     }
     (void)json_object_del(reply, "time");
     DR_AUTO(free) char *text = dr_json_text(reply);
-    if (text == NULL) {
-        return NULL;
+    if (text == nullptr) {
+        return nullptr;
     }
     size_t bytes = strlen(text);
     assert(bytes > 2 && text[bytes - 1] == '}'); /* an envelope has a status */
@@ -50,7 +50,7 @@ void dr_rest_fail(struct dr_call *c, unsigned status, const char *text)
     text = dr_secret_hide(text, strlen(text), shown, sizeof shown);
     json_decref(c->reply);
     c->reply = json_pack("{s:{s:s}, s:f}", "status", "error", text, "time", seconds_since(c));
-    if (c->reply == NULL) { /* the text may quote a name that is not UTF-8 */
+    if (c->reply == nullptr) { /* the text may quote a name that is not UTF-8 */
         c->reply = json_pack("{s:{s:s}, s:f}", "status", "error", "the request is not valid UTF-8",
                              "time", seconds_since(c));
     }
@@ -62,7 +62,7 @@ void dr_rest_fail_absent(struct dr_call *c)
     static const char text[] = "Not found: this daemon has no catalog of collections (it is built "
                                "without one, or was started with --no-catalog)";
     dr_rest_fail(c, MHD_HTTP_NOT_FOUND, text);
-    if (c->reply != NULL) {
+    if (c->reply != nullptr) {
         /* Adds drover's own error format, so that a 404 looks the same on every path. */
         (void)json_object_set_new(
             c->reply, "error",
@@ -109,10 +109,10 @@ void dr_rest_fault(struct dr_call *c, const char *where, const struct dr_fault *
 enum dr_code dr_rest_result(struct dr_call *c, json_t *result, struct dr_err *err)
 {
     c->status = MHD_HTTP_OK;
-    c->reply = result == NULL ? NULL
-                              : json_pack("{s:o, s:s, s:f}", "result", result, "status", "ok",
-                                          "time", seconds_since(c));
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    c->reply = result == nullptr ? nullptr
+                                 : json_pack("{s:o, s:s, s:f}", "result", result, "status", "ok",
+                                             "time", seconds_since(c));
+    return c->reply == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 #ifdef DROVER_RAFT

@@ -53,26 +53,26 @@ bool dr_parse_ordering(const char *text, struct dr_cluster_caller *who)
     static const char *const names[] = {[DR_ORDERING_WEAK] = "weak",
                                         [DR_ORDERING_MEDIUM] = "medium",
                                         [DR_ORDERING_STRONG] = "strong"};
-    for (unsigned i = 0; text != NULL && i <= DR_ORDERING_STRONG; i++) {
+    for (unsigned i = 0; text != nullptr && i <= DR_ORDERING_STRONG; i++) {
         if (strcmp(text, names[i]) == 0) {
             who->ordering = (enum dr_ordering)i;
             return true;
         }
     }
-    return text == NULL;
+    return text == nullptr;
 }
 
 bool dr_parse_consistency(const char *text, struct dr_cluster_caller *who)
 {
     static const char *const names[] = {
         [DR_READ_MAJORITY] = "majority", [DR_READ_QUORUM] = "quorum", [DR_READ_ALL] = "all"};
-    for (unsigned i = DR_READ_MAJORITY; text != NULL && i <= DR_READ_ALL; i++) {
+    for (unsigned i = DR_READ_MAJORITY; text != nullptr && i <= DR_READ_ALL; i++) {
         if (strcmp(text, names[i]) == 0) {
             who->consistency = (enum dr_consistency)i;
             return true;
         }
     }
-    return text == NULL || (dr_parse_u64(text, &who->read_factor) && who->read_factor > 0);
+    return text == nullptr || (dr_parse_u64(text, &who->read_factor) && who->read_factor > 0);
 }
 
 #ifdef DROVER_RAFT
@@ -80,7 +80,7 @@ void dr_api_cluster_op(struct dr_cluster *c, const struct dr_cluster_caller *who
                        const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
     const json_t *promote = json_object_get(body, "promote_to_custom_sharding");
-    if (promote == NULL) {
+    if (promote == nullptr) {
         dr_cluster_cluster_op(c, who, collection, body, reply);
         return;
     }

@@ -13,7 +13,7 @@ static enum dr_code take_turn(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_api_command(struct dr_call *c, struct dr_err *err)
 {
-    json_t *output = NULL;
+    json_t *output = nullptr;
     struct dr_command_call call = {.serve = c->api->serve,
                                    .body = c->json,
                                    .who = c->who,
@@ -25,7 +25,7 @@ enum dr_code dr_api_command(struct dr_call *c, struct dr_err *err)
                                    .may_approve = dr_api_may_approve,
                                    .take_turn = take_turn,
                                    .audit = dr_api_audit};
-    if (call.serve->run_command == NULL) {
+    if (call.serve->run_command == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "this daemon runs no commands");
     }
     DR_TRY(dr_api_read_key(c, &call.idempotency_key, err));
@@ -33,7 +33,7 @@ enum dr_code dr_api_command(struct dr_call *c, struct dr_err *err)
     if (c->has_turn) {
         dr_api_end_plan(c->api);
     }
-    if (rc == DR_OK || output == NULL) {
+    if (rc == DR_OK || output == nullptr) {
         c->reply = output;
         return rc;
     }

@@ -59,8 +59,8 @@ static enum dr_code frame_piece(struct download *d, struct dr_err *err)
             json_pack("{s:I, s:O, s:o, s:o}", "rows", (json_int_t)dr_export_count(d->export),
                       "warnings", d->warning_list, "gaps", dr_archive_view_gaps(d->rows),
                       "missing_key", dr_show_text_json(dr_rows_missing_key(d->rows)));
-        DR_AUTO(free) char *text = summary != NULL ? dr_json_text_in_order(summary) : NULL;
-        if (text == NULL) {
+        DR_AUTO(free) char *text = summary != nullptr ? dr_json_text_in_order(summary) : nullptr;
+        if (text == nullptr) {
             return dr_fail_text(err);
         }
         dr_str_add(&d->frame, text);
@@ -74,7 +74,7 @@ static enum dr_code frame_piece(struct download *d, struct dr_err *err)
 /* Damage withholds the piece too, as it may be the footer that makes a file look complete. */
 static enum dr_code make_piece(struct download *d, struct dr_err *err)
 {
-    const void *data = NULL;
+    const void *data = nullptr;
     if (d->has_summary) {
         d->unsent_bytes = 0;
         d->has_ended = true;
@@ -127,7 +127,7 @@ static ssize_t read_download(void *arg, uint64_t position, char *buf, size_t buf
         return MHD_CONTENT_READER_END_WITH_ERROR;
     }
     if (d->unsent_bytes == 0 && !d->has_ended) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         if (make_piece_untimed(d, &err) != DR_OK) {
             dr_log_err(d->api->serve->log, DR_LOG_WARN, "an export was cut off", &err);
             return MHD_CONTENT_READER_END_WITH_ERROR;
@@ -164,7 +164,7 @@ static enum dr_code warn_of_returns(struct download *d, struct dr_err *err)
     struct dr_op op;
     DR_TRY(dr_queue_op(d->api->serve->queue, d->op_id, &op, err));
     DR_AUTO(free) char *warning = dr_returns_warning(d->api->serve->queue, &op);
-    if (warning != NULL) {
+    if (warning != nullptr) {
         note_warning(d, warning);
     }
     return DR_OK;
@@ -175,7 +175,7 @@ static enum dr_code begin(struct dr_call *c, struct download *d, struct dr_archi
                           struct dr_export_options options, struct dr_err *err)
 {
     char action[ACTION_BYTES];
-    DR_AUTO(look_query) struct dr_rows_query query = {0};
+    DR_AUTO(look_query) struct dr_rows_query query = {};
     options.warn = note_warning;
     options.warn_arg = d;
     DR_TRY(dr_api_open_archive(c, &d->rows, err));
@@ -183,14 +183,14 @@ static enum dr_code begin(struct dr_call *c, struct download *d, struct dr_archi
     DR_TRY(dr_export_open(d->rows, &query, &options, &d->export, err));
     DR_TRY(warn_of_returns(d, err));
     DR_TRY(make_head(d, err));
-    if (look.table == NULL && dr_rows_table_count(d->rows) == 1) {
+    if (look.table == nullptr && dr_rows_table_count(d->rows) == 1) {
         look.table = dr_rows_table_at(d->rows, 0)->shown;
     }
     (void)snprintf(action, sizeof action, "exported archived rows as %s", options.format);
     DR_TRY(dr_api_audit_rows(c, c->op_id, action, &look, err));
     c->stream = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK_BYTES, read_download, d,
                                                   destroy_download);
-    return c->stream == NULL ? dr_fail_nomem(err) : DR_OK;
+    return c->stream == nullptr ? dr_fail_nomem(err) : DR_OK;
 }
 
 static void add_disposition(struct MHD_Response *response, const char *name)
@@ -202,7 +202,7 @@ static void add_disposition(struct MHD_Response *response, const char *name)
 /* The codes of the gaps that are known before the first byte is sent. */
 static void add_gaps(struct MHD_Response *response, const struct dr_rows *rows)
 {
-    DR_AUTO(str) struct dr_str codes = {0};
+    DR_AUTO(str) struct dr_str codes = {};
     DR_AUTO(json) json_t *gaps = dr_archive_view_gaps(rows);
     for (size_t i = 0; i < json_array_size(gaps); i++) {
         dr_str_addf(&codes, "%s%s", i > 0 ? ", " : "",
@@ -250,11 +250,11 @@ static enum dr_code answer(struct dr_call *c, const struct dr_archive_view *look
 enum dr_code dr_api_archive_export(struct dr_call *c, struct dr_err *err)
 {
     struct dr_jr r;
-    DR_AUTO(api_selection) struct dr_api_selection s = {0};
+    DR_AUTO(api_selection) struct dr_api_selection s = {};
     struct dr_export_options options = {.format = "jsonl"};
-    struct download asked = {0};
+    struct download asked = {};
     struct dr_op_filter period;
-    const char *text = NULL;
+    const char *text = nullptr;
     if (c->is_http_1_0) {
         return dr_fail(err, DR_INPUT,
                        "an export needs HTTP/1.1, because with 1.0 a file that was cut off looks "

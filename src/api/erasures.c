@@ -19,7 +19,7 @@ static enum dr_code read_erasure(struct dr_call *c, int64_t op_id, json_t **out,
     DR_TRY(dr_queue_erasure(c->api->serve->queue, op_id, &erasure, err));
     *out = dr_erasure_json(c->api->serve->queue, &erasure);
     dr_json_put(out, "note", dr_history_erasure_note(c->api->serve->queue, &erasure));
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_api_erasure(struct dr_call *c, struct dr_err *err)
@@ -29,7 +29,7 @@ enum dr_code dr_api_erasure(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_api_erasure_tasks(struct dr_call *c, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *tasks = NULL;
+    DR_AUTO(json) json_t *tasks = nullptr;
     DR_TRY(dr_erasure_tasks(c->api->serve->queue, c->op_id, true, &tasks, err));
     DR_TRY(dr_api_audit(c, c->op_id, (char[]){"read the identifiers of tasks"}, err));
     c->reply = json_incref(tasks);
@@ -39,7 +39,7 @@ enum dr_code dr_api_erasure_tasks(struct dr_call *c, struct dr_err *err)
 enum dr_code dr_api_erasure_confirm(struct dr_call *c, struct dr_err *err)
 {
     struct dr_jr body;
-    const char *place = NULL;
+    const char *place = nullptr;
     dr_jr_init(&body, c->json, "body", err);
     (void)dr_jr_string(&body, "place", true, &place);
     DR_TRY(dr_jr_finish(&body));
@@ -50,7 +50,7 @@ enum dr_code dr_api_erasure_confirm(struct dr_call *c, struct dr_err *err)
 enum dr_code dr_api_erasure_settle(struct dr_call *c, struct dr_err *err)
 {
     struct dr_jr body;
-    const char *note = NULL;
+    const char *note = nullptr;
     dr_jr_init(&body, c->json, "body", err);
     (void)dr_jr_string(&body, "note", true, &note);
     DR_TRY(dr_jr_finish(&body));
@@ -61,7 +61,7 @@ enum dr_code dr_api_erasure_settle(struct dr_call *c, struct dr_err *err)
 static enum dr_code read_job(const struct dr_call *c, json_t **job_out, struct dr_err *err)
 {
     struct dr_jr body;
-    const json_t *people = NULL, *ignored = NULL;
+    const json_t *people = nullptr, *ignored = nullptr;
     dr_jr_init(&body, c->json, "body", err);
     (void)dr_jr_any(&body, "people", true, &people);
     (void)dr_jr_any(&body, "received", false, &ignored);
@@ -75,21 +75,21 @@ static enum dr_code read_job(const struct dr_call *c, json_t **job_out, struct d
     }
     *job_out = json_copy(c->json);
     dr_json_put(job_out, "kind", json_string(dr_subject_service()->kind->name));
-    return *job_out == NULL ? dr_fail_text(err) : DR_OK;
+    return *job_out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_api_erasure_submit(struct dr_call *c, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     DR_TRY(read_job(c, &job, err));
     DR_TRY(dr_api_submit_job(c, job, err));
     DR_AUTO(json) json_t *operation = c->reply;
     const int64_t op_id = dr_json_get_integer(operation, "id");
-    c->reply = NULL;
+    c->reply = nullptr;
     DR_TRY(read_erasure(c, op_id, &c->reply, err));
     dr_json_put(&c->reply, "repeated", json_incref(json_object_get(operation, "repeated")));
     (void)snprintf(c->location, sizeof c->location, "/erasures/%lld", (long long)op_id);
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    return c->reply == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 struct listing {
@@ -130,14 +130,14 @@ enum dr_code dr_api_erasures(struct dr_call *c, struct dr_err *err)
     }
     c->reply =
         json_pack("{s:o, s:I, s:I}", "erasures", l.erasures, "open", l.open, "overdue", l.overdue);
-    return rc == DR_OK && c->reply == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && c->reply == nullptr ? dr_fail_text(err) : rc;
 }
 
 enum dr_code dr_api_erasures_find(struct dr_call *c, struct dr_err *err)
 {
     struct dr_jr body;
-    const json_t *person = NULL;
-    json_t *found = NULL;
+    const json_t *person = nullptr;
+    json_t *found = nullptr;
     DR_TRY(dr_access_check_person_lookup(DR_API_CALLER(c), err));
     dr_jr_init(&body, c->json, "body", err);
     (void)dr_jr_object(&body, "person", true, &person);
@@ -148,5 +148,5 @@ enum dr_code dr_api_erasures_find(struct dr_call *c, struct dr_err *err)
     }
     DR_TRY(dr_erasure_list(c->api->serve->queue, person, &found, err));
     c->reply = json_pack("{s:o}", "erasures", found);
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    return c->reply == nullptr ? dr_fail_text(err) : DR_OK;
 }

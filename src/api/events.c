@@ -56,7 +56,7 @@ static json_t *eta_json(const struct dr_op *op, struct dr_speed speed, uint64_t 
 
 static bool can_roll_back_again(struct dr_queue *q, const struct dr_op *op)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     bool can = false;
     return op->source_op == 0 && (op->status == DR_O_ROLLED_BACK || dr_op_is_incomplete(op)) &&
            dr_queue_can_repeat(q, op->id, &can, &ignored) == DR_OK && can;
@@ -75,18 +75,18 @@ static bool needs_person(const struct dr_op *op)
 
 static json_t *policy_json(struct dr_queue *q, const struct dr_op *op)
 {
-    struct dr_policy_run_list runs = {0};
+    struct dr_policy_run_list runs = {};
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
     const bool has_run =
-        dr_queue_policy_run_of_op(q, op->id, arena, &runs, NULL) == DR_OK && runs.count > 0;
-    return dr_show_text_json(has_run ? runs.at[0].policy : NULL);
+        dr_queue_policy_run_of_op(q, op->id, arena, &runs, nullptr) == DR_OK && runs.count > 0;
+    return dr_show_text_json(has_run ? runs.at[0].policy : nullptr);
 }
 
 static json_t *read_working(struct dr_queue *q)
 {
     struct dr_op op;
     struct dr_op_ids ids;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     json_t *list = json_array();
     const uint32_t count = dr_queue_latest(q, true, 0, &ids, &ignored) == DR_OK ? ids.count : 0;
     for (uint32_t i = 0;
@@ -106,7 +106,7 @@ static json_t *waits_for_json(struct stream *s, const struct dr_op *op)
     DR_AUTO(json) json_t *here = json_array();
     DR_AUTO(json) json_t *elsewhere = json_array();
     const bool is_waiting = op->status == DR_O_QUEUED && op->waiting_cause == DR_CAUSE_NONE;
-    if (is_waiting && s->working == NULL) {
+    if (is_waiting && s->working == nullptr) {
         s->working = read_working(s->api->serve->queue);
     }
     for (size_t i = 0; is_waiting && i < json_array_size(s->working); i++) {
@@ -126,7 +126,7 @@ static json_t *live_json(struct stream *s, const struct dr_op *op)
     struct dr_api *api = s->api;
     uint64_t done = 0;
     uint64_t total = 0;
-    struct dr_speed speed = {0};
+    struct dr_speed speed = {};
     dr_show_progress_of(op, &done, &total);
     if (!dr_op_status_is_resting(op->status)) {
         speed = dr_timeline_speed(api->timeline, dr_mono_now(), op->id);
@@ -150,7 +150,7 @@ static json_t *live_json(struct stream *s, const struct dr_op *op)
 static json_t *short_selection(struct dr_queue *q, const struct dr_op *op)
 {
     DR_AUTO(json) json_t *shown = dr_selection_json(q, op);
-    const size_t bytes = json_dumpb(shown, NULL, 0, JSON_COMPACT);
+    const size_t bytes = json_dumpb(shown, nullptr, 0, JSON_COMPACT);
     return bytes <= SELECTION_BYTES_MAX ? dr_json_share(shown, "selection") : json_null();
 }
 
@@ -173,7 +173,7 @@ static enum dr_code fold(struct stream *s, const struct dr_op *op, json_t **j, s
     DR_AUTO(free) char *key = dr_asprintf("%lld %d", (long long)op->id, (int)op->status);
     json_t *known = json_object_get(s->old_titles, key);
     (void)json_object_set_new(s->titles, key,
-                              known != NULL
+                              known != nullptr
                                   ? json_incref(known)
                                   : json_pack("{s:o, s:o}", "note", dr_history_note(q, op),
                                               "selection", short_selection(q, op)));
@@ -309,17 +309,18 @@ static enum dr_code read_one(struct stream *s, json_t **out, struct dr_err *err)
 
 static enum dr_code next_event(struct stream *s, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *state = NULL;
+    DR_AUTO(json) json_t *state = nullptr;
     json_decref(s->working);
-    s->working = NULL;
+    s->working = nullptr;
     DR_TRY(s->op_id != 0 ? read_one(s, &state, err) : read_list(s, &state, err));
-    char *text = state != NULL ? json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(4)) : NULL;
-    if (text == NULL) {
+    char *text =
+        state != nullptr ? json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(4)) : nullptr;
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     char *event = dr_asprintf("data: %s\n\n", text);
     free(text);
-    s->unsent = s->event != NULL && strcmp(s->event, event) == 0 ? ":\n\n" : event;
+    s->unsent = s->event != nullptr && strcmp(s->event, event) == 0 ? ":\n\n" : event;
     dr_free(s->event);
     s->event = event;
     return DR_OK;
@@ -335,7 +336,7 @@ static bool is_stopping(void *arg)
 static ssize_t read_stream(void *arg, uint64_t position, char *buf, size_t buf_bytes)
 {
     struct stream *s = arg;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (s->unsent[0] == '\0' && (dr_wait_ms(INTERVAL_MS, is_stopping, s->api) ||
                                  dr_call_is_revoked(s->call) || next_event(s, &err) != DR_OK)) {
         return MHD_CONTENT_READER_END_OF_STREAM;
@@ -380,7 +381,7 @@ static enum dr_code open_stream(struct dr_call *c, struct stream *s, struct dr_e
     }
     c->stream = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK_BYTES, read_stream, s,
                                                   destroy_stream);
-    return c->stream == NULL ? dr_fail_nomem(err) : DR_OK;
+    return c->stream == nullptr ? dr_fail_nomem(err) : DR_OK;
 }
 
 enum dr_code dr_api_events(struct dr_call *c, struct dr_err *err)

@@ -32,8 +32,8 @@ static enum dr_code give_option(const struct dr_option *o, const json_t *value, 
 
 static const char *name_in(const json_t *options, const char *name)
 {
-    for (const char *const *other = dr_option_url_names; *other != NULL; other++) {
-        if (strcmp(name, "url") == 0 && json_object_get(options, *other) != NULL) {
+    for (const char *const *other = dr_option_url_names; *other != nullptr; other++) {
+        if (strcmp(name, "url") == 0 && json_object_get(options, *other) != nullptr) {
             return *other;
         }
     }
@@ -44,9 +44,9 @@ static enum dr_code read_options(const struct dr_form *form, const json_t *optio
                                  struct dr_err *err)
 {
     struct dr_jr r;
-    const json_t *value = NULL;
+    const json_t *value = nullptr;
     dr_jr_init(&r, options, "body.options", err);
-    for (const struct dr_option *o = form->options; o->name != NULL; o++) {
+    for (const struct dr_option *o = form->options; o->name != nullptr; o++) {
         if (o->type != DR_OPT_ALIAS && !dr_access_is_cli_only(o) &&
             dr_jr_any(&r, name_in(options, o->name), o->is_required, &value)) {
             DR_TRY(give_option(o, value, given, err));
@@ -61,13 +61,13 @@ enum dr_code dr_api_read_match(const json_t *match, const json_t *selection, jso
     if (json_array_size(match) == 0) {
         return dr_fail(err, DR_INPUT, "body.match: must be a list of COLUMN=VALUE, and not empty");
     }
-    if (json_object_get(selection, "filter") != NULL ||
-        json_object_get(selection, "keys") != NULL) {
+    if (json_object_get(selection, "filter") != nullptr ||
+        json_object_get(selection, "keys") != nullptr) {
         return dr_fail(err, DR_INPUT, "body.match: cannot be combined with keys or a JSON filter");
     }
     for (size_t i = 0; i < json_array_size(match); i++) {
         const char *word = json_string_value(json_array_get(match, i));
-        if (word == NULL) {
+        if (word == nullptr) {
             return dr_fail(err, DR_INPUT, "body.match[%zu]: must be a string", i);
         }
         DR_TRY(dr_draft_add_match(filter, word, "a JSON filter", err));
@@ -79,8 +79,9 @@ void dr_api_add_unit_warnings(const char *kind_name, const json_t *options,
                               struct dr_warnings *list)
 {
     char text[DR_UNIT_WARNING_BYTES];
-    const struct dr_option *o = options != NULL ? dr_kinds_find(kind_name)->form->options : NULL;
-    for (; o != NULL && o->name != NULL; o++) {
+    const struct dr_option *o =
+        options != nullptr ? dr_kinds_find(kind_name)->form->options : nullptr;
+    for (; o != nullptr && o->name != nullptr; o++) {
         if (dr_option_unit_warning(o, dr_json_get_string(options, o->name), text, sizeof text)) {
             dr_warn(list, DR_WARN_AMBIGUOUS_INPUT, "%s", text);
         }
@@ -100,27 +101,27 @@ enum dr_code dr_api_job_of_form(const char *kind_name, const json_t *name, const
                                 json_t **out, struct dr_err *err)
 {
     const struct dr_kind *kind = dr_kinds_find(kind_name);
-    if (kind == NULL || kind->form == NULL) {
+    if (kind == nullptr || kind->form == nullptr) {
         return dr_fail(err, DR_INPUT, "body.kind: must be one with a command in GET /kinds");
     }
     const struct dr_form *form = kind->form;
-    if ((form->name_key == NULL) != (name == NULL)) {
+    if ((form->name_key == nullptr) != (name == nullptr)) {
         return dr_fail(err, DR_INPUT, "body.name: %s %s", kind->name,
-                       name == NULL ? "needs a name" : "takes no name");
+                       name == nullptr ? "needs a name" : "takes no name");
     }
-    if (name != NULL && !is_name_of(form, name)) {
+    if (name != nullptr && !is_name_of(form, name)) {
         return dr_fail(err, DR_INPUT, "body.name: must be a string%s",
                        dr_form_takes_list(form) ? ", or a list of strings" : "");
     }
     DR_AUTO(json) json_t *given = json_object();
     struct dr_draft d = {.job = json_pack("{s:s}", "kind", kind->name), .given = given};
     *out = d.job;
-    DR_TRY(d.job == NULL ? dr_fail_text(err) : read_options(form, options, d.given, err));
+    DR_TRY(d.job == nullptr ? dr_fail_text(err) : read_options(form, options, d.given, err));
     DR_TRY(dr_draft_set_keys(form->options, d.given, d.job, err));
-    if (name != NULL) {
+    if (name != nullptr) {
         DR_TRY(dr_json_set(d.job, form->name_key, json_deep_copy(name), err));
     }
-    if (form->finish != NULL) {
+    if (form->finish != nullptr) {
         DR_TRY(form->finish(&d, err));
     }
     return DR_OK;

@@ -38,7 +38,7 @@ static bool take_varint(struct scan *s, uint64_t *out)
 static bool take_value(struct scan *s, unsigned wire, struct scan *inner_out)
 {
     uint64_t n = 0;
-    *inner_out = (struct scan){NULL, NULL};
+    *inner_out = (struct scan){nullptr, nullptr};
     switch (wire) {
     case WIRE_VARINT:
         return take_varint(s, &n);
@@ -74,7 +74,7 @@ struct usage {
 static uint64_t cost_of_field(const ProtobufCFieldDescriptor *f, struct scan inner)
 {
     enum { NUMBER_BYTES = 44, MESSAGE_BYTES = 112, TEXT_BYTES = 152 };
-    if (f == NULL || f->type == PROTOBUF_C_TYPE_STRING || f->type == PROTOBUF_C_TYPE_BYTES) {
+    if (f == nullptr || f->type == PROTOBUF_C_TYPE_STRING || f->type == PROTOBUF_C_TYPE_BYTES) {
         return TEXT_BYTES;
     }
     if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
@@ -99,9 +99,9 @@ static bool is_bounded(const ProtobufCMessageDescriptor *d, struct scan s, unsig
         }
         const ProtobufCFieldDescriptor *f =
             tag >> 3 <= INT32_MAX ? protobuf_c_message_descriptor_get_field(d, (unsigned)(tag >> 3))
-                                  : NULL;
+                                  : nullptr;
         used->bytes += cost_of_field(f, inner);
-        bool is_message = f != NULL && f->type == PROTOBUF_C_TYPE_MESSAGE && inner.at != NULL;
+        bool is_message = f != nullptr && f->type == PROTOBUF_C_TYPE_MESSAGE && inner.at != nullptr;
         if (is_message && !is_bounded(f->descriptor, inner, depth + 1, used)) {
             return false;
         }
@@ -111,7 +111,7 @@ static bool is_bounded(const ProtobufCMessageDescriptor *d, struct scan s, unsig
 
 bool dr_pb_is_bounded(const ProtobufCMessageDescriptor *d, const uint8_t *data, size_t bytes)
 {
-    struct usage used = {0};
+    struct usage used = {};
     return is_bounded(d, (struct scan){data, data + bytes}, 0, &used) &&
            used.bytes <= dr_cost_limit(bytes, DR_COST_BINARY);
 }
@@ -131,7 +131,7 @@ static void pb_free(void *arg, void *p)
 ProtobufCAllocator *dr_pb_allocator(void)
 {
     /* Not const only because the library's parameter is not; nobody writes to it. */
-    static ProtobufCAllocator allocator = {pb_alloc, pb_free, NULL};
+    static ProtobufCAllocator allocator = {pb_alloc, pb_free, nullptr};
     return &allocator;
 }
 
@@ -151,7 +151,7 @@ static bool is_present(const ProtobufCMessage *m, const ProtobufCFieldDescriptor
     if (f->type == PROTOBUF_C_TYPE_STRING || f->type == PROTOBUF_C_TYPE_MESSAGE) {
         const void *p;
         memcpy(&p, at, sizeof p);
-        return p != NULL;
+        return p != nullptr;
     }
     protobuf_c_boolean has;
     memcpy(&has, member(m, f->quantifier_offset), sizeof has);
@@ -246,7 +246,7 @@ static json_t *value_json(const ProtobufCFieldDescriptor *f, const void *at)
     case PROTOBUF_C_TYPE_MESSAGE:
         return dr_pb_to_json(v.m);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A map is a list of messages with a key and a value. */
@@ -267,9 +267,9 @@ static bool add_entry(json_t *map, const ProtobufCMessage *entry)
     DR_AUTO(json) json_t *pair = dr_pb_to_json(entry); /* {"key", "value"} */
     const char *key = dr_json_get_text(pair, "key");
     json_t *value = json_object_get(pair, "value");
-    return pair != NULL &&
-           json_object_set_new(map, key != NULL ? key : "",
-                               value != NULL ? json_incref(value) : json_null()) == 0;
+    return pair != nullptr &&
+           json_object_set_new(map, key != nullptr ? key : "",
+                               value != nullptr ? json_incref(value) : json_null()) == 0;
 }
 
 static json_t *repeated_json(const ProtobufCMessage *m, const ProtobufCFieldDescriptor *f)
@@ -280,14 +280,14 @@ static json_t *repeated_json(const ProtobufCMessage *m, const ProtobufCFieldDesc
     memcpy(&count, member(m, f->quantifier_offset), sizeof count);
     memcpy(&items, member(m, f->offset), sizeof items);
     json_t *list = is_object ? json_object() : json_array();
-    for (size_t i = 0; list != NULL && i < count; i++) {
+    for (size_t i = 0; list != nullptr && i < count; i++) {
         const char *at = items + i * size_of(f->type);
         if (is_object) {
             const void *entry;
             memcpy(&entry, at, sizeof entry);
             if (!add_entry(list, entry)) {
                 json_decref(list);
-                return NULL;
+                return nullptr;
             }
         } else {
             dr_json_push(&list, value_json(f, at));
@@ -298,12 +298,12 @@ static json_t *repeated_json(const ProtobufCMessage *m, const ProtobufCFieldDesc
 
 json_t *dr_pb_to_json(const ProtobufCMessage *m)
 {
-    json_t *out = NULL;
+    json_t *out = nullptr;
     if (dr_shape_to_json(m, &out)) {
         return out;
     }
     out = json_object();
-    for (unsigned i = 0; out != NULL && i < m->descriptor->n_fields; i++) {
+    for (unsigned i = 0; out != nullptr && i < m->descriptor->n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &m->descriptor->fields[i];
         if (f->label == PROTOBUF_C_LABEL_REPEATED) {
             dr_json_put(&out, f->name, repeated_json(m, f));
@@ -369,7 +369,7 @@ static bool put_value(const ProtobufCFieldDescriptor *f, const json_t *j, void *
     if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
         void *m = dr_pb_from_json(f->descriptor, j);
         memcpy(at, &m, sizeof m);
-        return m != NULL;
+        return m != nullptr;
     }
     if (f->type == PROTOBUF_C_TYPE_STRING && json_is_string(j)) {
         char *text = dr_strdup(json_string_value(j));
@@ -417,7 +417,7 @@ static bool put_repeated(ProtobufCMessage *m, const ProtobufCFieldDescriptor *f,
         json_object_foreach((json_t *)(uintptr_t)j, key, value) /* NOLINT: it is only read */
         {
             DR_AUTO(json) json_t *pair = json_pack("{s:s, s:O}", "key", key, "value", value);
-            is_put = is_put && pair != NULL && put_item(f, pair, items, &count);
+            is_put = is_put && pair != nullptr && put_item(f, pair, items, &count);
         }
     } else {
         for (size_t i = 0; is_put && i < room; i++) {
@@ -432,7 +432,7 @@ static bool put_field(ProtobufCMessage *m, const ProtobufCFieldDescriptor *f, co
 {
     bool is_left_out = false;
     /* In a payload, null is a value. */
-    if (j == NULL || (json_is_null(j) && f->descriptor != &qdrant__value__descriptor)) {
+    if (j == nullptr || (json_is_null(j) && f->descriptor != &qdrant__value__descriptor)) {
         return true;
     }
     if (f->label == PROTOBUF_C_LABEL_REPEATED) {
@@ -454,15 +454,15 @@ static bool put_field(ProtobufCMessage *m, const ProtobufCFieldDescriptor *f, co
 ProtobufCMessage *dr_pb_from_json(const ProtobufCMessageDescriptor *d, const json_t *j)
 {
     DR_AUTO(json) json_t *shaped = dr_shape_from_json(d, j);
-    if (shaped == NULL) {
-        return NULL;
+    if (shaped == nullptr) {
+        return nullptr;
     }
     ProtobufCMessage *m = dr_malloc(d->sizeof_message);
     protobuf_c_message_init(d, m);
     for (unsigned i = 0; i < d->n_fields; i++) {
         if (!put_field(m, &d->fields[i], json_object_get(shaped, d->fields[i].name))) {
             protobuf_c_message_free_unpacked(m, dr_pb_allocator());
-            return NULL;
+            return nullptr;
         }
     }
     return m;

@@ -27,9 +27,9 @@ struct rename {
 static json_t *copy_renamed(const json_t *request, const struct rename *renames)
 {
     json_t *body = json_copy((json_t *)(uintptr_t)request); /* NOLINT: it is only read */
-    for (; body != NULL && renames->from != NULL; renames++) {
+    for (; body != nullptr && renames->from != nullptr; renames++) {
         json_t *value = json_object_get(body, renames->from);
-        if (value != NULL) {
+        if (value != nullptr) {
             dr_json_put(&body, renames->to, json_incref(value));
         }
         (void)json_object_del(body, renames->from);
@@ -41,19 +41,19 @@ static json_t *copy_renamed(const json_t *request, const struct rename *renames)
 
 static json_t *body_plain(const json_t *request)
 {
-    static const struct rename none[] = {{NULL, NULL}};
+    static const struct rename none[] = {{nullptr, nullptr}};
     return copy_renamed(request, none);
 }
 
 static json_t *body_collection(const json_t *request)
 {
-    static const struct rename renames[] = {{"vectors_config", "vectors"}, {NULL, NULL}};
+    static const struct rename renames[] = {{"vectors_config", "vectors"}, {nullptr, nullptr}};
     json_t *body = copy_renamed(request, renames);
     if (json_object_size(json_object_get(body, "metadata")) == 0) {
         (void)json_object_del(body, "metadata");
     }
     json_t *sparse = json_object_get(json_object_get(request, "sparse_vectors_config"), "map");
-    if (sparse != NULL) {
+    if (sparse != nullptr) {
         (void)json_object_del(body, "sparse_vectors_config");
         dr_json_put(&body, "sparse_vectors", json_incref(sparse));
     }
@@ -64,7 +64,7 @@ static json_t *body_setup(const json_t *request)
 {
     static const struct rename renames[] = {{"create_shard_key", "create_sharding_key"},
                                             {"delete_shard_key", "drop_sharding_key"},
-                                            {NULL, NULL}};
+                                            {nullptr, nullptr}};
     json_t *body = copy_renamed(request, renames);
     json_t *create = json_object_get(body, "create_sharding_key");
     if (dr_json_get_length(create, "placement") == 0) {
@@ -78,7 +78,7 @@ static json_t *body_setup(const json_t *request)
 static json_t *body_key(const json_t *request)
 {
     json_t *inner = json_object_get(request, "request");
-    json_t *body = inner != NULL ? json_copy(inner) : json_object();
+    json_t *body = inner != nullptr ? json_copy(inner) : json_object();
     if (dr_json_get_length(body, "placement") == 0) {
         (void)json_object_del(body, "placement");
     }
@@ -88,7 +88,7 @@ static json_t *body_key(const json_t *request)
 static json_t *body_points(const json_t *request)
 {
     static const struct rename renames[] = {
-        {"shard_key_selector", "shard_key"}, {"with_vectors", "with_vector"}, {NULL, NULL}};
+        {"shard_key_selector", "shard_key"}, {"with_vectors", "with_vector"}, {nullptr, nullptr}};
     return copy_renamed(request, renames);
 }
 
@@ -106,7 +106,7 @@ static json_t *body_change(const json_t *request)
     (void)json_object_del(body, key);
     if (json_object_update_new(body, flat) != 0) {
         json_decref(body);
-        return NULL;
+        return nullptr;
     }
     return body;
 }
@@ -118,7 +118,7 @@ static json_t *body_batch(const json_t *request)
     for (size_t i = 0; i < json_array_size(given); i++) {
         void *only = json_object_iter(json_array_get(given, i));
         json_t *operation = json_object();
-        if (only != NULL) {
+        if (only != nullptr) {
             const char *name = json_object_iter_key(only);
             dr_json_put(&operation, strcmp(name, "delete_points") == 0 ? "delete" : name,
                         body_change(json_object_iter_value(only)));
@@ -132,9 +132,9 @@ static json_t *body_batch(const json_t *request)
 static json_t *body_index(const json_t *request)
 {
     const char *type = dr_json_get_text(request, "field_type");
-    const char *last = type == NULL ? NULL : strrchr(type, '_');
+    const char *last = type == nullptr ? nullptr : strrchr(type, '_');
     return json_pack("{s:O*, s:s*}", "field_name", json_object_get(request, "field_name"),
-                     "field_schema", last == NULL ? NULL : last + 1);
+                     "field_schema", last == nullptr ? nullptr : last + 1);
 }
 
 /* --- checks that only messages need --- */
@@ -168,7 +168,7 @@ static bool check_upsert(const json_t *body, struct dr_fault *f)
 static bool check_delete(const json_t *body, struct dr_fault *f)
 {
     /* All filters are refused, because even an empty one would select everything. */
-    if (json_object_get(body, "filter") != NULL) {
+    if (json_object_get(body, "filter") != nullptr) {
         return refuse(f, "filter: filters are not supported; name points by their ids");
     }
     return dr_check_points_delete(body, f);
@@ -181,7 +181,7 @@ static bool check_count(const json_t *body, struct dr_fault *f)
 
 static bool check_scroll(const json_t *body, struct dr_fault *f)
 {
-    if (json_object_get(body, "order_by") != NULL) {
+    if (json_object_get(body, "order_by") != nullptr) {
         return refuse(f, "order_by: not supported; points are ordered by their ids");
     }
     return is_unfiltered(body, "filter", f) && dr_check_scroll(body, f);
@@ -213,7 +213,7 @@ static const json_t *promotion_in(const json_t *body)
 static bool check_update(const json_t *body, struct dr_fault *f)
 {
     const json_t *key = promotion_in(body);
-    if (key == NULL) {
+    if (key == nullptr) {
         return dr_check_update(body, f);
     }
     if (json_object_size(body) > 1 || json_object_size(json_object_get(body, "metadata")) > 1) {
@@ -227,7 +227,7 @@ static void update_or_promote(struct dr_cluster *c, const struct dr_cluster_call
                               const char *collection, const json_t *body,
                               struct dr_cluster_reply *reply)
 {
-    if (promotion_in(body) == NULL) {
+    if (promotion_in(body) == nullptr) {
         dr_cluster_update_collection(c, who, collection, body, reply);
         return;
     }
@@ -276,9 +276,10 @@ static json_t *shape_health(const json_t *result)
 
 static const struct dr_grpc_method methods[] = {
     {COLLECTIONS "Get", DR_ROLE_READ, false, IN(get_collection_info_request),
-     IN(get_collection_info_response), dr_cluster_get_collection, NULL, body_plain, shape_result},
+     IN(get_collection_info_response), dr_cluster_get_collection, nullptr, body_plain,
+     shape_result},
     {COLLECTIONS "List", DR_ROLE_READ, false, IN(list_collections_request),
-     IN(list_collections_response), dr_cluster_list_collections, NULL, body_plain, shape_same},
+     IN(list_collections_response), dr_cluster_list_collections, nullptr, body_plain, shape_same},
     {COLLECTIONS "Create", DR_ROLE_ADMIN, true, IN(create_collection),
      IN(collection_operation_response), dr_cluster_create_collection, dr_check_create,
      body_collection, shape_result},
@@ -286,13 +287,14 @@ static const struct dr_grpc_method methods[] = {
      IN(collection_operation_response), update_or_promote, check_update, body_collection,
      shape_result},
     {COLLECTIONS "Delete", DR_ROLE_ADMIN, false, IN(delete_collection),
-     IN(collection_operation_response), dr_cluster_delete_collection, NULL, body_plain,
+     IN(collection_operation_response), dr_cluster_delete_collection, nullptr, body_plain,
      shape_result},
     {COLLECTIONS "CollectionClusterInfo", DR_ROLE_READ, false, IN(collection_cluster_info_request),
-     IN(collection_cluster_info_response), dr_cluster_collection_cluster, NULL, body_plain,
+     IN(collection_cluster_info_response), dr_cluster_collection_cluster, nullptr, body_plain,
      shape_same},
     {COLLECTIONS "CollectionExists", DR_ROLE_READ, false, IN(collection_exists_request),
-     IN(collection_exists_response), dr_cluster_collection_exists, NULL, body_plain, shape_result},
+     IN(collection_exists_response), dr_cluster_collection_exists, nullptr, body_plain,
+     shape_result},
     {COLLECTIONS "UpdateCollectionClusterSetup", DR_ROLE_ADMIN, false,
      IN(update_collection_cluster_setup_request), IN(update_collection_cluster_setup_response),
      dr_api_cluster_op, dr_check_cluster_op, body_setup, shape_result},
@@ -301,14 +303,14 @@ static const struct dr_grpc_method methods[] = {
     {COLLECTIONS "DeleteShardKey", DR_ROLE_ADMIN, false, IN(delete_shard_key_request),
      IN(delete_shard_key_response), dr_cluster_drop_key, check_drop, body_key, shape_result},
     {COLLECTIONS "ListShardKeys", DR_ROLE_READ, false, IN(list_shard_keys_request),
-     IN(list_shard_keys_response), dr_cluster_list_keys, NULL, body_plain, shape_same},
+     IN(list_shard_keys_response), dr_cluster_list_keys, nullptr, body_plain, shape_same},
     {COLLECTIONS "UpdateAliases", DR_ROLE_ADMIN, false, IN(change_aliases),
      IN(collection_operation_response), dr_cluster_aliases, dr_check_aliases, body_plain,
      shape_result},
     {COLLECTIONS "ListAliases", DR_ROLE_READ, false, IN(list_aliases_request),
-     IN(list_aliases_response), dr_cluster_list_aliases, NULL, body_plain, shape_same},
+     IN(list_aliases_response), dr_cluster_list_aliases, nullptr, body_plain, shape_same},
     {COLLECTIONS "ListCollectionAliases", DR_ROLE_READ, false, IN(list_collection_aliases_request),
-     IN(list_aliases_response), dr_cluster_list_aliases, NULL, body_plain, shape_same},
+     IN(list_aliases_response), dr_cluster_list_aliases, nullptr, body_plain, shape_same},
     {COLLECTIONS "PromoteToCustomSharding", DR_ROLE_ADMIN, false, IN(promote_to_custom_sharding),
      IN(collection_operation_response), dr_cluster_promote, dr_check_promote, body_plain,
      shape_promote},
@@ -317,23 +319,24 @@ static const struct dr_grpc_method methods[] = {
     {POINTS "Delete", DR_ROLE_OPERATE, false, IN(delete_points), IN(points_operation_response),
      dr_points_delete, check_delete, body_change, shape_result},
     {POINTS "SetPayload", DR_ROLE_OPERATE, false, IN(set_payload_points),
-     IN(points_operation_response), dr_points_set_payload, NULL, body_change, shape_result},
+     IN(points_operation_response), dr_points_set_payload, nullptr, body_change, shape_result},
     {POINTS "OverwritePayload", DR_ROLE_OPERATE, false, IN(set_payload_points),
-     IN(points_operation_response), dr_points_overwrite_payload, NULL, body_change, shape_result},
+     IN(points_operation_response), dr_points_overwrite_payload, nullptr, body_change,
+     shape_result},
     {POINTS "DeletePayload", DR_ROLE_OPERATE, false, IN(delete_payload_points),
-     IN(points_operation_response), dr_points_delete_payload, NULL, body_change, shape_result},
+     IN(points_operation_response), dr_points_delete_payload, nullptr, body_change, shape_result},
     {POINTS "ClearPayload", DR_ROLE_OPERATE, false, IN(clear_payload_points),
-     IN(points_operation_response), dr_points_clear_payload, NULL, body_change, shape_result},
+     IN(points_operation_response), dr_points_clear_payload, nullptr, body_change, shape_result},
     {POINTS "UpdateVectors", DR_ROLE_OPERATE, false, IN(update_point_vectors),
-     IN(points_operation_response), dr_points_update_vectors, NULL, body_change, shape_result},
+     IN(points_operation_response), dr_points_update_vectors, nullptr, body_change, shape_result},
     {POINTS "DeleteVectors", DR_ROLE_OPERATE, false, IN(delete_point_vectors),
-     IN(points_operation_response), dr_points_delete_vectors, NULL, body_change, shape_result},
+     IN(points_operation_response), dr_points_delete_vectors, nullptr, body_change, shape_result},
     {POINTS "UpdateBatch", DR_ROLE_OPERATE, false, IN(update_batch_points),
-     IN(update_batch_response), dr_points_batch, NULL, body_batch, shape_result},
+     IN(update_batch_response), dr_points_batch, nullptr, body_batch, shape_result},
     {POINTS "CreateFieldIndex", DR_ROLE_OPERATE, false, IN(create_field_index_collection),
-     IN(points_operation_response), dr_cluster_create_index, NULL, body_index, shape_result},
+     IN(points_operation_response), dr_cluster_create_index, nullptr, body_index, shape_result},
     {POINTS "DeleteFieldIndex", DR_ROLE_OPERATE, false, IN(delete_field_index_collection),
-     IN(points_operation_response), dr_cluster_delete_index, NULL, body_plain, shape_result},
+     IN(points_operation_response), dr_cluster_delete_index, nullptr, body_plain, shape_result},
     {POINTS "Get", DR_ROLE_READ, false, IN(get_points), IN(get_response), dr_points_get,
      dr_check_points_get, body_points, shape_result},
     {POINTS "Count", DR_ROLE_READ, false, IN(count_points), IN(count_response), dr_points_count,
@@ -345,12 +348,12 @@ static const struct dr_grpc_method methods[] = {
      &drover__promote_to_custom_sharding_response__descriptor, dr_cluster_promote, dr_check_promote,
      body_plain, shape_promote},
     {"/qdrant.Qdrant/HealthCheck", DR_ROLE_NONE, false, IN(health_check_request),
-     IN(health_check_reply), NULL, NULL, body_plain, shape_health},
+     IN(health_check_reply), nullptr, nullptr, body_plain, shape_health},
 };
 
 const struct dr_grpc_method *dr_grpc_method_at(size_t i)
 {
-    return i < sizeof methods / sizeof methods[0] ? &methods[i] : NULL;
+    return i < sizeof methods / sizeof methods[0] ? &methods[i] : nullptr;
 }
 
 const struct dr_grpc_method *dr_grpc_method_find(const char *path)
@@ -360,7 +363,7 @@ const struct dr_grpc_method *dr_grpc_method_find(const char *path)
             return &methods[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* --- running one --- */
@@ -387,15 +390,15 @@ static json_t *unpack(const struct dr_grpc_method *m, const uint8_t *data, size_
         fail(out, GRPC_STATUS_INVALID_ARGUMENT, "",
              "Format error in body: the message is invalid, is nested too deeply, or has too many "
              "values for its size");
-        return NULL;
+        return nullptr;
     }
     ProtobufCMessage *message =
         protobuf_c_message_unpack(m->request, dr_pb_allocator(), bytes, data);
-    json_t *request = message != NULL ? dr_pb_to_json(message) : NULL;
-    if (message != NULL) {
+    json_t *request = message != nullptr ? dr_pb_to_json(message) : nullptr;
+    if (message != nullptr) {
         protobuf_c_message_free_unpacked(message, dr_pb_allocator());
     }
-    if (request == NULL) {
+    if (request == nullptr) {
         fail(
             out, GRPC_STATUS_INVALID_ARGUMENT, "",
             "Format error in body: invalid message, invalid UTF-8, or a number that is not finite");
@@ -407,19 +410,19 @@ static void pack(const struct dr_grpc_method *m, json_t *shaped, int64_t begin_u
                  struct dr_grpc_outcome *out)
 {
     double seconds = (double)(dr_mono_us() - begin_us) / 1e6;
-    if (shaped == NULL || json_object_set_new(shaped, "time", json_real(seconds)) != 0) {
+    if (shaped == nullptr || json_object_set_new(shaped, "time", json_real(seconds)) != 0) {
         fail(out, GRPC_STATUS_INTERNAL, "Service internal error: ", "out of memory");
         return;
     }
     ProtobufCMessage *message = dr_pb_from_json(m->answer, shaped);
-    size_t bytes = message != NULL ? protobuf_c_message_get_packed_size(message) : 0;
-    out->data = message != NULL ? dr_try_malloc(bytes + 1) : NULL;
-    if (out->data == NULL) {
+    size_t bytes = message != nullptr ? protobuf_c_message_get_packed_size(message) : 0;
+    out->data = message != nullptr ? dr_try_malloc(bytes + 1) : nullptr;
+    if (out->data == nullptr) {
         fail(out, GRPC_STATUS_INTERNAL, "Service internal error: ", "out of memory");
     } else {
         out->bytes = protobuf_c_message_pack(message, out->data);
     }
-    if (message != NULL) {
+    if (message != nullptr) {
         protobuf_c_message_free_unpacked(message, dr_pb_allocator());
     }
 }
@@ -430,7 +433,7 @@ static bool take_timeout(const json_t *request, uint64_t deadline_ms, uint64_t *
 {
     const json_t *timeout = json_object_get(request, "timeout");
     *out = deadline_ms;
-    if (timeout == NULL) {
+    if (timeout == nullptr) {
         return true;
     }
     uint64_t seconds =
@@ -452,7 +455,7 @@ static bool take_guarantees(const json_t *request, struct dr_cluster_caller *who
     if (!dr_parse_ordering(json_string_value(ordering), who)) {
         return refuse(f, "ordering: expected Weak, Medium or Strong");
     }
-    if ((factor != NULL && who->read_factor == 0) ||
+    if ((factor != nullptr && who->read_factor == 0) ||
         !dr_parse_consistency(dr_json_get_text(consistency, "type"), who)) {
         return refuse(f,
                       "read_consistency: expected a number of replicas, Majority, Quorum or All");
@@ -464,22 +467,22 @@ static void ask(struct dr_cluster *cluster, const struct dr_grpc_method *m,
                 struct dr_cluster_caller *who, uint64_t deadline_ms, const json_t *request,
                 struct dr_cluster_reply *reply, struct dr_grpc_outcome *out)
 {
-    struct dr_fault f = {0};
+    struct dr_fault f = {};
     const char *name = dr_json_get_text(request, "collection_name");
     bool has_name =
-        protobuf_c_message_descriptor_get_field_by_name(m->request, "collection_name") != NULL;
-    if (has_name && !dr_check_name(name != NULL ? name : "", m->is_new_name, &f)) {
+        protobuf_c_message_descriptor_get_field_by_name(m->request, "collection_name") != nullptr;
+    if (has_name && !dr_check_name(name != nullptr ? name : "", m->is_new_name, &f)) {
         fail_fault(out, &f);
         return;
     }
     DR_AUTO(json) json_t *body = m->body(request);
-    if (body == NULL) {
+    if (body == nullptr) {
         fail(out, GRPC_STATUS_INTERNAL, "Service internal error: ", "out of memory");
     } else if (!take_timeout(request, deadline_ms, &who->timeout_ms, &f) ||
-               !take_guarantees(request, who, &f) || (m->check != NULL && !m->check(body, &f))) {
+               !take_guarantees(request, who, &f) || (m->check != nullptr && !m->check(body, &f))) {
         fail_fault(out, &f);
     } else {
-        m->verb(cluster, who, has_name ? name : NULL, body, reply);
+        m->verb(cluster, who, has_name ? name : nullptr, body, reply);
         if (reply->class != DR_CLASS_OK) {
             fail(out, dr_class_grpc(reply->class), "", reply->message);
         }
@@ -490,14 +493,14 @@ void dr_grpc_run(struct dr_cluster *cluster, const struct dr_grpc_method *m, con
                  uint64_t timeout_ms, const uint8_t *data, size_t bytes,
                  struct dr_grpc_outcome *out)
 {
-    struct dr_cluster_reply reply = {0};
+    struct dr_cluster_reply reply = {};
     struct dr_cluster_caller caller = {.who = who};
     int64_t begin_us = dr_mono_us();
     DR_AUTO(json) json_t *request = unpack(m, data, bytes, out);
-    if (request != NULL && m->verb != NULL) {
+    if (request != nullptr && m->verb != nullptr) {
         ask(cluster, m, &caller, timeout_ms, request, &reply, out);
     }
-    if (request != NULL && out->status == GRPC_STATUS_OK) {
+    if (request != nullptr && out->status == GRPC_STATUS_OK) {
         DR_AUTO(json) json_t *shaped = m->shape(reply.result);
         pack(m, shaped, begin_us, out);
     }

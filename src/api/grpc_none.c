@@ -6,7 +6,7 @@
 #ifndef DROVER_GRPC
 enum dr_code dr_grpc_start(struct dr_api *api, struct dr_grpc **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     return dr_fail(err, DR_UNSUPPORTED, "--grpc-listen: %s", dr_build_advice("grpc"));
 }
 

@@ -102,7 +102,7 @@ static enum dr_api_role authenticate(struct slot *s)
     char name[DR_NAME_BYTES / 2] = "";
     enum dr_api_role role = DR_ROLE_NONE;
     const struct dr_tokens *tokens = s->server->api->tokens;
-    if (tokens == NULL) {
+    if (tokens == nullptr) {
         dr_copy_text(s->who, sizeof s->who, "grpc:loopback");
         return DR_ROLE_ADMIN;
     }
@@ -131,7 +131,7 @@ static int admit(struct slot *s, struct dr_grpc_outcome *out)
     if (is_for_foreign_host(s)) {
         out->status = GRPC_STATUS_PERMISSION_DENIED;
         dr_copy_text(out->text, sizeof out->text, "Forbidden: " API_FOREIGN_HOST);
-    } else if (s->method == NULL) {
+    } else if (s->method == nullptr) {
         out->status = GRPC_STATUS_UNIMPLEMENTED;
         (void)snprintf(out->text, sizeof out->text,
                        "there is no call %s: drover stores points and finds them by id (see "
@@ -145,7 +145,7 @@ static int admit(struct slot *s, struct dr_grpc_outcome *out)
         (void)snprintf(out->text, sizeof out->text,
                        "Forbidden: this call needs the role %s; this token has %s",
                        dr_role_name(s->method->role), dr_role_name(role));
-    } else if (s->method->verb != NULL && s->server->api->serve->cluster == NULL) {
+    } else if (s->method->verb != nullptr && s->server->api->serve->cluster == nullptr) {
         out->status = GRPC_STATUS_UNIMPLEMENTED;
         dr_copy_text(out->text, sizeof out->text, "this daemon has no catalog of collections");
     }
@@ -189,19 +189,19 @@ static void accept_next(struct slot *s)
 static void release_call(struct slot *s)
 {
     (void)pthread_mutex_lock(&s->mutex);
-    if (s->call != NULL) {
+    if (s->call != nullptr) {
         grpc_call_unref(s->call);
     }
-    s->call = NULL;
+    s->call = nullptr;
     (void)pthread_mutex_unlock(&s->mutex);
-    if (s->message != NULL) {
+    if (s->message != nullptr) {
         grpc_byte_buffer_destroy(s->message);
     }
-    if (s->answer != NULL) {
+    if (s->answer != nullptr) {
         grpc_byte_buffer_destroy(s->answer);
     }
-    s->message = NULL;
-    s->answer = NULL;
+    s->message = nullptr;
+    s->answer = nullptr;
     grpc_metadata_array_destroy(&s->metadata);
     grpc_call_details_destroy(&s->details);
 }
@@ -231,7 +231,7 @@ static grpc_call_error start_batch(struct slot *s, enum stage stage, const grpc_
     (void)pthread_mutex_lock(&s->mutex);
     s->stage = stage;
     s->read_until = dr_mono_now() + (dr_mono_ms)DR_API_TIMEOUT_S * 1000;
-    const grpc_call_error rc = grpc_call_start_batch(s->call, op, count, s, NULL);
+    const grpc_call_error rc = grpc_call_start_batch(s->call, op, count, s, nullptr);
     (void)pthread_mutex_unlock(&s->mutex);
     return rc;
 }
@@ -243,7 +243,7 @@ static void send_outcome(struct slot *s, struct dr_grpc_outcome *out)
     grpc_slice details = grpc_slice_from_copied_string(out->text);
     memset(op, 0, sizeof op);
     op[count++].op = GRPC_OP_SEND_INITIAL_METADATA;
-    if (out->data != NULL) {
+    if (out->data != nullptr) {
         grpc_slice body = grpc_slice_from_copied_buffer((const char *)out->data, out->bytes);
         s->answer = grpc_raw_byte_buffer_create(&body, 1);
         grpc_slice_unref(body);
@@ -259,7 +259,7 @@ static void send_outcome(struct slot *s, struct dr_grpc_outcome *out)
     grpc_call_error rc = start_batch(s, STAGE_ANSWER, op, count);
     grpc_slice_unref(details);
     dr_free(out->data);
-    out->data = NULL;
+    out->data = nullptr;
     if (rc != GRPC_CALL_OK) {
         dr_log(s->server->api->serve->log, DR_LOG_ERROR, "a gRPC response could not be sent",
                "rc=%d", (int)rc);
@@ -281,7 +281,7 @@ static void read_message(struct slot *s)
 
 static void on_accepted(struct slot *s)
 {
-    struct dr_grpc_outcome out = {0};
+    struct dr_grpc_outcome out = {};
     s->begin_us = dr_mono_us();
     s->is_cancelled = 0;
     to_text(s->details.method, s->name, sizeof s->name);
@@ -329,9 +329,9 @@ static void run_message(struct slot *s, struct dr_grpc_outcome *out)
 
 static void on_read(struct slot *s)
 {
-    struct dr_grpc_outcome out = {0};
+    struct dr_grpc_outcome out = {};
     set_stage(s, STAGE_ANSWER); /* from here on, the call is not cancelled */
-    if (s->message == NULL) {
+    if (s->message == nullptr) {
         out.status = GRPC_STATUS_INVALID_ARGUMENT;
         dr_copy_text(out.text, sizeof out.text, "the request message is incomplete");
     } else {
@@ -373,7 +373,7 @@ static void cancel_late(struct dr_grpc *g)
         struct slot *s = &g->slot[i];
         (void)pthread_mutex_lock(&s->mutex);
         if (s->stage == STAGE_READ && now > s->read_until) {
-            (void)grpc_call_cancel(s->call, NULL);
+            (void)grpc_call_cancel(s->call, nullptr);
         }
         (void)pthread_mutex_unlock(&s->mutex);
     }
@@ -385,9 +385,9 @@ static void *work(void *arg)
     for (;;) {
         gpr_timespec until =
             gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC), gpr_time_from_millis(TICK_MS, GPR_TIMESPAN));
-        grpc_event e = grpc_completion_queue_next(g->queue, until, NULL);
+        grpc_event e = grpc_completion_queue_next(g->queue, until, nullptr);
         if (e.type == GRPC_QUEUE_SHUTDOWN) {
-            return NULL;
+            return nullptr;
         }
         if (e.type == GRPC_QUEUE_TIMEOUT) {
             cancel_late(g);
@@ -425,18 +425,19 @@ static grpc_server *make_server(void)
         arg[i].value.integer = value[i];
     }
     const grpc_channel_args args = {.num_args = sizeof arg / sizeof arg[0], .args = arg};
-    return grpc_server_create(&args, NULL);
+    return grpc_server_create(&args, nullptr);
 }
 
 static enum dr_code listen_at(struct dr_grpc *g, const char *where, struct dr_err *err)
 {
-    g->queue = grpc_completion_queue_create_for_next(NULL);
+    g->queue = grpc_completion_queue_create_for_next(nullptr);
     g->server = make_server();
-    grpc_server_register_completion_queue(g->server, g->queue, NULL);
+    grpc_server_register_completion_queue(g->server, g->queue, nullptr);
     grpc_ssl_pem_key_cert_pair pair = {g->api->serve->tls_key, g->api->serve->tls_cert};
     grpc_server_credentials *credentials =
-        pair.cert_chain == NULL ? grpc_insecure_server_credentials_create()
-                                : grpc_ssl_server_credentials_create(NULL, &pair, 1, 0, NULL);
+        pair.cert_chain == nullptr
+            ? grpc_insecure_server_credentials_create()
+            : grpc_ssl_server_credentials_create(nullptr, &pair, 1, 0, nullptr);
     int port = grpc_server_add_http2_port(g->server, where, credentials);
     grpc_server_credentials_release(credentials);
     if (port == 0) {
@@ -456,7 +457,7 @@ static enum dr_code start_serving(struct dr_grpc *g, const char *where, struct d
         accept_next(&g->slot[i]);
     }
     while (g->thread_count < SLOTS &&
-           pthread_create(&g->thread[g->thread_count], NULL, work, g) == 0) {
+           pthread_create(&g->thread[g->thread_count], nullptr, work, g) == 0) {
         g->thread_count++;
     }
     return g->thread_count == 0 ? dr_fail(err, DR_NOMEM, "cannot start a thread for gRPC") : DR_OK;
@@ -465,17 +466,17 @@ static enum dr_code start_serving(struct dr_grpc *g, const char *where, struct d
 enum dr_code dr_grpc_start(struct dr_api *api, struct dr_grpc **out, struct dr_err *err)
 {
     const char *where = api->serve->grpc_listen;
-    *out = NULL;
-    DR_TRY(dr_listen_check("--grpc-listen", where, api->tokens == NULL, err));
+    *out = nullptr;
+    DR_TRY(dr_listen_check("--grpc-listen", where, api->tokens == nullptr, err));
     struct dr_grpc *g = dr_calloc(1, sizeof *g);
     gpr_set_log_verbosity(GPR_LOG_SEVERITY_ERROR);
     grpc_init();
     g->api = api;
-    (void)pthread_mutex_init(&g->mutex, NULL);
+    (void)pthread_mutex_init(&g->mutex, nullptr);
     dr_mono_cond_init(&g->changed);
     for (unsigned i = 0; i < SLOTS; i++) {
         g->slot[i].server = g;
-        (void)pthread_mutex_init(&g->slot[i].mutex, NULL);
+        (void)pthread_mutex_init(&g->slot[i].mutex, nullptr);
     }
     const enum dr_code rc = start_serving(g, where, err);
     if (rc != DR_OK) {
@@ -488,7 +489,7 @@ enum dr_code dr_grpc_start(struct dr_api *api, struct dr_grpc **out, struct dr_e
 
 uint16_t dr_grpc_port(const struct dr_grpc *g)
 {
-    return g != NULL ? g->port : 0;
+    return g != nullptr ? g->port : 0;
 }
 
 static bool is_at_rest(const struct dr_grpc *g)
@@ -526,7 +527,7 @@ static void drain(struct dr_grpc *g)
 {
     grpc_completion_queue_shutdown(g->queue);
     for (unsigned i = 0; i < g->thread_count; i++) {
-        (void)pthread_join(g->thread[i], NULL);
+        (void)pthread_join(g->thread[i], nullptr);
     }
     if (g->thread_count == 0) {
         (void)work(g);
@@ -535,12 +536,12 @@ static void drain(struct dr_grpc *g)
 
 void dr_grpc_stop(struct dr_grpc *g)
 {
-    if (g == NULL) {
+    if (g == nullptr) {
         return;
     }
     if (g->thread_count > 0) {
         wait_for_rest(g);
-    } else if (g->server != NULL) {
+    } else if (g->server != nullptr) {
         g->is_stopping = true;
         grpc_server_shutdown_and_notify(g->server, g->queue, g);
     }

@@ -45,13 +45,13 @@ static json_t *key_json(const Qdrant__ShardKey *k)
 static json_t *selector_json(const Qdrant__ShardKeySelector *s)
 {
     DR_AUTO(json) json_t *keys = json_array();
-    for (size_t i = 0; keys != NULL && i < s->n_shard_keys; i++) {
+    for (size_t i = 0; keys != nullptr && i < s->n_shard_keys; i++) {
         dr_json_push(&keys, key_json(s->shard_keys[i]));
     }
-    if (s->fallback == NULL) {
+    if (s->fallback == nullptr) {
         return json_incref(keys);
     }
-    if (keys == NULL || json_array_size(keys) != 1) {
+    if (keys == nullptr || json_array_size(keys) != 1) {
         /* Only one target can have a fallback: an object without a target is refused later. */
         return json_pack("{s:o}", "fallback", key_json(s->fallback));
     }
@@ -94,7 +94,7 @@ static json_t *payload_value_json(const Qdrant__Value *v)
 static json_t *floats_json(const float *data, size_t count)
 {
     json_t *list = json_array();
-    for (size_t i = 0; list != NULL && i < count; i++) {
+    for (size_t i = 0; list != nullptr && i < count; i++) {
         dr_json_push(&list, json_real((double)data[i]));
     }
     return list;
@@ -104,7 +104,7 @@ static json_t *sparse_json(const float *values, size_t value_count, const uint32
                            size_t index_count)
 {
     json_t *list = json_array();
-    for (size_t i = 0; list != NULL && i < index_count; i++) {
+    for (size_t i = 0; list != nullptr && i < index_count; i++) {
         dr_json_push(&list, json_integer(indices[i]));
     }
     return json_pack("{s:o, s:o}", "indices", list, "values", floats_json(values, value_count));
@@ -115,7 +115,7 @@ static json_t *rows_json(const float *data, size_t count, uint32_t rows)
 {
     json_t *list = json_array();
     size_t length = count / rows;
-    for (uint32_t i = 0; list != NULL && i < rows; i++) {
+    for (uint32_t i = 0; list != nullptr && i < rows; i++) {
         dr_json_push(&list, floats_json(data + i * length, length));
     }
     return list;
@@ -124,7 +124,7 @@ static json_t *rows_json(const float *data, size_t count, uint32_t rows)
 static json_t *multi_json(const Qdrant__MultiDenseVector *m)
 {
     json_t *list = json_array();
-    for (size_t i = 0; list != NULL && i < m->n_vectors; i++) {
+    for (size_t i = 0; list != nullptr && i < m->n_vectors; i++) {
         json_t *row = floats_json(m->vectors[i]->data, m->vectors[i]->n_data);
         dr_json_push(&list, row);
     }
@@ -143,7 +143,7 @@ static json_t *vector_json(const Qdrant__Vector *v)
     if (v->vector_case == QDRANT__VECTOR__VECTOR_MULTI_DENSE) {
         return multi_json(v->multi_dense);
     }
-    if (v->indices != NULL) {
+    if (v->indices != nullptr) {
         return sparse_json(v->data, v->n_data, v->indices->data, v->indices->n_data);
     }
     if (v->has_vectors_count && v->vectors_count > 0 && v->vectors_count <= v->n_data) {
@@ -197,19 +197,19 @@ static json_t *vectors_config_json(const Qdrant__VectorsConfig *v)
 static json_t *point_json(const Qdrant__PointStruct *p)
 {
     json_t *out = json_object();
-    if (p->id != NULL) {
+    if (p->id != nullptr) {
         dr_json_put(&out, "id", id_json(p->id));
     }
     if (p->n_payload > 0) {
         json_t *payload = json_object();
         for (size_t i = 0; i < p->n_payload; i++) {
             const Qdrant__PointStruct__PayloadEntry *e = p->payload[i];
-            dr_json_put(&payload, e->key != NULL ? e->key : "",
-                        e->value != NULL ? payload_value_json(e->value) : json_null());
+            dr_json_put(&payload, e->key != nullptr ? e->key : "",
+                        e->value != nullptr ? payload_value_json(e->value) : json_null());
         }
         dr_json_put(&out, "payload", payload);
     }
-    if (p->vectors != NULL) {
+    if (p->vectors != nullptr) {
         dr_json_put(&out, "vector", vectors_json(p->vectors));
     }
     return out;
@@ -301,7 +301,8 @@ static json_t *shape_vector(json_t *j)
 
 static json_t *shape_vectors(json_t *j)
 {
-    bool is_sparse = json_object_get(j, "indices") != NULL && json_object_get(j, "values") != NULL;
+    bool is_sparse =
+        json_object_get(j, "indices") != nullptr && json_object_get(j, "values") != nullptr;
     if (json_is_object(j) && !is_sparse) {
         return json_pack("{s:{s:O}}", "vectors", "vectors", j);
     }
@@ -342,7 +343,7 @@ json_t *dr_shape_from_json(const ProtobufCMessageDescriptor *d, const json_t *gi
     if (d == &qdrant__retrieved_point__descriptor) {
         json_t *copy = json_copy(j);
         json_t *vector = json_object_get(j, "vector");
-        if (vector != NULL) {
+        if (vector != nullptr) {
             dr_json_put(&copy, "vectors", json_incref(vector));
         }
         return copy;
@@ -376,7 +377,7 @@ json_t *dr_shape_enum(const ProtobufCEnumDescriptor *d, int value)
     char text[64];
     size_t used = 0;
     const ProtobufCEnumValue *known = protobuf_c_enum_descriptor_get_value(d, value);
-    if (known == NULL) {
+    if (known == nullptr) {
         return json_string("unknown");
     }
     if (!is_snake(d)) {

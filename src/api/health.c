@@ -16,7 +16,7 @@ enum { RUNS_DEFAULT = 50, RUNS_MAX = 200, WHATS_MAX = 8 };
 
 static const json_t *config_of(const struct dr_call *c)
 {
-    return c->api->serve->config == NULL ? NULL : c->api->serve->config->json;
+    return c->api->serve->config == nullptr ? nullptr : c->api->serve->config->json;
 }
 
 /* Asking the nodes costs as much as a survey, so the same limit applies. */
@@ -39,10 +39,10 @@ static enum dr_code look(struct dr_call *c, struct dr_health_report *out, struct
 
 enum dr_code dr_api_health(struct dr_call *c, struct dr_err *err)
 {
-    DR_AUTO(health_report) struct dr_health_report r = {0};
+    DR_AUTO(health_report) struct dr_health_report r = {};
     DR_TRY(look(c, &r, err));
     c->reply = dr_health_json(&r);
-    if (c->reply == NULL) {
+    if (c->reply == nullptr) {
         return dr_fail_text(err);
     }
     return DR_OK;
@@ -50,7 +50,7 @@ enum dr_code dr_api_health(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_api_recover(struct dr_call *c, struct dr_err *err)
 {
-    DR_AUTO(health_report) struct dr_health_report r = {0};
+    DR_AUTO(health_report) struct dr_health_report r = {};
     DR_TRY(look(c, &r, err));
     return dr_health_recover(c->api->serve->queue, c->api->serve->context, &r, c->who,
                              dr_or_empty(dr_call_query(c, "keep")), &c->reply, err);
@@ -58,7 +58,7 @@ enum dr_code dr_api_recover(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_api_alerts(struct dr_call *c, struct dr_err *err)
 {
-    DR_AUTO(health_report) struct dr_health_report r = {0};
+    DR_AUTO(health_report) struct dr_health_report r = {};
     struct dr_alert_rules rules;
     struct dr_alert alert[DR_ALERT_COUNT];
     DR_AUTO(json) json_t *list = json_array();
@@ -88,12 +88,12 @@ enum dr_code dr_api_test_alerts(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_api_daemons(struct dr_call *c, struct dr_err *err)
 {
-    json_t *list = NULL;
+    json_t *list = nullptr;
     struct dr_queue *q = c->api->serve->queue;
     c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_daemons(q, &list, err));
     c->reply = json_pack("{s:b, s:o}", "shared", (int)dr_queue_is_shared(q), "daemons", list);
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    return c->reply == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* --- cleanup -----------------------------------------------------------------------------------
@@ -111,7 +111,7 @@ static const struct {
 static enum dr_code add_what(const json_t *item, size_t n, uint32_t *what, struct dr_err *err)
 {
     const char *name = json_string_value(item);
-    for (size_t i = 0; name != NULL && i < sizeof whats / sizeof whats[0]; i++) {
+    for (size_t i = 0; name != nullptr && i < sizeof whats / sizeof whats[0]; i++) {
         if (strcmp(whats[i].name, name) == 0) {
             *what |= whats[i].what;
             return DR_OK;
@@ -125,7 +125,7 @@ static enum dr_code read_cleanup(struct dr_call *c, uint32_t *what, bool *is_dry
                                  int64_t *replaced_op, struct dr_err *err)
 {
     struct dr_jr r;
-    const json_t *list = NULL;
+    const json_t *list = nullptr;
     dr_jr_init(&r, c->json, "body", err);
     (void)dr_jr_array(&r, "what", true, WHATS_MAX, &list);
     (void)dr_jr_i64(&r, "same_database", false, 1, INT64_MAX, replaced_op);

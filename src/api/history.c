@@ -55,10 +55,10 @@ static enum dr_code add_warnings(struct dr_queue *q, const struct dr_op_filter *
 enum dr_code dr_api_history(struct dr_call *c, struct dr_err *err)
 {
     struct dr_queue *q = c->api->serve->queue;
-    DR_AUTO(api_filter) struct dr_api_filter f = {0};
-    DR_AUTO(json) json_t *totals = NULL;
+    DR_AUTO(api_filter) struct dr_api_filter f = {};
+    DR_AUTO(json) json_t *totals = nullptr;
     struct dr_history_figures figures;
-    DR_AUTO(json) json_t *days = NULL;
+    DR_AUTO(json) json_t *days = nullptr;
     dr_wall_ms first_expiry = 0;
     int64_t is_by_day = 0;
     DR_TRY(dr_call_query_i64(c, "by_day", 0, 1, &is_by_day, err));

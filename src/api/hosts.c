@@ -25,7 +25,7 @@ bool dr_api_answers_for(const struct dr_api *api, const char *text, size_t bytes
     const struct dr_serve *s = api->serve;
     struct dr_host host;
     struct dr_host advertised;
-    if (api->tokens != NULL) {
+    if (api->tokens != nullptr) {
         return true;
     }
     if (!dr_host_parse(text, bytes, &host)) {
@@ -34,7 +34,7 @@ bool dr_api_answers_for(const struct dr_api *api, const char *text, size_t bytes
     /* Without tokens, the listening address is a loopback address too. */
     return host.is_loopback || is_listed(s->allowed_hosts, &host) ||
            is_listed(s->config->allowed_hosts, &host) ||
-           (s->api_uri != NULL && dr_host_of_url(s->api_uri, &advertised) &&
+           (s->api_uri != nullptr && dr_host_of_url(s->api_uri, &advertised) &&
             strcmp(advertised.name, host.name) == 0);
 }
 
@@ -50,7 +50,7 @@ static enum MHD_Result check_header(void *arg, enum MHD_ValueKind kind, const ch
     if (strcasecmp(key, MHD_HTTP_HEADER_HOST) != 0) {
         return MHD_YES;
     }
-    size_t bytes = value == NULL ? 0 : strlen(value);
+    size_t bytes = value == nullptr ? 0 : strlen(value);
     while (bytes > 0 && (value[bytes - 1] == ' ' || value[bytes - 1] == '\t')) {
         bytes--;
     }
@@ -61,8 +61,8 @@ static enum MHD_Result check_header(void *arg, enum MHD_ValueKind kind, const ch
 bool dr_call_is_for_foreign_host(const struct dr_call *c, const char *target)
 {
     struct host_check check = {.api = c->api};
-    const char *host = target[0] == '/' ? NULL : strstr(target, "://");
-    if (host != NULL) { /* the form that proxies receive: GET http://host/path */
+    const char *host = target[0] == '/' ? nullptr : strstr(target, "://");
+    if (host != nullptr) { /* the form that proxies receive: GET http://host/path */
         host += strlen("://");
         check.is_foreign = !dr_api_answers_for(c->api, host, strcspn(host, "/"));
     }

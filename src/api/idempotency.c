@@ -15,7 +15,7 @@ enum dr_code dr_api_read_key(const struct dr_call *c, const char **key_out, stru
 {
     const char *key = dr_call_header(c, "Idempotency-Key");
     *key_out = key;
-    if (key == NULL) {
+    if (key == nullptr) {
         return DR_OK;
     }
     for (const char *at = key; *at != '\0'; at++) {
@@ -38,23 +38,23 @@ static bool hold_here(struct dr_call *c, const char *key)
     struct dr_api *api = c->api;
     (void)pthread_mutex_lock(&api->keys);
     const struct dr_call *other = api->key_holders;
-    while (other != NULL && strcmp(other->held_key, key) != 0) {
+    while (other != nullptr && strcmp(other->held_key, key) != 0) {
         other = other->next_key_holder;
     }
-    if (other == NULL) {
+    if (other == nullptr) {
         c->held_key = key;
         c->next_key_holder = api->key_holders;
         api->key_holders = c;
     }
     (void)pthread_mutex_unlock(&api->keys);
-    return other == NULL;
+    return other == nullptr;
 }
 
 static bool try_to_hold(struct dr_call *c, const char *key)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     bool is_claimed = false;
-    if (c->held_key == NULL && !hold_here(c, key)) {
+    if (c->held_key == nullptr && !hold_here(c, key)) {
         return false;
     }
     if (dr_queue_claim_key(c->api->serve->queue, key, &is_claimed, &err) != DR_OK) {
@@ -76,9 +76,9 @@ static bool is_wait_useless(void *arg)
 
 enum dr_code dr_api_hold_key(struct dr_call *c, struct dr_err *err)
 {
-    const char *key = NULL;
+    const char *key = nullptr;
     DR_TRY(dr_api_read_key(c, &key, err));
-    if (key == NULL || try_to_hold(c, key)) {
+    if (key == nullptr || try_to_hold(c, key)) {
         return DR_OK;
     }
     dr_log(c->api->serve->log, DR_LOG_INFO, "repeat", "path=%s who=%s waits=true", c->path, c->who);
@@ -98,8 +98,8 @@ enum dr_code dr_api_hold_key(struct dr_call *c, struct dr_err *err)
 void dr_api_release_key(struct dr_call *c)
 {
     struct dr_api *api = c->api;
-    struct dr_err err = {0};
-    if (c->held_key == NULL) {
+    struct dr_err err = {};
+    if (c->held_key == nullptr) {
         return;
     }
     if (dr_queue_release_key(api->serve->queue, c->held_key, &err) != DR_OK) {
@@ -111,6 +111,6 @@ void dr_api_release_key(struct dr_call *c)
         link = &(*link)->next_key_holder;
     }
     *link = c->next_key_holder;
-    c->held_key = NULL;
+    c->held_key = nullptr;
     (void)pthread_mutex_unlock(&api->keys);
 }

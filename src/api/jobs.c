@@ -35,10 +35,10 @@ static enum dr_code add_warnings(struct dr_call *c, const struct dr_warnings *li
                                  struct dr_err *err)
 {
     dr_json_put(&c->reply, DR_PLAN_WARNINGS_KEY, dr_warnings_to_json(list));
-    if (dr_warnings_first(list) != NULL) {
+    if (dr_warnings_first(list) != nullptr) {
         dr_json_put(&c->reply, "warnings", dr_warnings_to_texts(list));
     }
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    return c->reply == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* Answers as the first request with the key was answered. Leaves c->reply NULL if the key has no
@@ -47,8 +47,8 @@ static enum dr_code answer_repeat(struct dr_call *c, const struct dr_job_put *pu
                                   struct dr_err *err)
 {
     int64_t op_id = 0;
-    DR_AUTO(json) json_t *summary = NULL;
-    if (put->key != NULL) {
+    DR_AUTO(json) json_t *summary = nullptr;
+    if (put->key != nullptr) {
         c->error_source = DR_AT_DATA;
         DR_TRY(dr_job_find(c->api->serve->queue, put->key, put->asked, &op_id, err));
     }
@@ -56,7 +56,7 @@ static enum dr_code answer_repeat(struct dr_call *c, const struct dr_job_put *pu
     if (op_id == 0) {
         return DR_OK;
     }
-    if (json_object_get(json_object_get(put->asked, "tuning"), "throttle_query") != NULL) {
+    if (json_object_get(json_object_get(put->asked, "tuning"), "throttle_query") != nullptr) {
         DR_TRY(dr_call_need(c, DR_ROLE_ADMIN, "a throttle query", err));
     }
     DR_TRY(answer_op(c, op_id, true, err));
@@ -74,7 +74,7 @@ static enum dr_code may_be_irreversible(const struct dr_call *c, bool is_configu
 
 static bool reveals_rows(const struct dr_request *r)
 {
-    return r->kind->reveals_rows != NULL && r->kind->reveals_rows(r);
+    return r->kind->reveals_rows != nullptr && r->kind->reveals_rows(r);
 }
 
 /* Whoever chooses where rows are written can read them there. */
@@ -107,13 +107,13 @@ static enum dr_code audit_destination(struct dr_call *c, const struct dr_request
 {
     char line[DR_REASON_BYTES];
     struct dr_op source;
-    struct dr_err ignored = {0}; /* planning reports a missing source */
+    struct dr_err ignored = {}; /* planning reports a missing source */
     const char *table = dr_json_get_text(r->json, "table");
     const bool has_source = r->source_op != 0 && dr_queue_op(c->api->serve->queue, r->source_op,
                                                              &source, &ignored) == DR_OK;
     (void)snprintf(line, sizeof line, "%s %s to another store or table, from %s%s",
                    r->is_dry_run ? "tried" : "asked for", r->kind->name,
-                   table != NULL ? "table " : "any table", table != NULL ? table : "");
+                   table != nullptr ? "table " : "any table", table != nullptr ? table : "");
     return dr_api_audit(c, has_source ? r->source_op : 0, line, err);
 }
 
@@ -126,12 +126,12 @@ enum dr_code dr_api_may_plan(struct dr_call *c, const struct dr_prepared *p, str
 enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op, struct dr_err *err)
 {
     const struct dr_kind *kind = dr_kinds_find(op->kind);
-    struct dr_prepared p = {0};
+    struct dr_prepared p = {};
     c->error_source = DR_AT_NOTHING;
     if (op->is_irreversible) {
         DR_TRY(dr_call_need(c, DR_ROLE_ADMIN, "approving an irreversible operation", err));
     }
-    if (c->has_rows || kind == NULL || kind->reveals_rows == NULL) {
+    if (c->has_rows || kind == nullptr || kind->reveals_rows == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_job_read_stored(c->api->serve->queue, op->id, &p.job, err));
@@ -178,14 +178,14 @@ static enum dr_code plan_in_turn(struct dr_call *c, struct dr_prepared *p, struc
 static enum dr_code plan_unless_repeated(struct dr_call *c, struct dr_prepared *p,
                                          const struct dr_job_put *put, struct dr_err *err)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     const enum dr_code rc = plan_in_turn(c, p, err);
     const enum dr_error_source source = c->error_source;
-    if (answer_repeat(c, put, &ignored) == DR_OK && c->reply != NULL) {
+    if (answer_repeat(c, put, &ignored) == DR_OK && c->reply != nullptr) {
         return DR_OK;
     }
     json_decref(c->reply);
-    c->reply = NULL;
+    c->reply = nullptr;
     c->error_source = source;
     return rc;
 }
@@ -197,7 +197,7 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
     int64_t op_id = 0;
     bool is_repeated = false;
     DR_TRY(plan_unless_repeated(c, p, put, err));
-    if (c->reply != NULL) {
+    if (c->reply != nullptr) {
         return DR_OK;
     }
     if (dr_job_is_nothing_due(p)) {
@@ -225,11 +225,11 @@ static enum dr_code find_or_store(struct dr_call *c, struct dr_prepared *p, cons
     struct dr_job_put put = {.desired_state = DR_DESIRED_RUN, .by = c->who, .asked = asked};
     DR_TRY(dr_api_read_key(c, &put.key, err));
     DR_TRY(answer_repeat(c, &put, err));
-    if (c->reply == NULL) {
+    if (c->reply == nullptr) {
         DR_TRY(dr_api_hold_key(c, err));
         DR_TRY(answer_repeat(c, &put, err));
     }
-    if (c->reply != NULL) {
+    if (c->reply != nullptr) {
         return DR_OK;
     }
     DR_TRY(parse_job(c, p->job, asked, p, err));
@@ -271,9 +271,9 @@ static enum dr_code read_plan_body(const struct dr_call *c, json_t **job_out,
                                    struct plan_options *options_out, struct dr_err *err)
 {
     struct dr_jr r;
-    const json_t *job = NULL;
-    const json_t *name = NULL;
-    const char *kind = NULL;
+    const json_t *job = nullptr;
+    const json_t *name = nullptr;
+    const char *kind = nullptr;
     dr_jr_init(&r, c->json, "body", err);
     (void)dr_jr_bool(&r, "keep", false, &options_out->is_kept);
     (void)dr_jr_u64(&r, "sample", false, 1, DR_SAMPLE_ROWS_MAX, &options_out->sample_rows);
@@ -293,7 +293,7 @@ static enum dr_code read_plan_body(const struct dr_call *c, json_t **job_out,
 static enum dr_code add_match(json_t *job, const json_t *match, struct dr_err *err)
 {
     const struct dr_kind *kind = dr_kinds_find(dr_json_get_string(job, "kind"));
-    if (kind == NULL || kind->form == NULL || !dr_form_takes_match(kind->form)) {
+    if (kind == nullptr || kind->form == nullptr || !dr_form_takes_match(kind->form)) {
         return dr_fail(err, DR_INPUT, "body.match: this kind of job does not take COLUMN=VALUE");
     }
     DR_AUTO(json) json_t *filter = json_object();
@@ -305,7 +305,7 @@ static enum dr_code add_sample(struct dr_call *c, const struct dr_prepared *p,
                                const struct plan_options *options, struct dr_err *err)
 {
     char line[DR_REASON_BYTES];
-    json_t *sample = NULL;
+    json_t *sample = nullptr;
     DR_TRY(dr_api_begin_plan(c->api, err));
     c->error_source = DR_AT_STORE;
     enum dr_code rc = dr_sample_take(p, options->sample_rows, options->wants_cells, &sample, err);
@@ -315,7 +315,8 @@ static enum dr_code add_sample(struct dr_call *c, const struct dr_prepared *p,
                    dr_json_get_length(sample, "rows"), p->request->kind->name,
                    dr_request_target(p->request));
     dr_json_put(&c->reply, "sample", sample);
-    return c->reply == NULL ? dr_fail_text(err) : dr_api_audit(c, p->request->source_op, line, err);
+    return c->reply == nullptr ? dr_fail_text(err)
+                               : dr_api_audit(c, p->request->source_op, line, err);
 }
 
 static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p,
@@ -336,9 +337,9 @@ static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p,
 static enum dr_code answer_plan(struct dr_call *c, struct dr_prepared *p, struct dr_err *err)
 {
     const struct dr_job_put put = {.desired_state = DR_DESIRED_UNAPPROVED, .by = c->who};
-    struct plan_options options = {0};
+    struct plan_options options = {};
     DR_TRY(read_plan_body(c, &p->job, &options, err));
-    DR_TRY(options.match != NULL ? add_match(p->job, options.match, err) : DR_OK);
+    DR_TRY(options.match != nullptr ? add_match(p->job, options.match, err) : DR_OK);
     if (options.sample_rows > 0 && options.is_kept) {
         return dr_fail(err, DR_INPUT, "body.sample: cannot be used with \"keep\"");
     }
@@ -351,7 +352,7 @@ static enum dr_code answer_plan(struct dr_call *c, struct dr_prepared *p, struct
 /* A dry run, or with "keep" a stored plan that runs only when somebody resumes it. */
 enum dr_code dr_api_plan(struct dr_call *c, struct dr_err *err)
 {
-    struct dr_prepared p = {0};
+    struct dr_prepared p = {};
     const enum dr_code rc = answer_plan(c, &p, err);
     dr_prepared_fini(&p);
     return rc;
@@ -364,17 +365,17 @@ static enum dr_code read_form(const struct dr_call *c, const struct dr_kind *kin
 {
     const struct dr_form_route *route = dr_kind_route(kind);
     struct dr_jr r;
-    const json_t *value = NULL;
+    const json_t *value = nullptr;
     json_t *id = json_string(c->param);
-    if (id == NULL) {
+    if (id == nullptr) {
         return dr_fail(err, DR_INPUT, "the id in the path is not valid UTF-8");
     }
     *out = json_pack("{s:s, s:[o]}", "kind", kind->name, route->id_key, id);
-    if (*out == NULL || c->json == NULL) {
-        return *out == NULL ? dr_fail_text(err) : DR_OK;
+    if (*out == nullptr || c->json == nullptr) {
+        return *out == nullptr ? dr_fail_text(err) : DR_OK;
     }
     dr_jr_init(&r, c->json, "body", err);
-    for (const char *const *key = route->body_keys; *key != NULL; key++) {
+    for (const char *const *key = route->body_keys; *key != nullptr; key++) {
         if (dr_jr_any(&r, *key, false, &value)) {
             (void)json_object_set(*out, *key, (json_t *)value);
         }
@@ -392,7 +393,7 @@ enum dr_code dr_api_submit_form(struct dr_call *c, struct dr_err *err)
                        "the configuration of this drover names no store for this route (key %s)",
                        route->config_key);
     }
-    DR_AUTO(json) json_t *asked = NULL;
+    DR_AUTO(json) json_t *asked = nullptr;
     DR_AUTO(json)
     json_t *job = json_pack("{s:b, s:b}", "allow_scan", route->allows_scan, "must_exist", true);
     DR_TRY(read_form(c, kind, &asked, err));

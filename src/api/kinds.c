@@ -23,9 +23,9 @@ static const char *const type_names[] = {
 /* A hidden option that no listed one stands for. */
 static bool is_refused(const struct dr_form *form, const struct dr_option *o)
 {
-    bool is_alone = o->is_hidden && o->key != NULL;
-    for (const struct dr_option *p = form->options; is_alone && p->name != NULL; p++) {
-        is_alone = p->is_hidden || p->key == NULL || strcmp(p->key, o->key) != 0;
+    bool is_alone = o->is_hidden && o->key != nullptr;
+    for (const struct dr_option *p = form->options; is_alone && p->name != nullptr; p++) {
+        is_alone = p->is_hidden || p->key == nullptr || strcmp(p->key, o->key) != 0;
     }
     return is_alone;
 }
@@ -33,7 +33,7 @@ static bool is_refused(const struct dr_form *form, const struct dr_option *o)
 static json_t *command_json(const struct dr_form *form)
 {
     json_t *options = json_array();
-    for (const struct dr_option *o = form->options; o->name != NULL; o++) {
+    for (const struct dr_option *o = form->options; o->name != nullptr; o++) {
         if (o->type == DR_OPT_ALIAS || is_refused(form, o)) {
             continue;
         }
@@ -47,7 +47,7 @@ static json_t *command_json(const struct dr_form *form)
         dr_json_put(&one, "required_unless_sharded", json_boolean(o->is_required_unless_sharded));
         dr_json_push(&options, one);
     }
-    const char *label = form->shown_as != NULL ? form->shown_as : form->command;
+    const char *label = form->shown_as != nullptr ? form->shown_as : form->command;
     return json_pack("{s:s, s:s, s:s, s:s?, s:b, s:b, s:o}", "name", form->command, "label", label,
                      "help", form->help, "name_key", form->name_key, "takes_list",
                      dr_form_takes_list(form), "takes_match", dr_form_takes_match(form), "options",
@@ -60,18 +60,18 @@ static json_t *kind_json(const struct dr_kind *kind)
     const struct dr_form_route *r = dr_kind_route(kind);
     json_t *words = json_pack("{s:s, s:s, s:s, s:s}", "verb", say->verb, "does", say->does, "done",
                               say->done, "items", say->items);
-    json_t *command = kind->form != NULL ? command_json(kind->form) : json_null();
-    json_t *route = r != NULL ? json_sprintf("%s %s", r->method, r->path) : json_null();
+    json_t *command = kind->form != nullptr ? command_json(kind->form) : json_null();
+    json_t *route = r != nullptr ? json_sprintf("%s %s", r->method, r->path) : json_null();
     return json_pack("{s:s, s:s, s:o, s:o, s:o, s:b}", "name", kind->name, "summary", kind->summary,
                      "words", words, "command", command, "route", route, "has_sample",
-                     kind->runner == NULL || kind->sample != NULL);
+                     kind->runner == nullptr || kind->sample != nullptr);
 }
 
 enum dr_code dr_api_kinds(struct dr_call *c, struct dr_err *err)
 {
     const struct dr_kind *kind;
     DR_AUTO(json) json_t *list = json_array();
-    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != nullptr; i++) {
         DR_TRY(dr_json_add(list, kind_json(kind), err));
     }
     c->status = MHD_HTTP_OK;
@@ -83,7 +83,7 @@ enum dr_code dr_api_stores(struct dr_call *c, struct dr_err *err)
 {
     c->status = MHD_HTTP_OK;
     c->reply = dr_named_list();
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    return c->reply == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* The URL may have a password, so it comes in the body. Listings have their own limit, so that a
@@ -91,7 +91,7 @@ enum dr_code dr_api_stores(struct dr_call *c, struct dr_err *err)
 enum dr_code dr_api_store_tables(struct dr_call *c, struct dr_err *err)
 {
     struct dr_jr r;
-    const char *store = NULL, *database = "", *table = "";
+    const char *store = nullptr, *database = "", *table = "";
     dr_jr_init(&r, c->json, "body", err);
     (void)dr_jr_string(&r, "store", true, &store);
     (void)dr_jr_string(&r, "database", false, &database);

@@ -6,19 +6,19 @@
 
 enum dr_code dr_api_legal_holds(struct dr_call *c, struct dr_err *err)
 {
-    json_t *list = NULL;
+    json_t *list = nullptr;
     int64_t all = 0;
     DR_TRY(dr_call_query_i64(c, "all", 0, 1, &all, err));
     c->error_source = DR_AT_DATA;
     DR_TRY(dr_legal_hold_list(c->api->serve->queue, all != 0, &list, err));
     c->status = MHD_HTTP_OK;
     c->reply = json_pack("{s:o}", "legal_holds", list);
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    return c->reply == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_api_add_legal_hold(struct dr_call *c, struct dr_err *err)
 {
-    if (json_object_get(c->json, "map") != NULL) {
+    if (json_object_get(c->json, "map") != nullptr) {
         return dr_fail(err, DR_INPUT, "body.map: a hold uses the daemon's map; leave it out");
     }
     DR_TRY(dr_api_begin_plan(c->api, err));
@@ -31,8 +31,8 @@ enum dr_code dr_api_add_legal_hold(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_api_release_legal_hold(struct dr_call *c, struct dr_err *err)
 {
-    const char *reason = NULL;
-    if (c->json != NULL) {
+    const char *reason = nullptr;
+    if (c->json != nullptr) {
         struct dr_jr jr;
         dr_jr_init(&jr, c->json, "body", err);
         (void)dr_jr_string(&jr, "reason", false, &reason);

@@ -51,7 +51,7 @@ static bool parse_where(const char *where, struct address *a)
     char host[ADDRESS_BYTES];
     uint64_t port = 0;
     const char *colon = strrchr(where, ':');
-    if (colon == NULL || !dr_parse_u64(colon + 1, &port) || port > PORT_MAX) {
+    if (colon == nullptr || !dr_parse_u64(colon + 1, &port) || port > PORT_MAX) {
         return false;
     }
     size_t length = (size_t)(colon - where);
@@ -101,7 +101,7 @@ enum dr_code dr_listen_check(const char *option, const char *where, bool must_be
 enum dr_code dr_listen_open(const char *where, bool must_be_loopback, int *fd_out,
                             uint16_t *port_out, struct dr_err *err)
 {
-    struct address a = {0};
+    struct address a = {};
     int on = 1;
     *fd_out = -1;
     DR_TRY(take_where("--listen", where, must_be_loopback, &a, err));

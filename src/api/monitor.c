@@ -163,7 +163,7 @@ static const char *known_method(const char *method)
 void dr_api_count_request(const struct dr_call *c)
 {
     char code[8];
-    const char *route = c->route != NULL ? c->route->info.path : "none";
+    const char *route = c->route != nullptr ? c->route->info.path : "none";
     (void)snprintf(code, sizeof code, "%u", c->status);
     const char *const value[] = {known_method(c->method), route, code};
     dr_metric_add(dr_metrics_get(c->api->metrics, &api_requests, value), 1);
@@ -173,7 +173,7 @@ void dr_api_count_request(const struct dr_call *c)
 
 void dr_api_count_commit(struct dr_api *api, int64_t begin_us)
 {
-    dr_metric_see(dr_metrics_get(api->metrics, &commit_seconds, NULL),
+    dr_metric_see(dr_metrics_get(api->metrics, &commit_seconds, nullptr),
                   (double)(dr_mono_us() - begin_us) / 1e6);
 }
 
@@ -188,13 +188,13 @@ enum dr_code dr_api_healthz(struct dr_call *c, struct dr_err *err)
 
 static void look(struct dr_api *api)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const bool is_shared = dr_queue_is_shared(api->serve->queue); /* then it needs no disk */
     uint64_t bytes = UINT64_MAX;
     struct dr_ready *r = &api->ready;
     const atomic_bool *ask_stop = api->serve->ask_stop;
     r->why[0] = '\0';
-    if (ask_stop != NULL && atomic_load(ask_stop)) {
+    if (ask_stop != nullptr && atomic_load(ask_stop)) {
         dr_copy_text(r->why, sizeof r->why, "drover is shutting down");
         return;
     }
@@ -214,7 +214,7 @@ static void look(struct dr_api *api)
     }
 #ifdef DROVER_RAFT
     char why[DR_REASON_BYTES] = "the catalog is not ready";
-    if (r->why[0] == '\0' && api->serve->cluster != NULL &&
+    if (r->why[0] == '\0' && api->serve->cluster != nullptr &&
         !dr_cluster_is_ready(api->serve->cluster, why, sizeof why)) {
         dr_copy_text(r->why, sizeof r->why, why);
     }
@@ -225,7 +225,7 @@ static void look(struct dr_api *api)
 static bool is_ready(struct dr_api *api, char *why, size_t why_bytes)
 {
     struct dr_ready *r = &api->ready;
-    if (api->serve->is_loading != NULL && atomic_load(api->serve->is_loading)) {
+    if (api->serve->is_loading != nullptr && atomic_load(api->serve->is_loading)) {
         dr_copy_text(why, why_bytes, "the policies are not loaded yet");
         return false;
     }
@@ -296,7 +296,8 @@ static void set_gauges(struct dr_metrics *m, const struct dr_history_figures *s,
     for (int i = 0; i < WAITS_COUNT; i++) {
         set_gauge(m, &waiting, waits_name[i], (double)waits[i]);
     }
-    set_gauge(m, &quarantine, NULL, (double)(s->steps[DR_S_FAILED] + s->steps[DR_S_UNDO_FAILED]));
+    set_gauge(m, &quarantine, nullptr,
+              (double)(s->steps[DR_S_FAILED] + s->steps[DR_S_UNDO_FAILED]));
     set_gauge(m, &kept_items, "estimated", (double)s->estimated);
     set_gauge(m, &kept_items, "erased", (double)s->done);
     set_gauge(m, &kept_items, "restored", (double)s->undone);
@@ -321,7 +322,7 @@ static void set_totals(struct dr_metrics *m, const json_t *by_action)
 static void count_up(struct dr_metrics *m, const struct dr_metric_family *family, uint64_t now,
                      uint64_t *counted)
 {
-    dr_metric_add(dr_metrics_get(m, family, NULL), now > *counted ? now - *counted : 0);
+    dr_metric_add(dr_metrics_get(m, family, nullptr), now > *counted ? now - *counted : 0);
     *counted = now;
 }
 
@@ -336,7 +337,7 @@ static enum dr_code see_rollbacks(struct dr_api *api, struct dr_err *err)
     DR_TRY(dr_queue_rollbacks(api->serve->queue, 0, 0, run, RUNS_SEEN, &count, err));
     for (uint32_t i = 0; i < count; i++) {
         if (run[i].ended_at >= from && run[i].ended_at < upto && run[i].ended_at != 0) {
-            dr_metric_see(dr_metrics_get(api->metrics, &rollback_seconds, NULL),
+            dr_metric_see(dr_metrics_get(api->metrics, &rollback_seconds, nullptr),
                           (double)run[i].worked_ms / 1000);
         }
     }
@@ -353,24 +354,24 @@ static double count_of(const struct dr_health_report *r, const char *type)
 static enum dr_code set_health(struct dr_api *api, struct dr_err *err)
 {
     struct dr_health_rules rules;
-    DR_AUTO(health_report) struct dr_health_report r = {0};
+    DR_AUTO(health_report) struct dr_health_report r = {};
     struct dr_queue_facts all;
     struct dr_queue *q = api->serve->queue;
     const struct dr_config *config = api->serve->config;
-    DR_TRY(dr_health_rules_of(config == NULL ? NULL : config->json, &rules, err));
+    DR_TRY(dr_health_rules_of(config == nullptr ? nullptr : config->json, &rules, err));
     rules.asks_nodes = rules.counts_holds = false;
     rules.archive_bytes = 0;
-    DR_TRY(dr_health_look(q, NULL, &rules, &r, err));
+    DR_TRY(dr_health_look(q, nullptr, &rules, &r, err));
     DR_TRY(dr_queue_numbers(q, r.at, 0, &all, err));
     DR_TRY(see_rollbacks(api, err));
     count_up(api->metrics, &rollbacks, all.rollbacks, &api->counted.begun);
     count_up(api->metrics, &rollback_failures, all.rollbacks_failed, &api->counted.failed);
-    set_gauge(api->metrics, &queue_depth, NULL, (double)r.numbers.depth);
-    set_gauge(api->metrics, &failed, NULL, (double)r.numbers.failed_last_hour);
-    set_gauge(api->metrics, &stuck, NULL,
+    set_gauge(api->metrics, &queue_depth, nullptr, (double)r.numbers.depth);
+    set_gauge(api->metrics, &failed, nullptr, (double)r.numbers.failed_last_hour);
+    set_gauge(api->metrics, &stuck, nullptr,
               count_of(&r, "stuck_operations") + count_of(&r, "owner_missing"));
-    set_gauge(api->metrics, &dead, NULL, count_of(&r, "dead_workers"));
-    set_gauge(api->metrics, &shrunken, NULL, count_of(&r, "shrunken_holds"));
+    set_gauge(api->metrics, &dead, nullptr, count_of(&r, "dead_workers"));
+    set_gauge(api->metrics, &shrunken, nullptr, count_of(&r, "shrunken_holds"));
     return DR_OK;
 }
 
@@ -379,11 +380,11 @@ static enum dr_code read_state(struct dr_api *api, struct dr_err *err)
 {
     struct dr_queue *q = api->serve->queue;
     struct dr_history_figures figures;
-    uint64_t waits[WAITS_COUNT] = {0};
-    struct dr_str policies = {0};
-    DR_AUTO(json) json_t *totals = NULL;
+    uint64_t waits[WAITS_COUNT] = {};
+    struct dr_str policies = {};
+    DR_AUTO(json) json_t *totals = nullptr;
     DR_TRY(dr_history_figures(q, &figures, err));
-    DR_TRY(dr_history_totals(q, &(struct dr_op_filter){0}, 0, &totals, err));
+    DR_TRY(dr_history_totals(q, &(struct dr_op_filter){}, 0, &totals, err));
     DR_TRY(dr_each_unsettled_op(q, count_wait, waits, err));
     DR_TRY(set_health(api, err));
     set_gauges(api->metrics, &figures, waits);
@@ -410,9 +411,9 @@ enum dr_code dr_api_metrics(struct dr_call *c, struct dr_err *err)
         dr_err_clear(err);
         can_work = false;
     }
-    set_gauge(api->metrics, &is_ready_now, NULL, can_work);
+    set_gauge(api->metrics, &is_ready_now, nullptr, can_work);
     set_gauge(api->metrics, &build, DROVER_VERSION, 1);
-    set_gauge(api->metrics, &started, NULL, (double)api->started_at / 1000.0);
+    set_gauge(api->metrics, &started, nullptr, (double)api->started_at / 1000.0);
     dr_metrics_text(api->metrics, &c->text);
     dr_str_add(&c->text, dr_str_text(&api->policy_metrics));
     (void)pthread_mutex_unlock(&api->scrape);

@@ -27,7 +27,7 @@ static enum dr_code answer_page(struct dr_call *c, const char *key, json_t *list
 {
     json_t *after = next != 0 ? json_integer(next) : json_null();
     c->reply = json_pack("{s:o, s:o}", key, list, "next", after);
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    return c->reply == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 struct listing {
@@ -46,7 +46,7 @@ static enum dr_code list_op(struct dr_history_walk *w, const struct dr_op *op, s
 enum dr_code dr_api_list(struct dr_call *c, struct dr_err *err)
 {
     DR_AUTO(json) json_t *list = json_array();
-    DR_AUTO(api_filter) struct dr_api_filter f = {0};
+    DR_AUTO(api_filter) struct dr_api_filter f = {};
     struct listing l = {queue_of(c), list, OPS_DEFAULT};
     struct dr_history_walk w = {.filter = &f.filter, .each = list_op, .arg = &l};
     DR_TRY(dr_call_query_i64(c, "before", 1, INT64_MAX, &w.before, err));
@@ -63,7 +63,7 @@ enum dr_code dr_api_get(struct dr_call *c, struct dr_err *err)
     c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
     c->reply = dr_show_op_json(queue_of(c), &op);
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    return c->reply == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code query_status(const struct dr_call *c, enum dr_step_status *out,
@@ -71,12 +71,12 @@ static enum dr_code query_status(const struct dr_call *c, enum dr_step_status *o
 {
     const char *text = dr_call_query(c, "status");
     *out = DR_S_COUNT;
-    for (int s = 0; text != NULL && s < DR_S_COUNT; s++) {
+    for (int s = 0; text != nullptr && s < DR_S_COUNT; s++) {
         if (strcmp(dr_step_status_name((enum dr_step_status)s), text) == 0) {
             *out = (enum dr_step_status)s;
         }
     }
-    return text != NULL && *out == DR_S_COUNT
+    return text != nullptr && *out == DR_S_COUNT
                ? dr_fail(err, DR_INPUT, "query.status: no step has the status \"%.40s\"", text)
                : DR_OK;
 }
@@ -120,12 +120,12 @@ static enum dr_code read_desired_state_body(const struct dr_call *c, const char 
                                             struct dr_err *err)
 {
     struct dr_jr r;
-    if (c->json == NULL) {
+    if (c->json == nullptr) {
         return DR_OK;
     }
     dr_jr_init(&r, c->json, "body", err);
     (void)dr_jr_string(&r, "reason", false, reason);
-    if (now != NULL) {
+    if (now != nullptr) {
         (void)dr_jr_bool(&r, "now", false, now);
     }
     DR_TRY(dr_jr_finish(&r));
@@ -143,7 +143,7 @@ enum dr_code dr_api_set_desired_state(struct dr_call *c, enum dr_desired_state d
     c->error_source = DR_AT_DATA;
     int64_t begin = dr_mono_us();
     (void)dr_secret_hide(reason, strlen(reason), shown, sizeof shown);
-    enum dr_code rc = rollback != NULL
+    enum dr_code rc = rollback != nullptr
                           ? dr_rollback_ask(rollback, c->who, shown, err)
                           : dr_registry_set_desired_state(queue_of(c), c->op_id, desired_state,
                                                           c->who, shown, err);
@@ -158,8 +158,8 @@ static enum dr_code request_from_body(struct dr_call *c, enum dr_desired_state d
                                       struct dr_err *err)
 {
     const char *reason = "";
-    DR_TRY(read_desired_state_body(c, &reason, NULL, err));
-    return dr_api_set_desired_state(c, desired_state, NULL, reason, err);
+    DR_TRY(read_desired_state_body(c, &reason, nullptr, err));
+    return dr_api_set_desired_state(c, desired_state, nullptr, reason, err);
 }
 
 enum dr_code dr_api_pause(struct dr_call *c, struct dr_err *err)
@@ -185,15 +185,15 @@ enum dr_code dr_api_stop_op(struct dr_call *c, struct dr_err *err)
     bool now = false;
     DR_TRY(read_desired_state_body(c, &reason, &now, err));
     return now ? dr_api_stop_now(c, reason, err)
-               : dr_api_set_desired_state(c, DR_DESIRED_STOP, NULL, reason, err);
+               : dr_api_set_desired_state(c, DR_DESIRED_STOP, nullptr, reason, err);
 }
 
 enum dr_code dr_api_retry(struct dr_call *c, struct dr_err *err)
 {
     uint64_t count = 0;
-    const char *outcome = NULL;
+    const char *outcome = nullptr;
     int64_t step = 0;
-    if (c->json != NULL) {
+    if (c->json != nullptr) {
         struct dr_jr r;
         dr_jr_init(&r, c->json, "body", err);
         (void)dr_jr_string(&r, "outcome", false, &outcome);
@@ -216,8 +216,8 @@ enum dr_code dr_api_tune(struct dr_call *c, struct dr_err *err)
     DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
     int64_t begin = dr_mono_us();
     enum dr_code rc =
-        dr_steer_tune(queue_of(c), c->op_id, json_object_size(c->json) > 0 ? c->json : NULL, "body",
-                      c->who, &c->reply, err);
+        dr_steer_tune(queue_of(c), c->op_id, json_object_size(c->json) > 0 ? c->json : nullptr,
+                      "body", c->who, &c->reply, err);
     dr_api_count_commit(c->api, begin);
     return rc;
 }

@@ -32,7 +32,7 @@ enum dr_code dr_api_order_read(const struct dr_call *c, struct dr_api_order *ord
                                         [SORT_STATUS] = "status",   [SORT_ITEMS] = "items",
                                         [SORT_STARTED] = "started", [SORT_DURATION] = "duration"};
     const char *text = dr_call_query(c, "sort");
-    if (text == NULL) {
+    if (text == nullptr) {
         return DR_OK;
     }
     order->is_descending = text[0] == '-';
@@ -85,8 +85,8 @@ static int compare_entries(const void *a, const void *b)
 {
     const struct entry *x = a;
     const struct entry *y = b;
-    const int order = x->text != NULL ? strcasecmp(x->text, y->text)
-                                      : (x->number > y->number) - (x->number < y->number);
+    const int order = x->text != nullptr ? strcasecmp(x->text, y->text)
+                                         : (x->number > y->number) - (x->number < y->number);
     if (order == 0) {
         return (x->id < y->id) - (x->id > y->id);
     }

@@ -80,7 +80,7 @@ static const struct {
     {"/page/policy.js", SCRIPT, policy_js},
     {"/page/rows.js", SCRIPT, rows_js},
     {"/page/steps.js", SCRIPT, steps_js},
-    {"/page/stores.js", SCRIPT, NULL}, /* add_stores writes it */
+    {"/page/stores.js", SCRIPT, nullptr}, /* add_stores writes it */
 };
 
 /* Trusted types without a policy: no script can turn a string into markup. */
@@ -92,8 +92,9 @@ static const char policy[] =
 static void add_stores(struct dr_str *out)
 {
     dr_str_add(out, "export const STORES = [\n");
-    for (const struct dr_store_description *const *s = dr_store_descriptions(); *s != NULL; s++) {
-        if ((*s)->decoder != NULL) {
+    for (const struct dr_store_description *const *s = dr_store_descriptions(); *s != nullptr;
+         s++) {
+        if ((*s)->decoder != nullptr) {
             dr_str_addf(out, "{name: '%s', title: `%s`, encoding: '%s'},\n", (*s)->name,
                         (*s)->title, (*s)->decoder->encoding);
         }
@@ -105,14 +106,14 @@ bool dr_page_answer(struct dr_call *c, const char *path)
 {
     const char *accept = dr_call_header(c, MHD_HTTP_HEADER_ACCEPT);
     /* Java's built-in client asks for "text/html, image/gif, ..." whatever it wants. */
-    const bool wants_html = accept != NULL && strcasestr(accept, "text/html") != NULL &&
-                            strstr(accept, "text/html, image/gif") == NULL;
+    const bool wants_html = accept != nullptr && strcasestr(accept, "text/html") != nullptr &&
+                            strstr(accept, "text/html, image/gif") == nullptr;
     if (strcmp(dr_call_method(c), "GET") != 0 || (strcmp(path, "/") == 0 && !wants_html)) {
         return false;
     }
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
         if (strcmp(files[i].path, path) == 0) {
-            if (files[i].text != NULL) {
+            if (files[i].text != nullptr) {
                 dr_str_add(&c->text, files[i].text);
             } else {
                 add_stores(&c->text);
@@ -133,21 +134,21 @@ const char *dr_page_refusal(const struct dr_call *c)
 {
     const char *site = dr_call_header(c, "Sec-Fetch-Site");
     const char *origin = dr_call_header(c, MHD_HTTP_HEADER_ORIGIN);
-    const bool is_marked = dr_call_header(c, API_PAGE_HEADER) != NULL;
-    if (!is_marked && origin == NULL && (site == NULL || strcmp(site, "none") == 0)) {
-        return NULL;
+    const bool is_marked = dr_call_header(c, API_PAGE_HEADER) != nullptr;
+    if (!is_marked && origin == nullptr && (site == nullptr || strcmp(site, "none") == 0)) {
+        return nullptr;
     }
-    if (!is_marked || (site != NULL && strcmp(site, "same-origin") != 0)) {
+    if (!is_marked || (site != nullptr && strcmp(site, "same-origin") != 0)) {
         return "requests from other web pages are not served";
     }
-    return NULL;
+    return nullptr;
 }
 
 enum dr_code dr_api_session(struct dr_call *c, struct dr_err *err)
 {
     c->reply = json_pack("{s:s, s:s, s:b, s:b, s:b, s:b, s:s}", "name", c->who, "role",
                          dr_role_name(c->role), "rows", c->has_rows, "holds", c->has_holds,
-                         "catalog", c->api->serve->cluster != NULL, "shared",
+                         "catalog", c->api->serve->cluster != nullptr, "shared",
                          (int)dr_queue_is_shared(c->api->serve->queue), "version", DROVER_VERSION);
-    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
+    return c->reply == nullptr ? dr_fail_text(err) : DR_OK;
 }

@@ -13,8 +13,8 @@ static enum dr_code read_query(const struct dr_call *c, const char *key, char bu
                                const char **out, struct dr_err *err)
 {
     const char *text = dr_call_query(c, key);
-    *out = text == NULL ? NULL : buf;
-    dr_copy_text(buf, API_TEXT_BYTES, text == NULL ? "" : text);
+    *out = text == nullptr ? nullptr : buf;
+    dr_copy_text(buf, API_TEXT_BYTES, text == nullptr ? "" : text);
     return dr_percent_decode(buf)
                ? DR_OK
                : dr_fail(err, DR_INPUT, "query.%s: has a broken percent escape", key);
@@ -28,7 +28,7 @@ enum dr_code dr_api_policies(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_api_policy_runs(struct dr_call *c, struct dr_err *err)
 {
-    struct dr_policy_runs_query query = {0};
+    struct dr_policy_runs_query query = {};
     char name[API_TEXT_BYTES];
     int64_t limit = RUNS_LISTED;
     DR_TRY(dr_call_query_i64(c, "before", 1, INT64_MAX, &query.before, err));
@@ -43,7 +43,7 @@ enum dr_code dr_api_policy_days(struct dr_call *c, struct dr_err *err)
 {
     int64_t days = DR_POLICY_REPORT_DAYS, east = 0;
     char buf[API_TEXT_BYTES];
-    const char *name = NULL;
+    const char *name = nullptr;
     DR_TRY(dr_call_query_i64(c, "days", 1, DR_POLICY_DAYS_MAX, &days, err));
     DR_TRY(read_query(c, "policy", buf, &name, err));
     DR_TRY(dr_call_query_i64(c, "utc_offset", -EAST_MINUTES_MAX, EAST_MINUTES_MAX, &east, err));
@@ -56,7 +56,7 @@ enum dr_code dr_api_policy_report(struct dr_call *c, struct dr_err *err)
 {
     bool is_html = false;
     char from_buf[API_TEXT_BYTES], to_buf[API_TEXT_BYTES];
-    const char *from = NULL, *to = NULL;
+    const char *from = nullptr, *to = nullptr;
     DR_TRY(dr_call_wants_html(c, &is_html, err));
     DR_TRY(read_query(c, "from", from_buf, &from, err));
     DR_TRY(read_query(c, "to", to_buf, &to, err));
@@ -86,7 +86,7 @@ enum dr_code dr_api_policy_steer(struct dr_call *c, struct dr_err *err)
            strcmp(strrchr(c->route->info.path, '/'), verbs[order.verb]) != 0) {
         order.verb++;
     }
-    if (c->json != NULL) {
+    if (c->json != nullptr) {
         struct dr_jr body;
         dr_jr_init(&body, c->json, "body", err);
         if (dr_jr_string(&body, "reason", false, &order.reason) && order.reason[0] != '\0') {

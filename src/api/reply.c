@@ -88,12 +88,12 @@ unsigned dr_api_status_of(enum dr_code code, enum dr_error_source error_source)
 static void name_field(const struct dr_err_place *place, char *buf, size_t buf_bytes)
 {
     static const char *const roots[] = {"body", "job", "query"};
-    const char *path = NULL;
-    for (size_t i = 0; path == NULL && i < sizeof roots / sizeof roots[0]; i++) {
+    const char *path = nullptr;
+    for (size_t i = 0; path == nullptr && i < sizeof roots / sizeof roots[0]; i++) {
         path = dr_err_path_below(place, roots[i]);
     }
     buf[0] = '\0';
-    if (path == NULL || strpbrk(path, ": ") != NULL) {
+    if (path == nullptr || strpbrk(path, ": ") != nullptr) {
         return;
     }
     const char *dot = path[0] != '\0' && place->member[0] != '\0' ? "." : "";
@@ -115,23 +115,23 @@ static void fail_at(struct dr_call *c, unsigned status, const char *code, const 
         name_field(&details->place, field, sizeof field);
     }
     json_t *error = json_pack("{s:s, s:s}", "code", code, "message", message);
-    if (error == NULL) { /* the message may quote a name that is not UTF-8 */
+    if (error == nullptr) { /* the message may quote a name that is not UTF-8 */
         error = json_pack("{s:s, s:s}", "code", code, "message", "the request is not valid UTF-8");
     }
-    if (error != NULL && field[0] != '\0') {
+    if (error != nullptr && field[0] != '\0') {
         (void)json_object_set_new(error, "field", json_string(field));
     }
     json_t *cited = dr_cited_to_json(&details->cited);
-    if (cited != NULL) {
+    if (cited != nullptr) {
         (void)json_object_set_new(error, "job_keys", cited);
     }
-    if (c->refusals != NULL) {
+    if (c->refusals != nullptr) {
         (void)json_object_set(error, "refusals", c->refusals);
     }
     json_decref(c->reply);
-    c->reply = error == NULL ? NULL : json_pack("{s:o}", "error", error);
+    c->reply = error == nullptr ? nullptr : json_pack("{s:o}", "error", error);
     c->status = status;
-    c->content_type = NULL;
+    c->content_type = nullptr;
 }
 
 void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const char *message)
@@ -146,7 +146,7 @@ void dr_call_fail_err(struct dr_call *c, enum dr_code code, const struct dr_err 
     if (status >= MHD_HTTP_INTERNAL_SERVER_ERROR && status != MHD_HTTP_NOT_IMPLEMENTED) {
         dr_log_err(c->api->serve->log, DR_LOG_WARN, "a request failed", err);
     }
-    struct dr_err whole = *err, ignored = {0};
+    struct dr_err whole = *err, ignored = {};
     char line[] = "read an error that may quote rows";
     if (c->has_rows && dr_redact_reveal(&whole) && dr_api_audit(c, 0, line, &ignored) == DR_OK) {
         err = &whole;
@@ -162,30 +162,30 @@ static char no_memory[] =
 /* The body as text; NULL if a text is not UTF-8. */
 static char *body_text(struct dr_call *c)
 {
-    if (c->content_type != NULL) {
+    if (c->content_type != nullptr) {
         return dr_str_take(&c->text);
     }
-    DR_AUTO(free) char *text = NULL;
-    if (c->reply != NULL) {
+    DR_AUTO(free) char *text = nullptr;
+    if (c->reply != nullptr) {
         text =
             c->is_catalog ? dr_rest_text(c->reply, c->wants_numeric_ids) : dr_json_text(c->reply);
     }
-    return text != NULL ? dr_asprintf("%s\n", text) : NULL;
+    return text != nullptr ? dr_asprintf("%s\n", text) : nullptr;
 }
 
 static struct MHD_Response *make_response(struct dr_call *c)
 {
     char *text = body_text(c);
-    struct MHD_Response *r = NULL;
-    if (text != NULL) {
+    struct MHD_Response *r = nullptr;
+    if (text != nullptr) {
         r = MHD_create_response_from_buffer_with_free_callback(strlen(text), text, dr_free);
     }
-    if (text != NULL && r == NULL) {
+    if (text != nullptr && r == nullptr) {
         dr_free(text);
     }
-    if (r == NULL) {
+    if (r == nullptr) {
         c->status = MHD_HTTP_SERVICE_UNAVAILABLE;
-        c->content_type = NULL;
+        c->content_type = nullptr;
         r = MHD_create_response_from_buffer(sizeof no_memory - 1, no_memory,
                                             MHD_RESPMEM_PERSISTENT);
     }
@@ -194,19 +194,20 @@ static struct MHD_Response *make_response(struct dr_call *c)
 
 enum MHD_Result dr_call_send(struct dr_call *c, const char *header, const char *value)
 {
-    struct MHD_Response *r = c->stream != NULL ? c->stream : make_response(c);
+    struct MHD_Response *r = c->stream != nullptr ? c->stream : make_response(c);
     c->is_answered = true;
-    if (r == NULL) {
+    if (r == nullptr) {
         return MHD_NO; /* no response can be built, so close the connection */
     }
-    if (c->is_head && c->stream != NULL) {
+    if (c->is_head && c->stream != nullptr) {
         /* Without chunks, because libmicrohttpd 0.9.75 would send the last one even now. */
         (void)MHD_set_response_options(r, MHD_RF_HTTP_VERSION_1_0_ONLY, MHD_RO_END);
     }
     /* Out of memory, a header is left out. */
     (void)MHD_add_response_header(r, MHD_HTTP_HEADER_CONTENT_TYPE,
-                                  c->content_type != NULL ? c->content_type : "application/json");
-    if (c->policy != NULL) {
+                                  c->content_type != nullptr ? c->content_type
+                                                             : "application/json");
+    if (c->policy != nullptr) {
         (void)MHD_add_response_header(r, "Content-Security-Policy", c->policy);
     }
     (void)MHD_add_response_header(r, MHD_HTTP_HEADER_CACHE_CONTROL, "no-store");
@@ -223,10 +224,10 @@ enum MHD_Result dr_call_send(struct dr_call *c, const char *header, const char *
         (void)MHD_add_response_header(r, MHD_HTTP_HEADER_LOCATION, c->location);
     }
     if (atomic_load(&c->api->connections) > DR_API_KEEP_ALIVE_MAX &&
-        (c->route == NULL || !c->route->is_peer)) {
+        (c->route == nullptr || !c->route->is_peer)) {
         (void)MHD_add_response_header(r, MHD_HTTP_HEADER_CONNECTION, "close");
     }
-    if (header != NULL) {
+    if (header != nullptr) {
         (void)MHD_add_response_header(r, header, value);
     }
     enum MHD_Result sent = MHD_queue_response(c->connection, c->status, r);

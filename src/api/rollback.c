@@ -15,7 +15,7 @@ struct body {
 static enum dr_code read_body(const struct dr_call *c, struct body *b, struct dr_err *err)
 {
     struct dr_jr r;
-    if (c->json == NULL) {
+    if (c->json == nullptr) {
         return DR_OK;
     }
     dr_jr_init(&r, c->json, "body", err);
@@ -49,7 +49,7 @@ static enum dr_code dry_run(struct dr_call *c, const struct dr_rollback *r, stru
 static enum dr_code answer(struct dr_call *c, const struct body *b, struct dr_err *err)
 {
     const struct dr_serve *serve = c->api->serve;
-    DR_AUTO(rollback) struct dr_rollback r = {0};
+    DR_AUTO(rollback) struct dr_rollback r = {};
     struct dr_op op;
     c->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_op(serve->queue, c->op_id, &op, err));

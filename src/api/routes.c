@@ -7,24 +7,24 @@
 #include "api/api_private.h"
 #include "base/mem.h"
 
-static const char *const no_query[] = {NULL};
-static const char *const page_query[] = {"before", "limit", NULL};
-static const char *const step_query[] = {"after", "limit", "status", NULL};
+static const char *const no_query[] = {nullptr};
+static const char *const page_query[] = {"before", "limit", nullptr};
+static const char *const step_query[] = {"after", "limit", "status", nullptr};
 #define FILTER_QUERY "since", "until", "store", "table", "policy", "status", "search"
-static const char *const list_query[] = {"before", "limit", FILTER_QUERY, NULL};
-static const char *const history_query[] = {"by_day", FILTER_QUERY, NULL};
+static const char *const list_query[] = {"before", "limit", FILTER_QUERY, nullptr};
+static const char *const history_query[] = {"by_day", FILTER_QUERY, nullptr};
 static const char *const audit_query[] = {"before", "limit",  "operation", "by",
                                           "since",  "until",  "store",     "table",
-                                          "policy", "search", NULL};
+                                          "policy", "search", nullptr};
 static const char *const event_query[] = {"operation", "offset",     "folded",
-                                          "sort",      FILTER_QUERY, NULL};
-static const char *const all_query[] = {"all", NULL};
-static const char *const keep_query[] = {"keep", NULL};
-static const char *const question_query[] = {"before", NULL};
-static const char *const format_query[] = {"format", NULL};
-static const char *const run_query[] = {"policy", "before", "limit", NULL};
-static const char *const day_query[] = {"policy", "days", "utc_offset", NULL};
-static const char *const report_query[] = {"from", "to", "format", NULL};
+                                          "sort",      FILTER_QUERY, nullptr};
+static const char *const all_query[] = {"all", nullptr};
+static const char *const keep_query[] = {"keep", nullptr};
+static const char *const question_query[] = {"before", nullptr};
+static const char *const format_query[] = {"format", nullptr};
+static const char *const run_query[] = {"policy", "before", "limit", nullptr};
+static const char *const day_query[] = {"policy", "days", "utc_offset", nullptr};
+static const char *const report_query[] = {"from", "to", "format", nullptr};
 
 #define OURS(method, path, name, role, query, body, run)                                           \
     {{method, path, name, role, query}, run, 0, body, false, false}
@@ -162,12 +162,12 @@ static void add_kind_route(const struct dr_kind *kind, const char *path, const c
 static void collect_kind_routes(void)
 {
     const struct dr_kind *kind;
-    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != nullptr; i++) {
         const struct dr_form_route *r = dr_kind_route(kind);
-        if (r != NULL) {
+        if (r != nullptr) {
             add_kind_route(kind, r->path, r->name);
         }
-        if (r != NULL && r->other_path != NULL) {
+        if (r != nullptr && r->other_path != nullptr) {
             add_kind_route(kind, r->other_path, r->other_name);
         }
     }
@@ -188,7 +188,7 @@ static const struct dr_route *route_at(uint32_t n)
 int dr_api_route_at(uint32_t n, struct dr_api_route_info *out)
 {
     const struct dr_route *route = route_at(n);
-    if (route == NULL) {
+    if (route == nullptr) {
         return 0;
     }
     *out = route->info;
@@ -207,7 +207,7 @@ static char *decode_segment(const char *text, size_t bytes)
     if (!is_good) {
         dr_free(out);
     }
-    return is_good ? out : NULL;
+    return is_good ? out : nullptr;
 }
 
 enum { PARAMS_MAX = 2 };
@@ -222,7 +222,7 @@ static bool fits(const char *pattern, const char *path, size_t path_bytes, struc
 {
     const char *end = path + path_bytes;
     unsigned count = 0;
-    piece[0] = piece[1] = (struct piece){NULL, 0};
+    piece[0] = piece[1] = (struct piece){nullptr, 0};
     while (*pattern != '\0') {
         if (*pattern != '{') {
             if (path == end || *pattern++ != *path++) {
@@ -246,17 +246,17 @@ static bool take_params(struct dr_call *c, const struct dr_route *route, const s
     char **into[PARAMS_MAX] = {&c->param, &c->param2};
     for (unsigned i = 0; i < PARAMS_MAX; i++) {
         dr_free(*into[i]);
-        *into[i] = NULL;
-        if (piece[i].from == NULL) {
+        *into[i] = nullptr;
+        if (piece[i].from == nullptr) {
             continue;
         }
         *into[i] = decode_segment(piece[i].from, piece[i].bytes);
-        if (*into[i] == NULL) {
+        if (*into[i] == nullptr) {
             return false;
         }
     }
-    const bool is_op = strstr(route->info.path, "/operations/{id}") != NULL ||
-                       strstr(route->info.path, "/erasures/{id}") != NULL;
+    const bool is_op = strstr(route->info.path, "/operations/{id}") != nullptr ||
+                       strstr(route->info.path, "/erasures/{id}") != nullptr;
     return !is_op || (dr_parse_i64(c->param, &c->op_id) && c->op_id > 0);
 }
 
@@ -272,7 +272,7 @@ static void add_allowed(const char *method, char *allow, size_t allow_bytes)
     const size_t used = strlen(allow);
     const char *separator = used > 0 ? ", " : "";
     const char *methods = strcmp(method, "GET") == 0 ? "GET, HEAD" : method;
-    if (strstr(allow, methods) == NULL) {
+    if (strstr(allow, methods) == nullptr) {
         (void)snprintf(allow + used, allow_bytes - used, "%s%s", separator, methods);
     }
 }
@@ -280,10 +280,10 @@ static void add_allowed(const char *method, char *allow, size_t allow_bytes)
 const struct dr_route *dr_route_find(struct dr_call *c, const char *path, char *allow_out,
                                      size_t allow_bytes)
 {
-    const struct dr_route *found = NULL;
+    const struct dr_route *found = nullptr;
     const struct dr_route *route;
     allow_out[0] = '\0';
-    for (uint32_t i = 0; (route = route_at(i)) != NULL; i++) {
+    for (uint32_t i = 0; (route = route_at(i)) != nullptr; i++) {
         struct piece piece[PARAMS_MAX];
         if (!fits(route->info.path, path, length_for(route, path), piece)) {
             continue;
@@ -291,12 +291,12 @@ const struct dr_route *dr_route_find(struct dr_call *c, const char *path, char *
         c->is_catalog |= route->is_catalog;
         add_allowed(route->info.method, allow_out, allow_bytes);
         /* The first match wins, so fixed paths come before those with parameters. */
-        if (found != NULL || strcmp(route->info.method, dr_call_method(c)) != 0) {
+        if (found != nullptr || strcmp(route->info.method, dr_call_method(c)) != 0) {
             continue;
         }
         if (!take_params(c, route, piece)) {
             allow_out[0] = '\0';
-            return NULL;
+            return nullptr;
         }
         found = route;
     }

@@ -31,13 +31,13 @@ struct daemon {
 
 static const json_t *json_of(const struct dr_config *c)
 {
-    return c == NULL ? NULL : c->json;
+    return c == nullptr ? nullptr : c->json;
 }
 
 static void start_scheduler(struct daemon *d)
 {
     const struct dr_serve *s = d->serve;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const struct dr_scheduler_config schedule = {.queue = s->queue,
                                                  .context = s->context,
                                                  .log = s->log,
@@ -51,7 +51,7 @@ static void start_scheduler(struct daemon *d)
 
 static void record_access(const struct dr_api *api)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (dr_access_record_open(api->serve, dr_tokens_have_senders(api->tokens), &err) != DR_OK) {
         dr_log_err(api->serve->log, DR_LOG_WARN, "health will not show what tokens can reach",
                    &err);
@@ -69,8 +69,8 @@ static void name_fixed_keys(struct dr_log *log, const json_t *first, const json_
     static const char event[] = "this change needs a restart";
     static const char *const fixed[] = {"state",       "state_login", "archive",  "encryption",
                                         "threads",     "log_level",   "log_file", "policies",
-                                        "subject_map", "allow_rows",  NULL};
-    for (const char *const *key = fixed; *key != NULL; key++) {
+                                        "subject_map", "allow_rows",  nullptr};
+    for (const char *const *key = fixed; *key != nullptr; key++) {
         if (differs(first, now, *key)) {
             dr_log(log, DR_LOG_WARN, event, "key=%s", *key);
         }
@@ -84,18 +84,19 @@ static void name_fixed_keys(struct dr_log *log, const json_t *first, const json_
 static void reload(struct daemon *d)
 {
     struct dr_serve *s = d->serve;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const json_t *before = s->config->json;
-    const struct dr_config *now = NULL;
+    const struct dr_config *now = nullptr;
     DR_AUTO(json) json_t *failures = json_array();
-    if (s->tokens_path != NULL && dr_tokens_reload(d->api->tokens, s->tokens_path, &err) != DR_OK) {
+    if (s->tokens_path != nullptr &&
+        dr_tokens_reload(d->api->tokens, s->tokens_path, &err) != DR_OK) {
         dr_log_err(s->log, DR_LOG_ERROR, "the tokens file is wrong; the old tokens stay", &err);
         /* The message is about tokens, and every reader can see health. */
         dr_reload_add_failure(failures, s->tokens_path, "see the daemon's log");
     }
     if (dr_config_reload(d->first, dr_queue_data_dir(s->queue), &now, &err) != DR_OK) {
         dr_log_err(s->log, DR_LOG_ERROR, "the configuration is wrong; the old one stays", &err);
-        const char *path = d->first->path != NULL ? d->first->path : "the configuration";
+        const char *path = d->first->path != nullptr ? d->first->path : "the configuration";
         dr_reload_add_failure(failures, path, err.msg);
     }
     dr_reload_record_set(&d->record, failures);
@@ -115,13 +116,13 @@ static void reload(struct daemon *d)
 static void *reloader_main(void *arg)
 {
     struct daemon *d = arg;
-    while (d->serve->ask_reload != NULL && dr_bell_wait(&d->ending, RELOAD_POLL_MS)) {
+    while (d->serve->ask_reload != nullptr && dr_bell_wait(&d->ending, RELOAD_POLL_MS)) {
         if (atomic_exchange(d->serve->ask_reload, false)) {
             reload(d);
         }
         dr_reload_record_retry(&d->record);
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum dr_code run_with_reloader(struct daemon *d, const struct dr_pool_config *pool,
@@ -129,13 +130,13 @@ static enum dr_code run_with_reloader(struct daemon *d, const struct dr_pool_con
 {
     pthread_t thread;
     dr_bell_init(&d->ending);
-    if (pthread_create(&thread, NULL, reloader_main, d) != 0) {
+    if (pthread_create(&thread, nullptr, reloader_main, d) != 0) {
         dr_bell_fini(&d->ending);
         return dr_fail(err, DR_NOMEM, "cannot start a thread for reloading");
     }
     const enum dr_code rc = dr_pool_run(pool, err);
     dr_bell_close(&d->ending);
-    (void)pthread_join(thread, NULL);
+    (void)pthread_join(thread, nullptr);
     dr_bell_fini(&d->ending);
     return rc;
 }
@@ -154,7 +155,7 @@ static enum dr_code run_pool(struct dr_api *api, struct dr_serve *s, struct dr_e
         .is_forever = true,
         .ask_stop = s->ask_stop,
     };
-    struct dr_mirror *mirror = NULL;
+    struct dr_mirror *mirror = nullptr;
     const struct dr_mirror_config mirrored = {.queue = s->queue, .log = s->log};
     if (dr_mirror_start(&mirrored, &mirror, err) != DR_OK) {
         dr_log_err(s->log, DR_LOG_WARN, "status records will not be written", err);
@@ -166,7 +167,7 @@ static enum dr_code run_pool(struct dr_api *api, struct dr_serve *s, struct dr_e
     d.notifier = dr_notifier_start(s->queue, json_of(d.first), s->log);
     struct dr_policy_runner *policies =
         dr_policy_daemon_start(s->queue, s->context, s->config, s->log, s->is_loading);
-    if (policies == NULL) {
+    if (policies == nullptr) {
         atomic_store(s->is_loading, false);
     }
     enum dr_code rc = run_with_reloader(&d, &pool, err);
@@ -187,8 +188,8 @@ static void announce(const struct dr_serve *s, unsigned port)
 {
     char url[DR_NAME_BYTES];
     const char *colon = strrchr(s->listen, ':');
-    int host_bytes = colon != NULL ? (int)(colon - s->listen) : 0;
-    (void)snprintf(url, sizeof url, "%s://%.*s:%u", s->tls_cert != NULL ? "https" : "http",
+    int host_bytes = colon != nullptr ? (int)(colon - s->listen) : 0;
+    (void)snprintf(url, sizeof url, "%s://%.*s:%u", s->tls_cert != nullptr ? "https" : "http",
                    host_bytes, s->listen, port);
     dr_queue_announce_daemon(s->queue, url);
 }
@@ -197,7 +198,7 @@ static void announce(const struct dr_serve *s, unsigned port)
 static void limit_heaps(void)
 {
 #ifdef __GLIBC__
-    if (getenv("MALLOC_ARENA_MAX") == NULL) {
+    if (getenv("MALLOC_ARENA_MAX") == nullptr) {
         (void)mallopt(M_ARENA_MAX, 2);
     }
 #endif
@@ -210,18 +211,18 @@ enum dr_code dr_api_serve(const struct dr_serve *given, struct dr_err *err)
     const struct dr_serve *s = &copy;
     copy.is_loading = &is_loading;
     limit_heaps();
-    struct dr_metrics *own = NULL;
-    struct dr_api *api = NULL;
+    struct dr_metrics *own = nullptr;
+    struct dr_api *api = nullptr;
     *s->error_source = DR_AT_NOTHING;
-    if (s->metrics == NULL) {
+    if (s->metrics == nullptr) {
         dr_metrics_create(&own);
     }
-    struct dr_metrics *m = s->metrics != NULL ? s->metrics : own;
+    struct dr_metrics *m = s->metrics != nullptr ? s->metrics : own;
     enum dr_code rc = dr_api_start(s, m, &api, err);
     if (rc != DR_OK) {
         goto out;
     }
-    if (s->tokens_path == NULL) {
+    if (s->tokens_path == nullptr) {
         dr_log(s->log, DR_LOG_WARN, "no tokens: every program on this machine may do everything",
                "remedy=%s", "--tokens FILE");
     }

@@ -41,7 +41,7 @@ enum dr_code dr_call_query_i64(const struct dr_call *c, const char *key, int64_t
 {
     int64_t n = 0;
     const char *text = dr_call_query(c, key);
-    if (text == NULL) {
+    if (text == nullptr) {
         return DR_OK;
     }
     if (!dr_parse_i64(text, &n) || n < min || n > max) {
@@ -65,7 +65,7 @@ enum dr_code dr_call_need(const struct dr_call *c, enum dr_api_role role, const 
     if (has_role(c, role)) {
         return DR_OK;
     }
-    if (role == DR_ROLE_ROWS && c->api->tokens == NULL) {
+    if (role == DR_ROLE_ROWS && c->api->tokens == nullptr) {
         return dr_fail(err, DR_DENIED,
                        "%s reveals rows, which a daemon without --tokens refuses; start it with "
                        "--allow-rows, or set \"allow_rows\" in the configuration",
@@ -87,7 +87,7 @@ static enum MHD_Result add_length(void *arg, enum MHD_ValueKind kind, const char
                                   const char *value)
 {
     size_t *bytes = arg;
-    *bytes += strlen(key) + (value != NULL ? strlen(value) : 0) + 4;
+    *bytes += strlen(key) + (value != nullptr ? strlen(value) : 0) + 4;
     return MHD_YES;
 }
 
@@ -100,7 +100,7 @@ static enum MHD_Result check_parameter(void *arg, enum MHD_ValueKind kind, const
                                        const char *value)
 {
     struct query_check *q = arg;
-    for (const char *const *known = q->route->info.query; *known != NULL; known++) {
+    for (const char *const *known = q->route->info.query; *known != nullptr; known++) {
         if (strcmp(*known, key) == 0) {
             return MHD_YES;
         }
@@ -115,11 +115,11 @@ static const char *given_token(const struct dr_call *c)
     static const char scheme[] = "Bearer ";
     const char *key = dr_call_header(c, "api-key");
     const char *header = dr_call_header(c, MHD_HTTP_HEADER_AUTHORIZATION);
-    if (key != NULL && key[0] != '\0') {
+    if (key != nullptr && key[0] != '\0') {
         return key;
     }
-    bool is_bearer = header != NULL && strncasecmp(header, scheme, sizeof scheme - 1) == 0;
-    return is_bearer ? header + sizeof scheme - 1 : NULL;
+    bool is_bearer = header != nullptr && strncasecmp(header, scheme, sizeof scheme - 1) == 0;
+    return is_bearer ? header + sizeof scheme - 1 : nullptr;
 }
 
 /* Checks the peer token. Without any tokens, every caller passes. */
@@ -127,8 +127,8 @@ static bool is_peer(struct dr_call *c)
 {
     const char *expected = c->api->serve->peer_token;
     const char *token = given_token(c);
-    bool is =
-        expected != NULL ? token != NULL && dr_token_is(expected, token) : c->api->tokens == NULL;
+    bool is = expected != nullptr ? token != nullptr && dr_token_is(expected, token)
+                                  : c->api->tokens == nullptr;
     if (is) {
         dr_copy_text(c->who, sizeof c->who, "peer");
     }
@@ -139,7 +139,7 @@ static bool is_peer(struct dr_call *c)
 static bool authenticate(struct dr_call *c)
 {
     char name[DR_NAME_BYTES / 2] = "";
-    if (c->api->tokens == NULL) {
+    if (c->api->tokens == nullptr) {
         c->role = DR_ROLE_ADMIN; /* only loopback addresses are served like this */
         c->has_holds = true;
         c->has_rows = c->api->serve->allows_rows || c->api->serve->config->allows_rows;
@@ -147,7 +147,7 @@ static bool authenticate(struct dr_call *c)
         return true;
     }
     const char *token = given_token(c);
-    if (token == NULL) {
+    if (token == nullptr) {
         return false;
     }
     const struct dr_grant grant = dr_tokens_find(c->api->tokens, token, name, sizeof name);
@@ -169,7 +169,7 @@ static bool is_json_type(const char *type)
 {
     static const char json[] = "application/json";
     size_t length = sizeof json - 1;
-    return type != NULL && strncasecmp(type, json, length) == 0 &&
+    return type != nullptr && strncasecmp(type, json, length) == 0 &&
            (type[length] == '\0' || type[length] == ';' || type[length] == ' ');
 }
 
@@ -192,13 +192,13 @@ static bool check_body_headers(struct dr_call *c)
 {
     uint64_t bytes = 0;
     const char *length = dr_call_header(c, MHD_HTTP_HEADER_CONTENT_LENGTH);
-    bool is_chunked = dr_call_header(c, MHD_HTTP_HEADER_TRANSFER_ENCODING) != NULL;
-    if (length != NULL && !dr_parse_u64(length, &bytes)) {
+    bool is_chunked = dr_call_header(c, MHD_HTTP_HEADER_TRANSFER_ENCODING) != nullptr;
+    if (length != nullptr && !dr_parse_u64(length, &bytes)) {
         dr_call_fail(c, MHD_HTTP_BAD_REQUEST, "INPUT", "Content-Length is not a number");
         return false;
     }
     bool has_body = is_chunked || bytes > 0;
-    if (length == NULL && !is_chunked && c->route->body == BODY_MUST) {
+    if (length == nullptr && !is_chunked && c->route->body == BODY_MUST) {
         dr_call_fail(c, MHD_HTTP_LENGTH_REQUIRED, "LENGTH_REQUIRED",
                      "this request needs a JSON body and its Content-Length");
         return false;
@@ -221,7 +221,7 @@ static bool check_body_headers(struct dr_call *c)
 
 static bool check_query(struct dr_call *c)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct query_check q = {.route = c->route};
     if (c->route->is_catalog) {
         return true; /* Qdrant ignores unknown parameters */
@@ -243,11 +243,11 @@ static bool admit(struct dr_call *c, const char *path, enum MHD_Result *sent_out
     *sent_out = MHD_YES;
     (void)MHD_get_connection_values(c->connection, MHD_HEADER_KIND, add_length, &header_bytes);
     c->route = dr_route_find(c, path, allow, sizeof allow);
-    bool is_open = c->route != NULL && c->route->info.role == DR_ROLE_NONE;
+    bool is_open = c->route != nullptr && c->route->info.role == DR_ROLE_NONE;
     bool is_known = authenticate(c);
     const char *refusal = dr_page_refusal(c);
-    const char *header = NULL;
-    const char *value = NULL;
+    const char *header = nullptr;
+    const char *value = nullptr;
     if (header_bytes > DR_API_HEADER_BYTES_MAX) {
         dr_call_fail(c, MHD_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE, "HEADERS_TOO_LARGE",
                      "the headers are larger than 16 KiB");
@@ -256,9 +256,9 @@ static bool admit(struct dr_call *c, const char *path, enum MHD_Result *sent_out
     } else if (dr_page_answer(c, path)) {
         header = MHD_HTTP_HEADER_VARY;
         value = MHD_HTTP_HEADER_ACCEPT;
-    } else if (refusal != NULL) {
+    } else if (refusal != nullptr) {
         dr_call_fail(c, MHD_HTTP_FORBIDDEN, "DENIED", refusal);
-    } else if (c->route != NULL && c->route->is_peer && !is_peer(c)) {
+    } else if (c->route != nullptr && c->route->is_peer && !is_peer(c)) {
         dr_call_fail(c, MHD_HTTP_UNAUTHORIZED, "UNAUTHORIZED",
                      "this is for other peers: it needs the peer token (--peer-token-file)");
         header = MHD_HTTP_HEADER_WWW_AUTHENTICATE;
@@ -268,20 +268,20 @@ static bool admit(struct dr_call *c, const char *path, enum MHD_Result *sent_out
                      "a valid token is needed: send Authorization: Bearer TOKEN");
         header = MHD_HTTP_HEADER_WWW_AUTHENTICATE;
         value = "Bearer realm=\"drover\"";
-    } else if (c->route == NULL && dr_rest_refuse_missing(c, path)) {
+    } else if (c->route == nullptr && dr_rest_refuse_missing(c, path)) {
         c->is_catalog = true;
-    } else if (c->route == NULL && allow[0] != '\0') {
+    } else if (c->route == nullptr && allow[0] != '\0') {
         dr_call_fail(c, MHD_HTTP_METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED",
                      "this path does not support this method");
         header = MHD_HTTP_HEADER_ALLOW;
         value = allow;
-    } else if (c->route == NULL) {
+    } else if (c->route == nullptr) {
         dr_call_fail(c, MHD_HTTP_NOT_FOUND, "NOT_FOUND", "there is nothing at this path");
     } else if (!has_role(c, c->route->info.role)) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         enum dr_code rc = dr_call_need(c, c->route->info.role, "this request", &err);
         dr_call_fail_err(c, rc, &err);
-    } else if (c->route->is_catalog && c->api->serve->cluster == NULL) {
+    } else if (c->route->is_catalog && c->api->serve->cluster == nullptr) {
         dr_rest_fail_absent(c);
     } else if (check_query(c) && check_body_headers(c)) {
         return true;
@@ -330,8 +330,8 @@ static enum MHD_Result take_body(struct dr_call *c, const char *data, size_t *by
 static enum dr_code parse_body(struct dr_call *c, struct dr_err *err)
 {
     const char *path = c->route->info.path;
-    if (c->route->is_catalog && (strstr(path, "{collection}/points") != NULL ||
-                                 strstr(path, "{collection}/route") != NULL)) {
+    if (c->route->is_catalog && (strstr(path, "{collection}/points") != nullptr ||
+                                 strstr(path, "{collection}/route") != nullptr)) {
         c->has_sent_string_ids = dr_rest_respell_ids(&c->body, true);
     }
     if (c->body.len == 0) {
@@ -377,26 +377,26 @@ static bool is_affordable(const struct dr_call *c)
 
 static enum MHD_Result answer(struct dr_call *c)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (c->is_crowded) {
         dr_call_fail(c, MHD_HTTP_SERVICE_UNAVAILABLE, "BUSY",
                      "too many large requests at the same time; try again later");
-        return dr_call_send(c, NULL, NULL);
+        return dr_call_send(c, nullptr, nullptr);
     }
     if (body_bytes_max(c) == DR_API_JOB_BYTES_MAX && c->body.len > DR_API_BODY_BYTES_MAX &&
-        strstr(c->body.data, "\"keys\"") == NULL) {
+        strstr(c->body.data, "\"keys\"") == nullptr) {
         dr_call_fail(c, MHD_HTTP_CONTENT_TOO_LARGE, "TOO_LARGE",
                      "the body is larger than 1 MiB, which only a job with \"keys\" may be");
-        return dr_call_send(c, NULL, NULL);
+        return dr_call_send(c, nullptr, nullptr);
     }
     if (c->discarded > 0) {
         fail_large(c);
-        return dr_call_send(c, NULL, NULL);
+        return dr_call_send(c, nullptr, nullptr);
     }
     if (!is_affordable(c)) {
         dr_call_fail(c, MHD_HTTP_CONTENT_TOO_LARGE, "TOO_LARGE",
                      "the body has too many values for its size; send several requests");
-        return dr_call_send(c, NULL, NULL);
+        return dr_call_send(c, nullptr, nullptr);
     }
     c->status = MHD_HTTP_OK;
     c->error_source = DR_AT_NOTHING;
@@ -405,7 +405,7 @@ static enum MHD_Result answer(struct dr_call *c)
     if (rc != DR_OK) {
         dr_call_fail_err(c, rc, &err);
     }
-    return dr_call_send(c, NULL, NULL);
+    return dr_call_send(c, nullptr, nullptr);
 }
 
 static struct dr_call *begin_call(struct dr_api *api, struct MHD_Connection *connection,
@@ -417,7 +417,7 @@ static struct dr_call *begin_call(struct dr_api *api, struct MHD_Connection *con
     c->begin_us = dr_mono_us();
     c->body_until = dr_mono_now() + (dr_mono_ms)DR_API_TIMEOUT_S * 1000;
     c->is_head = strcmp(method, MHD_HTTP_METHOD_HEAD) == 0;
-    c->is_page_read = strcmp(method, "GET") == 0 && dr_call_header(c, API_PAGE_HEADER) != NULL;
+    c->is_page_read = strcmp(method, "GET") == 0 && dr_call_header(c, API_PAGE_HEADER) != nullptr;
     dr_copy_text(c->method, sizeof c->method, method);
     dr_copy_text(c->path, sizeof c->path, path);
     return c;
@@ -429,7 +429,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 {
     struct dr_call *c = *call;
     enum MHD_Result sent = MHD_YES;
-    if (c == NULL) {
+    if (c == nullptr) {
         c = begin_call(arg, connection, method, path);
         *call = c;
         c->is_http_1_0 = strcmp(version, MHD_HTTP_VERSION_1_0) == 0;
@@ -446,14 +446,14 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **ca
                          enum MHD_RequestTerminationCode how)
 {
     DR_AUTO(free) struct dr_call *c = *call;
-    if (c == NULL) {
+    if (c == nullptr) {
         return;
     }
-    *call = NULL;
+    *call = nullptr;
     if (c->is_answered) {
         dr_api_count_request(c);
     }
-    bool is_routine = c->is_page_read || (c->route != NULL && c->route->is_peer);
+    bool is_routine = c->is_page_read || (c->route != nullptr && c->route->is_peer);
     dr_log(c->api->serve->log, is_routine && c->status == MHD_HTTP_OK ? DR_LOG_DEBUG : DR_LOG_INFO,
            "request", "method=%s path=%s code=%u ms=%.1f who=%s end=%s", c->method, c->path,
            c->status, (double)(dr_mono_us() - c->begin_us) / 1000.0,
@@ -500,25 +500,25 @@ static size_t leave_escaped(void *arg, struct MHD_Connection *connection, char *
 
 static enum dr_code start_daemon(struct dr_api *api, int fd, struct dr_err *err)
 {
-    bool is_tls = api->serve->tls_cert != NULL;
-    struct MHD_OptionItem plain[] = {{MHD_OPTION_END, 0, NULL}};
+    bool is_tls = api->serve->tls_cert != nullptr;
+    struct MHD_OptionItem plain[] = {{MHD_OPTION_END, 0, nullptr}};
     struct MHD_OptionItem tls[] = {
         {MHD_OPTION_HTTPS_MEM_CERT, 0, (void *)api->serve->tls_cert},
         {MHD_OPTION_HTTPS_MEM_KEY, 0, (void *)api->serve->tls_key},
         {MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)"NORMAL:-VERS-TLS1.0:-VERS-TLS1.1"},
-        {MHD_OPTION_END, 0, NULL},
+        {MHD_OPTION_END, 0, nullptr},
     };
     api->daemon = MHD_start_daemon(
         MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_ERROR_LOG |
             (is_tls ? (unsigned)MHD_USE_TLS : 0U),
-        0, NULL, NULL, on_request, api, MHD_OPTION_EXTERNAL_LOGGER, on_library_log, api,
-        MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_NOTIFY_COMPLETED, on_completed, NULL,
-        MHD_OPTION_UNESCAPE_CALLBACK, leave_escaped, NULL, MHD_OPTION_CONNECTION_LIMIT,
+        0, nullptr, nullptr, on_request, api, MHD_OPTION_EXTERNAL_LOGGER, on_library_log, api,
+        MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_NOTIFY_COMPLETED, on_completed, nullptr,
+        MHD_OPTION_UNESCAPE_CALLBACK, leave_escaped, nullptr, MHD_OPTION_CONNECTION_LIMIT,
         (unsigned)DR_API_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)DR_API_TIMEOUT_S,
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES, MHD_OPTION_STRICT_FOR_CLIENT,
         1, MHD_OPTION_NOTIFY_CONNECTION, on_connection, api, MHD_OPTION_ARRAY, is_tls ? tls : plain,
         MHD_OPTION_END);
-    if (api->daemon == NULL) {
+    if (api->daemon == nullptr) {
         return dr_fail(err, DR_IO, "--listen %s: the HTTP server cannot be started%s",
                        api->serve->listen,
                        is_tls ? "; are --tls-cert and --tls-key a matching pair in PEM?" : "");
@@ -530,12 +530,12 @@ static enum dr_code start_daemon(struct dr_api *api, int fd, struct dr_err *err)
 static enum dr_code start_servers(struct dr_api *api, int *fd_out, struct dr_err *err)
 {
     const struct dr_serve *s = api->serve;
-    if (s->tokens_path != NULL) {
+    if (s->tokens_path != nullptr) {
         DR_TRY(dr_tokens_load(s->tokens_path, &api->tokens, err));
     }
-    DR_TRY(dr_listen_open(s->listen, api->tokens == NULL, fd_out, &api->port, err));
+    DR_TRY(dr_listen_open(s->listen, api->tokens == nullptr, fd_out, &api->port, err));
     DR_TRY(start_daemon(api, *fd_out, err));
-    return s->grpc_listen != NULL ? dr_grpc_start(api, &api->grpc, err) : DR_OK;
+    return s->grpc_listen != nullptr ? dr_grpc_start(api, &api->grpc, err) : DR_OK;
 }
 
 enum dr_code dr_api_start(const struct dr_serve *s, struct dr_metrics *m, struct dr_api **out,
@@ -544,18 +544,18 @@ enum dr_code dr_api_start(const struct dr_serve *s, struct dr_metrics *m, struct
     int fd = -1;
     struct dr_api *api = dr_calloc(1, sizeof *api);
     dr_yaml_expect_requests();
-    *out = NULL;
+    *out = nullptr;
     api->serve = s;
     api->metrics = m;
     api->started_at = dr_wall_now();
-    (void)pthread_mutex_init(&api->ready.mutex, NULL);
-    (void)pthread_mutex_init(&api->scrape, NULL);
-    (void)pthread_mutex_init(&api->keys, NULL);
+    (void)pthread_mutex_init(&api->ready.mutex, nullptr);
+    (void)pthread_mutex_init(&api->scrape, nullptr);
+    (void)pthread_mutex_init(&api->keys, nullptr);
     api->timeline = dr_timeline_create();
     api->maps = dr_step_maps_create();
     const enum dr_code rc = start_servers(api, &fd, err);
     if (rc != DR_OK) {
-        if (fd >= 0 && api->daemon == NULL) {
+        if (fd >= 0 && api->daemon == nullptr) {
             (void)close(fd);
         }
         dr_api_stop(api);
@@ -577,12 +577,12 @@ uint16_t dr_api_grpc_port(const struct dr_api *api)
 
 void dr_api_stop(struct dr_api *api)
 {
-    if (api == NULL) {
+    if (api == nullptr) {
         return;
     }
     atomic_store(&api->is_stopping, true);
     dr_grpc_stop(api->grpc);
-    if (api->daemon != NULL) {
+    if (api->daemon != nullptr) {
         MHD_stop_daemon(api->daemon); /* closes the listening socket as well */
     }
     dr_str_fini(&api->policy_metrics);

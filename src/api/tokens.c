@@ -56,7 +56,7 @@ const char *dr_role_name(enum dr_api_role role)
 static struct dr_grant parse_role(const char *text)
 {
     struct dr_grant grant = {.role = DR_ROLE_READ};
-    for (struct dr_url_part rest = {text, strlen(text)}; rest.at != NULL;) {
+    for (struct dr_url_part rest = {text, strlen(text)}; rest.at != nullptr;) {
         const bool is_first = rest.at == text;
         const struct dr_url_part word = dr_url_next(&rest, '+');
         enum dr_api_role role = DR_ROLE_HOLDS;
@@ -135,12 +135,12 @@ static enum dr_code add_line(struct dr_tokens *t, const char *where, unsigned nu
 {
     char made[NAME_BYTES];
     char *first = strchr(line, ':');
-    if (first == NULL) {
+    if (first == nullptr) {
         return dr_fail(err, DR_INPUT, "%s: expected ROLE:TOKEN or ROLE:NAME:TOKEN", where);
     }
     *first++ = '\0';
     char *second = strchr(first, ':');
-    if (second == NULL) {
+    if (second == nullptr) {
         (void)snprintf(made, sizeof made, "%.16s-%u", line, number);
         return add_token(t, where, line, made, first, err);
     }
@@ -153,9 +153,9 @@ static enum dr_code parse_lines(struct dr_tokens *t, const char *path, char *tex
 {
     char where[API_TEXT_BYTES];
     unsigned number = 0;
-    for (char *line = text; line != NULL;) {
+    for (char *line = text; line != nullptr;) {
         char *end = strchr(line, '\n');
-        if (end != NULL) {
+        if (end != nullptr) {
             *end++ = '\0';
         }
         line += strspn(line, " \t");
@@ -172,7 +172,7 @@ static enum dr_code parse_json(struct dr_tokens *t, const char *path, const char
                                struct dr_err *err)
 {
     char where[API_TEXT_BYTES];
-    DR_AUTO(json) json_t *list = NULL;
+    DR_AUTO(json) json_t *list = nullptr;
     DR_TRY(dr_json_parse(path, text, strlen(text), &list, err));
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *item = json_array_get(list, i);
@@ -193,8 +193,8 @@ static enum dr_code parse_json(struct dr_tokens *t, const char *path, const char
 
 enum dr_code dr_tokens_load(const char *path, struct dr_tokens **out, struct dr_err *err)
 {
-    char *text = NULL;
-    *out = NULL;
+    char *text = nullptr;
+    *out = nullptr;
     enum dr_code rc = dr_text_load_private(path, FILE_BYTES_MAX, &text, err);
     if (rc != DR_OK) {
         dr_wrap(err, "tokens file");
@@ -223,7 +223,7 @@ enum dr_code dr_tokens_load(const char *path, struct dr_tokens **out, struct dr_
 
 enum dr_code dr_tokens_reload(struct dr_tokens *t, const char *path, struct dr_err *err)
 {
-    struct dr_tokens *fresh = NULL;
+    struct dr_tokens *fresh = nullptr;
     DR_TRY(dr_tokens_load(path, &fresh, err));
     (void)pthread_mutex_lock(&mutex);
     *t = *fresh;
@@ -234,7 +234,7 @@ enum dr_code dr_tokens_reload(struct dr_tokens *t, const char *path, struct dr_e
 
 void dr_tokens_destroy(struct dr_tokens *t)
 {
-    if (t != NULL) {
+    if (t != nullptr) {
         explicit_bzero(t, sizeof *t);
         dr_free(t);
     }
@@ -242,7 +242,7 @@ void dr_tokens_destroy(struct dr_tokens *t)
 
 bool dr_tokens_have_senders(const struct dr_tokens *t)
 {
-    for (uint32_t i = 0; t != NULL && i < t->count; i++) {
+    for (uint32_t i = 0; t != nullptr && i < t->count; i++) {
         const struct dr_grant *g = &t->token[i].grant;
         if (g->role == DR_ROLE_OPERATE || (g->role == DR_ROLE_READ && g->has_holds)) {
             return true;
@@ -263,8 +263,8 @@ static unsigned differ(const unsigned char *a, const unsigned char *b)
 
 bool dr_token_is(const char *expected, const char *given)
 {
-    unsigned char a[TOKEN_BYTES] = {0};
-    unsigned char b[TOKEN_BYTES] = {0};
+    unsigned char a[TOKEN_BYTES] = {};
+    unsigned char b[TOKEN_BYTES] = {};
     size_t wanted = strnlen(expected, TOKEN_BYTES);
     size_t length = strnlen(given, TOKEN_BYTES);
     if (wanted == 0 || wanted == TOKEN_BYTES || length == 0 || length == TOKEN_BYTES) {
@@ -282,7 +282,7 @@ struct dr_grant dr_tokens_find(const struct dr_tokens *t, const char *token, cha
                                size_t name_bytes)
 {
     struct dr_grant grant = {.role = DR_ROLE_NONE};
-    unsigned char padded[TOKEN_BYTES] = {0};
+    unsigned char padded[TOKEN_BYTES] = {};
     uint32_t at = TOKENS_MAX;
     size_t length = strnlen(token, TOKEN_BYTES);
     if (length == 0 || length == TOKEN_BYTES) {

@@ -141,7 +141,7 @@ uint64_t archive_chain(uint64_t checksum, const struct archive_record *record)
 size_t archive_find_magic(const uint8_t *data, size_t bytes)
 {
     const uint8_t *hit = memmem(data, bytes, record_magic, sizeof record_magic);
-    return hit == NULL ? bytes : (size_t)(hit - data);
+    return hit == nullptr ? bytes : (size_t)(hit - data);
 }
 
 uint64_t archive_items_bytes(const struct dr_archive_item *item, uint64_t count)
@@ -149,7 +149,7 @@ uint64_t archive_items_bytes(const struct dr_archive_item *item, uint64_t count)
     uint64_t bytes = 0;
     for (uint64_t i = 0; i < count && bytes <= DR_ARCHIVE_FRAME_BYTES_MAX; i++) {
         bytes += ARCHIVE_ITEM_HEADER_BYTES + (uint64_t)item[i].key_len;
-        bytes += item[i].value == NULL ? 0 : item[i].value_len;
+        bytes += item[i].value == nullptr ? 0 : item[i].value_len;
     }
     return bytes;
 }
@@ -158,13 +158,13 @@ void archive_items_encode(uint8_t *to, const struct dr_archive_item *item, uint6
 {
     for (uint64_t i = 0; i < count; i++) {
         dr_put_le(to, item[i].key_len, 4);
-        dr_put_le(to + 4, item[i].value == NULL ? null_value_len : item[i].value_len, 4);
+        dr_put_le(to + 4, item[i].value == nullptr ? null_value_len : item[i].value_len, 4);
         to += ARCHIVE_ITEM_HEADER_BYTES;
         if (item[i].key_len > 0) {
             memcpy(to, item[i].key, item[i].key_len);
             to += item[i].key_len;
         }
-        if (item[i].value != NULL && item[i].value_len > 0) {
+        if (item[i].value != nullptr && item[i].value_len > 0) {
             memcpy(to, item[i].value, item[i].value_len);
             to += item[i].value_len;
         }
@@ -187,10 +187,10 @@ uint64_t archive_items_decode(const uint8_t *data, uint64_t bytes, struct dr_arc
         if (bytes - at < (uint64_t)key_len + value_len) {
             return 0;
         }
-        if (item != NULL) {
+        if (item != nullptr) {
             item[count] = (struct dr_archive_item){
                 .key = data + at,
-                .value = is_null ? NULL : data + at + key_len,
+                .value = is_null ? nullptr : data + at + key_len,
                 .key_len = key_len,
                 .value_len = value_len,
             };

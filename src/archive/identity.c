@@ -14,9 +14,9 @@ enum { SEEDS_MAX = 3, SEED_TRIALS_MAX = 64 };
 char *archive_identity_text(const struct dr_archive_location *location,
                             const struct dr_cipher_key *key, const char *context)
 {
-    const char *plain = context == NULL ? "{}" : context;
+    const char *plain = context == nullptr ? "{}" : context;
     const char *quote = key->is_set ? "\"" : "";
-    DR_AUTO(free) char *sealed = key->is_set ? archive_seal_context(location, key, plain) : NULL;
+    DR_AUTO(free) char *sealed = key->is_set ? archive_seal_context(location, key, plain) : nullptr;
     return dr_asprintf("{\"installation\":\"%s\",\"uid\":\"%s\",\"operation\":%" PRId64
                        ",\"step\":%" PRId64 ",\"context\":%s%s%s}",
                        location->installation, location->op_uid, archive_written_op(location),
@@ -34,11 +34,11 @@ enum dr_code archive_refuse_foreign(const struct archive_segment *s, struct dr_e
 /* The database or file that a URL names. Logins, hosts and folders may have changed since. */
 static const char *find_database(const char *url, size_t *bytes_out)
 {
-    const char *from = strrchr(url, '@') != NULL ? strrchr(url, '@') : strstr(url, "://");
-    from = from == NULL ? url + strcspn(url, ":") : from + strspn(from, ":/");
+    const char *from = strrchr(url, '@') != nullptr ? strrchr(url, '@') : strstr(url, "://");
+    from = from == nullptr ? url + strcspn(url, ":") : from + strspn(from, ":/");
     const char *upto = from + strcspn(from, "?");
     const char *slash = memrchr(from, '/', (size_t)(upto - from));
-    const char *name = slash != NULL ? slash + 1 : *from == ':' ? from + 1 : upto;
+    const char *name = slash != nullptr ? slash + 1 : *from == ':' ? from + 1 : upto;
     *bytes_out = (size_t)(upto - name);
     return name;
 }
@@ -54,7 +54,7 @@ static bool is_same_member(const char *key, const json_t *one, const json_t *oth
 {
     const bool is_store = strcmp(key, "store") == 0;
     if (!json_is_string(one) || !json_is_string(other) || (!is_store && strcmp(key, "node") != 0)) {
-        return other == NULL || json_equal(one, other);
+        return other == nullptr || json_equal(one, other);
     }
     const char *(*find)(const char *, size_t *) = is_store ? find_database : find_node;
     size_t one_bytes = 0;
@@ -67,8 +67,8 @@ static bool is_same_member(const char *key, const json_t *one, const json_t *oth
 static enum dr_code check_context(const struct archive_segment *s, const json_t *stored,
                                   const char *context, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *expected = NULL;
-    expected = context == NULL ? NULL : dr_json_parse_stored(context, strlen(context));
+    DR_AUTO(json) json_t *expected = nullptr;
+    expected = context == nullptr ? nullptr : dr_json_parse_stored(context, strlen(context));
     enum dr_code rc = DR_OK;
     DR_JSON_MEMBERS (key, value, expected) {
         if (!is_same_member(key, value, json_object_get(stored, key))) {
@@ -111,7 +111,7 @@ static enum dr_code take_text(struct archive_segment *s, uint64_t version, const
         rc = archive_open_context(s, json_string_value(stored), err);
     } else if (rc == DR_OK) {
         s->context = json_is_object(stored) ? dr_json_text_in_order(stored) : dr_strdup("");
-        rc = s->context == NULL ? dr_fail_text(err) : DR_OK;
+        rc = s->context == nullptr ? dr_fail_text(err) : DR_OK;
     }
     if (rc == DR_CORRUPT) { /* a changed header is a damaged one */
         s->header_bytes = 0;
@@ -131,10 +131,10 @@ static enum dr_code try_seeds(struct archive_segment *s, const uint64_t *seed, s
         struct archive_record record;
         DR_TRY(archive_peek(s, at, &record, err));
         for (size_t i = 0; rc == DR_OK && record.version == 1 && i < count; i++) {
-            const uint8_t *whole = NULL;
+            const uint8_t *whole = nullptr;
             s->seed = seed[i];
             rc = archive_load(s, at, &record, &whole, err);
-            if (whole != NULL) {
+            if (whole != nullptr) {
                 s->has_seed = true;
                 return DR_OK;
             }
@@ -157,7 +157,7 @@ static enum dr_code recover_seed(struct archive_segment *s, const uint8_t *view,
         seed[count++] = dr_get_le(view + end - ARCHIVE_CHECKSUM_BYTES, 8);
         seed[count++] = XXH3_64bits(view, end - ARCHIVE_CHECKSUM_BYTES);
     }
-    if (context != NULL) {
+    if (context != nullptr) {
         DR_TRY(archive_reserve(
             &s->raw, ARCHIVE_FIXED_BYTES + strlen(context) + ARCHIVE_CHECKSUM_BYTES, err));
         end = archive_header_encode(s->raw.data, 1, context);
@@ -187,10 +187,10 @@ static size_t header_room(const struct archive_segment *s)
 
 enum dr_code archive_read_identity(struct archive_segment *s, json_t **out, struct dr_err *err)
 {
-    const uint8_t *view = NULL;
-    *out = NULL;
+    const uint8_t *view = nullptr;
+    *out = nullptr;
     enum dr_code rc = s->size == 0 ? DR_OK : archive_view(s, 0, header_room(s), &view, err);
-    const size_t bytes = view == NULL ? 0 : measure_header(view, header_room(s));
+    const size_t bytes = view == nullptr ? 0 : measure_header(view, header_room(s));
     if (bytes == 0) {
         return rc;
     }
@@ -203,10 +203,10 @@ enum dr_code archive_read_identity(struct archive_segment *s, json_t **out, stru
 
 enum dr_code archive_identify(struct archive_segment *s, const char *context, struct dr_err *err)
 {
-    const uint8_t *view = NULL;
+    const uint8_t *view = nullptr;
     const size_t bytes = header_room(s);
     enum dr_code rc = bytes == 0 ? DR_OK : archive_view(s, 0, bytes, &view, err);
-    if (view == NULL) {
+    if (view == nullptr) {
         return rc;
     }
     s->header_bytes = measure_header(view, bytes);

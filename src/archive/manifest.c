@@ -17,7 +17,7 @@ void dr_manifest_fini(struct dr_manifest *m)
 {
     json_decref(m->facts);
     dr_free(m->objects.at);
-    *m = (struct dr_manifest){0};
+    *m = (struct dr_manifest){};
 }
 
 char *archive_manifest_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES])
@@ -36,14 +36,14 @@ static json_t *hex_json(uint64_t number)
 /* Of the compact text with sorted keys, so that reformatting does not change it. */
 static json_t *checksum_json(const json_t *manifest)
 {
-    DR_AUTO(free) char *text = manifest == NULL ? NULL : dr_json_text(manifest);
-    return text == NULL ? NULL : hex_json(XXH3_64bits(text, strlen(text)));
+    DR_AUTO(free) char *text = manifest == nullptr ? nullptr : dr_json_text(manifest);
+    return text == nullptr ? nullptr : hex_json(XXH3_64bits(text, strlen(text)));
 }
 
 static void add_mac(const struct dr_cipher_key *key, json_t **manifest)
 {
-    DR_AUTO(free) char *text = *manifest == NULL ? NULL : dr_json_text(*manifest);
-    dr_json_put(manifest, "mac", text == NULL ? NULL : dr_data_key_sign(key, text));
+    DR_AUTO(free) char *text = *manifest == nullptr ? nullptr : dr_json_text(*manifest);
+    dr_json_put(manifest, "mac", text == nullptr ? nullptr : dr_data_key_sign(key, text));
 }
 
 static json_t *object_json(const struct dr_archive_location *location,
@@ -78,8 +78,8 @@ enum dr_code dr_manifest_save(const struct dr_archive_location *location,
         dr_cipher_key_wipe(&key);
     }
     dr_json_put(&j, "checksum", checksum_json(j));
-    DR_AUTO(free) char *text = j == NULL || has_failed ? NULL : dr_json_text_in_order(j);
-    if (text == NULL) {
+    DR_AUTO(free) char *text = j == nullptr || has_failed ? nullptr : dr_json_text_in_order(j);
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     const size_t bytes = strlen(text);
@@ -109,7 +109,7 @@ static enum dr_code fetch(const struct dr_repository *r, const char *name, json_
         return DR_CORRUPT;
     }
     DR_AUTO(free) char *text = dr_try_malloc((size_t)bytes + 1);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_nomem(err);
     }
     enum dr_code rc = get_and_parse(r, name, text, bytes, out, err);
@@ -122,7 +122,7 @@ static enum dr_code check_checksum(json_t *manifest, struct dr_err *err)
     (void)json_object_del(manifest, "checksum");
     DR_AUTO(json) json_t *computed = checksum_json(manifest);
     enum dr_code rc = json_equal(stored, computed) ? DR_OK : DR_CORRUPT;
-    if (computed == NULL) {
+    if (computed == nullptr) {
         return dr_fail_text(err);
     }
     return rc;
@@ -133,7 +133,7 @@ static enum dr_code check_checksum(json_t *manifest, struct dr_err *err)
 static enum dr_code check_mac(const struct dr_archive_location *location, json_t *manifest,
                               struct dr_err *err)
 {
-    struct dr_cipher_key key = {0};
+    struct dr_cipher_key key = {};
     DR_AUTO(json) json_t *mac = json_incref(json_object_get(manifest, "mac"));
     (void)json_object_del(manifest, "mac");
     enum dr_code rc =
@@ -144,7 +144,7 @@ static enum dr_code check_mac(const struct dr_archive_location *location, json_t
     }
     if (key.is_set) {
         DR_AUTO(free) char *text = dr_json_text(manifest);
-        rc = text == NULL                              ? dr_fail_text(err)
+        rc = text == nullptr                           ? dr_fail_text(err)
              : dr_data_key_has_signed(&key, text, mac) ? DR_OK
                                                        : DR_CORRUPT;
     }
@@ -167,8 +167,8 @@ static void take_objects(const struct dr_archive_location *location, struct dr_m
             .bytes = get_count(j, "bytes"),
             .frames = get_count(j, "frames"),
             .items = get_count(j, "items"),
-            .checksum = checksum == NULL ? 0 : strtoull(checksum, NULL, 16),
-            .has_checksum = checksum != NULL};
+            .checksum = checksum == nullptr ? 0 : strtoull(checksum, nullptr, 16),
+            .has_checksum = checksum != nullptr};
         dr_archive_objects_add(&m->objects, &object);
     }
     dr_archive_objects_sort(&m->objects);
@@ -196,7 +196,7 @@ enum dr_code dr_manifest_load(const struct dr_archive_location *location, struct
     char name[DR_REPOSITORY_NAME_BYTES];
     char path[DR_REPOSITORY_PATH_BYTES];
     const struct dr_repository *r = &location->repository;
-    *out = (struct dr_manifest){0};
+    *out = (struct dr_manifest){};
     (void)r->ops->locate(r, archive_manifest_name(location->op_id, name), path, sizeof path);
     enum dr_code rc = read_manifest(location, r, name, path, out, err);
     if (rc != DR_OK) {

@@ -35,7 +35,8 @@ const struct dr_archive_object *dr_archive_objects_find(const struct dr_archive_
                                                         int64_t id)
 {
     const struct dr_archive_object key = {.id = id};
-    return list->count == 0 ? NULL : bsearch(&key, list->at, list->count, sizeof key, compare_ids);
+    return list->count == 0 ? nullptr
+                            : bsearch(&key, list->at, list->count, sizeof key, compare_ids);
 }
 
 int64_t dr_archive_step_named(const struct dr_archive_location *location, const char *name)
@@ -52,8 +53,8 @@ static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entr
                                struct dr_err *err)
 {
     const struct listing *l = arg;
-    const int64_t id = l->location == NULL ? archive_op_of(entry->name)
-                                           : dr_archive_step_named(l->location, entry->name);
+    const int64_t id = l->location == nullptr ? archive_op_of(entry->name)
+                                              : dr_archive_step_named(l->location, entry->name);
     const struct dr_archive_object object = {.id = id, .bytes = entry->bytes};
     if (object.id != 0) {
         dr_archive_objects_add(l->list, &object);
@@ -64,7 +65,7 @@ static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entr
 static enum dr_code list_sorted(const struct dr_repository *repository, const char *folder,
                                 struct listing l, struct dr_err *err)
 {
-    *l.list = (struct dr_archive_objects){0};
+    *l.list = (struct dr_archive_objects){};
     enum dr_code rc = repository->ops->list(repository, folder, take_entry, &l, err);
     dr_archive_objects_sort(l.list);
     return rc;
@@ -73,7 +74,7 @@ static enum dr_code list_sorted(const struct dr_repository *repository, const ch
 enum dr_code dr_archive_list_folders(const struct dr_repository *repository,
                                      struct dr_archive_objects *out, struct dr_err *err)
 {
-    return list_sorted(repository, "", (struct listing){out, NULL}, err);
+    return list_sorted(repository, "", (struct listing){out, nullptr}, err);
 }
 
 enum dr_code dr_archive_has_folder(const char *data_dir, int64_t op_id, bool *has_out,
@@ -87,7 +88,7 @@ enum dr_code dr_archive_has_folder(const char *data_dir, int64_t op_id, bool *ha
     }
     /* The listing names the cause in the repository's own terms. */
     const struct dr_repository repository = dr_repository_folder(data_dir);
-    struct dr_archive_objects folders = {0};
+    struct dr_archive_objects folders = {};
     const enum dr_code rc = dr_archive_list_folders(&repository, &folders, err);
     dr_free(folders.at);
     return rc;
@@ -112,7 +113,7 @@ static enum dr_code read_seal(struct archive_segment *s, struct dr_archive_objec
                               struct dr_err *err)
 {
     struct archive_record seal;
-    const uint8_t *whole = NULL;
+    const uint8_t *whole = nullptr;
     if (s->size < ARCHIVE_SEAL_BYTES) {
         return DR_OK;
     }
@@ -121,7 +122,7 @@ static enum dr_code read_seal(struct archive_segment *s, struct dr_archive_objec
         seal.payload_bytes == ARCHIVE_SEAL_BODY_BYTES) {
         rc = archive_load(s, s->size - ARCHIVE_SEAL_BYTES, &seal, &whole, err);
     }
-    if (whole != NULL) {
+    if (whole != nullptr) {
         const uint8_t *body = archive_record_payload(&seal, whole);
         *out = (struct dr_archive_object){.bytes = s->size,
                                           .frames = seal.sequence,
@@ -136,11 +137,11 @@ static enum dr_code find_seal(struct archive_segment *s, const struct dr_archive
                               const struct dr_archive_known *known,
                               struct dr_archive_object *object, struct dr_err *err)
 {
-    struct dr_archive_object found = {0};
+    struct dr_archive_object found = {};
     DR_TRY(archive_segment_stat(s, err));
     DR_TRY(read_seal(s, &found, err));
     if (!found.has_checksum && location->op_uid[0] != '\0') {
-        DR_TRY(archive_scan(s, NULL, ARCHIVE_BY_HEADER, err));
+        DR_TRY(archive_scan(s, nullptr, ARCHIVE_BY_HEADER, err));
         found = (struct dr_archive_object){.bytes = s->summary.bytes,
                                            .frames = s->summary.frames,
                                            .items = s->summary.items,

@@ -28,7 +28,7 @@ static enum dr_code open_reader(const struct dr_archive_location *location,
                                 const struct dr_archive_known *known, bool needs_key,
                                 struct dr_archive_reader **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_archive_reader *r = dr_calloc(1, sizeof *r);
     archive_segment_init(&r->segment, location, known);
     enum dr_code rc = unlock_and_scan(r, known, needs_key, err);
@@ -65,12 +65,12 @@ struct dr_archive_summary dr_archive_summary(const struct dr_archive_reader *r)
 
 const char *dr_archive_context(const struct dr_archive_reader *r)
 {
-    return r->segment.context == NULL ? "" : r->segment.context;
+    return r->segment.context == nullptr ? "" : r->segment.context;
 }
 
 const char *dr_archive_schema(const struct dr_archive_reader *r)
 {
-    return r->has_schema ? (const char *)r->schema.data : NULL;
+    return r->has_schema ? (const char *)r->schema.data : nullptr;
 }
 
 const uint8_t *dr_archive_sections(const struct dr_archive_reader *r, size_t *bytes_out)
@@ -83,7 +83,7 @@ const uint8_t *dr_archive_sections(const struct dr_archive_reader *r, size_t *by
 static enum dr_code read_sealed_sections(struct archive_segment *s, const struct archive_entry *e,
                                          struct archive_part *out, struct dr_err *err)
 {
-    const uint8_t *header = NULL;
+    const uint8_t *header = nullptr;
     enum dr_code rc = archive_view(
         s, e->frame.offset, ARCHIVE_RECORD_HEADER_BYTES + (size_t)e->section_bytes, &header, err);
     if (rc == DR_OK) {
@@ -91,7 +91,7 @@ static enum dr_code read_sealed_sections(struct archive_segment *s, const struct
         rc = archive_open_sections(s, header, out, err);
     }
     if (rc != DR_OK) {
-        *out = (struct archive_part){0};
+        *out = (struct archive_part){};
     }
     return rc == DR_CORRUPT ? DR_OK : rc;
 }
@@ -103,13 +103,13 @@ enum dr_code dr_archive_read_sections(struct dr_archive_reader *r, uint64_t n, s
     assert(n < r->segment.summary.frames);
     const struct archive_entry *e = &r->segment.entry[n];
     const size_t bytes = e->section_bytes < bytes_max ? e->section_bytes : bytes_max;
-    *sections_out = NULL;
+    *sections_out = nullptr;
     *bytes_out = 0;
     if (bytes == 0 || e->frame.is_damaged) {
         return DR_OK;
     }
     if (r->segment.key.is_set) {
-        struct archive_part sections = {0};
+        struct archive_part sections = {};
         const enum dr_code rc = read_sealed_sections(&r->segment, e, &sections, err);
         *sections_out = sections.data;
         *bytes_out = sections.bytes < bytes ? sections.bytes : bytes;
@@ -167,7 +167,7 @@ static enum dr_code take_items(struct dr_archive_reader *r, const struct archive
 {
     const uint8_t *data = r->segment.raw.data + from;
     const uint64_t bytes = record->raw_bytes - from;
-    if (archive_items_decode(data, bytes, NULL) != record->count) {
+    if (archive_items_decode(data, bytes, nullptr) != record->count) {
         return DR_CORRUPT;
     }
     DR_TRY(archive_reserve(&r->items, (size_t)record->count * sizeof(struct dr_archive_item), err));
@@ -181,10 +181,10 @@ static enum dr_code unpack_frame(struct dr_archive_reader *r, uint64_t n, struct
     struct archive_segment *s = &r->segment;
     const struct dr_archive_frame *frame = &s->entry[n].frame;
     struct archive_record record;
-    const uint8_t *whole = NULL;
+    const uint8_t *whole = nullptr;
     uint64_t from = 0;
     DR_TRY(load_at(s, frame->offset, &record, &whole, err));
-    if (whole == NULL || record.type != ARCHIVE_FRAME || record.sequence != n ||
+    if (whole == nullptr || record.type != ARCHIVE_FRAME || record.sequence != n ||
         record.count != frame->count || (record.version != 1 && record.owner != s->owner)) {
         return DR_CORRUPT;
     }
@@ -207,10 +207,10 @@ static enum dr_code apply_note(struct dr_archive_reader *r, const struct archive
                                struct dr_err *err)
 {
     struct archive_record record;
-    const uint8_t *whole = NULL;
+    const uint8_t *whole = nullptr;
     enum dr_code rc =
         e->note_offset == 0 ? DR_OK : load_at(&r->segment, e->note_offset, &record, &whole, err);
-    if (whole == NULL) {
+    if (whole == nullptr) {
         return rc;
     }
     struct dr_archive_item *item = items_of(r);
@@ -259,7 +259,7 @@ enum dr_code dr_archive_read(struct dr_archive_reader *r, uint64_t n,
                              struct dr_err *err)
 {
     struct archive_segment *s = &r->segment;
-    *item_out = NULL;
+    *item_out = nullptr;
     *count_out = 0;
     r->has_schema = false;
     r->section_bytes = 0;
@@ -288,7 +288,7 @@ void dr_archive_assume(struct dr_archive_reader *r, uint64_t n, enum dr_archive_
 
 void dr_archive_read_close(struct dr_archive_reader *r)
 {
-    if (r != NULL) {
+    if (r != nullptr) {
         archive_segment_fini(&r->segment);
         dr_free(r->items.data);
         dr_free(r->schema.data);
@@ -302,7 +302,7 @@ static enum dr_code read_portion(struct dr_archive_reader *r, struct dr_archive_
 {
     bool has_damage = false;
     for (; portion->frame < dr_archive_frame_count(r) && portion->bytes > 0; portion->frame++) {
-        const struct dr_archive_item *item = NULL;
+        const struct dr_archive_item *item = nullptr;
         uint64_t count = 0;
         const uint64_t bytes = dr_archive_frame_at(r, portion->frame).bytes;
         enum dr_code rc = dr_archive_read(r, portion->frame, &item, &count, err);
@@ -323,11 +323,11 @@ enum dr_code dr_archive_verify_part(const struct dr_archive_location *location,
                                     struct dr_archive_portion *portion,
                                     struct dr_archive_summary *summary_out, struct dr_err *err)
 {
-    struct dr_archive_reader *r = NULL;
-    *summary_out = (struct dr_archive_summary){0};
+    struct dr_archive_reader *r = nullptr;
+    *summary_out = (struct dr_archive_summary){};
     portion->damaged_frame = 0;
     enum dr_code rc = open_reader(location, known, false, &r, err);
-    if (r == NULL) {
+    if (r == nullptr) {
         return rc;
     }
     rc = read_portion(r, portion, err);

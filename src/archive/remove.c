@@ -9,9 +9,9 @@
 static enum dr_code identify_owner(struct archive_segment *s, struct dr_err *err)
 {
     DR_TRY(archive_segment_stat(s, err));
-    DR_TRY(archive_identify(s, NULL, err));
+    DR_TRY(archive_identify(s, nullptr, err));
     if (s->header_bytes == 0) { /* then the records say whose it is */
-        DR_TRY(archive_scan(s, NULL, ARCHIVE_BY_HEADER, err));
+        DR_TRY(archive_scan(s, nullptr, ARCHIVE_BY_HEADER, err));
     }
     return DR_OK;
 }
@@ -19,7 +19,7 @@ static enum dr_code identify_owner(struct archive_segment *s, struct dr_err *err
 enum dr_code dr_archive_check_owner(const struct dr_archive_location *location, struct dr_err *err)
 {
     struct archive_segment s;
-    archive_segment_init(&s, location, &(struct dr_archive_known){0});
+    archive_segment_init(&s, location, &(struct dr_archive_known){});
     enum dr_code rc = identify_owner(&s, err);
     archive_segment_fini(&s);
     return rc;
@@ -94,7 +94,7 @@ enum dr_code dr_archive_remove(const struct dr_archive_location *location, uint6
     (void)archive_folder_name(location->op_id, folder);
     (void)archive_manifest_name(location->op_id, r.manifest);
     enum dr_code rc = remove_contents(&r, repository, folder, err);
-    if (bytes_out != NULL) {
+    if (bytes_out != nullptr) {
         *bytes_out = r.bytes;
     }
     return rc == DR_OK ? repository->ops->remove(repository, folder, err) : rc;

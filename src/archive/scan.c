@@ -148,7 +148,7 @@ static void take_record(struct walk *w, uint64_t at, const struct archive_record
 static enum dr_code unpack_at(struct archive_segment *s, uint64_t at, struct archive_record *record,
                               struct dr_err *err)
 {
-    const uint8_t *view = NULL;
+    const uint8_t *view = nullptr;
     const uint64_t bytes = archive_record_bytes(record);
     if (bytes > s->size - at) {
         return DR_CORRUPT;
@@ -164,7 +164,8 @@ static enum dr_code recount(struct archive_segment *s, uint64_t at, struct archi
                             struct dr_err *err)
 {
     enum dr_code rc = unpack_at(s, at, record, err);
-    uint64_t count = rc == DR_OK ? archive_items_decode(s->raw.data, record->raw_bytes, NULL) : 0;
+    uint64_t count =
+        rc == DR_OK ? archive_items_decode(s->raw.data, record->raw_bytes, nullptr) : 0;
     record->count = count > 0 ? count : record->count;
     return rc == DR_CORRUPT ? DR_OK : rc;
 }
@@ -203,8 +204,8 @@ static bool is_own(struct walk *w, const struct archive_record *record)
 static enum dr_code check_body(struct walk *w, uint64_t at, struct archive_record *record,
                                bool *is_whole_out, struct dr_err *err)
 {
-    const uint8_t *whole = NULL;
-    struct archive_record next = {0};
+    const uint8_t *whole = nullptr;
+    struct archive_record next = {};
     enum dr_code rc = DR_OK;
     if (w->depth == ARCHIVE_BY_HEADER && record->version != 1 && record->type == ARCHIVE_FRAME) {
         rc = archive_peek(w->s, at + archive_record_bytes(record), &next, err);
@@ -213,7 +214,7 @@ static enum dr_code check_body(struct walk *w, uint64_t at, struct archive_recor
     DR_TRY(rc);
     if (!*is_whole_out) {
         rc = archive_load(w->s, at, record, &whole, err);
-        *is_whole_out = whole != NULL;
+        *is_whole_out = whole != nullptr;
     }
     return rc;
 }

@@ -52,7 +52,7 @@ enum dr_code archive_open_context(struct archive_segment *s, const char *sealed,
 {
     char label[NAME_BYTES];
     const enum dr_code rc = dr_cipher_open_text(&s->key, name_part(&s->location, "context", label),
-                                                sealed, &s->context, NULL);
+                                                sealed, &s->context, nullptr);
     return rc == DR_NOMEM ? dr_fail_nomem(err) : rc;
 }
 

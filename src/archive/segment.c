@@ -19,15 +19,15 @@ enum {
 
 enum dr_code archive_reserve(struct archive_buffer *b, size_t bytes, struct dr_err *err)
 {
-    if (bytes <= b->room && b->data != NULL) {
+    if (bytes <= b->room && b->data != nullptr) {
         return DR_OK;
     }
     /* A little more than asked for: batches of about the same size then stop allocating. */
     size_t room = bytes + bytes / 4 + 256;
     dr_free(b->data);
     b->data = dr_try_malloc(room);
-    b->room = b->data == NULL ? 0 : room;
-    return b->data == NULL ? dr_fail_nomem(err) : DR_OK;
+    b->room = b->data == nullptr ? 0 : room;
+    return b->data == nullptr ? dr_fail_nomem(err) : DR_OK;
 }
 
 int64_t archive_written_op(const struct dr_archive_location *location)
@@ -65,7 +65,7 @@ static int64_t parse_name(const char *name, const char *prefix, const char *suff
 {
     char digits[24];
     int64_t number = 0;
-    if (name == NULL || !dr_starts_with(name, prefix)) {
+    if (name == nullptr || !dr_starts_with(name, prefix)) {
         return 0;
     }
     name += strlen(prefix);
@@ -110,7 +110,7 @@ void archive_segment_init(struct archive_segment *s, const struct dr_archive_loc
 
 void archive_segment_fini(struct archive_segment *s)
 {
-    if (s->view != NULL) {
+    if (s->view != nullptr) {
         s->location.repository.ops->view_close(s->view);
     }
     dr_free(s->context);
@@ -126,8 +126,8 @@ void archive_segment_fini(struct archive_segment *s)
 enum dr_code archive_segment_stat(struct archive_segment *s, struct dr_err *err)
 {
     const struct dr_repository *r = &s->location.repository;
-    enum dr_code rc = r->ops->view == NULL ? r->ops->stat(r, s->name, &s->size, err)
-                      : s->view == NULL
+    enum dr_code rc = r->ops->view == nullptr ? r->ops->stat(r, s->name, &s->size, err)
+                      : s->view == nullptr
                           ? r->ops->view(r, s->name, s->appender, &s->view, &s->size, err)
                           : DR_OK;
     s->summary.is_missing = rc == DR_NOT_FOUND;
@@ -148,7 +148,7 @@ enum dr_code archive_view(struct archive_segment *s, uint64_t offset, size_t byt
         size_t got = 0;
         s->window_bytes = 0;
         DR_TRY(archive_reserve(&s->window, wanted, err));
-        DR_TRY(s->view != NULL
+        DR_TRY(s->view != nullptr
                    ? r->ops->view_get(s->view, offset, s->window.data, wanted, &got, err)
                    : r->ops->get(r, s->name, offset, s->window.data, wanted, &got, err));
         if (got < bytes) {
@@ -172,11 +172,11 @@ static size_t bytes_from(const struct archive_segment *s, uint64_t offset, size_
 enum dr_code archive_peek(struct archive_segment *s, uint64_t offset, struct archive_record *out,
                           struct dr_err *err)
 {
-    const uint8_t *view = NULL;
+    const uint8_t *view = nullptr;
     const size_t bytes = bytes_from(s, offset, ARCHIVE_RECORD_HEADER_BYTES);
     enum dr_code rc = bytes == 0 ? DR_OK : archive_view(s, offset, bytes, &view, err);
-    if (view == NULL || !archive_record_decode(view, bytes, out)) {
-        *out = (struct archive_record){0};
+    if (view == nullptr || !archive_record_decode(view, bytes, out)) {
+        *out = (struct archive_record){};
     }
     return rc;
 }
@@ -184,16 +184,16 @@ enum dr_code archive_peek(struct archive_segment *s, uint64_t offset, struct arc
 enum dr_code archive_load(struct archive_segment *s, uint64_t offset, struct archive_record *record,
                           const uint8_t **whole_out, struct dr_err *err)
 {
-    const uint8_t *view = NULL;
+    const uint8_t *view = nullptr;
     const size_t bytes = (size_t)archive_record_bytes(record);
     const bool is_there = record->version != 0 && bytes_from(s, offset, bytes) == bytes;
     enum dr_code rc = is_there ? archive_view(s, offset, bytes, &view, err) : DR_OK;
-    *whole_out = NULL;
-    if (view == NULL || !archive_record_check(record, view, s->seed)) {
+    *whole_out = nullptr;
+    if (view == nullptr || !archive_record_check(record, view, s->seed)) {
         return rc;
     }
     rc = archive_open_record(s, record, view, err);
-    *whole_out = rc == DR_OK ? view : NULL;
+    *whole_out = rc == DR_OK ? view : nullptr;
     return rc == DR_CORRUPT ? DR_OK : rc;
 }
 
@@ -202,7 +202,7 @@ enum dr_code archive_search(struct archive_segment *s, uint64_t from, uint64_t *
 {
     *offset_out = s->size;
     for (; from < s->size; from += SEARCH_BYTES - MAGIC_OVERLAP_BYTES) {
-        const uint8_t *view = NULL;
+        const uint8_t *view = nullptr;
         const size_t bytes = bytes_from(s, from, SEARCH_BYTES);
         DR_TRY(archive_view(s, from, bytes, &view, err));
         const size_t at = archive_find_magic(view, bytes);
@@ -221,10 +221,10 @@ enum dr_code archive_unpack(struct archive_segment *s, const struct archive_reco
     if (ZSTD_getFrameContentSize(payload.data, payload.bytes) != (unsigned long long)raw) {
         return DR_CORRUPT;
     }
-    if (s->unpacker == NULL) {
+    if (s->unpacker == nullptr) {
         s->unpacker = ZSTD_createDCtx();
     }
-    if (s->unpacker == NULL) {
+    if (s->unpacker == nullptr) {
         return dr_fail_nomem(err);
     }
     DR_TRY(archive_reserve(&s->raw, raw, err));

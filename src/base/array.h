@@ -7,7 +7,7 @@
 #include "base/mem.h"
 
 /* Makes `items[count]` writable; `room` is a size_t, 0 at first. Release `items` with dr_free. */
-#define DR_ARRAY_GROW(items, count, room) DR_ARRAY_GROW_IN(NULL, items, count, room)
+#define DR_ARRAY_GROW(items, count, room) DR_ARRAY_GROW_IN(nullptr, items, count, room)
 /* The same for an array that an arena owns. */
 #define DR_ARRAY_GROW_IN(arena, items, count, room)                                                \
     dr_array_grow(arena, &(items), sizeof(typeof(*(items))), count, &(room))

@@ -36,7 +36,7 @@ bool dr_wait_ms(uint64_t ms, bool (*is_over)(void *arg), void *arg)
 {
     dr_mono_ms start = dr_mono_now();
     for (;;) {
-        if (is_over != NULL && is_over(arg)) {
+        if (is_over != nullptr && is_over(arg)) {
             return true;
         }
         uint64_t passed = (uint64_t)(dr_mono_now() - start);
@@ -46,7 +46,7 @@ bool dr_wait_ms(uint64_t ms, bool (*is_over)(void *arg), void *arg)
         uint64_t slice = passed < LONG_WAIT_MS ? WAIT_SLICE_MS : LONG_SLICE_MS;
         slice = ms - passed < slice ? ms - passed : slice;
         struct timespec pause = {.tv_nsec = (long)(slice * 1000000)};
-        (void)clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, NULL); /* a signal only shortens it */
+        (void)clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, nullptr); /* a signal only shortens it */
     }
 }
 

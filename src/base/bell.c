@@ -6,8 +6,8 @@
 
 void dr_bell_init(struct dr_bell *b)
 {
-    *b = (struct dr_bell){0};
-    (void)pthread_mutex_init(&b->mutex, NULL);
+    *b = (struct dr_bell){};
+    (void)pthread_mutex_init(&b->mutex, nullptr);
     dr_mono_cond_init(&b->changed);
 }
 

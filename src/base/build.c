@@ -22,7 +22,7 @@ const char *dr_build_advice(const char *part)
         const char *advice;
     } rows[] = PARTS_ADVICE;
     size_t i = 0;
-    while (rows[i].part != NULL && strcmp(rows[i].part, part) != 0) {
+    while (rows[i].part != nullptr && strcmp(rows[i].part, part) != 0) {
         i++;
     }
     return rows[i].advice;

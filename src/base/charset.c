@@ -45,7 +45,7 @@ static void close_charset(struct dr_charset *set)
     if (set->can_convert) {
         (void)iconv_close(set->converter);
     }
-    *set = (struct dr_charset){0};
+    *set = (struct dr_charset){};
 }
 
 void dr_charsets_fini(struct dr_charsets *sets)
@@ -57,7 +57,7 @@ void dr_charsets_fini(struct dr_charsets *sets)
 
 static struct dr_charset *open_charset(struct dr_charsets *sets, const char *name)
 {
-    for (size_t i = 0; i < DR_CHARSETS_OPEN_MAX && sets->open[i].name != NULL; i++) {
+    for (size_t i = 0; i < DR_CHARSETS_OPEN_MAX && sets->open[i].name != nullptr; i++) {
         if (strcmp(sets->open[i].name, name) == 0) {
             return &sets->open[i];
         }
@@ -71,7 +71,7 @@ static struct dr_charset *open_charset(struct dr_charsets *sets, const char *nam
     set->name = name;
     set->converter = iconv_open("UTF-8", known);
     set->can_convert = (intptr_t)set->converter != -1;
-    set->extends_ascii = strstr(" ucs2 utf16 utf16le utf32 swe7", name) == NULL;
+    set->extends_ascii = strstr(" ucs2 utf16 utf16le utf32 swe7", name) == nullptr;
     return set;
 }
 
@@ -95,13 +95,13 @@ static bool convert(const struct dr_charset *set, const char *data, size_t bytes
                     struct dr_str *out)
 {
     char *from = (char *)data; /* iconv only reads it */
-    (void)iconv(set->converter, NULL, NULL, NULL, NULL);
+    (void)iconv(set->converter, nullptr, nullptr, nullptr, nullptr);
     for (bool is_done = false; !is_done;) {
         char chunk[CHUNK_BYTES];
         char *end = chunk;
         size_t room = sizeof chunk;
         is_done = bytes == 0; /* the last call gives a letter that waited for its accent */
-        size_t result = iconv(set->converter, is_done ? NULL : &from, &bytes, &end, &room);
+        size_t result = iconv(set->converter, is_done ? nullptr : &from, &bytes, &end, &room);
         bool is_stuck = result == (size_t)-1 && errno != E2BIG;
         if (strcmp(set->name, "sjis") == 0) {
             add_sjis(chunk, sizeof chunk - room, out);

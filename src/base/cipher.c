@@ -49,8 +49,8 @@ void dr_cipher_seal(const struct dr_cipher_key *key, const void *label, size_t l
     assert(key->is_set);
     dr_cipher_start();
     randombytes_buf(message, DR_CIPHER_NONCE_BYTES);
-    (void)crypto_aead_xchacha20poly1305_ietf_encrypt(body, NULL, body, bytes, label, label_bytes,
-                                                     NULL, message, key->bytes);
+    (void)crypto_aead_xchacha20poly1305_ietf_encrypt(body, nullptr, body, bytes, label, label_bytes,
+                                                     nullptr, message, key->bytes);
 }
 
 bool dr_cipher_open(const struct dr_cipher_key *key, const void *label, size_t label_bytes,
@@ -59,7 +59,7 @@ bool dr_cipher_open(const struct dr_cipher_key *key, const void *label, size_t l
     dr_cipher_start();
     return key->is_set && bytes >= DR_CIPHER_OVERHEAD_BYTES &&
            crypto_aead_xchacha20poly1305_ietf_decrypt(
-               plain_out, NULL, NULL, message + DR_CIPHER_NONCE_BYTES,
+               plain_out, nullptr, nullptr, message + DR_CIPHER_NONCE_BYTES,
                bytes - DR_CIPHER_NONCE_BYTES, label, label_bytes, message, key->bytes) == 0;
 }
 
@@ -79,15 +79,15 @@ char *dr_cipher_seal_text(const struct dr_cipher_key *key, const char *label, co
 enum dr_code dr_cipher_open_text(const struct dr_cipher_key *key, const char *label,
                                  const char *sealed, char **out, struct dr_err *err)
 {
-    const size_t length = sealed == NULL ? 0 : strlen(sealed);
+    const size_t length = sealed == nullptr ? 0 : strlen(sealed);
     size_t bytes = 0;
     DR_AUTO(free) uint8_t *message = dr_malloc(length + 1);
     *out = dr_calloc(length + 1, 1);
     if (length == 0 ||
-        sodium_base642bin(message, length, sealed, length, NULL, &bytes, NULL, BASE64) != 0 ||
+        sodium_base642bin(message, length, sealed, length, nullptr, &bytes, nullptr, BASE64) != 0 ||
         !dr_cipher_open(key, label, strlen(label), message, bytes, *out)) {
         dr_free(*out);
-        *out = NULL;
+        *out = nullptr;
         return dr_fail(err, DR_CORRUPT, "an encrypted %s was changed or damaged", label);
     }
     return DR_OK;
@@ -119,6 +119,7 @@ char *dr_keyed_hash(const char key[DR_HASH_KEY_BYTES], const void *data, size_t 
 size_t dr_base64_decode(const char *text, uint8_t *out, size_t room)
 {
     size_t bytes = 0;
-    return sodium_base642bin(out, room, text, strlen(text), NULL, &bytes, NULL, BASE64) == 0 ? bytes
-                                                                                             : 0;
+    return sodium_base642bin(out, room, text, strlen(text), nullptr, &bytes, nullptr, BASE64) == 0
+               ? bytes
+               : 0;
 }

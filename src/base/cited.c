@@ -51,7 +51,7 @@ void dr_cited_take(struct dr_cited_keys *list, char *text)
 {
     static const char opening[] = "‹";
     static const char closing[] = "›";
-    for (char *at = strstr(text, opening); at != NULL; at = strstr(at + 1, opening)) {
+    for (char *at = strstr(text, opening); at != nullptr; at = strstr(at + 1, opening)) {
         char *key = at + strlen(opening);
         char *end = key + dr_cited_key_length(key);
         if (end > key && dr_starts_with(end, closing)) {
@@ -72,7 +72,7 @@ void dr_cited_add_all(struct dr_cited_keys *list, const struct dr_cited_keys *fr
 json_t *dr_cited_to_json(const struct dr_cited_keys *list)
 {
     if (list->keys[0] == '\0') {
-        return NULL;
+        return nullptr;
     }
     json_t *keys = json_array();
     for (const char *at = list->keys; *at != '\0'; at = next_key(at)) {

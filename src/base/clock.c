@@ -6,7 +6,7 @@
 
 static int64_t read_us(clockid_t clock)
 {
-    struct timespec now = {0};
+    struct timespec now = {};
     (void)clock_gettime(clock, &now); /* fails only for a clock that does not exist */
     return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
 }
@@ -58,7 +58,7 @@ char *dr_wall_text(dr_wall_ms at, char *buf, size_t buf_bytes)
     }
     time_t when = (time_t)seconds;
     struct tm parts;
-    if (gmtime_r(&when, &parts) == NULL) {
+    if (gmtime_r(&when, &parts) == nullptr) {
         (void)snprintf(buf, buf_bytes, "@%lldms", (long long)at);
         return buf;
     }

@@ -30,7 +30,7 @@ static void hide_bytes(char *text, const char *secret, size_t bytes)
         return;
     }
     char *at = memmem(text, strlen(text), secret, bytes);
-    while (at != NULL) {
+    while (at != nullptr) {
         at = put_stars(at, bytes);
         at = memmem(at, strlen(at), secret, bytes);
     }
@@ -38,7 +38,7 @@ static void hide_bytes(char *text, const char *secret, size_t bytes)
 
 void dr_complaint_hide(char *text, const char *secret)
 {
-    if (secret != NULL) {
+    if (secret != nullptr) {
         hide_bytes(text, secret, strlen(secret));
     }
 }
@@ -79,13 +79,13 @@ static const char *secret_value(const char *setting)
 {
     static const char *const words[] = {"passw", "secret", "token"};
     const char *equals = strchr(setting, '=');
-    if (equals == NULL) {
+    if (equals == nullptr) {
         return "";
     }
     bool is_secret = ends_like_secret(setting, equals);
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         const char *found = strcasestr(setting, words[i]);
-        is_secret |= found != NULL && found < equals && equals[1] != '/';
+        is_secret |= found != nullptr && found < equals && equals[1] != '/';
     }
     return is_secret ? equals + 1 : "";
 }
@@ -101,9 +101,9 @@ static void hide_given(char *text, const json_t *arguments, char *const *variabl
         dr_complaint_hide(text, secret_value(argument));
         previous = argument;
     }
-    for (; *variables != NULL; variables++) {
+    for (; *variables != nullptr; variables++) {
         const char *value = secret_value(*variables);
-        const bool is_path = value[0] == '/' && strstr(*variables, "PWD=/") != NULL;
+        const bool is_path = value[0] == '/' && strstr(*variables, "PWD=/") != nullptr;
         if (strlen(value) >= VARIABLE_BYTES_MIN && !is_path) {
             dr_complaint_hide(text, value);
         }
@@ -135,9 +135,9 @@ static bool is_sentence(const char *at)
 /* NAME=VALUE, NAME: VALUE and "NAME": "VALUE". */
 static void hide_assigned(char *text)
 {
-    for (char *at = strpbrk(text, "=:"); at != NULL; at = strpbrk(at, "=:")) {
+    for (char *at = strpbrk(text, "=:"); at != nullptr; at = strpbrk(at, "=:")) {
         const char *name_end = at;
-        while (name_end > text && strchr("\"' ", name_end[-1]) != NULL) {
+        while (name_end > text && strchr("\"' ", name_end[-1]) != nullptr) {
             name_end--;
         }
         const bool is_prose = *at == ':' && is_sentence(at + 1);
@@ -181,7 +181,7 @@ static void hide_random(char *text)
     for (char *at = text; *at != '\0';) {
         size_t bytes = 0;
         while (isalnum((unsigned char)at[bytes]) ||
-               (at[bytes] != '\0' && strchr("+/_-%", at[bytes]) != NULL)) {
+               (at[bytes] != '\0' && strchr("+/_-%", at[bytes]) != nullptr)) {
             bytes++;
         }
         if (looks_random(at, bytes)) {
@@ -195,7 +195,7 @@ static void hide_random(char *text)
 /* Colours would separate a name from its value. */
 static void remove_colours(char *text)
 {
-    for (char *at = strstr(text, "\033["); at != NULL; at = strstr(at, "\033[")) {
+    for (char *at = strstr(text, "\033["); at != nullptr; at = strstr(at, "\033[")) {
         const char *rest = at + 2 + strspn(at + 2, "0123456789;");
         rest += *rest != '\0';
         memmove(at, rest, strlen(rest) + 1);
@@ -223,7 +223,7 @@ static void remove_traces(char *text)
 /* Single blanks between the words, and only valid UTF-8. */
 static char *join_words(const char *text)
 {
-    struct dr_str line = {0};
+    struct dr_str line = {};
     bool needs_blank = false;
     for (; *text != '\0'; text++) {
         if ((unsigned char)*text <= ' ' || *text == 0x7f) {

@@ -23,7 +23,7 @@ uint64_t dr_cost_of_json(const char *text, size_t bytes)
     for (size_t i = 0; i < bytes; i++) {
         unsigned char c = (unsigned char)text[i];
         if (c == '\\' && bytes - i >= ESCAPE_BYTES && memcmp(text + i, "\\u00", 4) == 0) {
-            c = (unsigned char)strtoul((char[]){text[i + 4], text[i + 5], '\0'}, NULL, 16);
+            c = (unsigned char)strtoul((char[]){text[i + 4], text[i + 5], '\0'}, nullptr, 16);
         }
         sum += costs[c];
     }

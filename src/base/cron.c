@@ -11,17 +11,17 @@ enum { DAY_S = 86400, DAY_MINUTES = 1440, ALL_HOURS = 0xffffff, NUMBER_MAX = 100
 static const char blanks[] = " \t\n";
 static const char *const months[] = {"january",  "february", "march",  "april",     "may",
                                      "june",     "july",     "august", "september", "october",
-                                     "november", "december", NULL};
+                                     "november", "december", nullptr};
 static const char *const weekdays[] = {"sunday",   "monday", "tuesday",  "wednesday",
-                                       "thursday", "friday", "saturday", NULL};
+                                       "thursday", "friday", "saturday", nullptr};
 
 static const struct field {
     const char *name;
     int min, max;
     const char *const *words; /* of the values from `min` on */
 } fields[DR_CRON_FIELDS] = {
-    {"minute", 0, 59, NULL},  {"hour", 0, 23, NULL},       {"day", 1, 31, NULL},
-    {"month", 1, 12, months}, {"weekday", 0, 7, weekdays},
+    {"minute", 0, 59, nullptr}, {"hour", 0, 23, nullptr},    {"day", 1, 31, nullptr},
+    {"month", 1, 12, months},   {"weekday", 0, 7, weekdays},
 };
 
 static const char *expand(const char *text)
@@ -57,7 +57,7 @@ static int read_value(const struct field *f, const char **at)
     while (isalpha((unsigned char)(*at)[length]) != 0) {
         length++;
     }
-    for (int i = 0; length >= 3 && f->words != NULL && f->words[i] != NULL; i++) {
+    for (int i = 0; length >= 3 && f->words != nullptr && f->words[i] != nullptr; i++) {
         if (strncasecmp(*at, f->words[i], length) == 0) {
             *at += length;
             return f->min + i;
@@ -138,7 +138,7 @@ enum dr_code dr_cron_parse(const char *text, struct dr_cron *out, struct dr_err 
     const char *word[DR_CRON_FIELDS];
     const char *at = expand(text + strspn(text, blanks));
     int count = 0;
-    *out = (struct dr_cron){0};
+    *out = (struct dr_cron){};
     for (; *at != '\0' && count < DR_CRON_FIELDS; at += strspn(at, blanks)) {
         word[count++] = at;
         at += strcspn(at, blanks);
@@ -161,7 +161,7 @@ enum dr_code dr_cron_parse(const char *text, struct dr_cron *out, struct dr_err 
 /* `midnight_s` is a time on the zone's clocks, counted as if it were UTC. */
 static bool is_due_on(const struct dr_cron *c, int64_t midnight_s)
 {
-    struct tm date = {0};
+    struct tm date = {};
     const time_t at = (time_t)midnight_s;
     (void)gmtime_r(&at, &date);
     const bool is_day = has(c, DR_CRON_DAY, date.tm_mday);

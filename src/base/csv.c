@@ -99,7 +99,7 @@ bool dr_csv_is_heading(const char *cell, const char *name)
 
 json_t *dr_csv_text_json(const char *text)
 {
-    DR_AUTO(str) struct dr_str valid = {0};
+    DR_AUTO(str) struct dr_str valid = {};
     for (size_t at = 0, len = strlen(text); at < len; at++) {
         const size_t bytes = dr_unicode_valid_bytes(text + at, len - at);
         dr_str_addn(&valid, text + at, bytes);

@@ -27,7 +27,7 @@ static bool read_number(const char **at, size_t digits_min, size_t digits_max, i
 
 static bool skip_one_of(const char **at, const char *characters)
 {
-    if (**at == '\0' || strchr(characters, **at) == NULL) {
+    if (**at == '\0' || strchr(characters, **at) == nullptr) {
         return false;
     }
     (*at)++;
@@ -128,7 +128,7 @@ bool dr_parse_date(const char *text, struct dr_date *out)
 {
     char trimmed[DATE_BYTES];
     int64_t seconds = 0;
-    if (text == NULL || strlen(text) >= sizeof trimmed) {
+    if (text == nullptr || strlen(text) >= sizeof trimmed) {
         return false;
     }
     dr_copy_trimmed(trimmed, sizeof trimmed, text);

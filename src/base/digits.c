@@ -34,7 +34,7 @@ static char *write_backwards(uint64_t number, char *end)
 
 size_t dr_digits_of_integer(int64_t number, char text[DR_DIGITS_BYTES])
 {
-    char room[2 * INTEGER_DIGITS_MAX] = {0};
+    char room[2 * INTEGER_DIGITS_MAX] = {};
     char *end = room + INTEGER_DIGITS_MAX;
     char *from = write_backwards(number < 0 ? 0 - (uint64_t)number : (uint64_t)number, end);
     if (number < 0) {
@@ -52,11 +52,11 @@ static size_t print_real(double number, enum dr_digits_reader reader, char *text
     int length = 0;
     for (bool is_same = false; !is_same && digits <= DBL_DECIMAL_DIG; digits++) {
         length = snprintf(text, DR_DIGITS_BYTES, "%.*g", digits, number);
-        double read = strtod(text, NULL);
+        double read = strtod(text, nullptr);
         is_same = reader == DR_DIGITS_SINGLE ? fabs(read) <= FLT_MAX && (float)read == (float)number
                                              : read == number;
     }
-    if (strpbrk(text, ".e") == NULL) {
+    if (strpbrk(text, ".e") == nullptr) {
         text[length++] = '.';
         text[length++] = '0';
     }

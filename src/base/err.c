@@ -56,7 +56,7 @@ const char *dr_code_name(enum dr_code code)
 
 bool dr_code_parse(const char *name, enum dr_code *out)
 {
-    for (unsigned i = 0; name != NULL && i < DR_CODE_COUNT; i++) {
+    for (unsigned i = 0; name != nullptr && i < DR_CODE_COUNT; i++) {
         if (strcmp(codes[i].name, name) == 0) {
             *out = (enum dr_code)i;
             return true;
@@ -90,7 +90,7 @@ static void clear_place(struct dr_err_place *place)
 
 void dr_err_clear(struct dr_err *err)
 {
-    if (err == NULL) {
+    if (err == nullptr) {
         return;
     }
     err->code = DR_OK;
@@ -107,13 +107,13 @@ static void format_subject(struct dr_err_place *place, const char *fmt, size_t f
                            va_list args)
 {
     char head[DR_ERR_SUBJECT_BYTES];
-    if (fmt_bytes >= sizeof head || memchr(fmt, ' ', fmt_bytes) != NULL) {
+    if (fmt_bytes >= sizeof head || memchr(fmt, ' ', fmt_bytes) != nullptr) {
         return;
     }
     memcpy(head, fmt, fmt_bytes);
     head[fmt_bytes] = '\0';
     (void)dr_secret_vformat(place->subject, sizeof place->subject, head, args);
-    dr_cited_take(&(struct dr_cited_keys){0}, place->subject);
+    dr_cited_take(&(struct dr_cited_keys){}, place->subject);
 }
 
 /* Makes an error with a message, its cited keys and its subject. Callers copy it to `err`
@@ -125,7 +125,7 @@ static void make_error(struct dr_err *made, enum dr_code code, const char *fmt, 
     (void)dr_secret_vformat(made->msg, sizeof made->msg, fmt, args);
     dr_cited_take(&made->cited, made->msg);
     const char *colon = strstr(fmt, ": ");
-    if (colon != NULL) {
+    if (colon != nullptr) {
         format_subject(&made->place, fmt, (size_t)(colon - fmt), args);
     }
 }
@@ -133,7 +133,7 @@ static void make_error(struct dr_err *made, enum dr_code code, const char *fmt, 
 enum dr_code dr_fail(struct dr_err *err, enum dr_code code, const char *fmt, ...)
 {
     assert(code != DR_OK);
-    if (err == NULL) {
+    if (err == nullptr) {
         return code;
     }
 
@@ -150,7 +150,7 @@ enum dr_code dr_fail_from(struct dr_err *err, enum dr_code code, const struct dr
                           const char *fmt, ...)
 {
     assert(code != DR_OK);
-    if (err == NULL) {
+    if (err == nullptr) {
         return code;
     }
 
@@ -180,7 +180,7 @@ enum dr_code dr_fail_below(struct dr_err *err, enum dr_code code, const char *pa
 {
     const struct dr_err_place inner = cause->place;
     (void)dr_fail_from(err, code, cause, "%s.%s", path, cause->msg);
-    if (err != NULL && inner.subject[0] != '\0') {
+    if (err != nullptr && inner.subject[0] != '\0') {
         char subject[2 * DR_ERR_SUBJECT_BYTES];
         (void)snprintf(subject, sizeof subject, "%s.%s", path, inner.subject);
         dr_copy_text(err->place.subject, sizeof err->place.subject, subject);
@@ -190,17 +190,17 @@ enum dr_code dr_fail_below(struct dr_err *err, enum dr_code code, const char *pa
 
 void dr_wrap(struct dr_err *err, const char *fmt, ...)
 {
-    if (err == NULL || err->code == DR_OK) {
+    if (err == nullptr || err->code == DR_OK) {
         return;
     }
 
     char text[DR_ERR_BYTES];
-    struct dr_err_place place = {0};
+    struct dr_err_place place = {};
     const char *colon = strstr(fmt, ": ");
     va_list args;
     va_start(args, fmt);
     const size_t used = dr_secret_vformat(text, sizeof text, fmt, args);
-    format_subject(&place, fmt, colon != NULL ? (size_t)(colon - fmt) : strlen(fmt), args);
+    format_subject(&place, fmt, colon != nullptr ? (size_t)(colon - fmt) : strlen(fmt), args);
     va_end(args);
     if (err->msg[0] != '\0') {
         /* A long chain loses its tail, not its head: the head says what the user asked for. */
@@ -216,7 +216,7 @@ void dr_wrap(struct dr_err *err, const char *fmt, ...)
 void dr_wrap_document(struct dr_err *err, const char *document)
 {
     static const char path_letters[] = "abcdefghijklmnopqrstuvwxyz_.[]0123456789";
-    if (err == NULL || err->code == DR_OK) {
+    if (err == nullptr || err->code == DR_OK) {
         return;
     }
     const struct dr_err_place inner = err->place;
@@ -228,7 +228,7 @@ void dr_wrap_document(struct dr_err *err, const char *document)
 
 enum dr_code dr_at_line(struct dr_err *err, unsigned line, enum dr_code code)
 {
-    if (err != NULL) {
+    if (err != nullptr) {
         err->place.line = line;
     }
     return code;
@@ -236,7 +236,7 @@ enum dr_code dr_at_line(struct dr_err *err, unsigned line, enum dr_code code)
 
 enum dr_code dr_at_member(struct dr_err *err, const char *member, enum dr_code code)
 {
-    if (err != NULL) {
+    if (err != nullptr) {
         dr_copy_text(err->place.member, sizeof err->place.member, member);
     }
     return code;
@@ -245,13 +245,13 @@ enum dr_code dr_at_member(struct dr_err *err, const char *member, enum dr_code c
 const char *dr_err_path_below(const struct dr_err_place *place, const char *root)
 {
     if (!dr_starts_with(place->subject, root)) {
-        return NULL;
+        return nullptr;
     }
     const char *rest = place->subject + strlen(root);
     if (*rest == '.') {
         return rest + 1;
     }
-    return *rest == '\0' ? rest : NULL;
+    return *rest == '\0' ? rest : nullptr;
 }
 
 void dr_note_nomem(struct dr_err *err)
@@ -261,7 +261,7 @@ void dr_note_nomem(struct dr_err *err)
 
 enum dr_code dr_fail_errno(struct dr_err *err, int errno_value, const char *what, const char *path)
 {
-    const struct errno_rule *rule = NULL;
+    const struct errno_rule *rule = nullptr;
     for (size_t i = 0; i < sizeof errno_rules / sizeof errno_rules[0]; i++) {
         if (errno_rules[i].value == errno_value) {
             rule = &errno_rules[i];
@@ -271,7 +271,7 @@ enum dr_code dr_fail_errno(struct dr_err *err, int errno_value, const char *what
 
     char reason[128];
     const char *text = strerror_r(errno_value, reason, sizeof reason);
-    if (rule == NULL) {
+    if (rule == nullptr) {
         return dr_fail(err, DR_IO, "%s: cannot %s: %s", path, what, text);
     }
     return dr_fail(err, rule->code, "%s: cannot %s: %s; %s", path, what, text, rule->remedy);

@@ -89,14 +89,14 @@ static void arm_one(const char *part, size_t length)
 
     struct fault_point *point = &points[points_count];
     char *action = strchr(text, '=');
-    if (action == NULL || action == text) {
+    if (action == nullptr || action == text) {
         refuse_spec(part);
         return;
     }
     *action++ = '\0';
     point->at = 1;
     char *number = strchr(text, '@');
-    if (number != NULL) {
+    if (number != nullptr) {
         *number++ = '\0';
         if (!dr_parse_u64(number, &point->at) || point->at == 0) {
             refuse_spec(part);
@@ -115,7 +115,7 @@ static void arm_one(const char *part, size_t length)
 static void arm_spec(const char *spec)
 {
     points_count = 0;
-    while (spec != NULL && *spec != '\0') {
+    while (spec != nullptr && *spec != '\0') {
         size_t length = strcspn(spec, ",");
         if (length > 0) {
             arm_one(spec, length);
@@ -133,7 +133,7 @@ static void read_environment(void)
     log_path = getenv("DROVER_FAULT_LOG");
     const char *io = getenv("DROVER_IO_FAIL");
     uint64_t n = 0;
-    if (io != NULL && dr_parse_u64(io, &n)) {
+    if (io != nullptr && dr_parse_u64(io, &n)) {
         atomic_store(&io_countdown, n);
     }
 }
@@ -153,7 +153,7 @@ static void append_to_log(const char *name)
 
 static void note_first_passing(const char *name)
 {
-    if (log_path == NULL || log_path[0] == '\0') {
+    if (log_path == nullptr || log_path[0] == '\0') {
         return;
     }
     (void)pthread_mutex_lock(&seen_lock);
@@ -173,13 +173,13 @@ static void note_first_passing(const char *name)
 /* The point that triggers this time, or NULL. Every armed point of this name counts the call. */
 static const struct fault_point *count_passing(const char *name)
 {
-    const struct fault_point *acting = NULL;
+    const struct fault_point *acting = nullptr;
     for (unsigned i = 0; i < points_count; i++) {
         if (strcmp(points[i].name, name) != 0) {
             continue;
         }
         uint64_t passing = atomic_fetch_add(&points[i].passed, 1) + 1;
-        if (passing == points[i].at && acting == NULL) {
+        if (passing == points[i].at && acting == nullptr) {
             acting = &points[i];
         }
     }
@@ -200,7 +200,7 @@ enum dr_code dr_fault_pass(const char *name, struct dr_err *err)
     (void)pthread_once(&env_once, read_environment);
     note_first_passing(name);
     const struct fault_point *point = count_passing(name);
-    if (point == NULL) {
+    if (point == nullptr) {
         return DR_OK;
     }
     switch (point->action) {
@@ -216,7 +216,7 @@ enum dr_code dr_fault_pass(const char *name, struct dr_err *err)
         return dr_fail(err, DR_FULL, "fault point %s: made to find a full disk by DROVER_FAULT",
                        name);
     case FAULT_DELAY:
-        (void)dr_wait_ms(point->delay_ms, NULL, NULL);
+        (void)dr_wait_ms(point->delay_ms, nullptr, nullptr);
         break;
     case FAULT_LIMIT:
         break;
@@ -240,7 +240,7 @@ void dr_fault_point(const char *name)
     (void)pthread_once(&env_once, read_environment);
     note_first_passing(name);
     const struct fault_point *point = count_passing(name);
-    if (point == NULL) {
+    if (point == nullptr) {
         return;
     }
     if (point->action == FAULT_KILL) {
@@ -248,7 +248,7 @@ void dr_fault_point(const char *name)
     } else if (point->action == FAULT_STOP) {
         (void)raise(SIGSTOP);
     } else if (point->action == FAULT_DELAY) {
-        (void)dr_wait_ms(point->delay_ms, NULL, NULL);
+        (void)dr_wait_ms(point->delay_ms, nullptr, nullptr);
     }
 }
 

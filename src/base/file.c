@@ -248,14 +248,14 @@ enum dr_code dr_file_check_size(const char *path, size_t bytes, size_t bytes_max
 enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char **data_out,
                                 size_t *bytes_out, struct dr_err *err)
 {
-    DR_AUTO(free) char *data = NULL;
+    DR_AUTO(free) char *data = nullptr;
     size_t room = 0;
     size_t used = 0;
     for (;;) {
         if (used + 1 >= room) {
             room = room == 0 ? LOAD_BYTES_FIRST : room * 2;
             char *grown = dr_try_realloc(data, room);
-            if (grown == NULL) {
+            if (grown == nullptr) {
                 return dr_fail_nomem(err);
             }
             data = grown;
@@ -270,7 +270,7 @@ enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char
     }
     data[used] = '\0';
     *data_out = data;
-    data = NULL;
+    data = nullptr;
     *bytes_out = used;
     return DR_OK;
 }
@@ -278,7 +278,7 @@ enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char
 enum dr_code dr_file_load(const char *path, size_t bytes_max, char **data_out, size_t *bytes_out,
                           struct dr_err *err)
 {
-    *data_out = NULL;
+    *data_out = nullptr;
     *bytes_out = 0;
     int fd = -1;
     DR_TRY(dr_file_open(path, O_RDONLY, &fd, err));
@@ -304,7 +304,7 @@ static enum dr_code write_and_sync(const char *path, const void *data, size_t by
 static enum dr_code sync_parent(const char *path, struct dr_err *err)
 {
     const char *slash = strrchr(path, '/');
-    if (slash == NULL) {
+    if (slash == nullptr) {
         return dr_dir_sync(".", err);
     }
     DR_AUTO(free) char *folder = dr_strndup(path, slash == path ? 1 : (size_t)(slash - path));
@@ -335,7 +335,7 @@ enum dr_code dr_file_replace(const char *path, const void *data, size_t bytes, s
 /* The text the holder left, cut at the first line end; "" when it cannot be read. */
 static void read_holder(int fd, char *holder, size_t holder_bytes)
 {
-    if (holder == NULL || holder_bytes == 0) {
+    if (holder == nullptr || holder_bytes == 0) {
         return;
     }
     ssize_t got = pread(fd, holder, holder_bytes - 1, 0);
@@ -361,7 +361,7 @@ static int lock_with_retry(int fd)
             break;
         }
         held += is_only_probed(fd) ? 0 : 1;
-        (void)dr_wait_ms(LOCK_RETRY_MS, NULL, NULL);
+        (void)dr_wait_ms(LOCK_RETRY_MS, nullptr, nullptr);
     }
     return failure;
 }
@@ -370,7 +370,7 @@ enum dr_code dr_file_lock(const char *path, const char *content, int *fd_out, ch
                           size_t holder_bytes, struct dr_err *err)
 {
     *fd_out = -1;
-    if (holder != NULL && holder_bytes > 0) {
+    if (holder != nullptr && holder_bytes > 0) {
         holder[0] = '\0';
     }
     int fd = -1;
@@ -406,7 +406,7 @@ out:
 
 bool dr_file_is_locked(const char *path, char *holder, size_t holder_bytes)
 {
-    if (holder != NULL && holder_bytes > 0) {
+    if (holder != nullptr && holder_bytes > 0) {
         holder[0] = '\0';
     }
     int fd = -1;
@@ -440,7 +440,7 @@ enum dr_code dr_disk_free(const char *path, uint64_t *bytes_out, struct dr_err *
 char *dr_path_beside(const char *file, const char *path)
 {
     const char *slash = strrchr(file, '/');
-    if (path[0] == '/' || slash == NULL) {
+    if (path[0] == '/' || slash == nullptr) {
         return dr_strdup(path);
     }
     return dr_asprintf("%.*s/%s", (int)(slash - file), file, path);
@@ -449,7 +449,7 @@ char *dr_path_beside(const char *file, const char *path)
 char *dr_path_absolute(const char *path)
 {
     char folder[PATH_MAX];
-    if (path[0] == '/' || getcwd(folder, sizeof folder) == NULL) {
+    if (path[0] == '/' || getcwd(folder, sizeof folder) == nullptr) {
         return dr_strdup(path);
     }
     return dr_asprintf("%s/%s", folder, path);

@@ -41,23 +41,23 @@ static bool normalize_v6(struct dr_host *h)
     }
     if (IN6_IS_ADDR_V4MAPPED(&address)) {
         return inet_ntop(AF_INET, &address.s6_addr[MAPPED_V4_AT], h->name, sizeof h->name) !=
-                   NULL &&
+                   nullptr &&
                normalize_name(h);
     }
     h->is_loopback = IN6_IS_ADDR_LOOPBACK(&address);
-    return inet_ntop(AF_INET6, &address, h->name, sizeof h->name) != NULL;
+    return inet_ntop(AF_INET6, &address, h->name, sizeof h->name) != nullptr;
 }
 
 bool dr_host_parse(const char *text, size_t bytes, struct dr_host *out)
 {
-    struct dr_url_part name = {0};
+    struct dr_url_part name = {};
     uint32_t port = 0;
     memset(out, 0, sizeof *out);
     if (bytes > 0 && text[bytes - 1] == ':') { /* an empty port means the default */
         bytes--;
     }
-    if (dr_url_address((struct dr_url_part){text, bytes}, &name, &port) != NULL || name.len == 0 ||
-        name.len >= sizeof out->name || memchr(text, '\0', bytes) != NULL) {
+    if (dr_url_address((struct dr_url_part){text, bytes}, &name, &port) != nullptr ||
+        name.len == 0 || name.len >= sizeof out->name || memchr(text, '\0', bytes) != nullptr) {
         return false;
     }
     memcpy(out->name, name.at, name.len);
@@ -67,9 +67,9 @@ bool dr_host_parse(const char *text, size_t bytes, struct dr_host *out)
 bool dr_host_of_url(const char *url, struct dr_host *out)
 {
     const char *from = strstr(url, "://");
-    from = from == NULL ? url : from + strlen("://");
+    from = from == nullptr ? url : from + strlen("://");
     const char *upto = from + strcspn(from, "/?#");
     const char *sign = memrchr(from, '@', (size_t)(upto - from));
-    from = sign == NULL ? from : sign + 1;
+    from = sign == nullptr ? from : sign + 1;
     return dr_host_parse(from, (size_t)(upto - from), out);
 }

@@ -11,7 +11,7 @@ static inline void dr_html_add(struct dr_str *out, const char *tag, const char *
 {
     dr_str_addf(out, "<%s>", tag);
     for (; *text != '\0'; text++) {
-        if (strchr("<>&", *text) != NULL) {
+        if (strchr("<>&", *text) != nullptr) {
             dr_str_addf(out, "&#%d;", *text);
         } else {
             dr_str_addc(out, *text);

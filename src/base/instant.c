@@ -28,8 +28,8 @@ bool dr_parse_instant(const char *text, dr_wall_ms *out)
     }
     *out = date.seconds * 1000 - (is_early ? DAYS_IN_2000_YEARS * (int64_t)DR_DAY_MS : 0);
     const char *time = strchr(text, ':');
-    const char *digit = time == NULL ? NULL : strchr(time, '.');
-    for (int64_t ms = 100; digit != NULL && isdigit((unsigned char)*++digit); ms /= 10) {
+    const char *digit = time == nullptr ? nullptr : strchr(time, '.');
+    for (int64_t ms = 100; digit != nullptr && isdigit((unsigned char)*++digit); ms /= 10) {
         *out += ms * (*digit - '0');
     }
     return true;

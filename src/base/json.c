@@ -80,7 +80,7 @@ static const char *likely_cause(const json_error_t *error)
         {"invalid escape", "; a backslash is written \\\\"},
     };
     for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++) {
-        if (strstr(error->text, causes[i].sign) != NULL) {
+        if (strstr(error->text, causes[i].sign) != nullptr) {
             return causes[i].cause;
         }
     }
@@ -93,7 +93,7 @@ static void drop_quoted_token(json_error_t *error)
 {
     static const char lead[] = " near '";
     char *near = strstr(error->text, lead);
-    if (near == NULL || json_error_code(error) == json_error_duplicate_key) {
+    if (near == nullptr || json_error_code(error) == json_error_duplicate_key) {
         return;
     }
     const char *token = near + strlen(lead);
@@ -111,7 +111,7 @@ enum dr_code dr_json_parse(const char *name, const char *text, size_t bytes, jso
 enum dr_code dr_json_parse_upto(const char *name, const char *text, size_t bytes, size_t bytes_max,
                                 json_t **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     if (bytes > bytes_max) {
         return dr_fail(err, DR_INPUT, "%s: JSON text of %zu bytes; at most %zu are accepted", name,
                        bytes, bytes_max);
@@ -120,7 +120,7 @@ enum dr_code dr_json_parse_upto(const char *name, const char *text, size_t bytes
 
     json_error_t error;
     json_t *parsed = json_loadb(text, bytes, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &error);
-    if (parsed != NULL) {
+    if (parsed != nullptr) {
         *out = parsed;
         return DR_OK;
     }
@@ -139,29 +139,30 @@ enum dr_code dr_json_parse_upto(const char *name, const char *text, size_t bytes
 enum dr_code dr_json_parse_saved(const char *name, const char *data, size_t bytes, size_t bytes_max,
                                  json_t **out, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     if (bytes > bytes_max || !dr_text_needs_decoding(data, bytes)) {
         return dr_json_parse_upto(name, data, bytes, bytes_max, out, err);
     }
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(dr_text_decode(name, data, bytes, &text, err));
     return dr_json_parse_upto(name, text, strlen(text), bytes_max, out, err);
 }
 
 enum dr_code dr_json_load(const char *path, json_t **out, struct dr_err *err)
 {
-    struct dr_yaml *d = NULL;
+    struct dr_yaml *d = nullptr;
     const enum dr_code rc = dr_yaml_load(path, DR_JSON_BYTES_MAX, &d, err);
-    *out = rc == DR_OK ? json_incref(dr_yaml_root(d)) : NULL;
+    *out = rc == DR_OK ? json_incref(dr_yaml_root(d)) : nullptr;
     dr_yaml_destroy(d);
     return rc;
 }
 
 json_t *dr_json_parse_stored(const char *text, size_t bytes)
 {
-    json_t *value = NULL;
-    return dr_json_parse_upto("stored text", text, bytes, bytes, &value, NULL) == DR_OK ? value
-                                                                                        : NULL;
+    json_t *value = nullptr;
+    return dr_json_parse_upto("stored text", text, bytes, bytes, &value, nullptr) == DR_OK
+               ? value
+               : nullptr;
 }
 
 /* From the start of the process, jansson fails only for what it is given. */
@@ -179,11 +180,11 @@ static int append_piece(const char *piece, size_t bytes, void *arg)
 
 static char *write_text(const json_t *j, size_t flags)
 {
-    struct dr_str s = {0};
+    struct dr_str s = {};
     /* Through a callback, so that the text is not copied again. */
     if (dr_long_text_dump(j, append_piece, &s, JSON_COMPACT | JSON_ENCODE_ANY | flags) != 0) {
         dr_str_fini(&s);
-        return NULL;
+        return nullptr;
     }
     return dr_str_take(&s);
 }
@@ -266,7 +267,8 @@ static const char *describe(const json_t *j, char *buf, size_t buf_bytes)
     } else if (json_is_real(j)) {
         char digits[32]; /* 2.0 keeps its point, which is why it is not a whole number */
         (void)snprintf(digits, sizeof digits, "%.15g", json_real_value(j));
-        (void)snprintf(buf, buf_bytes, "%s%s", digits, strpbrk(digits, ".e") == NULL ? ".0" : "");
+        (void)snprintf(buf, buf_bytes, "%s%s", digits,
+                       strpbrk(digits, ".e") == nullptr ? ".0" : "");
     } else {
         dr_copy_text(buf, buf_bytes, type_name(j));
     }
@@ -285,9 +287,9 @@ void dr_jr_init(struct dr_jr *r, const json_t *j, const char *path, struct dr_er
 {
     *r = (struct dr_jr){.object = j, .path = path, .err = err, .rc = DR_OK};
     if (!json_is_object(j)) {
-        r->object = NULL;
+        r->object = nullptr;
         r->rc = dr_fail(err, DR_INPUT, "%s: expected an object, found %s", path,
-                        j == NULL ? "nothing" : type_name(j));
+                        j == nullptr ? "nothing" : type_name(j));
     }
 }
 
@@ -320,7 +322,8 @@ static size_t edit_distance(const char *a, const char *b)
 static void refuse_missing(struct dr_jr *r, const char *key)
 {
     json_t *object = (json_t *)r->object;
-    for (void *at = json_object_iter(object); at != NULL; at = json_object_iter_next(object, at)) {
+    for (void *at = json_object_iter(object); at != nullptr;
+         at = json_object_iter_next(object, at)) {
         const char *other = json_object_iter_key(at);
         size_t distance = edit_distance(other, key);
         if (distance <= DISTANCE_MAX && distance < strlen(key)) {
@@ -339,12 +342,12 @@ static void refuse_missing(struct dr_jr *r, const char *key)
 static const json_t *get_value(struct dr_jr *r, const char *key, bool is_required)
 {
     if (r->rc != DR_OK) {
-        return NULL;
+        return nullptr;
     }
     assert(r->known_count < DR_JSON_KEYS_MAX);
     r->known[r->known_count++] = key;
     const json_t *value = json_object_get(r->object, key);
-    if (value == NULL && is_required) {
+    if (value == nullptr && is_required) {
         refuse_missing(r, key);
     }
     return value;
@@ -352,10 +355,10 @@ static const json_t *get_value(struct dr_jr *r, const char *key, bool is_require
 
 const char *dr_jr_spelling(struct dr_jr *r, const char *key, const char *old)
 {
-    if (r->rc != DR_OK || json_object_get(r->object, old) == NULL) {
+    if (r->rc != DR_OK || json_object_get(r->object, old) == nullptr) {
         return key;
     }
-    if (json_object_get(r->object, key) != NULL) {
+    if (json_object_get(r->object, key) != nullptr) {
         r->rc = dr_fail(r->err, DR_INPUT, "%s.%s: is an older name of \"%s\"; give only one",
                         r->path, old, key);
     }
@@ -365,7 +368,7 @@ const char *dr_jr_spelling(struct dr_jr *r, const char *key, const char *old)
 bool dr_jr_any(struct dr_jr *r, const char *key, bool is_required, const json_t **out)
 {
     const json_t *value = get_value(r, key, is_required);
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     *out = value;
@@ -375,7 +378,7 @@ bool dr_jr_any(struct dr_jr *r, const char *key, bool is_required, const json_t 
 bool dr_jr_string(struct dr_jr *r, const char *key, bool is_required, const char **out)
 {
     const json_t *value = get_value(r, key, is_required);
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     if (!json_is_string(value)) {
@@ -390,7 +393,7 @@ bool dr_jr_u64(struct dr_jr *r, const char *key, bool is_required, uint64_t min,
                uint64_t *out)
 {
     const json_t *value = get_value(r, key, is_required);
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     json_int_t number = json_integer_value(value);
@@ -409,7 +412,7 @@ bool dr_jr_i64(struct dr_jr *r, const char *key, bool is_required, int64_t min, 
                int64_t *out)
 {
     const json_t *value = get_value(r, key, is_required);
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     json_int_t number = json_integer_value(value);
@@ -428,7 +431,7 @@ bool dr_jr_real(struct dr_jr *r, const char *key, bool is_required, double min, 
                 double *out)
 {
     const json_t *value = get_value(r, key, is_required);
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     double number = json_number_value(value);
@@ -445,7 +448,7 @@ bool dr_jr_real(struct dr_jr *r, const char *key, bool is_required, double min, 
 bool dr_jr_bool(struct dr_jr *r, const char *key, bool is_required, bool *out)
 {
     const json_t *value = get_value(r, key, is_required);
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     if (!json_is_boolean(value)) {
@@ -459,7 +462,7 @@ bool dr_jr_bool(struct dr_jr *r, const char *key, bool is_required, bool *out)
 bool dr_jr_object(struct dr_jr *r, const char *key, bool is_required, const json_t **out)
 {
     const json_t *value = get_value(r, key, is_required);
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     if (!json_is_object(value)) {
@@ -474,7 +477,7 @@ bool dr_jr_array(struct dr_jr *r, const char *key, bool is_required, size_t item
                  const json_t **out)
 {
     const json_t *value = get_value(r, key, is_required);
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     if (!json_is_array(value)) {
@@ -493,7 +496,7 @@ bool dr_jr_array(struct dr_jr *r, const char *key, bool is_required, size_t item
 bool dr_jr_duration(struct dr_jr *r, const char *key, bool is_required, uint64_t *ms_out)
 {
     const json_t *value = get_value(r, key, is_required);
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     const double seconds_max = 1e12; /* 31,000 years: keeps the conversion below exact */
@@ -544,7 +547,7 @@ static bool read_quantity(struct dr_jr *r, const char *key, bool is_required,
     char text[EXPECTED_BYTES];
     uint64_t n = 0;
     const json_t *value = get_value(r, key, is_required);
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     if (parse(scalar_text(value, text, sizeof text), &n) && n >= min && n <= max) {
@@ -576,7 +579,7 @@ bool dr_jr_span(struct dr_jr *r, const char *key, bool is_required, uint64_t uni
     char text[EXPECTED_BYTES];
     uint64_t n = 0;
     const json_t *value = get_value(r, key, is_required);
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     if (dr_parse_span(scalar_text(value, text, sizeof text), unit_ms, &n) && n >= min && n <= max) {
@@ -595,7 +598,7 @@ bool dr_jr_date(struct dr_jr *r, const char *key, bool is_required, struct dr_da
 {
     char text[SHOWN_BYTES];
     const json_t *value = get_value(r, key, is_required);
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     if (!dr_parse_date(scalar_text(value, text, sizeof text), out)) {
@@ -608,7 +611,7 @@ bool dr_jr_date(struct dr_jr *r, const char *key, bool is_required, struct dr_da
 /* The known key most like `key`, or NULL. A distance as long as the key would match anything. */
 static const char *find_nearest(const struct dr_jr *r, const char *key)
 {
-    const char *nearest = NULL;
+    const char *nearest = nullptr;
     size_t best = DISTANCE_MAX + 1;
     for (unsigned i = 0; i < r->known_count; i++) {
         const char *rest = strstr(r->known[i], key) == r->known[i] ? r->known[i] + strlen(key) : "";
@@ -649,7 +652,8 @@ enum dr_code dr_jr_finish(struct dr_jr *r)
     }
     /* jansson's iterator wants a pointer to non-const, but only reads through it. */
     json_t *object = (json_t *)r->object;
-    for (void *at = json_object_iter(object); at != NULL; at = json_object_iter_next(object, at)) {
+    for (void *at = json_object_iter(object); at != nullptr;
+         at = json_object_iter_next(object, at)) {
         const char *key = json_object_iter_key(at);
         if (dr_jr_is_known(r, key)) {
             continue;
@@ -657,7 +661,7 @@ enum dr_code dr_jr_finish(struct dr_jr *r)
         char shown[SHOWN_BYTES];
         (void)dr_json_show(key, shown, sizeof shown);
         const char *nearest = find_nearest(r, key);
-        if (nearest != NULL) {
+        if (nearest != nullptr) {
             r->rc = dr_fail(r->err, DR_INPUT, "%s: unknown key \"%s\" (did you mean \"%s\"?)",
                             r->path, shown, nearest);
         } else {

@@ -60,13 +60,13 @@ bool dr_json_lists(const json_t *list, const char *text);
 /* NOLINTBEGIN(bugprone-macro-parentheses) */
 #define DR_JSON_EACH(item, list)                                                                   \
     for (size_t item##_at = 0; item##_at != SIZE_MAX; item##_at = SIZE_MAX)                        \
-        for (json_t * item; (item = json_array_get(list, item##_at)) != NULL; item##_at++)
+        for (json_t * item; (item = json_array_get(list, item##_at)) != nullptr; item##_at++)
 #define DR_JSON_MEMBERS(key, value, object)                                                        \
     for (const char *key = json_object_iter_key(json_object_iter((json_t *)(object)));             \
-         key != NULL; key = NULL)                                                                  \
+         key != nullptr; key = nullptr)                                                            \
         for (json_t * value;                                                                       \
-             key != NULL &&                                                                        \
-             (value = json_object_iter_value(json_object_key_to_iter(key))) != NULL;               \
+             key != nullptr &&                                                                     \
+             (value = json_object_iter_value(json_object_key_to_iter(key))) != nullptr;            \
              key = json_object_iter_key(                                                           \
                  json_object_iter_next((json_t *)(object), json_object_key_to_iter(key))))
 /* NOLINTEND(bugprone-macro-parentheses) */

@@ -10,7 +10,7 @@ static inline void dr_json_push(json_t **list, json_t *value)
 {
     if (json_array_append_new(*list, value) != 0) {
         json_decref(*list);
-        *list = NULL;
+        *list = nullptr;
     }
 }
 
@@ -18,6 +18,6 @@ static inline void dr_json_put(json_t **object, const char *key, json_t *value)
 {
     if (json_object_set_new(*object, key, value) != 0) {
         json_decref(*object);
-        *object = NULL;
+        *object = nullptr;
     }
 }

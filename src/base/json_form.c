@@ -11,7 +11,7 @@
 
 json_t *dr_json_form(const char *form, ...)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     va_list args;
     va_start(args, form);
     for (const char *at = form; *at != '\0'; at++) {
@@ -24,7 +24,7 @@ json_t *dr_json_form(const char *form, ...)
                         : *at == 'j' ? json_incref(va_arg(args, json_t *))
                         : *at == 'd' ? json_integer(va_arg(args, int64_t))
                                      : json_boolean(va_arg(args, int));
-        dr_json_append(&text, value != NULL ? value : json_null());
+        dr_json_append(&text, value != nullptr ? value : json_null());
         json_decref(value);
     }
     va_end(args);
@@ -34,22 +34,23 @@ json_t *dr_json_form(const char *form, ...)
 json_t *dr_json_of_span(struct dr_json_span text)
 {
     const size_t flags = JSON_DECODE_ANY | JSON_ALLOW_NUL;
-    json_t *value = json_loadb(text.at, text.len, flags, NULL);
-    return value != NULL ? value
-                         : json_loadb(text.at, text.len, flags | JSON_DECODE_INT_AS_REAL, NULL);
+    json_t *value = json_loadb(text.at, text.len, flags, nullptr);
+    return value != nullptr
+               ? value
+               : json_loadb(text.at, text.len, flags | JSON_DECODE_INT_AS_REAL, nullptr);
 }
 
 const char *dr_json_print(struct dr_arena *arena, const json_t *value)
 {
     DR_AUTO(free) char *text = dr_json_text_in_order(value);
-    return text == NULL ? NULL : dr_arena_strdup(arena, text);
+    return text == nullptr ? nullptr : dr_arena_strdup(arena, text);
 }
 
 json_t *dr_json_at(const json_t *value, const char *path)
 {
-    for (struct dr_url_part rest = {path, strlen(path)}; rest.at != NULL;) {
+    for (struct dr_url_part rest = {path, strlen(path)}; rest.at != nullptr;) {
         const struct dr_url_part name = dr_url_next(&rest, '/');
-        value = json_is_array(value) ? json_array_get(value, strtoul(name.at, NULL, 10))
+        value = json_is_array(value) ? json_array_get(value, strtoul(name.at, nullptr, 10))
                                      : json_object_getn(value, name.at, name.len);
     }
     return (json_t *)value;

@@ -19,7 +19,7 @@ const char *dr_json_get_string(const json_t *object, const char *key)
 const char *dr_json_get_text_or(const json_t *object, const char *key, const char *otherwise)
 {
     const char *text = dr_json_get_text(object, key);
-    return text != NULL ? text : otherwise;
+    return text != nullptr ? text : otherwise;
 }
 
 json_int_t dr_json_get_integer(const json_t *object, const char *key)
@@ -45,19 +45,19 @@ size_t dr_json_get_length(const json_t *object, const char *key)
 json_t *dr_json_get_present(const json_t *object, const char *key)
 {
     json_t *member = json_object_get(object, key);
-    return json_is_null(member) ? NULL : member;
+    return json_is_null(member) ? nullptr : member;
 }
 
 bool dr_json_has_text(const json_t *object, const char *key, const char *text)
 {
     const char *found = dr_json_get_text(object, key);
-    return found != NULL && strcmp(found, text) == 0;
+    return found != nullptr && strcmp(found, text) == 0;
 }
 
 json_t *dr_json_share(const json_t *object, const char *key)
 {
     json_t *member = json_object_get(object, key);
-    return member == NULL ? json_null() : json_incref(member);
+    return member == nullptr ? json_null() : json_incref(member);
 }
 
 bool dr_json_lists(const json_t *list, const char *text)

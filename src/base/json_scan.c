@@ -26,7 +26,7 @@ static const char *skip_string(const char *at, const char *end)
         }
         at += *at == '\\' && at + 1 < end;
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *skip_container(const char *at, const char *end)
@@ -34,7 +34,7 @@ static const char *skip_container(const char *at, const char *end)
     static const bool is_marker[256] = {
         ['"'] = true, ['['] = true, [']'] = true, ['{'] = true, ['}'] = true};
     size_t depth = 0;
-    while (at != NULL && at < end) {
+    while (at != nullptr && at < end) {
         if (!is_marker[(unsigned char)*at]) {
             at++;
         } else if (*at == '"') {
@@ -46,7 +46,7 @@ static const char *skip_container(const char *at, const char *end)
             return at;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *skip_word(const char *at, const char *end)
@@ -59,17 +59,17 @@ static const char *skip_word(const char *at, const char *end)
 
 struct dr_json_span dr_json_scan_value(const char *text, size_t bytes)
 {
-    if (text == NULL) {
-        return (struct dr_json_span){0};
+    if (text == nullptr) {
+        return (struct dr_json_span){};
     }
     const char *end = text + bytes;
     const char *at = skip_space(text, end);
-    const char *upto = at == end                  ? NULL
+    const char *upto = at == end                  ? nullptr
                        : *at == '"'               ? skip_string(at, end)
                        : *at == '[' || *at == '{' ? skip_container(at, end)
                                                   : skip_word(at, end);
-    if (upto == NULL || upto == at) {
-        return (struct dr_json_span){0};
+    if (upto == nullptr || upto == at) {
+        return (struct dr_json_span){};
     }
     return (struct dr_json_span){at, (size_t)(upto - at)};
 }
@@ -77,12 +77,12 @@ struct dr_json_span dr_json_scan_value(const char *text, size_t bytes)
 /* Takes the value after the sign at the start of *rest, if the sign is one of `signs`. */
 static struct dr_json_span take_after(struct dr_json_span *rest, const char *signs)
 {
-    if (rest->len == 0 || rest->at[0] == '\0' || strchr(signs, rest->at[0]) == NULL) {
-        return (struct dr_json_span){0};
+    if (rest->len == 0 || rest->at[0] == '\0' || strchr(signs, rest->at[0]) == nullptr) {
+        return (struct dr_json_span){};
     }
     const char *end = rest->at + rest->len;
     const struct dr_json_span value = dr_json_scan_value(rest->at + 1, rest->len - 1);
-    const char *after = value.at == NULL ? end : skip_space(value.at + value.len, end);
+    const char *after = value.at == nullptr ? end : skip_space(value.at + value.len, end);
     *rest = (struct dr_json_span){after, (size_t)(end - after)};
     return value;
 }
@@ -90,21 +90,21 @@ static struct dr_json_span take_after(struct dr_json_span *rest, const char *sig
 bool dr_json_scan_next(struct dr_json_span *rest, struct dr_json_span *key_out,
                        struct dr_json_span *value_out)
 {
-    struct dr_json_span key = {0};
+    struct dr_json_span key = {};
     *value_out = take_after(rest, "[{,");
     if (value_out->len >= 2 && rest->len > 0 && rest->at[0] == ':') {
         key = (struct dr_json_span){value_out->at + 1, value_out->len - 2};
         *value_out = take_after(rest, ":");
     }
-    if (key_out != NULL) {
+    if (key_out != nullptr) {
         *key_out = key;
     }
-    return value_out->at != NULL;
+    return value_out->at != nullptr;
 }
 
 bool dr_json_span_equals(struct dr_json_span a, struct dr_json_span b)
 {
-    return a.at != NULL && b.at != NULL && a.len == b.len && memcmp(a.at, b.at, a.len) == 0;
+    return a.at != nullptr && b.at != nullptr && a.len == b.len && memcmp(a.at, b.at, a.len) == 0;
 }
 
 bool dr_json_span_is(struct dr_json_span span, const char *text)
@@ -120,13 +120,13 @@ struct dr_json_span dr_json_scan_member(struct dr_json_span object, const char *
             return value;
         }
     }
-    return (struct dr_json_span){0};
+    return (struct dr_json_span){};
 }
 
 /* A text that is cut short still has its keys, so that its reader reports the damage. */
 bool dr_json_scan_has_key(const char *text, const char *key)
 {
-    if (text == NULL) {
+    if (text == nullptr) {
         return false;
     }
     const char *end = text + strlen(text);

@@ -10,7 +10,7 @@
 
 bool dr_is_utf8(const void *data, size_t bytes)
 {
-    return dr_is_ascii(data, bytes) || u8_check(data, bytes) == NULL;
+    return dr_is_ascii(data, bytes) || u8_check(data, bytes) == nullptr;
 }
 
 void dr_json_write_string(struct dr_str *out, const void *text, size_t bytes)

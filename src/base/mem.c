@@ -81,7 +81,7 @@ void dr_mem_exit(void)
 
 static void *require(void *p)
 {
-    if (p == NULL) {
+    if (p == nullptr) {
         dr_mem_exit();
     }
     return p;
@@ -91,7 +91,7 @@ static void *require(void *p)
 static void *resize(void *old, size_t bytes)
 {
     count_allocation();
-    return bytes > PTRDIFF_MAX ? NULL : realloc(old, bytes == 0 ? 1 : bytes);
+    return bytes > PTRDIFF_MAX ? nullptr : realloc(old, bytes == 0 ? 1 : bytes);
 }
 
 static void *allocate_zeroed(size_t count, size_t bytes_each)
@@ -100,27 +100,27 @@ static void *allocate_zeroed(size_t count, size_t bytes_each)
     if (count == 0 || bytes_each == 0) {
         return calloc(1, 1);
     }
-    return bytes_each > PTRDIFF_MAX / count ? NULL : calloc(count, bytes_each);
+    return bytes_each > PTRDIFF_MAX / count ? nullptr : calloc(count, bytes_each);
 }
 
 void *dr_try_malloc(size_t bytes)
 {
-    return dr_try_realloc(NULL, bytes);
+    return dr_try_realloc(nullptr, bytes);
 }
 
 void *dr_try_calloc(size_t count, size_t bytes_each)
 {
-    return is_armed_to_fail() ? NULL : allocate_zeroed(count, bytes_each);
+    return is_armed_to_fail() ? nullptr : allocate_zeroed(count, bytes_each);
 }
 
 void *dr_try_realloc(void *old, size_t bytes)
 {
-    return is_armed_to_fail() ? NULL : resize(old, bytes);
+    return is_armed_to_fail() ? nullptr : resize(old, bytes);
 }
 
 void *dr_malloc(size_t bytes)
 {
-    return require(resize(NULL, bytes));
+    return require(resize(nullptr, bytes));
 }
 
 void *dr_calloc(size_t count, size_t bytes_each)
@@ -135,7 +135,7 @@ void *dr_realloc(void *old, size_t bytes)
 
 static void *fill(void *copy, const void *data, size_t bytes)
 {
-    return copy == NULL || bytes == 0 ? copy : memcpy(copy, data, bytes);
+    return copy == nullptr || bytes == 0 ? copy : memcpy(copy, data, bytes);
 }
 
 char *dr_strndup(const char *text, size_t bytes_max)
@@ -160,12 +160,12 @@ char *dr_arena_vprintf(struct dr_arena *a, const char *fmt, va_list args)
 {
     va_list again;
     va_copy(again, args);
-    const int length = vsnprintf(NULL, 0, fmt, args);
+    const int length = vsnprintf(nullptr, 0, fmt, args);
     if (length < 0) { /* longer than INT_MAX */
         dr_mem_exit();
     }
     const size_t bytes = (size_t)length + 1;
-    char *text = a == NULL ? dr_malloc(bytes) : dr_arena_alloc(a, bytes);
+    char *text = a == nullptr ? dr_malloc(bytes) : dr_arena_alloc(a, bytes);
     (void)vsnprintf(text, bytes, fmt, again);
     va_end(again);
     return text;
@@ -173,7 +173,7 @@ char *dr_arena_vprintf(struct dr_arena *a, const char *fmt, va_list args)
 
 char *dr_vasprintf(const char *fmt, va_list args)
 {
-    return dr_arena_vprintf(NULL, fmt, args);
+    return dr_arena_vprintf(nullptr, fmt, args);
 }
 
 char *dr_asprintf(const char *fmt, ...)
@@ -210,11 +210,12 @@ void dr_mem_keep_for_batches(void)
 
 static struct arena_block *make_block(size_t room)
 {
-    struct arena_block *block = room > PTRDIFF_MAX ? NULL : resize(NULL, sizeof *block + room);
-    if (block == NULL) {
-        return NULL;
+    struct arena_block *block =
+        room > PTRDIFF_MAX ? nullptr : resize(nullptr, sizeof *block + room);
+    if (block == nullptr) {
+        return nullptr;
     }
-    block->next = NULL;
+    block->next = nullptr;
     block->room = room;
     block->used = 0;
     ASAN_POISON_MEMORY_REGION(block->data, room);
@@ -223,7 +224,7 @@ static struct arena_block *make_block(size_t room)
 
 static void free_blocks(struct arena_block *block)
 {
-    while (block != NULL) {
+    while (block != nullptr) {
         struct arena_block *next = block->next;
         dr_free(block);
         block = next;
@@ -242,7 +243,7 @@ struct dr_arena *dr_arena_create(size_t block_bytes)
 void dr_arena_reset(struct dr_arena *a)
 {
     free_blocks(a->first->next);
-    a->first->next = NULL;
+    a->first->next = nullptr;
     ASAN_POISON_MEMORY_REGION(a->first->data, a->first->used);
     a->first->used = 0;
     a->last = a->first;
@@ -250,7 +251,7 @@ void dr_arena_reset(struct dr_arena *a)
 
 void dr_arena_destroy(struct dr_arena *a)
 {
-    if (a == NULL) {
+    if (a == nullptr) {
         return;
     }
     free_blocks(a->first);
@@ -260,7 +261,7 @@ void dr_arena_destroy(struct dr_arena *a)
 static void *take_from(struct dr_arena *a, size_t bytes)
 {
     if (bytes > SIZE_MAX / 2) {
-        return NULL;
+        return nullptr;
     }
     /* Zero bytes still get an address of their own, so NULL always means failure. */
     size_t padded = (bytes == 0 ? 1 : bytes) + ARENA_GAP_BYTES + (ARENA_ALIGN - 1);
@@ -269,8 +270,8 @@ static void *take_from(struct dr_arena *a, size_t bytes)
     struct arena_block *block = a->last;
     if (block->room - block->used < padded) {
         block = make_block(padded > a->block_bytes ? padded : a->block_bytes);
-        if (block == NULL) {
-            return NULL;
+        if (block == nullptr) {
+            return nullptr;
         }
         a->last->next = block;
         a->last = block;
@@ -294,7 +295,7 @@ void *dr_arena_memdup(struct dr_arena *a, const void *data, size_t bytes)
 
 void *dr_arena_try_memdup(struct dr_arena *a, const void *data, size_t bytes)
 {
-    return is_armed_to_fail() ? NULL : fill(take_from(a, bytes), data, bytes);
+    return is_armed_to_fail() ? nullptr : fill(take_from(a, bytes), data, bytes);
 }
 
 char *dr_arena_strdup(struct dr_arena *a, const char *text)

@@ -50,7 +50,7 @@ DR_MUST void *dr_try_realloc(void *old, size_t bytes);
 
 static inline void dr_auto_free(void *address)
 {
-    void *p = NULL;
+    void *p = nullptr;
     memcpy(&p, address, sizeof p); /* the variable may point to any type */
     dr_free(p);
 }

@@ -20,7 +20,7 @@ static bool find_path(const char *name, const char *suffix, char path[PATH_MAX])
     }
     for (int level = 0; level < 2; level++) {
         char *slash = strrchr(prefix, '/');
-        *(slash != NULL ? slash : prefix) = '\0';
+        *(slash != nullptr ? slash : prefix) = '\0';
     }
     return snprintf(path, PATH_MAX, "%s/lib/drover/%s%s", prefix, name, suffix) < PATH_MAX &&
            access(path, F_OK) == 0;
@@ -35,7 +35,7 @@ bool dr_is_installed(void)
 enum dr_code dr_module_load(struct dr_module *m, struct dr_err *err)
 {
     char path[PATH_MAX];
-    if (m->handle != NULL) {
+    if (m->handle != nullptr) {
         return DR_OK;
     }
     /* With the version in its name, a process never loads the module of a later upgrade. */
@@ -44,7 +44,7 @@ enum dr_code dr_module_load(struct dr_module *m, struct dr_err *err)
                        m->package);
     }
     void *handle = dlopen(path, RTLD_NOW | (m->is_shared ? RTLD_GLOBAL : RTLD_LOCAL));
-    if (handle == NULL) {
+    if (handle == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "%s; reinstall the package %s", dlerror(), m->package);
     }
     m->handle = handle;
@@ -53,8 +53,8 @@ enum dr_code dr_module_load(struct dr_module *m, struct dr_err *err)
 
 void *dr_module_symbol(struct dr_module *m, const char *name)
 {
-    assert(m->handle != NULL);
+    assert(m->handle != nullptr);
     void *symbol = dlsym(m->handle, name);
-    assert(symbol != NULL);
+    assert(symbol != nullptr);
     return symbol;
 }

@@ -35,18 +35,18 @@ static _Atomic dr_mono_ms failed_at;
 
 static const char *address_of(const json_t *store)
 {
-    return dr_json_get_string(store, json_object_get(store, "url") != NULL ? "url" : "url_env");
+    return dr_json_get_string(store, json_object_get(store, "url") != nullptr ? "url" : "url_env");
 }
 
 const char *dr_password_ticket(const char *label, const json_t *store)
 {
     (void)pthread_mutex_lock(&mutex);
     struct source *s = sources;
-    while (s != NULL &&
+    while (s != nullptr &&
            (strcmp(s->label, label) != 0 || strcmp(address_of(s->store), address_of(store)) != 0)) {
         s = s->next;
     }
-    if (s == NULL) {
+    if (s == nullptr) {
         uint64_t bits[2];
         if (getentropy(bits, sizeof bits) != 0) {
             abort();
@@ -54,7 +54,7 @@ const char *dr_password_ticket(const char *label, const json_t *store)
         s = dr_calloc(1, sizeof *s);
         s->label = dr_strdup(label);
         s->ticket = dr_asprintf("%016" PRIx64 "%016" PRIx64, bits[0], bits[1]);
-        (void)pthread_mutex_init(&s->reading, NULL);
+        (void)pthread_mutex_init(&s->reading, nullptr);
         s->next = sources;
         sources = s;
     }
@@ -68,19 +68,20 @@ const char *dr_password_ticket(const char *label, const json_t *store)
 static struct source *find_source(const char *given, json_t **store_out)
 {
     (void)pthread_mutex_lock(&mutex);
-    struct source *s = given != NULL ? sources : NULL;
-    while (s != NULL && strcmp(s->ticket, given) != 0) {
+    struct source *s = given != nullptr ? sources : nullptr;
+    while (s != nullptr && strcmp(s->ticket, given) != 0) {
         s = s->next;
     }
-    *store_out = s != NULL ? json_deep_copy(s->store) : NULL;
+    *store_out = s != nullptr ? json_deep_copy(s->store) : nullptr;
     (void)pthread_mutex_unlock(&mutex);
     return s;
 }
 
 bool dr_password_is_command(const char *given)
 {
-    DR_AUTO(json) json_t *store = NULL;
-    return find_source(given, &store) != NULL && json_object_get(store, "password_command") != NULL;
+    DR_AUTO(json) json_t *store = nullptr;
+    return find_source(given, &store) != nullptr &&
+           json_object_get(store, "password_command") != nullptr;
 }
 
 static bool is_json_format(const json_t *store)
@@ -90,24 +91,25 @@ static bool is_json_format(const json_t *store)
 
 bool dr_password_names_user(const char *given)
 {
-    DR_AUTO(json) json_t *store = NULL;
-    return find_source(given, &store) != NULL && is_json_format(store);
+    DR_AUTO(json) json_t *store = nullptr;
+    return find_source(given, &store) != nullptr && is_json_format(store);
 }
 
 void dr_login_fini(struct dr_login *login)
 {
     dr_text_wipe(login->user);
     dr_text_wipe(login->password);
-    *login = (struct dr_login){0};
+    *login = (struct dr_login){};
 }
 
 /* Vault puts the login under "data", and its key-value store does so twice. Each run makes Vault
  * create a user, so a login with a lease serves for half of that. */
 static enum dr_code take_json(struct source *s, const char *text, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *whole = json_loads(text, 0, NULL); /* its message would quote the text */
+    DR_AUTO(json)
+    json_t *whole = json_loads(text, 0, nullptr); /* its message would quote the text */
     const json_t *login = whole;
-    while (login != NULL && json_object_get(login, "password") == NULL) {
+    while (login != nullptr && json_object_get(login, "password") == nullptr) {
         login = json_object_get(login, "data");
     }
     const char *user = dr_json_get_string(login, "username");
@@ -129,8 +131,8 @@ static enum dr_code fetch(struct source *s, const json_t *store, struct dr_err *
 {
     const char *file = dr_json_get_text(store, "password_file");
     const json_t *command = json_object_get(store, "password_command");
-    DR_AUTO(secret) char *text = NULL;
-    if (file != NULL) {
+    DR_AUTO(secret) char *text = nullptr;
+    if (file != nullptr) {
         DR_TRY(dr_text_load(file, FILE_BYTES_MAX, &text, err));
     } else {
         DR_TRY(dr_program_run(command, "", COMMAND_MS_MAX, &text, err));
@@ -140,7 +142,7 @@ static enum dr_code fetch(struct source *s, const json_t *store, struct dr_err *
     }
     dr_text_keep_first_line(text);
     if (text[0] == '\0') {
-        return dr_fail(err, DR_INPUT, "%s is empty", file != NULL ? file : "its output");
+        return dr_fail(err, DR_INPUT, "%s is empty", file != nullptr ? file : "its output");
     }
     s->login = (struct dr_login){.password = dr_strdup(text)};
     return DR_OK;
@@ -149,7 +151,7 @@ static enum dr_code fetch(struct source *s, const json_t *store, struct dr_err *
 static bool is_result_current(const struct source *s, const json_t *store)
 {
     const dr_mono_ms age_ms = dr_mono_now() - s->read_at;
-    if (json_object_get(store, "password_file") != NULL || !json_equal(store, s->read_from)) {
+    if (json_object_get(store, "password_file") != nullptr || !json_equal(store, s->read_from)) {
         return false;
     }
     return age_ms < (dr_password_has_failed(s->read_at) ? SHARED_AFTER_FAILURE_MS : s->shared_ms);
@@ -173,8 +175,8 @@ static void read_again(struct source *s, const json_t *store)
 
 static struct dr_login copy_login(const char *user, const char *password)
 {
-    return (struct dr_login){.user = user != NULL ? dr_strdup(user) : NULL,
-                             .password = password != NULL ? dr_strdup(password) : NULL};
+    return (struct dr_login){.user = user != nullptr ? dr_strdup(user) : nullptr,
+                             .password = password != nullptr ? dr_strdup(password) : nullptr};
 }
 
 static enum dr_code read_source(struct source *s, const json_t *store, const char *user,
@@ -184,13 +186,13 @@ static enum dr_code read_source(struct source *s, const json_t *store, const cha
         read_again(s, store);
     }
     if (s->failure.code != DR_OK) {
-        const bool is_file = json_object_get(store, "password_file") != NULL;
+        const bool is_file = json_object_get(store, "password_file") != nullptr;
         const char *key = is_file ? "password_file" : "password_command";
         const enum dr_code code = s->failure.code == DR_STOPPED ? DR_STOPPED : DR_INPUT;
         failed_at = dr_mono_now();
         return dr_fail_from(err, code, &s->failure, "%s: %s: %s", s->label, key, s->failure.msg);
     }
-    if (s->login.user != NULL) {
+    if (s->login.user != nullptr) {
         user = s->login.user;
     }
     *out = copy_login(user, s->login.password);
@@ -200,13 +202,13 @@ static enum dr_code read_source(struct source *s, const json_t *store, const cha
 enum dr_code dr_login_read(const char *user, const char *given, struct dr_login *out,
                            struct dr_err *err)
 {
-    DR_AUTO(json) json_t *store = NULL;
+    DR_AUTO(json) json_t *store = nullptr;
     struct source *s = find_source(given, &store);
-    if (s == NULL) {
+    if (s == nullptr) {
         *out = copy_login(user, given);
         return DR_OK;
     }
-    *out = (struct dr_login){0};
+    *out = (struct dr_login){};
     (void)pthread_mutex_lock(&s->reading);
     const enum dr_code rc = read_source(s, store, user, out, err);
     (void)pthread_mutex_unlock(&s->reading);
@@ -215,10 +217,10 @@ enum dr_code dr_login_read(const char *user, const char *given, struct dr_login 
 
 enum dr_code dr_password_read(const char *given, char **out, struct dr_err *err)
 {
-    DR_AUTO(login) struct dr_login login = {0};
-    const enum dr_code rc = dr_login_read(NULL, given, &login, err);
+    DR_AUTO(login) struct dr_login login = {};
+    const enum dr_code rc = dr_login_read(nullptr, given, &login, err);
     *out = login.password;
-    login.password = NULL;
+    login.password = nullptr;
     return rc;
 }
 

@@ -34,7 +34,7 @@ void dr_program_watch_stop(const atomic_bool *is_asked)
 void dr_program_kill_asked(void)
 {
     for (int ms = 0; starting > 0 && ms < START_WAIT_MS; ms++) {
-        (void)poll(NULL, 0, 1);
+        (void)poll(nullptr, 0, 1);
     }
     for (size_t i = 0; i < ASKED_MAX; i++) {
         const pid_t pid = asked[i];
@@ -67,7 +67,7 @@ bool dr_program_is_valid(const json_t *words)
 void dr_program_resolve(json_t *words, const char *config_path)
 {
     const char *program = json_string_value(json_array_get(words, 0));
-    if (program != NULL && strchr(program, '/') != NULL) {
+    if (program != nullptr && strchr(program, '/') != nullptr) {
         DR_AUTO(free) char *path = dr_path_beside(config_path, program);
         (void)json_array_set_new(words, 0, json_string(path));
     }
@@ -126,7 +126,7 @@ static bool has_ended(void *arg)
 /* A quick program still runs, because saving the work may need a login. */
 static bool delays_stop(const struct child *c)
 {
-    return c->prints_secret && is_stop_asked != NULL && atomic_load(is_stop_asked) &&
+    return c->prints_secret && is_stop_asked != nullptr && atomic_load(is_stop_asked) &&
            dr_mono_now() - c->started_at > WHILE_STOPPING_MS;
 }
 
@@ -188,7 +188,7 @@ static char **copy_user_environment(void)
 {
     static const char prefix[] = "DROVER_PORTABLE=";
     size_t count = 0;
-    while (environ[count] != NULL && strncmp(environ[count], prefix, sizeof prefix - 1) != 0) {
+    while (environ[count] != nullptr && strncmp(environ[count], prefix, sizeof prefix - 1) != 0) {
         count++;
     }
     char **list = dr_calloc(count + 1, sizeof *list);
@@ -240,7 +240,7 @@ static int start_asked(char *const *word, struct child *c)
         replace_asked(0, c->pid);
     }
     starting--;
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    (void)pthread_sigmask(SIG_SETMASK, &before, nullptr);
     return failed;
 }
 
@@ -283,7 +283,7 @@ static void quote_errors(const struct child *c, const json_t *words, struct dr_e
 static enum dr_code await_secret(const struct child *c, uint64_t ms, const char *name, char **out,
                                  struct dr_err *err)
 {
-    DR_AUTO(secret) char *output = NULL;
+    DR_AUTO(secret) char *output = nullptr;
     const enum dr_code rc = await(*c, ms, name, err);
     replace_asked(c->pid, 0);
     DR_TRY(rc);
@@ -310,7 +310,7 @@ enum dr_code dr_program_run(const json_t *words, const char *input, uint64_t tim
     for (size_t i = 0; i < json_array_size(words) && i < DR_PROGRAM_WORDS_MAX; i++) {
         word[i] = (char *)json_string_value(json_array_get(words, i));
     }
-    struct child c = {.prints_secret = output_out != NULL, .started_at = dr_mono_now()};
+    struct child c = {.prints_secret = output_out != nullptr, .started_at = dr_mono_now()};
     c.input = make_file(input);
     c.output = open_sink(c.prints_secret);
     c.errors = open_sink(c.prints_secret);
@@ -318,12 +318,12 @@ enum dr_code dr_program_run(const json_t *words, const char *input, uint64_t tim
     enum dr_code rc = DR_OK;
     if (failed != 0) {
         rc = dr_fail(err, DR_NOT_FOUND, "%s: %s", word[0], strerrordesc_np(failed));
-    } else if (output_out != NULL) {
+    } else if (output_out != nullptr) {
         rc = await_secret(&c, timeout_ms, word[0], output_out, err);
     } else {
         rc = await(c, timeout_ms, word[0], err);
     }
-    if (rc != DR_OK && c.prints_secret && err != NULL) {
+    if (rc != DR_OK && c.prints_secret && err != nullptr) {
         quote_errors(&c, words, err);
     }
     (void)close(c.input);

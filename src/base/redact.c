@@ -18,20 +18,20 @@ void dr_redact_begin(void)
 
 const char *dr_redact(const char *text)
 {
-    if (!atomic_load(&is_redacting) || text == NULL || text[0] == '\0') {
-        return text == NULL ? "" : text;
+    if (!atomic_load(&is_redacting) || text == nullptr || text[0] == '\0') {
+        return text == nullptr ? "" : text;
     }
     return placeholder;
 }
 
 static bool has_placeholder(const struct dr_err *err)
 {
-    return err != NULL && strstr(err->msg, placeholder) != NULL;
+    return err != nullptr && strstr(err->msg, placeholder) != nullptr;
 }
 
 static bool has_text(const struct dr_err_withheld *withheld)
 {
-    return withheld != NULL && withheld->text[0] != '\0';
+    return withheld != nullptr && withheld->text[0] != '\0';
 }
 
 enum dr_code dr_withhold(struct dr_err *err, const char *text, enum dr_code code)
@@ -46,7 +46,7 @@ enum dr_code dr_withhold(struct dr_err *err, const char *text, enum dr_code code
 const struct dr_err_withheld *dr_withheld_copy(const struct dr_err_withheld *withheld,
                                                struct dr_arena *arena)
 {
-    return has_text(withheld) ? dr_arena_memdup(arena, withheld, sizeof *withheld) : NULL;
+    return has_text(withheld) ? dr_arena_memdup(arena, withheld, sizeof *withheld) : nullptr;
 }
 
 enum dr_code dr_withhold_from(struct dr_err *err, const struct dr_err_withheld *cause,
@@ -64,7 +64,7 @@ bool dr_redact_reveal(struct dr_err *err)
         return false;
     }
     const char *at = strstr(err->msg, placeholder);
-    if (at == NULL) {
+    if (at == nullptr) {
         return false;
     }
     const struct dr_err_place place = err->place;

@@ -41,7 +41,7 @@ struct word {
 
 static bool is_one_of(char c, const char *set)
 {
-    return c != '\0' && strchr(set, c) != NULL;
+    return c != '\0' && strchr(set, c) != nullptr;
 }
 
 static const char *find_any(const char *at, const char *end, const char *set)
@@ -70,7 +70,7 @@ static const char *skip_name(const char *at, const char *end, const char *other_
 
 static const char *last_sign(const char *from, const char *upto)
 {
-    return from < upto ? memrchr(from, '@', (size_t)(upto - from)) : NULL;
+    return from < upto ? memrchr(from, '@', (size_t)(upto - from)) : nullptr;
 }
 
 static bool starts_with(const char *at, const char *end, const char *start)
@@ -100,7 +100,7 @@ static const char *value_after(const char *at, const char *end, const char *cons
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *password_at(const char *at, const char *end)
@@ -148,14 +148,14 @@ static bool is_hidden(const char *at, const char *end)
 static struct span find_value(const struct word *w, const char *at, bool is_in_url)
 {
     const char *value = password_at(at, w->text_end);
-    if (value == NULL && is_in_url) {
+    if (value == nullptr && is_in_url) {
         value = url_secret_at(at, w->text_end);
     }
-    if (value == NULL && starts_with(at, w->upto, "%3A")) {
-        value = find_text(at, w->upto, "%40") < w->upto ? at + strlen("%3A") : NULL;
+    if (value == nullptr && starts_with(at, w->upto, "%3A")) {
+        value = find_text(at, w->upto, "%40") < w->upto ? at + strlen("%3A") : nullptr;
     }
-    if (value == NULL || (!w->is_url && is_hidden(value, w->text_end))) {
-        return (struct span){0};
+    if (value == nullptr || (!w->is_url && is_hidden(value, w->text_end))) {
+        return (struct span){};
     }
     return (struct span){value, end_of_value(value, w->text_end)};
 }
@@ -200,7 +200,7 @@ static const char *find_bad_port(const char *hosts, const char *end)
         }
         at = host_end;
     }
-    return NULL;
+    return nullptr;
 }
 
 /* How far the @ that ends a password is looked for: not in "?password=", or in the next URL. */
@@ -208,7 +208,7 @@ static const char *login_limit(const struct word *w, const char *from)
 {
     const char *end = find_text(w->upto, w->text_end, "://");
     const char *at = find_any(from, end, "?&");
-    while (at < end && password_at(at, end) == NULL) {
+    while (at < end && password_at(at, end) == nullptr) {
         at++;
     }
     return at;
@@ -246,9 +246,9 @@ static const char *find_sign(const struct word *w, const char *login)
     const bool is_complete =
         find_any(login, w->upto, "/") < w->upto || is_one_of(w->upto[-1], ";,)");
     const bool ends_clause = w->upto[-1] == ':' && find_colon(login, w->upto) < w->upto - 1;
-    if ((is_complete || ends_clause) && last_sign(login, w->upto) == NULL &&
-        find_bad_port(login, w->upto) == NULL) {
-        return NULL;
+    if ((is_complete || ends_clause) && last_sign(login, w->upto) == nullptr &&
+        find_bad_port(login, w->upto) == nullptr) {
+        return nullptr;
     }
     return last_sign(login, limit);
 }
@@ -261,23 +261,23 @@ static struct span find_after_scheme(const struct word *w, const char *login, bo
     if (!w->is_url &&
         (is_hidden(login, w->upto) || (colon < w->upto && is_hidden(colon + 1, w->upto)) ||
          starts_with(skip_any(login, w->upto, "["), w->upto, "user:password@"))) {
-        return (struct span){0};
+        return (struct span){};
     }
     const char *sign = find_sign(w, login);
-    if (sign == NULL) {
+    if (sign == nullptr) {
         const bool lacks_host = colon == login && !has_user_alone;
         const char *bad = lacks_host ? colon : find_bad_port(login, w->upto);
-        return (struct span){bad == NULL || bad == w->upto ? NULL : bad + 1, rest};
+        return (struct span){bad == nullptr || bad == w->upto ? nullptr : bad + 1, rest};
     }
     const char *bad = find_bad_port(sign + 1, find_any(sign, w->text_end, spaces));
-    const char *upto = bad == NULL ? sign : sign < rest ? rest : w->text_end;
+    const char *upto = bad == nullptr ? sign : sign < rest ? rest : w->text_end;
     if (!has_user_alone && first_sign <= colon) {
         return (struct span){login, upto};
     }
     if (colon < w->upto && colon < sign) {
         return (struct span){colon + 1, upto};
     }
-    return (struct span){bad == NULL ? NULL : bad + 1, upto};
+    return (struct span){bad == nullptr ? nullptr : bad + 1, upto};
 }
 
 /* Other words have a colon and an @ too: "api:ann@example.com" names a caller, and a database says
@@ -290,30 +290,30 @@ static struct span find_without_scheme(const struct word *w)
     if (starts_with(name, w->upto, "api:") || starts_with(name, w->upto, "grpc:") ||
         starts_with(name, w->upto, "sqlite:") || starts_with(name, w->upto, "front@") ||
         starts_with(name, w->upto, "***@")) {
-        return (struct span){0};
+        return (struct span){};
     }
-    if (sign != NULL && sign > name &&
+    if (sign != nullptr && sign > name &&
         find_any(name, sign, ":=") == sign) { /* PASSWORD@host:port */
         const char *port = find_colon(sign + 1, w->upto) + 1;
         const bool has_port = port < w->upto && isdigit((unsigned char)*port);
-        return (struct span){has_port || w->is_url ? name : NULL, sign};
+        return (struct span){has_port || w->is_url ? name : nullptr, sign};
     }
     if (colon + 1 >= w->upto || *colon != ':' || is_hidden(colon + 1, w->upto)) {
-        return (struct span){0};
+        return (struct span){};
     }
     const char *digits_end = skip_any(colon + 1, w->upto, "0123456789");
     const bool has_number =
         digits_end > colon + 1 && (digits_end == w->upto || is_one_of(*digits_end, ":/,;"));
-    if (sign != NULL || (w->is_first && !has_number)) {
+    if (sign != nullptr || (w->is_first && !has_number)) {
         sign = last_sign(colon, login_limit(w, colon));
     }
-    if (sign != NULL) {
+    if (sign != nullptr) {
         return (struct span){colon + 1, sign};
     }
-    if (!has_number && rules_of(name, colon)->schemes != NULL) { /* postgres:/user:PASSWORD */
+    if (!has_number && rules_of(name, colon)->schemes != nullptr) { /* postgres:/user:PASSWORD */
         return find_after_scheme(w, skip_any(colon + 1, w->upto, "/"), true);
     }
-    return (struct span){0};
+    return (struct span){};
 }
 
 /* --- the text -------------------------------------------------------------------------------- */
@@ -349,7 +349,7 @@ static const char *end_of_login(const struct word *w, struct span login)
     const char *upto = login.upto;
     for (const char *at = login.from; at < login.upto; at++) {
         const char *value = password_at(at, login.upto);
-        const char *end = value == NULL ? upto : end_of_value(value, w->text_end);
+        const char *end = value == nullptr ? upto : end_of_value(value, w->text_end);
         upto = end > upto ? end : upto;
     }
     return upto;
@@ -357,7 +357,7 @@ static const char *end_of_login(const struct word *w, struct span login)
 
 static struct span join(struct span a, struct span b)
 {
-    if (b.from == NULL) {
+    if (b.from == nullptr) {
         return a;
     }
     return (struct span){a.from < b.from ? a.from : b.from, a.upto > b.upto ? a.upto : b.upto};
@@ -372,14 +372,14 @@ static const char *put_word(const struct word *w, struct output *out)
         has_scheme ? find_after_scheme(w, slashes + strlen("://"), names_user_alone(w, slashes))
                    : find_without_scheme(w);
     const char *at = w->from;
-    while (at < w->upto || login.from != NULL) {
+    while (at < w->upto || login.from != nullptr) {
         struct span secret = find_value(w, at, has_scheme || w->is_url);
-        if (login.from != NULL && (secret.from == NULL ? at : secret.upto) >= login.from) {
+        if (login.from != nullptr && (secret.from == nullptr ? at : secret.upto) >= login.from) {
             login.upto = end_of_login(w, login);
             secret = join(login, secret);
-            login.from = NULL;
+            login.from = nullptr;
         }
-        if (secret.from == NULL) {
+        if (secret.from == nullptr) {
             put(out, at, at + 1);
             at++;
         } else {

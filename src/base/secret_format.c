@@ -12,21 +12,21 @@ enum { SPEC_BYTES = 24, ARGUMENT_BYTES = 4096 };
 
 static void skip_argument(const char *spec, char conversion, va_list *args)
 {
-    for (const char *star = strchr(spec, '*'); star != NULL; star = strchr(star + 1, '*')) {
+    for (const char *star = strchr(spec, '*'); star != nullptr; star = strchr(star + 1, '*')) {
         (void)va_arg(*args, int);
     }
     /* NOLINTBEGIN(bugprone-branch-clone): the types differ */
-    if (strchr("aAeEfFgG", conversion) != NULL) {
-        assert(strchr(spec, 'L') == NULL);
+    if (strchr("aAeEfFgG", conversion) != nullptr) {
+        assert(strchr(spec, 'L') == nullptr);
         (void)va_arg(*args, double);
     } else if (conversion == 'p') {
         (void)va_arg(*args, void *);
-    } else if (strstr(spec, "ll") != NULL || strchr(spec, 'j') != NULL) {
+    } else if (strstr(spec, "ll") != nullptr || strchr(spec, 'j') != nullptr) {
         (void)va_arg(*args, long long);
-    } else if (strpbrk(spec, "lzt") != NULL) {
+    } else if (strpbrk(spec, "lzt") != nullptr) {
         (void)va_arg(*args, long);
     } else if (conversion != '%') {
-        assert(strchr("cdiouxX", conversion) != NULL);
+        assert(strchr("cdiouxX", conversion) != nullptr);
         (void)va_arg(*args, int);
     }
     /* NOLINTEND(bugprone-branch-clone) */
@@ -47,13 +47,13 @@ static int format_text(char *buf, size_t buf_bytes, const char *spec, va_list *a
     char shown[ARGUMENT_BYTES];
     const char *dot = strchr(spec, '.');
     const char *digits = spec + strspn(spec, "%-");
-    const int width = *digits == '*' ? va_arg(*args, int) : (int)strtol(digits, NULL, 10);
-    const bool is_slice = dot != NULL && dot[1] == '*';
-    const int limit = is_slice      ? va_arg(*args, int)
-                      : dot != NULL ? (int)strtol(dot + 1, NULL, 10)
-                                    : -1;
+    const int width = *digits == '*' ? va_arg(*args, int) : (int)strtol(digits, nullptr, 10);
+    const bool is_slice = dot != nullptr && dot[1] == '*';
+    const int limit = is_slice         ? va_arg(*args, int)
+                      : dot != nullptr ? (int)strtol(dot + 1, nullptr, 10)
+                                       : -1;
     const char *text = va_arg(*args, const char *);
-    text = text == NULL ? "(null)" : text;
+    text = text == nullptr ? "(null)" : text;
     const size_t bytes = is_slice && limit >= 0 ? strnlen(text, (size_t)limit) : strlen(text);
     (void)dr_secret_hide(text, bytes, shown, sizeof shown);
     /* A slice is cut already, and its stars may be longer than its password. */

@@ -12,9 +12,9 @@ enum { SLOTS_MIN = 16 };
 const char *dr_set_key(const struct dr_set *s, size_t index, size_t *bytes_out)
 {
     assert(index < s->count);
-    const size_t from = s->end == NULL || index == 0 ? index * s->stride : s->end[index - 1];
-    if (bytes_out != NULL) {
-        *bytes_out = (s->end == NULL ? s->stride : s->end[index] - from) - 1;
+    const size_t from = s->end == nullptr || index == 0 ? index * s->stride : s->end[index - 1];
+    if (bytes_out != nullptr) {
+        *bytes_out = (s->end == nullptr ? s->stride : s->end[index] - from) - 1;
     }
     return s->keys + from;
 }
@@ -50,19 +50,19 @@ static bool resize_numbers(uint64_t **array, size_t count, size_t slots, size_t 
                            resize_fn *resize)
 {
     uint64_t *larger = resize(*array, slots / 4 * 3 * sizeof *larger);
-    for (size_t i = 0; larger != NULL && *array == NULL && i < count; i++) {
+    for (size_t i = 0; larger != nullptr && *array == nullptr && i < count; i++) {
         larger[i] = (i + 1) * step;
     }
-    *array = larger != NULL ? larger : *array;
-    return larger != NULL;
+    *array = larger != nullptr ? larger : *array;
+    return larger != nullptr;
 }
 
 static bool make_room(struct dr_set *s, size_t bytes, bool has_value, resize_fn *resize)
 {
     const bool is_full = s->count == s->slot_count / 4 * 3;
     const size_t slots = s->slot_count == 0 ? SLOTS_MIN : s->slot_count << is_full;
-    const bool grows_end = s->end != NULL ? is_full : s->count > 0 && bytes + 1 != s->stride;
-    const bool grows_value = s->value != NULL ? is_full : has_value;
+    const bool grows_end = s->end != nullptr ? is_full : s->count > 0 && bytes + 1 != s->stride;
+    const bool grows_value = s->value != nullptr ? is_full : has_value;
     assert(slots - 1 <= UINT32_MAX);
     if ((grows_end && !resize_numbers(&s->end, s->count, slots, s->stride, resize)) ||
         (grows_value && !resize_numbers(&s->value, s->count, slots, 0, resize))) {
@@ -71,14 +71,14 @@ static bool make_room(struct dr_set *s, size_t bytes, bool has_value, resize_fn 
     if (s->key_bytes + bytes >= s->key_room) {
         const size_t room = 2 * s->key_bytes + bytes + 1;
         char *keys = resize(s->keys, room);
-        if (keys == NULL) {
+        if (keys == nullptr) {
             return false;
         }
         s->keys = keys;
         s->key_room = room;
     }
-    uint32_t *slot = is_full ? resize(NULL, slots * sizeof *slot) : NULL;
-    if (slot == NULL) {
+    uint32_t *slot = is_full ? resize(nullptr, slots * sizeof *slot) : nullptr;
+    if (slot == nullptr) {
         return !is_full;
     }
     dr_free(s->slot);
@@ -103,10 +103,10 @@ static size_t insert(struct dr_set *s, const void *key, size_t bytes, bool has_v
     *(char *)mempcpy(s->keys + s->key_bytes, bytes == 0 ? "" : key, bytes) = '\0';
     s->stride = bytes + 1;
     s->key_bytes += bytes + 1;
-    if (s->end != NULL) {
+    if (s->end != nullptr) {
         s->end[index] = s->key_bytes;
     }
-    if (s->value != NULL) {
+    if (s->value != nullptr) {
         s->value[index] = 0;
     }
     return s->count++;
@@ -132,18 +132,18 @@ enum dr_code dr_set_try_add(struct dr_set *s, const void *key, size_t bytes, str
 uint64_t *dr_set_try_put(struct dr_set *s, const void *key, size_t bytes)
 {
     const size_t index = insert(s, key, bytes, true, dr_try_realloc);
-    return index == DR_SET_NONE ? NULL : &s->value[index];
+    return index == DR_SET_NONE ? nullptr : &s->value[index];
 }
 
 size_t dr_set_find(const struct dr_set *s, const void *key, size_t bytes)
 {
-    return s == NULL || s->count == 0 ? DR_SET_NONE : probe(s, key, bytes, DR_SET_NONE);
+    return s == nullptr || s->count == 0 ? DR_SET_NONE : probe(s, key, bytes, DR_SET_NONE);
 }
 
 uint64_t dr_set_get(const struct dr_set *s, const void *key, size_t bytes)
 {
     const size_t index = dr_set_find(s, key, bytes);
-    return index == DR_SET_NONE || s->value == NULL ? 0 : s->value[index];
+    return index == DR_SET_NONE || s->value == nullptr ? 0 : s->value[index];
 }
 
 bool dr_set_has(const struct dr_set *s, const void *key, size_t bytes)
@@ -153,12 +153,12 @@ bool dr_set_has(const struct dr_set *s, const void *key, size_t bytes)
 
 bool dr_set_add_text(struct dr_set *s, const char *text)
 {
-    return text != NULL && dr_set_add(s, text, strlen(text));
+    return text != nullptr && dr_set_add(s, text, strlen(text));
 }
 
 bool dr_set_has_text(const struct dr_set *s, const char *text)
 {
-    return text != NULL && dr_set_has(s, text, strlen(text));
+    return text != nullptr && dr_set_has(s, text, strlen(text));
 }
 
 void dr_set_fini(struct dr_set *s)
@@ -167,5 +167,5 @@ void dr_set_fini(struct dr_set *s)
     dr_free(s->keys);
     dr_free(s->end);
     dr_free(s->value);
-    *s = (struct dr_set){0};
+    *s = (struct dr_set){};
 }

@@ -19,7 +19,7 @@ void dr_shell_add_word(struct dr_str *out, const char *word)
 struct dr_shell_word dr_shell_quote(const char *name)
 {
     struct dr_shell_word word = {"NAME"};
-    DR_AUTO(str) struct dr_str quoted = {0};
+    DR_AUTO(str) struct dr_str quoted = {};
     dr_shell_add_word(&quoted, name);
     if (quoted.len < sizeof word.text) {
         memcpy(word.text, dr_str_text(&quoted), quoted.len + 1);

@@ -42,7 +42,7 @@ struct dr_sorter *dr_sorter_create(size_t run_bytes)
 
 void dr_sorter_destroy(struct dr_sorter *s)
 {
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     for (size_t i = 0; i < s->run_count; i++) {
@@ -78,7 +78,7 @@ static bool is_ascending(const struct dr_sorter *s)
 /* Moves the collected texts to the spool. */
 static enum dr_code write_run(struct dr_sorter *s, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str block = {0};
+    DR_AUTO(str) struct dr_str block = {};
     const uint64_t first_block = dr_spool_count(s->spool);
     if (s->text_count == 0) {
         return DR_OK;
@@ -144,7 +144,7 @@ static enum dr_code begin_reading(struct dr_sorter *s, struct dr_err *err)
     s->is_reading = true;
     dr_str_fini(&s->texts);
     dr_free(s->start);
-    s->start = NULL;
+    s->start = nullptr;
     for (size_t i = s->run_count; i > 0; i--) {
         DR_TRY(read_block(s, &s->run[i - 1], err));
         sift_down(s, i - 1);
@@ -169,7 +169,7 @@ static enum dr_code advance(struct dr_sorter *s, struct dr_err *err)
 
 enum dr_code dr_sorter_next(struct dr_sorter *s, const char **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     if (!s->is_reading) {
         DR_TRY(begin_reading(s, err));
     }

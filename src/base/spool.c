@@ -32,7 +32,7 @@ struct dr_spool *dr_spool_create(void)
 
 void dr_spool_destroy(struct dr_spool *s)
 {
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     if (s->fd >= 0) {
@@ -46,13 +46,13 @@ void dr_spool_destroy(struct dr_spool *s)
 
 uint64_t dr_spool_count(const struct dr_spool *s)
 {
-    return s == NULL ? 0 : s->count;
+    return s == nullptr ? 0 : s->count;
 }
 
 static enum dr_code open_file(struct dr_spool *s, struct dr_err *err)
 {
     const char *folder = getenv("TMPDIR");
-    folder = folder == NULL || access(folder, W_OK | X_OK) != 0 ? "/tmp" : folder;
+    folder = folder == nullptr || access(folder, W_OK | X_OK) != 0 ? "/tmp" : folder;
     dr_free(s->path);
     s->path = dr_asprintf("%s/drover-XXXXXX", folder);
     s->fd = mkostemp(s->path, O_CLOEXEC);
@@ -78,7 +78,7 @@ enum dr_code dr_spool_add_bytes(struct dr_spool *s, const void *data, size_t len
     uint8_t *message = dr_malloc(bytes);
     DR_TRY(s->fd < 0 ? open_file(s, err) : DR_OK);
     memcpy(message + DR_CIPHER_NONCE_BYTES, data, length);
-    dr_cipher_seal(&s->key, NULL, 0, message, length);
+    dr_cipher_seal(&s->key, nullptr, 0, message, length);
     DR_TRY(dr_file_write_all(s->fd, s->path, message, bytes, err));
     s->upto[s->count] = start_of(s, s->count) + bytes;
     s->count++;
@@ -98,12 +98,12 @@ enum dr_code dr_spool_read(const struct dr_spool *s, uint64_t n, char **out, str
     DR_AUTO(free) uint8_t *message = dr_malloc(bytes);
     *out = dr_calloc(bytes, 1);
     enum dr_code rc = dr_file_read_at(s->fd, s->path, start_of(s, n), message, bytes, &got, err);
-    if (rc == DR_OK && !dr_cipher_open(&s->key, NULL, 0, message, got, *out)) {
+    if (rc == DR_OK && !dr_cipher_open(&s->key, nullptr, 0, message, got, *out)) {
         rc = dr_fail(err, DR_CORRUPT, "the temporary file %s is damaged", s->path);
     }
     if (rc != DR_OK) {
         dr_free(*out);
-        *out = NULL;
+        *out = nullptr;
     }
     return rc;
 }

@@ -56,7 +56,7 @@ static const struct sql_rule *find_rule(const struct dr_sqlite *s, int sqlite_rc
     int primary = sqlite_rc & 0xff;
     if (sqlite_rc == SQLITE_IOERR_NOMEM) {
         primary = SQLITE_NOMEM;
-    } else if (primary == SQLITE_IOERR && s->db != NULL) {
+    } else if (primary == SQLITE_IOERR && s->db != nullptr) {
         int system = sqlite3_system_errno(s->db);
         primary = system == ENOSPC || system == EDQUOT ? SQLITE_FULL : primary;
     }
@@ -77,7 +77,7 @@ static enum dr_code fail(struct dr_sqlite *s, int sqlite_rc, bool has_run, const
     const struct sql_rule *rule = find_rule(s, sqlite_rc);
     const char *detail = sqlite3_errstr(sqlite_rc);
     /* The connection's own text is richer, but may belong to another call by now. */
-    if (s->db != NULL && (sqlite3_extended_errcode(s->db) & 0xff) == (sqlite_rc & 0xff)) {
+    if (s->db != nullptr && (sqlite3_extended_errcode(s->db) & 0xff) == (sqlite_rc & 0xff)) {
         detail = sqlite3_errmsg(s->db);
     }
     const char *shown = detail;
@@ -86,7 +86,8 @@ static enum dr_code fail(struct dr_sqlite *s, int sqlite_rc, bool has_run, const
         shown = dr_redact(detail);
     }
     (void)dr_fail(err, rule->code, "%s: %s while %s (%s); %s",
-                  s->path == NULL ? "database" : s->path, rule->plain, what, shown, rule->remedy);
+                  s->path == nullptr ? "database" : s->path, rule->plain, what, shown,
+                  rule->remedy);
     return dr_withhold(err, detail, rule->code);
 }
 
@@ -103,7 +104,7 @@ static const char *describe_sql(const char *sql, char *buf, size_t buf_bytes)
     dr_copy_text(buf, buf_bytes, "running ");
     size_t used = strlen(buf);
     unsigned words = 0;
-    const char *at = sql == NULL ? "" : sql + strspn(sql, " \t\r\n");
+    const char *at = sql == nullptr ? "" : sql + strspn(sql, " \t\r\n");
     while (*at != '\0' && words < WHAT_WORDS) {
         size_t length = strcspn(at, " \t\r\n('\"=;,");
         if (length == 0 || used + length + 2 > buf_bytes) {
@@ -140,7 +141,7 @@ static void make_private_file(const char *path)
 /* Reads the header now, so that opening fails if the file is not a database. */
 static enum dr_code check_opened(struct dr_sqlite *s, unsigned flags, struct dr_err *err)
 {
-    int rc = sqlite3_exec(s->db, "PRAGMA schema_version", NULL, NULL, NULL);
+    int rc = sqlite3_exec(s->db, "PRAGMA schema_version", nullptr, nullptr, nullptr);
     if (rc != SQLITE_OK) {
         return dr_sqlite_fail(s, rc, "opening", err);
     }
@@ -157,7 +158,7 @@ enum dr_code dr_sqlite_open(struct dr_sqlite *s, const char *path, unsigned flag
 {
     assert((flags & ~(unsigned)(DR_SQLITE_READONLY | DR_SQLITE_CREATE | DR_SQLITE_IMMUTABLE)) == 0);
     assert(flags != (DR_SQLITE_READONLY | DR_SQLITE_CREATE));
-    *s = (struct dr_sqlite){0};
+    *s = (struct dr_sqlite){};
     s->path = dr_strdup(path);
 
     int mode = SQLITE_OPEN_NOMUTEX;
@@ -166,7 +167,7 @@ enum dr_code dr_sqlite_open(struct dr_sqlite *s, const char *path, unsigned flag
         mode |= SQLITE_OPEN_CREATE;
         make_private_file(path);
     }
-    DR_AUTO(str) struct dr_str uri = {0};
+    DR_AUTO(str) struct dr_str uri = {};
     if ((flags & DR_SQLITE_IMMUTABLE) != 0) {
         dr_str_add(&uri, "file:");
         for (; *path != '\0'; path++) {
@@ -177,7 +178,7 @@ enum dr_code dr_sqlite_open(struct dr_sqlite *s, const char *path, unsigned flag
         mode |= SQLITE_OPEN_URI;
     }
     enum dr_code rc = DR_OK;
-    int sqlite_rc = sqlite3_open_v2(path, &s->db, mode, NULL);
+    int sqlite_rc = sqlite3_open_v2(path, &s->db, mode, nullptr);
     if (sqlite_rc != SQLITE_OK) {
         rc = dr_sqlite_fail(s, sqlite_rc, "opening", err);
         goto out;
@@ -194,18 +195,18 @@ out:
 
 void dr_sqlite_close(struct dr_sqlite *s)
 {
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     /* close_v2 also accepts statements still open: they keep the connection until they end. */
     (void)sqlite3_close_v2(s->db);
     dr_free(s->path);
-    *s = (struct dr_sqlite){0};
+    *s = (struct dr_sqlite){};
 }
 
 enum dr_code dr_sqlite_exec(struct dr_sqlite *s, const char *sql, struct dr_err *err)
 {
-    int rc = sqlite3_exec(s->db, sql, NULL, NULL, NULL);
+    int rc = sqlite3_exec(s->db, sql, nullptr, nullptr, nullptr);
     if (rc != SQLITE_OK) {
         char what[WHAT_BYTES];
         return dr_sqlite_fail(s, rc, describe_sql(sql, what, sizeof what), err);
@@ -219,7 +220,7 @@ enum dr_code dr_sqlite_execf(struct dr_sqlite *s, struct dr_err *err, const char
     va_start(args, fmt);
     char *sql = sqlite3_vmprintf(fmt, args);
     va_end(args);
-    if (sql == NULL) {
+    if (sql == nullptr) {
         return dr_fail_nomem(err);
     }
     enum dr_code rc = dr_sqlite_exec(s, sql, err);
@@ -230,13 +231,13 @@ enum dr_code dr_sqlite_execf(struct dr_sqlite *s, struct dr_err *err, const char
 enum dr_code dr_sqlite_prepare(struct dr_sqlite *s, const char *sql, sqlite3_stmt **out,
                                struct dr_err *err)
 {
-    *out = NULL;
-    int rc = sqlite3_prepare_v2(s->db, sql, -1, out, NULL);
+    *out = nullptr;
+    int rc = sqlite3_prepare_v2(s->db, sql, -1, out, nullptr);
     if (rc != SQLITE_OK) {
         char what[WHAT_BYTES];
         return fail(s, rc, false, describe_sql(sql, what, sizeof what), err);
     }
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail(err, DR_INPUT, "%s: the statement is empty", s->path);
     }
     return DR_OK;
@@ -278,7 +279,7 @@ enum dr_code dr_sqlite_int(struct dr_sqlite *s, const char *sql, int64_t absent,
                            struct dr_err *err)
 {
     *out = absent;
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     DR_TRY(dr_sqlite_prepare(s, sql, &st, err));
     bool is_row = false;
     enum dr_code rc = dr_sqlite_step(s, st, &is_row, err);
@@ -306,14 +307,14 @@ enum dr_code dr_sqlite_commit(struct dr_sqlite *s, struct dr_err *err)
 
 void dr_sqlite_rollback(struct dr_sqlite *s)
 {
-    if (s->db == NULL || sqlite3_get_autocommit(s->db) != 0) {
+    if (s->db == nullptr || sqlite3_get_autocommit(s->db) != 0) {
         return;
     }
-    (void)sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL);
+    (void)sqlite3_exec(s->db, "ROLLBACK", nullptr, nullptr, nullptr);
 }
 
 const char *dr_sqlite_text(sqlite3_stmt *st, int column)
 {
     const unsigned char *text = sqlite3_column_text(st, column);
-    return text == NULL ? "" : (const char *)text;
+    return text == nullptr ? "" : (const char *)text;
 }

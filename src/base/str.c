@@ -24,16 +24,16 @@ static bool grow_room(struct dr_str *s, size_t more, void *(*resize)(void *old, 
         room *= 2;
     }
     char *data = resize(s->data, room);
-    if (data != NULL) {
+    if (data != nullptr) {
         s->data = data;
         s->room = room;
     }
-    return data != NULL;
+    return data != nullptr;
 }
 
 void dr_str_init(struct dr_str *s)
 {
-    *s = (struct dr_str){0};
+    *s = (struct dr_str){};
 }
 
 void dr_str_fini(struct dr_str *s)
@@ -45,7 +45,7 @@ void dr_str_fini(struct dr_str *s)
 void dr_str_clear(struct dr_str *s)
 {
     s->len = 0;
-    if (s->data != NULL) {
+    if (s->data != nullptr) {
         s->data[0] = '\0';
     }
 }
@@ -91,7 +91,7 @@ void dr_str_addf(struct dr_str *s, const char *fmt, ...)
     va_list again;
     va_start(args, fmt);
     va_copy(again, args);
-    int length = vsnprintf(NULL, 0, fmt, args);
+    int length = vsnprintf(nullptr, 0, fmt, args);
     if (length < 0) { /* longer than INT_MAX */
         dr_mem_exit();
     }
@@ -107,7 +107,7 @@ void dr_str_add_percent(struct dr_str *s, const char *text)
     for (; *text != '\0'; text++) {
         unsigned char c = (unsigned char)*text;
         bool is_plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                        (c >= '0' && c <= '9') || (c != 0 && strchr("-._~", c) != NULL);
+                        (c >= '0' && c <= '9') || (c != 0 && strchr("-._~", c) != nullptr);
         if (is_plain) {
             dr_str_addc(s, (char)c);
         } else {
@@ -138,7 +138,7 @@ bool dr_percent_decode(char *text)
 
 const char *dr_str_text(const struct dr_str *s)
 {
-    return s->data == NULL ? "" : s->data;
+    return s->data == nullptr ? "" : s->data;
 }
 
 char *dr_str_take(struct dr_str *s)
@@ -159,8 +159,8 @@ bool dr_glob_match(const char *pattern, const char *text)
 {
     /* Remembering only the last star is enough for this grammar and keeps the time at
      * O(pattern * text); the recursive form is exponential on "*a*a*a*b". */
-    const char *after_star = NULL;
-    const char *resume = NULL;
+    const char *after_star = nullptr;
+    const char *resume = nullptr;
     while (*text != '\0') {
         if (*pattern == '*') {
             after_star = ++pattern;
@@ -169,7 +169,7 @@ bool dr_glob_match(const char *pattern, const char *text)
                    (*pattern == '?' || lower_ascii(*pattern) == lower_ascii(*text))) {
             pattern++;
             text++;
-        } else if (after_star != NULL) {
+        } else if (after_star != nullptr) {
             pattern = after_star;
             text = ++resume;
         } else {
@@ -202,8 +202,8 @@ static bool read_digits(const char *text, uint64_t *out, const char **end_out)
 bool dr_parse_u64(const char *text, uint64_t *out)
 {
     uint64_t value = 0;
-    const char *end = NULL;
-    if (text == NULL || !read_digits(text, &value, &end) || *end != '\0') {
+    const char *end = nullptr;
+    if (text == nullptr || !read_digits(text, &value, &end) || *end != '\0') {
         return false;
     }
     *out = value;
@@ -212,7 +212,7 @@ bool dr_parse_u64(const char *text, uint64_t *out)
 
 bool dr_parse_i64(const char *text, int64_t *out)
 {
-    if (text == NULL) {
+    if (text == nullptr) {
         return false;
     }
     bool is_negative = text[0] == '-';

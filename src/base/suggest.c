@@ -21,7 +21,7 @@ unsigned dr_suggest_distance(const char *a, const char *b)
     if (m >= SUGGEST_BYTES_MAX || n >= SUGGEST_BYTES_MAX) {
         return UINT32_MAX;
     }
-    unsigned cost[3][SUGGEST_BYTES_MAX + 1] = {{0}};
+    unsigned cost[3][SUGGEST_BYTES_MAX + 1] = {{}};
     for (size_t j = 0; j <= n; j++) {
         cost[0][j] = (unsigned)j;
     }
@@ -46,9 +46,9 @@ static void simplify(const char *name, char out[SUGGEST_BYTES_MAX])
     const char *dot = strrchr(name, '.');
     size_t used = 0;
     memset(out, 0, SUGGEST_BYTES_MAX);
-    for (name = dot != NULL ? dot + 1 : name; *name != '\0' && used + 1 < SUGGEST_BYTES_MAX;
+    for (name = dot != nullptr ? dot + 1 : name; *name != '\0' && used + 1 < SUGGEST_BYTES_MAX;
          name++) {
-        if (strchr("_-\"`", *name) == NULL) {
+        if (strchr("_-\"`", *name) == nullptr) {
             out[used++] = (char)tolower((unsigned char)*name);
         }
     }
@@ -61,7 +61,7 @@ static unsigned measure(const char *wanted, const char *name)
     simplify(wanted, a);
     simplify(name, b);
     const unsigned distance = dr_suggest_distance(a, b);
-    return strlen(a) >= STEM_BYTES_MIN && strstr(b, a) != NULL ? least(distance, 1) : distance;
+    return strlen(a) >= STEM_BYTES_MIN && strstr(b, a) != nullptr ? least(distance, 1) : distance;
 }
 
 void dr_candidates_add(struct dr_candidates *c, const char *name)

@@ -32,12 +32,12 @@ static const char *wide_encoding(const char *data, size_t bytes)
         (bytes >= 4 && data[0] == 0 && data[2] == 0)) {
         return "UTF-16BE";
     }
-    return NULL;
+    return nullptr;
 }
 
 bool dr_text_needs_decoding(const char *data, size_t bytes)
 {
-    return wide_encoding(data, bytes) != NULL ||
+    return wide_encoding(data, bytes) != nullptr ||
            (bytes >= MARKER_BYTES && memcmp(data, utf8_marker, MARKER_BYTES) == 0);
 }
 
@@ -87,12 +87,12 @@ static enum dr_code convert_from(const char *encoding, const char *name, const c
                                  size_t bytes, char **out, struct dr_err *err)
 {
     size_t length = bytes;
-    char *text = dr_try_calloc(bytes + 1, encoding == NULL ? 1 : 2);
-    *out = NULL;
-    if (text == NULL) {
+    char *text = dr_try_calloc(bytes + 1, encoding == nullptr ? 1 : 2);
+    *out = nullptr;
+    if (text == nullptr) {
         return dr_fail_nomem(err);
     }
-    if (encoding == NULL) {
+    if (encoding == nullptr) {
         memcpy(text, data, bytes);
     } else {
         length = convert(encoding, data, bytes, text);
@@ -119,7 +119,7 @@ enum dr_code dr_text_decode(const char *name, const char *data, size_t bytes, ch
                             struct dr_err *err)
 {
     DR_TRY(dr_text_convert(name, data, bytes, out, err));
-    assert(*out != NULL);
+    assert(*out != nullptr);
     clean_lines(*out, strlen(*out));
     return DR_OK;
 }
@@ -127,7 +127,7 @@ enum dr_code dr_text_decode(const char *name, const char *data, size_t bytes, ch
 static enum dr_code read_text(int fd, const char *name, size_t bytes_max, char **out,
                               struct dr_err *err)
 {
-    char *data = NULL;
+    char *data = nullptr;
     size_t bytes = 0;
     DR_TRY(dr_file_read_whole(fd, name, bytes_max, &data, &bytes, err));
     enum dr_code rc = dr_text_decode(name, data, bytes, out, err);
@@ -162,7 +162,7 @@ static void close_source(const char *path, int fd)
 enum dr_code dr_text_load(const char *path, size_t bytes_max, char **out, struct dr_err *err)
 {
     int fd = -1;
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(open_source(path, &fd, err));
     const enum dr_code rc = read_text(fd, dr_text_source(path), bytes_max, out, err);
     close_source(path, fd);
@@ -183,7 +183,7 @@ struct splitting {
 /* The code unit at `offset`. */
 static uint32_t unit_at(const struct splitting *s, size_t offset, size_t width)
 {
-    const bool is_little_endian = s->encoding != NULL && strstr(s->encoding, "LE") != NULL;
+    const bool is_little_endian = s->encoding != nullptr && strstr(s->encoding, "LE") != nullptr;
     uint32_t unit = 0;
     for (size_t i = 0; i < width; i++) {
         unit = unit << 8 | (uint8_t)s->raw.data[offset + (is_little_endian ? width - 1 - i : i)];
@@ -195,8 +195,8 @@ static uint32_t unit_at(const struct splitting *s, size_t offset, size_t width)
 static size_t measure_piece(struct splitting *s)
 {
     size_t width = 1;
-    if (s->encoding != NULL) {
-        width = strstr(s->encoding, "16") != NULL ? 2 : 4;
+    if (s->encoding != nullptr) {
+        width = strstr(s->encoding, "16") != nullptr ? 2 : 4;
     }
     for (; s->scanned + 2 * width <= s->raw.len; s->scanned += width) {
         const uint32_t unit = unit_at(s, s->scanned, width);
@@ -209,9 +209,9 @@ static size_t measure_piece(struct splitting *s)
 
 static enum dr_code give_piece(struct splitting *s, size_t bytes, struct dr_err *err)
 {
-    DR_AUTO(free) char *piece = NULL;
+    DR_AUTO(free) char *piece = nullptr;
     DR_TRY(convert_from(s->encoding, s->name, s->raw.data, bytes, &piece, err));
-    assert(piece != NULL);
+    assert(piece != nullptr);
     clean_lines(piece, strlen(piece));
     s->raw.len -= bytes;
     memmove(s->raw.data, s->raw.data + bytes, s->raw.len + 1);
@@ -260,7 +260,7 @@ enum dr_code dr_text_load_private(const char *path, size_t bytes_max, char **out
 {
     int fd = -1;
     struct stat st;
-    *out = NULL;
+    *out = nullptr;
     enum dr_code rc = dr_file_open(path, O_RDONLY, &fd, err);
     if (rc != DR_OK) {
         return dr_fail(err, DR_INPUT, "%s cannot be opened", path);
@@ -291,7 +291,7 @@ void dr_text_keep_first_line(char *text)
 
 void dr_text_wipe(char *text)
 {
-    if (text != NULL) {
+    if (text != nullptr) {
         explicit_bzero(text, strlen(text));
         dr_free(text);
     }

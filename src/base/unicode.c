@@ -16,7 +16,7 @@ const char *dr_unicode_compose(const char *text, char buf[DR_COMPOSED_BYTES])
     while (*at != '\0' && (unsigned char)*at < 0x80) {
         at++;
     }
-    if (*at == '\0' || u8_check((const uint8_t *)text, strlen(text)) != NULL) {
+    if (*at == '\0' || u8_check((const uint8_t *)text, strlen(text)) != nullptr) {
         return text;
     }
     size_t length = DR_COMPOSED_BYTES - 1;
@@ -32,8 +32,8 @@ const char *dr_unicode_compose(const char *text, char buf[DR_COMPOSED_BYTES])
 
 size_t dr_unicode_valid_bytes(const char *data, size_t bytes)
 {
-    const uint8_t *bad = bytes == 0 ? NULL : u8_check((const uint8_t *)data, bytes);
-    return bad == NULL ? bytes : (size_t)((const char *)bad - data);
+    const uint8_t *bad = bytes == 0 ? nullptr : u8_check((const uint8_t *)data, bytes);
+    return bad == nullptr ? bytes : (size_t)((const char *)bad - data);
 }
 
 /* A letter beyond ASCII never becomes an ASCII letter, because no server would find that. */

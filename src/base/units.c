@@ -24,10 +24,10 @@ static const struct unit span_units[] = {
     {DR_HOUR_MS, {"hours", "hour", "hrs", "hr", "h", "H"}},
     {DR_DAY_MS, {"days", "day", "d", "D"}},
     {DR_WEEK_MS, {"weeks", "week", "w", "W"}},
-    {0},
+    {},
 };
 static const struct unit count_units[] = {
-    {1, {""}}, {1000, {"k", "K"}}, {1000000, {"M"}}, {1000000000, {"G"}}, {0},
+    {1, {""}}, {1000, {"k", "K"}}, {1000000, {"M"}}, {1000000000, {"G"}}, {},
 };
 static const struct unit size_units[] = {
     {1, {"", "B"}},
@@ -39,7 +39,7 @@ static const struct unit size_units[] = {
     {UINT64_C(1) << 20, {"Mi", "MiB", "mib"}},
     {UINT64_C(1) << 30, {"Gi", "GiB", "gib"}},
     {UINT64_C(1) << 40, {"Ti", "TiB", "tib"}},
-    {0},
+    {},
 };
 
 /* The value is digits / scale. */
@@ -77,7 +77,7 @@ static uint64_t read_unit(const char **at, const struct unit *table)
 {
     const size_t length = strcspn(*at, " 0123456789");
     for (const struct unit *u = table; u->factor != 0; u++) {
-        for (const char *const *name = u->spelling; *name != NULL; name++) {
+        for (const char *const *name = u->spelling; *name != nullptr; name++) {
             if (strlen(*name) == length && strncmp(*name, *at, length) == 0) {
                 *at += length + strspn(*at + length, " ");
                 return u->factor;
@@ -100,7 +100,7 @@ static bool multiply_exactly(struct decimal n, uint64_t factor, uint64_t *out)
 bool dr_is_bare_number(const char *text)
 {
     struct decimal n;
-    return text != NULL && read_decimal(&text, &n) && *text == '\0';
+    return text != nullptr && read_decimal(&text, &n) && *text == '\0';
 }
 
 bool dr_parse_span_ms(const char *text, uint64_t bare_ms, uint64_t *ms_out)
@@ -111,7 +111,7 @@ bool dr_parse_span_ms(const char *text, uint64_t bare_ms, uint64_t *ms_out)
     do {
         struct decimal n;
         uint64_t ms = 0;
-        if (text == NULL || !read_decimal(&text, &n) || (is_bare && n.scale > 1)) {
+        if (text == nullptr || !read_decimal(&text, &n) || (is_bare && n.scale > 1)) {
             return false;
         }
         /* Units must get smaller: "1m1d" is more likely a month and a day than a minute. */
@@ -139,7 +139,7 @@ bool dr_parse_span(const char *text, uint64_t unit_ms, uint64_t *units_out)
 static bool parse_quantity(const char *text, const struct unit *table, uint64_t *out)
 {
     struct decimal n;
-    if (text == NULL || !read_decimal(&text, &n)) {
+    if (text == nullptr || !read_decimal(&text, &n)) {
         return false;
     }
     const uint64_t factor = read_unit(&text, table);

@@ -17,9 +17,9 @@ static const char jdbc[] = "jdbc:";
 struct dr_url_part dr_url_next(struct dr_url_part *rest, char separator)
 {
     struct dr_url_part first = *rest;
-    const char *end = first.at == NULL ? NULL : memchr(first.at, separator, first.len);
-    if (end == NULL) {
-        *rest = (struct dr_url_part){0};
+    const char *end = first.at == nullptr ? nullptr : memchr(first.at, separator, first.len);
+    if (end == nullptr) {
+        *rest = (struct dr_url_part){};
         return first;
     }
     first.len = (size_t)(end - first.at);
@@ -31,8 +31,8 @@ struct dr_url_part dr_url_next(struct dr_url_part *rest, char separator)
 static size_t login_bytes(struct dr_url_part text)
 {
     const char *options = memchr(text.at, '?', text.len);
-    const char *password = options == NULL ? NULL : strcasestr(options, "password=");
-    return password == NULL ? text.len : (size_t)(password - text.at);
+    const char *password = options == nullptr ? nullptr : strcasestr(options, "password=");
+    return password == nullptr ? text.len : (size_t)(password - text.at);
 }
 
 struct dr_url dr_url_split(const char *text, bool has_options)
@@ -41,7 +41,7 @@ struct dr_url dr_url_split(const char *text, bool has_options)
     const size_t prefix = strncasecmp(text, jdbc, strlen(jdbc)) == 0 ? strlen(jdbc) : 0;
     u.path = (struct dr_url_part){text + prefix, u.path.len - prefix};
     u.scheme = (struct dr_url_part){text, prefix + dr_url_next(&u.path, ':').len};
-    if (u.path.at == NULL || !dr_starts_with(u.path.at, "//")) {
+    if (u.path.at == nullptr || !dr_starts_with(u.path.at, "//")) {
         return u;
     }
     u.path = (struct dr_url_part){u.path.at + 2, u.path.len - 2};
@@ -50,7 +50,7 @@ struct dr_url dr_url_split(const char *text, bool has_options)
         u.path = dr_url_next(&u.options, '?');
     }
     const char *at = memrchr(u.path.at, '@', login_bytes(u.path));
-    if (at != NULL) {
+    if (at != nullptr) {
         u.password = (struct dr_url_part){u.path.at, (size_t)(at - u.path.at)};
         u.path = (struct dr_url_part){at + 1, u.path.len - u.password.len - 1};
         u.user = dr_url_next(&u.password, ':');
@@ -61,7 +61,7 @@ struct dr_url dr_url_split(const char *text, bool has_options)
 
 bool dr_url_part_is(struct dr_url_part part, const char *text)
 {
-    return part.at != NULL && part.len == strlen(text) && memcmp(part.at, text, part.len) == 0;
+    return part.at != nullptr && part.len == strlen(text) && memcmp(part.at, text, part.len) == 0;
 }
 
 const char *dr_url_address(struct dr_url_part address, struct dr_url_part *host_out, uint32_t *port)
@@ -71,26 +71,26 @@ const char *dr_url_address(struct dr_url_part address, struct dr_url_part *host_
     if (address.len > 0 && address.at[0] == '[') {
         (void)dr_url_next(&address, '[');
         *host_out = dr_url_next(&address, ']');
-        if (address.at == NULL || dr_url_next(&address, ':').len > 0) {
+        if (address.at == nullptr || dr_url_next(&address, ':').len > 0) {
             return "the host is malformed";
         }
     } else {
         *host_out = dr_url_next(&address, ':');
     }
-    if (address.at == NULL) {
-        return NULL;
+    if (address.at == nullptr) {
+        return nullptr;
     }
     memcpy(digits, address.at, address.len < sizeof digits ? address.len : 0);
     if (!dr_parse_u64(digits, &number) || number == 0 || number > UINT16_MAX) {
         return "the port is not a number from 1 to 65535";
     }
     *port = (uint32_t)number;
-    return NULL;
+    return nullptr;
 }
 
 static bool has_sign(struct dr_url_part part)
 {
-    return part.at != NULL && memchr(part.at, '@', part.len) != NULL;
+    return part.at != nullptr && memchr(part.at, '@', part.len) != nullptr;
 }
 
 bool dr_url_has_stray_password(const char *text)
@@ -98,17 +98,17 @@ bool dr_url_has_stray_password(const char *text)
     struct dr_url u = dr_url_split(text, true);
     struct dr_url_part host;
     uint32_t port = 0;
-    while (u.hosts.at != NULL) {
-        if (dr_url_address(dr_url_next(&u.hosts, ','), &host, &port) != NULL) {
+    while (u.hosts.at != nullptr) {
+        if (dr_url_address(dr_url_next(&u.hosts, ','), &host, &port) != nullptr) {
             return true;
         }
     }
-    return has_sign(u.options) && (u.path.at == NULL || has_sign(dr_url_next(&u.options, '=')));
+    return has_sign(u.options) && (u.path.at == nullptr || has_sign(dr_url_next(&u.options, '=')));
 }
 
 enum dr_code dr_url_decode(struct dr_url_part part, char **text, struct dr_err *err)
 {
-    if (part.at == NULL) {
+    if (part.at == nullptr) {
         return DR_OK;
     }
     char *copy = dr_strndup(part.at, part.len);
@@ -138,7 +138,7 @@ static const struct engine *find_engine(struct dr_url_part scheme)
 {
     for (size_t i = 0; i < engine_count; i++) {
         const char *schemes = engines[i].rules.schemes;
-        for (struct dr_url_part rest = {schemes, strlen(schemes)}; rest.at != NULL;) {
+        for (struct dr_url_part rest = {schemes, strlen(schemes)}; rest.at != nullptr;) {
             const struct dr_url_part own = dr_url_next(&rest, ' ');
             if (own.len == scheme.len && strncasecmp(scheme.at, own.at, own.len) == 0) {
                 return &engines[i];
@@ -159,13 +159,13 @@ struct dr_url_part dr_url_plain_scheme(const char *text)
 const char *dr_url_engine(const char *text)
 {
     const struct dr_url_part scheme = dr_url_plain_scheme(text);
-    return strchr(scheme.at, ':') == NULL ? NULL : find_engine(scheme)->name;
+    return strchr(scheme.at, ':') == nullptr ? nullptr : find_engine(scheme)->name;
 }
 
 const struct dr_url_rules *dr_url_rules(const char *url)
 {
-    return &(dr_url_engine(url) == NULL ? &engines[engine_count]
-                                        : find_engine(dr_url_plain_scheme(url)))
+    return &(dr_url_engine(url) == nullptr ? &engines[engine_count]
+                                           : find_engine(dr_url_plain_scheme(url)))
                 ->rules;
 }
 
@@ -184,7 +184,7 @@ static bool is_about_login(struct dr_url_part option)
     const struct dr_url_part part = dr_url_next(&option, '=');
     (void)snprintf(name, sizeof name, "%.*s", (int)part.len, part.at);
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
-        if (strcasestr(name, words[i]) != NULL) {
+        if (strcasestr(name, words[i]) != nullptr) {
             return true;
         }
     }
@@ -193,7 +193,7 @@ static bool is_about_login(struct dr_url_part option)
 
 static bool has_option(struct dr_url_part options, struct dr_url_part wanted)
 {
-    while (options.at != NULL) {
+    while (options.at != nullptr) {
         if (dr_url_part_equals(dr_url_next(&options, '&'), wanted)) {
             return true;
         }
@@ -203,7 +203,7 @@ static bool has_option(struct dr_url_part options, struct dr_url_part wanted)
 
 static bool are_options_among(struct dr_url_part options, struct dr_url_part others)
 {
-    while (options.at != NULL) {
+    while (options.at != nullptr) {
         const struct dr_url_part option = dr_url_next(&options, '&');
         if (!is_about_login(option) && !has_option(others, option)) {
             return false;
@@ -216,7 +216,7 @@ bool dr_url_is_same_engine(const char *a, const char *b)
 {
     const char *x = dr_url_engine(a);
     const char *y = dr_url_engine(b);
-    return x != NULL && y != NULL
+    return x != nullptr && y != nullptr
                ? strcmp(x, y) == 0
                : dr_url_part_equals(dr_url_split(a, true).scheme, dr_url_split(b, true).scheme);
 }
@@ -225,8 +225,8 @@ bool dr_url_is_same_engine(const char *a, const char *b)
 static struct dr_url split_location(const char *text)
 {
     struct dr_url u = dr_url_split(text, true);
-    const char *name = u.hosts.at == NULL ? strstr(text, DR_URL_STORE_OPTION) : NULL;
-    if (name != NULL && u.path.at != NULL && name > u.path.at) {
+    const char *name = u.hosts.at == nullptr ? strstr(text, DR_URL_STORE_OPTION) : nullptr;
+    if (name != nullptr && u.path.at != nullptr && name > u.path.at) {
         u.path.len = (size_t)(name - 1 - u.path.at);
     }
     return u;

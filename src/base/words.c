@@ -10,7 +10,7 @@ int dr_compare_texts(const void *a, const void *b)
 bool dr_is_listed(const char *word, const char *list)
 {
     size_t length = strlen(word);
-    for (const char *at = list; length > 0 && (at = strstr(at, word)) != NULL; at++) {
+    for (const char *at = list; length > 0 && (at = strstr(at, word)) != nullptr; at++) {
         if ((at == list || at[-1] == ' ') && (at[length] == ' ' || at[length] == '\0')) {
             return true;
         }

@@ -12,12 +12,12 @@ static inline bool dr_starts_with(const char *text, const char *prefix)
 /* NULL equals only NULL. */
 static inline bool dr_is_same_text(const char *a, const char *b)
 {
-    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+    return a == nullptr || b == nullptr ? a == b : strcmp(a, b) == 0;
 }
 
 static inline const char *dr_or_empty(const char *text)
 {
-    return text == NULL ? "" : text;
+    return text == nullptr ? "" : text;
 }
 
 static inline bool dr_is_digit(int c)

@@ -17,7 +17,7 @@ enum { SHOWN_BYTES = 100 };
 static bool has_ending(const char *name, const char *ending)
 {
     const char *dot = strrchr(name, '.');
-    return dot != NULL && strcasecmp(dot, ending) == 0;
+    return dot != nullptr && strcasecmp(dot, ending) == 0;
 }
 
 /* Broken JSON is often valid YAML with another meaning, so it must not get a second chance. */
@@ -27,14 +27,14 @@ static bool must_be_json(const char *name, const char *text)
         return false;
     }
     text += strspn(text, " \t\n");
-    return has_ending(name, ".json") || text[0] == '\0' || strchr("[/`", text[0]) != NULL ||
+    return has_ending(name, ".json") || text[0] == '\0' || strchr("[/`", text[0]) != nullptr ||
            (text[0] == '{' && !isalpha((unsigned char)text[1 + strspn(text + 1, " \t\n")]));
 }
 
 static enum dr_code read_text(struct dr_yaml *d, const char *text, bool is_trusted,
                               struct dr_err *err)
 {
-    struct dr_err json_err = {0};
+    struct dr_err json_err = {};
     const enum dr_code rc =
         dr_json_parse_upto(d->name, text, strlen(text), SIZE_MAX, &d->root, &json_err);
     if (rc == DR_OK) {
@@ -49,7 +49,7 @@ static enum dr_code parse(const char *name, const char *text, bool is_trusted, s
                           struct dr_err *err)
 {
     struct dr_yaml *d = dr_calloc(1, sizeof *d);
-    *out = NULL;
+    *out = nullptr;
     d->name = dr_strdup(name);
     const enum dr_code rc = read_text(d, text, is_trusted, err);
     if (rc != DR_OK) {
@@ -76,8 +76,8 @@ enum dr_code dr_yaml_parse(const char *name, const char *text, struct dr_yaml **
 enum dr_code dr_yaml_load(const char *path, size_t bytes_max, struct dr_yaml **out,
                           struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
-    *out = NULL;
+    DR_AUTO(free) char *text = nullptr;
+    *out = nullptr;
     enum dr_code rc = dr_text_load(path, bytes_max, &text, err);
     if (rc == DR_REFUSED) {
         return dr_fail(err, DR_INPUT, "%s: file of more than %zu bytes", dr_text_source(path),
@@ -89,7 +89,7 @@ enum dr_code dr_yaml_load(const char *path, size_t bytes_max, struct dr_yaml **o
 
 void dr_yaml_destroy(struct dr_yaml *d)
 {
-    if (d != NULL) {
+    if (d != nullptr) {
         json_decref(d->root);
         json_decref(d->position);
         dr_free(d->json_text);
@@ -110,7 +110,7 @@ const char *dr_yaml_name(const struct dr_yaml *d)
 
 bool dr_yaml_is_json(const struct dr_yaml *d)
 {
-    return d->json_text != NULL;
+    return d->json_text != nullptr;
 }
 
 /* Walks a text that jansson has accepted. */
@@ -121,7 +121,7 @@ struct scanner {
 
 static void skip_separators(struct scanner *s)
 {
-    for (; *s->at != '\0' && strchr(" \t\r\n,:", *s->at) != NULL; s->at++) {
+    for (; *s->at != '\0' && strchr(" \t\r\n,:", *s->at) != nullptr; s->at++) {
         s->line += *s->at == '\n';
     }
 }
@@ -155,7 +155,7 @@ static json_t *scan_inside(struct scanner *s)
             continue;
         }
         skip_scalar(s);
-        json_t *key = json_loadb(start.at, (size_t)(s->at - start.at), JSON_DECODE_ANY, NULL);
+        json_t *key = json_loadb(start.at, (size_t)(s->at - start.at), JSON_DECODE_ANY, nullptr);
         skip_separators(s);
         (void)json_object_set_new(inside, json_string_value(key),
                                   position_create(start.line, scan_inside(s)));
@@ -177,9 +177,10 @@ static void step(struct cursor *c, const char *key, size_t index)
 {
     char shown[SHOWN_BYTES];
     const json_t *inside = position_inside(c->position);
-    const json_t *next = key != NULL ? json_object_get(inside, key) : json_array_get(inside, index);
-    c->position = next != NULL ? next : c->position;
-    if (key != NULL) {
+    const json_t *next =
+        key != nullptr ? json_object_get(inside, key) : json_array_get(inside, index);
+    c->position = next != nullptr ? next : c->position;
+    if (key != nullptr) {
         dr_str_addf(&c->path, "%s%s", c->path.len > 0 ? "." : "",
                     dr_json_show(key, shown, sizeof shown));
     } else {
@@ -195,7 +196,7 @@ struct way {
 
 static void follow(struct cursor *c, const struct way *way)
 {
-    if (way != NULL) {
+    if (way != nullptr) {
         follow(c, way->up);
         step(c, way->key, way->index);
     }
@@ -215,10 +216,10 @@ static bool search(struct dr_yaml *d, json_t *from, const json_t *node, const st
             return true;
         }
     }
-    const bool is_second = way != NULL && way->up == NULL;
-    void *at = is_second ? json_object_iter_at(from, d->last_member) : NULL;
+    const bool is_second = way != nullptr && way->up == nullptr;
+    void *at = is_second ? json_object_iter_at(from, d->last_member) : nullptr;
     for (size_t left = json_object_size(from); left > 0; left--) {
-        at = at != NULL ? at : json_object_iter(from);
+        at = at != nullptr ? at : json_object_iter(from);
         next.key = json_object_iter_key(at);
         if (search(d, json_object_iter_value(at), node, &next, c)) {
             if (is_second) {
@@ -233,7 +234,7 @@ static bool search(struct dr_yaml *d, json_t *from, const json_t *node, const st
 
 static void cursor_init(struct cursor *c, struct dr_yaml *d, const json_t *node, const char *key)
 {
-    if (d->position == NULL) {
+    if (d->position == nullptr) {
         struct scanner s = {.at = d->json_text, .line = 1};
         skip_separators(&s);
         const size_t line = s.line;
@@ -241,10 +242,10 @@ static void cursor_init(struct cursor *c, struct dr_yaml *d, const json_t *node,
     }
     c->position = d->position;
     dr_str_init(&c->path);
-    if (node != NULL) {
-        (void)search(d, d->root, node, NULL, c);
+    if (node != nullptr) {
+        (void)search(d, d->root, node, nullptr, c);
     }
-    if (key != NULL) {
+    if (key != nullptr) {
         step(c, key, 0);
     }
 }
@@ -277,12 +278,13 @@ enum dr_code dr_yaml_fail(struct dr_yaml *d, const json_t *node, const char *key
 static const char *key_at(const struct cursor *c, const char *text, const char *ends)
 {
     json_t *inside = position_inside(c->position);
-    const char *best = NULL;
-    for (void *at = json_object_iter(inside); at != NULL; at = json_object_iter_next(inside, at)) {
+    const char *best = nullptr;
+    for (void *at = json_object_iter(inside); at != nullptr;
+         at = json_object_iter_next(inside, at)) {
         const char *key = json_object_iter_key(at);
         const size_t length = strlen(key);
-        if (length > 0 && strncmp(text, key, length) == 0 && strchr(ends, text[length]) != NULL &&
-            (best == NULL || length > strlen(best))) {
+        if (length > 0 && strncmp(text, key, length) == 0 &&
+            strchr(ends, text[length]) != nullptr && (best == nullptr || length > strlen(best))) {
             best = key;
         }
     }
@@ -294,15 +296,15 @@ static const char *key_at(const struct cursor *c, const char *text, const char *
 static const char *follow_text(struct cursor *c, const char *text)
 {
     for (;;) {
-        char *end = NULL;
+        char *end = nullptr;
         const size_t skipped = text[0] == '.' ? 1 : dr_starts_with(text, ": ") ? 2 : 0;
-        const char *key = skipped > 0 ? key_at(c, text + skipped, ".[:") : NULL;
+        const char *key = skipped > 0 ? key_at(c, text + skipped, ".[:") : nullptr;
         const size_t index = text[0] == '[' ? strtoul(text + 1, &end, 10) : 0;
-        if (key != NULL) {
+        if (key != nullptr) {
             step(c, key, 0);
             text += skipped + strlen(key);
-        } else if (end != NULL && *end == ']') {
-            step(c, NULL, index);
+        } else if (end != nullptr && *end == ']') {
+            step(c, nullptr, index);
             text = end + 1;
         } else {
             break;
@@ -322,30 +324,30 @@ static const char *follow_text(struct cursor *c, const char *text)
 static void point_at_quoted(struct cursor *c, const json_t *object, const char *what)
 {
     const char *quote = strchr(what, '"');
-    const char *found = quote != NULL ? key_at(c, quote + 1, "\"") : NULL;
+    const char *found = quote != nullptr ? key_at(c, quote + 1, "\"") : nullptr;
     DR_JSON_MEMBERS (key, value, object) {
         const size_t length = json_string_length(value);
-        if (found == NULL && quote != NULL && length > 0 &&
+        if (found == nullptr && quote != nullptr && length > 0 &&
             strncmp(quote + 1, json_string_value(value), length) == 0 && quote[1 + length] == '"') {
             found = key;
         }
     }
     const json_t *position = json_object_get(position_inside(c->position), found);
-    c->position = position != NULL ? position : c->position;
+    c->position = position != nullptr ? position : c->position;
 }
 
 void dr_yaml_locate(struct dr_yaml *d, const json_t *node, const char *name, struct dr_err *err)
 {
-    if (d == NULL || err == NULL || err->code == DR_OK || err->code == DR_NOMEM) {
+    if (d == nullptr || err == nullptr || err->code == DR_OK || err->code == DR_NOMEM) {
         return;
     }
     struct cursor c;
     const char *what = err->msg;
     const size_t length = strlen(name);
-    cursor_init(&c, d, node, NULL);
-    if (strncmp(what, name, length) == 0 && strchr(".[:", what[length]) != NULL) {
+    cursor_init(&c, d, node, nullptr);
+    if (strncmp(what, name, length) == 0 && strchr(".[:", what[length]) != nullptr) {
         what = follow_text(&c, what + length);
     }
-    point_at_quoted(&c, node != NULL ? node : d->root, what);
+    point_at_quoted(&c, node != nullptr ? node : d->root, what);
     (void)fail_at(d, &c, err->code, what, err);
 }

@@ -28,9 +28,9 @@ static void skip_escape(const char **source, const char **value)
     char hex[sizeof "0010ffff"];
     const char kind = (*source)[1];
     dr_copy_text(hex, kind == 'x' ? 3 : kind == 'u' ? 5 : kind == 'U' ? 9 : 1, *source + 2);
-    const long code = strtol(hex, NULL, 16);
+    const long code = strtol(hex, nullptr, 16);
     *source += 2 + strlen(hex);
-    if (strchr("ntr \t\r\n", kind) == NULL && !(code > 0 && code <= ' ' && isspace((int)code))) {
+    if (strchr("ntr \t\r\n", kind) == nullptr && !(code > 0 && code <= ' ' && isspace((int)code))) {
         do {
             ++*value;
         } while ((**value & 0xc0) == 0x80);
@@ -43,7 +43,7 @@ static bool find_folds(const char *source, const char *value, bool *is_fold)
     source = skip_properties(source);
     const int quote = *source == '"' || *source == '\'' ? *source++ : 0;
     for (const char *at = value; *(at += strspn(at, blanks)) != '\0';) {
-        if (*source != '\0' && strchr(blanks, *source) != NULL) {
+        if (*source != '\0' && strchr(blanks, *source) != nullptr) {
             if (*source++ == '\n' && at > value && at[-1] == ' ') {
                 is_fold[at - 1 - value] = true;
             }
@@ -74,12 +74,13 @@ static void end_comments(char *sql, const bool *is_fold, bool has_escapes)
             at += strlen(closing) - 1;
             closing[0] = '\0';
         } else if (closing[0] != '\0') {
-            at += has_escapes && strchr("'\"", closing[0]) != NULL && *at == '\\' && at[1] != '\0';
+            at +=
+                has_escapes && strchr("'\"", closing[0]) != nullptr && *at == '\\' && at[1] != '\0';
         } else if (dr_starts_with(at, "--") || (*at == '#' && at[1] != '>')) {
             dr_copy_text(closing, sizeof closing, "\n");
         } else if (dr_starts_with(at, "/*") || dr_starts_with(at, "$$")) {
             dr_copy_text(closing, sizeof closing, *at++ == '$' ? "$$" : "*/");
-        } else if (strchr("'\"`", *at) != NULL) {
+        } else if (strchr("'\"`", *at) != nullptr) {
             dr_copy_text(closing, 2, at);
         }
     }

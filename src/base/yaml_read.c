@@ -38,7 +38,7 @@ static void node_fini(struct node *n)
     json_decref(n->value);
     json_decref(n->inside);
     json_decref(n->sql);
-    *n = (struct node){0};
+    *n = (struct node){};
 }
 
 static enum dr_code refuse_at(const struct reader *r, yaml_mark_t mark, const char *what,
@@ -64,7 +64,7 @@ static enum dr_code refuse_key(const struct reader *r, const yaml_event_t *key, 
 
 static const char *line_at(const char *text, size_t line)
 {
-    for (; line > 0 && strchr(text, '\n') != NULL; line--) {
+    for (; line > 0 && strchr(text, '\n') != nullptr; line--) {
         text = strchr(text, '\n') + 1;
     }
     return text;
@@ -90,14 +90,14 @@ static const char *likely_cause(const struct reader *r)
     }
     const char *before =
         line_at(r->text, r->parser.problem_mark.line - (r->parser.problem_mark.line > 0));
-    if (memmem(before, (size_t)(line - before) + strcspn(line, "\n"), "\xc2\xa0", 2) != NULL) {
+    if (memmem(before, (size_t)(line - before) + strcspn(line, "\n"), "\xc2\xa0", 2) != nullptr) {
         return "; this line or the one before has a no-break space, write a plain one";
     }
     if (dr_starts_with(line, "```")) {
         return "; remove the Markdown fence";
     }
     for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++) {
-        if (strstr(r->parser.problem, causes[i].sign) != NULL) {
+        if (strstr(r->parser.problem, causes[i].sign) != nullptr) {
             return causes[i].cause;
         }
     }
@@ -107,11 +107,11 @@ static const char *likely_cause(const struct reader *r)
 static enum dr_code refuse_syntax(const struct reader *r)
 {
     const yaml_parser_t *p = &r->parser;
-    if (p->error == YAML_MEMORY_ERROR || p->problem == NULL) {
+    if (p->error == YAML_MEMORY_ERROR || p->problem == nullptr) {
         return dr_fail_nomem(r->err);
     }
     if (p->error == YAML_READER_ERROR) { /* it has an offset instead of a mark */
-        yaml_mark_t mark = {0};
+        yaml_mark_t mark = {};
         for (size_t i = 0; i < p->problem_offset && r->text[i] != '\0'; i++) {
             mark.column = r->text[i] == '\n' ? 0 : mark.column + 1;
             mark.line += r->text[i] == '\n';
@@ -119,9 +119,9 @@ static enum dr_code refuse_syntax(const struct reader *r)
         return refuse_at(r, mark, p->problem, "; save the file as UTF-8 text");
     }
     /* An open quote or a key without a colon is only noticed on a later line. */
-    const bool is_late =
-        p->error == YAML_SCANNER_ERROR && p->context != NULL &&
-        (strstr(p->problem, "end of stream") != NULL || strstr(p->problem, "expected ':'") != NULL);
+    const bool is_late = p->error == YAML_SCANNER_ERROR && p->context != nullptr &&
+                         (strstr(p->problem, "end of stream") != nullptr ||
+                          strstr(p->problem, "expected ':'") != nullptr);
     return refuse_at(r, is_late ? p->context_mark : p->problem_mark, p->problem, likely_cause(r));
 }
 
@@ -134,14 +134,14 @@ static enum dr_code advance(struct reader *r)
 static bool is_plain(const yaml_event_t *e, const char *text)
 {
     return e->type == YAML_SCALAR_EVENT && e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
-           e->data.scalar.tag == NULL &&
-           (text == NULL || strcmp((const char *)e->data.scalar.value, text) == 0);
+           e->data.scalar.tag == nullptr &&
+           (text == nullptr || strcmp((const char *)e->data.scalar.value, text) == 0);
 }
 
 /* A tag that was ignored would turn `where: ! deleted` into its opposite. */
 static enum dr_code check_tag(const struct reader *r, const yaml_char_t *tag, const char *allowed)
 {
-    return tag == NULL || strcmp((const char *)tag, allowed) == 0
+    return tag == nullptr || strcmp((const char *)tag, allowed) == 0
                ? DR_OK
                : refuse(r, "tags are not supported; put a value that begins with ! in quotes");
 }
@@ -161,8 +161,8 @@ static json_t *read_as_sql(const struct reader *r, const char *text)
     const yaml_event_t *e = &r->event;
     if (e->start_mark.line == e->end_mark.line ||
         e->data.scalar.style == YAML_LITERAL_SCALAR_STYLE ||
-        (strstr(text, "--") == NULL && strchr(text, '#') == NULL)) {
-        return NULL;
+        (strstr(text, "--") == nullptr && strchr(text, '#') == nullptr)) {
+        return nullptr;
     }
     const char *source = line_at(r->text, e->start_mark.line);
     for (size_t column = 0; column < e->start_mark.column && *source != '\0';) {
@@ -175,15 +175,15 @@ static enum dr_code read_scalar(struct reader *r, struct node *out)
 {
     const char *text = (const char *)r->event.data.scalar.value;
     DR_TRY(check_scalar(r));
-    const bool is_unquoted = is_plain(&r->event, NULL);
+    const bool is_unquoted = is_plain(&r->event, nullptr);
     out->value = is_unquoted ? dr_yaml_plain_value(text) : json_string(text);
     out->inside = is_unquoted ? json_string(text) : json_null();
     out->sql = read_as_sql(r, text);
-    if (r->is_in_set && out->sql != NULL &&
+    if (r->is_in_set && out->sql != nullptr &&
         json_string_set(out->value, json_string_value(out->sql)) != 0) {
         return refuse(r, "an SQL comment in lines that YAML joins; begin the text with |");
     }
-    return out->value == NULL || out->inside == NULL ? dr_fail_text(r->err) : DR_OK;
+    return out->value == nullptr || out->inside == nullptr ? dr_fail_text(r->err) : DR_OK;
 }
 
 static enum dr_code check_depth(const struct reader *r, unsigned depth)
@@ -199,7 +199,7 @@ static enum dr_code check_depth(const struct reader *r, unsigned depth)
 static enum dr_code read_alias(struct reader *r, unsigned depth, struct node *out)
 {
     const json_t *anchor = json_object_get(r->anchors, (const char *)r->event.data.alias.anchor);
-    if (anchor == NULL) {
+    if (anchor == nullptr) {
         return refuse(r, "no complete anchor of this name stands before the alias; put a value "
                          "that begins with * in quotes");
     }
@@ -228,7 +228,7 @@ static void raise_height(struct node *parent, unsigned height)
 static enum dr_code read_item(struct reader *r, unsigned depth, struct node *list)
 {
     const size_t line = r->event.start_mark.line + 1;
-    struct node item = {0};
+    struct node item = {};
     enum dr_code rc = read_node(r, depth, &item);
     if (rc == DR_OK && (json_array_append(list->value, item.value) != 0 ||
                         json_array_append_new(
@@ -265,7 +265,7 @@ static enum dr_code add_pair(struct reader *r, const yaml_event_t *key, const st
 {
     const char *name = (const char *)key->data.scalar.value;
     raise_height(object, value->height + 1);
-    const bool is_sql = value->sql != NULL && strcmp(name, "where") == 0;
+    const bool is_sql = value->sql != nullptr && strcmp(name, "where") == 0;
     if (is_sql && !json_is_string(value->sql)) {
         return refuse_key(r, key, "has a comment in lines that YAML joins; write \"where: |\"");
     }
@@ -286,12 +286,12 @@ static enum dr_code read_pair(struct reader *r, unsigned depth, bool is_flow,
         return refuse(r, "a key must be text; put a value that begins with { or [ in quotes");
     }
     DR_TRY(check_scalar(r));
-    struct node value = {0};
+    struct node value = {};
     yaml_event_t key = r->event;
     const char *name = (const char *)key.data.scalar.value;
     memset(&r->event, 0, sizeof r->event);
     enum dr_code rc = DR_OK;
-    if (dr_starts_with(name, "\xc2\xa0") && is_plain(&key, NULL)) {
+    if (dr_starts_with(name, "\xc2\xa0") && is_plain(&key, nullptr)) {
         rc = refuse_key(r, &key, "is indented with a no-break space; write a plain one");
         goto out;
     }
@@ -329,7 +329,7 @@ static enum dr_code read_collection(struct reader *r, unsigned depth, struct nod
     const bool is_flow = !is_list && r->event.data.mapping_start.style == YAML_FLOW_MAPPING_STYLE;
     DR_TRY(is_list ? check_tag(r, r->event.data.sequence_start.tag, YAML_SEQ_TAG)
                    : check_tag(r, r->event.data.mapping_start.tag, YAML_MAP_TAG));
-    DR_AUTO(set) struct dr_set written = {0};
+    DR_AUTO(set) struct dr_set written = {};
     out->value = is_list ? json_array() : json_object();
     out->inside = is_list ? json_array() : json_object();
     out->height = 1;
@@ -354,11 +354,11 @@ static enum dr_code read_node(struct reader *r, unsigned depth, struct node *out
                                : e->type == YAML_SEQUENCE_START_EVENT
                                    ? e->data.sequence_start.anchor
                                    : e->data.mapping_start.anchor;
-    DR_AUTO(free) char *anchor = given == NULL ? NULL : dr_strdup((const char *)given);
+    DR_AUTO(free) char *anchor = given == nullptr ? nullptr : dr_strdup((const char *)given);
     const size_t bytes_before = r->bytes;
     r->bytes += VALUE_BYTES;
     DR_TRY(e->type == YAML_SCALAR_EVENT ? read_scalar(r, out) : read_collection(r, depth, out));
-    if (anchor != NULL) {
+    if (anchor != nullptr) {
         DR_TRY(dr_json_set(r->anchors, anchor,
                            json_pack("[OOIiO*]", out->value, out->inside,
                                      (json_int_t)(r->bytes - bytes_before), (int)out->height,
@@ -378,13 +378,13 @@ static enum dr_code read_stream(struct reader *r, struct node *root, size_t *lin
             type == YAML_DOCUMENT_END_EVENT || is_plain(&r->event, "")) {
             continue;
         }
-        if (root->value != NULL) {
+        if (root->value != nullptr) {
             return refuse(r, "a second document begins here; a file holds only one");
         }
         *line_out = r->event.start_mark.line + 1;
         DR_TRY(read_node(r, 0, root));
     }
-    if (root->value == NULL) {
+    if (root->value == nullptr) {
         *root = (struct node){.value = json_null(), .inside = json_null()};
     }
     return rc;
@@ -435,7 +435,7 @@ enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, bool is_trusted, 
                        .alias_bytes_max = is_trusted ? DR_YAML_ALIAS_BYTES_MAX
                                                      : (size_t)(limit / ALIAS_COST_BYTES),
                        .err = err};
-    struct node root = {0};
+    struct node root = {};
     size_t line = 1;
     enum dr_code rc = DR_OK;
     if (!yaml_parser_initialize(&r.parser)) {
@@ -450,7 +450,7 @@ enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, bool is_trusted, 
     if (rc == DR_OK) {
         d->root = r.alias_bytes > 0 ? json_deep_copy(root.value) : json_incref(root.value);
         d->position = position_create(line, json_incref(root.inside));
-        rc = d->root == NULL || d->position == NULL ? dr_fail_text(err) : DR_OK;
+        rc = d->root == nullptr || d->position == nullptr ? dr_fail_text(err) : DR_OK;
     }
 out:
     node_fini(&root);

@@ -28,8 +28,8 @@ static json_t *parse_number(const char *text)
     }
     const bool is_digit = text[sign_bytes] >= '0' && text[sign_bytes] <= '9';
     return is_digit && text[strspn(text, "0123456789+-.eE")] == '\0'
-               ? json_loads(text, JSON_DECODE_ANY, NULL)
-               : NULL;
+               ? json_loads(text, JSON_DECODE_ANY, nullptr)
+               : nullptr;
 }
 
 json_t *dr_yaml_plain_value(const char *text)
@@ -41,7 +41,7 @@ json_t *dr_yaml_plain_value(const char *text)
         return json_boolean(text[0] == 't' || text[0] == 'T');
     }
     json_t *number = parse_number(text);
-    return number != NULL ? number : json_string(text);
+    return number != nullptr ? number : json_string(text);
 }
 
 /* The parts of a schema that may describe one value. */
@@ -71,7 +71,7 @@ static void add_rule(struct rules *rules, const json_t *rule)
     }
     rules->rule[rules->count++] = rule;
     const char *reference = dr_json_get_text(rule, "$ref");
-    if (reference != NULL && strrchr(reference, '/') != NULL) {
+    if (reference != nullptr && strrchr(reference, '/') != nullptr) {
         add_rule(rules, json_object_get(json_object_get(rules->schema, "definitions"),
                                         strrchr(reference, '/') + 1));
     }
@@ -95,10 +95,12 @@ static void rules_of_member(const struct rules *parent, const char *key, const j
     out->count = 0;
     for (size_t i = 0; i < parent->count; i++) {
         const json_t *rule = parent->rule[i];
-        const json_t *own = key == NULL ? json_object_get(rule, "items")
-                                        : json_object_get(json_object_get(rule, "properties"), key);
-        add_rule(out,
-                 own != NULL || key == NULL ? own : json_object_get(rule, "additionalProperties"));
+        const json_t *own = key == nullptr
+                                ? json_object_get(rule, "items")
+                                : json_object_get(json_object_get(rule, "properties"), key);
+        add_rule(out, own != nullptr || key == nullptr
+                          ? own
+                          : json_object_get(rule, "additionalProperties"));
     }
 }
 
@@ -137,9 +139,9 @@ static bool is_count_with_exponent(const struct rules *rules, const json_t *valu
     const double number = json_real_value(value);
     bool is_count = false;
     for (size_t i = 0; i < rules->count; i++) {
-        is_count = is_count || json_object_get(rules->rule[i], "minimum") != NULL;
+        is_count = is_count || json_object_get(rules->rule[i], "minimum") != nullptr;
     }
-    return is_count && strpbrk(text, "eE") != NULL && number >= 1 && number < 1e15 &&
+    return is_count && strpbrk(text, "eE") != nullptr && number >= 1 && number < 1e15 &&
            floor(number) == number;
 }
 
@@ -176,11 +178,11 @@ static enum dr_code apply_to_member(struct dr_yaml *d, json_t *node, const char 
                                     struct dr_err *err)
 {
     struct rules rules;
-    json_t *value = key != NULL ? json_object_get(node, key) : json_array_get(node, index);
-    const json_t *inside = position_inside(key != NULL ? json_object_get(positions, key)
-                                                       : json_array_get(positions, index));
+    json_t *value = key != nullptr ? json_object_get(node, key) : json_array_get(node, index);
+    const json_t *inside = position_inside(key != nullptr ? json_object_get(positions, key)
+                                                          : json_array_get(positions, index));
     rules_of_member(parent, key, value, &rules);
-    if (key != NULL && json_is_null(value) && allows(&rules, "string") &&
+    if (key != nullptr && json_is_null(value) && allows(&rules, "string") &&
         dr_is_listed(key, "note description")) { /* any other empty key may be a mistake */
         (void)json_object_del(node, key);
         return DR_OK;
@@ -196,8 +198,8 @@ static enum dr_code apply_to_member(struct dr_yaml *d, json_t *node, const char 
         return dr_yaml_fail(d, node, key, err, "a value is missing; write null if you mean it");
     }
     json_t *typed = retyped(&rules, value, json_string_value(inside));
-    return (key != NULL ? json_object_set_new(node, key, typed)
-                        : json_array_set_new(node, index, typed)) != 0
+    return (key != nullptr ? json_object_set_new(node, key, typed)
+                           : json_array_set_new(node, index, typed)) != 0
                ? dr_fail_text(err)
                : DR_OK;
 }
@@ -206,9 +208,9 @@ static enum dr_code apply(struct dr_yaml *d, json_t *node, const json_t *positio
                           const struct rules *rules, struct dr_err *err)
 {
     for (size_t i = 0; i < json_array_size(node); i++) {
-        DR_TRY(apply_to_member(d, node, NULL, i, positions, rules, err));
+        DR_TRY(apply_to_member(d, node, nullptr, i, positions, rules, err));
     }
-    for (void *at = json_object_iter(node), *next = NULL; at != NULL; at = next) {
+    for (void *at = json_object_iter(node), *next = nullptr; at != nullptr; at = next) {
         next = json_object_iter_next(node, at);
         DR_TRY(apply_to_member(d, node, json_object_iter_key(at), 0, positions, rules, err));
     }

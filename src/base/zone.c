@@ -109,7 +109,7 @@ static int64_t clock_at_switch(const struct dr_zone_switch *s, int tm_year)
 static int32_t offset_by_rule(const struct dr_zone_rule *r, time_t at_s)
 {
     struct tm parts;
-    if (!r->has_summer || gmtime_r(&at_s, &parts) == NULL) {
+    if (!r->has_summer || gmtime_r(&at_s, &parts) == nullptr) {
         return r->standard_s;
     }
     const int64_t start = clock_at_switch(&r->start, parts.tm_year) - r->standard_s;
@@ -172,16 +172,16 @@ static bool parse_tzif(unsigned char *data, size_t bytes, struct dr_zone *out)
 static bool load_tzif(const char *name, struct dr_zone *out)
 {
     char path[PATH_BYTES];
-    unsigned char data[TZIF_BYTES_MAX] = {0};
+    unsigned char data[TZIF_BYTES_MAX] = {};
     const char *folder = getenv("TZDIR");
     /* Without dots a name cannot leave the folder. */
     if (name[strspn(name, LETTERS "0123456789/_+-")] != '\0') {
         return false;
     }
     (void)snprintf(path, sizeof path, "%s/%s",
-                   folder != NULL && folder[0] != '\0' ? folder : "/usr/share/zoneinfo", name);
+                   folder != nullptr && folder[0] != '\0' ? folder : "/usr/share/zoneinfo", name);
     FILE *file = fopen(path, "re");
-    if (file == NULL) {
+    if (file == nullptr) {
         return false;
     }
     const size_t bytes = fread(data, 1, sizeof data - 1, file);
@@ -216,7 +216,7 @@ bool dr_zone_load(const char *name, struct dr_zone *out)
     dr_copy_text(out->name, sizeof out->name, name);
     /* A rule without dates is refused: to POSIX, "UTC+2" is two hours behind UTC. */
     return out->is_local ||
-           (strchr(name, ',') != NULL ? parse_rule(name, &out->rule) : load_tzif(name, out));
+           (strchr(name, ',') != nullptr ? parse_rule(name, &out->rule) : load_tzif(name, out));
 }
 
 void dr_zone_here(struct dr_zone *out)
@@ -225,13 +225,13 @@ void dr_zone_here(struct dr_zone *out)
     char target[PATH_BYTES] = "";
     struct dr_zone_rule rule;
     const char *name = getenv("TZ");
-    name = name == NULL ? "/etc/localtime" : name + (name[0] == ':');
-    if (name[0] == '/' && strstr(name, folder) == NULL &&
+    name = name == nullptr ? "/etc/localtime" : name + (name[0] == ':');
+    if (name[0] == '/' && strstr(name, folder) == nullptr &&
         readlink(name, target, sizeof target - 1) > 0) {
         name = target;
     }
     const char *inside = strstr(name, folder);
-    if (dr_zone_load(inside == NULL ? name : inside + strlen(folder), out)) {
+    if (dr_zone_load(inside == nullptr ? name : inside + strlen(folder), out)) {
         return;
     }
     if (parse_rule(name, &rule) && !rule.has_summer && abs(rule.standard_s) <= 18 * HOUR_S) {
@@ -251,7 +251,7 @@ int32_t dr_zone_offset_s(const struct dr_zone *z, int64_t at_s)
     const time_t at = (time_t)at_s;
     if (z->is_local) {
         struct tm parts;
-        return localtime_r(&at, &parts) == NULL ? 0 : (int32_t)parts.tm_gmtoff;
+        return localtime_r(&at, &parts) == nullptr ? 0 : (int32_t)parts.tm_gmtoff;
     }
     for (uint32_t i = 0; i < z->change_count; i++) {
         if (at_s < z->change_at_s[i]) {
@@ -275,7 +275,8 @@ char *dr_zone_time_text(const struct dr_zone *z, dr_wall_ms at, char *buf, size_
     const time_t clock_s = (time_t)(at / 1000 + dr_zone_offset_s(z, at / 1000));
     struct tm parts;
     char text[DR_ZONE_TIME_BYTES];
-    if (gmtime_r(&clock_s, &parts) == NULL || strftime(text, sizeof text, "%F %T", &parts) == 0) {
+    if (gmtime_r(&clock_s, &parts) == nullptr ||
+        strftime(text, sizeof text, "%F %T", &parts) == 0) {
         return dr_wall_text(at, buf, buf_bytes);
     }
     (void)snprintf(buf, buf_bytes, "%s %s", text, z->is_local ? "local time" : dr_zone_name(z));

@@ -19,7 +19,7 @@ static enum dr_code run_command(struct dr_cli *c, int argc, const char *const *a
                                 struct dr_args *args, int *exit_out, struct dr_err *err)
 {
     DR_TRY(dr_cli_read_command(c, argc, argv, dr_global_options(), args, err));
-    if (c->command->kind != NULL || strstr(c->command->args, "JOB") != NULL) {
+    if (c->command->kind != nullptr || strstr(c->command->args, "JOB") != nullptr) {
         dr_cli_note_line(c, argc, argv);
     }
     if (!dr_args_has(args, "help")) {
@@ -30,12 +30,13 @@ static enum dr_code run_command(struct dr_cli *c, int argc, const char *const *a
         dr_cli_aim_hints(c);
     }
     dr_cli_print_unit_warnings(c);
-    if (c->command->frees_space && c->server == NULL && !c->is_dry_run) {
+    if (c->command->frees_space && c->server == nullptr && !c->is_dry_run) {
         dr_queue_use_reserve_in(c->data_dir);
     }
     DR_TRY(dr_cli_find_last(c, err));
-    const bool is_sent = c->server != NULL && c->command->reach.way == DR_WAY_SENT;
-    return is_sent ? dr_cli_forward(c, NULL, exit_out, err) : c->command->action(c, exit_out, err);
+    const bool is_sent = c->server != nullptr && c->command->reach.way == DR_WAY_SENT;
+    return is_sent ? dr_cli_forward(c, nullptr, exit_out, err)
+                   : c->command->action(c, exit_out, err);
 }
 
 static bool is_version_asked(int argc, const char *const *argv)
@@ -67,7 +68,7 @@ static bool is_json_asked(int argc, const char *const *argv)
 
 int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_serve_fn *serve)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_args args;
     int exit_code = DR_EXIT_DONE;
     static const char *const version_argv[] = {"drover", "version"};
@@ -82,16 +83,17 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
     const enum dr_code rc = run_command(&c, argc, argv, &args, &exit_code, &err);
     if (rc != DR_OK) {
         /* Shared state is a server, not a folder that cannot be written. */
-        const bool is_state_away = c.state_url != NULL && (rc == DR_UNREACHABLE || rc == DR_DENIED);
+        const bool is_state_away =
+            c.state_url != nullptr && (rc == DR_UNREACHABLE || rc == DR_DENIED);
         exit_code = (int)dr_exit_of(rc, is_state_away ? DR_AT_STORE : c.error_source);
     }
-    if (c.command != NULL && exit_code != DR_EXIT_DONE) {
+    if (c.command != nullptr && exit_code != DR_EXIT_DONE) {
         dr_cli_report_failure(&c, rc != DR_OK && err.msg[0] != '\0' ? err.msg
                                                                     : dr_exit_text(exit_code));
     }
     if (rc != DR_OK) {
         /* A daemon's output is a log, but it has read no rows before its state is open. */
-        const bool may_quote_rows = c.queue != NULL && dr_command_is(c.command, "serve");
+        const bool may_quote_rows = c.queue != nullptr && dr_command_is(c.command, "serve");
         if (!may_quote_rows) {
             (void)dr_redact_reveal(&err);
         }

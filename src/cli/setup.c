@@ -25,15 +25,15 @@ enum { PATH_BYTES = 4096, HOST_BYTES = 64, USER_BYTES = 60, PASSWD_BYTES = 1024 
 /* False if the user has no entry. The texts of *entry_out are in `buf`. */
 static bool find_user(char buf[PASSWD_BYTES], struct passwd *entry_out)
 {
-    struct passwd *found = NULL;
-    return getpwuid_r(geteuid(), entry_out, buf, PASSWD_BYTES, &found) == 0 && found != NULL;
+    struct passwd *found = nullptr;
+    return getpwuid_r(geteuid(), entry_out, buf, PASSWD_BYTES, &found) == 0 && found != nullptr;
 }
 
 static void note_who(struct dr_cli *c)
 {
     char host[HOST_BYTES] = "";
     char buf[PASSWD_BYTES];
-    struct passwd user = {0};
+    struct passwd user = {};
     if (gethostname(host, sizeof host - 1) != 0) {
         dr_copy_text(host, sizeof host, "localhost");
     }
@@ -47,12 +47,13 @@ static void note_who(struct dr_cli *c)
 static enum dr_code load_config(struct dr_cli *c, struct dr_err *err)
 {
     char beside[PATH_BYTES];
-    const char *path = dr_cli_has_kind_config(c) ? NULL : dr_args_text(c->args, "config", NULL);
+    const char *path =
+        dr_cli_has_kind_config(c) ? nullptr : dr_args_text(c->args, "config", nullptr);
     const char *variable = getenv("DROVER_CONFIG");
-    if (path == NULL && variable != NULL && variable[0] != '\0') {
+    if (path == nullptr && variable != nullptr && variable[0] != '\0') {
         path = variable;
     }
-    if (path == NULL) {
+    if (path == nullptr) {
         bool has_foreign = false;
         const enum dr_code found =
             dr_config_find(c->data_dir, beside, sizeof beside, &has_foreign, err);
@@ -75,12 +76,12 @@ static enum dr_code load_config(struct dr_cli *c, struct dr_err *err)
 
 static enum dr_code read_log_options(struct dr_cli *c, struct dr_err *err)
 {
-    const char *level = dr_args_text(c->args, "log-level", NULL);
+    const char *level = dr_args_text(c->args, "log-level", nullptr);
     const char *format = dr_args_text(c->args, "log-format", "human");
     if (strcmp(format, "human") != 0 && strcmp(format, "json") != 0) {
         return dr_fail(err, DR_USAGE, "--log-format is human or json, not \"%.40s\"", format);
     }
-    if (level != NULL) {
+    if (level != nullptr) {
         if (!dr_log_level_parse(level, &c->log_level)) {
             return dr_fail(err, DR_USAGE,
                            "--log-level is error, warn, info or debug, not \"%.40s\"", level);
@@ -94,9 +95,9 @@ static enum dr_code read_log_options(struct dr_cli *c, struct dr_err *err)
 static enum dr_code read_archive_url(struct dr_cli *c, struct dr_err *err)
 {
     const char *variable = getenv("DROVER_ARCHIVE");
-    const bool has_variable = variable != NULL && variable[0] != '\0';
+    const bool has_variable = variable != nullptr && variable[0] != '\0';
     const char *url = dr_args_text(c->args, "archive", has_variable ? variable : c->config.archive);
-    if (url == NULL || url[0] == '\0') {
+    if (url == nullptr || url[0] == '\0') {
         return DR_OK;
     }
     enum dr_code rc = dr_remote_parse_url(url, c->archive_url, err);
@@ -106,16 +107,16 @@ static enum dr_code read_archive_url(struct dr_cli *c, struct dr_err *err)
                 : has_variable                  ? "$DROVER_ARCHIVE"
                                                 : "\"archive\" in the configuration");
     }
-    c->context.archive_url = rc == DR_OK ? c->archive_url : NULL;
+    c->context.archive_url = rc == DR_OK ? c->archive_url : nullptr;
     return rc;
 }
 
 static enum dr_code read_policies_path(struct dr_cli *c, struct dr_err *err)
 {
     const char *variable = getenv("DROVER_POLICIES");
-    const char *path = dr_args_text(c->args, "policies",
-                                    variable != NULL && variable[0] != '\0' ? variable : NULL);
-    if (path == NULL) {
+    const char *path = dr_args_text(
+        c->args, "policies", variable != nullptr && variable[0] != '\0' ? variable : nullptr);
+    if (path == nullptr) {
         return DR_OK;
     }
     if (path[0] == '\0') {
@@ -134,9 +135,9 @@ static const char *default_data_dir(struct dr_cli *c)
     const char *state = getenv("XDG_STATE_HOME");
     const char *home = getenv("HOME");
     char buf[PASSWD_BYTES];
-    struct passwd user = {0};
+    struct passwd user = {};
     struct stat status;
-    if (named != NULL && named[0] != '\0') {
+    if (named != nullptr && named[0] != '\0') {
         return named;
     }
     if (access(here, F_OK) == 0 || !dr_is_installed()) {
@@ -147,12 +148,12 @@ static const char *default_data_dir(struct dr_cli *c)
         return DR_CLI_SERVICE_DIR;
     }
     /* A systemd timer has no $HOME, and must use the same folder as its user's shell. */
-    if (home == NULL && find_user(buf, &user) && access(user.pw_dir, W_OK) == 0) {
+    if (home == nullptr && find_user(buf, &user) && access(user.pw_dir, W_OK) == 0) {
         home = user.pw_dir;
     }
-    if (state != NULL && state[0] == '/') {
+    if (state != nullptr && state[0] == '/') {
         c->state_dir = dr_asprintf("%s/drover", state);
-    } else if (home != NULL && home[0] == '/') {
+    } else if (home != nullptr && home[0] == '/') {
         c->state_dir = dr_asprintf("%s/.local/state/drover", home);
     } else {
         return here;
@@ -163,7 +164,7 @@ static const char *default_data_dir(struct dr_cli *c)
 /* Whether somebody who may not read rows can see this command's errors. */
 static bool are_errors_shared(const struct dr_cli *c)
 {
-    if (c->state_url != NULL) {
+    if (c->state_url != nullptr) {
         return !c->is_dry_run && !dr_command_is(c->command, "plan");
     }
     return dr_command_is(c->command, "serve") &&
@@ -189,7 +190,7 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
     c->is_yes = dr_args_has(c->args, "yes");
     c->is_dry_run = dr_args_has(c->args, "dry-run");
     c->data_dir =
-        dr_args_has(c->args, "data") ? dr_args_text(c->args, "data", NULL) : default_data_dir(c);
+        dr_args_has(c->args, "data") ? dr_args_text(c->args, "data", nullptr) : default_data_dir(c);
     note_who(c);
     dr_table_map_use_folder(c->data_dir);
     if (c->data_dir[0] == '\0') {
@@ -208,20 +209,20 @@ void dr_cli_fini(struct dr_cli *c)
     dr_str_fini(&c->line);
     dr_cli_close_folder(c);
     dr_log_destroy(c->log);
-    c->log = NULL;
+    c->log = nullptr;
     if (c->log_fd >= 0) {
         (void)close(c->log_fd);
         c->log_fd = -1;
     }
     dr_free(c->filter_text);
-    c->filter_text = NULL;
+    c->filter_text = nullptr;
     dr_cli_keyring_fini();
     dr_yaml_destroy(c->job_file);
-    c->job_file = NULL;
+    c->job_file = nullptr;
     dr_config_fini(&c->config);
     dr_text_wipe(c->state_url);
-    c->state_url = NULL;
-    dr_table_map_use_folder(NULL);
+    c->state_url = nullptr;
+    dr_table_map_use_folder(nullptr);
     dr_free(c->state_dir);
-    c->state_dir = NULL;
+    c->state_dir = nullptr;
 }

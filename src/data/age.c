@@ -109,7 +109,7 @@ enum dr_code dr_age_choose_type(const struct dr_age *age, const char *location, 
 /* A day that the earlier month lacks becomes its last day. */
 static int64_t months_before(int64_t seconds, uint32_t months)
 {
-    struct tm parts = {0};
+    struct tm parts = {};
     (void)gmtime_r(&(time_t){(time_t)seconds}, &parts);
     struct tm last = {.tm_year = parts.tm_year, .tm_mon = parts.tm_mon - (int)months + 1};
     (void)timegm(&last); /* day 0 is the last of the month before */
@@ -139,7 +139,7 @@ void dr_age_fix(struct dr_age *age, dr_wall_ms here, dr_wall_ms in_store)
 int64_t dr_age_local_s(const struct dr_age *age, int64_t cutoff_s, int32_t usual_s)
 {
     struct dr_zone zone;
-    if (age->zone == NULL || !dr_zone_load(age->zone, &zone)) {
+    if (age->zone == nullptr || !dr_zone_load(age->zone, &zone)) {
         return cutoff_s + (usual_s < 0 ? usual_s : 0);
     }
     const int32_t offset_s = dr_zone_offset_s(&zone, cutoff_s);
@@ -150,9 +150,9 @@ int64_t dr_age_local_s(const struct dr_age *age, int64_t cutoff_s, int32_t usual
 const char *dr_age_zone_words(const struct dr_age *age, const char *words, int32_t usual_s,
                               struct dr_arena *a)
 {
-    if (age->zone != NULL || usual_s >= 0) {
+    if (age->zone != nullptr || usual_s >= 0) {
         return dr_arena_printf(a, "%s, in %s unless they have a zone", words,
-                               age->zone != NULL ? age->zone : "UTC");
+                               age->zone != nullptr ? age->zone : "UTC");
     }
     return dr_arena_printf(a, "%s, in UTC-%02d:%02d unless they have a zone", words,
                            -usual_s / HOUR_S, -usual_s / 60 % 60);
@@ -162,7 +162,7 @@ dr_wall_ms dr_age_read_text(const struct dr_age *age, const char *text, int32_t 
 {
     const char *time = strchr(text, ':');
     dr_wall_ms at = 0;
-    if (!dr_parse_instant(text, &at) || (time != NULL && strpbrk(time, "ZzU+-") != NULL)) {
+    if (!dr_parse_instant(text, &at) || (time != nullptr && strpbrk(time, "ZzU+-") != nullptr)) {
         return at;
     }
     const int64_t clock_s = at / DR_SECOND_MS;
@@ -210,7 +210,7 @@ int32_t dr_age_offset_here_s(dr_wall_ms now)
 
 char *dr_age_clock_text(int64_t seconds, char between, char buf[DR_AGE_TEXT_BYTES])
 {
-    struct tm parts = {0};
+    struct tm parts = {};
     (void)gmtime_r(&(time_t){(time_t)seconds}, &parts);
     (void)strftime(buf, DR_AGE_TEXT_BYTES, "%Y-%m-%d %H:%M:%S", &parts);
     buf[sizeof "2026-01-31" - 1] = between;
@@ -219,7 +219,7 @@ char *dr_age_clock_text(int64_t seconds, char between, char buf[DR_AGE_TEXT_BYTE
 
 char *dr_age_digits_text(int64_t seconds, unsigned digits, char buf[DR_AGE_TEXT_BYTES])
 {
-    struct tm parts = {0};
+    struct tm parts = {};
     (void)gmtime_r(&(time_t){(time_t)seconds}, &parts);
     (void)strftime(buf, DR_AGE_TEXT_BYTES, "%Y%m%d%H%M%S", &parts);
     buf[digits] = '\0';

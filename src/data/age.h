@@ -86,7 +86,7 @@ struct dr_age {
 
 static inline json_t *dr_age_undated(const struct dr_age *age)
 {
-    return age != NULL && age->has_undated && age->undated >= 0
+    return age != nullptr && age->has_undated && age->undated >= 0
                ? json_integer((json_int_t)age->undated)
                : json_null();
 }

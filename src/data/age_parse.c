@@ -27,9 +27,9 @@ static bool read_calendar(const char **at, const char *const *spellings, uint32_
     const size_t digits = strspn(*at, "0123456789");
     const char *unit = *at + digits + strspn(*at + digits, " ");
     const size_t length = strcspn(unit, " 0123456789");
-    for (; digits > 0 && digits <= 4 && *spellings != NULL; spellings++) {
+    for (; digits > 0 && digits <= 4 && *spellings != nullptr; spellings++) {
         if (strlen(*spellings) == length && strncmp(*spellings, unit, length) == 0) {
-            *out = (uint32_t)strtoul(*at, NULL, 10);
+            *out = (uint32_t)strtoul(*at, nullptr, 10);
             *at = unit + length + strspn(unit + length, " ");
             return true;
         }
@@ -39,7 +39,7 @@ static bool read_calendar(const char **at, const char *const *spellings, uint32_
 
 static bool has_plain_m(const char *text)
 {
-    for (const char *at = strchr(text, 'm'); at != NULL; at = strchr(at + 1, 'm')) {
+    for (const char *at = strchr(text, 'm'); at != nullptr; at = strchr(at + 1, 'm')) {
         if (!isalpha((unsigned char)at[1])) {
             return true;
         }
@@ -49,8 +49,8 @@ static bool has_plain_m(const char *text)
 
 bool dr_age_parse_span(const char *text, struct dr_age_span *out)
 {
-    static const char *const year[] = {"y", "Y", "yr", "yrs", "year", "years", NULL};
-    static const char *const month[] = {"mo", "mon", "mos", "month", "months", NULL};
+    static const char *const year[] = {"y", "Y", "yr", "yrs", "year", "years", nullptr};
+    static const char *const month[] = {"mo", "mon", "mos", "month", "months", nullptr};
     uint32_t years = 0;
     text += strspn(text, " ");
     *out = (struct dr_age_span){.is_forever = strcmp(text, "forever") == 0};
@@ -86,7 +86,7 @@ static void copy_name(struct dr_jr *jr, const char *key, const json_t *value, st
                       const char **out)
 {
     const char *name = json_string_value(value);
-    bool is_good = name != NULL && name[0] != '\0' && strlen(name) <= NAME_BYTES_MAX;
+    bool is_good = name != nullptr && name[0] != '\0' && strlen(name) <= NAME_BYTES_MAX;
     for (const char *at = name; is_good && *at != '\0'; at++) {
         is_good = !iscntrl((unsigned char)*at);
     }
@@ -105,7 +105,7 @@ static void copy_name(struct dr_jr *jr, const char *key, const json_t *value, st
 static void read_name(struct dr_jr *jr, const char *key, bool is_required, struct dr_arena *a,
                       const char **out)
 {
-    const json_t *value = NULL;
+    const json_t *value = nullptr;
     if (dr_jr_any(jr, key, is_required, &value)) {
         copy_name(jr, key, value, a, out);
     }
@@ -152,8 +152,8 @@ static enum dr_code read_entries(const char *path, const json_t *ages, struct dr
     for (size_t i = 0; i < json_array_size(ages); i++) {
         const char *text = span_text(json_array_get(ages, i));
         const char *sign = strrchr(text, '=');
-        DR_TRY(read_entry(path, text, sign == NULL ? 0 : (size_t)(sign - text),
-                          sign == NULL ? "" : sign + 1, a, entry++, err));
+        DR_TRY(read_entry(path, text, sign == nullptr ? 0 : (size_t)(sign - text),
+                          sign == nullptr ? "" : sign + 1, a, entry++, err));
     }
     DR_JSON_MEMBERS (tenant, value, ages) {
         DR_TRY(read_entry(path, tenant, strlen(tenant), span_text(value), a, entry++, err));
@@ -193,10 +193,10 @@ static enum dr_code read_groups(const char *path, const json_t *ages, struct dr_
 static void read_tenants(struct dr_jr *jr, unsigned abilities, struct dr_arena *a,
                          struct dr_age *age)
 {
-    const json_t *ages = NULL;
+    const json_t *ages = nullptr;
     const bool has_ages = dr_jr_any(jr, "ages", false, &ages);
     read_name(jr, "tenant", has_ages, a, &age->tenant);
-    if (jr->rc != DR_OK || age->tenant == NULL) {
+    if (jr->rc != DR_OK || age->tenant == nullptr) {
         return;
     }
     if ((abilities & DR_AGE_BY_TENANT) == 0) {
@@ -213,7 +213,7 @@ static void read_tenants(struct dr_jr *jr, unsigned abilities, struct dr_arena *
 
 static void read_type(struct dr_jr *jr, const char *key, struct dr_age *age)
 {
-    const char *name = NULL;
+    const char *name = nullptr;
     if (!dr_jr_string(jr, key, false, &name)) {
         return;
     }
@@ -230,7 +230,7 @@ static void read_type(struct dr_jr *jr, const char *key, struct dr_age *age)
 
 static void read_zone(struct dr_jr *jr, struct dr_arena *a, struct dr_age *age)
 {
-    const char *name = NULL;
+    const char *name = nullptr;
     struct dr_zone zone;
     if (!dr_jr_string(jr, "timezone", false, &name)) {
         return;
@@ -246,13 +246,13 @@ static void read_zone(struct dr_jr *jr, struct dr_arena *a, struct dr_age *age)
 
 static void read_span(struct dr_jr *jr, const char *key, struct dr_arena *a, struct dr_age *age)
 {
-    const json_t *value = NULL;
+    const json_t *value = nullptr;
     if (!dr_jr_any(jr, key, true, &value)) {
         return;
     }
     if (!dr_age_parse_span(span_text(value), &age->span)) {
         jr->rc = dr_fail(jr->err, DR_INPUT, "%s.%s: expected " AGE_FORMS, jr->path, key);
-    } else if (age->span.is_forever && age->tenant == NULL) {
+    } else if (age->span.is_forever && age->tenant == nullptr) {
         jr->rc = dr_fail(jr->err, DR_INPUT, "%s.%s: forever needs ages by tenant", jr->path, key);
     } else {
         age->text = dr_arena_strdup(a, span_text(value));
@@ -265,8 +265,8 @@ static enum dr_code read_limit(const json_t *object, const char *path, unsigned 
     struct dr_jr jr;
     dr_jr_init(&jr, object, path, err);
     if ((abilities & (DR_AGE_COLUMN | DR_AGE_MAYBE_COLUMN)) != 0) {
-        const bool is_field = json_object_get(object, "field") != NULL;
-        if (is_field && json_object_get(object, "column") != NULL) {
+        const bool is_field = json_object_get(object, "field") != nullptr;
+        if (is_field && json_object_get(object, "column") != nullptr) {
             return dr_fail(err, DR_INPUT, "%s: \"column\" and \"field\" are the same; give one",
                            path);
         }
@@ -278,7 +278,7 @@ static enum dr_code read_limit(const json_t *object, const char *path, unsigned 
     read_tenants(&jr, abilities, a, age);
     read_span(&jr, "age", a, age);
     DR_TRY(dr_jr_finish(&jr));
-    if (age->column == NULL && (abilities & DR_AGE_COLUMN) != 0) {
+    if (age->column == nullptr && (abilities & DR_AGE_COLUMN) != 0) {
         return dr_fail(err, DR_INPUT, "%s.column: missing; name the column with the time", path);
     }
     if ((abilities & DR_AGE_PLAIN_TYPES) != 0 &&
@@ -286,7 +286,7 @@ static enum dr_code read_limit(const json_t *object, const char *path, unsigned 
         return dr_fail(err, DR_INPUT, "%s.type: %s does not apply to this kind of job", path,
                        dr_time_type_name(age->type));
     }
-    if (age->tenant != NULL && age->column != NULL && strcmp(age->tenant, age->column) == 0) {
+    if (age->tenant != nullptr && age->column != nullptr && strcmp(age->tenant, age->column) == 0) {
         return dr_fail(err, DR_INPUT, "%s.tenant: must differ from the column with the time", path);
     }
     return DR_OK;
@@ -317,7 +317,7 @@ static void read_older_than(struct dr_jr *jr, const json_t *value, unsigned abil
                             struct dr_arena *a, struct dr_age *age)
 {
     char path[PATH_BYTES];
-    const bool has_field = json_object_get(jr->object, "field") != NULL;
+    const bool has_field = json_object_get(jr->object, "field") != nullptr;
     (void)snprintf(path, sizeof path, "%.460s.older_than", jr->path);
     if (json_is_object(value)) {
         jr->rc = read_limit(value, path, abilities, a, age, jr->err);
@@ -341,11 +341,11 @@ static enum dr_code read_newest(const json_t *object, const char *path, struct d
 {
     struct dr_newest *n = &age->newest;
     struct dr_jr jr;
-    const json_t *per = NULL;
+    const json_t *per = nullptr;
     dr_jr_init(&jr, object, path, err);
     (void)dr_jr_count(&jr, "count", true, 1, DR_AGE_NEWEST_MAX, &n->count);
     n->by = age->column;
-    read_name(&jr, "by", n->by == NULL, a, &n->by);
+    read_name(&jr, "by", n->by == nullptr, a, &n->by);
     if (dr_jr_any(&jr, "per", false, &per)) {
         const size_t count = json_is_array(per) ? json_array_size(per) : 1;
         if (count == 0 || count > DR_AGE_PARENT_PARTS_MAX) {
@@ -362,7 +362,7 @@ static enum dr_code read_newest(const json_t *object, const char *path, struct d
 
 static void refuse_separate(struct dr_jr *jr)
 {
-    const json_t *value = NULL;
+    const json_t *value = nullptr;
     if (dr_jr_any(jr, "field", false, &value) || dr_jr_any(jr, "field_type", false, &value)) {
         jr->rc = dr_fail(jr->err, DR_INPUT,
                          "%s: ‹field› and ‹field_type› go with an ‹older_than› that is only "
@@ -375,25 +375,25 @@ enum dr_code dr_age_parse(struct dr_jr *jr, unsigned abilities, struct dr_arena 
                           struct dr_age **out, struct dr_err *err)
 {
     char path[PATH_BYTES];
-    const json_t *limit = NULL;
-    const json_t *newest = NULL;
+    const json_t *limit = nullptr;
+    const json_t *newest = nullptr;
     struct dr_age age = {.cutoff = -1};
-    *out = NULL;
+    *out = nullptr;
     age.has_limit = dr_jr_any(jr, "older_than", false, &limit);
     if (age.has_limit) {
         read_older_than(jr, limit, abilities, a, &age);
     }
-    if ((abilities & DR_AGE_SEPARATE_KEYS) != 0 && (limit == NULL || json_is_object(limit))) {
+    if ((abilities & DR_AGE_SEPARATE_KEYS) != 0 && (limit == nullptr || json_is_object(limit))) {
         refuse_separate(jr);
     }
     (void)snprintf(path, sizeof path, "%.460s.keep_newest", jr->path);
     if ((abilities & DR_AGE_NEWEST) != 0 && dr_jr_any(jr, "keep_newest", false, &newest)) {
         jr->rc = read_newest(newest, path, a, &age, err);
-    } else if (jr->rc == DR_OK && json_object_get(jr->object, "keep_newest") != NULL) {
+    } else if (jr->rc == DR_OK && json_object_get(jr->object, "keep_newest") != nullptr) {
         jr->rc = dr_fail(err, DR_INPUT, "%s: works on SQL and MongoDB, and not in this kind of job",
                          path);
     }
-    if (jr->rc != DR_OK || (limit == NULL && newest == NULL)) {
+    if (jr->rc != DR_OK || (limit == nullptr && newest == nullptr)) {
         return jr->rc;
     }
     *out = dr_arena_memdup(a, &age, sizeof age);

@@ -19,22 +19,22 @@ struct dr_causes *dr_causes_create(struct dr_arena *arena)
 
 const struct dr_refusal_cause *dr_causes_first(const struct dr_causes *causes)
 {
-    return causes == NULL ? NULL : causes->first;
+    return causes == nullptr ? nullptr : causes->first;
 }
 
 static const char *copy_text(struct dr_causes *causes, const char *prefix, const char *text)
 {
-    return prefix == NULL ? dr_arena_strdup(causes->arena, text)
-                          : dr_arena_printf(causes->arena, "%s: %s", prefix, text);
+    return prefix == nullptr ? dr_arena_strdup(causes->arena, text)
+                             : dr_arena_printf(causes->arena, "%s: %s", prefix, text);
 }
 
 static void append(struct dr_causes *causes, struct dr_refusal_cause cause, const char *prefix)
 {
     struct dr_refusal_cause **end = &causes->first;
-    cause.next = NULL;
+    cause.next = nullptr;
     cause.message = copy_text(causes, prefix, cause.message);
-    cause.brief = cause.brief == NULL ? cause.message : copy_text(causes, prefix, cause.brief);
-    for (; *end != NULL; end = &(*end)->next) {
+    cause.brief = cause.brief == nullptr ? cause.message : copy_text(causes, prefix, cause.brief);
+    for (; *end != nullptr; end = &(*end)->next) {
         if (strcmp((*end)->message, cause.message) == 0) {
             return;
         }
@@ -45,7 +45,7 @@ static void append(struct dr_causes *causes, struct dr_refusal_cause cause, cons
 
 void dr_causes_add(struct dr_causes *causes, const struct dr_err *why, const char *brief)
 {
-    if (causes == NULL) {
+    if (causes == nullptr) {
         return;
     }
     const struct dr_refusal_cause cause = {
@@ -56,13 +56,13 @@ void dr_causes_add(struct dr_causes *causes, const struct dr_err *why, const cha
         .cited = why->cited,
         .withheld = &why->withheld,
     };
-    append(causes, cause, NULL);
+    append(causes, cause, nullptr);
 }
 
 void dr_causes_add_from(struct dr_causes *causes, const struct dr_refusal_cause *from,
                         const char *prefix)
 {
-    for (; causes != NULL && from != NULL; from = from->next) {
+    for (; causes != nullptr && from != nullptr; from = from->next) {
         append(causes, *from, prefix);
     }
 }
@@ -74,13 +74,13 @@ bool dr_causes_can_defer(const struct dr_err *why)
 
 enum dr_code dr_causes_defer(struct dr_causes *causes, enum dr_code rc, struct dr_err *err)
 {
-    if (rc == DR_OK || causes == NULL || err == NULL) {
+    if (rc == DR_OK || causes == nullptr || err == nullptr) {
         return rc;
     }
     if (err->code != rc || !dr_causes_can_defer(err)) {
-        return causes->first == NULL ? rc : dr_causes_raise(causes, err);
+        return causes->first == nullptr ? rc : dr_causes_raise(causes, err);
     }
-    dr_causes_add(causes, err, NULL);
+    dr_causes_add(causes, err, nullptr);
     dr_err_clear(err);
     return DR_OK;
 }
@@ -88,11 +88,11 @@ enum dr_code dr_causes_defer(struct dr_causes *causes, enum dr_code rc, struct d
 enum dr_code dr_causes_raise(const struct dr_causes *causes, struct dr_err *err)
 {
     const struct dr_refusal_cause *first = dr_causes_first(causes);
-    if (first == NULL) {
+    if (first == nullptr) {
         return DR_OK;
     }
     (void)dr_fail(err, first->code, "%s", first->message);
-    if (err != NULL) {
+    if (err != nullptr) {
         err->cited = first->cited;
     }
     (void)dr_withhold_from(err, first->withheld, first->code);

@@ -27,7 +27,7 @@ enum dr_consent {
 static inline enum dr_code dr_needs_consent(struct dr_err *err, enum dr_consent consent,
                                             enum dr_code code)
 {
-    if (err != NULL) {
+    if (err != nullptr) {
         err->consent = consent;
     }
     return code;

@@ -10,15 +10,16 @@ const char *dr_document_attached_name(const char *name, struct dr_arena *a)
 {
     return dr_glob_match("?*.files", name)
                ? dr_arena_printf(a, "%.*schunks", (int)(strlen(name) - strlen("files")), name)
-               : NULL;
+               : nullptr;
 }
 
 bool dr_document_is_attached(const char *schema)
 {
-    const char *encoding = NULL, *name = NULL;
+    const char *encoding = nullptr, *name = nullptr;
     DR_AUTO(json)
-    json_t *j =
-        schema == NULL || strstr(schema, ".chunks\"") == NULL ? NULL : json_loads(schema, 0, NULL);
+    json_t *j = schema == nullptr || strstr(schema, ".chunks\"") == nullptr
+                    ? nullptr
+                    : json_loads(schema, 0, nullptr);
     return json_unpack(j, "{s:s, s:[{s:s}]}", "encoding", &encoding, "tables", "table", &name) ==
                0 &&
            strcmp(encoding, "bson") == 0 && dr_glob_match("?*.chunks", name);
@@ -33,9 +34,9 @@ void dr_document_register(const struct dr_document_ops *(*find)(struct dr_err *e
 
 const struct dr_document_ops *dr_document_ops(struct dr_err *err)
 {
-    if (find_ops == NULL) {
+    if (find_ops == nullptr) {
         (void)dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("mongodb"));
-        return NULL;
+        return nullptr;
     }
     return find_ops(err);
 }

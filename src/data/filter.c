@@ -81,7 +81,7 @@ static enum dr_code add_term(struct dr_filter *f, const char *field, enum dr_fil
 static bool is_value_object(const json_t *j)
 {
     const char *key = json_object_iter_key(json_object_iter((json_t *)j));
-    return key != NULL && key[0] == '$';
+    return key != nullptr && key[0] == '$';
 }
 
 static enum dr_code parse_field(struct dr_filter *f, const char *field, const json_t *j,
@@ -115,7 +115,7 @@ static enum dr_code parse_field(struct dr_filter *f, const char *field, const js
 enum dr_code dr_filter_parse(const json_t *j, struct dr_arena *a, const struct dr_filter **out,
                              struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     if (!json_is_object(j)) {
         return dr_fail(err, DR_INPUT, "filter: an object like {\"field\": value} is needed");
     }
@@ -156,13 +156,13 @@ json_t *dr_filter_to_json(const struct dr_filter *f)
         enum dr_filter_op op = t->op == DR_F_NOT_NULL ? DR_F_IS_NULL : t->op;
         json_t *ops = json_object_get(o, t->field);
         bool is_bad = false;
-        if (ops == NULL) {
+        if (ops == nullptr) {
             ops = json_object();
             is_bad = json_object_set_new(o, t->field, ops) != 0;
         }
         if (is_bad || json_object_set_new(ops, op_names[op], term_value_json(t)) != 0) {
             json_decref(o);
-            return NULL;
+            return nullptr;
         }
     }
     return o;
@@ -197,11 +197,11 @@ static bool is_wide_open(const struct dr_term *t)
 {
     const struct dr_value *v = t->value;
     bool is_lowest =
-        v != NULL &&
+        v != nullptr &&
         ((v->type == DR_V_TEXT && v->len == 0) || (v->type == DR_V_BLOB && v->len == 0) ||
          (v->type == DR_V_INT && v->i == INT64_MIN) || (v->type == DR_V_REAL && v->r <= -9.2e18));
-    bool is_highest = v != NULL && ((v->type == DR_V_INT && v->i == INT64_MAX) ||
-                                    (v->type == DR_V_REAL && v->r >= 9.2e18));
+    bool is_highest = v != nullptr && ((v->type == DR_V_INT && v->i == INT64_MAX) ||
+                                       (v->type == DR_V_REAL && v->r >= 9.2e18));
     switch (t->op) {
     case DR_F_NE:
     case DR_F_NOT_NULL:
@@ -242,7 +242,7 @@ static bool is_one_class(const struct dr_value *a, const struct dr_value *b)
 
 static bool match_term(const struct dr_term *t, const struct dr_value *v)
 {
-    if (v == NULL || v->type == DR_V_NULL) {
+    if (v == nullptr || v->type == DR_V_NULL) {
         return t->op == DR_F_IS_NULL;
     }
     switch (t->op) {

@@ -30,12 +30,12 @@ static json_t *parse_sum(struct parser *p);
 static json_t *fail(struct parser *p, const char *text)
 {
     dr_fail(p->err, DR_INPUT, "%s", text);
-    return NULL;
+    return nullptr;
 }
 
 static json_t *made(struct parser *p, json_t *value)
 {
-    if (value == NULL) {
+    if (value == nullptr) {
         (void)dr_fail_text(p->err);
     }
     return value;
@@ -46,8 +46,8 @@ static char peek(struct parser *p)
 {
     for (;;) {
         p->at += strspn(p->at, " \t\r\n");
-        const char *end = dr_starts_with(p->at, "/*") ? strstr(p->at + 2, "*/") : NULL;
-        if (end != NULL) {
+        const char *end = dr_starts_with(p->at, "/*") ? strstr(p->at + 2, "*/") : nullptr;
+        if (end != nullptr) {
             p->at = end + 2;
         } else if (dr_starts_with(p->at, "//")) {
             p->at += strcspn(p->at, "\r\n");
@@ -94,7 +94,7 @@ static uint32_t take_hex(struct parser *p, size_t digits)
     }
     memcpy(text, p->at, digits);
     p->at += digits;
-    return (uint32_t)strtoul(text, NULL, 16);
+    return (uint32_t)strtoul(text, nullptr, 16);
 }
 
 /* JavaScript drops the backslash of an unknown escape, which widens a pattern such as '\.'. */
@@ -103,13 +103,13 @@ static bool add_escape(struct parser *p, struct dr_str *to)
     static const char names[] = "\"'\\/bfnrtv";
     static const char meanings[] = "\"'\\/\b\f\n\r\t\v";
     const char c = *p->at;
-    const char *name = c == '\0' ? NULL : strchr(names, c);
-    if (name == NULL && c != 'u' && c != 'x') {
+    const char *name = c == '\0' ? nullptr : strchr(names, c);
+    if (name == nullptr && c != 'u' && c != 'x') {
         return false;
     }
     p->at++;
     uint32_t point =
-        name != NULL ? (uint32_t)meanings[name - names] : take_hex(p, c == 'u' ? 4 : 2);
+        name != nullptr ? (uint32_t)meanings[name - names] : take_hex(p, c == 'u' ? 4 : 2);
     if (point >> 10 == 0xd800 >> 10 && strncmp(p->at, "\\u", 2) == 0) {
         p->at += 2;
         const uint32_t low = take_hex(p, 4);
@@ -124,7 +124,7 @@ static bool add_escape(struct parser *p, struct dr_str *to)
 static json_t *parse_string(struct parser *p)
 {
     const char quote = *p->at++;
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     bool is_valid = true;
     while (is_valid && *p->at != quote && *p->at != '\0' && *p->at != '\n') {
         if (*p->at++ == '\\') {
@@ -133,7 +133,7 @@ static json_t *parse_string(struct parser *p)
             dr_str_addc(&text, p->at[-1]);
         }
     }
-    json_t *value = NULL;
+    json_t *value = nullptr;
     if (!is_valid) {
         (void)fail(p, "this escape is not supported; write a backslash as \\\\");
     } else if (*p->at != quote) {
@@ -160,7 +160,7 @@ static json_t *parse_regex(struct parser *p)
     const size_t flag_count = word_length(p->at);
     memcpy(flags, p->at, flag_count < sizeof flags ? flag_count : sizeof flags - 1);
     json_t *value = mongosh_regex(pattern, pattern_bytes, flags);
-    if (value == NULL) {
+    if (value == nullptr) {
         return fail(p, "a regular expression takes the flags i, m, s, u and x");
     }
     p->at += flag_count;
@@ -172,8 +172,8 @@ static json_t *parse_number(struct parser *p)
 {
     const char *digits = p->at + (*p->at == '-');
     const bool is_hex = digits[0] == '0' && tolower((unsigned char)digits[1]) == 'x';
-    char *end = NULL;
-    char *integer_end = NULL;
+    char *end = nullptr;
+    char *integer_end = nullptr;
     if (digits[0] == '0' && isdigit((unsigned char)digits[1])) {
         return fail(p, "a number cannot begin with 0; put text in quotes");
     }
@@ -199,7 +199,8 @@ static json_t *parse_number(struct parser *p)
 static bool add_element(struct parser *p, json_t *list)
 {
     json_t *value = parse_sum(p);
-    return value != NULL && made(p, json_array_append_new(list, value) == 0 ? list : NULL) != NULL;
+    return value != nullptr &&
+           made(p, json_array_append_new(list, value) == 0 ? list : nullptr) != nullptr;
 }
 
 static json_t *parse_key(struct parser *p)
@@ -217,23 +218,23 @@ static bool add_member(struct parser *p, json_t *object)
 {
     DR_AUTO(json) json_t *key = parse_key(p);
     const char *name = json_string_value(key);
-    json_t *value = NULL;
-    if (name != NULL && json_object_get(object, name) != NULL) {
+    json_t *value = nullptr;
+    if (name != nullptr && json_object_get(object, name) != nullptr) {
         (void)fail(p, "the key appears twice, and mongosh would ignore the first; use $and");
-    } else if (name != NULL) {
+    } else if (name != nullptr) {
         value = take(p, ':') ? parse_sum(p)
                              : fail(p, "expected a colon; use single quotes around the filter, "
                                        "so that the shell leaves $ alone");
     }
-    return value != NULL &&
-           made(p, json_object_set_new(object, name, value) == 0 ? object : NULL) != NULL;
+    return value != nullptr &&
+           made(p, json_object_set_new(object, name, value) == 0 ? object : nullptr) != nullptr;
 }
 
 /* Reads what follows an opening bracket. */
 static json_t *parse_members(struct parser *p, char closing)
 {
     json_t *all = made(p, closing == '}' ? json_object() : json_array());
-    bool is_ok = all != NULL;
+    bool is_ok = all != nullptr;
     while (is_ok && !take(p, closing)) {
         is_ok = closing == '}' ? add_member(p, all) : add_element(p, all);
         if (is_ok && !take(p, ',') && *p->at != closing) {
@@ -244,7 +245,7 @@ static json_t *parse_members(struct parser *p, char closing)
     if (!is_ok) {
         json_decref(all);
     }
-    return is_ok ? all : NULL;
+    return is_ok ? all : nullptr;
 }
 
 /* ---- expressions ---- */
@@ -268,9 +269,9 @@ static json_t *parse_call(struct parser *p)
         return fail(p, "a filter has no variables; put text in quotes");
     }
     DR_AUTO(json) json_t *arguments = has_arguments ? parse_members(p, ')') : made(p, json_array());
-    json_t *value = NULL;
+    json_t *value = nullptr;
     call.arguments = arguments;
-    if (arguments != NULL && mongosh_evaluate(&call, &value, p->err) != DR_OK) {
+    if (arguments != nullptr && mongosh_evaluate(&call, &value, p->err) != DR_OK) {
         p->at = start;
     }
     return value;
@@ -297,7 +298,7 @@ static json_t *parse_operand(struct parser *p)
     }
     if (take(p, '(')) {
         json_t *value = parse_sum(p);
-        if (value == NULL || take(p, ')')) {
+        if (value == nullptr || take(p, ')')) {
             return value;
         }
         json_decref(value);
@@ -344,14 +345,14 @@ static json_t *calculate(struct parser *p, json_t *left, char sign, json_t *righ
         left = as_number(p, left);
         right = as_number(p, right);
     }
-    const bool has_both = left != NULL && right != NULL;
+    const bool has_both = left != nullptr && right != nullptr;
     const bool are_numbers = json_is_number(left) && json_is_number(right);
     const double a = json_number_value(left);
     const double b = json_number_value(right);
     json_decref(left);
     json_decref(right);
     if (!are_numbers || (sign == '/' && b == 0)) {
-        return has_both ? fail(p, "this cannot be calculated; arithmetic takes numbers") : NULL;
+        return has_both ? fail(p, "this cannot be calculated; arithmetic takes numbers") : nullptr;
     }
     const double result = sign == '+' ? a + b : sign == '-' ? a - b : sign == '*' ? a * b : a / b;
     if (fabs(a) >= 0x1p53 || fabs(b) >= 0x1p53 || fabs(result) >= 0x1p53) {
@@ -364,7 +365,7 @@ static json_t *calculate(struct parser *p, json_t *left, char sign, json_t *righ
 static json_t *parse_chain(struct parser *p, const char signs[2], json_t *(*parse)(struct parser *))
 {
     json_t *value = parse(p);
-    while (value != NULL && (take(p, signs[0]) || take(p, signs[1]))) {
+    while (value != nullptr && (take(p, signs[0]) || take(p, signs[1]))) {
         const char sign = p->at[-1];
         value = calculate(p, value, sign, parse(p));
     }
@@ -380,7 +381,7 @@ static json_t *parse_sum(struct parser *p)
 {
     if (p->depth == DEPTH_MAX) {
         dr_fail(p->err, DR_INPUT, "the filter is nested more than %d levels deep", DEPTH_MAX);
-        return NULL;
+        return nullptr;
     }
     p->depth++;
     json_t *value = parse_chain(p, "+-", parse_product);
@@ -394,11 +395,11 @@ static json_t *parse_text(const char *name, const char *text, dr_wall_ms now, st
 {
     struct parser p = {.at = text, .now = now, .err = err};
     json_t *value = parse_sum(&p);
-    if (value != NULL && peek(&p) != '\0') {
+    if (value != nullptr && peek(&p) != '\0') {
         json_decref(value);
         value = fail(&p, "expected the end of the filter");
     }
-    if (value == NULL) {
+    if (value == nullptr) {
         unsigned line = 1;
         unsigned column = 1;
         for (const char *at = text; at < p.at; at++) {
@@ -417,7 +418,7 @@ static bool settle_dates(json_t *j)
     const char *text = json_string_value(mongosh_unwrap(j, "$date"));
     dr_wall_ms at = 0;
     char plain[32];
-    if (text != NULL && dr_parse_instant(text, &at)) {
+    if (text != nullptr && dr_parse_instant(text, &at)) {
         const size_t seconds = strlen("2024-01-31T10:00:00");
         const bool is_plain = at >= 0 &&
                               strncmp(text, dr_wall_text(at, plain, sizeof plain), seconds) == 0 &&
@@ -428,7 +429,8 @@ static bool settle_dates(json_t *j)
     for (size_t i = 0; is_ok && i < json_array_size(j); i++) {
         is_ok = settle_dates(json_array_get(j, i));
     }
-    for (void *it = json_object_iter(j); is_ok && it != NULL; it = json_object_iter_next(j, it)) {
+    for (void *it = json_object_iter(j); is_ok && it != nullptr;
+         it = json_object_iter_next(j, it)) {
         is_ok = settle_dates(json_object_iter_value(it));
     }
     return is_ok;
@@ -439,10 +441,10 @@ enum dr_code dr_mongosh_read(const char *name, const json_t *filter, dr_wall_ms 
 {
     const char *text = json_string_value(filter);
     DR_AUTO(json)
-    json_t *query = text != NULL ? parse_text(name, text, now, err) : json_deep_copy(filter);
-    *out = NULL;
-    if (query == NULL) {
-        return text != NULL ? err->code : dr_fail_text(err);
+    json_t *query = text != nullptr ? parse_text(name, text, now, err) : json_deep_copy(filter);
+    *out = nullptr;
+    if (query == nullptr) {
+        return text != nullptr ? err->code : dr_fail_text(err);
     }
     enum dr_code rc = DR_OK;
     if (!json_is_object(query)) {
@@ -450,6 +452,6 @@ enum dr_code dr_mongosh_read(const char *name, const json_t *filter, dr_wall_ms 
     } else if (!settle_dates(query)) {
         rc = dr_fail_text(err);
     }
-    *out = rc == DR_OK ? json_incref(query) : NULL;
+    *out = rc == DR_OK ? json_incref(query) : nullptr;
     return rc;
 }

@@ -10,7 +10,7 @@
 static const char *first_key(const json_t *j)
 {
     const char *key = json_object_iter_key(json_object_iter((json_t *)j));
-    return key != NULL ? key : "";
+    return key != nullptr ? key : "";
 }
 
 static enum dr_code fail_unsupported(const char *what, struct dr_err *err)
@@ -35,7 +35,7 @@ static enum dr_code convert_value(const json_t *j, json_t **out, struct dr_err *
     const char *key = first_key(j);
     const char *text = json_string_value(mongosh_unwrap(j, key));
     char uuid[MONGOSH_UUID_DIGITS + 1];
-    json_t *tagged = NULL;
+    json_t *tagged = nullptr;
     int64_t n = 0;
     if (mongosh_read_date(j, &n)) {
         tagged = json_sprintf("%02x%016" PRIx64, DR_TAG_DATE, (uint64_t)n ^ UINT64_C(1) << 63);
@@ -46,17 +46,17 @@ static enum dr_code convert_value(const json_t *j, json_t **out, struct dr_err *
     } else if (strcmp(key, "$uuid") == 0 && mongosh_read_uuid(text, uuid)) {
         tagged = json_sprintf("%02x0000001004%s", DR_TAG_BINARY, uuid); /* 16 bytes, subtype 4 */
     } else if ((strcmp(key, "$numberLong") == 0 || strcmp(key, "$numberInt") == 0) &&
-               text != NULL && dr_parse_i64(text, &n)) {
+               text != nullptr && dr_parse_i64(text, &n)) {
         *out = json_integer(n);
     } else if (is_neutral(key)) {
         *out = json_deep_copy(j);
     } else {
         return fail_unsupported(key, err);
     }
-    if (tagged != NULL) {
+    if (tagged != nullptr) {
         *out = json_pack("{s:o}", "$tagged", tagged);
     }
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code convert_operand(const json_t *j, json_t **out, struct dr_err *err)
@@ -66,7 +66,7 @@ static enum dr_code convert_operand(const json_t *j, json_t **out, struct dr_err
     }
     *out = json_array();
     for (size_t i = 0; i < json_array_size(j); i++) {
-        json_t *value = NULL;
+        json_t *value = nullptr;
         DR_TRY(convert_value(json_array_get(j, i), &value, err));
         DR_TRY(dr_json_add(*out, value, err));
     }
@@ -83,23 +83,23 @@ static const char *neutral_operator(const char *name)
             return pairs[i][1];
         }
     }
-    return name[0] == '$' ? NULL : name;
+    return name[0] == '$' ? nullptr : name;
 }
 
 /* Sets *out also after an error. */
 static enum dr_code convert_field(const json_t *j, json_t **out, struct dr_err *err)
 {
-    if (!json_is_object(j) || neutral_operator(first_key(j)) == NULL) {
+    if (!json_is_object(j) || neutral_operator(first_key(j)) == nullptr) {
         return convert_value(j, out, err);
     }
     *out = json_object();
     DR_JSON_MEMBERS (key, operand, j) {
         const char *name = neutral_operator(key);
-        DR_AUTO(json) json_t *value = NULL;
-        if (name != NULL && json_object_get(*out, name) != NULL) {
+        DR_AUTO(json) json_t *value = nullptr;
+        if (name != nullptr && json_object_get(*out, name) != nullptr) {
             return dr_fail(err, DR_INPUT, "filter: the comparison %.40s appears twice", name);
         }
-        if (name == NULL) {
+        if (name == nullptr) {
             return fail_unsupported(key, err);
         }
         DR_TRY(convert_operand(operand, &value, err));
@@ -111,9 +111,9 @@ static enum dr_code convert_field(const json_t *j, json_t **out, struct dr_err *
 enum dr_code dr_mongosh_to_neutral(const json_t *query, json_t **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *filter = json_object();
-    *out = NULL;
+    *out = nullptr;
     DR_JSON_MEMBERS (field, condition, query) {
-        DR_AUTO(json) json_t *value = NULL;
+        DR_AUTO(json) json_t *value = nullptr;
         if (field[0] == '$') {
             return fail_unsupported(field, err);
         }

@@ -18,23 +18,23 @@ static const dr_wall_ms end_of_year_9999 = 253402300800000;
 
 const json_t *mongosh_unwrap(const json_t *j, const char *key)
 {
-    return json_object_size(j) == 1 ? json_object_get(j, key) : NULL;
+    return json_object_size(j) == 1 ? json_object_get(j, key) : nullptr;
 }
 
 static const json_t *sole_argument(const struct mongosh_call *c)
 {
-    return json_array_size(c->arguments) == 1 ? json_array_get(c->arguments, 0) : NULL;
+    return json_array_size(c->arguments) == 1 ? json_array_get(c->arguments, 0) : nullptr;
 }
 
 /* A whole number, which may be in quotes or a NumberLong. */
 static bool read_integer(const json_t *j, int64_t min, int64_t max, int64_t *out)
 {
     const json_t *wrapped = mongosh_unwrap(j, "$numberLong");
-    const char *text = json_string_value(wrapped != NULL ? wrapped : j);
+    const char *text = json_string_value(wrapped != nullptr ? wrapped : j);
     const double real = json_real_value(j);
     const bool is_whole = json_is_real(j) && fabs(real) < 0x1p53 && real == (double)(int64_t)real;
     *out = is_whole ? (int64_t)real : json_integer_value(j);
-    return (is_whole || json_is_integer(j) || (text != NULL && dr_parse_i64(text, out))) &&
+    return (is_whole || json_is_integer(j) || (text != nullptr && dr_parse_i64(text, out))) &&
            *out >= min && *out <= max;
 }
 
@@ -61,16 +61,16 @@ static json_t *make_iso_date(const struct mongosh_call *c)
     const char *text = json_string_value(given);
     dr_wall_ms at = c->now;
     struct dr_date compact;
-    if (json_array_size(c->arguments) == 0 || (text != NULL && dr_parse_instant(text, &at))) {
+    if (json_array_size(c->arguments) == 0 || (text != nullptr && dr_parse_instant(text, &at))) {
         return mongosh_date(at);
     }
-    if (text != NULL) {
-        bool is_date = strchr(text, '.') == NULL && dr_parse_date(text, &compact);
-        return is_date && !compact.is_unix ? mongosh_date(compact.seconds * 1000) : NULL;
+    if (text != nullptr) {
+        bool is_date = strchr(text, '.') == nullptr && dr_parse_date(text, &compact);
+        return is_date && !compact.is_unix ? mongosh_date(compact.seconds * 1000) : nullptr;
     }
     return read_integer(given, INT64_MIN, INT64_MAX, &at) || mongosh_read_date(given, &at)
                ? mongosh_date(at)
-               : NULL;
+               : nullptr;
 }
 
 /* NULL if the local calendar has no such time. JavaScript would move on to the next month. */
@@ -83,7 +83,7 @@ static json_t *make_local_date(const struct tm *wanted, int64_t ms)
                    t.tm_hour == wanted->tm_hour && t.tm_min == wanted->tm_min &&
                    t.tm_sec == wanted->tm_sec
                ? mongosh_date(seconds * 1000 + ms)
-               : NULL;
+               : nullptr;
 }
 
 static json_t *make_date_of_parts(const json_t *parts)
@@ -93,7 +93,7 @@ static json_t *make_date_of_parts(const json_t *parts)
     for (size_t i = 0; i < json_array_size(parts); i++) {
         if (i == DATE_PARTS ||
             !read_integer(json_array_get(parts, i), i == 0 ? 100 : 0, max[i], &n[i])) {
-            return NULL;
+            return nullptr;
         }
     }
     const struct tm t = {.tm_year = (int)n[0] - 1900,
@@ -111,51 +111,53 @@ static json_t *make_date(const struct mongosh_call *c)
     const char *text = json_string_value(sole_argument(c));
     dr_wall_ms at = 0;
     struct tm parts;
-    if (!c->is_new || (text != NULL && !dr_parse_instant(text, &at))) {
-        return NULL;
+    if (!c->is_new || (text != nullptr && !dr_parse_instant(text, &at))) {
+        return nullptr;
     }
     if (json_array_size(c->arguments) > 1) {
         return make_date_of_parts(c->arguments);
     }
-    const char *time = text == NULL ? NULL : strchr(text, ':');
-    if (time == NULL || time[strspn(time, "0123456789:.")] != '\0') {
+    const char *time = text == nullptr ? nullptr : strchr(text, ':');
+    if (time == nullptr || time[strspn(time, "0123456789:.")] != '\0') {
         return make_iso_date(c);
     }
     const int64_t ms = (at % 1000 + 1000) % 1000;
     const time_t seconds = (at - ms) / 1000;
-    return gmtime_r(&seconds, &parts) == NULL ? NULL : make_local_date(&parts, ms);
+    return gmtime_r(&seconds, &parts) == nullptr ? nullptr : make_local_date(&parts, ms);
 }
 
 static json_t *make_now(const struct mongosh_call *c)
 {
-    return json_array_size(c->arguments) == 0 ? json_integer(c->now) : NULL;
+    return json_array_size(c->arguments) == 0 ? json_integer(c->now) : nullptr;
 }
 
 static json_t *make_timestamp(const struct mongosh_call *c)
 {
     const json_t *both = sole_argument(c);
-    const json_t *t = both != NULL ? json_object_get(both, "t") : json_array_get(c->arguments, 0);
-    const json_t *i = both != NULL ? json_object_get(both, "i") : json_array_get(c->arguments, 1);
+    const json_t *t =
+        both != nullptr ? json_object_get(both, "t") : json_array_get(c->arguments, 0);
+    const json_t *i =
+        both != nullptr ? json_object_get(both, "i") : json_array_get(c->arguments, 1);
     int64_t seconds = 0;
     int64_t counter = 0;
     return read_integer(t, 0, UINT32_MAX, &seconds) && read_integer(i, 0, UINT32_MAX, &counter)
                ? json_pack("{s:{s:I, s:I}}", "$timestamp", "t", (json_int_t)seconds, "i",
                            (json_int_t)counter)
-               : NULL;
+               : nullptr;
 }
 
 /* ---- ids ---- */
 
 bool mongosh_is_object_id(const char *text)
 {
-    return text != NULL && strspn(text, hex_digits) == MONGOSH_OID_DIGITS &&
+    return text != nullptr && strspn(text, hex_digits) == MONGOSH_OID_DIGITS &&
            text[MONGOSH_OID_DIGITS] == '\0';
 }
 
 static json_t *make_object_id(const struct mongosh_call *c)
 {
     const char *text = json_string_value(sole_argument(c));
-    return mongosh_is_object_id(text) ? json_pack("{s:s}", "$oid", text) : NULL;
+    return mongosh_is_object_id(text) ? json_pack("{s:s}", "$oid", text) : nullptr;
 }
 
 static json_t *make_object_id_of_time(const struct mongosh_call *c)
@@ -164,13 +166,13 @@ static json_t *make_object_id_of_time(const struct mongosh_call *c)
     const double seconds = json_number_value(given);
     return json_is_number(given) && seconds >= 0 && seconds <= UINT32_MAX
                ? json_pack("{s:o}", "$oid", json_sprintf("%08x%016d", (unsigned)seconds, 0))
-               : NULL;
+               : nullptr;
 }
 
 bool mongosh_read_uuid(const char *text, char digits_out[MONGOSH_UUID_DIGITS + 1])
 {
     size_t count = 0;
-    for (; text != NULL && *text != '\0'; text++) {
+    for (; text != nullptr && *text != '\0'; text++) {
         if (count < MONGOSH_UUID_DIGITS && isxdigit((unsigned char)*text)) {
             digits_out[count++] = (char)tolower((unsigned char)*text);
         } else if (*text != '-') {
@@ -187,16 +189,16 @@ static json_t *make_uuid(const struct mongosh_call *c)
     return mongosh_read_uuid(json_string_value(sole_argument(c)), d)
                ? json_pack("{s:o}", "$uuid",
                            json_sprintf("%.8s-%.4s-%.4s-%.4s-%s", d, d + 8, d + 12, d + 16, d + 20))
-               : NULL;
+               : nullptr;
 }
 
 static json_t *binary_of(const json_t *subtype, const json_t *base64)
 {
     int64_t n = 0;
-    return json_is_string(base64) && (subtype == NULL || read_integer(subtype, 0, UINT8_MAX, &n))
+    return json_is_string(base64) && (subtype == nullptr || read_integer(subtype, 0, UINT8_MAX, &n))
                ? json_pack("{s:{s:s, s:o}}", "$binary", "base64", json_string_value(base64),
                            "subType", json_sprintf("%02x", (unsigned)n))
-               : NULL;
+               : nullptr;
 }
 
 static json_t *make_bin_data(const struct mongosh_call *c)
@@ -216,7 +218,7 @@ static json_t *wrap_integer(const struct mongosh_call *c, const char *key, int64
     int64_t n = 0;
     return read_integer(sole_argument(c), -max - 1, max, &n)
                ? json_pack("{s:o}", key, json_sprintf("%" PRId64, n))
-               : NULL;
+               : nullptr;
 }
 
 static json_t *make_long(const struct mongosh_call *c)
@@ -232,7 +234,7 @@ static json_t *make_int(const struct mongosh_call *c)
 static json_t *make_double(const struct mongosh_call *c)
 {
     const json_t *given = sole_argument(c);
-    return json_is_number(given) ? json_real(json_number_value(given)) : NULL;
+    return json_is_number(given) ? json_real(json_number_value(given)) : nullptr;
 }
 
 /* libbson would turn anything else into NaN. */
@@ -263,9 +265,10 @@ static json_t *make_decimal(const struct mongosh_call *c)
         text = digits;
     } else if (json_is_real(given)) {
         (void)snprintf(digits, sizeof digits, "%.15g", json_real_value(given));
-        text = strtod(digits, NULL) == json_real_value(given) ? digits : NULL;
+        text = strtod(digits, nullptr) == json_real_value(given) ? digits : nullptr;
     }
-    return text != NULL && is_decimal(text) ? json_pack("{s:s}", "$numberDecimal", text) : NULL;
+    return text != nullptr && is_decimal(text) ? json_pack("{s:s}", "$numberDecimal", text)
+                                               : nullptr;
 }
 
 /* ---- the rest ---- */
@@ -276,21 +279,22 @@ json_t *mongosh_regex(const char *pattern, size_t pattern_bytes, const char *fla
     char sorted[sizeof known];
     size_t count = 0;
     for (const char *flag = known; *flag != '\0'; flag++) {
-        if (strchr(flags, *flag) != NULL) {
+        if (strchr(flags, *flag) != nullptr) {
             sorted[count++] = *flag;
         }
     }
     return count == strlen(flags) ? json_pack("{s:{s:s%, s:s%}}", "$regularExpression", "pattern",
                                               pattern, pattern_bytes, "options", sorted, count)
-                                  : NULL;
+                                  : nullptr;
 }
 
 static json_t *make_regex(const struct mongosh_call *c)
 {
     const char *pattern = json_string_value(json_array_get(c->arguments, 0));
     const char *flags =
-        sole_argument(c) != NULL ? "" : json_string_value(json_array_get(c->arguments, 1));
-    return pattern == NULL || flags == NULL ? NULL : mongosh_regex(pattern, strlen(pattern), flags);
+        sole_argument(c) != nullptr ? "" : json_string_value(json_array_get(c->arguments, 1));
+    return pattern == nullptr || flags == nullptr ? nullptr
+                                                  : mongosh_regex(pattern, strlen(pattern), flags);
 }
 
 static json_t *make_end_key(const struct mongosh_call *c)
@@ -329,8 +333,8 @@ enum dr_code mongosh_evaluate(const struct mongosh_call *call, json_t **out, str
         if (strcmp(call->name, functions[i].name) == 0 ||
             strcmp(call->name, functions[i].other_name) == 0) {
             bool is_too_many = json_array_size(call->arguments) > functions[i].arguments_max;
-            *out = is_too_many ? NULL : functions[i].make(call);
-            return *out != NULL
+            *out = is_too_many ? nullptr : functions[i].make(call);
+            return *out != nullptr
                        ? DR_OK
                        : dr_fail(err, DR_INPUT, "%s() takes %s", call->name, functions[i].takes);
         }

@@ -110,14 +110,14 @@ int dr_bound_compare(const struct dr_bound *a, const struct dr_bound *b)
 
 static json_t *wrap_one(const char *key, json_t *value)
 {
-    json_t *o = value == NULL ? NULL : json_object();
-    if (o == NULL) {
+    json_t *o = value == nullptr ? nullptr : json_object();
+    if (o == nullptr) {
         json_decref(value);
-        return NULL;
+        return nullptr;
     }
     if (json_object_set_new(o, key, value) != 0) {
         json_decref(o);
-        return NULL;
+        return nullptr;
     }
     return o;
 }
@@ -144,9 +144,9 @@ json_t *dr_value_to_json(const struct dr_value *v)
         return isfinite(v->r) ? json_real(v->r)
                               : wrap_one("$real", json_string(v->r > 0 ? "inf" : "-inf"));
     case DR_V_TEXT:
-        if (v->len == 0 || memchr(v->data, 0, v->len) == NULL) {
+        if (v->len == 0 || memchr(v->data, 0, v->len) == nullptr) {
             json_t *j = json_stringn(v->len > 0 ? v->data : "", v->len);
-            if (j != NULL) {
+            if (j != nullptr) {
                 return j; /* also NULL for invalid UTF-8 */
             }
         }
@@ -157,7 +157,7 @@ json_t *dr_value_to_json(const struct dr_value *v)
         return hex_json("$tagged", v);
     }
     assert(false && "value type");
-    return NULL;
+    return nullptr;
 }
 
 static enum dr_code bytes_from_hex(const json_t *j, const char *key, struct dr_arena *a,
@@ -166,7 +166,7 @@ static enum dr_code bytes_from_hex(const json_t *j, const char *key, struct dr_a
     size_t length = json_string_length(j);
     const char *hex = json_string_value(j);
     uint8_t *data = dr_arena_alloc(a, length / 2 + 1);
-    if (hex == NULL || length % 2 != 0 || !dr_hex_read(hex, length / 2, data)) {
+    if (hex == nullptr || length % 2 != 0 || !dr_hex_read(hex, length / 2, data)) {
         return dr_fail(err, DR_INPUT, "\"%s\" takes a text of hex digit pairs", key);
     }
     out->data = data;
@@ -187,21 +187,21 @@ static enum dr_code value_from_object(const json_t *j, struct dr_arena *a, struc
         out->type = DR_V_MAX;
         return DR_OK;
     }
-    if (json_object_size(j) == 1 && text != NULL &&
+    if (json_object_size(j) == 1 && text != nullptr &&
         (strcmp(text, "inf") == 0 || strcmp(text, "-inf") == 0)) {
         out->type = DR_V_REAL;
         out->r = text[0] == '-' ? -INFINITY : INFINITY;
         return DR_OK;
     }
-    if (json_object_size(j) == 1 && (hex = json_object_get(j, "$blob")) != NULL) {
+    if (json_object_size(j) == 1 && (hex = json_object_get(j, "$blob")) != nullptr) {
         out->type = DR_V_BLOB;
         return bytes_from_hex(hex, "$blob", a, out, err);
     }
-    if (json_object_size(j) == 1 && (hex = json_object_get(j, "$text")) != NULL) {
+    if (json_object_size(j) == 1 && (hex = json_object_get(j, "$text")) != nullptr) {
         out->type = DR_V_TEXT;
         return bytes_from_hex(hex, "$text", a, out, err);
     }
-    if (json_object_size(j) == 1 && (hex = json_object_get(j, "$tagged")) != NULL &&
+    if (json_object_size(j) == 1 && (hex = json_object_get(j, "$tagged")) != nullptr &&
         json_string_length(hex) >= 2) {
         out->type = DR_V_TAGGED;
         return bytes_from_hex(hex, "$tagged", a, out, err);
@@ -256,7 +256,7 @@ json_t *dr_bound_to_json(const struct dr_bound *b)
 enum dr_code dr_bound_from_json(const json_t *j, struct dr_arena *a, struct dr_bound *out,
                                 struct dr_err *err)
 {
-    *out = (struct dr_bound){0};
+    *out = (struct dr_bound){};
     if (!json_is_array(j) || json_array_size(j) > DR_KEY_PARTS_MAX) {
         return dr_fail(err, DR_INPUT, "a bound is an array of at most %d values", DR_KEY_PARTS_MAX);
     }

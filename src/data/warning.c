@@ -34,14 +34,14 @@ struct dr_warnings *dr_warnings_create(struct dr_arena *a)
 
 struct dr_warning *dr_warnings_first(const struct dr_warnings *list)
 {
-    return list == NULL ? NULL : list->first;
+    return list == nullptr ? nullptr : list->first;
 }
 
 /* Names from a store need not be valid UTF-8; then only their ASCII is kept. */
 static void make_valid(char *text)
 {
     DR_AUTO(json) json_t *valid = json_string(text);
-    for (; valid == NULL && *text != '\0'; text++) {
+    for (; valid == nullptr && *text != '\0'; text++) {
         if ((unsigned char)*text > 0x7f) {
             *text = '?';
         }
@@ -50,8 +50,8 @@ static void make_valid(char *text)
 
 static const char *keep(struct dr_arena *a, const char *text)
 {
-    if (text == NULL) {
-        return NULL;
+    if (text == nullptr) {
+        return nullptr;
     }
     char *copy = dr_arena_strdup(a, text);
     make_valid(copy);
@@ -60,15 +60,15 @@ static const char *keep(struct dr_arena *a, const char *text)
 
 static void append(struct dr_warnings *list, struct dr_warning *w)
 {
-    w->next = NULL;
-    *(list->last == NULL ? &list->first : &list->last->next) = w;
+    w->next = nullptr;
+    *(list->last == nullptr ? &list->first : &list->last->next) = w;
     list->last = w;
     list->count++;
 }
 
 void dr_warnings_add(struct dr_warnings *list, const struct dr_warning *w)
 {
-    if (list != NULL) {
+    if (list != nullptr) {
         const struct dr_warning copy = {.code = w->code,
                                         .is_hint = w->is_hint || types[w->code].is_hint,
                                         .text = keep(list->arena, w->text),
@@ -82,7 +82,7 @@ void dr_warnings_add(struct dr_warnings *list, const struct dr_warning *w)
 
 void dr_warnings_add_all(struct dr_warnings *list, const struct dr_warnings *from)
 {
-    for (const struct dr_warning *w = dr_warnings_first(from); w != NULL; w = w->next) {
+    for (const struct dr_warning *w = dr_warnings_first(from); w != nullptr; w = w->next) {
         dr_warnings_add(list, w);
     }
 }
@@ -92,8 +92,8 @@ static struct dr_warning *add_once(struct dr_warnings *list, struct dr_warning a
                                    const char *fmt, va_list args)
 {
     char text[TEXT_BYTES];
-    if (list == NULL) {
-        return NULL;
+    if (list == nullptr) {
+        return nullptr;
     }
     (void)dr_secret_vformat(text, sizeof text, fmt, args);
     dr_cited_take(&added.cited, text);
@@ -103,7 +103,7 @@ static struct dr_warning *add_once(struct dr_warnings *list, struct dr_warning a
         added =
             (struct dr_warning){.code = DR_WARN_OTHER, .text = "further warnings are not shown"};
     }
-    for (struct dr_warning *w = list->first; w != NULL; w = w->next) {
+    for (struct dr_warning *w = list->first; w != nullptr; w = w->next) {
         if (strcmp(w->text, added.text) == 0) {
             return w;
         }
@@ -136,7 +136,7 @@ void dr_warnings_sort(struct dr_warnings *list)
     struct dr_warning *rest = list->first;
     *list = (struct dr_warnings){.arena = list->arena};
     for (unsigned code = 0; code < DR_WARNING_CODE_COUNT; code++) {
-        for (struct dr_warning **at = &rest; *at != NULL;) {
+        for (struct dr_warning **at = &rest; *at != nullptr;) {
             struct dr_warning *w = *at;
             if (w->code == code) {
                 *at = w->next;
@@ -150,11 +150,11 @@ void dr_warnings_sort(struct dr_warnings *list)
 
 const char *dr_warnings_join(const struct dr_warnings *list)
 {
-    DR_AUTO(str) struct dr_str text = {0};
-    if (dr_warnings_first(list) == NULL) {
-        return NULL;
+    DR_AUTO(str) struct dr_str text = {};
+    if (dr_warnings_first(list) == nullptr) {
+        return nullptr;
     }
-    for (const struct dr_warning *w = list->first; w != NULL; w = w->next) {
+    for (const struct dr_warning *w = list->first; w != nullptr; w = w->next) {
         dr_str_addf(&text, "%s%s", text.len > 0 ? "; " : "", w->text);
     }
     return dr_arena_strdup(list->arena, dr_str_text(&text));
@@ -182,7 +182,7 @@ json_t *dr_warning_json(enum dr_warning_code code, json_t *text)
 json_t *dr_warnings_to_json(const struct dr_warnings *list)
 {
     json_t *records = json_array();
-    for (const struct dr_warning *w = dr_warnings_first(list); w != NULL; w = w->next) {
+    for (const struct dr_warning *w = dr_warnings_first(list); w != nullptr; w = w->next) {
         dr_json_push(&records, record_json(w));
     }
     return records;
@@ -215,8 +215,8 @@ void dr_warnings_add_json(struct dr_warnings *list, const json_t *records)
 json_t *dr_warnings_to_texts(const struct dr_warnings *list)
 {
     json_t *texts = json_array();
-    for (const struct dr_warning *w = dr_warnings_first(list); w != NULL; w = w->next) {
-        dr_json_push(&texts, w->collection == NULL
+    for (const struct dr_warning *w = dr_warnings_first(list); w != nullptr; w = w->next) {
+        dr_json_push(&texts, w->collection == nullptr
                                  ? json_string(w->text)
                                  : json_sprintf("%s: %s", w->collection, w->text));
     }

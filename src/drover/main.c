@@ -39,16 +39,16 @@ int main(int argc, char **argv)
     for (size_t i = 0; i < sizeof caught / sizeof caught[0]; i++) {
         struct sigaction before;
         /* nohup and a background job of a plain shell ignore some signals on purpose. */
-        if (sigaction(caught[i], NULL, &before) == 0 && before.sa_handler == SIG_IGN &&
+        if (sigaction(caught[i], nullptr, &before) == 0 && before.sa_handler == SIG_IGN &&
             caught[i] == SIGHUP) {
             continue;
         }
-        (void)sigaction(caught[i], &action, NULL);
+        (void)sigaction(caught[i], &action, nullptr);
     }
 #ifdef DROVER_API
     dr_serve_fn *serve = dr_api_serve;
 #else
-    dr_serve_fn *serve = NULL;
+    dr_serve_fn *serve = nullptr;
 #endif
     dr_mem_keep_for_batches();
     dr_program_watch_stop(&stop.is_asked);

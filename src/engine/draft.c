@@ -15,7 +15,7 @@
 #include "base/zone.h"
 #include "store/restore.h"
 
-const char *const dr_option_url_names[] = {"store", "uri", NULL};
+const char *const dr_option_url_names[] = {"store", "uri", nullptr};
 
 enum { NAME_BYTES = 128, LIST_BYTES_MAX = 128 * 1024 * 1024 };
 
@@ -38,7 +38,7 @@ bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_
 bool dr_option_names_unit(const char *name, size_t length)
 {
     const char *dash = memrchr(name, '-', length);
-    if (dash == NULL) {
+    if (dash == nullptr) {
         return false;
     }
     const size_t rest = length - (size_t)(dash - name);
@@ -62,7 +62,7 @@ static const struct bare_unit *bare_unit_of(const struct dr_option *o)
     if (o->type == DR_OPT_DAYS) {
         return &days;
     }
-    return o->type == DR_OPT_MS ? &milliseconds : NULL;
+    return o->type == DR_OPT_MS ? &milliseconds : nullptr;
 }
 
 bool dr_option_unit_warning(const struct dr_option *o, const char *text, char *buf,
@@ -71,7 +71,7 @@ bool dr_option_unit_warning(const struct dr_option *o, const char *text, char *b
     const char *name = dr_option_shown(o);
     const struct bare_unit *unit = bare_unit_of(o);
     uint64_t count = 0;
-    if (unit == NULL || dr_option_names_unit(name, strlen(name)) || !dr_is_bare_number(text) ||
+    if (unit == nullptr || dr_option_names_unit(name, strlen(name)) || !dr_is_bare_number(text) ||
         !dr_option_parse_number(o, text, &count) || count == 0 || count > UINT32_MAX) {
         return false;
     }
@@ -93,7 +93,7 @@ bool dr_option_unit_warning(const struct dr_option *o, const char *text, char *b
 
 static json_t *real_of(const char *text)
 {
-    char *end = NULL;
+    char *end = nullptr;
     const double value = strtod(text, &end);
     return end != text && *end == '\0' && isfinite(value) ? json_real(value) : json_string(text);
 }
@@ -101,7 +101,7 @@ static json_t *real_of(const char *text)
 static json_t *query_of(const char *text)
 {
     struct dr_err ignored;
-    json_t *value = NULL;
+    json_t *value = nullptr;
     return dr_json_parse("", text, strlen(text), &value, &ignored) == DR_OK ? value
                                                                             : json_string(text);
 }
@@ -137,14 +137,15 @@ static json_t *value_of(const struct dr_option *o, const char *text)
         }
         return json_string(text);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The member `key`, which `create` makes when it is missing. NULL if a text is not UTF-8. */
 static json_t *member(json_t *object, const char *key, json_t *(*create)(void))
 {
-    if (json_object_get(object, key) == NULL && json_object_set_new(object, key, create()) != 0) {
-        return NULL;
+    if (json_object_get(object, key) == nullptr &&
+        json_object_set_new(object, key, create()) != 0) {
+        return nullptr;
     }
     return json_object_get(object, key);
 }
@@ -157,17 +158,17 @@ json_t *dr_draft_list(json_t *given, const struct dr_option *o)
 /* A path or a label that stays out of the job need not be UTF-8. */
 static bool takes_any_bytes(const struct dr_option *o)
 {
-    return o->key == NULL && dr_is_listed(o->value, "FILE DIR FOLDER URL TEXT");
+    return o->key == nullptr && dr_is_listed(o->value, "FILE DIR FOLDER URL TEXT");
 }
 
 enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char *text,
                            struct dr_err *err)
 {
     char name[NAME_BYTES];
-    json_t *value = NULL;
-    json_t *list = o->is_many ? dr_draft_list(given, o) : NULL;
+    json_t *value = nullptr;
+    json_t *list = o->is_many ? dr_draft_list(given, o) : nullptr;
     (void)snprintf(name, sizeof name, "--%s", dr_option_shown(o));
-    if (list != NULL && o->skips_empty && text[0] == '\0') {
+    if (list != nullptr && o->skips_empty && text[0] == '\0') {
         return DR_OK;
     }
     if (o->type != DR_OPT_FLAG && !takes_any_bytes(o) && !dr_is_utf8(text, strlen(text))) {
@@ -175,7 +176,7 @@ enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char 
     }
     if (o->type == DR_OPT_JSON) {
         const enum dr_code rc = dr_json_parse(name, text, strlen(text), &value, err);
-        if (rc != DR_OK && strpbrk(text, "{[") == NULL) {
+        if (rc != DR_OK && strpbrk(text, "{[") == nullptr) {
             return dr_fail(err, rc, "%s: expected JSON; the command's help has an example", name);
         }
         DR_TRY(rc);
@@ -191,17 +192,17 @@ static enum dr_code set_key(const struct dr_option *o, const json_t *values, jso
                             struct dr_err *err)
 {
     char outer[NAME_BYTES];
-    for (const struct dr_option *other = o + 1; other->name != NULL; other++) {
-        if (other->key != NULL && strcmp(other->key, o->key) == 0 &&
-            json_object_get(values, other->name) != NULL) {
+    for (const struct dr_option *other = o + 1; other->name != nullptr; other++) {
+        if (other->key != nullptr && strcmp(other->key, o->key) == 0 &&
+            json_object_get(values, other->name) != nullptr) {
             return dr_fail(err, DR_USAGE, "--%s and --%s are the same; give one of them", o->name,
                            other->name);
         }
     }
     const char *dot = strchr(o->key, '.');
     (void)snprintf(outer, sizeof outer, "%.*s", (int)strcspn(o->key, "."), o->key);
-    json_t *object = dot != NULL ? member(job, outer, json_object) : job;
-    const char *key = dot != NULL ? dot + 1 : o->key;
+    json_t *object = dot != nullptr ? member(job, outer, json_object) : job;
+    const char *key = dot != nullptr ? dot + 1 : o->key;
     int failed = json_object_set(object, key, json_object_get(values, o->name));
     return failed == 0 ? DR_OK : dr_fail_text(err);
 }
@@ -209,8 +210,8 @@ static enum dr_code set_key(const struct dr_option *o, const json_t *values, jso
 enum dr_code dr_draft_set_keys(const struct dr_option *options, const json_t *given, json_t *job,
                                struct dr_err *err)
 {
-    for (const struct dr_option *o = options; o->name != NULL; o++) {
-        if (o->key != NULL && json_object_get(given, o->name) != NULL) {
+    for (const struct dr_option *o = options; o->name != nullptr; o++) {
+        if (o->key != nullptr && json_object_get(given, o->name) != nullptr) {
             DR_TRY(set_key(o, given, job, err));
         }
     }
@@ -238,7 +239,7 @@ enum dr_code dr_draft_load_long_list(const char *path, json_t **out, struct dr_e
 /* Only the archive knows whether 40 or true is a text; see archive/rows/match.c. */
 static json_t *match_value(const char *text)
 {
-    DR_AUTO(json) json_t *other = json_loads(text, JSON_DECODE_ANY, NULL);
+    DR_AUTO(json) json_t *other = json_loads(text, JSON_DECODE_ANY, nullptr);
     return json_is_number(other) || json_is_boolean(other) ? json_pack("{s:s}", "as_typed", text)
                                                            : json_string(text);
 }
@@ -247,13 +248,13 @@ enum dr_code dr_draft_add_match(json_t *filter, const char *word, const char *al
                                 struct dr_err *err)
 {
     const size_t length = strcspn(word, "=");
-    if (length == 0 || word[length] == '\0' || strchr("<>! ", word[length - 1]) != NULL) {
+    if (length == 0 || word[length] == '\0' || strchr("<>! ", word[length - 1]) != nullptr) {
         return dr_fail(err, DR_USAGE,
                        "\"%.60s\" is not COLUMN=VALUE; for other comparisons use %s, as in "
                        "{\"id\": {\"lt\": 100}}",
                        word, alternative);
     }
-    if (json_object_getn(filter, word, length) != NULL) {
+    if (json_object_getn(filter, word, length) != nullptr) {
         return dr_fail(err, DR_USAGE,
                        "%.*s is given twice; for several values use %s, as in "
                        "{\"id\": {\"in\": [1, 2]}}",
@@ -270,7 +271,7 @@ static const struct fit_option {
     const char *name, *key;
     const char *pair; /* how its value is written; NULL: a name alone */
 } fit_options[] = {
-    {"drop-column", "drop_column", NULL},          {"convert-column", "convert_column", NULL},
+    {"drop-column", "drop_column", nullptr},       {"convert-column", "convert_column", nullptr},
     {"rename-column", "rename_column", "OLD=NEW"}, {"fill-column", "fill_column", "COLUMN=VALUE"},
     {"rename-table", "rename_table", "OLD=NEW"},
 };
@@ -278,16 +279,17 @@ static const struct fit_option {
 static enum dr_code add_value(json_t *values, const struct fit_option *o, const char *text,
                               struct dr_err *err)
 {
-    const size_t name_bytes = o->pair == NULL ? strlen(text) : strcspn(text, "=");
+    const size_t name_bytes = o->pair == nullptr ? strlen(text) : strcspn(text, "=");
     const bool may_be_empty = strcmp(o->key, "fill_column") == 0;
-    if (name_bytes == 0 || (o->pair != NULL && (text[name_bytes] == '\0' ||
-                                                (text[name_bytes + 1] == '\0' && !may_be_empty)))) {
+    if (name_bytes == 0 ||
+        (o->pair != nullptr &&
+         (text[name_bytes] == '\0' || (text[name_bytes + 1] == '\0' && !may_be_empty)))) {
         return dr_fail(err, DR_USAGE, "--%s: expected %s", o->name,
-                       o->pair != NULL ? o->pair : "the name of a column");
+                       o->pair != nullptr ? o->pair : "the name of a column");
     }
-    int bad = o->pair == NULL ? json_array_append_new(values, json_string(text))
-                              : json_object_setn_new(values, text, name_bytes,
-                                                     json_string(text + name_bytes + 1));
+    int bad = o->pair == nullptr ? json_array_append_new(values, json_string(text))
+                                 : json_object_setn_new(values, text, name_bytes,
+                                                        json_string(text + name_bytes + 1));
     return bad == 0 ? DR_OK : dr_fail_text(err);
 }
 
@@ -296,16 +298,16 @@ enum dr_code dr_draft_fit(const json_t *given, json_t *fit, struct dr_err *err)
     for (size_t i = 0; i < sizeof fit_options / sizeof fit_options[0]; i++) {
         const struct fit_option *o = &fit_options[i];
         const json_t *texts = json_object_get(given, o->name);
-        if (texts == NULL) {
+        if (texts == nullptr) {
             continue;
         }
-        json_t *values = o->pair == NULL ? json_array() : json_object();
+        json_t *values = o->pair == nullptr ? json_array() : json_object();
         DR_TRY(dr_json_set(fit, o->key, values, err));
         for (size_t n = 0; n < json_array_size(texts); n++) {
             DR_TRY(add_value(values, o, json_string_value(json_array_get(texts, n)), err));
         }
     }
-    if (json_object_get(given, "undo-without-triggers") != NULL) {
+    if (json_object_get(given, "undo-without-triggers") != nullptr) {
         DR_TRY(dr_json_set(fit, DR_FIT_WITHOUT_TRIGGERS, json_true(), err));
     }
     return DR_OK;

@@ -14,9 +14,9 @@ static char names[KINDS_MAX * NAME_BYTES];
 
 void dr_kinds_register(const struct dr_kind *const *list)
 {
-    for (; *list != NULL; list++) {
+    for (; *list != nullptr; list++) {
         const char *name = (*list)->name;
-        if (dr_kinds_find(name) != NULL) {
+        if (dr_kinds_find(name) != nullptr) {
             continue;
         }
         assert(kind_count < KINDS_MAX && strlen(name) < NAME_BYTES);
@@ -33,12 +33,12 @@ const struct dr_kind *dr_kinds_find(const char *name)
             return kinds[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const struct dr_kind *dr_kinds_at(size_t i)
 {
-    return i < kind_count ? kinds[i] : NULL;
+    return i < kind_count ? kinds[i] : nullptr;
 }
 
 const char *dr_kinds_names(void)
@@ -49,18 +49,18 @@ const char *dr_kinds_names(void)
 bool dr_kinds_is_update(const char *name)
 {
     const struct dr_kind *kind = dr_kinds_find(name);
-    return kind != NULL && kind->is_update;
+    return kind != nullptr && kind->is_update;
 }
 
 const char *dr_kinds_shown(const char *name)
 {
     const struct dr_kind *kind = dr_kinds_find(name);
-    return kind != NULL && kind->shown_as != NULL ? kind->shown_as : name;
+    return kind != nullptr && kind->shown_as != nullptr ? kind->shown_as : name;
 }
 
 const struct dr_kind_words *dr_kinds_words(const char *name)
 {
     static const struct dr_kind_words general = {"delete", "deletes", "deleted", "items"};
     const struct dr_kind *kind = dr_kinds_find(name);
-    return kind != NULL ? &kind->say : &general;
+    return kind != nullptr ? &kind->say : &general;
 }

@@ -17,7 +17,7 @@ enum dr_option_rank dr_option_rank_of(const struct dr_option *option)
         return dr_option_rank_of(option - 1) == DR_OPTION_TUNING ? DR_OPTION_TUNING
                                                                  : DR_OPTION_RARE;
     }
-    if (option->key != NULL && dr_starts_with(option->key, "tuning.")) {
+    if (option->key != nullptr && dr_starts_with(option->key, "tuning.")) {
         return DR_OPTION_TUNING;
     }
     return option->is_required || dr_is_listed(option->name, common_names) ? DR_OPTION_COMMON

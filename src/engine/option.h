@@ -94,7 +94,7 @@ struct dr_option {
 /* The name in help, completion and messages. */
 static inline const char *dr_option_shown(const struct dr_option *o)
 {
-    return o->shown_as != NULL ? o->shown_as : o->name;
+    return o->shown_as != nullptr ? o->shown_as : o->name;
 }
 
 static inline bool dr_option_is_listed(const struct dr_option *o)
@@ -156,16 +156,17 @@ struct dr_form {
 /* Whether COLUMN=VALUE words after its NAME give the job's filter. */
 static inline bool dr_form_takes_match(const struct dr_form *form)
 {
-    return form->name_word != NULL && strstr(form->name_word, "COLUMN=VALUE") != NULL;
+    return form->name_word != nullptr && strstr(form->name_word, "COLUMN=VALUE") != nullptr;
 }
 
 /* Whether it takes several words in place of NAME. */
 static inline bool dr_form_takes_list(const struct dr_form *form)
 {
-    return form->takes_words && form->name_word != NULL && strstr(form->name_word, "...") != NULL;
+    return form->takes_words && form->name_word != nullptr &&
+           strstr(form->name_word, "...") != nullptr;
 }
 
 static inline const struct dr_form_route *dr_kind_route(const struct dr_kind *kind)
 {
-    return kind->form != NULL ? kind->form->route : NULL;
+    return kind->form != nullptr ? kind->form->route : nullptr;
 }

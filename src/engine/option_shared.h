@@ -7,31 +7,31 @@
 /* clang-format off */
 #define DR_OPTIONS_GUARDS DR_OPTIONS_GUARDS_FOR(false)
 #define DR_OPTIONS_GUARDS_FOR(is_update) \
-    {"irreversible", NULL, "archive nothing: faster, and no rollback", DR_OPT_FLAG, \
+    {"irreversible", nullptr, "archive nothing: faster, and no rollback", DR_OPT_FLAG, \
      .key = "irreversible", .is_hidden = (is_update)}, \
     {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64, \
      .key = "max_items"}, \
-    {"allow-scan", NULL, "allow full scans", DR_OPT_FLAG, \
+    {"allow-scan", nullptr, "allow full scans", DR_OPT_FLAG, \
      .key = "allow_scan"}
 
 /* See dr_request_read_sql_consent. */
 #define DR_OPTIONS_SQL_CONSENT \
-    {"allow-triggers", NULL, "let triggers run; what they change is not archived", DR_OPT_FLAG, \
+    {"allow-triggers", nullptr, "let triggers run; what they change is not archived", DR_OPT_FLAG, \
      .key = "allow_triggers", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF}, \
-    {"allow-row-security", NULL, "succeed even if row security shows this login no row", \
+    {"allow-row-security", nullptr, "succeed even if row security shows this login no row", \
      DR_OPT_FLAG, .key = "allow_row_security", .traits = DR_KEY_PLAIN}, \
-    {"allow-misfits", NULL, "also take rows that a rollback could not put back", \
+    {"allow-misfits", nullptr, "also take rows that a rollback could not put back", \
      DR_OPT_FLAG, .key = "allow_misfits", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF, \
      .shown_as = "allow-rejected"}, \
-    {"undo-without-triggers", NULL, "let the undo disable triggers; writers wait for its batches", \
+    {"undo-without-triggers", nullptr, "let the undo disable triggers; writers wait for its batches", \
      DR_OPT_FLAG, .key = "undo_without_triggers", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF}, \
-    {"analyze", NULL, "refresh the statistics of the changed tables at the end", DR_OPT_FLAG, \
+    {"analyze", nullptr, "refresh the statistics of the changed tables at the end", DR_OPT_FLAG, \
      .key = "analyze", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}, \
-    {"reclaim", NULL, "give the freed space back to the disk, by rebuilding tables at the end", \
+    {"reclaim", nullptr, "give the freed space back to the disk, by rebuilding tables at the end", \
      DR_OPT_FLAG, .key = "reclaim", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}
 
 #define DR_OPTION_REQUIRE_VERIFIED \
-    {"require-verified", NULL, "exit with 13 unless the erasure is verified in the stores", \
+    {"require-verified", nullptr, "exit with 13 unless the erasure is verified in the stores", \
      DR_OPT_FLAG, .key = "require_verified"}
 
 #define DR_OPTIONS_SPEED \
@@ -85,7 +85,7 @@
      .is_many = true}, \
     {"rename-table", "OLD=NEW", "put the rows of an archived table into one of another name", \
      .type = DR_OPT_TEXT, .is_many = true}, \
-    {"undo-without-triggers", NULL, "let the undo disable triggers; writers wait for its batches", \
+    {"undo-without-triggers", nullptr, "let the undo disable triggers; writers wait for its batches", \
      .type = DR_OPT_FLAG}
 
 /* What a restore takes, and where it goes. */
@@ -115,14 +115,14 @@
     {"sample", "N", "with the plan, show N of the selected items", .type = DR_OPT_U64}
 
 #define DR_OPTION_VERBOSE \
-    {"verbose", NULL, "show the whole plan: strategy, steps and hash", .type = DR_OPT_FLAG}
+    {"verbose", nullptr, "show the whole plan: strategy, steps and hash", .type = DR_OPT_FLAG}
 
 /* What every kind that erases has. */
 #define DR_OPTIONS_ERASE DR_OPTIONS_ERASE_FOR(false)
 #define DR_OPTIONS_ERASE_FOR(is_update) \
     DR_OPTIONS_REPORT, \
     DR_OPTIONS_IDEMPOTENCY, \
-    {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG}, \
+    {"dry-run", nullptr, "only show the plan", .type = DR_OPT_FLAG}, \
     DR_OPTION_SAMPLE, \
     DR_OPTION_VERBOSE, \
     {"archive-days", "DAYS", "keep the archive this long (default 30)", DR_OPT_DAYS, \

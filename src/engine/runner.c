@@ -16,15 +16,15 @@ static bool owns_url(const struct dr_runner *r, const char *url)
 static bool owns_command(const struct dr_runner *r, const char *text)
 {
     return dr_json_scan_has_key(text, r->name) ||
-           (r->other_key != NULL && dr_json_scan_has_key(text, r->other_key));
+           (r->other_key != nullptr && dr_json_scan_has_key(text, r->other_key));
 }
 
 const struct dr_runner *dr_runner_find(const char *url, const char *command)
 {
-    const struct dr_runner *found = NULL; /* that of plain children gives way to any other */
+    const struct dr_runner *found = nullptr; /* that of plain children gives way to any other */
     for (size_t i = 0; dr_kinds_at(i) && (!found || strcmp(found->name, "child") == 0); i++) {
         const struct dr_runner *r = dr_kinds_at(i)->runner;
-        found = r != NULL && (owns_url(r, url) || owns_command(r, command)) ? r : found;
+        found = r != nullptr && (owns_url(r, url) || owns_command(r, command)) ? r : found;
     }
     return found;
 }
@@ -34,10 +34,11 @@ enum dr_code dr_session_open(const struct dr_context *context, const struct dr_r
 {
     enum dr_code rc = DR_OK;
     *out = (struct dr_session){.runner = runner};
-    if (runner == NULL || !owns_url(runner, url)) {
-        rc = dr_store_open_guarded(url, context != NULL ? context->guards : NULL, &out->store, err);
+    if (runner == nullptr || !owns_url(runner, url)) {
+        rc = dr_store_open_guarded(url, context != nullptr ? context->guards : nullptr, &out->store,
+                                   err);
     }
-    if (rc == DR_OK && runner != NULL) {
+    if (rc == DR_OK && runner != nullptr) {
         rc = runner->open(context, out->store, &out->impl, err);
     }
     if (rc != DR_OK) {
@@ -48,43 +49,43 @@ enum dr_code dr_session_open(const struct dr_context *context, const struct dr_r
 
 void dr_session_close(struct dr_session *s)
 {
-    if (s->impl != NULL && s->runner->close != NULL) {
+    if (s->impl != nullptr && s->runner->close != nullptr) {
         s->runner->close(s->impl);
-    } else if (s->impl != NULL) {
+    } else if (s->impl != nullptr) {
         dr_session_end_step(s);
         dr_free(s->impl);
     }
     dr_store_close(s->store);
-    *s = (struct dr_session){0};
+    *s = (struct dr_session){};
 }
 
 void dr_session_end_step(const struct dr_session *s)
 {
-    if (s->runner != NULL && s->runner->end != NULL) {
+    if (s->runner != nullptr && s->runner->end != nullptr) {
         s->runner->end(s->impl);
     }
 }
 
 static bool is_for_runner(const struct dr_session *s, const char *text)
 {
-    return s->runner != NULL && (s->store == NULL || owns_command(s->runner, text));
+    return s->runner != nullptr && (s->store == nullptr || owns_command(s->runner, text));
 }
 
 enum dr_code dr_session_health(const struct dr_session *s, const char *node, struct dr_health *out,
                                struct dr_err *err)
 {
-    *out = (struct dr_health){0};
-    if (!is_for_runner(s, NULL)) {
+    *out = (struct dr_health){};
+    if (!is_for_runner(s, nullptr)) {
         return dr_store_health(s->store, node, out, err);
     }
-    out->is_ok = s->runner->health == NULL;
+    out->is_ok = s->runner->health == nullptr;
     return out->is_ok ? DR_OK : s->runner->health(s->impl, node, out, err);
 }
 
 enum dr_code dr_session_check(const struct dr_session *s, const char *node, const char *text,
                               bool is_now, struct dr_err *err)
 {
-    if (node == NULL || node[0] == '\0' || text == NULL || text[0] == '\0') {
+    if (node == nullptr || node[0] == '\0' || text == nullptr || text[0] == '\0') {
         return dr_fail(err, DR_INPUT, "a command needs a node and a text");
     }
     return is_for_runner(s, text) ? s->runner->check(s->impl, node, text, is_now, err)

@@ -6,12 +6,12 @@
 
 #define ADD_KIND(name)                                                                             \
     extern const struct dr_kind name;                                                              \
-    dr_kinds_register((const struct dr_kind *[]){&(name), NULL})
+    dr_kinds_register((const struct dr_kind *[]){&(name), nullptr})
 
 void dr_jobs_register(void)
 {
     ADD_KIND(dr_tenant_drop_kind);
-    dr_kinds_register((const struct dr_kind *[]){&dr_purge_kind, NULL});
+    dr_kinds_register((const struct dr_kind *[]){&dr_purge_kind, nullptr});
     ADD_KIND(dr_redis_purge_kind);
     ADD_KIND(dr_redis_expire_kind);
     ADD_KIND(dr_redis_stats_kind);
@@ -25,8 +25,9 @@ void dr_jobs_register(void)
     dr_purge_register_store(dr_store_describe_name("qdrant")); /* before its other kinds */
     ADD_KIND(dr_qdrant_reshard_kind);
     ADD_KIND(dr_qdrant_promote_kind);
-    for (const struct dr_store_description *const *s = dr_store_descriptions(); *s != NULL; s++) {
-        if ((*s)->purge != NULL) {
+    for (const struct dr_store_description *const *s = dr_store_descriptions(); *s != nullptr;
+         s++) {
+        if ((*s)->purge != nullptr) {
             dr_purge_register_store(*s);
         }
     }

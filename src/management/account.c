@@ -40,7 +40,7 @@ static void free_texts(struct dr_account_row *r)
 
 void dr_account_destroy(struct dr_account *a)
 {
-    if (a != NULL) {
+    if (a != nullptr) {
         for (uint32_t i = 0; i < a->row_count; i++) {
             free_texts(&a->row[i]);
         }
@@ -128,12 +128,12 @@ static void add_texts(struct dr_account_row *r, const struct dr_step_fact *f)
 {
     char text[ERROR_BYTES];
     bool is_stuck = f->status == DR_S_FAILED || f->status == DR_S_UNDO_FAILED;
-    if (is_stuck && r->error == NULL) {
+    if (is_stuck && r->error == nullptr) {
         (void)snprintf(text, sizeof text, "step %lld: %s", (long long)f->id, f->last_error);
         set_text(&r->error, text);
     }
     if (f->kind == DR_STEP_ERASE && f->status == DR_S_PROCESSED &&
-        (r->last == NULL || f->updated_at >= r->last_at)) {
+        (r->last == nullptr || f->updated_at >= r->last_at)) {
         r->last_at = f->updated_at;
         set_text(&r->last, f->title);
     }
@@ -196,11 +196,11 @@ static uint64_t planned_by_steps(struct dr_account *a, const char *collection,
 {
     uint64_t sum = 0;
     uint32_t count = 0;
-    *only_out = NULL;
+    *only_out = nullptr;
     for (struct dr_account_row *r = a->row; r < a->row + a->row_count; r++) {
         if (strcmp(r->collection, collection) == 0) {
             sum += r->planned;
-            *only_out = count++ == 0 ? r : NULL;
+            *only_out = count++ == 0 ? r : nullptr;
         }
     }
     return sum;
@@ -210,7 +210,7 @@ static uint64_t planned_by_steps(struct dr_account *a, const char *collection,
 static bool split_counts(const struct pair *p)
 {
     struct dr_account_row *owners = p->owners, *attached = p->attached;
-    if (owners == NULL || attached == NULL) {
+    if (owners == nullptr || attached == nullptr) {
         return false;
     }
     const bool is_as_planned =
@@ -234,7 +234,7 @@ static void split_attached(struct dr_account *a, const json_t *summary)
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(ERROR_BYTES);
     for (struct dr_account_row *r = a->row; r < a->row + a->row_count; r++) {
         const char *name = dr_document_attached_name(r->collection, arena);
-        if (name == NULL) {
+        if (name == nullptr) {
             continue;
         }
         struct pair p = {.planned_owners = planned_in(summary, r->collection),
@@ -251,7 +251,7 @@ static bool may_have_attached(const struct dr_account *a)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(ERROR_BYTES);
     for (uint32_t i = 0; i < a->row_count; i++) {
-        if (dr_document_attached_name(a->row[i].collection, arena) != NULL) {
+        if (dr_document_attached_name(a->row[i].collection, arena) != nullptr) {
             return true;
         }
     }
@@ -280,18 +280,18 @@ static enum dr_code read_facts(struct dr_account *a, struct dr_queue *q, int64_t
 enum dr_code dr_account_make(struct dr_queue *q, int64_t op_id, struct dr_account **out,
                              struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     DR_AUTO(account) struct dr_account *a = dr_calloc(1, sizeof *a);
     DR_AUTO(free) struct dr_step_fact *page = dr_calloc(FACTS, sizeof *page);
     DR_TRY(read_facts(a, q, op_id, page, err));
     if (may_have_attached(a)) {
-        DR_AUTO(json) json_t *summary = NULL;
+        DR_AUTO(json) json_t *summary = nullptr;
         DR_TRY(dr_job_read_summary(q, op_id, &summary, err));
         split_attached(a, summary);
     }
     conclude(a);
     *out = a;
-    a = NULL;
+    a = nullptr;
     return DR_OK;
 }
 
@@ -301,10 +301,10 @@ enum dr_code dr_account_make(struct dr_queue *q, int64_t op_id, struct dr_accoun
 static enum dr_code read_collection(const char *query, char *buf, size_t buf_bytes,
                                     struct dr_err *err)
 {
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     DR_TRY(dr_json_parse("step", query, strlen(query), &j, err));
     const char *name = dr_json_get_text(json_object_get(j, "range"), "collection");
-    dr_copy_text(buf, buf_bytes, name == NULL ? "" : name);
+    dr_copy_text(buf, buf_bytes, name == nullptr ? "" : name);
     return DR_OK;
 }
 
@@ -324,10 +324,10 @@ static enum dr_code add_planned(struct dr_account *a, const struct dr_plan_step 
 enum dr_code dr_account_of_plan(const struct dr_plan *p, struct dr_account **out,
                                 struct dr_err *err)
 {
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step step;
     bool has_step = true;
-    *out = NULL;
+    *out = nullptr;
     struct dr_account *a = dr_calloc(1, sizeof *a);
     dr_plan_begin(p, &it);
     enum dr_code rc = DR_OK;
@@ -339,7 +339,7 @@ enum dr_code dr_account_of_plan(const struct dr_plan *p, struct dr_account **out
     }
     dr_plan_end(it);
     if (rc == DR_OK && may_have_attached(a)) {
-        DR_AUTO(json) json_t *summary = NULL;
+        DR_AUTO(json) json_t *summary = nullptr;
         rc = dr_plan_to_json(p, false, &summary, err);
         split_attached(a, summary);
     }
@@ -397,14 +397,14 @@ static void print_row(struct table *t, const struct dr_account_row *r, const cha
                               status_text(t, r),
                               chunks,
                               items,
-                              r->error != NULL ? r->error : remark};
-    const char *cell[CELLS] = {0};
+                              r->error != nullptr ? r->error : remark};
+    const char *cell[CELLS] = {};
     for (size_t i = 0, count = 0; i < CELLS; i++) {
         if (t->is_shown[i]) {
             cell[count++] = all[i];
         }
     }
-    if (out == NULL) {
+    if (out == nullptr) {
         dr_layout_measure(&t->layout, cell);
     } else {
         dr_layout_add_row(&t->layout, cell, out);
@@ -418,7 +418,7 @@ static void lay_out(struct table *t, const struct dr_account *a, const char *hea
     bool has_errors = is_whole;
     for (uint32_t i = 0; i < a->row_count; i++) {
         has_nodes = has_nodes || strcmp(a->row[i].node, a->row[0].node) != 0;
-        has_errors = has_errors || a->row[i].error != NULL;
+        has_errors = has_errors || a->row[i].error != nullptr;
     }
     const struct dr_column all[CELLS] = {{.head = heading},
                                          {.head = "NODE"},
@@ -435,16 +435,16 @@ static void lay_out(struct table *t, const struct dr_account *a, const char *hea
     }
     dr_layout_init(&t->layout, t->column, count);
     for (uint32_t i = 0; i < a->row_count; i++) {
-        print_row(t, &a->row[i], a->row[i].collection, NULL);
+        print_row(t, &a->row[i], a->row[i].collection, nullptr);
     }
-    print_row(t, &a->total, "TOTAL", NULL);
+    print_row(t, &a->total, "TOTAL", nullptr);
     dr_layout_fit(&t->layout);
 }
 
 bool dr_account_is_whole(const char *kind_name)
 {
     const struct dr_kind *kind = dr_kinds_find(kind_name);
-    return kind != NULL && kind->form != NULL && kind->form->title != NULL;
+    return kind != nullptr && kind->form != nullptr && kind->form->title != nullptr;
 }
 
 void dr_account_print(const struct dr_account *a, const char *store_url, const char *kind,
@@ -535,5 +535,5 @@ json_t *dr_account_json(const struct dr_account *a)
 char *dr_account_state(const struct dr_account *a)
 {
     DR_AUTO(json) json_t *list = list_json(a, record_json);
-    return list == NULL ? NULL : dr_json_text(list);
+    return list == nullptr ? nullptr : dr_json_text(list);
 }

@@ -36,7 +36,7 @@ static const struct check {
     const char *metric;      /* that the rule reads; NULL: drover_alert_firing */
     const char *hidden_by;   /* while this is found, a quiet alert is unknown */
 } checks[] = {
-    {NULL, "rollback_failure_rate", "RollbackFailureRate",
+    {nullptr, "rollback_failure_rate", "RollbackFailureRate",
      "of the last day's rollbacks met a step that could not be undone at once",
      .measure = FAILURE_RATE},
     {"stuck_operations", "stuck_operations", "StuckOperations",
@@ -48,7 +48,7 @@ static const struct check {
     {"high_queue_depth", "queue_depth", "QueueDepth", "steps are waiting or running", DEPTH,
      LIMIT(queue_depth), .metric = "drover_queue_depth", .is_mild = true,
      .text_of_one = "step is waiting or running"},
-    {NULL, "failed_operations", "FailedOperations", "operations failed within the last hour",
+    {nullptr, "failed_operations", "FailedOperations", "operations failed within the last hour",
      FAILED_LAST_HOUR, LIMIT(failed_last_hour), .metric = "drover_failed_last_hour",
      .text_of_one = "operation failed within the last hour"},
     {"unreachable_nodes", "dead_nodes", "DeadNodes", "nodes of sharded tables do not answer",
@@ -140,21 +140,21 @@ enum { CHECK_COUNT = sizeof checks / sizeof checks[0] };
 const char *dr_finding_type_at(size_t n)
 {
     for (const struct check *c = checks; c < checks + CHECK_COUNT; c++) {
-        if (c->finding != NULL && n-- == 0) {
+        if (c->finding != nullptr && n-- == 0) {
             return c->finding;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool dr_finding_is_listed(const char *type, bool is_issue)
 {
     for (size_t i = 0; i < CHECK_COUNT; i++) {
         const struct check *c = &checks[i];
-        assert((c->alert != NULL && c->rule != NULL) == (i < DR_ALERT_COUNT));
-        if (c->finding != NULL && strcmp(c->finding, type) == 0) {
+        assert((c->alert != nullptr && c->rule != nullptr) == (i < DR_ALERT_COUNT));
+        if (c->finding != nullptr && strcmp(c->finding, type) == 0) {
             const bool has_threshold = c->measure == ORPHANS || c->measure == DEPTH;
-            return !is_issue || (c->alert != NULL && !has_threshold);
+            return !is_issue || (c->alert != nullptr && !has_threshold);
         }
     }
     return false;
@@ -195,7 +195,7 @@ enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out, s
 {
     struct dr_jr r;
     dr_alert_rules_default(out);
-    if (j == NULL) {
+    if (j == nullptr) {
         return DR_OK;
     }
     dr_jr_init(&r, j, "alerts", err);
@@ -273,7 +273,7 @@ static double limit_of(const struct check *c, const struct dr_alert_rules *rules
 
 static const char *text_after(const struct check *c, double value)
 {
-    const bool is_one = c->text_of_one != NULL && value > 0.5 && value < 1.5;
+    const bool is_one = c->text_of_one != nullptr && value > 0.5 && value < 1.5;
     return is_one ? c->text_of_one : c->text;
 }
 
@@ -282,13 +282,13 @@ static void add_names(struct dr_alert *alert, const struct dr_health_report *r, 
                       const char *key)
 {
     char separator = ':';
-    for (uint32_t i = 0; key != NULL && i < r->count; i++) {
+    for (uint32_t i = 0; key != nullptr && i < r->count; i++) {
         const json_t *details =
-            strcmp(r->finding[i].type, type) == 0 ? r->finding[i].details : NULL;
+            strcmp(r->finding[i].type, type) == 0 ? r->finding[i].details : nullptr;
         DR_JSON_EACH (one, details) {
             const char *name = dr_json_get_text(one, key);
             const size_t used = strlen(alert->text);
-            if (name != NULL && used + strlen(name) + strlen(", ") < sizeof alert->text) {
+            if (name != nullptr && used + strlen(name) + strlen(", ") < sizeof alert->text) {
                 (void)snprintf(alert->text + used, sizeof alert->text - used, "%c %s", separator,
                                name);
                 separator = ',';
@@ -306,7 +306,8 @@ static const char *find_obstacle(const struct check *c, const struct dr_health_r
     if (c->needs_tables && r->lacks_tables) {
         return "unreachable_nodes";
     }
-    return c->hidden_by != NULL && dr_health_count(r, c->hidden_by, true) > 0 ? c->hidden_by : NULL;
+    return c->hidden_by != nullptr && dr_health_count(r, c->hidden_by, true) > 0 ? c->hidden_by
+                                                                                 : nullptr;
 }
 
 void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_report *r,
@@ -322,13 +323,13 @@ void dr_alerts_judge(const struct dr_alert_rules *rules, const struct dr_health_
                                .limit = limit_of(c, rules)};
         a->is_firing =
             a->limit > 0 && (c->measure <= FINDINGS ? a->value >= a->limit : a->value > a->limit);
-        a->is_unknown = a->limit > 0 && !a->is_firing && obstacle != NULL;
+        a->is_unknown = a->limit > 0 && !a->is_firing && obstacle != nullptr;
         if (a->is_unknown) {
             (void)snprintf(a->text, sizeof a->text, "not checked, because of %s", obstacle);
             add_names(a, r, obstacle, c->key);
         } else if (c->measure <= FINDINGS) {
             (void)snprintf(a->text, sizeof a->text, "%.0f %s", a->value, text_after(c, a->value));
-            add_names(a, r, c->finding, a->value > 0 ? c->key : NULL);
+            add_names(a, r, c->finding, a->value > 0 ? c->key : nullptr);
         } else {
             (void)snprintf(a->text, sizeof a->text, "%.*f %s (limit %.10g)",
                            c->measure == FAILURE_RATE ? 2 : 0, a->value, text_after(c, a->value),
@@ -349,7 +350,7 @@ static void add_rule(struct dr_str *out, const struct check *c, double limit)
                     "increase(drover_rollbacks_total[24h]) > %g and "
                     "increase(drover_rollbacks_total[24h]) >= %" PRIu64,
                     limit, rollbacks_min);
-    } else if (c->metric == NULL) {
+    } else if (c->metric == nullptr) {
         dr_str_addf(out, "drover_alert_firing{alert=\"%s\"} > 0", c->alert);
     } else { /* up to IDLE_SECONDS, the metric counts findings */
         dr_str_addf(out, "%s > %.0f", c->metric, c->measure <= IDLE_SECONDS ? 0 : limit);

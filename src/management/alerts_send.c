@@ -46,7 +46,7 @@ struct dr_alerter {
 
 static bool has_hook(const struct dr_alerter *a)
 {
-    return a->rules.hooks.webhook != NULL || a->rules.hooks.command != NULL;
+    return a->rules.hooks.webhook != nullptr || a->rules.hooks.command != nullptr;
 }
 
 /* --- what was sent --- */
@@ -57,7 +57,7 @@ static void name_memory(struct dr_alerter *a)
     const struct dr_health_report nothing = {.is_healthy = true};
     dr_alerts_judge(&a->rules, &nothing, alert);
     for (int i = 0; i < DR_ALERT_COUNT; i++) {
-        a->memory[i].name = alert[i].is_of_host == (a->queue == NULL) ? alert[i].name : NULL;
+        a->memory[i].name = alert[i].is_of_host == (a->queue == nullptr) ? alert[i].name : nullptr;
     }
 }
 
@@ -77,25 +77,27 @@ static dr_wall_ms reported_in_version_1(const json_t *j)
 /* If the record is unreadable, the only effect is that an alert may be sent twice. */
 static void load_memory(struct dr_alerter *a)
 {
-    struct dr_err err = {0};
-    DR_AUTO(json) json_t *j = NULL;
-    const enum dr_code rc = a->queue != NULL
+    struct dr_err err = {};
+    DR_AUTO(json) json_t *j = nullptr;
+    const enum dr_code rc = a->queue != nullptr
                                 ? dr_queue_load_document(a->queue, DR_DOCUMENT_ALERTS, &j, &err)
                                 : dr_document_load(a->sender.data_dir, host_record, &j, &err);
-    a->is_unsaved = a->queue == NULL && j == NULL; /* reserves its space while there is some */
+    a->is_unsaved =
+        a->queue == nullptr && j == nullptr; /* reserves its space while there is some */
     if (rc != DR_OK) {
         dr_log_err(a->log, DR_LOG_WARN, "cannot read the record of sent alerts", &err);
     }
-    for (struct memory *m = a->memory; j != NULL && m < a->memory + DR_ALERT_COUNT; m++) {
+    for (struct memory *m = a->memory; j != nullptr && m < a->memory + DR_ALERT_COUNT; m++) {
         const json_t *one = json_object_get(json_object_get(j, "alerts"), dr_or_empty(m->name));
         const json_t *reported = json_object_get(one, "reported");
         m->since = dr_json_get_integer(one, "since");
-        m->reported = reported != NULL ? json_integer_value(reported) : reported_in_version_1(one);
+        m->reported =
+            reported != nullptr ? json_integer_value(reported) : reported_in_version_1(one);
     }
-    if (j != NULL) {
+    if (j != nullptr) {
         dr_outbox_load(&a->outbox, j);
     }
-    if (dr_json_get_text(j, "source") != NULL) { /* outlasts a new host name, and a migration */
+    if (dr_json_get_text(j, "source") != nullptr) { /* outlasts a new host name, and a migration */
         dr_copy_text(a->outbox.source, sizeof a->outbox.source, dr_json_get_text(j, "source"));
     }
 }
@@ -119,23 +121,23 @@ static enum dr_code save_host_record(const struct dr_alerter *a, const char *tex
 
 static void save_memory(struct dr_alerter *a)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     DR_AUTO(json)
     json_t *j = json_pack("{s:i, s:s, s:{}}", "v", 2, "source", a->outbox.source, "alerts");
     int bad = dr_outbox_store(&a->outbox, j);
     for (const struct memory *m = a->memory; m < a->memory + DR_ALERT_COUNT; m++) {
-        if (m->name == NULL) {
+        if (m->name == nullptr) {
             continue;
         }
         bad |= json_object_set_new(json_object_get(j, "alerts"), m->name,
                                    json_pack("{s:I, s:I}", "since", (json_int_t)m->since,
                                              "reported", (json_int_t)m->reported));
     }
-    DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text(j);
+    DR_AUTO(free) char *text = bad != 0 ? nullptr : dr_json_text(j);
     enum dr_code rc = DR_OK;
-    if (text == NULL) {
+    if (text == nullptr) {
         rc = dr_fail_text(&err);
-    } else if (a->queue != NULL) {
+    } else if (a->queue != nullptr) {
         rc = dr_queue_save_document(a->queue, DR_DOCUMENT_ALERTS, text, &err);
     } else if (has_hook(a)) {
         rc = save_host_record(a, text, &err);
@@ -190,7 +192,7 @@ static void note(struct dr_alerter *a, struct memory *m, const struct dr_alert *
                alert->name, alert->value, alert->limit, alert->text);
     }
     if (has_hook(a) && must_report(a, m, alert->is_firing, now) &&
-        dr_outbox_add(&a->outbox, dr_alert_json(&a->sender, alert, now), NULL) == DR_OK) {
+        dr_outbox_add(&a->outbox, dr_alert_json(&a->sender, alert, now), nullptr) == DR_OK) {
         m->reported = alert->is_firing ? now : 0;
         a->is_unsaved = true;
     }
@@ -224,17 +226,18 @@ void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r)
 {
     struct dr_alert alert[DR_ALERT_COUNT];
     const dr_wall_ms now = dr_wall_now();
-    if (a->queue != NULL ? dr_queue_is_shared(a->queue) : has_hook(a) && !a->is_unsaved) {
+    if (a->queue != nullptr ? dr_queue_is_shared(a->queue) : has_hook(a) && !a->is_unsaved) {
         load_memory(a); /* another process may have sent some since */
     }
     dr_alerts_judge(&a->rules, r, alert);
     for (int i = 0; i < DR_ALERT_COUNT; i++) {
-        if (a->memory[i].name != NULL && !alert[i].is_unknown) {
+        if (a->memory[i].name != nullptr && !alert[i].is_unknown) {
             note(a, &a->memory[i], &alert[i], now);
         }
     }
-    dr_outbox_deliver(&a->outbox, &(struct dr_delivery){
-                                      .is_urgent = a->queue != NULL, .sent = note_sent, .arg = a});
+    dr_outbox_deliver(
+        &a->outbox,
+        &(struct dr_delivery){.is_urgent = a->queue != nullptr, .sent = note_sent, .arg = a});
     if (a->is_unsaved) {
         save_memory(a);
     }
@@ -248,7 +251,7 @@ void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r)
 void dr_alerter_set_gauges(const struct dr_alerter *a, struct dr_metrics *m, bool is_in_charge)
 {
     for (const struct memory *one = a->memory; one < a->memory + DR_ALERT_COUNT; one++) {
-        if (one->name != NULL) {
+        if (one->name != nullptr) {
             dr_metric_set(dr_metrics_get(m, &alert_firing, &one->name),
                           is_in_charge && one->since != 0);
         }
@@ -270,7 +273,7 @@ static struct dr_alerter *create(struct dr_queue *q, const char *data_dir,
     a->sender = dr_alert_sender_of(data_dir);
     a->rules = *rules;
     dr_outbox_init(&a->outbox, &rules->hooks, "alert", log);
-    const char *source = q != NULL ? dr_queue_installation(q) : a->sender.id;
+    const char *source = q != nullptr ? dr_queue_installation(q) : a->sender.id;
     dr_copy_text(a->outbox.source, sizeof a->outbox.source, source);
     name_memory(a);
     load_memory(a);
@@ -287,12 +290,12 @@ struct dr_alerter *dr_alerter_create_for_host(const char *data_dir,
                                               const struct dr_alert_rules *rules,
                                               struct dr_log *log)
 {
-    return create(NULL, data_dir, rules, log);
+    return create(nullptr, data_dir, rules, log);
 }
 
 void dr_alerter_destroy(struct dr_alerter *a)
 {
-    if (a != NULL) {
+    if (a != nullptr) {
         dr_outbox_fini(&a->outbox);
         dr_free(a);
     }

@@ -35,8 +35,8 @@ static json_t *describe_success(enum dr_receiver receiver, const struct dr_hook_
 /* Sends the alert in this state, and adds the result. */
 static enum dr_code send_state(struct test *t, enum dr_receiver receiver, bool is_firing)
 {
-    struct dr_err err = {0};
-    struct dr_hook_reply reply = {0};
+    struct dr_err err = {};
+    struct dr_hook_reply reply = {};
     t->alert.is_firing = is_firing;
     t->alert.value = is_firing;
     DR_AUTO(json) json_t *alert = dr_alert_json(&t->sender, &t->alert, dr_wall_now());
@@ -65,7 +65,7 @@ static void test_receiver(struct test *t, enum dr_receiver receiver)
 enum dr_code dr_alerts_test(const struct dr_receivers *receivers, const char *data_dir,
                             const char *by, json_t **out, struct dr_err *err)
 {
-    if (receivers->webhook == NULL && receivers->command == NULL) {
+    if (receivers->webhook == nullptr && receivers->command == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "alerts are not sent anywhere; set alerts.webhook or alerts.command in the "
                        "configuration");
@@ -82,5 +82,5 @@ enum dr_code dr_alerts_test(const struct dr_receivers *receivers, const char *da
         }
     }
     *out = json_pack("{s:b, s:o}", "accepted", t.is_accepted, "messages", t.results);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }

@@ -15,28 +15,28 @@
 
 static enum dr_code read_table(void *arg, const char *table, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(catalog) struct dr_catalog *cat = NULL;
-    *out = NULL;
-    DR_TRY(dr_cluster_read(arg, NULL, &cat, err));
+    DR_AUTO(catalog) struct dr_catalog *cat = nullptr;
+    *out = nullptr;
+    DR_TRY(dr_cluster_read(arg, nullptr, &cat, err));
     const struct dr_table_info *t = dr_table_set_find(dr_catalog_section(cat), table);
-    if (t == NULL) {
+    if (t == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "there is no sharded table `%.64s`", table);
     }
     *out = dr_table_to_json(t, true);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code list_tables(void *arg, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(catalog) struct dr_catalog *cat = NULL;
-    *out = NULL;
-    DR_TRY(dr_cluster_read(arg, NULL, &cat, err));
+    DR_AUTO(catalog) struct dr_catalog *cat = nullptr;
+    *out = nullptr;
+    DR_TRY(dr_cluster_read(arg, nullptr, &cat, err));
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < dr_table_set_count(dr_catalog_section(cat)); i++) {
+    for (uint32_t i = 0; list != nullptr && i < dr_table_set_count(dr_catalog_section(cat)); i++) {
         dr_json_push(&list, dr_table_to_json(dr_table_set_at(dr_catalog_section(cat), i), true));
     }
     *out = list;
-    return list == NULL ? dr_fail_text(err) : DR_OK;
+    return list == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code change_table(void *arg, const json_t *entry, struct dr_err *err)
@@ -58,16 +58,16 @@ static void answer(struct dr_cluster *c, const struct dr_cluster_caller *who,
                    enum question question, const char *name, const json_t *body,
                    struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    struct dr_catalog *cat = NULL;
-    json_t *result = NULL;
+    struct dr_err err = {};
+    struct dr_catalog *cat = nullptr;
+    json_t *result = nullptr;
     memset(reply, 0, sizeof *reply);
     enum dr_code rc = dr_cluster_read(c, who, &cat, &err);
     if (rc == DR_OK && question == ASK_SUMMARY) {
         result = dr_table_set_summary(dr_catalog_section(cat));
     } else if (rc == DR_OK) {
         const struct dr_table_info *t = dr_table_set_find(dr_catalog_section(cat), name);
-        if (t == NULL) {
+        if (t == nullptr) {
             rc = dr_fail(&err, DR_NOT_FOUND, "Table `%.64s` doesn't exist!", name);
         } else if (question == ASK_ROWS) {
             rc = dr_table_locate(t, json_object_get(body, "ids"), &result, &err);
@@ -119,7 +119,7 @@ struct dr_port {
 /* Reads the id of the peer that the folder belongs to; 0 for a new folder. */
 static enum dr_code look_at_folder(const char *dir, uint64_t *id_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *peer = NULL;
+    DR_AUTO(json) json_t *peer = nullptr;
     DR_AUTO(free) char *path = dr_asprintf("%s/peer.json", dir);
     *id_out = 0;
     if (access(path, F_OK) != 0) {
@@ -130,7 +130,7 @@ static enum dr_code look_at_folder(const char *dir, uint64_t *id_out, struct dr_
     const char *raft = dr_json_get_text(peer, "raft");
     *id_out = id > 0 ? (uint64_t)id : 0;
     /* A peer without a listener stores this value in place of its address. */
-    if (raft != NULL && strcmp(raft, "embedded") != 0) {
+    if (raft != nullptr && strcmp(raft, "embedded") != 0) {
         return dr_fail(
             err, DR_REFUSED,
             "the catalog in %s belongs to a peer of a cluster (%s): run drover serve and "
@@ -155,7 +155,7 @@ static enum dr_code take_inner(struct dr_port *p, struct dr_catalog_port *out, s
 {
     enum dr_code rc = DR_OK;
     (void)pthread_mutex_lock(&p->lock);
-    if (p->cluster == NULL) {
+    if (p->cluster == nullptr) {
         rc = start_peer(p, err);
     }
     *out = p->inner;
@@ -166,7 +166,7 @@ static enum dr_code take_inner(struct dr_port *p, struct dr_catalog_port *out, s
 static enum dr_code read_lazily(void *arg, const char *table, json_t **out, struct dr_err *err)
 {
     struct dr_catalog_port inner;
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(take_inner(arg, &inner, err));
     return inner.read(inner.arg, table, out, err);
 }
@@ -174,7 +174,7 @@ static enum dr_code read_lazily(void *arg, const char *table, json_t **out, stru
 static enum dr_code list_lazily(void *arg, json_t **out, struct dr_err *err)
 {
     struct dr_catalog_port inner;
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(take_inner(arg, &inner, err));
     return inner.list(inner.arg, out, err);
 }
@@ -189,12 +189,12 @@ static enum dr_code change_lazily(void *arg, const json_t *entry, struct dr_err 
 enum dr_code dr_port_create(const char *data_dir, struct dr_log *log, struct dr_port **out,
                             struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_port *p = dr_calloc(1, sizeof *p);
     p->dir = dr_asprintf("%s/cluster", data_dir);
     p->log = log;
     p->data_dir = dr_strdup(data_dir);
-    (void)pthread_mutex_init(&p->lock, NULL);
+    (void)pthread_mutex_init(&p->lock, nullptr);
     p->outer = (struct dr_catalog_port){.arg = p,
                                         .data_dir = p->data_dir,
                                         .read = read_lazily,
@@ -211,7 +211,7 @@ const struct dr_catalog_port *dr_port_catalog(struct dr_port *p)
 
 void dr_port_destroy(struct dr_port *p)
 {
-    if (p == NULL) {
+    if (p == nullptr) {
         return;
     }
     dr_cluster_stop(p->cluster);
@@ -226,18 +226,18 @@ void dr_port_destroy(struct dr_port *p)
 enum dr_code dr_port_create(const char *data_dir, struct dr_log *log, struct dr_port **out,
                             struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("raft"));
 }
 
 void dr_cluster_port(struct dr_cluster *c, struct dr_catalog_port *out)
 {
-    *out = (struct dr_catalog_port){0};
+    *out = (struct dr_catalog_port){};
 }
 
 const struct dr_catalog_port *dr_port_catalog(struct dr_port *p)
 {
-    return NULL;
+    return nullptr;
 }
 
 void dr_port_destroy(struct dr_port *p)

@@ -58,14 +58,14 @@ static enum dr_code add_error(json_t *errors, const char *what, const char *erro
 static enum dr_code run_record(struct dr_queue *q, const struct dr_context *context,
                                const struct dr_cleanup *c, json_t *errors, struct dr_err *err)
 {
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     char what[DR_NAME_BYTES + 64];
     enum dr_code did = dr_job_clean_up(q, context, c, &failure);
     if (did != DR_OK) {
         (void)snprintf(what, sizeof what, "operation %lld on %s", (long long)c->op_id, c->node);
         DR_TRY(add_error(errors, what, failure.msg, err));
     }
-    return dr_queue_cleanup_done(q, c->id, did == DR_OK ? NULL : failure.msg, err);
+    return dr_queue_cleanup_done(q, c->id, did == DR_OK ? nullptr : failure.msg, err);
 }
 
 enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_context *context,
@@ -117,9 +117,9 @@ static enum dr_code clean_clusters(struct sweep *w, struct dr_err *err)
 
 static enum dr_code ask_rollback(struct sweep *w, const struct dr_op *op, struct dr_err *err)
 {
-    DR_AUTO(rollback) struct dr_rollback r = {0};
+    DR_AUTO(rollback) struct dr_rollback r = {};
     enum dr_error_source error_source = DR_AT_NOTHING;
-    DR_TRY(dr_rollback_init(&r, w->queue, w->context, op, &(struct dr_rollback_request){0},
+    DR_TRY(dr_rollback_init(&r, w->queue, w->context, op, &(struct dr_rollback_request){},
                             &error_source, err));
     return w->is_dry_run ? DR_OK
                          : dr_queue_rollback_as_cleanup(w->queue, op->id, w->by,
@@ -128,7 +128,7 @@ static enum dr_code ask_rollback(struct sweep *w, const struct dr_op *op, struct
 
 static enum dr_code turn_back(struct sweep *w, const struct dr_op *op, struct dr_err *err)
 {
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     dr_wall_ms touched = 0;
     DR_TRY(dr_last_touched(w->queue, op, &touched, err));
     if (touched > before(w, w->ages.groups)) {
@@ -199,7 +199,7 @@ static enum dr_code clean_groups(struct sweep *w, struct dr_err *err)
     static const enum dr_op_status statuses[] = {DR_O_ROLLED_BACK, DR_O_BLOCKED};
     if (!w->is_dry_run) { /* an operation is forgotten only once its totals are stored */
         const enum dr_code ignored =
-            dr_history_catch_up(w->queue, &(struct dr_catch_up){.max = INT64_MAX}, NULL);
+            dr_history_catch_up(w->queue, &(struct dr_catch_up){.max = INT64_MAX}, nullptr);
         (void)ignored; /* it waits for the next cleanup */
     }
     for (size_t i = 0; i < sizeof statuses / sizeof statuses[0]; i++) {
@@ -257,7 +257,7 @@ static enum dr_code tell_expiry(void *arg, const struct dr_op *op, uint64_t byte
                                 const struct dr_err *failure, struct dr_err *err)
 {
     struct sweep *w = arg;
-    return failure != NULL
+    return failure != nullptr
                ? add_error(w->errors, op->group, failure->msg, err)
                : dr_json_add(w->items,
                              json_pack("{s:s, s:I, s:s}", "kind", "archive", "operation",
@@ -276,7 +276,7 @@ static void tell_kept(void *arg, const struct dr_op *op, const char *cause, cons
 static void tell_tier(void *arg, const struct dr_err *failure)
 {
     const struct sweep *w = arg;
-    DR_UNUSED const enum dr_code ignored = add_error(w->errors, "cold tier", failure->msg, NULL);
+    DR_UNUSED const enum dr_code ignored = add_error(w->errors, "cold tier", failure->msg, nullptr);
 }
 
 static enum dr_code clean_archives(struct sweep *w, struct dr_err *err)
@@ -354,7 +354,7 @@ enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_context *context
                       .is_dry_run = is_dry_run,
                       .by = by,
                       .now = dr_queue_now(q)};
-    *out = NULL;
+    *out = nullptr;
     const bool is_only_records = (what & ~(uint32_t)(DR_CLEAN_QUEUE | DR_CLEAN_STATE)) == 0;
     DR_TRY(is_dry_run || is_only_records ? DR_OK : dr_queue_own(q, err));
     if (!is_dry_run && what != DR_CLEAN_CLUSTERS) {
@@ -374,7 +374,7 @@ enum dr_code dr_cleanup_run(struct dr_queue *q, const struct dr_context *context
     *out = json_pack("{s:s, s:b, s:O, s:I, s:O}", "timestamp", dr_wall_text(w.now, at, sizeof at),
                      "dry_run", (int)is_dry_run, "actions_taken", actions, "resources_cleaned",
                      (json_int_t)total, "errors", errors);
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail_text(err);
     }
     return DR_OK;

@@ -27,7 +27,7 @@ static enum dr_code check_tiers(const json_t *list, const char *name, struct dr_
     char place[DR_TIER_PLACE_BYTES];
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *text = json_string_value(json_array_get(list, i));
-        if (dr_tier_parse_place(text != NULL ? text : "", place, err) != DR_OK) {
+        if (dr_tier_parse_place(text != nullptr ? text : "", place, err) != DR_OK) {
             dr_wrap(err, "%s.tiers[%zu]", name, i);
             return DR_INPUT;
         }
@@ -41,7 +41,7 @@ static enum dr_code read_protect(struct dr_config *c, const json_t *list, const 
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *item = json_array_get(list, i);
         const char *text = json_string_value(item);
-        if (text == NULL || text[0] == '\0') {
+        if (text == nullptr || text[0] == '\0') {
             return dr_fail(err, DR_INPUT, "%s.protect[%zu]: must be a name or a pattern", name, i);
         }
         c->rules.protect.pattern[c->rules.protect.count++] = text;
@@ -52,7 +52,7 @@ static enum dr_code read_protect(struct dr_config *c, const json_t *list, const 
 enum dr_code dr_config_check_host(const char *where, const char *name, struct dr_err *err)
 {
     struct dr_host host;
-    if (name != NULL && dr_host_parse(name, strlen(name), &host)) {
+    if (name != nullptr && dr_host_parse(name, strlen(name), &host)) {
         return DR_OK;
     }
     return dr_fail(err, DR_INPUT,
@@ -105,12 +105,12 @@ static enum dr_code check_route_section(const json_t *section, const struct dr_f
                                         const char *name, struct dr_err *err)
 {
     const char *store = dr_json_get_text(section, "store");
-    if (store == NULL || store[0] == '\0') {
+    if (store == nullptr || store[0] == '\0') {
         return dr_fail(err, DR_INPUT, "%s.%s.store: must be the URL or the name of the store", name,
                        route->config_key);
     }
-    for (const char *const *key = route->sender_keys; *key != NULL; key++) {
-        if (json_object_get(section, *key) != NULL) {
+    for (const char *const *key = route->sender_keys; *key != nullptr; key++) {
+        if (json_object_get(section, *key) != nullptr) {
             return dr_fail(err, DR_INPUT, "%s.%s.%s: comes from each request, not from here", name,
                            route->config_key, *key);
         }
@@ -122,10 +122,10 @@ static enum dr_code read_route_sections(struct dr_jr *r, const char *name, struc
 {
     const struct dr_kind *kind;
     DR_TRY(r->rc);
-    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != nullptr; i++) {
         const struct dr_form_route *route = dr_kind_route(kind);
-        const json_t *section = NULL;
-        if (route != NULL && dr_jr_object(r, route->config_key, false, &section)) {
+        const json_t *section = nullptr;
+        if (route != nullptr && dr_jr_object(r, route->config_key, false, &section)) {
             DR_TRY(check_route_section(section, route, name, err));
         }
     }
@@ -143,16 +143,16 @@ static enum dr_code read_state(struct dr_config *c, struct dr_jr *r, const char 
     DR_AUTO(free) char *where = dr_asprintf("%s.state_login", name);
     struct dr_jr keys;
     dr_jr_init(&keys, login, where, err);
-    (void)dr_jr_string(&keys, "password_env", false, &(const char *){NULL});
-    (void)dr_jr_string(&keys, "password_file", false, &(const char *){NULL});
-    (void)dr_jr_string(&keys, "password_format", false, &(const char *){NULL});
-    (void)dr_jr_array(&keys, "password_command", false, SIZE_MAX, &(const json_t *){NULL});
+    (void)dr_jr_string(&keys, "password_env", false, &(const char *){nullptr});
+    (void)dr_jr_string(&keys, "password_file", false, &(const char *){nullptr});
+    (void)dr_jr_string(&keys, "password_format", false, &(const char *){nullptr});
+    (void)dr_jr_array(&keys, "password_command", false, SIZE_MAX, &(const json_t *){nullptr});
     DR_TRY(dr_jr_finish(&keys));
-    if (c->state == NULL) {
+    if (c->state == nullptr) {
         return dr_fail(err, DR_INPUT, "%s needs the database's URL under \"state\"", where);
     }
     DR_TRY(dr_json_set(login, "url", json_string(c->state), err));
-    c->state = NULL;
+    c->state = nullptr;
     return dr_named_read_entry(login, where, name, err);
 }
 
@@ -183,12 +183,12 @@ static enum dr_code check_schedules(const json_t *config, const char *name, stru
 static enum dr_code read_config(struct dr_config *c, const char *name, struct dr_err *err)
 {
     struct dr_jr r;
-    const json_t *protect = NULL;
-    const json_t *schedule = NULL; /* only checked here; schedule.c and notify.c read it */
-    const json_t *encryption = NULL;
-    const json_t *stores = NULL;
-    const char *level = NULL;
-    const char *policies = NULL;
+    const json_t *protect = nullptr;
+    const json_t *schedule = nullptr; /* only checked here; schedule.c and notify.c read it */
+    const json_t *encryption = nullptr;
+    const json_t *stores = nullptr;
+    const char *level = nullptr;
+    const char *policies = nullptr;
     uint64_t threads = 0;
     remove_comments(c->json);
     dr_jr_init(&r, c->json, name, err);
@@ -212,19 +212,19 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_object(&r, "alerts", false, &schedule);
     (void)dr_jr_object(&r, dr_jr_spelling(&r, "maintenance", "tend"), false, &schedule);
     (void)dr_jr_object(&r, "notify", false, &schedule);
-    (void)dr_jr_object(&r, "outside", false, &(const json_t *){NULL});
+    (void)dr_jr_object(&r, "outside", false, &(const json_t *){nullptr});
     DR_TRY(read_route_sections(&r, name, err));
     DR_TRY(dr_jr_finish(&r));
     DR_TRY(dr_outside_check_section(json_object_get(c->json, "outside"), name, err));
-    if (encryption != NULL) {
+    if (encryption != nullptr) {
         DR_TRY(read_encryption(c, encryption, name, err));
     }
-    if (protect != NULL) {
+    if (protect != nullptr) {
         DR_TRY(read_protect(c, protect, name, err));
     }
     DR_TRY(check_tiers(c->rules.tiers, name, err));
     DR_TRY(check_hosts(c->allowed_hosts, name, err));
-    if (level != NULL) {
+    if (level != nullptr) {
         c->is_log_level_given = dr_log_level_parse(level, &c->log_level);
         if (!c->is_log_level_given) {
             return dr_fail(err, DR_INPUT,
@@ -232,11 +232,11 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
                            level);
         }
     }
-    if (c->rules.defaults != NULL) {
+    if (c->rules.defaults != nullptr) {
         DR_TRY(check_defaults(c, name, err));
     }
     c->threads = (uint32_t)threads;
-    const enum dr_code rc = schedule != NULL ? check_schedules(c->json, name, err) : DR_OK;
+    const enum dr_code rc = schedule != nullptr ? check_schedules(c->json, name, err) : DR_OK;
     if (rc == DR_INPUT) {
         dr_wrap(err, "%s", name);
     }
@@ -250,7 +250,7 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
 enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err *err)
 {
     c->path = dr_strdup(path);
-    struct dr_yaml *file = NULL;
+    struct dr_yaml *file = nullptr;
     enum dr_code rc = dr_schema_load(DR_SCHEMA_CONFIG, path, &file, err);
     if (rc == DR_NOT_FOUND) {
         return dr_fail(err, DR_NOT_FOUND, "%s: there is no such configuration file", path);
@@ -262,7 +262,7 @@ enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err
     c->json = json_is_null(root) && !dr_yaml_is_json(file) ? json_object() : json_incref(root);
     rc = read_config(c, path, err);
     if (rc != DR_OK) {
-        dr_yaml_locate(file, NULL, path, err);
+        dr_yaml_locate(file, nullptr, path, err);
     }
     dr_yaml_destroy(file);
     return rc;
@@ -283,10 +283,10 @@ enum dr_code dr_config_reload(const struct dr_config *first, const char *data_di
 {
     char found[PATH_BYTES];
     struct stat facts;
-    struct dr_config fresh = {0};
-    const char *path = first->path != NULL ? first->path : found;
-    *out = reloaded != NULL ? reloaded : first;
-    if (first->path == NULL) {
+    struct dr_config fresh = {};
+    const char *path = first->path != nullptr ? first->path : found;
+    *out = reloaded != nullptr ? reloaded : first;
+    if (first->path == nullptr) {
         DR_TRY(dr_config_find(data_dir, found, sizeof found, &(bool){false}, err));
     }
     if (path[0] == '\0') {
@@ -314,9 +314,9 @@ enum dr_code dr_config_reload(const struct dr_config *first, const char *data_di
 void dr_config_fini(struct dr_config *c)
 {
     dr_named_clear();
-    dr_outside_configure(NULL);
-    dr_job_rules_replace(NULL);
-    while (reloaded != NULL) {
+    dr_outside_configure(nullptr);
+    dr_job_rules_replace(nullptr);
+    while (reloaded != nullptr) {
         DR_AUTO(free) struct dr_config *last = reloaded;
         json_decref(last->json);
         reloaded = last->older;

@@ -48,10 +48,11 @@ static bool is_like(const char *typed, const char *key)
 static void vote(struct votes *v, const json_t *known, const char *key, const char *value)
 {
     for (size_t i = 0; i < sizeof guarding / sizeof guarding[0]; i++) {
-        v->is_certain |= is_like(key, guarding[i].key) && strstr(value, guarding[i].marker) != NULL;
+        v->is_certain |=
+            is_like(key, guarding[i].key) && strstr(value, guarding[i].marker) != nullptr;
     }
     v->is_certain |= strcmp(key, "protect") == 0;
-    if (json_object_get(known, key) == NULL) {
+    if (json_object_get(known, key) == nullptr) {
         v->foreign += strncmp(key, "//", 2) != 0;
     } else if (strcmp(key, "threads") != 0 && !dr_starts_with(key, "log_")) {
         v->own++;
@@ -62,14 +63,14 @@ static void vote(struct votes *v, const json_t *known, const char *key, const ch
 static void vote_by_lines(struct votes *v, const json_t *known, char *text)
 {
     char key[KEY_BYTES] = "";
-    for (char *line; (line = strsep(&text, "\n")) != NULL;) {
+    for (char *line; (line = strsep(&text, "\n")) != nullptr;) {
         char next[KEY_BYTES];
         char colon = '\0';
         const bool is_key =
-            strchr(" \t", line[0]) == NULL &&
+            strchr(" \t", line[0]) == nullptr &&
             sscanf(line + strspn(line, "{\"'"), "%63[A-Za-z0-9_]%c", next, &colon) == 2 &&
-            strchr(line, ':') != NULL;
-        struct votes more = {0};
+            strchr(line, ':') != nullptr;
+        struct votes more = {};
         dr_copy_text(key, sizeof key, is_key ? next : key);
         vote(is_key ? v : &more, known, key, line);
         v->is_certain |= more.is_certain;
@@ -85,8 +86,8 @@ static void vote_by_keys(struct votes *v, const json_t *known, json_t *root)
         /* A list in the place of a section is not a typing mistake. */
         const bool is_misplaced =
             json_is_array(value) &&
-            json_object_get(json_object_get(known, key), "properties") != NULL;
-        vote(v, is_misplaced ? NULL : known, key, text != NULL ? text : "");
+            json_object_get(json_object_get(known, key), "properties") != nullptr;
+        vote(v, is_misplaced ? nullptr : known, key, text != nullptr ? text : "");
         dr_text_wipe(text);
     }
 }
@@ -94,11 +95,11 @@ static void vote_by_keys(struct votes *v, const json_t *known, json_t *root)
 /* A file that shows nothing, or cannot be read, is drover's unless there is another. */
 static bool is_ours(const char *path, bool has_other)
 {
-    struct votes v = {0};
-    struct dr_err ignored = {0};
-    struct dr_yaml *file = NULL;
-    DR_AUTO(json) json_t *schema = NULL;
-    DR_AUTO(free) char *text = NULL;
+    struct votes v = {};
+    struct dr_err ignored = {};
+    struct dr_yaml *file = nullptr;
+    DR_AUTO(json) json_t *schema = nullptr;
+    DR_AUTO(free) char *text = nullptr;
     if (dr_schema_create(DR_SCHEMA_CONFIG, &schema, &ignored) == DR_OK &&
         dr_text_load(path, DR_YAML_BYTES_MAX, &text, &ignored) == DR_OK) {
         const json_t *known = json_object_get(schema, "properties");

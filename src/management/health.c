@@ -114,7 +114,7 @@ static json_t *op_json(const struct dr_op *op)
 
 static enum dr_code append(json_t *list, json_t *one, struct dr_err *err)
 {
-    if (one != NULL && json_array_size(list) >= DETAILS_MAX) { /* the count says how many */
+    if (one != nullptr && json_array_size(list) >= DETAILS_MAX) { /* the count says how many */
         json_decref(one);
         return DR_OK;
     }
@@ -309,7 +309,7 @@ static enum dr_code look_at_workers(struct dr_queue *q, const struct dr_health_r
 static enum dr_code look_at_daemons(struct dr_queue *q, struct dr_health_report *r,
                                     struct dr_err *err)
 {
-    DR_AUTO(json) json_t *all = NULL;
+    DR_AUTO(json) json_t *all = nullptr;
     DR_TRY(dr_queue_daemons(q, &all, err));
     json_t *dead = json_array();
     DR_JSON_EACH (d, all) {
@@ -353,7 +353,7 @@ static enum dr_code look_at_all(struct dr_queue *q, const struct dr_context *con
     DR_TRY(dr_queue_is_shared(q) ? look_at_daemons(q, out, err)
                                  : look_at_workers(q, rules, out, err));
     DR_TRY(look_at_numbers(rules, out, err));
-    DR_TRY(dr_findings_of_tables(q, rules->asks_nodes ? context : NULL, rules->node_wait_ms, out,
+    DR_TRY(dr_findings_of_tables(q, rules->asks_nodes ? context : nullptr, rules->node_wait_ms, out,
                                  err));
     if (rules->archive_bytes > 0) {
         DR_TRY(dr_findings_of_archives(q, rules, out, err));
@@ -364,7 +364,8 @@ static enum dr_code look_at_all(struct dr_queue *q, const struct dr_context *con
     DR_TRY(dr_findings_of_policies(q, out, err));
     DR_TRY(dr_findings_of_access(q, out, err));
     DR_TRY(dr_findings_of_reloads(q, out, err));
-    if (rules->counts_holds && !rules->is_scheduled && context != NULL && context->rules != NULL) {
+    if (rules->counts_holds && !rules->is_scheduled && context != nullptr &&
+        context->rules != nullptr) {
         DR_TRY(dr_findings_of_protect(context->rules, out, err));
     }
     DR_TRY(dr_findings_of_holds(q, rules->counts_holds, out, err));

@@ -27,9 +27,9 @@ enum dr_code dr_findings_of_protect(const struct dr_job_rules *rules, struct dr_
 enum dr_code dr_findings_of_access(struct dr_queue *q, struct dr_health_report *r,
                                    struct dr_err *err)
 {
-    json_t *list = NULL;
+    json_t *list = nullptr;
     const enum dr_code rc = dr_queue_load_document(q, DR_ACCESS_DOCUMENT, &list, err);
-    return list == NULL
+    return list == nullptr
                ? rc
                : dr_finding_add(r, "open_access", false, json_array_size(list), list,
                                 "tokens with operate or holds can use these; name your stores in "

@@ -106,7 +106,7 @@ static enum dr_code read_share(struct look *l, const struct dr_inventory *v,
                                const struct dr_archive_object *expected,
                                struct dr_archive_portion *portion, struct dr_err *why)
 {
-    struct dr_archive_summary summary = {0};
+    struct dr_archive_summary summary = {};
     const bool is_resumed =
         v->location.op_id == l->turn.from.op_id && expected->id == l->turn.from.step_id;
     *portion = (struct dr_archive_portion){.frame = is_resumed ? (uint64_t)l->turn.from.frame : 0,
@@ -130,15 +130,15 @@ static enum dr_code check_segment(struct look *l, const struct dr_inventory *v,
 {
     char key[2 * WHEN_BYTES];
     struct dr_archive_summary summary;
-    struct dr_err why = {0};
+    struct dr_err why = {};
     (void)snprintf(key, sizeof key, "%" PRId64 "/%" PRId64, v->location.op_id, expected->id);
     const json_t *remembered = json_object_get(l->turn.was_damaged, key);
     const struct dr_archive_object *found = dr_archive_objects_find(&v->found, expected->id);
     struct dr_archive_portion portion = {.frame = (uint64_t)json_integer_value(remembered),
                                          .bytes = 1};
-    const bool is_cut = found == NULL || found->bytes < expected->bytes;
+    const bool is_cut = found == nullptr || found->bytes < expected->bytes;
     const bool is_resized = is_cut || (found->bytes > expected->bytes && expected->has_checksum);
-    enum dr_code rc = remembered != NULL || is_resized
+    enum dr_code rc = remembered != nullptr || is_resized
                           ? dr_inventory_check(v, expected, &portion, &summary, &why)
                           : DR_OK;
     if (rc == DR_OK && dr_rotation_is_read_next(&l->turn, v->location.op_id, expected->id)) {
@@ -161,7 +161,7 @@ static enum dr_code check_segment(struct look *l, const struct dr_inventory *v,
 static bool is_still_kept(const struct look *l, int64_t op_id)
 {
     struct dr_op op;
-    enum dr_code rc = dr_queue_op(l->queue, op_id, &op, NULL);
+    enum dr_code rc = dr_queue_op(l->queue, op_id, &op, nullptr);
     return rc == DR_OK ? !op.is_archive_expired : rc != DR_NOT_FOUND;
 }
 
@@ -172,7 +172,7 @@ static void add_harm(struct look *l, const struct dr_archive_location *location,
     json_t *error = json_string(harm->error.msg);
     dr_json_put(&detail, "segments", json_integer((json_int_t)harm->segments));
     dr_json_put(&detail, "step", harm->step_id == 0 ? json_null() : json_integer(harm->step_id));
-    dr_json_put(&detail, "error", error != NULL ? error : json_null());
+    dr_json_put(&detail, "error", error != nullptr ? error : json_null());
     add_detail(l, DAMAGED, detail);
 }
 
@@ -195,7 +195,7 @@ static enum dr_code check_contents(struct look *l, const struct dr_op *op,
                                    const struct dr_inventory *v, struct dr_err *err)
 {
     struct harm harm = {.error = v->manifest_error};
-    if (dr_encryption_check(l->queue, op, NULL) == DR_REFUSED) {
+    if (dr_encryption_check(l->queue, op, nullptr) == DR_REFUSED) {
         add_detail(l, LOCKED, describe_folder(&v->location));
     }
     enum dr_code rc = DR_OK;
@@ -213,8 +213,8 @@ static bool has_own_segment(const struct dr_inventory *v)
     struct dr_archive_location location = v->location;
     for (size_t i = 0; i < v->expected.count; i++) {
         location.step_id = v->expected.at[i].id;
-        if (dr_archive_objects_find(&v->found, location.step_id) != NULL &&
-            dr_archive_check_owner(&location, NULL) != DR_CONFLICT) {
+        if (dr_archive_objects_find(&v->found, location.step_id) != nullptr &&
+            dr_archive_check_owner(&location, nullptr) != DR_CONFLICT) {
             return true;
         }
     }
@@ -224,7 +224,7 @@ static bool has_own_segment(const struct dr_inventory *v)
 static bool may_expire(const struct look *l, const struct dr_op *op)
 {
     return dr_registry_is_due(op, l->now) &&
-           dr_legal_hold_guard_archive(l->queue, op, NULL) != DR_REFUSED;
+           dr_legal_hold_guard_archive(l->queue, op, nullptr) != DR_REFUSED;
 }
 
 static void tell_overdue(struct look *l, const struct dr_op *op,
@@ -256,8 +256,8 @@ static enum dr_code judge_archive(struct look *l, const struct dr_op *op,
 
 static enum dr_code open_archive(struct look *l, const struct dr_op *op, struct dr_err *err)
 {
-    DR_AUTO(inventory) struct dr_inventory v = {0};
-    struct harm harm = {0};
+    DR_AUTO(inventory) struct dr_inventory v = {};
+    struct harm harm = {};
     enum dr_code rc = dr_inventory_take(l->queue, op, &v, &harm.error);
     if (rc == DR_OK) {
         rc = judge_archive(l, op, &v, &harm.error);
@@ -280,7 +280,7 @@ static bool recall_damage(struct look *l, int64_t op_id, bool keeps)
 {
     bool is_found = false;
     DR_JSON_MEMBERS (key, frame, l->turn.was_damaged) {
-        const bool is_own = strtoll(key, NULL, 10) == op_id;
+        const bool is_own = strtoll(key, nullptr, 10) == op_id;
         is_found |= is_own;
         if (is_own && keeps) {
             dr_json_put(&l->turn.is_damaged, key, json_incref(frame));
@@ -349,17 +349,17 @@ static enum dr_code look_in_bucket(struct look *l, const struct dr_op *op, struc
     const char *url = op->origin.archive_url;
     const struct dr_census_entry *e = dr_census_find(&l->census, op->id);
     enum dr_code rc = DR_OK;
-    if (json_object_get(l->census.unreachable, url) == NULL) {
-        rc = e != NULL && !op->is_archive_expired ? judge_listed(l, op, e, err) : DR_OK;
-    } else if (e != NULL && dr_census_losses(e) > 0 && !op->is_archive_expired &&
+    if (json_object_get(l->census.unreachable, url) == nullptr) {
+        rc = e != nullptr && !op->is_archive_expired ? judge_listed(l, op, e, err) : DR_OK;
+    } else if (e != nullptr && dr_census_losses(e) > 0 && !op->is_archive_expired &&
                !may_expire(l, op)) {
         tell_losses(l, e); /* it was listed before the failure */
     }
     json_t *why = json_object_get(l->census.unreachable, url);
-    if (why != NULL) {
+    if (why != nullptr) {
         (void)recall_damage(l, op->id, true);
     }
-    if (why != NULL && dr_set_add_text(&l->reported_urls, url)) {
+    if (why != nullptr && dr_set_add_text(&l->reported_urls, url)) {
         const struct dr_archive_location location = dr_registry_location(l->queue, op);
         json_t *detail = describe_folder(&location);
         dr_json_put(&detail, "error", json_incref(why));
@@ -405,7 +405,7 @@ static bool contains_only_key(const struct dr_archive_location *location)
     bool has_key = false;
     (void)snprintf(folder, sizeof folder, "op-%" PRId64 "/", location->op_id);
     return location->repository.ops->list(&location->repository, folder, expect_key, &has_key,
-                                          NULL) == DR_OK &&
+                                          nullptr) == DR_OK &&
            has_key;
 }
 
@@ -419,11 +419,11 @@ static void tell_orphan(struct look *l, int64_t op_id)
         return;
     }
     json_t *detail = describe_folder(&location);
-    enum dr_code rc = dr_manifest_load(&location, &manifest, NULL);
+    enum dr_code rc = dr_manifest_load(&location, &manifest, nullptr);
     for (size_t i = 0; (rc == DR_OK || rc == DR_CONFLICT) && i < sizeof shown / sizeof *shown;
          i++) {
         json_t *value = json_object_get(manifest.facts, shown[i]);
-        dr_json_put(&detail, shown[i], value == NULL ? json_null() : json_incref(value));
+        dr_json_put(&detail, shown[i], value == nullptr ? json_null() : json_incref(value));
     }
     dr_manifest_fini(&manifest);
     add_detail(l, ORPHANED, detail);
@@ -470,13 +470,13 @@ static enum dr_code look_at_space(struct dr_queue *q, const char *data_dir,
 {
     uint64_t bytes = 0;
     uint64_t other = 0;
-    if (dr_disk_free(data_dir, &bytes, NULL) != DR_OK) {
+    if (dr_disk_free(data_dir, &bytes, nullptr) != DR_OK) {
         bytes = UINT64_MAX;
     }
-    if (q != NULL) {
+    if (q != nullptr) {
         const struct dr_repository repository = dr_registry_repository(q);
-        if (repository.ops->space != NULL &&
-            repository.ops->space(&repository, &other, NULL) == DR_OK && other < bytes) {
+        if (repository.ops->space != nullptr &&
+            repository.ops->space(&repository, &other, nullptr) == DR_OK && other < bytes) {
             bytes = other;
         }
     }
@@ -491,10 +491,10 @@ static enum dr_code look_at_space(struct dr_queue *q, const char *data_dir,
 void dr_health_look_at_host(struct dr_queue *q, const char *data_dir, enum dr_code state_rc,
                             struct dr_health_report *out)
 {
-    (void)(look_at_space(q, data_dir, out, NULL) == DR_OK);
+    (void)(look_at_space(q, data_dir, out, nullptr) == DR_OK);
     (void)(dr_finding_add(out, "unreachable_state", true, state_rc != DR_OK,
                           json_pack("[{s:s}]", "error", dr_code_text(state_rc)),
-                          "drover health shows the error", NULL) == DR_OK);
+                          "drover health shows the error", nullptr) == DR_OK);
 }
 
 static void dr_auto_look(struct look *l)

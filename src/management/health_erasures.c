@@ -27,11 +27,11 @@ static enum dr_code look_at(void *arg, const struct dr_erasure *e, struct dr_err
 {
     struct look *l = arg;
     const dr_wall_ms now = dr_queue_now(l->queue);
-    DR_AUTO(json) json_t *rest = NULL; /* also of one that an older version has made final */
-    (void)(dr_erasure_read_rest(l->queue, e, &rest, NULL) == DR_OK);
+    DR_AUTO(json) json_t *rest = nullptr; /* also of one that an older version has made final */
+    (void)(dr_erasure_read_rest(l->queue, e, &rest, nullptr) == DR_OK);
     if (dr_erasure_is_overdue(l->queue, e)) {
         dr_json_push(&l->undone, dr_erasure_json(l->queue, e));
-    } else if (rest != NULL || (e->state == DR_ERASURE_DONE && e->final_at + grace_ms < now)) {
+    } else if (rest != nullptr || (e->state == DR_ERASURE_DONE && e->final_at + grace_ms < now)) {
         dr_json_push(&l->unfinal, dr_erasure_json(l->queue, e));
     }
     if (dr_erasure_is_unsettled(l->queue, e)) {
@@ -107,8 +107,8 @@ static enum dr_code finish(void *arg, const struct dr_erasure *e, struct dr_err 
     struct finishing *f = arg;
     struct dr_queue *q = f->config->queue;
     const struct dr_context *context = f->config->context;
-    DR_AUTO(json) json_t *rest = NULL, *saved = NULL;
-    DR_AUTO(prepared) struct dr_prepared p = {0};
+    DR_AUTO(json) json_t *rest = nullptr, *saved = nullptr;
+    DR_AUTO(prepared) struct dr_prepared p = {};
     DR_AUTO(free) char *name = dr_asprintf(DR_ERASURE_JOB, (long long)e->op_id);
     DR_AUTO(free)
     char *key = dr_asprintf("finish %lld at %lld", (long long)e->op_id, (long long)f->released_at);
@@ -116,7 +116,7 @@ static enum dr_code finish(void *arg, const struct dr_erasure *e, struct dr_err 
     if (f->released_at >= e->started_at) {
         DR_TRY(dr_erasure_read_rest(q, e, &rest, err));
     }
-    if (dr_json_get_integer(rest, "held") == 0 || json_object_get(rest, "finished_by") != NULL) {
+    if (dr_json_get_integer(rest, "held") == 0 || json_object_get(rest, "finished_by") != nullptr) {
         return DR_OK;
     }
     struct dr_erasure last; /* it may have been running during the release */
@@ -124,13 +124,13 @@ static enum dr_code finish(void *arg, const struct dr_erasure *e, struct dr_err 
     if (f->released_at >= f->tried_at || last.done_at >= f->tried_at) {
         DR_TRY(dr_queue_load_document(q, name, &saved, err));
     }
-    if (saved != NULL &&
+    if (saved != nullptr &&
         (dr_job_prepare(dr_job_rules_now(context->rules), context,
                         json_pack("{s:s, s:b, s:I}", "kind", dr_subject_service()->kind->name,
                                   "replay", true, "finish", (json_int_t)e->op_id),
                         "job", &p, &source, err) != DR_OK ||
          dr_job_store(q, &p, &(struct dr_job_put){DR_DESIRED_RUN, DR_BY_GUARD, .key = key},
-                      &(int64_t){0}, NULL, &source, err) != DR_OK)) {
+                      &(int64_t){}, nullptr, &source, err) != DR_OK)) {
         f->has_failed |= err->code != DR_REFUSED;
         dr_log(f->config->log, DR_LOG_WARN, "an erasure cannot be finished yet", "op=%lld why=%s",
                (long long)e->op_id, dr_code_text(err->code));
@@ -141,7 +141,7 @@ static enum dr_code finish(void *arg, const struct dr_erasure *e, struct dr_err 
 void dr_finish_erasures(const struct dr_scheduler_config *c, dr_wall_ms *tried_at)
 {
     struct finishing f = {c, .tried_at = *tried_at};
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const dr_wall_ms now = dr_queue_now(c->queue);
     if (dr_queue_legal_holds(c->queue, true, take_release, &f.released_at, &err) == DR_OK &&
         dr_queue_each_erasure(c->queue, INT64_MAX, finish, &f, &err) == DR_OK && !f.has_failed) {

@@ -19,7 +19,7 @@ enum { DETAILS_SHOWN = 10, OTHERS_NAMED = 3 };
 static struct dr_set subjects_of(const json_t *details, const char *key)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
-    struct dr_set subjects = {0};
+    struct dr_set subjects = {};
     DR_JSON_EACH (one, details) {
         const int64_t id = dr_json_get_integer(one, key);
         DR_AUTO(free)
@@ -38,19 +38,19 @@ static struct dr_set subjects_of(const json_t *details, const char *key)
 static void fill_in(struct dr_finding *f, const char *placeholder, const char *key)
 {
     DR_AUTO(set) struct dr_set subjects = subjects_of(f->details, key);
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     const char *rest = f->advice;
-    if (subjects.count == 0 || strstr(rest, placeholder) == NULL) {
+    if (subjects.count == 0 || strstr(rest, placeholder) == nullptr) {
         return;
     }
-    for (const char *at; (at = strstr(rest, placeholder)) != NULL;
+    for (const char *at; (at = strstr(rest, placeholder)) != nullptr;
          rest = at + strlen(placeholder)) {
-        dr_str_addf(&text, "%.*s%s", (int)(at - rest), rest, dr_set_key(&subjects, 0, NULL));
+        dr_str_addf(&text, "%.*s%s", (int)(at - rest), rest, dr_set_key(&subjects, 0, nullptr));
     }
     dr_str_add(&text, rest);
     for (size_t i = 0; i < OTHERS_NAMED && i + 1 < subjects.count; i++) {
         dr_str_addf(&text, "%s %s %s", i == 0 ? "; do the same for" : ",", key,
-                    dr_set_key(&subjects, i + 1, NULL));
+                    dr_set_key(&subjects, i + 1, nullptr));
     }
     if (subjects.count > 1 + OTHERS_NAMED) {
         dr_str_addf(&text, " and %zu more", subjects.count - 1 - OTHERS_NAMED);
@@ -64,7 +64,7 @@ enum dr_code dr_finding_add(struct dr_health_report *r, const char *type, bool i
                             uint64_t count, json_t *details, const char *advice, struct dr_err *err)
 {
     assert(dr_finding_is_listed(type, is_issue));
-    if (details == NULL) {
+    if (details == nullptr) {
         return dr_fail_text(err);
     }
     if (count == 0) {
@@ -172,19 +172,19 @@ static const struct dr_finding *find_type(const struct dr_health_report *r, cons
             return &r->finding[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static json_t *checks_json(const struct dr_health_report *r)
 {
     json_t *checks = json_object();
     const char *type;
-    for (size_t i = 0; (type = dr_finding_type_at(i)) != NULL; i++) {
+    for (size_t i = 0; (type = dr_finding_type_at(i)) != nullptr; i++) {
         const struct dr_finding *f = find_type(r, type);
-        const char *status = f == NULL ? "ok" : f->is_issue ? "issue" : "warning";
+        const char *status = f == nullptr ? "ok" : f->is_issue ? "issue" : "warning";
         (void)json_object_set_new(checks, type,
                                   json_pack("{s:s, s:I}", "status", status, "count",
-                                            (json_int_t)(f == NULL ? 0 : f->count)));
+                                            (json_int_t)(f == nullptr ? 0 : f->count)));
     }
     const struct dr_queue_facts *n = &r->numbers;
     (void)json_object_set_new(
@@ -236,7 +236,7 @@ static void print_details(const struct dr_finding *f, struct dr_str *out)
             if (json_is_null(value) || (json_is_string(value) && json_string_length(value) == 0)) {
                 continue;
             }
-            char *text = json_is_string(value) ? NULL : json_dumps(value, JSON_ENCODE_ANY);
+            char *text = json_is_string(value) ? nullptr : json_dumps(value, JSON_ENCODE_ANY);
             dr_str_addf(out, "%s%s=%s", separator, key,
                         json_is_string(value) ? json_string_value(value) : text);
             free(text);

@@ -9,10 +9,10 @@
 enum dr_code dr_findings_of_holds(struct dr_queue *q, bool asks_stores, struct dr_health_report *r,
                                   struct dr_err *err)
 {
-    DR_AUTO(json) json_t *holds = NULL;
+    DR_AUTO(json) json_t *holds = nullptr;
     DR_AUTO(json) json_t *shrunken = json_array();
     DR_AUTO(json) json_t *uncounted = json_array();
-    DR_AUTO(set) struct dr_set reported = {0}; /* a person's hold has a part for each place */
+    DR_AUTO(set) struct dr_set reported = {}; /* a person's hold has a part for each place */
     DR_TRY(dr_legal_recount(q, asks_stores, &holds, err));
     DR_JSON_MEMBERS (tag, h, holds) {
         json_t *name = json_object_get(h, "hold"), *reason = json_object_get(h, "reason");
@@ -22,7 +22,7 @@ enum dr_code dr_findings_of_holds(struct dr_queue *q, bool asks_stores, struct d
                          json_pack("{s:O, s:O, s:O?, s:O?}", "hold", name, "most", most, "now", now,
                                    "counted_at", json_object_get(h, "counted_at")));
         }
-        if (reason != NULL && dr_set_add_text(&reported, json_string_value(name))) {
+        if (reason != nullptr && dr_set_add_text(&reported, json_string_value(name))) {
             dr_json_push(&uncounted, json_pack("{s:O, s:O}", "hold", name, "reason", reason));
         }
     }

@@ -10,7 +10,7 @@ enum { DETAILS_MAX = 100 };
 
 enum dr_code dr_findings_of_keys(struct dr_queue *q, struct dr_health_report *r, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *note = NULL;
+    DR_AUTO(json) json_t *note = nullptr;
     char why[DR_ERR_BYTES] = "";
     DR_TRY(dr_queue_policy_fact(q, DR_FACT_UNRESEALED, why, err));
     if (why[0] != '\0') {
@@ -19,7 +19,7 @@ enum dr_code dr_findings_of_keys(struct dr_queue *q, struct dr_health_report *r,
             "the last rotation or revocation of a key was not complete; run it again", err);
     }
     DR_TRY(dr_queue_load_document(q, DR_DOCUMENT_OLD_KEYS, &note, err));
-    if (note == NULL) {
+    if (note == nullptr) {
         return DR_OK;
     }
     const json_t *ids = json_object_get(note, "operations");

@@ -32,12 +32,12 @@ static void ask_store(struct search *s, const struct dr_op *op)
     static const char sql[] =
         "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE "
         "table_name LIKE 'drover!_detached!_%' ESCAPE '!' ORDER BY 1 LIMIT 100";
-    struct dr_sqldb *db = NULL;
-    struct dr_err why = {0};
+    struct dr_sqldb *db = nullptr;
+    struct dr_err why = {};
     (void)dr_set_add_text(&s->asked, op->store_url);
     enum dr_code rc = dr_sqldb_open(op->store_url, &db, &why);
     if (rc == DR_OK) {
-        rc = dr_sqldb_query(db, sql, NULL, 0, take_table, &s->found, &why);
+        rc = dr_sqldb_query(db, sql, nullptr, 0, take_table, &s->found, &why);
     }
     if (rc != DR_OK && rc != DR_INPUT) { /* DR_INPUT: it is not an SQL server */
         dr_json_push(&s->found,
@@ -50,7 +50,7 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
 {
     struct search *s = arg;
     char holder[DR_NAME_BYTES];
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     if (op->started_at == 0 || op->status == DR_O_DONE || op->status == DR_O_ROLLED_BACK ||
         op->is_archive_expired || dr_set_has_text(&s->asked, op->store_url) ||
         (op->status == DR_O_RUNNING &&
@@ -67,7 +67,7 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
 enum dr_code dr_findings_of_partitions(struct dr_queue *q, struct dr_health_report *r,
                                        struct dr_err *err)
 {
-    DR_AUTO(search) struct search s = {q, {0}, json_array()};
+    DR_AUTO(search) struct search s = {q, {}, json_array()};
     DR_TRY(dr_each_unsettled_op(q, look_at_op, &s, err));
     return dr_finding_add(r, "detached_partitions", false, json_array_size(s.found),
                           json_incref(s.found),

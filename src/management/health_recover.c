@@ -55,7 +55,7 @@ static enum dr_code put_back(struct recovery *v, const struct dr_step *s, struct
     const struct dr_audit_event retry = {.type = DR_AUDIT_RECOVERY_RETRY, .step_id = s->id};
     uint64_t retries = 0;
     uint64_t count = 0;
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     (void)snprintf(what, sizeof what, "operation %" PRId64 ", step %" PRId64, s->op_id, s->id);
     if (!can_heal(s)) {
         return ask_person(v, what, dr_encryption_conceal(s->last_error), err);
@@ -67,7 +67,7 @@ static enum dr_code put_back(struct recovery *v, const struct dr_step *s, struct
     /* Write the audit entry first, so that a crash can lose a try but never add one. */
     (void)snprintf(note, sizeof note, "recovery: step %" PRId64 " put back", s->id);
     DR_TRY(dr_queue_audit_event(v->queue, s->op_id, v->by, note, &retry, err));
-    if (dr_queue_retry(v->queue, s->op_id, s->id, NULL, v->by, &count, &failure) != DR_OK) {
+    if (dr_queue_retry(v->queue, s->op_id, s->id, nullptr, v->by, &count, &failure) != DR_OK) {
         return fail(v, what, failure.msg, err);
     }
     return count == 0 ? DR_OK : dr_json_add(v->recovered, json_string(what), err);
@@ -137,8 +137,8 @@ static enum dr_code sweep_leases(struct recovery *v, struct dr_err *err)
 static enum dr_code clean(struct recovery *v, struct dr_err *err)
 {
     struct dr_cleanup_ages ages;
-    struct dr_err failure = {0};
-    DR_AUTO(json) json_t *result = NULL;
+    struct dr_err failure = {};
+    DR_AUTO(json) json_t *result = nullptr;
     char what[64];
     dr_cleanup_ages_default(&ages);
     enum dr_code did = dr_cleanup_run(v->queue, v->context, DR_CLEAN_CLUSTERS, &ages, false, v->by,
@@ -157,7 +157,7 @@ static enum dr_code clean(struct recovery *v, struct dr_err *err)
     DR_JSON_EACH (one, left) {
         DR_TRY(ask_person(v, dr_json_get_text(one, "what"), dr_json_get_text(one, "error"), err));
     }
-    if (json_array_extend(v->failed, json_object_get(result, "errors")) != 0 && result != NULL) {
+    if (json_array_extend(v->failed, json_object_get(result, "errors")) != 0 && result != nullptr) {
         return dr_fail_text(err);
     }
     return DR_OK;
@@ -180,7 +180,7 @@ static enum dr_code repair_manifests(struct recovery *v, const struct dr_finding
 {
     for (size_t i = 0; i < json_array_size(f->details); i++) {
         char what[64];
-        struct dr_err failure = {0};
+        struct dr_err failure = {};
         const json_t *one = json_array_get(f->details, i);
         const int64_t op_id = dr_json_get_integer(one, "operation");
         (void)snprintf(what, sizeof what, "the archive of operation %" PRId64, op_id);
@@ -280,7 +280,7 @@ enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *cont
                          .recovered = json_array(),
                          .failed = json_array(),
                          .person = json_array()};
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(dr_queue_own(q, err));
     DR_TRY(answer_all(&v, r, err));
     if (json_array_size(v.recovered) > 0) {
@@ -292,7 +292,7 @@ enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *cont
     *out = json_pack("{s:s, s:O, s:O, s:O, s:O}", "timestamp",
                      dr_wall_text(dr_wall_now(), at, sizeof at), "actions_taken", v.actions,
                      "recovered", v.recovered, "failed", v.failed, "needs_a_person", v.person);
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail_text(err);
     }
     return DR_OK;

@@ -51,7 +51,7 @@ static double share_since(const struct dr_rotation *r, uint64_t whole, dr_wall_m
 static enum dr_code take_kept(struct dr_queue *q, int64_t before, int64_t count,
                               struct dr_id_set *ids, int64_t *oldest_out, struct dr_err *err)
 {
-    DR_AUTO(id_set) struct dr_id_set taken = {0};
+    DR_AUTO(id_set) struct dr_id_set taken = {};
     DR_TRY(dr_queue_find_ops(q, (struct dr_op_range){DR_OPS_KEPT, before, count}, &taken, err));
     const bool is_full = dr_id_set_size(&taken) == (uint64_t)count;
     *oldest_out = is_full ? dr_id_set_lowest(&taken) : 0;
@@ -68,7 +68,7 @@ static enum dr_code take_newest(struct dr_queue *q, struct dr_rotation *r, struc
     for (uint32_t i = 0; i < newest.count; i++) {
         dr_id_set_add(&r->compared, newest.id[i]);
     }
-    if (newest.count > 0 && dr_queue_op(q, newest.id[0], &op, NULL) == DR_OK) {
+    if (newest.count > 0 && dr_queue_op(q, newest.id[0], &op, nullptr) == DR_OK) {
         r->is_in_bucket = op.origin.archive_url[0] != '\0';
     }
     return DR_OK;
@@ -91,7 +91,7 @@ static enum dr_code take_suspects(struct dr_queue *q, const json_t *state, bool 
         add_if_valid(&r->suspects, json_integer_value(id));
     }
     DR_JSON_MEMBERS (key, frame, r->was_damaged) {
-        add_if_valid(&r->suspects, strtoll(key, NULL, 10));
+        add_if_valid(&r->suspects, strtoll(key, nullptr, 10));
     }
     DR_TRY(dr_census_find_damaged(q, &r->suspects, err));
     DR_TRY(dr_queue_find_ops(q, left, &r->suspects, err));
@@ -153,8 +153,9 @@ enum dr_code dr_rotation_begin(struct dr_queue *q, const struct dr_health_rules 
                                dr_wall_ms now, struct dr_rotation *out, struct dr_err *err)
 {
     struct dr_history_figures figures;
-    DR_AUTO(json) json_t *state = NULL;
-    const enum dr_code ignored = dr_queue_load_document(q, DR_DOCUMENT_ARCHIVE_CHECK, &state, NULL);
+    DR_AUTO(json) json_t *state = nullptr;
+    const enum dr_code ignored =
+        dr_queue_load_document(q, DR_DOCUMENT_ARCHIVE_CHECK, &state, nullptr);
     (void)ignored; /* both rotations begin again */
     DR_TRY(dr_history_figures(q, &figures, err));
     *out = (struct dr_rotation){.now = now,
@@ -219,9 +220,9 @@ void dr_rotation_save(struct dr_queue *q, const struct dr_rotation *r)
                   "frame", next.frame, "damaged", r->is_damaged, "compared_at", (json_int_t)r->now,
                   "compare_before", (json_int_t)r->next_before, "noted", r->noted);
     DR_AUTO(free) char *text = dr_json_text(state);
-    if (text != NULL) {
+    if (text != nullptr) {
         const enum dr_code ignored =
-            dr_queue_save_document(q, DR_DOCUMENT_ARCHIVE_CHECK, text, NULL);
+            dr_queue_save_document(q, DR_DOCUMENT_ARCHIVE_CHECK, text, nullptr);
         (void)ignored;
     }
 }

@@ -22,9 +22,9 @@ enum dr_code dr_findings_of_state(struct dr_queue *q, struct dr_health_report *r
         return DR_OK;
     }
     DR_TRY(dr_queue_policy_fact(q, DR_FACT_REACHED, reached, err));
-    const json_int_t lost = strtoll(erasures, NULL, 10);
+    const json_int_t lost = strtoll(erasures, nullptr, 10);
     return dr_finding_add(r, "restored_state", lost > 0, 1,
-                          json_pack("[{s:I, s:I}]", "reached_operation", strtoll(reached, NULL, 10),
-                                    "lost_erasures", lost),
+                          json_pack("[{s:I, s:I}]", "reached_operation",
+                                    strtoll(reached, nullptr, 10), "lost_erasures", lost),
                           lost > 0 ? "repeat or import the lost erasures; " ADVICE : ADVICE, err);
 }

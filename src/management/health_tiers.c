@@ -7,7 +7,7 @@
 enum dr_code dr_findings_of_tiers(struct dr_queue *q, struct dr_health_report *r,
                                   struct dr_err *err)
 {
-    DR_AUTO(json) json_t *places = NULL;
+    DR_AUTO(json) json_t *places = nullptr;
     DR_AUTO(json) json_t *list = json_array();
     DR_TRY(dr_queue_tier_places(q, &places, err));
     DR_JSON_EACH (entry, places) {

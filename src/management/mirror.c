@@ -95,8 +95,8 @@ static void dr_auto_mirror_options(struct mirror_options *w)
 static enum dr_code read_mirror_options(struct dr_mirror *m, const struct dr_op *op,
                                         struct mirror_options *w, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *j = NULL;
-    DR_TRY(dr_queue_texts(m->config.queue, op->id, &w->text, NULL, NULL, err));
+    DR_AUTO(json) json_t *j = nullptr;
+    DR_TRY(dr_queue_texts(m->config.queue, op->id, &w->text, nullptr, nullptr, err));
     if (dr_json_scan_has_key(w->text, "status_database")) {
         DR_TRY(dr_json_parse("stored request", w->text, strlen(w->text), &j, err));
     }
@@ -128,7 +128,7 @@ static bool was_written(struct dr_mirror *m, int64_t op_id, uint64_t tag)
 {
     char text[TAG_BYTES];
     const struct dr_audit_event event = event_of(tag, text);
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     uint64_t count = 0;
     return dr_queue_count_events(m->config.queue, op_id, &event, &count, &ignored) == DR_OK &&
            count > 0;
@@ -140,7 +140,7 @@ static void note_written(struct dr_mirror *m, int64_t op_id, uint64_t tag)
     char text[TAG_BYTES];
     char note[NOTE_BYTES];
     const struct dr_audit_event event = event_of(tag, text);
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     (void)snprintf(note, sizeof note, "status records are final (mark %s)", text);
     enum dr_code rc = dr_queue_audit_event(m->config.queue, op_id, note_by, note, &event, &ignored);
     (void)rc;
@@ -159,15 +159,15 @@ static int compare_id(const void *a, const void *b)
 static struct tracked *find_op(struct dr_mirror *m, int64_t id)
 {
     const struct tracked key = {.id = id};
-    return m->sorted == 0 ? NULL : bsearch(&key, m->op, m->sorted, sizeof *m->op, compare_id);
+    return m->sorted == 0 ? nullptr : bsearch(&key, m->op, m->sorted, sizeof *m->op, compare_id);
 }
 
 static enum dr_code track(struct dr_mirror *m, const struct dr_op *op, struct tracked **out,
                           struct dr_err *err)
 {
-    DR_AUTO(mirror_options) struct mirror_options w = {0};
+    DR_AUTO(mirror_options) struct mirror_options w = {};
     DR_TRY(read_mirror_options(m, op, &w, err));
-    struct tracked fresh = {.id = op->id, .is_wanted = w.url != NULL, .location = w.location};
+    struct tracked fresh = {.id = op->id, .is_wanted = w.url != nullptr, .location = w.location};
     if (fresh.is_wanted && op->ended_at != 0 && was_written(m, op->id, tag_of(op))) {
         fresh.written = tag_of(op);
     }
@@ -185,7 +185,7 @@ static enum dr_code look_at(void *arg, const struct dr_op *op, struct dr_err *er
         return DR_STOPPED;
     }
     struct tracked *t = find_op(m, op->id);
-    if (t == NULL) {
+    if (t == nullptr) {
         enum dr_code rc = track(m, op, &t, err);
         if (rc != DR_OK) {
             dr_log_err(m->config.log, DR_LOG_WARN, "an operation's request cannot be read", err);
@@ -232,7 +232,7 @@ static enum dr_code look_at_all(struct dr_mirror *m, bool is_last, struct dr_err
 static enum dr_code publish_state(const struct mirror_options *w, const char *state,
                                   struct dr_err *err)
 {
-    struct dr_store *store = NULL;
+    struct dr_store *store = nullptr;
     DR_TRY(dr_store_open(w->url, &store, err));
     const enum dr_code rc = dr_store_publish(store, w->text, state, err);
     dr_store_close(store);
@@ -245,7 +245,7 @@ static enum dr_code write_state(struct tracked *t, const struct mirror_options *
 {
     enum dr_code rc = DR_OK;
     DR_AUTO(free) char *state = dr_account_state(a);
-    if (state == NULL) {
+    if (state == nullptr) {
         return dr_fail_text(err);
     }
     uint64_t hash = dr_fnv1a(DR_FNV_START, state, strlen(state));
@@ -262,8 +262,8 @@ static enum dr_code bring_up(struct dr_mirror *m, struct tracked *t, bool *did_o
                              struct dr_err *err)
 {
     struct dr_op op;
-    DR_AUTO(mirror_options) struct mirror_options w = {0};
-    DR_AUTO(account) struct dr_account *a = NULL;
+    DR_AUTO(mirror_options) struct mirror_options w = {};
+    DR_AUTO(account) struct dr_account *a = nullptr;
     *did_out = false;
     /* Read the mark before the account, so that a change in between causes another update. */
     const enum dr_code rc = dr_queue_op(m->config.queue, t->id, &op, err);
@@ -273,7 +273,7 @@ static enum dr_code bring_up(struct dr_mirror *m, struct tracked *t, bool *did_o
     }
     DR_TRY(rc);
     DR_TRY(read_mirror_options(m, &op, &w, err));
-    if (w.url == NULL) {
+    if (w.url == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_account_make(m->config.queue, t->id, &a, err));
@@ -316,7 +316,7 @@ static void write_due(struct dr_mirror *m, bool is_last)
 {
     for (size_t i = 0; i < m->count; i++) {
         struct tracked *t = &m->op[i];
-        struct dr_err err = {0};
+        struct dr_err err = {};
         bool did = false;
         if (!is_due(t) || (!is_last && dr_mono_now() < t->not_before)) {
             continue;
@@ -339,7 +339,7 @@ static void write_due(struct dr_mirror *m, bool is_last)
 
 static void look(struct dr_mirror *m, bool is_last)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const int64_t term =
         dr_queue_begin_exclusive_task(m->config.queue, DR_EXCLUSIVE_TASK_MIRROR, is_last);
     if (term == 0) {
@@ -363,7 +363,7 @@ static void look(struct dr_mirror *m, bool is_last)
 static bool has_news(struct dr_mirror *m)
 {
     struct dr_op op;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     struct dr_id_list ids;
     uint64_t version = 0;
     if (dr_queue_version(m->config.queue, &version, &ignored) != DR_OK || version == m->version) {
@@ -429,20 +429,20 @@ static void *mirror_main(void *arg)
         left = left < 0 ? 0 : left < EVENT_MS ? left : EVENT_MS;
     }
     look(m, true);
-    return NULL;
+    return nullptr;
 }
 
 enum dr_code dr_mirror_start(const struct dr_mirror_config *c, struct dr_mirror **out,
                              struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_mirror *m = dr_calloc(1, sizeof *m);
     m->config = *c;
     m->config.interval_ms = c->interval_ms == 0 ? INTERVAL_MS : c->interval_ms;
     m->config.retry_first_ms = c->retry_first_ms == 0 ? RETRY_FIRST_MS : c->retry_first_ms;
     m->config.retry_max_ms = c->retry_max_ms == 0 ? RETRY_MAX_MS : c->retry_max_ms;
     dr_bell_init(&m->stop);
-    if (pthread_create(&m->thread, NULL, mirror_main, m) != 0) {
+    if (pthread_create(&m->thread, nullptr, mirror_main, m) != 0) {
         dr_bell_fini(&m->stop);
         dr_free(m);
         return dr_fail(err, DR_NOMEM,
@@ -455,9 +455,9 @@ enum dr_code dr_mirror_start(const struct dr_mirror_config *c, struct dr_mirror 
 
 void dr_mirror_stop(struct dr_mirror *m)
 {
-    if (m != NULL) {
+    if (m != nullptr) {
         dr_bell_close(&m->stop);
-        (void)pthread_join(m->thread, NULL);
+        (void)pthread_join(m->thread, nullptr);
         dr_bell_fini(&m->stop);
         dr_free(m->op);
         dr_free(m);

@@ -46,7 +46,7 @@ static enum dr_code read_hooks(const json_t *config, struct dr_receivers *out, s
 {
     struct dr_jr r;
     const json_t *section = json_object_get(config, "notify");
-    if (section == NULL) {
+    if (section == nullptr) {
         return DR_OK;
     }
     dr_jr_init(&r, section, "notify", err);
@@ -55,14 +55,14 @@ static enum dr_code read_hooks(const json_t *config, struct dr_receivers *out, s
 
 enum dr_code dr_notifier_check(const json_t *config, struct dr_err *err)
 {
-    return read_hooks(config, &(struct dr_receivers){0}, err);
+    return read_hooks(config, &(struct dr_receivers){}, err);
 }
 
 /* False: try again later. A damaged record is not worth waiting for. */
 static bool load(struct dr_notifier *n)
 {
-    struct dr_err err = {0};
-    DR_AUTO(json) json_t *state = NULL;
+    struct dr_err err = {};
+    DR_AUTO(json) json_t *state = nullptr;
     enum dr_code rc = dr_queue_load_document(n->queue, DR_DOCUMENT_NOTIFICATIONS, &state, &err);
     if (rc != DR_OK) {
         dr_log_err(n->log, DR_LOG_WARN, "unsent notifications cannot be read", &err);
@@ -82,14 +82,15 @@ static bool load(struct dr_notifier *n)
 
 static void save(struct dr_notifier *n)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (!n->is_unsaved || !dr_queue_is_leader(n->queue)) {
         return;
     }
     DR_AUTO(json)
     json_t *state = json_pack("{s:I, s:O*}", "since", (json_int_t)n->since, "seen", n->seen);
-    DR_AUTO(free) char *text = dr_outbox_store(&n->outbox, state) != 0 ? NULL : dr_json_text(state);
-    enum dr_code rc = text == NULL
+    DR_AUTO(free)
+    char *text = dr_outbox_store(&n->outbox, state) != 0 ? nullptr : dr_json_text(state);
+    enum dr_code rc = text == nullptr
                           ? dr_fail_text(&err)
                           : dr_queue_save_document(n->queue, DR_DOCUMENT_NOTIFICATIONS, text, &err);
     if (rc != DR_OK) {
@@ -108,7 +109,7 @@ static const char *event_of(const struct dr_op *op, dr_wall_ms now)
 {
     const bool is_private = dr_uid_is_private(op->uid);
     if (is_private && op->parent_id != 0) { /* the erasure speaks for its parts */
-        return NULL;
+        return nullptr;
     }
     if (dr_op_status_is_final(op->status)) {
         return is_private && op->status == DR_O_DONE && op->origin.op_id == 0 ? "erasure_done"
@@ -119,7 +120,7 @@ static const char *event_of(const struct dr_op *op, dr_wall_ms now)
     }
     const bool is_at_limit = op->status == DR_O_PAUSED && !dr_op_is_paused_by_person(op);
     const bool is_unapproved = op->status == DR_O_PLANNED && now - op->created_at >= APPROVAL_MS;
-    return is_at_limit || is_unapproved ? "needs_person" : NULL;
+    return is_at_limit || is_unapproved ? "needs_person" : nullptr;
 }
 
 struct cause {
@@ -152,7 +153,7 @@ static json_t *payload_json(struct dr_notifier *n, const struct dr_op *op, const
 {
     char at[32];
     char host[DR_NAME_BYTES] = "";
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     json_t *operation = dr_show_op_brief_json(n->queue, op);
     json_t *emptied = dr_emptied_json(n->queue, op);
     (void)gethostname(host, sizeof host - 1);
@@ -185,11 +186,11 @@ static enum dr_code tell(struct dr_notifier *n, const struct dr_op *op, const ch
     struct dr_erasure e;
     (void)snprintf(id, sizeof id, "%lld-%s-%lld", (long long)op->id, event, (long long)cause->at);
     DR_TRY(dr_json_set(seen, id, json_true(), err));
-    if (json_object_get(n->seen, id) != NULL) {
+    if (json_object_get(n->seen, id) != nullptr) {
         return DR_OK;
     }
     json_t *payload = payload_json(n, op, event, id, cause->text);
-    if (dr_uid_is_private(op->uid) && dr_queue_erasure(n->queue, op->id, &e, NULL) == DR_OK) {
+    if (dr_uid_is_private(op->uid) && dr_queue_erasure(n->queue, op->id, &e, nullptr) == DR_OK) {
         dr_json_put(&payload, "erasure", dr_erasure_json(n->queue, &e));
     }
     return enqueue(n, payload, err);
@@ -215,8 +216,8 @@ static enum dr_code look_at(struct dr_notifier *n, int64_t op_id, json_t *seen, 
 {
     struct dr_op op;
     enum dr_code rc = dr_queue_op(n->queue, op_id, &op, err);
-    const char *event = rc == DR_OK ? event_of(&op, dr_queue_now(n->queue)) : NULL;
-    if (event == NULL) {
+    const char *event = rc == DR_OK ? event_of(&op, dr_queue_now(n->queue)) : nullptr;
+    if (event == nullptr) {
         return rc == DR_NOT_FOUND ? DR_OK : rc;
     }
     struct cause cause;
@@ -229,13 +230,13 @@ static enum dr_code look_at_policies(struct dr_notifier *n, json_t *seen, struct
 {
     char at[32];
     char host[DR_NAME_BYTES] = "";
-    DR_AUTO(json) json_t *events = NULL;
+    DR_AUTO(json) json_t *events = nullptr;
     DR_TRY(dr_policy_events(n->queue, n->since - OVERLAP_MS, &events, err));
     (void)gethostname(host, sizeof host - 1);
     for (size_t i = 0; i < json_array_size(events); i++) {
         const char *id = dr_json_get_text(json_array_get(events, i), "id");
         DR_TRY(dr_json_set(seen, id, json_true(), err));
-        if (json_object_get(n->seen, id) == NULL) {
+        if (json_object_get(n->seen, id) == nullptr) {
             json_t *payload = json_copy(json_array_get(events, i));
             dr_json_put(&payload, "at", json_string(dr_wall_text(dr_wall_now(), at, sizeof at)));
             dr_json_put(&payload, "host", dr_show_text_json(host));
@@ -266,7 +267,7 @@ static enum dr_code look_at_all(struct dr_notifier *n, json_t *seen, struct dr_e
 
 static void look(struct dr_notifier *n)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const dr_wall_ms now = dr_queue_now(n->queue);
     json_t *seen = json_object();
     if (n->since > now) { /* the clock was set back */
@@ -303,7 +304,7 @@ static bool has_news(struct dr_notifier *n)
 {
     uint64_t version = 0;
     const dr_mono_ms now = dr_mono_now();
-    if (!dr_queue_is_shared(n->queue) || dr_queue_version(n->queue, &version, NULL) != DR_OK) {
+    if (!dr_queue_is_shared(n->queue) || dr_queue_version(n->queue, &version, nullptr) != DR_OK) {
         return true;
     }
     if (version == n->version && n->looked_at != 0 && now - n->looked_at < IDLE_LOOK_MS) {
@@ -343,12 +344,12 @@ static void *notifier_main(void *arg)
         }
         dr_queue_end_exclusive_task(n->queue, DR_EXCLUSIVE_TASK_NOTIFY);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void destroy(struct dr_notifier *n)
 {
-    if (n == NULL) {
+    if (n == nullptr) {
         return;
     }
     dr_outbox_fini(&n->outbox);
@@ -359,7 +360,7 @@ static void destroy(struct dr_notifier *n)
 
 static enum dr_code start(struct dr_notifier *n, const json_t *config, struct dr_err *err)
 {
-    struct dr_receivers hooks = {0};
+    struct dr_receivers hooks = {};
     DR_TRY(read_hooks(config, &hooks, err));
     dr_outbox_init(&n->outbox, &hooks, "notification", n->log);
     n->since = dr_queue_now(n->queue);
@@ -371,16 +372,16 @@ static enum dr_code start(struct dr_notifier *n, const json_t *config, struct dr
         save(n); /* before any work, so that a crash cannot hide the first ending */
         dr_queue_end_exclusive_task(n->queue, DR_EXCLUSIVE_TASK_NOTIFY);
     }
-    return pthread_create(&n->thread, NULL, notifier_main, n) == 0
+    return pthread_create(&n->thread, nullptr, notifier_main, n) == 0
                ? DR_OK
                : dr_fail(err, DR_NOMEM, "a thread cannot be started");
 }
 
 struct dr_notifier *dr_notifier_start(struct dr_queue *q, const json_t *config, struct dr_log *log)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (json_object_size(json_object_get(config, "notify")) == 0) {
-        return NULL;
+        return nullptr;
     }
     struct dr_notifier *n = dr_calloc(1, sizeof *n);
     n->queue = q;
@@ -389,16 +390,16 @@ struct dr_notifier *dr_notifier_start(struct dr_queue *q, const json_t *config, 
     if ((start(n, config, &err)) != DR_OK) {
         dr_log_err(log, DR_LOG_WARN, "no notifications will be sent", &err);
         destroy(n);
-        return NULL;
+        return nullptr;
     }
     return n;
 }
 
 void dr_notifier_stop(struct dr_notifier *n)
 {
-    if (n != NULL) {
+    if (n != nullptr) {
         dr_bell_close(&n->stop);
-        (void)pthread_join(n->thread, NULL);
+        (void)pthread_join(n->thread, nullptr);
         destroy(n);
     }
 }

@@ -11,14 +11,14 @@ void dr_outbox_init(struct dr_outbox *o, const struct dr_receivers *receivers, c
                     struct dr_log *log)
 {
     *o = (struct dr_outbox){.receivers = *receivers, .what = what, .log = log};
-    dr_outbox_load(o, NULL);
+    dr_outbox_load(o, nullptr);
 }
 
 void dr_outbox_fini(struct dr_outbox *o)
 {
     for (enum dr_receiver i = 0; i < DR_RECEIVER_COUNT; i++) {
         json_decref(o->hook[i].unsent);
-        o->hook[i].unsent = NULL;
+        o->hook[i].unsent = nullptr;
     }
 }
 
@@ -67,10 +67,10 @@ static void deliver(struct dr_outbox *o, enum dr_receiver i, const struct dr_del
     struct dr_outbox_hook *h = &o->hook[i];
     const dr_mono_ms until = dr_mono_now() + SEND_MS_MAX;
     while (json_array_size(h->unsent) > 0 && dr_mono_now() < until &&
-           (d->may_send == NULL || d->may_send(d->arg))) {
-        struct dr_err err = {0};
+           (d->may_send == nullptr || d->may_send(d->arg))) {
+        struct dr_err err = {};
         const struct dr_message message = {json_array_get(h->unsent, 0), o->source};
-        if (dr_receivers_send(&o->receivers, i, &message, NULL, &err) != DR_OK) {
+        if (dr_receivers_send(&o->receivers, i, &message, nullptr, &err) != DR_OK) {
             dr_log(o->log, DR_LOG_WARN, "a message could not be sent and is kept",
                    "by=%s what=%s why=%s", dr_receiver_name(i), o->what, err.msg);
             h->retry_at =
@@ -94,12 +94,12 @@ void dr_outbox_deliver(struct dr_outbox *o, const struct dr_delivery *delivery)
 
 bool dr_outbox_send_once(struct dr_outbox *o, const json_t *message)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const struct dr_message sent = {message, o->source};
     if (json_array_size(o->hook[DR_RECEIVER_WEBHOOK].unsent) > 0) {
         return false;
     }
-    if (dr_receivers_send(&o->receivers, DR_RECEIVER_WEBHOOK, &sent, NULL, &err) != DR_OK) {
+    if (dr_receivers_send(&o->receivers, DR_RECEIVER_WEBHOOK, &sent, nullptr, &err) != DR_OK) {
         dr_log(o->log, DR_LOG_WARN, "a message could not be sent", "by=webhook what=%s why=%s",
                o->what, err.msg);
         return false;

@@ -7,10 +7,10 @@ struct dr_policy_runner *dr_policy_daemon_start(struct dr_queue *q,
                                                 const struct dr_config *config, struct dr_log *log,
                                                 atomic_bool *is_loading)
 {
-    struct dr_policy_runner *r = NULL;
-    struct dr_err err = {0};
-    if (config == NULL || context == NULL) {
-        return NULL;
+    struct dr_policy_runner *r = nullptr;
+    struct dr_err err = {};
+    if (config == nullptr || context == nullptr) {
+        return nullptr;
     }
     const struct dr_policy_runner_config c = {.queue = q,
                                               .context = context,

@@ -31,7 +31,7 @@ static enum dr_code parse_format(const char *section, const char *name, enum dr_
 static enum dr_code check_secret(const char *section, const char *key, const json_t *secret,
                                  struct dr_err *err)
 {
-    if (secret != NULL && !dr_hook_is_secret(secret)) {
+    if (secret != nullptr && !dr_hook_is_secret(secret)) {
         return dr_fail(err, DR_INPUT, "%s.%s: must be a text, {env: NAME} or {file: PATH}", section,
                        key);
     }
@@ -49,15 +49,15 @@ static enum dr_code check_format(const char *section, const struct dr_receivers 
                        "resolved; move this webhook to \"alerts\"",
                        section, format_names[receivers->format]);
     }
-    if (receivers->format != DR_WEBHOOK_DROVER && receivers->webhook == NULL) {
+    if (receivers->format != DR_WEBHOOK_DROVER && receivers->webhook == nullptr) {
         return dr_fail(err, DR_INPUT, "%s.format: needs the receiver's URL as %s.webhook", section,
                        section);
     }
-    if (is_pagerduty && receivers->routing_key == NULL) {
+    if (is_pagerduty && receivers->routing_key == nullptr) {
         return dr_fail(err, DR_INPUT, "%s.format: pagerduty needs %s.routing_key", section,
                        section);
     }
-    if (!is_pagerduty && receivers->routing_key != NULL) {
+    if (!is_pagerduty && receivers->routing_key != nullptr) {
         return dr_fail(err, DR_INPUT, "%s.routing_key: is only for the format pagerduty", section);
     }
     return DR_OK;
@@ -67,8 +67,8 @@ enum dr_code dr_receivers_read(struct dr_jr *r, const char *section, struct dr_r
                                struct dr_err *err)
 {
     const char *format = format_names[DR_WEBHOOK_DROVER];
-    const char *url = NULL;
-    const json_t *source = NULL;
+    const char *url = nullptr;
+    const json_t *source = nullptr;
     if (dr_jr_string(r, "webhook", false, &url)) {
         (void)dr_jr_any(r, "webhook", false, &out->webhook);
     }
@@ -81,10 +81,10 @@ enum dr_code dr_receivers_read(struct dr_jr *r, const char *section, struct dr_r
     (void)dr_jr_bool(r, "proxy_from_environment", false, &out->uses_proxy_variables);
     (void)dr_jr_string(r, "command", false, &out->command);
     DR_TRY(dr_jr_finish(r));
-    if (source != NULL && url != NULL) {
+    if (source != nullptr && url != nullptr) {
         return dr_fail(err, DR_INPUT, "%s.webhook_from: cannot stand beside webhook", section);
     }
-    if (source != NULL) {
+    if (source != nullptr) {
         out->webhook = source;
     }
     DR_TRY(parse_format(section, format, &out->format, err));
@@ -105,9 +105,9 @@ enum dr_code dr_receivers_resolve(json_t *j, const char *section, const char *co
 bool dr_receivers_have(const struct dr_receivers *receivers, enum dr_receiver receiver)
 {
     if (receiver == DR_RECEIVER_WEBHOOK) {
-        return receivers->webhook != NULL;
+        return receivers->webhook != nullptr;
     }
-    return receivers->command != NULL;
+    return receivers->command != nullptr;
 }
 
 const char *dr_receiver_name(enum dr_receiver receiver)
@@ -119,7 +119,7 @@ static enum dr_code send_json(const struct dr_hook *hook, const json_t *body,
                               struct dr_hook_reply *reply_out, struct dr_err *err)
 {
     DR_AUTO(secret) char *text = dr_json_text(body);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     return dr_hook_send(hook, text, reply_out, err);
@@ -129,10 +129,10 @@ static enum dr_code send_to_webhook(const struct dr_receivers *receivers,
                                     const struct dr_message *message,
                                     struct dr_hook_reply *reply_out, struct dr_err *err)
 {
-    DR_AUTO(secret) char *url = NULL;
-    DR_AUTO(secret) char *routing_key = NULL;
+    DR_AUTO(secret) char *url = nullptr;
+    DR_AUTO(secret) char *routing_key = nullptr;
     DR_TRY(dr_hook_read_secret(receivers->webhook, "the webhook", &url, err));
-    if (receivers->routing_key != NULL) {
+    if (receivers->routing_key != nullptr) {
         DR_TRY(dr_hook_read_secret(receivers->routing_key, "the routing_key", &routing_key, err));
     }
     const struct dr_hook hook = {.webhook = url,

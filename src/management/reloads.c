@@ -22,7 +22,7 @@ static const struct dr_metric_family failed_files = {
 /* `daemon` is as in dr_queue_daemons, or NULL for a data folder. Release the name with dr_free. */
 static char *document_of(const json_t *daemon)
 {
-    if (daemon == NULL) {
+    if (daemon == nullptr) {
         return dr_strdup("failed-reload.json");
     }
     return dr_asprintf("failed-reload/%s-%lld.json", dr_json_get_string(daemon, "host"),
@@ -42,7 +42,7 @@ static json_t *this_daemon(void)
 
 static enum dr_code write_document(const struct dr_reload_record *record, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *daemon = dr_queue_is_shared(record->queue) ? this_daemon() : NULL;
+    DR_AUTO(json) json_t *daemon = dr_queue_is_shared(record->queue) ? this_daemon() : nullptr;
     DR_AUTO(free) char *name = document_of(daemon);
     if (json_array_size(record->failures) == 0) {
         return dr_queue_remove_document(record->queue, name, err);
@@ -53,7 +53,7 @@ static enum dr_code write_document(const struct dr_reload_record *record, struct
 
 static void save(struct dr_reload_record *record)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (write_document(record, &err) == DR_OK) {
         record->retry_at = 0;
         return;
@@ -78,7 +78,7 @@ void dr_reload_record_set(struct dr_reload_record *record, json_t *failures)
     json_decref(record->failures);
     record->failures = json_incref(failures);
     save(record);
-    dr_metric_set(dr_metrics_get(record->metrics, &failed_files, NULL),
+    dr_metric_set(dr_metrics_get(record->metrics, &failed_files, nullptr),
                   (double)json_array_size(failures));
 }
 
@@ -93,13 +93,13 @@ void dr_reload_record_init(struct dr_reload_record *record, struct dr_queue *q,
                            struct dr_metrics *metrics, struct dr_log *log)
 {
     *record = (struct dr_reload_record){.queue = q, .metrics = metrics, .log = log};
-    dr_reload_record_set(record, NULL);
+    dr_reload_record_set(record, nullptr);
 }
 
 void dr_reload_record_fini(struct dr_reload_record *record)
 {
     if (dr_queue_is_shared(record->queue) && json_array_size(record->failures) > 0) {
-        dr_reload_record_set(record, NULL); /* nobody would read it again */
+        dr_reload_record_set(record, nullptr); /* nobody would read it again */
     }
     json_decref(record->failures);
 }
@@ -109,7 +109,7 @@ void dr_reload_record_fini(struct dr_reload_record *record)
 static enum dr_code add_failures(struct dr_queue *q, const json_t *daemon, json_t *all,
                                  struct dr_err *err)
 {
-    DR_AUTO(json) json_t *failures = NULL;
+    DR_AUTO(json) json_t *failures = nullptr;
     DR_AUTO(free) char *name = document_of(daemon);
     DR_TRY(dr_queue_load_document(q, name, &failures, err));
     (void)json_array_extend(all, failures);
@@ -120,9 +120,9 @@ enum dr_code dr_findings_of_reloads(struct dr_queue *q, struct dr_health_report 
                                     struct dr_err *err)
 {
     DR_AUTO(json) json_t *all = json_array();
-    DR_AUTO(json) json_t *daemons = NULL;
+    DR_AUTO(json) json_t *daemons = nullptr;
     if (!dr_queue_is_shared(q)) {
-        DR_TRY(add_failures(q, NULL, all, err));
+        DR_TRY(add_failures(q, nullptr, all, err));
     }
     DR_TRY(dr_queue_daemons(q, &daemons, err));
     DR_JSON_EACH (daemon, daemons) {

@@ -77,7 +77,7 @@ static json_t *notes_of(const json_t *summary)
 static int set_account(json_t *j, const struct dr_account *a)
 {
     DR_AUTO(json) json_t *account = dr_account_json(a);
-    return account == NULL ? -1 : json_object_update(j, account);
+    return account == nullptr ? -1 : json_object_update(j, account);
 }
 
 /* The segments' folder and their size according to the queue; NULL when nothing is kept. */
@@ -87,14 +87,14 @@ static const char *archive_of(const struct dr_queue *q, const struct dr_op *op,
     const struct dr_archive_location location = dr_registry_location(q, op);
     (void)dr_archive_folder_path(&location, path, path_bytes);
     bool is_kept = !op->is_irreversible && !op->is_archive_expired && a->total.archive_bytes > 0;
-    return is_kept ? path : NULL;
+    return is_kept ? path : nullptr;
 }
 
 static int set_archive(json_t *j, const struct dr_queue *q, const struct dr_op *op,
                        const struct dr_account *a)
 {
     char path[PATH_BYTES];
-    if (archive_of(q, op, a, path, sizeof path) == NULL) {
+    if (archive_of(q, op, a, path, sizeof path) == nullptr) {
         return json_object_set_new(j, "archive", json_null());
     }
     json_t *archive = json_object();
@@ -133,7 +133,7 @@ static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sourc
     DR_TRY(dr_account_make(q, op_id, &s->account, err));
     DR_TRY(dr_job_read_summary(q, op_id, &s->summary, err));
     s->notes = notes_of(s->summary);
-    DR_TRY(s->notes == NULL ? dr_fail_text(err) : dr_queue_notes(q, op_id, s->notes, err));
+    DR_TRY(s->notes == nullptr ? dr_fail_text(err) : dr_queue_notes(q, op_id, s->notes, err));
     struct dr_items_left left;
     DR_TRY(dr_parts_count_left(q, &s->op, &left, err));
     DR_TRY(dr_legal_hold_count_left(q, op_id, &s->held, err));
@@ -158,8 +158,8 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
     bad |= json_object_set_new(j, "dry_run", json_false());
     bad |= set_text(j, "status", dr_op_status_name(op->status));
     bad |= json_object_set_new(j, "interrupted", json_boolean(dr_show_is_interrupted(q, op)));
-    bad |= set_text(j, "reason", op->request_reason[0] == '\0' ? NULL : op->request_reason);
-    bad |= set_text(j, "waiting", op->waiting[0] == '\0' ? NULL : op->waiting);
+    bad |= set_text(j, "reason", op->request_reason[0] == '\0' ? nullptr : op->request_reason);
+    bad |= set_text(j, "waiting", op->waiting[0] == '\0' ? nullptr : op->waiting);
     bad |= json_object_set_new(j, "started", dr_json_time(op->started_at));
     bad |= json_object_set_new(j, "ended", dr_json_time(op->ended_at));
     bad |= set_took(j, took_of(op));
@@ -175,15 +175,15 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
     bad |= dr_parts_are_one(op) ? json_object_set_new(j, "by_part", dr_parts_json(q, op)) : 0;
     bad |= set_account(j, s->account);
     bad |= set_archive(j, q, op, s->account);
-    if (s->conflicts != NULL) {
+    if (s->conflicts != nullptr) {
         bad |= json_object_set(j, "conflict_list", s->conflicts);
     }
     DR_AUTO(json) json_t *reclaimed = dr_queue_reclaimed(q, op->id);
     const bool has_reclaimed = json_array_size(reclaimed) > 0;
     bad |= has_reclaimed ? json_object_set(j, "reclaimed", reclaimed) : 0;
-    json_t *space = has_reclaimed ? NULL : dr_space_json(s->summary, op);
-    bad |= json_object_set_new(j, "space", space != NULL ? space : json_null());
-    if (s->certificate != NULL) {
+    json_t *space = has_reclaimed ? nullptr : dr_space_json(s->summary, op);
+    bad |= json_object_set_new(j, "space", space != nullptr ? space : json_null());
+    if (s->certificate != nullptr) {
         bad |= json_object_set(j, "certificate", s->certificate);
     }
     return bad | json_object_set(j, "notes", s->notes);
@@ -191,8 +191,8 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
 
 enum dr_code dr_report_op(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(sources) struct sources s = {0};
-    *out = NULL;
+    DR_AUTO(sources) struct sources s = {};
+    *out = nullptr;
     DR_TRY(read_sources(q, op_id, &s, err));
     DR_AUTO(json) json_t *j = json_object();
     if (fill_op(j, q, &s) != 0) {
@@ -225,7 +225,7 @@ static void print_head(struct dr_queue *q, const struct dr_op *op, struct dr_str
 enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max,
                             struct dr_str *out, struct dr_err *err)
 {
-    DR_AUTO(sources) struct sources s = {0};
+    DR_AUTO(sources) struct sources s = {};
     char path[PATH_BYTES];
     char bytes[NUMBER_BYTES];
     DR_TRY(read_sources(q, op_id, &s, err));
@@ -233,7 +233,7 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
     if (dr_parts_are_one(&s.op)) {
         dr_parts_print(q, &s.op, "part:      ", out);
     }
-    if (archive_of(q, &s.op, s.account, path, sizeof path) != NULL) {
+    if (archive_of(q, &s.op, s.account, path, sizeof path) != nullptr) {
         dr_str_addf(out, "archive:   %s, %s\n", path,
                     dr_human_bytes(s.account->total.archive_bytes, bytes, sizeof bytes));
     }
@@ -242,7 +242,7 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
         dr_str_addf(out, "note:      %s\n", json_string_value(json_array_get(s.notes, i)));
     }
     dr_str_addc(out, '\n');
-    if (s.certificate != NULL) {
+    if (s.certificate != nullptr) {
         (void)dr_certificate_print(q, op_id, true, out);
     } else if (s.account->row_count > 0 || s.account->total.steps > 0) {
         s.account->is_interrupted = dr_show_is_interrupted(q, &s.op);
@@ -250,7 +250,7 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
     } else { /* commands and copies: nothing that is counted by collection */
         dr_str_addf(out, "what was done, step by step: drover steps %lld\n", (long long)op_id);
     }
-    if (s.conflicts != NULL) {
+    if (s.conflicts != nullptr) {
         dr_conflicts_print(op_id, s.conflicts, DR_CONFLICTS_SHOWN_MAX, out);
     }
     if (dr_op_is_incomplete(&s.op)) {
@@ -294,8 +294,8 @@ json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
     bad |= set_text(j, "status", "done");
     bad |= json_object_set_new(j, "interrupted", json_false());
     bad |= json_object_set_new(j, "count_certain", json_true());
-    bad |= set_text(j, "reason", NULL);
-    bad |= set_text(j, "waiting", NULL);
+    bad |= set_text(j, "reason", nullptr);
+    bad |= set_text(j, "waiting", nullptr);
     bad |= json_object_set(j, "selection", json_object_get(summary, "selection"));
     bad |= json_object_set(j, "note", json_object_get(summary, "note"));
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
@@ -305,7 +305,7 @@ json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
     bad |= json_object_set_new(j, "nothing_due", json_true());
     if (bad != 0) {
         json_decref(j);
-        return NULL;
+        return nullptr;
     }
     return j;
 }
@@ -313,7 +313,7 @@ json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
 json_t *dr_report_failure(int64_t followed_op, const char *reason, bool is_dry_run)
 {
     return json_pack("{s:o?, s:b, s:s, s:o, s:o}", "operation",
-                     followed_op != 0 ? json_integer(followed_op) : NULL, "dry_run", is_dry_run,
+                     followed_op != 0 ? json_integer(followed_op) : nullptr, "dry_run", is_dry_run,
                      "status", followed_op != 0 ? "unknown" : "failed", "reason",
                      dr_show_text_json(reason), "ended", dr_json_time(dr_wall_now()));
 }
@@ -321,9 +321,9 @@ json_t *dr_report_failure(int64_t followed_op, const char *reason, bool is_dry_r
 enum dr_code dr_report_plan(const struct dr_plan *p, uint64_t took_ms, json_t **out,
                             struct dr_err *err)
 {
-    DR_AUTO(account) struct dr_account *a = NULL;
-    DR_AUTO(json) json_t *summary = NULL;
-    *out = NULL;
+    DR_AUTO(account) struct dr_account *a = nullptr;
+    DR_AUTO(json) json_t *summary = nullptr;
+    *out = nullptr;
     DR_TRY(dr_plan_to_json(p, false, &summary, err));
     DR_TRY(dr_account_of_plan(p, &a, err));
     DR_AUTO(json) json_t *j = json_object();
@@ -349,9 +349,9 @@ enum dr_code dr_report_check(const char *path, struct dr_err *err)
         return dr_fail(err, DR_INPUT, "--report %s: not a regular file", path);
     }
     const char *slash = strrchr(path, '/');
-    size_t length = slash == NULL ? 0 : (size_t)(slash - path);
+    size_t length = slash == nullptr ? 0 : (size_t)(slash - path);
     (void)snprintf(folder, sizeof folder, "%.*s", (int)length, path);
-    const char *where = slash == NULL ? "." : length == 0 ? "/" : folder;
+    const char *where = slash == nullptr ? "." : length == 0 ? "/" : folder;
     if (access(where, W_OK | X_OK) != 0) {
         return dr_fail(err, DR_INPUT, "--report %s: no file can be written in %s: %s", path, where,
                        strerror(errno));
@@ -362,15 +362,16 @@ enum dr_code dr_report_check(const char *path, struct dr_err *err)
 bool dr_report_may_replace(const char *path)
 {
     struct stat st;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     if (dr_report_check(path, &ignored) != DR_OK) {
         return false;
     }
     if (stat(path, &st) != 0 || st.st_size == 0) {
         return true;
     }
-    DR_AUTO(json) json_t *old = json_load_file(path, 0, NULL);
-    return json_object_get(old, "status") != NULL && json_object_get(old, "operation") != NULL;
+    DR_AUTO(json) json_t *old = json_load_file(path, 0, nullptr);
+    return json_object_get(old, "status") != nullptr &&
+           json_object_get(old, "operation") != nullptr;
 }
 
 static int append_piece(const char *data, size_t bytes, void *arg)
@@ -392,7 +393,7 @@ enum dr_code dr_report_print(const json_t *report, struct dr_str *out, struct dr
 
 enum dr_code dr_report_write(const char *path, const json_t *report, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     DR_TRY(dr_report_print(report, &text, err));
     enum dr_code rc = dr_file_replace(path, dr_str_text(&text), text.len, err);
     if (rc != DR_OK) {

@@ -126,7 +126,7 @@ static enum dr_code parse_ages(const json_t *j, const char *section, struct dr_c
                                struct dr_err *err)
 {
     struct dr_jr r;
-    if (j == NULL) {
+    if (j == nullptr) {
         return DR_OK;
     }
     char path[sizeof "maintenance.ages"];
@@ -144,7 +144,7 @@ static enum dr_code parse_schedule(const json_t *config, struct schedule *out, s
     struct dr_jr r;
     const char *daily = "02:00";
     const char *weekly = "sun 03:00";
-    const char *section = json_object_get(config, "tend") != NULL ? "tend" : "maintenance";
+    const char *section = json_object_get(config, "tend") != nullptr ? "tend" : "maintenance";
     const json_t *j = json_object_get(config, section);
     *out = (struct schedule){.is_enabled = true,
                              .recovers = true,
@@ -154,7 +154,7 @@ static enum dr_code parse_schedule(const json_t *config, struct schedule *out, s
                              .clusters_ms = 60ULL * MINUTE_MS,
                              .node_wait_ms = 5000};
     dr_cleanup_ages_default(&out->ages);
-    if (j != NULL) {
+    if (j != nullptr) {
         dr_jr_init(&r, j, section, err);
         (void)dr_jr_bool(&r, "enabled", false, &out->is_enabled);
         (void)dr_jr_bool(&r, "recover", false, &out->recovers);
@@ -205,7 +205,7 @@ enum dr_code dr_cleanup_ages_of(const json_t *config, struct dr_cleanup_ages *ou
 bool dr_scheduler_expires_archives(const json_t *config)
 {
     struct schedule schedule;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     return parse_schedule(config, &schedule, &ignored) == DR_OK && schedule.expires_archives;
 }
 
@@ -224,7 +224,7 @@ static dr_wall_ms next_time(const struct at_time *at, dr_wall_ms now)
 {
     struct tm t;
     time_t seconds = (time_t)(now / 1000);
-    if (at->hour == OFF || localtime_r(&seconds, &t) == NULL) {
+    if (at->hour == OFF || localtime_r(&seconds, &t) == nullptr) {
         return 0;
     }
     for (int day = 0; day <= 8; day++) {
@@ -303,11 +303,11 @@ static void count(struct dr_scheduler *t, const struct dr_health_report *r)
     for (uint32_t i = 0; i < r->count; i++) {
         issues += r->finding[i].is_issue;
     }
-    dr_metric_set(dr_metrics_get(m, &health_issues, NULL), issues);
-    dr_metric_set(dr_metrics_get(m, &health_warnings, NULL), r->count - issues);
-    dr_metric_set(dr_metrics_get(m, &health_looked, NULL), (double)r->at / 1000);
+    dr_metric_set(dr_metrics_get(m, &health_issues, nullptr), issues);
+    dr_metric_set(dr_metrics_get(m, &health_warnings, nullptr), r->count - issues);
+    dr_metric_set(dr_metrics_get(m, &health_looked, nullptr), (double)r->at / 1000);
     if (!r->lacks_tables) {
-        dr_metric_set(dr_metrics_get(m, &orphans, NULL), (double)r->orphans);
+        dr_metric_set(dr_metrics_get(m, &orphans, nullptr), (double)r->orphans);
     }
 }
 
@@ -322,8 +322,8 @@ static void log_report(struct dr_scheduler *t, const struct dr_health_report *r)
 
 static void recover(struct dr_scheduler *t, const struct dr_health_report *r)
 {
-    struct dr_err err = {0};
-    DR_AUTO(json) json_t *did = NULL;
+    struct dr_err err = {};
+    DR_AUTO(json) json_t *did = nullptr;
     if (dr_health_recover(t->config.queue, t->config.context, r, by_drover, "", &did, &err) !=
         DR_OK) {
         dr_log_err(t->config.log, DR_LOG_WARN, "recovery failed", &err);
@@ -339,8 +339,8 @@ static void recover(struct dr_scheduler *t, const struct dr_health_report *r)
 
 static void look(struct dr_scheduler *t)
 {
-    struct dr_err err = {0};
-    struct dr_health_report r = {0};
+    struct dr_err err = {};
+    struct dr_health_report r = {};
     t->health_rc = dr_health_look(t->config.queue, t->config.context, &t->rules, &r, &err);
     if (t->health_rc != DR_OK) {
         dr_log_err(t->config.log, DR_LOG_WARN, "the health check failed", &err);
@@ -363,8 +363,8 @@ static void look(struct dr_scheduler *t)
 static void look_at_host(struct dr_scheduler *t)
 {
     struct dr_queue *q = t->config.queue;
-    DR_AUTO(health_report) struct dr_health_report r = {0};
-    const enum dr_code rc = dr_queue_is_shared(q) ? dr_queue_flush(q, &(struct dr_err){0}) : DR_OK;
+    DR_AUTO(health_report) struct dr_health_report r = {};
+    const enum dr_code rc = dr_queue_is_shared(q) ? dr_queue_flush(q, &(struct dr_err){}) : DR_OK;
     dr_health_look_at_host(q, dr_queue_data_dir(q), rc != DR_OK ? rc : t->health_rc, &r);
     const uint64_t issues = dr_health_count(&r, "unreachable_state", false) << 1 |
                             dr_health_count(&r, "low_disk_space", false);
@@ -388,8 +388,8 @@ static void look_at_host(struct dr_scheduler *t)
 static void clean(const struct dr_scheduler_config *c, uint32_t what,
                   const struct dr_cleanup_ages *ages)
 {
-    struct dr_err err = {0};
-    DR_AUTO(json) json_t *did = NULL;
+    struct dr_err err = {};
+    DR_AUTO(json) json_t *did = nullptr;
     if (dr_cleanup_run(c->queue, c->context, what, ages, false, by_drover, &did, &err) != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN, "cleanup failed", &err);
         return;
@@ -480,7 +480,7 @@ static void *scheduler_main(void *arg)
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum dr_code prepare(struct dr_scheduler *t, struct dr_err *err)
@@ -507,13 +507,13 @@ static enum dr_code prepare(struct dr_scheduler *t, struct dr_err *err)
 enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c, struct dr_scheduler **out,
                                 struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_scheduler *t = dr_calloc(1, sizeof *t);
     t->config = *c;
     dr_bell_init(&t->bell);
     enum dr_code rc = prepare(t, err);
     bool is_wanted = rc == DR_OK && t->schedule.is_enabled;
-    if (is_wanted && pthread_create(&t->thread, NULL, scheduler_main, t) != 0) {
+    if (is_wanted && pthread_create(&t->thread, nullptr, scheduler_main, t) != 0) {
         rc = dr_fail(
             err, DR_NOMEM,
             "cannot start a thread for health checks; raise the limit of processes (ulimit -u)");
@@ -531,9 +531,9 @@ enum dr_code dr_scheduler_start(const struct dr_scheduler_config *c, struct dr_s
 
 void dr_scheduler_stop(struct dr_scheduler *t)
 {
-    if (t != NULL) {
+    if (t != nullptr) {
         dr_bell_close(&t->bell);
-        (void)pthread_join(t->thread, NULL);
+        (void)pthread_join(t->thread, nullptr);
         dr_alerter_destroy(t->alerter);
         dr_alerter_destroy(t->host_alerter);
         dr_bell_fini(&t->bell);
@@ -561,7 +561,7 @@ static uint32_t find_missed_parts(const struct schedule *s, dr_wall_ms from, dr_
 static bool is_backlog(struct dr_queue *q, uint64_t age_ms)
 {
     struct dr_retention old = {.before = dr_queue_now(q) - (dr_wall_ms)age_ms, .is_dry_run = true};
-    return dr_queue_retain(q, &old, NULL) == DR_OK && old.ops > CATCH_UP_OPS_MAX;
+    return dr_queue_retain(q, &old, nullptr) == DR_OK && old.ops > CATCH_UP_OPS_MAX;
 }
 
 /* Ages count up to the previous cleanup, so a clock that is wrong for one night removes nothing
@@ -570,7 +570,7 @@ static bool remove_records(const struct dr_scheduler_config *c, const struct sch
                            uint32_t what, uint64_t since_cleanup_ms)
 {
     struct dr_cleanup_ages ages = {.queue = age_without_daemon_ms, .state = age_without_daemon_ms};
-    if (parse_ages(s->given_ages, "maintenance", &ages, &(struct dr_err){0}) != DR_OK) {
+    if (parse_ages(s->given_ages, "maintenance", &ages, &(struct dr_err){}) != DR_OK) {
         return true;
     }
     ages.queue += since_cleanup_ms;
@@ -586,18 +586,18 @@ static bool remove_records(const struct dr_scheduler_config *c, const struct sch
 static void note_cleanup(struct dr_queue *q, dr_wall_ms at)
 {
     DR_AUTO(free) char *text = dr_asprintf("{\"cleaned_ms\": %lld}\n", (long long)at);
-    const enum dr_code ignored = dr_queue_save_document(q, catch_up_document, text, NULL);
+    const enum dr_code ignored = dr_queue_save_document(q, catch_up_document, text, nullptr);
     (void)ignored; /* the next command tries again */
 }
 
 void dr_scheduler_catch_up(const struct dr_scheduler_config *c)
 {
     struct schedule s;
-    DR_AUTO(json) json_t *last = NULL;
-    if (parse_schedule(c->config, &s, &(struct dr_err){0}) != DR_OK || !s.is_enabled) {
+    DR_AUTO(json) json_t *last = nullptr;
+    if (parse_schedule(c->config, &s, &(struct dr_err){}) != DR_OK || !s.is_enabled) {
         return;
     }
-    const enum dr_code rc = dr_queue_load_document(c->queue, catch_up_document, &last, NULL);
+    const enum dr_code rc = dr_queue_load_document(c->queue, catch_up_document, &last, nullptr);
     const dr_wall_ms cleaned_at = dr_json_get_integer(last, "cleaned_ms");
     const dr_wall_ms now = dr_queue_now(c->queue);
     if (rc != DR_OK || cleaned_at <= 0 || cleaned_at > now) {

@@ -58,13 +58,13 @@ struct dr_step_maps {
 struct dr_step_maps *dr_step_maps_create(void)
 {
     struct dr_step_maps *maps = dr_calloc(1, sizeof *maps);
-    (void)pthread_mutex_init(&maps->mutex, NULL);
+    (void)pthread_mutex_init(&maps->mutex, nullptr);
     return maps;
 }
 
 void dr_step_maps_destroy(struct dr_step_maps *maps)
 {
-    if (maps == NULL) {
+    if (maps == nullptr) {
         return;
     }
     for (int i = 0; i < MAPS_KEPT; i++) {
@@ -111,10 +111,10 @@ static void add_step(struct row *r, const struct dr_step_state *s)
 static void add_page(struct scan *scan)
 {
     char name[16];
-    struct row *stage = NULL;
+    struct row *stage = nullptr;
     for (uint32_t i = 0; i < scan->page.count; i++) {
         const struct dr_step_state *s = &scan->page.step[i];
-        if (stage == NULL || s->stage != s[-1].stage) {
+        if (stage == nullptr || s->stage != s[-1].stage) {
             (void)snprintf(name, sizeof name, "%u", s->stage);
             stage = find_row(&scan->stages, name);
         }
@@ -133,7 +133,7 @@ static json_t *grid_json(const struct grid *g)
                          json_pack("[IIIIII]", c->first_id, c->count[TO_DO], c->count[ACTIVE],
                                    c->count[DONE], c->count[UNDONE], c->count[QUARANTINED]));
         }
-        json_t *name = dr_show_text_json(r < g->row + ROWS_MAX ? r->name : NULL);
+        json_t *name = dr_show_text_json(r < g->row + ROWS_MAX ? r->name : nullptr);
         dr_json_push(&rows, json_pack("{s:o, s:o}", "name", name, "cells", cells));
     }
     return rows;
@@ -155,7 +155,7 @@ static enum dr_code remake(struct kept_map *k, struct dr_queue *q, const struct 
     json_decref(k->json);
     k->json = json_pack("{s:o, s:o}", "nodes", grid_json(&scan->nodes), "stages",
                         grid_json(&scan->stages));
-    k->op_id = k->json != NULL ? op->id : 0;
+    k->op_id = k->json != nullptr ? op->id : 0;
     memcpy(k->count, op->count, sizeof k->count);
     k->fresh_until = begin + (dr_mono_now() - begin) * REUSE_FACTOR;
     return DR_OK;
@@ -175,7 +175,7 @@ enum dr_code dr_step_map_read(struct dr_step_maps *maps, struct dr_queue *q, con
         k->op_id == op->id &&
         (dr_mono_now() < k->fresh_until || memcmp(k->count, op->count, sizeof k->count) == 0);
     enum dr_code rc = is_usable ? DR_OK : remake(k, q, op, err);
-    *out = rc == DR_OK ? json_deep_copy(k->json) : NULL;
+    *out = rc == DR_OK ? json_deep_copy(k->json) : nullptr;
     (void)pthread_mutex_unlock(&maps->mutex);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && *out == nullptr ? dr_fail_text(err) : rc;
 }

@@ -48,7 +48,7 @@ static void add_for_slack(struct dr_str *out, char c)
 static json_t *fit(const char *text, size_t bytes_max, void (*add)(struct dr_str *out, char c))
 {
     static const char ellipsis[] = "...";
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     size_t kept = 0;
     for (const char *at = text; *at != '\0' && out.len <= bytes_max; at++) {
         add(&out, *at);
@@ -66,7 +66,7 @@ static json_t *fit(const char *text, size_t bytes_max, void (*add)(struct dr_str
 static char *title_of(const json_t *message)
 {
     const char *alert = dr_json_get_text(message, "alert");
-    if (alert == NULL) {
+    if (alert == nullptr) {
         return dr_asprintf("drover: %s", dr_json_get_string(message, "event"));
     }
     return dr_asprintf("drover: %s is %s", alert, dr_json_get_string(message, "state"));

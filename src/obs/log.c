@@ -293,8 +293,8 @@ static int read_precision(const char **at, va_list *args)
 /* Takes one argument as `spec` (just behind the '%') says; returns the rest of the format. */
 static const char *take_value(const char *spec, va_list *args, struct value *v)
 {
-    *v = (struct value){0};
-    while (*spec != '\0' && strchr("-+ #0123456789", *spec) != NULL) {
+    *v = (struct value){};
+    while (*spec != '\0' && strchr("-+ #0123456789", *spec) != nullptr) {
         spec++; /* widths and flags are for tables, not for fields */
     }
     int precision = read_precision(&spec, args);
@@ -325,7 +325,7 @@ static const char *take_value(const char *spec, va_list *args, struct value *v)
         break;
     case 's': {
         const char *text = va_arg(*args, const char *);
-        text = text == NULL ? "-" : text;
+        text = text == nullptr ? "-" : text;
         (void)dr_secret_hide(text, precision < 0 ? strlen(text) : strnlen(text, (size_t)precision),
                              v->shown, sizeof v->shown);
         set_text(v, v->shown, strlen(v->shown));
@@ -346,10 +346,10 @@ static void put_pairs(struct text_buf *b, const char *pairs, va_list *args, bool
         assert(key_len > 0 && at[key_len] == '=');
         const char *key = at;
         at += key_len + 1;
-        struct value v = {0};
+        struct value v = {};
         if (*at == '%') {
             at = take_value(at + 1, args, &v);
-            assert(*at == '\0' || strchr(" \t\n", *at) != NULL);
+            assert(*at == '\0' || strchr(" \t\n", *at) != nullptr);
         } else {
             size_t word_len = strcspn(at, " \t\n%");
             assert(at[word_len] != '%');
@@ -410,7 +410,7 @@ static void emit(struct dr_log *l, enum dr_log_level level, const char *body, si
 {
     char wall[WALL_BYTES];
     dr_wall_ms now =
-        l->config.wall_now != NULL ? l->config.wall_now(l->config.clock_arg) : dr_wall_now();
+        l->config.wall_now != nullptr ? l->config.wall_now(l->config.clock_arg) : dr_wall_now();
     (void)dr_wall_text(now, wall, sizeof wall);
 
     char head[2 * TAIL_BYTES];
@@ -444,7 +444,7 @@ static void emit(struct dr_log *l, enum dr_log_level level, const char *body, si
 
 static dr_mono_ms mono_now(const struct dr_log *l)
 {
-    return l->config.mono_now != NULL ? l->config.mono_now(l->config.clock_arg) : dr_mono_now();
+    return l->config.mono_now != nullptr ? l->config.mono_now(l->config.clock_arg) : dr_mono_now();
 }
 
 static void say_repeats(struct dr_log *l, struct recent *r)
@@ -476,7 +476,7 @@ static struct recent *find_recent(struct dr_log *l, enum dr_log_level level, con
             return r;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A free slot, or the oldest one after its count is written. */
@@ -504,7 +504,7 @@ static void write_or_count(struct dr_log *l, enum dr_log_level level, size_t bod
         return;
     }
     struct recent *r = find_recent(l, level, l->body, body_len);
-    if (r != NULL) {
+    if (r != nullptr) {
         r->repeats++;
         return;
     }
@@ -558,7 +558,7 @@ void dr_log_err(struct dr_log *l, enum dr_log_level level, const char *event,
 
 void dr_log_tick(struct dr_log *l)
 {
-    if (l == NULL) {
+    if (l == nullptr) {
         return;
     }
     (void)pthread_mutex_lock(&l->lock);
@@ -569,9 +569,9 @@ void dr_log_tick(struct dr_log *l)
 enum dr_code dr_log_create(const struct dr_log_config *config, struct dr_log **log_out,
                            struct dr_err *err)
 {
-    *log_out = NULL;
+    *log_out = nullptr;
     struct dr_log *l = dr_calloc(1, sizeof *l);
-    if (pthread_mutex_init(&l->lock, NULL) != 0) {
+    if (pthread_mutex_init(&l->lock, nullptr) != 0) {
         dr_free(l);
         return dr_fail_nomem(err);
     }
@@ -585,7 +585,7 @@ enum dr_code dr_log_create(const struct dr_log_config *config, struct dr_log **l
 
 void dr_log_destroy(struct dr_log *l)
 {
-    if (l == NULL) {
+    if (l == nullptr) {
         return;
     }
     for (unsigned i = 0; i < RECENT_MAX; i++) {
@@ -597,7 +597,7 @@ void dr_log_destroy(struct dr_log *l)
 
 bool dr_log_is_on(const struct dr_log *l, enum dr_log_level level)
 {
-    return l != NULL && level <= l->config.level;
+    return l != nullptr && level <= l->config.level;
 }
 
 static const char *const level_names[] = {"error", "warn", "info", "debug"};

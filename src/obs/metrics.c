@@ -36,16 +36,16 @@ struct dr_metrics {
 void dr_metrics_create(struct dr_metrics **out)
 {
     *out = dr_calloc(1, sizeof **out);
-    (void)pthread_mutex_init(&(*out)->mutex, NULL);
+    (void)pthread_mutex_init(&(*out)->mutex, nullptr);
 }
 
 void dr_metrics_destroy(struct dr_metrics *m)
 {
-    if (m == NULL) {
+    if (m == nullptr) {
         return;
     }
     for (uint32_t i = 0; i < m->family_count; i++) {
-        for (struct dr_metric *s = m->family[i].first; s != NULL;) {
+        for (struct dr_metric *s = m->family[i].first; s != nullptr;) {
             DR_AUTO(free) struct dr_metric *gone = s;
             s = s->next;
         }
@@ -87,7 +87,7 @@ static struct dr_metric *make_series(struct family *f, const char *const *value)
     for (uint32_t i = 0; i < f->family->label_count; i++) {
         dr_copy_text(s->value[i], sizeof s->value[i], value[i]);
     }
-    if (f->last != NULL) {
+    if (f->last != nullptr) {
         f->last->next = s;
     } else {
         f->first = s;
@@ -100,7 +100,7 @@ static struct dr_metric *make_series(struct family *f, const char *const *value)
 static struct dr_metric *find_series(struct family *f, const char *const *value)
 {
     static const char *const other[DR_METRIC_LABELS_MAX] = {"other", "other", "other", "other"};
-    for (struct dr_metric *s = f->first; s != NULL; s = s->next) {
+    for (struct dr_metric *s = f->first; s != nullptr; s = s->next) {
         if (has_values(s, value)) {
             return s;
         }
@@ -108,7 +108,7 @@ static struct dr_metric *find_series(struct family *f, const char *const *value)
     if (f->count < DR_METRIC_SERIES_MAX) {
         return make_series(f, value);
     }
-    if (f->other == NULL) {
+    if (f->other == nullptr) {
         f->other = make_series(f, other);
     }
     return f->other;
@@ -117,8 +117,8 @@ static struct dr_metric *find_series(struct family *f, const char *const *value)
 struct dr_metric *dr_metrics_get(struct dr_metrics *m, const struct dr_metric_family *family,
                                  const char *const *value)
 {
-    if (m == NULL) {
-        return NULL;
+    if (m == nullptr) {
+        return nullptr;
     }
     assert(family->label_count <= DR_METRIC_LABELS_MAX);
     assert(family->bucket_count <= DR_METRIC_BUCKETS_MAX);
@@ -147,7 +147,7 @@ static double double_of(uint64_t bits)
 
 void dr_metric_add(struct dr_metric *s, uint64_t n)
 {
-    if (s != NULL) {
+    if (s != nullptr) {
         assert(s->family->type == DR_METRIC_COUNTER);
         (void)atomic_fetch_add(&s->number, n);
     }
@@ -155,7 +155,7 @@ void dr_metric_add(struct dr_metric *s, uint64_t n)
 
 void dr_metric_set(struct dr_metric *s, double value)
 {
-    if (s != NULL) {
+    if (s != nullptr) {
         assert(s->family->type == DR_METRIC_GAUGE);
         atomic_store(&s->number, bits_of(value));
     }
@@ -164,7 +164,7 @@ void dr_metric_set(struct dr_metric *s, double value)
 void dr_metric_see(struct dr_metric *s, double value)
 {
     uint32_t at = 0;
-    if (s == NULL || isnan(value)) {
+    if (s == nullptr || isnan(value)) {
         return;
     }
     assert(s->family->type == DR_METRIC_HISTOGRAM);
@@ -180,7 +180,7 @@ void dr_metric_see(struct dr_metric *s, double value)
 double dr_metric_value(const struct dr_metric *s)
 {
     uint64_t seen = 0;
-    if (s == NULL) {
+    if (s == nullptr) {
         return 0;
     }
     switch (s->family->type) {
@@ -224,7 +224,7 @@ static void add_labels(struct dr_str *out, const struct dr_metric *s, const char
         dr_str_addc(out, '"');
         separator = ",";
     }
-    if (le != NULL) {
+    if (le != nullptr) {
         dr_str_addf(out, "%sle=\"%s\"", separator, le);
         separator = ",";
     }
@@ -234,7 +234,7 @@ static void add_labels(struct dr_str *out, const struct dr_metric *s, const char
 static void add_histogram(struct dr_str *out, const struct dr_metric *s)
 {
     const struct dr_metric_family *f = s->family;
-    DR_AUTO(str) struct dr_str le = {0};
+    DR_AUTO(str) struct dr_str le = {};
     uint64_t seen = 0;
     for (uint32_t i = 0; i <= f->bucket_count; i++) {
         dr_str_clear(&le);
@@ -249,9 +249,9 @@ static void add_histogram(struct dr_str *out, const struct dr_metric *s)
         dr_str_addf(out, "%" PRIu64 "\n", seen);
     }
     dr_str_addf(out, "%s_sum", f->name);
-    add_labels(out, s, NULL);
+    add_labels(out, s, nullptr);
     dr_str_addf(out, "%.9g\n%s_count", double_of(atomic_load(&s->number)), f->name);
-    add_labels(out, s, NULL);
+    add_labels(out, s, nullptr);
     dr_str_addf(out, "%" PRIu64 "\n", seen);
 }
 
@@ -260,12 +260,12 @@ static void add_series(struct dr_str *out, const struct dr_metric *s)
     switch (s->family->type) {
     case DR_METRIC_COUNTER:
         dr_str_add(out, s->family->name);
-        add_labels(out, s, NULL);
+        add_labels(out, s, nullptr);
         dr_str_addf(out, "%" PRIu64 "\n", (uint64_t)atomic_load(&s->number));
         return;
     case DR_METRIC_GAUGE:
         dr_str_add(out, s->family->name);
-        add_labels(out, s, NULL);
+        add_labels(out, s, nullptr);
         dr_str_addf(out, "%.17g\n", double_of(atomic_load(&s->number)));
         return;
     case DR_METRIC_HISTOGRAM:
@@ -289,7 +289,7 @@ static const char *type_name(enum dr_metric_type type)
 
 void dr_metrics_text(struct dr_metrics *m, struct dr_str *out)
 {
-    if (m == NULL) {
+    if (m == nullptr) {
         return;
     }
     (void)pthread_mutex_lock(&m->mutex);
@@ -297,7 +297,7 @@ void dr_metrics_text(struct dr_metrics *m, struct dr_str *out)
         const struct family *f = &m->family[i];
         dr_str_addf(out, "# HELP %s %s\n# TYPE %s %s\n", f->family->name, f->family->help,
                     f->family->name, type_name(f->family->type));
-        for (const struct dr_metric *s = f->first; s != NULL; s = s->next) {
+        for (const struct dr_metric *s = f->first; s != nullptr; s = s->next) {
             add_series(out, s);
         }
     }

@@ -15,7 +15,7 @@ enum { BAR_CELLS_MAX = 30, BAR_CELLS_MIN = 8, PART_BYTES = 160 };
 
 void dr_progress_init(struct dr_progress *p)
 {
-    *p = (struct dr_progress){0};
+    *p = (struct dr_progress){};
 }
 
 /* Forget samples that left the window, but keep one at or before its border to measure from. */
@@ -37,17 +37,17 @@ static void drop_old_samples(struct dr_progress *p, dr_mono_ms now)
 void dr_progress_feed(struct dr_progress *p, dr_mono_ms now, uint64_t done, uint64_t total)
 {
     const struct dr_progress_sample *last =
-        p->samples_count == 0 ? NULL : &p->samples[p->samples_count - 1];
-    if (last != NULL && (now < last->at || done < p->done)) {
+        p->samples_count == 0 ? nullptr : &p->samples[p->samples_count - 1];
+    if (last != nullptr && (now < last->at || done < p->done)) {
         p->samples_count = 0;
-        last = NULL;
+        last = nullptr;
     }
     p->done = done;
     p->total = total;
     if (p->reason[0] != '\0') {
         return; /* what trickles in while waiting says nothing about the speed of running */
     }
-    if (last == NULL || now - last->at >= DR_PROGRESS_SAMPLE_MS) {
+    if (last == nullptr || now - last->at >= DR_PROGRESS_SAMPLE_MS) {
         drop_old_samples(p, now);
         assert(p->samples_count < DR_PROGRESS_SAMPLES_MAX);
         p->samples[p->samples_count++] = (struct dr_progress_sample){.at = now, .done = done};
@@ -86,7 +86,7 @@ static bool measure_rate(const struct dr_progress *p, dr_mono_ms now, double *pe
 
 struct dr_progress_view dr_progress_view(const struct dr_progress *p, dr_mono_ms now)
 {
-    struct dr_progress_view v = {0};
+    struct dr_progress_view v = {};
     if (p->share > 0) {
         v.is_percent_known = true;
         v.percent = p->share > 0.999 ? 99.9 : 100 * p->share;

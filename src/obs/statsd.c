@@ -47,7 +47,8 @@ static bool is_refused(int fd)
  * ::1 first, while statsd listens on IPv4. */
 static int open_socket(const struct addrinfo *list)
 {
-    for (const struct addrinfo *a = list; a != NULL && list->ai_next != NULL; a = a->ai_next) {
+    for (const struct addrinfo *a = list; a != nullptr && list->ai_next != nullptr;
+         a = a->ai_next) {
         int fd = connect_socket(a);
         if (fd >= 0 && !is_refused(fd)) {
             return fd;
@@ -57,7 +58,7 @@ static int open_socket(const struct addrinfo *list)
         }
     }
     int fd = -1;
-    for (const struct addrinfo *a = list; a != NULL && fd < 0; a = a->ai_next) {
+    for (const struct addrinfo *a = list; a != nullptr && fd < 0; a = a->ai_next) {
         fd = connect_socket(a);
     }
     return fd;
@@ -68,7 +69,7 @@ static enum dr_code connect_to(const char *host, uint16_t port, int *fd_out, str
     char service[8];
     (void)snprintf(service, sizeof service, "%u", (unsigned)port);
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_DGRAM};
-    struct addrinfo *list = NULL;
+    struct addrinfo *list = nullptr;
     int rc = getaddrinfo(host, service, &hints, &list);
     if (rc != 0) {
         return dr_fail(err, DR_UNREACHABLE,
@@ -86,12 +87,12 @@ static enum dr_code connect_to(const char *host, uint16_t port, int *fd_out, str
 
 void dr_statsd_create(const char *host, uint16_t port, const char *prefix, struct dr_statsd **out)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_statsd *s = dr_calloc(1, sizeof *s);
     s->fd = -1;
-    bool has_prefix = prefix != NULL && prefix[0] != '\0';
+    bool has_prefix = prefix != nullptr && prefix[0] != '\0';
     s->prefix = has_prefix ? dr_asprintf("%s.", prefix) : dr_strdup("");
-    s->host = host != NULL ? dr_strdup(host) : NULL;
+    s->host = host != nullptr ? dr_strdup(host) : nullptr;
     s->port = port;
     *out = s;
 }
@@ -99,7 +100,7 @@ void dr_statsd_create(const char *host, uint16_t port, const char *prefix, struc
 enum dr_code dr_statsd_connect(struct dr_statsd *s, struct dr_err *err)
 {
     int fd = -1;
-    if (s == NULL || s->host == NULL) {
+    if (s == nullptr || s->host == nullptr) {
         return DR_OK;
     }
     DR_TRY(connect_to(s->host, s->port, &fd, err));
@@ -112,7 +113,7 @@ enum dr_code dr_statsd_connect(struct dr_statsd *s, struct dr_err *err)
 
 void dr_statsd_destroy(struct dr_statsd *s)
 {
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     if (s->fd >= 0) {
@@ -127,13 +128,13 @@ void dr_statsd_destroy(struct dr_statsd *s)
 static void send_metric(struct dr_statsd *s, const char *name, const char *value, const char *kind,
                         const char *tags)
 {
-    assert(name != NULL && value != NULL);
+    assert(name != nullptr && value != nullptr);
     if (s->fd < 0) {
         atomic_fetch_add(&s->dropped, 1);
         return;
     }
     char line[LINE_BYTES];
-    bool has_tags = tags != NULL && tags[0] != '\0';
+    bool has_tags = tags != nullptr && tags[0] != '\0';
     int n = snprintf(line, sizeof line, "%s%s:%s|%s%s%s", s->prefix, name, value, kind,
                      has_tags ? "|#" : "", has_tags ? tags : "");
     if (n < 0 || (size_t)n >= sizeof line ||
@@ -144,7 +145,7 @@ static void send_metric(struct dr_statsd *s, const char *name, const char *value
 
 void dr_statsd_count(struct dr_statsd *s, const char *name, int64_t n, const char *tags)
 {
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     char value[32];
@@ -154,7 +155,7 @@ void dr_statsd_count(struct dr_statsd *s, const char *name, int64_t n, const cha
 
 void dr_statsd_gauge(struct dr_statsd *s, const char *name, int64_t value, const char *tags)
 {
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     char text[32];
@@ -168,7 +169,7 @@ void dr_statsd_gauge(struct dr_statsd *s, const char *name, int64_t value, const
 
 void dr_statsd_timing(struct dr_statsd *s, const char *name, uint64_t ms, const char *tags)
 {
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     char value[32];
@@ -178,5 +179,5 @@ void dr_statsd_timing(struct dr_statsd *s, const char *name, uint64_t ms, const 
 
 uint64_t dr_statsd_dropped(const struct dr_statsd *s)
 {
-    return s == NULL ? 0 : atomic_load(&s->dropped);
+    return s == nullptr ? 0 : atomic_load(&s->dropped);
 }

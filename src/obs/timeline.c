@@ -32,13 +32,13 @@ struct dr_timeline {
 struct dr_timeline *dr_timeline_create(void)
 {
     struct dr_timeline *t = dr_calloc(1, sizeof *t);
-    (void)pthread_mutex_init(&t->mutex, NULL);
+    (void)pthread_mutex_init(&t->mutex, nullptr);
     return t;
 }
 
 void dr_timeline_destroy(struct dr_timeline *t)
 {
-    if (t != NULL) {
+    if (t != nullptr) {
         (void)pthread_mutex_destroy(&t->mutex);
         dr_free(t);
     }
@@ -76,7 +76,7 @@ static double per_second(uint64_t count, int64_t span_ms)
 
 void dr_timeline_add(struct dr_timeline *t, dr_mono_ms now, struct dr_timeline_batch batch)
 {
-    if (t == NULL) {
+    if (t == nullptr) {
         return;
     }
     (void)pthread_mutex_lock(&t->mutex);

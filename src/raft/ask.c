@@ -54,8 +54,8 @@ static enum dr_code run_request(struct dr_node *n, struct node_request *r, uint3
         goto out;
     }
     r->holders++;
-    r->next = NULL;
-    if (n->last_in == NULL) {
+    r->next = nullptr;
+    if (n->last_in == nullptr) {
         n->first_in = r;
         (void)uv_async_send(&n->wake); /* under the lock: the handle is open while !is_over */
     } else {
@@ -78,8 +78,8 @@ static enum dr_code run_request(struct dr_node *n, struct node_request *r, uint3
     }
     rc = r->code;
     *answer = r->answer;
-    r->answer.result.value = NULL; /* the caller owns it now */
-    if (rc != DR_OK && err != NULL) {
+    r->answer.result.value = nullptr; /* the caller owns it now */
+    if (rc != DR_OK && err != nullptr) {
         *err = r->err;
     }
 out:
@@ -106,7 +106,7 @@ enum dr_code dr_node_propose(struct dr_node *n, const char *entry, size_t bytes,
     (void)pthread_mutex_unlock(&n->lock);
     r->buf.len = dr_wire_entry_bytes(bytes);
     r->buf.base = raft_malloc(r->buf.len);
-    if (r->buf.base == NULL) {
+    if (r->buf.base == nullptr) {
         r->holders = 0;
         destroy_request(r);
         return dr_fail_nomem(err);
@@ -170,7 +170,7 @@ enum dr_code dr_node_transfer(struct dr_node *n, uint64_t id, uint32_t timeout_m
 /* End `r` with this outcome; the message is r->err's. */
 static void ask_finish(struct dr_node *n, struct node_request *r, enum dr_code code)
 {
-    const char *address = NULL;
+    const char *address = nullptr;
     uint64_t id = dr_loop_leader(n, &address);
     (void)pthread_mutex_lock(&n->lock);
     assert(!r->is_done);
@@ -204,9 +204,9 @@ static void finish_with(struct dr_node *n, struct node_request *r, int raft_code
 /* Proposals that wait for their entry, in the order of the log. */
 static void push_waiting(struct dr_node *n, struct node_request *r)
 {
-    assert(n->last_waiting == NULL || n->last_waiting->index < r->index);
-    r->next = NULL;
-    if (n->last_waiting == NULL) {
+    assert(n->last_waiting == nullptr || n->last_waiting->index < r->index);
+    r->next = nullptr;
+    if (n->last_waiting == nullptr) {
         n->first_waiting = r;
     } else {
         n->last_waiting->next = r;
@@ -219,8 +219,8 @@ static struct node_request *pop_waiting(struct dr_node *n)
 {
     struct node_request *r = n->first_waiting;
     n->first_waiting = r->next;
-    if (n->first_waiting == NULL) {
-        n->last_waiting = NULL;
+    if (n->first_waiting == nullptr) {
+        n->last_waiting = nullptr;
     }
     n->waiting_count--;
     return r;
@@ -229,11 +229,11 @@ static struct node_request *pop_waiting(struct dr_node *n)
 void dr_ask_applied(struct dr_node *n, uint64_t index, const struct entry_header *h,
                     struct dr_apply_result *result)
 {
-    while (n->first_waiting != NULL && n->first_waiting->index <= index) {
+    while (n->first_waiting != nullptr && n->first_waiting->index <= index) {
         struct node_request *r = pop_waiting(n);
         if (r->index == index && h->nonce == n->nonce && h->token == r->token) {
             r->answer.result = *result;
-            result->value = NULL;
+            result->value = nullptr;
             ask_finish(n, r, DR_OK);
         } else {
             enum dr_code code = dr_fail(&r->err, DR_BUSY,
@@ -243,7 +243,7 @@ void dr_ask_applied(struct dr_node *n, uint64_t index, const struct entry_header
         }
     }
     json_decref(result->value); /* nobody waits here for it */
-    result->value = NULL;
+    result->value = nullptr;
 }
 
 static void end_unknown(struct dr_node *n, struct node_request *r, const char *why)
@@ -255,7 +255,7 @@ static void end_unknown(struct dr_node *n, struct node_request *r, const char *w
 
 void dr_ask_skipped(struct dr_node *n, uint64_t index)
 {
-    while (n->first_waiting != NULL && n->first_waiting->index <= index) {
+    while (n->first_waiting != nullptr && n->first_waiting->index <= index) {
         end_unknown(n, pop_waiting(n), "this peer caught up from a snapshot");
     }
 }
@@ -265,18 +265,18 @@ static struct node_request *take_incoming(struct dr_node *n)
 {
     (void)pthread_mutex_lock(&n->lock);
     struct node_request *r = n->first_in;
-    n->first_in = n->last_in = NULL;
+    n->first_in = n->last_in = nullptr;
     (void)pthread_mutex_unlock(&n->lock);
     return r;
 }
 
 void dr_ask_end_all(struct dr_node *n)
 {
-    while (n->first_waiting != NULL) {
+    while (n->first_waiting != nullptr) {
         end_unknown(n, pop_waiting(n), "this raft peer stops");
     }
     struct node_request *r = take_incoming(n);
-    while (r != NULL) {
+    while (r != nullptr) {
         struct node_request *next = r->next;
         enum dr_code code = dr_fail(&r->err, DR_STOPPED, "this raft peer stops");
         ask_finish(n, r, code);
@@ -297,12 +297,12 @@ static void propose_batch(struct dr_node *n, struct node_request **r, unsigned c
     struct node_batch *batch = dr_calloc(1, sizeof *batch);
     uint64_t first = raft_last_index(&n->raft) + 1;
     int failure = 0;
-    while (n->last_waiting != NULL && n->last_waiting->index >= first) {
+    while (n->last_waiting != nullptr && n->last_waiting->index >= first) {
         end_unknown(n, pop_waiting(n), "another leader has shortened the log");
     }
     for (unsigned i = 0; i < count; i++) {
         bufs[i] = r[i]->buf;
-        r[i]->buf.base = NULL; /* libraft's, once it has accepted them */
+        r[i]->buf.base = nullptr; /* libraft's, once it has accepted them */
         r[i]->index = first + i;
     }
     if (failure == 0) {
@@ -319,16 +319,16 @@ static void propose_batch(struct dr_node *n, struct node_request **r, unsigned c
     }
     dr_free(batch);
     if (n->last_waiting == r[count - 1]) { /* remove the proposals that were just appended */
-        struct node_request *kept = NULL;
+        struct node_request *kept = nullptr;
         for (struct node_request *at = n->first_waiting; at != r[0]; at = at->next) {
             kept = at;
         }
         n->last_waiting = kept;
         n->waiting_count -= count;
-        if (kept == NULL) {
-            n->first_waiting = NULL;
+        if (kept == nullptr) {
+            n->first_waiting = nullptr;
         } else {
-            kept->next = NULL;
+            kept->next = nullptr;
         }
     }
     for (unsigned i = 0; i < count; i++) {
@@ -355,7 +355,7 @@ static void on_transfer(struct raft_transfer *req)
 {
     struct node_request *r = req->data;
     struct dr_node *n = r->node;
-    const char *address = NULL;
+    const char *address = nullptr;
     uint64_t id = dr_loop_leader(n, &address);
     enum dr_code code = DR_OK;
     if (raft_state(&n->raft) == RAFT_LEADER || id == 0 || (r->id != 0 && id != r->id)) {
@@ -392,12 +392,12 @@ static bool is_change_needless(struct dr_node *n, struct node_request *r)
     const struct raft_server *member = dr_contact_find_member(n, r->id);
     enum dr_code code = DR_OK;
     bool is_settled = !libraft_is_changing_members(&n->raft);
-    bool is_sole = member != NULL && member->role == RAFT_VOTER && count_voters(n) == 1;
+    bool is_sole = member != nullptr && member->role == RAFT_VOTER && count_voters(n) == 1;
     if (r->ask == ASK_ADD) {
-        if (member == NULL && libraft_members(&n->raft)->n >= DR_NODE_MEMBERS_MAX) {
+        if (member == nullptr && libraft_members(&n->raft)->n >= DR_NODE_MEMBERS_MAX) {
             code = dr_fail(&r->err, DR_REFUSED, "a cluster has at most %d members",
                            DR_NODE_MEMBERS_MAX);
-        } else if (member == NULL || !is_settled) {
+        } else if (member == nullptr || !is_settled) {
             return false;
         } else if (strcmp(member->address, r->address) != 0) {
             code = dr_fail(&r->err, DR_EXISTS,
@@ -407,10 +407,10 @@ static bool is_change_needless(struct dr_node *n, struct node_request *r)
     } else if (r->ask == ASK_REMOVE) {
         if (is_sole) {
             code = dr_fail(&r->err, DR_REFUSED, "the last voter cannot be removed");
-        } else if (member != NULL || !is_settled) {
+        } else if (member != nullptr || !is_settled) {
             return false;
         }
-    } else if (member == NULL) {
+    } else if (member == nullptr) {
         code = dr_fail(&r->err, DR_NOT_FOUND, "no member has id %llu", (unsigned long long)r->id);
     } else if (member->role != role_code(r->role)) {
         if (!is_sole) {
@@ -478,7 +478,7 @@ static bool is_refused(struct dr_node *n, struct node_request *r)
 {
     enum dr_code code = DR_OK;
     if (raft_state(&n->raft) != RAFT_LEADER || libraft_is_handing_over(&n->raft)) {
-        const char *address = NULL;
+        const char *address = nullptr;
         uint64_t id = dr_loop_leader(n, &address);
         code = id == 0 || id == n->config.id
                    ? dr_fail(&r->err, DR_BUSY, "there is no leader at the moment")
@@ -500,7 +500,7 @@ void dr_ask_serve(struct dr_node *n)
     unsigned count = 0;
     size_t bytes = 0;
     struct node_request *r = take_incoming(n);
-    while (r != NULL) {
+    while (r != nullptr) {
         struct node_request *next = r->next;
         bool is_proposal = r->ask == ASK_PROPOSE;
         if (count > 0 &&

@@ -11,7 +11,7 @@ const struct raft_server *dr_contact_find_member(const struct dr_node *n, uint64
             return &members->servers[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void dr_contact_update(struct dr_node *n)
@@ -41,15 +41,15 @@ struct contact *dr_contact_find(struct dr_node *n, uint64_t id)
             return &n->contacts.of[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void dr_contact_note_sent(struct dr_node *n, const struct raft_message *message)
 {
     const struct raft_request_vote *asked = &message->request_vote;
     struct contact *c =
-        message->type == RAFT_REQUEST_VOTE ? dr_contact_find(n, message->server_id) : NULL;
-    if (c != NULL) {
+        message->type == RAFT_REQUEST_VOTE ? dr_contact_find(n, message->server_id) : nullptr;
+    if (c != nullptr) {
         c->vote = libraft_vote(asked->term, asked->pre_vote);
         c->is_vote_awaited = true;
     }
@@ -71,7 +71,7 @@ void dr_contact_note_received(struct dr_node *n, const struct raft_message *mess
 {
     const struct raft_request_vote_result *vote = &message->request_vote_result;
     struct contact *c = dr_contact_find(n, message->server_id);
-    if (c == NULL) {
+    if (c == nullptr) {
         return;
     }
     if (message->type == RAFT_REQUEST_VOTE_RESULT && vote->vote_granted &&

@@ -10,14 +10,14 @@ enum dr_code dr_entry_parse(const char *text, size_t bytes, json_t **out, struct
 {
     json_error_t error;
     *out = json_loadb(text, bytes, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &error);
-    return *out != NULL ? DR_OK
-                        : dr_fail(err, DR_INPUT, "it is not JSON at byte %d", error.position);
+    return *out != nullptr ? DR_OK
+                           : dr_fail(err, DR_INPUT, "it is not JSON at byte %d", error.position);
 }
 
 void dr_snapshot_add(struct dr_str *s, json_t *j)
 {
     DR_AUTO(free) char *text = dr_json_text(j);
-    assert(text != NULL); /* all state was read from JSON */
+    assert(text != nullptr); /* all state was read from JSON */
     dr_str_add(s, text);
     json_decref(j);
 }
@@ -75,7 +75,7 @@ static bool is_flatter_than(const json_t *j, unsigned depth)
         }
     } else if (json_is_object(j)) {
         json_t *object = (json_t *)j; /* jansson's iterator only reads through it */
-        for (void *at = json_object_iter(object); at != NULL;
+        for (void *at = json_object_iter(object); at != nullptr;
              at = json_object_iter_next(object, at)) {
             if (!is_flatter_than(json_object_iter_value(at), depth - 1)) {
                 return false;

@@ -40,7 +40,7 @@ static bool split_entries(struct raft_append_entries *rest, unsigned count,
     size_t bytes = (size_t)((const char *)rest->entries[count].buf.base - from);
     struct raft_entry *entries = raft_malloc(count * sizeof *entries);
     char *batch = raft_malloc(bytes);
-    if (entries == NULL || batch == NULL) {
+    if (entries == nullptr || batch == nullptr) {
         raft_free(entries);
         raft_free(batch);
         return false;
@@ -78,7 +78,7 @@ static void pass_part(struct dr_node *n, struct raft_message *message)
     if (sent->n_entries > 0 && sent->entries[0].type == RAFT_CHANGE &&
         libraft_is_changing_members(&n->raft)) {
         struct raft_message commit = *message;
-        commit.append_entries.entries = NULL;
+        commit.append_entries.entries = nullptr;
         commit.append_entries.n_entries = 0;
         pass_entries(n, &commit);
     }
@@ -111,7 +111,7 @@ static bool is_harmful(struct dr_node *n, const struct raft_message *message)
 {
     /* 0.22 crashes when it gets a snapshot while it writes one. The leader sends it again. */
     if (message->type == RAFT_INSTALL_SNAPSHOT) {
-        return n->filter.asked_put != NULL;
+        return n->filter.asked_put != nullptr;
     }
     /* 0.22 takes the term of a late pre-vote for a real one, and deposes its leader. */
     return message->type == RAFT_REQUEST_VOTE_RESULT && raft_state(&n->raft) != RAFT_CANDIDATE;
@@ -175,7 +175,7 @@ static int send_message(struct raft_io *io, struct raft_io_send *req,
      * closing, the address freed, or the snapshot replaced by one of another term. */
     if (sent.type == RAFT_INSTALL_SNAPSHOT) {
         const struct raft_server *to = dr_contact_find_member(n, sent.server_id);
-        if (n->is_closing || to == NULL) {
+        if (n->is_closing || to == nullptr) {
             return RAFT_CANCELED;
         }
         sent.server_address = to->address;
@@ -192,7 +192,7 @@ static void on_put(struct raft_io_snapshot_put *put, int status)
 {
     struct dr_node *n = put->data;
     struct raft_io_snapshot_put *asked = n->filter.asked_put;
-    n->filter.asked_put = NULL;
+    n->filter.asked_put = nullptr;
     if (status == 0) {
         n->snapshot_index = n->filter.put_index;
     }
@@ -211,7 +211,7 @@ static int put_snapshot(struct raft_io *io, unsigned trailing, struct raft_io_sn
     f->put_term = snapshot->term;
     int failure = f->inner.snapshot_put(io, trailing, &f->put, snapshot, on_put);
     if (failure != 0) {
-        f->asked_put = NULL;
+        f->asked_put = nullptr;
     }
     return failure;
 }

@@ -27,8 +27,8 @@ static inline void libraft_lift_limits(struct raft *r)
 /* Otherwise all threads format their traces into the same buffers, even if nobody reads them. */
 static inline void libraft_stop_tracing(struct raft *r, struct raft_io *io)
 {
-    r->tracer = NULL;
-    raft_uv_set_tracer(io, NULL);
+    r->tracer = nullptr;
+    raft_uv_set_tracer(io, nullptr);
 }
 
 static inline bool libraft_is_changing_members(const struct raft *r)
@@ -109,5 +109,5 @@ static inline const struct raft_configuration *libraft_members(const struct raft
 
 static inline bool libraft_is_handing_over(const struct raft *r)
 {
-    return r->transfer != NULL;
+    return r->transfer != nullptr;
 }

@@ -100,17 +100,17 @@ static void publish_members(struct dr_node *n, struct dr_node_status *s)
 uint64_t dr_loop_leader(struct dr_node *n, const char **address_out)
 {
     raft_id id = 0;
-    const char *address = NULL;
+    const char *address = nullptr;
     if (!n->is_closing && raft_state(&n->raft) != RAFT_UNAVAILABLE) {
         raft_leader(&n->raft, &id, &address);
     }
-    *address_out = address == NULL ? "" : address;
+    *address_out = address == nullptr ? "" : address;
     return id;
 }
 
 static void loop_publish(struct dr_node *n)
 {
-    const char *address = NULL;
+    const char *address = nullptr;
     uint64_t leader = dr_loop_leader(n, &address);
     bool is_abstaining = dr_rejoin_is_abstaining(n);
     (void)pthread_mutex_lock(&n->lock);
@@ -145,7 +145,7 @@ static enum dr_code fail_raft(struct dr_err *err, int failure, const char *what,
 {
     enum dr_code code = dr_loop_code(failure);
     return dr_fail(err, code == DR_OK ? DR_INTERNAL : code, "%s: %s", what,
-                   more != NULL && more[0] != '\0' ? more : raft_strerror(failure));
+                   more != nullptr && more[0] != '\0' ? more : raft_strerror(failure));
 }
 
 /* --- the transport: none, libraft's own, or ours that asks for the secret --- */
@@ -154,11 +154,11 @@ static enum dr_code open_transport(struct dr_node *n, struct dr_err *err)
 {
     const struct transport_config config = {
         .secret = n->secret, .is_tls = n->config.is_tls, .bind = n->bind, .log = n->config.log};
-    if (n->config.listen == NULL) {
+    if (n->config.listen == nullptr) {
         dr_quiet_transport(&n->transport);
         return DR_OK;
     }
-    if (n->secret != NULL) {
+    if (n->secret != nullptr) {
         dr_transport_open(&n->transport, &n->loop, &config);
         return DR_OK;
     }
@@ -167,7 +167,7 @@ static enum dr_code open_transport(struct dr_node *n, struct dr_err *err)
     if (failure != 0) {
         return fail_raft(err, failure, "raft listener", n->transport.errmsg);
     }
-    failure = n->bind == NULL ? 0 : raft_uv_tcp_set_bind_address(&n->transport, n->bind);
+    failure = n->bind == nullptr ? 0 : raft_uv_tcp_set_bind_address(&n->transport, n->bind);
     if (failure != 0) {
         (void)fail_raft(err, failure, n->bind, n->transport.errmsg);
         raft_uv_tcp_close(&n->transport);
@@ -178,9 +178,9 @@ static enum dr_code open_transport(struct dr_node *n, struct dr_err *err)
 
 static void close_transport(struct dr_node *n)
 {
-    if (n->config.listen != NULL && n->secret != NULL) {
+    if (n->config.listen != nullptr && n->secret != nullptr) {
         dr_transport_fini(&n->transport);
-    } else if (n->config.listen != NULL) {
+    } else if (n->config.listen != nullptr) {
         raft_uv_tcp_close(&n->transport);
     }
 }
@@ -192,9 +192,9 @@ static void on_raft_closed(struct raft *r)
     struct dr_node *n = libraft_data(r);
     raft_uv_close(&n->io);
     close_transport(n);
-    uv_close((uv_handle_t *)&n->wake, NULL);
-    uv_close((uv_handle_t *)&n->tick, NULL);
-    uv_close((uv_handle_t *)&n->prepare, NULL);
+    uv_close((uv_handle_t *)&n->wake, nullptr);
+    uv_close((uv_handle_t *)&n->tick, nullptr);
+    uv_close((uv_handle_t *)&n->prepare, nullptr);
 }
 
 static void close_raft(struct dr_node *n)
@@ -287,9 +287,9 @@ static enum dr_code open_handles(struct dr_node *n, struct dr_err *err)
 
 static void close_handles(struct dr_node *n)
 {
-    uv_close((uv_handle_t *)&n->wake, NULL);
-    uv_close((uv_handle_t *)&n->tick, NULL);
-    uv_close((uv_handle_t *)&n->prepare, NULL);
+    uv_close((uv_handle_t *)&n->wake, nullptr);
+    uv_close((uv_handle_t *)&n->tick, nullptr);
+    uv_close((uv_handle_t *)&n->prepare, nullptr);
 }
 
 static enum dr_code open_raft(struct dr_node *n, struct dr_err *err)
@@ -467,14 +467,14 @@ static enum dr_code start_loop(struct dr_node *n, struct dr_err *err)
 void *dr_loop_main(void *arg)
 {
     struct dr_node *n = arg;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     sigset_t all; /* the main thread handles signals; a broken pipe is an error code here */
     (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_BLOCK, &all, NULL);
+    (void)pthread_sigmask(SIG_BLOCK, &all, nullptr);
     enum dr_code rc = start_loop(n, &err);
     report_start(n, &err);
     if (rc != DR_OK) {
-        return NULL;
+        return nullptr;
     }
     (void)uv_run(&n->loop, UV_RUN_DEFAULT);
     int failure = uv_loop_close(&n->loop);
@@ -490,8 +490,8 @@ void *dr_loop_main(void *arg)
     n->status.waiting = 0;
     (void)pthread_cond_broadcast(&n->changed);
     (void)pthread_mutex_unlock(&n->lock);
-    if (is_failed && n->config.on_failed != NULL) {
+    if (is_failed && n->config.on_failed != nullptr) {
         n->config.on_failed(n->config.on_failed_arg, &n->status.failure);
     }
-    return NULL;
+    return nullptr;
 }

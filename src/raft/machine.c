@@ -40,10 +40,10 @@ static int apply_entry(struct raft_fsm *fsm, const struct raft_buffer *buf, void
     struct dr_node *n = fsm->data;
     uint64_t index = raft_last_applied(&n->raft) + 1;
     struct entry_header h;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_apply_result result = {.code = DR_OK};
-    const char *entry = NULL;
-    *result_out = NULL;
+    const char *entry = nullptr;
+    *result_out = nullptr;
     if (n->is_peeking || is_failed(n)) {
         return 0;
     }
@@ -70,23 +70,23 @@ static int apply_entry(struct raft_fsm *fsm, const struct raft_buffer *buf, void
 static int begin_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
     struct dr_node *n = fsm->data;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     /* During a change, both versions of libraft may store members that do not match the index. */
     if (n->is_peeking || is_failed(n) || libraft_is_changing_members(&n->raft) ||
         dr_mono_now() < n->no_snapshot_until) {
         return RAFT_BUSY;
     }
-    assert(n->captured == NULL); /* libraft makes one snapshot at a time */
+    assert(n->captured == nullptr); /* libraft makes one snapshot at a time */
     *n_bufs = 1;
     *bufs = raft_calloc(1, sizeof **bufs);
-    if (*bufs == NULL) {
+    if (*bufs == nullptr) {
         return RAFT_NOMEM;
     }
     if (n->fsm.snapshot_begin(n->fsm.arg, &n->captured, &err) != DR_OK) {
         dr_log_err(n->config.log, DR_LOG_WARN, "raft snapshot", &err);
         raft_free(*bufs);
-        *bufs = NULL;
-        n->captured = NULL;
+        *bufs = nullptr;
+        n->captured = nullptr;
         return RAFT_NOMEM;
     }
     n->captured_index = raft_last_applied(&n->raft);
@@ -96,15 +96,15 @@ static int begin_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsi
 static int end_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
     struct dr_node *n = fsm->data;
-    if (n->captured != NULL) {
+    if (n->captured != nullptr) {
         n->fsm.snapshot_end(n->fsm.arg, n->captured);
-        n->captured = NULL;
+        n->captured = nullptr;
     }
-    if (*bufs != NULL) {
+    if (*bufs != nullptr) {
         raft_free((*bufs)->base);
         raft_free(*bufs);
     }
-    *bufs = NULL;
+    *bufs = nullptr;
     *n_bufs = 0;
     return 0;
 }
@@ -112,7 +112,7 @@ static int end_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
 static enum dr_code encode_snapshot(struct dr_node *n, struct raft_buffer **bufs,
                                     struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     size_t bytes = 0;
     DR_TRY(n->fsm.snapshot_encode(n->fsm.arg, n->captured, &text, &bytes, err));
     if (bytes > DR_SNAPSHOT_BYTES_MAX) {
@@ -121,7 +121,7 @@ static enum dr_code encode_snapshot(struct dr_node *n, struct raft_buffer **bufs
     }
     (*bufs)->len = dr_wire_snapshot_bytes(bytes);
     (*bufs)->base = raft_malloc((*bufs)->len);
-    if ((*bufs)->base == NULL) {
+    if ((*bufs)->base == nullptr) {
         return dr_fail_nomem(err);
     }
     dr_wire_put_snapshot((*bufs)->base, n->captured_index, text, bytes);
@@ -133,7 +133,7 @@ static enum dr_code encode_snapshot(struct dr_node *n, struct raft_buffer **bufs
 static int write_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
     struct dr_node *n = fsm->data;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     enum dr_code rc = encode_snapshot(n, bufs, &err);
     if (rc != DR_OK) {
         dr_log_err(n->config.log, DR_LOG_WARN, "raft snapshot not made", &err);
@@ -147,9 +147,9 @@ static int write_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsi
 
 static void restore(struct dr_node *n, const struct raft_buffer *buf)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     uint64_t index = 0;
-    const char *text = NULL;
+    const char *text = nullptr;
     size_t bytes = 0;
     enum dr_code rc = dr_wire_get_snapshot(buf, &index, &text, &bytes, &err);
     if (rc == DR_OK) {

@@ -43,10 +43,10 @@ static bool is_empty_folder(const char *path)
 {
     bool is_empty = true;
     DIR *d = opendir(path);
-    for (struct dirent *e = d == NULL ? NULL : readdir(d); e != NULL; e = readdir(d)) {
+    for (struct dirent *e = d == nullptr ? nullptr : readdir(d); e != nullptr; e = readdir(d)) {
         is_empty = is_empty && (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0);
     }
-    if (d != NULL) {
+    if (d != nullptr) {
         (void)closedir(d);
     }
     return is_empty;
@@ -65,8 +65,8 @@ static enum dr_code write_peer(const char *path, uint64_t id, const char *addres
     DR_AUTO(json)
     json_t *j =
         json_pack("{s:i, s:I, s:s}", "v", PEER_FORMAT, "id", (json_int_t)id, "raft", address);
-    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
-    if (text == NULL) {
+    DR_AUTO(free) char *text = j == nullptr ? nullptr : dr_json_text(j);
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     return dr_file_replace(path, text, strlen(text), err);
@@ -75,7 +75,7 @@ static enum dr_code write_peer(const char *path, uint64_t id, const char *addres
 static enum dr_code compare_peer(const char *path, uint64_t id, const char *address,
                                  bool *is_moved_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     struct dr_jr r;
     uint64_t version = 0;
     uint64_t old_id = 0;
@@ -106,9 +106,9 @@ static enum dr_code settle_identity(struct dr_node *n, struct dr_err *err)
 {
     DR_AUTO(free) char *path = dr_asprintf("%s/peer.json", n->dir);
     const char *folder = n->fsm.folder;
-    DR_AUTO(free) char *files = dr_asprintf("%s/%s", n->dir, folder == NULL ? "" : folder);
+    DR_AUTO(free) char *files = dr_asprintf("%s/%s", n->dir, folder == nullptr ? "" : folder);
     n->is_fresh = is_empty_folder(n->raft_dir);
-    if (n->is_fresh && folder != NULL && !is_empty_folder(files)) {
+    if (n->is_fresh && folder != nullptr && !is_empty_folder(files)) {
         return dr_fail(err, DR_CONFLICT,
                        "%s has %s but %s has no log: either bring the log back, or move the "
                        "%s away",
@@ -129,7 +129,7 @@ static enum dr_code take_folder(struct dr_node *n, struct dr_err *err)
     DR_AUTO(free) char *path = dr_asprintf("%s/peer.lock", n->dir);
     char text[64];
     (void)snprintf(text, sizeof text, "pid %ld\n", (long)getpid());
-    DR_TRY(dr_file_lock(path, text, &n->lock_fd, NULL, 0, err));
+    DR_TRY(dr_file_lock(path, text, &n->lock_fd, nullptr, 0, err));
     return settle_identity(n, err);
 }
 
@@ -149,7 +149,7 @@ static enum dr_code check_address(const struct dr_node_config *c, const char *at
         !dr_parse_u64(at + length + 1, &port) || port > UINT16_MAX) {
         return dr_fail(err, DR_INPUT, "raft address \"%s\": expected IPv4:PORT", at);
     }
-    if (c->secret == NULL && !c->is_open && !dr_starts_with(at, "127.")) {
+    if (c->secret == nullptr && !c->is_open && !dr_starts_with(at, "127.")) {
         return dr_fail(err, DR_REFUSED,
                        "raft address %s is not loopback, and whoever reaches it could change the "
                        "catalog: give every peer the same --raft-secret-file, or pass --raft-open "
@@ -164,22 +164,22 @@ static enum dr_code check_config(const struct dr_node_config *c, struct dr_err *
     if (c->id == 0 || c->id > ID_MAX) {
         return dr_fail(err, DR_INPUT, "a raft id is a number from 1 to 2^53");
     }
-    if (c->dir == NULL || c->dir[0] == '\0') {
+    if (c->dir == nullptr || c->dir[0] == '\0') {
         return dr_fail(err, DR_INPUT, "a raft peer needs a folder");
     }
     const char *addresses[] = {c->listen, c->bind};
     for (unsigned i = 0; i < 2; i++) {
-        DR_TRY(addresses[i] == NULL ? DR_OK : check_address(c, addresses[i], err));
+        DR_TRY(addresses[i] == nullptr ? DR_OK : check_address(c, addresses[i], err));
     }
-    if (c->listen != NULL && dr_starts_with(c->listen, "0.")) {
+    if (c->listen != nullptr && dr_starts_with(c->listen, "0.")) {
         return dr_fail(err, DR_INPUT, "raft address %s: no other peer could reach that", c->listen);
     }
-    size_t length = c->secret == NULL ? DR_RAFT_SECRET_BYTES_MIN : strlen(c->secret);
+    size_t length = c->secret == nullptr ? DR_RAFT_SECRET_BYTES_MIN : strlen(c->secret);
     if (length < DR_RAFT_SECRET_BYTES_MIN || length > DR_RAFT_SECRET_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "the raft secret has %zu bytes; it needs %d to %d", length,
                        DR_RAFT_SECRET_BYTES_MIN, DR_RAFT_SECRET_BYTES_MAX);
     }
-    if (c->listen == NULL && !c->is_bootstrap) {
+    if (c->listen == nullptr && !c->is_bootstrap) {
         return dr_fail(err, DR_INPUT, "a raft peer without a listener cannot be part of a cluster");
     }
     return DR_OK;
@@ -189,9 +189,9 @@ static struct dr_node *alloc_node(const struct dr_node_config *config)
 {
     struct dr_node *n = dr_calloc(1, sizeof *n);
     dr_mono_cond_init(&n->changed);
-    (void)pthread_mutex_init(&n->lock, NULL);
+    (void)pthread_mutex_init(&n->lock, nullptr);
     n->config = *config;
-    n->config.fsm = NULL;
+    n->config.fsm = nullptr;
     n->config.election_ms = config->election_ms == 0 ? ELECTION_MS : config->election_ms;
     n->lock_fd = -1;
     n->is_over = true;
@@ -199,10 +199,10 @@ static struct dr_node *alloc_node(const struct dr_node_config *config)
     n->dir = dr_strdup(config->dir);
     n->raft_dir = dr_asprintf("%s/raft", config->dir);
     n->abstain_path = dr_asprintf("%s/abstaining", config->dir);
-    n->address = dr_strdup(config->listen == NULL ? "embedded" : config->listen);
-    n->bind = config->bind == NULL ? NULL : dr_strdup(config->bind);
-    n->secret = config->secret == NULL ? NULL : dr_strdup(config->secret);
-    n->config.listen = config->listen == NULL ? NULL : n->address;
+    n->address = dr_strdup(config->listen == nullptr ? "embedded" : config->listen);
+    n->bind = config->bind == nullptr ? nullptr : dr_strdup(config->bind);
+    n->secret = config->secret == nullptr ? nullptr : dr_strdup(config->secret);
+    n->config.listen = config->listen == nullptr ? nullptr : n->address;
     n->config.bind = n->bind;
     n->config.secret = n->secret;
     n->config.dir = n->dir;
@@ -212,10 +212,10 @@ static struct dr_node *alloc_node(const struct dr_node_config *config)
 enum dr_code dr_node_create(const struct dr_node_config *config, struct dr_node **out,
                             struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     enum dr_code rc = check_config(config, err);
     if (rc != DR_OK) {
-        if (config->fsm->destroy != NULL) {
+        if (config->fsm->destroy != nullptr) {
             config->fsm->destroy(config->fsm->arg);
         }
         return rc;
@@ -233,11 +233,11 @@ enum dr_code dr_node_create(const struct dr_node_config *config, struct dr_node 
 
 void dr_node_destroy(struct dr_node *n)
 {
-    if (n == NULL) {
+    if (n == nullptr) {
         return;
     }
     dr_node_stop(n);
-    if (n->fsm.destroy != NULL) {
+    if (n->fsm.destroy != nullptr) {
         n->fsm.destroy(n->fsm.arg);
     }
     if (n->lock_fd >= 0) {
@@ -250,7 +250,7 @@ void dr_node_destroy(struct dr_node *n)
     dr_free(n->abstain_path);
     dr_free(n->address);
     dr_free(n->bind);
-    if (n->secret != NULL) {
+    if (n->secret != nullptr) {
         explicit_bzero(n->secret, strlen(n->secret));
     }
     dr_free(n->secret);
@@ -266,7 +266,7 @@ enum dr_code dr_node_start(struct dr_node *n, struct dr_err *err)
     (void)pthread_mutex_lock(&n->lock);
     n->is_over = false;
     (void)pthread_mutex_unlock(&n->lock);
-    int failure = pthread_create(&n->thread, NULL, dr_loop_main, n);
+    int failure = pthread_create(&n->thread, nullptr, dr_loop_main, n);
     if (failure != 0) {
         return dr_fail(err, DR_NOMEM, "start the raft thread: %s", strerror(failure));
     }
@@ -276,7 +276,7 @@ enum dr_code dr_node_start(struct dr_node *n, struct dr_err *err)
         (void)pthread_cond_wait(&n->changed, &n->lock);
     }
     enum dr_code rc = n->start_err.code;
-    if (rc != DR_OK && err != NULL) {
+    if (rc != DR_OK && err != nullptr) {
         *err = n->start_err;
     }
     (void)pthread_mutex_unlock(&n->lock);
@@ -297,7 +297,7 @@ void dr_node_stop(struct dr_node *n)
         (void)uv_async_send(&n->wake);
     }
     (void)pthread_mutex_unlock(&n->lock);
-    (void)pthread_join(n->thread, NULL);
+    (void)pthread_join(n->thread, nullptr);
     n->has_thread = false;
 }
 

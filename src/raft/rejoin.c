@@ -50,14 +50,15 @@ static bool is_peer(const struct dr_node *n, int fd)
     unsigned char nonce[HELLO_NONCE_BYTES];
     unsigned char challenge[HELLO_CHALLENGE_BYTES];
     unsigned char head[HELLO_HEAD_BYTES];
-    if (n->secret != NULL && dr_hello_nonce(nonce, NULL) == DR_OK) {
+    if (n->secret != nullptr && dr_hello_nonce(nonce, nullptr) == DR_OK) {
         dr_hello_put_challenge(nonce, challenge);
         (void)send(fd, challenge, sizeof challenge, MSG_NOSIGNAL);
     }
     if (!wait_readable(fd, GREETING_MS) || read(fd, head, sizeof head) != (ssize_t)sizeof head) {
         return false;
     }
-    return memcmp(head, libraft_head, sizeof head) == 0 || dr_hello_check_head(head, NULL) == DR_OK;
+    return memcmp(head, libraft_head, sizeof head) == 0 ||
+           dr_hello_check_head(head, nullptr) == DR_OK;
 }
 
 /* The members of a cluster keep reconnecting to one that they have lost. */
@@ -65,12 +66,12 @@ static bool is_called_by_cluster(const struct dr_node *n)
 {
     dr_mono_ms until = dr_mono_now() + n->config.discovery_ms;
     bool is_called = false;
-    int listener = listen_at(n->bind != NULL ? n->bind : n->address);
+    int listener = listen_at(n->bind != nullptr ? n->bind : n->address);
     if (listener < 0) {
         return false;
     }
     while (!is_called && wait_readable(listener, until - dr_mono_now())) {
-        int fd = accept(listener, NULL, NULL);
+        int fd = accept(listener, nullptr, nullptr);
         if (fd >= 0) {
             is_called = is_peer(n, fd);
             (void)close(fd);
@@ -83,7 +84,7 @@ static bool is_called_by_cluster(const struct dr_node *n)
 enum dr_code dr_rejoin_prepare(struct dr_node *n, struct dr_err *err)
 {
     struct dr_node_config *c = &n->config;
-    if (n->is_fresh && c->is_bootstrap && c->listen != NULL && c->discovery_ms > 0 &&
+    if (n->is_fresh && c->is_bootstrap && c->listen != nullptr && c->discovery_ms > 0 &&
         is_called_by_cluster(n)) {
         c->is_bootstrap = false;
         dr_log(c->log, DR_LOG_WARN,
@@ -102,7 +103,7 @@ bool dr_rejoin_is_abstaining(struct dr_node *n)
     if (r->is_abstaining && (raft_state(&n->raft) == RAFT_LEADER ||
                              (r->term != 0 && libraft_stored_index(&n->raft) >= r->index))) {
         r->is_abstaining = false;
-        if (unlink(n->abstain_path) != 0 || dr_dir_sync(n->dir, NULL) != DR_OK) {
+        if (unlink(n->abstain_path) != 0 || dr_dir_sync(n->dir, nullptr) != DR_OK) {
             dr_log(n->config.log, DR_LOG_WARN,
                    "cannot remove a file, so the next start waits for a leader", "path=%s",
                    n->abstain_path);
@@ -134,7 +135,7 @@ static bool is_waived(struct dr_node *n, uint64_t id)
 /* Every other vote is required. So a term still has one leader, and it has the newest log left. */
 bool dr_rejoin_next_vote(struct dr_node *n, struct raft_message *out)
 {
-    const struct contact *missing = NULL;
+    const struct contact *missing = nullptr;
     if (raft_state(&n->raft) != RAFT_CANDIDATE) {
         return false;
     }
@@ -149,13 +150,13 @@ bool dr_rejoin_next_vote(struct dr_node *n, struct raft_message *out)
         }
         missing = c;
     }
-    if (missing != NULL) {
+    if (missing != nullptr) {
         *out = (struct raft_message){.type = RAFT_REQUEST_VOTE_RESULT,
                                      .server_id = missing->id,
                                      .server_address = "",
                                      .request_vote_result = missing->vote};
     }
-    return missing != NULL;
+    return missing != nullptr;
 }
 
 static void note_leader(struct dr_node *n, const struct raft_append_entries *sent)
@@ -197,7 +198,7 @@ static bool end_term(struct dr_node *n, struct raft_message *message)
     dr_log(n->config.log, DR_LOG_WARN,
            "a member has lost entries: electing a leader to resend them", "member=%llu heir=%llu",
            message->server_id, (unsigned long long)successor);
-    if (successor != 0 && raft_transfer(&n->raft, &r->handover, successor, NULL) == 0) {
+    if (successor != 0 && raft_transfer(&n->raft, &r->handover, successor, nullptr) == 0) {
         return false;
     }
     message->append_entries_result.term++;
@@ -209,7 +210,7 @@ static bool admit_result(struct dr_node *n, struct raft_message *message)
 {
     const struct raft_append_entries_result *result = &message->append_entries_result;
     const struct contact *c = dr_contact_find(n, message->server_id);
-    if (c == NULL || raft_state(&n->raft) != RAFT_LEADER || result->term != n->contacts.term ||
+    if (c == nullptr || raft_state(&n->raft) != RAFT_LEADER || result->term != n->contacts.term ||
         result->rejected == 0 ||
         (result->rejected > c->accepted_index && result->last_log_index >= c->accepted_index)) {
         return true;

@@ -74,7 +74,7 @@ static void append_link(struct link *l)
 {
     struct transport *t = l->t;
     l->before = t->last;
-    *(t->last == NULL ? &t->first : &t->last->after) = l;
+    *(t->last == nullptr ? &t->first : &t->last->after) = l;
     t->last = l;
     t->incoming_count += l->is_incoming;
     l->deadline = dr_mono_now() + HANDSHAKE_MS;
@@ -86,17 +86,17 @@ static void append_link(struct link *l)
 static void take_link(struct link *l)
 {
     struct transport *t = l->t;
-    *(l->before == NULL ? &t->first : &l->before->after) = l->after;
-    *(l->after == NULL ? &t->last : &l->after->before) = l->before;
-    l->before = l->after = NULL;
+    *(l->before == nullptr ? &t->first : &l->before->after) = l->after;
+    *(l->after == nullptr ? &t->last : &l->after->before) = l->before;
+    l->before = l->after = nullptr;
     t->incoming_count -= l->is_incoming;
 }
 
 static void end_if_closed(struct transport *t)
 {
-    if (t->is_closing && t->handles_open == 0 && t->dropped_count == 0 && t->on_close != NULL) {
+    if (t->is_closing && t->handles_open == 0 && t->dropped_count == 0 && t->on_close != nullptr) {
         raft_uv_transport_close_cb on_close = t->on_close;
-        t->on_close = NULL;
+        t->on_close = nullptr;
         on_close(t->base);
     }
 }
@@ -107,7 +107,7 @@ static void on_link_closed(uv_handle_t *handle)
     struct transport *t = l->t;
     raft_free(l->tcp);
     if (!l->is_incoming) {
-        l->req->cb(l->req, NULL, t->is_closing ? RAFT_CANCELED : l->status);
+        l->req->cb(l->req, nullptr, t->is_closing ? RAFT_CANCELED : l->status);
     }
     t->dropped_count--;
     end_if_closed(t);
@@ -171,7 +171,7 @@ static void hand_over_if_ready(struct link *l)
     if (t->is_tls) {
         stream = dr_tls_relay_start(&t->relays, l->tcp, l->is_incoming, t->secret_text, l->answer,
                                     sizeof l->answer);
-        if (stream == NULL) {
+        if (stream == nullptr) {
             refuse_link(l, "io", "TLS could not be started: out of memory, files or threads");
             return;
         }
@@ -297,7 +297,7 @@ static void give_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 static void on_read(uv_stream_t *stream, ssize_t bytes, const uv_buf_t *buf)
 {
     struct link *l = stream->data;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (bytes == 0) {
         return;
     }
@@ -326,9 +326,9 @@ static struct link *make_link(struct transport *t, bool is_incoming)
 {
     struct link *l = dr_calloc(1, sizeof *l);
     uv_tcp_t *tcp = raft_malloc(sizeof *tcp);
-    if (tcp == NULL) {
+    if (tcp == nullptr) {
         dr_free(l);
-        return NULL;
+        return nullptr;
     }
     (void)uv_tcp_init(t->loop, tcp); /* opens nothing yet: it cannot fail */
     tcp->data = l;
@@ -340,7 +340,7 @@ static struct link *make_link(struct transport *t, bool is_incoming)
 
 static void note_other(struct link *l)
 {
-    struct sockaddr_storage at = {0};
+    struct sockaddr_storage at = {};
     int bytes = (int)sizeof at;
     dr_copy_text(l->other, sizeof l->other, "?");
     if (uv_tcp_getpeername(l->tcp, (struct sockaddr *)&at, &bytes) == 0 &&
@@ -351,7 +351,7 @@ static void note_other(struct link *l)
 
 static void push_out_oldest(struct transport *t)
 {
-    for (struct link *l = t->first; l != NULL; l = l->after) {
+    for (struct link *l = t->first; l != nullptr; l = l->after) {
         if (l->is_incoming) {
             refuse_link(l, "crowded", "too many unauthenticated connections at the same time");
             return;
@@ -362,11 +362,11 @@ static void push_out_oldest(struct transport *t)
 static void accept_one(struct transport *t)
 {
     unsigned char nonce[HELLO_NONCE_BYTES];
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct link *l = make_link(t, true);
     t->is_stalled =
-        l == NULL; /* libuv reports no further connection until the sweep accepts this one */
-    if (l == NULL) {
+        l == nullptr; /* libuv reports no further connection until the sweep accepts this one */
+    if (l == nullptr) {
         (void)uv_timer_start(&t->sweep, on_sweep, SWEEP_MS, SWEEP_MS);
         return;
     }
@@ -410,10 +410,10 @@ static void on_sweep(uv_timer_t *timer)
     if (t->is_stalled) {
         accept_one(t);
     }
-    while (t->first != NULL && t->first->deadline <= now) { /* the oldest are first */
+    while (t->first != nullptr && t->first->deadline <= now) { /* the oldest are first */
         refuse_link(t->first, "timeout", explain_end(t->first, true));
     }
-    if (t->first == NULL && !t->is_stalled) {
+    if (t->first == nullptr && !t->is_stalled) {
         (void)uv_timer_stop(timer);
     }
 }
@@ -443,8 +443,8 @@ static bool read_address(const char *text, struct sockaddr_in *out)
     char host[DR_NODE_ADDRESS_BYTES_MAX];
     const char *colon = strrchr(text, ':');
     uint64_t port = 0;
-    if (colon == NULL || (size_t)(colon - text) >= sizeof host || !dr_parse_u64(colon + 1, &port) ||
-        port > UINT16_MAX) {
+    if (colon == nullptr || (size_t)(colon - text) >= sizeof host ||
+        !dr_parse_u64(colon + 1, &port) || port > UINT16_MAX) {
         return false;
     }
     memcpy(host, text, (size_t)(colon - text));
@@ -462,7 +462,7 @@ static int connect_peer(struct raft_uv_transport *base, struct raft_uv_connect *
         return RAFT_INVALID;
     }
     struct link *l = make_link(t, false);
-    if (l == NULL) {
+    if (l == nullptr) {
         return RAFT_NOMEM;
     }
     l->req = req;
@@ -493,7 +493,7 @@ static int init_transport(struct raft_uv_transport *base, raft_id id, const char
 static int listen_for_peers(struct raft_uv_transport *base, raft_uv_accept_cb cb)
 {
     struct transport *t = base->impl;
-    const char *where = t->bind == NULL ? t->address : t->bind;
+    const char *where = t->bind == nullptr ? t->address : t->bind;
     struct sockaddr_in at;
     t->on_accept = cb;
     if (!read_address(where, &at)) {
@@ -529,7 +529,7 @@ static void close_transport(struct raft_uv_transport *base, raft_uv_transport_cl
     assert(!t->is_closing);
     t->is_closing = true;
     t->on_close = cb;
-    while (t->first != NULL) {
+    while (t->first != nullptr) {
         drop_link(t->first, RAFT_CANCELED);
     }
     if (t->handles_open > 0) {
@@ -555,7 +555,7 @@ void dr_transport_open(struct raft_uv_transport *base, uv_loop_t *loop,
     t->is_tls = config->is_tls;
     /* With the prefix, peers that disagree about TLS refuse each other in the handshake. */
     t->secret_text = dr_asprintf("%s%s", t->is_tls ? "tls\n" : "", config->secret);
-    t->bind = config->bind == NULL ? NULL : dr_strdup(config->bind);
+    t->bind = config->bind == nullptr ? nullptr : dr_strdup(config->bind);
     t->secret.bytes = (const unsigned char *)t->secret_text;
     t->secret.count = strlen(t->secret_text);
 }
@@ -563,16 +563,16 @@ void dr_transport_open(struct raft_uv_transport *base, uv_loop_t *loop,
 void dr_transport_fini(struct raft_uv_transport *base)
 {
     DR_AUTO(free) struct transport *t = base->impl;
-    if (t == NULL) {
+    if (t == nullptr) {
         return;
     }
-    assert(t->first == NULL && t->dropped_count == 0);
+    assert(t->first == nullptr && t->dropped_count == 0);
     dr_tls_relay_end_all(&t->relays);
-    if (t->secret_text != NULL) {
+    if (t->secret_text != nullptr) {
         OPENSSL_cleanse(t->secret_text, strlen(t->secret_text));
     }
     dr_free(t->secret_text);
     dr_free(t->bind);
     dr_free(t->address);
-    base->impl = NULL;
+    base->impl = nullptr;
 }

@@ -68,7 +68,7 @@ static enum dr_code make_mac(const struct hello_secret *s, const char *label,
     const unsigned char *mac =
         HMAC(EVP_sha256(), s->bytes, (int)s->count, text,
              LABEL_BYTES + HELLO_CHALLENGE_BYTES + answer_bytes, mac_out, &bytes);
-    if (mac == NULL || bytes != HELLO_MAC_BYTES) {
+    if (mac == nullptr || bytes != HELLO_MAC_BYTES) {
         return dr_fail(err, DR_IO,
                        "HMAC-SHA256 failed; is OpenSSL's default provider switched off?");
     }

@@ -72,7 +72,8 @@ static bool copy_record(const struct tls_relay *r, SSL *ssl)
     char record[RECORD_BYTES];
     if (r->is_incoming) {
         int got = SSL_read(ssl, record, sizeof record);
-        return got > 0 && dr_file_write_all(r->plain, "raft", record, (size_t)got, NULL) == DR_OK;
+        return got > 0 &&
+               dr_file_write_all(r->plain, "raft", record, (size_t)got, nullptr) == DR_OK;
     }
     ssize_t got = read(r->plain, record, sizeof record);
     return got > 0 && SSL_write(ssl, record, (int)got) == got;
@@ -89,8 +90,8 @@ static void *run_relay(void *arg)
 {
     struct tls_relay *r = arg;
     SSL_CTX *context = SSL_CTX_new(TLS_method());
-    SSL *ssl = context == NULL ? NULL : SSL_new(context);
-    bool is_open = ssl != NULL && shake_hands(r, ssl);
+    SSL *ssl = context == nullptr ? nullptr : SSL_new(context);
+    bool is_open = ssl != nullptr && shake_hands(r, ssl);
     while (is_open) {
         is_open = copy_record(r, ssl);
     }
@@ -98,7 +99,7 @@ static void *run_relay(void *arg)
     SSL_free(ssl);
     SSL_CTX_free(context);
     atomic_store(&r->is_done, true);
-    return NULL;
+    return nullptr;
 }
 
 static void destroy_relay(struct tls_relay *r)
@@ -113,7 +114,7 @@ static void destroy_relay(struct tls_relay *r)
 
 static void reap(struct tls_relay **at, bool is_all)
 {
-    while (*at != NULL) {
+    while (*at != nullptr) {
         struct tls_relay *r = *at;
         if (!is_all && !atomic_load(&r->is_done)) {
             at = &r->next;
@@ -121,7 +122,7 @@ static void reap(struct tls_relay **at, bool is_all)
         }
         *at = r->next;
         hang_up(r);
-        (void)pthread_join(r->thread, NULL);
+        (void)pthread_join(r->thread, nullptr);
         destroy_relay(r);
     }
 }
@@ -139,22 +140,23 @@ uv_stream_t *dr_tls_relay_start(struct tls_relay **list, const uv_tcp_t *tcp, bo
     reap(list, false);
     struct tls_relay *r = dr_calloc(1, sizeof *r);
     uv_pipe_t *stream = raft_malloc(sizeof *stream);
-    if (stream == NULL || uv_fileno((const uv_handle_t *)tcp, &fd) != 0 ||
+    if (stream == nullptr || uv_fileno((const uv_handle_t *)tcp, &fd) != 0 ||
         socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0) {
         dr_free(r);
         raft_free(stream);
-        return NULL;
+        return nullptr;
     }
     r->is_incoming = is_incoming;
     r->plain = pair[1];
     r->network = fcntl(fd, F_DUPFD_CLOEXEC, 0);
     if (r->network < 0 ||
-        HMAC(EVP_sha256(), secret, (int)strlen(secret), transcript, bytes, r->key, NULL) == NULL ||
-        pthread_create(&r->thread, NULL, run_relay, r) != 0) {
+        HMAC(EVP_sha256(), secret, (int)strlen(secret), transcript, bytes, r->key, nullptr) ==
+            nullptr ||
+        pthread_create(&r->thread, nullptr, run_relay, r) != 0) {
         (void)close(pair[0]);
         destroy_relay(r);
         raft_free(stream);
-        return NULL;
+        return nullptr;
     }
     r->next = *list;
     *list = r;

@@ -41,8 +41,8 @@ enum dr_code dr_wire_get_entry(const struct raft_buffer *buf, struct entry_heade
                                const char **entry_out, struct dr_err *err)
 {
     const unsigned char *at = buf->base;
-    *h = (struct entry_header){0};
-    *entry_out = NULL;
+    *h = (struct entry_header){};
+    *entry_out = nullptr;
     if (buf->len < ENTRY_HEADER_BYTES || memcmp(at, entry_magic, sizeof entry_magic) != 0) {
         return dr_fail(err, DR_CORRUPT, "a log entry of %zu bytes does not begin with DRE1",
                        buf->len);

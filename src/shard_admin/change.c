@@ -102,7 +102,8 @@ static void change_in_block(struct admin_script *x, const char *statement, bool 
     if ((strcmp(state, "done") == 0) == is_undo) {
         need_own_table(x);
         /* The plan cannot try a block. Failing here rolls the whole change back. */
-        const json_t *before = admin_is_front(x) && !is_undo ? admin_facts(x, x->id->name) : NULL;
+        const json_t *before =
+            admin_is_front(x) && !is_undo ? admin_facts(x, x->id->name) : nullptr;
         dr_sql_exec(
             &x->sql,
             "BEGIN NOT ATOMIC EXECUTE IMMEDIATE %s; REPLACE INTO drover_changes VALUES ('%s', "
@@ -110,14 +111,14 @@ static void change_in_block(struct admin_script *x, const char *statement, bool 
             dr_sql_literal(&x->sql, admin_in_strict_mode(x, statement, wait_s)), x->id->name,
             x->id->operation, is_undo ? "undone" : "done");
         restore_stamp(x);
-        if (before != NULL) {
+        if (before != nullptr) {
             admin_need_same_hash(x, before);
         }
     }
     if (admin_is_front(x) && admin_is_stamped(x)) {
         admin_adapt_spider_front(x, wait_s);
     }
-    struct admin_script release = admin_begin(x->store, NULL, NULL);
+    struct admin_script release = admin_begin(x->store, nullptr, nullptr);
     dr_sql_exec(&release.sql, "DO RELEASE_LOCK(%s)", lock);
     (void)admin_end(&release); /* a lost connection releases it too */
 }

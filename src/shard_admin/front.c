@@ -19,7 +19,7 @@ static const struct admin_front *engine_of(const struct admin_script *x)
 
 static void put_server(struct admin_script *x, const char *name, const char *node_url, bool exists)
 {
-    struct dr_sqldb_url url = {0};
+    struct dr_sqldb_url url = {};
     const struct dr_url_part hosts = dr_url_split(node_url, true).hosts;
     struct dr_url_part rest = hosts;
     DR_AUTO(free) char *first = admin_url_at(node_url, dr_url_next(&rest, ','), "");
@@ -32,7 +32,7 @@ static void put_server(struct admin_script *x, const char *name, const char *nod
     if (dr_sql_ok(&x->sql) && (!exists || x->sql.is_pg)) { /* it may lack its user mapping */
         engine_of(x)->add_server(x, name, &url, hosts);
     }
-    if (dr_sql_ok(&x->sql) && exists && url.password != NULL) {
+    if (dr_sql_ok(&x->sql) && exists && url.password != nullptr) {
         engine_of(x)->set_password(x, name, url.password);
     }
     dr_sqldb_url_fini(&url);
@@ -43,7 +43,7 @@ static void put_server(struct admin_script *x, const char *name, const char *nod
 static const json_t *find_servers(struct admin_script *x, const json_t *urls, enum upkeep upkeep)
 {
     const char *prefix = admin_server_prefix(x);
-    json_t *known = upkeep == NAME_ONLY ? NULL : admin_query(x, engine_of(x)->list_servers);
+    json_t *known = upkeep == NAME_ONLY ? nullptr : admin_query(x, engine_of(x)->list_servers);
     json_t *names = admin_keep(x, json_array());
     const size_t known_count = json_array_size(known);
     for (size_t i = 0; dr_sql_ok(&x->sql) && i < json_array_size(urls); i++) {
@@ -58,7 +58,7 @@ static const json_t *find_servers(struct admin_script *x, const json_t *urls, en
             put_server(x, json_string_value(name), admin_at(urls, i), true);
         }
     }
-    if (engine_of(x)->tune_servers != NULL &&
+    if (engine_of(x)->tune_servers != nullptr &&
         (upkeep == RENEW_PASSWORDS || json_array_size(known) > known_count)) {
         engine_of(x)->tune_servers(x, prefix);
     }
@@ -131,10 +131,10 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
     if (exists) {
         (void)find_servers(&x, f->node_urls, RENEW_PASSWORDS);
     }
-    if (!dr_sql_ok(&x.sql) || (exists && !is_copy && model == NULL)) {
+    if (!dr_sql_ok(&x.sql) || (exists && !is_copy && model == nullptr)) {
         return admin_end(&x);
     }
-    if (model == NULL) {
+    if (model == nullptr) {
         x.sql.rc =
             dr_fail(err, DR_UNREACHABLE, "the node of %s does not answer", admin_at(f->tables, 0));
         return admin_end(&x);
@@ -164,7 +164,7 @@ enum dr_code dr_front_copy_grants(struct dr_store *s, const struct dr_front *f,
     struct admin_script x = admin_begin(s, &f->id, err);
     const json_t *grants = admin_grants(&m);
     if (dr_sql_ok(&m.sql) && x.sql.is_pg) {
-        dr_sql_exec(&x.sql, "%s", admin_closing(&x, f->id.name, NULL));
+        dr_sql_exec(&x.sql, "%s", admin_closing(&x, f->id.name, nullptr));
     }
     admin_exec_all(&x, grants);
     enum dr_code rc = admin_end(&m);
@@ -222,7 +222,7 @@ enum dr_code dr_front_drop(struct dr_store *s, const struct dr_front *f, struct 
             admin_replace(&x, admin_fill(&x, engine_of(&x)->drop), "{stem}", admin_stem(&x, "")));
     }
     bool is_gone = dr_sql_ok(&x.sql);
-    drop_servers_except(&x, NULL);
+    drop_servers_except(&x, nullptr);
     if (is_gone) { /* a user who may not drop servers has not made any either */
         dr_sql_ignore_error(&x.sql, DR_DENIED);
     }
@@ -253,7 +253,7 @@ enum dr_code dr_front_point(struct dr_store *s, const struct dr_front *f, struct
 
 void dr_front_unlock(struct dr_store *s)
 {
-    struct admin_script x = admin_begin(s, NULL, NULL);
+    struct admin_script x = admin_begin(s, nullptr, nullptr);
     engine_of(&x)->unlock(&x);
     (void)admin_end(&x); /* a lost connection unlocks it too */
 }

@@ -48,13 +48,13 @@ static const char *only_in(const json_t *one, const json_t *other, const char *k
             return admin_at(list, i);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum dr_code dr_front_describe(struct dr_store *s, const char *table, json_t **out,
                                struct dr_err *err)
 {
-    struct admin_script x = admin_begin(s, NULL, err);
+    struct admin_script x = admin_begin(s, nullptr, err);
     if (dr_sql_ok(&x.sql)) {
         x.sql.rc = dr_shard_check_name(table, err);
     }
@@ -62,7 +62,7 @@ enum dr_code dr_front_describe(struct dr_store *s, const char *table, json_t **o
     if (dr_json_get_length(facts, "columns") == 0) {
         dr_sql_fail(&x.sql, DR_NOT_FOUND, "there is no table %s", table);
     }
-    *out = dr_sql_ok(&x.sql) ? json_incref((json_t *)facts) : NULL;
+    *out = dr_sql_ok(&x.sql) ? json_incref((json_t *)facts) : nullptr;
     return admin_end(&x);
 }
 
@@ -71,17 +71,18 @@ enum dr_code dr_front_compare(const json_t *front, const json_t *shard, bool wit
 {
     const char *on_front = only_in(front, shard, "columns");
     const char *on_shard = only_in(shard, front, "columns");
-    if (on_front != NULL && on_shard != NULL) {
+    if (on_front != nullptr && on_shard != nullptr) {
         return dr_fail(err, DR_REFUSED, "the router has %s, but the shard has %s", on_front,
                        on_shard);
     }
-    if (on_shard != NULL) {
+    if (on_shard != nullptr) {
         return dr_fail(err, DR_REFUSED, "only the shard has %s", on_shard);
     }
-    if (on_front == NULL && with_rules) {
+    if (on_front == nullptr && with_rules) {
         on_front = only_in(front, shard, "rules");
     }
-    return on_front == NULL ? DR_OK : dr_fail(err, DR_REFUSED, "only the router has %s", on_front);
+    return on_front == nullptr ? DR_OK
+                               : dr_fail(err, DR_REFUSED, "only the router has %s", on_front);
 }
 
 bool dr_front_misplaces(const json_t *front, const char *shard, const char *url)
@@ -94,26 +95,26 @@ bool dr_front_misplaces(const json_t *front, const char *shard, const char *url)
 static enum dr_code refuse_flaw(const json_t *facts, const json_t *before, struct dr_err *err)
 {
     const char *flaw = only_in(facts, before, "flaws");
-    return flaw == NULL ? DR_OK : dr_fail(err, DR_REFUSED, "%s", flaw);
+    return flaw == nullptr ? DR_OK : dr_fail(err, DR_REFUSED, "%s", flaw);
 }
 
 enum dr_code dr_front_check_table(struct dr_store *s, const char *table, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     DR_TRY(dr_front_describe(s, table, &facts, err));
-    return refuse_flaw(facts, NULL, err);
+    return refuse_flaw(facts, nullptr, err);
 }
 
 enum dr_code dr_front_slow_deadlock_s(struct dr_store *node, uint32_t *out, struct dr_err *err)
 {
-    struct admin_script x = admin_begin(node, NULL, err);
+    struct admin_script x = admin_begin(node, nullptr, err);
     const char *seconds = "";
     if (x.sql.dialect == DR_SQL_MARIADB) {
         seconds =
             admin_text(&x, "SELECT @@global.innodb_lock_wait_timeout AS s FROM DUAL HAVING s > %d",
                        DEADLOCK_WAIT_S_MAX);
     }
-    *out = (uint32_t)strtoul(seconds, NULL, 10);
+    *out = (uint32_t)strtoul(seconds, nullptr, 10);
     return admin_end(&x);
 }
 
@@ -137,7 +138,7 @@ static void begin_trial(struct admin_script *x)
 /* What a lost connection leaves is dropped by the next trial. */
 static enum dr_code end_trial(struct admin_script *x)
 {
-    struct admin_script end = admin_begin(x->store, NULL, NULL);
+    struct admin_script end = admin_begin(x->store, nullptr, nullptr);
     if (x->sql.is_pg) {
         dr_sql_rollback(&end.sql);
     } else {
@@ -153,13 +154,13 @@ enum dr_code dr_front_try_columns(struct dr_store *node, const char *columns, co
                                   json_t **facts_out, struct dr_err *err)
 {
     const struct dr_shard_id id = {.name = TRIAL};
-    struct dr_err ignored = {0}; /* making the first shard says the same */
-    struct admin_script x = admin_begin(node, NULL, &ignored);
+    struct dr_err ignored = {}; /* making the first shard says the same */
+    struct admin_script x = admin_begin(node, nullptr, &ignored);
     x.id = &id;
     begin_trial(&x);
     dr_sql_exec(&x.sql, "CREATE TABLE " TRIAL " (%s) %s", admin_own_names(&x, columns), extra);
     const json_t *facts = admin_facts(&x, TRIAL);
-    *facts_out = dr_sql_ok(&x.sql) ? json_incref((json_t *)facts) : NULL;
+    *facts_out = dr_sql_ok(&x.sql) ? json_incref((json_t *)facts) : nullptr;
     (void)end_trial(&x);
     if (x.sql.dialect == DR_SQL_MARIADB && dr_json_get_length(*facts_out, "loose") > 0) {
         return dr_fail(
@@ -167,7 +168,7 @@ enum dr_code dr_front_try_columns(struct dr_store *node, const char *columns, co
             "the unique index on %s would hold only within each shard; add the shard key to it",
             admin_at(json_object_get(*facts_out, "loose"), 0));
     }
-    return refuse_flaw(*facts_out, NULL, err);
+    return refuse_flaw(*facts_out, nullptr, err);
 }
 
 static enum dr_code refuse_new_key(const json_t *before, struct dr_err *err)
@@ -221,14 +222,14 @@ static const json_t *run_trial(struct admin_script *x, const char *statement,
     }
     if (table.len == 0 ||
         (x->sql.dialect == DR_SQL_MARIADB && admin_has_word(x, statement, "PARTITION"))) {
-        return NULL;
+        return nullptr;
     }
     dr_sql_exec(&x->sql,
                 x->sql.is_pg ? "CREATE TABLE " TRIAL " (LIKE \"%s\" INCLUDING ALL)"
                              : "CREATE TABLE " TRIAL " LIKE \"%s\"",
                 name);
     const json_t *before = admin_facts(x, TRIAL);
-    *before_out = dr_sql_ok(&x->sql) ? before : NULL;
+    *before_out = dr_sql_ok(&x->sql) ? before : nullptr;
     const char *tried = dr_sql_format(&x->sql, "%.*s" TRIAL "%s", (int)(table.at - statement),
                                       statement, table.at + table.len);
     dr_sql_exec(&x->sql, "%s",
@@ -241,7 +242,7 @@ enum dr_code dr_front_try_change(struct dr_store *s, const struct dr_shard_id *i
                                  const char *statement, bool is_alone, struct dr_err *err)
 {
     static const char *const definitions[] = {"ALTER",  "CREATE",  "DROP", "GRANT",
-                                              "REVOKE", "COMMENT", NULL};
+                                              "REVOKE", "COMMENT", nullptr};
     struct admin_script x = admin_begin(s, id, err);
     const bool is_front = admin_is_front(&x);
     const char *text = admin_fill(&x, statement);
@@ -258,10 +259,10 @@ enum dr_code dr_front_try_change(struct dr_store *s, const struct dr_shard_id *i
     if (!dr_sql_ok(&x.sql) || !dr_sql_begins_with(text, definitions)) {
         return admin_end(&x);
     }
-    const json_t *before = NULL;
+    const json_t *before = nullptr;
     begin_trial(&x);
     const json_t *after = run_trial(&x, text, &before);
-    if (dr_sql_ok(&x.sql) && before != NULL) {
+    if (dr_sql_ok(&x.sql) && before != nullptr) {
         x.sql.rc = judge_change(&x, before, after, is_alone);
     } else if (!dr_sql_ok(&x.sql) && !is_front) { /* its stand-in lacks some names and rights */
         dr_sql_ignore_error(&x.sql, x.sql.rc);

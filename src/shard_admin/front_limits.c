@@ -14,13 +14,13 @@ static const struct {
     const char *name; /* NULL if it gives no wrong answer */
     const char *effect;
 } limits[] = {
-    {DR_SQL_POSTGRES, NULL,
+    {DR_SQL_POSTGRES, nullptr,
      "these fail on a router: UPDATE of the shard key, ON CONFLICT with columns, MERGE, COPY t TO, "
      "WHERE CURRENT OF, PREPARE TRANSACTION"},
-    {DR_SQL_POSTGRES, NULL,
+    {DR_SQL_POSTGRES, nullptr,
      "concurrent updates of one row can fail, and so can SELECT FOR UPDATE: the application must "
      "retry. A router suits tables that are mostly appended to"},
-    {DR_SQL_MARIADB, NULL,
+    {DR_SQL_MARIADB, nullptr,
      "Spider routers are experimental. They suit statements by key and plain comparisons, not a "
      "stock ORM application. Test yours first; aggregates and writes travel row by row "
      "(docs/guides/fronts.md)"},
@@ -84,11 +84,11 @@ static void add_limit(struct admin_script *x, json_t *list, const char *name, co
 enum dr_code dr_front_add_limits(struct dr_store *s, bool is_new_table, json_t *list,
                                  struct dr_err *err)
 {
-    struct admin_script x = admin_begin(s, NULL, err);
+    struct admin_script x = admin_begin(s, nullptr, err);
     const bool is_first = json_array_size(list) == 0;
     for (size_t i = 0; is_first && i < sizeof limits / sizeof *limits; i++) {
         if (limits[i].dialect == x.sql.dialect || limits[i].dialect == BOTH) {
-            add_limit(&x, list, is_new_table ? limits[i].name : NULL, limits[i].effect);
+            add_limit(&x, list, is_new_table ? limits[i].name : nullptr, limits[i].effect);
         }
     }
     const char *lines = x.sql.dialect == DR_SQL_MARIADB

@@ -39,12 +39,12 @@ unsigned long long admin_hash_of_url(const char *url)
     char text[URL_BYTES + sizeof "passphrase=***"];
     size_t used = 0;
     const char *scheme_end = strstr(url, "://");
-    const char *user = scheme_end == NULL ? url : scheme_end + 3;
+    const char *user = scheme_end == nullptr ? url : scheme_end + 3;
     const char *host = strrchr(user, '@');
-    const char *colon = host == NULL ? NULL : memchr(user, ':', (size_t)(host - user));
+    const char *colon = host == nullptr ? nullptr : memchr(user, ':', (size_t)(host - user));
     for (const char *at = url; *at != '\0' && used < URL_BYTES - 1;) {
         const size_t key_bytes = secret_key_length(at);
-        if (colon != NULL && at >= colon && at < host) {
+        if (colon != nullptr && at >= colon && at < host) {
             used = (size_t)(stpcpy(text + used, ":***") - text);
             at = host;
         } else if (key_bytes > 0) {

@@ -38,19 +38,20 @@ static void prepare(struct admin_script *x)
 
 static const char *option(struct admin_script *x, const char *name, const char *value)
 {
-    return value == NULL ? ""
-                         : dr_sql_format(&x->sql, ", %s %s", name, dr_sql_literal(&x->sql, value));
+    return value == nullptr
+               ? ""
+               : dr_sql_format(&x->sql, ", %s %s", name, dr_sql_literal(&x->sql, value));
 }
 
 /* With several hosts, libpq tries one after the other until it finds the primary. */
 static const char *address(struct admin_script *x, const struct dr_sqldb_url *url,
                            struct dr_url_part rest)
 {
-    const char *hosts = url->socket != NULL ? url->socket : url->host;
+    const char *hosts = url->socket != nullptr ? url->socket : url->host;
     const char *ports = dr_sql_format(&x->sql, "%u", url->port);
     (void)dr_url_next(&rest, ',');
-    const char *wanted = rest.at == NULL ? NULL : "read-write";
-    while (rest.at != NULL) {
+    const char *wanted = rest.at == nullptr ? nullptr : "read-write";
+    while (rest.at != nullptr) {
         struct dr_url_part host = {"", 0};
         uint32_t port = DEFAULT_PORT;
         (void)dr_url_address(dr_url_next(&rest, ','), &host, &port); /* checked by the survey */
@@ -85,7 +86,7 @@ static void add_server(struct admin_script *x, const char *name, const struct dr
                 option(x, "dbname", url->database), option(x, "sslrootcert", url->tls_ca));
     dr_sql_exec(&x->sql, "DROP USER MAPPING IF EXISTS FOR PUBLIC SERVER %s", name);
     dr_sql_exec(&x->sql, "CREATE USER MAPPING FOR PUBLIC SERVER %s OPTIONS (user %s%s)", name,
-                dr_sql_literal(&x->sql, url->user == NULL ? "" : url->user),
+                dr_sql_literal(&x->sql, url->user == nullptr ? "" : url->user),
                 option(x, "password", url->password));
     dr_sql_end(&x->sql);
 }
@@ -275,7 +276,7 @@ static const json_t *unbinding(struct admin_script *x, const char *places)
  * one. The partitions hold no rows, so they are taken away meanwhile. */
 void admin_change_postgres_front(struct admin_script *x, const char *statement)
 {
-    const json_t *put_back = NULL;
+    const json_t *put_back = nullptr;
     dr_sql_exec(&x->sql, "SET LOCAL drover.is_changing = on");
     if (admin_altered_table(x, statement, x->id->name).len > 0 &&
         admin_has_word(x, statement, "TYPE") && !admin_has_word(x, statement, "RENAME")) {
@@ -295,8 +296,8 @@ static void adopt_columns(struct admin_script *x, struct admin_script *model)
                                     admin_fill(model, postgres_columns_sql));
     DR_AUTO(free)
     char *rules = dr_json_text(json_object_get(admin_facts(model, model->id->name), "rules"));
-    if (!dr_sql_ok(&model->sql) || rules == NULL) {
-        x->sql.rc = rules == NULL ? dr_fail_text(x->sql.err) : model->sql.rc;
+    if (!dr_sql_ok(&model->sql) || rules == nullptr) {
+        x->sql.rc = rules == nullptr ? dr_fail_text(x->sql.err) : model->sql.rc;
         return;
     }
     const bool was_ok = dr_sql_ok(&x->sql);
@@ -397,7 +398,7 @@ static void point(struct admin_script *x, struct admin_layout layout)
             x->sql.rc = dr_fail_text(x->sql.err);
         }
     }
-    const json_t *put_back = NULL;
+    const json_t *put_back = nullptr;
     if (json_array_size(missing) > 0) {
         put_back = unbinding(x, "1");
         admin_exec_all(x, unbinding(x, "-1"));

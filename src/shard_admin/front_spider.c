@@ -63,8 +63,9 @@ static void prepare(struct admin_script *x)
 
 static const char *option(struct admin_script *x, const char *name, const char *value)
 {
-    return value == NULL ? ""
-                         : dr_sql_format(&x->sql, ", %s %s", name, dr_sql_literal(&x->sql, value));
+    return value == nullptr
+               ? ""
+               : dr_sql_format(&x->sql, ", %s %s", name, dr_sql_literal(&x->sql, value));
 }
 
 static void add_server(struct admin_script *x, const char *name, const struct dr_sqldb_url *url,
@@ -128,7 +129,7 @@ static const char *partitioning(struct admin_script *x, const char *key, struct 
                                 const char *status)
 {
     const char *decoy = decoy_server(x);
-    struct dr_str out = {0};
+    struct dr_str out = {};
     dr_str_addf(&out, "PARTITION BY KEY (%s) (", key);
     for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
         dr_str_addf(&out,
@@ -151,12 +152,13 @@ static const char *comment(struct admin_script *x)
  * ordinary column, which it only reads. The comment keeps a rollback from writing it. */
 static const char *without_expression(struct admin_script *x, const char *line)
 {
-    const char *from = dr_starts_with(line, "  \"") ? strstr(line, " GENERATED ALWAYS AS (") : NULL;
-    if (from == NULL || memchr(line, '\'', (size_t)(from - line)) != NULL) {
+    const char *from =
+        dr_starts_with(line, "  \"") ? strstr(line, " GENERATED ALWAYS AS (") : nullptr;
+    if (from == nullptr || memchr(line, '\'', (size_t)(from - line)) != nullptr) {
         return line;
     }
     return dr_sql_format(&x->sql, "%.*s%s COMMENT 'drover: generated'", (int)(from - line), line,
-                         strstr(from, " INVISIBLE") == NULL ? "" : " INVISIBLE");
+                         strstr(from, " INVISIBLE") == nullptr ? "" : " INVISIBLE");
 }
 
 /* The bytes of a line up to the first `stop` that is outside names and parentheses. */
@@ -181,7 +183,7 @@ static const char *without_order(struct admin_script *x, const char *line)
 {
     const size_t bytes = span_until(line, ')');
     if (!dr_starts_with(line, "  KEY \"") || line[bytes] == '\0' ||
-        strstr(line + bytes, ORDERED) != NULL) {
+        strstr(line + bytes, ORDERED) != nullptr) {
         return line;
     }
     const bool is_ignored = strcmp(strrchr(line, ' '), " IGNORED") == 0;
@@ -205,11 +207,12 @@ static const char *front_columns(struct admin_script *x, const char *from, const
     /* The session's ANSI_QUOTES decides how SHOW CREATE TABLE quotes. */
     const char *quoted = dr_sql_format(&x->sql, "\"%.*s\"", (int)strlen(key) - 2, key + 1);
     const char *comma = "(";
-    struct dr_str out = {0};
-    for (const char *at = strchr(from, '\n'); at != NULL && at < upto; at = strchr(at + 1, '\n')) {
+    struct dr_str out = {};
+    for (const char *at = strchr(from, '\n'); at != nullptr && at < upto;
+         at = strchr(at + 1, '\n')) {
         const char *line = line_after(x, at);
         const char *list = strstr(line, "\" (");
-        if (dr_starts_with(line, unique) && list != NULL && strstr(list, quoted) == NULL) {
+        if (dr_starts_with(line, unique) && list != nullptr && strstr(list, quoted) == nullptr) {
             line = dr_sql_format(&x->sql, " %s", line + strlen(unique));
         }
         if (!dr_starts_with(line, "  FULLTEXT") && !dr_starts_with(line, "  SPATIAL")) {
@@ -312,7 +315,7 @@ void admin_adapt_spider_front(struct admin_script *x, uint32_t wait_s)
         dr_sql_exec(&x->sql, "%s", admin_in_strict_mode(x, statement, wait_s));
     }
     const char *definition = admin_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name);
-    for (const char *at = strchr(definition, '\n'); at != NULL; at = strchr(at + 1, '\n')) {
+    for (const char *at = strchr(definition, '\n'); at != nullptr; at = strchr(at + 1, '\n')) {
         const char *line = line_after(x, at);
         const char *wanted = without_order(x, line);
         if (wanted != line) {
@@ -340,8 +343,8 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
                    "TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '%s'",
                    shard);
     const char *from = strchr(admin_text(model, "SHOW CREATE TABLE \"%s\"", shard), '(');
-    const char *upto = from == NULL ? NULL : strstr(from, "\n)");
-    if (upto != NULL && key[0] != '\0') {
+    const char *upto = from == nullptr ? nullptr : strstr(from, "\n)");
+    if (upto != nullptr && key[0] != '\0') {
         add_decoy(x);
         /* A dump of all databases brings these rows, and its CREATE TABLE then fails on them. */
         exec_if_allowed(x, admin_fill(x, "DELETE FROM " LINKS));
@@ -385,10 +388,10 @@ static void hand_over_counter(struct admin_script *x, const char *definition,
     static const char before[] = "\n) ENGINE=SPIDER AUTO_INCREMENT=";
     const char *next = strstr(definition, before);
     const char *places = admin_replace(x, definition, DECOY_TABLE " ", "");
-    for (size_t shard = 0; next != NULL && shard < json_array_size(layout.servers); shard++) {
+    for (size_t shard = 0; next != nullptr && shard < json_array_size(layout.servers); shard++) {
         if (strstr(places,
                    dr_sql_format(&x->sql, "%s\", table \"%s\"", admin_at(layout.servers, shard),
-                                 admin_at(layout.tables, shard))) == NULL) {
+                                 admin_at(layout.tables, shard))) == nullptr) {
             const char *digits = next + strlen(before);
             (void)admin_list(x,
                              "SELECT spider_direct_sql('ALTER TABLE `%s` WAIT %d AUTO_INCREMENT = "
@@ -406,7 +409,7 @@ static void link_to(struct admin_script *x, struct admin_layout layout)
 {
     static const char before[] = "\n PARTITION BY KEY (";
     const char *from = strstr(admin_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name), before);
-    if (from == NULL) {
+    if (from == nullptr) {
         dr_sql_fail(&x->sql, DR_CONFLICT, "the router's table %s is no longer partitioned by key",
                     x->id->name);
         return;

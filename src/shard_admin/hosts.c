@@ -21,7 +21,7 @@ struct search {
 char *admin_url_at(const char *url, struct dr_url_part host, const char *option)
 {
     const struct dr_url parts = dr_url_split(url, true);
-    const char *separator = parts.options.at == NULL ? "?" : "&";
+    const char *separator = parts.options.at == nullptr ? "?" : "&";
     return dr_asprintf("%.*s%.*s%s%s%s", (int)(parts.hosts.at - url), url, (int)host.len, host.at,
                        parts.hosts.at + parts.hosts.len, option[0] == '\0' ? "" : separator,
                        option);
@@ -31,10 +31,10 @@ static size_t count_hosts(const char *url)
 {
     const char *engine = dr_url_engine(url);
     size_t count = 0;
-    if (engine == NULL || (strcmp(engine, "postgres") != 0 && strcmp(engine, "mysql") != 0)) {
+    if (engine == nullptr || (strcmp(engine, "postgres") != 0 && strcmp(engine, "mysql") != 0)) {
         return 1;
     }
-    for (struct dr_url_part rest = dr_url_split(url, true).hosts; rest.at != NULL; count++) {
+    for (struct dr_url_part rest = dr_url_split(url, true).hosts; rest.at != nullptr; count++) {
         (void)dr_url_next(&rest, ',');
     }
     return count;
@@ -42,16 +42,16 @@ static size_t count_hosts(const char *url)
 
 static enum dr_code ask_host(struct search *s, struct dr_url_part host, struct dr_err *err)
 {
-    struct dr_store *store = NULL;
-    struct dr_err why = {0};
+    struct dr_store *store = nullptr;
+    struct dr_err why = {};
     /* A dead standby must not hold up the work for long, unless the URL sets a limit of its own. */
-    bool is_patient = s->primary == NULL || strstr(s->url, "connect_timeout=") != NULL;
+    bool is_patient = s->primary == nullptr || strstr(s->url, "connect_timeout=") != nullptr;
     DR_AUTO(free) char *url = admin_url_at(s->url, host, is_patient ? "" : "connect_timeout=2");
     enum dr_code rc = dr_store_open(url, &store, &why);
     if (rc == DR_OK) {
         rc = dr_shard_check_writable(store, &why);
     }
-    if (rc == DR_OK && s->primary == NULL) {
+    if (rc == DR_OK && s->primary == nullptr) {
         s->primary = store;
         s->primary_host = host;
         return DR_OK;
@@ -76,10 +76,10 @@ static enum dr_code ask_host(struct search *s, struct dr_url_part host, struct d
 
 static enum dr_code find_primary(struct search *s, struct dr_err *err)
 {
-    for (struct dr_url_part rest = dr_url_split(s->url, true).hosts; rest.at != NULL;) {
+    for (struct dr_url_part rest = dr_url_split(s->url, true).hosts; rest.at != nullptr;) {
         DR_TRY(ask_host(s, dr_url_next(&rest, ','), err));
     }
-    if (s->primary == NULL) {
+    if (s->primary == nullptr) {
         return dr_fail(err, DR_UNREACHABLE, "none of its hosts takes writes (%s)",
                        s->first_failure.code == DR_OK ? "all are standbys" : s->first_failure.msg);
     }
@@ -89,7 +89,7 @@ static enum dr_code find_primary(struct search *s, struct dr_err *err)
 static char *current_url(const struct search *s)
 {
     const struct dr_url_part hosts = dr_url_split(s->url, true).hosts;
-    if (s->primary_host.at == NULL) {
+    if (s->primary_host.at == nullptr) {
         return dr_strdup(s->url);
     }
     return dr_asprintf("%.*s%.*s%s%s", (int)(hosts.at - s->url), s->url, (int)s->primary_host.len,
@@ -101,7 +101,7 @@ static enum dr_code open_url(const char *url, struct dr_store **out, char **curr
 {
     struct search s = {.url = url};
     size_t count = count_hosts(url);
-    *out = NULL;
+    *out = nullptr;
     if (count > HOSTS_MAX) {
         return dr_fail(err, DR_INPUT, "a node's URL may name at most %d hosts", HOSTS_MAX);
     }
@@ -109,7 +109,7 @@ static enum dr_code open_url(const char *url, struct dr_store **out, char **curr
         return dr_fail(err, DR_INPUT, "a node's URL must name its host and its database");
     }
     enum dr_code rc = count > 1 ? find_primary(&s, err) : dr_store_open(url, &s.primary, err);
-    if (rc == DR_OK && current_url_out != NULL) {
+    if (rc == DR_OK && current_url_out != nullptr) {
         *current_url_out = current_url(&s);
     }
     dr_str_fini(&s.standbys);
@@ -124,19 +124,19 @@ static enum dr_code open_url(const char *url, struct dr_store **out, char **curr
 enum dr_code dr_shard_open(const char *url, struct dr_store **out, char **current_url_out,
                            struct dr_err *err)
 {
-    DR_AUTO(secret) char *resolved = NULL;
-    *out = NULL;
+    DR_AUTO(secret) char *resolved = nullptr;
+    *out = nullptr;
     enum dr_code rc = dr_named_resolve(url, &resolved, err);
-    if (resolved == NULL) {
+    if (resolved == nullptr) {
         return rc == DR_OK ? open_url(url, out, current_url_out, err) : rc;
     }
-    rc = current_url_out == NULL ? DR_OK : dr_named_record(url, current_url_out, err);
+    rc = current_url_out == nullptr ? DR_OK : dr_named_record(url, current_url_out, err);
     if (rc == DR_OK) {
-        rc = open_url(resolved, out, NULL, err);
+        rc = open_url(resolved, out, nullptr, err);
     }
-    if (rc != DR_OK && current_url_out != NULL) {
+    if (rc != DR_OK && current_url_out != nullptr) {
         dr_free(*current_url_out);
-        *current_url_out = NULL;
+        *current_url_out = nullptr;
     }
     return rc;
 }

@@ -35,7 +35,7 @@ static enum dr_code check_layouts(const struct dr_shard_layout *from,
 {
     const struct dr_store *model = from->shard[0].location[0].store;
     DR_TRY(check_layout(from, model, err));
-    if (ops_of(from) == NULL) {
+    if (ops_of(from) == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: this store cannot change a table's layout",
                        model->shown_url);
     }
@@ -147,10 +147,10 @@ static enum dr_code explain_by_sums(struct comparison *c, struct dr_shard_sum ha
                                     bool *is_logged_out, struct dr_err *err)
 {
     const struct dr_shard_layout_ops *ops = ops_of(c->from);
-    DR_AUTO(str) struct dr_str keys = {0};
-    struct dr_shard_sum wanted = {0};
+    DR_AUTO(str) struct dr_str keys = {};
+    struct dr_shard_sum wanted = {};
     *is_logged_out = false;
-    for (uint32_t s = 0; ops->sum_unlogged != NULL && s < c->from->shard_count; s++) {
+    for (uint32_t s = 0; ops->sum_unlogged != nullptr && s < c->from->shard_count; s++) {
         const enum dr_code rc =
             ops->sum_unlogged(location_of(c->from, s, 0), &c->span, &wanted, &keys, err);
         if (rc == DR_UNSUPPORTED) {
@@ -192,9 +192,9 @@ static uint32_t most_copies(const struct dr_shard_layout *layout)
 static enum dr_code compare_span(struct comparison *c, struct dr_shard_compared *out,
                                  struct dr_err *err)
 {
-    struct dr_shard_sum wanted = {0};
+    struct dr_shard_sum wanted = {};
     for (c->copy = 0; c->copy < most_copies(c->to); c->copy++) {
-        struct dr_shard_sum have = {0};
+        struct dr_shard_sum have = {};
         DR_TRY(sum_layouts(c, &wanted, &have, err));
         out->rows = wanted.rows;
         c->rows_max = wanted.rows * LATE_ROWS_FACTOR + LOG_ENTRIES_MAX;
@@ -216,8 +216,8 @@ static enum dr_code compare_span(struct comparison *c, struct dr_shard_compared 
 
 static void name_span(const struct comparison *c, struct dr_shard_compared *out)
 {
-    struct dr_str after = {0};
-    struct dr_str upto = {0};
+    struct dr_str after = {};
+    struct dr_str upto = {};
     ops_of(c->from)->print(&c->span.after, &after);
     ops_of(c->from)->print(&c->span.upto, &upto);
     dr_shard_name_range(&after, &upto, out);
@@ -230,7 +230,7 @@ enum dr_code dr_shard_compare_layouts(const struct dr_shard_layout *from,
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
     struct comparison c = {.from = from, .to = to, .span = {.after = *cursor, .arena = a}};
-    *out = (struct dr_shard_compared){0};
+    *out = (struct dr_shard_compared){};
     DR_TRY(check_layouts(from, to, err));
     for (uint32_t s = 0; s < from->shard_count; s++) {
         DR_TRY(ops_of(from)->narrow(location_of(from, s, 0), &c.span, rows_max, err));

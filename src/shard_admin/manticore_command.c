@@ -50,7 +50,7 @@ enum { VERB_COUNT = sizeof verbs / sizeof verbs[0] };
 
 static bool put_text(json_t *j, const char *key, const char *text)
 {
-    return text == NULL || json_object_set_new(j, key, json_string(text)) == 0;
+    return text == nullptr || json_object_set_new(j, key, json_string(text)) == 0;
 }
 
 json_t *dr_manticore_encode(const struct dr_manticore_command *c)
@@ -75,7 +75,7 @@ json_t *dr_manticore_encode(const struct dr_manticore_command *c)
         }
     }
     json_decref(j);
-    return NULL;
+    return nullptr;
 }
 
 static bool is_name(const char *name)
@@ -95,18 +95,18 @@ static bool is_table_name(const char *name)
 
 static bool is_address(const char *text)
 {
-    return strchr(text, ':') != NULL && strpbrk(text, "'\\") == NULL;
+    return strchr(text, ':') != nullptr && strpbrk(text, "'\\") == nullptr;
 }
 
 static char *read_text(struct dr_jr *r, struct dr_arena *a, const char *key, bool is_required,
                        bool (*is_valid)(const char *))
 {
-    const char *text = NULL;
+    const char *text = nullptr;
     if (!dr_jr_string(r, key, is_required, &text)) {
-        return NULL;
+        return nullptr;
     }
     char *copy = dr_arena_strdup(a, text);
-    if (is_valid != NULL && !is_valid(text)) {
+    if (is_valid != nullptr && !is_valid(text)) {
         r->rc = dr_fail(r->err, DR_INPUT, "command.%s: \"%.100s\" is not valid", key, text);
     }
     return copy;
@@ -116,9 +116,9 @@ enum dr_code dr_manticore_decode(const json_t *j, struct dr_arena *a,
                                  struct dr_manticore_command *out, struct dr_err *err)
 {
     struct dr_jr r;
-    const char *name = NULL;
+    const char *name = nullptr;
     unsigned verb = 0;
-    *out = (struct dr_manticore_command){0};
+    *out = (struct dr_manticore_command){};
     dr_jr_init(&r, j, "command", err);
     if (!dr_jr_string(&r, "manticore", true, &name)) {
         return r.rc;
@@ -131,20 +131,20 @@ enum dr_code dr_manticore_decode(const json_t *j, struct dr_arena *a,
     }
     unsigned needs = verbs[verb].needs;
     char *table = read_text(&r, a, "table", (needs & TABLE) != 0, is_table_name);
-    for (char *at = table; at != NULL && *at != '\0'; at++) {
+    for (char *at = table; at != nullptr && *at != '\0'; at++) {
         *at = (char)tolower((unsigned char)*at); /* as the node keeps it */
     }
     out->verb = (enum dr_manticore_verb)verb;
     out->table = table;
     out->cluster = read_text(&r, a, "cluster", (needs & CLUSTER) != 0, is_name);
-    out->columns = read_text(&r, a, "columns", (needs & COLUMNS) != 0, NULL);
-    out->options = read_text(&r, a, "options", false, NULL);
+    out->columns = read_text(&r, a, "columns", (needs & COLUMNS) != 0, nullptr);
+    out->options = read_text(&r, a, "options", false, nullptr);
     out->at = read_text(&r, a, "at", (needs & AT) != 0, is_address);
     out->node = read_text(&r, a, "node", (needs & NODE) != 0, is_address);
-    out->without = read_text(&r, a, "without", false, NULL);
+    out->without = read_text(&r, a, "without", false, nullptr);
     out->aside = read_text(&r, a, "aside", (needs & ASIDE) != 0, is_table_name);
-    out->key = read_text(&r, a, "key", (needs & NOTE) != 0, NULL);
-    out->value = read_text(&r, a, "value", (needs & NOTE) != 0, NULL);
+    out->key = read_text(&r, a, "key", (needs & NOTE) != 0, nullptr);
+    out->value = read_text(&r, a, "value", (needs & NOTE) != 0, nullptr);
     (void)dr_jr_u64(&r, "size", (needs & SIZE) != 0, 1, MEMBERS_MAX, &out->size);
     (void)dr_jr_bool(&r, "only_empty", false, &out->is_only_empty);
     (void)dr_jr_bool(&r, "only_settled", false, &out->is_only_settled);
@@ -158,14 +158,14 @@ const char *dr_manticore_form(enum dr_manticore_verb verb)
 
 const char *dr_manticore_quote(const char *table)
 {
-    return strchr(table, '.') == NULL ? "`" : "";
+    return strchr(table, '.') == nullptr ? "`" : "";
 }
 
 const char *dr_manticore_statement(const struct dr_manticore_command *c, struct dr_arena *a)
 {
     static const char letters[] = "ctloa";
     const char *const field[] = {c->cluster, c->table, c->columns, c->options, c->at};
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     for (const char *at = verbs[c->verb].form; *at != '\0'; at++) {
         if (*at != '%') {
             dr_str_addc(&sql, *at);
@@ -173,7 +173,7 @@ const char *dr_manticore_statement(const struct dr_manticore_command *c, struct 
         }
         at++;
         const char *text = field[strchr(letters, *at) - letters];
-        if (text != NULL && text[0] != '\0') {
+        if (text != nullptr && text[0] != '\0') {
             const char *quote = *at == 't' ? dr_manticore_quote(text) : "";
             dr_str_addf(&sql, "%s%s%s", *at == 'o' ? " " : quote, text, quote);
         }

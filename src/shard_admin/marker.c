@@ -47,7 +47,7 @@ static bool is_spider_front(struct admin_script *x)
                                      x->id->name);
     return json_array_size(found) > 0 &&
            strstr(admin_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name), admin_server_prefix(x)) !=
-               NULL;
+               nullptr;
 }
 
 bool admin_is_stamped(struct admin_script *x)

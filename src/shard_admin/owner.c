@@ -12,9 +12,9 @@ enum { REPLICATION_WAIT_MS = 5000, REPLICATION_PAUSE_MS = 50 };
 
 enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr_err *err)
 {
-    struct admin_script x = admin_begin(s, NULL, err);
+    struct admin_script x = admin_begin(s, nullptr, err);
     json_t *owners = admin_keep(&x, json_object());
-    const json_t *rows = NULL;
+    const json_t *rows = nullptr;
     if (json_array_size(admin_comment(&x, "drover_owners")) > 0) {
         rows = admin_query(&x, x.sql.dialect == DR_SQL_MARIADB
                                    ? "SELECT CONCAT(owner, ' ', catalog_id) FROM drover_owners"
@@ -27,7 +27,7 @@ enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr_err *er
             x.sql.rc = dr_fail_text(err);
         }
     }
-    *out = dr_sql_ok(&x.sql) ? json_incref(owners) : NULL;
+    *out = dr_sql_ok(&x.sql) ? json_incref(owners) : nullptr;
     return admin_end(&x);
 }
 
@@ -59,7 +59,8 @@ static void forget_on_mariadb(struct admin_script *x)
                                       has_records ? ", drover_shards WRITE" : "",
                                       has_changes ? ", drover_changes WRITE" : "");
     dr_sql_exec(&x->sql, "LOCK TABLES %s WAIT 2", notes);
-    const json_t *owners = has_records ? admin_query(x, "SELECT owner FROM drover_shards") : NULL;
+    const json_t *owners =
+        has_records ? admin_query(x, "SELECT owner FROM drover_shards") : nullptr;
     if (!admin_lists(owners, x->id->owner)) {
         dr_sql_exec(&x->sql, "DELETE FROM drover_owners WHERE owner = '%s'", x->id->owner);
     }
@@ -114,7 +115,7 @@ static bool changes_soon(struct admin_script *x, const char *before)
         if (dr_mono_now() >= until) {
             return false;
         }
-        (void)dr_wait_ms(REPLICATION_PAUSE_MS, NULL, NULL);
+        (void)dr_wait_ms(REPLICATION_PAUSE_MS, nullptr, nullptr);
     }
     return true;
 }

@@ -28,7 +28,7 @@ static void *run_lane(void *arg)
             break;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Returns the number of lanes. */
@@ -49,23 +49,23 @@ enum dr_code dr_shard_run_tasks(struct dr_shard_task *task, size_t count, dr_sha
                                 void *arg, struct dr_err *err)
 {
     struct lane lane[LANES_MAX];
-    const struct lane *failed = NULL;
+    const struct lane *failed = nullptr;
     const uint32_t lanes = assign_lanes(task, count);
     for (uint32_t i = 0; i < lanes; i++) {
         struct lane *l = &lane[i];
         *l = (struct lane){.task = task, .count = count, .work = work, .arg = arg, .number = i};
-        l->has_thread = i > 0 && pthread_create(&l->thread, NULL, run_lane, l) == 0;
+        l->has_thread = i > 0 && pthread_create(&l->thread, nullptr, run_lane, l) == 0;
     }
     for (uint32_t i = 0; i < lanes; i++) {
         struct lane *l = &lane[i];
         if (l->has_thread) {
-            (void)pthread_join(l->thread, NULL);
+            (void)pthread_join(l->thread, nullptr);
         } else {
             (void)run_lane(l);
         }
-        failed = l->rc != DR_OK && (failed == NULL || l->at < failed->at) ? l : failed;
+        failed = l->rc != DR_OK && (failed == nullptr || l->at < failed->at) ? l : failed;
     }
-    return failed == NULL ? DR_OK : dr_fail_as(err, failed->rc, &failed->err);
+    return failed == nullptr ? DR_OK : dr_fail_as(err, failed->rc, &failed->err);
 }
 
 struct dr_shard_task *dr_shard_list_tasks(const struct dr_shard_layout *layout, struct dr_arena *a,

@@ -67,7 +67,7 @@ static const char *ask(struct admin_script *x, const char *query)
 
 static enum dr_code end_with(struct admin_script *x, json_t *result, json_t **out)
 {
-    *out = dr_sql_ok(&x->sql) ? json_incref(result) : NULL;
+    *out = dr_sql_ok(&x->sql) ? json_incref(result) : nullptr;
     return admin_end(x);
 }
 
@@ -78,10 +78,10 @@ static json_t *find_obstacles(struct admin_script *x)
                                       admin_is_stamped(x) ? "TRUE" : "FALSE");
     const json_t *rows = admin_query(x, admin_fill(x, query));
     for (size_t i = 0; dr_sql_ok(&x->sql) && i < json_array_size(rows); i++) {
-        json_t *one = NULL;
+        json_t *one = nullptr;
         x->sql.rc = dr_json_parse("an obstacle", admin_at(rows, i), strlen(admin_at(rows, i)), &one,
                                   x->sql.err);
-        if (!dr_sql_ok(&x->sql) || admin_keep(x, one) == NULL ||
+        if (!dr_sql_ok(&x->sql) || admin_keep(x, one) == nullptr ||
             (*dr_json_get_string(one, "if") != '\0' &&
              *admin_text(x, "%s", dr_json_get_string(one, "if")) == '\0')) {
             continue;
@@ -115,7 +115,7 @@ enum dr_code dr_plain_describe(struct dr_store *s, const struct dr_shard_id *id,
     }
     const char *columns = ask(&x, dialects[x.sql.dialect].columns);
     const char *key = ask(&x, dialects[x.sql.dialect].key);
-    json_int_t rows = strtoll(ask(&x, dialects[x.sql.dialect].rows), NULL, 10);
+    json_int_t rows = strtoll(ask(&x, dialects[x.sql.dialect].rows), nullptr, 10);
     const char *schema = ask(&x, dialects[x.sql.dialect].schema);
     json_t *facts = json_pack(
         "{s:s,s:s,s:s,s:I,s:[s,s],s:O?}", "schema", schema, "columns", columns, "key", key, "rows",
@@ -143,7 +143,7 @@ enum dr_code dr_plain_check_server(struct dr_store *s, bool is_front, struct dr_
              "WHERE fdwname = 'postgres_fdw' AND "
              "has_foreign_data_wrapper_privilege(oid, 'USAGE'))"},
     };
-    struct admin_script x = admin_begin(s, NULL, err);
+    struct admin_script x = admin_begin(s, nullptr, err);
     for (int i = 0; i < (is_front ? 2 : 1); i++) {
         const char *flaw = admin_at(admin_query(&x, flaws[x.sql.dialect][i]), 0);
         if (flaw[0] != '\0') {
@@ -155,7 +155,7 @@ enum dr_code dr_plain_check_server(struct dr_store *s, bool is_front, struct dr_
 
 enum dr_code dr_plain_check_free(struct dr_store *s, const char *name, struct dr_err *err)
 {
-    struct admin_script x = admin_begin(s, NULL, err);
+    struct admin_script x = admin_begin(s, nullptr, err);
     if (json_array_size(admin_comment(&x, name)) > 0) {
         x.sql.rc = dr_fail(err, DR_EXISTS,
                            "the name %s is needed, and a table has it; rename that one, or drop it "
@@ -186,13 +186,13 @@ static const char *mariadb_likeness(struct admin_script *x, const char *name, co
     const char *of_shard = admin_fill(x, " \"{shard}_"); /* begins names of indexes */
     const char *of_table = dr_sql_format(&x->sql, " \"%s", admin_stem(x, "_"));
     const char *separator = "";
-    struct dr_str out = {0};
+    struct dr_str out = {};
     dr_str_addf(&out, "CREATE TABLE \"%s\" (", name);
-    for (; line != NULL && line[1] == ' '; line = strchr(line + 1, '\n')) {
+    for (; line != nullptr && line[1] == ' '; line = strchr(line + 1, '\n')) {
         int bytes = (int)strcspn(line + 1, "\n");
         const char *text = dr_sql_format(&x->sql, "%.*s", bytes - (line[bytes] == ','), line + 1);
         const char *name_end = strstr(text, "\" ");
-        if (strstr(text, "  CONSTRAINT ") != text || name_end == NULL ||
+        if (strstr(text, "  CONSTRAINT ") != text || name_end == nullptr ||
             strstr(name_end, "\" FOREIGN KEY (") != name_end) {
             const bool is_column = strstr(text, "  \"") == text;
             dr_str_addf(&out, "%s\n%s", separator,
@@ -206,7 +206,7 @@ static const char *mariadb_likeness(struct admin_script *x, const char *name, co
     }
     comment = dr_sql_format(&x->sql, "%s%s%s", stamp, *stamp != '\0' && *comment != '\0' ? " " : "",
                             comment);
-    if (line != NULL) {
+    if (line != nullptr) {
         int bytes = 1 + (int)strcspn(line + 1, "\n");
         dr_str_addf(&out, "%.*s COMMENT=%s%s", bytes, line, dr_sql_literal(&x->sql, comment),
                     line + bytes);
@@ -239,7 +239,7 @@ enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *i
 /* Spider checks this only now and then, so a front may work at first. */
 static void check_link(struct admin_script *node, struct dr_store *front)
 {
-    struct admin_script x = admin_begin(front, NULL, node->sql.err);
+    struct admin_script x = admin_begin(front, nullptr, node->sql.err);
     const char *server = "SELECT CONCAT_WS(' ', @@hostname, @@port, @@datadir) FROM DUAL";
     const char *own = admin_text(&x, "%s WHERE NOT @@global.spider_same_server_link", server);
     if (dr_sql_ok(&x.sql) && own[0] != '\0' && strcmp(own, admin_text(node, "%s", server)) == 0) {
@@ -254,7 +254,7 @@ static void check_link(struct admin_script *node, struct dr_store *front)
 enum dr_code dr_plain_check_node(struct dr_store *s, struct dr_store *front,
                                  const json_t *definition, struct dr_err *err)
 {
-    struct admin_script x = admin_begin(s, NULL, err);
+    struct admin_script x = admin_begin(s, nullptr, err);
     if (x.sql.is_pg) {
         dr_sql_begin(&x.sql);
         admin_exec_all(&x, definition);
@@ -320,7 +320,7 @@ static void exec_as_written(struct admin_script *x, const json_t *obstacle, cons
         dr_sql_exec(&x->sql, "%s", statement);
         return;
     }
-    struct admin_script end = admin_begin(x->store, x->id, NULL);
+    struct admin_script end = admin_begin(x->store, x->id, nullptr);
     dr_sql_exec(&x->sql, "SET @drover_charset = @@character_set_client, @drover_collation = "
                          "@@collation_connection");
     dr_sql_exec(&x->sql, "SET character_set_client = '%s', collation_connection = '%s'",
@@ -355,7 +355,7 @@ static void run_briefly(struct admin_script *x, const json_t *obstacle, const ch
 /* Rows that were written while a foreign key was gone may violate it. It then stays NOT VALID. */
 static void validate(struct admin_script *x, const json_t *obstacle)
 {
-    struct admin_script attempt = admin_begin(x->store, x->id, NULL);
+    struct admin_script attempt = admin_begin(x->store, x->id, nullptr);
     dr_sql_begin(&attempt.sql);
     run_briefly(&attempt, obstacle, "check");
     dr_sql_end(&attempt.sql);
@@ -369,7 +369,7 @@ enum dr_code dr_plain_attach(struct dr_store *s, const struct dr_shard_id *id,
                              const json_t *obstacles, bool is_on, struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    const json_t *present = is_on ? find_obstacles(&x) : NULL;
+    const json_t *present = is_on ? find_obstacles(&x) : nullptr;
     for (size_t i = 0; dr_sql_ok(&x.sql) && i < json_array_size(obstacles); i++) {
         const json_t *one = json_array_get(obstacles, i);
         if (is_superseded(one, present)) {
@@ -400,7 +400,7 @@ const json_t *admin_detach_all(struct admin_script *x)
         run_briefly(x, one, "off");
         for (size_t k = 0; dr_plain_is_carried(one) && k < sizeof keys / sizeof *keys; k++) {
             json_t *statement = json_object_get(one, keys[k]);
-            if (statement != NULL && json_array_append(back, statement) != 0) {
+            if (statement != nullptr && json_array_append(back, statement) != 0) {
                 x->sql.rc = dr_fail_text(x->sql.err);
             }
         }
@@ -429,7 +429,7 @@ static void move_trigger(struct admin_script *x, const json_t *trigger)
 enum dr_code dr_plain_carry(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    const json_t *all = x.sql.dialect == DR_SQL_MARIADB ? find_obstacles(&x) : NULL;
+    const json_t *all = x.sql.dialect == DR_SQL_MARIADB ? find_obstacles(&x) : nullptr;
     for (size_t i = 0; i < json_array_size(all); i++) {
         if (dr_plain_is_carried(json_array_get(all, i))) {
             move_trigger(&x, json_array_get(all, i));

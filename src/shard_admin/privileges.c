@@ -23,7 +23,8 @@ char *dr_shard_closing(const char *table, const char *source)
 
 const char *admin_closing(struct admin_script *x, const char *table, const char *source)
 {
-    const char *readers = source == NULL ? "{}" : admin_text(x, "SELECT " READERS "::text", source);
+    const char *readers =
+        source == nullptr ? "{}" : admin_text(x, "SELECT " READERS "::text", source);
     return dr_sql_format(&x->sql, CLOSING(ONE_TABLE, "'%s'"), table, readers, postgres_close_sql);
 }
 

@@ -20,8 +20,8 @@ static const char sqlite_other_names[] =
 static const char *rename_in(struct admin_script *x, const char *text, const char *name)
 {
     const size_t bytes = strlen(x->id->name);
-    struct dr_str out = {0};
-    for (const char *at; (at = strcasestr(text, x->id->name)) != NULL; text = at + bytes) {
+    struct dr_str out = {};
+    for (const char *at; (at = strcasestr(text, x->id->name)) != nullptr; text = at + bytes) {
         const bool is_folded = strncmp(at, x->id->name, bytes) != 0;
         dr_str_addn(&out, text, (size_t)(at - text));
         for (const char *c = name; *c != '\0'; c++) {
@@ -35,9 +35,9 @@ static const char *rename_in(struct admin_script *x, const char *text, const cha
 enum dr_code dr_shard_definition_as(struct dr_store *s, const struct dr_shard_id *id,
                                     const char *name, json_t **out, struct dr_err *err)
 {
-    json_t *definition = NULL;
+    json_t *definition = nullptr;
     enum dr_code rc = dr_shard_definition(s, id, &definition, err);
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(rc);
     struct admin_script x = admin_begin(s, id, err);
     (void)admin_keep(&x, definition);
@@ -47,7 +47,7 @@ enum dr_code dr_shard_definition_as(struct dr_store *s, const struct dr_shard_id
             x.sql.rc = dr_fail_text(err);
         }
     }
-    *out = dr_sql_ok(&x.sql) ? json_incref(definition) : NULL;
+    *out = dr_sql_ok(&x.sql) ? json_incref(definition) : nullptr;
     return admin_end(&x);
 }
 
@@ -56,7 +56,7 @@ enum dr_code dr_shard_fixed_names(struct dr_store *s, const struct dr_shard_id *
 {
     struct admin_script x = admin_begin(s, id, err);
     const char *query = x.sql.is_pg ? postgres_other_names : sqlite_other_names;
-    *out = x.sql.dialect == DR_SQL_MARIADB ? NULL
+    *out = x.sql.dialect == DR_SQL_MARIADB ? nullptr
                                            : json_incref(admin_query(&x, admin_fill(&x, query)));
     return admin_end(&x);
 }

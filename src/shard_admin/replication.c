@@ -22,7 +22,7 @@ static bool has_counted(struct admin_script *x, const char *counters)
 /* Only an account with SLAVE MONITOR sees a replication that is stopped. */
 static bool is_replica(struct admin_script *x)
 {
-    struct admin_script attempt = admin_begin(x->store, NULL, NULL);
+    struct admin_script attempt = admin_begin(x->store, nullptr, nullptr);
     const bool is_set_up = has_rows(&attempt, "SHOW ALL SLAVES STATUS");
     (void)admin_end(&attempt);
     return is_set_up || has_counted(x, "'SLAVES_RUNNING'");
@@ -46,14 +46,14 @@ static struct dr_replication_risk spider_risk(struct admin_script *x, bool has_t
     return (struct dr_replication_risk){
         .effect = is_logged ? "a replica of this server must ignore the table, or it will stop "
                               "(docs/guides/sharding.md)"
-                            : NULL};
+                            : nullptr};
 }
 
 enum dr_code dr_front_replication_risk(struct dr_store *s, bool is_new_front, bool has_table,
                                        struct dr_replication_risk *out, struct dr_err *err)
 {
-    struct admin_script x = admin_begin(s, NULL, err);
-    *out = (struct dr_replication_risk){0};
+    struct admin_script x = admin_begin(s, nullptr, err);
+    *out = (struct dr_replication_risk){};
     if (x.sql.dialect == DR_SQL_MARIADB && is_new_front) {
         *out = spider_risk(&x, has_table);
     } else if (x.sql.is_pg &&

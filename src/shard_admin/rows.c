@@ -29,7 +29,7 @@ static int compare_keys(const void *a, const void *b)
 static bool has_key(const struct dr_shard_rows *log, const struct dr_shard_row *row)
 {
     return log->count > 0 &&
-           bsearch(row, log->row, log->count, sizeof *log->row, compare_keys) != NULL;
+           bsearch(row, log->row, log->count, sizeof *log->row, compare_keys) != nullptr;
 }
 
 static bool are_logged(const struct dr_shard_rows *source, const struct dr_shard_rows *target,
@@ -61,7 +61,7 @@ enum dr_code dr_shard_rows_are_late(dr_shard_rows_reader *read_side, void *arg,
                                     uint32_t target_count, uint64_t rows_max, struct dr_arena *a,
                                     bool *out, struct dr_err *err)
 {
-    struct dr_shard_rows rows[DR_SHARD_TARGETS_MAX + 2] = {{0}};
+    struct dr_shard_rows rows[DR_SHARD_TARGETS_MAX + 2] = {{}};
     uint32_t log = target_count + 1;
     enum dr_code rc = DR_OK;
     *out = true;
@@ -84,7 +84,7 @@ enum dr_code dr_shard_rows_are_late(dr_shard_rows_reader *read_side, void *arg,
 
 void dr_shard_name_range(struct dr_str *after, struct dr_str *upto, struct dr_shard_compared *out)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     if (after->len > 0) {
         dr_str_addf(&text, "behind %s", dr_str_text(after));
     }

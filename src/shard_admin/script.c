@@ -10,12 +10,12 @@
 struct admin_script admin_begin(struct dr_store *s, const struct dr_shard_id *id,
                                 struct dr_err *err)
 {
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     enum dr_code rc = dr_shard_is_supported(s)
                           ? s->ops->shard->connect(s->impl, &db, err)
                           : dr_fail(err, DR_UNSUPPORTED, "this store has no SQL shards");
-    struct admin_script x = {dr_sql_script(db, NULL, err), s, id, json_array()};
-    x.sql.rc = rc != DR_OK || id == NULL ? rc : dr_shard_check_id(s, id, err);
+    struct admin_script x = {dr_sql_script(db, nullptr, err), s, id, json_array()};
+    x.sql.rc = rc != DR_OK || id == nullptr ? rc : dr_shard_check_id(s, id, err);
     x.sql.is_verbatim = true;
     return x;
 }
@@ -34,7 +34,7 @@ json_t *admin_keep(struct admin_script *x, json_t *value)
 {
     if (json_array_append_new(x->kept, value) != 0) {
         x->sql.rc = dr_fail_text(x->sql.err);
-        return NULL;
+        return nullptr;
     }
     return value;
 }
@@ -49,8 +49,8 @@ void admin_put(struct admin_script *x, json_t *object, const char *key, json_t *
 const char *admin_replace(struct admin_script *x, const char *text, const char *what,
                           const char *with)
 {
-    struct dr_str out = {0};
-    for (const char *at; (at = strstr(text, what)) != NULL; text = at + strlen(what)) {
+    struct dr_str out = {};
+    for (const char *at; (at = strstr(text, what)) != nullptr; text = at + strlen(what)) {
         dr_str_addn(&out, text, (size_t)(at - text));
         dr_str_add(&out, with);
     }
@@ -74,7 +74,7 @@ const char *admin_stem(struct admin_script *x, const char *suffix)
 const char *admin_at(const json_t *list, size_t i)
 {
     const char *text = json_string_value(json_array_get(list, i));
-    return text == NULL ? "" : text;
+    return text == nullptr ? "" : text;
 }
 
 bool admin_lists(const json_t *list, const char *text)
@@ -102,11 +102,11 @@ json_t *admin_query(struct admin_script *x, const char *statement)
     const uint32_t column =
         dr_starts_with(statement, "SHOW CREATE TRIGGER ") ? 2 : rows.columns - 1;
     for (size_t i = 0; i < rows.count && column < rows.columns; i++) {
-        if (rows.at[i][column].text != NULL) {
+        if (rows.at[i][column].text != nullptr) {
             (void)json_array_append_new(texts, json_string_nocheck(rows.at[i][column].text));
         }
     }
-    return dr_sql_ok(&x->sql) ? texts : NULL;
+    return dr_sql_ok(&x->sql) ? texts : nullptr;
 }
 
 json_t *admin_comment(struct admin_script *x, const char *table)
@@ -139,7 +139,7 @@ void admin_ensure_table(struct admin_script *x, const char *table, const char *c
     }
     dr_sql_exec(&x->sql, "CREATE TABLE IF NOT EXISTS %s (%s)", table, columns);
     if (x->sql.is_pg) { /* writers read the version of the map */
-        dr_sql_exec(&x->sql, "%s", admin_closing(x, table, NULL));
+        dr_sql_exec(&x->sql, "%s", admin_closing(x, table, nullptr));
         dr_sql_exec(&x->sql, "GRANT SELECT ON %s TO PUBLIC", table);
     }
     dr_sql_end(&x->sql);

@@ -56,7 +56,8 @@ enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *i
 {
     struct admin_script x = admin_begin(s, id, err);
     json_t *all = admin_keep(&x, json_array());
-    for (const char *const *query = dialects[x.sql.dialect].definition; *query != NULL; query++) {
+    for (const char *const *query = dialects[x.sql.dialect].definition; *query != nullptr;
+         query++) {
         if (*query == postgres_grants_sql &&
             json_array_append_new(all, json_string(admin_closing(&x, id->name, id->name))) != 0) {
             x.sql.rc = dr_fail_text(err);
@@ -69,15 +70,15 @@ enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *i
     if (json_array_size(all) == 0) {
         dr_sql_fail(&x.sql, DR_NOT_FOUND, "there is no table %s", id->name);
     }
-    *out = dr_sql_ok(&x.sql) ? json_incref(all) : NULL;
+    *out = dr_sql_ok(&x.sql) ? json_incref(all) : nullptr;
     return admin_end(&x);
 }
 
 char *dr_shard_own_columns(struct dr_store *s, const struct dr_shard_id *id, const char *columns)
 {
-    struct admin_script x = admin_begin(s, id, NULL);
+    struct admin_script x = admin_begin(s, id, nullptr);
     const char *text = admin_own_names(&x, columns);
-    char *copy = dr_sql_ok(&x.sql) ? dr_strdup(text) : NULL;
+    char *copy = dr_sql_ok(&x.sql) ? dr_strdup(text) : nullptr;
     (void)admin_end(&x);
     return copy;
 }
@@ -102,7 +103,7 @@ enum dr_code dr_shard_analyze(struct dr_store *s, const struct dr_shard_id *id, 
 
 enum dr_code dr_shard_check_writable(struct dr_store *s, struct dr_err *err)
 {
-    struct admin_script x = admin_begin(s, NULL, err);
+    struct admin_script x = admin_begin(s, nullptr, err);
     if (json_array_size(admin_query(&x, dialects[x.sql.dialect].read_only)) > 0) {
         x.sql.rc = dr_fail(err, DR_READONLY, "it is read-only; use the URL of the primary");
     }

@@ -19,7 +19,7 @@ static const char reserved[] = "drover_";
 
 bool dr_shard_is_supported(const struct dr_store *s)
 {
-    return s->ops->shard != NULL;
+    return s->ops->shard != nullptr;
 }
 
 static bool is_letter(char c)
@@ -29,7 +29,7 @@ static bool is_letter(char c)
 
 static bool is_name(const char *text, size_t bytes_max)
 {
-    if (text == NULL || !is_letter(text[0])) {
+    if (text == nullptr || !is_letter(text[0])) {
         return false;
     }
     const char *at = text + 1;
@@ -42,7 +42,7 @@ static bool is_name(const char *text, size_t bytes_max)
 static bool is_uuid_like(const char *text)
 {
     size_t n = 0;
-    while (text != NULL &&
+    while (text != nullptr &&
            ((is_letter(text[n]) && text[n] != '_') || dr_is_digit(text[n]) || text[n] == '-')) {
         n++;
     }
@@ -70,7 +70,7 @@ struct dr_shard_name dr_shard_stem(const char *table, const char *suffix)
 struct dr_shard_name dr_shard_short_name(const struct dr_shard_id *id)
 {
     struct dr_shard_name name;
-    if (id->table != NULL && strcmp(id->name, id->table) == 0) {
+    if (id->table != nullptr && strcmp(id->name, id->table) == 0) {
         return dr_shard_stem(id->table, "");
     }
     (void)snprintf(name.text, sizeof name.text, "%s", id->name);
@@ -90,7 +90,7 @@ enum dr_code dr_shard_check_name(const char *name, struct dr_err *err)
         return dr_fail(err, DR_INPUT,
                        "\"%.64s\" is not a valid name for a shard: letters, digits and _, at most "
                        "%d, not beginning with a digit or %s",
-                       name == NULL ? "" : name, DR_SHARD_TABLE_BYTES_MAX, reserved);
+                       name == nullptr ? "" : name, DR_SHARD_TABLE_BYTES_MAX, reserved);
     }
     return DR_OK;
 }
@@ -98,13 +98,13 @@ enum dr_code dr_shard_check_name(const char *name, struct dr_err *err)
 enum dr_code dr_shard_check_id(const struct dr_store *s, const struct dr_shard_id *id,
                                struct dr_err *err)
 {
-    if (s->ops->shard == NULL) {
+    if (s->ops->shard == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: this store holds no shards", s->shown_url);
     }
     DR_TRY(dr_shard_check_name(id->name, err));
     if (!is_name(id->table, DR_SHARD_TABLE_BYTES_MAX)) {
         return dr_fail(err, DR_INPUT, "shard %s: \"%.80s\" is not a valid name for a table",
-                       id->name, id->table == NULL ? "" : id->table);
+                       id->name, id->table == nullptr ? "" : id->table);
     }
     if (strlen(dr_shard_short_name(id).text) > DR_SHARD_NAME_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "shard %s: its name is longer than %d bytes", id->name,
@@ -128,7 +128,7 @@ static enum dr_code wrap_shard(const struct dr_store *s, const struct dr_shard_i
 enum dr_code dr_shard_ensure(struct dr_store *s, const struct dr_shard_id *id, const char *columns,
                              const char *extra, struct dr_err *err)
 {
-    return dr_shard_ensure_as(s, id, columns, extra, NULL, err);
+    return dr_shard_ensure_as(s, id, columns, extra, nullptr, err);
 }
 
 enum dr_code dr_shard_ensure_as(struct dr_store *s, const struct dr_shard_id *id,
@@ -136,15 +136,15 @@ enum dr_code dr_shard_ensure_as(struct dr_store *s, const struct dr_shard_id *id
                                 struct dr_err *err)
 {
     DR_TRY(dr_shard_check_id(s, id, err));
-    if (columns == NULL || columns[0] == '\0') {
+    if (columns == nullptr || columns[0] == '\0') {
         return dr_fail(err, DR_INPUT, "shard %s: a table needs columns", id->name);
     }
     DR_AUTO(free) char *own = dr_shard_own_columns(s, id, columns);
-    if (own == NULL) {
+    if (own == nullptr) {
         return dr_fail_text(err);
     }
     enum dr_code rc =
-        s->ops->shard->ensure(s->impl, id, own, extra == NULL ? "" : extra, definition, err);
+        s->ops->shard->ensure(s->impl, id, own, extra == nullptr ? "" : extra, definition, err);
     return wrap_shard(s, id, "make", rc, err);
 }
 
@@ -176,7 +176,7 @@ enum dr_code dr_shard_arm_fence(struct dr_store *s, const struct dr_shard_id *id
                                 struct dr_err *err)
 {
     DR_TRY(dr_shard_check_id(s, id, err));
-    if (s->ops->shard->arm_fence == NULL) {
+    if (s->ops->shard->arm_fence == nullptr) {
         return dr_shard_fence(s, id, false, DR_SHARD_FENCE_WAIT_MS, err);
     }
     return wrap_shard(s, id, "prepare the write pause of",
@@ -249,7 +249,7 @@ enum dr_code dr_shard_follow(struct dr_store *source, struct dr_store *const *ta
 enum dr_code dr_shard_digest(struct dr_store *s, const struct dr_shard_id *id,
                              struct dr_shard_digest *out, struct dr_err *err)
 {
-    *out = (struct dr_shard_digest){0};
+    *out = (struct dr_shard_digest){};
     DR_TRY(dr_shard_check_id(s, id, err));
     enum dr_code rc = s->ops->shard->digest(s->impl, id, out, err);
     return wrap_shard(s, id, "digest", rc, err);
@@ -261,7 +261,7 @@ enum dr_code dr_shard_compare(struct dr_store *source, struct dr_store *const *t
                               struct dr_shard_compared *out, struct dr_err *err)
 {
     void *impl[DR_SHARD_TARGETS_MAX];
-    *out = (struct dr_shard_compared){0};
+    *out = (struct dr_shard_compared){};
     DR_TRY(take_targets(source, target, target_count, id, impl, err));
     enum dr_code rc =
         source->ops->shard->compare(source->impl, impl, target_count, id, budget, cursor, out, err);
@@ -299,9 +299,9 @@ enum dr_code dr_shard_state(struct dr_store *s, const struct dr_shard_id *id,
 enum dr_code dr_shard_records(struct dr_store *s, struct dr_arena *a, struct dr_shard_record **out,
                               uint32_t *count_out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     *count_out = 0;
-    if (s->ops->shard == NULL) {
+    if (s->ops->shard == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: this store holds no shards", s->shown_url);
     }
     enum dr_code rc = s->ops->shard->records(s->impl, a, out, count_out, err);
@@ -314,10 +314,10 @@ enum dr_code dr_shard_records(struct dr_store *s, struct dr_arena *a, struct dr_
 enum dr_code dr_shard_node_facts(struct dr_store *s, const char *spec, json_t **out,
                                  struct dr_err *err)
 {
-    struct dr_survey *survey = NULL;
-    *out = NULL;
+    struct dr_survey *survey = nullptr;
+    *out = nullptr;
     DR_TRY(dr_store_survey_spec(s, spec, &survey, err));
-    const char *text = survey->extra == NULL ? "{}" : survey->extra;
+    const char *text = survey->extra == nullptr ? "{}" : survey->extra;
     enum dr_code rc = dr_json_parse("survey of a node", text, strlen(text), out, err);
     dr_survey_destroy(survey);
     return rc;

@@ -59,7 +59,7 @@ struct dr_sql_token admin_altered_table(const struct admin_script *x, const char
 
 bool admin_has_word(const struct admin_script *x, const char *statement, const char *words)
 {
-    return dr_sql_scan_find(x->sql.dialect, statement, words) != NULL;
+    return dr_sql_scan_find(x->sql.dialect, statement, words) != nullptr;
 }
 
 bool admin_replaces_table(const struct admin_script *x, const char *statement, bool is_spider)
@@ -117,12 +117,12 @@ bool admin_writes_key(const struct admin_script *x, const char *statement, const
 const char *admin_own_names(struct admin_script *x, const char *columns)
 {
     const char *rest = admin_fill(x, columns);
-    struct dr_str out = {0};
+    struct dr_str out = {};
     for (struct dr_sql_token t = first(x, rest); x->sql.is_pg && t.len > 0; t = after(x, t)) {
         const struct dr_sql_token name = after(x, t);
         if (dr_sql_token_is(t, "CONSTRAINT") &&
             dr_sql_token_is(after(x, name), "PRIMARY UNIQUE EXCLUDE") &&
-            memmem(name.at, name.len, x->id->name, strlen(x->id->name)) == NULL) {
+            memmem(name.at, name.len, x->id->name, strlen(x->id->name)) == nullptr) {
             const char *begin = name.at + (*name.at == '"');
             dr_str_addf(&out, "%.*s%s_", (int)(begin - rest), rest, x->id->name);
             rest = begin;

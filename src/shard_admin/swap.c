@@ -78,7 +78,7 @@ static void take_turn(struct admin_script *x)
 /* Ends what take_turn and the locks began, whatever has failed. */
 static void release(const struct admin_script *x)
 {
-    struct admin_script end = admin_begin(x->store, x->id, NULL);
+    struct admin_script end = admin_begin(x->store, x->id, nullptr);
     dr_sql_keep_locks(&end.sql, false);
     dr_sql_rollback(&end.sql);
     if (x->sql.dialect == DR_SQL_MARIADB) {
@@ -164,7 +164,7 @@ static void lock_postgres(struct exchange *e)
     dr_sql_exec(&x->sql, "SET LOCAL idle_in_transaction_session_timeout = %u",
                 SILENCE_MS + x->id->lock_ms);
     dr_sql_exec(&x->sql, "SET LOCAL lock_timeout = %u", x->id->lock_ms);
-    if (e->leaving != NULL) {
+    if (e->leaving != nullptr) {
         admin_exec_all(x, admin_query(x, admin_fill(x, views)));
         dr_sql_exec(&x->sql, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", x->id->table);
     }
@@ -181,7 +181,7 @@ static void outwait_snapshots(struct admin_script *x, const char *xid)
                                       "pid <> pg_backend_pid() AND "
                                       "age(backend_xmin) >= age('%s'::xid) LIMIT 1",
                                       xid)) > 0) {
-        (void)dr_wait_ms(SNAPSHOT_PAUSE_MS, NULL, NULL);
+        (void)dr_wait_ms(SNAPSHOT_PAUSE_MS, nullptr, nullptr);
     }
 }
 
@@ -219,7 +219,7 @@ static void swap_postgres(struct exchange *e)
 {
     struct admin_script *x = &e->lock;
     const bool has_mirror = e->swap->has_front && e->swap->is_to_plain;
-    const json_t *handover = NULL;
+    const json_t *handover = nullptr;
     if (has_mirror) {
         drain_into_mirror(e);
     } else if (e->swap->has_front && !roles_can_use_front(e)) {
@@ -232,23 +232,23 @@ static void swap_postgres(struct exchange *e)
     } else {
         drain(e);
     }
-    const json_t *carried = e->swap->is_undo ? admin_detach_all(x) : NULL;
+    const json_t *carried = e->swap->is_undo ? admin_detach_all(x) : nullptr;
     if (e->swap->has_front) {
         const char *query = admin_replace(x, postgres_handover_sql, "{new}", e->coming);
         query = admin_replace(x, query, "{close}",
-                              dr_sql_literal(&x->sql, admin_closing(x, x->id->table, NULL)));
+                              dr_sql_literal(&x->sql, admin_closing(x, x->id->table, nullptr)));
         handover = admin_query(x, admin_fill(x, admin_replace(x, query, "{old}", e->leaving)));
     }
     dr_sql_exec(&x->sql, "SET LOCAL lock_timeout = %d", LATE_LOCK_MS);
     dr_sql_exec(&x->sql, "SET LOCAL drover.is_changing = on");
-    if (e->leaving != NULL) {
+    if (e->leaving != nullptr) {
         dr_sql_exec(&x->sql, "ALTER TABLE \"%s\" RENAME TO \"%s\"", x->id->table, e->leaving);
     }
-    if (e->coming != NULL) {
+    if (e->coming != nullptr) {
         dr_sql_exec(&x->sql, "ALTER TABLE \"%s\" RENAME TO \"%s\"", e->coming, x->id->table);
     }
     admin_exec_all(x, handover);
-    admin_exec_all(x, e->swap->has_front ? carried : NULL);
+    admin_exec_all(x, e->swap->has_front ? carried : nullptr);
     if (e->swap->has_front && !e->swap->is_to_plain) {
         admin_enforce_policies(x, x->id->table);
     }
@@ -291,7 +291,7 @@ static void lock_mariadb(struct exchange *e)
         if (!dr_sql_ignore_error(&x->sql, DR_BUSY)) {
             return;
         }
-        (void)dr_wait_ms(1, NULL, NULL);
+        (void)dr_wait_ms(1, nullptr, nullptr);
     }
     dr_sql_exec(&x->sql, "SET STATEMENT max_statement_time = %u.%03u FOR %s", ms / 1000, ms % 1000,
                 lock);
@@ -304,13 +304,13 @@ static void hand_over_counter(struct exchange *e)
     const struct dr_swap *w = e->swap;
     const char *options =
         strstr(admin_text(&e->lock, "SHOW CREATE TABLE \"%s\"", w->id.table), "\n) ENGINE=");
-    const char *digits = options == NULL ? NULL : strchr(options + strlen("\n) "), ' ');
-    if (digits == NULL || !dr_starts_with(digits, before)) {
+    const char *digits = options == nullptr ? nullptr : strchr(options + strlen("\n) "), ' ');
+    if (digits == nullptr || !dr_starts_with(digits, before)) {
         return;
     }
     digits += strlen(before);
     struct admin_script to =
-        admin_begin(w->is_to_plain ? w->store : w->model, NULL, e->lock.sql.err);
+        admin_begin(w->is_to_plain ? w->store : w->model, nullptr, e->lock.sql.err);
     dr_sql_exec(&to.sql, "ALTER TABLE \"%s\" WAIT %u AUTO_INCREMENT = %.*s",
                 w->is_to_plain ? e->coming : w->model_name, (w->id.lock_ms + 999) / 1000,
                 (int)strspn(digits, "0123456789"), digits);
@@ -328,7 +328,7 @@ static void *rename_main(void *arg)
     struct renaming *r = arg;
     dr_sql_exec(&r->script->sql, "%s", r->statement);
     atomic_store(&r->is_over, true);
-    return NULL;
+    return nullptr;
 }
 
 static void wait_for_rename(struct admin_script *x, const struct renaming *r,
@@ -343,7 +343,7 @@ static void wait_for_rename(struct admin_script *x, const struct renaming *r,
         if (atomic_load(&r->is_over)) {
             x->sql.rc = dr_fail(x->sql.err, DR_BUSY, "the rename did not wait for the lock");
         }
-        (void)dr_wait_ms(1, NULL, NULL);
+        (void)dr_wait_ms(1, nullptr, nullptr);
     }
 }
 
@@ -354,14 +354,14 @@ static void rename_mariadb(struct exchange *e)
     const char *name = x->id->table;
     const char *connection = admin_text(x, "SELECT CONNECTION_ID()");
     const char *second =
-        e->coming == NULL ? "" : dr_sql_format(&x->sql, ", \"%s\" TO \"%s\"", e->coming, name);
+        e->coming == nullptr ? "" : dr_sql_format(&x->sql, ", \"%s\" TO \"%s\"", e->coming, name);
     const uint32_t wait_s = (2 * x->id->lock_ms + 999) / 1000;
     struct renaming r = {.script = x,
                          .statement =
                              dr_sql_format(&x->sql, "RENAME TABLE \"%s\" WAIT %u TO \"%s\"%s", name,
                                            wait_s, e->leaving, second)};
     pthread_t thread;
-    if (!dr_sql_ok(&x->sql) || pthread_create(&thread, NULL, rename_main, &r) != 0) {
+    if (!dr_sql_ok(&x->sql) || pthread_create(&thread, nullptr, rename_main, &r) != 0) {
         e->lock.sql.rc = dr_fail(e->lock.sql.err, DR_BUSY, "the rename could not be started");
         return;
     }
@@ -370,7 +370,7 @@ static void rename_mariadb(struct exchange *e)
     dr_sql_exec(&e->lock.sql, "DROP TABLE \"%s\"", e->leaving);
     dr_fault_point("fleet.swap.renaming");
     release(&e->lock);
-    (void)pthread_join(thread, NULL);
+    (void)pthread_join(thread, nullptr);
     if (dr_sql_ok(&x->sql)) {
         e->lock.sql.rc = DR_OK;
     } else if (x->sql.rc == DR_EXISTS) { /* the sentry */
@@ -385,7 +385,7 @@ static void swap_mariadb(struct exchange *e)
     if (!dr_sql_ok(&e->free.sql)) {
         return;
     }
-    if (e->leaving == NULL) {
+    if (e->leaving == nullptr) {
         drain(e);
         e->free.sql.rc = e->lock.sql.rc;
         dr_sql_exec(&e->free.sql, "RENAME TABLE \"%s\" TO \"%s\"", e->coming, e->swap->id.table);
@@ -401,13 +401,13 @@ static void swap_mariadb(struct exchange *e)
 
 enum dr_code dr_swap_run(const struct dr_swap *w, struct dr_err *err)
 {
-    struct dr_err free_err = {0};
+    struct dr_err free_err = {};
     struct exchange e = {.swap = w,
                          .lock = admin_begin(w->is_to_plain ? w->second : w->store, &w->id, err),
                          .free =
                              admin_begin(w->is_to_plain ? w->store : w->second, &w->id, &free_err)};
     const char *plain = admin_stem(&e.lock, DR_PARKED_PLAIN);
-    const char *front = w->has_front ? admin_stem(&e.lock, DR_FRONT_SPARE) : NULL;
+    const char *front = w->has_front ? admin_stem(&e.lock, DR_FRONT_SPARE) : nullptr;
     e.coming = w->is_to_plain ? plain : front;
     e.leaving = w->is_to_plain ? front : plain;
     dr_sql_keep_locks(&e.lock.sql, true);

@@ -13,7 +13,7 @@ struct owned_batch {
 
 enum dr_code dr_batch_create(struct dr_batch **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct owned_batch *b = dr_calloc(1, sizeof *b);
     b->batch.arena = dr_arena_create(BLOCK_BYTES);
     *out = &b->batch;
@@ -30,7 +30,7 @@ void dr_batch_swap(struct dr_batch *a, struct dr_batch *b)
 void dr_batch_reset(struct dr_batch *b)
 {
     dr_arena_reset(b->arena);
-    b->schema = NULL;
+    b->schema = nullptr;
     b->count = 0;
     b->bytes = 0;
     b->is_end = false;
@@ -40,7 +40,7 @@ void dr_batch_reset(struct dr_batch *b)
     b->is_sparse = false;
     b->is_suspect = false;
     b->counts_rows = false;
-    b->skipped = NULL;
+    b->skipped = nullptr;
     b->skipped_count = b->skipped_room = 0;
     b->read_token = 0;
     b->looked = 0;
@@ -48,12 +48,12 @@ void dr_batch_reset(struct dr_batch *b)
     b->search_us = 0;
     b->is_proven = false;
     b->unclear = 0;
-    b->unclear_example = NULL;
+    b->unclear_example = nullptr;
 }
 
 void dr_batch_destroy(struct dr_batch *b)
 {
-    if (b == NULL) {
+    if (b == nullptr) {
         return;
     }
     dr_arena_destroy(b->arena);
@@ -71,8 +71,8 @@ enum dr_code dr_batch_add(struct dr_batch *b, const void *key, size_t key_len, c
     DR_ARRAY_GROW(b->item, b->count, own->room);
     struct dr_item item = {.key_len = (uint32_t)key_len, .value_len = (uint32_t)value_len};
     item.key = dr_arena_memdup(b->arena, key, key_len);
-    item.value = value == NULL ? NULL : dr_arena_try_memdup(b->arena, value, value_len);
-    if (value != NULL && item.value == NULL) {
+    item.value = value == nullptr ? nullptr : dr_arena_try_memdup(b->arena, value, value_len);
+    if (value != nullptr && item.value == nullptr) {
         return dr_fail_nomem(err);
     }
     b->item[b->count++] = item;
@@ -83,19 +83,20 @@ enum dr_code dr_batch_add(struct dr_batch *b, const void *key, size_t key_len, c
 enum dr_code dr_batch_reject(const struct dr_batch *b, uint64_t i, enum dr_reject_cause cause,
                              json_t *key, const char *reason, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = key == NULL ? NULL : dr_json_text_in_order(key);
+    DR_AUTO(free) char *text = key == nullptr ? nullptr : dr_json_text_in_order(key);
     const struct dr_reject reject = {.cause = cause,
-                                     .key = text == NULL ? NULL : dr_arena_strdup(b->arena, text),
+                                     .key = text == nullptr ? nullptr
+                                                            : dr_arena_strdup(b->arena, text),
                                      .reason = dr_arena_strdup(b->arena, reason)};
     json_decref(key);
     b->item[i].reject =
-        reject.key == NULL ? NULL : dr_arena_memdup(b->arena, &reject, sizeof reject);
-    return b->item[i].reject == NULL ? dr_fail_text(err) : DR_OK;
+        reject.key == nullptr ? nullptr : dr_arena_memdup(b->arena, &reject, sizeof reject);
+    return b->item[i].reject == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 void dr_survey_destroy(struct dr_survey *s)
 {
-    if (s != NULL) {
+    if (s != nullptr) {
         dr_arena_destroy(s->arena);
         dr_free(s);
     }

@@ -33,12 +33,12 @@ static const char *const action_names[] = {
 /* A name or definition need not be valid UTF-8; such a text is written as {"percent":"caf%E9"}. */
 static void encode_text(struct dr_str *out, const char *key, const char *text)
 {
-    if (text == NULL) {
+    if (text == nullptr) {
         return;
     }
     DR_AUTO(json) json_t *string = json_string(text);
-    DR_AUTO(free) char *quoted = string == NULL ? NULL : dr_json_text(string);
-    if (quoted != NULL) {
+    DR_AUTO(free) char *quoted = string == nullptr ? nullptr : dr_json_text(string);
+    if (quoted != nullptr) {
         dr_str_addf(out, ",\"%s\":%s", key, quoted);
     } else {
         dr_str_addf(out, ",\"%s\":{\"percent\":\"", key);
@@ -58,7 +58,7 @@ void dr_store_command_encode(const struct dr_store_command *c, struct dr_str *ou
     encode_text(out, "set", c->set);
     encode_text(out, "member", c->member);
     encode_text(out, "statement", c->statement);
-    if (c->document != NULL) {
+    if (c->document != nullptr) {
         dr_str_addf(out, ",\"document\":%s", c->document);
     }
     if (c->action == DR_DO_WAIT_UNTIL) {
@@ -69,21 +69,21 @@ void dr_store_command_encode(const struct dr_store_command *c, struct dr_str *ou
 
 const char *dr_store_command_text(const struct dr_store_command *c, struct dr_arena *a)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     dr_store_command_encode(c, &text);
     return dr_arena_strdup(a, dr_str_text(&text));
 }
 
 char *dr_store_read_text(struct dr_jr *r, const char *key, struct dr_arena *a)
 {
-    const json_t *value = NULL;
+    const json_t *value = nullptr;
     if (!dr_jr_any(r, key, false, &value)) {
-        return NULL;
+        return nullptr;
     }
     const json_t *percent = json_object_get(value, "percent");
-    const char *given = json_string_value(percent != NULL ? percent : value);
-    char *text = given == NULL ? NULL : dr_arena_strdup(a, given);
-    if (given == NULL || (percent != NULL && !dr_percent_decode(text))) {
+    const char *given = json_string_value(percent != nullptr ? percent : value);
+    char *text = given == nullptr ? nullptr : dr_arena_strdup(a, given);
+    if (given == nullptr || (percent != nullptr && !dr_percent_decode(text))) {
         r->rc = dr_fail(r->err, DR_INPUT, "command.%s is not a text", key);
     }
     return text;
@@ -91,14 +91,14 @@ char *dr_store_read_text(struct dr_jr *r, const char *key, struct dr_arena *a)
 
 const char *dr_store_read_document(struct dr_jr *r, const char *key, struct dr_arena *a)
 {
-    const json_t *value = NULL;
+    const json_t *value = nullptr;
     if (!dr_jr_object(r, key, false, &value) || json_object_size(value) == 0) {
-        return NULL;
+        return nullptr;
     }
     DR_AUTO(free)
     char *text = dr_json_text_in_order(value); /* the first key is the command's name */
-    const char *kept = text == NULL ? NULL : dr_arena_strdup(a, text);
-    if (kept == NULL) {
+    const char *kept = text == nullptr ? nullptr : dr_arena_strdup(a, text);
+    if (kept == nullptr) {
         r->rc = dr_fail_text(r->err);
     }
     return kept;
@@ -106,7 +106,7 @@ const char *dr_store_read_document(struct dr_jr *r, const char *key, struct dr_a
 
 static void read_fields(struct dr_jr *r, struct dr_arena *a, struct dr_store_command *c)
 {
-    const char *name = NULL;
+    const char *name = nullptr;
     size_t action = 0;
     if (!dr_jr_string(r, "action", true, &name)) {
         return;
@@ -133,7 +133,7 @@ static void read_fields(struct dr_jr *r, struct dr_arena *a, struct dr_store_com
 static enum dr_code read_line(const char **at, enum dr_legacy_form legacy, struct dr_arena *a,
                               struct dr_store_command *c, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *line = NULL;
+    DR_AUTO(json) json_t *line = nullptr;
     struct dr_jr r;
     size_t bytes = strcspn(*at, "\n");
     DR_TRY(dr_json_parse("command", *at, bytes, &line, err));
@@ -149,7 +149,7 @@ static enum dr_code read_line(const char **at, enum dr_legacy_form legacy, struc
 
 static bool is_name(const char *name)
 {
-    return name != NULL && name[0] != '\0';
+    return name != nullptr && name[0] != '\0';
 }
 
 static bool is_held(const char *name)
@@ -164,14 +164,14 @@ static bool is_valid(const struct dr_store_command *c)
     bool has_full_name = is_name(c->schema) && is_name(c->table);
     switch (c->action) {
     case DR_DO_CREATE_TABLE:
-        return c->table != NULL && c->statement != NULL;
+        return c->table != nullptr && c->statement != nullptr;
     case DR_DO_DROP_TABLE:
-        return c->table != NULL;
+        return c->table != nullptr;
     case DR_DO_CREATE_INDEX:
-        return c->table != NULL && c->index != NULL &&
-               (c->column == NULL) != (c->statement == NULL);
+        return c->table != nullptr && c->index != nullptr &&
+               (c->column == nullptr) != (c->statement == nullptr);
     case DR_DO_DROP_INDEX:
-        return c->index != NULL;
+        return c->index != nullptr;
     case DR_DO_TRUNCATE:
     case DR_DO_ANALYZE:
         return has_full_name;
@@ -185,11 +185,11 @@ static bool is_valid(const struct dr_store_command *c)
         return is_name(c->schema);
     case DR_DO_ADD_MEMBER:
     case DR_DO_REMOVE_MEMBER:
-        return c->set != NULL && c->member != NULL;
+        return c->set != nullptr && c->member != nullptr;
     case DR_DO_STATEMENT:
-        return c->statement != NULL;
+        return c->statement != nullptr;
     case DR_DO_DOCUMENT:
-        return is_name(c->schema) && c->document != NULL;
+        return is_name(c->schema) && c->document != nullptr;
     }
     return false;
 }
@@ -200,13 +200,13 @@ enum dr_code dr_store_command_decode(const char *text, enum dr_legacy_form legac
 {
     static const char between[] = " \t\r\n;";
     struct dr_store_command **link = first_out;
-    *first_out = NULL;
+    *first_out = nullptr;
     if (dr_json_scan_has_key(text, "action")) {
         legacy = DR_LEGACY_NONE;
     }
     for (const char *at = text + strspn(text, between); *at != '\0'; at += strspn(at, between)) {
         const char *start = at;
-        struct dr_store_command c = {0};
+        struct dr_store_command c = {};
         DR_TRY(legacy == DR_LEGACY_NONE || legacy == DR_LEGACY_MONGODB
                    ? read_line(&at, legacy, a, &c, err)
                    : dr_store_legacy_text(&at, legacy, a, &c, err));
@@ -217,7 +217,7 @@ enum dr_code dr_store_command_decode(const char *text, enum dr_legacy_form legac
         *link = dr_arena_memdup(a, &c, sizeof c);
         link = &(*link)->next;
     }
-    return *first_out != NULL ? DR_OK : dr_fail(err, DR_REFUSED, "the command is empty");
+    return *first_out != nullptr ? DR_OK : dr_fail(err, DR_REFUSED, "the command is empty");
 }
 
 enum dr_code dr_store_command_unsupported(const struct dr_store_command *c, const char *database,

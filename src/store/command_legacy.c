@@ -30,7 +30,7 @@ static void skip_space(struct reader *r)
             r->at += strcspn(r->at, "\n");
         } else if (r->form == DR_LEGACY_SQLITE && dr_starts_with(r->at, "/*")) {
             const char *end = strstr(r->at + 2, "*/");
-            r->at = end == NULL ? r->at + strlen(r->at) : end + 2;
+            r->at = end == nullptr ? r->at + strlen(r->at) : end + 2;
         } else {
             return;
         }
@@ -44,7 +44,8 @@ static bool is_word_byte(char c)
 
 static bool is_at_quote(const struct reader *r)
 {
-    return *r->at != '\0' && strchr(r->form == DR_LEGACY_SQLITE ? "'\"`[" : "'\"`", *r->at) != NULL;
+    return *r->at != '\0' &&
+           strchr(r->form == DR_LEGACY_SQLITE ? "'\"`[" : "'\"`", *r->at) != nullptr;
 }
 
 /* The end of the next word, quoted text or sign; NULL if a quote is not closed. */
@@ -65,7 +66,7 @@ static const char *token_end(const struct reader *r)
         bool is_escape = r->form == DR_LEGACY_MARIADB && close == '\'' && *at == '\\';
         at += *at == close || (is_escape && at[1] != '\0');
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Steps over `words` if they come next. */
@@ -85,11 +86,11 @@ static const char *take_name(struct reader *r)
 {
     const char *end = token_end(r);
     bool is_quoted = is_at_quote(r);
-    char *name = end != NULL && (is_quoted || is_word_byte(*r->at))
+    char *name = end != nullptr && (is_quoted || is_word_byte(*r->at))
                      ? keep(r, r->at + is_quoted, end - is_quoted)
-                     : NULL;
-    if (name == NULL) {
-        return NULL;
+                     : nullptr;
+    if (name == nullptr) {
+        return nullptr;
     }
     char *to = name;
     for (const char *from = name; *from != '\0'; from++) {
@@ -110,7 +111,7 @@ static bool take_full_name(struct reader *r, struct dr_store_command *c, const c
         c->schema = *name_out;
         *name_out = take_name(r);
     }
-    return *name_out != NULL;
+    return *name_out != nullptr;
 }
 
 static bool read_create(struct reader *r, const char *statement, struct dr_store_command *c)
@@ -130,8 +131,8 @@ static bool read_create(struct reader *r, const char *statement, struct dr_store
         return false;
     }
     if (is_temporary) { /* the adapter builds it without blocking writers */
-        c->statement = NULL;
-        c->column = take(r, "(") ? take_name(r) : NULL;
+        c->statement = nullptr;
+        c->column = take(r, "(") ? take_name(r) : nullptr;
         return take(r, ")") && *r->at == '\0';
     }
     return true;
@@ -170,7 +171,7 @@ static enum dr_code read_statement(struct reader *r, struct dr_store_command *c)
             if (!take_full_name(r, c, c->action == DR_DO_DROP_INDEX ? &c->index : &c->table)) {
                 return DR_REFUSED;
             }
-            c->to = c->action == DR_DO_RENAME && take(r, "RENAME TO") ? take_name(r) : NULL;
+            c->to = c->action == DR_DO_RENAME && take(r, "RENAME TO") ? take_name(r) : nullptr;
             return *r->at == '\0' ? DR_OK : DR_INPUT;
         }
     }
@@ -184,7 +185,7 @@ static enum dr_code read_sql(struct reader *r, struct dr_store_command *c)
     const char *end = start;
     while (*r->at != '\0' && *r->at != ';') {
         end = token_end(r);
-        if (end == NULL || dr_starts_with(r->at, "/*")) { /* MariaDB runs some comments */
+        if (end == nullptr || dr_starts_with(r->at, "/*")) { /* MariaDB runs some comments */
             return DR_INPUT;
         }
         r->at = end;
@@ -203,14 +204,14 @@ static const char *take_redis_word(struct reader *r)
 {
     bool is_quoted = *r->at == '"';
     const char *end = is_quoted ? strchr(r->at + 1, '"') : r->at + strcspn(r->at, " ");
-    char *word = end == NULL || end == r->at ? NULL : keep(r, r->at + is_quoted, end);
-    if (word == NULL) {
-        return NULL;
+    char *word = end == nullptr || end == r->at ? nullptr : keep(r, r->at + is_quoted, end);
+    if (word == nullptr) {
+        return nullptr;
     }
     char *to = word;
     for (const char *from = word; *from != '\0'; to++) {
         if (strncmp(from, "\\x", 2) == 0 && strspn(from + 2, "0123456789abcdef") >= 2) {
-            *to = (char)strtol((char[]){from[2], from[3], '\0'}, NULL, 16);
+            *to = (char)strtol((char[]){from[2], from[3], '\0'}, nullptr, 16);
             from += 4;
         } else {
             *to = *from++;
@@ -249,11 +250,11 @@ void dr_store_legacy_line(struct dr_jr *r, struct dr_arena *a, struct dr_store_c
 {
     char *collection = dr_store_read_text(r, "drop_if_empty", a);
     const char *database = dr_store_read_text(r, "drop_database_if_empty", a);
-    if (collection != NULL) {
+    if (collection != nullptr) {
         out->action = DR_DO_DROP_TABLE;
         out->schema = strsep(&collection, ".");
         out->table = collection;
-    } else if (database != NULL) {
+    } else if (database != nullptr) {
         out->action = DR_DO_DROP_DATABASE;
         out->schema = database;
     } else {

@@ -67,7 +67,7 @@ struct dr_store_description {
     struct dr_nouns nouns;
     /* Loads the adapter. NULL if the build leaves it out. */
     const struct dr_store_ops *(*ops)(void);
-    const struct dr_store_exemption *exemptions; /* ends with {0}; may be NULL */
+    const struct dr_store_exemption *exemptions; /* ends with {}; may be NULL */
 
     /* Each topic has a header of its own. NULL: the store does not have that feature. */
     const struct dr_sql_traits *sql;        /* sql/text/traits.h */

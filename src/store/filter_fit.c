@@ -40,11 +40,11 @@ static bool text_to_number(struct dr_value *v)
     if (v->type != DR_V_TEXT || v->len == 0) {
         return false;
     }
-    DR_AUTO(json) json_t *j = json_loadb(v->data, v->len, JSON_DECODE_ANY, NULL);
+    DR_AUTO(json) json_t *j = json_loadb(v->data, v->len, JSON_DECODE_ANY, nullptr);
     if (json_is_integer(j)) {
         *v = (struct dr_value){.type = DR_V_INT, .i = json_integer_value(j)};
-    } else if (json_is_real(j) && v->len <= DBL_DIG + 1 && memchr(v->data, 'e', v->len) == NULL &&
-               memchr(v->data, 'E', v->len) == NULL) {
+    } else if (json_is_real(j) && v->len <= DBL_DIG + 1 &&
+               memchr(v->data, 'e', v->len) == nullptr && memchr(v->data, 'E', v->len) == nullptr) {
         *v = (struct dr_value){.type = DR_V_REAL, .r = json_real_value(j)};
     }
     return v->type != DR_V_TEXT;
@@ -69,7 +69,7 @@ static void integer_to_text(struct dr_arena *a, struct dr_value *v)
 static enum dr_code refuse(const char *field, const struct dr_field_type *type,
                            const struct dr_value *v, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str shown = {0};
+    DR_AUTO(str) struct dr_str shown = {};
     dr_value_print(v, &shown);
     return dr_fail(err, DR_INPUT, "column \"%s\" is of type %s and cannot be compared with %s; %s",
                    field, type->name, dr_str_text(&shown), remedies[type->class]);

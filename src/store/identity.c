@@ -20,9 +20,9 @@ bool dr_identity_has_id(const char *words)
 
 bool dr_identity_shares_word(const char *a, const char *b)
 {
-    for (struct dr_url_part x = {a, strlen(a)}; x.at != NULL;) {
+    for (struct dr_url_part x = {a, strlen(a)}; x.at != nullptr;) {
         const struct dr_url_part word = dr_url_next(&x, ' ');
-        for (struct dr_url_part y = {b, strlen(b)}; word.len > 0 && y.at != NULL;) {
+        for (struct dr_url_part y = {b, strlen(b)}; word.len > 0 && y.at != nullptr;) {
             if (dr_url_part_equals(dr_url_next(&y, ' '), word)) {
                 return true;
             }
@@ -34,12 +34,12 @@ bool dr_identity_shares_word(const char *a, const char *b)
 static bool read_facts(const char *words, const char *prefix, uint64_t fact_out[FACT_COUNT])
 {
     const char *at = strstr(words, prefix);
-    const char *end = at != NULL ? at + 1 + strcspn(at + 1, " ") : NULL;
-    for (size_t i = 0; end != NULL && i < FACT_COUNT; i++) {
-        at = at != NULL ? memchr(at + 1, ':', (size_t)(end - at - 1)) : NULL;
-        fact_out[i] = at != NULL ? strtoull(at + 1, NULL, 16) : 0;
+    const char *end = at != nullptr ? at + 1 + strcspn(at + 1, " ") : nullptr;
+    for (size_t i = 0; end != nullptr && i < FACT_COUNT; i++) {
+        at = at != nullptr ? memchr(at + 1, ':', (size_t)(end - at - 1)) : nullptr;
+        fact_out[i] = at != nullptr ? strtoull(at + 1, nullptr, 16) : 0;
     }
-    return end != NULL;
+    return end != nullptr;
 }
 
 /* A server that already ran at the plan is not the planned one after a restart. */
@@ -105,12 +105,13 @@ bool dr_identity_is_other(const char *planned, dr_wall_ms planned_at, const char
     bool is_other = read_facts(planned, " " DR_IDENTITY_SERVER, before) &&
                     read_facts(found, " " DR_IDENTITY_SERVER, now) &&
                     is_other_server(before, planned_at, now);
-    for (const struct dr_store_description *const *s = dr_store_descriptions(); *s != NULL; s++) {
+    for (const struct dr_store_description *const *s = dr_store_descriptions(); *s != nullptr;
+         s++) {
         const char *lasting = dr_or_empty((*s)->identity.lasting);
         for (struct dr_url_part rest = {lasting, strlen(lasting)}; !is_other && rest.len > 0;) {
             const struct dr_url_part prefix = dr_url_next(&rest, ' ');
-            is_other = memmem(planned, strlen(planned), prefix.at, prefix.len) != NULL &&
-                       memmem(found, strlen(found), prefix.at, prefix.len) != NULL;
+            is_other = memmem(planned, strlen(planned), prefix.at, prefix.len) != nullptr &&
+                       memmem(found, strlen(found), prefix.at, prefix.len) != nullptr;
         }
     }
     return is_other && !dr_identity_shares_word(planned, found);
@@ -126,11 +127,11 @@ void dr_identity_drop_changing(char *text)
 {
     static const char start[] = " " DR_IDENTITY_WAL;
     char *to = strstr(text, start);
-    for (const char *from = to; from != NULL;) {
+    for (const char *from = to; from != nullptr;) {
         from += strlen(start);
         from += strspn(from, "0123456789abcdefABCDEF:");
         const char *next = strstr(from, start);
-        const size_t bytes = next != NULL ? (size_t)(next - from) : strlen(from) + 1;
+        const size_t bytes = next != nullptr ? (size_t)(next - from) : strlen(from) + 1;
         to = (char *)memmove(to, from, bytes) + bytes;
         from = next;
     }

@@ -27,7 +27,7 @@ enum dr_code dr_key_selection_open(const json_t *job, struct dr_key_selection *o
 {
     const char *kind = dr_json_get_text(job, "kind");
     for (size_t i = 0; i < selector_count; i++) {
-        if (kind == NULL ? selectors[i].is_default : strcmp(kind, selectors[i].kind) == 0) {
+        if (kind == nullptr ? selectors[i].is_default : strcmp(kind, selectors[i].kind) == 0) {
             return selectors[i].select(job, out, err);
         }
     }
@@ -52,10 +52,10 @@ static uint32_t crc16(const char *data, size_t bytes)
 uint32_t dr_redis_slot(const char *key, size_t bytes)
 {
     const char *open = memchr(key, '{', bytes);
-    if (open != NULL) {
+    if (open != nullptr) {
         size_t rest = bytes - (size_t)(open + 1 - key);
         const char *close = memchr(open + 1, '}', rest);
-        if (close != NULL && close > open + 1) { /* "{}" is not a tag */
+        if (close != nullptr && close > open + 1) { /* "{}" is not a tag */
             return crc16(open + 1, (size_t)(close - open - 1)) % SLOTS;
         }
     }

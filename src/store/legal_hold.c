@@ -15,12 +15,12 @@ enum { BLOCK_BYTES = 4096 };
 
 void dr_store_set_legal_holds(struct dr_store *s, json_t *list)
 {
-    list = json_array_size(list) > 0 ? list : NULL;
+    list = json_array_size(list) > 0 ? list : nullptr;
     if (s->holds.stored == list || json_equal(s->holds.stored, list)) {
         return;
     }
     dr_legal_holds_read(&s->holds, list);
-    if (s->ops->legal != NULL) {
+    if (s->ops->legal != nullptr) {
         s->ops->legal->use(s->impl, &s->holds);
     }
 }
@@ -32,7 +32,7 @@ struct dr_legal_holds *dr_store_legal_holds(struct dr_store *s)
 
 enum dr_code dr_store_guard_legal(const struct dr_store *s, struct dr_err *err)
 {
-    return s->holds.first == NULL || s->ops->legal != NULL
+    return s->holds.first == nullptr || s->ops->legal != nullptr
                ? DR_OK
                : dr_fail(err, DR_REFUSED,
                          "legal hold %s may concern %s, and this kind of store cannot leave held "
@@ -46,7 +46,7 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *stored,
 {
     static const char from_maps[] = "own exact_types"; /* no request can have these */
     const struct dr_store_description *store = dr_store_describe(s->shown_url);
-    if (s->ops->legal == NULL || store == NULL || store->holds == NULL) {
+    if (s->ops->legal == nullptr || store == nullptr || store->holds == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: this kind of store has no legal holds",
                        s->shown_url);
     }
@@ -60,7 +60,7 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *stored,
     struct dr_legal_hold hold = {.arena = arena, .archived = archived, .is_exact = true};
     dr_legal_hold_read(&hold, stored);
     DR_TRY(s->ops->legal->examine(s->impl, &hold, out, err));
-    hold.gap_id = out->gap_id[0] != '\0' ? out->gap_id : NULL;
+    hold.gap_id = out->gap_id[0] != '\0' ? out->gap_id : nullptr;
     hold.is_exact = !hold.is_strict || out->undecided == 0;
     return json_object_update_new(stored, dr_legal_hold_json(&hold)) == 0 ? DR_OK
                                                                           : dr_fail_text(err);
@@ -72,8 +72,9 @@ enum dr_code dr_store_count_legal(struct dr_store *s, const struct dr_legal_hold
     const struct dr_legal_ops *ops = s->ops->legal;
     out->items = 0;
     out->uncounted[0] = out->gap_id[0] = '\0';
-    return ops != NULL ? ops->count(s->impl, hold, out, err)
-                       : dr_fail(err, DR_UNSUPPORTED, "%s cannot count a legal hold", s->shown_url);
+    return ops != nullptr
+               ? ops->count(s->impl, hold, out, err)
+               : dr_fail(err, DR_UNSUPPORTED, "%s cannot count a legal hold", s->shown_url);
 }
 
 enum dr_code dr_legal_count_missing(const struct dr_legal_hold *hold, struct dr_err *err)
@@ -89,7 +90,7 @@ enum dr_code dr_store_count_held(struct dr_store *s, const struct dr_range *rang
 {
     *out = 0;
     s->holds.is_inverted = true;
-    enum dr_code rc = s->holds.first == NULL ? DR_OK : dr_store_count(s, range, out, err);
+    enum dr_code rc = s->holds.first == nullptr ? DR_OK : dr_store_count(s, range, out, err);
     s->holds.is_inverted = false;
     return rc;
 }
@@ -99,7 +100,7 @@ enum dr_code dr_store_count_held(struct dr_store *s, const struct dr_range *rang
 /* Some servers ignore case. Where they do not, this holds too much rather than too little. */
 static bool may_be_same(const char *a, const char *b)
 {
-    return a == NULL || b == NULL || strcasecmp(a, b) == 0;
+    return a == nullptr || b == nullptr || strcasecmp(a, b) == 0;
 }
 
 bool dr_legal_names(const struct dr_legal_hold *hold, const char *database, const char *table)
@@ -140,7 +141,7 @@ static bool fits_piece(const char **at, char c)
 /* The patterns of Redis. A key may contain any byte. */
 static bool fits_pattern(const char *pattern, const char *key, size_t len)
 {
-    const char *after_star = NULL;
+    const char *after_star = nullptr;
     size_t star_at = 0;
     for (size_t i = 0; i < len;) {
         if (*pattern == '*') {
@@ -148,7 +149,7 @@ static bool fits_pattern(const char *pattern, const char *key, size_t len)
             star_at = i;
         } else if (*pattern != '\0' && fits_piece(&pattern, key[i])) {
             i++;
-        } else if (after_star != NULL) {
+        } else if (after_star != nullptr) {
             pattern = after_star;
             i = ++star_at;
         } else {
@@ -172,7 +173,7 @@ bool dr_legal_selects_key(const struct dr_legal_hold *hold, const char *key, siz
     const struct dr_value wanted = {.data = key, .len = len};
     bool is_selected = hold->keys.count == 0 ? hold->match.count + hold->prefixes.count == 0
                                              : bsearch(&wanted, hold->keys.text, hold->keys.count,
-                                                       sizeof(char *), compare_key) != NULL;
+                                                       sizeof(char *), compare_key) != nullptr;
     for (size_t i = 0; !is_selected && i < hold->match.count; i++) {
         is_selected = fits_pattern(hold->match.text[i], key, len);
     }
@@ -186,9 +187,9 @@ bool dr_legal_selects_key(const struct dr_legal_hold *hold, const char *key, siz
 bool dr_legal_has_key(const struct dr_legal_holds *holds, const char *database, const void *key,
                       size_t len)
 {
-    for (const struct dr_legal_hold *hold = holds != NULL ? holds->first : NULL; hold != NULL;
-         hold = hold->next) {
-        if (dr_legal_names(hold, database, NULL) && dr_legal_selects_key(hold, key, len)) {
+    for (const struct dr_legal_hold *hold = holds != nullptr ? holds->first : nullptr;
+         hold != nullptr; hold = hold->next) {
+        if (dr_legal_names(hold, database, nullptr) && dr_legal_selects_key(hold, key, len)) {
             return true;
         }
     }
@@ -200,26 +201,26 @@ bool dr_legal_has_key(const struct dr_legal_holds *holds, const char *database, 
 enum dr_code dr_store_guard_legal_table(struct dr_store *s, const char *database, const char *table,
                                         struct dr_err *err)
 {
-    const char *name = NULL;
+    const char *name = nullptr;
     DR_TRY(dr_store_guard_legal(s, err));
-    if (s->holds.first == NULL) {
+    if (s->holds.first == nullptr) {
         return DR_OK;
     }
     const struct dr_legal_ops *ops = s->ops->legal;
-    const bool goes_by_name = table == NULL || !ops->finds_by_items;
-    for (const struct dr_legal_hold *hold = s->holds.first; name == NULL && hold != NULL;
+    const bool goes_by_name = table == nullptr || !ops->finds_by_items;
+    for (const struct dr_legal_hold *hold = s->holds.first; name == nullptr && hold != nullptr;
          hold = hold->next) {
-        name = goes_by_name && dr_legal_names(hold, database, table) ? hold->name : NULL;
+        name = goes_by_name && dr_legal_names(hold, database, table) ? hold->name : nullptr;
     }
-    if (name == NULL && table != NULL && ops->find != NULL) {
+    if (name == nullptr && table != nullptr && ops->find != nullptr) {
         DR_TRY(ops->find(s->impl, database, table, &name, err));
     }
-    if (name == NULL) {
+    if (name == nullptr) {
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
                    "%s is under legal hold %s, and this job cannot leave held items out",
-                   table != NULL ? table : database, name);
+                   table != nullptr ? table : database, name);
 }
 
 /* A table that waits for its drop is also held under its former name. */
@@ -236,8 +237,8 @@ static bool is_harmless_document(const char *document)
 {
     static const char *const harmless[] = {"create",         "createIndexes",   "dropIndexes",
                                            "balancerStop",   "balancerStart",   "shardCollection",
-                                           "enableSharding", "cleanupOrphaned", NULL};
-    for (const char *const *name = harmless; *name != NULL; name++) {
+                                           "enableSharding", "cleanupOrphaned", nullptr};
+    for (const char *const *name = harmless; *name != nullptr; name++) {
         if (dr_json_scan_has_key(document, *name)) {
             return true;
         }
@@ -256,11 +257,11 @@ static enum dr_code guard_command(struct dr_store *s, const struct dr_store_comm
     case DR_DO_DROP_AFTER_GRACE:
         return guard_renamed(s, c, a, err);
     case DR_DO_DROP_DATABASE:
-        return dr_store_guard_legal_table(s, c->schema, NULL, err);
+        return dr_store_guard_legal_table(s, c->schema, nullptr, err);
     case DR_DO_DOCUMENT:
         return is_harmless_document(c->document)
                    ? DR_OK
-                   : dr_store_guard_legal_table(s, c->schema, NULL, err);
+                   : dr_store_guard_legal_table(s, c->schema, nullptr, err);
     case DR_DO_CREATE_TABLE:
     case DR_DO_CREATE_INDEX:
     case DR_DO_DROP_INDEX:
@@ -276,14 +277,14 @@ static enum dr_code guard_command(struct dr_store *s, const struct dr_store_comm
 
 enum dr_code dr_store_guard_legal_commands(struct dr_store *s, const char *text, struct dr_err *err)
 {
-    struct dr_store_command *c = NULL;
+    struct dr_store_command *c = nullptr;
     DR_TRY(dr_store_guard_legal(s, err));
-    if (s->holds.first == NULL || s->ops->legal->has_harmless_commands) {
+    if (s->holds.first == nullptr || s->ops->legal->has_harmless_commands) {
         return DR_OK;
     }
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     DR_TRY(dr_store_command_decode(text, s->ops->legacy, a, &c, err));
-    for (; c != NULL; c = c->next) {
+    for (; c != nullptr; c = c->next) {
         DR_TRY(guard_command(s, c, a, err));
     }
     return DR_OK;

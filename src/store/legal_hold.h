@@ -77,7 +77,7 @@ struct dr_store_holds {
 
 static inline const char *dr_legal_shown_keys(const struct dr_store_holds *holds)
 {
-    return holds->shown_keys != NULL ? holds->shown_keys : holds->keys;
+    return holds->shown_keys != nullptr ? holds->shown_keys : holds->keys;
 }
 
 struct dr_legal_ops {
@@ -131,7 +131,7 @@ DR_MUST enum dr_code dr_store_count_legal(struct dr_store *s, const struct dr_le
 
 static inline bool dr_legal_has_holds(const struct dr_legal_holds *holds)
 {
-    return holds != NULL && holds->first != NULL;
+    return holds != nullptr && holds->first != nullptr;
 }
 
 /* For a count whose table is missing: it has no items, if this is certainly the hold's store. */

@@ -28,7 +28,7 @@ static const struct field {
     {"sharded", FLAG, AT(is_sharded)}, {"is_exact", FLAG, AT(is_exact)},
     {"exact_types", FLAG, AT(has_exact_types)}, {"kinds", JSON, AT(kinds)},
     {"gap_id", TEXT, AT(gap_id)},
-    {"is_strict", FLAG, AT(is_strict)}, {"is_erasing", FLAG, AT(is_erasing)}, {0}};
+    {"is_strict", FLAG, AT(is_strict)}, {"is_erasing", FLAG, AT(is_erasing)}, {}};
 /* clang-format on */
 
 void dr_legal_list_add(struct dr_legal_list *list, const char *text)
@@ -39,7 +39,7 @@ void dr_legal_list_add(struct dr_legal_list *list, const char *text)
 
 void dr_legal_hold_read(struct dr_legal_hold *hold, const json_t *stored)
 {
-    for (const struct field *f = fields; f->key != NULL; f++) {
+    for (const struct field *f = fields; f->key != nullptr; f++) {
         const json_t *value = json_object_get(stored, f->key);
         void *field = (char *)hold + f->at;
         if (f->type == TEXT && json_is_string(value)) {
@@ -57,7 +57,7 @@ void dr_legal_hold_read(struct dr_legal_hold *hold, const json_t *stored)
         }
     }
     const json_t *children = json_object_get(stored, "children");
-    hold->has_children |= children != NULL;
+    hold->has_children |= children != nullptr;
     for (size_t i = json_array_size(children); i-- > 0;) {
         struct dr_legal_hold child = {.arena = hold->arena,
                                       .name = hold->name,
@@ -67,18 +67,18 @@ void dr_legal_hold_read(struct dr_legal_hold *hold, const json_t *stored)
                                       .is_child = true,
                                       .next_child = hold->next_child};
         dr_legal_hold_read(&child, json_array_get(children, i));
-        child.oid = hold->oid != NULL ? child.oid : NULL; /* a restored dump has other ids */
+        child.oid = hold->oid != nullptr ? child.oid : nullptr; /* a restored dump has other ids */
         hold->next_child = dr_arena_memdup(hold->arena, &child, sizeof child);
     }
 }
 
 void dr_legal_holds_read(struct dr_legal_holds *holds, json_t *list)
 {
-    struct dr_arena *arena = json_array_size(list) > 0 ? dr_arena_create(BLOCK_BYTES) : NULL;
-    dr_arena_destroy(holds->first != NULL ? holds->first->arena : NULL);
+    struct dr_arena *arena = json_array_size(list) > 0 ? dr_arena_create(BLOCK_BYTES) : nullptr;
+    dr_arena_destroy(holds->first != nullptr ? holds->first->arena : nullptr);
     json_decref(holds->stored);
     holds->stored = json_incref(list);
-    holds->first = NULL;
+    holds->first = nullptr;
     for (size_t i = json_array_size(list); i-- > 0;) {
         struct dr_legal_hold hold = {.arena = arena, .next = holds->first};
         dr_legal_hold_read(&hold, json_array_get(list, i));
@@ -88,7 +88,7 @@ void dr_legal_holds_read(struct dr_legal_holds *holds, json_t *list)
 
 json_t *dr_legal_list_json(struct dr_legal_list list)
 {
-    json_t *out = list.arena != NULL ? json_array() : NULL;
+    json_t *out = list.arena != nullptr ? json_array() : nullptr;
     for (size_t i = 0; i < list.count; i++) {
         dr_json_push(&out, json_string(list.text[i]));
     }
@@ -98,23 +98,24 @@ json_t *dr_legal_list_json(struct dr_legal_list list)
 json_t *dr_legal_hold_json(const struct dr_legal_hold *hold)
 {
     json_t *out = json_object();
-    for (const struct field *f = fields; f->key != NULL; f++) {
+    for (const struct field *f = fields; f->key != nullptr; f++) {
         const void *field = (const char *)hold + f->at;
-        const char *text = f->type == TEXT || f->type == JSON ? *(const char *const *)field : NULL;
-        const struct dr_legal_list *list = f->type == LIST ? field : NULL;
-        const bool is_always = field == &hold->is_partitioned && hold->columns.arena != NULL;
+        const char *text =
+            f->type == TEXT || f->type == JSON ? *(const char *const *)field : nullptr;
+        const struct dr_legal_list *list = f->type == LIST ? field : nullptr;
+        const bool is_always = field == &hold->is_partitioned && hold->columns.arena != nullptr;
         if (f->type == FLAG && (*(const bool *)field || is_always)) {
             dr_json_put(&out, f->key, json_boolean(*(const bool *)field));
-        } else if (list != NULL && list->arena != NULL) {
+        } else if (list != nullptr && list->arena != nullptr) {
             dr_json_put(&out, f->key, dr_legal_list_json(*list));
-        } else if (text != NULL) {
+        } else if (text != nullptr) {
             dr_json_put(&out, f->key,
-                        f->type == TEXT ? json_string(text) : json_loads(text, 0, NULL));
+                        f->type == TEXT ? json_string(text) : json_loads(text, 0, nullptr));
         }
     }
     if (hold->has_children) {
         json_t *children = json_array();
-        for (const struct dr_legal_hold *c = hold->next_child; c != NULL; c = c->next_child) {
+        for (const struct dr_legal_hold *c = hold->next_child; c != nullptr; c = c->next_child) {
             dr_json_push(&children, dr_legal_hold_json(c));
         }
         dr_json_put(&out, "children", children);

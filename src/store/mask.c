@@ -29,7 +29,7 @@ static bool needs_text(enum dr_mask_kind kind)
 json_t *dr_mask_pieces(const char *text)
 {
     json_t *pieces = json_array();
-    for (const char *at = strchr(text, '{'); at != NULL; at = strchr(at + 1, '{')) {
+    for (const char *at = strchr(text, '{'); at != nullptr; at = strchr(at + 1, '{')) {
         const size_t bytes = strcspn(at + 1, "{}\"',: \n");
         if (bytes > 0 && at[bytes + 1] == '}' && !isdigit((unsigned char)at[1])) {
             dr_json_push(&pieces, json_stringn(text, (size_t)(at - text)));
@@ -47,7 +47,7 @@ void dr_mask_add_pattern(const char *text, const char *many, char one, struct dr
     for (size_t i = 0; i < json_array_size(pieces); i += 2) {
         dr_str_add(out, i > 0 ? many : "");
         for (const char *c = json_string_value(json_array_get(pieces, i)); *c != '\0'; c++) {
-            dr_str_addn(out, strchr("\\%*?+|^$()[]{}", *c) != NULL ? &one : c, 1);
+            dr_str_addn(out, strchr("\\%*?+|^$()[]{}", *c) != nullptr ? &one : c, 1);
         }
     }
 }
@@ -73,7 +73,7 @@ static const char *read_scalar(const json_t *j, struct dr_arena *a)
         return json_is_true(j) ? "true" : "false";
     }
     const char *text = json_string_value(j);
-    return text != NULL && strlen(text) == json_string_length(j) ? text : NULL;
+    return text != nullptr && strlen(text) == json_string_length(j) ? text : nullptr;
 }
 
 /* What follows "random" or "hash": nothing, the suffix, or {"suffix": ...}. */
@@ -86,7 +86,7 @@ static const char *read_suffix(const json_t *j, struct dr_arena *a)
         return "";
     }
     j = json_object_size(j) == 1 ? json_object_get(j, "suffix") : j;
-    return json_is_string(j) ? read_scalar(j, a) : NULL;
+    return json_is_string(j) ? read_scalar(j, a) : nullptr;
 }
 
 /* Sets `kind`, and returns the text; NULL if it is not a mask. */
@@ -94,26 +94,28 @@ static const char *read_form(const json_t *j, struct dr_arena *a, enum dr_mask_k
 {
     const char *word = json_string_value(j);
     const json_t *suffix = json_object_get(j, "suffix");
-    const json_t *value = NULL;
+    const json_t *value = nullptr;
     *kind = DR_MASK_NULL;
-    if (json_is_null(j) || (word != NULL && strcmp(word, "~") == 0)) {
+    if (json_is_null(j) || (word != nullptr && strcmp(word, "~") == 0)) {
         return "";
     }
-    if (word != NULL) {
-        return find_kind(word, strlen(word), kind) && !needs_text(*kind) ? "" : NULL;
+    if (word != nullptr) {
+        return find_kind(word, strlen(word), kind) && !needs_text(*kind) ? "" : nullptr;
     }
-    for (size_t i = DR_MASK_TEXT; value == NULL && i < DR_MASK_NOW; i++) {
+    for (size_t i = DR_MASK_TEXT; value == nullptr && i < DR_MASK_NOW; i++) {
         value = json_object_get(j, kind_names[i]);
         *kind = (enum dr_mask_kind)i;
     }
-    if (value == NULL || json_object_size(j) != (suffix == NULL ? 1U : 2U)) {
-        return NULL;
+    if (value == nullptr || json_object_size(j) != (suffix == nullptr ? 1U : 2U)) {
+        return nullptr;
     }
     if (needs_text(*kind)) {
-        return suffix == NULL ? read_scalar(value, a) : NULL;
+        return suffix == nullptr ? read_scalar(value, a) : nullptr;
     }
     const char *own = read_suffix(value, a);
-    return suffix == NULL ? own : own != NULL && own[0] == '\0' ? read_suffix(suffix, a) : NULL;
+    return suffix == nullptr                  ? own
+           : own != nullptr && own[0] == '\0' ? read_suffix(suffix, a)
+                                              : nullptr;
 }
 
 static enum dr_code read_mask(const json_t *j, const char *path, struct dr_arena *a,
@@ -124,7 +126,7 @@ static enum dr_code read_mask(const json_t *j, const char *path, struct dr_arena
                        NAME_BYTES_MAX);
     }
     const char *text = read_form(j, a, &m->kind);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail(
             err, DR_INPUT,
             "%s.%s: expected null, random, hash, now, {\"text\": \"TEXT\"}, or random or hash "
@@ -159,10 +161,11 @@ enum dr_code dr_masks_parse(const json_t *j, const char *path, struct dr_arena *
         out->mask[out->count] = (struct dr_mask){.name = name};
         struct dr_mask *m = &out->mask[out->count++];
         DR_TRY(read_mask(value, path, a, m, err));
-        DR_AUTO(json) json_t *pieces = m->kind == DR_MASK_TEMPLATE ? dr_mask_pieces(m->text) : NULL;
+        DR_AUTO(json)
+        json_t *pieces = m->kind == DR_MASK_TEMPLATE ? dr_mask_pieces(m->text) : nullptr;
         for (size_t i = 1; i < json_array_size(pieces); i += 2) {
             const char *field = json_string_value(json_array_get(pieces, i));
-            m->reads_masked |= json_object_get(j, field) != NULL;
+            m->reads_masked |= json_object_get(j, field) != nullptr;
             if (strcasecmp(field, name) == 0) {
                 return dr_fail(err, DR_INPUT, "%s.%s: the template would keep the value", path,
                                name);
@@ -175,14 +178,14 @@ enum dr_code dr_masks_parse(const json_t *j, const char *path, struct dr_arena *
 
 bool dr_mask_is_update(const char *text)
 {
-    struct dr_json_span rest = {text, text == NULL ? 0 : strlen(text)}, first;
-    return dr_json_scan_next(&rest, NULL, &first) && dr_json_span_is(first, "\"computed\"");
+    struct dr_json_span rest = {text, text == nullptr ? 0 : strlen(text)}, first;
+    return dr_json_scan_next(&rest, nullptr, &first) && dr_json_span_is(first, "\"computed\"");
 }
 
 enum dr_code dr_masks_read(const char *text, struct dr_arena *a, struct dr_masks *out,
                            struct dr_err *err)
 {
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     DR_TRY(dr_json_parse("mask", text, strlen(text), &j, err));
     (void)json_object_del(j, "$elements"); /* for the adapter, which masks only some of an array */
     return dr_masks_parse(j, "mask", a, out, err);
@@ -208,8 +211,8 @@ const char *dr_masks_text(const struct dr_masks *m, struct dr_arena *a)
     for (uint32_t i = 0; i < m->count; i++) {
         dr_json_put(&j, m->mask[i].name, mask_json(m->mask[i].kind, m->mask[i].text));
     }
-    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
-    return text == NULL ? NULL : dr_arena_strdup(a, text);
+    DR_AUTO(free) char *text = j == nullptr ? nullptr : dr_json_text(j);
+    return text == nullptr ? nullptr : dr_arena_strdup(a, text);
 }
 
 enum dr_code dr_masks_add_option(json_t *masks, const char *text, struct dr_err *err)
@@ -224,7 +227,7 @@ enum dr_code dr_masks_add_option(json_t *masks, const char *text, struct dr_err 
                        "--mask: write NAME=null, NAME=text:TEXT, NAME=template:TEXT, NAME=now, "
                        "NAME=random or NAME=hash; the last two may end with :SUFFIX");
     }
-    if (json_object_getn(masks, text, name_bytes) != NULL) {
+    if (json_object_getn(masks, text, name_bytes) != nullptr) {
         return dr_fail(err, DR_USAGE, "--mask: %.*s has two masks", (int)name_bytes, text);
     }
     json_t *mask = mask_json(kind, rest + (*rest != '\0'));
@@ -263,7 +266,7 @@ bool dr_mask_is_token(const char *text, size_t bytes)
                     memcmp(text, DR_MASK_PREFIX, DR_MASK_PREFIX_BYTES) == 0;
     for (size_t i = 0; is_token && i < DR_MASK_DIGITS_MIN; i++) {
         const char digit = text[DR_MASK_PREFIX_BYTES + i];
-        is_token = digit != '\0' && strchr(DR_MASK_ALPHABET, digit) != NULL;
+        is_token = digit != '\0' && strchr(DR_MASK_ALPHABET, digit) != nullptr;
     }
     return is_token;
 }
@@ -283,12 +286,12 @@ static void make_digits(const struct dr_mask *m, const struct dr_mask_keys *keys
     uint8_t hash[2 * DR_MASK_DIGITS];
     uint8_t seed[DR_CIPHER_KEY_BYTES];
     uint8_t position[DR_CIPHER_KEY_BYTES];
-    keys = keys != NULL ? keys : &none;
+    keys = keys != nullptr ? keys : &none;
     if (m->kind == DR_MASK_HASH) {
         dr_keyed_hash_raw(keys->key.bytes, sizeof keys->key.bytes, from->value, from->value_bytes,
                           hash, sizeof hash);
     } else {
-        dr_keyed_hash_raw(NULL, 0, keys->seed, strlen(keys->seed), seed, sizeof seed);
+        dr_keyed_hash_raw(nullptr, 0, keys->seed, strlen(keys->seed), seed, sizeof seed);
         dr_keyed_hash_raw(seed, sizeof seed, from->position, strlen(from->position), position,
                           sizeof position);
         dr_keyed_hash_raw(position, sizeof position, from->key, from->key_bytes, hash, sizeof hash);
@@ -330,10 +333,10 @@ bool dr_mask_is_token_of(const struct dr_mask *m, const struct dr_mask_keys *key
 static const char *key_id(const struct dr_mask_keys *keys, char out[DR_MASK_KEY_ID_BYTES])
 {
     uint8_t hash[DR_CIPHER_KEY_BYTES];
-    if (keys == NULL || !keys->key.is_set) {
+    if (keys == nullptr || !keys->key.is_set) {
         return "";
     }
-    dr_keyed_hash_raw(NULL, 0, keys->key.bytes, sizeof keys->key.bytes, hash, sizeof hash);
+    dr_keyed_hash_raw(nullptr, 0, keys->key.bytes, sizeof keys->key.bytes, hash, sizeof hash);
     (void)snprintf(out, DR_MASK_KEY_ID_BYTES, "%016" PRIx64, dr_get_le(hash, sizeof(uint64_t)));
     return out;
 }
@@ -343,7 +346,7 @@ static const char *key_id(const struct dr_mask_keys *keys, char out[DR_MASK_KEY_
 void dr_mask_note_schema(const struct dr_range *range, struct dr_batch *batch)
 {
     char id[DR_MASK_KEY_ID_BYTES];
-    if (range->mask == NULL || batch->schema == NULL) {
+    if (range->mask == nullptr || batch->schema == nullptr) {
         return;
     }
     batch->schema = dr_arena_printf(batch->arena, "%.*s,\"mask\":%s" SCHEMA_END,
@@ -356,5 +359,5 @@ bool dr_mask_has_same_key(const struct dr_range *range, const struct dr_batch *b
     char id[DR_MASK_KEY_ID_BYTES];
     char end[sizeof SCHEMA_END + DR_MASK_KEY_ID_BYTES];
     (void)snprintf(end, sizeof end, SCHEMA_END, key_id(range->mask_keys, id));
-    return batch->schema != NULL && strstr(batch->schema, end) != NULL;
+    return batch->schema != nullptr && strstr(batch->schema, end) != nullptr;
 }

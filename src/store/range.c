@@ -26,7 +26,7 @@ json_t *dr_range_to_json(const struct dr_range *r)
                    json_object_set_new(o, "collection", json_string(r->collection)) == 0 &&
                    json_object_set_new(o, "access", json_string(access_names[r->access])) == 0 &&
                    json_object_set_new(o, "epoch", json_integer((json_int_t)r->epoch)) == 0;
-    if (is_good && r->index != NULL) {
+    if (is_good && r->index != nullptr) {
         is_good = json_object_set_new(o, "index", json_string(r->index)) == 0;
     }
     if (is_good && r->is_live) {
@@ -44,14 +44,14 @@ json_t *dr_range_to_json(const struct dr_range *r)
     if (is_good && r->is_moved) {
         (void)json_object_set_new(o, "moved", json_true());
     }
-    if (is_good && r->partition != NULL) {
-        is_good = json_object_set_new(o, "partition", json_loads(r->partition, 0, NULL)) == 0;
+    if (is_good && r->partition != nullptr) {
+        is_good = json_object_set_new(o, "partition", json_loads(r->partition, 0, nullptr)) == 0;
     }
     if (is_good && r->keeps_partition) {
         (void)json_object_set_new(o, "keeps_partition", json_true());
     }
-    if (is_good && r->mask != NULL) {
-        is_good = json_object_set_new(o, "mask", json_loads(r->mask, 0, NULL)) == 0;
+    if (is_good && r->mask != nullptr) {
+        is_good = json_object_set_new(o, "mask", json_loads(r->mask, 0, nullptr)) == 0;
     }
     if (is_good && r->key_count > 0) {
         is_good = json_object_set_new(o, "key", names_json(r)) == 0;
@@ -62,7 +62,7 @@ json_t *dr_range_to_json(const struct dr_range *r)
     if (is_good && r->upto.parts > 0) {
         is_good = json_object_set_new(o, "upto", dr_bound_to_json(&r->upto)) == 0;
     }
-    if (is_good && r->filter != NULL) {
+    if (is_good && r->filter != nullptr) {
         is_good = json_object_set_new(o, "filter", dr_filter_to_json(r->filter)) == 0;
     }
     if (is_good && r->access == DR_BY_KEYS) {
@@ -71,12 +71,12 @@ json_t *dr_range_to_json(const struct dr_range *r)
     }
     if (is_good && r->is_spec_of_request) {
         (void)json_object_set_new(o, "spec", json_string("request"));
-    } else if (is_good && r->spec != NULL) {
-        is_good = json_object_set_new(o, "spec", json_loads(r->spec, 0, NULL)) == 0;
+    } else if (is_good && r->spec != nullptr) {
+        is_good = json_object_set_new(o, "spec", json_loads(r->spec, 0, nullptr)) == 0;
     }
     if (!is_good) {
         json_decref(o);
-        return NULL;
+        return nullptr;
     }
     return o;
 }
@@ -85,12 +85,12 @@ json_t *dr_range_to_json(const struct dr_range *r)
 static enum dr_code read_spec(struct dr_jr *r, struct dr_arena *a, struct dr_range *out,
                               struct dr_err *err)
 {
-    const json_t *spec = NULL;
+    const json_t *spec = nullptr;
     bool is_keys = out->access == DR_BY_KEYS;
     (void)dr_jr_u64(r, "offset", is_keys, 0, INT64_MAX, &out->offset);
     (void)dr_jr_u64(r, "length", is_keys, 1, INT64_MAX, &out->length);
     (void)dr_jr_any(r, "spec", is_keys, &spec);
-    if (r->rc != DR_OK || spec == NULL) {
+    if (r->rc != DR_OK || spec == nullptr) {
         return r->rc;
     }
     out->is_spec_of_request =
@@ -102,8 +102,8 @@ static enum dr_code read_spec(struct dr_jr *r, struct dr_arena *a, struct dr_ran
         return dr_fail(err, DR_INPUT, "range.spec: an object or \"request\" is needed");
     }
     DR_AUTO(free) char *text = dr_json_text(spec);
-    out->spec = text == NULL ? NULL : dr_arena_strdup(a, text);
-    return out->spec == NULL ? dr_fail_text(err) : DR_OK;
+    out->spec = text == nullptr ? nullptr : dr_arena_strdup(a, text);
+    return out->spec == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code copy_names(const json_t *names, struct dr_arena *a, struct dr_range *out,
@@ -111,7 +111,7 @@ static enum dr_code copy_names(const json_t *names, struct dr_arena *a, struct d
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        if (name == NULL || name[0] == '\0') {
+        if (name == nullptr || name[0] == '\0') {
             return dr_fail(err, DR_INPUT, "range.key: names of fields are needed");
         }
         out->key[i] = dr_arena_strdup(a, name);
@@ -123,10 +123,10 @@ static enum dr_code copy_names(const json_t *names, struct dr_arena *a, struct d
 static enum dr_code read_texts(struct dr_jr *r, struct dr_arena *a, struct dr_range *out,
                                struct dr_err *err)
 {
-    const char *node = NULL;
-    const char *collection = NULL;
-    const char *access = NULL;
-    const char *index = NULL;
+    const char *node = nullptr;
+    const char *collection = nullptr;
+    const char *access = nullptr;
+    const char *index = nullptr;
     uint64_t epoch = 0;
     if (!dr_jr_string(r, "node", true, &node) ||
         !dr_jr_string(r, "collection", true, &collection) ||
@@ -146,7 +146,7 @@ static enum dr_code read_texts(struct dr_jr *r, struct dr_arena *a, struct dr_ra
     out->epoch = epoch;
     out->node = dr_arena_strdup(a, node);
     out->collection = dr_arena_strdup(a, collection);
-    out->index = index == NULL ? NULL : dr_arena_strdup(a, index);
+    out->index = index == nullptr ? nullptr : dr_arena_strdup(a, index);
     return DR_OK;
 }
 
@@ -154,11 +154,11 @@ enum dr_code dr_range_from_json(const json_t *j, struct dr_arena *a, struct dr_r
                                 struct dr_err *err)
 {
     struct dr_jr r;
-    const json_t *key = NULL;
-    const json_t *from = NULL;
-    const json_t *upto = NULL;
-    const json_t *filter = NULL;
-    *out = (struct dr_range){0};
+    const json_t *key = nullptr;
+    const json_t *from = nullptr;
+    const json_t *upto = nullptr;
+    const json_t *filter = nullptr;
+    *out = (struct dr_range){};
     dr_jr_init(&r, j, "range", err);
     DR_TRY(r.rc == DR_OK ? read_texts(&r, a, out, err) : r.rc);
     DR_TRY(read_spec(&r, a, out, err));
@@ -175,16 +175,16 @@ enum dr_code dr_range_from_json(const json_t *j, struct dr_arena *a, struct dr_r
     (void)dr_jr_bool(&r, "keeps_partition", false, &out->keeps_partition);
     out->mask = dr_store_read_document(&r, "mask", a);
     DR_TRY(dr_jr_finish(&r));
-    if (key != NULL) {
+    if (key != nullptr) {
         DR_TRY(copy_names(key, a, out, err));
     }
-    if (from != NULL) {
+    if (from != nullptr) {
         DR_TRY(dr_bound_from_json(from, a, &out->from, err));
     }
-    if (upto != NULL) {
+    if (upto != nullptr) {
         DR_TRY(dr_bound_from_json(upto, a, &out->upto, err));
     }
-    if (filter != NULL) {
+    if (filter != nullptr) {
         DR_TRY(dr_filter_parse(filter, a, &out->filter, err));
     }
     return DR_OK;

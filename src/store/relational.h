@@ -18,7 +18,7 @@ struct dr_commit_hooks {
 
 static inline struct dr_commit_hooks dr_range_hooks(const struct dr_range *range)
 {
-    return range->hooks != NULL ? *range->hooks : (struct dr_commit_hooks){0};
+    return range->hooks != nullptr ? *range->hooks : (struct dr_commit_hooks){};
 }
 
 /* The question and the answers of dr_store_measure. */

@@ -34,7 +34,7 @@ struct dr_reject dr_reject_held(const char *hold, const char *doubt, struct dr_a
 {
     const char *name = dr_arena_printf(a, "%.*s", (int)strcspn(hold, "/"), hold);
     struct dr_reject reject = {DR_REJECT_HELD, .hold = name};
-    if (doubt != NULL) {
+    if (doubt != nullptr) {
         reject.reason = dr_arena_printf(a, "it may be under legal hold %s: %s", name, doubt);
     } else {
         reject.reason = dr_arena_printf(
@@ -55,7 +55,7 @@ static enum dr_code add_difference(const struct dr_restore *restore, const char 
                                    const struct dr_difference *d, const char *warning,
                                    struct dr_err *err)
 {
-    if (restore == NULL || restore->differences == NULL) {
+    if (restore == nullptr || restore->differences == nullptr) {
         return DR_OK;
     }
     json_t *entry = json_pack("{s:s, s:s, s:s?, s:s?, s:s?, s:b, s:s*}", "kind", kind, "table",
@@ -73,7 +73,7 @@ static enum dr_code add_difference(const struct dr_restore *restore, const char 
 enum dr_code dr_restore_differ(const struct dr_restore *restore, const struct dr_difference *d,
                                struct dr_err *err)
 {
-    return add_difference(restore, dr_difference_name(d->kind), d, NULL, err);
+    return add_difference(restore, dr_difference_name(d->kind), d, nullptr, err);
 }
 
 enum dr_code dr_restore_warn(const struct dr_restore *restore, const char *table,
@@ -138,24 +138,24 @@ enum dr_code dr_fit_check(const json_t *fit, struct dr_err *err)
 /* What follows "part." in `text`, or NULL. */
 static const char *after(const char *text, const char *part)
 {
-    size_t length = part == NULL ? 0 : strlen(part);
-    return length > 0 && text != NULL && strncmp(text, part, length) == 0 && text[length] == '.'
+    size_t length = part == nullptr ? 0 : strlen(part);
+    return length > 0 && text != nullptr && strncmp(text, part, length) == 0 && text[length] == '.'
                ? text + length + 1
-               : NULL;
+               : nullptr;
 }
 
 static bool is_equal(const char *text, const char *name)
 {
-    return text != NULL && strcmp(text, name) == 0;
+    return text != nullptr && strcmp(text, name) == 0;
 }
 
 /* 0 if `text` does not name the column, or with a NULL column the table. More is more exact. */
 static int rank(const char *text, const struct dr_fit_location *p, const char *column)
 {
-    if (column == NULL) {
+    if (column == nullptr) {
         return is_equal(after(text, p->schema), p->table) ? 2 : is_equal(text, p->table);
     }
-    for (const struct dr_fit_location *up = p; up != NULL; up = up->ancestor) {
+    for (const struct dr_fit_location *up = p; up != nullptr; up = up->ancestor) {
         if (is_equal(after(after(text, up->schema), up->table), column)) {
             return up == p ? 4 : 2;
         }
@@ -179,7 +179,7 @@ static bool is_listed(const struct dr_fit_location *p, const char *option, const
 
 static const char *look_up(const struct dr_fit_location *p, const char *option, const char *column)
 {
-    const char *found = NULL;
+    const char *found = nullptr;
     int best = 0;
     DR_JSON_MEMBERS (name, value, json_object_get(p->fit, option)) {
         if (rank(name, p, column) > best) {
@@ -212,5 +212,5 @@ const char *dr_fit_fill(const struct dr_fit_location *p, const char *column)
 
 const char *dr_fit_table_name(const struct dr_fit_location *p)
 {
-    return look_up(p, "rename_table", NULL);
+    return look_up(p, "rename_table", nullptr);
 }

@@ -14,9 +14,9 @@ void dr_sharded_use(const struct dr_sharded_catalog *catalog)
 
 enum dr_code dr_sharded_map(const char *table, json_t **out, struct dr_err *err)
 {
-    *out = NULL;
-    return lent != NULL ? lent->read(table, out, err)
-                        : dr_fail(err, DR_NOT_FOUND, "there is no sharded table %s", table);
+    *out = nullptr;
+    return lent != nullptr ? lent->read(table, out, err)
+                           : dr_fail(err, DR_NOT_FOUND, "there is no sharded table %s", table);
 }
 
 uint32_t dr_sharded_route(uint32_t shard_count, const char *key, size_t key_bytes)
@@ -26,8 +26,8 @@ uint32_t dr_sharded_route(uint32_t shard_count, const char *key, size_t key_byte
 
 bool dr_sharded_has_single_copies(const char *table)
 {
-    DR_AUTO(json) json_t *map = NULL;
-    bool are_single = dr_sharded_map(table, &map, NULL) == DR_OK;
+    DR_AUTO(json) json_t *map = nullptr;
+    bool are_single = dr_sharded_map(table, &map, nullptr) == DR_OK;
     const json_t *shards = json_object_get(map, "shards");
     for (size_t i = 0; are_single && i < json_array_size(shards); i++) {
         are_single = dr_json_get_length(json_array_get(shards, i), "urls") == 1;

@@ -104,7 +104,7 @@ static void put_layouts(json_t **j, unsigned has, const struct dr_table_command 
     if ((has & HAS_NUMBER) != 0) {
         dr_json_put(j, "number", json_integer((json_int_t)c->number));
     }
-    if ((has & HAS_COLUMNS) != 0 && c->like != NULL) {
+    if ((has & HAS_COLUMNS) != 0 && c->like != nullptr) {
         dr_json_put(j, "like", json_string(c->like));
         dr_json_put(j, "from", json_string(c->source));
     }
@@ -117,7 +117,7 @@ json_t *dr_table_command_encode(const struct dr_table_command *c)
     if ((has & HAS_ENTRY) != 0) {
         dr_json_put(&j, "entry", json_incref(c->entry));
     }
-    if ((has & HAS_SHARD) != 0 || ((has & HAS_UNTIL) != 0 && c->shard.name != NULL)) {
+    if ((has & HAS_SHARD) != 0 || ((has & HAS_UNTIL) != 0 && c->shard.name != nullptr)) {
         dr_json_put(&j, "shard",
                     json_pack("{s:s,s:s,s:s,s:s}", "name", c->shard.name, "table", c->shard.table,
                               "owner", c->shard.owner, "operation", c->shard.operation));
@@ -148,13 +148,13 @@ json_t *dr_table_command_encode(const struct dr_table_command *c)
     }
     if ((has & HAS_RETIRE) != 0) {
         dr_json_put(&j, "uncapture",
-                    c->uncapture == NULL ? json_null() : json_string(c->uncapture));
+                    c->uncapture == nullptr ? json_null() : json_string(c->uncapture));
         dr_json_put(&j, "drop", dr_table_names_json(&c->drop));
     }
-    if ((has & HAS_URL) != 0 && c->url != NULL) {
+    if ((has & HAS_URL) != 0 && c->url != nullptr) {
         dr_json_put(&j, "url", json_string(c->url));
     }
-    if ((has & HAS_URL) != 0 && c->command != NULL) {
+    if ((has & HAS_URL) != 0 && c->command != nullptr) {
         dr_json_put(&j, "command", json_string(c->command));
     }
     if ((has & HAS_STATEMENT) != 0) {
@@ -175,7 +175,7 @@ json_t *dr_table_command_encode(const struct dr_table_command *c)
 
 static void read_shard(struct dr_jr *r, struct dr_table_command *c)
 {
-    const json_t *shard = NULL;
+    const json_t *shard = nullptr;
     struct dr_jr s;
     if (!dr_jr_object(r, "shard", true, &shard)) {
         return;
@@ -206,7 +206,7 @@ static void check_node(struct dr_jr *r, const char *key, const char *name)
 static void read_names(struct dr_jr *r, const char *key, bool may_be_empty,
                        struct dr_table_names *out)
 {
-    const json_t *list = NULL;
+    const json_t *list = nullptr;
     if (!dr_jr_array(r, key, true, DR_TABLE_NAMES_MAX, &list)) {
         return;
     }
@@ -228,10 +228,10 @@ static void read_names(struct dr_jr *r, const char *key, bool may_be_empty,
 
 static void read_retire(struct dr_jr *r, struct dr_table_command *c)
 {
-    const json_t *uncapture = NULL;
+    const json_t *uncapture = nullptr;
     if (dr_jr_any(r, "uncapture", true, &uncapture) && !json_is_null(uncapture)) {
         c->uncapture = json_string_value(uncapture);
-        check_node(r, "uncapture", c->uncapture == NULL ? "" : c->uncapture);
+        check_node(r, "uncapture", c->uncapture == nullptr ? "" : c->uncapture);
     }
     read_names(r, "drop", true, &c->drop);
 }
@@ -239,7 +239,7 @@ static void read_retire(struct dr_jr *r, struct dr_table_command *c)
 /* Optional; a node that is gone cannot be one that stays. */
 static void read_dead(struct dr_jr *r, struct dr_table_command *c)
 {
-    if (r->rc != DR_OK || json_object_get(c->root, "dead") == NULL) {
+    if (r->rc != DR_OK || json_object_get(c->root, "dead") == nullptr) {
         return;
     }
     read_names(r, "dead", true, &c->dead);
@@ -255,14 +255,14 @@ static void read_dead(struct dr_jr *r, struct dr_table_command *c)
 static bool is_layout(const json_t *layout)
 {
     const uint32_t count = dr_layout_count(layout);
-    bool is_good =
-        count > 0 && count <= (json_object_get(layout, "table") == NULL ? DR_TABLE_SHARDS_MAX : 1);
+    bool is_good = count > 0 &&
+                   count <= (json_object_get(layout, "table") == nullptr ? DR_TABLE_SHARDS_MAX : 1);
     for (uint32_t s = 0; is_good && s < count; s++) {
         const json_t *holders = dr_layout_holders(layout, s);
         is_good = json_array_size(holders) > 0 && json_array_size(holders) <= DR_TABLE_NAMES_MAX;
         for (size_t i = 0; is_good && i < json_array_size(holders); i++) {
             const char *name = json_string_value(json_array_get(holders, i));
-            is_good = name != NULL && is_node_name(name);
+            is_good = name != nullptr && is_node_name(name);
         }
     }
     return is_good;
@@ -270,7 +270,7 @@ static bool is_layout(const json_t *layout)
 
 static json_t *read_layout(struct dr_jr *r, const struct dr_table_command *c, const char *key)
 {
-    const json_t *layout = NULL;
+    const json_t *layout = nullptr;
     if (dr_jr_object(r, key, true, &layout) && !is_layout(layout)) {
         r->rc = dr_fail(r->err, DR_INPUT, "command.%s: expected a layout", key);
     }
@@ -295,12 +295,12 @@ static void read_layouts(struct dr_jr *r, unsigned has, struct dr_table_command 
 static void read_fields(struct dr_jr *r, unsigned has, struct dr_table_command *c)
 {
     if ((has & HAS_ENTRY) != 0) {
-        const json_t *entry = NULL;
+        const json_t *entry = nullptr;
         c->entry =
-            dr_jr_object(r, "entry", true, &entry) ? json_object_get(c->root, "entry") : NULL;
+            dr_jr_object(r, "entry", true, &entry) ? json_object_get(c->root, "entry") : nullptr;
     }
     if ((has & HAS_SHARD) != 0 ||
-        ((has & HAS_UNTIL) != 0 && json_object_get(c->root, "shard") != NULL)) {
+        ((has & HAS_UNTIL) != 0 && json_object_get(c->root, "shard") != nullptr)) {
         read_shard(r, c);
     }
     if ((has & HAS_STATEMENT) != 0) {
@@ -337,7 +337,7 @@ static void read_fields(struct dr_jr *r, unsigned has, struct dr_table_command *
     if ((has & HAS_URL) != 0) {
         (void)dr_jr_string(r, "url", false, &c->url);
         (void)dr_jr_string(r, "command", false, &c->command);
-        if (r->rc == DR_OK && c->command != NULL && c->url == NULL) {
+        if (r->rc == DR_OK && c->command != nullptr && c->url == nullptr) {
             r->rc = dr_fail(r->err, DR_INPUT, "command.command: its url is missing");
         }
     }
@@ -380,7 +380,7 @@ enum dr_code dr_table_command_decode(const char *text, struct dr_table_command *
                                      struct dr_err *err)
 {
     struct dr_jr r;
-    const char *name = NULL;
+    const char *name = nullptr;
     *out = (struct dr_table_command){.verb = DR_TC_COUNT};
     DR_TRY(dr_json_parse("command", text, strlen(text), &out->root, err));
     dr_jr_init(&r, out->root, "command", err);
@@ -400,5 +400,5 @@ enum dr_code dr_table_command_decode(const char *text, struct dr_table_command *
 void dr_table_command_fini(struct dr_table_command *c)
 {
     json_decref(c->root);
-    c->root = NULL;
+    c->root = nullptr;
 }

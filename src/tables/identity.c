@@ -19,7 +19,7 @@ static bool is_peer(const char *data_dir)
 {
     char path[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/cluster/peer.json", data_dir);
-    DR_AUTO(json) json_t *peer = json_load_file(path, 0, NULL);
+    DR_AUTO(json) json_t *peer = json_load_file(path, 0, nullptr);
     const char *raft = dr_json_get_string(peer, "raft");
     return raft[0] != '\0' && strcmp(raft, "embedded") != 0;
 }
@@ -31,11 +31,11 @@ static bool is_original(const char *data_dir, const char *identity)
 {
     char path[PATH_MAX];
     (void)snprintf(path, sizeof path, ORIGIN, data_dir);
-    DR_AUTO(json) json_t *note = json_load_file(path, 0, NULL);
-    if (note == NULL) {
+    DR_AUTO(json) json_t *note = json_load_file(path, 0, nullptr);
+    if (note == nullptr) {
         char text[2 * DR_IDENTITY_BYTES];
         (void)snprintf(text, sizeof text, "{\"folder\": \"%s\"}\n", identity);
-        enum dr_code written = dr_file_replace(path, text, strlen(text), NULL);
+        enum dr_code written = dr_file_replace(path, text, strlen(text), nullptr);
         (void)written; /* the next call tries again */
         return true;
     }
@@ -45,7 +45,7 @@ static bool is_original(const char *data_dir, const char *identity)
 enum dr_code dr_identity_adopt(const struct dr_catalog_port *port, struct dr_err *err)
 {
     char path[PATH_MAX];
-    if (port->data_dir == NULL) {
+    if (port->data_dir == nullptr) {
         return DR_OK;
     }
     (void)snprintf(path, sizeof path, ORIGIN, port->data_dir);
@@ -56,10 +56,10 @@ struct dr_identity dr_identity_of(const struct dr_catalog_port *port)
 {
     struct dr_identity self = {""};
     struct statx folder;
-    if (port != NULL && port->data_dir != NULL &&
+    if (port != nullptr && port->data_dir != nullptr &&
         statx(AT_FDCWD, port->data_dir, 0, STATX_INO | STATX_BTIME, &folder) == 0) {
         if ((folder.stx_mask & STATX_BTIME) == 0) {
-            folder.stx_btime = (struct statx_timestamp){0};
+            folder.stx_btime = (struct statx_timestamp){};
         }
         (void)snprintf(self.text, sizeof self.text, "%llx-%llx.%x",
                        (unsigned long long)folder.stx_ino,
@@ -74,7 +74,7 @@ struct dr_identity dr_identity_of(const struct dr_catalog_port *port)
 
 bool dr_identity_is_peer(const struct dr_identity *self)
 {
-    return strchr(self->text, '+') != NULL;
+    return strchr(self->text, '+') != nullptr;
 }
 
 bool dr_identity_owns(const struct dr_identity *self, const char *claim, bool is_listed)
@@ -89,7 +89,7 @@ enum dr_code dr_identity_check(const struct dr_identity *self, struct dr_store *
                                const struct dr_shard_id *id, bool *is_claimed_out,
                                struct dr_err *err)
 {
-    DR_AUTO(json) json_t *owners = NULL;
+    DR_AUTO(json) json_t *owners = nullptr;
     enum dr_code rc = dr_shard_is_supported(node) ? dr_shard_owners(node, &owners, err) : DR_OK;
     const char *claim = dr_json_get_string(owners, id->owner);
     *is_claimed_out = claim[0] != '\0';
@@ -113,9 +113,9 @@ enum dr_code dr_identity_is_holder(const json_t *record, struct dr_store *node,
         return DR_OK;
     }
     for (size_t i = 0; rc == DR_OK && !*out && i < json_array_size(holders); i++) {
-        struct dr_store *holder = NULL;
+        struct dr_store *holder = nullptr;
         const char *name = json_string_value(json_array_get(holders, i));
-        DR_TRY(dr_shard_open(dr_record_node_url(record, name), &holder, NULL, err));
+        DR_TRY(dr_shard_open(dr_record_node_url(record, name), &holder, nullptr, err));
         rc = dr_shard_is_same_copy(node, holder, id, out, err);
         dr_store_close(holder);
     }

@@ -32,11 +32,11 @@ static json_t *list_shards(const json_t *record)
 static const char *find_front(const json_t *record)
 {
     const json_t *nodes = json_object_get(record, "nodes");
-    const char *found = NULL;
+    const char *found = nullptr;
     for (size_t i = json_array_size(nodes); i-- > 0;) {
         const json_t *node = json_array_get(nodes, i);
         const bool is_up = !dr_json_get_flag(node, "down") && !dr_json_get_flag(node, "coming");
-        if (dr_json_get_flag(node, "front") && (is_up || found == NULL)) {
+        if (dr_json_get_flag(node, "front") && (is_up || found == nullptr)) {
             found = dr_json_get_string(node, "url");
         }
     }
@@ -45,7 +45,7 @@ static const char *find_front(const json_t *record)
 
 static enum dr_code read_map(const char *table, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
     DR_TRY(dr_port_read_file_with_secrets(folder, table, &record, err));
     const char *state = dr_json_get_string(record, "state");
     if (strcmp(dr_json_get_string(record, "engine"), "manticore") == 0) {
@@ -61,7 +61,7 @@ static enum dr_code read_map(const char *table, json_t **out, struct dr_err *err
     *out = json_pack("{s:O, s:b, s:s?, s:o}", "version", json_object_get(record, "version"),
                      "is_changing", strcmp(state, "changing") == 0, "front", find_front(record),
                      "shards", list_shards(record));
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail_text(err);
     }
     return DR_OK;
@@ -71,5 +71,5 @@ void dr_table_map_use_folder(const char *data_dir)
 {
     static const struct dr_sharded_catalog catalog = {.read = read_map, .route = dr_table_route};
     folder = data_dir;
-    dr_sharded_use(data_dir == NULL ? NULL : &catalog);
+    dr_sharded_use(data_dir == nullptr ? nullptr : &catalog);
 }

@@ -36,7 +36,7 @@ static enum dr_code compare_key(const struct account *a, const struct dr_value *
                                 struct dr_err *err)
 {
     DR_AUTO(free) char *state = dr_purge_copy_text(&v[4]);
-    DR_AUTO(free) char *key_id = NULL;
+    DR_AUTO(free) char *key_id = nullptr;
     struct dr_token_user u = {
         .generation = r->generation, .has_keys_changed_at = true, .client_state = state};
     DR_TRY(dr_purge_read_int(&v[3], "keys_changed_at", &u.keys_changed_at, err));
@@ -49,7 +49,7 @@ static enum dr_code take_record(void *arg, const struct dr_value *v, uint32_t co
                                 struct dr_err *err)
 {
     struct account *a = arg;
-    struct record r = {0};
+    struct record r = {};
     assert(count == 6);
     if (dr_purge_read_int(&v[0], "uid", &r.uid, err) != DR_OK ||
         dr_purge_read_int(&v[1], "generation", &r.generation, err) != DR_OK ||
@@ -101,7 +101,7 @@ enum dr_code dr_purge_find_use(struct dr_tokenserver *t, const struct dr_purge_r
         {.type = DR_V_TEXT, .data = row->email, .len = strlen(row->email)},
         {.type = DR_V_INT, .i = t->service_id},
     };
-    struct account account = {0};
+    struct account account = {};
     bool is_spanner = t->o.has_spanner_node && row->node->id == t->o.spanner_node_id;
     *use_out = DR_USE_NONE;
     if (!is_spanner && !row->node->is_override) {

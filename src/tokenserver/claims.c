@@ -49,11 +49,11 @@ enum dr_code dr_purge_claim(struct dr_tokenserver *t, struct dr_purge_batch *bat
         return DR_OK;
     }
     struct attempt attempt = {.claims = c, .asked = batch->count};
-    DR_AUTO(str) struct dr_str s = {0};
+    DR_AUTO(str) struct dr_str s = {};
     dr_str_addf(&s, "SELECT uid, %s FROM users WHERE uid IN ",
                 calls[dr_sqldb_info(t->db)->dialect].lock);
     dr_purge_add_uids(&s, batch->uid, batch->count);
-    enum dr_code rc = dr_sqldb_query(t->db, s.data, NULL, 0, take_claim, &attempt, err);
+    enum dr_code rc = dr_sqldb_query(t->db, s.data, nullptr, 0, take_claim, &attempt, err);
     if (rc == DR_OK) {
         *batch = attempt.won;
     } else if (rc != DR_NOMEM && dr_sqldb_is_alive(t->db)) {
@@ -82,8 +82,8 @@ void dr_purge_release_claims(struct dr_tokenserver *t)
 {
     const struct lock_calls *call = &calls[dr_sqldb_info(t->db)->dialect];
     struct dr_purge_claims *c = &t->claims;
-    struct dr_err err = {0};
-    DR_AUTO(str) struct dr_str s = {0};
+    struct dr_err err = {};
+    DR_AUTO(str) struct dr_str s = {};
     if (c->dropped_count == 0) {
         return;
     }
@@ -92,7 +92,7 @@ void dr_purge_release_claims(struct dr_tokenserver *t)
                     c->dropped[i], call->unlock_after);
     }
     c->dropped_count = 0;
-    enum dr_code rc = dr_sqldb_exec(t->db, s.data, NULL, 0, NULL, &err);
+    enum dr_code rc = dr_sqldb_exec(t->db, s.data, nullptr, 0, nullptr, &err);
     if (rc != DR_OK && dr_sqldb_is_alive(t->db)) {
         dr_log_err(t->log, DR_LOG_WARN, "claims stay until the end of the run", &err);
         c->is_off = true;

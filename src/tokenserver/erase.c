@@ -58,7 +58,7 @@ static enum dr_code delete_unchanged(struct dr_tokenserver *t, struct erasure *e
 {
     /* Without the hints MariaDB scans a small table, and deadlocks on other purgers' rows. */
     const bool is_postgres = dr_sqldb_info(t->db)->dialect == DR_SQL_POSTGRES;
-    DR_AUTO(str) struct dr_str s = {0};
+    DR_AUTO(str) struct dr_str s = {};
     dr_str_addf(&s, "SELECT uid, replaced_at, nodeid FROM users%s WHERE uid IN (",
                 is_postgres ? "" : " FORCE INDEX (PRIMARY)");
     for (uint32_t i = 0; i < e->gone_count; i++) {
@@ -66,14 +66,14 @@ static enum dr_code delete_unchanged(struct dr_tokenserver *t, struct erasure *e
     }
     dr_str_add(&s, ") ORDER BY nodeid, uid FOR UPDATE");
     e->count = 0;
-    DR_TRY(dr_sqldb_query(t->db, s.data, NULL, 0, take_locked, e, err));
+    DR_TRY(dr_sqldb_query(t->db, s.data, nullptr, 0, take_locked, e, err));
     if (e->count > 0) {
         dr_str_clear(&s);
         dr_str_add(&s, is_postgres
                            ? "DELETE FROM users WHERE uid IN "
                            : "DELETE FROM users USING users FORCE INDEX (PRIMARY) WHERE uid IN ");
         dr_purge_add_uids(&s, e->uid, e->count);
-        DR_TRY(dr_sqldb_exec(t->db, s.data, NULL, 0, NULL, err));
+        DR_TRY(dr_sqldb_exec(t->db, s.data, nullptr, 0, nullptr, err));
     }
     return DR_OK;
 }
@@ -91,7 +91,7 @@ static enum dr_code free_slots(struct dr_tokenserver *t, struct erasure *e, stru
         rc = dr_sqldb_exec(t->db,
                            "UPDATE nodes SET available = available + ?,"
                            " current_load = current_load - ? WHERE id = ?",
-                           param, 3, NULL, err);
+                           param, 3, nullptr, err);
     }
     e->is_slot_denied = rc == DR_DENIED;
     return rc;
@@ -189,7 +189,7 @@ static enum dr_code erase_some(struct dr_tokenserver *t, enum dr_purge_kind kind
 enum dr_code dr_purge_erase_gone(struct dr_tokenserver *t, struct dr_err *err)
 {
     if (t->deletes_uncounted > 0) {
-        dr_statsd_count(t->statsd, "delete_data", t->deletes_uncounted, NULL);
+        dr_statsd_count(t->statsd, "delete_data", t->deletes_uncounted, nullptr);
         t->deletes_uncounted = 0;
     }
     for (unsigned kind = 0; kind < DR_PURGE_KINDS; kind++) {
@@ -202,7 +202,7 @@ enum dr_code dr_purge_erase_gone(struct dr_tokenserver *t, struct dr_err *err)
 
 void dr_purge_defer(struct dr_tokenserver *t, const struct dr_purge_row *row)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     uint64_t affected = 0;
     dr_wall_ms now = dr_wall_now();
     char sql[256];
@@ -213,7 +213,7 @@ void dr_purge_defer(struct dr_tokenserver *t, const struct dr_purge_row *row)
     enum dr_code rc = DR_OK;
     uint32_t tries = 0;
     do {
-        rc = dr_sqldb_exec(t->db, sql, NULL, 0, &affected, &err);
+        rc = dr_sqldb_exec(t->db, sql, nullptr, 0, &affected, &err);
     } while (wait_to_repeat(t, rc, ++tries, &err));
     dr_purge_drop_claim(t, row->uid);
     if (rc != DR_OK || now < t->cutoff) {
@@ -222,7 +222,7 @@ void dr_purge_defer(struct dr_tokenserver *t, const struct dr_purge_row *row)
     if (rc != DR_OK) {
         dr_wrap(&err, "defer uid %" PRId64, row->uid);
         dr_log_err(t->log, DR_LOG_ERROR, "a failing row could not be deferred", &err);
-        dr_statsd_count(t->statsd, "row_failure_bump_failed", 1, NULL);
+        dr_statsd_count(t->statsd, "row_failure_bump_failed", 1, nullptr);
         return;
     }
     t->result.deferred += affected;

@@ -30,10 +30,10 @@ static size_t find_host_end(const char *authority, size_t len)
 {
     if (len > 0 && authority[0] == '[') {
         const char *bracket = memchr(authority, ']', len);
-        return bracket == NULL ? 0 : (size_t)(bracket - authority) + 1;
+        return bracket == nullptr ? 0 : (size_t)(bracket - authority) + 1;
     }
     const char *colon = memchr(authority, ':', len);
-    return colon == NULL ? len : (size_t)(colon - authority);
+    return colon == nullptr ? len : (size_t)(colon - authority);
 }
 
 static bool is_port(const char *text, size_t len)
@@ -63,7 +63,7 @@ static enum dr_code split_url(const char *url, struct url_parts *out, struct dr_
     size_t len = strcspn(authority, "/?#");
     out->path = authority + len;
     out->path_len = strcspn(out->path, "#"); /* a fragment is never sent */
-    if (memchr(authority, '@', len) != NULL) {
+    if (memchr(authority, '@', len) != nullptr) {
         return refuse_url("has a user name or password, which a signed request does not take", err);
     }
     out->host = authority;
@@ -88,10 +88,10 @@ static enum dr_code split_url(const char *url, struct url_parts *out, struct dr_
 enum dr_code dr_hawk_normalize(const char *method, const char *url, int64_t ts, const char *nonce,
                                char **out, struct dr_err *err)
 {
-    *out = NULL;
-    struct url_parts p = {0};
+    *out = nullptr;
+    struct url_parts p = {};
     DR_TRY(split_url(url, &p, err));
-    DR_AUTO(str) struct dr_str s = {0};
+    DR_AUTO(str) struct dr_str s = {};
     dr_str_addf(&s, "hawk.1.header\n%lld\n%s\n%s\n", (long long)ts, nonce, method);
     if (p.path_len == 0 || p.path[0] == '?') {
         dr_str_addc(&s, '/'); /* what a client sends for an empty path */
@@ -118,13 +118,13 @@ static bool is_safe_nonce(const char *nonce)
 enum dr_code dr_hawk_header(const struct dr_token *t, const char *method, const char *url,
                             int64_t ts, const char *nonce, char **out, struct dr_err *err)
 {
-    assert(t->token != NULL && t->derived_secret != NULL);
-    *out = NULL;
-    DR_AUTO(free) char *own_nonce = NULL;
-    DR_AUTO(free) char *text = NULL;
+    assert(t->token != nullptr && t->derived_secret != nullptr);
+    *out = nullptr;
+    DR_AUTO(free) char *own_nonce = nullptr;
+    DR_AUTO(free) char *text = nullptr;
     uint8_t mac[DR_MAC_BYTES];
     uint8_t random[DR_NONCE_BYTES];
-    if (nonce == NULL) {
+    if (nonce == nullptr) {
         DR_TRY(dr_token_random(random, sizeof random, err));
         own_nonce = dr_token_base64(random, sizeof random, true, true);
         nonce = own_nonce;

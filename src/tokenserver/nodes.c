@@ -11,8 +11,8 @@ enum { DELAYED_ROWS_MAX = 256 };
 
 void dr_purge_list_push(struct dr_purge_list *l, struct dr_purge_row *row)
 {
-    row->next = NULL;
-    if (l->tail != NULL) {
+    row->next = nullptr;
+    if (l->tail != nullptr) {
         l->tail->next = row;
     } else {
         l->head = row;
@@ -24,20 +24,20 @@ void dr_purge_list_push(struct dr_purge_list *l, struct dr_purge_row *row)
 struct dr_purge_row *dr_purge_list_pop(struct dr_purge_list *l)
 {
     struct dr_purge_row *row = l->head;
-    if (row != NULL) {
+    if (row != nullptr) {
         assert(l->count > 0);
         l->head = row->next;
-        l->tail = l->head == NULL ? NULL : l->tail;
+        l->tail = l->head == nullptr ? nullptr : l->tail;
         l->count--;
-        row->next = NULL;
+        row->next = nullptr;
     }
     return row;
 }
 
 static void purge_list_clear(struct dr_purge_list *l)
 {
-    struct dr_purge_row *row = NULL;
-    while ((row = dr_purge_list_pop(l)) != NULL) {
+    struct dr_purge_row *row = nullptr;
+    while ((row = dr_purge_list_pop(l)) != nullptr) {
         dr_free(row);
     }
 }
@@ -57,7 +57,7 @@ static void add_node(struct dr_tokenserver *t, int64_t id, const char *url, bool
 void dr_purge_find_node(struct dr_tokenserver *t, int64_t id, const char *url, bool is_override,
                         struct dr_purge_node **out)
 {
-    *out = NULL;
+    *out = nullptr;
     for (size_t i = 0; i < t->node_count; i++) {
         struct dr_purge_node *n = t->node[i];
         if (n->is_override != is_override || (!is_override && n->id != id)) {
@@ -97,16 +97,16 @@ void dr_purge_give_up(struct dr_tokenserver *t, struct dr_purge_node *n, const c
         return;
     }
     n->is_dead = true;
-    n->trial = (struct dr_purge_trial){0};
+    n->trial = (struct dr_purge_trial){};
     t->result.nodes_left_out++;
     dr_log(t->log, DR_LOG_WARN, "node left out for the rest of this run",
            "node=%s why=%s rows_left=%u", n->url, why, dr_purge_node_waiting(n));
-    struct dr_purge_row *row = NULL;
-    while ((row = dr_purge_list_pop(&n->retries)) != NULL) {
+    struct dr_purge_row *row = nullptr;
+    while ((row = dr_purge_list_pop(&n->retries)) != nullptr) {
         dr_purge_fail_row(t, row);
     }
     n->delayed = 0;
-    while ((row = dr_purge_list_pop(&n->fresh)) != NULL) {
+    while ((row = dr_purge_list_pop(&n->fresh)) != nullptr) {
         dr_purge_drop_claim(t, row->uid);
         dr_free(row);
     }
@@ -139,7 +139,7 @@ static void reset_node(struct dr_purge_node *n)
     dr_breaker_forget_probe(&n->breaker);
     n->delayed = 0;
     n->openings = 0;
-    n->trial = (struct dr_purge_trial){0};
+    n->trial = (struct dr_purge_trial){};
     n->is_dead = n->has_scan = false;
     n->answers = n->not_found = 0;
 }
@@ -159,6 +159,6 @@ void dr_purge_destroy_nodes(struct dr_tokenserver *t)
         dr_free(t->node[i]);
     }
     dr_free(t->node);
-    t->node = NULL;
+    t->node = nullptr;
     t->node_count = t->node_room = 0;
 }

@@ -44,10 +44,10 @@ static enum dr_code check_options(const struct dr_tokenserver_options *o, struct
         {"per-node", o->requests_per_node_max, 1, 10000},
         {"breaker-rest", o->breaker_s, 0, 86400},
     };
-    if (o->database_url == NULL || o->database_url[0] == '\0') {
+    if (o->database_url == nullptr || o->database_url[0] == '\0') {
         return dr_fail(err, DR_INPUT, "no database; give the token server's database URL");
     }
-    if (o->secret == NULL || o->secret[0] == '\0') {
+    if (o->secret == nullptr || o->secret[0] == '\0') {
         return dr_fail(err, DR_INPUT, "no secret; give the token server's master secret");
     }
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
@@ -69,12 +69,12 @@ static void copy_options(struct dr_tokenserver *t, const struct dr_tokenserver_o
     t->o = *o;
     t->database_url = dr_strdup(o->database_url);
     t->secret = dr_strdup(o->secret);
-    bool has_override = o->override_node != NULL && o->override_node[0] != '\0';
-    t->override_node = has_override ? dr_strdup(o->override_node) : NULL;
+    bool has_override = o->override_node != nullptr && o->override_node[0] != '\0';
+    t->override_node = has_override ? dr_strdup(o->override_node) : nullptr;
     t->o.database_url = t->database_url;
-    t->o.secret = NULL;
+    t->o.secret = nullptr;
     t->o.override_node = t->override_node;
-    t->ca_file = o->ca_file != NULL ? dr_strdup(o->ca_file) : NULL;
+    t->ca_file = o->ca_file != nullptr ? dr_strdup(o->ca_file) : nullptr;
     t->o.ca_file = t->ca_file;
     if (o->grace_period_s < 0) {
         t->o.grace_period_s = WEEK_S;
@@ -106,7 +106,7 @@ enum dr_code dr_tokenserver_create(const struct dr_tokenserver_options *o, struc
         .erase_rows_max = DR_PURGE_ERASE_ROWS_MAX,
         .erase_wait_ms = ERASE_WAIT_MS,
     };
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(check_options(o, err));
     struct dr_tokenserver *t = dr_calloc(1, sizeof *t);
     t->log = log;
@@ -125,11 +125,11 @@ enum dr_code dr_tokenserver_create(const struct dr_tokenserver_options *o, struc
 /* Resets the state of a run. Open requests are cancelled, and their rows stay for the next run. */
 static void reset_run(struct dr_tokenserver *t)
 {
-    if (t->in_flight != NULL) {
+    if (t->in_flight != nullptr) {
         dr_http_destroy(t->http);
-        t->http = NULL;
+        t->http = nullptr;
     }
-    while (t->in_flight != NULL) {
+    while (t->in_flight != nullptr) {
         DR_AUTO(free) struct dr_purge_row *row = t->in_flight;
         t->in_flight = row->next;
         row->node->in_flight--;
@@ -142,15 +142,15 @@ static void reset_run(struct dr_tokenserver *t)
     t->begun = t->confirmed = 0;
     t->passed_count = 0;
     dr_sqldb_close(t->db); /* ends the remaining claims */
-    t->db = NULL;
-    t->claims = (struct dr_purge_claims){0};
+    t->db = nullptr;
+    t->claims = (struct dr_purge_claims){};
     t->is_stopping = t->is_denied = t->is_slot_denied = t->is_insert_denied = false;
-    t->result = (struct dr_tokenserver_result){0};
+    t->result = (struct dr_tokenserver_result){};
 }
 
 void dr_tokenserver_destroy(struct dr_tokenserver *t)
 {
-    if (t == NULL) {
+    if (t == nullptr) {
         return;
     }
     reset_run(t);
@@ -179,7 +179,7 @@ static enum dr_code prepare_run(struct dr_tokenserver *t, struct dr_err *err)
         dr_log_err(t->log, DR_LOG_WARN, "the metrics server was not found", err);
         dr_err_clear(err);
     }
-    if (t->http == NULL) {
+    if (t->http == nullptr) {
         DR_TRY(open_http(t, err));
     }
     DR_TRY(dr_sqldb_open(t->database_url, &t->db, err));
@@ -187,7 +187,7 @@ static enum dr_code prepare_run(struct dr_tokenserver *t, struct dr_err *err)
     t->scan.offset = choose_offset(t);
     t->scan.is_turning = t->scan.offset > 0;
     DR_TRY(dr_purge_survey(t, err));
-    dr_statsd_gauge(t->statsd, "purge.backlog.size", (int64_t)t->result.backlog, NULL);
+    dr_statsd_gauge(t->statsd, "purge.backlog.size", (int64_t)t->result.backlog, nullptr);
     dr_log(t->log, DR_LOG_INFO, "purging old user records",
            "backlog=%llu on_downed_nodes=%llu dry_run=%d", (unsigned long long)t->result.backlog,
            (unsigned long long)t->result.skipped_downed, t->o.is_dry_run);
@@ -203,12 +203,12 @@ static enum dr_code finish_run(struct dr_tokenserver *t, enum dr_code rc, struct
         rc = dr_fail(err, DR_STOPPED, "stopped on request; what was purged stays purged");
     }
     if (rc == DR_OK && t->result.is_limit_reached) {
-        dr_statsd_count(t->statsd, "max_records", 1, NULL);
+        dr_statsd_count(t->statsd, "max_records", 1, nullptr);
     }
-    dr_statsd_timing(t->statsd, "purge.run.duration_ms", t->result.ms, NULL);
+    dr_statsd_timing(t->statsd, "purge.run.duration_ms", t->result.ms, nullptr);
     if (rc != DR_STOPPED) {
         dr_statsd_count(t->statsd, rc == DR_OK ? "purge.run.success" : "purge.run.failure", 1,
-                        NULL);
+                        nullptr);
     }
     dr_log(t->log, DR_LOG_INFO, "purge run ended",
            "code=%s fetched=%llu purged=%llu nodeless=%llu failed=%llu deferred=%llu ms=%llu",
@@ -223,8 +223,8 @@ enum dr_code dr_tokenserver_run_once(struct dr_tokenserver *t, bool (*should_sto
                                      void *arg, struct dr_tokenserver_result *out,
                                      struct dr_err *err)
 {
-    struct dr_err own = {0};
-    err = err == NULL ? &own : err;
+    struct dr_err own = {};
+    err = err == nullptr ? &own : err;
     dr_mono_ms start = dr_mono_now();
     dr_err_clear(err);
     t->should_stop = should_stop;
@@ -266,9 +266,9 @@ static uint64_t choose_sleep_ms(const struct dr_tokenserver *t)
 enum dr_code dr_tokenserver_run(struct dr_tokenserver *t, bool (*should_stop)(void *arg), void *arg,
                                 struct dr_tokenserver_result *out, struct dr_err *err)
 {
-    *out = (struct dr_tokenserver_result){0};
+    *out = (struct dr_tokenserver_result){};
     for (;;) {
-        struct dr_tokenserver_result one = {0};
+        struct dr_tokenserver_result one = {};
         enum dr_code rc = dr_tokenserver_run_once(t, should_stop, arg, &one, err);
         add_result(out, &one);
         if (t->o.is_oneshot || rc == DR_STOPPED) {

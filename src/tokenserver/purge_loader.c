@@ -9,14 +9,14 @@ enum dr_code dr_tokenserver_create(const struct dr_tokenserver_options *o, struc
                                    struct dr_statsd *statsd, struct dr_tokenserver **out,
                                    struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(dr_module_load(&module, err));
     return DR_MODULE_FUNCTION(&module, dr_tokenserver_create)(o, log, statsd, out, err);
 }
 
 void dr_tokenserver_destroy(struct dr_tokenserver *t)
 {
-    if (t != NULL) {
+    if (t != nullptr) {
         DR_MODULE_FUNCTION(&module, dr_tokenserver_destroy)(t);
     }
 }

@@ -116,9 +116,9 @@ static enum dr_code sign_request(const struct dr_tokenserver *t, const struct dr
                                     .client_state = row->client_state};
     int64_t lifetime_s = TOKEN_LIFETIME_S + (int64_t)t->o.request_timeout_s;
     struct dr_token token;
-    *header_out = NULL;
-    DR_TRY(dr_token_make(t->secret, &u, NULL, NULL, lifetime_s, &token, err));
-    enum dr_code rc = dr_hawk_header(&token, "DELETE", url, 0, NULL, header_out, err);
+    *header_out = nullptr;
+    DR_TRY(dr_token_make(t->secret, &u, nullptr, nullptr, lifetime_s, &token, err));
+    enum dr_code rc = dr_hawk_header(&token, "DELETE", url, 0, nullptr, header_out, err);
     *is_node_out = rc == DR_INPUT;
     dr_token_fini(&token);
     return rc;
@@ -128,7 +128,7 @@ static enum dr_code send_request(struct dr_tokenserver *t, struct dr_purge_row *
                                  bool *is_node_out, struct dr_err *err)
 {
     DR_AUTO(free) char *url = dr_token_data_url(row->node->url, row->uid);
-    DR_AUTO(free) char *header = NULL;
+    DR_AUTO(free) char *header = nullptr;
     DR_TRY(sign_request(t, row, url, &header, is_node_out, err));
     const struct dr_http_request request = {.method = "DELETE",
                                             .url = url,
@@ -163,7 +163,7 @@ static enum dr_code spare_data(struct dr_tokenserver *t, struct dr_purge_row *ro
 {
     bool has_other = use == DR_USE_SHARED;
     enum dr_code rc = has_other ? DR_OK : dr_purge_add_successor(t, row, &has_other, err);
-    dr_statsd_count(t->statsd, "override", 1, NULL);
+    dr_statsd_count(t->statsd, "override", 1, nullptr);
     if (row->is_probe) {
         dr_breaker_forget_probe(&row->node->breaker);
     }
@@ -206,9 +206,9 @@ static enum dr_code report_dry_run(struct dr_tokenserver *t, struct dr_purge_row
 
 static void note_in_flight(struct dr_tokenserver *t, struct dr_purge_row *row)
 {
-    row->prev = NULL;
+    row->prev = nullptr;
     row->next = t->in_flight;
-    if (t->in_flight != NULL) {
+    if (t->in_flight != nullptr) {
         t->in_flight->prev = row;
     }
     t->in_flight = row;
@@ -216,16 +216,16 @@ static void note_in_flight(struct dr_tokenserver *t, struct dr_purge_row *row)
 
 static void note_landed(struct dr_tokenserver *t, struct dr_purge_row *row)
 {
-    if (row->prev != NULL) {
+    if (row->prev != nullptr) {
         row->prev->next = row->next;
     } else {
         assert(t->in_flight == row);
         t->in_flight = row->next;
     }
-    if (row->next != NULL) {
+    if (row->next != nullptr) {
         row->next->prev = row->prev;
     }
-    row->next = row->prev = NULL;
+    row->next = row->prev = nullptr;
 }
 
 enum dr_code dr_purge_start_row(struct dr_tokenserver *t, struct dr_purge_row *row,
@@ -362,7 +362,7 @@ static void take_failure(struct dr_tokenserver *t, struct dr_purge_row *row,
     dr_mono_ms now = dr_mono_now();
     row->reason = v->reason;
     if (a->status >= 400) {
-        dr_statsd_count(t->statsd, "error.gone", 1, NULL);
+        dr_statsd_count(t->statsd, "error.gone", 1, nullptr);
     }
     dr_log(t->log, DR_LOG_WARN, "deletion failed",
            "uid=%" PRId64 " node=%s reason=%s status=%u try=%u answer=%s", row->uid, n->url,

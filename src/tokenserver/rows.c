@@ -121,7 +121,7 @@ static enum dr_code find_service(struct dr_tokenserver *t, struct dr_err *err)
 {
     const struct dr_value name = {
         .type = DR_V_TEXT, .data = DR_PURGE_SERVICE, .len = strlen(DR_PURGE_SERVICE)};
-    struct dr_value id = {0};
+    struct dr_value id = {};
     bool is_found = false;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(256);
     DR_TRY(dr_sqldb_value(t->db, "SELECT id FROM services WHERE service = ?", &name, 1, a, &id,
@@ -159,7 +159,7 @@ static enum dr_code check_spanner_node(struct dr_tokenserver *t, struct dr_err *
 
 enum dr_code dr_purge_survey(struct dr_tokenserver *t, struct dr_err *err)
 {
-    struct statement s = {0};
+    struct statement s = {};
     DR_TRY(find_service(t, err));
     if (t->o.has_spanner_node) {
         DR_TRY(check_spanner_node(t, err));
@@ -187,7 +187,7 @@ bool dr_purge_is_same_batch(const int64_t *before, size_t before_count, const in
 void dr_purge_scan_fini(struct dr_purge_scan *scan)
 {
     dr_free(scan->page.key);
-    *scan = (struct dr_purge_scan){0};
+    *scan = (struct dr_purge_scan){};
 }
 
 struct fetch {
@@ -210,8 +210,8 @@ void dr_purge_pass_over(struct dr_tokenserver *t, int64_t uid)
  */
 static bool is_passed_over(const struct dr_tokenserver *t, int64_t uid)
 {
-    return t->passed_count > 0 &&
-           bsearch(&uid, t->passed, t->passed_count, sizeof *t->passed, dr_compare_int64) != NULL;
+    return t->passed_count > 0 && bsearch(&uid, t->passed, t->passed_count, sizeof *t->passed,
+                                          dr_compare_int64) != nullptr;
 }
 
 static enum dr_code read_numbers(const struct dr_value *v, struct dr_purge_row *row,
@@ -233,7 +233,7 @@ static enum dr_code read_row(const struct dr_value *v, struct dr_purge_row **out
 {
     struct dr_purge_row *row =
         dr_calloc(1, sizeof *row + text_bytes(&v[4]) + text_bytes(&v[5]) + 2);
-    *out = NULL;
+    *out = nullptr;
     enum dr_code rc = read_numbers(v, row, err);
     if (rc != DR_OK) {
         dr_free(row);
@@ -252,11 +252,11 @@ static enum dr_code route_row(struct dr_tokenserver *t, struct dr_purge_row *row
                               const struct dr_value *v, struct dr_err *err)
 {
     int64_t node_id = 0, downed = 0;
-    struct dr_purge_node *node = NULL;
+    struct dr_purge_node *node = nullptr;
     DR_TRY(dr_purge_read_int(&v[6], "nodeid", &node_id, err));
     DR_TRY(dr_purge_read_int(&v[8], "downed", &downed, err));
     row->is_forced = downed != 0;
-    bool is_override = row->is_forced && t->override_node != NULL;
+    bool is_override = row->is_forced && t->override_node != nullptr;
     DR_AUTO(free) char *url = is_override ? dr_strdup(t->override_node) : dr_purge_copy_text(&v[7]);
     dr_purge_find_node(t, node_id, url, is_override, &node);
     row->node = node;
@@ -268,7 +268,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
                              struct dr_err *err)
 {
     struct fetch *f = arg;
-    struct dr_purge_row *row = NULL;
+    struct dr_purge_row *row = nullptr;
     assert(count == FETCH_COLUMNS);
     DR_TRY(read_row(value, &row, err));
     if (f->queued.count == DR_PURGE_BATCH_ROWS_MAX) {
@@ -320,7 +320,7 @@ static void add_node(const struct dr_tokenserver *t, const struct dr_purge_node 
         dr_str_addf(&s->sql, " AND %s <> 0", downed_text(t));
     } else {
         dr_str_addf(&s->sql, " AND u.nodeid + 0 = %" PRId64 " AND n.id IS NOT NULL", n->id);
-        if (t->o.is_forced && t->override_node != NULL) {
+        if (t->o.is_forced && t->override_node != nullptr) {
             dr_str_addf(&s->sql, " AND %s = 0",
                         downed_text(t)); /* those belong to the override node */
         }
@@ -337,7 +337,7 @@ static void add_walk(const struct dr_tokenserver *t, const struct dr_purge_node 
     if (!t->o.is_forced) {
         dr_str_addf(&s->sql, " AND (n.id IS NULL OR %s = 0)", downed_text(t));
     }
-    if (node == NULL) {
+    if (node == nullptr) {
         add_left_out(t, s);
     } else {
         add_node(t, node, s);
@@ -372,7 +372,7 @@ static void write_listing(const struct dr_tokenserver *t, const struct dr_purge_
 static void end_scan(struct dr_purge_scan *scan)
 {
     dr_free(scan->page.key);
-    scan->page = (struct dr_purge_page){0};
+    scan->page = (struct dr_purge_page){};
     if (!scan->is_turning) {
         scan->is_done = true;
         return;
@@ -405,7 +405,7 @@ static enum dr_code list_page(struct dr_tokenserver *t, const struct dr_purge_no
                               struct dr_purge_scan *scan, struct dr_err *err)
 {
     struct dr_purge_page *page = &scan->page;
-    struct statement s = {0};
+    struct statement s = {};
     uint64_t limit = page->limit == 0 ? t->o.max_per_loop : page->limit * PAGE_GROWTH;
     page->limit = limit < PAGE_KEYS_MAX ? limit : PAGE_KEYS_MAX;
     page->count = page->next = 0;
@@ -475,7 +475,7 @@ static bool has_uid(const struct dr_purge_batch *batch, int64_t uid)
 static enum dr_code read_batch(struct dr_tokenserver *t, const struct dr_purge_node *node,
                                const struct dr_purge_batch *batch, struct dr_err *err)
 {
-    struct statement s = {0};
+    struct statement s = {};
     struct fetch f = {.t = t};
     dr_str_addf(&s.sql,
                 "SELECT u.uid, u.replaced_at, u.generation, u.keys_changed_at, u.email,"
@@ -487,7 +487,7 @@ static enum dr_code read_batch(struct dr_tokenserver *t, const struct dr_purge_n
     dr_purge_add_uids(&s.sql, batch->uid, batch->count);
     add_walk(t, node, &s);
     dr_str_add(&s.sql, " ORDER BY u.replaced_at, u.uid");
-    enum dr_code rc = dr_sqldb_query(t->db, s.sql.data, NULL, 0, take_row, &f, err);
+    enum dr_code rc = dr_sqldb_query(t->db, s.sql.data, nullptr, 0, take_row, &f, err);
     dr_str_fini(&s.sql);
     for (size_t i = 0; i < batch->count; i++) {
         if (!has_uid(&f.queued, batch->uid[i])) {
@@ -496,9 +496,9 @@ static enum dr_code read_batch(struct dr_tokenserver *t, const struct dr_purge_n
     }
     if (f.queued.count > 0) {
         t->result.fetched += f.queued.count;
-        dr_statsd_count(t->statsd, "purge.batch.fetched", (int64_t)f.queued.count, NULL);
+        dr_statsd_count(t->statsd, "purge.batch.fetched", (int64_t)f.queued.count, nullptr);
         dr_log(t->log, DR_LOG_DEBUG, "batch fetched", "rows=%zu node=%s", f.queued.count,
-               node == NULL ? "all" : node->url);
+               node == nullptr ? "all" : node->url);
     }
     return rc;
 }
@@ -506,7 +506,7 @@ static enum dr_code read_batch(struct dr_tokenserver *t, const struct dr_purge_n
 static enum dr_code fetch_batch(struct dr_tokenserver *t, struct dr_purge_node *node,
                                 struct dr_purge_scan *scan, struct dr_err *err)
 {
-    struct dr_purge_batch batch = {0};
+    struct dr_purge_batch batch = {};
     DR_TRY(scan->page.next < scan->page.count ? DR_OK : list_page(t, node, scan, err));
     DR_TRY(next_batch(t, scan, &batch, err));
     /* First, so that the read sees the last holder's work. */
@@ -529,7 +529,7 @@ enum dr_code dr_purge_fetch_spread(struct dr_tokenserver *t, struct dr_purge_nod
                                    uint32_t count, struct dr_err *err)
 {
     struct dr_purge_scan rest = node->has_scan ? node->scan : t->scan;
-    struct dr_purge_batch batch = {0};
+    struct dr_purge_batch batch = {};
     rest.page = (struct dr_purge_page){.limit = PAGE_KEYS_MAX};
     enum dr_code rc = rest.is_done ? DR_OK : list_page(t, node, &rest, err);
     size_t listed = 0;

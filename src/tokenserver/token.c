@@ -28,12 +28,12 @@ enum { SALT_BYTES = 3, SALT_DIGITS = 6 };
 enum dr_code dr_token_mac(const void *key, size_t key_bytes, const void *data, size_t data_bytes,
                           uint8_t out[DR_MAC_BYTES], struct dr_err *err)
 {
-    assert(key != NULL && data != NULL);
+    assert(key != nullptr && data != nullptr);
     if (key_bytes > INT_MAX) {
         return dr_fail(err, DR_INPUT, "a key of %zu bytes is too long", key_bytes);
     }
     unsigned out_bytes = 0;
-    if (HMAC(EVP_sha256(), key, (int)key_bytes, data, data_bytes, out, &out_bytes) == NULL ||
+    if (HMAC(EVP_sha256(), key, (int)key_bytes, data, data_bytes, out, &out_bytes) == nullptr ||
         out_bytes != DR_MAC_BYTES) {
         return dr_fail(err, DR_INTERNAL,
                        "HMAC-SHA256 failed; is OpenSSL's default provider switched off?");
@@ -45,8 +45,8 @@ enum dr_code dr_token_mac(const void *key, size_t key_bytes, const void *data, s
 static enum dr_code token_hkdf(const char *secret, const void *salt, size_t salt_bytes,
                                const char *info, uint8_t out[DR_MAC_BYTES], struct dr_err *err)
 {
-    uint8_t extracted[DR_MAC_BYTES] = {0};
-    DR_AUTO(str) struct dr_str block = {0};
+    uint8_t extracted[DR_MAC_BYTES] = {};
+    DR_AUTO(str) struct dr_str block = {};
     enum dr_code rc = dr_token_mac(salt, salt_bytes, secret, strlen(secret), extracted, err);
     if (rc != DR_OK) {
         goto out;
@@ -62,7 +62,7 @@ out:
 char *dr_token_base64(const void *data, size_t bytes, bool is_url, bool is_padded)
 {
     if (bytes > INT_MAX / 2) {
-        return NULL;
+        return nullptr;
     }
     char *text = dr_malloc((bytes + 2) / 3 * 4 + 1);
     int len = EVP_EncodeBlock((unsigned char *)text, data, (int)bytes);
@@ -87,7 +87,7 @@ enum dr_code dr_token_random(void *out, size_t bytes, struct dr_err *err)
 
 void dr_token_free_secret(char *text)
 {
-    if (text != NULL) {
+    if (text != nullptr) {
         OPENSSL_cleanse(text, strlen(text));
         dr_free(text);
     }
@@ -95,7 +95,7 @@ void dr_token_free_secret(char *text)
 
 enum dr_code dr_token_key_id(const struct dr_token_user *u, char **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     const size_t digits = strlen(u->client_state);
     DR_AUTO(free) uint8_t *state = dr_malloc(digits / 2 + 1);
     if (digits % 2 != 0 || !dr_hex_read(u->client_state, digits / 2, state)) {
@@ -105,8 +105,8 @@ enum dr_code dr_token_key_id(const struct dr_token_user *u, char **out, struct d
     /* The Python script has "keys_changed_at or generation", so a zero counts as absent. */
     bool is_changed = u->has_keys_changed_at && u->keys_changed_at != 0;
     long long stamp = is_changed ? u->keys_changed_at : u->generation;
-    *out = encoded == NULL ? NULL : dr_asprintf("%013lld-%s", stamp, encoded);
-    if (*out == NULL) {
+    *out = encoded == nullptr ? nullptr : dr_asprintf("%013lld-%s", stamp, encoded);
+    if (*out == nullptr) {
         return dr_fail_nomem(err);
     }
     return DR_OK;
@@ -141,8 +141,8 @@ static void add_escaped(struct dr_str *s, uint32_t point)
 {
     static const char plain[] = "\"\\\b\f\n\r\t";
     static const char letter[] = "\"\\bfnrt";
-    const char *found = point < 0x80 && point != 0 ? strchr(plain, (int)point) : NULL;
-    if (found != NULL) {
+    const char *found = point < 0x80 && point != 0 ? strchr(plain, (int)point) : nullptr;
+    if (found != nullptr) {
         dr_str_addc(s, '\\');
         dr_str_addc(s, letter[found - plain]);
     } else if (point >= ' ' && point <= '~') {
@@ -176,9 +176,9 @@ static enum dr_code add_json_string(struct dr_str *s, const char *what, const ch
 enum dr_code dr_token_payload(const struct dr_token_user *u, const char *salt,
                               const char *expires_text, char **out, struct dr_err *err)
 {
-    *out = NULL;
-    DR_AUTO(free) char *key_id = NULL;
-    DR_AUTO(str) struct dr_str s = {0};
+    *out = nullptr;
+    DR_AUTO(free) char *key_id = nullptr;
+    DR_AUTO(str) struct dr_str s = {};
     DR_TRY(dr_token_key_id(u, &key_id, err));
     dr_str_addf(&s, "{\"uid\": %lld, \"node\": ", (long long)u->uid);
     DR_TRY(add_json_string(&s, "node", u->node, strlen(u->node), err));
@@ -200,9 +200,9 @@ enum dr_code dr_token_signing_key(const char *master_secret, uint8_t out[DR_MAC_
 static enum dr_code sign_payload(const char *master_secret, const char *payload, char **token_out,
                                  struct dr_err *err)
 {
-    uint8_t key[DR_MAC_BYTES] = {0};
+    uint8_t key[DR_MAC_BYTES] = {};
     uint8_t mac[DR_MAC_BYTES];
-    DR_AUTO(str) struct dr_str s = {0};
+    DR_AUTO(str) struct dr_str s = {};
     enum dr_code rc = dr_token_signing_key(master_secret, key, err);
     if (rc != DR_OK) {
         goto out;
@@ -214,7 +214,7 @@ static enum dr_code sign_payload(const char *master_secret, const char *payload,
     dr_str_add(&s, payload);
     dr_str_addn(&s, mac, sizeof mac);
     *token_out = dr_token_base64(s.data, s.len, true, true);
-    rc = *token_out == NULL ? dr_fail_nomem(err) : DR_OK;
+    rc = *token_out == nullptr ? dr_fail_nomem(err) : DR_OK;
 out:
     OPENSSL_cleanse(key, sizeof key);
     return rc;
@@ -223,12 +223,12 @@ out:
 static enum dr_code derive_secret(const char *master_secret, const char *salt, const char *token,
                                   char **out, struct dr_err *err)
 {
-    uint8_t derived[DR_MAC_BYTES] = {0};
+    uint8_t derived[DR_MAC_BYTES] = {};
     DR_AUTO(free) char *info = dr_asprintf("%s%s", INFO_DERIVE, token);
     enum dr_code rc = token_hkdf(master_secret, salt, strlen(salt), info, derived, err);
     if (rc == DR_OK) {
         *out = dr_token_base64(derived, sizeof derived, true, true);
-        rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
+        rc = *out == nullptr ? dr_fail_nomem(err) : DR_OK;
     }
     OPENSSL_cleanse(derived, sizeof derived);
     return rc;
@@ -246,14 +246,14 @@ static enum dr_code fill_token(const char *master_secret, const struct dr_token_
                                const char *salt, const char *expires_text, int64_t lifetime_s,
                                struct dr_token *out, struct dr_err *err)
 {
-    DR_AUTO(free) char *payload = NULL;
+    DR_AUTO(free) char *payload = nullptr;
     char own_salt[SALT_DIGITS + 1];
     char own_expires[32];
-    if (salt == NULL) {
+    if (salt == nullptr) {
         DR_TRY(make_salt(own_salt, sizeof own_salt, err));
         salt = own_salt;
     }
-    if (expires_text == NULL) {
+    if (expires_text == nullptr) {
         long long expires = dr_wall_now() / 1000 + lifetime_s;
         (void)snprintf(own_expires, sizeof own_expires, "%lld", expires);
         expires_text = own_expires;
@@ -267,7 +267,7 @@ enum dr_code dr_token_make(const char *master_secret, const struct dr_token_user
                            const char *salt, const char *expires_text, int64_t lifetime_s,
                            struct dr_token *out, struct dr_err *err)
 {
-    *out = (struct dr_token){0};
+    *out = (struct dr_token){};
     enum dr_code rc = fill_token(master_secret, u, salt, expires_text, lifetime_s, out, err);
     if (rc != DR_OK) {
         dr_token_fini(out);
@@ -280,7 +280,7 @@ void dr_token_fini(struct dr_token *t)
 {
     dr_free(t->token);
     dr_token_free_secret(t->derived_secret);
-    *t = (struct dr_token){0};
+    *t = (struct dr_token){};
 }
 
 char *dr_token_data_url(const char *node, int64_t uid)
@@ -293,7 +293,7 @@ char *dr_token_data_url(const char *node, int64_t uid)
     /* Hawk signs the host in lower case, and nodes check that against the Host header as it came.
      */
     unsigned slashes = 0;
-    for (char *c = url; c != NULL && *c != '\0' && slashes < 3; c++) {
+    for (char *c = url; c != nullptr && *c != '\0' && slashes < 3; c++) {
         slashes += *c == '/';
         *c = (char)tolower((unsigned char)*c);
     }

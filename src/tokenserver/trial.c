@@ -19,7 +19,7 @@ static bool is_too_much(const struct dr_tokenserver *t, const struct dr_purge_no
 
 static void suspend(struct dr_tokenserver *t, struct dr_purge_node *n, dr_mono_ms now)
 {
-    n->trial = (struct dr_purge_trial){0};
+    n->trial = (struct dr_purge_trial){};
     dr_log(t->log, DR_LOG_WARN, "node is suspended", "node=%s ms=%lld", n->url,
            (long long)(n->breaker.open_until_ms - now));
     if (++n->openings > 1) {
@@ -65,11 +65,11 @@ enum dr_code dr_purge_call_witnesses(struct dr_tokenserver *t, struct dr_purge_n
     struct dr_purge_list queued = n->fresh;
     const uint32_t wanted = n->trial.wanted;
     n->trial.wanted = 0;
-    n->fresh = (struct dr_purge_list){0};
+    n->fresh = (struct dr_purge_list){};
     enum dr_code rc = dr_purge_fetch_spread(t, n, wanted, err);
     /* Where the walk is nearly over, the last rows of the queue are the furthest. */
     const uint32_t missing = wanted - (n->fresh.count < wanted ? n->fresh.count : wanted);
-    struct dr_purge_list others = {0};
+    struct dr_purge_list others = {};
     while (queued.count > 0) {
         struct dr_purge_list *to = queued.count > missing ? &others : &n->fresh;
         dr_purge_list_push(to, dr_purge_list_pop(&queued));

@@ -86,7 +86,7 @@ static enum dr_code fetch_main(struct dr_tokenserver *t, struct dr_err *err)
     dr_mono_ms now = dr_mono_now();
     for (unsigned i = 0; i < FETCHES_MAX && wants_main(t, now); i++) {
         split_off_blocked(t, now);
-        DR_TRY(dr_purge_fetch(t, NULL, &t->scan, err));
+        DR_TRY(dr_purge_fetch(t, nullptr, &t->scan, err));
         if (t->gone_count[DR_PURGE_NODELESS] >= t->tuning.erase_rows_max) {
             break; /* these need no node: delete them before there are more */
         }
@@ -114,22 +114,22 @@ static enum dr_code fetch_wanted(struct dr_tokenserver *t, struct dr_err *err)
 /* A row whose pause is over, out of the few that wait for another try. */
 static struct dr_purge_row *take_retry(struct dr_purge_list *l, dr_mono_ms now)
 {
-    struct dr_purge_row *prev = NULL;
-    for (struct dr_purge_row *row = l->head; row != NULL; prev = row, row = row->next) {
+    struct dr_purge_row *prev = nullptr;
+    for (struct dr_purge_row *row = l->head; row != nullptr; prev = row, row = row->next) {
         if (row->not_before > now) {
             continue;
         }
-        if (prev != NULL) {
+        if (prev != nullptr) {
             prev->next = row->next;
         } else {
             l->head = row->next;
         }
         l->tail = l->tail == row ? prev : l->tail;
         l->count--;
-        row->next = NULL;
+        row->next = nullptr;
         return row;
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool has_witness(const struct dr_tokenserver *t, const struct dr_purge_node *n)
@@ -147,23 +147,23 @@ static struct dr_purge_row *take_witness(struct dr_tokenserver *t, struct dr_pur
     if (n->in_flight == 0 && n->trial.wanted == 0) {
         dr_purge_convict(t, n);
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct dr_purge_row *take_next(struct dr_tokenserver *t, struct dr_purge_node *n,
                                       dr_mono_ms now)
 {
     if (dr_purge_node_is_blocked(n, now) || n->in_flight >= t->o.requests_per_node_max) {
-        return NULL;
+        return nullptr;
     }
     if (n->trial.is_open) {
         return take_witness(t, n);
     }
     struct dr_purge_row *row = take_retry(&n->retries, now);
-    n->delayed -= row != NULL && row->is_delayed;
-    if (row == NULL && may_begin(t)) {
+    n->delayed -= row != nullptr && row->is_delayed;
+    if (row == nullptr && may_begin(t)) {
         row = dr_purge_list_pop(&n->fresh);
-        t->begun += row != NULL;
+        t->begun += row != nullptr;
     }
     return row;
 }
@@ -176,7 +176,7 @@ static enum dr_code start_ready(struct dr_tokenserver *t, struct dr_err *err)
     while (idle < t->node_count && dr_http_open_count(t->http) < t->o.requests_max) {
         t->turn = (t->turn + 1) % t->node_count;
         struct dr_purge_row *row = take_next(t, t->node[t->turn], now);
-        if (row == NULL) {
+        if (row == nullptr) {
             idle++;
             continue;
         }
@@ -191,7 +191,7 @@ static enum dr_code start_ready(struct dr_tokenserver *t, struct dr_err *err)
 static dr_mono_ms earliest_retry(const struct dr_purge_list *l, dr_mono_ms otherwise)
 {
     dr_mono_ms at = otherwise;
-    for (const struct dr_purge_row *row = l->head; row != NULL; row = row->next) {
+    for (const struct dr_purge_row *row = l->head; row != nullptr; row = row->next) {
         at = row->not_before < at ? row->not_before : at;
     }
     return at;
@@ -295,7 +295,8 @@ static bool is_over(struct dr_tokenserver *t)
 static enum dr_code work_one_pass(struct dr_tokenserver *t, struct dr_err *err)
 {
     for (;;) {
-        t->is_stopping = t->is_stopping || (t->should_stop != NULL && t->should_stop(t->stop_arg));
+        t->is_stopping =
+            t->is_stopping || (t->should_stop != nullptr && t->should_stop(t->stop_arg));
         if (!t->is_stopping && !is_limit_reached(t)) {
             DR_TRY(fetch_wanted(t, err));
             DR_TRY(start_ready(t, err));
@@ -351,13 +352,13 @@ enum dr_code dr_purge_work(struct dr_tokenserver *t, struct dr_err *err)
     enum dr_code rc = DR_OK;
     /* Only its last record shows that an account was deleted. Without that record, the older ones
      * would look like a migrated user's, and their data would stay on the override node. */
-    t->skips_retired = t->o.is_forced && t->override_node != NULL && !t->o.is_dry_run;
+    t->skips_retired = t->o.is_forced && t->override_node != nullptr && !t->o.is_dry_run;
     do {
         rc = work_one_pass(t, err);
     } while (rc == DR_OK && begin_next_pass(t));
     t->result.is_limit_reached = is_limit_reached(t);
     if (rc != DR_OK && dr_code_retry(rc) == DR_RETRY_NEVER) {
-        struct dr_err own = {0}; /* report the first failure */
+        struct dr_err own = {}; /* report the first failure */
         if (dr_purge_erase_gone(t, &own) != DR_OK) {
             dr_log_err(t->log, DR_LOG_WARN, "records stay for the next run", &own);
         }

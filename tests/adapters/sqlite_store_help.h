@@ -42,7 +42,7 @@ static DR_UNUSED int make_folder(void **state)
     (void)state;
     ops = dr_store_sqlite_ops();
     (void)snprintf(folder, sizeof folder, "/tmp/drover-test-XXXXXX");
-    return mkdtemp(folder) == NULL ? -1 : 0;
+    return mkdtemp(folder) == nullptr ? -1 : 0;
 }
 
 static DR_UNUSED int remove_folder(void **state)
@@ -101,7 +101,7 @@ static DR_UNUSED int64_t ask_file(const char *name, const char *sql)
 static DR_UNUSED char *dump_table(const char *name, const char *from)
 {
     struct dr_sqlite s;
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     struct dr_str text;
     bool is_row = false;
     char sql[256];
@@ -129,7 +129,7 @@ static DR_UNUSED char *dump_table(const char *name, const char *from)
 static DR_UNUSED void *open_store(const char *name)
 {
     char url[200];
-    void *s = NULL;
+    void *s = nullptr;
     (void)snprintf(url, sizeof url, "sqlite:%s", in_folder(name));
     must(ops->open(url, &s, &err));
     return s;
@@ -169,7 +169,7 @@ static DR_UNUSED struct dr_range plain_range(const char *collection)
 
 static DR_UNUSED struct dr_batch *new_batch(void)
 {
-    struct dr_batch *b = NULL;
+    struct dr_batch *b = nullptr;
     must(dr_batch_create(&b, &err));
     return b;
 }
@@ -194,14 +194,14 @@ static DR_UNUSED struct dr_batch *scan_all(void *s, const struct dr_range *r, bo
 {
     struct dr_batch *all = new_batch();
     struct dr_batch *b = new_batch();
-    struct dr_cursor at = {0};
+    struct dr_cursor at = {};
     do {
         must(scan(s, r, 1 + dice(9), with_values, &at, b));
         for (uint64_t i = 0; i < b->count; i++) {
             must(dr_batch_add(all, b->item[i].key, b->item[i].key_len, b->item[i].value,
                               b->item[i].value_len, &err));
         }
-        all->schema = b->schema == NULL ? NULL : dr_arena_strdup(all->arena, b->schema);
+        all->schema = b->schema == nullptr ? nullptr : dr_arena_strdup(all->arena, b->schema);
         at = b->after;
     } while (!b->is_end);
     dr_batch_destroy(b);

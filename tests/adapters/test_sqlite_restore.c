@@ -19,8 +19,8 @@ static struct dr_batch *format_1_batch(int64_t first_rowid)
     for (int64_t i = 1; i <= 3; i++) {
         const struct dr_value row[] = {number(dr_value_hash(&shape)), number(first_rowid + i - 1),
                                        number(10 * i), number(100 * i), number(1000 * i)};
-        struct dr_str key = {0};
-        struct dr_str value = {0};
+        struct dr_str key = {};
+        struct dr_str value = {};
         dr_values_encode(&row[1], 1, &key);
         dr_values_encode(row, 5, &value);
         must(dr_batch_add(b, key.data, key.len, value.data, value.len, &err));
@@ -37,7 +37,7 @@ static void format_1_survives_reused_rowids_and_a_new_column(void **state)
                                  "INSERT INTO t(a) VALUES(4), (5);");
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b = format_1_batch(1);
-    struct dr_tally t = {0};
+    struct dr_tally t = {};
     must(ops->probe(s, &r, b, &t, &err));
     assert_int_equal(t.absent, 3);
     must(ops->restore(s, &r, b, &t, &err));
@@ -53,7 +53,7 @@ static void format_1_survives_reused_rowids_and_a_new_column(void **state)
 static int64_t restore_frames(void *s, int64_t newest_rowid)
 {
     struct dr_range r = plain_range("main.t");
-    struct dr_tally t = {0};
+    struct dr_tally t = {};
     for (int64_t rowid = newest_rowid; rowid > 0; rowid -= 3) {
         for (int i = 0; i < 2; i++) { /* a crash leaves a frame twice */
             struct dr_batch *b = format_1_batch(rowid);
@@ -86,10 +86,10 @@ static void format_1_finds_its_columns_through_the_options(void **state)
 {
     (void)state;
     void *s = open_fresh("f.db", "CREATE TABLE u(a, z)");
-    struct dr_restore restore = {.fit = NULL};
+    struct dr_restore restore = {.fit = nullptr};
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b = format_1_batch(1);
-    struct dr_tally t = {0};
+    struct dr_tally t = {};
     r.restore = &restore;
     must(ops->restore(s, &r, b, &t, &err));
     assert_int_equal(b->item[0].reject->cause, DR_REJECT_TABLE_MISSING);
@@ -118,11 +118,11 @@ static void identical_rows_come_back_as_many_as_they_were(void **state)
                                  " (2), (1), (1), (2);");
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b[BATCHES];
-    struct dr_tally t = {0};
+    struct dr_tally t = {};
     r.spec = "{\"table\": \"t\", \"where\": \"rowid <= 6\"}";
     for (int i = 0; i < BATCHES; i++) {
         b[i] = new_batch();
-        must(scan(s, &r, 2, true, i == 0 ? NULL : &b[i - 1]->after, b[i]));
+        must(scan(s, &r, 2, true, i == 0 ? nullptr : &b[i - 1]->after, b[i]));
         change_file("f.db", "INSERT INTO t VALUES(3)"); /* so that each row is compared */
         must(ops->erase(s, &r, b[i], &t, &err));
         assert_tally(&t, 2, 0, 0);
@@ -145,12 +145,12 @@ static void identical_rows_come_back_as_many_as_they_were(void **state)
 static void a_replaced_file_has_another_history_and_gets_the_rows(void **state)
 {
     (void)state;
-    struct dr_store_identity before = {0};
-    struct dr_store_identity after = {0};
+    struct dr_store_identity before = {};
+    struct dr_store_identity after = {};
     void *s = open_fresh("f.db", "CREATE TABLE t(a, b, c)");
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b = format_1_batch(1);
-    struct dr_tally t = {0};
+    struct dr_tally t = {};
     must(ops->identify(s, "main", &before, &err));
     must(ops->restore(s, &r, b, &t, &err));
     change_file("backup.db", "CREATE TABLE t(a, b, c)");

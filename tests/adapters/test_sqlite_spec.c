@@ -56,7 +56,7 @@ static void expect_ids(void *s, const struct dr_range *r, const char *sql)
 {
     struct dr_batch *b = scan_all(s, r, true);
     struct dr_sqlite db;
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     bool is_row = false;
     must(dr_sqlite_open(&db, in_folder("spec.db"), 0, 5000, &err));
     must(dr_sqlite_prepare(&db, sql, &st, &err));

@@ -35,7 +35,7 @@ static const struct {
 static void erase_and_restore(void *s, const char *dump, struct dr_batch *b)
 {
     struct dr_range r = plain_range("main.t");
-    struct dr_tally t = {0};
+    struct dr_tally t = {};
     char *before = dump_table("f.db", dump);
     must(ops->erase(s, &r, b, &t, &err));
     assert_tally(&t, b->count, 0, 0);
@@ -65,7 +65,7 @@ static void rows_of_every_shape_come_back_bit_for_bit(void **state)
         void *s = open_fresh("f.db", sql);
         struct dr_range r = plain_range("main.t");
         struct dr_batch *marked = new_batch(); /* unchanged since it was read */
-        must(scan(s, &r, 100, true, NULL, marked));
+        must(scan(s, &r, 100, true, nullptr, marked));
         assert_int_equal(marked->count, 18);
         assert_true(marked->is_end);
         struct dr_batch *all = scan_all(s, &r, true); /* compared row by row */
@@ -89,10 +89,10 @@ static void rows_whose_rowid_cannot_be_named_are_refused(void **state)
                                  "CREATE VIEW v AS SELECT 1 AS one;");
     struct dr_batch *b = new_batch();
     struct dr_range r = plain_range("main.t");
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_UNSUPPORTED);
+    assert_int_equal(scan(s, &r, 1, true, nullptr, b), DR_UNSUPPORTED);
     assert_has(err.msg, "_rowid_");
     r.collection = "main.v";
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_UNSUPPORTED);
+    assert_int_equal(scan(s, &r, 1, true, nullptr, b), DR_UNSUPPORTED);
     dr_batch_destroy(b);
     ops->close(s);
 }
@@ -112,7 +112,7 @@ static void rows_of_2000_columns_come_back(void **state)
     dr_str_fini(&sql);
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b = new_batch();
-    must(scan(s, &r, 100, true, NULL, b));
+    must(scan(s, &r, 100, true, nullptr, b));
     assert_int_equal(b->count, 18);
     erase_and_restore(s, "* FROM t ORDER BY rowid", b);
     dr_batch_destroy(b);
@@ -133,8 +133,8 @@ static void change_and_erase(const char *journal)
     void *s = open_fresh("f.db", sql);
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b = new_batch();
-    struct dr_tally t = {0};
-    must(scan(s, &r, 100, true, NULL, b));
+    struct dr_tally t = {};
+    must(scan(s, &r, 100, true, nullptr, b));
     change_file("f.db", "UPDATE t SET b = 'y' WHERE a = 2; DELETE FROM t WHERE a = 3;"
                         "INSERT INTO t VALUES(7, 'new');");
     must(ops->probe(s, &r, b, &t, &err));
@@ -149,7 +149,7 @@ static void change_and_erase(const char *journal)
     struct dr_value v = {.type = DR_V_TEXT, .data = "x!", .len = 2};
     struct dr_filter f = {.term_count = 1, .term = {{"c", DR_F_EQ, 1, &v}}};
     r.filter = &f;
-    must(scan(s, &r, 100, false, NULL, b));
+    must(scan(s, &r, 100, false, nullptr, b));
     assert_int_equal(b->count, 2);
     assert_null(b->item[0].value);
     change_file("f.db", "UPDATE t SET b = 'y' WHERE a = 11");
@@ -174,8 +174,8 @@ static void a_batch_of_another_table_erases_nothing(void **state)
                                  "INSERT INTO t VALUES(1), (2); INSERT INTO u VALUES(3), (4);");
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b = new_batch();
-    struct dr_tally t = {0};
-    must(scan(s, &r, 100, true, NULL, b));
+    struct dr_tally t = {};
+    must(scan(s, &r, 100, true, nullptr, b));
     r.collection = "main.u";
     must(ops->erase(s, &r, b, &t, &err));
     assert_tally(&t, 0, 0, 2);
@@ -196,9 +196,9 @@ static void rows_between_those_of_a_batch_stay(void **state)
     struct dr_filter f = {.term_count = 1, .term = {{"b", DR_F_EQ, 1, &v}}};
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b = new_batch();
-    struct dr_tally t = {0};
+    struct dr_tally t = {};
     r.filter = &f;
-    must(scan(s, &r, 1000, true, NULL, b));
+    must(scan(s, &r, 1000, true, nullptr, b));
     assert_int_equal(b->count, 213);
     must(ops->erase(s, &r, b, &t, &err));
     assert_tally(&t, 213, 0, 0);
@@ -215,8 +215,8 @@ static void *open_and_erase(struct dr_batch *b)
                                  " b UNIQUE ON CONFLICT REPLACE);"
                                  "INSERT INTO t VALUES(1, 'x'), (2, 'y'), (3, 'z');");
     struct dr_range r = plain_range("main.t");
-    struct dr_tally t = {0};
-    must(scan(s, &r, 100, true, NULL, b));
+    struct dr_tally t = {};
+    must(scan(s, &r, 100, true, nullptr, b));
     must(ops->erase(s, &r, b, &t, &err));
     return s;
 }
@@ -226,7 +226,7 @@ static void restoring_leaves_others_alone(void **state)
     (void)state;
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b = new_batch();
-    struct dr_tally t = {0};
+    struct dr_tally t = {};
     void *s = open_and_erase(b);
     change_file("f.db", "INSERT INTO t VALUES(1, 'other'), (9, 'y');");
     must(ops->restore(s, &r, b, &t, &err));
@@ -242,7 +242,7 @@ static void rows_come_back_while_the_table_has_their_columns(void **state)
     (void)state;
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b = new_batch();
-    struct dr_tally t = {0};
+    struct dr_tally t = {};
     void *s = open_and_erase(b);
     must(ops->restore(s, &r, b, &t, &err)); /* the store now knows the old columns */
     change_file("f.db", "DELETE FROM t; ALTER TABLE t ADD COLUMN c;");
@@ -267,8 +267,8 @@ static void restoring_never_lowers_a_sequence(void **state)
                                  "INSERT INTO t VALUES(1, 1), (70, 1);");
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b = new_batch();
-    struct dr_tally t = {0};
-    must(scan(s, &r, 1, true, NULL, b));
+    struct dr_tally t = {};
+    must(scan(s, &r, 1, true, nullptr, b));
     must(ops->erase(s, &r, b, &t, &err));
     must(ops->restore(s, &r, b, &t, &err));
     assert_int_equal(ask_file("f.db", "SELECT seq FROM sqlite_sequence"), 70);
@@ -282,8 +282,8 @@ static void triggers_refuse_an_erase_but_not_a_restore(void **state)
     void *s = open_fresh("f.db", "CREATE TABLE t(a); CREATE TABLE u(a); INSERT INTO t VALUES(1);");
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b = new_batch();
-    struct dr_tally t = {0};
-    must(scan(s, &r, 9, true, NULL, b));
+    struct dr_tally t = {};
+    must(scan(s, &r, 9, true, nullptr, b));
     change_file("f.db", "CREATE TRIGGER g AFTER DELETE ON T BEGIN DELETE FROM u; END");
     assert_int_equal(ops->erase(s, &r, b, &t, &err), DR_REFUSED);
     change_file("f.db", "DELETE FROM t");
@@ -300,9 +300,9 @@ static void a_changed_layout_erases_nothing(void **state)
                            "CREATE TABLE \"d.t\"(a, b); INSERT INTO \"d.t\" VALUES(1, 1);");
     struct dr_range r = {.node = "s1", .collection = "d.t", .access = DR_BY_SCAN, .epoch = 7};
     struct dr_batch *b = new_batch();
-    struct dr_tally t = {0};
+    struct dr_tally t = {};
     uint64_t epoch = 0;
-    must(scan(s, &r, 9, true, NULL, b));
+    must(scan(s, &r, 9, true, nullptr, b));
     change_file("layout.db", "UPDATE drover_collections SET epoch = 8");
     assert_int_equal(ops->erase(s, &r, b, &t, &err), DR_STALE);
     assert_tally(&t, 0, 0, 0);
@@ -334,11 +334,11 @@ static void a_wrong_hash_stops_the_walk(void **state)
                              .key = {"a"},
                              .epoch = 7};
         struct dr_batch *b = new_batch();
-        must(scan(s, &r, 9, true, NULL, b));
+        must(scan(s, &r, 9, true, nullptr, b));
         assert_int_equal(b->count, 1);
         (void)snprintf(sql, sizeof sql, "UPDATE \"d.t\" SET h = %s", lies[i]);
         change_file("s1.db", sql);
-        assert_int_equal(scan(s, &r, 9, true, NULL, b), DR_CORRUPT);
+        assert_int_equal(scan(s, &r, 9, true, nullptr, b), DR_CORRUPT);
         assert_has(err.msg, "node s1");
         assert_has(err.msg, "d.t");
         assert_has(err.msg, "row 42");
@@ -364,12 +364,12 @@ static void a_batch_keeps_to_its_bytes(void **state)
     struct dr_batch *b = new_batch();
     struct dr_budget budget = {
         .items_max = 1000, .bytes_max = 1, .ms_max = 60000, .with_values = true};
-    must(ops->scan(s, &r, &budget, NULL, b, &err));
+    must(ops->scan(s, &r, &budget, nullptr, b, &err));
     assert_int_equal(b->count, 1); /* one is always allowed */
     assert_false(b->is_end);
     budget.bytes_max = 1500;
     dr_batch_reset(b);
-    must(ops->scan(s, &r, &budget, NULL, b, &err));
+    must(ops->scan(s, &r, &budget, nullptr, b, &err));
     assert_in_range(b->bytes, 1300, 1500);
     dr_batch_destroy(b);
     ops->close(s);
@@ -383,7 +383,7 @@ static void a_batch_keeps_to_its_time(void **state)
     struct dr_batch *b = new_batch();
     struct dr_budget budget = {
         .items_max = 1000, .bytes_max = UINT64_MAX, .ms_max = 0, .with_values = true};
-    must(ops->scan(s, &r, &budget, NULL, b, &err));
+    must(ops->scan(s, &r, &budget, nullptr, b, &err));
     assert_int_equal(b->count, 64); /* the clock is asked every 64 rows */
     dr_batch_destroy(b);
     ops->close(s);
@@ -397,7 +397,7 @@ static void the_last_cursor_gives_no_more_rows_and_a_cut_one_is_refused(void **s
     struct dr_batch *b = new_batch();
     struct dr_budget budget = {
         .items_max = 1000, .bytes_max = UINT64_MAX, .ms_max = 60000, .with_values = true};
-    must(ops->scan(s, &r, &budget, NULL, b, &err));
+    must(ops->scan(s, &r, &budget, nullptr, b, &err));
     assert_int_equal(b->count, 1000);
     assert_true(b->is_end);
     struct dr_cursor end = b->after;
@@ -418,7 +418,7 @@ static void a_key_that_is_too_long_for_a_cursor_is_refused(void **state)
     struct dr_batch *b = new_batch();
     void *s = open_fresh("f.db", "CREATE TABLE t(a, b PRIMARY KEY) WITHOUT ROWID;"
                                  "INSERT INTO t VALUES(1, zeroblob(20000));");
-    assert_int_equal(scan(s, &r, 9, true, NULL, b), DR_UNSUPPORTED);
+    assert_int_equal(scan(s, &r, 9, true, nullptr, b), DR_UNSUPPORTED);
     assert_has(err.msg, "20");
     dr_batch_destroy(b);
     ops->close(s);
@@ -442,12 +442,12 @@ static void the_outcome_of_a_failure_is_told_apart(void **state)
     void *s = open_fresh("f.db", "CREATE TABLE t(a); INSERT INTO t VALUES(1), (2);");
     struct dr_range r = plain_range("main.t");
     struct dr_batch *b = new_batch();
-    struct dr_tally t = {0};
-    must(scan(s, &r, 9, true, NULL, b));
+    struct dr_tally t = {};
+    must(scan(s, &r, 9, true, nullptr, b));
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         dr_fault_arm(rows[i].fault);
         enum dr_code rc = i < 3 ? ops->erase(s, &r, b, &t, &err) : ops->restore(s, &r, b, &t, &err);
-        dr_fault_arm(NULL);
+        dr_fault_arm(nullptr);
         assert_int_equal(rc, rows[i].rc);
         assert_int_equal(ask_file("f.db", "SELECT count(*) FROM t"), rows[i].left);
     }
@@ -469,11 +469,11 @@ static enum dr_code call_everything(void *s, struct dr_survey *got, struct dr_ba
                          .epoch = 7};
     struct dr_budget budget = {
         .items_max = 100, .bytes_max = UINT64_MAX, .ms_max = 60000, .with_values = true};
-    struct dr_tally t = {0};
+    struct dr_tally t = {};
     uint64_t n = 0;
     DR_TRY(ops->survey(s, "d", &f, got, &err));
     DR_TRY(ops->count(s, &r, &n, &err));
-    DR_TRY(ops->scan(s, &r, &budget, NULL, b, &err));
+    DR_TRY(ops->scan(s, &r, &budget, nullptr, b, &err));
     for (int round = 0; round < 2; round++) {
         DR_TRY(ops->erase(s, &r, b, &t, &err));
         DR_TRY(ops->restore(s, &r, b, &t, &err));
@@ -489,8 +489,8 @@ static enum dr_code call_everything(void *s, struct dr_survey *got, struct dr_ba
 static enum dr_code do_everything(const char *url)
 {
     struct dr_survey got = {.arena = dr_arena_create(4096)};
-    struct dr_batch *b = NULL;
-    void *s = NULL;
+    struct dr_batch *b = nullptr;
+    void *s = nullptr;
     enum dr_code rc = ops->open(url, &s, &err);
     if (rc != DR_OK) {
         goto out;

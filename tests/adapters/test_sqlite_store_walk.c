@@ -34,7 +34,7 @@ static struct dr_value random_value(void)
 static void fill_randomly(const char *name, const char *sql, int columns, int rows)
 {
     struct dr_sqlite s;
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     must(dr_sqlite_open(&s, in_folder(name), 0, 5000, &err));
     must(dr_sqlite_exec(&s, "BEGIN", &err));
     must(dr_sqlite_prepare(&s, sql, &st, &err));
@@ -133,11 +133,11 @@ static void check_chunks(void *s, uint32_t keys, const struct dr_batch *all)
             assert_true(c < 0 || (c == 0 && !is_same_key));
         }
         /* By keys only, and after a change of the file, the row itself must say where it is. */
-        struct dr_tally t = {0};
+        struct dr_tally t = {};
         r.from = bound[dice(BOUNDS - 1)];
         struct dr_batch *keys_only = new_batch();
         for (uint64_t k = 0; k < b->count; k++) {
-            must(dr_batch_add(keys_only, b->item[k].key, b->item[k].key_len, NULL, 0, &err));
+            must(dr_batch_add(keys_only, b->item[k].key, b->item[k].key_len, nullptr, 0, &err));
         }
         if (dr_bound_compare(&r.from, &bound[i]) <= 0 && keys_only->count > 0) {
             must(ops->probe(s, &r, keys_only, &t, &err));

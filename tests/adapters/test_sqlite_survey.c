@@ -89,7 +89,7 @@ static const struct dr_collection *find_collection(const struct dr_survey *v, co
         }
     }
     fail_msg("no collection %s", name);
-    return NULL;
+    return nullptr;
 }
 
 /* Surveys for b = 1. Table p has two rows and five indexes; c refers to p and has a trigger. */
@@ -185,7 +185,7 @@ static void a_survey_of_a_layout_warns_of_what_is_odd(void **state)
     struct dr_survey got;
 
     /* Rows outside the only chunk. */
-    must(survey(s, "d", NULL, &got));
+    must(survey(s, "d", nullptr, &got));
     const struct dr_collection *c = find_collection(&got, "d.t");
     assert_int_equal(c->epoch, 7);
     assert_int_equal(c->rows_total, 4);
@@ -197,7 +197,7 @@ static void a_survey_of_a_layout_warns_of_what_is_odd(void **state)
     change_file("layout.db", "INSERT INTO drover_shards VALUES('gone', 'gone.db');"
                              "INSERT INTO drover_chunks VALUES('d', 't', 'gone', '[5]', '[7]'),"
                              "('d', 't', 's1', '[8]', '[{\"$max\":1}]');");
-    must(survey(s, "d", NULL, &got));
+    must(survey(s, "d", nullptr, &got));
     c = find_collection(&got, "d.t");
     assert_int_equal(c->chunk_count, 3);
     assert_true(c->chunk[0].is_rows_known && !c->chunk[1].is_rows_known);
@@ -213,11 +213,11 @@ static void a_survey_of_an_unknown_database_or_a_damaged_layout_fails(void **sta
     (void)state;
     void *s = open_sharded("range", "[\"a\"]", "CREATE TABLE \"d.t\"(a);");
     struct dr_survey got;
-    assert_int_equal(survey(s, "e", NULL, &got), DR_NOT_FOUND);
+    assert_int_equal(survey(s, "e", nullptr, &got), DR_NOT_FOUND);
     assert_names(err.msg, "\"*\"*: d");
     dr_arena_destroy(got.arena);
     change_file("layout.db", "UPDATE drover_chunks SET min = '[[1]]'");
-    assert_int_not_equal(survey(s, "d", NULL, &got), DR_OK);
+    assert_int_not_equal(survey(s, "d", nullptr, &got), DR_OK);
     dr_arena_destroy(got.arena);
     ops->close(s);
 }
@@ -227,7 +227,7 @@ static void a_survey_of_an_unknown_database_or_a_damaged_layout_fails(void **sta
 static void only_an_existing_database_file_opens(void **state)
 {
     (void)state;
-    void *s = NULL;
+    void *s = nullptr;
     char url[200];
     (void)snprintf(url, sizeof url, "sqlite:%s", in_folder("missing.db"));
     assert_int_equal(ops->open(url, &s, &err), DR_UNREACHABLE);
@@ -239,7 +239,7 @@ static void only_an_existing_database_file_opens(void **state)
     assert_int_equal(ops->open("sqlite:", &s, &err), DR_INPUT);
     assert_int_equal(ops->open("sqlite::memory:", &s, &err), DR_UNREACHABLE);
     assert_null(s);
-    ops->close(NULL);
+    ops->close(nullptr);
 }
 
 static void what_a_file_does_not_have_is_named(void **state)
@@ -252,23 +252,23 @@ static void what_a_file_does_not_have_is_named(void **state)
     struct dr_filter f = {.term_count = 1, .term = {{"nope", DR_F_EQ, 1, &v}}};
     struct dr_batch *b = new_batch();
     r.filter = &f;
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_INPUT);
+    assert_int_equal(scan(s, &r, 1, true, nullptr, b), DR_INPUT);
     assert_names(err.msg, "main.t*\"nope\"");
     r = plain_range("main.t");
     r.access = DR_BY_INDEX;
     r.index = "nope";
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_NOT_FOUND);
+    assert_int_equal(scan(s, &r, 1, true, nullptr, b), DR_NOT_FOUND);
     r.index = "p"; /* a partial one only helps to list the rows */
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_OK);
+    assert_int_equal(scan(s, &r, 1, true, nullptr, b), DR_OK);
     r = plain_range("main.nope");
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_NOT_FOUND);
+    assert_int_equal(scan(s, &r, 1, true, nullptr, b), DR_NOT_FOUND);
     r = plain_range("else.t");
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_NOT_FOUND);
+    assert_int_equal(scan(s, &r, 1, true, nullptr, b), DR_NOT_FOUND);
     r = plain_range("main.t");
     r.node = "nope";
-    assert_int_equal(scan(s, &r, 1, true, NULL, b), DR_NOT_FOUND);
+    assert_int_equal(scan(s, &r, 1, true, nullptr, b), DR_NOT_FOUND);
     assert_has(err.msg, "nope");
-    assert_int_equal(survey(s, "else", NULL, &got), DR_NOT_FOUND);
+    assert_int_equal(survey(s, "else", nullptr, &got), DR_NOT_FOUND);
     dr_arena_destroy(got.arena);
     dr_batch_destroy(b);
     ops->close(s);

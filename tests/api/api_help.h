@@ -61,7 +61,7 @@ struct answer {
 
 static inline void write_text(const char *path, const char *text, mode_t mode)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_file_replace(path, text, strlen(text), &err), DR_OK);
     assert_int_equal(chmod(path, mode), 0);
 }
@@ -72,8 +72,8 @@ static inline void fill_store(void)
     assert_int_equal(dr_memory_reset("api"), DR_OK);
     assert_int_equal(dr_memory_add_node("api", "main"), DR_OK);
     for (unsigned c = 0; c < 2; c++) {
-        assert_int_equal(dr_memory_add_collection("api", names[c], DR_UNSHARDED, NULL, 0, "main"),
-                         DR_OK);
+        assert_int_equal(
+            dr_memory_add_collection("api", names[c], DR_UNSHARDED, nullptr, 0, "main"), DR_OK);
         for (int64_t id = 1; id <= ROWS; id++) {
             const struct dr_memory_field field = {.name = "n",
                                                   .value = {.type = DR_V_INT, .i = id}};
@@ -85,14 +85,14 @@ static inline void fill_store(void)
 /* Folder, store, queue and log; the server is started by start_api. */
 static inline struct bench *make_bench(const char *config_json)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     char path[96];
     struct bench *b = calloc(1, sizeof *b);
     assert_non_null(b);
     (void)snprintf(b->folder, sizeof b->folder, "/tmp/drover-api-XXXXXX");
     assert_non_null(mkdtemp(b->folder));
     fill_store();
-    if (config_json != NULL) {
+    if (config_json != nullptr) {
         (void)snprintf(path, sizeof path, "%s/drover.json", b->folder);
         write_text(path, config_json, 0600);
         assert_int_equal(dr_config_load(&b->config, path, &err), DR_OK);
@@ -124,7 +124,7 @@ static inline void use_tokens(struct bench *b)
 
 static inline void start_api(struct bench *b)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     enum dr_code rc = dr_api_start(&b->serve, b->metrics, &b->api, &err);
     if (rc != DR_OK) {
         print_error("%s\n", err.msg);
@@ -178,7 +178,7 @@ static inline bool send_all(int fd, const char *data, size_t bytes)
 /* Without a look at the JSON, which would allocate. */
 static inline struct answer read_text(int fd)
 {
-    struct answer a = {0};
+    struct answer a = {};
     size_t used = 0;
     a.text = calloc(1, ANSWER_BYTES);
     assert_non_null(a.text);
@@ -188,10 +188,10 @@ static inline struct answer read_text(int fd)
     }
     (void)close(fd);
     if (strncmp(a.text, "HTTP/1.1 ", 9) == 0) {
-        a.status = (int)strtol(a.text + 9, NULL, 10);
+        a.status = (int)strtol(a.text + 9, nullptr, 10);
     }
     const char *body = strstr(a.text, "\r\n\r\n");
-    a.body = body != NULL ? body + 4 : "";
+    a.body = body != nullptr ? body + 4 : "";
     return a;
 }
 
@@ -199,7 +199,7 @@ static inline struct answer read_answer(int fd)
 {
     struct answer a = read_text(fd);
     if (a.body[0] == '{') {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         assert_int_equal(dr_json_parse("answer", a.body, strlen(a.body), &a.json, &err), DR_OK);
     }
     return a;
@@ -226,16 +226,17 @@ static inline struct answer ask(const struct bench *b, const char *method, const
     struct dr_str text;
     dr_str_init(&text);
     dr_str_addf(&text, "%s %s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n", method, path);
-    if (token != NULL) {
+    if (token != nullptr) {
         dr_str_addf(&text, "Authorization: Bearer %s\r\n", token);
     }
-    dr_str_add(&text, headers != NULL ? headers : "");
-    if (body != NULL) {
+    dr_str_add(&text, headers != nullptr ? headers : "");
+    if (body != nullptr) {
         dr_str_addf(&text, "%sContent-Length: %zu\r\n",
-                    headers == NULL || strstr(headers, "Content-Type") == NULL ? JSON_TYPE : "",
+                    headers == nullptr || strstr(headers, "Content-Type") == nullptr ? JSON_TYPE
+                                                                                     : "",
                     strlen(body));
     }
-    dr_str_addf(&text, "\r\n%s", body != NULL ? body : "");
+    dr_str_addf(&text, "\r\n%s", body != nullptr ? body : "");
     struct answer a = send_raw(b, dr_str_text(&text), text.len);
     dr_str_fini(&text);
     return a;
@@ -244,7 +245,7 @@ static inline struct answer ask(const struct bench *b, const char *method, const
 static inline const char *error_part(const struct answer *a, const char *key)
 {
     const char *text = json_string_value(json_object_get(json_object_get(a->json, "error"), key));
-    return text != NULL ? text : "";
+    return text != nullptr ? text : "";
 }
 
 /* Ask and compare the status, and the error's code and field when they are not NULL. */
@@ -253,10 +254,11 @@ static inline void expect(const struct bench *b, const char *method, const char 
                           const char *code, const char *field)
 {
     struct answer a = ask(b, method, path, token, headers, body);
-    if (a.status != status || (code != NULL && strcmp(error_part(&a, "code"), code) != 0) ||
-        (field != NULL && strcmp(error_part(&a, "field"), field) != 0)) {
-        print_error("%s %s %s: wanted %d %s %s, got:\n%s\n", method, path, body != NULL ? body : "",
-                    status, code != NULL ? code : "", field != NULL ? field : "", a.text);
+    if (a.status != status || (code != nullptr && strcmp(error_part(&a, "code"), code) != 0) ||
+        (field != nullptr && strcmp(error_part(&a, "field"), field) != 0)) {
+        print_error("%s %s %s: wanted %d %s %s, got:\n%s\n", method, path,
+                    body != nullptr ? body : "", status, code != nullptr ? code : "",
+                    field != nullptr ? field : "", a.text);
         fail();
     }
     free_answer(&a);
@@ -264,7 +266,7 @@ static inline void expect(const struct bench *b, const char *method, const char 
 
 static inline uint32_t count_ops(const struct bench *b)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     uint32_t count = 0;
     struct dr_op *op = calloc(64, sizeof *op);
     assert_non_null(op);
@@ -281,5 +283,5 @@ static inline int64_t id_of(const struct answer *a)
 static inline const char *text_of(const struct answer *a, const char *key)
 {
     const char *text = json_string_value(json_object_get(a->json, key));
-    return text != NULL ? text : "";
+    return text != nullptr ? text : "";
 }

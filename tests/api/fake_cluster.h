@@ -45,15 +45,15 @@ static void fake_reset(void)
     fake.is_forced = false;
     fake.is_distributed = true;
     fake.is_ready = true;
-    fake.body = NULL;
-    fake.result = NULL;
+    fake.body = nullptr;
+    fake.result = nullptr;
     fake.class = DR_CLASS_OK;
 }
 
 /* What the next calls answer, as JSON. */
 static void fake_answers(const char *text)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     json_decref(fake.result);
     assert_int_equal(dr_json_parse("answer", text, strlen(text), &fake.result, &err), DR_OK);
     fake.class = DR_CLASS_OK;
@@ -68,7 +68,7 @@ static void fake_fails(enum dr_cluster_class class, const char *message)
 /* The body of the last call as compact text, to be freed. */
 static char *fake_body(void)
 {
-    return fake.body != NULL ? dr_json_text(fake.body) : dr_strdup("none");
+    return fake.body != nullptr ? dr_json_text(fake.body) : dr_strdup("none");
 }
 
 static void assert_fake(const char *verb, const char *collection, const char *body)
@@ -89,15 +89,15 @@ static void fake_call(const char *verb, const struct dr_cluster_caller *who, con
     (void)pthread_mutex_lock(&fake.mutex);
     fake.calls++;
     dr_copy_text(fake.verb, sizeof fake.verb, verb);
-    dr_copy_text(fake.collection, sizeof fake.collection, collection != NULL ? collection : "");
-    dr_copy_text(fake.who, sizeof fake.who, who != NULL && who->who != NULL ? who->who : "");
-    fake.timeout_ms = who != NULL ? who->timeout_ms : 0;
+    dr_copy_text(fake.collection, sizeof fake.collection, collection != nullptr ? collection : "");
+    dr_copy_text(fake.who, sizeof fake.who, who != nullptr && who->who != nullptr ? who->who : "");
+    fake.timeout_ms = who != nullptr ? who->timeout_ms : 0;
     json_decref(fake.body);
-    fake.body = body != NULL ? json_deep_copy(body) : NULL;
+    fake.body = body != nullptr ? json_deep_copy(body) : nullptr;
     reply->class = fake.class;
     dr_copy_text(reply->message, sizeof reply->message, fake.message);
-    reply->result = fake.class != DR_CLASS_OK ? NULL
-                    : fake.result != NULL     ? json_deep_copy(fake.result)
+    reply->result = fake.class != DR_CLASS_OK ? nullptr
+                    : fake.result != nullptr  ? json_deep_copy(fake.result)
                                               : json_true();
     (void)pthread_mutex_unlock(&fake.mutex);
 }
@@ -148,7 +148,7 @@ FAKE_VERB(dr_cluster_delete_index)
 void dr_cluster_port(struct dr_cluster *c, struct dr_catalog_port *out)
 {
     (void)c;
-    *out = (struct dr_catalog_port){0};
+    *out = (struct dr_catalog_port){};
 }
 
 enum dr_code dr_port_create(const char *data_dir, struct dr_log *log, struct dr_port **out,
@@ -157,14 +157,14 @@ enum dr_code dr_port_create(const char *data_dir, struct dr_log *log, struct dr_
     (void)data_dir;
     (void)log;
     (void)err;
-    *out = NULL;
+    *out = nullptr;
     return DR_OK;
 }
 
 const struct dr_catalog_port *dr_port_catalog(struct dr_port *p)
 {
     (void)p;
-    return NULL;
+    return nullptr;
 }
 
 void dr_port_destroy(struct dr_port *p)
@@ -194,7 +194,7 @@ bool dr_cluster_is_distributed(const struct dr_cluster *c)
 struct dr_catalog *dr_cluster_catalog(const struct dr_cluster *c)
 {
     (void)c;
-    return NULL;
+    return nullptr;
 }
 
 json_t *dr_cluster_info(struct dr_cluster *c)
@@ -212,13 +212,13 @@ bool dr_cluster_is_ready(struct dr_cluster *c, char *why, size_t why_bytes)
 void dr_cluster_reply_fini(struct dr_cluster_reply *r)
 {
     json_decref(r->result);
-    r->result = NULL;
+    r->result = nullptr;
 }
 
 void dr_cluster_remove_peer(struct dr_cluster *c, const struct dr_cluster_caller *who, uint64_t id,
                             bool is_forced, struct dr_cluster_reply *reply)
 {
-    fake_call("dr_cluster_remove_peer", who, NULL, NULL, reply);
+    fake_call("dr_cluster_remove_peer", who, nullptr, nullptr, reply);
     c->id = id;
     c->is_forced = is_forced;
 }
@@ -226,19 +226,19 @@ void dr_cluster_remove_peer(struct dr_cluster *c, const struct dr_cluster_caller
 void dr_cluster_recover(struct dr_cluster *c, struct dr_cluster_reply *reply)
 {
     (void)c;
-    fake_call("dr_cluster_recover", NULL, NULL, NULL, reply);
+    fake_call("dr_cluster_recover", nullptr, nullptr, nullptr, reply);
 }
 
 void dr_cluster_force_election(struct dr_cluster *c, const struct dr_cluster_caller *who,
                                struct dr_cluster_reply *reply)
 {
     (void)c;
-    fake_call("dr_cluster_force_election", who, NULL, NULL, reply);
+    fake_call("dr_cluster_force_election", who, nullptr, nullptr, reply);
 }
 
 void dr_cluster_transfer_leader(struct dr_cluster *c, uint64_t id, struct dr_cluster_reply *reply)
 {
-    fake_call("dr_cluster_transfer_leader", NULL, NULL, NULL, reply);
+    fake_call("dr_cluster_transfer_leader", nullptr, nullptr, nullptr, reply);
     c->id = id;
 }
 
@@ -246,5 +246,5 @@ void dr_cluster_internal(struct dr_cluster *c, const char *name, const json_t *b
                          struct dr_cluster_reply *reply)
 {
     (void)c;
-    fake_call("dr_cluster_internal", NULL, name, body, reply);
+    fake_call("dr_cluster_internal", nullptr, name, body, reply);
 }

@@ -47,7 +47,7 @@ static grpc_channel *open_channel(const struct bench *b, bool is_gzip)
 static void take_answer(grpc_byte_buffer *answer, struct result *r)
 {
     grpc_byte_buffer_reader reader;
-    if (answer == NULL) {
+    if (answer == nullptr) {
         return;
     }
     assert_int_equal(grpc_byte_buffer_reader_init(&reader, answer), 1);
@@ -65,35 +65,36 @@ static void take_answer(grpc_byte_buffer *answer, struct result *r)
 static struct result send_bytes(const struct bench *b, const char *path, const char *token,
                                 const uint8_t *data, size_t bytes, bool is_gzip)
 {
-    struct result r = {0};
+    struct result r = {};
     grpc_op op[6];
     size_t count = 0;
     grpc_status_code status = GRPC_STATUS_UNKNOWN;
-    grpc_byte_buffer *answer = NULL;
+    grpc_byte_buffer *answer = nullptr;
     grpc_metadata_array head;
     grpc_metadata_array tail;
     grpc_metadata key = {.key = grpc_slice_from_static_string("api-key")};
-    grpc_completion_queue *queue = grpc_completion_queue_create_for_next(NULL);
+    grpc_completion_queue *queue = grpc_completion_queue_create_for_next(nullptr);
     grpc_channel *channel = open_channel(b, is_gzip);
     grpc_slice method = grpc_slice_from_copied_string(path);
     gpr_timespec until =
         gpr_time_add(gpr_now(GPR_CLOCK_REALTIME), gpr_time_from_seconds(20, GPR_TIMESPAN));
-    const grpc_slice host = grpc_slice_from_static_string(authority != NULL ? authority : "");
+    const grpc_slice host = grpc_slice_from_static_string(authority != nullptr ? authority : "");
     grpc_call *call =
-        grpc_channel_create_call(channel, NULL, GRPC_PROPAGATE_DEFAULTS, queue, method,
-                                 authority != NULL ? &host : NULL, until, NULL);
-    grpc_slice body = grpc_slice_from_copied_buffer((const char *)data, data != NULL ? bytes : 0);
+        grpc_channel_create_call(channel, nullptr, GRPC_PROPAGATE_DEFAULTS, queue, method,
+                                 authority != nullptr ? &host : nullptr, until, nullptr);
+    grpc_slice body =
+        grpc_slice_from_copied_buffer((const char *)data, data != nullptr ? bytes : 0);
     grpc_byte_buffer *message = grpc_raw_byte_buffer_create(&body, 1);
     grpc_slice details = grpc_empty_slice();
     grpc_slice_unref(body);
     grpc_metadata_array_init(&head);
     grpc_metadata_array_init(&tail);
     memset(op, 0, sizeof op);
-    key.value = grpc_slice_from_copied_string(token != NULL ? token : "");
+    key.value = grpc_slice_from_copied_string(token != nullptr ? token : "");
     op[count].op = GRPC_OP_SEND_INITIAL_METADATA;
-    op[count].data.send_initial_metadata.count = token != NULL ? 1 : 0;
+    op[count].data.send_initial_metadata.count = token != nullptr ? 1 : 0;
     op[count++].data.send_initial_metadata.metadata = &key;
-    if (data != NULL) {
+    if (data != nullptr) {
         op[count].op = GRPC_OP_SEND_MESSAGE;
         op[count++].data.send_message.send_message = message;
     }
@@ -107,8 +108,8 @@ static struct result send_bytes(const struct bench *b, const char *path, const c
     op[count].data.recv_status_on_client.status = &status;
     op[count++].data.recv_status_on_client.status_details = &details;
     meet_fake();
-    assert_int_equal(grpc_call_start_batch(call, op, count, &r, NULL), GRPC_CALL_OK);
-    grpc_event e = grpc_completion_queue_next(queue, gpr_inf_future(GPR_CLOCK_REALTIME), NULL);
+    assert_int_equal(grpc_call_start_batch(call, op, count, &r, nullptr), GRPC_CALL_OK);
+    grpc_event e = grpc_completion_queue_next(queue, gpr_inf_future(GPR_CLOCK_REALTIME), nullptr);
     meet_fake();
     assert_true(e.tag == &r);
     take_answer(answer, &r);
@@ -125,7 +126,7 @@ static struct result send_bytes(const struct bench *b, const char *path, const c
     grpc_call_unref(call);
     grpc_channel_destroy(channel);
     grpc_completion_queue_shutdown(queue);
-    while (grpc_completion_queue_next(queue, gpr_inf_future(GPR_CLOCK_REALTIME), NULL).type !=
+    while (grpc_completion_queue_next(queue, gpr_inf_future(GPR_CLOCK_REALTIME), nullptr).type !=
            GRPC_QUEUE_SHUTDOWN) {
     }
     grpc_completion_queue_destroy(queue);
@@ -148,12 +149,12 @@ static struct result send_message(const struct bench *b, const char *path, const
 static ProtobufCMessage *good(const struct bench *b, const char *path, const ProtobufCMessage *m,
                               const ProtobufCMessageDescriptor *answer)
 {
-    struct result r = send_message(b, path, NULL, m, false);
+    struct result r = send_message(b, path, nullptr, m, false);
     if (r.status != 0) {
         print_error("%s: %d %s\n", path, r.status, r.text);
     }
     assert_int_equal(r.status, 0);
-    ProtobufCMessage *out = protobuf_c_message_unpack(answer, NULL, r.bytes, r.data);
+    ProtobufCMessage *out = protobuf_c_message_unpack(answer, nullptr, r.bytes, r.data);
     assert_non_null(out);
     free(r.data);
     return out;
@@ -173,5 +174,5 @@ static void bad(const struct bench *b, const char *path, const char *token,
 
 static void release(void *m)
 {
-    protobuf_c_message_free_unpacked(m, NULL);
+    protobuf_c_message_free_unpacked(m, nullptr);
 }

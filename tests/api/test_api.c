@@ -12,14 +12,14 @@
 
 static void a_job_is_stored_approved_and_audited(void **state)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_audit audit[4];
     uint32_t count = 0;
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     (void)state;
     use_tokens(b);
     start_api(b);
-    struct answer a = ask(b, "POST", "/operations", OPERATOR, NULL, DROP_ACME);
+    struct answer a = ask(b, "POST", "/operations", OPERATOR, nullptr, DROP_ACME);
     assert_int_equal(a.status, 202);
     assert_int_equal(id_of(&a), 1);
     assert_string_equal(text_of(&a, "status"), "queued");
@@ -31,36 +31,37 @@ static void a_job_is_stored_approved_and_audited(void **state)
     assert_int_equal(count, 1);
     assert_string_equal(audit[0].by, "api:console");
     assert_string_equal(audit[0].what, "submitted");
-    assert_int_equal(dr_memory_count("api", "acme.orders", NULL), ROWS); /* stored, not run */
+    assert_int_equal(dr_memory_count("api", "acme.orders", nullptr), ROWS); /* stored, not run */
     drop_bench(b);
 }
 
 static void a_key_gives_the_same_operation_and_another_body_is_refused(void **state)
 {
     static const char key[] = "Idempotency-Key: job-77\r\n";
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     (void)state;
     start_api(b);
-    expect(b, "POST", "/operations", NULL, key, DROP_ACME, 202, NULL, NULL);
-    struct answer a = ask(b, "POST", "/operations", NULL, key, DROP_ACME);
+    expect(b, "POST", "/operations", nullptr, key, DROP_ACME, 202, nullptr, nullptr);
+    struct answer a = ask(b, "POST", "/operations", nullptr, key, DROP_ACME);
     assert_int_equal(a.status, 200);
     assert_int_equal(id_of(&a), 1);
     assert_true(json_is_true(json_object_get(a.json, "repeated")));
     free_answer(&a);
     /* Blanks and the order of keys do not make another job. */
-    expect(b, "POST", "/operations", NULL, key,
+    expect(b, "POST", "/operations", nullptr, key,
            "{ \"database\": \"acme\", \"store\":\"memory:api\", \"kind\":\"tenant.drop\"}", 200,
-           NULL, NULL);
-    expect(b, "POST", "/operations", NULL, key, DROP_GLOBEX, 409, "EXISTS", NULL);
+           nullptr, nullptr);
+    expect(b, "POST", "/operations", nullptr, key, DROP_GLOBEX, 409, "EXISTS", nullptr);
     assert_int_equal(count_ops(b), 1);
     /* Also when the first one has done its work and its database is gone. */
     dr_memory_remove("api");
-    expect(b, "POST", "/operations", NULL, key, DROP_ACME, 200, NULL, NULL);
-    expect(b, "POST", "/operations", NULL, "Idempotency-Key: other\r\n", DROP_ACME, 502, NULL,
-           NULL);
-    expect(b, "POST", "/operations", NULL, "Idempotency-Key: a b\r\n", DROP_ACME, 400, "INPUT",
-           NULL);
-    expect(b, "POST", "/operations", NULL, "Idempotency-Key: \r\n", DROP_ACME, 400, "INPUT", NULL);
+    expect(b, "POST", "/operations", nullptr, key, DROP_ACME, 200, nullptr, nullptr);
+    expect(b, "POST", "/operations", nullptr, "Idempotency-Key: other\r\n", DROP_ACME, 502, nullptr,
+           nullptr);
+    expect(b, "POST", "/operations", nullptr, "Idempotency-Key: a b\r\n", DROP_ACME, 400, "INPUT",
+           nullptr);
+    expect(b, "POST", "/operations", nullptr, "Idempotency-Key: \r\n", DROP_ACME, 400, "INPUT",
+           nullptr);
     assert_int_equal(count_ops(b), 1);
     drop_bench(b);
 }
@@ -75,11 +76,11 @@ static void *race(void *arg)
 {
     struct racer *r = arg;
     struct answer a =
-        ask(r->b, "POST", "/operations", NULL, "Idempotency-Key: race\r\n", DROP_ACME);
+        ask(r->b, "POST", "/operations", nullptr, "Idempotency-Key: race\r\n", DROP_ACME);
     r->status = a.status;
     r->id = id_of(&a);
     free_answer(&a);
-    return NULL;
+    return nullptr;
 }
 
 static void equal_keys_at_the_same_moment_store_one_operation(void **state)
@@ -88,15 +89,15 @@ static void equal_keys_at_the_same_moment_store_one_operation(void **state)
     pthread_t thread[RACERS];
     struct racer racer[RACERS];
     unsigned fresh = 0;
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     (void)state;
     start_api(b);
     for (int i = 0; i < RACERS; i++) {
         racer[i] = (struct racer){.b = b};
-        assert_int_equal(pthread_create(&thread[i], NULL, race, &racer[i]), 0);
+        assert_int_equal(pthread_create(&thread[i], nullptr, race, &racer[i]), 0);
     }
     for (int i = 0; i < RACERS; i++) {
-        assert_int_equal(pthread_join(thread[i], NULL), 0);
+        assert_int_equal(pthread_join(thread[i], nullptr), 0);
         assert_true(racer[i].status == 202 || racer[i].status == 200);
         assert_int_equal(racer[i].id, 1);
         fresh += racer[i].status == 202;
@@ -111,25 +112,25 @@ static void a_bad_job_is_answered_with_its_field_and_stores_nothing(void **state
     struct bench *b = make_bench("{\"protect\": [\"globex\"]}");
     (void)state;
     start_api(b);
-    expect(b, "POST", "/operations", NULL, NULL, "{}", 400, "INPUT", "kind");
-    expect(b, "POST", "/operations", NULL, NULL, "[]", 400, "INPUT", NULL);
-    expect(b, "POST", "/operations", NULL, NULL, "{\"kind\":", 400, "INPUT", NULL);
-    expect(b, "POST", "/operations", NULL, NULL, "{\"kind\":\"x\",\"kind\":\"y\"}", 400, "INPUT",
-           NULL);
-    expect(b, "POST", "/operations", NULL, NULL,
+    expect(b, "POST", "/operations", nullptr, nullptr, "{}", 400, "INPUT", "kind");
+    expect(b, "POST", "/operations", nullptr, nullptr, "[]", 400, "INPUT", nullptr);
+    expect(b, "POST", "/operations", nullptr, nullptr, "{\"kind\":", 400, "INPUT", nullptr);
+    expect(b, "POST", "/operations", nullptr, nullptr, "{\"kind\":\"x\",\"kind\":\"y\"}", 400,
+           "INPUT", nullptr);
+    expect(b, "POST", "/operations", nullptr, nullptr,
            "{\"kind\":\"tenant.drop\",\"store\":\"memory:api\",\"database\":7}", 400, "INPUT",
            "database");
-    expect(b, "POST", "/operations", NULL, NULL,
+    expect(b, "POST", "/operations", nullptr, nullptr,
            "{\"kind\":\"tenant.drop\",\"store\":\"memory:api\",\"database\":\"acme\",\"bse\":1}",
            400, "INPUT", "bse");
-    expect(b, "POST", "/operations", NULL, NULL,
+    expect(b, "POST", "/operations", nullptr, nullptr,
            "{\"kind\":\"tenant.drop\",\"store\":\"memory:api\",\"database\":\"acme\",\"tuning\":"
            "{\"rate\":-1}}",
            400, "INPUT", "tuning.rate");
-    expect(b, "POST", "/operations", NULL, NULL, DROP_GLOBEX, 409, "REFUSED", NULL);
-    expect(b, "POST", "/operations", NULL, NULL,
+    expect(b, "POST", "/operations", nullptr, nullptr, DROP_GLOBEX, 409, "REFUSED", nullptr);
+    expect(b, "POST", "/operations", nullptr, nullptr,
            "{\"kind\":\"tenant.drop\",\"store\":\"memory:none\",\"database\":\"acme\"}", 502,
-           "UNREACHABLE", NULL);
+           "UNREACHABLE", nullptr);
     assert_int_equal(count_ops(b), 0);
     drop_bench(b);
 }
@@ -139,11 +140,11 @@ static void a_bad_job_is_answered_with_its_field_and_stores_nothing(void **state
 
 static void a_purge_of_statistics_needs_its_configuration(void **state)
 {
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     (void)state;
     start_api(b);
-    expect(b, "DELETE", "/services/1006/stats", NULL, NULL, "{\"from\":1,\"to\":2}", 501,
-           "UNSUPPORTED", NULL);
+    expect(b, "DELETE", "/services/1006/stats", nullptr, nullptr, "{\"from\":1,\"to\":2}", 501,
+           "UNSUPPORTED", nullptr);
     drop_bench(b);
 }
 
@@ -164,7 +165,7 @@ static void a_purge_of_statistics_names_every_bad_field_and_stores_nothing(void 
         {"{\"metrics\":[\"m\"],\"from\":\"soon\",\"to\":20}", "from"},
         {"{\"metrics\":[\"m\"],\"from\":10,\"to\":true}", "to"},
         {"{\"metrics\":[\"m\"],\"to\":20}", "from"},
-        {"{\"metrics\":[\"m\"],\"from\":20,\"to\":10}", NULL},
+        {"{\"metrics\":[\"m\"],\"from\":20,\"to\":10}", nullptr},
         {"{\"metrics\":[\"m\"],\"from\":10,\"to\":20,\"services\":[\"2007\"]}", "services"},
         {"{\"metrics\":[\"m\"],\"from\":10,\"to\":20,\"store\":\"redis://elsewhere\"}", "store"},
         {"{\"metrics\":[\"m\"],\"from\":10,\"to\":20,\"irreversible\":true}", "irreversible"},
@@ -173,10 +174,10 @@ static void a_purge_of_statistics_names_every_bad_field_and_stores_nothing(void 
     (void)state;
     start_api(b);
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        struct answer a = ask(b, "DELETE", "/services/1006/stats", NULL, NULL, bad[i].body);
+        struct answer a = ask(b, "DELETE", "/services/1006/stats", nullptr, nullptr, bad[i].body);
         const char *field = error_part(&a, "field");
-        size_t length = bad[i].field != NULL ? strlen(bad[i].field) : 0;
-        bool is_named = strncmp(field, bad[i].field != NULL ? bad[i].field : "", length) == 0 &&
+        size_t length = bad[i].field != nullptr ? strlen(bad[i].field) : 0;
+        bool is_named = strncmp(field, bad[i].field != nullptr ? bad[i].field : "", length) == 0 &&
                         (length == 0 || field[length] == '\0' || field[length] == '[');
         if (a.status != 400 || !is_named) {
             print_error("%s\n%s\n", bad[i].body, a.text);
@@ -184,11 +185,12 @@ static void a_purge_of_statistics_names_every_bad_field_and_stores_nothing(void 
         }
         free_answer(&a);
     }
-    expect(b, "DELETE", "/services//stats", NULL, NULL, "{\"from\":1,\"to\":2}", 404, NULL, NULL);
-    expect(b, "DELETE", "/services/%00/stats", NULL, NULL, "{\"from\":1,\"to\":2}", 404, NULL,
-           NULL);
-    expect(b, "DELETE", "/services/%ff/stats", NULL, NULL, "{\"from\":1,\"to\":2}", 400, "INPUT",
-           NULL);
+    expect(b, "DELETE", "/services//stats", nullptr, nullptr, "{\"from\":1,\"to\":2}", 404, nullptr,
+           nullptr);
+    expect(b, "DELETE", "/services/%00/stats", nullptr, nullptr, "{\"from\":1,\"to\":2}", 404,
+           nullptr, nullptr);
+    expect(b, "DELETE", "/services/%ff/stats", nullptr, nullptr, "{\"from\":1,\"to\":2}", 400,
+           "INPUT", nullptr);
     assert_int_equal(count_ops(b), 0);
     drop_bench(b);
 }
@@ -201,9 +203,9 @@ static void the_configuration_is_checked_before_anything_is_served(void **state)
         "{\"redis_stats\": {\"store\": \"redis://h\", \"services\": [\"1\"]}}",
         "{\"redis_stats\": []}",
     };
-    struct bench *b = make_bench(NULL);
-    struct dr_config config = {0};
-    struct dr_err err = {0};
+    struct bench *b = make_bench(nullptr);
+    struct dr_config config = {};
+    struct dr_err err = {};
     char path[96];
     (void)state;
     (void)snprintf(path, sizeof path, "%s/bad.json", b->folder);
@@ -224,16 +226,16 @@ static void lists_come_in_pages_that_meet(void **state)
     int64_t seen[5];
     unsigned count = 0;
     char path[64] = "/operations?limit=2";
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     (void)state;
     start_api(b);
     for (int i = 0; i < 5; i++) {
-        expect(b, "POST", "/operations", NULL, NULL, DROP_ACME, 202, NULL, NULL);
+        expect(b, "POST", "/operations", nullptr, nullptr, DROP_ACME, 202, nullptr, nullptr);
     }
     for (bool more = true; more;) {
         size_t i;
         json_t *op;
-        struct answer a = ask(b, "GET", path, NULL, NULL, NULL);
+        struct answer a = ask(b, "GET", path, nullptr, nullptr, nullptr);
         assert_int_equal(a.status, 200);
         json_array_foreach(json_object_get(a.json, "operations"), i, op)
         {
@@ -249,42 +251,43 @@ static void lists_come_in_pages_that_meet(void **state)
     for (unsigned i = 0; i < 5; i++) {
         assert_int_equal(seen[i], 5 - (int)i);
     }
-    expect(b, "GET", "/operations?limit=0", NULL, NULL, NULL, 400, "INPUT", "limit");
-    expect(b, "GET", "/operations?limit=x", NULL, NULL, NULL, 400, "INPUT", "limit");
-    expect(b, "GET", "/operations?before=-1", NULL, NULL, NULL, 400, "INPUT", "before");
-    expect(b, "GET", "/operations?befor=1", NULL, NULL, NULL, 400, "INPUT", "befor");
+    expect(b, "GET", "/operations?limit=0", nullptr, nullptr, nullptr, 400, "INPUT", "limit");
+    expect(b, "GET", "/operations?limit=x", nullptr, nullptr, nullptr, 400, "INPUT", "limit");
+    expect(b, "GET", "/operations?before=-1", nullptr, nullptr, nullptr, 400, "INPUT", "before");
+    expect(b, "GET", "/operations?befor=1", nullptr, nullptr, nullptr, 400, "INPUT", "befor");
     drop_bench(b);
 }
 
 static void operations_steps_and_explanations_can_be_read(void **state)
 {
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     (void)state;
     start_api(b);
-    expect(b, "POST", "/operations", NULL, NULL, DROP_ACME, 202, NULL, NULL);
-    struct answer a = ask(b, "GET", "/operations/1", NULL, NULL, NULL);
+    expect(b, "POST", "/operations", nullptr, nullptr, DROP_ACME, 202, nullptr, nullptr);
+    struct answer a = ask(b, "GET", "/operations/1", nullptr, nullptr, nullptr);
     assert_int_equal(a.status, 200);
     assert_string_equal(text_of(&a, "kind"), "tenant.drop");
     assert_string_equal(text_of(&a, "target"), "acme");
     free_answer(&a);
-    a = ask(b, "GET", "/operations/1/steps?status=created&limit=1", NULL, NULL, NULL);
+    a = ask(b, "GET", "/operations/1/steps?status=created&limit=1", nullptr, nullptr, nullptr);
     assert_int_equal(a.status, 200);
     assert_int_equal(json_array_size(json_object_get(a.json, "steps")), 1);
     assert_true(json_is_integer(json_object_get(a.json, "next")));
     free_answer(&a);
-    a = ask(b, "GET", "/operations/1/steps?status=failed", NULL, NULL, NULL);
+    a = ask(b, "GET", "/operations/1/steps?status=failed", nullptr, nullptr, nullptr);
     assert_int_equal(json_array_size(json_object_get(a.json, "steps")), 0);
     assert_true(json_is_null(json_object_get(a.json, "next")));
     free_answer(&a);
-    a = ask(b, "GET", "/operations/1/explain", NULL, NULL, NULL);
+    a = ask(b, "GET", "/operations/1/explain", nullptr, nullptr, nullptr);
     assert_int_equal(a.status, 200);
     assert_true(json_array_size(json_object_get(a.json, "explanation")) > 1);
     free_answer(&a);
-    expect(b, "GET", "/operations/1/steps?status=tired", NULL, NULL, NULL, 400, "INPUT", "status");
-    expect(b, "GET", "/operations/2", NULL, NULL, NULL, 404, "NOT_FOUND", NULL);
-    expect(b, "GET", "/operations/2/steps", NULL, NULL, NULL, 404, "NOT_FOUND", NULL);
-    expect(b, "GET", "/operations/2/explain", NULL, NULL, NULL, 404, "NOT_FOUND", NULL);
-    expect(b, "POST", "/operations/2/pause", NULL, NULL, "{}", 404, "NOT_FOUND", NULL);
+    expect(b, "GET", "/operations/1/steps?status=tired", nullptr, nullptr, nullptr, 400, "INPUT",
+           "status");
+    expect(b, "GET", "/operations/2", nullptr, nullptr, nullptr, 404, "NOT_FOUND", nullptr);
+    expect(b, "GET", "/operations/2/steps", nullptr, nullptr, nullptr, 404, "NOT_FOUND", nullptr);
+    expect(b, "GET", "/operations/2/explain", nullptr, nullptr, nullptr, 404, "NOT_FOUND", nullptr);
+    expect(b, "POST", "/operations/2/pause", nullptr, nullptr, "{}", 404, "NOT_FOUND", nullptr);
     drop_bench(b);
 }
 
@@ -293,24 +296,25 @@ static void operations_steps_and_explanations_can_be_read(void **state)
 
 static void wishes_are_stored_with_reason_and_name(void **state)
 {
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     (void)state;
     use_tokens(b);
     start_api(b);
-    expect(b, "POST", "/operations", OPERATOR, NULL, DROP_ACME, 202, NULL, NULL);
+    expect(b, "POST", "/operations", OPERATOR, nullptr, DROP_ACME, 202, nullptr, nullptr);
     struct answer a =
-        ask(b, "POST", "/operations/1/pause", OPERATOR, NULL, "{\"reason\":\"lunch\"}");
+        ask(b, "POST", "/operations/1/pause", OPERATOR, nullptr, "{\"reason\":\"lunch\"}");
     assert_int_equal(a.status, 202);
     assert_string_equal(text_of(&a, "status"), "paused");
     assert_string_equal(text_of(&a, "reason"), "lunch");
     assert_string_equal(text_of(&a, "wish_by"), "api:console");
     free_answer(&a);
-    expect(b, "POST", "/operations/1/resume", OPERATOR, NULL, NULL, 202, NULL, NULL);
-    expect(b, "POST", "/operations/1/pause", OPERATOR, NULL, "{\"why\":\"x\"}", 400, "INPUT",
+    expect(b, "POST", "/operations/1/resume", OPERATOR, nullptr, nullptr, 202, nullptr, nullptr);
+    expect(b, "POST", "/operations/1/pause", OPERATOR, nullptr, "{\"why\":\"x\"}", 400, "INPUT",
            "why");
-    expect(b, "POST", "/operations/1/pause", OPERATOR, NULL, "{\"now\":true}", 400, "INPUT", "now");
-    expect(b, "POST", "/operations/1/stop", OPERATOR, NULL, "{\"now\":1}", 400, "INPUT", "now");
-    a = ask(b, "POST", "/operations/1/stop", OPERATOR, NULL, "{\"now\":true}");
+    expect(b, "POST", "/operations/1/pause", OPERATOR, nullptr, "{\"now\":true}", 400, "INPUT",
+           "now");
+    expect(b, "POST", "/operations/1/stop", OPERATOR, nullptr, "{\"now\":1}", 400, "INPUT", "now");
+    a = ask(b, "POST", "/operations/1/stop", OPERATOR, nullptr, "{\"now\":true}");
     assert_int_equal(a.status, 202);
     assert_string_equal(text_of(&a, "wish"), "rollback");
     assert_string_equal(text_of(&a, "reason"), "stop now");
@@ -320,13 +324,13 @@ static void wishes_are_stored_with_reason_and_name(void **state)
 
 static void a_move_that_makes_no_sense_is_a_conflict(void **state)
 {
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     (void)state;
     start_api(b);
-    expect(b, "POST", "/operations", NULL, NULL, DROP_ACME, 202, NULL, NULL);
-    expect(b, "POST", "/operations/1/rollback", NULL, NULL, NULL, 202, NULL, NULL);
-    expect(b, "POST", "/operations/1/resume", NULL, NULL, NULL, 409, "REFUSED", NULL);
-    expect(b, "POST", "/operations/1/stop", NULL, NULL, NULL, 409, "REFUSED", NULL);
+    expect(b, "POST", "/operations", nullptr, nullptr, DROP_ACME, 202, nullptr, nullptr);
+    expect(b, "POST", "/operations/1/rollback", nullptr, nullptr, nullptr, 202, nullptr, nullptr);
+    expect(b, "POST", "/operations/1/resume", nullptr, nullptr, nullptr, 409, "REFUSED", nullptr);
+    expect(b, "POST", "/operations/1/stop", nullptr, nullptr, nullptr, 409, "REFUSED", nullptr);
     drop_bench(b);
 }
 
@@ -336,22 +340,24 @@ static void tuning_changes_what_is_named_and_nothing_else(void **state)
     (void)state;
     use_tokens(b);
     start_api(b);
-    expect(b, "POST", "/operations", OPERATOR, NULL, DROP_ACME, 202, NULL, NULL);
-    struct answer a = ask(b, "POST", "/operations/1/tune", OPERATOR, NULL, "{\"rate\":500}");
+    expect(b, "POST", "/operations", OPERATOR, nullptr, DROP_ACME, 202, nullptr, nullptr);
+    struct answer a = ask(b, "POST", "/operations/1/tune", OPERATOR, nullptr, "{\"rate\":500}");
     assert_int_equal(a.status, 200);
     assert_int_equal(json_integer_value(json_object_get(a.json, "rate")), 500);
     assert_int_equal(json_integer_value(json_object_get(a.json, "per_node")), 3);
     free_answer(&a);
-    a = ask(b, "POST", "/operations/1/tune", OPERATOR, NULL, "{}");
+    a = ask(b, "POST", "/operations/1/tune", OPERATOR, nullptr, "{}");
     assert_int_equal(json_integer_value(json_object_get(a.json, "rate")), 500);
     free_answer(&a);
-    expect(b, "POST", "/operations/1/tune", OPERATOR, NULL, "{\"rate\":\"x\"}", 400, "INPUT",
+    expect(b, "POST", "/operations/1/tune", OPERATOR, nullptr, "{\"rate\":\"x\"}", 400, "INPUT",
            "rate");
-    expect(b, "POST", "/operations/1/tune", OPERATOR, NULL, "{\"rte\":1}", 400, "INPUT", "rte");
-    expect(b, "POST", "/operations/1/tune", OPERATOR, NULL, "{\"max_items\":5}", 403, "DENIED",
-           NULL);
-    expect(b, "POST", "/operations/1/tune", ADMIN, NULL, "{\"max_items\":5}", 200, NULL, NULL);
-    expect(b, "POST", "/operations/9/tune", ADMIN, NULL, "{\"rate\":5}", 404, "NOT_FOUND", NULL);
+    expect(b, "POST", "/operations/1/tune", OPERATOR, nullptr, "{\"rte\":1}", 400, "INPUT", "rte");
+    expect(b, "POST", "/operations/1/tune", OPERATOR, nullptr, "{\"max_items\":5}", 403, "DENIED",
+           nullptr);
+    expect(b, "POST", "/operations/1/tune", ADMIN, nullptr, "{\"max_items\":5}", 200, nullptr,
+           nullptr);
+    expect(b, "POST", "/operations/9/tune", ADMIN, nullptr, "{\"rate\":5}", 404, "NOT_FOUND",
+           nullptr);
     drop_bench(b);
 }
 
@@ -361,8 +367,8 @@ static void tuning_changes_what_is_named_and_nothing_else(void **state)
 static json_t *load_description(void)
 {
     char path[512];
-    struct dr_err err = {0};
-    json_t *doc = NULL;
+    struct dr_err err = {};
+    json_t *doc = nullptr;
     (void)snprintf(path, sizeof path, "%.400s", __FILE__);
     char *tests = strstr(path, "tests/api/");
     assert_non_null(tests);
@@ -389,7 +395,7 @@ static void compare_query(const struct dr_api_route_info *route, const json_t *d
             in_query++;
         }
     }
-    for (const char *const *name = route->query; *name != NULL; name++, known++) {
+    for (const char *const *name = route->query; *name != nullptr; name++, known++) {
         bool is_found = false;
         json_array_foreach(json_object_get(described, "parameters"), i, parameter)
         {
@@ -420,7 +426,7 @@ static void the_description_and_the_routes_are_the_same(void **state)
             method[i] = (char)(route.method[i] + 32);
         }
         const json_t *described = json_object_get(json_object_get(paths, route.path), method);
-        if (described == NULL) {
+        if (described == nullptr) {
             print_error("%s %s is not described\n", route.method, route.path);
         }
         assert_non_null(described);
@@ -443,10 +449,10 @@ static void an_operation_has_no_key_that_is_not_described(void **state)
     const json_t *schemas = json_object_get(json_object_get(doc, "components"), "schemas");
     const json_t *op = json_object_get(json_object_get(schemas, "Operation"), "properties");
     const json_t *step = json_object_get(json_object_get(schemas, "Step"), "properties");
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     (void)state;
     start_api(b);
-    struct answer a = ask(b, "POST", "/operations", NULL, NULL, DROP_ACME);
+    struct answer a = ask(b, "POST", "/operations", nullptr, nullptr, DROP_ACME);
     json_object_foreach(a.json, key, value)
     {
         assert_non_null(json_object_get(op, key));
@@ -458,7 +464,7 @@ static void an_operation_has_no_key_that_is_not_described(void **state)
     }
     assert_int_equal(json_object_size(a.json), json_object_size(op) - optional_count);
     free_answer(&a);
-    a = ask(b, "GET", "/operations/1/steps?limit=1", NULL, NULL, NULL);
+    a = ask(b, "GET", "/operations/1/steps?limit=1", nullptr, nullptr, nullptr);
     json_object_foreach(json_array_get(json_object_get(a.json, "steps"), 0), key, value)
     {
         assert_non_null(json_object_get(step, key));
@@ -481,7 +487,7 @@ static void *run_daemon(void *arg)
 {
     struct daemon_run *d = arg;
     d->rc = dr_api_serve(&d->b->serve, &d->err);
-    return NULL;
+    return nullptr;
 }
 
 static void the_daemon_works_on_what_it_is_given_and_ends_well_when_asked(void **state)
@@ -489,28 +495,29 @@ static void the_daemon_works_on_what_it_is_given_and_ends_well_when_asked(void *
     enum { PATIENCE_MS = 20000 };
     pthread_t thread;
     char listen[32];
-    struct dr_err err = {0};
-    struct dr_op op = {0};
-    struct bench *b = make_bench(NULL);
+    struct dr_err err = {};
+    struct dr_op op = {};
+    struct bench *b = make_bench(nullptr);
     struct daemon_run d = {.b = b};
     (void)state;
     (void)snprintf(listen, sizeof listen, "127.0.0.1:%u", reserve_port());
     b->serve.listen = listen;
     start_api(b); /* one server of our own stores the job ... */
-    expect(b, "POST", "/operations", NULL, NULL, DROP_ACME, 202, NULL, NULL);
+    expect(b, "POST", "/operations", nullptr, nullptr, DROP_ACME, 202, nullptr, nullptr);
     dr_api_stop(b->api);
-    b->api = NULL;
-    assert_int_equal(pthread_create(&thread, NULL, run_daemon, &d), 0); /* ... the daemon works */
+    b->api = nullptr;
+    assert_int_equal(pthread_create(&thread, nullptr, run_daemon, &d),
+                     0); /* ... the daemon works */
     dr_mono_ms until = dr_mono_now() + PATIENCE_MS;
     do {
-        assert_false(dr_wait_ms(20, NULL, NULL));
+        assert_false(dr_wait_ms(20, nullptr, nullptr));
         assert_int_equal(dr_queue_op(b->queue, 1, &op, &err), DR_OK);
     } while (op.status != DR_O_DONE && dr_mono_now() < until);
     assert_int_equal(op.status, DR_O_DONE);
-    assert_int_equal(dr_memory_count("api", "acme.orders", NULL), 0);
-    assert_int_equal(dr_memory_count("api", "globex.orders", NULL), ROWS);
+    assert_int_equal(dr_memory_count("api", "acme.orders", nullptr), 0);
+    assert_int_equal(dr_memory_count("api", "globex.orders", nullptr), ROWS);
     atomic_store(&b->ask_stop, true);
-    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(pthread_join(thread, nullptr), 0);
     assert_int_equal(d.rc, DR_OK);
     drop_bench(b);
 }
@@ -535,7 +542,7 @@ static int submit_raw(const struct bench *b)
 static void requests_survive_short_memory(void **state)
 {
     enum { ALLOCATIONS_MAX = 5000 };
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     unsigned short_count = 0;
     uint64_t n = 0;
     uint64_t made = 0;
@@ -555,7 +562,7 @@ static void requests_survive_short_memory(void **state)
     assert_true(n < ALLOCATIONS_MAX);
     assert_true(short_count > 0);
     assert_int_equal(submit_raw(b), 202);
-    expect(b, "GET", "/healthz", NULL, NULL, NULL, 200, NULL, NULL);
+    expect(b, "GET", "/healthz", nullptr, nullptr, nullptr, 200, nullptr, nullptr);
     drop_bench(b);
 }
 
@@ -579,5 +586,5 @@ int main(void)
         cmocka_unit_test(the_daemon_works_on_what_it_is_given_and_ends_well_when_asked),
         cmocka_unit_test(requests_survive_short_memory),
     };
-    return cmocka_run_group_tests_name("api", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("api", tests, nullptr, nullptr);
 }

@@ -13,7 +13,7 @@ static int status_of(const struct bench *b, const char *request)
 static void expect_hosts(const struct bench *b, const char *const *hosts, int status)
 {
     char request[1024];
-    for (; *hosts != NULL; hosts++) {
+    for (; *hosts != nullptr; hosts++) {
         (void)snprintf(request, sizeof request,
                        "GET /operations HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n"
                        "Authorization: Bearer " READER "\r\nDrover-Page: 1\r\n\r\n",
@@ -29,8 +29,8 @@ static void loopback_names_are_answered_in_every_spelling(void **state)
     static const char *const hosts[] = {
         "localhost",    "localhost:8350",    "LocalHost.",         "localhost.:1",  "localhost:",
         "localhost \t", "127.0.0.1",         "127.8.9.10:80",      "127.0.0.1.",    "[::1]",
-        "[::1]:8350",   "[0:0:0:0:0:0:0:1]", "[::FFFF:127.0.0.1]", "ip6-localhost", NULL};
-    struct bench *b = make_bench(NULL);
+        "[::1]:8350",   "[0:0:0:0:0:0:0:1]", "[::FFFF:127.0.0.1]", "ip6-localhost", nullptr};
+    struct bench *b = make_bench(nullptr);
     (void)state;
     start_api(b);
     expect_hosts(b, hosts, 200);
@@ -63,8 +63,8 @@ static void names_that_only_look_local_are_refused(void **state)
                                         "0.0.0.0",
                                         ".",
                                         ":80",
-                                        NULL};
-    struct bench *b = make_bench(NULL);
+                                        nullptr};
+    struct bench *b = make_bench(nullptr);
     (void)state;
     start_api(b);
     expect_hosts(b, hosts, 403);
@@ -82,7 +82,7 @@ static void a_second_header_or_the_target_cannot_bring_another_name(void **state
         "GET http://localhost@other.example/operations HTTP/1.0\r\n\r\n",
         "GET http://localhost/operations HTTP/1.0\r\nHost: other.example\r\n\r\n",
     };
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     (void)state;
     start_api(b);
     for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
@@ -99,8 +99,8 @@ static void expect_refused(const struct bench *b, const char *method, const char
                    "Connection: close\r\n" JSON_TYPE "Content-Length: %zu\r\n\r\n" DROP_ACME,
                    method, path, strlen(DROP_ACME));
     struct answer a = send_raw(b, request, strlen(request));
-    if (a.status != 403 || strstr(a.body, "--allow-host") == NULL ||
-        strstr(a.body, "allowed_hosts") == NULL) {
+    if (a.status != 403 || strstr(a.body, "--allow-host") == nullptr ||
+        strstr(a.body, "allowed_hosts") == nullptr) {
         fail_msg("%s %s: %s", method, path, a.text);
     }
     free_answer(&a);
@@ -109,7 +109,7 @@ static void expect_refused(const struct bench *b, const char *method, const char
 static void every_route_refuses_a_foreign_name(void **state)
 {
     struct dr_api_route_info route;
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     (void)state;
     start_api(b);
     for (uint32_t n = 0; dr_api_route_at(n, &route); n++) {
@@ -132,15 +132,11 @@ static void every_route_refuses_a_foreign_name(void **state)
 
 static void configured_and_advertised_names_are_answered(void **state)
 {
-    static const char *const own[] = {"proxy.example",
-                                      "PROXY.example.:443",
-                                      "[fd00:0::1]:80",
-                                      "alias",
-                                      "peer1:1",
-                                      "localhost",
-                                      NULL};
+    static const char *const own[] = {
+        "proxy.example", "PROXY.example.:443", "[fd00:0::1]:80", "alias",
+        "peer1:1",       "localhost",          nullptr};
     static const char *const foreign[] = {"a.proxy.example", "proxy.example.other", "proxy", "peer",
-                                          NULL};
+                                          nullptr};
     struct bench *b = make_bench("{\"allowed_hosts\": [\"Proxy.Example:8443\", \"[FD00::1]\"]}");
     json_t *given = json_pack("[s]", "alias.");
     (void)state;
@@ -155,8 +151,8 @@ static void configured_and_advertised_names_are_answered(void **state)
 
 static void a_daemon_with_tokens_answers_for_every_name(void **state)
 {
-    static const char *const hosts[] = {"drover:8350", "192.0.2.1", "not a name", NULL};
-    struct bench *b = make_bench(NULL);
+    static const char *const hosts[] = {"drover:8350", "192.0.2.1", "not a name", nullptr};
+    struct bench *b = make_bench(nullptr);
     (void)state;
     use_tokens(b);
     start_api(b);
@@ -170,12 +166,12 @@ static void a_configured_name_must_be_a_host(void **state)
         "[\"*\"]", "[\"*.example\"]", "[\"http://a/\"]", "[\"\"]", "[\"a,b\"]", "[7]", "\"a\""};
     char path[96];
     char text[96];
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     (void)state;
     (void)snprintf(path, sizeof path, "%s/drover.json", b->folder);
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-        struct dr_config config = {0};
-        struct dr_err err = {0};
+        struct dr_config config = {};
+        struct dr_err err = {};
         (void)snprintf(text, sizeof text, "{\"allowed_hosts\": %s}", lists[i]);
         write_text(path, text, 0600);
         assert_int_equal(dr_config_load(&config, path, &err), DR_INPUT);
@@ -196,5 +192,5 @@ int main(void)
         cmocka_unit_test(a_daemon_with_tokens_answers_for_every_name),
         cmocka_unit_test(a_configured_name_must_be_a_host),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -17,7 +17,7 @@
 
 static struct bench *start(bool with_tokens)
 {
-    struct bench *b = make_bench(NULL);
+    struct bench *b = make_bench(nullptr);
     fake_reset();
     b->serve.cluster = &fake;
     b->serve.grpc_listen = "127.0.0.1:0";
@@ -73,11 +73,11 @@ static void a_collection_is_created_with_the_settings_of_its_message(void **stat
 
     /* The same checks as in REST. */
     m.shard_number = 0;
-    bad(b, "/qdrant.Collections/Create", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
+    bad(b, "/qdrant.Collections/Create", nullptr, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
         "Validation error in body: [shard_number: value 0");
     m.shard_number = 1;
-    m.collection_name = NULL;
-    bad(b, "/qdrant.Collections/Create", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
+    m.collection_name = nullptr;
+    bad(b, "/qdrant.Collections/Create", nullptr, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
         "Validation error in body: [collection_name");
     end(b);
 }
@@ -157,7 +157,7 @@ static void only_a_valid_shard_key_reaches_the_cluster(void **state)
     uint64_t placement[] = {1, 2};
     (void)state;
     m.collection_name = c_name;
-    bad(b, "/qdrant.Collections/CreateShardKey", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
+    bad(b, "/qdrant.Collections/CreateShardKey", nullptr, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
         "Validation error in body: [request: empty request]");
     key.key_case = QDRANT__SHARD_KEY__KEY_NUMBER;
     key.number = 7;
@@ -173,7 +173,7 @@ static void only_a_valid_shard_key_reaches_the_cluster(void **state)
                 "{\"initial_state\":\"Partial\",\"placement\":[1,2],\"shard_key\":7}");
 
     key.number = UINT64_MAX; /* not the keyword of these digits, either */
-    bad(b, "/qdrant.Collections/CreateShardKey", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
+    bad(b, "/qdrant.Collections/CreateShardKey", nullptr, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
         "Format error in body: shard_key");
     end(b);
 }
@@ -210,8 +210,8 @@ static void the_promotion_has_a_call_of_its_own(void **state)
                  "\"shard_number_means\":\"shards per key\"}");
     bad(b, "/drover.Sharding/PromoteToCustomSharding", OPERATOR, &m.base,
         GRPC_STATUS_PERMISSION_DENIED, "Forbidden: ");
-    bad(b, "/drover.Sharding/PromoteToCustomSharding", NULL, &m.base, GRPC_STATUS_UNAUTHENTICATED,
-        "*api-key");
+    bad(b, "/drover.Sharding/PromoteToCustomSharding", nullptr, &m.base,
+        GRPC_STATUS_UNAUTHENTICATED, "*api-key");
     assert_int_equal(fake.calls, 0);
     struct result r =
         send_message(b, "/drover.Sharding/PromoteToCustomSharding", ADMIN, &m.base, false);
@@ -219,7 +219,7 @@ static void the_promotion_has_a_call_of_its_own(void **state)
     assert_fake("dr_cluster_promote", "c", "{}");
     assert_string_equal(fake.who, "grpc:admin-4");
     Drover__PromoteToCustomShardingResponse *p = (void *)protobuf_c_message_unpack(
-        &drover__promote_to_custom_sharding_response__descriptor, NULL, r.bytes, r.data);
+        &drover__promote_to_custom_sharding_response__descriptor, nullptr, r.bytes, r.data);
     assert_true(p->result && p->promoted);
     assert_string_equal(p->default_shard_key->keyword, "default");
     assert_int_equal(p->shards, 3);
@@ -336,7 +336,7 @@ static void a_vector_that_is_not_a_number_is_refused(void **state)
     m.collection_name = c_name;
     m.n_points = 1;
     m.points = points;
-    bad(b, "/qdrant.Points/Upsert", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
+    bad(b, "/qdrant.Points/Upsert", nullptr, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
         "Format error in body: ");
     end(b);
 }
@@ -433,10 +433,10 @@ static void points_are_deleted_by_id_but_never_by_a_filter(void **state)
     selector.filter = &filter;
     filter.n_must = 1;
     filter.must = &must;
-    bad(b, "/qdrant.Points/Delete", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
+    bad(b, "/qdrant.Points/Delete", nullptr, &m.base, GRPC_STATUS_INVALID_ARGUMENT,
         "Validation error in body: [filter");
     filter.n_must = 0; /* it would select everything */
-    bad(b, "/qdrant.Points/Delete", NULL, &m.base, GRPC_STATUS_INVALID_ARGUMENT, "");
+    bad(b, "/qdrant.Points/Delete", nullptr, &m.base, GRPC_STATUS_INVALID_ARGUMENT, "");
     assert_int_equal(fake.calls, 0);
     id.point_id_options_case = QDRANT__POINT_ID__POINT_ID_OPTIONS_NUM;
     id.num = 3;
@@ -474,9 +474,9 @@ static void each_class_of_failure_has_its_status(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
         fake_fails(codes[i].class, "the reason");
-        bad(b, "/qdrant.Collections/List", NULL, &m.base, codes[i].status, "the reason");
+        bad(b, "/qdrant.Collections/List", nullptr, &m.base, codes[i].status, "the reason");
     }
-    bad(b, "/qdrant.Collections/Nothing", NULL, &m.base, GRPC_STATUS_UNIMPLEMENTED,
+    bad(b, "/qdrant.Collections/Nothing", nullptr, &m.base, GRPC_STATUS_UNIMPLEMENTED,
         "*/qdrant.Collections/Nothing");
     end(b);
 }
@@ -486,7 +486,7 @@ static void a_call_needs_a_token_with_its_role(void **state)
     struct bench *b = start(true);
     Qdrant__ListCollectionsRequest m = QDRANT__LIST_COLLECTIONS_REQUEST__INIT;
     (void)state;
-    bad(b, "/qdrant.Collections/List", NULL, &m.base, GRPC_STATUS_UNAUTHENTICATED, "");
+    bad(b, "/qdrant.Collections/List", nullptr, &m.base, GRPC_STATUS_UNAUTHENTICATED, "");
     bad(b, "/qdrant.Collections/List", "wrong-0123456789abcdef", &m.base,
         GRPC_STATUS_UNAUTHENTICATED, "");
     bad(b, "/qdrant.Collections/Delete", READER, &m.base, GRPC_STATUS_PERMISSION_DENIED,
@@ -516,7 +516,7 @@ static void assert_names_no_place(const ProtobufCMessageDescriptor *m, unsigned 
 {
     static const char *const words[] = {"url", "uri", "path", "file", "location", "host", "env"};
     for (const ProtobufCFieldDescriptor *f = m->fields;
-         depth < 8 && f != NULL && f < m->fields + m->n_fields; f++) {
+         depth < 8 && f != nullptr && f < m->fields + m->n_fields; f++) {
         if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
             assert_names_no_place(f->descriptor, depth + 1);
         }
@@ -531,19 +531,19 @@ static void no_call_takes_a_url_or_a_path(void **state)
 {
     (void)state;
     const struct dr_grpc_method *m;
-    for (size_t i = 0; (m = dr_grpc_method_at(i)) != NULL; i++) {
+    for (size_t i = 0; (m = dr_grpc_method_at(i)) != nullptr; i++) {
         assert_names_no_place(m->request, 0);
     }
 }
 
 static void every_call_needs_its_role(void **state)
 {
-    static const char *const tokens[] = {NULL, READER, OPERATOR};
+    static const char *const tokens[] = {nullptr, READER, OPERATOR};
     struct bench *b = start(true);
     const struct dr_grpc_method *m;
     (void)state;
-    for (size_t i = 0; (m = dr_grpc_method_at(i)) != NULL; i++) {
-        assert_true(m->role <= DR_ROLE_ADMIN && (m->role != DR_ROLE_NONE || m->verb == NULL));
+    for (size_t i = 0; (m = dr_grpc_method_at(i)) != nullptr; i++) {
+        assert_true(m->role <= DR_ROLE_ADMIN && (m->role != DR_ROLE_NONE || m->verb == nullptr));
         for (unsigned role = DR_ROLE_NONE; role < m->role && role < DR_ROLE_ADMIN; role++) {
             struct result r = send_bytes(b, m->path, tokens[role], (const uint8_t *)"", 0, false);
             assert_int_equal(r.status, role == DR_ROLE_NONE ? GRPC_STATUS_UNAUTHENTICATED
@@ -572,8 +572,9 @@ static void without_tokens_only_own_names_are_answered(void **state)
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct bench *b = start(rows[i].with_tokens);
         authority = rows[i].authority;
-        struct result r = send_message(b, "/qdrant.Qdrant/HealthCheck", NULL, &health.base, false);
-        authority = NULL;
+        struct result r =
+            send_message(b, "/qdrant.Qdrant/HealthCheck", nullptr, &health.base, false);
+        authority = nullptr;
         assert_int_equal(r.status, rows[i].status);
         free(r.data);
         end(b);
@@ -598,7 +599,7 @@ static void gzip_messages_are_inflated(void **state)
     m.n_ids = IDS;
     m.ids = ids;
     fake_answers("[]");
-    struct result r = send_message(b, "/qdrant.Points/Get", NULL, &m.base, true);
+    struct result r = send_message(b, "/qdrant.Points/Get", nullptr, &m.base, true);
     assert_int_equal(r.status, GRPC_STATUS_OK);
     free(r.data);
     assert_int_equal(json_array_size(json_object_get(fake.body, "ids")), IDS);
@@ -612,9 +613,9 @@ static void a_malformed_or_missing_message_is_refused(void **state)
     struct bench *b = start(false);
     (void)state;
     struct result r =
-        send_bytes(b, "/qdrant.Collections/List", NULL, rubbish, sizeof rubbish, false);
+        send_bytes(b, "/qdrant.Collections/List", nullptr, rubbish, sizeof rubbish, false);
     assert_int_equal(r.status, GRPC_STATUS_INVALID_ARGUMENT);
-    r = send_bytes(b, "/qdrant.Collections/List", NULL, NULL, 0, false);
+    r = send_bytes(b, "/qdrant.Collections/List", nullptr, nullptr, 0, false);
     assert_int_equal(r.status, GRPC_STATUS_INVALID_ARGUMENT);
     assert_int_equal(fake.calls, 0);
     end(b);
@@ -649,15 +650,15 @@ static void a_deeply_nested_message_is_out_of_bounds(void **state)
 
 static void a_port_that_is_taken_is_refused(void **state)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     char taken[32];
     struct bench *b = start(false);
     struct dr_serve other = b->serve;
-    struct dr_api *api = NULL;
+    struct dr_api *api = nullptr;
     (void)state;
     (void)snprintf(taken, sizeof taken, "127.0.0.1:%u", (unsigned)dr_api_grpc_port(b->api));
     other.grpc_listen = taken;
-    assert_int_equal(dr_api_start(&other, NULL, &api, &err), DR_IO);
+    assert_int_equal(dr_api_start(&other, nullptr, &api, &err), DR_IO);
     assert_null(api);
     end(b);
 }
@@ -665,12 +666,12 @@ static void a_port_that_is_taken_is_refused(void **state)
 static void an_open_address_without_tokens_is_refused(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct bench *b = start(false);
     struct dr_serve other = b->serve;
-    struct dr_api *api = NULL;
+    struct dr_api *api = nullptr;
     other.grpc_listen = "0.0.0.0:0";
-    assert_int_equal(dr_api_start(&other, NULL, &api, &err), DR_REFUSED);
+    assert_int_equal(dr_api_start(&other, nullptr, &api, &err), DR_REFUSED);
     assert_non_null(strstr(err.msg, "--grpc-listen"));
     end(b);
 }
@@ -684,10 +685,10 @@ static void *ask_once(void *arg)
 {
     struct asker *a = arg;
     Qdrant__ListCollectionsRequest m = QDRANT__LIST_COLLECTIONS_REQUEST__INIT;
-    struct result r = send_message(a->b, "/qdrant.Collections/List", NULL, &m.base, false);
+    struct result r = send_message(a->b, "/qdrant.Collections/List", nullptr, &m.base, false);
     a->status = r.status;
     free(r.data);
-    return NULL;
+    return nullptr;
 }
 
 static void many_at_once_are_all_answered(void **state)
@@ -700,10 +701,10 @@ static void many_at_once_are_all_answered(void **state)
     fake_answers("{\"collections\":[]}");
     for (int i = 0; i < ASKERS; i++) {
         asker[i] = (struct asker){.b = b, .status = -1};
-        assert_int_equal(pthread_create(&thread[i], NULL, ask_once, &asker[i]), 0);
+        assert_int_equal(pthread_create(&thread[i], nullptr, ask_once, &asker[i]), 0);
     }
     for (int i = 0; i < ASKERS; i++) {
-        assert_int_equal(pthread_join(thread[i], NULL), 0);
+        assert_int_equal(pthread_join(thread[i], nullptr), 0);
         assert_int_equal(asker[i].status, GRPC_STATUS_OK);
     }
     assert_int_equal(fake.calls, ASKERS);

@@ -15,7 +15,7 @@
 static bool takes_many(const ProtobufCMessageDescriptor *d, const char *field, size_t bytes)
 {
     enum { COUNT = 600000 };
-    DR_AUTO(str) struct dr_str message = {0};
+    DR_AUTO(str) struct dr_str message = {};
     for (int i = 0; i < COUNT; i++) {
         dr_str_addn(&message, field, bytes);
     }
@@ -40,5 +40,5 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(empty_values_are_refused_and_small_ones_are_not),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -46,7 +46,7 @@ static inline int make_folder(void **state)
 {
     (void)state;
     (void)snprintf(folder, sizeof folder, "/tmp/drover-test-XXXXXX");
-    if (mkdtemp(folder) == NULL) {
+    if (mkdtemp(folder) == nullptr) {
         return -1;
     }
     location = (struct dr_archive_location){.repository = dr_repository_folder(folder),
@@ -61,7 +61,7 @@ static inline int make_folder(void **state)
 static inline int remove_folder(void **state)
 {
     (void)state;
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     (void)dr_fault_io_at(0);
     (void)dr_mem_fail_at(0);
     remove_tree();
@@ -98,7 +98,7 @@ static inline void make_sample(uint64_t sequence, struct sample *s)
             .value_len = (uint32_t)value_len,
         };
     }
-    s->item[0].value = NULL;
+    s->item[0].value = nullptr;
     s->item[0].value_len = 0;
     s->item[1].value_len = 0;
     s->item[2].key_len = 0;
@@ -113,7 +113,7 @@ static inline bool is_sample(uint64_t sequence, const struct dr_archive_item *it
         const struct dr_archive_item *w = &want.item[i];
         is_same = item[i].key_len == w->key_len && item[i].value_len == w->value_len &&
                   memcmp(item[i].key, w->key, w->key_len) == 0 &&
-                  (item[i].value == NULL) == (w->value == NULL) &&
+                  (item[i].value == nullptr) == (w->value == nullptr) &&
                   (w->value_len == 0 || memcmp(item[i].value, w->value, w->value_len) == 0);
     }
     return is_same;
@@ -140,15 +140,15 @@ static inline enum dr_code open_writer(struct dr_archive_known known, struct dr_
 
 static inline struct dr_archive_reader *open_reader(struct dr_archive_known known)
 {
-    struct dr_archive_reader *r = NULL;
-    assert_int_equal(dr_archive_read_open(&location, &known, &r, NULL), DR_OK);
+    struct dr_archive_reader *r = nullptr;
+    assert_int_equal(dr_archive_read_open(&location, &known, &r, nullptr), DR_OK);
     return r;
 }
 
 static inline enum dr_code verify(struct dr_archive_known known)
 {
     struct dr_archive_summary summary;
-    return verify_archive(&location, &known, &summary, NULL);
+    return verify_archive(&location, &known, &summary, nullptr);
 }
 
 /* ---- images of a segment ---- */
@@ -161,7 +161,7 @@ struct image {
 
 static inline void load(struct image *image)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_file_load(segment, IMAGE_BYTES_MAX, &image->data, &image->bytes, &err),
                      DR_OK);
 }
@@ -192,12 +192,12 @@ static inline void assert_stored(const void *data, size_t bytes)
 /* Each frame is followed by a note that it was deleted, and the last note by a seal. */
 static inline void make_image(struct image *image)
 {
-    struct dr_archive_writer *w = NULL;
+    struct dr_archive_writer *w = nullptr;
     (void)unlink(segment);
-    assert_int_equal(open_writer(acked(0, 0), &w, NULL), DR_OK);
+    assert_int_equal(open_writer(acked(0, 0), &w, nullptr), DR_OK);
     for (uint64_t n = 0; n < FRAMES; n++) {
         image->begin[n] = bytes_of(segment);
-        assert_int_equal(put_sample(w, n, NULL), DR_OK);
+        assert_int_equal(put_sample(w, n, nullptr), DR_OK);
         image->end[n] = dr_archive_length(w);
         dr_archive_note_all(w, n, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_DELETED);
     }
@@ -226,7 +226,7 @@ static inline void make_old_image(struct image *image)
     image->bytes = at;
     location.op_uid[0] = '\0';
     (void)snprintf(op_folder, sizeof op_folder, DR_ARCHIVE_FOLDER, folder, location.op_id);
-    assert_int_equal(dr_dir_make(op_folder, NULL), DR_OK);
+    assert_int_equal(dr_dir_make(op_folder, nullptr), DR_OK);
     store(data, at);
 }
 
@@ -237,8 +237,8 @@ static inline unsigned read_right_frames(struct dr_archive_known known, uint64_t
     unsigned right = 0;
     assert_int_equal(dr_archive_frame_count(r), frames);
     for (uint64_t n = frames; n-- > 0;) {
-        struct dr_err err = {0};
-        const struct dr_archive_item *item = NULL;
+        struct dr_err err = {};
+        const struct dr_archive_item *item = nullptr;
         uint64_t count = 0;
         enum dr_code rc = dr_archive_read(r, n, &item, &count, &err);
         if (rc == DR_OK) {
@@ -258,7 +258,7 @@ static inline void assert_holds(uint64_t frames)
 {
     struct dr_archive_summary summary;
     assert_int_equal(read_right_frames(acked(0, 0), frames), (1U << frames) - 1);
-    assert_int_equal(verify_archive(&location, &(struct dr_archive_known){0}, &summary, NULL),
+    assert_int_equal(verify_archive(&location, &(struct dr_archive_known){}, &summary, nullptr),
                      DR_OK);
     assert_int_equal(summary.torn_bytes, 0);
 }

@@ -15,7 +15,7 @@
 
 static void suite_put(const struct dr_repository *r, const char *name, const char *text)
 {
-    assert_int_equal(r->ops->put(r, name, text, strlen(text), NULL), DR_OK);
+    assert_int_equal(r->ops->put(r, name, text, strlen(text), nullptr), DR_OK);
 }
 
 static void suite_expect(const struct dr_repository *r, const char *name, uint64_t offset,
@@ -23,7 +23,7 @@ static void suite_expect(const struct dr_repository *r, const char *name, uint64
 {
     char data[64];
     size_t got = 99;
-    assert_int_equal(r->ops->get(r, name, offset, data, bytes, &got, NULL), DR_OK);
+    assert_int_equal(r->ops->get(r, name, offset, data, bytes, &got, nullptr), DR_OK);
     assert_int_equal(got, wanted_bytes);
     assert_memory_equal(data, wanted, got);
 }
@@ -41,14 +41,15 @@ static enum dr_code suite_visit(void *arg, const struct dr_repository_entry *ent
     l->folders += is_folder;
     l->objects += !is_folder;
     l->bytes += entry->bytes;
-    return l->remove_from == NULL ? DR_OK
-                                  : l->remove_from->ops->remove(l->remove_from, entry->name, err);
+    return l->remove_from == nullptr
+               ? DR_OK
+               : l->remove_from->ops->remove(l->remove_from, entry->name, err);
 }
 
 static struct suite_listing suite_list(const struct dr_repository *r, const char *name)
 {
-    struct suite_listing l = {0};
-    assert_int_equal(r->ops->list(r, name, suite_visit, &l, NULL), DR_OK);
+    struct suite_listing l = {};
+    assert_int_equal(r->ops->list(r, name, suite_visit, &l, nullptr), DR_OK);
     return l;
 }
 
@@ -63,7 +64,7 @@ static void an_object_is_read_by_ranges_and_replaced_whole(void **state)
     suite_expect(r, "op-1/a", 10, 9, "", 0);
     suite_expect(r, "op-1/a", 50, 9, "", 0);
     suite_put(r, "op-1/a", "");
-    assert_int_equal(r->ops->stat(r, "op-1/a", &bytes, NULL), DR_OK);
+    assert_int_equal(r->ops->stat(r, "op-1/a", &bytes, nullptr), DR_OK);
     assert_int_equal(bytes, 0);
     assert_int_equal(suite_list(r, "op-1/").objects, 1);
     assert_non_null(strstr(r->ops->locate(r, "op-1/a", text, sizeof text), "op-1/a"));
@@ -75,10 +76,10 @@ static void a_missing_object_is_not_found_but_can_be_removed(void **state)
     char byte = 0;
     size_t got = 0;
     uint64_t bytes = 0;
-    assert_int_equal(r->ops->stat(r, "op-1/a", &bytes, NULL), DR_NOT_FOUND);
-    assert_int_equal(r->ops->get(r, "op-1/a", 0, &byte, 1, &got, NULL), DR_NOT_FOUND);
-    assert_int_equal(r->ops->remove(r, "op-1/a", NULL), DR_OK);
-    assert_int_equal(r->ops->remove(r, "op-1/", NULL), DR_OK);
+    assert_int_equal(r->ops->stat(r, "op-1/a", &bytes, nullptr), DR_NOT_FOUND);
+    assert_int_equal(r->ops->get(r, "op-1/a", 0, &byte, 1, &got, nullptr), DR_NOT_FOUND);
+    assert_int_equal(r->ops->remove(r, "op-1/a", nullptr), DR_OK);
+    assert_int_equal(r->ops->remove(r, "op-1/", nullptr), DR_OK);
     assert_int_equal(suite_list(r, "").folders + suite_list(r, "op-1/").objects, 0);
 }
 
@@ -92,14 +93,14 @@ static void a_listing_is_complete_and_stays_in_its_folder(void **state)
         suite_put(r, name, "xy");
     }
     suite_put(r, "op-10/a", "z");
-    assert_int_equal(r->ops->remove(r, "op-1/", NULL), DR_OK); /* not empty, so it stays */
+    assert_int_equal(r->ops->remove(r, "op-1/", nullptr), DR_OK); /* not empty, so it stays */
     assert_int_equal(suite_list(r, "").folders, 2);
     assert_int_equal(suite_list(r, "").objects, 0);
     struct suite_listing l = {.remove_from = r};
-    assert_int_equal(r->ops->list(r, "op-1/", suite_visit, &l, NULL), DR_OK);
+    assert_int_equal(r->ops->list(r, "op-1/", suite_visit, &l, nullptr), DR_OK);
     assert_int_equal(l.objects, OBJECTS);
     assert_int_equal(l.bytes, 2 * OBJECTS);
-    assert_int_equal(r->ops->remove(r, "op-1/", NULL), DR_OK);
+    assert_int_equal(r->ops->remove(r, "op-1/", nullptr), DR_OK);
     assert_int_equal(suite_list(r, "").folders, 1);
     suite_expect(r, "op-10/a", 0, 9, "z", 1);
 }
@@ -117,28 +118,28 @@ static void a_failed_visit_ends_a_listing(void **state)
     int visits = 0;
     suite_put(r, "op-1/a", "a");
     suite_put(r, "op-1/b", "b");
-    assert_int_equal(r->ops->list(r, "op-1/", suite_refuse, &visits, NULL), DR_STOPPED);
+    assert_int_equal(r->ops->list(r, "op-1/", suite_refuse, &visits, nullptr), DR_STOPPED);
     assert_int_equal(visits, 1);
 }
 
 static inline void an_object_has_one_appender(void **state)
 {
     const struct dr_repository *r = *state;
-    struct dr_appender *a = NULL;
-    struct dr_appender *second = NULL;
-    assert_int_equal(r->ops->open(r, "op-1/a", false, &a, NULL), DR_NOT_FOUND);
-    assert_int_equal(r->ops->open(r, "op-1/a", true, &a, NULL), DR_OK);
-    assert_int_equal(r->ops->open(r, "op-1/a", true, &second, NULL), DR_BUSY);
-    assert_int_equal(r->ops->append(a, "abc", 3, NULL), DR_OK);
+    struct dr_appender *a = nullptr;
+    struct dr_appender *second = nullptr;
+    assert_int_equal(r->ops->open(r, "op-1/a", false, &a, nullptr), DR_NOT_FOUND);
+    assert_int_equal(r->ops->open(r, "op-1/a", true, &a, nullptr), DR_OK);
+    assert_int_equal(r->ops->open(r, "op-1/a", true, &second, nullptr), DR_BUSY);
+    assert_int_equal(r->ops->append(a, "abc", 3, nullptr), DR_OK);
     suite_expect(r, "op-1/a", 0, 9, "abc", 3);
-    assert_int_equal(r->ops->resize(a, 1, NULL), DR_OK);
-    assert_int_equal(r->ops->resize(a, 2, NULL), DR_OK);
-    assert_int_equal(r->ops->sync(a, NULL), DR_OK);
+    assert_int_equal(r->ops->resize(a, 1, nullptr), DR_OK);
+    assert_int_equal(r->ops->resize(a, 2, nullptr), DR_OK);
+    assert_int_equal(r->ops->sync(a, nullptr), DR_OK);
     r->ops->close(a);
-    assert_int_equal(r->ops->open(r, "op-1/a", true, &a, NULL), DR_OK);
-    assert_int_equal(r->ops->append(a, "d", 1, NULL), DR_OK);
+    assert_int_equal(r->ops->open(r, "op-1/a", true, &a, nullptr), DR_OK);
+    assert_int_equal(r->ops->append(a, "d", 1, nullptr), DR_OK);
     r->ops->close(a);
-    r->ops->close(NULL);
+    r->ops->close(nullptr);
     suite_expect(r, "op-1/a", 0, 9, "a\0d", 3);
 }
 

@@ -15,7 +15,7 @@ static void frames_are_read_back_exactly_with_their_schemas(void **state)
 {
     (void)state;
     struct image image;
-    const struct dr_archive_item *item = NULL;
+    const struct dr_archive_item *item = nullptr;
     uint64_t count = 0;
     make_image(&image);
     struct dr_archive_reader *r = open_reader(acked(FRAMES, image.bytes));
@@ -24,7 +24,7 @@ static void frames_are_read_back_exactly_with_their_schemas(void **state)
     for (uint64_t n = FRAMES; n-- > 0;) { /* backwards, as an undo reads */
         struct sample s;
         make_sample(n, &s);
-        assert_int_equal(dr_archive_read(r, n, &item, &count, NULL), DR_OK);
+        assert_int_equal(dr_archive_read(r, n, &item, &count, nullptr), DR_OK);
         assert_true(is_sample(n, item, count));
         assert_string_equal(dr_archive_schema(r), s.schema);
         struct dr_archive_frame frame = dr_archive_frame_at(r, n);
@@ -33,7 +33,7 @@ static void frames_are_read_back_exactly_with_their_schemas(void **state)
         assert_int_equal(frame.count, count);
         assert_int_equal(frame.deleted, count);
     }
-    assert_int_equal(dr_archive_read(r, FRAMES, &item, &count, NULL), DR_NOT_FOUND);
+    assert_int_equal(dr_archive_read(r, FRAMES, &item, &count, nullptr), DR_NOT_FOUND);
     assert_int_equal(dr_archive_summary(r).items, 3 + 4 + 5);
     assert_int_equal(dr_archive_summary(r).bytes, image.bytes);
     dr_archive_read_close(r);
@@ -46,10 +46,10 @@ static void reopening_appends_after_what_is_there(void **state)
     (void)state;
     uint64_t length = 0;
     for (uint64_t i = 0; i < 10; i++) {
-        struct dr_archive_writer *w = NULL;
-        assert_int_equal(open_writer(acked(i, length), &w, NULL), DR_OK);
+        struct dr_archive_writer *w = nullptr;
+        assert_int_equal(open_writer(acked(i, length), &w, nullptr), DR_OK);
         assert_int_equal(dr_archive_frames(w), i);
-        assert_int_equal(put_sample(w, i, NULL), DR_OK);
+        assert_int_equal(put_sample(w, i, nullptr), DR_OK);
         length = dr_archive_length(w);
         dr_archive_close(w);
     }
@@ -63,8 +63,8 @@ static void frames_that_were_not_acknowledged_stay(void **state)
     struct image image;
     make_image(&image);
     for (size_t i = 0; i <= FRAMES; i++) {
-        struct dr_archive_writer *w = NULL;
-        assert_int_equal(open_writer(acked(i, i == 0 ? 0 : image.end[i - 1]), &w, NULL), DR_OK);
+        struct dr_archive_writer *w = nullptr;
+        assert_int_equal(open_writer(acked(i, i == 0 ? 0 : image.end[i - 1]), &w, nullptr), DR_OK);
         assert_int_equal(dr_archive_frames(w), FRAMES);
         dr_archive_close(w);
         assert_stored(image.data, image.bytes);
@@ -76,18 +76,18 @@ static void new_frames_follow_those_of_format_1(void **state)
 {
     (void)state;
     struct image image;
-    struct dr_archive_writer *w = NULL;
+    struct dr_archive_writer *w = nullptr;
     make_old_image(&image);
-    assert_int_equal(open_writer(acked(FRAMES, image.bytes), &w, NULL), DR_OK);
-    assert_int_equal(put_sample(w, FRAMES, NULL), DR_OK);
+    assert_int_equal(open_writer(acked(FRAMES, image.bytes), &w, nullptr), DR_OK);
+    assert_int_equal(put_sample(w, FRAMES, nullptr), DR_OK);
     dr_archive_close(w);
     assert_holds(FRAMES + 1);
     struct dr_archive_reader *r = open_reader(acked(0, 0));
     for (uint64_t n = FRAMES + 1; n-- > 0;) {
-        const struct dr_archive_item *item = NULL;
+        const struct dr_archive_item *item = nullptr;
         uint64_t count = 0;
-        assert_int_equal(dr_archive_read(r, n, &item, &count, NULL), DR_OK);
-        assert_int_equal(dr_archive_schema(r) != NULL, n == FRAMES);
+        assert_int_equal(dr_archive_read(r, n, &item, &count, nullptr), DR_OK);
+        assert_int_equal(dr_archive_schema(r) != nullptr, n == FRAMES);
         assert_int_equal(item[0].outcome, DR_ARCHIVE_UNKNOWN);
     }
     dr_archive_read_close(r);
@@ -98,10 +98,10 @@ static void new_frames_follow_those_of_format_1(void **state)
 static void assert_outcomes(uint64_t n, const char *wanted)
 {
     char letters[ITEMS_MAX + 1] = "";
-    const struct dr_archive_item *item = NULL;
+    const struct dr_archive_item *item = nullptr;
     uint64_t count = 0;
     struct dr_archive_reader *r = open_reader(acked(0, 0));
-    assert_int_equal(dr_archive_read(r, n, &item, &count, NULL), DR_OK);
+    assert_int_equal(dr_archive_read(r, n, &item, &count, nullptr), DR_OK);
     for (uint64_t i = 0; i < count; i++) {
         letters[i] =
             item[i].outcome != DR_ARCHIVE_UNKNOWN ? "?DS"[item[i].outcome] : "?ds"[item[i].guess];
@@ -116,10 +116,10 @@ static void a_guess_never_replaces_a_certain_outcome(void **state)
     const struct dr_archive_item marks[] = {{.outcome = DR_ARCHIVE_DELETED},
                                             {.outcome = DR_ARCHIVE_STAYED},
                                             {.outcome = DR_ARCHIVE_DELETED}};
-    struct dr_archive_writer *w = NULL;
-    assert_int_equal(open_writer(acked(0, 0), &w, NULL), DR_OK);
-    assert_int_equal(put_sample(w, 0, NULL), DR_OK);
-    assert_int_equal(put_sample(w, 1, NULL), DR_OK);
+    struct dr_archive_writer *w = nullptr;
+    assert_int_equal(open_writer(acked(0, 0), &w, nullptr), DR_OK);
+    assert_int_equal(put_sample(w, 0, nullptr), DR_OK);
+    assert_int_equal(put_sample(w, 1, nullptr), DR_OK);
     assert_outcomes(0, "???");
     dr_archive_note(w, 0, DR_ARCHIVE_PROBABLE, marks, 3);
     assert_outcomes(0, "dsd");
@@ -136,9 +136,9 @@ static void a_guess_never_replaces_a_certain_outcome(void **state)
 static void a_note_costs_one_write_and_is_not_acknowledged(void **state)
 {
     (void)state;
-    struct dr_archive_writer *w = NULL;
-    assert_int_equal(open_writer(acked(0, 0), &w, NULL), DR_OK);
-    assert_int_equal(put_sample(w, 0, NULL), DR_OK);
+    struct dr_archive_writer *w = nullptr;
+    assert_int_equal(open_writer(acked(0, 0), &w, nullptr), DR_OK);
+    assert_int_equal(put_sample(w, 0, nullptr), DR_OK);
     const uint64_t length = dr_archive_length(w);
     (void)dr_fault_io_at(1);
     dr_archive_note_all(w, 0, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_DELETED);
@@ -170,14 +170,14 @@ static void a_large_batch_is_read_back(void **state)
         item[i] = (struct dr_archive_item){
             .key = bytes + i * BYTES, .key_len = 9, .value = bytes + i * BYTES, .value_len = BYTES};
     }
-    struct dr_err err = {0};
-    struct dr_archive_writer *w = NULL;
+    struct dr_err err = {};
+    struct dr_archive_writer *w = nullptr;
     assert_int_equal(open_writer(acked(0, 0), &w, &err), DR_OK);
-    assert_int_equal(dr_archive_put(w, NULL, item, COUNT, &err), DR_OK);
+    assert_int_equal(dr_archive_put(w, nullptr, item, COUNT, &err), DR_OK);
     assert_true(dr_archive_length(w) > (uint64_t)COUNT * BYTES);
     dr_archive_close(w);
     struct dr_archive_reader *r = open_reader(acked(0, 0));
-    const struct dr_archive_item *got = NULL;
+    const struct dr_archive_item *got = nullptr;
     uint64_t count = 0;
     assert_int_equal(dr_archive_read(r, 0, &got, &count, &err), DR_OK);
     assert_int_equal(count, COUNT);
@@ -195,8 +195,8 @@ static void a_large_batch_is_read_back(void **state)
 static void a_warm_writer_grows_no_buffer(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    struct dr_archive_writer *w = NULL;
+    struct dr_err err = {};
+    struct dr_archive_writer *w = nullptr;
     assert_int_equal(open_writer(acked(0, 0), &w, &err), DR_OK);
     assert_int_equal(put_sample(w, 2, &err), DR_OK);
     (void)dr_mem_fail_at(0);
@@ -220,8 +220,8 @@ static void a_failed_put_leaves_the_file_as_it_was(void **state)
         {"archive.put.written=error", DR_IO}, {"archive.put.begun=full", DR_FULL},
         {"archive.put.half=full", DR_FULL},   {"archive.put.written=full", DR_FULL},
     };
-    struct dr_err err = {0};
-    struct dr_archive_writer *w = NULL;
+    struct dr_err err = {};
+    struct dr_archive_writer *w = nullptr;
     assert_int_equal(open_writer(acked(0, 0), &w, &err), DR_OK);
     for (uint64_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         uint64_t before = dr_archive_length(w);
@@ -232,7 +232,7 @@ static void a_failed_put_leaves_the_file_as_it_was(void **state)
         assert_int_equal(put_sample(w, i, &err), DR_OK);
         assert_int_equal(bytes_of(segment), dr_archive_length(w));
     }
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     dr_archive_close(w);
     assert_holds(sizeof rows / sizeof rows[0]);
 }
@@ -250,8 +250,8 @@ static void a_kill_at_any_point_loses_no_acknowledged_frame(void **state)
         {"archive.put.synced=kill", 2},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct dr_err err = {0};
-        struct dr_archive_writer *w = NULL;
+        struct dr_err err = {};
+        struct dr_archive_writer *w = nullptr;
         (void)unlink(segment);
         assert_int_equal(open_writer(acked(0, 0), &w, &err), DR_OK);
         assert_int_equal(put_sample(w, 0, &err), DR_OK);
@@ -261,8 +261,8 @@ static void a_kill_at_any_point_loses_no_acknowledged_frame(void **state)
         assert_true(child >= 0);
         if (child == 0) {
             dr_fault_arm(rows[i].spec);
-            enum dr_code rc = open_writer(known, &w, NULL);
-            rc = rc == DR_OK ? put_sample(w, 1, NULL) : rc;
+            enum dr_code rc = open_writer(known, &w, nullptr);
+            rc = rc == DR_OK ? put_sample(w, 1, nullptr) : rc;
             _exit(rc == DR_OK ? 0 : 1); /* must not be reached */
         }
         int status = 0;
@@ -278,8 +278,8 @@ static void a_kill_at_any_point_loses_no_acknowledged_frame(void **state)
 /* Three puts with a failure somewhere, trying each twice; what was acknowledged must be there. */
 static enum dr_code work_through(uint64_t *acked_frames, uint64_t *acked_bytes)
 {
-    struct dr_err err = {0};
-    struct dr_archive_writer *w = NULL;
+    struct dr_err err = {};
+    struct dr_archive_writer *w = nullptr;
     enum dr_code first = open_writer(acked(0, 0), &w, &err);
     enum dr_code rc = first;
     if (rc != DR_OK) {
@@ -304,8 +304,8 @@ static enum dr_code work_through(uint64_t *acked_frames, uint64_t *acked_bytes)
 /* As work_through, but giving up at the first failure, as a worker that dies would. */
 static enum dr_code work_until_failure(uint64_t *acked_frames, uint64_t *acked_bytes)
 {
-    struct dr_err err = {0};
-    struct dr_archive_writer *w = NULL;
+    struct dr_err err = {};
+    struct dr_archive_writer *w = nullptr;
     *acked_frames = 0;
     *acked_bytes = 0;
     enum dr_code rc = open_writer(acked(0, 0), &w, &err);
@@ -330,8 +330,8 @@ static void fail_each(uint64_t (*arm)(uint64_t), enum dr_code expected)
         (void)arm(n);
         enum dr_code rc = work_until_failure(&frames, &bytes);
         const bool has_failed = arm(0) >= n;
-        struct dr_err err = {0};
-        struct dr_archive_writer *w = NULL;
+        struct dr_err err = {};
+        struct dr_archive_writer *w = nullptr;
         assert_int_equal(open_writer(acked(frames, bytes), &w, &err), DR_OK);
         dr_archive_close(w);
         assert_holds(frames);
@@ -368,14 +368,14 @@ static void any_failing_allocation_is_survived(void **state)
 static void a_leftover_is_cut_before_the_next_put(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    struct dr_archive_writer *w = NULL;
+    struct dr_err err = {};
+    struct dr_archive_writer *w = nullptr;
     assert_int_equal(open_writer(acked(0, 0), &w, &err), DR_OK);
     assert_int_equal(put_sample(w, 0, &err), DR_OK);
     dr_fault_arm("archive.put.half=error");
     (void)dr_fault_io_at(2); /* the header is written, cutting fails */
     assert_int_equal(put_sample(w, 1, &err), DR_IO);
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     assert_true(bytes_of(segment) > dr_archive_length(w));
     (void)dr_fault_io_at(1); /* cutting fails once more */
     assert_int_equal(put_sample(w, 1, &err), DR_IO);
@@ -397,13 +397,13 @@ static void reading_survives_any_failure(void **state)
     for (size_t k = 0; k < 2; k++) {
         uint64_t n = 1;
         for (; n < LOOP_MAX; n++) {
-            struct dr_err err = {0};
-            struct dr_archive_reader *r = NULL;
+            struct dr_err err = {};
+            struct dr_archive_reader *r = nullptr;
             (void)arm[k](n);
             enum dr_code rc =
-                dr_archive_read_open(&location, &(struct dr_archive_known){0}, &r, &err);
+                dr_archive_read_open(&location, &(struct dr_archive_known){}, &r, &err);
             for (uint64_t i = 0; rc == DR_OK && i < FRAMES - 1; i++) {
-                const struct dr_archive_item *item = NULL;
+                const struct dr_archive_item *item = nullptr;
                 uint64_t count = 0;
                 rc = dr_archive_read(r, i, &item, &count, &err);
                 assert_true(rc != DR_OK || is_sample(i, item, count));
@@ -428,24 +428,24 @@ static void reading_survives_any_failure(void **state)
 static void a_segment_has_one_writer(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    struct dr_archive_writer *first = NULL;
-    struct dr_archive_writer *second = NULL;
+    struct dr_err err = {};
+    struct dr_archive_writer *first = nullptr;
+    struct dr_archive_writer *second = nullptr;
     assert_int_equal(open_writer(acked(0, 0), &first, &err), DR_OK);
     assert_int_equal(open_writer(acked(0, 0), &second, &err), DR_BUSY);
     assert_null(second);
     dr_archive_close(first);
     assert_int_equal(open_writer(acked(0, 0), &second, &err), DR_OK);
     dr_archive_close(second);
-    dr_archive_close(NULL);
-    dr_archive_read_close(NULL);
+    dr_archive_close(nullptr);
+    dr_archive_read_close(nullptr);
 }
 
 static void what_does_not_fit_is_refused(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    struct dr_archive_writer *w = NULL;
+    struct dr_err err = {};
+    struct dr_archive_writer *w = nullptr;
     char *large = dr_malloc(65 * 1024 + 1);
     memset(large, 'x', 65 * 1024);
     large[65 * 1024] = '\0';
@@ -455,11 +455,11 @@ static void what_does_not_fit_is_refused(void **state)
     /* The lengths are looked at before the bytes. */
     struct dr_archive_item item = {
         .key = "k", .key_len = 1, .value = "v", .value_len = DR_ARCHIVE_FRAME_BYTES_MAX};
-    assert_int_equal(dr_archive_put(w, NULL, &item, 1, &err), DR_UNSUPPORTED);
+    assert_int_equal(dr_archive_put(w, nullptr, &item, 1, &err), DR_UNSUPPORTED);
     assert_has(err.msg, "batch_bytes_max");
     item.value_len = UINT32_MAX;
-    assert_int_equal(dr_archive_put(w, NULL, &item, 1, &err), DR_UNSUPPORTED);
-    assert_int_equal(dr_archive_put(w, NULL, &item, 0, &err), DR_INTERNAL);
+    assert_int_equal(dr_archive_put(w, nullptr, &item, 1, &err), DR_UNSUPPORTED);
+    assert_int_equal(dr_archive_put(w, nullptr, &item, 0, &err), DR_INTERNAL);
     assert_int_equal(dr_archive_frames(w), 0);
     assert_int_equal(put_sample(w, 0, &err), DR_OK);
     dr_archive_close(w);
@@ -480,7 +480,7 @@ static void write_segment(int64_t op_id, const char *uid, int64_t step_id)
 static size_t count_segments(void)
 {
     struct dr_archive_objects found;
-    assert_int_equal(dr_archive_list_segments(&location, &found, NULL), DR_OK);
+    assert_int_equal(dr_archive_list_segments(&location, &found, nullptr), DR_OK);
     dr_free(found.at);
     return found.count;
 }
@@ -488,7 +488,7 @@ static size_t count_segments(void)
 static void save_manifest(struct dr_archive_object *object)
 {
     struct dr_manifest m = {.facts = json_pack("{s:s}", "note", "why"), .objects = {object, 1, 1}};
-    assert_int_equal(dr_manifest_save(&location, &m, NULL), DR_OK);
+    assert_int_equal(dr_manifest_save(&location, &m, nullptr), DR_OK);
     json_decref(m.facts);
 }
 
@@ -498,7 +498,7 @@ static void removing_takes_the_whole_folder_of_one_operation(void **state)
     char path[sizeof segment];
     uint64_t bytes = 1;
     uint64_t sum = 0;
-    assert_int_equal(dr_archive_remove(&location, &bytes, NULL), DR_OK);
+    assert_int_equal(dr_archive_remove(&location, &bytes, nullptr), DR_OK);
     assert_int_equal(bytes, 0);
     for (int64_t step = 1; step <= 3; step++) {
         write_segment(OP + 1, "ef", step);
@@ -510,7 +510,7 @@ static void removing_takes_the_whole_folder_of_one_operation(void **state)
     uint64_t n = 1;
     for (; rc == DR_IO && n < LOOP_MAX; n++) { /* may fail anywhere, and is then repeated */
         (void)dr_fault_io_at(n);
-        rc = dr_archive_remove(&location, &bytes, NULL);
+        rc = dr_archive_remove(&location, &bytes, nullptr);
         (void)dr_fault_io_at(0);
         sum -= bytes;
     }
@@ -530,9 +530,9 @@ static void removing_leaves_what_belongs_to_another_operation(void **state)
     save_manifest(&(struct dr_archive_object){.id = 1});
     const struct dr_archive_location other = location;
     write_segment(OP, "abcd", 2);
-    assert_int_equal(dr_archive_remove(&location, NULL, NULL), DR_OK);
+    assert_int_equal(dr_archive_remove(&location, nullptr, nullptr), DR_OK);
     assert_int_equal(count_segments(), 1);
-    assert_int_equal(dr_manifest_load(&location, &m, NULL), DR_CONFLICT);
+    assert_int_equal(dr_manifest_load(&location, &m, nullptr), DR_CONFLICT);
     dr_manifest_fini(&m);
     location = other;
     assert_holds(FRAMES);
@@ -550,9 +550,9 @@ static void a_seal_gives_the_totals_without_reading_the_frames(void **state)
         struct dr_archive_object object = {.id = STEP};
         store(image.data, image.bytes - cut);
         (void)dr_fault_io_at(0);
-        assert_int_equal(dr_archive_describe(&location, &object, NULL), DR_OK);
+        assert_int_equal(dr_archive_describe(&location, &object, nullptr), DR_OK);
         assert_int_equal(dr_fault_io_at(0) <= 4, cut == 0);
-        assert_int_equal(verify_archive(&location, &(struct dr_archive_known){0}, &summary, NULL),
+        assert_int_equal(verify_archive(&location, &(struct dr_archive_known){}, &summary, nullptr),
                          DR_OK);
         assert_true(object.has_checksum);
         assert_int_equal(object.checksum, summary.checksum);
@@ -561,7 +561,7 @@ static void a_seal_gives_the_totals_without_reading_the_frames(void **state)
         assert_int_equal(object.items, summary.items);
     }
     struct dr_archive_object longer = {.id = STEP, .bytes = image.bytes, .frames = FRAMES};
-    assert_int_equal(dr_archive_describe(&location, &longer, NULL), DR_OK);
+    assert_int_equal(dr_archive_describe(&location, &longer, nullptr), DR_OK);
     assert_int_equal(longer.bytes, image.bytes); /* a loss is not the new truth */
     assert_false(longer.has_checksum);
     dr_free(image.data);
@@ -572,10 +572,10 @@ static void a_manifest_is_read_back_or_found_damaged(void **state)
     (void)state;
     struct image text;
     struct dr_manifest m;
-    assert_int_equal(dr_manifest_load(&location, &m, NULL), DR_NOT_FOUND);
+    assert_int_equal(dr_manifest_load(&location, &m, nullptr), DR_NOT_FOUND);
     save_manifest(&(struct dr_archive_object){
         .id = STEP, .bytes = 9, .checksum = UINT64_MAX - 1, .has_checksum = true});
-    assert_int_equal(dr_manifest_load(&location, &m, NULL), DR_OK);
+    assert_int_equal(dr_manifest_load(&location, &m, nullptr), DR_OK);
     assert_string_equal(json_string_value(json_object_get(m.facts, "note")), "why");
     assert_int_equal(dr_archive_objects_find(&m.objects, STEP)->checksum, UINT64_MAX - 1);
     dr_manifest_fini(&m);
@@ -585,7 +585,7 @@ static void a_manifest_is_read_back_or_found_damaged(void **state)
     for (size_t i = 0; i < text.bytes; i++) {
         text.data[i] ^= 1;
         store(text.data, text.bytes);
-        assert_int_equal(dr_manifest_load(&location, &m, NULL), DR_CORRUPT);
+        assert_int_equal(dr_manifest_load(&location, &m, nullptr), DR_CORRUPT);
         text.data[i] ^= 1;
     }
     dr_free(text.data);
@@ -615,5 +615,5 @@ int main(void)
         EACH(a_seal_gives_the_totals_without_reading_the_frames),
         EACH(a_manifest_is_read_back_or_found_damaged),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

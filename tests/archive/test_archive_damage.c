@@ -24,14 +24,15 @@ static void assert_goes_on(const struct image *image, const char *data, size_t b
                            unsigned right)
 {
     const struct dr_archive_known known = acked(FRAMES, image->bytes);
-    struct dr_archive_writer *w = NULL;
+    struct dr_archive_writer *w = nullptr;
     struct image now;
     if (right != ALL) {
-        assert_int_equal(open_writer(known, &w, NULL), DR_CORRUPT);
+        assert_int_equal(open_writer(known, &w, nullptr), DR_CORRUPT);
         assert_stored(data, bytes);
     }
-    assert_int_equal(dr_archive_open(&location, &known, DR_ARCHIVE_ACCEPT_DAMAGE, &w, NULL), DR_OK);
-    assert_int_equal(put_sample(w, FRAMES, NULL), DR_OK);
+    assert_int_equal(dr_archive_open(&location, &known, DR_ARCHIVE_ACCEPT_DAMAGE, &w, nullptr),
+                     DR_OK);
+    assert_int_equal(put_sample(w, FRAMES, nullptr), DR_OK);
     assert_true(dr_archive_length(w) > image->bytes);
     dr_archive_close(w);
     assert_int_equal(read_right_frames(acked(0, 0), FRAMES + 1) & right, right);
@@ -109,13 +110,13 @@ static void a_tail_that_a_crash_has_torn_is_cut_off(void **state)
         struct image image;
         make[format](&image);
         for (size_t bytes = 0; bytes <= image.bytes; bytes++) {
-            struct dr_archive_writer *w = NULL;
+            struct dr_archive_writer *w = nullptr;
             const uint64_t frames =
                 (uint64_t)__builtin_popcount(frames_outside(&image, bytes, image.bytes));
             store(image.data, bytes);
             assert_int_equal(verify(acked(0, 0)), DR_OK);
-            assert_int_equal(open_writer(acked(0, 0), &w, NULL), DR_OK);
-            assert_int_equal(put_sample(w, frames, NULL), DR_OK);
+            assert_int_equal(open_writer(acked(0, 0), &w, nullptr), DR_OK);
+            assert_int_equal(put_sample(w, frames, nullptr), DR_OK);
             dr_archive_close(w);
             assert_holds(frames + 1);
         }
@@ -129,7 +130,7 @@ static void damage_before_a_whole_frame_is_never_cut_off(void **state)
     (void)state;
     for (int format = 0; format < FORMATS; format++) {
         struct image image;
-        struct dr_archive_writer *w = NULL;
+        struct dr_archive_writer *w = nullptr;
         make[format](&image);
         for (size_t from = 0; from < image.begin[1]; from += 7) {
             const size_t upto = (size_t)image.end[1] - 9;
@@ -137,7 +138,7 @@ static void damage_before_a_whole_frame_is_never_cut_off(void **state)
             char *copy = dr_memdup(image.data, image.bytes);
             memset(copy + from, 0x5a, upto - from);
             store(copy, image.bytes);
-            assert_int_equal(open_writer(acked(0, 0), &w, NULL), DR_CORRUPT);
+            assert_int_equal(open_writer(acked(0, 0), &w, nullptr), DR_CORRUPT);
             assert_stored(copy, image.bytes);
             assert_int_equal(read_right_frames(acked(0, 0), FRAMES), right);
             memcpy(copy + from, image.data + upto, image.bytes - upto); /* the bytes are gone */
@@ -189,7 +190,7 @@ static void rows_that_hold_a_segment_are_not_frames(void **state)
     (void)state;
     struct image inner;
     struct image outer;
-    struct dr_archive_writer *w = NULL;
+    struct dr_archive_writer *w = nullptr;
     make_image(&inner);
     location.step_id++;
     (void)dr_archive_path(&location, segment, sizeof segment);
@@ -198,7 +199,7 @@ static void rows_that_hold_a_segment_are_not_frames(void **state)
     outer.data = dr_realloc(outer.data, head + inner.bytes);
     memcpy(outer.data + head - 1, inner.data, inner.bytes);
     store(outer.data, head - 1 + inner.bytes);
-    assert_int_equal(open_writer(acked(0, 0), &w, NULL), DR_OK);
+    assert_int_equal(open_writer(acked(0, 0), &w, nullptr), DR_OK);
     dr_archive_close(w);
     assert_holds(1);
     dr_free(outer.data);
@@ -208,8 +209,8 @@ static void rows_that_hold_a_segment_are_not_frames(void **state)
 static void a_missing_segment_has_only_damaged_frames(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    struct dr_archive_writer *w = NULL;
+    struct dr_err err = {};
+    struct dr_archive_writer *w = nullptr;
     assert_int_equal(open_writer(acked(2, 1000), &w, &err), DR_CORRUPT);
     assert_has(err.msg, segment);
     assert_int_equal(bytes_of(segment), UINT64_MAX);
@@ -222,11 +223,11 @@ static void a_header_torn_at_creation_is_written_anew(void **state)
 {
     (void)state;
     struct image image;
-    struct dr_archive_writer *w = NULL;
+    struct dr_archive_writer *w = nullptr;
     make_image(&image);
     char *zeros = dr_calloc(1, (size_t)image.begin[0]);
     store(zeros, (size_t)image.begin[0]);
-    assert_int_equal(open_writer(acked(0, 0), &w, NULL), DR_OK);
+    assert_int_equal(open_writer(acked(0, 0), &w, nullptr), DR_OK);
     dr_archive_close(w);
     assert_stored(image.data, (size_t)image.begin[0]);
     dr_free(zeros);
@@ -237,13 +238,13 @@ static void a_newer_format_is_refused(void **state)
 {
     (void)state;
     struct image image;
-    struct dr_archive_writer *w = NULL;
+    struct dr_archive_writer *w = nullptr;
     make_image(&image);
     const size_t covered = (size_t)image.begin[0] - 8;
     image.data[8] = DR_ARCHIVE_VERSION + 1;
     dr_put_le((uint8_t *)image.data + covered, XXH3_64bits(image.data, covered), 8);
     store(image.data, image.bytes);
-    assert_int_equal(open_writer(acked(0, 0), &w, NULL), DR_UNSUPPORTED);
+    assert_int_equal(open_writer(acked(0, 0), &w, nullptr), DR_UNSUPPORTED);
     assert_int_equal(verify(acked(0, 0)), DR_UNSUPPORTED);
     dr_free(image.data);
 }
@@ -252,10 +253,10 @@ static void a_newer_format_is_refused(void **state)
 
 static void assert_foreign(const struct image *image, struct dr_archive_known known)
 {
-    struct dr_archive_writer *w = NULL;
+    struct dr_archive_writer *w = nullptr;
     store(image->data, image->bytes);
     assert_int_equal(verify(known), DR_CONFLICT);
-    assert_int_equal(dr_archive_open(&location, &known, DR_ARCHIVE_ACCEPT_DAMAGE, &w, NULL),
+    assert_int_equal(dr_archive_open(&location, &known, DR_ARCHIVE_ACCEPT_DAMAGE, &w, nullptr),
                      DR_CONFLICT);
     assert_stored(image->data, image->bytes);
 }
@@ -275,11 +276,11 @@ static void a_segment_of_another_owner_is_left_alone(void **state)
         location = other[i];
         (void)dr_archive_path(&location, segment, sizeof segment);
         assert_foreign(&image, acked(0, 0));
-        assert_int_equal(dr_archive_discard(&location, NULL), DR_CONFLICT);
+        assert_int_equal(dr_archive_discard(&location, nullptr), DR_CONFLICT);
         if (i > 0) { /* the records name their owner too */
             image.data[20] ^= 1;
             assert_foreign(&image, acked(0, 0));
-            assert_int_equal(dr_archive_discard(&location, NULL), DR_CONFLICT);
+            assert_int_equal(dr_archive_discard(&location, nullptr), DR_CONFLICT);
             image.data[20] ^= 1;
         }
     }
@@ -327,5 +328,5 @@ int main(void)
         EACH(a_segment_of_another_owner_is_left_alone),
         EACH(a_segment_of_format_1_is_known_by_its_context),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

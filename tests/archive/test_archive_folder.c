@@ -13,5 +13,5 @@ static int make_repository(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {REPOSITORY_SUITE(make_repository, remove_folder)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -11,17 +11,17 @@ enum { TYPE_COLUMN = 1, VALUE_COLUMN = 2 };
 static const char *value_of(struct dr_archive_item item, const char *type)
 {
     static char text[4096];
-    struct dr_rows *rows = NULL;
-    const struct dr_archived_row *row = NULL;
-    assert_int_equal(dr_rows_open_items(DUMP_SCHEMA, &item, 1, &rows, NULL), DR_OK);
-    assert_int_equal(dr_rows_next(rows, &row, NULL), DR_OK);
+    struct dr_rows *rows = nullptr;
+    const struct dr_archived_row *row = nullptr;
+    assert_int_equal(dr_rows_open_items(DUMP_SCHEMA, &item, 1, &rows, nullptr), DR_OK);
+    assert_int_equal(dr_rows_next(rows, &row, nullptr), DR_OK);
     assert_non_null(row);
     assert_int_equal(row->value[TYPE_COLUMN].len, strlen(type));
     assert_memory_equal(row->value[TYPE_COLUMN].data, type, strlen(type));
     const struct dr_value *v = &row->value[VALUE_COLUMN];
     (void)snprintf(text, sizeof text, "%.*s", v->type == DR_V_NULL ? 4 : (int)v->len,
                    v->type == DR_V_NULL ? "NULL" : (const char *)v->data);
-    assert_int_equal(dr_rows_next(rows, &row, NULL), DR_OK);
+    assert_int_equal(dr_rows_next(rows, &row, nullptr), DR_OK);
     assert_null(row);
     assert_int_equal(dr_rows_gaps(rows).damaged_items, 0);
     dr_rows_close(rows);
@@ -98,5 +98,5 @@ int main(void)
         cmocka_unit_test(a_big_key_without_its_parts_has_no_value),
         cmocka_unit_test(instants_keep_milliseconds_and_may_be_early),
     };
-    return cmocka_run_group_tests_name("archive_keys", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("archive_keys", tests, nullptr, nullptr);
 }

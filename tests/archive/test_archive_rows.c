@@ -31,7 +31,7 @@ static const char *requote(const char *text)
 {
     static char copy[TEXT_BYTES];
     dr_copy_text(copy, sizeof copy, text);
-    for (char *quote = copy; (quote = strchr(quote, '\'')) != NULL;) {
+    for (char *quote = copy; (quote = strchr(quote, '\'')) != nullptr;) {
         *quote = '"';
     }
     return copy;
@@ -39,7 +39,7 @@ static const char *requote(const char *text)
 
 static json_t *parse(const char *text)
 {
-    json_t *json = json_loads(requote(text), 0, NULL);
+    json_t *json = json_loads(requote(text), 0, nullptr);
     assert_non_null(json);
     return json;
 }
@@ -48,7 +48,7 @@ static void begin_step(int64_t step)
 {
     dr_archive_close(writer);
     location.step_id = step;
-    assert_int_equal(dr_archive_open(&location, &(struct dr_archive_known){0},
+    assert_int_equal(dr_archive_open(&location, &(struct dr_archive_known){},
                                      DR_ARCHIVE_REFUSE_DAMAGE, &writer, &err),
                      DR_OK);
 }
@@ -56,7 +56,7 @@ static void begin_step(int64_t step)
 static struct dr_archive_item encode(const json_t *row, struct dr_arena *a)
 {
     struct dr_value value[VALUES_MAX];
-    struct dr_str bytes = {0};
+    struct dr_str bytes = {};
     for (size_t k = 0; k < json_array_size(row); k++) {
         assert_int_equal(dr_value_from_json(json_array_get(row, k), a, &value[k], &err), DR_OK);
     }
@@ -78,7 +78,7 @@ static void put_with(const char *schema, const char *list, const char *outcomes,
     json_t *json = parse(list);
     const size_t count = json_array_size(json);
     const char *letter = outcomes;
-    if (writer == NULL) {
+    if (writer == nullptr) {
         begin_step(STEP);
     }
     for (size_t i = 0; i < count; i++) {
@@ -86,7 +86,7 @@ static void put_with(const char *schema, const char *list, const char *outcomes,
         item[i].outcome = (*letter | 0x20) == 'd' ? DR_ARCHIVE_DELETED : DR_ARCHIVE_STAYED;
         letter += strlen(letter) > 1;
     }
-    if (progress != NULL) {
+    if (progress != nullptr) {
         item->key = dr_arena_strdup(a, requote(progress));
         item->key_len = (uint32_t)strlen(progress);
     }
@@ -101,7 +101,7 @@ static void put_with(const char *schema, const char *list, const char *outcomes,
 
 static void put(const char *schema, const char *list, const char *outcomes)
 {
-    put_with(schema, list, outcomes, NULL);
+    put_with(schema, list, outcomes, nullptr);
 }
 
 static void save_manifest(const char *facts, struct dr_archive_object object)
@@ -116,35 +116,35 @@ static void save_manifest(const char *facts, struct dr_archive_object object)
 static void open_rows(void)
 {
     dr_rows_close(rows);
-    assert_int_equal(dr_rows_open(&location, NULL, &rows, &err), DR_OK);
+    assert_int_equal(dr_rows_open(&location, nullptr, &rows, &err), DR_OK);
 }
 
 static int close_all(void **state)
 {
     dr_rows_close(rows);
     dr_archive_close(writer);
-    rows = NULL;
-    writer = NULL;
+    rows = nullptr;
+    writer = nullptr;
     return remove_folder(state);
 }
 
 static void start_over(void)
 {
-    assert_int_equal(close_all(NULL) + make_folder(NULL), 0);
+    assert_int_equal(close_all(nullptr) + make_folder(nullptr), 0);
 }
 
 /* The first `columns` values of each row, with "?" after an uncertain one; or "refused". */
 static const char *list_rows(const struct dr_rows_query *query, uint32_t columns)
 {
     static char text[TEXT_BYTES];
-    struct dr_str out = {0};
-    const struct dr_archived_row *row = NULL;
+    struct dr_str out = {};
+    const struct dr_archived_row *row = nullptr;
     if (dr_rows_select(rows, query, &err) == DR_INPUT) {
         assert_null(strchr(err.msg, '\n'));
         return "refused";
     }
     enum dr_code rc = DR_OK;
-    while ((rc = dr_rows_next(rows, &row, &err)) == DR_OK && row != NULL) {
+    while ((rc = dr_rows_next(rows, &row, &err)) == DR_OK && row != nullptr) {
         for (uint32_t i = 0; i < columns; i++) {
             dr_str_add(&out, i > 0 ? "," : out.len > 0 ? " " : "");
             dr_value_print(&row->value[i], &out);
@@ -159,7 +159,7 @@ static const char *list_rows(const struct dr_rows_query *query, uint32_t columns
 
 static const char *all(void)
 {
-    return list_rows(&(struct dr_rows_query){0}, 1);
+    return list_rows(&(struct dr_rows_query){}, 1);
 }
 
 static const char *where(const char *filter)
@@ -177,7 +177,7 @@ static const char *with_key(const char *key)
 
 static const struct dr_archived_table *table(const char *name)
 {
-    const struct dr_archived_table *found = NULL;
+    const struct dr_archived_table *found = nullptr;
     assert_int_equal(dr_rows_find_table(rows, name, &found, &err), DR_OK);
     return found;
 }
@@ -249,7 +249,7 @@ static void a_delete_that_may_have_landed_late_is_flagged(void **state)
     put(KEYED, "[[2]]", "D");
     open_rows();
     assert_string_equal(all(), "2");
-    save_manifest("{'status':'done'}", (struct dr_archive_object){0});
+    save_manifest("{'status':'done'}", (struct dr_archive_object){});
     open_rows();
     assert_string_equal(all(), "1? 2");
 }
@@ -278,8 +278,8 @@ static void a_reader_keeps_the_frames_that_it_found(void **state)
 
 static void a_position_continues_a_selection(void **state)
 {
-    struct dr_rows_query query = {0};
-    const struct dr_archived_row *row = NULL;
+    struct dr_rows_query query = {};
+    const struct dr_archived_row *row = nullptr;
     (void)state;
     put(KEYED, "[[1],[0],[2]]", "DSD");
     put(KEYED, "[[3],[4]]", "");
@@ -320,7 +320,7 @@ static void open_family(void)
     put_with(FAMILY(SECTION(2, 1, "")), "[[2]]", "s", "{'after':{'first':1}}");
     put_with(FAMILY(SECTION(2, 1, ",'reset':{}") "," SECTION(2, 1, "")), "[[4],[3]]", "",
              "{'after':{'first':1}}");
-    save_manifest("{'job':{'table':'users'}}", (struct dr_archive_object){0});
+    save_manifest("{'job':{'table':'users'}}", (struct dr_archive_object){});
     open_rows();
 }
 
@@ -363,7 +363,7 @@ static void a_changed_table_has_every_column(void **state)
     assert_int_equal(dr_rows_table_count(rows), 1);
     assert_int_equal(table("t")->shape.column[1].logical, DR_LOGICAL_TEXT);
     assert_int_equal(table("t")->shape.key.count, 1);
-    assert_string_equal(list_rows(&(struct dr_rows_query){0}, 4),
+    assert_string_equal(list_rows(&(struct dr_rows_query){}, 4),
                         requote("1,'10','a',null 2,'ten',null,'2024-01-01'"));
     assert_string_equal(where("{'v':'ten'}"), "2");
     assert_string_equal(where("{'v':10}"), "1");
@@ -386,7 +386,7 @@ static void a_narrowed_integer_keeps_its_old_values(void **state)
     put(TYPED("mysql", "bigint unsigned", "integer"), "[[1,'18446744073709551615']]", "D");
     put(TYPED("mysql", "int", "integer"), "[[2,-1]]", "D");
     open_rows();
-    assert_string_equal(list_rows(&(struct dr_rows_query){0}, 2),
+    assert_string_equal(list_rows(&(struct dr_rows_query){}, 2),
                         requote("1,'18446744073709551615' 2,'-1'"));
 }
 
@@ -403,7 +403,7 @@ static void rows_from_before_a_key_was_added_are_found_by_it(void **state)
 
 static void one_name_in_two_schemas_is_two_tables(void **state)
 {
-    const struct dr_archived_table *found = NULL;
+    const struct dr_archived_table *found = nullptr;
     (void)state;
     for (int step = 1; step <= 3; step++) {
         begin_step(step);
@@ -483,7 +483,7 @@ static void values_are_compared_as_their_column_types(void **state)
         put(typed_cases[i].schema, typed_cases[i].rows, "D");
         put(typed_cases[i].schema, "[[99,null]]", "D");
         open_rows();
-        for (const struct trial *t = typed_cases[i].trial; t->comparison != NULL; t++) {
+        for (const struct trial *t = typed_cases[i].trial; t->comparison != nullptr; t++) {
             (void)snprintf(filter, sizeof filter, "{'v':%s}", t->comparison);
             if (strcmp(where(filter), t->expected) != 0) {
                 fail_msg("case %zu: %s gives \"%s\"", i, filter, where(filter));
@@ -495,11 +495,11 @@ static void values_are_compared_as_their_column_types(void **state)
 
 static void assert_keys_find_their_rows(void)
 {
-    const struct dr_archived_row *row = NULL;
-    struct dr_rows_query query = {0};
+    const struct dr_archived_row *row = nullptr;
+    struct dr_rows_query query = {};
     assert_int_equal(dr_rows_select(rows, &query, &err), DR_OK);
-    while (dr_rows_next(rows, &row, &err) == DR_OK && row != NULL) {
-        struct dr_str key = {0};
+    while (dr_rows_next(rows, &row, &err) == DR_OK && row != nullptr) {
+        struct dr_str key = {};
         char id[24];
         (void)snprintf(id, sizeof id, "%" PRId64, row->value[0].i);
         query.after = row->position;
@@ -579,7 +579,7 @@ static void put_many(void)
 {
     uint64_t noise = 1;
     for (int n = 0; n < MANY_FRAMES; n++) {
-        struct dr_str list = {0};
+        struct dr_str list = {};
         for (int i = 0; i < MANY_ROWS; i++) {
             noise = noise * 6364136223846793005U + 1442695040888963407U;
             dr_str_addf(&list, "%c[%d,'%" PRIu64 "']", i == 0 ? '[' : ',', i * MANY_FRAMES + n,
@@ -614,16 +614,16 @@ static void keys_and_counts_need_few_frames(void **state)
 /* Archives keep these bytes, so a change would hide their rows. */
 static void the_index_of_a_frame_never_changes(void **state)
 {
-    struct dr_archive_reader *r = NULL;
+    struct dr_archive_reader *r = nullptr;
     uint64_t sum = 0;
     (void)state;
     for (size_t i = 0; i < sizeof typed_cases / sizeof typed_cases[0]; i++) {
         put(typed_cases[i].schema, typed_cases[i].rows, "D");
     }
-    assert_int_equal(dr_archive_read_open(&location, &(struct dr_archive_known){0}, &r, &err),
+    assert_int_equal(dr_archive_read_open(&location, &(struct dr_archive_known){}, &r, &err),
                      DR_OK);
     for (uint64_t n = 0; n < dr_archive_frame_count(r); n++) {
-        const uint8_t *sections = NULL;
+        const uint8_t *sections = nullptr;
         size_t bytes = 0;
         assert_int_equal(dr_archive_read_sections(r, n, SIZE_MAX, &sections, &bytes, &err), DR_OK);
         sum += dr_get_le(sections + bytes - 8, 8); /* the checksum of the keys */
@@ -675,14 +675,14 @@ static void missing_segments_and_bad_items_are_gaps(void **state)
 
 static enum dr_code count_selected(const struct dr_rows_query *query, int *count_out)
 {
-    struct dr_rows *r = NULL;
-    const struct dr_archived_row *row = NULL;
-    enum dr_code rc = dr_rows_open(&location, NULL, &r, &err);
+    struct dr_rows *r = nullptr;
+    const struct dr_archived_row *row = nullptr;
+    enum dr_code rc = dr_rows_open(&location, nullptr, &r, &err);
     if (rc == DR_OK) {
         rc = dr_rows_select(r, query, &err);
     }
     for (*count_out = 0;
-         rc == DR_OK && (rc = dr_rows_next(r, &row, &err)) == DR_OK && row != NULL;) {
+         rc == DR_OK && (rc = dr_rows_next(r, &row, &err)) == DR_OK && row != nullptr;) {
         ++*count_out;
     }
     dr_rows_close(r);
@@ -711,7 +711,7 @@ static void short_memory_is_an_error_and_never_fewer_rows(void **state)
 static void items_outside_an_archive_are_rows_too(void **state)
 {
     const atomic_bool is_asked = true;
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     struct dr_arena *a = dr_arena_create(TEXT_BYTES);
     json_t *json = parse("[5]");
     const struct dr_archive_item item = encode(json, a);
@@ -720,7 +720,7 @@ static void items_outside_an_archive_are_rows_too(void **state)
     assert_string_equal(all(), "5");
     assert_int_equal(count("t"), 1);
     dr_rows_stop_when(rows, &is_asked);
-    assert_int_equal(dr_rows_select(rows, &(struct dr_rows_query){0}, &err), DR_OK);
+    assert_int_equal(dr_rows_select(rows, &(struct dr_rows_query){}, &err), DR_OK);
     assert_int_equal(dr_rows_next(rows, &row, &err), DR_STOPPED);
     json_decref(json);
     dr_arena_destroy(a);
@@ -757,5 +757,5 @@ int main(void)
         ON_ROWS(short_memory_is_an_error_and_never_fewer_rows),
         ON_ROWS(items_outside_an_archive_are_rows_too),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -22,10 +22,10 @@ static int make_encrypted_folder(void **state)
     struct dr_cipher_key key;
     assert_int_equal(make_folder(state), 0);
     (void)snprintf(key_file, sizeof key_file, "%s/secret", folder);
-    assert_int_equal(dr_key_file_create(key_file, &public_key, NULL), DR_OK);
+    assert_int_equal(dr_key_file_create(key_file, &public_key, nullptr), DR_OK);
     use_key_file(key_file);
     dr_data_key_make(&key, location.op_uid);
-    assert_int_equal(dr_data_key_store(&location, &key, NULL), DR_OK);
+    assert_int_equal(dr_data_key_store(&location, &key, nullptr), DR_OK);
     return 0;
 }
 
@@ -55,11 +55,11 @@ static void a_frame_that_is_written_again_has_another_nonce(void **state)
     (void)state;
     struct image first;
     struct image second;
-    struct dr_archive_writer *w = NULL;
+    struct dr_archive_writer *w = nullptr;
     make_image(&first);
     store(first.data, first.end[1] - 1);
-    assert_int_equal(open_writer(acked(1, first.end[0]), &w, NULL), DR_OK);
-    assert_int_equal(put_sample(w, 1, NULL), DR_OK);
+    assert_int_equal(open_writer(acked(1, first.end[0]), &w, nullptr), DR_OK);
+    assert_int_equal(put_sample(w, 1, nullptr), DR_OK);
     assert_int_equal(dr_archive_length(w), first.end[1]);
     dr_archive_close(w);
     assert_holds(2);
@@ -74,14 +74,14 @@ static void a_writer_without_the_key_changes_nothing(void **state)
 {
     (void)state;
     struct image image;
-    struct dr_archive_writer *w = NULL;
+    struct dr_archive_writer *w = nullptr;
     make_image(&image);
-    use_key_file(NULL);
-    assert_int_equal(open_writer(acked(0, 0), &w, NULL), DR_REFUSED);
+    use_key_file(nullptr);
+    assert_int_equal(open_writer(acked(0, 0), &w, nullptr), DR_REFUSED);
     assert_int_equal(verify(acked(FRAMES, image.bytes)), DR_OK);
     use_key_file(key_file);
-    assert_int_equal(dr_data_key_destroy(&location, NULL), DR_OK);
-    assert_int_equal(open_writer(acked(0, 0), &w, NULL), DR_CORRUPT);
+    assert_int_equal(dr_data_key_destroy(&location, nullptr), DR_OK);
+    assert_int_equal(open_writer(acked(0, 0), &w, nullptr), DR_CORRUPT);
     assert_stored(image.data, image.bytes);
     dr_free(image.data);
 }
@@ -93,10 +93,10 @@ static void a_failed_allocation_cuts_nothing_off(void **state)
     uint64_t n = 1;
     make_image(&image);
     for (bool has_failed = true; has_failed && n < TRIALS_MAX; n++) {
-        struct dr_archive_writer *w = NULL;
+        struct dr_archive_writer *w = nullptr;
         use_key_file(key_file);
         (void)dr_mem_fail_at(n);
-        const enum dr_code rc = open_writer(acked(0, 0), &w, NULL);
+        const enum dr_code rc = open_writer(acked(0, 0), &w, nullptr);
         has_failed = dr_mem_fail_at(0) >= n;
         dr_archive_close(w);
         assert_int_equal(rc, has_failed ? DR_NOMEM : DR_OK);
@@ -116,5 +116,5 @@ int main(void)
         ENCRYPTED(a_writer_without_the_key_changes_nothing),
         ENCRYPTED(a_failed_allocation_cuts_nothing_off),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -37,9 +37,9 @@ static const char *real_text(double number, enum dr_digits_reader reader)
 static void assert_reads_back(double number)
 {
     const float single = fabs(number) <= FLT_MAX ? (float)number : FLT_MAX;
-    assert_true(strtod(real_text(number, DR_DIGITS_DOUBLE), NULL) == number);
-    assert_true(strtod(real_text(number, DR_DIGITS_SQLITE), NULL) == number);
-    assert_true((float)strtod(real_text(single, DR_DIGITS_SINGLE), NULL) == single);
+    assert_true(strtod(real_text(number, DR_DIGITS_DOUBLE), nullptr) == number);
+    assert_true(strtod(real_text(number, DR_DIGITS_SQLITE), nullptr) == number);
+    assert_true((float)strtod(real_text(single, DR_DIGITS_SINGLE), nullptr) == single);
 }
 
 static void numbers_read_back_equal(void **state)
@@ -87,8 +87,8 @@ static void json_is_checked_as_a_parser_would(void **state)
             char text[sizeof valid];
             memcpy(text, valid, sizeof text);
             text[at] = *other;
-            json_t *tree = json_loads(text, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
-            assert_int_equal(dr_json_is_value(text, strlen(text)), tree != NULL);
+            json_t *tree = json_loads(text, JSON_DECODE_ANY | JSON_ALLOW_NUL, nullptr);
+            assert_int_equal(dr_json_is_value(text, strlen(text)), tree != nullptr);
             json_decref(tree);
         }
     }
@@ -107,11 +107,11 @@ struct result {
 
 static enum dr_code drain(struct dr_export *x, struct result *r)
 {
-    const void *data = NULL;
+    const void *data = nullptr;
     size_t bytes = 0;
     enum dr_code rc = DR_OK;
     dr_copy_text(r->file_name, sizeof r->file_name, dr_export_file_name(x));
-    while ((rc = dr_export_next(x, &data, &bytes, NULL)) == DR_OK && bytes > 0) {
+    while ((rc = dr_export_next(x, &data, &bytes, nullptr)) == DR_OK && bytes > 0) {
         assert_true(strlen(r->text) + bytes < sizeof r->text);
         memcpy(r->text + strlen(r->text), data, bytes);
     }
@@ -126,20 +126,20 @@ static struct result export_one(struct sample s, const char *format, bool is_exa
                   "encoding", "sql-row", "tables", "schema", "s", "table", s.table, "key",
                   "columns", "name", s.column, "type", "text", "logical", s.logical);
     char *schema = dr_json_text(tree);
-    struct result r = {0};
-    struct dr_str row = {0};
-    struct dr_str path = {0};
-    struct dr_rows *rows = NULL;
-    struct dr_export *x = NULL;
+    struct result r = {};
+    struct dr_str row = {};
+    struct dr_str path = {};
+    struct dr_rows *rows = nullptr;
+    struct dr_export *x = nullptr;
     dr_values_encode(&(struct dr_value){DR_V_TEXT, .data = s.text, .len = strlen(s.text)}, 1, &row);
     const struct dr_archive_item item = {
         .key = "", .value = row.data, .value_len = (uint32_t)row.len};
-    assert_int_equal(dr_rows_open_items(schema, &item, 1, &rows, NULL), DR_OK);
+    assert_int_equal(dr_rows_open_items(schema, &item, 1, &rows, nullptr), DR_OK);
     dr_export_add_path(rows, dr_rows_table_at(rows, 0), format, &path);
     dr_copy_text(r.path, sizeof r.path, path.data);
-    r.rc = dr_export_open(rows, &(struct dr_rows_query){0},
+    r.rc = dr_export_open(rows, &(struct dr_rows_query){},
                           &(struct dr_export_options){.format = format, .is_exact = is_exact}, &x,
-                          NULL);
+                          nullptr);
     r.rc = r.rc == DR_OK ? drain(x, &r) : r.rc;
     dr_export_close(x);
     dr_rows_close(rows);
@@ -231,7 +231,7 @@ static void names_of_files_are_safe(void **state)
         {"-\"\r\n%", "%2D%22%0D%0A%25.csv", "%2D%22%0D%0A%25.csv"},
         {"\xd1\x8f\xe2\x80\xae", "\xd1\x8f%E2%80%AE.csv", "%D1%8F%E2%80%AE.csv"},
     };
-    char table[300] = {0};
+    char table[300] = {};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const struct sample s = {"sqlite", cases[i][0], "c", "text", ""};
         assert_string_equal(export_one(s, "csv", false).path, cases[i][1]);
@@ -254,5 +254,5 @@ int main(void)
         cmocka_unit_test(a_script_refuses_names_that_the_client_would_misread),
         cmocka_unit_test(names_of_files_are_safe),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -23,7 +23,7 @@ static bool convert(enum parquet_kind kind, const char *text, size_t length, uin
     void *copy = dr_memdup(text, length);
     const struct dr_value value = {DR_V_TEXT, .data = copy, .len = length};
     struct parquet_value converted;
-    bool fits = parquet_convert(&type, NULL, 0, &value, &converted);
+    bool fits = parquet_convert(&type, nullptr, 0, &value, &converted);
     *bits_out = fits ? dr_get_le(converted.data, converted.bytes == 4 ? 4 : 8) : 0;
     dr_free(copy);
     return fits;
@@ -31,8 +31,8 @@ static bool convert(enum parquet_kind kind, const char *text, size_t length, uin
 
 static void assert_rounded_like_libc(const char *text)
 {
-    const double wide = strtod(text, NULL);
-    const float narrow = strtof(text, NULL);
+    const double wide = strtod(text, nullptr);
+    const float narrow = strtof(text, nullptr);
     uint64_t bits = 0;
     assert_true(convert(PARQUET_DOUBLE, text, strlen(text), &bits));
     assert_int_equal(bits, dr_get_le((const uint8_t *)&wide, sizeof wide));
@@ -115,19 +115,19 @@ static struct outcome export_row(const char *date, const char *id)
         "\"date\"},{\"name\":\"u\",\"type\":\"uuid\",\"logical\":\"uuid\"}]}]}";
     const struct dr_value values[] = {{DR_V_TEXT, .data = date, .len = strlen(date)},
                                       {DR_V_TEXT, .data = id, .len = strlen(id)}};
-    struct outcome o = {0};
-    struct dr_str row = {0};
-    struct dr_rows *rows = NULL;
-    struct dr_export *x = NULL;
+    struct outcome o = {};
+    struct dr_str row = {};
+    struct dr_rows *rows = nullptr;
+    struct dr_export *x = nullptr;
     dr_values_encode(values, 2, &row);
     const struct dr_archive_item item = {
         .key = "", .value = row.data, .value_len = (uint32_t)row.len};
-    assert_int_equal(dr_rows_open_items(schema, &item, 1, &rows, NULL), DR_OK);
+    assert_int_equal(dr_rows_open_items(schema, &item, 1, &rows, nullptr), DR_OK);
 
     const struct dr_export_options options = {"parquet", .warn = count_warning, .warn_arg = &o};
-    const void *data = NULL;
-    o.rc = dr_export_open(rows, &(struct dr_rows_query){0}, &options, &x, NULL);
-    o.rc = o.rc == DR_OK ? dr_export_next(x, &data, &o.bytes, NULL) : o.rc;
+    const void *data = nullptr;
+    o.rc = dr_export_open(rows, &(struct dr_rows_query){}, &options, &x, nullptr);
+    o.rc = o.rc == DR_OK ? dr_export_next(x, &data, &o.bytes, nullptr) : o.rc;
     assert_true(o.bytes <= sizeof o.file);
     memcpy(o.file, o.bytes > 0 ? data : "", o.bytes);
     dr_export_close(x);
@@ -152,5 +152,5 @@ int main(void)
         cmocka_unit_test(a_value_that_would_change_does_not_fit),
         cmocka_unit_test(a_column_that_changes_its_type_is_reported),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -43,7 +43,7 @@ static int open_prefix(void **state)
 static int close_prefix(void **state)
 {
     dr_s3_destroy(s3);
-    s3 = NULL;
+    s3 = nullptr;
     return 0;
 }
 
@@ -56,7 +56,7 @@ static enum dr_code note_object(void *arg, const struct dr_s3_object *o, struct 
 
 static void expect_listing(const char *after, const char *wanted)
 {
-    struct dr_str seen = {0};
+    struct dr_str seen = {};
     const struct dr_s3_listing listing = {.prefix = "", .after = after, .is_recursive = true};
     assert_code(dr_s3_list(s3, &listing, note_object, &seen, &err), DR_OK);
     assert_string_equal(dr_str_text(&seen), wanted);
@@ -69,23 +69,23 @@ static void odd_keys_are_written_listed_read_and_removed(void **state)
                                         "e?x=1#y", "f\r\n\t", "g~*(!)$[]", "h/größe/日本",
                                         "i ",      "j\x01"};
     enum { COUNT = sizeof names / sizeof names[0] };
-    struct dr_str wanted = {0};
+    struct dr_str wanted = {};
     for (size_t i = 0; i < COUNT; i++) {
         assert_code(dr_s3_put(s3, names[i], names[i], strlen(names[i]), 0, &err), DR_OK);
         suite_expect(&repository, names[i], 0, 64, names[i], strlen(names[i]));
         dr_str_addf(&wanted, "[%s %zu]", names[i], strlen(names[i]));
     }
-    expect_listing(NULL, wanted.data);
+    expect_listing(nullptr, wanted.data);
     expect_listing("i ", "[j\x01 2]");
     suite_put(&repository, "f\n\t", "x");
     assert_code(dr_s3_remove(s3, names, COUNT, 0, &err), DR_OK);
-    expect_listing(NULL, "[f\n\t 1]");
+    expect_listing(nullptr, "[f\n\t 1]");
     dr_str_fini(&wanted);
 }
 
 static void upload(const char *name, const char *data, size_t bytes, bool finishes)
 {
-    struct dr_s3_upload *u = NULL;
+    struct dr_s3_upload *u = nullptr;
     assert_code(dr_s3_upload_create(s3, name, &u, &err), DR_OK);
     assert_code(dr_s3_upload_write(u, data, bytes / 3, &err), DR_OK);
     assert_code(dr_s3_upload_write(u, data + bytes / 3, bytes - bytes / 3, &err), DR_OK);
@@ -105,7 +105,7 @@ static void an_upload_appears_whole_or_leaves_nothing(void **state)
     upload("empty", data, 0, true);
     upload("large", data, BYTES, true);
     upload("small", data, 10, true);
-    expect_listing(NULL, "[empty 0][large 9000000][small 10]");
+    expect_listing(nullptr, "[empty 0][large 9000000][small 10]");
     assert_code(dr_s3_get(s3, "large", 0, data + BYTES, BYTES, 0, &got, &err), DR_OK);
     assert_true(got == BYTES && memcmp(data, data + BYTES, BYTES) == 0);
     assert_int_equal(system("list=$(" CURL "'/drover?uploads=') && "
@@ -145,7 +145,7 @@ static void removal_deletes_every_version(void **state)
     use("s3://versions");
     assert_code(repository.ops->remove(&repository, "top", &err), DR_OK);
     expect_versions("versions", 1);
-    expect_listing(NULL, "[op-1/ab 5]");
+    expect_listing(nullptr, "[op-1/ab 5]");
 }
 
 static void a_locked_object_is_refused_and_stays_visible(void **state)
@@ -158,7 +158,7 @@ static void a_locked_object_is_refused_and_stays_visible(void **state)
     use("s3://locked");
     suite_put(&repository, "b", "y");
     assert_code(dr_s3_remove(s3, names, 2, 0, &err), DR_REFUSED);
-    expect_listing(NULL, "[a 1]");
+    expect_listing(nullptr, "[a 1]");
 }
 
 static void a_missing_bucket_is_not_a_missing_object(void **state)
@@ -167,7 +167,7 @@ static void a_missing_bucket_is_not_a_missing_object(void **state)
     const char *empty = "";
     use("s3://absent");
     assert_code(dr_s3_stat(s3, "a", 0, &bytes, &err), DR_INPUT);
-    assert_code(repository.ops->list(&repository, "", suite_visit, NULL, &err), DR_INPUT);
+    assert_code(repository.ops->list(&repository, "", suite_visit, nullptr, &err), DR_INPUT);
     use("s3://drover");
     assert_code(dr_s3_remove(s3, &empty, 1, 0, &err), DR_INPUT);
 }
@@ -177,11 +177,11 @@ static void *write_some(void *arg)
     for (int i = 0; i < 10; i++) {
         char name[32];
         (void)snprintf(name, sizeof name, "op-1/%s%d", (const char *)arg, i);
-        if (dr_s3_put(s3, name, "x", 1, 0, NULL) != DR_OK) {
+        if (dr_s3_put(s3, name, "x", 1, 0, nullptr) != DR_OK) {
             return arg;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void threads_share_a_client(void **state)
@@ -189,10 +189,10 @@ static void threads_share_a_client(void **state)
     static char names[][2] = {"a", "b", "c", "d"};
     pthread_t threads[4];
     for (size_t i = 0; i < 4; i++) {
-        assert_int_equal(pthread_create(&threads[i], NULL, write_some, names[i]), 0);
+        assert_int_equal(pthread_create(&threads[i], nullptr, write_some, names[i]), 0);
     }
     for (size_t i = 0; i < 4; i++) {
-        void *failed = NULL;
+        void *failed = nullptr;
         assert_int_equal(pthread_join(threads[i], &failed), 0);
         assert_null(failed);
     }

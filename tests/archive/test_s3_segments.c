@@ -20,9 +20,9 @@
 static void expect_map(const struct remote_piece *piece, size_t count, const char *wanted)
 {
     char key[8][REMOTE_KEY_BYTES];
-    struct remote_object object[8] = {0};
+    struct remote_object object[8] = {};
     struct remote_map map;
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (size_t i = 0; i < count; i++) {
         object[i].name = piece[i].upto == UINT64_MAX
                              ? remote_claim_key("s.dra/", piece[i].attempt, key[i])
@@ -71,22 +71,22 @@ static struct dr_archive_location new_place(void)
 
 static struct dr_appender *open_segment(const struct dr_repository *r)
 {
-    struct dr_appender *a = NULL;
-    assert_int_equal(r->ops->open(r, SEGMENT, true, &a, NULL), DR_OK);
+    struct dr_appender *a = nullptr;
+    assert_int_equal(r->ops->open(r, SEGMENT, true, &a, nullptr), DR_OK);
     return a;
 }
 
 static void write_text(struct dr_appender *a, const char *text)
 {
-    assert_int_equal(remote_append(a, text, strlen(text), NULL), DR_OK);
-    assert_int_equal(remote_sync(a, NULL), DR_OK);
+    assert_int_equal(remote_append(a, text, strlen(text), nullptr), DR_OK);
+    assert_int_equal(remote_sync(a, nullptr), DR_OK);
 }
 
 static void expect_bytes(const struct dr_repository *r, const char *wanted, size_t bytes)
 {
     char data[64];
     size_t got = 0;
-    assert_int_equal(r->ops->get(r, SEGMENT, 0, data, sizeof data, &got, NULL), DR_OK);
+    assert_int_equal(r->ops->get(r, SEGMENT, 0, data, sizeof data, &got, nullptr), DR_OK);
     assert_int_equal(got, bytes);
     assert_memory_equal(data, wanted, bytes);
 }
@@ -104,7 +104,7 @@ static void test_an_old_holder_changes_nothing(void **state)
 {
     const struct dr_repository r = new_place().repository;
     struct dr_remote_watcher stale = {.still_mine = say_lost, .tell_wait = ignore_wait};
-    struct dr_appender *late = NULL;
+    struct dr_appender *late = nullptr;
     struct dr_appender *old = open_segment(&r);
     write_text(old, "one ");
     struct dr_appender *new = open_segment(&r);
@@ -112,13 +112,13 @@ static void test_an_old_holder_changes_nothing(void **state)
     write_text(new, "two ");
     write_text(old, "later");
     dr_remote_watch(&stale);
-    assert_int_equal(r.ops->open(&r, SEGMENT, true, &late, NULL), DR_LOST);
-    assert_int_equal(r.ops->remove(&r, SEGMENT, NULL), DR_LOST);
-    dr_remote_watch(NULL);
+    assert_int_equal(r.ops->open(&r, SEGMENT, true, &late, nullptr), DR_LOST);
+    assert_int_equal(r.ops->remove(&r, SEGMENT, nullptr), DR_LOST);
+    dr_remote_watch(nullptr);
     write_text(new, "three");
     expect_bytes(&r, "one two three", 13);
 
-    assert_int_equal(r.ops->remove(&r, SEGMENT, NULL), DR_OK);
+    assert_int_equal(r.ops->remove(&r, SEGMENT, nullptr), DR_OK);
     struct dr_appender *anew = open_segment(&r);
     write_text(anew, "anew");
     write_text(new, "last");
@@ -131,12 +131,12 @@ static void test_an_old_holder_changes_nothing(void **state)
 static void test_a_segment_is_cut_and_filled_up(void **state)
 {
     const struct dr_repository r = new_place().repository;
-    struct dr_appender *a = NULL;
-    assert_int_equal(r.ops->open(&r, SEGMENT, false, &a, NULL), DR_NOT_FOUND);
+    struct dr_appender *a = nullptr;
+    assert_int_equal(r.ops->open(&r, SEGMENT, false, &a, nullptr), DR_NOT_FOUND);
     a = open_segment(&r);
     write_text(a, "abc");
-    assert_int_equal(remote_resize(a, 1, NULL), DR_OK);
-    assert_int_equal(remote_resize(a, 2, NULL), DR_OK);
+    assert_int_equal(remote_resize(a, 1, nullptr), DR_OK);
+    assert_int_equal(remote_resize(a, 2, nullptr), DR_OK);
     write_text(a, "d");
     remote_close(a);
     expect_bytes(&r, "a\0d", 3);
@@ -159,34 +159,35 @@ static void test_overlapping_uploads_are_read_in_both_directions(void **state)
 {
     static uint8_t value[VALUE_BYTES];
     const struct dr_archive_location location = new_place();
-    const struct dr_archive_known none = {0};
-    struct dr_archive_writer *w = NULL;
-    struct dr_archive_reader *r = NULL;
-    struct dr_archive_objects left = {0};
-    assert_int_equal(dr_archive_open(&location, &none, DR_ARCHIVE_REFUSE_DAMAGE, &w, NULL), DR_OK);
+    const struct dr_archive_known none = {};
+    struct dr_archive_writer *w = nullptr;
+    struct dr_archive_reader *r = nullptr;
+    struct dr_archive_objects left = {};
+    assert_int_equal(dr_archive_open(&location, &none, DR_ARCHIVE_REFUSE_DAMAGE, &w, nullptr),
+                     DR_OK);
     dr_remote_set_wait(w, DR_REMOTE_LATER);
     for (uint64_t n = 0; n < FRAMES; n++) {
         const struct dr_archive_item item = {
             .key = "k", .key_len = 1, .value = value, .value_len = fill_value(n, value)};
-        assert_int_equal(dr_archive_put(w, NULL, &item, 1, NULL), DR_OK);
+        assert_int_equal(dr_archive_put(w, nullptr, &item, 1, nullptr), DR_OK);
         dr_archive_note_all(w, n, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_DELETED);
     }
     dr_archive_close(w);
 
-    assert_int_equal(dr_archive_read_open(&location, &none, &r, NULL), DR_OK);
+    assert_int_equal(dr_archive_read_open(&location, &none, &r, nullptr), DR_OK);
     assert_int_equal(dr_archive_frame_count(r), FRAMES);
     for (uint64_t turn = 0; turn < 2 * FRAMES; turn++) {
         const uint64_t n = turn < FRAMES ? FRAMES - 1 - turn : turn - FRAMES;
-        const struct dr_archive_item *item = NULL;
+        const struct dr_archive_item *item = nullptr;
         uint64_t count = 0;
-        assert_int_equal(dr_archive_read(r, n, &item, &count, NULL), DR_OK);
+        assert_int_equal(dr_archive_read(r, n, &item, &count, nullptr), DR_OK);
         assert_int_equal(item->value_len, fill_value(n, value));
         assert_memory_equal(item->value, value, item->value_len);
         assert_int_equal(item->outcome, DR_ARCHIVE_DELETED);
     }
     dr_archive_read_close(r);
-    assert_int_equal(dr_archive_remove(&location, NULL, NULL), DR_OK);
-    assert_int_equal(dr_archive_list_segments(&location, &left, NULL), DR_OK);
+    assert_int_equal(dr_archive_remove(&location, nullptr, nullptr), DR_OK);
+    assert_int_equal(dr_archive_list_segments(&location, &left, nullptr), DR_OK);
     assert_int_equal(left.count, 0);
 }
 
@@ -199,7 +200,7 @@ int main(void)
         cmocka_unit_test(test_an_old_holder_changes_nothing),
         cmocka_unit_test(test_a_segment_is_cut_and_filled_up),
         cmocka_unit_test(test_overlapping_uploads_are_read_in_both_directions)};
-    int failed = cmocka_run_group_tests(pure, NULL, NULL);
+    int failed = cmocka_run_group_tests(pure, nullptr, nullptr);
     if (s3_server_is_available()) {
         failed += cmocka_run_group_tests(real, s3_server_start, s3_server_stop);
     }

@@ -44,7 +44,7 @@ static void err_every_code_has_a_name_and_a_text(void **state)
 static void err_wrap_puts_the_general_before_the_particular(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_fail(&err, DR_INPUT, "key %d", 7), DR_INPUT);
     dr_wrap(&err, "read batch %s", "x");
     dr_wrap(&err, "job 3");
@@ -62,7 +62,7 @@ static void err_wrap_puts_the_general_before_the_particular(void **state)
 static void err_has_the_subject_that_its_format_begins_with(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)dr_fail(&err, DR_INPUT, "%s.keys[%d]: expected %s", "job", 2, "a: b");
     assert_string_equal(dr_err_path_below(&err.place, "job"), "keys[2]");
     assert_null(dr_err_path_below(&err.place, "jo"));
@@ -82,7 +82,7 @@ static void err_has_the_subject_that_its_format_begins_with(void **state)
 static void err_keeps_its_place_while_its_message_comes_first(void **state)
 {
     (void)state;
-    struct dr_err cause = {0}, err = {0};
+    struct dr_err cause = {}, err = {};
     (void)dr_at_line(&cause, 7, dr_fail(&cause, DR_INPUT, "set: is empty"));
 
     (void)dr_fail_from(&err, DR_USAGE, &cause, "%s; fill it", cause.msg);
@@ -104,7 +104,7 @@ static void err_is_always_terminated_and_null_is_allowed(void **state)
     char text[3 * DR_ERR_BYTES];
     memset(text, 'x', sizeof text - 1);
     text[sizeof text - 1] = '\0';
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_fail(&err, DR_IO, "%s", text), DR_IO);
     assert_int_equal(strlen(err.msg), DR_ERR_BYTES - 1);
     dr_wrap(&err, "head");
@@ -113,10 +113,10 @@ static void err_is_always_terminated_and_null_is_allowed(void **state)
     dr_wrap(&err, "%s", text);
     assert_int_equal(strlen(err.msg), DR_ERR_BYTES - 1);
 
-    assert_int_equal(dr_fail(NULL, DR_BUSY, "x"), DR_BUSY);
-    assert_int_equal(dr_fail_nomem(NULL), DR_NOMEM);
-    dr_wrap(NULL, "x");
-    dr_err_clear(NULL);
+    assert_int_equal(dr_fail(nullptr, DR_BUSY, "x"), DR_BUSY);
+    assert_int_equal(dr_fail_nomem(nullptr), DR_NOMEM);
+    dr_wrap(nullptr, "x");
+    dr_err_clear(nullptr);
 }
 
 static void err_errno_becomes_a_code_with_a_remedy(void **state)
@@ -134,7 +134,7 @@ static void err_errno_becomes_a_code_with_a_remedy(void **state)
         {EMFILE, DR_IO, "ulimit"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         assert_int_equal(dr_fail_errno(&err, rows[i].value, "write", "/a/b"), rows[i].code);
         assert_has(err.msg, rows[i].part);
         assert_has(err.msg, "/a/b: cannot write");
@@ -182,7 +182,7 @@ static void allocate_in_arena(void)
 
 static void append_to_text(void)
 {
-    dr_str_addn(&(struct dr_str){0}, "", SIZE_MAX - 4);
+    dr_str_addn(&(struct dr_str){}, "", SIZE_MAX - 4);
 }
 
 static void mem_that_runs_out_ends_the_process(void **state)
@@ -195,7 +195,7 @@ static void mem_that_runs_out_ends_the_process(void **state)
 
 static void str_refuses_a_body_without_memory(void **state)
 {
-    DR_AUTO(str) struct dr_str s = {0};
+    DR_AUTO(str) struct dr_str s = {};
     char body[200] = "";
     dr_str_add(&s, "first");
     (void)dr_mem_fail_at(1);
@@ -220,7 +220,7 @@ static void mem_fails_once_and_then_works(void **state)
     assert_int_equal(dr_mem_fail_at(0), 0);
     dr_free(a);
     dr_free(c);
-    dr_free(NULL);
+    dr_free(nullptr);
     size_t half = SIZE_MAX / 2; /* a variable, or the compiler warns of the size itself */
     assert_null(dr_try_calloc(half, 4));
 }
@@ -245,7 +245,7 @@ static void arena_is_aligned_counts_and_resets(void **state)
     assert_memory_equal(dr_arena_memdup(a, "abc", 3), "abc", 3);
     assert_int_equal(dr_mem_count(), 0); /* the first block was kept */
     dr_arena_destroy(a);
-    dr_arena_destroy(NULL);
+    dr_arena_destroy(nullptr);
 }
 
 /* ---- str ---- */
@@ -322,7 +322,7 @@ static void parse_numbers_whole_or_not_at_all(void **state)
         assert_false(dr_parse_u64(bad[i], &u));
         assert_int_equal(u, 77);
     }
-    assert_false(dr_parse_u64(NULL, &u));
+    assert_false(dr_parse_u64(nullptr, &u));
 
     int64_t i = 5;
     assert_true(dr_parse_i64("-9223372036854775808", &i) && i == INT64_MIN);
@@ -357,7 +357,7 @@ static void parse_durations(void **state)
         assert_int_equal(ms, 1);
     }
     uint64_t ms = 1;
-    assert_false(dr_parse_duration_ms(NULL, &ms));
+    assert_false(dr_parse_duration_ms(nullptr, &ms));
 }
 
 static void human_forms(void **state)
@@ -458,7 +458,7 @@ static void wait_ends_early_when_told(void **state)
     assert_false(dr_wait_ms(0, is_third_look, &looks));
     assert_int_equal(looks, 1);
     before = dr_mono_now();
-    assert_false(dr_wait_ms(30, NULL, NULL));
+    assert_false(dr_wait_ms(30, nullptr, nullptr));
     assert_true(dr_mono_now() - before >= 29);
     assert_true(dr_random() != dr_random());
 }
@@ -487,5 +487,5 @@ int main(void)
         cmocka_unit_test(backoff_stays_between_half_and_the_ceiling),
         cmocka_unit_test(wait_ends_early_when_told),
     };
-    return cmocka_run_group_tests_name("base", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("base", tests, nullptr, nullptr);
 }

@@ -28,7 +28,7 @@ static int make_folder(void **state)
 {
     (void)state;
     (void)snprintf(folder, sizeof folder, "/tmp/drover-test-XXXXXX");
-    return mkdtemp(folder) == NULL ? -1 : 0;
+    return mkdtemp(folder) == nullptr ? -1 : 0;
 }
 
 static int remove_folder(void **state)
@@ -51,7 +51,7 @@ static const char *in_folder(const char *name)
 
 static void write_file(const char *path, const char *text)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_file_replace(path, text, strlen(text), &err), DR_OK);
 }
 
@@ -80,7 +80,7 @@ static void json_mistakes_name_their_place(void **state)
         {"\"\xff\"", "job.json:1:"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         json_t *j = (json_t *)&err;
         assert_int_equal(parse(rows[i].text, &j, &err), DR_INPUT);
         assert_null(j);
@@ -92,8 +92,8 @@ static void json_mistakes_name_their_place(void **state)
 static void json_limits_depth_and_size(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    json_t *j = NULL;
+    struct dr_err err = {};
+    json_t *j = nullptr;
     char text[200];
     memset(text, '[', DR_JSON_DEPTH_MAX);
     memset(text + DR_JSON_DEPTH_MAX, ']', DR_JSON_DEPTH_MAX);
@@ -121,8 +121,8 @@ static void json_limits_depth_and_size(void **state)
 static void json_text_is_stable(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    json_t *j = NULL;
+    struct dr_err err = {};
+    json_t *j = nullptr;
     write_file(in_folder("j"), "{ \"b\": [1, true, null],\n \"a\": \"x\\n\" }");
     assert_int_equal(dr_json_load(in_folder("j"), &j, &err), DR_OK);
     char *text = dr_json_text(j);
@@ -167,9 +167,9 @@ static enum dr_code read_job(const char *text, struct sample_job *job, json_t **
 static void json_reader_fills_what_is_there(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct sample_job job;
-    json_t *j = NULL;
+    json_t *j = nullptr;
     assert_int_equal(
         read_job("{\"table\":\"t\",\"shift\":-5,\"share\":1,\"dry\":true,\"filter\":{},"
                  "\"windows\":[1,2],\"any\":null,\"pause\":\"2h\"}",
@@ -222,9 +222,9 @@ static void json_reader_names_its_mistakes(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof mistakes / sizeof mistakes[0]; i++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         struct sample_job job;
-        json_t *j = NULL;
+        json_t *j = nullptr;
         assert_int_equal(read_job(mistakes[i].text, &job, &j, &err), DR_INPUT);
         assert_matches(err.msg, mistakes[i].msg);
         json_decref(j);
@@ -234,9 +234,9 @@ static void json_reader_names_its_mistakes(void **state)
 static void json_reader_shows_hostile_keys_safely(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct sample_job job;
-    json_t *j = NULL;
+    json_t *j = nullptr;
     assert_int_equal(read_job("{\"table\":\"t\",\"a\\n\\u001b[2Jb\\\"\":1}", &job, &j, &err),
                      DR_INPUT);
     assert_has(err.msg, "\"a??[2Jb?\"");
@@ -257,7 +257,7 @@ static void json_reader_shows_hostile_keys_safely(void **state)
 static void sql_runs_and_reads_back(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_sqlite s;
     const char *path = in_folder("x.db");
     assert_int_equal(dr_sqlite_open(&s, path, DR_SQLITE_CREATE, 100, &err), DR_OK);
@@ -267,7 +267,7 @@ static void sql_runs_and_reads_back(void **state)
     assert_int_equal(dr_sqlite_exec(&s, "CREATE TABLE t(a INTEGER PRIMARY KEY, b TEXT);", &err),
                      DR_OK);
     assert_int_equal(dr_sqlite_execf(&s, &err, "INSERT INTO t VALUES(%d, %Q)", 1, "it's"), DR_OK);
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     assert_int_equal(dr_sqlite_prepare(&s, "INSERT INTO t VALUES(?, ?)", &st, &err), DR_OK);
     for (int i = 2; i <= 3; i++) {
         sqlite3_bind_int(st, 1, i);
@@ -297,7 +297,7 @@ static void sql_runs_and_reads_back(void **state)
 static void sql_rollback_undoes_and_commit_keeps(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_sqlite s;
     int64_t n = 0;
     assert_int_equal(dr_sqlite_open(&s, in_folder("x.db"), DR_SQLITE_CREATE, 100, &err), DR_OK);
@@ -317,7 +317,7 @@ static void sql_rollback_undoes_and_commit_keeps(void **state)
 static void sql_commit_that_fails_is_rolled_back(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_sqlite s;
     assert_int_equal(dr_sqlite_open(&s, in_folder("x.db"), DR_SQLITE_CREATE, 100, &err), DR_OK);
     assert_int_equal(
@@ -337,7 +337,7 @@ static void sql_commit_that_fails_is_rolled_back(void **state)
 static void sql_failures_say_what_where_and_what_to_do(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_sqlite s;
     char garbage[4096];
     memset(garbage, 'g', sizeof garbage);
@@ -363,7 +363,7 @@ static void sql_failures_say_what_where_and_what_to_do(void **state)
     assert_has(err.msg, "no such table: nowhere");
     assert_null(strstr(err.msg, "secret"));
     assert_int_equal(dr_sqlite_exec(&s, "INSERT INTO t VALUES(1),(1)", &err), DR_CONFLICT);
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     assert_int_equal(dr_sqlite_prepare(&s, "SELEKT", &st, &err), DR_INPUT);
     assert_null(st);
     assert_int_equal(dr_sqlite_prepare(&s, "  ", &st, &err), DR_INPUT);
@@ -379,7 +379,7 @@ static void sql_failures_say_what_where_and_what_to_do(void **state)
 static void sql_full_file_is_full_and_locked_is_busy(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_sqlite a;
     struct dr_sqlite b;
     const char *path = in_folder("x.db");
@@ -405,7 +405,7 @@ static void sql_unwritable_file_is_refused_at_opening(void **state)
 {
     (void)state;
     enum { NOBODY = 65534 };
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_sqlite s;
     const char *path = in_folder("x.db");
     assert_int_equal(dr_sqlite_open(&s, path, DR_SQLITE_CREATE, 100, &err), DR_OK);
@@ -440,5 +440,5 @@ int main(void)
         IN_FOLDER(sql_full_file_is_full_and_locked_is_busy),
         IN_FOLDER(sql_unwritable_file_is_refused_at_opening),
     };
-    return cmocka_run_group_tests_name("base_data", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("base_data", tests, nullptr, nullptr);
 }

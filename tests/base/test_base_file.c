@@ -30,7 +30,7 @@ static int make_folder(void **state)
 {
     (void)state;
     (void)snprintf(folder, sizeof folder, "/tmp/drover-test-XXXXXX");
-    return mkdtemp(folder) == NULL ? -1 : 0;
+    return mkdtemp(folder) == nullptr ? -1 : 0;
 }
 
 static int remove_folder(void **state)
@@ -53,7 +53,7 @@ static const char *in_folder(const char *name)
 
 static void write_file(const char *path, const char *text)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_file_replace(path, text, strlen(text), &err), DR_OK);
 }
 
@@ -62,7 +62,7 @@ static void write_file(const char *path, const char *text)
 static void dir_make_makes_parents_and_is_repeatable(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const char *path = in_folder("a//b/c/");
     assert_int_equal(dr_dir_make(path, &err), DR_OK);
     assert_int_equal(dr_dir_make(path, &err), DR_OK);
@@ -82,7 +82,7 @@ static void dir_make_makes_parents_and_is_repeatable(void **state)
 static void file_load_returns_what_was_replaced(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const char *path = in_folder("data");
     size_t bytes = 100000;
     char *big = dr_malloc(bytes);
@@ -90,7 +90,7 @@ static void file_load_returns_what_was_replaced(void **state)
         big[i] = (char)(i * 7);
     }
     assert_int_equal(dr_file_replace(path, big, bytes, &err), DR_OK);
-    char *back = NULL;
+    char *back = nullptr;
     size_t got = 0;
     assert_int_equal(dr_file_load(path, bytes, &back, &got, &err), DR_OK);
     assert_int_equal(got, bytes);
@@ -116,7 +116,7 @@ static void file_load_returns_what_was_replaced(void **state)
 static void file_read_at_tells_how_much_there_was(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const char *path = in_folder("data");
     write_file(path, "0123456789");
     int fd = -1;
@@ -141,7 +141,7 @@ static void file_read_at_tells_how_much_there_was(void **state)
 static void file_full_disk_says_free_space(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     int fd = -1;
     if (access("/dev/full", W_OK) != 0) {
         skip();
@@ -159,7 +159,7 @@ static void file_replace_shows_old_or_new_never_half(void **state)
     enum { BYTES = 200000, ROUNDS = 60 };
     const char *path = in_folder("data");
     char *text = dr_malloc(BYTES);
-    struct dr_err err = {0};
+    struct dr_err err = {};
     memset(text, 'a', BYTES);
     assert_int_equal(dr_file_replace(path, text, BYTES, &err), DR_OK);
     pid_t child = fork();
@@ -175,7 +175,7 @@ static void file_replace_shows_old_or_new_never_half(void **state)
     int status = 0;
     unsigned reads = 0;
     while (waitpid(child, &status, WNOHANG) == 0) {
-        char *back = NULL;
+        char *back = nullptr;
         size_t got = 0;
         assert_int_equal(dr_file_load(path, BYTES, &back, &got, &err), DR_OK);
         assert_int_equal(got, BYTES);
@@ -207,7 +207,7 @@ static unsigned count_entries(void)
 static void file_replace_that_fails_keeps_the_old_and_no_litter(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const char *path = in_folder("data");
     write_file(path, "old");
     assert_int_equal(mkdir(in_folder("dir"), 0700), 0);
@@ -223,7 +223,7 @@ static void file_replace_that_fails_keeps_the_old_and_no_litter(void **state)
         (void)dr_fault_io_at(0);
         is_done = rc == DR_OK;
         assert_true(is_done || rc == DR_IO);
-        char *back = NULL;
+        char *back = nullptr;
         size_t got = 0;
         assert_int_equal(dr_file_load(path, 10, &back, &got, &err), DR_OK);
         assert_true(strcmp(back, "new") == 0 || (!is_done && strcmp(back, "old") == 0));
@@ -243,7 +243,7 @@ static void file_lock_excludes_another_process(void **state)
     int done[2];
     assert_int_equal(pipe(ready), 0);
     assert_int_equal(pipe(done), 0);
-    struct dr_err err = {0};
+    struct dr_err err = {};
     char holder[32];
     assert_false(dr_file_is_locked(path, holder, sizeof holder));
     pid_t child = fork();
@@ -252,7 +252,7 @@ static void file_lock_excludes_another_process(void **state)
         int fd = -1;
         char c = 'y';
         close(done[1]);
-        if (dr_file_lock(path, "pid 7 on eu-3\nmore", &fd, NULL, 0, NULL) != DR_OK) {
+        if (dr_file_lock(path, "pid 7 on eu-3\nmore", &fd, nullptr, 0, nullptr) != DR_OK) {
             c = 'n';
         }
         ssize_t n = write(ready[1], &c, 1);
@@ -277,14 +277,14 @@ static void file_lock_excludes_another_process(void **state)
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 0);
     assert_int_equal(dr_file_lock(path, "me", &fd, holder, sizeof holder, &err), DR_OK);
-    assert_true(dr_file_is_locked(path, NULL, 0));
-    char *text = NULL;
+    assert_true(dr_file_is_locked(path, nullptr, 0));
+    char *text = nullptr;
     size_t got = 0;
     assert_int_equal(dr_file_load(path, 100, &text, &got, &err), DR_OK);
     assert_string_equal(text, "me");
     dr_free(text);
     close(fd);
-    assert_false(dr_file_is_locked(path, NULL, 0));
+    assert_false(dr_file_is_locked(path, nullptr, 0));
     close(ready[0]);
     close(ready[1]);
 }
@@ -292,7 +292,7 @@ static void file_lock_excludes_another_process(void **state)
 static void disk_free_is_known_for_an_existing_path(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     uint64_t bytes = 0;
     assert_int_equal(dr_disk_free(folder, &bytes, &err), DR_OK);
     assert_true(bytes > 0);
@@ -305,7 +305,7 @@ static void fault_points_act_at_the_named_passing(void **state)
 {
     (void)state;
 #ifdef DROVER_FAULTS
-    struct dr_err err = {0};
+    struct dr_err err = {};
     dr_fault_arm("a@2=error,b=full,c=delay:30");
     assert_int_equal(dr_fault_pass("a", &err), DR_OK);
     assert_int_equal(dr_fault_pass("a", &err), DR_IO);
@@ -316,10 +316,10 @@ static void fault_points_act_at_the_named_passing(void **state)
     dr_fault_point("c");
     assert_true(dr_mono_now() - before >= 29);
     assert_int_equal(dr_fault_pass("other", &err), DR_OK);
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     assert_int_equal(dr_fault_pass("b", &err), DR_OK);
 #else
-    assert_int_equal(dr_fault_pass("a", NULL), DR_OK);
+    assert_int_equal(dr_fault_pass("a", nullptr), DR_OK);
     dr_fault_point("a");
 #endif
 }
@@ -349,7 +349,7 @@ static void fault_io_counts_operations(void **state)
 {
     (void)state;
 #ifdef DROVER_FAULTS
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)dr_fault_io_at(2);
     assert_int_equal(dr_fault_io_pass(), 0);
     assert_int_equal(dr_fault_io_pass(), EIO);
@@ -381,5 +381,5 @@ int main(void)
         IN_FOLDER(fault_kill_is_immediate),
         IN_FOLDER(fault_io_counts_operations),
     };
-    return cmocka_run_group_tests_name("base_file", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("base_file", tests, nullptr, nullptr);
 }

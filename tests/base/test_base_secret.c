@@ -22,7 +22,7 @@
 /* Only passwords have the letters Q and Z. */
 static void assert_hidden(const char *given, const char *shown)
 {
-    if (strpbrk(shown, "QZ") != NULL) {
+    if (strpbrk(shown, "QZ") != nullptr) {
         fail_msg("%s is shown as %s", given, shown);
     }
 }
@@ -31,7 +31,7 @@ static void check_everywhere(const char *url)
 {
     char shown[256];
     char again[256];
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_hidden(url, dr_secret_hide_url(url, shown, sizeof shown));
     assert_hidden(url, dr_secret_hide(url, strlen(url), shown, sizeof shown));
     assert_string_equal(dr_secret_hide(shown, strlen(shown), again, sizeof again), shown);
@@ -194,7 +194,7 @@ static void messages_are_formatted_as_printf_does(void **state)
 {
     char expected[DR_ERR_BYTES];
     char long_text[2 * DR_ERR_BYTES] = "";
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)state;
     (void)snprintf(expected, sizeof expected, FORMAT, ARGUMENTS);
     (void)dr_fail(&err, DR_INPUT, FORMAT, ARGUMENTS);
@@ -212,8 +212,8 @@ static void a_json_mistake_does_not_quote_a_password(void **state)
         "{\"store\": \"redis://:Q\tZ@db\"}",  "{\"store\": \"redis://:a\"\"QZ@db\"}"};
     (void)state;
     for (size_t i = 0; i < COUNT(texts); i++) {
-        struct dr_err err = {0};
-        json_t *j = NULL;
+        struct dr_err err = {};
+        json_t *j = nullptr;
         assert_int_equal(dr_json_parse("job", texts[i], strlen(texts[i]), &j, &err), DR_INPUT);
         assert_hidden(texts[i], err.msg);
         assert_non_null(strstr(err.msg, "job:1:"));
@@ -236,13 +236,13 @@ static void *fail_with_row(void *arg)
     static const char key[] = "zoe@example.org";
     struct dr_err *err = arg;
     (void)dr_withhold(err, key, dr_fail(err, DR_REFUSED, "row %s stays", dr_redact(key)));
-    return NULL;
+    return nullptr;
 }
 
 static void a_withheld_text_travels_with_its_own_error(void **state)
 {
     (void)state;
-    struct dr_err cause = {0}, other = {0}, err = {0};
+    struct dr_err cause = {}, other = {}, err = {};
     dr_redact_begin();
     (void)fail_with_row(&cause);
     (void)dr_withhold(&other, "bob", dr_fail(&other, DR_REFUSED, "%s", dr_redact("bob")));
@@ -260,11 +260,11 @@ static void a_withheld_text_travels_with_its_own_error(void **state)
 static void another_threads_text_is_not_revealed(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     pthread_t thread;
     dr_redact_begin();
-    assert_int_equal(pthread_create(&thread, NULL, fail_with_row, &err), 0);
-    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(pthread_create(&thread, nullptr, fail_with_row, &err), 0);
+    assert_int_equal(pthread_join(thread, nullptr), 0);
 
     assert_false(dr_redact_reveal(&err));
     assert_null(strstr(err.msg, "zoe"));
@@ -284,5 +284,5 @@ int main(void)
         cmocka_unit_test(a_withheld_text_travels_with_its_own_error),
         cmocka_unit_test(another_threads_text_is_not_revealed),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

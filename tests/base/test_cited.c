@@ -19,7 +19,7 @@ static bool cites(const struct dr_err *err, const char *key)
 
 static void only_marked_keys_are_listed(void **state)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)state;
     (void)dr_fail(&err, DR_INPUT, "\"%s\" ‹older_than.type› ‹%s› ‹key›", "max_items", "key");
     assert_string_equal(err.msg, "\"max_items\" \"older_than.type\" \"key\" \"key\"");
@@ -30,7 +30,7 @@ static void only_marked_keys_are_listed(void **state)
 static void other_text_in_the_same_quotes_stays(void **state)
 {
     static const char text[] = "‹› ‹Zürich› ‹two words› key› ‹key";
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)state;
     (void)dr_fail(&err, DR_INPUT, "%s", text);
     assert_string_equal(err.msg, text);
@@ -39,8 +39,8 @@ static void other_text_in_the_same_quotes_stays(void **state)
 
 static void cited_keys_follow_the_message(void **state)
 {
-    struct dr_err cause = {0};
-    struct dr_err err = {0};
+    struct dr_err cause = {};
+    struct dr_err err = {};
     (void)state;
     (void)dr_fail(&cause, DR_INPUT, "‹mode›");
     (void)dr_fail_from(&err, DR_REFUSED, &cause, "%s; ‹dest›", cause.msg);
@@ -54,21 +54,21 @@ static void cited_keys_follow_the_message(void **state)
 
 static void a_list_survives_json(void **state)
 {
-    struct dr_err err = {0};
-    struct dr_cited_keys read = {0};
+    struct dr_err err = {};
+    struct dr_cited_keys read = {};
     (void)state;
     (void)dr_fail(&err, DR_INPUT, "‹mode› ‹dest›");
     DR_AUTO(json) json_t *keys = dr_cited_to_json(&err.cited);
     assert_int_equal(json_array_append_new(keys, json_integer(7)), 0);
     dr_cited_add_json(&read, keys);
-    dr_cited_add_json(&read, NULL);
+    dr_cited_add_json(&read, nullptr);
     assert_string_equal(read.keys, "mode dest ");
 }
 
 static void a_key_that_does_not_fit_is_left_out(void **state)
 {
     char key[DR_CITED_BYTES] = "";
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)state;
     memset(key, 'a', sizeof key - 1);
     (void)dr_fail(&err, DR_INPUT, "‹%s› ‹mode›", key);
@@ -85,5 +85,5 @@ int main(void)
         cmocka_unit_test(a_list_survives_json),
         cmocka_unit_test(a_key_that_does_not_fit_is_left_out),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

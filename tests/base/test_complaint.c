@@ -17,7 +17,7 @@ static void expect(const char *text, const char *expected)
 {
     static char *const variables[] = {(char *)"VAULT_TOKEN=from-env", (char *)"PWD=/home/ann",
                                       (char *)"VAULT_ADDR=vault.internal",
-                                      (char *)"DB_PASSWORD_PROD=Winter2027", NULL};
+                                      (char *)"DB_PASSWORD_PROD=Winter2027", nullptr};
     DR_AUTO(json)
     json_t *arguments = json_pack("[s, s, s, s, s, s]", "get", "-p", "Summer2027", "--password",
                                   "arg one", "-token=arg2");
@@ -56,13 +56,13 @@ static void secrets_go(void **state)
 
 static void the_end_is_one_short_line_of_text(void **state)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     expect("\n a\r\n\tb\a\xff \033[", "a b ?");
     for (int i = 0; i < 1000; i++) {
         dr_str_add(&text, "noise\n");
     }
     dr_str_add(&text, "reason");
-    DR_AUTO(free) char *line = dr_complaint_clean(text.data, "", NULL, (char *[]){NULL});
+    DR_AUTO(free) char *line = dr_complaint_clean(text.data, "", nullptr, (char *[]){nullptr});
     assert_in_range(strlen(line), 100, DR_COMPLAINT_BYTES_MAX);
     assert_non_null(strstr(line, "... noise"));
     assert_non_null(strstr(line, "reason"));
@@ -75,5 +75,5 @@ int main(void)
         cmocka_unit_test(secrets_go),
         cmocka_unit_test(the_end_is_one_short_line_of_text),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

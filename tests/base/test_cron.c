@@ -66,7 +66,7 @@ static void compare_a_year(const char *name)
     assert_int_equal(setenv("TZ", name, 1), 0);
     tzset();
     for (int i = 0; i < SCHEDULES; i++) {
-        assert_int_equal(dr_cron_parse(schedules[i].text, &cron[i], NULL), DR_OK);
+        assert_int_equal(dr_cron_parse(schedules[i].text, &cron[i], nullptr), DR_OK);
         last[i] = YEAR_2031_S * 1000LL - 1;
     }
     for (time_t at = YEAR_2031_S; at < YEAR_2031_S + 365LL * DAY_S; at += 5 * MINUTE_S) {
@@ -115,11 +115,11 @@ static void words_and_rare_days_are_found(void **state)
                  {"@weekly ", 4 * 24},     {"@monthly", 31 * 24},
                  {"@yearly", 365 * 24},    {"0 0 * * 7", 4 * 24},
                  {"0 0 29 2 *", 424 * 24}, {"0 0 */2 * mon", 12 * 24}};
-    const struct dr_zone utc = {0};
+    const struct dr_zone utc = {};
     struct dr_cron cron;
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        assert_int_equal(dr_cron_parse(cases[i].text, &cron, NULL), DR_OK);
+        assert_int_equal(dr_cron_parse(cases[i].text, &cron, nullptr), DR_OK);
         assert_int_equal(dr_cron_next(&cron, &utc, YEAR_2031_S * 1000LL),
                          (YEAR_2031_S + cases[i].hours * 3600LL) * 1000);
     }
@@ -152,7 +152,7 @@ static void wrong_and_impossible_schedules_are_refused(void **state)
     struct dr_cron cron;
     (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        assert_int_equal(dr_cron_parse(texts[i], &cron, NULL), DR_INPUT);
+        assert_int_equal(dr_cron_parse(texts[i], &cron, nullptr), DR_INPUT);
     }
 }
 
@@ -163,5 +163,5 @@ int main(void)
         cmocka_unit_test(words_and_rare_days_are_found),
         cmocka_unit_test(wrong_and_impossible_schedules_are_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

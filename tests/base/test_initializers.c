@@ -35,5 +35,5 @@ static void zero_clears_the_larger_members_of_a_union(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(zero_clears_the_larger_members_of_a_union)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

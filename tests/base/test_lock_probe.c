@@ -30,9 +30,9 @@ struct owner {
 static void *take_lock(void *arg)
 {
     struct owner *owner = arg;
-    owner->rc = dr_file_lock(owner->path, "owner", &owner->fd, NULL, 0, NULL);
+    owner->rc = dr_file_lock(owner->path, "owner", &owner->fd, nullptr, 0, nullptr);
     atomic_store(&owner->has_ended, true);
-    return NULL;
+    return nullptr;
 }
 
 static void test_a_slow_probe_is_not_taken_for_a_holder(void **state)
@@ -44,16 +44,16 @@ static void test_a_slow_probe_is_not_taken_for_a_holder(void **state)
     int probe = mkstemp(path);
     assert_int_equal(flock(probe, LOCK_SH), 0); /* as dr_file_is_locked() does */
 
-    assert_int_equal(pthread_create(&thread, NULL, take_lock, &owner), 0);
+    assert_int_equal(pthread_create(&thread, nullptr, take_lock, &owner), 0);
     for (uint64_t seen = 0; seen < FILE_OPERATIONS_MIN && !atomic_load(&owner.has_ended);) {
         seen += dr_fault_io_at(0);
         (void)sched_yield();
     }
     (void)close(probe);
-    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(pthread_join(thread, nullptr), 0);
 
     assert_int_equal(owner.rc, DR_OK);
-    assert_true(dr_file_is_locked(path, NULL, 0));
+    assert_true(dr_file_is_locked(path, nullptr, 0));
     (void)close(owner.fd);
     assert_int_equal(unlink(path), 0);
 }
@@ -63,5 +63,5 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_slow_probe_is_not_taken_for_a_holder),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -37,7 +37,7 @@ static void sort_random_texts(unsigned seed, size_t count, size_t run_bytes)
 {
     char (*text)[TEXT_BYTES] = dr_calloc(count + 1, sizeof *text);
     struct dr_sorter *sorter = dr_sorter_create(run_bytes);
-    const char *next = NULL;
+    const char *next = nullptr;
     for (size_t i = 0; i < count; i++) {
         (void)snprintf(text[i], TEXT_BYTES, "%c%zu", 0x7e + rand_r(&seed) % 4,
                        (size_t)rand_r(&seed) % count);
@@ -87,8 +87,8 @@ static void pieces_add_up_to_the_text_in_each_encoding(void **state)
     for (unsigned round = 0; round < 6 * SEEDS; round++) {
         const size_t width = (size_t)1 << round % 3;
         unsigned seed = round;
-        DR_AUTO(str) struct dr_str content = {0}, joined = {0};
-        DR_AUTO(free) char *whole = NULL;
+        DR_AUTO(str) struct dr_str content = {}, joined = {};
+        DR_AUTO(free) char *whole = nullptr;
         if (width > 1) {
             add_unit(&content, 0xfeff, width, round % 2);
         }
@@ -105,8 +105,8 @@ static void pieces_add_up_to_the_text_in_each_encoding(void **state)
 
 static void a_ticket_is_written_and_hashed_as_its_text(void **state)
 {
-    DR_AUTO(str) struct dr_str content = {0};
-    json_t *ticket = NULL;
+    DR_AUTO(str) struct dr_str content = {};
+    json_t *ticket = nullptr;
     uint64_t hash = 0, wanted_hash = 0;
     while (content.len < (size_t)2 * DR_LONG_TEXT_PIECE_BYTES + 100) {
         dr_str_addf(&content, "%zu,\"Zo\xc3\xab\\\"\t\xe9/\n", content.len);

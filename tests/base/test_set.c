@@ -15,9 +15,9 @@ enum { SEEDS = 12, STEPS = 2000, KEY_BYTES = 6 };
 
 static void assert_same(const struct dr_set *s, json_t *model)
 {
-    const char *key = NULL;
+    const char *key = nullptr;
     size_t bytes = 0;
-    json_t *value = NULL;
+    json_t *value = nullptr;
     size_t i = 0;
     assert_int_equal(s->count, json_object_size(model));
     json_object_keylen_foreach(model, key, bytes, value)
@@ -33,7 +33,7 @@ static void assert_same(const struct dr_set *s, json_t *model)
 /* Lengths start to differ, and numbers to be used, at random steps. Returns the failed inserts. */
 static unsigned run_seed(unsigned seed, bool is_short_of_memory)
 {
-    DR_AUTO(set) struct dr_set s = {0};
+    DR_AUTO(set) struct dr_set s = {};
     json_t *model = json_object();
     const int mixed_from = rand_r(&seed) % STEPS;
     const int numbers_from = rand_r(&seed) % STEPS;
@@ -47,16 +47,16 @@ static unsigned run_seed(unsigned seed, bool is_short_of_memory)
         const json_t *old = json_object_getn(model, key, bytes);
         json_int_t number = json_integer_value(old);
         bool is_stored = true;
-        assert_int_equal(dr_set_has(&s, key, bytes), old != NULL);
+        assert_int_equal(dr_set_has(&s, key, bytes), old != nullptr);
         (void)dr_mem_fail_at((uint64_t)(rand_r(&seed) % 4));
         if (step >= numbers_from && step % 2 == 0) {
             uint64_t *value = (is_short_of_memory ? dr_set_try_put : dr_set_put)(&s, key, bytes);
-            is_stored = value != NULL;
-            assert_true(value == NULL || ++*value == (uint64_t)++number);
+            is_stored = value != nullptr;
+            assert_true(value == nullptr || ++*value == (uint64_t)++number);
         } else if (is_short_of_memory) {
-            is_stored = dr_set_try_add(&s, key, bytes, NULL) == DR_OK;
+            is_stored = dr_set_try_add(&s, key, bytes, nullptr) == DR_OK;
         } else {
-            assert_int_equal(dr_set_add(&s, key, bytes), old == NULL);
+            assert_int_equal(dr_set_add(&s, key, bytes), old == nullptr);
         }
         (void)dr_mem_fail_at(0);
         failures += !is_stored;
@@ -85,12 +85,12 @@ static void failed_insertion_changes_nothing(void **state)
 
 static void null_is_not_the_empty_text(void **state)
 {
-    struct dr_set s = {0};
-    assert_false(dr_set_has_text(NULL, ""));
-    assert_false(dr_set_add_text(&s, NULL));
+    struct dr_set s = {};
+    assert_false(dr_set_has_text(nullptr, ""));
+    assert_false(dr_set_add_text(&s, nullptr));
     assert_true(dr_set_add_text(&s, ""));
-    assert_true(dr_set_has(&s, NULL, 0));
-    assert_false(dr_set_has_text(&s, NULL));
+    assert_true(dr_set_has(&s, nullptr, 0));
+    assert_false(dr_set_has_text(&s, nullptr));
     dr_set_fini(&s);
     assert_false(dr_set_has_text(&s, ""));
 }
@@ -102,5 +102,5 @@ int main(void)
         cmocka_unit_test(failed_insertion_changes_nothing),
         cmocka_unit_test(null_is_not_the_empty_text),
     };
-    return cmocka_run_group_tests_name("set", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("set", tests, nullptr, nullptr);
 }

@@ -22,9 +22,9 @@
 
 static const struct dr_option global_options[] = {
     {"data", "DIR", "folder", .type = DR_OPT_TEXT},
-    {"json", NULL, "JSON", .type = DR_OPT_FLAG},
-    {"help", NULL, "help", .type = DR_OPT_FLAG},
-    {0},
+    {"json", nullptr, "JSON", .type = DR_OPT_FLAG},
+    {"help", nullptr, "help", .type = DR_OPT_FLAG},
+    {},
 };
 static const struct dr_option tune_options[] = {
     {"rate", "N", "speed", .type = DR_OPT_U64},
@@ -32,31 +32,31 @@ static const struct dr_option tune_options[] = {
     {"ratio", "R", "rest", .type = DR_OPT_REAL},
     {"older-than", "AGE", "age", .type = DR_OPT_DURATION},
     {"window", "W", "when not", DR_OPT_TEXT, .is_many = true},
-    {0},
+    {},
 };
 
 static const struct dr_option *options_of(void *arg, const char *const *word, uint32_t word_count)
 {
     (void)arg;
-    return word_count > 0 && strcmp(word[0], "tune") == 0 ? tune_options : NULL;
+    return word_count > 0 && strcmp(word[0], "tune") == 0 ? tune_options : nullptr;
 }
 
 /* Parse a NULL-terminated list of arguments. */
 static enum dr_code parse(const char *const *argv, struct dr_args *a, struct dr_err *err)
 {
     int argc = 0;
-    while (argv[argc] != NULL) {
+    while (argv[argc] != nullptr) {
         argc++;
     }
     dr_err_clear(err);
-    return dr_args_parse(argc, argv, global_options, options_of, NULL, a, err);
+    return dr_args_parse(argc, argv, global_options, options_of, nullptr, a, err);
 }
-#define PARSE(a, err, ...) parse((const char *const[]){"drover", __VA_ARGS__, NULL}, a, err)
+#define PARSE(a, err, ...) parse((const char *const[]){"drover", __VA_ARGS__, nullptr}, a, err)
 
 static void options_stand_anywhere_in_both_forms(void **state)
 {
     struct dr_args a;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)state;
     assert_int_equal(
         PARSE(&a, &err, "--data", "/d", "tune", "--rate=5", "7", "--json", "--priority", "-3"),
@@ -75,7 +75,7 @@ static void options_stand_anywhere_in_both_forms(void **state)
 static void double_dash_ends_the_options_and_dash_is_a_word(void **state)
 {
     struct dr_args a;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)state;
     assert_int_equal(PARSE(&a, &err, "run", "-", "--", "--json", "-x"), DR_OK);
     assert_int_equal(a.word_count, 4);
@@ -88,7 +88,7 @@ static void double_dash_ends_the_options_and_dash_is_a_word(void **state)
 static void dash_h_is_help_and_other_short_ones_are_refused(void **state)
 {
     struct dr_args a;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)state;
     assert_int_equal(PARSE(&a, &err, "tune", "-h"), DR_OK);
     assert_true(dr_args_has(&a, "help"));
@@ -99,7 +99,7 @@ static void dash_h_is_help_and_other_short_ones_are_refused(void **state)
 static void repeated_values_are_kept_in_order_only_where_allowed(void **state)
 {
     struct dr_args a;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)state;
     assert_int_equal(PARSE(&a, &err, "tune", "--window", "one", "--window=two"), DR_OK);
     assert_string_equal(dr_args_nth(&a, "window", 0), "one");
@@ -122,7 +122,7 @@ static enum dr_code advise(const char *command, const char *option, struct dr_er
 static void unknown_options_name_the_nearest_known_one(void **state)
 {
     struct dr_args a;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)state;
     assert_int_equal(advise("status", "--jsno", &err), DR_USAGE);
     assert_has(err.msg, "--jsno");
@@ -139,7 +139,7 @@ static void unknown_options_name_the_nearest_known_one(void **state)
 static void values_are_checked_against_their_type(void **state)
 {
     struct dr_args a;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     static const char *const bad[] = {
         "--rate=",        "--rate=x",    "--rate=-1",        "--rate=1x", "--priority=high",
         "--ratio=-0.5",   "--ratio=nan", "--ratio=inf",      "--ratio=",  "--ratio=1e999",
@@ -163,7 +163,7 @@ static void values_are_checked_against_their_type(void **state)
 static void a_forgotten_value_is_not_the_next_option(void **state)
 {
     struct dr_args a;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)state;
     assert_int_equal(PARSE(&a, &err, "--data", "--json", "status"), DR_USAGE);
     assert_has(err.msg, "--data DIR");
@@ -174,27 +174,27 @@ static void a_forgotten_value_is_not_the_next_option(void **state)
 static void too_many_words_or_options_are_refused(void **state)
 {
     struct dr_args a;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const char *argv[DR_ARGS_OPTIONS_MAX + 8];
     (void)state;
     for (int i = 0; i < DR_ARGS_WORDS_MAX + 2; i++) {
         argv[i] = "word";
     }
     assert_int_equal(
-        dr_args_parse(DR_ARGS_WORDS_MAX + 1, argv, global_options, options_of, NULL, &a, &err),
+        dr_args_parse(DR_ARGS_WORDS_MAX + 1, argv, global_options, options_of, nullptr, &a, &err),
         DR_OK);
     assert_int_equal(
-        dr_args_parse(DR_ARGS_WORDS_MAX + 2, argv, global_options, options_of, NULL, &a, &err),
+        dr_args_parse(DR_ARGS_WORDS_MAX + 2, argv, global_options, options_of, nullptr, &a, &err),
         DR_USAGE);
     argv[1] = "tune";
     for (int i = 2; i < DR_ARGS_OPTIONS_MAX + 3; i++) {
         argv[i] = "--window=x";
     }
     assert_int_equal(
-        dr_args_parse(DR_ARGS_OPTIONS_MAX + 2, argv, global_options, options_of, NULL, &a, &err),
+        dr_args_parse(DR_ARGS_OPTIONS_MAX + 2, argv, global_options, options_of, nullptr, &a, &err),
         DR_OK);
     assert_int_equal(
-        dr_args_parse(DR_ARGS_OPTIONS_MAX + 3, argv, global_options, options_of, NULL, &a, &err),
+        dr_args_parse(DR_ARGS_OPTIONS_MAX + 3, argv, global_options, options_of, nullptr, &a, &err),
         DR_USAGE);
 }
 
@@ -218,21 +218,21 @@ static void suggestions_count_swaps_as_one_and_stay_near(void **state)
 
 static void assert_options_are_sane(const struct dr_option *options, const char *of)
 {
-    for (const struct dr_option *o = options; o->name != NULL; o++) {
+    for (const struct dr_option *o = options; o->name != nullptr; o++) {
         bool is_whole =
-            o->help != NULL && o->help[0] != '\0' &&
-            (dr_option_find(options, o->name)->type == DR_OPT_FLAG) == (o->value == NULL);
+            o->help != nullptr && o->help[0] != '\0' &&
+            (dr_option_find(options, o->name)->type == DR_OPT_FLAG) == (o->value == nullptr);
         if (!is_whole) {
             print_error("%s: --%s has no help, or flag and value disagree\n", of, o->name);
             fail();
         }
-        for (const struct dr_option *other = o + 1; other->name != NULL; other++) {
+        for (const struct dr_option *other = o + 1; other->name != nullptr; other++) {
             assert_string_not_equal(o->name, other->name);
             if (dr_option_is_listed(o) && dr_option_is_listed(other)) {
                 assert_string_not_equal(dr_option_shown(o), dr_option_shown(other));
             }
         }
-        for (const struct dr_option *g = dr_global_options(); g->name != NULL; g++) {
+        for (const struct dr_option *g = dr_global_options(); g->name != nullptr; g++) {
             /* The flag of cleanup is older than the global --state, which takes a URL. */
             const bool is_released = strcmp(of, "cleanup") == 0 && strcmp(o->name, "state") == 0;
             if (options != dr_global_options() && strcmp(o->name, g->name) == 0 && !is_released) {
@@ -276,19 +276,19 @@ static void every_command_is_found_by_its_own_name(void **state)
         uint32_t used = 0;
         dr_copy_text(name, sizeof name, c[i].name);
         char *blank = strchr(name, ' ');
-        if (blank != NULL) {
+        if (blank != nullptr) {
             *blank = '\0';
             word[1] = blank + 1;
             assert_null(dr_command_find(word, 1, &used));
         }
         assert_ptr_equal(dr_command_find(word, 3, &used), &c[i]);
-        assert_int_equal(used, blank != NULL ? 2 : 1);
+        assert_int_equal(used, blank != nullptr ? 2 : 1);
     }
 }
 
 static void unknown_commands_name_the_nearest_or_the_second_words(void **state)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)state;
     assert_int_equal(dr_command_unknown((const char *const[]){"statsu"}, 1, &err), DR_USAGE);
     assert_has(err.msg, "\"status\"");
@@ -304,7 +304,7 @@ static void unknown_commands_name_the_nearest_or_the_second_words(void **state)
     assert_int_equal(dr_command_unknown((const char *const[]){"zzzzzzzz"}, 1, &err), DR_USAGE);
     assert_has(err.msg, "\"zzzzzzzz\"");
     assert_false(text_names(err.msg, "\"*\"*\"")); /* no second command is suggested */
-    assert_int_equal(dr_command_unknown(NULL, 0, &err), DR_USAGE);
+    assert_int_equal(dr_command_unknown(nullptr, 0, &err), DR_USAGE);
 }
 
 /* The name as it stands in roff, where every dash is escaped. */
@@ -334,7 +334,7 @@ static void the_manual_has_every_command_option_and_exit_code(void **state)
         char heading[128];
         (void)snprintf(heading, sizeof heading, ".SS \"%s", in_roff(c[i].name));
         assert_has(dr_str_text(&out), heading);
-        for (const struct dr_option *o = c[i].options; o->name != NULL; o++) {
+        for (const struct dr_option *o = c[i].options; o->name != nullptr; o++) {
             (void)snprintf(heading, sizeof heading, "\\fB\\-\\-%s\\fR",
                            in_roff(dr_option_shown(o)));
             if (dr_option_is_listed(o)) {
@@ -357,7 +357,7 @@ static void no_line_of_the_manual_is_an_unknown_roff_request(void **state)
     (void)state;
     dr_str_init(&out);
     dr_help_manual(&out);
-    for (const char *line = dr_str_text(&out); line != NULL && *line != '\0';) {
+    for (const char *line = dr_str_text(&out); line != nullptr && *line != '\0';) {
         bool is_known = line[0] != '.' && line[0] != '\'';
         for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
             is_known = is_known || strncmp(line, known[i], strlen(known[i])) == 0;
@@ -367,7 +367,7 @@ static void no_line_of_the_manual_is_an_unknown_roff_request(void **state)
             fail();
         }
         line = strchr(line, '\n');
-        line = line != NULL ? line + 1 : NULL;
+        line = line != nullptr ? line + 1 : nullptr;
     }
     dr_str_fini(&out);
 }
@@ -380,7 +380,7 @@ static void completions_have_every_command_and_option(void **state)
     (void)state;
     for (size_t s = 0; s < 3; s++) {
         struct dr_str out;
-        struct dr_err err = {0};
+        struct dr_err err = {};
         dr_str_init(&out);
         assert_int_equal(dr_help_completion(shells[s], &out, &err), DR_OK);
         for (uint32_t i = 0; i < count; i++) {
@@ -388,8 +388,8 @@ static void completions_have_every_command_and_option(void **state)
             (void)snprintf(word, sizeof word, "%.*s", (int)strcspn(c[i].name, " "), c[i].name);
             assert_has(dr_str_text(&out), word);
             const char *second = strchr(c[i].name, ' ');
-            assert_has(dr_str_text(&out), second != NULL ? second + 1 : word);
-            for (const struct dr_option *o = c[i].options; o->name != NULL; o++) {
+            assert_has(dr_str_text(&out), second != nullptr ? second + 1 : word);
+            for (const struct dr_option *o = c[i].options; o->name != nullptr; o++) {
                 (void)snprintf(word, sizeof word, s == 2 ? " -l %s " : " --%s", dr_option_shown(o));
                 if (dr_option_is_listed(o)) {
                     assert_has(dr_str_text(&out), word);
@@ -403,7 +403,7 @@ static void completions_have_every_command_and_option(void **state)
 static void an_unknown_shell_is_refused(void **state)
 {
     struct dr_str out;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)state;
     dr_str_init(&out);
     assert_int_equal(dr_help_completion("tcsh", &out, &err), DR_USAGE);
@@ -429,10 +429,10 @@ static void the_help_of_a_command_has_usage_and_options(void **state)
     for (uint32_t i = 0; i < count; i++) {
         assert_has(dr_str_text(&out), c[i].name);
     }
-    for (const char *line = dr_str_text(&out); line != NULL;) {
+    for (const char *line = dr_str_text(&out); line != nullptr;) {
         assert_true(strcspn(line, "\n") <= 80);
         line = strchr(line, '\n');
-        line = line != NULL ? line + 1 : NULL;
+        line = line != nullptr ? line + 1 : nullptr;
     }
     dr_str_fini(&out);
 }
@@ -444,7 +444,7 @@ static int split_words(char *line, const char **word, int count_max)
     while (*line != '\0' && *line != '>') {
         const bool is_quoted = *line == '"' || *line == '\'';
         char *end = is_quoted ? strchr(line + 1, *line) : line + strcspn(line, " ");
-        assert_true(end != NULL && count < count_max);
+        assert_true(end != nullptr && count < count_max);
         word[count++] = line + is_quoted;
         line = end + is_quoted;
         line += *line == ' ';
@@ -458,7 +458,7 @@ static const struct dr_option *own_options(void *arg, const char *const *word, u
     uint32_t used = 0;
     const struct dr_command *command = dr_command_find(word, word_count, &used);
     (void)arg;
-    return command != NULL ? command->options : NULL;
+    return command != nullptr ? command->options : nullptr;
 }
 
 static void every_command_has_two_examples_that_parse(void **state)
@@ -469,22 +469,22 @@ static void every_command_has_two_examples_that_parse(void **state)
     (void)state;
     for (uint32_t i = 0; i < count; i++) {
         unsigned found = 0;
-        for (struct dr_example e = {0}; dr_example_next(&e);) {
+        for (struct dr_example e = {}; dr_example_next(&e);) {
             const char *argv[32] = {"drover"};
             struct dr_args a;
-            struct dr_err err = {0};
+            struct dr_err err = {};
             uint32_t used = 0;
             if (!dr_example_is_of(&e, c[i].name)) {
                 continue;
             }
             const int argc = 1 + split_words(e.command, argv + 1, 31);
-            if (dr_args_parse(argc, argv, dr_global_options(), own_options, NULL, &a, &err) !=
+            if (dr_args_parse(argc, argv, dr_global_options(), own_options, nullptr, &a, &err) !=
                 DR_OK) {
                 fail_msg("%s %s", e.sentence, err.msg);
             }
             assert_ptr_equal(dr_command_find(a.word, a.word_count, &used), &c[i]);
-            while (strstr(c[i].args, "COLUMN=VALUE") != NULL &&
-                   strchr(a.word[a.word_count - 1], '=') != NULL) {
+            while (strstr(c[i].args, "COLUMN=VALUE") != nullptr &&
+                   strchr(a.word[a.word_count - 1], '=') != nullptr) {
                 a.word_count--;
             }
             if (a.word_count - used < c[i].words_min || a.word_count - used > c[i].words_max) {
@@ -503,7 +503,7 @@ static void every_command_has_two_examples_that_parse(void **state)
 static void the_overview_fits_a_screen_and_names_real_commands(void **state)
 {
     enum { NAME_AT = 20, NAME_BYTES = 16 };
-    struct dr_str out = {0};
+    struct dr_str out = {};
     unsigned lines = 0;
     (void)state;
     dr_help_overview(&out);
@@ -516,7 +516,7 @@ static void the_overview_fits_a_screen_and_names_real_commands(void **state)
         if (length > NAME_AT + NAME_BYTES && strncmp(line + NAME_AT - 2, "  ", 2) == 0) {
             memcpy(name, line + NAME_AT, NAME_BYTES);
             if (dr_command_find(word, (uint32_t)split_words(name, word, NAME_BYTES), &used) ==
-                NULL) {
+                nullptr) {
                 fail_msg("not a command: %.*s", (int)length, line);
             }
         }
@@ -602,5 +602,5 @@ int main(void)
         cmocka_unit_test(endings_map_to_the_documented_exit_codes),
     };
     dr_commands_register();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -28,7 +28,7 @@ static int make_folder(void **state)
 {
     (void)state;
     (void)snprintf(folder, sizeof folder, "/tmp/drover-cli-XXXXXX");
-    if (mkdtemp(folder) == NULL) {
+    if (mkdtemp(folder) == nullptr) {
         return -1;
     }
     char data[96];
@@ -66,16 +66,16 @@ static void copy_words(const char *const *argv, int argc)
 /* Run the program with these arguments; its output goes to `message_text`. */
 static int drive(const char *const *argv)
 {
-    struct dr_cli_stop stop = {0};
+    struct dr_cli_stop stop = {};
     char path[96];
-    char *text = NULL;
+    char *text = nullptr;
     size_t bytes = 0;
     int argc = 0;
-    while (argv[argc] != NULL) {
+    while (argv[argc] != nullptr) {
         argc++;
     }
     (void)snprintf(path, sizeof path, "%s/said", folder);
-    (void)fflush(NULL);
+    (void)fflush(nullptr);
     int out = dup(STDOUT_FILENO);
     int err = dup(STDERR_FILENO);
     FILE *file = fopen(path, "w");
@@ -83,20 +83,20 @@ static int drive(const char *const *argv)
     assert_true(dup2(fileno(file), STDOUT_FILENO) >= 0);
     assert_true(dup2(fileno(file), STDERR_FILENO) >= 0);
     copy_words(argv, argc); /* passwords in them are overwritten */
-    int code = dr_cli_main(argc, word, &stop, NULL);
-    (void)fflush(NULL);
+    int code = dr_cli_main(argc, word, &stop, nullptr);
+    (void)fflush(nullptr);
     assert_true(dup2(out, STDOUT_FILENO) >= 0);
     assert_true(dup2(err, STDERR_FILENO) >= 0);
     (void)close(out);
     (void)close(err);
     (void)fclose(file);
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     assert_int_equal(dr_file_load(path, 1 << 20, &text, &bytes, &failure), DR_OK);
     dr_copy_text(message_text, sizeof message_text, text);
     dr_free(text);
     return code;
 }
-#define DRIVE(...) drive((const char *const[]){"drover", __VA_ARGS__, NULL})
+#define DRIVE(...) drive((const char *const[]){"drover", __VA_ARGS__, nullptr})
 
 static bool is_there(const char *name)
 {
@@ -109,7 +109,7 @@ static bool is_there(const char *name)
 static const char *write_job(const char *name, const char *text)
 {
     static char path[160];
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)snprintf(path, sizeof path, "%s/%s", folder, name);
     assert_int_equal(dr_file_replace(path, text, strlen(text), &err), DR_OK);
     return path;
@@ -118,7 +118,7 @@ static const char *write_job(const char *name, const char *text)
 static void wrong_command_lines_end_with_2_and_one_line(void **state)
 {
     (void)state;
-    assert_int_equal(drive((const char *const[]){"drover", NULL}), 2);
+    assert_int_equal(drive((const char *const[]){"drover", nullptr}), 2);
     assert_int_equal(DRIVE("statsu"), 2);
     assert_has(message_text, "drover: ");
     assert_has(message_text, "status");
@@ -237,8 +237,8 @@ static const char *make_store_and_job(void)
 {
     static char job[256];
     static char path[160];
-    struct dr_sqlite s = {0};
-    struct dr_err err = {0};
+    struct dr_sqlite s = {};
+    struct dr_err err = {};
     (void)snprintf(path, sizeof path, "%s/app.db", folder);
     assert_int_equal(dr_sqlite_open(&s, path, DR_SQLITE_CREATE, 1000, &err), DR_OK);
     assert_int_equal(dr_sqlite_exec(&s,
@@ -350,5 +350,5 @@ int main(void)
                                         remove_folder),
 #endif
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

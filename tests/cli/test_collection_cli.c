@@ -48,7 +48,7 @@ static int run_serverless(const char *const *args)
     int argc = 1;
     int saved_out;
     int saved_err;
-    for (; args[argc - 1] != NULL; argc++) {
+    for (; args[argc - 1] != nullptr; argc++) {
         argv[argc] = args[argc - 1];
     }
     (void)fflush(stdout);
@@ -61,14 +61,14 @@ static int run_serverless(const char *const *args)
     return code;
 }
 
-#define RUN(...) run_serverless((const char *const[]){__VA_ARGS__, "--server", server, NULL})
-#define RUN_ALONE(...) run_serverless((const char *const[]){__VA_ARGS__, NULL})
+#define RUN(...) run_serverless((const char *const[]){__VA_ARGS__, "--server", server, nullptr})
+#define RUN_ALONE(...) run_serverless((const char *const[]){__VA_ARGS__, nullptr})
 
 static int make_world(void **state)
 {
     char data[96];
     (void)state;
-    bench = make_bench(NULL);
+    bench = make_bench(nullptr);
     fake_reset();
     bench->serve.cluster = &fake;
     use_tokens(bench);
@@ -223,13 +223,14 @@ static void tokens_come_from_a_private_file_or_the_environment(void **state)
 static void wrong_options_of_a_peer_are_told_before_anything_is_made(void **state)
 {
     static const char *const wrong[][6] = {
-        {"serve", "--bootstrap", NULL},
-        {"serve", "--join", "http://127.0.0.1:1", NULL},
-        {"serve", "--raft-listen", "127.0.0.1:0", "--bootstrap", "--join=http://127.0.0.1:1", NULL},
-        {"serve", "--raft-listen", "127.0.0.1:0", "--raft-id", "0", NULL},
-        {"serve", "--raft-listen", "127.0.0.1:0", "--tokens", "x", NULL},
-        {"serve", "--raft-listen", "127.0.0.1:0", "--listen", "127.0.0.1:0", NULL},
-        {"serve", "--no-catalog", "--grpc-listen", "127.0.0.1:0", NULL},
+        {"serve", "--bootstrap", nullptr},
+        {"serve", "--join", "http://127.0.0.1:1", nullptr},
+        {"serve", "--raft-listen", "127.0.0.1:0", "--bootstrap", "--join=http://127.0.0.1:1",
+         nullptr},
+        {"serve", "--raft-listen", "127.0.0.1:0", "--raft-id", "0", nullptr},
+        {"serve", "--raft-listen", "127.0.0.1:0", "--tokens", "x", nullptr},
+        {"serve", "--raft-listen", "127.0.0.1:0", "--listen", "127.0.0.1:0", nullptr},
+        {"serve", "--no-catalog", "--grpc-listen", "127.0.0.1:0", nullptr},
     };
     (void)state;
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {

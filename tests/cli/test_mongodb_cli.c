@@ -26,7 +26,7 @@ static int make_folder(void **state)
 {
     (void)state;
     (void)snprintf(folder, sizeof folder, "/tmp/drover-mongo-cli-XXXXXX");
-    if (mkdtemp(folder) == NULL) {
+    if (mkdtemp(folder) == nullptr) {
         return -1;
     }
     char data[96];
@@ -46,7 +46,7 @@ static const char *write_file(const char *name, const char *text)
 {
     static char path[2][160];
     static int next;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     next = 1 - next;
     (void)snprintf(path[next], sizeof path[next], "%s/%s", folder, name);
     assert_int_equal(dr_file_replace(path[next], text, strlen(text), &err), DR_OK);
@@ -271,16 +271,16 @@ static void copy_words(const char *const *argv, int argc)
 
 static int drive(const char *const *argv)
 {
-    struct dr_cli_stop stop = {0};
+    struct dr_cli_stop stop = {};
     char path[96];
-    char *text = NULL;
+    char *text = nullptr;
     size_t bytes = 0;
     int argc = 0;
-    while (argv[argc] != NULL) {
+    while (argv[argc] != nullptr) {
         argc++;
     }
     (void)snprintf(path, sizeof path, "%s/said", folder);
-    (void)fflush(NULL);
+    (void)fflush(nullptr);
     int out = dup(STDOUT_FILENO);
     int err = dup(STDERR_FILENO);
     FILE *file = fopen(path, "w");
@@ -288,20 +288,20 @@ static int drive(const char *const *argv)
     assert_true(dup2(fileno(file), STDOUT_FILENO) >= 0);
     assert_true(dup2(fileno(file), STDERR_FILENO) >= 0);
     copy_words(argv, argc); /* passwords in them are overwritten */
-    int code = dr_cli_main(argc, word, &stop, NULL);
-    (void)fflush(NULL);
+    int code = dr_cli_main(argc, word, &stop, nullptr);
+    (void)fflush(nullptr);
     assert_true(dup2(out, STDOUT_FILENO) >= 0);
     assert_true(dup2(err, STDERR_FILENO) >= 0);
     (void)close(out);
     (void)close(err);
     (void)fclose(file);
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     assert_int_equal(dr_file_load(path, 1 << 20, &text, &bytes, &failure), DR_OK);
     dr_copy_text(message_text, sizeof message_text, text);
     dr_free(text);
     return code;
 }
-#define DROP(...) drive((const char *const[]){"drover", "mongodb", "drop", __VA_ARGS__, NULL})
+#define DROP(...) drive((const char *const[]){"drover", "mongodb", "drop", __VA_ARGS__, nullptr})
 
 /* Nobody listens there, and the driver gives up at once. */
 #define NOBODY "mongodb://u:hunter2@127.0.0.1:9/?serverSelectionTimeoutMS=200"
@@ -310,7 +310,7 @@ static void a_command_line_says_all_in_one_place(void **state)
 {
     (void)state;
     const char *path = write_file("c.json", LEAST "}");
-    assert_int_equal(drive((const char *const[]){"drover", "mongodb", "drop", NULL}), 2);
+    assert_int_equal(drive((const char *const[]){"drover", "mongodb", "drop", nullptr}), 2);
     assert_has(message_text, "--url");
     assert_int_equal(DROP("--uri", NOBODY), 2);
     assert_has(message_text, "--database");
@@ -324,9 +324,9 @@ static void a_command_line_says_all_in_one_place(void **state)
     assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--rebalance-check", "2d"), 2);
     assert_has(message_text, "--rebalance-check");
     assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--rebalance-check", "0"), 2);
-    assert_int_equal(drive((const char *const[]){"drover", "mongodb", NULL}), 2);
+    assert_int_equal(drive((const char *const[]){"drover", "mongodb", nullptr}), 2);
     assert_has(message_text, "drop");
-    assert_int_equal(drive((const char *const[]){"drover", "help", "mongodb", "drop", NULL}), 0);
+    assert_int_equal(drive((const char *const[]){"drover", "help", "mongodb", "drop", nullptr}), 0);
     assert_has(message_text, "--live");
     assert_has(message_text, "--stop-balancer");
 }
@@ -414,7 +414,7 @@ static void the_configuration_beside_the_data_still_counts(void **state)
 {
     (void)state;
     char data[96];
-    struct dr_err err = {0};
+    struct dr_err err = {};
     static const char own[] = "{\"protect\":[\"acme*\"]}";
     (void)snprintf(data, sizeof data, "%s/data", folder);
     assert_int_equal(dr_dir_make(data, &err), DR_OK);

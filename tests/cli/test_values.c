@@ -145,15 +145,15 @@ static void saved_text_reads_like_clean_text(void **state)
         {BYTES("\xfe\xff\0x\0\n\0\xe9")},
         {BYTES("x\0\n\0\xe9\0")},
     };
-    char *text = NULL;
+    char *text = nullptr;
     (void)state;
     for (size_t i = 0; i < COUNT(rows); i++) {
-        assert_int_equal(dr_text_decode("f", rows[i].data, rows[i].bytes, &text, NULL), DR_OK);
+        assert_int_equal(dr_text_decode("f", rows[i].data, rows[i].bytes, &text, nullptr), DR_OK);
         assert_string_equal(text, "x\n\xc3\xa9");
         dr_free(text);
     }
-    assert_int_equal(dr_text_decode("f", BYTES("\xff\xfex\0y"), &text, NULL), DR_INPUT);
-    assert_int_equal(dr_text_decode("f", BYTES("one\0two"), &text, NULL), DR_INPUT);
+    assert_int_equal(dr_text_decode("f", BYTES("\xff\xfex\0y"), &text, nullptr), DR_INPUT);
+    assert_int_equal(dr_text_decode("f", BYTES("one\0two"), &text, nullptr), DR_INPUT);
 }
 
 static void messages_name_what_the_user_typed(void **state)
@@ -176,7 +176,7 @@ static void messages_name_what_the_user_typed(void **state)
     const struct dr_command *run = dr_command_find((const char *[]){"run"}, 1, &used);
     (void)state;
     for (size_t i = 0; i < COUNT(rows); i++) {
-        struct dr_err e = {0};
+        struct dr_err e = {};
         (void)dr_fail(&e, DR_INPUT, "%s", rows[i][0]);
         assert_string_equal(dr_cli_reword(sql, e.msg, &e.cited, buf, sizeof buf), rows[i][1]);
         assert_string_equal(dr_cli_reword(run, e.msg, &e.cited, buf, sizeof buf), e.msg);
@@ -219,11 +219,11 @@ static bool is_known_clash(const char *name, const struct dr_command *a, const s
 
 static void assert_no_collision(const struct dr_command *a, const struct dr_command *b)
 {
-    for (const struct dr_option *o = a->options; o->name != NULL; o++) {
+    for (const struct dr_option *o = a->options; o->name != nullptr; o++) {
         const struct dr_option *other = dr_option_find(b->options, o->name);
         if (o->type == DR_OPT_ALIAS) {
-            assert_true(o > a->options && strstr(o->help, o[-1].name) != NULL);
-        } else if (other != NULL && strcmp(other->name, o->name) == 0 &&
+            assert_true(o > a->options && strstr(o->help, o[-1].name) != nullptr);
+        } else if (other != nullptr && strcmp(other->name, o->name) == 0 &&
                    !has_own_wording(o->name) && !is_known_clash(o->name, a, b) &&
                    (other->type != o->type || strcmp(other->help, o->help) != 0)) {
             fail_msg("--%s means different things in %s and %s", o->name, a->name, b->name);
@@ -239,8 +239,8 @@ static void an_option_has_one_meaning_in_all_jobs(void **state)
     (void)state;
     for (uint32_t i = 0; i < count; i++) {
         for (uint32_t k = 0; k < count; k++) {
-            if (dr_option_find(c[i].options, "idempotency-key") != NULL &&
-                dr_option_find(c[k].options, "idempotency-key") != NULL) {
+            if (dr_option_find(c[i].options, "idempotency-key") != nullptr &&
+                dr_option_find(c[k].options, "idempotency-key") != nullptr) {
                 assert_no_collision(&c[i], &c[k]);
                 pairs++;
             }
@@ -260,5 +260,5 @@ int main(void)
         cmocka_unit_test(an_option_has_one_meaning_in_all_jobs),
     };
     dr_commands_register();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -141,8 +141,8 @@ void conform_use(const struct conform_fixture *f);
 const char *conform_row_text(const struct conform_row *row);
 bool conform_is_dead(const struct conform_row *order);
 #define FOR_EACH_COLLECTION(c, of)                                                                 \
-    for (enum conform_collection of = (c)->f->spec != NULL ? C_ORDERS : 0;                         \
-         (of) < ((c)->f->spec != NULL ? C_ORDERS + 1 : C_LIMIT); (of)++)
+    for (enum conform_collection of = (c)->f->spec != nullptr ? C_ORDERS : 0;                      \
+         (of) < ((c)->f->spec != nullptr ? C_ORDERS + 1 : C_LIMIT); (of)++)
 /* The chunk that a row of a sharded collection belongs to. */
 uint32_t conform_chunk_of(const struct conform_row *row);
 

@@ -157,7 +157,7 @@ static void make_event(struct conform_row *row, int64_t n)
     } else if (n % 20 == 12) {
         row->value[0] = (struct dr_value){.type = DR_V_REAL, .r = (double)n}; /* hashed like n */
     }
-    row->hash = (fixture->hash != NULL ? fixture->hash : dr_value_hash)(&row->value[0]);
+    row->hash = (fixture->hash != nullptr ? fixture->hash : dr_value_hash)(&row->value[0]);
 }
 
 static void make_pair(struct conform_row *row, int64_t n)

@@ -16,11 +16,11 @@ const struct dr_cursor conform_start;
 
 struct dr_survey *conform_survey(struct conform *c)
 {
-    struct dr_survey *survey = NULL;
-    assert_ok(c, c->f->spec != NULL
+    struct dr_survey *survey = nullptr;
+    assert_ok(c, c->f->spec != nullptr
                      ? dr_store_survey_spec(c->s, c->f->spec(SELECT_ALL), &survey, &c->err)
-                     : dr_store_survey(c->s, c->f->database, NULL, &survey, &c->err));
-    if (c->f->spec != NULL && survey->node_count == 0) { /* a plan takes the chunk's node */
+                     : dr_store_survey(c->s, c->f->database, nullptr, &survey, &c->err));
+    if (c->f->spec != nullptr && survey->node_count == 0) { /* a plan takes the chunk's node */
         survey->node = dr_arena_alloc(survey->arena, sizeof *survey->node);
         survey->node[survey->node_count++] = survey->collection->chunk->node;
     }
@@ -31,13 +31,13 @@ int conform_setup(void **state)
 {
     struct conform *c = calloc(1, sizeof *c);
     char url[512];
-    if (c == NULL) {
+    if (c == nullptr) {
         return -1;
     }
     c->f = *state;
     *state = c;
     id_by = c->f->id;
-    if (c->f->make != NULL) {
+    if (c->f->make != nullptr) {
         c->f->make();
     }
     (void)snprintf(url, sizeof url, "%s%s", c->f->prefix, c->f->url());
@@ -56,7 +56,7 @@ int conform_teardown(void **state)
     dr_store_close(c->s);
     dr_batch_destroy(c->batch);
     dr_arena_destroy(c->arena);
-    if (c->f->clean != NULL) {
+    if (c->f->clean != nullptr) {
         c->f->clean();
     }
     free(c);
@@ -67,12 +67,12 @@ const char *conform_name(const struct conform *c, enum conform_collection of)
 {
     static char name[C_LIMIT][64];
     (void)snprintf(name[of], sizeof name[of], "%s.%s", c->f->database, conform_shape(of)->name);
-    return c->f->collection != NULL ? c->f->collection : name[of];
+    return c->f->collection != nullptr ? c->f->collection : name[of];
 }
 
 const char *conform_node(const struct conform *c, const char *sharded_node)
 {
-    return c->f->plain_node != NULL ? c->f->plain_node : sharded_node;
+    return c->f->plain_node != nullptr ? c->f->plain_node : sharded_node;
 }
 
 const struct dr_collection *conform_find(const struct dr_survey *survey, const char *name)
@@ -82,7 +82,7 @@ const struct dr_collection *conform_find(const struct dr_survey *survey, const c
             return &survey->collection[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const struct dr_collection *conform_collection(const struct conform *c, enum conform_collection of)
@@ -125,8 +125,8 @@ struct dr_range conform_scan_range(const struct conform *c, enum conform_collect
     const struct dr_collection *from = conform_collection(c, of);
     struct dr_range range = {
         .node = node, .collection = from->name, .access = DR_BY_SCAN, .epoch = from->epoch};
-    range.spec = c->f->spec != NULL ? c->f->spec(SELECT_ALL) : NULL;
-    if (c->f->complete_range != NULL) {
+    range.spec = c->f->spec != nullptr ? c->f->spec(SELECT_ALL) : nullptr;
+    if (c->f->complete_range != nullptr) {
         c->f->complete_range(&range);
     }
     return range;
@@ -134,13 +134,13 @@ struct dr_range conform_scan_range(const struct conform *c, enum conform_collect
 
 void conform_select(struct conform *c, enum conform_selection selection, struct dr_range *range)
 {
-    if (c->f->spec != NULL) {
+    if (c->f->spec != nullptr) {
         range->spec = c->f->spec(selection);
     } else if (selection != SELECT_ALL) {
         range->filter =
             conform_filter(c, selection == SELECT_DEAD ? "{\"kind\": \"dead\"}" : "{\"id\": -5}");
     }
-    if (c->f->complete_range != NULL) {
+    if (c->f->complete_range != nullptr) {
         c->f->complete_range(range);
     }
 }
@@ -148,13 +148,13 @@ void conform_select(struct conform *c, enum conform_selection selection, struct 
 int64_t conform_id_in_text(const struct dr_item *item)
 {
     DR_AUTO(free) char *text = dr_strndup(item->key, item->key_len);
-    return strtoll(text + strcspn(text, "0123456789"), NULL, 10);
+    return strtoll(text + strcspn(text, "0123456789"), nullptr, 10);
 }
 
 const struct dr_filter *conform_filter(struct conform *c, const char *json)
 {
-    json_t *j = NULL;
-    const struct dr_filter *filter = NULL;
+    json_t *j = nullptr;
+    const struct dr_filter *filter = nullptr;
     assert_ok(c, dr_json_parse("filter", json, strlen(json), &j, &c->err));
     enum dr_code rc = dr_filter_parse(j, c->arena, &filter, &c->err);
     json_decref(j);
@@ -173,7 +173,7 @@ int64_t conform_id(const struct dr_item *item)
     struct dr_value value;
     uint32_t count = 0;
     struct dr_err err;
-    if (id_by != NULL) {
+    if (id_by != nullptr) {
         return id_by(item);
     }
     enum dr_code rc = dr_values_decode(item->key, item->key_len, &value, 1, &count, &err);
@@ -201,15 +201,15 @@ uint64_t conform_walk_from(struct conform *c, const struct dr_range *range,
         assert_ok(c, dr_store_scan(c->s, range, budget, at, c->batch, &c->err));
         assert_true(c->batch->count <= budget->items_max);
         assert_true(c->batch->count <= 1 || c->batch->bytes <= budget->bytes_max ||
-                    conform_exemption(c->f, "exact-bytes") != NULL);
+                    conform_exemption(c->f, "exact-bytes") != nullptr);
         uint64_t bytes = 0;
         for (uint64_t i = 0; i < c->batch->count; i++) {
             const struct dr_item *item = &c->batch->item[i];
             int64_t id = conform_id(item);
             assert_true(id > 0 && id <= seen_count);
             seen[id - 1]++;
-            assert_true(budget->with_values ? item->value != NULL
-                                            : item->value == NULL || c->f->always_reads_values ||
+            assert_true(budget->with_values ? item->value != nullptr
+                                            : item->value == nullptr || c->f->always_reads_values ||
                                                   c->f->reads_versions);
             assert_true(i == 0 || bytes < budget->bytes_max);
             bytes += item->key_len + item->value_len;
@@ -236,12 +236,12 @@ void conform_read(struct conform *c, const struct dr_range *range, uint64_t item
 
 uint64_t conform_total(const struct conform *c, enum conform_collection of)
 {
-    return c->f->plain_node != NULL ? c->f->count(of, c->f->plain_node)
-                                    : c->f->count(of, NODE_A) + c->f->count(of, NODE_B);
+    return c->f->plain_node != nullptr ? c->f->count(of, c->f->plain_node)
+                                       : c->f->count(of, NODE_A) + c->f->count(of, NODE_B);
 }
 
 bool conform_has(const struct conform *c, enum conform_collection of, int64_t id)
 {
-    return c->f->plain_node != NULL ? c->f->has(of, c->f->plain_node, id)
-                                    : c->f->has(of, NODE_A, id) || c->f->has(of, NODE_B, id);
+    return c->f->plain_node != nullptr ? c->f->has(of, c->f->plain_node, id)
+                                       : c->f->has(of, NODE_A, id) || c->f->has(of, NODE_B, id);
 }

@@ -182,8 +182,8 @@ static void make_chunks(void)
 
 static bool start(const struct conform_fixture *f)
 {
-    bool is_there = f->plain_node != NULL ? start_server(f->name, "set", f->plain_node, NULL)
-                                          : start_server(f->name, "cluster", NODE_A, NODE_B);
+    bool is_there = f->plain_node != nullptr ? start_server(f->name, "set", f->plain_node, nullptr)
+                                             : start_server(f->name, "cluster", NODE_A, NODE_B);
     if (is_there && server.is_cluster) {
         reset_cluster("shop");
         make_indexes();
@@ -221,9 +221,9 @@ static void clean(void)
                       "{'$maxKey': 1}}]}");
         splits = 0;
     }
-    if (damage.node != NULL) {
+    if (damage.node != nullptr) {
         repair_index(damage.node, "shop.events", damage.id, "user", damage.value);
-        damage.node = NULL;
+        damage.node = nullptr;
     }
 }
 

@@ -30,16 +30,16 @@ static json_t *call(const char *method, const char *path, const char *body)
                                             address,
                                             .timeout_ms = TIMEOUT_MS,
                                             .body = body,
-                                            .body_bytes = body != NULL ? strlen(body) : 0,
+                                            .body_bytes = body != nullptr ? strlen(body) : 0,
                                             .content_type = "application/json",
                                             .answer_bytes_max = ANSWER_BYTES_MAX};
-    struct dr_http_answer answer = {0};
-    json_t *value = NULL;
+    struct dr_http_answer answer = {};
+    json_t *value = nullptr;
     assert_ok(&server, dr_http_run(server.http, &request, &answer, &server.err));
     DR_AUTO(free) char *text = answer.body;
     assert_non_null(text);
     assert_ok(&server, dr_json_parse(path, text, answer.body_bytes, &value, &server.err));
-    if (json_object_get(value, "error") != NULL || dr_json_get_flag(value, "errors")) {
+    if (json_object_get(value, "error") != nullptr || dr_json_get_flag(value, "errors")) {
         fail_msg("%s %s: %s", method, address, text);
     }
     return value;
@@ -51,7 +51,7 @@ static void create_index(void)
     json_decref(call("PUT", "",
                      "{\"settings\": {\"number_of_shards\": 1}, \"mappings\": {\"dynamic\": false, "
                      "\"properties\": {\"kind\": {\"type\": \"keyword\"}}}}"));
-    DR_AUTO(json) json_t *answer = call("GET", "/_settings?flat_settings=true", NULL);
+    DR_AUTO(json) json_t *answer = call("GET", "/_settings?flat_settings=true", nullptr);
     const json_t *settings = json_object_get(json_object_get(answer, "orders"), "settings");
     (void)snprintf(server.uuid, sizeof server.uuid, "%s",
                    dr_json_get_text_or(settings, "index.uuid", ""));
@@ -71,9 +71,9 @@ static bool start(const struct conform_fixture *f)
         assert_int_equal(pclose(server.output), 0);
         return false;
     }
-    server.pid = (pid_t)strtol(pid, NULL, 10);
+    server.pid = (pid_t)strtol(pid, nullptr, 10);
     assert_true(server.pid > 1);
-    assert_ok(&server, dr_http_create(&(struct dr_http_config){0}, &server.http, &server.err));
+    assert_ok(&server, dr_http_create(&(struct dr_http_config){}, &server.http, &server.err));
     create_index();
     return true;
 }
@@ -111,14 +111,14 @@ static void add_document(const struct conform_row *row, struct dr_str *lines)
 /* No write refreshes the index: the adapter must do that itself. */
 static void put_row(const struct conform_row *row, const char *node)
 {
-    DR_AUTO(str) struct dr_str lines = {0};
+    DR_AUTO(str) struct dr_str lines = {};
     add_document(row, &lines);
     json_decref(call("POST", "/_bulk", lines.data));
 }
 
 static void make_rows(void)
 {
-    DR_AUTO(str) struct dr_str lines = {0};
+    DR_AUTO(str) struct dr_str lines = {};
     for (uint32_t n = 0; n < conform_row_count(C_ORDERS); n++) {
         struct conform_row row;
         conform_row(C_ORDERS, n, &row);
@@ -130,20 +130,20 @@ static void make_rows(void)
 static void remove_row(enum conform_collection of, const char *node, int64_t id)
 {
     DR_AUTO(free) char *path = dr_asprintf("/_doc/%d", (int)id);
-    json_decref(call("DELETE", path, NULL));
+    json_decref(call("DELETE", path, nullptr));
 }
 
 static bool has_row(enum conform_collection of, const char *node, int64_t id)
 {
     DR_AUTO(free) char *path = dr_asprintf("/_doc/%d", (int)id);
-    DR_AUTO(json) json_t *answer = call("GET", path, NULL);
+    DR_AUTO(json) json_t *answer = call("GET", path, nullptr);
     return dr_json_get_flag(answer, "found");
 }
 
 static uint64_t count_rows(enum conform_collection of, const char *node)
 {
-    json_decref(call("GET", "/_refresh", NULL));
-    DR_AUTO(json) json_t *answer = call("GET", "/_count", NULL);
+    json_decref(call("GET", "/_refresh", nullptr));
+    DR_AUTO(json) json_t *answer = call("GET", "/_count", nullptr);
     return dr_json_get_count(answer, "count");
 }
 
@@ -153,7 +153,7 @@ static uint64_t count_rows(enum conform_collection of, const char *node)
 
 static bool is_blocked(void)
 {
-    DR_AUTO(json) json_t *answer = call("GET", "/_settings?flat_settings=true", NULL);
+    DR_AUTO(json) json_t *answer = call("GET", "/_settings?flat_settings=true", nullptr);
     const json_t *settings = json_object_get(json_object_get(answer, "orders"), "settings");
     return dr_json_has_text(settings, "index.blocks.write", "true");
 }

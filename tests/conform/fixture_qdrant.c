@@ -23,7 +23,7 @@ static struct {
 static uint64_t call(const char *method, const char *path, char *body)
 {
     const struct dr_qdrant_call request = {method, "orders", path, .body = body};
-    DR_AUTO(json) json_t *result = NULL;
+    DR_AUTO(json) json_t *result = nullptr;
     assert_ok(&server, dr_qdrant_ask(server.client, &request, &result, &server.err));
     dr_free(body);
     return json_array_size(result) + dr_json_get_count(result, "count");
@@ -43,7 +43,7 @@ static bool start(const struct conform_fixture *f)
     server.output = popen(command, "re"); /* NOLINT(cert-env33-c) */
     assert_non_null(server.output);
     assert_int_equal(fscanf(server.output, "%15s %127s", pid, server.url), 2);
-    server.pid = (pid_t)strtol(pid, NULL, 10);
+    server.pid = (pid_t)strtol(pid, nullptr, 10);
     assert_true(server.pid > 1);
     assert_ok(&server, dr_qdrant_open(server.url, &server.client, &server.err));
     (void)call("PUT", "", dr_strdup("{\"vectors\": {\"size\": 2, \"distance\": \"Dot\"}}"));
@@ -89,14 +89,14 @@ static void put_points(const struct dr_str *list)
 
 static void put_row(const struct conform_row *row, const char *node)
 {
-    DR_AUTO(str) struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {};
     add_point(row, &list);
     put_points(&list);
 }
 
 static void make_rows(void)
 {
-    DR_AUTO(str) struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {};
     for (uint32_t n = 0; n < conform_row_count(C_ORDERS); n++) {
         struct conform_row row;
         conform_row(C_ORDERS, n, &row);

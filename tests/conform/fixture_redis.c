@@ -13,13 +13,13 @@ static char address[64];
 static bool start(const struct conform_fixture *f)
 {
     uses_hashes = f == &conform_redis_hashes;
-    (void)snprintf(address, sizeof address, "redis://%s", start_server(NULL)->name);
+    (void)snprintf(address, sizeof address, "redis://%s", start_server(nullptr)->name);
     return true;
 }
 
 static void stop(void)
 {
-    (void)stop_servers(NULL);
+    (void)stop_servers(nullptr);
 }
 
 static const char *url(void)
@@ -52,7 +52,7 @@ static void make_rows(void)
     for (uint32_t n = 0; n < conform_row_count(C_ORDERS); n++) {
         struct conform_row row;
         conform_row(C_ORDERS, n, &row);
-        put_row(&row, NULL);
+        put_row(&row, nullptr);
     }
 }
 

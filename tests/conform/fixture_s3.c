@@ -27,7 +27,7 @@ static bool start(const struct conform_fixture *f)
     if (!s3_server_is_available()) {
         return false;
     }
-    assert_int_equal(s3_server_start(NULL), 0);
+    assert_int_equal(s3_server_start(nullptr), 0);
     assert_ok(&bucket, dr_s3_create(url(), &bucket.client, &bucket.err));
     return true;
 }
@@ -35,7 +35,7 @@ static bool start(const struct conform_fixture *f)
 static void stop(void)
 {
     dr_s3_destroy(bucket.client);
-    assert_int_equal(s3_server_stop(NULL), 0);
+    assert_int_equal(s3_server_stop(nullptr), 0);
 }
 
 static const char *name_of(int64_t id)
@@ -111,12 +111,12 @@ static void remove_row(enum conform_collection of, const char *node, int64_t id)
 
 static void make_rows(void)
 {
-    (void)count_rows(C_ORDERS, NULL);
+    (void)count_rows(C_ORDERS, nullptr);
     for (int64_t id = 1; id <= OBJECTS; id++) {
         if (bucket.is_changed[id] || !bucket.is_listed[id]) {
             struct conform_row row;
             conform_row(C_ORDERS, id - 1, &row);
-            put_row(&row, NULL);
+            put_row(&row, nullptr);
             bucket.is_changed[id] = false;
         }
     }

@@ -24,7 +24,7 @@ static void stop_all(void)
 {
     for (int i = 0; i < SERVERS; i++) {
         dr_sqldb_close(db[i]);
-        db[i] = NULL;
+        db[i] = nullptr;
         if (server[i].kind[0] != '\0') {
             char words[128];
             (void)snprintf(words, sizeof words, "'%s' stop %s", getenv("DROVER_SQL_SCRIPT"),
@@ -44,7 +44,7 @@ static void start(enum dr_dialect dialect)
         (void)setenv("DROVER_SQL_SCRIPT", sql_script(script, sizeof script), 1);
         (void)atexit(stop_all);
     }
-    if (db[at] == NULL) {
+    if (db[at] == nullptr) {
         sql_start(&server[at], at == DR_SQL_POSTGRES ? "postgres" : "mariadb");
         db[at] = sql_open(server[at].admin_url);
     }
@@ -69,7 +69,7 @@ static enum kind kind_of(const char *sql_type)
 
 static const char *type_of(const char *sql_type)
 {
-    bool is_nocase = strstr(sql_type, "NOCASE") != NULL;
+    bool is_nocase = strstr(sql_type, "NOCASE") != nullptr;
     switch (kind_of(sql_type)) {
     case KIND_INT:
         return "bigint";
@@ -124,7 +124,7 @@ static void create_table(enum conform_collection of)
         dr_str_addf(&text, ", \"%s\" %s", shape->column[i].name,
                     type_of(shape->column[i].sql_type));
     }
-    if (shape->hash_column != NULL) {
+    if (shape->hash_column != nullptr) {
         dr_str_addf(&text, ", \"%s\" bigint", shape->hash_column);
     }
     dr_str_add(&text, ")");
@@ -148,7 +148,7 @@ static void put(const struct conform_row *row, const char *node)
     const struct conform_shape *shape = conform_shape(row->of);
     struct dr_value v[CONFORM_FIELDS_MAX + 2];
     char room[CONFORM_FIELDS_MAX][64];
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_str text;
     uint32_t count = 0;
     (void)node;
@@ -156,25 +156,25 @@ static void put(const struct conform_row *row, const char *node)
     for (uint32_t i = 0; i < shape->column_count; i++) {
         v[count++] = fit(&row->value[i], kind_of(shape->column[i].sql_type), room[i], 64);
     }
-    if (shape->hash_column != NULL) {
+    if (shape->hash_column != nullptr) {
         v[count++] = sql_int(row->hash);
     }
     dr_str_init(&text);
     dr_str_addf(&text, "DELETE FROM %s WHERE id = ?", table_of(row->of));
-    sql_must(dr_sqldb_exec(db[at], dr_str_text(&text), v, 1, NULL, &err), &err);
+    sql_must(dr_sqldb_exec(db[at], dr_str_text(&text), v, 1, nullptr, &err), &err);
     dr_str_clear(&text);
     dr_str_addf(&text, "INSERT INTO %s VALUES (?", table_of(row->of));
     for (uint32_t i = 1; i < count; i++) {
         dr_str_add(&text, ", ?");
     }
     dr_str_add(&text, ")");
-    sql_must(dr_sqldb_exec(db[at], dr_str_text(&text), v, count, NULL, &err), &err);
+    sql_must(dr_sqldb_exec(db[at], dr_str_text(&text), v, count, nullptr, &err), &err);
     dr_str_fini(&text);
 }
 
 static void make(enum dr_dialect dialect)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     start(dialect);
     epochs = 0;
     sql_do(db[at], is_pg() ? "DROP SCHEMA IF EXISTS shop CASCADE" : "DROP DATABASE IF EXISTS shop");

@@ -55,7 +55,7 @@ static void create_table(struct dr_sqlite *sql, enum conform_collection of, bool
     for (uint32_t i = 0; i < shape->column_count; i++) {
         dr_str_addf(&text, ", \"%s\" %s", shape->column[i].name, shape->column[i].sql_type);
     }
-    if (shape->hash_column != NULL) {
+    if (shape->hash_column != nullptr) {
         dr_str_addf(&text, ", \"%s\" INTEGER", shape->hash_column);
     }
     dr_str_addf(&text, "); CREATE INDEX \"%s%s\" ON \"%s\"(", is_plain_file ? "" : "shop.",
@@ -103,11 +103,11 @@ static sqlite3_stmt *prepare_insert(struct dr_sqlite *sql, enum conform_collecti
                                     bool is_plain_file)
 {
     const struct conform_shape *shape = conform_shape(of);
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     struct dr_str text;
     dr_str_init(&text);
     dr_str_addf(&text, "INSERT OR REPLACE INTO \"%s\" VALUES(?", table_name(of, is_plain_file));
-    for (uint32_t i = 0; i < shape->column_count + (shape->hash_column != NULL); i++) {
+    for (uint32_t i = 0; i < shape->column_count + (shape->hash_column != nullptr); i++) {
         dr_str_add(&text, ",?");
     }
     dr_str_add(&text, ")");
@@ -123,7 +123,7 @@ static void insert_row(struct dr_sqlite *sql, sqlite3_stmt *st, const struct con
     for (uint32_t i = 0; i < shape->column_count; i++) {
         bind_value(st, (int)i + 2, &row->value[i]);
     }
-    if (shape->hash_column != NULL) {
+    if (shape->hash_column != nullptr) {
         assert_int_equal(sqlite3_bind_int64(st, (int)shape->column_count + 2, row->hash),
                          SQLITE_OK);
     }
@@ -404,8 +404,8 @@ static enum dr_code read_map(const char *table, json_t **out, struct dr_err *why
     *out = json_pack(
         "{s:[{s:s, s:[o, o*]}, {s:s, s:[o]}]}", "shards", "table", table, "urls",
         json_sprintf("sqlite:%s/%s.db", folder, first_holders[0]),
-        has_second_holder ? json_sprintf("sqlite:%s/%s.db", folder, second_holder) : NULL, "table",
-        table, "urls", json_sprintf("sqlite:%s/%s.db", folder, first_holders[1]));
+        has_second_holder ? json_sprintf("sqlite:%s/%s.db", folder, second_holder) : nullptr,
+        "table", table, "urls", json_sprintf("sqlite:%s/%s.db", folder, first_holders[1]));
     return DR_OK;
 }
 

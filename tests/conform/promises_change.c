@@ -51,7 +51,7 @@ static uint64_t count_rejects(const struct conform *c)
 {
     uint64_t count = 0;
     for (uint64_t i = 0; i < c->batch->count; i++) {
-        count += c->batch->item[i].reject != NULL;
+        count += c->batch->item[i].reject != nullptr;
     }
     return count;
 }
@@ -213,7 +213,7 @@ static struct dr_range read_keys_and_revive_first(struct conform *c)
     struct conform_row row;
     struct dr_range range = conform_range(c, C_ORDERS, 0);
     conform_select(c, SELECT_DEAD, &range);
-    conform_read(c, &range, c->f->spec != NULL ? 1000 : 12, false);
+    conform_read(c, &range, c->f->spec != nullptr ? 1000 : 12, false);
     assert_true(c->batch->count >= 4);
     /* The first one is not dead any more; the second one changed, but still is. */
     int64_t live_id = conform_id(&c->batch->item[0]);
@@ -272,7 +272,7 @@ static void an_erase_for_another_layout_is_stale_and_removes_nothing(void **stat
     for (int with_values = 0; with_values < 2; with_values++) {
         struct dr_range range = conform_range(c, C_ORDERS, 0);
         conform_read(c, &range, 10, with_values != 0);
-        if (c->f->bump_epoch != NULL) {
+        if (c->f->bump_epoch != nullptr) {
             c->f->bump_epoch(C_ORDERS);
         } else {
             range.epoch++; /* planned for a layout this store never had */
@@ -281,7 +281,7 @@ static void an_erase_for_another_layout_is_stale_and_removes_nothing(void **stat
         assert_tally(&tally, 0, 0, 0);
         assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS));
     }
-    if (c->f->bump_epoch != NULL) { /* under the epoch of now the very same erase works */
+    if (c->f->bump_epoch != nullptr) { /* under the epoch of now the very same erase works */
         struct dr_range range = conform_range(c, C_ORDERS, 0);
         assert_ok(c, dr_store_epoch(c->s, range.collection, &range.epoch, &c->err));
         assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
@@ -299,7 +299,7 @@ struct eraser {
 static void *erase_in_thread(void *arg)
 {
     struct eraser *e = arg;
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     struct dr_err err;
     char url[512];
     (void)snprintf(url, sizeof url, "%s%s", e->c->f->prefix, e->c->f->url());
@@ -308,7 +308,7 @@ static void *erase_in_thread(void *arg)
         e->rc = dr_store_erase(s, &e->range, e->c->batch, &e->tally, &err);
     }
     dr_store_close(s);
-    return NULL;
+    return nullptr;
 }
 
 static void two_erasers_of_one_batch_erase_each_row_once(void **state)
@@ -324,9 +324,9 @@ static void two_erasers_of_one_batch_erase_each_row_once(void **state)
     }
     /* The main thread is one of the two, so that only one other uses the fixture's URL at a time.
      */
-    assert_int_equal(pthread_create(&thread[1], NULL, erase_in_thread, &eraser[1]), 0);
+    assert_int_equal(pthread_create(&thread[1], nullptr, erase_in_thread, &eraser[1]), 0);
     enum dr_code rc = dr_store_erase(c->s, &range, c->batch, &eraser[0].tally, &c->err);
-    assert_int_equal(pthread_join(thread[1], NULL), 0);
+    assert_int_equal(pthread_join(thread[1], nullptr), 0);
     assert_int_equal(rc, DR_OK);
     assert_int_equal(eraser[1].rc, DR_OK);
     assert_int_equal(eraser[0].tally.erased + eraser[1].tally.erased, c->batch->count);
@@ -393,8 +393,8 @@ static void restored_rows_are_found_by_every_walk(void **state)
 {
     struct conform *c = *state;
     struct dr_tally tally;
-    const enum conform_collection of = c->f->spec != NULL ? C_ORDERS : C_EVENTS;
-    uint32_t seen[CONFORM_ROWS_MAX] = {0};
+    const enum conform_collection of = c->f->spec != nullptr ? C_ORDERS : C_EVENTS;
+    uint32_t seen[CONFORM_ROWS_MAX] = {};
     struct dr_budget budget = conform_budget(10, true);
     uint64_t chunks = conform_collection(c, of)->chunk_count;
     for (uint64_t i = 0; i < chunks; i++) {
@@ -428,7 +428,7 @@ static void a_conflict_is_rejected_with_its_key(void **state)
 {
     struct conform *c = *state;
     struct dr_tally tally;
-    json_t *key = NULL;
+    json_t *key = nullptr;
     struct dr_range range = conform_range(c, C_ORDERS, 0);
     conform_read(c, &range, 6, true);
     assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
@@ -485,7 +485,7 @@ static void identity_is_the_same_after_writes_and_for_another_handle(void **stat
     struct conform *c = *state;
     struct dr_tally tally;
     struct dr_store_identity before, after;
-    struct dr_store *other = NULL;
+    struct dr_store *other = nullptr;
     struct dr_range range = conform_range(c, C_ORDERS, 0);
     assert_ok(c, dr_store_identify(c->s, range.node, &before, &c->err));
     conform_read(c, &range, 6, true);
@@ -508,7 +508,7 @@ static void restore_without_values_is_refused(void **state)
     conform_read(c, &range, 3, false);
     assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
     enum dr_code rc = dr_store_restore(c->s, &range, c->batch, &tally, &c->err);
-    if (rc == DR_OK && c->f->spec != NULL) { /* these stores refuse item by item */
+    if (rc == DR_OK && c->f->spec != nullptr) { /* these stores refuse item by item */
         assert_int_equal(tally.misfits, 3);
         assert_int_equal(c->batch->item[0].reject->cause, DR_REJECT_DAMAGED);
     } else {
@@ -547,20 +547,20 @@ static void command_all(struct conform *c, const char *text)
 static const struct dr_index *find_index(struct conform *c, const char *name)
 {
     dr_survey_destroy(c->survey);
-    assert_ok(c, dr_store_survey(c->s, c->f->database, NULL, &c->survey, &c->err));
+    assert_ok(c, dr_store_survey(c->s, c->f->database, nullptr, &c->survey, &c->err));
     const struct dr_collection *orders = conform_collection(c, C_ORDERS);
     for (uint32_t i = 0; i < orders->index_count; i++) {
         if (strcmp(orders->index[i].name, name) == 0) {
             return &orders->index[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void repeat_index_commands(struct conform *c)
 {
     char text[512], drop[512] = "DROP INDEX \"drover_tmp\"";
-    if (c->f->index_command != NULL) {
+    if (c->f->index_command != nullptr) {
         dr_copy_text(text, sizeof text, c->f->index_command(C_ORDERS, false));
         dr_copy_text(drop, sizeof drop, c->f->index_command(C_ORDERS, true));
     } else {
@@ -584,7 +584,7 @@ static void repeat_index_commands(struct conform *c)
 static void a_command_and_its_inverse_may_be_repeated(void **state)
 {
     struct conform *c = *state;
-    if (c->f->command == NULL) {
+    if (c->f->command == nullptr) {
         repeat_index_commands(c);
         return;
     }
@@ -599,13 +599,13 @@ static void a_command_and_its_inverse_may_be_repeated(void **state)
 static void calls_are_unsupported_exactly_where_the_store_is_exempt(void **state)
 {
     struct conform *c = *state;
-    const bool has_items = conform_exemption(c->f, "items") == NULL;
+    const bool has_items = conform_exemption(c->f, "items") == nullptr;
     const struct dr_range range =
         has_items ? conform_range(c, C_ORDERS, 0)
                   : (struct dr_range){c->survey->node[0], "main.orders", .access = DR_BY_SCAN};
     const struct dr_budget budget = conform_budget(1, true);
     const enum dr_code expected = has_items ? DR_OK : DR_UNSUPPORTED;
-    DR_AUTO(survey) struct dr_survey *survey = NULL;
+    DR_AUTO(survey) struct dr_survey *survey = nullptr;
     struct dr_tally tally;
     assert_int_equal(dr_store_scan(c->s, &range, &budget, &conform_start, c->batch, &c->err),
                      expected);
@@ -613,10 +613,10 @@ static void calls_are_unsupported_exactly_where_the_store_is_exempt(void **state
     assert_int_equal(dr_store_probe(c->s, &range, c->batch, &tally, &c->err), expected);
     assert_int_equal(dr_store_erase(c->s, &range, c->batch, &tally, &c->err), expected);
     assert_int_equal(dr_store_restore(c->s, &range, c->batch, &tally, &c->err), expected);
-    assert_int_equal(dr_store_survey(c->s, c->f->database, NULL, &survey, &c->err),
-                     conform_exemption(c->f, "items filters") == NULL ? DR_OK : DR_UNSUPPORTED);
+    assert_int_equal(dr_store_survey(c->s, c->f->database, nullptr, &survey, &c->err),
+                     conform_exemption(c->f, "items filters") == nullptr ? DR_OK : DR_UNSUPPORTED);
     assert_int_equal(dr_store_command(c->s, range.node, "make coffee", &c->err) == DR_UNSUPPORTED,
-                     conform_exemption(c->f, "commands") != NULL);
+                     conform_exemption(c->f, "commands") != nullptr);
 }
 
 static void a_dropped_index_is_not_walked(void **state)
@@ -646,7 +646,7 @@ static void an_empty_collection_is_dropped_and_made_again(void **state)
     struct dr_tally tally;
     struct dr_range range = conform_range(c, C_SETTINGS, 0);
     const struct dr_collection *settings = conform_collection(c, C_SETTINGS);
-    assert_true(settings->drop_text != NULL && settings->create_text != NULL);
+    assert_true(settings->drop_text != nullptr && settings->create_text != nullptr);
     conform_read(c, &range, 1000, true);
     uint64_t count = c->batch->count;
     uint32_t indexes = settings->index_count;
@@ -660,8 +660,8 @@ static void an_empty_collection_is_dropped_and_made_again(void **state)
     assert_ok(c, dr_store_command(c->s, range.node, settings->create_text, &c->err));
     assert_restore(c, &range, count, 0, 0);
     assert_int_equal(conform_total(c, C_SETTINGS), SETTINGS_COUNT);
-    struct dr_survey *again = NULL;
-    assert_ok(c, dr_store_survey(c->s, c->f->database, NULL, &again, &c->err));
+    struct dr_survey *again = nullptr;
+    assert_ok(c, dr_store_survey(c->s, c->f->database, nullptr, &again, &c->err));
     const struct dr_collection *made = conform_find(again, conform_name(c, C_SETTINGS));
     assert_non_null(made);
     assert_int_equal(made->index_count, indexes);
@@ -674,7 +674,7 @@ static void a_collection_with_rows_is_not_dropped(void **state)
     FOR_EACH_COLLECTION(c, of)
     {
         const struct dr_collection *found = conform_collection(c, of);
-        for (uint64_t i = 0; found->drop_text != NULL && i < found->chunk_count; i++) {
+        for (uint64_t i = 0; found->drop_text != nullptr && i < found->chunk_count; i++) {
             const char *node = found->chunk[i].node;
             assert_int_equal(dr_store_command(c->s, node, found->drop_text, &c->err), DR_REFUSED);
         }

@@ -20,7 +20,7 @@ static void open_with(struct conform *c, const char *rules)
     dr_fault_store_reset();
     (void)snprintf(url, sizeof url, "fault:%s|%s", rules, c->f->url());
     dr_store_close(c->s);
-    c->s = NULL;
+    c->s = nullptr;
     assert_ok(c, dr_store_open(url, &c->s, &c->err));
 }
 
@@ -92,13 +92,13 @@ static void busy_ends_after_the_calls_it_names(void **state)
     struct dr_range range = conform_range(c, C_ORDERS, 0);
     struct dr_budget budget = conform_budget(10, true);
     open_with(c, "scan=busy@2+1");
-    assert_ok(c, dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err));
+    assert_ok(c, dr_store_scan(c->s, &range, &budget, nullptr, c->batch, &c->err));
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err), DR_BUSY);
+        assert_int_equal(dr_store_scan(c->s, &range, &budget, nullptr, c->batch, &c->err), DR_BUSY);
         assert_int_equal(c->batch->count, 0);
         assert_string_not_equal(c->err.msg, "");
     }
-    assert_ok(c, dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err));
+    assert_ok(c, dr_store_scan(c->s, &range, &budget, nullptr, c->batch, &c->err));
     assert_int_equal(dr_fault_store_calls(url, "scan"), 4);
 }
 
@@ -106,7 +106,7 @@ static void every_op_answers_the_code_asked_for(void **state)
 {
     struct conform *c = *state;
     struct dr_range range = conform_range(c, C_ORDERS, 0);
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     struct dr_health health;
     struct dr_tally tally;
     uint64_t number = 0;
@@ -121,7 +121,8 @@ static void every_op_answers_the_code_asked_for(void **state)
     assert_int_equal(dr_store_health(c->s, node, &health, &c->err), DR_BUSY);
     assert_int_equal(dr_store_epoch(c->s, range.collection, &number, &c->err), DR_UNREACHABLE);
     assert_int_equal(dr_store_count(c->s, &range, &number, &c->err), DR_IO);
-    assert_int_equal(dr_store_survey(c->s, c->f->database, NULL, &survey, &c->err), DR_UNREACHABLE);
+    assert_int_equal(dr_store_survey(c->s, c->f->database, nullptr, &survey, &c->err),
+                     DR_UNREACHABLE);
     assert_null(survey);
     assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT);
     probe_batch(c, &tally); /* and all of them work the second time */
@@ -131,7 +132,7 @@ static void every_op_answers_the_code_asked_for(void **state)
     assert_ok(c, dr_store_command(c->s, node, "drop index x", &c->err));
     assert_ok(c, dr_store_epoch(c->s, range.collection, &number, &c->err));
     assert_ok(c, dr_store_count(c->s, &range, &number, &c->err));
-    assert_ok(c, dr_store_survey(c->s, c->f->database, NULL, &survey, &c->err));
+    assert_ok(c, dr_store_survey(c->s, c->f->database, nullptr, &survey, &c->err));
     assert_int_equal(survey->collection_count, C_LIMIT);
     dr_survey_destroy(survey);
 }
@@ -145,7 +146,7 @@ static void an_unwell_node_is_said_and_counting_goes_on_after_reopening(void **s
     assert_ok(c, dr_store_health(c->s, node, &health, &c->err));
     assert_true(health.is_ok);
     dr_store_close(c->s);
-    c->s = NULL;
+    c->s = nullptr;
     assert_ok(c, dr_store_open(url, &c->s, &c->err));
     assert_ok(c, dr_store_health(c->s, node, &health, &c->err));
     assert_false(health.is_ok);
@@ -160,7 +161,7 @@ static void an_unwell_node_is_said_and_counting_goes_on_after_reopening(void **s
 static void an_open_can_fail_and_succeed_later(void **state)
 {
     struct conform *c = *state;
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     char bad[512];
     (void)snprintf(bad, sizeof bad, "fault:open=unreachable@1;open=unknown_done@2|%s", c->f->url());
     dr_fault_store_reset();
@@ -224,7 +225,7 @@ static void wrong_rules_are_named(void **state)
         "erase=delay:9999999999@1",
     };
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
-        struct dr_store *s = NULL;
+        struct dr_store *s = nullptr;
         char text[512];
         (void)snprintf(text, sizeof text, "fault:scan=none@1;%s|%s", wrong[i], c->f->url());
         if (dr_store_open(text, &s, &c->err) != DR_INPUT) {
@@ -240,7 +241,7 @@ static void wrong_rules_are_named(void **state)
 static void a_wrong_inner_url_is_reported(void **state)
 {
     struct conform *c = *state;
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     assert_int_equal(dr_store_open("fault:none", &s, &c->err), DR_INPUT);
     assert_int_equal(dr_store_open("fault:none|", &s, &c->err), DR_INPUT);
     assert_int_equal(dr_store_open("fault:none|nosuch:x", &s, &c->err), DR_INPUT);
@@ -258,7 +259,7 @@ static void faults_can_be_nested(void **state)
     (void)snprintf(text, sizeof text, "fault:health=busy@1|fault:health=io@1|%s", c->f->url());
     dr_fault_store_reset();
     dr_store_close(c->s);
-    c->s = NULL;
+    c->s = nullptr;
     assert_ok(c, dr_store_open(text, &c->s, &c->err));
     const char *node = conform_node(c, NODE_A);
     assert_int_equal(dr_store_health(c->s, node, &health, &c->err), DR_BUSY);

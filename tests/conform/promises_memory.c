@@ -18,7 +18,7 @@ static void a_moved_chunk_takes_its_rows_and_makes_the_layout_another(void **sta
     struct conform *c = *state;
     struct dr_budget budget = conform_budget(10, true);
     struct dr_tally tally;
-    uint32_t seen[ORDERS_COUNT] = {0};
+    uint32_t seen[ORDERS_COUNT] = {};
     const struct dr_bound from = {1, {{.type = DR_V_INT, .i = 55}}};
     struct dr_range range = conform_range(c, C_ORDERS, 1);
     uint64_t on_a = dr_memory_count(store_name, "shop.orders", NODE_A);
@@ -35,7 +35,7 @@ static void a_moved_chunk_takes_its_rows_and_makes_the_layout_another(void **sta
     assert_int_equal(dr_store_erase(c->s, &range, c->batch, &tally, &c->err), DR_STALE);
     /* A new survey sees the chunk in its new place, and every row still exactly once. */
     dr_survey_destroy(c->survey);
-    assert_ok(c, dr_store_survey(c->s, "shop", NULL, &c->survey, &c->err));
+    assert_ok(c, dr_store_survey(c->s, "shop", nullptr, &c->survey, &c->err));
     assert_string_equal(conform_range(c, C_ORDERS, 1).node, NODE_A);
     for (uint64_t i = 0; i < 4; i++) {
         range = conform_range(c, C_ORDERS, i);
@@ -99,7 +99,7 @@ static void flags_and_partial_indexes_show_in_a_survey(void **state)
     assert_int_equal(dr_memory_add_index(store_name, "shop.orders", "half", field, 1, true, true),
                      DR_EXISTS);
     dr_survey_destroy(c->survey);
-    assert_ok(c, dr_store_survey(c->s, "shop", NULL, &c->survey, &c->err));
+    assert_ok(c, dr_store_survey(c->s, "shop", nullptr, &c->survey, &c->err));
     const struct dr_collection *orders = conform_collection(c, C_ORDERS);
     assert_true(orders->is_view && orders->is_system && orders->has_triggers &&
                 orders->has_reference);
@@ -108,7 +108,7 @@ static void flags_and_partial_indexes_show_in_a_survey(void **state)
     struct dr_range range = conform_scan_range(c, C_ORDERS, NODE_A);
     range.access = DR_BY_INDEX;
     range.index = "half";
-    assert_int_equal(dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err), DR_INPUT);
+    assert_int_equal(dr_store_scan(c->s, &range, &budget, nullptr, c->batch, &c->err), DR_INPUT);
 }
 
 static void another_shard_key_than_planned_is_stale(void **state)
@@ -117,10 +117,10 @@ static void another_shard_key_than_planned_is_stale(void **state)
     struct dr_budget budget = conform_budget(5, true);
     struct dr_range range = conform_range(c, C_ORDERS, 0);
     range.key[0] = "kind";
-    assert_int_equal(dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err), DR_STALE);
+    assert_int_equal(dr_store_scan(c->s, &range, &budget, nullptr, c->batch, &c->err), DR_STALE);
     range = conform_range(c, C_EVENTS, 0);
     range.access = DR_BY_SHARD_RANGE;
-    assert_int_equal(dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err), DR_STALE);
+    assert_int_equal(dr_store_scan(c->s, &range, &budget, nullptr, c->batch, &c->err), DR_STALE);
 }
 
 static void commands_take_plain_words_too(void **state)
@@ -177,7 +177,7 @@ static void a_removed_store_is_unreachable_for_open_handles(void **state)
     assert_int_equal(dr_store_epoch(c->s, "shop.orders", &epoch, &c->err), DR_UNREACHABLE);
     assert_int_equal(dr_store_health(c->s, NODE_A, &health, &c->err), DR_UNREACHABLE);
     assert_int_equal(dr_memory_add_node(store_name, "n3"), DR_UNREACHABLE);
-    assert_int_equal(dr_memory_count(store_name, "shop.orders", NULL), 0);
+    assert_int_equal(dr_memory_count(store_name, "shop.orders", nullptr), 0);
 }
 
 struct worker {
@@ -195,8 +195,8 @@ static void *erase_chunk(void *arg)
     struct dr_budget budget = conform_budget(STEP_ITEMS, true);
     struct dr_tally tally;
     struct dr_cursor *at = calloc(1, sizeof *at);
-    struct dr_range range = {0};
-    enum dr_code rc = at == NULL ? DR_NOMEM : dr_batch_create(&c.batch, &c.err);
+    struct dr_range range = {};
+    enum dr_code rc = at == nullptr ? DR_NOMEM : dr_batch_create(&c.batch, &c.err);
     if (rc == DR_OK) {
         rc = dr_store_open("memory:conform", &c.s, &c.err);
     }
@@ -224,7 +224,7 @@ static void *erase_chunk(void *arg)
     dr_store_close(c.s);
     dr_batch_destroy(c.batch);
     free(at);
-    return NULL;
+    return nullptr;
 }
 
 static void threads_with_a_handle_each_share_one_store(void **state)
@@ -235,15 +235,15 @@ static void threads_with_a_handle_each_share_one_store(void **state)
     uint64_t erased = 0;
     for (int i = 0; i < THREADS; i++) {
         worker[i] = (struct worker){.survey = c->survey, .chunk = (uint64_t)i};
-        assert_int_equal(pthread_create(&thread[i], NULL, erase_chunk, &worker[i]), 0);
+        assert_int_equal(pthread_create(&thread[i], nullptr, erase_chunk, &worker[i]), 0);
     }
     for (int i = 0; i < THREADS; i++) {
-        assert_int_equal(pthread_join(thread[i], NULL), 0);
+        assert_int_equal(pthread_join(thread[i], nullptr), 0);
         assert_true(worker[i].is_right);
         erased += worker[i].erased;
     }
     assert_int_equal(erased, ORDERS_COUNT);
-    assert_int_equal(dr_memory_count(store_name, "shop.orders", NULL), 0);
+    assert_int_equal(dr_memory_count(store_name, "shop.orders", nullptr), 0);
 }
 
 const struct CMUnitTest conform_memory_alone[] = {

@@ -30,11 +30,11 @@ static void survey_lists_exactly_the_collections_in_order(void **state)
 {
     struct conform *c = *state;
     assert_string_equal(c->survey->database, c->f->database);
-    assert_int_equal(c->survey->node_count, c->f->plain_node != NULL ? 1 : 2);
-    assert_int_equal(c->survey->collection_count, c->f->spec != NULL ? 1 : C_LIMIT);
+    assert_int_equal(c->survey->node_count, c->f->plain_node != nullptr ? 1 : 2);
+    assert_int_equal(c->survey->collection_count, c->f->spec != nullptr ? 1 : C_LIMIT);
     FOR_EACH_COLLECTION(c, of)
     {
-        const struct dr_collection *found = &c->survey->collection[c->f->spec != NULL ? 0 : of];
+        const struct dr_collection *found = &c->survey->collection[c->f->spec != nullptr ? 0 : of];
         assert_string_equal(found->name, conform_name(c, of));
         assert_int_equal(found->rows_matched, conform_row_count(of));
         assert_false(found->is_view || found->is_system || found->has_triggers ||
@@ -49,7 +49,7 @@ static void survey_gives_the_shard_key_and_the_chunks(void **state)
     {
         const struct conform_shape *shape = conform_shape(of);
         const struct dr_collection *found = conform_collection(c, of);
-        bool is_sharded = c->f->plain_node == NULL && shape->sharding != DR_UNSHARDED;
+        bool is_sharded = c->f->plain_node == nullptr && shape->sharding != DR_UNSHARDED;
         assert_int_equal(found->sharding, is_sharded ? shape->sharding : DR_UNSHARDED);
         assert_int_equal(found->key_count, is_sharded ? shape->key_count : 0);
         assert_int_equal(found->chunk_count, is_sharded ? shape->chunk_count : 1);
@@ -77,7 +77,7 @@ static void count_expected(enum conform_collection of, bool (*is_wanted)(int64_t
     for (uint32_t n = 0; n < conform_row_count(of); n++) {
         struct conform_row row;
         conform_row(of, n, &row);
-        if (is_wanted == NULL || is_wanted(n)) {
+        if (is_wanted == nullptr || is_wanted(n)) {
             rows_out[conform_shape(of)->chunk_count == 0 ? 0 : conform_chunk_of(&row)]++;
         }
     }
@@ -91,7 +91,7 @@ static bool is_dead(int64_t n)
 static void assert_survey_counts(struct conform *c, const struct dr_survey *survey,
                                  enum conform_collection of, bool (*is_wanted)(int64_t n))
 {
-    uint64_t expected[4] = {0};
+    uint64_t expected[4] = {};
     uint64_t total = 0;
     count_expected(of, is_wanted, expected);
     const struct dr_collection *found = conform_find(survey, conform_name(c, of));
@@ -124,14 +124,14 @@ static void survey_counts_each_chunk(void **state)
     struct conform *c = *state;
     FOR_EACH_COLLECTION(c, of)
     {
-        assert_survey_counts(c, c->survey, of, NULL);
+        assert_survey_counts(c, c->survey, of, nullptr);
     }
 }
 
 static void survey_counts_what_the_filter_selects(void **state)
 {
     struct conform *c = *state;
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     const struct dr_filter *filter = conform_filter(c, "{\"id\": {\"lt\": 21}}");
     assert_ok(c, dr_store_survey(c->s, c->f->database, filter, &survey, &c->err));
     FOR_EACH_COLLECTION(c, of)
@@ -176,10 +176,10 @@ static void survey_is_the_same_twice(void **state)
 static void survey_of_an_unknown_database_has_no_collections(void **state)
 {
     struct conform *c = *state;
-    struct dr_survey *none = NULL;
-    enum dr_code rc = dr_store_survey(c->s, "nosuch", NULL, &none, &c->err);
+    struct dr_survey *none = nullptr;
+    enum dr_code rc = dr_store_survey(c->s, "nosuch", nullptr, &none, &c->err);
     assert_true(rc == DR_NOT_FOUND || (rc == DR_OK && none->collection_count == 0));
-    assert_true(rc == DR_OK || none == NULL);
+    assert_true(rc == DR_OK || none == nullptr);
     dr_survey_destroy(none);
 }
 
@@ -192,7 +192,7 @@ static void epoch_is_the_surveyed_one_until_the_layout_changes(void **state)
     const struct dr_collection *orders = conform_collection(c, C_ORDERS);
     assert_ok(c, dr_store_epoch(c->s, orders->name, &epoch, &c->err));
     assert_int_equal(epoch, orders->epoch);
-    if (c->f->bump_epoch != NULL) {
+    if (c->f->bump_epoch != nullptr) {
         c->f->bump_epoch(C_ORDERS);
         assert_ok(c, dr_store_epoch(c->s, orders->name, &epoch, &c->err));
         assert_int_not_equal(epoch, orders->epoch);
@@ -244,7 +244,7 @@ static void unknown_nodes_are_refused(void **state)
     conform_read(c, &range, 10, true);
     range.node = "nowhere";
     assert_true(is_not_known(dr_store_health(c->s, "nowhere", &health, &c->err)));
-    assert_true(conform_exemption(c->f, "commands") != NULL ||
+    assert_true(conform_exemption(c->f, "commands") != nullptr ||
                 is_not_known(dr_store_command(c->s, "nowhere", "drop index x", &c->err)));
     assert_true(is_not_known(dr_store_count(c->s, &range, &rows, &c->err)));
     assert_true(is_not_known(dr_store_probe(c->s, &range, c->batch, &tally, &c->err)));
@@ -455,11 +455,11 @@ static void an_empty_range_ends_at_once(void **state)
     } else {
         conform_select(c, SELECT_NONE, &range);
     }
-    struct dr_cursor at = {0};
+    struct dr_cursor at = {};
     do { /* a store that selects by a spec may first have candidates to look at */
         assert_ok(c, dr_store_scan(c->s, &range, &budget, &at, c->batch, &c->err));
         at = c->batch->after;
-    } while (c->f->spec != NULL && c->batch->count == 0 && !c->batch->is_end);
+    } while (c->f->spec != nullptr && c->batch->count == 0 && !c->batch->is_end);
     assert_int_equal(c->batch->count, 0);
     assert_true(c->batch->is_end);
     assert_ok(c, dr_store_count(c->s, &range, &rows, &c->err));
@@ -514,7 +514,7 @@ static void a_row_without_a_stored_hash_is_not_skipped_quietly(void **state)
         dr_store_close(c->s); /* the store is another one now */
         char url[512];
         (void)snprintf(url, sizeof url, "%s%s", c->f->prefix, c->f->url());
-        c->s = NULL;
+        c->s = nullptr;
         assert_ok(c, dr_store_open(url, &c->s, &c->err));
         conform_read(c, &range, 3, false);
         c->f->unhash(range.node, conform_id(&c->batch->item[2]));
@@ -560,7 +560,7 @@ static uint64_t resume_walk(struct conform *c, bool cuts)
 {
     const struct dr_range range = conform_range(c, C_ORDERS, 0);
     const struct dr_budget budget = conform_budget(1000, false);
-    uint32_t first[ORDERS_COUNT] = {0};
+    uint32_t first[ORDERS_COUNT] = {};
     uint64_t rows = 0, given = 0;
     assert_ok(c, dr_store_count(c->s, &range, &rows, &c->err));
     conform_read(c, &range, 11, false);
@@ -729,7 +729,7 @@ static void a_walk_and_a_count_agree_on_the_selected_rows(void **state)
 static void filters_count_alike_in_a_survey(void **state)
 {
     struct conform *c = *state;
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     const struct dr_filter *filter = conform_filter(c, "{\"id\": {\"in\": [1, 5, 9, 13, 240]}}");
     assert_ok(c, dr_store_survey(c->s, c->f->database, filter, &survey, &c->err));
     const struct dr_collection *orders = conform_find(survey, conform_name(c, C_ORDERS));

@@ -20,8 +20,8 @@ static bool is_wanted(const struct conform_fixture *f)
 {
     bool is_negated = wanted[0] == '!';
     DR_AUTO(free) char *parts = dr_strdup(wanted + is_negated);
-    for (char *rest = parts; rest != NULL;) {
-        if (strstr(f->name, strsep(&rest, "+")) != NULL) {
+    for (char *rest = parts; rest != nullptr;) {
+        if (strstr(f->name, strsep(&rest, "+")) != nullptr) {
             return !is_negated;
         }
     }
@@ -31,15 +31,15 @@ static bool is_wanted(const struct conform_fixture *f)
 const char *conform_exemption(const struct conform_fixture *f, const char *needs)
 {
     const struct dr_store_exemption *e = dr_store_describe_name(f->store)->exemptions;
-    for (; e != NULL && e->promise != NULL; e++) {
+    for (; e != nullptr && e->promise != nullptr; e++) {
         DR_AUTO(free) char *words = dr_strdup(e->promise);
-        for (char *rest = words; rest != NULL;) {
+        for (char *rest = words; rest != nullptr;) {
             if (dr_is_listed(strsep(&rest, " "), needs)) {
                 return e->reason;
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Why the fixture cannot arrange what a promise needs, or NULL. */
@@ -50,10 +50,10 @@ static const char *find_fixture_limit(const struct conform_fixture *f, const cha
         bool is_missing;
         const char *reason;
     } limits[] = {
-        {"chunks", f->plain_node != NULL, "the fixture has one node"},
-        {"brakes", f->set_health == NULL, "the fixture cannot overload a node"},
-        {"hashes", f->lie == NULL, "the fixture cannot change a stored hash"},
-        {"missing-hashes", f->unhash == NULL, "the fixture cannot remove a stored hash"},
+        {"chunks", f->plain_node != nullptr, "the fixture has one node"},
+        {"brakes", f->set_health == nullptr, "the fixture cannot overload a node"},
+        {"hashes", f->lie == nullptr, "the fixture cannot change a stored hash"},
+        {"missing-hashes", f->unhash == nullptr, "the fixture cannot remove a stored hash"},
         {"mixed-types", f->has_typed_columns, "the fixture's columns have one type each"},
         {"recreation", f->cannot_drop, "the fixture's tables cannot be created again"},
         {"bare-keys", f->always_reads_values, "the fixture's copies are found by their values"},
@@ -66,7 +66,7 @@ static const char *find_fixture_limit(const struct conform_fixture *f, const cha
             return limits[i].reason;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void skip_promise(void **state)
@@ -89,8 +89,8 @@ static int run_list(const char *what, const struct CMUnitTest *list, size_t list
     assert_true(list_count <= TESTS_MAX);
     for (size_t i = 0; i < list_count; i++) {
         const char *reason = conform_exemption(f, list[i].initial_state);
-        reason = reason != NULL ? reason : find_fixture_limit(f, list[i].initial_state);
-        if (reason != NULL) {
+        reason = reason != nullptr ? reason : find_fixture_limit(f, list[i].initial_state);
+        if (reason != nullptr) {
             (void)printf("conform: %s: %s does not apply: %s\n", f->name, list[i].name, reason);
         } else {
             const struct CMUnitTest skipped = {.name = list[i].name, .test_func = skip_promise};
@@ -99,7 +99,7 @@ static int run_list(const char *what, const struct CMUnitTest *list, size_t list
         }
     }
     (void)snprintf(name, sizeof name, "%s: %s", f->name, what);
-    int failed = _cmocka_run_group_tests(name, test, count, NULL, NULL);
+    int failed = _cmocka_run_group_tests(name, test, count, nullptr, nullptr);
     (void)printf("conform: %s: %zu promises, %d broken; %zu more do not apply\n", name, count,
                  failed, list_count - count);
     return failed;
@@ -111,13 +111,13 @@ static int run_promises(const struct conform_fixture *f)
         return 0;
     }
     conform_use(f);
-    is_server_missing = f->start != NULL && !f->start(f);
+    is_server_missing = f->start != nullptr && !f->start(f);
     int failed = run_list("looking", conform_reading, conform_reading_count, f);
-    if (f->spec != NULL) {
+    if (f->spec != nullptr) {
         failed += run_list("looking by a spec", conform_by_spec, conform_by_spec_count, f);
     }
     failed += run_list("changing", conform_changing, conform_changing_count, f);
-    if (f->stop != NULL && !is_server_missing) {
+    if (f->stop != nullptr && !is_server_missing) {
         f->stop();
     }
     is_server_missing = false;
@@ -156,17 +156,18 @@ static const struct conform_fixture *const fixtures[] = {
 #ifdef DROVER_STORE_MANTICORE
     &conform_manticore,
 #endif
-    NULL,
+    nullptr,
 };
 
 /* The SQL servers' fixtures are left out unless both clients are built. One fixture is enough
  * for an adapter with several names. */
 static void every_adapter_has_a_fixture(void **state)
 {
-    for (const struct dr_store_description *const *d = dr_store_descriptions(); *d != NULL; d++) {
+    for (const struct dr_store_description *const *d = dr_store_descriptions(); *d != nullptr;
+         d++) {
         bool is_covered =
-            (*d)->ops == NULL || (*d)->is_internal || dr_is_listed((*d)->name, "mysql postgres");
-        for (size_t i = 0; fixtures[i] != NULL; i++) {
+            (*d)->ops == nullptr || (*d)->is_internal || dr_is_listed((*d)->name, "mysql postgres");
+        for (size_t i = 0; fixtures[i] != nullptr; i++) {
             is_covered |= dr_store_describe_name(fixtures[i]->store)->ops == (*d)->ops;
         }
         if (!is_covered) {
@@ -178,9 +179,9 @@ static void every_adapter_has_a_fixture(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest coverage[] = {cmocka_unit_test(every_adapter_has_a_fixture)};
-    int failed = cmocka_run_group_tests(coverage, NULL, NULL);
+    int failed = cmocka_run_group_tests(coverage, nullptr, nullptr);
     wanted = argc > 1 ? argv[1] : "";
-    for (size_t i = 0; fixtures[i] != NULL; i++) {
+    for (size_t i = 0; fixtures[i] != nullptr; i++) {
         failed += run_promises(fixtures[i]);
     }
     failed += run_list("own functions", conform_memory_alone, conform_memory_alone_count,

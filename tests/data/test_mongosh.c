@@ -27,8 +27,8 @@ static enum dr_code read_text(const char *text, size_t bytes, json_t **out, stru
 
 static json_t *read_value(const char *value, enum dr_code expected)
 {
-    struct dr_err err = {0};
-    json_t *query = NULL;
+    struct dr_err err = {};
+    json_t *query = nullptr;
     char *text = dr_asprintf("{v: %s}", value);
     if (read_text(text, strlen(text), &query, &err) != expected) {
         fail_msg("%s: %s", text, err.msg);
@@ -41,7 +41,7 @@ static json_t *read_value(const char *value, enum dr_code expected)
 static void assert_text(const json_t *j, const char *expected)
 {
     char *text = json_dumps(j, JSON_COMPACT | JSON_ENCODE_ANY);
-    for (char *at = strchr(text, '"'); at != NULL; at = strchr(at, '"')) {
+    for (char *at = strchr(text, '"'); at != nullptr; at = strchr(at, '"')) {
         *at = '\'';
     }
     assert_string_equal(text, expected);
@@ -84,8 +84,8 @@ static void values_become_extended_json(void **state)
     };
     (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
-        struct dr_err err = {0};
-        json_t *again = NULL;
+        struct dr_err err = {};
+        json_t *again = nullptr;
         json_t *query = read_value(cases[i][0], DR_OK);
         assert_text(json_object_get(query, "v"), cases[i][1]);
         assert_int_equal(dr_mongosh_read("filter", query, 0, &again, &err), DR_OK);
@@ -144,8 +144,8 @@ static void a_filter_that_is_cut_short_is_refused(void **state)
                                "[/x\\/[/]/i, -Infinity, UUID('0123456789abcdef0123456789abcdef')]}";
     (void)state;
     for (size_t bytes = 0; bytes < sizeof text; bytes++) {
-        struct dr_err err = {0};
-        json_t *query = NULL;
+        struct dr_err err = {};
+        json_t *query = nullptr;
         assert_int_equal(read_text(text, bytes, &query, &err),
                          bytes == strlen(text) ? DR_OK : DR_INPUT);
         json_decref(query);
@@ -160,19 +160,19 @@ static void only_comparisons_become_neutral(void **state)
         {"{$in: [ObjectId.createFromTime(1), 'a']}",
          "{'in':[{'$tagged':'07000000010000000000000000'},'a']}"},
         {"{$blob: '00'}", "{'$blob':'00'}"},
-        {"{$ne: 1}", NULL},
-        {"{$lt: 1, $exists: true}", NULL},
-        {"{$in: [/a/]}", NULL},
-        {"1, $or: []", NULL},
+        {"{$ne: 1}", nullptr},
+        {"{$lt: 1, $exists: true}", nullptr},
+        {"{$in: [/a/]}", nullptr},
+        {"1, $or: []", nullptr},
     };
     (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
-        struct dr_err err = {0};
-        json_t *neutral = NULL;
+        struct dr_err err = {};
+        json_t *neutral = nullptr;
         json_t *query = read_value(cases[i][0], DR_OK);
         assert_int_equal(dr_mongosh_to_neutral(query, &neutral, &err),
-                         cases[i][1] != NULL ? DR_OK : DR_UNSUPPORTED);
-        if (cases[i][1] != NULL) {
+                         cases[i][1] != nullptr ? DR_OK : DR_UNSUPPORTED);
+        if (cases[i][1] != nullptr) {
             assert_text(json_object_get(neutral, "v"), cases[i][1]);
         }
         json_decref(neutral);
@@ -189,5 +189,5 @@ int main(void)
         cmocka_unit_test(only_comparisons_become_neutral),
     };
     (void)setenv("TZ", "CET-1", 1);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -123,8 +123,8 @@ static DR_UNUSED void free_world(struct world *w)
 
 static const struct dr_filter *filter(struct world *w, const char *json)
 {
-    json_t *j = NULL;
-    const struct dr_filter *f = NULL;
+    json_t *j = nullptr;
+    const struct dr_filter *f = nullptr;
     assert_int_equal(dr_json_parse("filter", json, strlen(json), &j, &w->err), DR_OK);
     assert_int_equal(dr_filter_parse(j, w->arena, &f, &w->err), DR_OK);
     json_decref(j);
@@ -155,7 +155,7 @@ static DR_UNUSED struct world *make_purge(const char *collection, const char *js
 static DR_UNUSED enum dr_code plan(struct world *w)
 {
     dr_plan_destroy(w->plan);
-    w->plan = NULL;
+    w->plan = nullptr;
     dr_err_clear(&w->err);
     return dr_plan_make(&w->request, &w->survey, CAN_ALL, &w->plan, &w->err);
 }
@@ -179,9 +179,9 @@ static DR_UNUSED void refuse(struct world *w, enum dr_code code, const char *par
  * query, rollback and cleanup. */
 static DR_UNUSED void list_steps(const struct dr_plan *p, bool with_texts, struct dr_str *out)
 {
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step s;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     bool has = true;
     dr_plan_begin(p, &it);
     for (;;) {
@@ -194,8 +194,8 @@ static DR_UNUSED void list_steps(const struct dr_plan *p, bool with_texts, struc
                     s.is_estimate_known ? "" : "?", s.title);
         if (with_texts) {
             dr_str_addf(out, "  + %s\n  - %s\n  ! %s\n", s.query,
-                        s.rollback_query == NULL ? "NULL" : s.rollback_query,
-                        s.cleanup == NULL ? "NULL" : s.cleanup);
+                        s.rollback_query == nullptr ? "NULL" : s.rollback_query,
+                        s.cleanup == nullptr ? "NULL" : s.cleanup);
         }
         assert_true(s.wait_for < s.number);
         assert_int_equal(s.rollback_wait_for, 0);

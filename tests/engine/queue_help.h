@@ -69,7 +69,7 @@ static DR_UNUSED void remove_folder(const char *dir)
  * its folder. tests/e2e/daemon/test_shared_state.py sets it. */
 static DR_UNUSED bool is_on_postgres(void)
 {
-    return getenv("DROVER_TEST_STATE") != NULL;
+    return getenv("DROVER_TEST_STATE") != nullptr;
 }
 
 static DR_UNUSED enum dr_code open_at(const char *dir, bool must_exist, struct dr_queue **out,
@@ -105,14 +105,14 @@ static enum dr_code run_lose_leases(struct dr_queue *q, struct queue_job *job, s
 static DR_UNUSED void open_queue(struct rig *r)
 {
     OK(r, open_at(r->dir, false, &r->q, &r->err));
-    OK(r, is_on_postgres() ? dr_q_commit(r->q, run_lose_leases, NULL, &r->err)
+    OK(r, is_on_postgres() ? dr_q_commit(r->q, run_lose_leases, nullptr, &r->err)
                            : dr_queue_own(r->q, &r->err));
 }
 
 static DR_UNUSED void reopen_queue(struct rig *r)
 {
     dr_queue_close(r->q);
-    r->q = NULL;
+    r->q = nullptr;
     open_queue(r);
 }
 
@@ -143,7 +143,7 @@ static DR_UNUSED struct rig *make_rig(void)
 
 static DR_UNUSED void free_rig(struct rig *r)
 {
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     dr_queue_close(r->q);
     remove_folder(r->dir);
     free(r);
@@ -259,15 +259,15 @@ struct raw_statement {
 static enum dr_code run_raw(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     const struct raw_statement *raw = job->arg;
-    return raw->out == NULL ? dr_q_script(&q->w, raw->sql, err)
-                            : dr_q_int(&q->w, raw->out, -1, err, raw->sql, "");
+    return raw->out == nullptr ? dr_q_script(&q->w, raw->sql, err)
+                               : dr_q_int(&q->w, raw->out, -1, err, raw->sql, "");
 }
 
 static void run_on_postgres(struct rig *r, struct raw_statement raw)
 {
     struct dr_queue *q = r->q;
     /* A statement is found again by its address, so a text in a buffer needs a new connection. */
-    if (raw.out != NULL || q == NULL) {
+    if (raw.out != nullptr || q == nullptr) {
         OK(r, open_at(r->dir, true, &q, &r->err));
     }
     OK(r, dr_q_commit(q, run_raw, &raw, &r->err));
@@ -279,7 +279,7 @@ static void run_on_postgres(struct rig *r, struct raw_statement raw)
 /* A number out of the file, past the queue's own reading. */
 static DR_UNUSED int64_t raw_int(struct rig *r, const char *sql)
 {
-    struct dr_sqlite s = {0};
+    struct dr_sqlite s = {};
     char path[96];
     int64_t n = 0;
     if (is_on_postgres()) {
@@ -295,10 +295,10 @@ static DR_UNUSED int64_t raw_int(struct rig *r, const char *sql)
 
 static DR_UNUSED void raw_exec(struct rig *r, const char *sql)
 {
-    struct dr_sqlite s = {0};
+    struct dr_sqlite s = {};
     char path[96];
     if (is_on_postgres()) {
-        run_on_postgres(r, (struct raw_statement){sql, NULL});
+        run_on_postgres(r, (struct raw_statement){sql, nullptr});
         return;
     }
     (void)snprintf(path, sizeof path, "%s/queue.db", r->dir);
@@ -340,7 +340,7 @@ static DR_UNUSED bool lease(struct rig *r, struct dr_lease *l)
 
 static DR_UNUSED void expect_no_lease(struct rig *r)
 {
-    struct dr_lease l = {0};
+    struct dr_lease l = {};
     assert_false(lease(r, &l));
 }
 
@@ -355,7 +355,7 @@ static DR_UNUSED void lease_step(struct rig *r, int64_t op_id, int n, struct dr_
 static DR_UNUSED void finish(struct rig *r, struct dr_lease *l, enum dr_outcome outcome)
 {
     struct dr_finish f = {.outcome = outcome, .duration_ms = 5};
-    f.error = outcome == DR_OUT_DONE || outcome == DR_OUT_RELEASE ? NULL : "it broke";
+    f.error = outcome == DR_OUT_DONE || outcome == DR_OUT_RELEASE ? nullptr : "it broke";
     OK(r, dr_queue_finish(r->q, l, &f, true, &r->err));
     dr_lease_fini(l);
 }

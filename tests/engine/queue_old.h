@@ -13,7 +13,7 @@ static void undo_script(struct rig *r, const char *line)
     char column[64];
     char renamed[64];
     char sql[256] = "";
-    if (strchr(line, '\n') != NULL) {
+    if (strchr(line, '\n') != nullptr) {
         undo_script(r, strchr(line, '\n') + 1);
     }
     if (sscanf(line, "ALTER TABLE %63s ADD COLUMN %63s", name, column) == 2) {
@@ -36,7 +36,7 @@ static void undo_script(struct rig *r, const char *line)
 static DR_UNUSED void downgrade_to_4(struct rig *r)
 {
     dr_queue_close(r->q);
-    r->q = NULL;
+    r->q = nullptr;
     for (int version = DROVER_FORMAT - 1; version >= 4; version--) {
         undo_script(r, dr_q_migration(version));
     }

@@ -78,7 +78,7 @@ static void no_local_time_before_the_cutoff_is_shown_again(void **state)
 static bool can_select_more(const char *before, const char *after)
 {
     char *text = dr_asprintf("[{%s}, {%s}]", before, after);
-    json_t *jobs = json_loads(text, 0, NULL);
+    json_t *jobs = json_loads(text, 0, nullptr);
     assert_non_null(jobs);
     const bool is_so = dr_age_can_select_more(json_array_get(jobs, 0), json_array_get(jobs, 1));
     json_decref(jobs);
@@ -121,5 +121,5 @@ int main(void)
         cmocka_unit_test(no_local_time_before_the_cutoff_is_shown_again),
         cmocka_unit_test(an_edit_widens_if_any_item_could_go_earlier),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -14,8 +14,8 @@
 
 static void expect(const char *key, const char *const *texts, bool is_by_time)
 {
-    for (; *texts != NULL; texts++) {
-        json_t *value = (*texts)[0] == '{' ? json_loads(*texts, 0, NULL) : json_string(*texts);
+    for (; *texts != nullptr; texts++) {
+        json_t *value = (*texts)[0] == '{' ? json_loads(*texts, 0, nullptr) : json_string(*texts);
         DR_AUTO(json) json_t *job = json_pack("{s:o}", key, value);
         const struct dr_request r = {.json = job, .planned_at = JANUARY_2027_MS};
         assert_non_null(job);
@@ -46,7 +46,7 @@ static void comparisons_with_a_past_time_are_by_time(void **state)
         "age(placed) > interval '1 year'",
         "paid < 1790000000",
         "at_ms < 1790000000000",
-        NULL,
+        nullptr,
     };
     expect("where", texts, true);
 }
@@ -75,7 +75,7 @@ static void any_other_condition_or_a_future_time_is_not(void **state)
         "unix_timestamp(a) < b",
         "order_id < 1500000000",
         "age > 18",
-        NULL,
+        nullptr,
     };
     expect("where", texts, false);
 }
@@ -88,7 +88,7 @@ static void filters_are_read_alike(void **state)
         "{\"at\": {\"$lte\": {\"$date\": {\"$numberLong\": \"1700000000000\"}}}}",
         "{\"range\": {\"@timestamp\": {\"lt\": \"now-30d\", \"time_zone\": \"UTC\"}}}",
         "{\"must\": [{\"key\": \"at\", \"range\": {\"lt\": \"2020-01-01\"}}]}",
-        NULL,
+        nullptr,
     };
     static const char *const others[] = {
         "{}",
@@ -98,7 +98,7 @@ static void filters_are_read_alike(void **state)
         "{\"$or\": [{\"at\": {\"$lt\": 1700000000}}, {\"kind\": {\"$in\": [1]}}]}",
         "{\"range\": {\"at\": {\"lt\": \"now+1d\"}}}",
         "{\"must_not\": [{\"key\": \"at\", \"range\": {\"lt\": \"2020-01-01\"}}]}",
-        NULL,
+        nullptr,
     };
     expect("filter", by_time, true);
     expect("filter", others, false);
@@ -111,5 +111,5 @@ int main(void)
         cmocka_unit_test(any_other_condition_or_a_future_time_is_not),
         cmocka_unit_test(filters_are_read_alike),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -37,7 +37,7 @@ static void a_clock_that_jumps_ahead_is_trusted_after_a_day(void **state)
 {
     (void)state;
     const dr_wall_ms ahead = 90LL * 24 * HOUR_MS;
-    struct dr_clock_watch watch = {0};
+    struct dr_clock_watch watch = {};
     assert_true(dr_registry_trusts_clock(&watch, 5000, 1));
     assert_true(dr_registry_trusts_clock(&watch, 9000, 2));
     assert_false(dr_registry_trusts_clock(&watch, ahead, 3));
@@ -52,8 +52,8 @@ static void a_clock_that_jumps_ahead_is_trusted_after_a_day(void **state)
 static struct dr_op put_archived(struct rig *r)
 {
     const struct dr_archive_item item = {.key = "k", .key_len = 1};
-    struct dr_archive_writer *w = NULL;
-    struct dr_lease l = {0};
+    struct dr_archive_writer *w = nullptr;
+    struct dr_lease l = {};
     uint32_t count = 0;
     r->put.archive_days = 1;
     r->put.request_json = "{\"store\":\"redis://:secret@host\",\"note\":\"n\"}";
@@ -62,9 +62,9 @@ static struct dr_op put_archived(struct rig *r)
     OK(r, dr_queue_lease(r->q, &r->rules, &l, 1, &count, &r->err));
     OK(r, dr_registry_begin(r->q, &l, &r->err));
     const struct dr_archive_location location = dr_registry_step_location(r->q, &l);
-    OK(r, dr_archive_open(&location, &(struct dr_archive_known){0}, DR_ARCHIVE_REFUSE_DAMAGE, &w,
+    OK(r, dr_archive_open(&location, &(struct dr_archive_known){}, DR_ARCHIVE_REFUSE_DAMAGE, &w,
                           &r->err));
-    OK(r, dr_archive_put(w, NULL, &item, 1, &r->err));
+    OK(r, dr_archive_put(w, nullptr, &item, 1, &r->err));
     l.checkpoint = (struct dr_checkpoint){
         .done = 1, .archive_frames = 1, .archive_bytes = dr_archive_length(w)};
     dr_archive_close(w);
@@ -118,10 +118,10 @@ static void a_lack_of_memory_is_not_reported_as_damage(void **state)
     (void)put_archived(r);
     OK(r, dr_registry_record(r->q, &r->err));
     for (uint64_t n = 1; has_failed; n++) {
-        struct dr_health_report report = {0};
+        struct dr_health_report report = {};
         assert_true(n < FAILURES_MAX);
         (void)dr_mem_fail_at(n);
-        const enum dr_code rc = dr_health_look(r->q, NULL, &rules, &report, &r->err);
+        const enum dr_code rc = dr_health_look(r->q, nullptr, &rules, &report, &r->err);
         has_failed = dr_mem_fail_at(0) >= n;
         assert_true(rc == DR_OK || (has_failed && rc == DR_NOMEM));
         for (uint32_t i = 0; i < report.count; i++) {
@@ -148,7 +148,7 @@ static void files_go_only_after_the_queue_has_forbidden_the_rollback(void **stat
         rc = dr_fault_io_at(0) >= n ? DR_IO : rc;
         op = op_of(r, op.id);
         if (op.is_archive_expired) {
-            dr_registry_expire_on_time(r->q, 0, NULL);
+            dr_registry_expire_on_time(r->q, 0, nullptr);
             assert_int_not_equal(access(dr_archive_folder_path(&location, path, sizeof path), F_OK),
                                  0);
         } else {
@@ -168,5 +168,5 @@ int main(void)
         cmocka_unit_test(a_lack_of_memory_is_not_reported_as_damage),
         cmocka_unit_test(files_go_only_after_the_queue_has_forbidden_the_rollback),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -46,9 +46,9 @@ static const struct dr_kind sweep = {.name = "sweep",
 
 static void expect_plan(int rooms, const char *steps)
 {
-    struct world w = {0};
-    struct dr_request *r = NULL;
-    struct dr_str text = {0};
+    struct world w = {};
+    struct dr_request *r = nullptr;
+    struct dr_str text = {};
     json_t *job = json_pack("{s:s, s:s, s:i}", "kind", "sweep", "database", "flat", "rooms", rooms);
     assert_int_equal(dr_request_parse(job, "job", &r, &w.err), DR_OK);
     assert_int_equal(dr_plan_make(r, &w.survey, 0, &w.plan, &w.err), DR_OK);
@@ -85,6 +85,6 @@ int main(void)
         cmocka_unit_test(steps_wait_for_the_numbers_that_adding_returned),
         cmocka_unit_test(an_empty_source_adds_no_step),
     };
-    dr_kinds_register((const struct dr_kind *[]){&sweep, NULL});
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    dr_kinds_register((const struct dr_kind *[]){&sweep, nullptr});
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

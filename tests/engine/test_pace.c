@@ -31,7 +31,7 @@ static struct dr_tuning tuning_of(uint64_t min, uint64_t max, uint64_t target_ms
 static void test_the_first_batch_is_small_and_within_the_limits(void **state)
 {
     (void)state;
-    struct dr_pace p = {0};
+    struct dr_pace p = {};
     struct dr_tuning t = tuning_of(1, 10000, 500);
     assert_int_equal(dr_pace_items(&p, &t), 500);
     t = tuning_of(1, 20, 500);
@@ -43,7 +43,7 @@ static void test_the_first_batch_is_small_and_within_the_limits(void **state)
 static void test_a_pace_is_at_least_one_item_however_odd_the_limits(void **state)
 {
     (void)state;
-    struct dr_pace p = {0};
+    struct dr_pace p = {};
     struct dr_tuning t = tuning_of(0, 0, 500);
     assert_int_equal(dr_pace_items(&p, &t), 1);
     t = tuning_of(50, 10, 500); /* the ceiling wins */
@@ -99,7 +99,7 @@ static void test_a_short_batch_proves_nothing_unless_it_was_slow(void **state)
 static void test_the_pace_settles_where_a_batch_takes_its_target(void **state)
 {
     (void)state;
-    struct dr_pace p = {0};
+    struct dr_pace p = {};
     struct dr_tuning t = tuning_of(1, 100000, 500);
     for (int i = 0; i < 20; i++) { /* a store of 10 items a millisecond */
         uint64_t n = dr_pace_items(&p, &t);
@@ -122,7 +122,7 @@ static uint64_t settle(struct dr_pace *p, const struct dr_tuning *t, double fixe
 static void test_a_slow_link_does_not_keep_batches_at_one_item(void **state)
 {
     (void)state;
-    struct dr_pace p = {0};
+    struct dr_pace p = {};
     struct dr_tuning t = tuning_of(1, 100000, 500);
     assert_in_range(settle(&p, &t, 700, 0.1), 4900, 5100);
     assert_in_range(settle(&p, &t, 0, 0.2), 2450, 2550); /* the link is fast again */
@@ -131,7 +131,7 @@ static void test_a_slow_link_does_not_keep_batches_at_one_item(void **state)
 static void test_the_noise_of_a_large_overhead_does_not_keep_batches_tiny(void **state)
 {
     (void)state;
-    struct dr_pace p = {0};
+    struct dr_pace p = {};
     struct dr_tuning t = tuning_of(1, 10000, 500);
     uint64_t done = 0;
     for (int i = 0; i < 30; i++) { /* the batch that measures the overhead is a quick one */
@@ -145,7 +145,7 @@ static void test_the_noise_of_a_large_overhead_does_not_keep_batches_tiny(void *
 static void test_slow_items_are_not_taken_for_a_slow_link(void **state)
 {
     (void)state;
-    struct dr_pace p = {0};
+    struct dr_pace p = {};
     struct dr_tuning t = tuning_of(1, 100000, 500);
     assert_in_range(settle(&p, &t, 0, 700), 1, 2);
     t = tuning_of(1000, 100000, 500);
@@ -200,7 +200,7 @@ static void test_a_chosen_target_ends_yielding_unless_a_delay_is_given(void **st
 
 static void test_each_limit_on_speed_or_items_is_a_brake(void **state)
 {
-    const struct dr_pace p = {0};
+    const struct dr_pace p = {};
     struct dr_tuning t = tuning_of(1, 10000, 500);
     assert_false(dr_pace_budget(&p, &t, true).is_unbraked);
     t.rate_items_s = 1000000;
@@ -325,7 +325,7 @@ static void make_room(struct room *r, const char *job, const char *tuning)
                          .archive_days = 1,
                          .by = "me"};
     assert_int_equal(dr_queue_put(r->q, &put, one_step, &steps, &r->op, &r->err), DR_OK);
-    dr_control_create(r->q, NULL, 0, &r->c);
+    dr_control_create(r->q, nullptr, 0, &r->c);
     assert_int_equal(dr_control_load(r->c, r->op, &r->err), DR_OK);
 }
 
@@ -353,7 +353,7 @@ static void test_reservations_never_add_up_to_more_than_max_items(void **state)
     struct room r;
     char why[DR_REASON_BYTES];
     (void)state;
-    make_room(&r, JOB(", \"max_items\": 100"), NULL);
+    make_room(&r, JOB(", \"max_items\": 100"), nullptr);
     assert_int_equal(dr_control_reserve(r.c, r.op, 60, why, sizeof why), 60);
     assert_int_equal(dr_control_reserve(r.c, r.op, 60, why, sizeof why), 40);
     assert_int_equal(dr_control_reserve(r.c, r.op, 60, why, sizeof why), 0);
@@ -382,7 +382,7 @@ static void test_a_raised_limit_lets_a_resumed_operation_go_on(void **state)
     struct room r;
     char why[DR_REASON_BYTES];
     (void)state;
-    make_room(&r, JOB(", \"max_items\": 10"), NULL);
+    make_room(&r, JOB(", \"max_items\": 10"), nullptr);
     assert_int_equal(dr_control_reserve(r.c, r.op, 60, why, sizeof why), 10);
     dr_control_settle(r.c, r.op, 10, 10);
     dr_control_spent(r.c, r.op);
@@ -400,7 +400,7 @@ static void test_drift_pauses_and_a_resume_grants_the_same_slack_again(void **st
     struct room r;
     char why[DR_REASON_BYTES];
     (void)state;
-    make_room(&r, JOB(", \"drift\": 0.5"), NULL); /* 100 planned: 100 + 1000 + 50 */
+    make_room(&r, JOB(", \"drift\": 0.5"), nullptr); /* 100 planned: 100 + 1000 + 50 */
     dr_control_settle(r.c, r.op, 0, 1150);
     assert_int_equal(dr_control_reserve(r.c, r.op, 5, why, sizeof why), 5);
     dr_control_settle(r.c, r.op, 5, 1);
@@ -438,7 +438,7 @@ static void test_a_braked_node_is_left_alone_and_the_reason_told(void **state)
     char url[] = "memory:none";
     char s1[] = "s1";
     (void)state;
-    make_room(&r, JOB(""), NULL);
+    make_room(&r, JOB(""), nullptr);
     struct dr_lease l = {.op_id = r.op, .store_url = url, .node = s1};
     assert_true(dr_control_may_start(r.c, r.op, url, "s1"));
     dr_control_lane_brake(r.c, &l, 100000, "replication is late", true);
@@ -462,7 +462,7 @@ static void test_nothing_starts_while_a_reason_holds_for_all(void **state)
 {
     struct room r;
     (void)state;
-    make_room(&r, JOB(""), NULL);
+    make_room(&r, JOB(""), nullptr);
     dr_control_global(r.c, "no space");
     assert_false(dr_control_may_start(r.c, r.op, "memory:none", "s1"));
     dr_control_global(r.c, "");
@@ -474,7 +474,7 @@ static void test_quiet_hours_of_tuning_are_obeyed_at_the_next_look(void **state)
 {
     struct room r;
     (void)state;
-    make_room(&r, JOB(""), NULL);
+    make_room(&r, JOB(""), nullptr);
     assert_true(dr_control_may_start(r.c, r.op, "memory:none", "s1"));
     assert_int_equal(dr_queue_tune(r.q, r.op, "{\"quiet\": [\"00:00-24:00\"]}", 0, "me", &r.err),
                      DR_OK);
@@ -515,5 +515,5 @@ int main(void)
         cmocka_unit_test(test_nothing_starts_while_a_reason_holds_for_all),
         cmocka_unit_test(test_quiet_hours_of_tuning_are_obeyed_at_the_next_look),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

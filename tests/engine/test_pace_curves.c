@@ -280,5 +280,5 @@ int main(void)
         cmocka_unit_test(test_yielding_batches_shrink_again_when_the_fixed_cost_ends),
         cmocka_unit_test(test_yielding_families_leave_their_smallest_size_for_a_fixed_cost),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -226,7 +226,7 @@ static void temporary_index_is_made_used_and_removed(void **state)
     assert_has(dr_str_text(&text), expected);
     dr_str_fini(&text);
     expect_part(w, DR_BY_INDEXED, "temporary*(a\"b)");
-    w->collection[2].table = NULL;
+    w->collection[2].table = nullptr;
     refuse(w, DR_UNSUPPORTED, "temporary");
     free_world(w);
 }
@@ -319,13 +319,13 @@ static void filters_that_say_too_much_or_nonsense_are_refused(void **state)
     dr_warn(w->collection[1].warnings, DR_WARN_COUNT_FAILED,
             "the index \"has no field\" is not valid"); /* wording: input */
     plan_ok(w);
-    w->collection[1].warnings = NULL;
+    w->collection[1].warnings = nullptr;
     w->collection[1].missing_field = "customr";
     refuse(w, DR_INPUT, "\"customr\"");
-    w->collection[1].missing_field = NULL;
+    w->collection[1].missing_field = nullptr;
     name_collection(w, "nothere");
     refuse(w, DR_NOT_FOUND, "acme.nothere");
-    static const struct dr_filter empty = {0};
+    static const struct dr_filter empty = {};
     name_collection(w, "orders");
     w->request.filter = &empty;
     refuse(w, DR_REFUSED, "empty filter");
@@ -380,18 +380,18 @@ static void what_the_store_cannot_is_said(void **state)
     w->tenant_drop.drop_when_empty = true;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         uint32_t can = (uint32_t)CAN_ALL & ~cases[i].bit;
-        struct dr_plan *p = NULL;
+        struct dr_plan *p = nullptr;
         assert_int_equal(dr_plan_make(&w->request, &w->survey, can, &p, &w->err), DR_UNSUPPORTED);
         assert_null(p);
         assert_has(w->err.msg, cases[i].part);
     }
-    w->collection[2].create_text = NULL;
+    w->collection[2].create_text = nullptr;
     refuse(w, DR_REFUSED, "acme.settings");
     assert_has(w->err.msg, "create");
     w->request.irreversible = true; /* nobody will want to create it again */
     plan_ok(w);
     w->request.irreversible = false;
-    w->collection[2].drop_text = NULL;
+    w->collection[2].drop_text = nullptr;
     refuse(w, DR_REFUSED, "acme.settings");
     assert_has(w->err.msg, "drop");
     assert_null(dr_kinds_find("copy"));
@@ -404,7 +404,7 @@ static void overlapping_chunks_are_never_planned(void **state)
     struct world *w = make_world("tenant.drop");
     w->chunk[1][1].from = bound1(num(9));
     refuse(w, DR_CORRUPT, "chunks 1 and 2 overlap");
-    w->chunk[1][1].from = (struct dr_bound){0};
+    w->chunk[1][1].from = (struct dr_bound){};
     refuse(w, DR_CORRUPT, "overlap");
     w->chunk[1][1].from = bound1(num(11)); /* a hole is worked around, and told */
     plan_ok(w);
@@ -496,7 +496,7 @@ static void a_million_steps_take_the_memory_of_one(void **state)
     long before = peak_kb();
     plan_ok(w);
     assert_int_equal(dr_plan_step_count(w->plan), 2 * MANY_CHUNKS);
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step s;
     bool has = true;
     int64_t count = 0;
@@ -537,5 +537,5 @@ int main(void)
         cmocka_unit_test(irreversible_plans_name_the_point_of_no_return),
         cmocka_unit_test(same_facts_give_the_same_plan_and_other_facts_another),
     };
-    return cmocka_run_group_tests_name("plan", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("plan", tests, nullptr, nullptr);
 }

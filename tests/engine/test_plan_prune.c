@@ -48,7 +48,7 @@ struct row {
 static const struct dr_value *find_in_row(void *arg, const char *field)
 {
     const struct row *row = arg;
-    return field[0] == 'k' ? &row->v[0] : field[0] == 'j' ? &row->v[1] : NULL;
+    return field[0] == 'k' ? &row->v[0] : field[0] == 'j' ? &row->v[1] : nullptr;
 }
 
 static struct dr_filter random_filter(struct dr_value *values)
@@ -93,7 +93,7 @@ static void random_layout(struct world *w, bool is_hashed)
             cut[cuts++] = cut[i];
         }
     }
-    shard(w, 1, "acme.orders", is_hashed ? DR_SHARDED_HASHED : DR_SHARDED_RANGE, "k", 0, NULL);
+    shard(w, 1, "acme.orders", is_hashed ? DR_SHARDED_HASHED : DR_SHARDED_RANGE, "k", 0, nullptr);
     struct dr_collection *c = &w->collection[1];
     c->rows_matched = 1;
     c->key_count = parts;
@@ -116,9 +116,9 @@ static bool is_in_chunk(const struct dr_chunk *c, const struct dr_bound *key)
 /* Is the chunk among the plan's erase steps? */
 static bool is_planned(const struct world *w, const struct dr_chunk *c)
 {
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step s;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     bool is_there = false;
     bool has = true;
     struct dr_arena *a = dr_arena_create(1024);
@@ -186,5 +186,5 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_chunk_with_a_match_is_left_out),
     };
-    return cmocka_run_group_tests_name("plan_prune", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("plan_prune", tests, nullptr, nullptr);
 }

@@ -69,7 +69,7 @@ static void spec_that_is_wrong_says_where(void **state)
     };
     struct dr_arena *a = dr_arena_create(1024);
     struct dr_erase_spec spec;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         assert_int_equal(dr_erase_spec_parse(cases[i].text, a, &spec, &err), DR_INPUT);
         assert_has(err.msg, cases[i].part);
@@ -211,7 +211,7 @@ static void json_has_parts_totals_and_steps(void **state)
 {
     (void)state;
     struct world *w = make_purge("settings", "{\"status\": 5}");
-    json_t *j = NULL;
+    json_t *j = nullptr;
     char hash[17];
     w->request.store_url = "mongodb://me:hunter2@db/acme";
     w->request.allow_scan = true;
@@ -252,5 +252,5 @@ int main(void)
         cmocka_unit_test(print_never_cuts_a_name),
         cmocka_unit_test(json_has_parts_totals_and_steps),
     };
-    return cmocka_run_group_tests_name("plan_text", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("plan_text", tests, nullptr, nullptr);
 }

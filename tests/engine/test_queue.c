@@ -64,9 +64,9 @@ static void the_texts_read_back_as_they_were_put(void **state)
     (void)state;
     struct rig *r = make_rig();
     int64_t id = put_detailed_plan(r);
-    char *request = NULL;
-    char *summary = NULL;
-    char *tuning = NULL;
+    char *request = nullptr;
+    char *summary = nullptr;
+    char *tuning = nullptr;
     OK(r, dr_queue_texts(r->q, id, &request, &summary, &tuning, &r->err));
     assert_string_equal(request, "{\"kind\":\"tenant.drop\"}");
     assert_string_equal(summary, "{\"steps\":2}");
@@ -82,8 +82,9 @@ static void an_operation_that_was_not_put_is_not_found(void **state)
     struct rig *r = make_rig();
     int64_t id = put_detailed_plan(r);
     struct dr_op op;
-    char *request = NULL;
-    assert_int_equal(dr_queue_texts(r->q, id + 1, &request, NULL, NULL, &r->err), DR_NOT_FOUND);
+    char *request = nullptr;
+    assert_int_equal(dr_queue_texts(r->q, id + 1, &request, nullptr, nullptr, &r->err),
+                     DR_NOT_FOUND);
     assert_int_equal(dr_queue_op(r->q, id + 1, &op, &r->err), DR_NOT_FOUND);
     free_rig(r);
 }
@@ -132,7 +133,7 @@ static void plans_that_cannot_work_are_refused_whole(void **state)
     struct rig *r = make_rig();
     expect_put_refused(r, DR_REFUSED, "plan*steps");
     add_many(r, 2, "s1", 1);
-    r->step[1].rollback_query = NULL;
+    r->step[1].rollback_query = nullptr;
     expect_put_refused(r, DR_REFUSED, "step 2 *rollback*irreversible");
     add_many(r, 3, "s1", 1);
     r->step[1].wait_for = 3; /* forward */
@@ -160,7 +161,7 @@ static void an_irreversible_plan_may_lack_undo_and_cannot_roll_back(void **state
     (void)state;
     struct rig *r = make_rig();
     r->put.is_irreversible = true;
-    add(r, "s1", 1)->rollback_query = NULL;
+    add(r, "s1", 1)->rollback_query = nullptr;
     int64_t id = put(r);
     assert_true(op_of(r, id).is_irreversible);
     refuse_desired_state(r, id, DR_DESIRED_ROLLBACK, "irreversible");
@@ -186,7 +187,7 @@ static void the_same_key_gives_the_same_operation(void **state)
     r->put.idempotency_key = "ticket-2";
     add_many(r, 1, "s1", 1);
     assert_true(put(r) != first);
-    r->put.idempotency_key = NULL;
+    r->put.idempotency_key = nullptr;
     add_many(r, 1, "s1", 1);
     int64_t third = put(r);
     add_many(r, 1, "s1", 1);
@@ -348,7 +349,7 @@ static void saved_progress_shows_in_the_operation_and_its_segments(void **state)
     int64_t id = lease_and_save(r, &l);
     assert_int_equal(op_of(r, id).items_done, 4);
     assert_true(op_of(r, id).progress_at > 0);
-    struct dr_queue_segment segment = {0};
+    struct dr_queue_segment segment = {};
     uint32_t segments = 0;
     OK(r, dr_queue_segments(r->q, id, l.step_id - 1, &segment, 1, &segments, &r->err));
     assert_int_equal(segment.bytes, 99);
@@ -651,5 +652,5 @@ int main(void)
         cmocka_unit_test(operations_are_listed_newest_first),
         cmocka_unit_test(steps_are_listed_by_status),
     };
-    return cmocka_run_group_tests_name("queue", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("queue", tests, nullptr, nullptr);
 }

@@ -103,7 +103,7 @@ static void text_that_looks_like_an_old_sentence_decides_nothing(void **state)
         reopen_queue(r);
 
         assert_int_equal(late_of(r, op), 0);
-        assert_int_equal(count_events(r, op, DR_AUDIT_RECOVERY_RETRY, 1, NULL), 0);
+        assert_int_equal(count_events(r, op, DR_AUDIT_RECOVERY_RETRY, 1, nullptr), 0);
         assert_false(has_rewritten_keys(r, op));
         assert_false(is_cleanup(r, op));
         free_rig(r);
@@ -173,8 +173,8 @@ static void expect_converted(struct rig *r)
 {
     assert_int_equal(late_of(r, 1), 5000000007);
     assert_int_equal(late_of(r, 2), 0);
-    assert_int_equal(count_events(r, 1, DR_AUDIT_RECOVERY_RETRY, 12, NULL), 2);
-    assert_int_equal(count_events(r, 1, DR_AUDIT_RECOVERY_RETRY, 1, NULL), 1);
+    assert_int_equal(count_events(r, 1, DR_AUDIT_RECOVERY_RETRY, 12, nullptr), 2);
+    assert_int_equal(count_events(r, 1, DR_AUDIT_RECOVERY_RETRY, 1, nullptr), 1);
     assert_int_equal(count_events(r, 1, DR_AUDIT_STATUS_PUBLISHED, 0, "fedcba9876543210"), 1);
     assert_int_equal(count_events(r, 1, DR_AUDIT_STATUS_PUBLISHED, 0, "fedcba9876543211"), 0);
     assert_int_equal(raw_int(r, "SELECT count(*) FROM audit WHERE op_id<>1 AND event IS NOT ''"),
@@ -223,7 +223,7 @@ static void the_sentences_of_the_first_release_are_converted(void **state)
              " gone where the plan counted 20; look, then resume' WHERE id=1");
     open_queue(r);
 
-    assert_int_equal(count_events(r, 1, DR_AUDIT_RECOVERY_RETRY, 2, NULL), 1);
+    assert_int_equal(count_events(r, 1, DR_AUDIT_RECOVERY_RETRY, 2, nullptr), 1);
     assert_int_equal(op_of(r, 1).pause_cause, DR_CAUSE_DRIFT);
     assert_int_equal(run_all(r), 6);
     free_rig(r);
@@ -233,7 +233,7 @@ static void what_an_old_daemon_writes_after_the_upgrade_is_converted(void **stat
 {
     (void)state;
     struct rig *r = make_old_rig();
-    struct dr_sqlite daemon = {0};
+    struct dr_sqlite daemon = {};
     char path[96];
     (void)snprintf(path, sizeof path, "%s/queue.db", r->dir);
     OK(r, dr_sqlite_open(&daemon, path, 0, 5000, &r->err));
@@ -259,7 +259,7 @@ static void kill_during_open(struct rig *r, const char *fault)
     assert_true(child >= 0);
     if (child == 0) {
         dr_fault_arm(fault);
-        _exit((int)dr_queue_open(r->dir, true, &r->q, NULL));
+        _exit((int)dr_queue_open(r->dir, true, &r->q, nullptr));
     }
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
@@ -283,7 +283,7 @@ static void an_upgrade_that_is_killed_or_fails_changes_nothing(void **state)
     expect_version_4(r);
     dr_fault_arm("queue.migrate.converted=error");
     assert_int_equal(dr_queue_open(r->dir, true, &r->q, &r->err), DR_IO);
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     expect_version_4(r);
 
     open_as_guest(r);
@@ -392,7 +392,7 @@ static void answers_give_the_code_of_a_failing_step(void **state)
     assert_string_equal(name_at(shown, "last_error_code"), "CORRUPT");
     json_decref(shown);
 
-    OK(r, dr_queue_retry(r->q, op, 0, NULL, "ann", &count, &r->err));
+    OK(r, dr_queue_retry(r->q, op, 0, nullptr, "ann", &count, &r->err));
     assert_int_equal(run_all(r), 1);
     expect_cause(r, op, "null null null");
     assert_int_equal(step_of(r, op, 1).last_error_code, DR_OK);
@@ -403,14 +403,14 @@ static void the_owner_is_recognized_by_the_last_field_of_its_lock(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
-    struct dr_queue *guest = NULL;
+    struct dr_queue *guest = nullptr;
     struct dr_owner owner;
     OK(r, dr_queue_open(r->dir, true, &guest, &r->err));
     dr_queue_announce_op(r->q, 7);
     dr_queue_owner(guest, &owner);
     assert_true(owner.op_id == 7 && !owner.is_daemon);
     reopen_queue(r);
-    dr_queue_announce_daemon(r->q, NULL);
+    dr_queue_announce_daemon(r->q, nullptr);
     dr_queue_owner(guest, &owner);
     assert_true(owner.op_id == 0 && owner.is_daemon && owner.url[0] == '\0');
     reopen_queue(r);
@@ -434,7 +434,7 @@ static void a_command_is_recognized_by_its_key_in_any_layout(void **state)
         "{\"do\":\"rest",
     };
     static const char *const without_key[] = {
-        NULL,
+        nullptr,
         "",
         "{",
         "{\"do",
@@ -475,7 +475,7 @@ static void only_a_store_command_makes_an_irreversible_operation_undoable(void *
         struct rig *r = make_rig();
         r->put.is_irreversible = true;
         add(r, "s1", 1)->rollback_query = cases[i].rollback;
-        add(r, "s1", 2)->rollback_query = NULL;
+        add(r, "s1", 2)->rollback_query = nullptr;
         const int64_t op = put(r);
         run_step(r, op, 1, DR_OUT_DONE);
         assert_int_equal(
@@ -502,5 +502,5 @@ int main(void)
         cmocka_unit_test(a_command_is_recognized_by_its_key_in_any_layout),
         cmocka_unit_test(only_a_store_command_makes_an_irreversible_operation_undoable),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

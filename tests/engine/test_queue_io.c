@@ -63,7 +63,7 @@ static sqlite3_file *real_of(sqlite3_file *f)
 static int shim_close(sqlite3_file *f)
 {
     sqlite3_file *r = real_of(f);
-    int rc = r->pMethods != NULL ? r->pMethods->xClose(r) : SQLITE_OK;
+    int rc = r->pMethods != nullptr ? r->pMethods->xClose(r) : SQLITE_OK;
     free(r);
     return rc;
 }
@@ -155,7 +155,7 @@ static int shim_open(sqlite3_vfs *v, const char *name, sqlite3_file *f, int flag
     (void)v;
     memset(s, 0, sizeof *s);
     s->real = calloc(1, (size_t)real_vfs->szOsFile);
-    if (s->real == NULL) {
+    if (s->real == nullptr) {
         return SQLITE_NOMEM;
     }
     int rc = real_vfs->xOpen(real_vfs, name, s->real, flags, out);
@@ -189,7 +189,7 @@ static int shim_open(sqlite3_vfs *v, const char *name, sqlite3_file *f, int flag
 static int install_shim(void **state)
 {
     (void)state;
-    real_vfs = sqlite3_vfs_find(NULL);
+    real_vfs = sqlite3_vfs_find(nullptr);
     shim = *real_vfs;
     shim.zName = "failing";
     shim.szOsFile = (int)sizeof(struct shim_file);
@@ -249,7 +249,7 @@ static enum dr_code do_step(struct dr_queue *q, bool *has_out, struct dr_err *er
 {
     struct dr_lease_rules rules = {.worker = "w", .lease_ms = 60000, .per_node_default = 1};
     struct dr_finish f = {.outcome = DR_OUT_DONE};
-    struct dr_lease l = {0};
+    struct dr_lease l = {};
     uint32_t count = 0;
     enum dr_code rc = dr_queue_lease(q, &rules, &l, 1, &count, err);
     *has_out = count > 0;
@@ -267,7 +267,7 @@ static enum dr_code do_step(struct dr_queue *q, bool *has_out, struct dr_err *er
 
 static enum dr_code run_script(const char *dir, struct told *t, struct dr_err *err)
 {
-    struct dr_queue *q = NULL;
+    struct dr_queue *q = nullptr;
     bool has = true;
     enum dr_code rc = dr_queue_open(dir, false, &q, err);
     if (rc == DR_OK) {
@@ -296,7 +296,7 @@ static enum dr_code run_script(const char *dir, struct told *t, struct dr_err *e
 
 static void check_whole(struct dr_queue *q, const struct told *t, int64_t op_id)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_op op;
     uint64_t sum = 0;
     assert_int_equal(dr_queue_op(q, op_id, &op, &err), DR_OK);
@@ -317,7 +317,7 @@ static void check_whole(struct dr_queue *q, const struct told *t, int64_t op_id)
 
 static void drive_to_the_end(struct dr_queue *q, int64_t op_id)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_op op;
     bool has = true;
     for (int i = 0; i < 10 * STEPS && has; i++) {
@@ -338,8 +338,8 @@ static void remove_dir(const char *dir)
 
 static void check_after(const char *dir, const struct told *t)
 {
-    struct dr_err err = {0};
-    struct dr_queue *q = NULL;
+    struct dr_err err = {};
+    struct dr_queue *q = nullptr;
     struct dr_op op[4];
     uint32_t count = 0;
     enum dr_code rc = dr_queue_open(dir, false, &q, &err);
@@ -366,8 +366,8 @@ static void fail_operations(int code, bool sticky, uint64_t stride)
         char dir[64];
         (void)snprintf(dir, sizeof dir, "%s/drover-queue-io.XXXXXX",
                        access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp");
-        struct dr_err err = {0};
-        struct told told = {0};
+        struct dr_err err = {};
+        struct told told = {};
         assert_non_null(mkdtemp(dir));
         arm(n, code, sticky);
         enum dr_code rc = run_script(dir, &told, &err);
@@ -413,5 +413,5 @@ int main(void)
         cmocka_unit_test(a_disk_that_stays_broken_loses_nothing_acknowledged),
         cmocka_unit_test(a_full_disk_loses_nothing_acknowledged),
     };
-    return cmocka_run_group_tests_name("queue on a failing disk", tests, install_shim, NULL);
+    return cmocka_run_group_tests_name("queue on a failing disk", tests, install_shim, nullptr);
 }

@@ -68,7 +68,7 @@ static void a_cleanup_is_on_record_before_its_step_runs_and_due_after_the_end(vo
     assert_int_equal(cleanups(r, true, c), 1);
     assert_int_equal(c[0].tries, 1);
     assert_string_equal(c[0].last_error, "s1 is away");
-    OK(r, dr_queue_cleanup_done(r->q, c[0].id, NULL, &r->err));
+    OK(r, dr_queue_cleanup_done(r->q, c[0].id, nullptr, &r->err));
     assert_int_equal(cleanups(r, false, c), 0);
     /* What was removed after the stop is made again, and its removal is due again. */
     desired_state(r, id, DR_DESIRED_RUN);
@@ -93,7 +93,7 @@ static void what_is_made_a_second_time_is_cleaned_a_second_time(void **state)
     desired_state(r, id, DR_DESIRED_STOP);
     finish(r, &l, DR_OUT_RELEASE);
     assert_int_equal(cleanups(r, true, c), 1);
-    OK(r, dr_queue_cleanup_done(r->q, c[0].id, NULL, &r->err));
+    OK(r, dr_queue_cleanup_done(r->q, c[0].id, nullptr, &r->err));
     desired_state(r, id, DR_DESIRED_RUN);
     run_step(r, id, 1, DR_OUT_DONE);
     assert_int_equal(cleanups(r, true, c), 1);
@@ -145,7 +145,7 @@ static void the_audit_knows_who_did_what(void **state)
     desired_state(r, id, DR_DESIRED_RUN);
     run_step(r, id, 1, DR_OUT_QUARANTINE);
     OK(r, dr_queue_tune(r->q, id, "{\"per_node\":3}", 1, "eve", &r->err));
-    OK(r, dr_queue_retry(r->q, id, 0, NULL, "bob", &redriven, &r->err));
+    OK(r, dr_queue_retry(r->q, id, 0, nullptr, "bob", &redriven, &r->err));
     desired_state(r, id, DR_DESIRED_STOP);
     refuse_desired_state(r, id, DR_DESIRED_PAUSE, "pause"); /* what was refused did not happen */
     OK(r, dr_queue_archive_expire(r->q, id, "bob", &r->err));
@@ -176,14 +176,14 @@ static void tuning_is_stored_and_numbered(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
-    char *tuning = NULL;
+    char *tuning = nullptr;
     add_many(r, 1, "s1", 1);
     int64_t id = put(r);
     uint64_t version = op_of(r, id).tuning_version;
     OK(r, dr_queue_tune(r->q, id, "{\"per_node\":3}", 8, "eve", &r->err));
     assert_int_equal(op_of(r, id).tuning_version, version + 1);
     assert_int_equal(op_of(r, id).priority, 8);
-    OK(r, dr_queue_texts(r->q, id, NULL, NULL, &tuning, &r->err));
+    OK(r, dr_queue_texts(r->q, id, nullptr, nullptr, &tuning, &r->err));
     assert_string_equal(tuning, "{\"per_node\":3}");
     dr_free(tuning);
     assert_int_equal(dr_queue_tune(r->q, 99, "{}", 8, "eve", &r->err), DR_NOT_FOUND);
@@ -219,7 +219,7 @@ static void an_operation_says_why_nothing_moves(void **state)
     expect_waiting(r, id, "s1 is too slow");
     report_retry(r, id, "s1 is away");
     expect_waiting(r, id, "s1 is away");
-    dr_queue_waiting(r->q, id, &(struct dr_waiting){0});
+    dr_queue_waiting(r->q, id, &(struct dr_waiting){});
     expect_waiting(r, id, "");
     report_retry(r, id, "s1 is away");
     expect_waiting(r, id, "s1 is away");
@@ -256,7 +256,7 @@ static void a_reason_that_a_wish_cleared_is_told_again(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
-    struct dr_queue *other = NULL;
+    struct dr_queue *other = nullptr;
     add_many(r, 1, "s1", 1);
     int64_t id = put(r);
     report_retry(r, id, "s1 is away");
@@ -285,7 +285,7 @@ static void the_version_changes_whoever_writes(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
-    struct dr_queue *other = NULL;
+    struct dr_queue *other = nullptr;
     add_many(r, 2, "s1", 1);
     int64_t id = put(r);
     OK(r, open_at(r->dir, true, &other, &r->err));
@@ -352,7 +352,7 @@ static void retention_removes_old_ends_and_nothing_else(void **state)
     expect_retain(r, later, 1, 2);
     assert_int_equal(dr_queue_op(r->q, done, &op, &r->err), DR_NOT_FOUND);
     assert_int_equal(cleanups(r, true, c), 1);
-    OK(r, dr_queue_cleanup_done(r->q, c[0].id, NULL, &r->err));
+    OK(r, dr_queue_cleanup_done(r->q, c[0].id, nullptr, &r->err));
     expect_retain(r, later, 1, 1);
     assert_int_equal(dr_queue_op(r->q, unclean, &op, &r->err), DR_NOT_FOUND);
     OK(r, dr_queue_archive_expire(r->q, archived, "bob", &r->err));
@@ -396,7 +396,7 @@ static void retention_goes_in_slices_and_a_broken_one_goes_on(void **state)
     struct dr_retention old = {.before = dr_wall_now() + 1000, .ops = 99, .steps = 99};
     dr_fault_arm("queue.commit.before@2=error");
     assert_int_equal(dr_queue_retain(r->q, &old, &r->err), DR_IO);
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     /* The operation is gone at once, so that nobody can run half of it; its steps follow. */
     assert_int_equal(old.ops, 1);
     assert_int_equal(old.steps, 0);
@@ -430,5 +430,5 @@ int main(void)
         cmocka_unit_test(retention_removes_old_ends_and_nothing_else),
         cmocka_unit_test(retention_goes_in_slices_and_a_broken_one_goes_on),
     };
-    return cmocka_run_group_tests_name("queue_keep", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("queue_keep", tests, nullptr, nullptr);
 }

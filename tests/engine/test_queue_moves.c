@@ -50,7 +50,7 @@ static const char *expected_target(const char *from, int on, bool is_undo)
             return expected_moves[i].to;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void every_move_is_in_the_table_and_no_other(void **state)
@@ -65,10 +65,10 @@ static void every_move_is_in_the_table_and_no_other(void **state)
                 enum dr_step_status to = DR_S_COUNT;
                 bool has =
                     dr_step_move((enum dr_step_status)from, (enum dr_step_event)on, undo != 0, &to);
-                if (has != (to_name != NULL)) {
+                if (has != (to_name != nullptr)) {
                     print_error("%s by event %d, undo %d\n", name, on, undo);
                 }
-                assert_int_equal(has, to_name != NULL);
+                assert_int_equal(has, to_name != nullptr);
                 if (has) {
                     assert_string_equal(dr_step_status_name(to), to_name);
                     moves++;
@@ -168,5 +168,5 @@ int main(void)
         cmocka_unit_test(a_finished_step_is_left_only_for_undo_or_when_it_must_be_made_again),
         cmocka_unit_test(the_status_of_an_operation_follows_wish_and_counts),
     };
-    return cmocka_run_group_tests_name("queue_moves", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("queue_moves", tests, nullptr, nullptr);
 }

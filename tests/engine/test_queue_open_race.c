@@ -33,7 +33,7 @@ static int trace_first_connection(sqlite3 *db, char **message, const void *api)
 
 static void open_and_close(void)
 {
-    struct rig r = {0};
+    struct rig r = {};
     OK(&r, dr_queue_open(race.dir, false, &r.q, &r.err));
     dr_queue_close(r.q);
 }
@@ -49,7 +49,7 @@ static void open_traced(void)
 static void create_schema_once(sqlite3 *db, const char *sql)
 {
     (void)sql;
-    if (sqlite3_get_autocommit(db) != 0 && sqlite3_txn_state(db, NULL) == SQLITE_TXN_NONE &&
+    if (sqlite3_get_autocommit(db) != 0 && sqlite3_txn_state(db, nullptr) == SQLITE_TXN_NONE &&
         ++race.statements == race.chosen) {
         open_and_close();
     }
@@ -69,15 +69,16 @@ static void test_another_process_creates_the_schema_before_any_statement(void **
 
 static void lock_during_first_switch(sqlite3 *db, const char *sql)
 {
-    if (strstr(sql, "journal_mode") == NULL) {
+    if (strstr(sql, "journal_mode") == nullptr) {
         return;
     }
     if (++race.statements == 1) {
         assert_int_equal(sqlite3_open(sqlite3_db_filename(db, "main"), &race.rival), SQLITE_OK);
-        assert_int_equal(sqlite3_exec(race.rival, "BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_OK);
+        assert_int_equal(sqlite3_exec(race.rival, "BEGIN IMMEDIATE", nullptr, nullptr, nullptr),
+                         SQLITE_OK);
     } else {
         assert_int_equal(sqlite3_close(race.rival), SQLITE_OK);
-        race.rival = NULL;
+        race.rival = nullptr;
     }
 }
 
@@ -96,5 +97,5 @@ int main(void)
         cmocka_unit_test(test_another_process_creates_the_schema_before_any_statement),
         cmocka_unit_test(test_another_process_writes_during_the_switch_to_wal),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -164,7 +164,7 @@ static void lanes_limit_the_steps_of_an_operation_over_all_nodes(void **state)
     int64_t id = put(r);
     lease_step(r, id, 1, &a);
     expect_no_lease(r); /* s2 is free, but the operation has its one step */
-    r->put.tuning_json = NULL;
+    r->put.tuning_json = nullptr;
     add_many(r, 1, "s2", 1);
     int64_t other = put(r);
     lease_step(r, other, 1, &b); /* the limit is not the node's */
@@ -252,5 +252,5 @@ int main(void)
         cmocka_unit_test(the_owner_may_hold_back_a_node),
         cmocka_unit_test(many_blocked_operations_do_not_starve_the_next),
     };
-    return cmocka_run_group_tests_name("queue_order", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("queue_order", tests, nullptr, nullptr);
 }

@@ -22,7 +22,7 @@ static void make_command(struct dr_plan_step *s, const char *undo)
 
 static struct dr_rollback_run last_run(struct rig *r, int64_t op_id)
 {
-    struct dr_rollback_run run = {0};
+    struct dr_rollback_run run = {};
     uint32_t count = 0;
     OK(r, dr_queue_rollbacks(r->q, op_id, 0, &run, 1, &count, &r->err));
     assert_int_equal(count, 1);
@@ -101,7 +101,7 @@ static void a_failed_undo_blocks_says_what_and_goes_on_when_put_back(void **stat
     assert_has(run.first_error, "it broke");
     assert_int_equal(numbers(r).rollbacks_failed, 1);
     assert_int_equal(numbers(r).steps_undo_failed, 1);
-    OK(r, dr_queue_retry(r->q, op, 0, NULL, "ann", &count, &r->err));
+    OK(r, dr_queue_retry(r->q, op, 0, nullptr, "ann", &count, &r->err));
     assert_int_equal(count, 1);
     run_step(r, op, 2, DR_OUT_DONE);
     expect_op(r, op, DR_O_ROLLED_BACK);
@@ -168,8 +168,8 @@ static int64_t put_with_no_return(struct rig *r)
     r->put.no_return_from = 3;
     make_command(add(r, "s1", 1), "DROP it");
     make_command(add(r, "s1", 2), "DROP it");
-    make_command(add(r, "s1", 3), NULL);
-    make_command(add(r, "s1", 3), NULL);
+    make_command(add(r, "s1", 3), nullptr);
+    make_command(add(r, "s1", 3), nullptr);
     return put(r);
 }
 
@@ -217,8 +217,8 @@ static void a_step_without_rollback_is_refused_before_the_point_of_no_return(voi
     struct rig *r = make_rig();
     int64_t op = 0;
     r->put.no_return_from = 2;
-    make_command(add(r, "s1", 1), NULL);
-    make_command(add(r, "s1", 1), NULL);
+    make_command(add(r, "s1", 1), nullptr);
+    make_command(add(r, "s1", 1), nullptr);
     assert_int_equal(try_put(r, &op), DR_REFUSED);
     assert_has(r->err.msg, "step 1");
     free_rig(r);
@@ -351,19 +351,19 @@ static void a_lease_says_since_when_its_step_fails(void **state)
     assert_int_equal(l.failing_since, 0);
     dr_wall_ms before = dr_wall_now();
     finish(r, &l, DR_OUT_RETRY);
-    OK(r, dr_queue_sweep(r->q, &(uint64_t){0}, &r->err));
+    OK(r, dr_queue_sweep(r->q, &(uint64_t){}, &r->err));
     lease_step(r, op, 1, &l);
     dr_wall_ms since = l.failing_since;
     assert_in_range(since, before, dr_wall_now());
     l.tries = 1;
     finish(r, &l, DR_OUT_RETRY);
-    OK(r, dr_queue_sweep(r->q, &(uint64_t){0}, &r->err));
+    OK(r, dr_queue_sweep(r->q, &(uint64_t){}, &r->err));
     lease_step(r, op, 1, &l);
     assert_int_equal(l.failing_since, since); /* of the first failure, not the last */
     struct dr_finish braked = {.outcome = DR_OUT_RETRY, .error = "not now", .is_braked = true};
     OK(r, dr_queue_finish(r->q, &l, &braked, true, &r->err));
     dr_lease_fini(&l);
-    OK(r, dr_queue_sweep(r->q, &(uint64_t){0}, &r->err));
+    OK(r, dr_queue_sweep(r->q, &(uint64_t){}, &r->err));
     lease_step(r, op, 1, &l);
     assert_int_equal(l.failing_since, 0);
     finish(r, &l, DR_OUT_DONE);
@@ -434,5 +434,5 @@ int main(void)
         cmocka_unit_test(heartbeats_tell_who_lives_and_a_new_owner_ends_the_old),
         cmocka_unit_test(the_numbers_of_health_follow_the_operations),
     };
-    return cmocka_run_group_tests_name("queue_rollback", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("queue_rollback", tests, nullptr, nullptr);
 }

@@ -35,7 +35,7 @@ static int64_t begin_rollback(struct rig *r)
     add(r, "a", 2)->kind = DR_STEP_COMMAND;
     int64_t op = put(r);
     assert_int_equal(run_all(r), 4);
-    OK(r, ask(r, op, NULL, NULL));
+    OK(r, ask(r, op, nullptr, nullptr));
     return op;
 }
 
@@ -75,7 +75,7 @@ static void test_misfits_block_the_result_but_no_other_step(void **state)
     OK(r, dr_queue_rollbacks(r->q, op, 0, &run, 1, &count, &r->err));
     assert_string_equal(run.result, "blocked");
     OK(r, dr_queue_archive_expire(r->q, op, "ann", &r->err));
-    assert_int_equal(ask(r, op, NULL, NULL), DR_REFUSED);
+    assert_int_equal(ask(r, op, nullptr, nullptr), DR_REFUSED);
 }
 
 static void test_another_round_counts_from_zero_and_skips_preparations(void **state)
@@ -85,7 +85,7 @@ static void test_another_round_counts_from_zero_and_skips_preparations(void **st
     undo_round(r, op, 3, "first");
     run_step(r, op, 1, DR_OUT_DONE);
     raw_exec(r, "UPDATE operations SET archive_until=4102444800000");
-    OK(r, ask(r, op, NULL, NULL));
+    OK(r, ask(r, op, nullptr, nullptr));
     reopen_queue(r);
     expect_op(r, op, DR_O_ROLLING_BACK);
     assert_int_equal(op_of(r, op).items_misfit, 0);
@@ -121,7 +121,7 @@ static void test_the_last_step_looks_at_the_nodes_that_are_done(void **state)
     add(r, "b", 1);
     int64_t op = put(r);
     assert_int_equal(run_all(r), 2);
-    OK(r, ask(r, op, NULL, NULL));
+    OK(r, ask(r, op, nullptr, nullptr));
     undo_step(r, op, 2, 0, "first");
     OK(r, dr_queue_next_restored_node(r->q, op, node, &r->err));
     assert_string_equal(node, "");
@@ -151,7 +151,7 @@ static void test_a_node_that_keeps_changing_ends_the_rounds(void **state)
     lease_step(r, op, 2, &l);
     assert_int_equal(dr_queue_note_history(r->q, op, l.node, "second", &r->err), DR_CONFLICT);
     finish(r, &l, DR_OUT_QUARANTINE);
-    OK(r, ask(r, op, NULL, NULL));
+    OK(r, ask(r, op, nullptr, nullptr));
     undo_round(r, op, 0, "first");
     expect_op(r, op, DR_O_ROLLED_BACK);
 }
@@ -170,7 +170,7 @@ static void test_new_options_in_mid_round_apply_to_every_step(void **state)
     expect_op(r, op, DR_O_ROLLED_BACK);
     assert_string_equal(op_of(r, op).store_url, "sqlite:/moved");
     OK(r, dr_queue_undo_facts(r->q, op, &facts, &r->err));
-    assert_true(dr_fit_drops(&(struct dr_fit_location){facts.fit, "main", "t", NULL}, "a"));
+    assert_true(dr_fit_drops(&(struct dr_fit_location){facts.fit, "main", "t", nullptr}, "a"));
     json_decref(facts.fit);
 }
 
@@ -178,10 +178,10 @@ static void test_a_refused_rollback_stores_no_url(void **state)
 {
     struct rig *r = *state;
     r->put.is_irreversible = true;
-    add(r, "a", 0)->rollback_query = NULL;
+    add(r, "a", 0)->rollback_query = nullptr;
     int64_t op = put(r);
     assert_int_equal(run_all(r), 1);
-    assert_int_equal(ask(r, op, NULL, "sqlite:/moved"), DR_REFUSED);
+    assert_int_equal(ask(r, op, nullptr, "sqlite:/moved"), DR_REFUSED);
     assert_string_equal(op_of(r, op).store_url, "sqlite:/data");
 }
 
@@ -191,9 +191,9 @@ static void test_a_rollback_without_an_archive_is_not_repeated(void **state)
     add(r, "a", 0)->kind = DR_STEP_COMMAND;
     int64_t op = put(r);
     assert_int_equal(run_all(r), 1);
-    OK(r, ask(r, op, NULL, NULL));
+    OK(r, ask(r, op, nullptr, nullptr));
     assert_int_equal(run_all(r), 1);
-    assert_int_equal(ask(r, op, NULL, NULL), DR_REFUSED);
+    assert_int_equal(ask(r, op, nullptr, nullptr), DR_REFUSED);
     expect_op(r, op, DR_O_ROLLED_BACK);
 }
 
@@ -229,17 +229,17 @@ static void test_the_most_exact_option_wins(void **state)
 {
     json_t *fit = json_loads("{\"rename_column\": {\"t.a\": \"y\", \"a\": \"x\", \"s.t.a\": \"z\"},"
                              " \"rename_table\": {\"t\": \"u\"}, \"drop_column\": [\"tt.a\"]}",
-                             0, NULL);
+                             0, nullptr);
     struct rig *r = *state;
     OK(r, dr_fit_check(fit, &r->err));
-    assert_string_equal(dr_fit_column_name(&(struct dr_fit_location){fit, "s", "t", NULL}, "a"),
+    assert_string_equal(dr_fit_column_name(&(struct dr_fit_location){fit, "s", "t", nullptr}, "a"),
                         "z");
-    assert_string_equal(dr_fit_column_name(&(struct dr_fit_location){fit, "r", "t", NULL}, "a"),
+    assert_string_equal(dr_fit_column_name(&(struct dr_fit_location){fit, "r", "t", nullptr}, "a"),
                         "y");
-    assert_string_equal(dr_fit_column_name(&(struct dr_fit_location){fit, "s", "u", NULL}, "a"),
+    assert_string_equal(dr_fit_column_name(&(struct dr_fit_location){fit, "s", "u", nullptr}, "a"),
                         "x");
-    assert_null(dr_fit_table_name(&(struct dr_fit_location){fit, "s", "tt", NULL}));
-    assert_false(dr_fit_drops(&(struct dr_fit_location){fit, "s", "t", NULL}, "a"));
+    assert_null(dr_fit_table_name(&(struct dr_fit_location){fit, "s", "tt", nullptr}));
+    assert_false(dr_fit_drops(&(struct dr_fit_location){fit, "s", "t", nullptr}, "a"));
     json_decref(fit);
 }
 
@@ -247,8 +247,8 @@ enum { AMENDMENTS = 30 };
 
 static bool amend_often(const char *dir, int first)
 {
-    struct dr_queue *q = NULL;
-    struct dr_err err = {0};
+    struct dr_queue *q = nullptr;
+    struct dr_err err = {};
     enum dr_code rc = open_at(dir, true, &q, &err);
     for (int i = 0; rc == DR_OK && i < AMENDMENTS; i++) {
         json_t *entry = json_pack("{s:i}", "operation", first + i);
@@ -274,7 +274,7 @@ static void test_restores_on_two_daemons_are_all_in_the_certificate(void **state
         _exit(!amend_often(r->dir, 100));
     }
     const bool is_done = amend_often(r->dir, 200);
-    assert_int_equal(waitpid(other, NULL, 0), other);
+    assert_int_equal(waitpid(other, nullptr, 0), other);
     open_queue(r);
     OK(r, dr_certificate_read(r->q, 1, &facts, &r->err));
     assert_true(is_done);
@@ -299,5 +299,5 @@ int main(void)
         TEST(test_the_most_exact_option_wins),
         TEST(test_restores_on_two_daemons_are_all_in_the_certificate),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

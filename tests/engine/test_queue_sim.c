@@ -98,10 +98,10 @@ static bool can_lease(const struct model_op *o, int n)
             return false;
         }
     }
-    const struct model_step *w = t->undo_wait < 0 ? NULL : &o->step[t->undo_wait];
+    const struct model_step *w = t->undo_wait < 0 ? nullptr : &o->step[t->undo_wait];
     return (t->is_undo && t->status == DR_S_UNKNOWN) ||
            (t->status == DR_S_UNDOING &&
-            (w == NULL || w->status == DR_S_UNDONE || w->status == DR_S_CANCELLED));
+            (w == nullptr || w->status == DR_S_UNDONE || w->status == DR_S_CANCELLED));
 }
 
 /* Does a go before b, both of one operation and leasable? */
@@ -190,7 +190,7 @@ static void check_op(struct sim *s, int n)
     const struct model_op *o = &s->op[n];
     struct dr_op op = op_of(s->r, o->id);
     struct dr_step real[STEPS];
-    uint64_t count[DR_S_COUNT] = {0};
+    uint64_t count[DR_S_COUNT] = {};
     uint64_t done = 0;
     uint64_t undone = 0;
     uint32_t got = 0;
@@ -301,7 +301,7 @@ static struct held *free_place(struct sim *s)
             return &s->held[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Lease one and check that it is the right one; false when there was none. */
@@ -466,7 +466,7 @@ static void redrive_one(struct sim *s, int n)
     if (expected > 0) {
         settle(o);
     }
-    OK(s->r, dr_queue_retry(s->r->q, o->id, 0, NULL, "bob", &count, &s->r->err));
+    OK(s->r, dr_queue_retry(s->r->q, o->id, 0, nullptr, "bob", &count, &s->r->err));
     expect(s, count == expected, "the number of redriven steps", n, -1);
 }
 
@@ -479,7 +479,7 @@ static void one_event(struct sim *s)
     int n = (int)pick(s, (uint32_t)s->ops);
     if (what < 40) {
         struct held *place = free_place(s);
-        if (place != NULL) {
+        if (place != nullptr) {
             (void)lease_one(s, place);
         }
     } else if (what < 75 && h->is_used) {
@@ -504,7 +504,7 @@ static void one_event(struct sim *s)
 
 static void run_to_the_end(struct sim *s)
 {
-    struct held h = {0};
+    struct held h = {};
     for (int i = 0; i < HELD; i++) {
         if (s->held[i].is_used) {
             finish_one(s, &s->held[i], DR_OUT_RELEASE);
@@ -559,8 +559,8 @@ static void random_events_leave_the_queue_as_the_model_says(void **state)
 {
     (void)state;
     const char *given = getenv("DROVER_TEST_SEED");
-    if (given != NULL) {
-        simulate(strtoull(given, NULL, 10));
+    if (given != nullptr) {
+        simulate(strtoull(given, nullptr, 10));
         return;
     }
     for (uint64_t seed = 1; seed <= ROUNDS; seed++) {
@@ -573,5 +573,5 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_events_leave_the_queue_as_the_model_says),
     };
-    return cmocka_run_group_tests_name("queue_sim", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("queue_sim", tests, nullptr, nullptr);
 }

@@ -21,7 +21,7 @@ static char *read_all(const char *path, size_t *len)
 {
     char *data = malloc(1 << 20);
     FILE *f = fopen(path, "rb");
-    assert_true(data != NULL && f != NULL);
+    assert_true(data != nullptr && f != nullptr);
     *len = fread(data, 1, 1 << 20, f);
     (void)fclose(f);
     return data;
@@ -35,7 +35,7 @@ static void refuse_open(struct rig *r, enum dr_code code, const char *part)
     size_t after_len = 0;
     char *before = read_all(db_path(r, path, sizeof path), &before_len);
     for (int must_exist = 0; must_exist < 2; must_exist++) {
-        struct dr_queue *q = NULL;
+        struct dr_queue *q = nullptr;
         assert_int_equal(dr_queue_open(r->dir, must_exist != 0, &q, &r->err), code);
         assert_null(q);
         assert_has(r->err.msg, part);
@@ -61,7 +61,7 @@ static void a_newer_queue_is_refused_and_left_alone(void **state)
     add_many(r, 1, "s1", 1);
     (void)put(r);
     dr_queue_close(r->q);
-    r->q = NULL;
+    r->q = nullptr;
     raw_exec(r, "PRAGMA user_version=99");
     refuse_open(r, DR_UNSUPPORTED, "version 99");
     set_version(r, DROVER_FORMAT);
@@ -78,7 +78,7 @@ static void a_queue_that_a_newer_version_upgrades_gives_no_more_steps(void **sta
     add_many(r, 1, "s1", 1);
     (void)put(r);
     set_version(r, DROVER_FORMAT + 1);
-    assert_int_equal(dr_queue_lease(r->q, &r->rules, &l, 1, &(uint32_t){0}, &r->err),
+    assert_int_equal(dr_queue_lease(r->q, &r->rules, &l, 1, &(uint32_t){}, &r->err),
                      DR_UNSUPPORTED);
     set_version(r, DROVER_FORMAT);
     assert_int_equal(run_all(r), 1);
@@ -156,7 +156,7 @@ static void a_missing_folder_is_made_only_when_it_may_be_missing(void **state)
 {
     (void)state;
     struct rig *r = make_empty_rig();
-    struct dr_queue *q = NULL;
+    struct dr_queue *q = nullptr;
     char dir[96];
     (void)snprintf(dir, sizeof dir, "%s/new", r->dir);
     assert_int_equal(dr_queue_open(dir, true, &q, &r->err), DR_NOT_FOUND);
@@ -167,7 +167,7 @@ static void a_missing_folder_is_made_only_when_it_may_be_missing(void **state)
     dr_queue_close(q);
     OK(r, dr_queue_open(dir, true, &q, &r->err));
     dr_queue_close(q);
-    dr_queue_close(NULL);
+    dr_queue_close(nullptr);
     free_rig(r);
 }
 
@@ -224,7 +224,7 @@ static void there_is_one_owner_and_its_death_frees_the_folder(void **state)
     int64_t id = put(r);
     OK(r, dr_queue_own(r->q, &r->err)); /* owned twice, and still freed by one close */
     dr_queue_close(r->q);
-    r->q = NULL;
+    r->q = nullptr;
     pid_t pid = start_owner(r);
     (void)snprintf(part, sizeof part, "pid %ld on ", (long)pid);
 
@@ -241,7 +241,7 @@ static void there_is_one_owner_and_its_death_frees_the_folder(void **state)
 
     /* After its death, the next owner takes its lease back. */
     assert_int_equal(kill(pid, SIGKILL), 0);
-    assert_int_equal(waitpid(pid, NULL, 0), pid);
+    assert_int_equal(waitpid(pid, nullptr, 0), pid);
     assert_false(dr_queue_is_owned(r->q, holder, sizeof holder));
     expect_step(r, id, 1, DR_S_LEASED);
     OK(r, dr_queue_own(r->q, &r->err));
@@ -269,7 +269,7 @@ static void a_posted_failure_shows_at_the_next_call(void **state)
     dr_fault_arm("queue.commit.before=full");
     OK(r, dr_queue_save(r->q, &a, LEASE_MS, false, &r->err));
     assert_int_equal(dr_queue_flush(r->q, &r->err), DR_FULL);
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     OK(r, dr_queue_flush(r->q, &r->err)); /* told once */
     assert_int_equal(op_of(r, id).items_done, 0);
     OK(r, dr_queue_save(r->q, &b, LEASE_MS, true, &r->err)); /* the other lease is well */
@@ -282,7 +282,7 @@ static void a_posted_failure_shows_at_the_next_call(void **state)
     dr_fault_arm("queue.commit.before=error");
     OK(r, dr_queue_finish(r->q, &a, &f, false, &r->err));
     assert_int_equal(dr_queue_flush(r->q, &r->err), DR_IO);
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     assert_int_equal(dr_queue_renew(r->q, &a, LEASE_MS, &r->err), DR_IO);
 
     /* Neither failure has cost a lease or its progress. */
@@ -327,7 +327,7 @@ static void *put_and_fail(void *arg)
     int64_t op = 0;
     r->at = 0;
     struct dr_err err;
-    return dr_queue_put(r->q, &r->put, next_step, r, &op, &err) == DR_IO ? NULL : r;
+    return dr_queue_put(r->q, &r->put, next_step, r, &op, &err) == DR_IO ? nullptr : r;
 }
 
 /* While the first commit is held up the others gather behind it into one group. */
@@ -346,13 +346,13 @@ static void a_failed_write_does_not_fail_the_others_of_its_commit(void **state)
     dr_fault_arm("queue.commit.before=delay:300");
     l.checkpoint.done = 1;
     OK(r, dr_queue_save(r->q, &l, LEASE_MS, false, &r->err));
-    assert_int_equal(pthread_create(&thread, NULL, put_and_fail, r), 0);
+    assert_int_equal(pthread_create(&thread, nullptr, put_and_fail, r), 0);
     l.checkpoint.done = 2;
     OK(r, dr_queue_save(r->q, &l, LEASE_MS, false, &r->err));
     assert_int_equal(pthread_join(thread, &bad), 0);
     assert_null(bad);
     OK(r, dr_queue_flush(r->q, &r->err));
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     assert_int_equal(op_of(r, id).items_done, 2);
     assert_int_equal(raw_int(r, "SELECT count(*) FROM operations"), 1);
     assert_int_equal(raw_int(r, "SELECT count(*) FROM steps"), 1);
@@ -386,7 +386,7 @@ static enum dr_code live(struct rig *r, int64_t *op, struct dr_err *err)
     r->at = 0;
     DR_TRY(dr_queue_put(r->q, &r->put, next_step, r, op, err));
     for (int round = 0; round < LIFE_ROUNDS; round++) {
-        struct dr_lease l = {0};
+        struct dr_lease l = {};
         uint32_t count = 0;
         uint64_t moved = 0;
         DR_TRY(dr_queue_lease(r->q, &r->rules, &l, 1, &count, err));
@@ -408,7 +408,7 @@ static void expect_healthy(struct rig *r, int64_t steps)
     struct dr_op *op = calloc(4, sizeof *op);
     uint32_t count = 0;
     assert_non_null(op);
-    if (r->q == NULL) {
+    if (r->q == nullptr) {
         open_queue(r);
     } else {
         reopen_queue(r);
@@ -453,7 +453,7 @@ static void every_commit_may_fail_and_the_queue_stays_whole(void **state)
             (void)snprintf(spec, sizeof spec, "%s@%d=%s", points[p], n, n % 2 ? "error" : "full");
             dr_fault_arm(spec);
             rc = live(r, &op, &r->err);
-            dr_fault_arm(NULL);
+            dr_fault_arm(nullptr);
             assert_true(rc == DR_OK || rc == (n % 2 ? DR_IO : DR_FULL));
             failures += rc != DR_OK;
             expect_healthy(r, 5);
@@ -544,7 +544,7 @@ static void *work(void *arg)
     (void)pthread_mutex_lock(&c->mutex);
     c->failures += failures;
     (void)pthread_mutex_unlock(&c->mutex);
-    return NULL;
+    return nullptr;
 }
 
 /* A refusal is right only when all steps are done. */
@@ -561,22 +561,22 @@ static void eight_threads_do_every_step_exactly_once(void **state)
 {
     (void)state;
     struct crowd *c = calloc(1, sizeof *c);
-    struct dr_queue *other = NULL;
+    struct dr_queue *other = nullptr;
     int64_t at = 0;
     int64_t id = 0;
     assert_non_null(c);
-    (void)pthread_mutex_init(&c->mutex, NULL);
+    (void)pthread_mutex_init(&c->mutex, nullptr);
     c->r = make_rig();
     OK(c->r, dr_queue_put(c->r->q, &c->r->put, next_of_crowd, &at, &id, &c->r->err));
     assert_int_equal(id, 1);
     c->first = step_of(c->r, id, 1).id;
     OK(c->r, open_at(c->r->dir, true, &other, &c->r->err));
     for (int i = 0; i < THREADS; i++) {
-        assert_int_equal(pthread_create(&c->thread[i], NULL, work, c), 0);
+        assert_int_equal(pthread_create(&c->thread[i], nullptr, work, c), 0);
     }
     pause_and_resume_often(c->r, other, id);
     for (int i = 0; i < THREADS; i++) {
-        assert_int_equal(pthread_join(c->thread[i], NULL), 0);
+        assert_int_equal(pthread_join(c->thread[i], nullptr), 0);
     }
     assert_int_equal(c->failures, 0);
     for (int i = 0; i < step_count(); i++) {
@@ -603,7 +603,7 @@ static void *put_some(void *arg)
             return r; /* anything but NULL */
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void handles_put_side_by_side_without_mixing_steps(void **state)
@@ -617,10 +617,10 @@ static void handles_put_side_by_side_without_mixing_steps(void **state)
         add_many(r[i], i + 1, "s1", 1);
     }
     for (int i = 0; i < 4; i++) {
-        assert_int_equal(pthread_create(&thread[i], NULL, put_some, r[i]), 0);
+        assert_int_equal(pthread_create(&thread[i], nullptr, put_some, r[i]), 0);
     }
     for (int i = 0; i < 4; i++) {
-        void *bad = NULL;
+        void *bad = nullptr;
         assert_int_equal(pthread_join(thread[i], &bad), 0);
         assert_null(bad);
     }
@@ -680,7 +680,8 @@ int main(void)
         cmocka_unit_test(handles_put_side_by_side_without_mixing_steps),
         cmocka_unit_test(any_bytes_come_back_as_they_were),
     };
-    const int failed = cmocka_run_group_tests_name("queue_trouble", any_dialect, NULL, NULL);
-    return is_on_postgres() ? failed
-                            : failed + cmocka_run_group_tests_name("queue_file", tests, NULL, NULL);
+    const int failed = cmocka_run_group_tests_name("queue_trouble", any_dialect, nullptr, nullptr);
+    return is_on_postgres()
+               ? failed
+               : failed + cmocka_run_group_tests_name("queue_file", tests, nullptr, nullptr);
 }

@@ -340,7 +340,7 @@ static void undo_waits_for_the_step_it_names(void **state)
     assert_int_equal(step_of(r, id, 3).waits_for_step, step_of(r, id, 1).id);
     expect_step(r, id, 1, DR_S_UNDO_FAILED);
     uint64_t count = 0;
-    OK(r, dr_queue_retry(r->q, id, 0, NULL, "bob@host", &count, &r->err));
+    OK(r, dr_queue_retry(r->q, id, 0, nullptr, "bob@host", &count, &r->err));
     assert_int_equal(count, 1);
     expect_can_move(r, id, true);
     run_step(r, id, 1, DR_OUT_DONE);
@@ -625,17 +625,18 @@ static void a_retry_takes_one_step_or_all_out_of_quarantine(void **state)
     struct rig *r = make_rig();
     uint64_t count = 9;
     int64_t id = quarantine_two_steps(r);
-    OK(r, dr_queue_retry(r->q, id, step_of(r, id, 3).id, NULL, "bob@host", &count, &r->err));
+    OK(r, dr_queue_retry(r->q, id, step_of(r, id, 3).id, nullptr, "bob@host", &count, &r->err));
     assert_int_equal(count, 0); /* it is not in quarantine */
-    OK(r, dr_queue_retry(r->q, id, step_of(r, id, 4).id, NULL, "bob@host", &count, &r->err));
+    OK(r, dr_queue_retry(r->q, id, step_of(r, id, 4).id, nullptr, "bob@host", &count, &r->err));
     assert_int_equal(count, 1);
     assert_int_equal(step_of(r, id, 4).tries, 0); /* a person has looked: it starts anew */
     run_step(r, id, 4, DR_OUT_DONE);
-    OK(r, dr_queue_retry(r->q, id, 0, NULL, "bob@host", &count, &r->err));
+    OK(r, dr_queue_retry(r->q, id, 0, nullptr, "bob@host", &count, &r->err));
     assert_int_equal(count, 1);
     assert_int_equal(run_all(r), 3);
     expect_op(r, id, DR_O_DONE);
-    assert_int_equal(dr_queue_retry(r->q, 99, 0, NULL, "bob@host", &count, &r->err), DR_NOT_FOUND);
+    assert_int_equal(dr_queue_retry(r->q, 99, 0, nullptr, "bob@host", &count, &r->err),
+                     DR_NOT_FOUND);
     expect_counts_agree(r);
     free_rig(r);
 }
@@ -647,7 +648,7 @@ static void a_retry_does_not_make_a_stopped_operation_done(void **state)
     uint64_t count = 0;
     make_blocked(&s);
     desired_state(s.r, s.op, DR_DESIRED_STOP);
-    OK(s.r, dr_queue_retry(s.r->q, s.op, 0, NULL, "bob@host", &count, &s.r->err));
+    OK(s.r, dr_queue_retry(s.r->q, s.op, 0, nullptr, "bob@host", &count, &s.r->err));
     assert_int_equal(count, 1);
     expect_op(s.r, s.op, DR_O_STOPPED);
     expect_no_lease(s.r);
@@ -663,7 +664,7 @@ static int64_t put_rename_and_drop(struct rig *r)
 {
     r->put.is_irreversible = true;
     add(r, "s1", 1)->rollback_query = "ALTER TABLE held RENAME TO t";
-    add(r, "s1", 2)->rollback_query = NULL;
+    add(r, "s1", 2)->rollback_query = nullptr;
     return put(r);
 }
 
@@ -722,5 +723,5 @@ int main(void)
         cmocka_unit_test(a_retry_takes_one_step_or_all_out_of_quarantine),
         cmocka_unit_test(a_retry_does_not_make_a_stopped_operation_done),
     };
-    return cmocka_run_group_tests_name("queue_undo", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("queue_undo", tests, nullptr, nullptr);
 }

@@ -25,8 +25,8 @@ enum { LOOP_MAX = 500 };
 
 static json_t *json_of(const char *text)
 {
-    struct dr_err err = {0};
-    json_t *j = NULL;
+    struct dr_err err = {};
+    json_t *j = nullptr;
     if (dr_json_parse("text", text, strlen(text), &j, &err) != DR_OK) {
         print_error("%s\n", err.msg);
         fail();
@@ -45,8 +45,8 @@ static enum dr_code parse(const char *text, struct dr_request **out, struct dr_e
 
 static struct dr_request *parse_sound(const char *text)
 {
-    struct dr_err err = {0};
-    struct dr_request *r = NULL;
+    struct dr_err err = {};
+    struct dr_request *r = nullptr;
     enum dr_code rc = parse(text, &r, &err);
     if (rc != DR_OK) {
         print_error("%s\n%s\n", text, err.msg);
@@ -130,7 +130,7 @@ static void what_is_left_out_has_its_default(void **state)
     dr_tuning_default(&t);
     assert_same_tuning(&r->tuning, &t);
     dr_request_destroy(r);
-    dr_request_destroy(NULL);
+    dr_request_destroy(nullptr);
     r = parse_sound("{\"kind\":\"tenant.drop\",\"store\":\"sqlite:x\",\"database\":\"acme\","
                     "\"irreversible\":true,\"archive_days\":9}");
     assert_true(r->irreversible);
@@ -178,8 +178,8 @@ static void the_list_of_kinds_is_true(void **state)
                         "table.create table.rebalance table.reshard table.distribute "
                         "table.undistribute table.drop table.exec "
                         "table.hold table.adopt table.node-down table.node-up table.node-failover");
-    struct dr_err err = {0};
-    struct dr_request *r = NULL;
+    struct dr_err err = {};
+    struct dr_request *r = nullptr;
     const char *at = dr_kinds_names();
     while (*at != '\0') {
         int length = (int)strcspn(at, " ");
@@ -259,7 +259,7 @@ static void every_mistake_names_its_place(void **state)
         {"{" DROP ",\"tuning\":{\"rat\":1}}", "job.json: tuning: *\"rat\"*\"rate\""},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         struct dr_request *r = (struct dr_request *)&err;
         assert_int_equal(parse(rows[i].text, &r, &err), DR_INPUT);
         assert_null(r);
@@ -273,8 +273,8 @@ static void names_end_at_their_limit(void **state)
     (void)state;
     char name[122];
     char text[400];
-    struct dr_err err = {0};
-    struct dr_request *r = NULL;
+    struct dr_err err = {};
+    struct dr_request *r = nullptr;
     memset(name, 'n', sizeof name);
     name[120] = '\0';
     (void)snprintf(text, sizeof text,
@@ -283,7 +283,7 @@ static void names_end_at_their_limit(void **state)
                    name, name);
     r = parse_sound(text);
     assert_int_equal(strlen(dr_request_target(r)), 241);
-    assert_int_equal(dr_request_guard(r, NULL, &err), DR_OK);
+    assert_int_equal(dr_request_guard(r, nullptr, &err), DR_OK);
     dr_request_destroy(r);
     name[120] = 'n';
     name[121] = '\0';
@@ -296,8 +296,8 @@ static void names_end_at_their_limit(void **state)
 static void lists_end_at_their_limit(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    struct dr_request *r = NULL;
+    struct dr_err err = {};
+    struct dr_request *r = nullptr;
     for (int count = DR_COLLECTIONS_MAX; count <= DR_COLLECTIONS_MAX + 1; count++) {
         struct dr_str text;
         dr_str_init(&text);
@@ -349,12 +349,12 @@ static void protected_names_are_refused(void **state)
         {"acme", "keep1", "\"acme.keep?\""},
         {"acme", "ledger", "\"ledger\""},
         {"ledger", "x", "\"ledger\""},
-        {"acme", "keep", NULL},
-        {"other", "keep1", NULL},
-        {"main", "x", NULL},
-        {"administration", "configs", NULL},
-        {"acme", "localities", NULL},
-        {"my_system", "my_drover_x", NULL},
+        {"acme", "keep", nullptr},
+        {"other", "keep1", nullptr},
+        {"main", "x", nullptr},
+        {"administration", "configs", nullptr},
+        {"acme", "localities", nullptr},
+        {"my_system", "my_drover_x", nullptr},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         for (int is_purge = 0; is_purge < 2; is_purge++) {
@@ -365,9 +365,9 @@ static void protected_names_are_refused(void **state)
                            is_purge ? "purge" : "tenant.drop", rows[i].database,
                            is_purge ? "\"collection\":" : "\"collections\":[\"fine\",",
                            rows[i].collection, is_purge ? ",\"filter\":{\"id\":1}" : "]");
-            struct dr_err err = {0};
+            struct dr_err err = {};
             enum dr_code rc = guard(text, &protect, &err);
-            if (rows[i].pattern == NULL) {
+            if (rows[i].pattern == nullptr) {
                 assert_int_equal(rc, DR_OK);
                 assert_string_equal(err.msg, "");
             } else {
@@ -377,18 +377,18 @@ static void protected_names_are_refused(void **state)
             }
         }
     }
-    struct dr_err err = {0};
-    assert_int_equal(guard("{" DROP "}", NULL, &err), DR_OK);
+    struct dr_err err = {};
+    assert_int_equal(guard("{" DROP "}", nullptr, &err), DR_OK);
     assert_int_equal(
-        guard("{\"kind\":\"tenant.drop\",\"store\":\"a:b\",\"database\":\"admin\"}", NULL, &err),
+        guard("{\"kind\":\"tenant.drop\",\"store\":\"a:b\",\"database\":\"admin\"}", nullptr, &err),
         DR_REFUSED);
 }
 
 static void an_empty_filter_is_refused(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    struct dr_request *r = NULL;
+    struct dr_err err = {};
+    struct dr_request *r = nullptr;
     assert_int_equal(parse("{" PURGE ",\"filter\":{}}", &r, &err), DR_REFUSED);
     assert_null(r);
     assert_int_equal(err.code, DR_REFUSED);
@@ -410,18 +410,18 @@ static void a_filter_that_matches_everything_needs_consent(void **state)
     };
     for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++) {
         char text[300];
-        struct dr_err err = {0};
+        struct dr_err err = {};
         (void)snprintf(text, sizeof text, "{" PURGE ",\"filter\":%s}", filters[i]);
-        assert_int_equal(guard(text, NULL, &err), DR_REFUSED);
+        assert_int_equal(guard(text, nullptr, &err), DR_REFUSED);
         assert_has(err.msg, "acme.orders");
         assert_has(err.msg, "whole_collection");
         (void)snprintf(text, sizeof text, "{" PURGE ",\"whole_collection\":true,\"filter\":%s}",
                        filters[i]);
-        assert_int_equal(guard(text, NULL, &err), DR_OK);
+        assert_int_equal(guard(text, nullptr, &err), DR_OK);
     }
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(
-        guard("{" PURGE ",\"filter\":{\"id\":{\"is_null\":false},\"k\":1}}", NULL, &err), DR_OK);
+        guard("{" PURGE ",\"filter\":{\"id\":{\"is_null\":false},\"k\":1}}", nullptr, &err), DR_OK);
 }
 
 int main(void)
@@ -439,5 +439,5 @@ int main(void)
         cmocka_unit_test(an_empty_filter_is_refused),
         cmocka_unit_test(a_filter_that_matches_everything_needs_consent),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -23,8 +23,8 @@ struct scan {
 static struct dr_checkpoint after_a_tenth(struct scan s)
 {
     static struct dr_batch b;
-    struct dr_scan_notes notes = {0};
-    struct dr_checkpoint mark = {0};
+    struct dr_scan_notes notes = {};
+    struct dr_checkpoint mark = {};
     const struct dr_step_report report = {.is_swept_later = s.is_marked};
     struct dr_scan_batch last = {.batch = &b, .report = &report};
     for (int i = s.first + 1; i <= s.first + BATCHES / 10; i++) {
@@ -43,7 +43,7 @@ static struct dr_checkpoint after_a_tenth(struct scan s)
 static void a_scan_without_matches_makes_progress(void **state)
 {
     (void)state;
-    const struct dr_checkpoint m = after_a_tenth((struct scan){0});
+    const struct dr_checkpoint m = after_a_tenth((struct scan){});
     assert_in_range((int)(m.scan.share * 1000), 99, 100);
     assert_in_range(m.scan.left_ms, 899, 900);
 }
@@ -74,5 +74,5 @@ int main(void)
         cmocka_unit_test(a_resumed_scan_measures_its_own_speed),
         cmocka_unit_test(the_eta_includes_sweep_and_verification),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

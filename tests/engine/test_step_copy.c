@@ -23,16 +23,16 @@ struct hand {
 
 static void take(struct hand *h, enum dr_step_kind kind, const char *query, const char *undo)
 {
-    *h = (struct hand){0};
+    *h = (struct hand){};
     answer = DR_OK;
     must(dr_session_open(&fake_world, &dr_table_runner, "fleet:", &h->session, &err));
     h->env = (struct dr_step_env){.session = h->session, .still_mine = still_mine};
     h->lease = (struct dr_lease){.kind = kind,
                                  .step_id = 7,
-                                 .is_undo = undo != NULL,
+                                 .is_undo = undo != nullptr,
                                  .node = dr_strdup("n1"),
                                  .query = dr_strdup(query),
-                                 .rollback_query = undo == NULL ? NULL : dr_strdup(undo)};
+                                 .rollback_query = undo == nullptr ? nullptr : dr_strdup(undo)};
     must(dr_step_begin(&h->env, &h->lease, &h->run, &err));
 }
 
@@ -65,7 +65,7 @@ static const char copy_query[] =
 static void make_target(void)
 {
     char url[200];
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     (void)snprintf(url, sizeof url, "sqlite:%s", node_path(1));
     must(dr_store_open(url, &s, &err));
     must(dr_shard_ensure(s, &users_s0, COLUMNS, "", &err));
@@ -78,7 +78,7 @@ static void a_copy_goes_on_where_its_mark_says(void **state)
     struct hand h;
     make_world("n0");
     make_target();
-    take(&h, DR_STEP_COPY, copy_query, NULL);
+    take(&h, DR_STEP_COPY, copy_query, nullptr);
     must(batch(&h, 50));
     assert_int_equal(h.lease.checkpoint.done, 50);
     assert_int_equal(h.report.read, 50);
@@ -102,7 +102,7 @@ static void a_copy_that_is_not_ours_any_more_writes_nothing(void **state)
     struct hand h;
     make_world("n0");
     make_target();
-    take(&h, DR_STEP_COPY, copy_query, NULL);
+    take(&h, DR_STEP_COPY, copy_query, nullptr);
     answer = DR_LOST;
     assert_int_equal(batch(&h, 50), DR_LOST);
     assert_int_equal(ask_sql(1, "SELECT count(*) FROM users_s0"), 0);
@@ -115,7 +115,7 @@ static void an_undone_copy_begins_at_the_start(void **state)
     struct hand h;
     make_world("n0");
     make_target();
-    take(&h, DR_STEP_COPY, copy_query, NULL);
+    take(&h, DR_STEP_COPY, copy_query, nullptr);
     must(batch(&h, 50));
     h.lease.is_undo = true;
     h.lease.rollback_query = dr_strdup("{\"do\":\"nothing\"}");

@@ -75,26 +75,26 @@ static void each_store_has_its_own_proof(void **state)
 
 static enum dr_code parse_job(const char *url)
 {
-    struct dr_request *r = NULL;
+    struct dr_request *r = nullptr;
     DR_AUTO(json)
     json_t *job = json_pack("{s:s, s:s, s:s, s:s, s:{s:i}}", "kind", "plain.purge", "store", url,
                             "database", "d", "collection", "c", "filter", "a", 1);
-    const enum dr_code rc = dr_request_parse(job, "job", &r, &(struct dr_err){0});
+    const enum dr_code rc = dr_request_parse(job, "job", &r, &(struct dr_err){});
     dr_request_destroy(r);
     return rc;
 }
 
 static void a_description_is_enough_for_a_purge(void **state)
 {
-    struct dr_example example = {0};
+    struct dr_example example = {};
     dr_purge_register_store(&stores[0]);
     const struct dr_kind *kind = dr_kinds_find("plain.purge");
     assert_string_equal(kind->form->command, "plain purge");
     assert_string_equal(kind->policy.engines, "plain");
     assert_int_equal(parse_job("plain://a"), DR_OK);
     assert_int_equal(parse_job("stable://a"), DR_INPUT);
-    DR_AUTO(json) json_t *schema = NULL;
-    assert_int_equal(dr_schema_create(DR_SCHEMA_JOB, &schema, &(struct dr_err){0}), DR_OK);
+    DR_AUTO(json) json_t *schema = nullptr;
+    assert_int_equal(dr_schema_create(DR_SCHEMA_JOB, &schema, &(struct dr_err){}), DR_OK);
     const json_t *own =
         json_array_get(json_object_get(schema, "allOf"), dr_json_get_length(schema, "allOf") - 1);
     assert_true(
@@ -115,5 +115,5 @@ int main(void)
     for (size_t i = 0; i < sizeof stores / sizeof stores[0]; i++) {
         dr_store_add(&stores[i]);
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

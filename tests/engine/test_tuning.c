@@ -24,8 +24,8 @@ enum { LOOP_MAX = 500 };
 
 static json_t *json_of(const char *text)
 {
-    struct dr_err err = {0};
-    json_t *j = NULL;
+    struct dr_err err = {};
+    json_t *j = nullptr;
     if (dr_json_parse("text", text, strlen(text), &j, &err) != DR_OK) {
         print_error("%s\n", err.msg);
         fail();
@@ -65,7 +65,7 @@ static const char all_keys[] =
 static void tuning_has_all_its_keys(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_tuning t;
     dr_tuning_default(&t);
     assert_int_equal(t.batch_items_min, 1);
@@ -101,7 +101,7 @@ static void tuning_has_all_its_keys(void **state)
 static void tuning_changes_only_what_it_names(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_tuning t;
     struct dr_tuning want;
     dr_tuning_default(&t);
@@ -156,7 +156,7 @@ static void every_tuning_mistake_names_its_place(void **state)
         {"{\"prioritty\":1}", "\"prioritty\"*\"priority\""},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         struct dr_tuning t;
         dr_tuning_default(&t);
         assert_int_equal(tune(rows[i].text, &t, &err), DR_INPUT);
@@ -175,7 +175,7 @@ static void tuning_survives_its_own_json(void **state)
         "{\"timezone\":\"+14:00\",\"sleep_ratio\":0.1,\"max_items\":9223372036854775807}",
     };
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         struct dr_tuning t;
         struct dr_tuning again;
         dr_tuning_default(&t);
@@ -220,7 +220,7 @@ static void quiet_texts_that_are_none(void **state)
         "08:00/09:00",
     };
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         struct dr_tuning t;
         char text[100];
         dr_tuning_default(&t);
@@ -289,7 +289,7 @@ static void quiet_windows_hold_in_every_zone(void **state)
         {"{\"quiet\":[\"Mon 00:00-24:00\"],\"timezone\":\"+14:00\"}", {-1, 10, 0}, {0, 10, 0}},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         struct dr_tuning t;
         dr_tuning_default(&t);
         assert_int_equal(tune(rows[i].tuning, &t, &err), DR_OK);
@@ -310,7 +310,7 @@ static void quiet_windows_hold_in_every_zone(void **state)
 static void quiet_ends_to_the_millisecond(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_tuning t;
     dr_wall_ms over = 0;
     dr_tuning_default(&t);
@@ -359,7 +359,7 @@ static void quiet_follows_local_summer_time(void **state)
         {"08:00-20:00", 1784138400000, 0},
     };
     set_zone(berlin);
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_tuning t;
     dr_wall_ms over = 0;
     char text[100];
@@ -453,5 +453,5 @@ int main(void)
         cmocka_unit_test(quiet_follows_local_summer_time),
         cmocka_unit_test(unions_agree_with_counting_minutes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -13,8 +13,8 @@
 
 static struct dr_yaml *parse(const char *name, const char *text)
 {
-    struct dr_err err = {0};
-    struct dr_yaml *d = NULL;
+    struct dr_err err = {};
+    struct dr_yaml *d = nullptr;
     if (dr_yaml_parse(name, text, &d, &err) != DR_OK) {
         fail_msg("%s\n%s", text, err.msg);
     }
@@ -31,11 +31,11 @@ static void assert_root(struct dr_yaml *d, const char *expected)
 
 static void assert_refused(const char *name, const char *text, const char *place)
 {
-    struct dr_err err = {0};
-    struct dr_yaml *d = NULL;
+    struct dr_err err = {};
+    struct dr_yaml *d = nullptr;
     assert_int_equal(dr_yaml_parse(name, text, &d, &err), DR_INPUT);
     assert_null(d);
-    if (strncmp(err.msg, place, strlen(place)) != 0 || strstr(err.msg, "hunter2") != NULL) {
+    if (strncmp(err.msg, place, strlen(place)) != 0 || strstr(err.msg, "hunter2") != nullptr) {
         fail_msg("expected %s in: %s", place, err.msg);
     }
 }
@@ -115,7 +115,7 @@ static void test_broken_json_is_not_read_as_yaml(void **state)
 
 static void test_nesting_and_aliases_have_limits(void **state)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     dr_str_add(&text, "a: ");
     for (int i = 0; i < 100000; i++) {
         dr_str_addc(&text, '[');
@@ -170,8 +170,8 @@ static void test_the_schema_decides_the_type_of_an_unquoted_value(void **state)
          "{\"policies\":{\"a\":{\"table\":\"no\",\"enabled\":false,\"tenant\":\"010\"}}}"},
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
-        struct dr_err err = {0};
-        struct dr_yaml *d = NULL;
+        struct dr_err err = {};
+        struct dr_yaml *d = nullptr;
         assert_int_equal(dr_schema_parse(cases[i].schema, "f", cases[i].text, &d, &err), DR_OK);
         assert_root(d, cases[i].expected);
     }
@@ -179,8 +179,8 @@ static void test_the_schema_decides_the_type_of_an_unquoted_value(void **state)
 
 static void test_a_forgotten_value_in_a_filter_is_refused(void **state)
 {
-    struct dr_err err = {0};
-    struct dr_yaml *d = NULL;
+    struct dr_err err = {};
+    struct dr_yaml *d = nullptr;
     assert_int_equal(
         dr_schema_parse(DR_SCHEMA_JOB, "f", "kind: mongodb.drop\nfilter:\n  status:\n", &d, &err),
         DR_INPUT);
@@ -190,15 +190,15 @@ static void test_a_forgotten_value_in_a_filter_is_refused(void **state)
 /* The line that a failure names for `key` of `node`. */
 static unsigned long line_of(struct dr_yaml *d, const json_t *node, const char *key)
 {
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     (void)dr_yaml_fail(d, node, key, &failure, "bad");
-    return strtoul(strchr(failure.msg, ':') + 1, NULL, 10);
+    return strtoul(strchr(failure.msg, ':') + 1, nullptr, 10);
 }
 
 static void assert_located(struct dr_yaml *d, const json_t *node, const char *message,
                            const char *expected)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)dr_fail(&err, DR_INPUT, "%s", message);
     dr_yaml_locate(d, node, "job", &err);
     assert_string_equal(err.msg, expected); /* wording: the test's own messages */
@@ -222,16 +222,16 @@ static void test_a_readers_message_gets_the_same_line_in_yaml_and_json(void **st
         assert_located(d, node, "job: what is \"tabel\"", "f:8: all.a.b: what is \"tabel\"");
         assert_located(d, node, "job.where: absent", "f:3: all.a.b.where: absent");
         assert_located(d, node, "who is \"shpo\"", "f:4: all.a.b: who is \"shpo\"");
-        assert_located(d, NULL, "job.all.a.b.store: bad", "f:4: all.a.b.store: bad");
+        assert_located(d, nullptr, "job.all.a.b.store: bad", "f:4: all.a.b.store: bad");
         dr_yaml_destroy(d);
     }
 }
 
 static void test_ten_thousand_policies_with_an_alias_each_have_their_lines(void **state)
 {
-    struct dr_err err = {0};
-    struct dr_yaml *d = NULL;
-    struct dr_str text = {0};
+    struct dr_err err = {};
+    struct dr_yaml *d = nullptr;
+    struct dr_str text = {};
     dr_str_add(&text, "x-a: &a {store: shop, schedule: '@daily', tuning: {rate: 5k}}\npolicies:\n");
     for (int i = 0; i < 10000; i++) {
         dr_str_addf(&text, "  p%d:\n    <<: *a\n    table: %d\n", i, i);
@@ -264,5 +264,5 @@ int main(void)
         cmocka_unit_test(test_a_readers_message_gets_the_same_line_in_yaml_and_json),
         cmocka_unit_test(test_ten_thousand_policies_with_an_alias_each_have_their_lines),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -326,5 +326,5 @@ int main(void)
         cmocka_unit_test(batches_recover_when_syncs_become_slow),
         cmocka_unit_test(batches_that_a_rate_has_cut_prove_no_larger_size),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -46,7 +46,7 @@ static void check(size_t bytes)
                                            .bytes = bytes % 3 * bytes,
                                            .context = "{\"store\":\"a://b/c\",\"node\":\"d\"}"};
     struct dr_archive_summary summary;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     image_bytes = bytes;
     verified += is_ok(verify_archive(&location, &known, &summary, &err), &err);
 }

@@ -9,10 +9,10 @@
 
 static void check_round_trip(const struct dr_catalog *c)
 {
-    struct dr_err err = {0};
-    struct dr_catalog *back = NULL;
-    char *text = NULL;
-    char *again = NULL;
+    struct dr_err err = {};
+    struct dr_catalog *back = nullptr;
+    char *text = nullptr;
+    char *again = nullptr;
     size_t text_bytes = 0;
     size_t again_bytes = 0;
     must(dr_catalog_encode(c, &text, &text_bytes, &err) == DR_OK);
@@ -29,13 +29,13 @@ static void check_routes(const struct dr_catalog *c)
     struct dr_point_id id = {.kind = DR_POINT_NUMBER, .number = 42};
     uint32_t shard[16];
     uint32_t count = 0;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     for (uint32_t i = 0; i < dr_catalog_collection_count(c); i++) {
         const struct dr_collection_info *info = dr_catalog_collection_at(c, i);
-        enum dr_code rc = dr_route_point(info, NULL, &id, true, shard, 16, &count, &err);
+        enum dr_code rc = dr_route_point(info, nullptr, &id, true, shard, 16, &count, &err);
         must(rc == DR_OK || err.msg[0] != '\0');
         for (uint32_t k = 0; k < count; k++) {
-            must(dr_collection_shard(info, shard[k]) != NULL);
+            must(dr_collection_shard(info, shard[k]) != nullptr);
         }
     }
 }
@@ -53,7 +53,7 @@ static void check_tables(const struct dr_catalog *c)
         }
         for (int with_secrets = 0; with_secrets < 2; with_secrets++) {
             json_t *shown = dr_table_to_json(t, with_secrets != 0);
-            must(shown != NULL);
+            must(shown != nullptr);
             json_decref(shown);
         }
     }
@@ -61,9 +61,9 @@ static void check_tables(const struct dr_catalog *c)
 
 static bool check_entry(const struct dr_catalog *c, const char *entry, size_t bytes)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_apply_result result;
-    struct dr_catalog *after = NULL;
+    struct dr_catalog *after = nullptr;
     must(dr_catalog_apply(c, 7, entry, bytes, &after, &result, &err) == DR_OK);
     must(result.changed == (after != c));
     must(result.code == DR_OK || (!result.changed && result.message[0] != '\0'));
@@ -81,22 +81,22 @@ FUZZ_HARNESS(catalog, 2000)
 {
     const uint8_t *data = in->data;
     const size_t bytes = in->bytes;
-    struct dr_err err = {0};
-    struct dr_catalog *c = NULL;
+    struct dr_err err = {};
+    struct dr_catalog *c = nullptr;
     const char *text = (const char *)data;
-    const char *line = bytes == 0 ? NULL : memchr(text, '\n', bytes);
-    size_t first = line == NULL ? bytes : (size_t)(line - text);
+    const char *line = bytes == 0 ? nullptr : memchr(text, '\n', bytes);
+    size_t first = line == nullptr ? bytes : (size_t)(line - text);
     enum dr_code rc = dr_catalog_decode(dr_tables_section(), text, first, &c, &err);
     if (rc == DR_OK) {
         check_round_trip(c);
         check_routes(c);
         check_tables(c);
     } else {
-        must(err.msg[0] != '\0' && c == NULL);
+        must(err.msg[0] != '\0' && c == nullptr);
         must(dr_catalog_create(dr_tables_section(), &c, &err) == DR_OK);
     }
     bool is_applied = check_entry(c, text, first);
-    if (line != NULL) {
+    if (line != nullptr) {
         is_applied |= check_entry(c, line + 1, bytes - first - 1);
     }
     dr_catalog_unref(c);

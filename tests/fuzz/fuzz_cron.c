@@ -21,7 +21,7 @@ static bool matches(const struct dr_cron *c, dr_wall_ms at)
         !has(c, DR_CRON_HOUR, (int)(at_s / 3600 % 24))) {
         return false;
     }
-    must(gmtime_r(&at_s, &t) != NULL);
+    must(gmtime_r(&at_s, &t) != nullptr);
     const int days = has(c, DR_CRON_DAY, t.tm_mday) + has(c, DR_CRON_WEEKDAY, t.tm_wday);
     return has(c, DR_CRON_MONTH, t.tm_mon + 1) && days >= (c->is_either_day ? 1 : 2);
 }
@@ -51,9 +51,9 @@ static void check_in_berlin(const struct dr_cron *c, uint64_t choice)
 
 static void check_as_lists(const struct dr_cron *c)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     struct dr_cron again;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     for (enum dr_cron_field field = 0; field < DR_CRON_FIELDS; field++) {
         const char *separator = " ";
         for (int value = 0; value < 64; value++) {
@@ -71,7 +71,7 @@ static void check_as_lists(const struct dr_cron *c)
 FUZZ_HARNESS(cron, 3000)
 {
     struct dr_cron c;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const uint64_t choice = fuzz_hash(in);
     if (!is_ok(dr_cron_parse(in->text, &c, &err), &err)) {
         return false;

@@ -27,7 +27,7 @@ static bool rewrite(const char *text, char separator, struct dr_str *out)
 
 static void check_rows(const char *text, char separator)
 {
-    struct dr_str once = {0}, twice = {0};
+    struct dr_str once = {}, twice = {};
     (void)rewrite(text, separator, &once);
     must(rewrite(dr_str_text(&once), ',', &twice));
     must_equal(dr_str_text(&once), dr_str_text(&twice));
@@ -47,21 +47,21 @@ static bool check_keys(const struct fuzz_input *in, const char *text, enum dr_di
                                        .column = columns,
                                        .key = {key_count, (uint32_t[]){0, 1}}};
     struct selection_list list = {.table = &table, .arena = in->arena};
-    struct dr_err err = {0};
+    struct dr_err err = {};
     json_t *file = dr_csv_text_json(text);
-    must(file != NULL);
+    must(file != nullptr);
     const bool is_read =
         is_ok(selection_list_read(&list, &(struct dr_sql_selection){.list = file}, &err), &err);
-    for (const char *key[DR_KEY_PARTS_MAX] = {""}; is_read && key[0] != NULL;) {
+    for (const char *key[DR_KEY_PARTS_MAX] = {""}; is_read && key[0] != nullptr;) {
         must_succeed(selection_list_next(&list, key, &err), &err);
-        for (uint32_t k = 0; key[0] != NULL && k < key_count; k++) {
+        for (uint32_t k = 0; key[0] != nullptr && k < key_count; k++) {
             const char *unsigned_part = key[k] + (*key[k] == '-');
-            const char *checked = NULL;
+            const char *checked = nullptr;
             must_succeed(dr_sql_translate(&(struct dr_sql_reading){.dialect = dialect}, "key",
                                           key[k], in->arena, &checked, &err),
                          &err);
             must(dr_sql_scan_bytes(dialect, unsigned_part) == strlen(unsigned_part));
-            must(k > 0 || strstr(text, unsigned_part) != NULL);
+            must(k > 0 || strstr(text, unsigned_part) != nullptr);
         }
     }
     selection_list_fini(&list);
@@ -72,12 +72,12 @@ static bool check_keys(const struct fuzz_input *in, const char *text, enum dr_di
 FUZZ_HARNESS(csv, 3000)
 {
     const uint64_t choice = fuzz_hash(in);
-    struct dr_err err = {0};
-    char *text = NULL;
+    struct dr_err err = {};
+    char *text = nullptr;
     if (!is_ok(dr_text_decode("keys", (const char *)in->data, in->bytes, &text, &err), &err)) {
         return false;
     }
-    must(strchr(text, '\r') == NULL);
+    must(strchr(text, '\r') == nullptr);
     check_rows(text, DR_CSV_SEPARATORS[choice % strlen(DR_CSV_SEPARATORS)]);
     const int keys = check_keys(in, text, (enum dr_dialect)(choice % 3), 1) +
                      check_keys(in, text, (enum dr_dialect)(choice % 3), 2);

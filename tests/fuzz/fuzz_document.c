@@ -22,8 +22,8 @@ static bool is_json(const struct dr_str *text)
 
 static bool check_shown(const uint8_t *document, size_t bytes)
 {
-    const struct dr_document_ops *ops = dr_document_ops(NULL);
-    struct dr_str whole = {0}, id = {0}, key = {0};
+    const struct dr_document_ops *ops = dr_document_ops(nullptr);
+    struct dr_str whole = {}, id = {}, key = {};
     const bool is_shown = ops->add_json(document, bytes, &whole);
     must(!is_shown || is_json(&whole));
     must(!ops->add_id_json(document, bytes, &id) || is_json(&id));
@@ -37,13 +37,13 @@ static bool check_shown(const uint8_t *document, size_t bytes)
 /* The document's own text serves as a filter. */
 static void check_filter(const char *text, const uint8_t *document, size_t bytes)
 {
-    const struct dr_document_ops *ops = dr_document_ops(NULL);
-    const struct dr_document_keys keys = {take_key, NULL};
-    struct dr_document_filter *filter = NULL;
-    struct dr_err err = {0};
-    json_t *json = json_loads(text, 0, NULL);
+    const struct dr_document_ops *ops = dr_document_ops(nullptr);
+    const struct dr_document_keys keys = {take_key, nullptr};
+    struct dr_document_filter *filter = nullptr;
+    struct dr_err err = {};
+    json_t *json = json_loads(text, 0, nullptr);
     (void)is_ok(ops->parse_key(text, &keys, &err), &err);
-    if (json != NULL && is_ok(ops->filter_create(json, &keys, &filter, &err), &err)) {
+    if (json != nullptr && is_ok(ops->filter_create(json, &keys, &filter, &err), &err)) {
         (void)ops->filter_match(filter, document, bytes);
         (void)is_ok(ops->filter_check(filter, &err), &err);
         ops->filter_destroy(filter);
@@ -53,8 +53,8 @@ static void check_filter(const char *text, const uint8_t *document, size_t bytes
 
 FUZZ_HARNESS(document, 3000)
 {
-    struct dr_err err = {0};
-    bson_t *bson = NULL;
+    struct dr_err err = {};
+    bson_t *bson = nullptr;
     const size_t line_bytes = strcspn(in->text, "\n");
     const char *text = dr_arena_printf(in->arena, "%.*s", (int)line_bytes, in->text);
     if (!is_ok(mongodb_command_from_text(text, &bson, &err), &err)) {

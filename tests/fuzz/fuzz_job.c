@@ -7,10 +7,10 @@
 
 static void check_tuning(const struct dr_tuning *t)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_tuning again;
     json_t *j = dr_tuning_to_json(t);
-    must(j != NULL);
+    must(j != nullptr);
     dr_tuning_default(&again);
     must(dr_tuning_parse(j, "again", &again, &err) == DR_OK);
     json_decref(j);
@@ -31,10 +31,10 @@ static void check_tuning(const struct dr_tuning *t)
 
 static void check_request(const struct dr_request *r, bool has_keys)
 {
-    struct dr_err err = {0};
-    struct dr_request *again = NULL;
+    struct dr_err err = {};
+    struct dr_request *again = nullptr;
     must(dr_request_target(r)[0] != '\0');
-    enum dr_code rc = dr_request_guard(r, NULL, &err);
+    enum dr_code rc = dr_request_guard(r, nullptr, &err);
     must(rc == DR_OK || rc == DR_REFUSED);
     must((rc == DR_OK) == (err.msg[0] == '\0'));
     check_tuning(&r->tuning);
@@ -43,7 +43,7 @@ static void check_request(const struct dr_request *r, bool has_keys)
     }
     must_succeed(dr_request_parse(r->json, "again", &again, &err), &err);
     must(strcmp(dr_request_target(again), dr_request_target(r)) == 0);
-    must(dr_request_guard(again, NULL, NULL) == rc);
+    must(dr_request_guard(again, nullptr, nullptr) == rc);
     dr_request_destroy(again);
 }
 
@@ -51,17 +51,18 @@ FUZZ_HARNESS(job, 4000)
 {
     const uint8_t *data = in->data;
     const size_t size = in->bytes;
-    struct dr_err err = {0};
-    json_t *job = NULL;
+    struct dr_err err = {};
+    json_t *job = nullptr;
     if (dr_json_parse("job", (const char *)data, size, &job, &err) != DR_OK) {
         must(err.msg[0] != '\0');
         return false;
     }
-    struct dr_request *r = NULL;
+    struct dr_request *r = nullptr;
     enum dr_code rc = dr_request_parse(job, "job", &r, &err);
-    const bool has_keys = json_object_get(job, "keys") != NULL; /* the record may leave them out */
+    const bool has_keys =
+        json_object_get(job, "keys") != nullptr; /* the record may leave them out */
     json_decref(job);
-    must((rc == DR_OK) == (r != NULL));
+    must((rc == DR_OK) == (r != nullptr));
     if (is_ok(rc, &err)) {
         check_request(r, has_keys);
         dr_request_destroy(r);

@@ -16,10 +16,10 @@ static void check_members(struct dr_json_span rest, json_t *whole)
     struct dr_json_span value;
     void *member = json_object_iter(whole);
     size_t count = 0;
-    for (; dr_json_scan_next(&rest, NULL, &value); count++) {
-        json_t *scanned = json_loadb(value.at, value.len, FLAGS, NULL);
-        must(json_equal(scanned, member != NULL ? json_object_iter_value(member)
-                                                : json_array_get(whole, count)));
+    for (; dr_json_scan_next(&rest, nullptr, &value); count++) {
+        json_t *scanned = json_loadb(value.at, value.len, FLAGS, nullptr);
+        must(json_equal(scanned, member != nullptr ? json_object_iter_value(member)
+                                                   : json_array_get(whole, count)));
         member = json_object_iter_next(whole, member);
         json_decref(scanned);
     }
@@ -31,21 +31,21 @@ FUZZ_HARNESS(json_text, 6000)
     const char *text = (const char *)in->data;
     const struct dr_json_span span = dr_json_scan_value(text, in->bytes);
     json_error_t error;
-    must(span.at == NULL || (span.at >= text && span.at + span.len <= text + in->bytes));
+    must(span.at == nullptr || (span.at >= text && span.at + span.len <= text + in->bytes));
     (void)dr_json_scan_member(span, "absent");
     if (dr_unicode_valid_bytes(text, in->bytes) < in->bytes || strlen(in->text) < in->bytes) {
         return false;
     }
     const bool is_value = dr_json_is_value(text, in->bytes);
     json_t *json = json_loadb(text, in->bytes, FLAGS, &error);
-    if (json == NULL) { /* jansson also refuses some valid texts */
+    if (json == nullptr) { /* jansson also refuses some valid texts */
         must(!is_value || json_error_code(&error) == json_error_numeric_overflow ||
              json_error_code(&error) == json_error_duplicate_key ||
-             strstr(in->text, "\\u") != NULL);
+             strstr(in->text, "\\u") != nullptr);
         return false;
     }
     must(is_value || in->bytes > 2 * DR_JSON_CHECK_DEPTH_MAX);
-    must(span.at != NULL && dr_json_is_number(span.at, span.len) == json_is_number(json));
+    must(span.at != nullptr && dr_json_is_number(span.at, span.len) == json_is_number(json));
     if (json_is_array(json) || json_is_object(json)) {
         check_members(span, json);
     }

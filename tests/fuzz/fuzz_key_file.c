@@ -8,14 +8,14 @@ FUZZ_HARNESS(key_file, 1500)
 {
     static struct key_file file;
     struct dr_public_key key;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     char text[DR_PUBLIC_KEY_TEXT_BYTES];
     if (is_ok(dr_public_key_parse("recipient", in->text, &key, &err), &err)) {
         must(strcasecmp(dr_public_key_text(&key, text), in->text) == 0);
         return true;
     }
     const enum dr_code rc = key_file_read(fuzz_write_file(in->data, in->bytes), &file, &err);
-    must(strstr(err.msg, "drover-secret-") == NULL);
+    must(strstr(err.msg, "drover-secret-") == nullptr);
     if (!is_ok(rc, &err)) {
         return false;
     }
@@ -27,7 +27,7 @@ FUZZ_HARNESS(key_file, 1500)
         must_equal(key.id, file.public.at[i].id);
         (void)sodium_bin2hex(text, sizeof text, file.secret[i], sizeof file.secret[i]);
         /* UTF-16 has other bytes for the same text. */
-        must(strcasestr(in->text, text) != NULL || strlen(in->text) < in->bytes);
+        must(strcasestr(in->text, text) != nullptr || strlen(in->text) < in->bytes);
     }
     return true;
 }

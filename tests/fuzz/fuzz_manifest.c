@@ -40,17 +40,17 @@ static char *locate(const struct dr_repository *r, const char *name, char *text,
 
 static bool put_with_checksum(const struct fuzz_input *in)
 {
-    json_t *json = json_loads(in->text, 0, NULL);
+    json_t *json = json_loads(in->text, 0, nullptr);
     (void)json_object_del(json, "checksum");
-    char *text = json_is_object(json) ? dr_json_text(json) : NULL;
-    const bool is_object = text != NULL;
+    char *text = json_is_object(json) ? dr_json_text(json) : nullptr;
+    const bool is_object = text != nullptr;
     if (is_object) {
         must(json_object_set_new(json, "checksum",
                                  json_sprintf("%016" PRIx64, XXH3_64bits(text, strlen(text)))) ==
              0);
         dr_free(text);
         text = dr_json_text(json);
-        (void)put(NULL, "", text, strlen(text), NULL);
+        (void)put(nullptr, "", text, strlen(text), nullptr);
     }
     dr_free(text);
     json_decref(json);
@@ -60,14 +60,14 @@ static bool put_with_checksum(const struct fuzz_input *in)
 static void check_again(const struct dr_archive_location *location, const struct dr_manifest *m)
 {
     struct dr_manifest again;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     must_succeed(dr_manifest_save(location, m, &err), &err);
     must_succeed(dr_manifest_load(location, &again, &err), &err);
     must(again.objects.count == m->objects.count);
     for (size_t i = 0; i < m->objects.count; i++) {
         const struct dr_archive_object *a = &m->objects.at[i];
         const struct dr_archive_object *b = &again.objects.at[i];
-        must(dr_archive_objects_find(&m->objects, a->id) != NULL);
+        must(dr_archive_objects_find(&m->objects, a->id) != nullptr);
         must(a->id == b->id && a->bytes == b->bytes && a->frames == b->frames);
         must(a->has_checksum == b->has_checksum && a->checksum == b->checksum);
     }
@@ -84,8 +84,8 @@ FUZZ_HARNESS(manifest, 3000)
                                                  .op_id = 7,
                                                  .step_shift = (int64_t)(fuzz_hash(in) % 2) * 100};
     struct dr_manifest m;
-    struct dr_err err = {0};
-    (void)put(NULL, "", in->data, in->bytes, NULL);
+    struct dr_err err = {};
+    (void)put(nullptr, "", in->data, in->bytes, nullptr);
     (void)is_ok(dr_manifest_load(&location, &m, &err), &err);
     dr_manifest_fini(&m);
     const bool is_read =

@@ -8,7 +8,7 @@ static struct manticore_table rebuild(const struct fuzz_input *in, const struct 
                                       const char *first_column)
 {
     struct manticore_table again;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const char *text = dr_arena_printf(in->arena, "CREATE TABLE %s (%s%s) %s", t->name,
                                        first_column, t->columns, t->options);
     must_succeed(manticore_table_parse(text, in->arena, &again, &err), &err);
@@ -18,7 +18,7 @@ static struct manticore_table rebuild(const struct fuzz_input *in, const struct 
 FUZZ_HARNESS(manticore_table, 3000)
 {
     struct manticore_table t;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (!is_ok(manticore_table_parse(in->text, in->arena, &t, &err), &err)) {
         return false;
     }
@@ -29,6 +29,6 @@ FUZZ_HARNESS(manticore_table, 3000)
     must_equal(again.options, t.options);
     must(again.is_wrapper == t.is_wrapper && again.part_count == t.part_count);
     must(manticore_tables_equal(&t, &again) == manticore_tables_equal(&t, &t));
-    must(!manticore_tables_equal(&t, &wider) || strcasestr(t.columns, "one_more") != NULL);
+    must(!manticore_tables_equal(&t, &wider) || strcasestr(t.columns, "one_more") != nullptr);
     return true;
 }

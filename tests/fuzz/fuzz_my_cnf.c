@@ -9,13 +9,13 @@
 static bool read_file(const struct fuzz_input *in, const char *text, struct dr_sqldb_url *out,
                       struct dr_str *stored)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const char *url = dr_arena_printf(in->arena, "mysql:///?read_default_file=%s",
                                       fuzz_write_file(text, strlen(text)));
     dr_str_add(stored, url);
     must_succeed(dr_sqldb_url_read(url, out, &err), &err);
     const enum dr_code rc = mariadb_link_fill_url(out, stored, &err);
-    must(strstr(err.msg, MARK) == NULL && strstr(stored->data, MARK) == NULL);
+    must(strstr(err.msg, MARK) == nullptr && strstr(stored->data, MARK) == nullptr);
     return is_ok(rc, &err);
 }
 
@@ -23,7 +23,7 @@ static void add_password(struct dr_str *file, const char *password)
 {
     dr_str_add(file, "\n[client]\npassword = \"");
     for (; *password != '\0'; password++) {
-        dr_str_add(file, strchr("\"\\\n", *password) != NULL ? "\\" : "");
+        dr_str_add(file, strchr("\"\\\n", *password) != nullptr ? "\\" : "");
         dr_str_addc(file, *password == '\n' ? 'n' : *password);
     }
     dr_str_add(file, "\" # a comment\n");
@@ -32,21 +32,21 @@ static void add_password(struct dr_str *file, const char *password)
 static void check_stored(const struct dr_sqldb_url *u, const char *url)
 {
     struct dr_sqldb_url again;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     must_succeed(dr_sqldb_url_read(url, &again, &err), &err);
     must_equal(again.host, u->host);
     must_equal(again.socket, u->socket);
     must_equal(again.user, u->user);
     must_equal(again.database, u->database);
-    must(u->socket != NULL || again.port == u->port);
+    must(u->socket != nullptr || again.port == u->port);
     dr_sqldb_url_fini(&again);
 }
 
 FUZZ_HARNESS(my_cnf, 2000)
 {
-    struct dr_str file = {0}, stored = {0};
+    struct dr_str file = {}, stored = {};
     struct dr_sqldb_url u;
-    if (strstr(in->text, "!include") != NULL || strstr(in->text, MARK) != NULL) {
+    if (strstr(in->text, "!include") != nullptr || strstr(in->text, MARK) != nullptr) {
         return false; /* it would read other files */
     }
     const char *password = dr_arena_printf(in->arena, MARK "%s", in->text);

@@ -9,7 +9,7 @@ static bool check_dialect(const struct fuzz_input *in, bool is_pg)
     struct dr_partition p = {
         .x = {.arena = in->arena, .dialect = is_pg ? DR_SQL_POSTGRES : DR_SQL_MARIADB}};
     const char *rest = in->text;
-    for (const char **item = partition_split(&p, in->text); *item != NULL; item++) {
+    for (const char **item = partition_split(&p, in->text); *item != nullptr; item++) {
         must(*rest == ',' || (rest == in->text && *rest == '('));
         rest += 1 + strspn(rest + 1, " \n");
         must(strncmp(rest, *item, strlen(*item)) == 0);
@@ -20,7 +20,7 @@ static bool check_dialect(const struct fuzz_input *in, bool is_pg)
     const char **item =
         partition_split(&p, dr_arena_printf(in->arena, "(%s, f(%s, 1)) TO (2)", literal, literal));
     must_equal(item[0], literal);
-    must(item[1] != NULL && item[2] == NULL);
+    must(item[1] != nullptr && item[2] == nullptr);
     return *rest == ')';
 }
 

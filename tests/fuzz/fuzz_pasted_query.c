@@ -6,19 +6,19 @@
 
 static void check_same_again(const json_t *form, const json_t *expected)
 {
-    struct dr_err err = {0};
-    DR_AUTO(json) json_t *again = NULL;
-    must_succeed(dr_opensearch_read_query("again", form, "users", NULL, &again, &err), &err);
+    struct dr_err err = {};
+    DR_AUTO(json) json_t *again = nullptr;
+    must_succeed(dr_opensearch_read_query("again", form, "users", nullptr, &again, &err), &err);
     must(json_equal(again, expected));
 }
 
 FUZZ_HARNESS(pasted_query, 6000)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     DR_AUTO(json) json_t *typed = json_string(in->text); /* NULL unless it is UTF-8 */
-    DR_AUTO(json) json_t *query = NULL;
-    if (!is_ok(dr_opensearch_read_query("query", typed, "users", NULL, &query, &err), &err)) {
-        must(query == NULL);
+    DR_AUTO(json) json_t *query = nullptr;
+    if (!is_ok(dr_opensearch_read_query("query", typed, "users", nullptr, &query, &err), &err)) {
+        must(query == nullptr);
         return false;
     }
     must(json_object_size(query) == 1);

@@ -8,9 +8,9 @@
 
 static void check_policy(const struct dr_policy_set *set, const struct dr_policy *p)
 {
-    struct dr_err err = {0};
-    json_t *job = NULL;
-    json_t *stored = json_loads(p->text, 0, NULL);
+    struct dr_err err = {};
+    json_t *job = nullptr;
+    json_t *stored = json_loads(p->text, 0, nullptr);
     must(dr_policy_find(set, p->name) == p && json_is_object(stored));
     must(dr_cron_next(&p->cron, p->zone, NOW_MS) > NOW_MS);
     must(!is_ok(dr_policy_job(p, &job, &err), &err) ||
@@ -22,8 +22,8 @@ static void check_policy(const struct dr_policy_set *set, const struct dr_policy
 FUZZ_HARNESS(policies, 300)
 {
     static const struct dr_job_rules rules;
-    struct dr_policy_set *set = NULL;
-    struct dr_err err = {0};
+    struct dr_policy_set *set = nullptr;
+    struct dr_err err = {};
     json_t *mistakes = json_array();
     const enum dr_code rc =
         dr_policy_load(fuzz_write_file(in->data, in->bytes), &rules, mistakes, &set, &err);

@@ -12,24 +12,24 @@ enum { OWN_ID = 9 };
 
 static void check_stranger(const unsigned char *challenge, const unsigned char *answer)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct hello_ends ends;
     must(dr_hello_check_answer(&secret, challenge, answer, OWN_ID, own_address, &ends, &err) !=
          DR_OK);
     must(err.msg[0] != '\0');
-    err = (struct dr_err){0};
+    err = (struct dr_err){};
     must(dr_hello_check_welcome(&secret, challenge, answer, answer, &err) != DR_OK);
     must(err.msg[0] != '\0');
-    err = (struct dr_err){0};
+    err = (struct dr_err){};
     must(dr_hello_check_head(answer, &err) == DR_OK || err.msg[0] != '\0');
-    err = (struct dr_err){0};
+    err = (struct dr_err){};
     must(dr_hello_check_challenge(answer, &err) == DR_OK || err.msg[0] != '\0');
 }
 
 static bool check_member(const unsigned char *challenge, const unsigned char *text)
 {
-    struct dr_err err = {0};
-    struct hello_ends ends = {0};
+    struct dr_err err = {};
+    struct hello_ends ends = {};
     struct hello_ends seen;
     unsigned char answer[HELLO_ANSWER_BYTES];
     unsigned char welcome[HELLO_WELCOME_BYTES];
@@ -53,8 +53,8 @@ FUZZ_HARNESS(raft_hello, 1500)
 {
     const uint8_t *data = in->data;
     const size_t bytes = in->bytes;
-    unsigned char challenge[HELLO_CHALLENGE_BYTES] = {0};
-    unsigned char text[HELLO_ANSWER_BYTES] = {0};
+    unsigned char challenge[HELLO_CHALLENGE_BYTES] = {};
+    unsigned char text[HELLO_ANSWER_BYTES] = {};
     static_assert(sizeof(struct hello_ends) <= HELLO_ANSWER_BYTES, "the ends come out of it");
     if (bytes == 0) {
         return false;

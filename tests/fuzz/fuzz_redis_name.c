@@ -6,9 +6,9 @@
 
 static void check_quoted(const struct fuzz_input *in)
 {
-    struct dr_str quoted = {0};
+    struct dr_str quoted = {};
     struct dr_redis_name name;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     dr_redis_name_add_quoted((const char *)in->data, in->bytes, &quoted);
     must_succeed(dr_redis_name_parse(quoted.data, in->arena, &name, &err), &err);
     must(name.bytes == in->bytes && memcmp(name.data, in->data, in->bytes) == 0);
@@ -20,13 +20,13 @@ static bool matches(const struct fuzz_input *in, struct dr_redis_name pattern, c
 {
     const struct dr_redis_patterns *index = dr_redis_patterns_index(&pattern, 1, in->arena);
     const bool is_match = dr_redis_pattern_matches(pattern, key, bytes);
-    must(index != NULL && dr_redis_patterns_match(index, key, bytes) == is_match);
+    must(index != nullptr && dr_redis_patterns_match(index, key, bytes) == is_match);
     return is_match;
 }
 
 static void check_escaped(const struct fuzz_input *in, struct dr_redis_name key)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (size_t i = 0; i < key.bytes; i++) {
         dr_str_addn(&text, (const char[]){'\\', key.data[i]}, 2);
     }
@@ -39,11 +39,11 @@ static void check_escaped(const struct fuzz_input *in, struct dr_redis_name key)
 FUZZ_HARNESS(redis_name, 5000)
 {
     struct dr_redis_name pattern, key;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     char *rest = dr_arena_strdup(in->arena, in->text);
     const char *first = strsep(&rest, " ");
     check_quoted(in);
-    if (rest == NULL || !is_ok(dr_redis_name_parse(first, in->arena, &pattern, &err), &err) ||
+    if (rest == nullptr || !is_ok(dr_redis_name_parse(first, in->arena, &pattern, &err), &err) ||
         !is_ok(dr_redis_name_parse(rest, in->arena, &key, &err), &err)) {
         return false;
     }

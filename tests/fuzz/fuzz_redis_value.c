@@ -9,26 +9,26 @@ enum { VALUE_COLUMN = 2, TYPES = 6 };
 
 static size_t count_rows(struct dr_rows *rows)
 {
-    const struct dr_archived_row *row = NULL;
-    struct dr_err err = {0};
+    const struct dr_archived_row *row = nullptr;
+    struct dr_err err = {};
     size_t count = 0;
     for (;; count++) {
         must(dr_rows_next(rows, &row, &err) == DR_OK);
-        if (row == NULL) {
+        if (row == nullptr) {
             return count;
         }
         const struct dr_value *v = &row->value[VALUE_COLUMN];
-        json_t *json = json_loadb(v->data, v->len,
-                                  JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
-        must(json != NULL);
+        json_t *json = json_loadb(
+            v->data, v->len, JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, nullptr);
+        must(json != nullptr);
         json_decref(json);
     }
 }
 
 static bool check(struct dr_archive_item item, bool is_payload)
 {
-    struct dr_rows *rows = NULL;
-    struct dr_err err = {0};
+    struct dr_rows *rows = nullptr;
+    struct dr_err err = {};
     json_t *filter = json_pack("{s:{s:i}, s:s}", "value", "gt", 1, "value.a", "1");
     must(dr_rows_open_items(DUMP_SCHEMA, &item, 1, &rows, &err) == DR_OK);
     const bool has_rows = count_rows(rows) > 0;

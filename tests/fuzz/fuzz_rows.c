@@ -13,11 +13,11 @@ static struct dr_archive_item make_item(const char *line, struct dr_arena *a)
     struct dr_archive_item item = {line, line, (uint32_t)strlen(line), (uint32_t)strlen(line),
                                    0,    0};
     struct dr_value value[VALUES_MAX];
-    struct dr_str bytes = {0};
-    json_t *json = json_loads(line, 0, NULL);
+    struct dr_str bytes = {};
+    json_t *json = json_loads(line, 0, nullptr);
     uint32_t count = 0;
     while (count < json_array_size(json) && count < VALUES_MAX &&
-           dr_value_from_json(json_array_get(json, count), a, &value[count], NULL) == DR_OK) {
+           dr_value_from_json(json_array_get(json, count), a, &value[count], nullptr) == DR_OK) {
         count++;
     }
     if (count > 0) {
@@ -32,13 +32,13 @@ static struct dr_archive_item make_item(const char *line, struct dr_arena *a)
 
 static void read_rows(struct dr_rows *r, const struct dr_rows_query *query)
 {
-    const struct dr_archived_row *row = NULL;
-    struct dr_err err = {0};
-    struct dr_str key = {0};
+    const struct dr_archived_row *row = nullptr;
+    struct dr_err err = {};
+    struct dr_str key = {};
     const enum dr_code rc = dr_rows_select(r, query, &err);
-    must(strchr(err.msg, '\n') == NULL);
+    must(strchr(err.msg, '\n') == nullptr);
     (void)is_ok(rc, &err);
-    while (dr_rows_next(r, &row, &err) == DR_OK && row != NULL) {
+    while (dr_rows_next(r, &row, &err) == DR_OK && row != nullptr) {
         dr_rows_add_key(row, &key);
     }
     (void)dr_rows_missing_key(r);
@@ -48,15 +48,15 @@ static void read_rows(struct dr_rows *r, const struct dr_rows_query *query)
 static bool check(char *const *line, const struct dr_archive_item *item, uint64_t count)
 {
     struct dr_indexer *indexer = dr_indexer_create();
-    struct dr_rows *r = NULL;
-    const void *sections = NULL;
+    struct dr_rows *r = nullptr;
+    const void *sections = nullptr;
     size_t bytes = 0;
-    json_t *filter = json_loads(line[1], 0, NULL);
+    json_t *filter = json_loads(line[1], 0, nullptr);
     /* No schema and no item may stop a purge. */
-    must(dr_indexer_make(indexer, 0, line[0], item, count, &sections, &bytes, NULL) == DR_OK);
-    const bool is_open = dr_rows_open_items(line[0], item, count, &r, NULL) == DR_OK;
+    must(dr_indexer_make(indexer, 0, line[0], item, count, &sections, &bytes, nullptr) == DR_OK);
+    const bool is_open = dr_rows_open_items(line[0], item, count, &r, nullptr) == DR_OK;
     if (is_open) {
-        read_rows(r, &(struct dr_rows_query){0});
+        read_rows(r, &(struct dr_rows_query){});
         read_rows(r, &(struct dr_rows_query){.filter = filter});
         read_rows(r, &(struct dr_rows_query){.key = (const char *const *)&line[2], .key_count = 1});
     }
@@ -72,7 +72,7 @@ FUZZ_HARNESS(rows, 1500)
     struct dr_archive_item item[LINES_MAX];
     char *rest = dr_arena_strdup(in->arena, in->text);
     size_t count = 0;
-    for (; rest != NULL && *rest != '\0' && count < LINES_MAX; count++) {
+    for (; rest != nullptr && *rest != '\0' && count < LINES_MAX; count++) {
         line[count] = strsep(&rest, "\n");
         item[count] = make_item(count < ITEMS_FROM ? "" : line[count], in->arena);
     }

@@ -16,11 +16,12 @@ enum dr_code __wrap_s3_send(struct dr_s3 *s3, const struct s3_request *request,
 {
     const char *end = strstr(page, page_break);
     *reply_out = (struct s3_reply){.arena = dr_arena_create(1), .error_code = ""};
-    const char *body = dr_arena_printf(
-        reply_out->arena, "%.*s", (int)(end == NULL ? strlen(page) : (size_t)(end - page)), page);
-    must(strpbrk(request->query->data, " #\r\n") == NULL);
-    must(end != NULL || ++repeats <= 2);
-    page = end == NULL ? page : end + strlen(page_break);
+    const char *body =
+        dr_arena_printf(reply_out->arena, "%.*s",
+                        (int)(end == nullptr ? strlen(page) : (size_t)(end - page)), page);
+    must(strpbrk(request->query->data, " #\r\n") == nullptr);
+    must(end != nullptr || ++repeats <= 2);
+    page = end == nullptr ? page : end + strlen(page_break);
     reply_out->xml = s3_xml_parse(reply_out->arena, body, strlen(body));
     return s3_xml_is(reply_out->xml, request->root) ? DR_OK : dr_fail(err, DR_IO, "not a listing");
 }
@@ -30,7 +31,7 @@ static enum dr_code visit(void *arg, const struct dr_s3_object *object, struct d
     const struct dr_s3_listing *listing = arg;
     must(strncmp(object->name, listing->prefix, strlen(listing->prefix)) == 0);
     must(!listing->is_one_name || strcmp(object->name, listing->prefix) == 0);
-    must(object->etag != NULL && (object->version != NULL) == listing->with_versions);
+    must(object->etag != nullptr && (object->version != nullptr) == listing->with_versions);
     return DR_OK;
 }
 
@@ -41,8 +42,8 @@ FUZZ_HARNESS(s3_listing, 3000)
     struct dr_s3_listing listing = {.prefix = choice & 1 ? "a/" : "",
                                     .is_recursive = choice & 2,
                                     .is_one_name = (choice & 12) == 0,
-                                    .with_versions = strstr(in->text, "<ListVersions") != NULL};
-    struct dr_err err = {0};
+                                    .with_versions = strstr(in->text, "<ListVersions") != nullptr};
+    struct dr_err err = {};
     s3.prefix = choice & 16 ? "top/" : "";
     page = in->text;
     repeats = 0;

@@ -32,17 +32,19 @@ static void check_form(enum dr_dialect dialect, const char *sql)
 static void check_on_sqlite(const char *sql)
 {
     static sqlite3 *db;
-    sqlite3_stmt *columns = NULL;
-    must(db != NULL || sqlite3_open(":memory:", &db) == SQLITE_OK);
-    must_equal(sqlite3_exec(db, sql, NULL, NULL, NULL) == SQLITE_OK ? "" : sqlite3_errmsg(db), "");
+    sqlite3_stmt *columns = nullptr;
+    must(db != nullptr || sqlite3_open(":memory:", &db) == SQLITE_OK);
+    must_equal(sqlite3_exec(db, sql, nullptr, nullptr, nullptr) == SQLITE_OK ? ""
+                                                                             : sqlite3_errmsg(db),
+               "");
     must(sqlite3_prepare_v2(db,
                             "SELECT group_concat(name) FROM pragma_table_xinfo('t') WHERE "
                             "dflt_value IS NULL AND NOT (\"notnull\" OR pk OR hidden)",
-                            -1, &columns, NULL) == SQLITE_OK);
+                            -1, &columns, nullptr) == SQLITE_OK);
     must(sqlite3_step(columns) == SQLITE_ROW);
     must_equal((const char *)sqlite3_column_text(columns, 0), "a,b");
     (void)sqlite3_finalize(columns);
-    must(sqlite3_exec(db, "DROP TABLE t", NULL, NULL, NULL) == SQLITE_OK);
+    must(sqlite3_exec(db, "DROP TABLE t", nullptr, nullptr, nullptr) == SQLITE_OK);
 }
 
 FUZZ_HARNESS(sql_create, 1500)
@@ -56,14 +58,14 @@ FUZZ_HARNESS(sql_create, 1500)
         const size_t from = i / ENGINES, to = i % ENGINES;
         const struct dr_sql_create create = {&shape, engines[from].name, engines[to].name,
                                              .table = "t", .has_user_types = true};
-        struct dr_str sql = {0};
-        struct dr_err err = {0};
+        struct dr_str sql = {};
+        struct dr_err err = {};
         must_succeed(dr_sql_add_create(&create, &sql, &err), &err);
         check_form(engines[to].dialect, sql.data);
         if (from == to && engines[to].dialect == DR_SQL_SQLITE) {
             check_on_sqlite(sql.data);
         }
-        is_kept = is_kept || strstr(sql.data, in->text) != NULL;
+        is_kept = is_kept || strstr(sql.data, in->text) != nullptr;
         dr_str_fini(&sql);
     }
     return is_kept;

@@ -20,10 +20,10 @@ static void check_names(const struct dr_syntax *s, const struct dr_node *n)
     must(n->name == DR_NO_TOKEN || dr_syntax_is_named(s, n->name, dr_syntax_name(s, n->name)));
     if (n->kind == DR_NODE_COLUMN) {
         const struct dr_node *table = dr_node_table_of(s, n);
-        must(n->name != DR_NO_TOKEN && (table == NULL || table->kind == DR_NODE_TABLE));
+        must(n->name != DR_NO_TOKEN && (table == nullptr || table->kind == DR_NODE_TABLE));
     } else if (n->kind == DR_NODE_TABLE) {
         const struct dr_node *cte = dr_node_cte_of(s, n);
-        must(cte == NULL || (cte->kind == DR_NODE_CTE && cte->first != NULL));
+        must(cte == nullptr || (cte->kind == DR_NODE_CTE && cte->first != nullptr));
     }
 }
 
@@ -32,12 +32,12 @@ static long check_node(const struct dr_syntax *s, const struct dr_node *n, int d
 {
     must(0 <= n->from && n->from <= n->upto && n->upto <= s->count);
     must(depth <= (DR_SYNTAX_DEPTH_MAX + 1) * NODES_PER_LEVEL_MAX);
-    must(n->kind != DR_NODE_UNKNOWN || n->first == NULL);
+    must(n->kind != DR_NODE_UNKNOWN || n->first == nullptr);
     check_names(s, n);
     long count = 1;
     long position = n->from;
     DR_NODE_CHILDREN (child, n) {
-        must(child->parent == n && (child->next != NULL || child == n->last));
+        must(child->parent == n && (child->next != nullptr || child == n->last));
         must(position <= child->from && child->upto <= n->upto);
         position = child->upto;
         count += check_node(s, child, depth + 1);
@@ -62,10 +62,10 @@ FUZZ_HARNESS(sql_parse, 1000)
 {
     const enum dr_dialect dialect = (enum dr_dialect)(fuzz_hash(in) % DR_SQL_DIALECTS);
     struct dr_syntax s;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)check_tree(&s, dr_syntax_read_assignments(dialect, in->text, in->arena, &s, &err), &err);
     (void)check_tree(&s, dr_syntax_read_expression(dialect, in->text, in->arena, &s, &err), &err);
-    struct dr_nodes terms = {0};
+    struct dr_nodes terms = {};
     dr_nodes_add_terms(&s, &terms, s.root);
     for (size_t i = 1; i < terms.count; i++) {
         must(terms.at[i - 1]->upto <= terms.at[i]->from);

@@ -19,17 +19,17 @@ static bool rewrites(const struct dr_sql_run_reader *reader, const char *text)
                                    .listed_name = "t",
                                    .column_count = 1,
                                    .column = &key,
-                                   .key = {1, &(uint32_t){0}}};
+                                   .key = {1, &(uint32_t){}}};
     struct dr_sql_run_statement s;
-    bool is_accepted = dr_sql_run_read(reader, text, &s, NULL) == DR_OK;
+    bool is_accepted = dr_sql_run_read(reader, text, &s, nullptr) == DR_OK;
     for (size_t i = 0; is_accepted && i < s.part_count; i++) {
         s.part[i].described = &t;
     }
     for (size_t i = 0; is_accepted && i < 2 * s.part_count; i++) {
-        DR_AUTO(sql_run_job) struct dr_sql_run_job job = {0};
-        const char *why_kept = i % 2 == 1 ? "a test" : NULL;
-        is_accepted = dr_sql_run_rewrite(&s, i / 2, why_kept, NULL, &job, NULL) == DR_OK;
-        must(!is_accepted || (s.part[i / 2].table != NULL && job.where != NULL));
+        DR_AUTO(sql_run_job) struct dr_sql_run_job job = {};
+        const char *why_kept = i % 2 == 1 ? "a test" : nullptr;
+        is_accepted = dr_sql_run_rewrite(&s, i / 2, why_kept, nullptr, &job, nullptr) == DR_OK;
+        must(!is_accepted || (s.part[i / 2].table != nullptr && job.where != nullptr));
     }
     return is_accepted;
 }
@@ -37,7 +37,10 @@ static bool rewrites(const struct dr_sql_run_reader *reader, const char *text)
 FUZZ_HARNESS(sql_run, 2000)
 {
     const struct dr_sql_run_reader reader = {
-        {.dialect = (enum dr_dialect)(fuzz_hash(in) % DR_SQL_DIALECTS)}, in->arena, accepts, NULL};
+        {.dialect = (enum dr_dialect)(fuzz_hash(in) % DR_SQL_DIALECTS)},
+        in->arena,
+        accepts,
+        nullptr};
     const struct dr_sql_run_entries list = dr_sql_run_split(&reader.reading, in->text, in->arena);
     bool is_accepted = true;
     for (size_t i = 0; i < list.count; i++) {

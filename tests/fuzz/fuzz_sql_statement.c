@@ -10,7 +10,7 @@
 
 static void check_sent_unchanged(const char *statement)
 {
-    struct dr_str sql = {0}, sent = {0};
+    struct dr_str sql = {}, sent = {};
     uint32_t parameters = 0;
     dr_sql_scan_add(&sql, DR_SQL_POSTGRES, statement);
     postgres_rewrite(dr_str_text(&sql), &sent, &parameters);
@@ -47,6 +47,6 @@ FUZZ_HARNESS(sql_statement, 4000)
     must(ask_guards(dialect, in->text) == ask_guards(dialect, commented));
     const bool is_complete = sqlite3_complete(ended) != 0;
     /* The body of a trigger has semicolons of its own. */
-    must(is_complete == ends_with_semicolon(ended) || strcasestr(ended, "trigger") != NULL);
+    must(is_complete == ends_with_semicolon(ended) || strcasestr(ended, "trigger") != nullptr);
     return is_complete;
 }

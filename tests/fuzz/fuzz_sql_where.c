@@ -32,7 +32,7 @@ static const struct dr_sql_reading readings[] = {
 static int allow(void *arg, int action, const char *table, const char *function,
                  const char *database, const char *trigger)
 {
-    return action != SQLITE_FUNCTION || strstr("char length like lower sum", function) != NULL
+    return action != SQLITE_FUNCTION || strstr("char length like lower sum", function) != nullptr
                ? SQLITE_OK
                : SQLITE_DENY;
 }
@@ -45,17 +45,17 @@ static int give_up(void *arg)
 static sqlite3 *open_judge(void)
 {
     static sqlite3 *db;
-    if (db == NULL) {
+    if (db == nullptr) {
         must(sqlite3_open(":memory:", &db) == SQLITE_OK);
         must(sqlite3_exec(db,
                           "CREATE TABLE t (bit, a, b, \"it's\", a$b, \"end\");"
                           "INSERT INTO t VALUES (1, 1, 'x', 1, 1, 0), (2, 2, 'it''s', 2, 0, 1), "
                           "(4, NULL, 'a\\', 3, 1, 0), (8, -1, '--', 4, NULL, 1), "
                           "(16, 0, '', 5, 2, 0), (32, 0, 'x', 6, 0, 0), (64, -1, 'x', 7, 1, 1)",
-                          NULL, NULL, NULL) == SQLITE_OK);
-        (void)sqlite3_db_config(db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
-        (void)sqlite3_set_authorizer(db, allow, NULL);
-        sqlite3_progress_handler(db, STEPS_MAX, give_up, NULL);
+                          nullptr, nullptr, nullptr) == SQLITE_OK);
+        (void)sqlite3_db_config(db, SQLITE_DBCONFIG_DQS_DML, 0, nullptr);
+        (void)sqlite3_set_authorizer(db, allow, nullptr);
+        sqlite3_progress_handler(db, STEPS_MAX, give_up, nullptr);
     }
     return db;
 }
@@ -63,14 +63,14 @@ static sqlite3 *open_judge(void)
 /* Joins the bits that a query gives. */
 DR_PRINTF(1, 2) static int ask(const char *format, ...)
 {
-    sqlite3_stmt *statement = NULL;
-    char *sql = NULL;
+    sqlite3_stmt *statement = nullptr;
+    char *sql = nullptr;
     va_list arguments;
     va_start(arguments, format);
     must(vasprintf(&sql, format, arguments) >= 0);
     va_end(arguments);
     int rows = 0;
-    int rc = sqlite3_prepare_v2(open_judge(), sql, -1, &statement, NULL);
+    int rc = sqlite3_prepare_v2(open_judge(), sql, -1, &statement, nullptr);
     while ((rc == SQLITE_OK || rc == SQLITE_ROW) && (rc = sqlite3_step(statement)) == SQLITE_ROW) {
         rows |= 1 << 8 | (sqlite3_column_int(statement, 0) & 0xff);
     }
@@ -81,9 +81,9 @@ DR_PRINTF(1, 2) static int ask(const char *format, ...)
 
 static int count_parameters(const struct fuzz_input *in, const char *where)
 {
-    sqlite3_stmt *statement = NULL;
+    sqlite3_stmt *statement = nullptr;
     const char *sql = dr_arena_printf(in->arena, "SELECT (%s\n) FROM t", where);
-    (void)sqlite3_prepare_v2(open_judge(), sql, -1, &statement, NULL);
+    (void)sqlite3_prepare_v2(open_judge(), sql, -1, &statement, nullptr);
     const int count = sqlite3_bind_parameter_count(statement);
     (void)sqlite3_finalize(statement);
     return count;
@@ -102,8 +102,8 @@ static void check_on_sqlite(const struct fuzz_input *in, const char *where)
 
 static void check_enclosed(enum dr_dialect dialect, const char *where)
 {
-    struct dr_str sql = {0}, sent = {0};
-    struct dr_err err = {0};
+    struct dr_str sql = {}, sent = {};
+    struct dr_err err = {};
     uint32_t parameters = 0;
     int depth = 0;
     must_succeed(dr_sql_check_where("where", where, dialect == DR_SQL_POSTGRES, &err), &err);
@@ -131,9 +131,10 @@ static enum dr_code accept_all(void *arg, const char *expression, bool *out, str
 
 static void check_clock(const struct fuzz_input *in, enum dr_dialect dialect, const char *where)
 {
-    const struct dr_sql_clock clock = {dialect, 1700000000123456, 3600, "+01:00", accept_all, NULL};
-    struct dr_err err = {0};
-    const char *fixed = NULL;
+    const struct dr_sql_clock clock = {dialect,  1700000000123456, 3600,
+                                       "+01:00", accept_all,       nullptr};
+    struct dr_err err = {};
+    const char *fixed = nullptr;
     if (is_ok(dr_sql_clock_fix(&clock, where, in->arena, &fixed, &err), &err)) {
         check_enclosed(dialect, fixed);
     }
@@ -149,8 +150,8 @@ static enum dr_code holds(void *arg, const char *column, const char *const *valu
     check_enclosed(dialect, part);
     dr_free(part);
     *out = dialect == DR_SQL_SQLITE &&
-           (constant == NULL || ask("SELECT 1 WHERE (%s) IS NOT NULL", constant) > 0);
-    for (; *out && *values != NULL; values++) {
+           (constant == nullptr || ask("SELECT 1 WHERE (%s) IS NOT NULL", constant) > 0);
+    for (; *out && *values != nullptr; values++) {
         *out = ask("SELECT 1 FROM (SELECT %s AS %s) WHERE (%s)", *values, column, condition) > 0;
     }
     return DR_OK;
@@ -159,10 +160,10 @@ static enum dr_code holds(void *arg, const char *column, const char *const *valu
 /* The partition has the rows with b = 'x' and with a from -1 to 1. */
 static void check_cover(enum dr_dialect dialect, const char *where)
 {
-    const struct dr_sql_span list = {"b", true, .listed = (const char *[]){"'x'", NULL}};
+    const struct dr_sql_span list = {"b", true, .listed = (const char *[]){"'x'", nullptr}};
     const struct dr_sql_span range = {"a", .low = "-1", .high = "1", .outer = &list};
     struct dr_sql_cover cover = {holds, &dialect, .is_mariadb = dialect == DR_SQL_MARIADB};
-    struct dr_err err = {0};
+    struct dr_err err = {};
     bool is_covered = false;
     must_succeed(dr_sql_covers(&cover, where, &range, &is_covered, &err), &err);
     must(!is_covered || dialect != DR_SQL_SQLITE ||
@@ -175,8 +176,8 @@ FUZZ_HARNESS(sql_where, 3000)
     bool is_accepted = false;
     for (size_t i = 0; i < sizeof readings / sizeof *readings; i++) {
         const enum dr_dialect dialect = readings[i].dialect;
-        struct dr_err err = {0};
-        const char *where = NULL;
+        struct dr_err err = {};
+        const char *where = nullptr;
         if (!is_ok(dr_sql_translate(&readings[i], "where", in->text, in->arena, &where, &err),
                    &err)) {
             continue;

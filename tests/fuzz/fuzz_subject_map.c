@@ -6,14 +6,14 @@
 
 static void check_place(const struct dr_subject_place *p)
 {
-    must(p->root != NULL ? p->root->index < p->index : p->lookup_count > 0);
-    must(p->action != DR_SUBJECT_MASK || p->mask != NULL);
-    must(p->action != DR_SUBJECT_KEEP || p->reason != NULL);
+    must(p->root != nullptr ? p->root->index < p->index : p->lookup_count > 0);
+    must(p->action != DR_SUBJECT_MASK || p->mask != nullptr);
+    must(p->action != DR_SUBJECT_KEEP || p->reason != nullptr);
     must(!dr_subject_place_needs(p, p));
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         const struct dr_subject_lookup *lookup = &p->lookup[i];
         bool has_reference = false;
-        must(lookup->source == NULL || lookup->source->index < p->index);
+        must(lookup->source == nullptr || lookup->source->index < p->index);
         for (uint32_t k = 0; k < lookup->term_count; k++) {
             for (uint32_t n = 0; n < lookup->term[k].piece_count; n++) {
                 has_reference = has_reference || lookup->term[k].piece[n].is_reference;
@@ -25,8 +25,8 @@ static void check_place(const struct dr_subject_place *p)
 
 FUZZ_HARNESS(subject_map, 400)
 {
-    struct dr_subject_map *map = NULL, *again = NULL;
-    struct dr_err err = {0};
+    struct dr_subject_map *map = nullptr, *again = nullptr;
+    struct dr_err err = {};
     if (!is_ok(dr_subject_map_parse("map.yaml", in->text, &map, &err), &err)) {
         return false;
     }

@@ -25,7 +25,7 @@ static bool check_date(const char *text)
     }
     must(!is_instant || (instant >= date.seconds * 1000 && instant < date.seconds * 1000 + 1000));
     const time_t at = date.seconds;
-    if (gmtime_r(&at, &t) != NULL && t.tm_year >= 70 && t.tm_year < 8100) {
+    if (gmtime_r(&at, &t) != nullptr && t.tm_year >= 70 && t.tm_year < 8100) {
         must(strftime(plain, sizeof plain, "%FT%TZ", &t) > 0);
         must(dr_parse_date(plain, &again) && again.seconds == date.seconds);
     } else {
@@ -44,7 +44,7 @@ static bool check_number(const char *text, bool (*parse)(const char *, uint64_t 
         must(number == UNTOUCHED);
         return false;
     }
-    must((double)number >= strtod(text, NULL) * (1 - 1e-9));
+    must((double)number >= strtod(text, nullptr) * (1 - 1e-9));
     (void)snprintf(plain, sizeof plain, "%" PRIu64 "%s", number, unit);
     must(parse(plain, &again) && again == number);
     return true;

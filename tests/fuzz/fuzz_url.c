@@ -19,8 +19,8 @@ static void check_split(const char *text, bool has_options)
     const struct dr_url_part parts[] = {u.scheme, u.user, u.password, u.hosts, u.path, u.options};
     const char *end = text;
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
-        must(parts[i].at == NULL || (parts[i].at >= end && parts[i].at <= end + strlen("://")));
-        end = parts[i].at == NULL ? end : parts[i].at + parts[i].len;
+        must(parts[i].at == nullptr || (parts[i].at >= end && parts[i].at <= end + strlen("://")));
+        end = parts[i].at == nullptr ? end : parts[i].at + parts[i].len;
     }
     must(end == text + strlen(text));
 }
@@ -40,7 +40,7 @@ static bool read_sql(const char *text, struct dr_err *err)
 {
     struct dr_sqldb_url u;
     const enum dr_code rc = dr_sqldb_url_read(text, &u, err);
-    must(strstr(err->msg, MARK) == NULL);
+    must(strstr(err->msg, MARK) == nullptr);
     must(rc != DR_OK || (u.port <= UINT16_MAX && u.connect_s > 0 && u.read_s > 0));
     dr_sqldb_url_fini(&u);
     return is_ok(rc, err);
@@ -49,7 +49,7 @@ static bool read_sql(const char *text, struct dr_err *err)
 /* With TLS, opening would read certificates. */
 static bool read_redis(const char *text, struct dr_err *err)
 {
-    void *store = NULL;
+    void *store = nullptr;
     if (strncmp(text, "redis:", strlen("redis:")) != 0) {
         return false;
     }
@@ -66,7 +66,7 @@ static bool read_mongodb(const char *text, struct dr_err *err)
     }
     must_succeed(mongodb_url_parse(u.uri, &again, err), err);
     must_equal(again.uri, u.uri);
-    must(again.config_uri == NULL);
+    must(again.config_uri == nullptr);
     mongodb_url_fini(&u);
     mongodb_url_fini(&again);
     return true;
@@ -86,9 +86,9 @@ static bool read_bucket(const char *text, struct dr_err *err)
 static void check_password(const struct fuzz_input *in)
 {
     static char shown[SHOWN_BYTES];
-    struct dr_str url = {0};
+    struct dr_str url = {};
     struct dr_sqldb_url u;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const char *password = dr_arena_printf(in->arena, MARK "%.200s" MARK, in->text);
     dr_str_add(&url, "postgres://app:");
     dr_str_add_percent(&url, password);
@@ -103,15 +103,15 @@ static void check_password(const struct fuzz_input *in)
     /* People forget to encode it. */
     const char *plain = dr_arena_printf(in->arena, "mysql://app:%s@db/shop", password);
     (void)read_sql(plain, &err);
-    must(strstr(dr_secret_hide_url(plain, shown, sizeof shown), "app:" MARK) == NULL);
-    must(strstr(shown, MARK "@db/shop") == NULL || strcasestr(password, "=") != NULL);
+    must(strstr(dr_secret_hide_url(plain, shown, sizeof shown), "app:" MARK) == nullptr);
+    must(strstr(shown, MARK "@db/shop") == nullptr || strcasestr(password, "=") != nullptr);
 }
 
 FUZZ_HARNESS(url, 3000)
 {
     static char hidden[SHOWN_BYTES];
-    struct dr_err err = {0};
-    if (strstr(in->text, MARK) != NULL) {
+    struct dr_err err = {};
+    if (strstr(in->text, MARK) != nullptr) {
         return false;
     }
     check_split(in->text, true);

@@ -8,14 +8,14 @@
 
 static void check_lines(struct dr_yaml *d)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const char *key;
     json_t *value;
     json_object_foreach(dr_yaml_root(d), key, value)
     {
-        must(dr_yaml_fail(d, NULL, key, &err, "bad") == DR_INPUT);
+        must(dr_yaml_fail(d, nullptr, key, &err, "bad") == DR_INPUT);
         (void)dr_fail(&err, DR_INPUT, "job.%s[1]: \"%s\"", key, key);
-        dr_yaml_locate(d, NULL, "job", &err);
+        dr_yaml_locate(d, nullptr, "job", &err);
     }
 }
 
@@ -24,15 +24,15 @@ FUZZ_HARNESS(yaml, 2500)
     const uint8_t *data = in->data;
     const size_t size = in->bytes;
     static json_t *schema;
-    struct dr_err err = {0};
-    struct dr_yaml *d = NULL, *again = NULL;
-    char *text = NULL, *json = NULL;
-    must(schema != NULL || dr_schema_create(DR_SCHEMA_POLICIES, &schema, &err) == DR_OK);
+    struct dr_err err = {};
+    struct dr_yaml *d = nullptr, *again = nullptr;
+    char *text = nullptr, *json = nullptr;
+    must(schema != nullptr || dr_schema_create(DR_SCHEMA_POLICIES, &schema, &err) == DR_OK);
     if (dr_text_decode("f", (const char *)data, size, &text, &err) == DR_OK &&
         dr_yaml_parse("f.yaml", text, &d, &err) == DR_OK &&
         dr_yaml_apply_types(d, schema, &err) == DR_OK) {
         json = dr_json_text_in_order(dr_yaml_root(d));
-        must(json != NULL && dr_yaml_parse("f.json", json, &again, &err) == DR_OK);
+        must(json != nullptr && dr_yaml_parse("f.json", json, &again, &err) == DR_OK);
         must(json_equal(dr_yaml_root(d), dr_yaml_root(again)));
         check_lines(d);
         check_lines(again);

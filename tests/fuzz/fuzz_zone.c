@@ -13,7 +13,7 @@ static int32_t ask_libc(const char *rule, time_t at_s)
     struct tm t;
     must(setenv("TZ", rule, 1) == 0);
     tzset();
-    must(localtime_r(&at_s, &t) != NULL);
+    must(localtime_r(&at_s, &t) != nullptr);
     return (int32_t)t.tm_gmtoff;
 }
 
@@ -41,7 +41,7 @@ FUZZ_HARNESS(zone, 3000)
         must(abs(offset_s) < DAY_S && offset_s == dr_zone_offset_s(&again, at_s));
         if (is_usual(&zone.rule)) {
             must(first_s <= last_s && (at_s == first_s || at_s == last_s));
-            must(strchr(in->text, ',') == NULL || offset_s == ask_libc(in->text, at_s));
+            must(strchr(in->text, ',') == nullptr || offset_s == ask_libc(in->text, at_s));
         }
     }
     return true;

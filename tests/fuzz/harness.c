@@ -20,7 +20,7 @@ void fuzz_fail(const char *file, int line, const char *what)
 
 void fuzz_compare(const char *file, int line, const char *a, const char *b)
 {
-    if (a == NULL || b == NULL ? a != b : strcmp(a, b) != 0) {
+    if (a == nullptr || b == nullptr ? a != b : strcmp(a, b) != 0) {
         (void)fprintf(stderr, "first:  %s\nsecond: %s\n", a ? a : "(none)", b ? b : "(none)");
         fuzz_fail(file, line, "the two are equal");
     }
@@ -46,12 +46,12 @@ const char *fuzz_write_file(const void *data, size_t bytes)
 {
     if (path[0] == '\0') {
         dr_copy_text(folder, sizeof folder, "/tmp/drover-fuzz-XXXXXX");
-        must(mkdtemp(folder) != NULL && atexit(remove_file) == 0);
+        must(mkdtemp(folder) != nullptr && atexit(remove_file) == 0);
         (void)snprintf(path, sizeof path, "%s/input", folder);
     }
     (void)unlink(path); /* truncating would make the file system write it out */
     FILE *file = fopen(path, "we");
-    must(file != NULL && fwrite(data, 1, bytes, file) == bytes && fclose(file) == 0);
+    must(file != nullptr && fwrite(data, 1, bytes, file) == bytes && fclose(file) == 0);
     return path;
 }
 
@@ -63,7 +63,7 @@ uint64_t fuzz_hash(const struct fuzz_input *in)
 void fuzz_register(struct fuzz_harness *harness)
 {
     struct fuzz_harness **at = &harnesses;
-    while (*at != NULL && strcmp((*at)->name, harness->name) < 0) {
+    while (*at != nullptr && strcmp((*at)->name, harness->name) < 0) {
         at = &(*at)->next;
     }
     harness->next = *at;
@@ -77,7 +77,7 @@ const struct fuzz_harness *fuzz_harnesses(void)
 
 const struct fuzz_harness *fuzz_find(const char *name)
 {
-    for (const struct fuzz_harness *h = harnesses; h != NULL; h = h->next) {
+    for (const struct fuzz_harness *h = harnesses; h != nullptr; h = h->next) {
         if (strcmp(h->name, name) == 0) {
             return h;
         }
@@ -92,7 +92,7 @@ bool fuzz_run(const struct fuzz_harness *harness, const uint8_t *data, size_t by
     uint8_t *copy = dr_memdup(data, bytes);
     char *text = dr_strndup((const char *)data, bytes);
     const struct fuzz_input in = {copy, bytes, text, dr_arena_create(1)};
-    must(copy != NULL && text != NULL && in.arena != NULL);
+    must(copy != nullptr && text != nullptr && in.arena != nullptr);
     const bool is_accepted = harness->check(&in);
     dr_arena_destroy(in.arena);
     dr_free(text);
@@ -109,14 +109,14 @@ static void add_seed(struct fuzz_seeds *seeds, const char *data, size_t bytes)
 
 static void load_file(const char *name, struct fuzz_seeds *seeds)
 {
-    struct dr_err err = {0};
-    char *data = NULL;
+    struct dr_err err = {};
+    char *data = nullptr;
     size_t bytes = 0;
     must_succeed(dr_file_load(name, sizeof *seeds, &data, &bytes, &err), &err);
     if (!dr_glob_match("*.lines", name)) {
         add_seed(seeds, data, bytes);
     } else {
-        for (char *rest = data; rest != NULL && *rest != '\0';) {
+        for (char *rest = data; rest != nullptr && *rest != '\0';) {
             const char *line = strsep(&rest, "\n");
             add_seed(seeds, line, strlen(line));
         }
@@ -129,7 +129,7 @@ void fuzz_load_seeds(const char *name, struct fuzz_seeds *out)
     char pattern[PATH_MAX];
     glob_t files;
     (void)snprintf(pattern, sizeof pattern, "%s/%s/*", FUZZ_CORPUS, name);
-    must(glob(pattern, 0, NULL, &files) == 0);
+    must(glob(pattern, 0, nullptr, &files) == 0);
     out->count = 0;
     for (size_t i = 0; i < files.gl_pathc; i++) {
         load_file(files.gl_pathv[i], out);

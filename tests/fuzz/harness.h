@@ -32,7 +32,7 @@ struct fuzz_harness {
     static bool check_input(const struct fuzz_input *in);                                          \
     __attribute__((constructor)) static void register_harness(void)                                \
     {                                                                                              \
-        static struct fuzz_harness harness = {#name, quick_inputs, check_input, NULL};             \
+        static struct fuzz_harness harness = {#name, quick_inputs, check_input, nullptr};          \
         fuzz_register(&harness);                                                                   \
     }                                                                                              \
     static bool check_input(const struct fuzz_input *in)

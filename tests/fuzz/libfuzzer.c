@@ -15,13 +15,13 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
 {
     const char *name = getenv("FUZZ_HARNESS");
     const char *folder = getenv("FUZZ_SEEDS_TO");
-    harness = fuzz_find(name == NULL ? "" : name);
+    harness = fuzz_find(name == nullptr ? "" : name);
     fuzz_load_seeds(harness->name, &seeds);
-    for (size_t i = 0; folder != NULL && i < seeds.count; i++) {
+    for (size_t i = 0; folder != nullptr && i < seeds.count; i++) {
         const struct fuzz_bytes *seed = &seeds.at[i];
         char *path = dr_asprintf("%s/seed-%zu", folder, i);
-        FILE *file = path == NULL ? NULL : fopen(path, "we");
-        must(file != NULL && fwrite(seed->data, 1, seed->len, file) == seed->len);
+        FILE *file = path == nullptr ? nullptr : fopen(path, "we");
+        must(file != nullptr && fwrite(seed->data, 1, seed->len, file) == seed->len);
         must(fclose(file) == 0);
         dr_free(path);
     }

@@ -22,7 +22,7 @@ static struct progress {
 static uint64_t read_setting(const char *name)
 {
     uint64_t number = 1;
-    must(getenv(name) == NULL || dr_parse_u64(getenv(name), &number));
+    must(getenv(name) == nullptr || dr_parse_u64(getenv(name), &number));
     return number;
 }
 
@@ -54,7 +54,7 @@ static void print_input(const struct fuzz_bytes *input)
     printf("  input: printf '");
     for (size_t i = 0; i < input->len; i++) {
         const unsigned c = input->data[i];
-        printf(c >= ' ' && c <= '~' && strchr("'\\%", (int)c) == NULL ? "%c" : "\\%03o", c);
+        printf(c >= ' ' && c <= '~' && strchr("'\\%", (int)c) == nullptr ? "%c" : "\\%03o", c);
     }
     printf("'\n");
 }
@@ -91,13 +91,13 @@ int main(int argc, char **argv)
     unsigned count = 0;
     unsigned passed = 0;
     progress =
-        mmap(NULL, sizeof *progress, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+        mmap(nullptr, sizeof *progress, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     must(progress != MAP_FAILED);
     printf("SEED=%" PRIu64 " TIMES=%" PRIu64 "\n", read_setting("SEED"), read_setting("TIMES"));
     for (int i = 1; i < argc; i++, count++) {
         passed += run_harness(fuzz_find(argv[i]));
     }
-    for (const struct fuzz_harness *h = fuzz_harnesses(); argc == 1 && h != NULL; h = h->next) {
+    for (const struct fuzz_harness *h = fuzz_harnesses(); argc == 1 && h != nullptr; h = h->next) {
         passed += run_harness(h);
         count++;
     }

@@ -17,8 +17,8 @@
 
 static DR_UNUSED json_t *parse(const char *text)
 {
-    struct dr_err err = {0};
-    json_t *j = NULL;
+    struct dr_err err = {};
+    json_t *j = nullptr;
     if (dr_json_parse("job", text, strlen(text), &j, &err) != DR_OK) {
         print_error("%s in %s\n", err.msg, text);
         fail();

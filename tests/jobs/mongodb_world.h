@@ -91,7 +91,7 @@ static DR_UNUSED void add_plain(struct world *w, int i, const char *name)
 static DR_UNUSED struct world *make_world(const char *job, const char *extra)
 {
     struct world *w = calloc(1, sizeof *w);
-    json_t *j = NULL;
+    json_t *j = nullptr;
     assert_non_null(w);
     if (dr_json_parse("job", job, strlen(job), &j, &w->err) != DR_OK ||
         dr_request_parse(j, "job", &w->request, &w->err) != DR_OK) {
@@ -124,7 +124,7 @@ static DR_UNUSED void free_world(struct world *w)
 static DR_UNUSED enum dr_code plan(struct world *w)
 {
     dr_plan_destroy(w->plan);
-    w->plan = NULL;
+    w->plan = nullptr;
     return dr_plan_make(w->request, &w->survey, w->can, &w->plan, &w->err);
 }
 
@@ -147,9 +147,9 @@ static DR_UNUSED void refuse(struct world *w, enum dr_code code, const char *par
 static DR_UNUSED void expect_steps(const struct world *w, bool with_texts, const char *expected)
 {
     struct dr_str text;
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step s;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     bool has = true;
     dr_str_init(&text);
     dr_plan_begin(w->plan, &it);
@@ -162,8 +162,8 @@ static DR_UNUSED void expect_steps(const struct world *w, bool with_texts, const
                     (unsigned)s.estimated, s.is_estimate_known ? "" : "?", s.title);
         if (with_texts) {
             dr_str_addf(&text, "  + %s\n  - %s\n  ! %s\n", s.query,
-                        s.rollback_query == NULL ? "NULL" : s.rollback_query,
-                        s.cleanup == NULL ? "NULL" : s.cleanup);
+                        s.rollback_query == nullptr ? "NULL" : s.rollback_query,
+                        s.cleanup == nullptr ? "NULL" : s.cleanup);
         }
     }
     dr_plan_end(it);
@@ -179,5 +179,5 @@ static DR_UNUSED const struct dr_plan_part *part_of(const struct world *w, const
         }
     }
     fail_msg("no part %s", collection);
-    return NULL;
+    return nullptr;
 }

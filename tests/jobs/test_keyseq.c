@@ -15,8 +15,8 @@ enum { HOUR = 3600, DAY = 86400 };
 
 static struct dr_keyseq *make(const char *text)
 {
-    struct dr_err err = {0};
-    struct dr_keyseq *s = NULL;
+    struct dr_err err = {};
+    struct dr_keyseq *s = nullptr;
     json_t *j = parse(text);
     if (dr_keyseq_create(j, "job", &s, &err) != DR_OK) {
         print_error("%s\n", err.msg);
@@ -82,11 +82,11 @@ static void naive_periods(struct dr_str *out, const char *stem, const char *gran
     }
     time_t t = (time_t)(from - from % HOUR);
     struct tm tm;
-    while (gmtime_r(&t, &tm) != NULL && !begins(granularity, &tm)) {
+    while (gmtime_r(&t, &tm) != nullptr && !begins(granularity, &tm)) {
         t -= HOUR; /* back to the start of the period that holds `from` */
     }
     for (; t <= to; t += HOUR) {
-        if (gmtime_r(&t, &tm) != NULL && begins(granularity, &tm)) {
+        if (gmtime_r(&t, &tm) != nullptr && begins(granularity, &tm)) {
             char text[32];
             naive_text(&tm, text, sizeof text);
             dr_str_addf(out, "%s/%s:%s\n", stem, granularity, text);
@@ -94,9 +94,11 @@ static void naive_periods(struct dr_str *out, const char *stem, const char *gran
     }
 }
 
-static const char *const of_service[] = {"eternity", "month", "week", "day", "hour", NULL};
-static const char *const of_others[] = {"eternity", "year", "month", "week", "day", "hour", NULL};
-static const char *const codes[] = {"200", "2XX", "403", "404", "4XX", "500", "503", "5XX", NULL};
+static const char *const of_service[] = {"eternity", "month", "week", "day", "hour", nullptr};
+static const char *const of_others[] = {"eternity", "year", "month", "week",
+                                        "day",      "hour", nullptr};
+static const char *const codes[] = {"200", "2XX", "403", "404",  "4XX",
+                                    "500", "503", "5XX", nullptr};
 
 struct naive {
     const char *services[4], *applications[4], *metrics[4], *users[4]; /* NULL-terminated */
@@ -107,10 +109,10 @@ static void naive_leaves(struct dr_str *out, const char *head, const char *field
                          const char *const *values, const char *const *granularity,
                          const struct naive *n)
 {
-    for (; *values != NULL; values++) {
+    for (; *values != nullptr; values++) {
         char stem[256];
         (void)snprintf(stem, sizeof stem, "%s/%s:%s", head, field, *values);
-        for (const char *const *g = granularity; *g != NULL; g++) {
+        for (const char *const *g = granularity; *g != nullptr; g++) {
             naive_periods(out, stem, *g, n->from, n->to);
         }
     }
@@ -118,7 +120,7 @@ static void naive_leaves(struct dr_str *out, const char *head, const char *field
 
 static void naive_keys(const struct naive *n, struct dr_str *out)
 {
-    for (const char *const *s = n->services; *s != NULL; s++) {
+    for (const char *const *s = n->services; *s != nullptr; s++) {
         char head[128];
         char deep[200];
         (void)snprintf(head, sizeof head, "stats/{service:%s}", *s);
@@ -127,7 +129,7 @@ static void naive_keys(const struct naive *n, struct dr_str *out)
         for (int user = 0; user < 2; user++) {
             const char *const *who = user == 0 ? n->applications : n->users;
             for (int code = 0; code < 2; code++) {
-                for (const char *const *w = who; *w != NULL; w++) {
+                for (const char *const *w = who; *w != nullptr; w++) {
                     (void)snprintf(deep, sizeof deep, "%s/%s:%s", head,
                                    user == 0 ? "cinstance" : "uinstance", *w);
                     naive_leaves(out, deep, code == 0 ? "metric" : "response_code",
@@ -141,7 +143,7 @@ static void naive_keys(const struct naive *n, struct dr_str *out)
 static void add_list(struct dr_str *job, const char *key, const char *const *values)
 {
     dr_str_addf(job, "\"%s\":[", key);
-    for (int i = 0; values[i] != NULL; i++) {
+    for (int i = 0; values[i] != nullptr; i++) {
         dr_str_addf(job, "%s\"%s\"", i > 0 ? "," : "", values[i]);
     }
     dr_str_add(job, "],");
@@ -258,9 +260,9 @@ static void agrees_with_a_naive_generator(void **state)
     for (int i = 0; i < 60; i++) {
         int64_t from = 1 + (int64_t)draw(4000000000);
         struct naive n = {.services = {"7"}, .from = from, .to = from + (int64_t)draw(9 * DAY)};
-        n.metrics[0] = draw(2) == 0 ? "m" : NULL;
-        n.applications[0] = draw(2) == 0 ? "a b" : NULL;
-        n.users[0] = draw(2) == 0 ? "\xc3\xbc" : NULL;
+        n.metrics[0] = draw(2) == 0 ? "m" : nullptr;
+        n.applications[0] = draw(2) == 0 ? "a b" : nullptr;
+        n.users[0] = draw(2) == 0 ? "\xc3\xbc" : nullptr;
         expect_naive(&n);
     }
 }
@@ -532,7 +534,7 @@ static void a_damaged_key_is_selected_only_if_it_is_another_key(void **state)
         if (dr_keyseq_classify(s, text, bytes) == DR_KEY_SELECTED) {
             assert_int_equal(strncmp(text, "stats/{service:", 15), 0);
             assert_non_null(strchr("123", text[15]));
-            assert_true(memchr(text, '\0', bytes) == NULL);
+            assert_true(memchr(text, '\0', bytes) == nullptr);
         }
         /* Only an hour has a shorter form. */
         if (dr_keyseq_classify(s, key, bytes - 1 - draw(4)) == DR_KEY_SELECTED) {
@@ -665,5 +667,5 @@ int main(void)
         cmocka_unit_test(a_sequence_without_end_saturates_and_can_be_sought),
         cmocka_unit_test(slots_are_those_of_a_cluster),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -6,11 +6,11 @@
 
 static void refuse(const char *text, const char *part)
 {
-    struct dr_err err = {0};
-    struct dr_keyseq *s = NULL;
+    struct dr_err err = {};
+    struct dr_keyseq *s = nullptr;
     json_t *j = parse(text);
     enum dr_code rc = dr_keyseq_create(j, "job", &s, &err);
-    if (rc != DR_INPUT || s != NULL || !text_names(err.msg, part)) {
+    if (rc != DR_INPUT || s != nullptr || !text_names(err.msg, part)) {
         print_error("%s: expected \"%s\", found code %d \"%s\"\n", text, part, rc, err.msg);
         fail();
     }
@@ -153,5 +153,5 @@ int main(void)
         cmocka_unit_test(names_that_make_a_key_too_long_are_refused),
         cmocka_unit_test(too_many_services_are_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

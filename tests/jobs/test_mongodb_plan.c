@@ -345,7 +345,7 @@ static void programs_get_the_same_table(void **state)
 {
     (void)state;
     struct world *w = make_world(ORDERS "}", NO_EXTRA);
-    json_t *j = NULL;
+    json_t *j = nullptr;
     w->chunk[ORDERS_AT][1].is_rows_known = false;
     w->chunk[ORDERS_AT][1].rows = w->chunk[ORDERS_AT][1].bytes = 0;
     plan_ok(w);
@@ -391,5 +391,5 @@ int main(void)
         cmocka_unit_test(unknown_sizes_are_shown_as_unknown),
         cmocka_unit_test(programs_get_the_same_table),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -177,7 +177,7 @@ static void a_temporary_index_is_made_before_and_removed_behind(void **state)
     plan_ok(w);
     assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_INDEXED);
     assert_names(dr_plan_part_at(w->plan, 0)->why, "temporary*(a.b)");
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step s;
     bool has = false;
     char index[64] = "";
@@ -251,5 +251,5 @@ int main(void)
         cmocka_unit_test(a_temporary_index_is_not_made_where_it_helps_nobody),
         cmocka_unit_test(the_filter_is_shown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -23,7 +23,7 @@
 
 static enum dr_code parse(const char *text, struct dr_request **out, struct dr_err *err)
 {
-    json_t *job = NULL;
+    json_t *job = nullptr;
     if (dr_json_parse("text", text, strlen(text), &job, err) != DR_OK) {
         print_error("%s in %s\n", err->msg, text);
         fail();
@@ -35,8 +35,8 @@ static enum dr_code parse(const char *text, struct dr_request **out, struct dr_e
 
 static struct dr_request *parse_sound(const char *text)
 {
-    struct dr_err err = {0};
-    struct dr_request *r = NULL;
+    struct dr_err err = {};
+    struct dr_request *r = nullptr;
     if (parse(text, &r, &err) != DR_OK) {
         print_error("%s\n%s\n", text, err.msg);
         fail();
@@ -46,8 +46,8 @@ static struct dr_request *parse_sound(const char *text)
 
 static void reject(const char *text, const char *part)
 {
-    struct dr_err err = {0};
-    struct dr_request *r = NULL;
+    struct dr_err err = {};
+    struct dr_request *r = nullptr;
     if (parse(text, &r, &err) != DR_INPUT) {
         print_error("accepted: %s\n", text);
         fail();
@@ -59,9 +59,9 @@ static void reject(const char *text, const char *part)
 /* Well written, but forbidden. */
 static void refuse(const char *text, const char *part)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_request *r = parse_sound(text);
-    if (dr_request_guard(r, NULL, &err) != DR_REFUSED) {
+    if (dr_request_guard(r, nullptr, &err) != DR_REFUSED) {
         print_error("not refused: %s\n", text);
         fail();
     }
@@ -72,7 +72,7 @@ static void refuse(const char *text, const char *part)
 static void all_keys_are_read(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_request *r = parse_sound(
         "{\"kind\":\"mongodb.drop\",\"store\":\"mongodb+srv://u:p@h/?w=majority\",\"database\":"
         "\"acme\",\"collections\":[\"orders\"],\"filter\":{\"k\":{\"$numberLong\":\"5\"}},"
@@ -90,21 +90,21 @@ static void all_keys_are_read(void **state)
     assert_true(r->kind->needs_spec);
     assert_null(r->filter); /* extended JSON is not the neutral filter */
     assert_string_equal(dr_request_target(r), "acme.orders");
-    assert_int_equal(dr_request_guard(r, NULL, &err), DR_OK);
+    assert_int_equal(dr_request_guard(r, nullptr, &err), DR_OK);
     dr_request_destroy(r);
 }
 
 static void only_store_and_database_are_needed(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_request *r = parse_sound(ACME "}");
     const struct dr_mongodb_drop *d = r->details;
     assert_int_equal(r->collections.count, 0);
     assert_false(d->has_filter || d->temp_index || d->stop_balancer || d->again ||
                  d->drop_when_empty || r->allow_scan || r->whole_collection);
     assert_string_equal(dr_request_target(r), "acme");
-    assert_int_equal(dr_request_guard(r, NULL, &err), DR_OK);
+    assert_int_equal(dr_request_guard(r, nullptr, &err), DR_OK);
     dr_request_destroy(r);
     r = parse_sound(ACME ",\"collections\":[\"a\",\"b\"],\"drop_when_empty\":true}");
     assert_string_equal(dr_request_target(r), "acme");
@@ -166,8 +166,8 @@ static void mistakes_are_named(void **state)
 static void a_status_store_is_not_shown_in_messages(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    struct dr_request *r = NULL;
+    struct dr_err err = {};
+    struct dr_request *r = nullptr;
     assert_int_equal(parse(ACME ",\"status_store\":\"mongo://u:hunter2@s\",\"status_database\":"
                                 "\"x\"}",
                            &r, &err),
@@ -182,7 +182,7 @@ static void protected_names_are_refused(void **state)
     refuse(HEAD "\"database\":\"config\"}", "config");
     refuse(HEAD "\"database\":\"local\"}", "local");
     refuse(ACME ",\"collections\":[\"ok\",\"system.views\"]}", "system.views");
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_protect protect = {.count = 1, .pattern = {"acme.led*"}};
     struct dr_request *r = parse_sound(ACME ",\"collections\":[\"ledger\"]}");
     assert_int_equal(dr_request_guard(r, &protect, &err), DR_REFUSED);
@@ -237,5 +237,5 @@ int main(void)
         cmocka_unit_test(a_job_with_a_filter_writes_no_status_documents),
         cmocka_unit_test(a_filter_that_selects_nothing_special_is_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

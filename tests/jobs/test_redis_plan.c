@@ -47,7 +47,7 @@ static struct world *make_world(const char *job, uint32_t nodes, uint64_t rows, 
 {
     static const char *const names[NODES_MAX] = {"h1:1", "h2:2", "h3:3"};
     struct world *w = calloc(1, sizeof *w);
-    json_t *j = NULL;
+    json_t *j = nullptr;
     assert_non_null(w);
     if (dr_json_parse("job", job, strlen(job), &j, &w->err) != DR_OK ||
         dr_request_parse(j, "job", &w->request, &w->err) != DR_OK) {
@@ -84,7 +84,7 @@ static void free_world(struct world *w)
 static enum dr_code plan(struct world *w)
 {
     dr_plan_destroy(w->plan);
-    w->plan = NULL;
+    w->plan = nullptr;
     enum dr_code rc = dr_request_resolve(w->request, &w->survey, &w->err);
     return rc == DR_OK ? dr_plan_make(w->request, &w->survey, w->can, &w->plan, &w->err) : rc;
 }
@@ -109,9 +109,9 @@ static void refuse(const char *job, uint64_t rows, const char *extra, enum dr_co
 
 static void list_steps(const struct dr_plan *p, bool with_texts, struct dr_str *out)
 {
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step s;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     bool has = true;
     dr_plan_begin(p, &it);
     for (;;) {
@@ -124,7 +124,7 @@ static void list_steps(const struct dr_plan *p, bool with_texts, struct dr_str *
                     s.title);
         if (with_texts) {
             dr_str_addf(out, "  + %s\n  - %s\n", s.query,
-                        s.rollback_query == NULL ? "NULL" : s.rollback_query);
+                        s.rollback_query == nullptr ? "NULL" : s.rollback_query);
         }
     }
     dr_plan_end(it);
@@ -366,25 +366,25 @@ static void scans_need_consent_and_a_server_that_knows_them(void **state)
         refuse(with_consent[i], 5, "{\"marked\":[\"s\"],\"scan\":false}", DR_UNSUPPORTED,
                "SCAN*+scan");
     }
-    refuse(HEAD "\"services\":[\"s\"]}", 5, NULL, DR_REFUSED, "allow_scan");
-    refuse(HEAD "\"services\":[\"s\"]," DAY "}", 5, NULL, DR_REFUSED, "allow_scan");
-    refuse(HEAD "\"services\":[\"s\"],\"metrics\":[\"m\"]," DAY "}", 500, NULL, DR_REFUSED,
+    refuse(HEAD "\"services\":[\"s\"]}", 5, nullptr, DR_REFUSED, "allow_scan");
+    refuse(HEAD "\"services\":[\"s\"]," DAY "}", 5, nullptr, DR_REFUSED, "allow_scan");
+    refuse(HEAD "\"services\":[\"s\"],\"metrics\":[\"m\"]," DAY "}", 500, nullptr, DR_REFUSED,
            "applications*metrics");
-    refuse(HEAD "\"services\":[\"s\"],\"applications\":[\"m\"]," DAY "}", 5000, NULL, DR_REFUSED,
+    refuse(HEAD "\"services\":[\"s\"],\"applications\":[\"m\"]," DAY "}", 5000, nullptr, DR_REFUSED,
            "applications*metrics");
-    refuse(HEAD "\"services\":[\"s\"]," LISTS "\"note\":\"no period\"}", 5000, NULL, DR_REFUSED,
+    refuse(HEAD "\"services\":[\"s\"]," LISTS "\"note\":\"no period\"}", 5000, nullptr, DR_REFUSED,
            "period");
-    refuse(HEAD "\"services\":[\"s\"],\"strategy\":\"keys\"}", 5, NULL, DR_REFUSED,
+    refuse(HEAD "\"services\":[\"s\"],\"strategy\":\"keys\"}", 5, nullptr, DR_REFUSED,
            "strategy*\"keys\"");
-    refuse(HEAD "\"services\":[\"s\"],\"metrics\":[\"m\"],\"strategy\":\"keys\"," DAY "}", 5, NULL,
-           DR_REFUSED, "\"keys\"*applications*metrics");
-    refuse(HEAD "\"services\":[\"s\"]," LISTS "\"from\":10,\"to\":20}", 5, NULL, DR_REFUSED,
+    refuse(HEAD "\"services\":[\"s\"],\"metrics\":[\"m\"],\"strategy\":\"keys\"," DAY "}", 5,
+           nullptr, DR_REFUSED, "\"keys\"*applications*metrics");
+    refuse(HEAD "\"services\":[\"s\"]," LISTS "\"from\":10,\"to\":20}", 5, nullptr, DR_REFUSED,
            "\"overlapping\"");
-    refuse(HEAD "\"services\":[\"s\"]," LISTS "\"from\":1,\"to\":253402300799}", 5, NULL,
+    refuse(HEAD "\"services\":[\"s\"]," LISTS "\"from\":1,\"to\":253402300799}", 5, nullptr,
            DR_REFUSED, "allow_scan");
     refuse(HEAD "\"services\":[\"s\"]," LISTS "\"strategy\":\"keys\",\"partition_keys\":1,"
                 "\"from\":1,\"to\":253402300799}",
-           5, NULL, DR_REFUSED, "partition_keys");
+           5, nullptr, DR_REFUSED, "partition_keys");
     struct world *w =
         make_world(HEAD "\"services\":[\"s\"]," LISTS DAY "}", 1, 9000, "{\"scan\":false}");
     plan_ok(w); /* a proxy is good enough for generated keys */
@@ -502,7 +502,7 @@ static void a_million_partitions_take_no_memory(void **state)
     plan_ok(w);
     uint64_t steps = dr_plan_step_count(w->plan);
     assert_true(steps >= 1000000);
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step s;
     struct dr_arena *arena = dr_arena_create(4096);
     bool has = true;
@@ -532,14 +532,14 @@ static void a_million_partitions_take_no_memory(void **state)
 static void expect_cover(const char *job, uint32_t nodes)
 {
     struct world *w = make_world(job, nodes, 100000, "{}");
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step s;
     struct dr_arena *arena = dr_arena_create(4096);
-    uint64_t next[NODES_MAX] = {0};
+    uint64_t next[NODES_MAX] = {};
     bool has = true;
     plan_ok(w);
     expect_part(w, DR_BY_KEY_LIST, "generated");
-    struct dr_keyseq *seq = NULL;
+    struct dr_keyseq *seq = nullptr;
     assert_int_equal(dr_keyseq_create(w->request->json, "job", &seq, &w->err), DR_OK);
     uint64_t per_service = dr_keyseq_count(seq) / dr_keyseq_service_count(seq);
     dr_plan_begin(w->plan, &it);
@@ -585,7 +585,7 @@ static void odd_names_of_servers_are_escaped(void **state)
 {
     (void)state;
     struct world *w = make_world(HEAD "\"services\":[\"s\"]," LISTS DAY "}", 1, 1000, "{}");
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step s;
     struct dr_erase_spec spec;
     struct dr_arena *arena = dr_arena_create(4096);
@@ -618,5 +618,5 @@ int main(void)
         cmocka_unit_test(slices_cover_the_sequence_once_per_server),
         cmocka_unit_test(odd_names_of_servers_are_escaped),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -21,8 +21,8 @@
 
 static json_t *json_of(const char *text)
 {
-    struct dr_err err = {0};
-    json_t *j = NULL;
+    struct dr_err err = {};
+    json_t *j = nullptr;
     if (dr_json_parse("text", text, strlen(text), &j, &err) != DR_OK) {
         print_error("%s in %s\n", err.msg, text);
         fail();
@@ -40,8 +40,8 @@ static enum dr_code parse(const char *text, struct dr_request **out, struct dr_e
 
 static struct dr_request *parse_sound(const char *text)
 {
-    struct dr_err err = {0};
-    struct dr_request *r = NULL;
+    struct dr_err err = {};
+    struct dr_request *r = nullptr;
     if (parse(text, &r, &err) != DR_OK) {
         print_error("%s\n%s\n", text, err.msg);
         fail();
@@ -51,8 +51,8 @@ static struct dr_request *parse_sound(const char *text)
 
 static void refuse(const char *text, const char *part)
 {
-    struct dr_err err = {0};
-    struct dr_request *r = NULL;
+    struct dr_err err = {};
+    struct dr_request *r = nullptr;
     if (parse(text, &r, &err) != DR_INPUT) {
         print_error("accepted: %s\n", text);
         fail();
@@ -244,13 +244,13 @@ static enum dr_code guard(const struct dr_request *r, const char *pattern, struc
 static void services_can_be_protected(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_request *r = parse_sound(HEAD "\"services\":[\"a\",\"Billing-1\",\"admin\"]}");
     assert_int_equal(guard(r, "other*", &err), DR_OK); /* "admin" is a database's name only */
     assert_int_equal(guard(r, "billing*", &err), DR_REFUSED);
     assert_has(err.msg, "Billing-1");
     assert_int_equal(guard(r, "db0", &err), DR_REFUSED);
-    assert_int_equal(dr_request_guard(r, NULL, &err), DR_OK);
+    assert_int_equal(dr_request_guard(r, nullptr, &err), DR_OK);
     dr_request_destroy(r);
 }
 
@@ -278,9 +278,9 @@ static void doubtful_jobs_are_refused_when_new_and_readable_when_stored(void **s
         {HEAD "\"services\":[\"a\"],\"from\":20190101,\"to\":1500000000}", "job.from"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         struct dr_request *r = parse_sound(rows[i][0]);
-        assert_int_equal(dr_request_guard(r, NULL, &err), DR_INPUT);
+        assert_int_equal(dr_request_guard(r, nullptr, &err), DR_INPUT);
         assert_has(err.msg, rows[i][1]);
         dr_request_destroy(r);
     }
@@ -295,7 +295,7 @@ static enum dr_code resolve(struct dr_request *r, const char *extra, struct dr_e
 static void marked_services_come_from_the_set(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_request *r = parse_sound(HEAD "\"marked\":true}");
     assert_int_equal(resolve(r, "{\"marked\":[]}", &err), DR_OK);
     assert_int_equal(resolve(r, "{\"marked\":[],\"down\":[\"h:1\"]}", &err), DR_UNREACHABLE);
@@ -328,7 +328,7 @@ static void marked_services_come_from_the_set(void **state)
     assert_int_equal(dr_redis_stats_of(r)->service_count, 1);
     dr_request_destroy(r);
     r = parse_sound("{\"kind\":\"tenant.drop\",\"store\":\"sqlite:x\",\"database\":\"d\"}");
-    assert_int_equal(resolve(r, NULL, &err), DR_OK);
+    assert_int_equal(resolve(r, nullptr, &err), DR_OK);
     dr_request_destroy(r);
 }
 
@@ -344,5 +344,5 @@ int main(void)
         cmocka_unit_test(services_can_be_protected),
         cmocka_unit_test(marked_services_come_from_the_set),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

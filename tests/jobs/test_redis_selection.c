@@ -78,13 +78,13 @@ static json_t *sections_without_hours(void)
 
 static void make_sequence(struct trial *t)
 {
-    struct dr_err err = {0};
-    struct dr_request *request = NULL;
+    struct dr_err err = {};
+    struct dr_request *request = nullptr;
     json_t *job = json_pack("{s:s, s:s, s:[s], s:I, s:I, s:b, s:{s:{s:[s]}, s:o*}}", "kind",
                             "redis.purge-stats", "store", "redis://h:1", "services", "s", "from",
                             (json_int_t)t->from, "to", (json_int_t)t->to, "overlapping",
                             t->is_overlapping, "layout", "values", "code", names[0], "sections",
-                            t->has_hours ? NULL : sections_without_hours());
+                            t->has_hours ? nullptr : sections_without_hours());
     set_list(job, "applications", t->applications);
     set_list(job, "users", t->users);
     set_list(job, "metrics", t->metrics);
@@ -98,7 +98,7 @@ static void make_sequence(struct trial *t)
 static void generate(struct trial *t)
 {
     struct dr_keyseq_at at;
-    const char *key = NULL;
+    const char *key = nullptr;
     size_t bytes = 0;
     t->generated = json_object();
     for (uint64_t offset = 0; offset < dr_keyseq_count(t->seq); offset++) {
@@ -115,7 +115,7 @@ static void check_key(struct trial *t, const char *key, bool is_meant)
     if ((dr_keyseq_classify(t->seq, key, strlen(key)) == DR_KEY_SELECTED) != is_meant) {
         fail_msg("seed %u: the scan is wrong about %s", t->seed, key);
     }
-    if (t->generated != NULL && (json_object_get(t->generated, key) != NULL) != is_meant) {
+    if (t->generated != nullptr && (json_object_get(t->generated, key) != nullptr) != is_meant) {
         fail_msg("seed %u: the sequence is wrong about %s", t->seed, key);
     }
     t->selected += is_meant;
@@ -213,5 +213,5 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(both_strategies_select_what_the_job_says),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -32,8 +32,8 @@ struct world {
 
 static json_t *json_of(const char *text)
 {
-    struct dr_err err = {0};
-    json_t *j = NULL;
+    struct dr_err err = {};
+    json_t *j = nullptr;
     if (dr_json_parse("text", text, strlen(text), &j, &err) != DR_OK) {
         print_error("%s in %s\n", err.msg, text);
         fail();
@@ -95,7 +95,7 @@ static struct world *make_rows(const char *where, uint64_t matched)
 static enum dr_code plan(struct world *w)
 {
     dr_plan_destroy(w->plan);
-    w->plan = NULL;
+    w->plan = nullptr;
     dr_err_clear(&w->err);
     w->request->causes = dr_causes_create(w->request->arena);
     return dr_plan_make(w->request, &w->survey, 0xffff, &w->plan, &w->err);
@@ -131,7 +131,7 @@ static const struct dr_plan_part *part_of(struct world *w)
 
 static void expect_steps(struct world *w, const char *expected)
 {
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step s;
     struct dr_str out;
     bool has = true;
@@ -144,7 +144,7 @@ static void expect_steps(struct world *w, const char *expected)
         }
         dr_str_addf(&out, "%d %u %s w%d %u %s\n  + %s\n  - %s\n", (int)s.number, s.stage,
                     dr_step_kind_name(s.kind), (int)s.wait_for, (unsigned)s.estimated, s.title,
-                    s.query, s.rollback_query == NULL ? "NULL" : s.rollback_query);
+                    s.query, s.rollback_query == nullptr ? "NULL" : s.rollback_query);
         assert_string_equal(s.node, "main");
     }
     dr_plan_end(it);
@@ -240,8 +240,8 @@ static void a_table_without_a_key_needs_to_be_allowed(void **state)
 {
     (void)state;
     struct world *w = make_rows("expires < 5", 500);
-    w->found.key = w->found.first_column = NULL;
-    w->found.key_index = NULL;
+    w->found.key = w->found.first_column = nullptr;
+    w->found.key_index = nullptr;
     w->found.uses_index = false;
     refuse(w, DR_REFUSED, "\"allow_no_key\"");
     dr_sql_purge_of(w->request)->allow_no_key = true;
@@ -277,7 +277,7 @@ static void cascades_triggers_views_and_missing_tables_are_refused(void **state)
     w->collection.has_triggers = true;
     refuse(w, DR_REFUSED, "shop.child (on delete cascade), shop.other");
     assert_has(w->err.msg, "--with-children");
-    w->found.cascades = NULL;
+    w->found.cascades = nullptr;
     refuse(w, DR_REFUSED, "trigger");
     w->collection.has_triggers = false;
     w->collection.is_view = true;
@@ -408,5 +408,5 @@ int main(void)
         cmocka_unit_test(a_drop_is_renamed_held_and_only_then_final),
         cmocka_unit_test(the_hash_covers_what_is_selected),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -25,7 +25,7 @@
 
 static enum dr_code parse(const char *text, struct dr_request **out, struct dr_err *err)
 {
-    json_t *job = NULL;
+    json_t *job = nullptr;
     if (dr_json_parse("text", text, strlen(text), &job, err) != DR_OK) {
         print_error("%s in %s\n", err->msg, text);
         fail();
@@ -37,8 +37,8 @@ static enum dr_code parse(const char *text, struct dr_request **out, struct dr_e
 
 static struct dr_request *parse_sound(const char *text)
 {
-    struct dr_err err = {0};
-    struct dr_request *r = NULL;
+    struct dr_err err = {};
+    struct dr_request *r = nullptr;
     if (parse(text, &r, &err) != DR_OK) {
         print_error("%s\n%s\n", text, err.msg);
         fail();
@@ -48,8 +48,8 @@ static struct dr_request *parse_sound(const char *text)
 
 static void refuse(const char *text, const char *part)
 {
-    struct dr_err err = {0};
-    struct dr_request *r = NULL;
+    struct dr_err err = {};
+    struct dr_request *r = nullptr;
     if (parse(text, &r, &err) != DR_INPUT) {
         print_error("accepted: %s (%s)\n", text, err.msg);
         fail();
@@ -60,7 +60,7 @@ static void refuse(const char *text, const char *part)
 
 static void refuse_guard(const char *text, const char *part)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const struct dr_protect protect = {.count = 1, .pattern = {"vip*"}};
     struct dr_request *r = parse_sound(text);
     assert_int_equal(dr_request_guard(r, &protect, &err), DR_REFUSED);
@@ -172,9 +172,9 @@ static void whole_tables_need_consent_and_protected_names_stay(void **state)
     refuse_guard("{\"kind\":\"sql.purge\",\"store\":\"sqlite:/a.db\",\"table\":\"sqlite_master\","
                  "\"where\":\"a=1\"}",
                  "protected");
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_request *r = parse_sound(LITE ",\"mode\":\"drop\",\"irreversible\":true}");
-    assert_int_equal(dr_request_guard(r, NULL, &err), DR_OK);
+    assert_int_equal(dr_request_guard(r, nullptr, &err), DR_OK);
     dr_request_destroy(r);
 }
 
@@ -197,7 +197,7 @@ static void replicas_travel_in_the_url(void **state)
 static void the_survey_fills_in_key_and_last_key(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_request *r = parse_sound(LITE ",\"where\":\"a=1\"}");
     struct dr_survey s = {.extra = "{\"key\":[\"id\"],\"last_key\":[41],\"rows\":3}"};
     assert_int_equal(dr_request_resolve(r, &s, &err), DR_OK);
@@ -224,5 +224,5 @@ int main(void)
         cmocka_unit_test(replicas_travel_in_the_url),
         cmocka_unit_test(the_survey_fills_in_key_and_last_key),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

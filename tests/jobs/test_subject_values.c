@@ -16,10 +16,10 @@ static bool append_text(void *text, const char *value, size_t bytes)
 
 static void assert_both_spell(const char *id, const char *expected)
 {
-    struct subject_search search = {0};
-    DR_AUTO(json) json_t *document = json_pack("{s:o}", "id", json_loads(id, 0, NULL));
+    struct subject_search search = {};
+    DR_AUTO(json) json_t *document = json_pack("{s:o}", "id", json_loads(id, 0, nullptr));
     DR_AUTO(json) json_t *live = json_array();
-    DR_AUTO(str) struct dr_str archived = {0};
+    DR_AUTO(str) struct dr_str archived = {};
 
     subject_extract(&search, document, "id", live);
     assert_true(erasure_json_value(json_object_get(document, "id"), append_text, &archived));
@@ -45,8 +45,8 @@ static void a_uuid_has_hyphens(void **state)
 
 static void a_binary_id_of_300_bytes_is_known(void **state)
 {
-    DR_AUTO(str) struct dr_str id = {0};
-    DR_AUTO(str) struct dr_str expected = {0};
+    DR_AUTO(str) struct dr_str id = {};
+    DR_AUTO(str) struct dr_str expected = {};
     dr_str_add(&id, "{\"$binary\": {\"subType\": \"00\", \"base64\": \"");
     dr_str_add(&expected, "\\x");
     for (int i = 0; i < LONG_BINARY_QUARTETS; i++) {
@@ -65,5 +65,5 @@ int main(void)
         cmocka_unit_test(a_uuid_has_hyphens),
         cmocka_unit_test(a_binary_id_of_300_bytes_is_known),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

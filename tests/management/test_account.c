@@ -40,7 +40,7 @@ static void add_verify(struct rig *r, const char *collection, const char *node)
 
 static struct dr_account *account_of(struct rig *r, int64_t op)
 {
-    struct dr_account *a = NULL;
+    struct dr_account *a = nullptr;
     OK(r, dr_account_make(r->q, op, &a, &r->err));
     assert_non_null(a);
     return a;
@@ -136,7 +136,7 @@ static void a_quarantined_step_makes_its_row_failed_and_only_its(void **state)
     assert_int_equal(a->total.status, DR_ROW_FAILED);
     struct dr_str out;
     dr_str_init(&out);
-    dr_account_print(a, NULL, "", 1, &out);
+    dr_account_print(a, nullptr, "", 1, &out);
     assert_has(dr_str_text(&out), "it broke");
     assert_has(dr_str_text(&out), "... and 1 more");
     dr_str_fini(&out);
@@ -272,7 +272,7 @@ static void a_report_names_what_was_done_and_hides_secrets(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
-    json_t *j = NULL;
+    json_t *j = nullptr;
     r->put.store_url = "sqlite://me:geheim@host/data";
     r->put.summary_json = "{\"parts\":[{\"collection\":\"acme.orders\",\"warning\":\"slow\"},"
                           "{\"collection\":\"acme.events\",\"warning\":null}]}";
@@ -302,7 +302,7 @@ static void a_report_replaces_files_and_nothing_else(void **state)
     (void)state;
     struct rig *r = make_rig();
     char path[128];
-    char *text = NULL;
+    char *text = nullptr;
     size_t bytes = 0;
     json_t *j = json_pack("{s:i}", "operation", 1);
     (void)snprintf(path, sizeof path, "%s/report.json", r->dir);
@@ -345,5 +345,5 @@ int main(void)
         cmocka_unit_test(a_report_replaces_files_and_nothing_else),
         cmocka_unit_test(times_are_hours_minutes_seconds),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -82,8 +82,8 @@ static void zero_switches_one_off_and_mistakes_are_named(void **state)
     (void)state;
     struct dr_alert_rules rules;
     struct dr_alert alert[DR_ALERT_COUNT];
-    struct dr_err err = {0};
-    json_t *j = NULL;
+    struct dr_err err = {};
+    json_t *j = nullptr;
     assert_int_equal(parse("{\"orphans\":0,\"stuck\":\"1h\",\"repeat\":\"2h\"}", &rules, &j, &err),
                      DR_OK);
     assert_int_equal(rules.stuck_ms, 3600000);
@@ -131,12 +131,12 @@ static void every_issue_fires_an_alert(void **state)
     dr_alert_rules_default(&rules);
     assert_false(dr_finding_is_listed("new_finding", false));
     assert_false(dr_finding_is_listed("quarantine", true));
-    for (size_t n = 0; (type = dr_finding_type_at(n)) != NULL; n++) {
-        DR_AUTO(health_report) struct dr_health_report r = {0};
+    for (size_t n = 0; (type = dr_finding_type_at(n)) != nullptr; n++) {
+        DR_AUTO(health_report) struct dr_health_report r = {};
         const bool is_issue = dr_finding_is_listed(type, true);
         bool is_firing = false;
         json_t *details = json_pack("[{s:I}]", "idle_ms", (json_int_t)rules.stuck_ms + 1);
-        assert_int_equal(dr_finding_add(&r, type, is_issue, 1, details, "", NULL), DR_OK);
+        assert_int_equal(dr_finding_add(&r, type, is_issue, 1, details, "", nullptr), DR_OK);
         dr_alerts_judge(&rules, &r, alert);
         for (int i = 0; i < DR_ALERT_COUNT; i++) {
             is_firing |= alert[i].is_firing;
@@ -160,7 +160,7 @@ struct mouth {
 
 static void write_script(struct mouth *m, const char *body)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_file_replace(m->script, body, strlen(body), &err), DR_OK);
     assert_int_equal(chmod(m->script, 0700), 0);
 }
@@ -170,7 +170,7 @@ static struct mouth *make_mouth(void)
     struct mouth *m = calloc(1, sizeof *m);
     assert_non_null(m);
     make_folder(m->dir, sizeof m->dir);
-    assert_int_equal(dr_queue_open(m->dir, false, &m->queue, NULL), DR_OK);
+    assert_int_equal(dr_queue_open(m->dir, false, &m->queue, nullptr), DR_OK);
     (void)snprintf(m->script, sizeof m->script, "%s/say.sh", m->dir);
     (void)snprintf(m->message_text, sizeof m->message_text, "%s/said", m->dir);
     (void)snprintf(m->command, sizeof m->command, "%s %s $HOME;x", m->script, m->message_text);
@@ -183,7 +183,7 @@ static struct mouth *make_mouth(void)
 static void restart(struct mouth *m)
 {
     dr_alerter_destroy(m->alerter);
-    dr_alerter_create(m->queue, &m->rules, NULL, &m->alerter);
+    dr_alerter_create(m->queue, &m->rules, nullptr, &m->alerter);
 }
 
 static void free_mouth(struct mouth *m)
@@ -202,14 +202,14 @@ static void see(struct mouth *m, uint64_t depth)
 
 static int count_said(struct mouth *m, const char *part)
 {
-    struct dr_err err = {0};
-    char *text = NULL;
+    struct dr_err err = {};
+    char *text = nullptr;
     size_t bytes = 0;
     int count = 0;
     if (dr_file_load(m->message_text, 1 << 20, &text, &bytes, &err) != DR_OK) {
         return 0;
     }
-    for (const char *at = text; (at = strstr(at, part)) != NULL; at++) {
+    for (const char *at = text; (at = strstr(at, part)) != nullptr; at++) {
         count++;
     }
     dr_free(text);
@@ -245,7 +245,7 @@ static void it_is_repeated_while_it_lasts(void **state)
     m->rules.repeat_ms = 1;
     restart(m);
     see(m, 2000);
-    (void)dr_wait_ms(5, NULL, NULL);
+    (void)dr_wait_ms(5, nullptr, nullptr);
     see(m, 2000);
     assert_int_equal(count_said(m, "\"state\":\"firing\""), 2);
     free_mouth(m);
@@ -282,7 +282,7 @@ static void answer_one(struct server *s, int fd)
     char text[4096];
     char reply[128];
     size_t used = 0;
-    const char *body = NULL;
+    const char *body = nullptr;
     while (used < sizeof text - 1) {
         ssize_t got = recv(fd, text + used, sizeof text - 1 - used, 0);
         if (got <= 0) {
@@ -291,7 +291,7 @@ static void answer_one(struct server *s, int fd)
         used += (size_t)got;
         text[used] = '\0';
         body = strstr(text, "\r\n\r\n");
-        if (body != NULL && strchr(body, '}') != NULL) {
+        if (body != nullptr && strchr(body, '}') != nullptr) {
             break;
         }
     }
@@ -309,10 +309,10 @@ static void *serve(void *arg)
 {
     struct server *s = arg;
     int fd;
-    while ((fd = accept(s->fd, NULL, NULL)) >= 0) {
+    while ((fd = accept(s->fd, nullptr, nullptr)) >= 0) {
         answer_one(s, fd);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void start_server(struct server *s)
@@ -324,14 +324,14 @@ static void start_server(struct server *s)
     assert_int_equal(listen(s->fd, 8), 0);
     assert_int_equal(getsockname(s->fd, (struct sockaddr *)&at, &bytes), 0);
     s->port = ntohs(at.sin_port);
-    (void)pthread_mutex_init(&s->mutex, NULL);
-    assert_int_equal(pthread_create(&s->thread, NULL, serve, s), 0);
+    (void)pthread_mutex_init(&s->mutex, nullptr);
+    assert_int_equal(pthread_create(&s->thread, nullptr, serve, s), 0);
 }
 
 static void stop_server(struct server *s)
 {
     (void)shutdown(s->fd, SHUT_RDWR);
-    (void)pthread_join(s->thread, NULL);
+    (void)pthread_join(s->thread, nullptr);
     (void)close(s->fd);
     (void)pthread_mutex_destroy(&s->mutex);
 }
@@ -344,7 +344,7 @@ static void a_webhook_gets_the_alert_and_is_tried_again_until_it_takes_it(void *
     struct mouth *m = make_mouth();
     start_server(&s);
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u/hook?token=geheim", (unsigned)s.port);
-    m->rules.hooks.command = NULL;
+    m->rules.hooks.command = nullptr;
     DR_AUTO(json) json_t *webhook = json_string(url);
     m->rules.hooks.webhook = webhook;
     restart(m);
@@ -378,8 +378,8 @@ static void the_schedule_looks_recovers_and_counts(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
-    struct dr_scheduler *t = NULL;
-    struct dr_metrics *metrics = NULL;
+    struct dr_scheduler *t = nullptr;
+    struct dr_metrics *metrics = nullptr;
     struct dr_str text;
     json_t *config = json_pack("{s:{s:s, s:s, s:s}}", "tend", "health_every", "50ms", "daily_at",
                                "off", "weekly_at", "off");
@@ -391,7 +391,7 @@ static void the_schedule_looks_recovers_and_counts(void **state)
         .queue = r->q, .metrics = metrics, .config = config, .recovers = true};
     OK(r, dr_scheduler_start(&c, &t, &r->err));
     for (int i = 0; i < 6000 && step_of(r, op, 1).status != DR_S_CREATED; i++) {
-        (void)dr_wait_ms(10, NULL, NULL);
+        (void)dr_wait_ms(10, nullptr, nullptr);
     }
     expect_step(r, op, 1, DR_S_CREATED);
     dr_scheduler_stop(t);
@@ -421,14 +421,14 @@ static void a_wrong_schedule_is_named(void **state)
         {"{\"alerts\":{\"orphans\":-1}}", "alerts.orphans"},
     };
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
-        struct dr_err err = {0};
-        json_t *j = NULL;
+        struct dr_err err = {};
+        json_t *j = nullptr;
         assert_int_equal(dr_json_parse("t", wrong[i].json, strlen(wrong[i].json), &j, &err), DR_OK);
         assert_int_equal(dr_scheduler_check(j, &err), DR_INPUT);
         assert_names(err.msg, wrong[i].part);
         json_decref(j);
     }
-    struct dr_err err = {0};
+    struct dr_err err = {};
     json_t *fine = json_pack("{s:{s:s, s:s, s:{s:s}}}", "tend", "daily_at", "23:59", "weekly_at",
                              "mon 00:00", "ages", "queue", "1d");
     struct dr_cleanup_ages ages;
@@ -455,5 +455,5 @@ int main(void)
         cmocka_unit_test(the_schedule_looks_recovers_and_counts),
         cmocka_unit_test(a_wrong_schedule_is_named),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -16,9 +16,9 @@
 static void every_key_of_the_schema_is_marked(void **state)
 {
     (void)state;
-    DR_AUTO(json) json_t *schema = NULL;
-    assert_int_equal(dr_schema_create(DR_SCHEMA_JOB, &schema, NULL), DR_OK);
-    for (size_t i = 0; dr_kinds_at(i) != NULL; i++) {
+    DR_AUTO(json) json_t *schema = nullptr;
+    assert_int_equal(dr_schema_create(DR_SCHEMA_JOB, &schema, nullptr), DR_OK);
+    for (size_t i = 0; dr_kinds_at(i) != nullptr; i++) {
         const json_t *branch = json_array_get(json_object_get(schema, "allOf"), i);
         json_t *keys = json_object_get(json_object_get(branch, "then"), "properties");
         const char *key;
@@ -38,9 +38,9 @@ static void the_rows_of_one_name_agree(void **state)
 {
     (void)state;
     const unsigned marks = DR_KEY_PLAIN | DR_KEY_URL | DR_KEY_FILE | DR_KEY_LOG;
-    for (size_t i = 0; dr_kinds_at(i) != NULL; i++) {
+    for (size_t i = 0; dr_kinds_at(i) != nullptr; i++) {
         const struct dr_option *o;
-        for (size_t k = 0; (o = dr_kind_key_at(dr_kinds_at(i), k)) != NULL; k++) {
+        for (size_t k = 0; (o = dr_kind_key_at(dr_kinds_at(i), k)) != nullptr; k++) {
             const unsigned all = dr_kind_key_traits(o->key) & marks;
             if ((all & (all - 1)) != 0 || o->safe_edit != dr_kind_key_safe_edit(o->key) ||
                 o->shown > DR_KEY_RANK_MAX) {
@@ -53,10 +53,10 @@ static void the_rows_of_one_name_agree(void **state)
 static void an_option_that_takes_a_path_is_marked_so(void **state)
 {
     (void)state;
-    for (size_t i = 0; dr_kinds_at(i) != NULL; i++) {
+    for (size_t i = 0; dr_kinds_at(i) != nullptr; i++) {
         const struct dr_option *o;
-        for (size_t k = 0; (o = dr_kind_key_at(dr_kinds_at(i), k)) != NULL; k++) {
-            if (o->value != NULL && dr_is_listed(o->value, "FILE DIR") &&
+        for (size_t k = 0; (o = dr_kind_key_at(dr_kinds_at(i), k)) != nullptr; k++) {
+            if (o->value != nullptr && dr_is_listed(o->value, "FILE DIR") &&
                 (o->traits & (DR_KEY_FILE | DR_KEY_LOG)) == 0) {
                 fail_msg("--%s takes a path", o->name);
             }
@@ -67,8 +67,8 @@ static void an_option_that_takes_a_path_is_marked_so(void **state)
 static void an_undecided_key_is_on_the_safe_side(void **state)
 {
     (void)state;
-    for (const char *const *key = (const char *[]){"new", "listed_keys", "moment", NULL};
-         *key != NULL; key++) {
+    for (const char *const *key = (const char *[]){"new", "listed_keys", "moment", nullptr};
+         *key != nullptr; key++) {
         struct dr_access_rule mark;
         assert_false(dr_access_find_key("sql.purge", *key, &mark));
         assert_int_equal(mark.role, DR_ROLE_ADMIN);
@@ -93,5 +93,5 @@ int main(void)
         cmocka_unit_test(an_undecided_key_is_on_the_safe_side),
         cmocka_unit_test(a_comment_does_not_end_its_section),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

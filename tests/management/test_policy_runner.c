@@ -17,8 +17,8 @@ static const struct {
     {"where", "`a AND b`", "`a /*!99999 AND b */`", true},
     {"where", "`a`", "`a /*! OR b */`", true},
     {"where", "`a XOR b`", "`a XOR b AND c`", true},
-    {"where", NULL, "`a`", false},
-    {"where", "`a`", NULL, true},
+    {"where", nullptr, "`a`", false},
+    {"where", "`a`", nullptr, true},
     {"where", "`a AND b`", "`a`", true},
     {"where", "`a = 1`", "`a = 10`", true},
     {"where", "`a = 'x y'`", "`a = 'x  y'`", true},
@@ -34,7 +34,7 @@ static const struct {
     {"older_than", "{`column`:`t`,`age`:`30d`}", "{`column`:`t`,`age`:`5w`}", false},
     {"older_than", "{`column`:`t`,`age`:`30d`}", "{`column`:`t`,`age`:`4w`}", true},
     {"older_than", "{`column`:`t`,`age`:`30d`}", "{`column`:`u`,`age`:`90d`}", true},
-    {"older_than", "{`column`:`t`,`age`:`30d`}", NULL, true},
+    {"older_than", "{`column`:`t`,`age`:`30d`}", nullptr, true},
     {"store", "`postgres://a@db/x`", "`postgres://b:***@db/x?sslmode=require`", false},
     {"store", "`postgres://a@db/x`", "`postgres://a@db/y`", true},
     {"filter", "{`a`:1}", "{`b`:2,`a`:1}", false},
@@ -42,32 +42,32 @@ static const struct {
     {"filter", "{`a`:{`x`:1,`y`:2}}", "{`a`:{`y`:2,`x`:1}}", true},
     {"match", "[`a*`,`b*`]", "[`b*`]", false},
     {"match", "[`a*`]", "[`a*`,`b*`]", true},
-    {"match", NULL, "[`a*`]", true},
-    {"collections", "[`a`]", NULL, true},
+    {"match", nullptr, "[`a*`]", true},
+    {"collections", "[`a`]", nullptr, true},
     {"except", "[`a*`]", "[`b*`,`a*`]", false},
-    {"except", "[`a*`]", NULL, true},
+    {"except", "[`a*`]", nullptr, true},
     {"idle", "`30d`", "`29d`", true},
-    {"idle", "`30d`", NULL, true},
-    {"irreversible", "true", NULL, false},
-    {"irreversible", NULL, "true", true},
-    {"skip_referenced", "true", NULL, true},
-    {"dest", "`postgres://a@db/x`", NULL, true},
+    {"idle", "`30d`", nullptr, true},
+    {"irreversible", "true", nullptr, false},
+    {"irreversible", nullptr, "true", true},
+    {"skip_referenced", "true", nullptr, true},
+    {"dest", "`postgres://a@db/x`", nullptr, true},
     {"mask", "{`a`:null}", "{`a`:null,`b`:null}", true},
-    {"tuning", NULL, "{`rate`:5}", false},
+    {"tuning", nullptr, "{`rate`:5}", false},
     {"archive_days", "365", "`2w`", true},
-    {"archive_days", "60", NULL, true},
-    {"archive_days", "7", NULL, false},
+    {"archive_days", "60", nullptr, true},
+    {"archive_days", "7", nullptr, false},
     {"max_items", "`5k`", "5001", true},
     {"max_items", "`5k`", "0", true},
     {"max_items", "`5k`", "4000", false},
-    {"max_items", NULL, "1", false},
-    {"approve_factor", NULL, "0", true},
-    {"approve_factor", NULL, "5.5", true},
+    {"max_items", nullptr, "1", false},
+    {"approve_factor", nullptr, "0", true},
+    {"approve_factor", nullptr, "5.5", true},
     {"approve_factor", "0", "100", false},
-    {"approve_above", NULL, "`2k`", true},
-    {"approve_above", "2000", NULL, false},
-    {"drift", NULL, "2", true},
-    {"a_future_key", NULL, "1", true},
+    {"approve_above", nullptr, "`2k`", true},
+    {"approve_above", "2000", nullptr, false},
+    {"drift", nullptr, "2", true},
+    {"a_future_key", nullptr, "1", true},
 };
 
 static void only_provably_narrower_edits_pass(void **state)
@@ -79,8 +79,9 @@ static void only_provably_narrower_edits_pass(void **state)
         for (int k = 0; k < 2; k++) {
             const char *value = k == 0 ? edits[i].before : edits[i].after;
             (void)snprintf(job[k], sizeof job[k], "{`%s`:%s}",
-                           value != NULL ? edits[i].key : "note", value != NULL ? value : "``");
-            for (char *at = job[k]; (at = strchr(at, '`')) != NULL;) {
+                           value != nullptr ? edits[i].key : "note",
+                           value != nullptr ? value : "``");
+            for (char *at = job[k]; (at = strchr(at, '`')) != nullptr;) {
                 *at = '"';
             }
         }
@@ -95,13 +96,13 @@ enum { POLICIES = 12, RUNNERS = 3 };
 
 static size_t count_runs(struct dr_queue *q, const char *status)
 {
-    json_t *answer = NULL;
+    json_t *answer = nullptr;
     size_t count = 0;
-    assert_int_equal(dr_policy_runs(q, &(struct dr_policy_runs_query){.limit = 100}, &answer, NULL),
-                     DR_OK);
+    assert_int_equal(
+        dr_policy_runs(q, &(struct dr_policy_runs_query){.limit = 100}, &answer, nullptr), DR_OK);
     const json_t *runs = json_object_get(answer, "runs");
     for (size_t i = 0; i < json_array_size(runs); i++) {
-        count += status == NULL ||
+        count += status == nullptr ||
                  strcmp(json_string_value(json_object_get(json_array_get(runs, i), "status")),
                         status) == 0;
     }
@@ -120,11 +121,11 @@ static void rival_runners_give_a_due_time_one_run(void **state)
 {
     char dir[] = "/tmp/drover-policy-XXXXXX";
     char path[DR_NAME_BYTES];
-    const struct dr_job_rules rules = {0};
+    const struct dr_job_rules rules = {};
     struct dr_policy_runner *runner[RUNNERS];
-    struct dr_policy_set *set = NULL;
-    struct dr_context context = {0};
-    struct dr_str text = {0};
+    struct dr_policy_set *set = nullptr;
+    struct dr_context context = {};
+    struct dr_str text = {};
     (void)state;
     assert_non_null(mkdtemp(dir));
     (void)snprintf(path, sizeof path, "%s/policies.yaml", dir);
@@ -132,11 +133,11 @@ static void rival_runners_give_a_due_time_one_run(void **state)
     for (int i = 0; i < POLICIES; i++) {
         dr_str_addf(&text, "  p%d: {store: 'sqlite:absent%d.db'}\n", i, i % 2);
     }
-    assert_int_equal(dr_file_replace(path, text.data, text.len, NULL), DR_OK);
-    assert_int_equal(dr_policy_load(path, &rules, NULL, &set, NULL), DR_OK);
-    assert_int_equal(dr_queue_open(dir, false, &context.queue, NULL), DR_OK);
+    assert_int_equal(dr_file_replace(path, text.data, text.len, nullptr), DR_OK);
+    assert_int_equal(dr_policy_load(path, &rules, nullptr, &set, nullptr), DR_OK);
+    assert_int_equal(dr_queue_open(dir, false, &context.queue, nullptr), DR_OK);
     const struct dr_policy_sight sight = {.new_upto = dr_wall_now() - DR_WEEK_MS};
-    assert_int_equal(dr_policy_sync(context.queue, set, &sight, NULL), DR_OK);
+    assert_int_equal(dr_policy_sync(context.queue, set, &sight, nullptr), DR_OK);
     const struct dr_policy_runner_config config = {.queue = context.queue,
                                                    .context = &context,
                                                    .rules = &rules,
@@ -144,14 +145,14 @@ static void rival_runners_give_a_due_time_one_run(void **state)
                                                    .due_at = dr_wall_now()};
 
     for (int i = 0; i < RUNNERS; i++) {
-        assert_int_equal(dr_policy_runner_start(&config, &runner[i], NULL), DR_OK);
+        assert_int_equal(dr_policy_runner_start(&config, &runner[i], nullptr), DR_OK);
     }
     assert_true(dr_wait_ms(120000, have_all_failed, context.queue));
     for (int i = 0; i < RUNNERS; i++) {
         dr_policy_runner_stop(runner[i]);
     }
 
-    assert_int_equal(count_runs(context.queue, NULL), POLICIES);
+    assert_int_equal(count_runs(context.queue, nullptr), POLICIES);
     dr_queue_close(context.queue);
     dr_policy_set_destroy(set);
     dr_str_fini(&text);
@@ -164,5 +165,5 @@ int main(void)
         cmocka_unit_test(only_provably_narrower_edits_pass),
         cmocka_unit_test(rival_runners_give_a_due_time_one_run),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -24,7 +24,7 @@ static json_t *body_of(enum dr_webhook_format format, const char *state, const c
 /* `shift` letters, and then so many of `unit` that no receiver takes them all. */
 static char *long_text(size_t shift, const char *unit)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     dr_str_addn(&text, "xxxxx", shift);
     for (int i = 0; i < 30000; i++) {
         dr_str_add(&text, unit);
@@ -89,5 +89,5 @@ int main(void)
         cmocka_unit_test(a_card_stays_below_the_limit_of_teams),
         cmocka_unit_test(a_resolution_is_in_the_past_of_a_slower_clock),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

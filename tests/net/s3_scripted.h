@@ -23,7 +23,7 @@ static struct dr_err err;
 
 static inline void write_file(const char *path, const char *text)
 {
-    assert_int_equal(dr_file_replace(path, text, strlen(text), NULL), DR_OK);
+    assert_int_equal(dr_file_replace(path, text, strlen(text), nullptr), DR_OK);
 }
 
 static inline void set(const char *variable, const char *format, ...)
@@ -45,9 +45,9 @@ static inline void script(const char *replies)
 /* The pattern covers all requests since script(). */
 static inline void expect_requests(const char *pattern)
 {
-    char *text = NULL;
+    char *text = nullptr;
     size_t bytes = 0;
-    assert_int_equal(dr_file_load("log", 1 << 20, &text, &bytes, NULL), DR_OK);
+    assert_int_equal(dr_file_load("log", 1 << 20, &text, &bytes, nullptr), DR_OK);
     assert_null(strstr(text, "WRONG-SIGNATURE"));
     assert_matches(text, pattern);
     dr_free(text);
@@ -55,7 +55,7 @@ static inline void expect_requests(const char *pattern)
 
 static inline void expect(enum dr_code got, enum dr_code wanted)
 {
-    if (got != wanted || (got != DR_OK && strstr(err.msg, "secret-") != NULL)) {
+    if (got != wanted || (got != DR_OK && strstr(err.msg, "secret-") != nullptr)) {
         fail_msg("%s instead of %s: %s", dr_code_name(got), dr_code_name(wanted), err.msg);
     }
 }
@@ -81,13 +81,13 @@ static inline int start_mock(void **state)
     char command[1024];
     port = reserve_port();
     tls_port = reserve_port();
-    if (mkdtemp(folder) == NULL || chdir(folder) != 0 || setenv("HOME", folder, 1) != 0) {
+    if (mkdtemp(folder) == nullptr || chdir(folder) != 0 || setenv("HOME", folder, 1) != 0) {
         return -1;
     }
     (void)snprintf(command, sizeof command, "exec '%s/support/s3_mock.py' . %u %u",
                    DROVER_TESTS_DIR, port, tls_port);
     mock = popen(command, "we");
-    return mock != NULL && dr_wait_ms(60000, is_ready, NULL) ? 0 : -1;
+    return mock != nullptr && dr_wait_ms(60000, is_ready, nullptr) ? 0 : -1;
 }
 
 static inline int stop_mock(void **state)
@@ -109,7 +109,7 @@ static inline int open_client(void **state)
 static inline int close_client(void **state)
 {
     dr_s3_destroy(s3);
-    s3 = NULL;
+    s3 = nullptr;
     return 0;
 }
 

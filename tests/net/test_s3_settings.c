@@ -24,7 +24,7 @@ static void forget_keys(void)
 
 static void expect_refusal(const char *url)
 {
-    struct dr_s3 *refused = NULL;
+    struct dr_s3 *refused = nullptr;
     expect(dr_s3_create(url, &refused, &err), DR_INPUT);
     assert_null(refused);
 }
@@ -67,8 +67,8 @@ static void wrong_urls_and_settings_are_refused(void **state)
 /* Builds the address, and sends nothing. */
 static void expect_address(const char *url, const char *region, const char *wanted)
 {
-    struct dr_s3 *client = NULL;
-    struct dr_str address = {0};
+    struct dr_s3 *client = nullptr;
+    struct dr_str address = {};
     expect(dr_s3_create(url, &client, &err), DR_OK);
     s3_add_address(client, region, "a", &address);
     assert_string_equal(address.data, wanted);
@@ -79,7 +79,7 @@ static void expect_address(const char *url, const char *region, const char *want
 static void expect_sts(const char *region, const char *wanted)
 {
     char url[S3_AMAZON_URL_BYTES];
-    struct dr_s3 *client = NULL;
+    struct dr_s3 *client = nullptr;
     expect(dr_s3_create("s3://b", &client, &err), DR_OK);
     assert_string_equal(s3_amazon_sts(client, region, url), wanted);
     dr_s3_destroy(client);
@@ -117,7 +117,7 @@ static void a_profile_gives_endpoint_region_and_keys(void **state)
                    "aws_access_key_id = overridden\n[profile team]\nregion=wrong\n"
                    "[services own]\ns3 =\n  endpoint_url = http://localhost:%u\n",
                    port);
-    assert_int_equal(dr_dir_make(".aws", NULL), DR_OK);
+    assert_int_equal(dr_dir_make(".aws", nullptr), DR_OK);
     write_file(".aws/config", config);
     write_file(".aws/credentials", "\xEF\xBB\xBF[team a]\r\naws_access_key_id='P'\r\n"
                                    "aws_secret_access_key = secret-P \r\naws_session_token = t==");

@@ -21,7 +21,7 @@ static void odd_keys_are_signed_on_a_kept_connection(void **state)
 {
     script(STORED STORED);
     expect(put(), DR_OK);
-    expect(dr_s3_put(s3, "a b+c=d:%2F~*ü/...//?#", NULL, 0, 0, &err), DR_OK);
+    expect(dr_s3_put(s3, "a b+c=d:%2F~*ü/...//?#", nullptr, 0, 0, &err), DR_OK);
     expect(dr_s3_put(s3, "c/../a", "y", 1, 0, &err), DR_INPUT);
     expect(dr_s3_put(s3, ".", "y", 1, 0, &err), DR_INPUT);
     expect_requests("PUT 127.0.0.1/b/p/a key=K token= region=us-east-1 new x\n"
@@ -136,7 +136,7 @@ static enum dr_code note_name(void *arg, const struct dr_s3_object *o, struct dr
 
 static void expect_listing(enum dr_code code, const char *names)
 {
-    struct dr_str seen = {0};
+    struct dr_str seen = {};
     const struct dr_s3_listing listing = {.prefix = ""};
     expect(dr_s3_list(s3, &listing, note_name, &seen, &err), code);
     assert_string_equal(dr_str_text(&seen), names);
@@ -200,7 +200,7 @@ static void versions_on_several_pages_go_with_the_latest_last(void **state)
 static enum dr_code upload_one_part(void)
 {
     enum { PART_BYTES = 8 << 20 };
-    struct dr_s3_upload *upload = NULL;
+    struct dr_s3_upload *upload = nullptr;
     char *data = dr_calloc(1, PART_BYTES);
     expect(dr_s3_upload_create(s3, "a", &upload, &err), DR_OK);
     expect(dr_s3_upload_write(upload, data, PART_BYTES, &err), DR_OK);

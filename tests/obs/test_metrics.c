@@ -38,7 +38,7 @@ static const struct dr_metric_family times = {
 
 static struct dr_metrics *make(void)
 {
-    struct dr_metrics *m = NULL;
+    struct dr_metrics *m = nullptr;
     dr_metrics_create(&m);
     return m;
 }
@@ -60,12 +60,12 @@ static void counters_and_gauges_are_printed_with_help_and_type(void **state)
     const char *const ok[] = {"/operations", "200"};
     const char *const bad[] = {"/operations", "404"};
     (void)state;
-    dr_metric_add(dr_metrics_get(m, &plain, NULL), 3);
-    dr_metric_add(dr_metrics_get(m, &plain, NULL), 4);
+    dr_metric_add(dr_metrics_get(m, &plain, nullptr), 3);
+    dr_metric_add(dr_metrics_get(m, &plain, nullptr), 4);
     dr_metric_add(dr_metrics_get(m, &labelled, ok), 1);
     dr_metric_add(dr_metrics_get(m, &labelled, bad), 2);
-    dr_metric_set(dr_metrics_get(m, &level, NULL), 2.5);
-    dr_metric_set(dr_metrics_get(m, &level, NULL), -1);
+    dr_metric_set(dr_metrics_get(m, &level, nullptr), 2.5);
+    dr_metric_set(dr_metrics_get(m, &level, nullptr), -1);
     char *text = text_of(m);
     assert_string_equal(text, "# HELP t_plain_total Plain.\n"
                               "# TYPE t_plain_total counter\n"
@@ -130,7 +130,7 @@ static void too_many_series_share_one_that_is_called_other(void **state)
     char *text = text_of(m);
     assert_non_null(strstr(text, "{route=\"other\",code=\"other\"} 100\n"));
     unsigned lines = 0;
-    for (const char *at = text; (at = strstr(at, "t_labelled_total{")) != NULL; at++) {
+    for (const char *at = text; (at = strstr(at, "t_labelled_total{")) != nullptr; at++) {
         lines++;
     }
     assert_int_equal(lines, DR_METRIC_SERIES_MAX + 1);
@@ -152,12 +152,12 @@ static void the_same_values_give_the_same_series(void **state)
 static void without_a_registry_nothing_happens(void **state)
 {
     (void)state;
-    assert_null(dr_metrics_get(NULL, &plain, NULL));
-    dr_metric_add(NULL, 1);
-    dr_metric_set(NULL, 1);
-    dr_metric_see(NULL, 1);
-    assert_true(dr_metric_value(NULL) < 0.5);
-    dr_metrics_destroy(NULL);
+    assert_null(dr_metrics_get(nullptr, &plain, nullptr));
+    dr_metric_add(nullptr, 1);
+    dr_metric_set(nullptr, 1);
+    dr_metric_see(nullptr, 1);
+    assert_true(dr_metric_value(nullptr) < 0.5);
+    dr_metrics_destroy(nullptr);
 }
 
 enum { THREADS = 4, ROUNDS = 20000 };
@@ -171,7 +171,7 @@ static void *count(void *arg)
         dr_metric_add(dr_metrics_get(m, &labelled, value), 1);
         dr_metric_see(dr_metrics_get(m, &times, &work), 0.5);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void nothing_is_lost_when_threads_count_at_once(void **state)
@@ -181,13 +181,13 @@ static void nothing_is_lost_when_threads_count_at_once(void **state)
     char want[64];
     (void)state;
     for (int i = 0; i < THREADS; i++) {
-        assert_int_equal(pthread_create(&thread[i], NULL, count, m), 0);
+        assert_int_equal(pthread_create(&thread[i], nullptr, count, m), 0);
     }
     for (int i = 0; i < 50; i++) { /* reading meanwhile */
         dr_free(text_of(m));
     }
     for (int i = 0; i < THREADS; i++) {
-        assert_int_equal(pthread_join(thread[i], NULL), 0);
+        assert_int_equal(pthread_join(thread[i], nullptr), 0);
     }
     char *text = text_of(m);
     (void)snprintf(want, sizeof want, "code=\"1\"} %d\n", THREADS * ROUNDS);
@@ -209,5 +209,5 @@ int main(void)
         cmocka_unit_test(without_a_registry_nothing_happens),
         cmocka_unit_test(nothing_is_lost_when_threads_count_at_once),
     };
-    return cmocka_run_group_tests_name("metrics", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("metrics", tests, nullptr, nullptr);
 }

@@ -60,7 +60,7 @@ static struct bench *open_bench(enum dr_log_level level, bool is_json)
         .mono_now = read_mono,
         .clock_arg = b,
     };
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_log_create(&config, &b->log, &err), DR_OK);
     return b;
 }
@@ -107,7 +107,7 @@ static void log_json_line_is_one_object_with_typed_fields(void **state)
 {
     (void)state;
     struct bench *b = open_bench(DR_LOG_DEBUG, true);
-    const char *volatile none = NULL; /* or the compiler sees through it */
+    const char *volatile none = nullptr; /* or the compiler sees through it */
     dr_log(b->log, DR_LOG_WARN, "odd \"event\"",
            "d=%d l=%ld z=%zu j=%jd h=%hd x=%x f=%.2f nan=%f s=%s cut=%.*s none=%s c=%c w=word", -5,
            -7000000000L, (size_t)9, (intmax_t)-1, (short)3, 255U, 1.239, (double)NAN,
@@ -159,11 +159,11 @@ static void log_drops_what_is_below_its_level(void **state)
     assert_false(dr_log_is_on(b->log, DR_LOG_INFO));
     close_bench(b);
 
-    dr_log(NULL, DR_LOG_ERROR, "nobody", "a=%d", 1);
-    dr_log_event(NULL, DR_LOG_ERROR, "nobody");
-    dr_log_tick(NULL);
-    dr_log_destroy(NULL);
-    assert_false(dr_log_is_on(NULL, DR_LOG_ERROR));
+    dr_log(nullptr, DR_LOG_ERROR, "nobody", "a=%d", 1);
+    dr_log_event(nullptr, DR_LOG_ERROR, "nobody");
+    dr_log_tick(nullptr);
+    dr_log_destroy(nullptr);
+    assert_false(dr_log_is_on(nullptr, DR_LOG_ERROR));
 }
 
 static void log_level_names_are_read_back(void **state)
@@ -222,7 +222,7 @@ static void log_repeat_count_survives_destroy_and_crowding(void **state)
     dr_log(b->log, DR_LOG_INFO, "last", "n=%d", 0);
     dr_log(b->log, DR_LOG_INFO, "last", "n=%d", 0);
     dr_log_destroy(b->log);
-    b->log = NULL;
+    b->log = nullptr;
     assert_has(written(b), "\"event\":\"last\",\"n\":0,\"repeated\":1}\n");
     close_bench(b);
 }
@@ -246,7 +246,7 @@ static void log_too_long_line_stays_valid_json_and_says_so(void **state)
         char *end = strchr(at, '\n');
         assert_non_null(end);
         *end = '\0';
-        json_t *j = json_loads(at, 0, NULL);
+        json_t *j = json_loads(at, 0, nullptr);
         assert_non_null(j);
         if (lines < 3) {
             assert_int_equal(json_integer_value(json_object_get(j, "a")), lines);
@@ -267,7 +267,7 @@ static void *log_many(void *arg)
     for (int i = 0; i < 300; i++) {
         dr_log(arg, DR_LOG_INFO, "thread", "n=%d", i);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void log_lines_of_threads_stay_whole(void **state)
@@ -276,21 +276,21 @@ static void log_lines_of_threads_stay_whole(void **state)
     struct bench *b = open_bench(DR_LOG_INFO, true);
     pthread_t threads[4];
     for (unsigned i = 0; i < 4; i++) {
-        assert_int_equal(pthread_create(&threads[i], NULL, log_many, b->log), 0);
+        assert_int_equal(pthread_create(&threads[i], nullptr, log_many, b->log), 0);
     }
     for (unsigned i = 0; i < 4; i++) {
-        pthread_join(threads[i], NULL);
+        pthread_join(threads[i], nullptr);
     }
     dr_log_destroy(b->log);
-    b->log = NULL;
+    b->log = nullptr;
     char *at = (char *)(uintptr_t)written(b);
     long long events = 0;
-    for (char *end = strchr(at, '\n'); end != NULL; end = strchr(at, '\n')) {
+    for (char *end = strchr(at, '\n'); end != nullptr; end = strchr(at, '\n')) {
         *end = '\0';
-        json_t *j = json_loads(at, 0, NULL);
+        json_t *j = json_loads(at, 0, nullptr);
         assert_non_null(j);
         json_t *repeated = json_object_get(j, "repeated");
-        events += repeated == NULL ? 1 : json_integer_value(repeated);
+        events += repeated == nullptr ? 1 : json_integer_value(repeated);
         json_decref(j);
         at = end + 1;
     }
@@ -302,7 +302,7 @@ static void log_carries_an_error_and_needs_no_memory(void **state)
 {
     (void)state;
     struct bench *b = open_bench(DR_LOG_INFO, false);
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_fail(&err, DR_FULL, "/x: disk full"), DR_FULL);
     (void)dr_mem_count();
     dr_log_err(b->log, DR_LOG_ERROR, "step failed", &err);
@@ -555,5 +555,5 @@ int main(void)
         cmocka_unit_test(progress_line_fits_every_width),
         cmocka_unit_test(progress_holds_for_random_feeds),
     };
-    return cmocka_run_group_tests_name("obs", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("obs", tests, nullptr, nullptr);
 }

@@ -33,7 +33,8 @@ int getaddrinfo(const char *node, const char *service, const struct addrinfo *hi
 {
     int (*real)(const char *, const char *, const struct addrinfo *, struct addrinfo **) =
         dlsym(RTLD_NEXT, "getaddrinfo");
-    return real(node != NULL && strcmp(node, "localhost") == 0 ? NULL : node, service, hints, out);
+    return real(node != nullptr && strcmp(node, "localhost") == 0 ? nullptr : node, service, hints,
+                out);
 }
 
 static int open_server(void **state)
@@ -58,7 +59,7 @@ static int close_server(void **state)
 
 static struct dr_statsd *make(const char *host, const char *prefix)
 {
-    struct dr_statsd *s = NULL;
+    struct dr_statsd *s = nullptr;
     dr_statsd_create(host, server_port, prefix, &s);
     assert_int_equal(dr_statsd_connect(s, &err), DR_OK);
     assert_non_null(s);
@@ -82,7 +83,7 @@ static void metrics_arrive_with_prefix_and_tags(void **state)
     assert_received("tokenserver.delete_user:1|c|#type:not_down");
     dr_statsd_count(s, "row_failure", 3, "reason:http_5xx,node:a");
     assert_received("tokenserver.row_failure:3|c|#reason:http_5xx,node:a");
-    dr_statsd_gauge(s, "purge.backlog.size", INT64_MAX, NULL);
+    dr_statsd_gauge(s, "purge.backlog.size", INT64_MAX, nullptr);
     assert_received("tokenserver.purge.backlog.size:9223372036854775807|g");
     dr_statsd_timing(s, "purge.run.duration_ms", 12, "");
     assert_received("tokenserver.purge.run.duration_ms:12|ms");
@@ -93,14 +94,14 @@ static void metrics_arrive_with_prefix_and_tags(void **state)
 static void names_stand_alone_without_a_prefix(void **state)
 {
     (void)state;
-    struct dr_statsd *s = make("localhost", NULL);
+    struct dr_statsd *s = make("localhost", nullptr);
     char probe[1];
     assert_int_equal(recv(server, probe, sizeof probe, 0), 0); /* nobody listens on ::1 */
-    dr_statsd_count(s, "a", -2, NULL);
+    dr_statsd_count(s, "a", -2, nullptr);
     assert_received("a:-2|c");
     dr_statsd_destroy(s);
     s = make("127.0.0.1", "");
-    dr_statsd_count(s, "b", 2, NULL);
+    dr_statsd_count(s, "b", 2, nullptr);
     assert_received("b:2|c");
     dr_statsd_destroy(s);
 }
@@ -109,7 +110,7 @@ static void negative_gauge_is_set_not_subtracted(void **state)
 {
     (void)state;
     struct dr_statsd *s = make("127.0.0.1", "p");
-    dr_statsd_gauge(s, "g", -5, NULL);
+    dr_statsd_gauge(s, "g", -5, nullptr);
     assert_received("p.g:0|g");
     assert_received("p.g:-5|g");
     dr_statsd_destroy(s);
@@ -118,17 +119,17 @@ static void negative_gauge_is_set_not_subtracted(void **state)
 static void without_a_server_all_is_dropped_and_counted(void **state)
 {
     (void)state;
-    struct dr_statsd *s = make(NULL, "p");
-    dr_statsd_count(s, "a", 1, NULL);
-    dr_statsd_gauge(s, "a", 1, NULL);
-    dr_statsd_timing(s, "a", 1, NULL);
+    struct dr_statsd *s = make(nullptr, "p");
+    dr_statsd_count(s, "a", 1, nullptr);
+    dr_statsd_gauge(s, "a", 1, nullptr);
+    dr_statsd_timing(s, "a", 1, nullptr);
     assert_int_equal(dr_statsd_dropped(s), 3);
     dr_statsd_destroy(s);
-    dr_statsd_count(NULL, "a", 1, NULL);
-    dr_statsd_gauge(NULL, "a", 1, NULL);
-    dr_statsd_timing(NULL, "a", 1, NULL);
-    assert_int_equal(dr_statsd_dropped(NULL), 0);
-    dr_statsd_destroy(NULL);
+    dr_statsd_count(nullptr, "a", 1, nullptr);
+    dr_statsd_gauge(nullptr, "a", 1, nullptr);
+    dr_statsd_timing(nullptr, "a", 1, nullptr);
+    assert_int_equal(dr_statsd_dropped(nullptr), 0);
+    dr_statsd_destroy(nullptr);
 }
 
 static void oversized_metric_is_dropped_whole(void **state)
@@ -140,7 +141,7 @@ static void oversized_metric_is_dropped_whole(void **state)
     struct dr_statsd *s = make("127.0.0.1", "p");
     dr_statsd_count(s, "a", 1, tags);
     assert_int_equal(dr_statsd_dropped(s), 1);
-    dr_statsd_count(s, "next", 1, NULL);
+    dr_statsd_count(s, "next", 1, nullptr);
     assert_received("p.next:1|c");
     dr_statsd_destroy(s);
 }
@@ -153,7 +154,7 @@ static void gone_server_neither_blocks_nor_fails(void **state)
     server = -1;
     dr_mono_ms start = dr_mono_now();
     for (int i = 0; i < 10000; i++) {
-        dr_statsd_count(s, "a", 1, NULL);
+        dr_statsd_count(s, "a", 1, nullptr);
     }
     assert_true(dr_mono_now() - start < 5000);
     assert_true(dr_statsd_dropped(s) > 0); /* the port's refusals come back as errors */
@@ -163,7 +164,7 @@ static void gone_server_neither_blocks_nor_fails(void **state)
 static void unknown_host_is_named(void **state)
 {
     (void)state;
-    struct dr_statsd *s = NULL;
+    struct dr_statsd *s = nullptr;
     dr_statsd_create("not..a name", 8125, "p", &s);
     assert_int_equal(dr_statsd_connect(s, &err), DR_UNREACHABLE);
     dr_statsd_destroy(s);
@@ -173,9 +174,9 @@ static void unknown_host_is_named(void **state)
 static void *count_many(void *arg)
 {
     for (int i = 0; i < 40; i++) {
-        dr_statsd_count(arg, "t", 1, NULL);
+        dr_statsd_count(arg, "t", 1, nullptr);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void any_thread_may_send(void **state)
@@ -184,10 +185,10 @@ static void any_thread_may_send(void **state)
     struct dr_statsd *s = make("127.0.0.1", "p");
     pthread_t threads[4];
     for (int i = 0; i < 4; i++) {
-        assert_int_equal(pthread_create(&threads[i], NULL, count_many, s), 0);
+        assert_int_equal(pthread_create(&threads[i], nullptr, count_many, s), 0);
     }
     for (int i = 0; i < 4; i++) {
-        assert_int_equal(pthread_join(threads[i], NULL), 0);
+        assert_int_equal(pthread_join(threads[i], nullptr), 0);
     }
     uint64_t left = 160 - dr_statsd_dropped(s);
     assert_true(left > 0);
@@ -211,5 +212,5 @@ int main(void)
         WITH_SERVER(unknown_host_is_named),
         WITH_SERVER(any_thread_may_send),
     };
-    return cmocka_run_group_tests_name("statsd", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("statsd", tests, nullptr, nullptr);
 }

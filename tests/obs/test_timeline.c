@@ -76,5 +76,5 @@ int main(void)
         cmocka_unit_test(test_every_resolution_is_right_after_four_days),
         cmocka_unit_test(test_short_operations_do_not_push_out_a_working_one),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

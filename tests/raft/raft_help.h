@@ -92,25 +92,26 @@ static inline void exec_peer(struct cluster *c, unsigned id, bool is_first, cons
     (void)snprintf(strrchr(self, '/') + 1, 16, "raft_peer");
     (void)snprintf(number, sizeof number, "%u", id);
     const struct peer *p = &c->peer[id];
-    (void)snprintf(options, sizeof options, "%s", p->options == NULL ? c->options : p->options);
+    (void)snprintf(options, sizeof options, "%s", p->options == nullptr ? c->options : p->options);
     char *other = getenv("RAFT_OTHER_PEER");
-    argv[argc++] = other != NULL && (id + p->start_count) % 2 == 0 ? other : self;
+    argv[argc++] = other != nullptr && (id + p->start_count) % 2 == 0 ? other : self;
     argv[argc++] = number;
     argv[argc++] = c->peer[id].address;
     argv[argc++] = c->peer[id].dir;
     if (is_first) {
         argv[argc++] = (char *)"bootstrap";
     }
-    char *save = NULL;
-    for (char *one = strtok_r(options, " ", &save); one != NULL; one = strtok_r(NULL, " ", &save)) {
+    char *save = nullptr;
+    for (char *one = strtok_r(options, " ", &save); one != nullptr;
+         one = strtok_r(nullptr, " ", &save)) {
         argv[argc++] = one;
     }
-    argv[argc] = NULL;
+    argv[argc] = nullptr;
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* no peer outlives a failed test */
-    if (fault != NULL) {
+    if (fault != nullptr) {
         (void)setenv("DROVER_FAULT", fault, 1);
     }
-    if (p->log_path != NULL && freopen(p->log_path, "a", stderr) == NULL) {
+    if (p->log_path != nullptr && freopen(p->log_path, "a", stderr) == nullptr) {
         _exit(127);
     }
     (void)execv(argv[0], argv);
@@ -148,7 +149,7 @@ static inline void start_peer(struct cluster *c, unsigned id, const char *fault)
 
 static inline void start_ready(struct cluster *c, unsigned id)
 {
-    start_peer(c, id, NULL);
+    start_peer(c, id, nullptr);
     read_line(c, &c->peer[id]);
     if (strncmp(c->line, "OK", 2) != 0) {
         print_error("peer %u does not start: %s\n", id, c->line);
@@ -184,7 +185,7 @@ static inline const char *ask(struct cluster *c, unsigned id, const char *fmt, .
 
 static inline void reap(struct peer *p)
 {
-    (void)waitpid(p->pid, NULL, 0);
+    (void)waitpid(p->pid, nullptr, 0);
     (void)close(p->in);
     (void)close(p->out);
     p->pid = 0;
@@ -227,12 +228,12 @@ static inline uint64_t number_of(const struct cluster *c, const char *name)
     char key[32];
     (void)snprintf(key, sizeof key, " %s=", name);
     const char *at = strstr(c->line, key);
-    if (at == NULL) {
+    if (at == nullptr) {
         print_error("no %s in \"%s\"\n", name, c->line);
         fail();
         return 0;
     }
-    return strtoull(at + strlen(key), NULL, strcmp(name, "hash") == 0 ? 16 : 10);
+    return strtoull(at + strlen(key), nullptr, strcmp(name, "hash") == 0 ? 16 : 10);
 }
 
 static inline bool is_answer(const struct cluster *c, const char *code)
@@ -251,10 +252,10 @@ static inline unsigned find_leader(struct cluster *c, unsigned except)
             (void)ask(c, id, "leader 10000");
             uint64_t leader = is_answer(c, "OK") ? number_of(c, "leader") : 0;
             if (leader == 0 || leader == except || leader > c->count || c->peer[leader].pid == 0) {
-                (void)poll(NULL, 0, 20);
+                (void)poll(nullptr, 0, 20);
                 continue;
             }
-            if (strstr(ask(c, (unsigned)leader, "status"), "state=Leader") != NULL) {
+            if (strstr(ask(c, (unsigned)leader, "status"), "state=Leader") != nullptr) {
                 return (unsigned)leader;
             }
         }

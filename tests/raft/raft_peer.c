@@ -64,7 +64,7 @@ static enum dr_code toy_apply(void *arg, uint64_t index, const char *entry, size
 static enum dr_code toy_begin(void *arg, void **captured_out, struct dr_err *err)
 {
     *captured_out = dr_memdup(arg, sizeof(struct toy));
-    return *captured_out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return *captured_out == nullptr ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code toy_encode(void *arg, void *captured, char **text_out, size_t *bytes_out,
@@ -73,7 +73,7 @@ static enum dr_code toy_encode(void *arg, void *captured, char **text_out, size_
     const struct toy *t = captured;
     (void)arg;
     *text_out = dr_asprintf("%" PRIu64 " %" PRIu64 " %" PRIu64, t->hash, t->count, t->index);
-    if (*text_out == NULL) {
+    if (*text_out == nullptr) {
         return dr_fail_nomem(err);
     }
     *bytes_out = strlen(*text_out);
@@ -141,11 +141,11 @@ static void run_status(void)
 
 static void run_hash(void)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     uint64_t hash = atomic_load(&shown_hash);
     enum dr_code rc = DR_OK;
-    struct dr_catalog *c = is_toy ? NULL : dr_catalog_fsm_state(&machine);
-    if (c != NULL) {
+    struct dr_catalog *c = is_toy ? nullptr : dr_catalog_fsm_state(&machine);
+    if (c != nullptr) {
         rc = dr_catalog_hash(c, &hash, &err);
     }
     dr_catalog_unref(c);
@@ -154,9 +154,9 @@ static void run_hash(void)
 
 static void run_check(const char *dir)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     bool is_half = false;
-    struct dr_catalog *c = is_toy ? NULL : dr_catalog_fsm_state(&machine);
+    struct dr_catalog *c = is_toy ? nullptr : dr_catalog_fsm_state(&machine);
     enum dr_code rc = dr_catalog_check_files(dir, c, &is_half, &err);
     dr_catalog_unref(c);
     (void)printf("%s half=%d msg=%s\n", dr_code_name(rc), is_half, err.msg);
@@ -185,7 +185,7 @@ static void *run_client(void *arg)
         }
         json_decref(a.result.value);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void run_bench(uint64_t count, uint64_t clients)
@@ -198,12 +198,12 @@ static void run_bench(uint64_t count, uint64_t clients)
     int64_t from = dr_mono_us();
     for (uint64_t i = 0; i < clients; i++) {
         b[i] = (struct bench){.each = count / clients, .client = i, .failed = &failed};
-        int failure = pthread_create(&thread[i], NULL, run_client, &b[i]);
+        int failure = pthread_create(&thread[i], nullptr, run_client, &b[i]);
         assert(failure == 0);
         (void)failure;
     }
     for (uint64_t i = 0; i < clients; i++) {
-        (void)pthread_join(thread[i], NULL);
+        (void)pthread_join(thread[i], nullptr);
     }
     double seconds = (double)(dr_mono_us() - from) / 1e6;
     (void)printf("OK per_second=%.0f failed=%" PRIu64 "\n",
@@ -220,18 +220,18 @@ static enum dr_node_role read_role(const char *text)
 static bool run_member_command(const char *verb, uint32_t ms, char *rest)
 {
     struct dr_node_answer a;
-    struct dr_err err = {0};
-    char *save = NULL;
+    struct dr_err err = {};
+    char *save = nullptr;
     const char *id_text = strtok_r(rest, " ", &save);
-    const char *more = strtok_r(NULL, " ", &save);
+    const char *more = strtok_r(nullptr, " ", &save);
     uint64_t id = 0;
     enum dr_code rc = DR_OK;
-    if (id_text != NULL && !dr_parse_u64(id_text, &id)) {
+    if (id_text != nullptr && !dr_parse_u64(id_text, &id)) {
         return false;
     }
-    if (strcmp(verb, "add") == 0 && more != NULL) {
+    if (strcmp(verb, "add") == 0 && more != nullptr) {
         rc = dr_node_add(node, id, more, ms, &a, &err);
-    } else if (strcmp(verb, "assign") == 0 && more != NULL) {
+    } else if (strcmp(verb, "assign") == 0 && more != nullptr) {
         rc = dr_node_assign(node, id, read_role(more), ms, &a, &err);
     } else if (strcmp(verb, "remove") == 0) {
         rc = dr_node_remove(node, id, ms, &a, &err);
@@ -248,8 +248,8 @@ static bool run_member_command(const char *verb, uint32_t ms, char *rest)
 
 static bool run_timed_command(const char *verb, uint32_t ms, char *rest)
 {
-    struct dr_node_answer a = {0};
-    struct dr_err err = {0};
+    struct dr_node_answer a = {};
+    struct dr_err err = {};
     uint64_t number = 0;
     if (strcmp(verb, "propose") == 0) {
         enum dr_code rc = dr_node_propose(node, rest, strlen(rest), ms, &a, &err);
@@ -279,14 +279,14 @@ static void run_line(char *line, const char *dir)
     char *verb = line;
     char *rest = strchr(line, ' ');
     uint64_t ms = 0;
-    if (rest != NULL) {
+    if (rest != nullptr) {
         *rest++ = '\0';
         char *more = strchr(rest, ' ');
-        if (more != NULL) {
+        if (more != nullptr) {
             *more++ = '\0';
         }
         if (dr_parse_u64(rest, &ms) &&
-            run_timed_command(verb, (uint32_t)ms, more == NULL ? rest + strlen(rest) : more)) {
+            run_timed_command(verb, (uint32_t)ms, more == nullptr ? rest + strlen(rest) : more)) {
             return;
         }
     } else if (strcmp(verb, "status") == 0) {
@@ -306,14 +306,14 @@ static void read_option(const char *text, struct dr_node_config *config)
 {
     uint64_t n = 0;
     const char *value = strchr(text, '=');
-    bool has_number = value != NULL && dr_parse_u64(value + 1, &n);
+    bool has_number = value != nullptr && dr_parse_u64(value + 1, &n);
     if (strcmp(text, "bootstrap") == 0) {
         config->is_bootstrap = true;
     } else if (strcmp(text, "toy") == 0) {
         is_toy = true;
     } else if (strcmp(text, "open") == 0) {
         config->is_open = true;
-    } else if (value != NULL && strncmp(text, "secret=", 7) == 0) {
+    } else if (value != nullptr && strncmp(text, "secret=", 7) == 0) {
         config->secret = value + 1;
     } else if (has_number && strncmp(text, "threshold=", 10) == 0) {
         config->snapshot_threshold = (uint32_t)n;
@@ -330,7 +330,7 @@ static void read_option(const char *text, struct dr_node_config *config)
 static int serve(struct dr_log *log, struct dr_node_config *config)
 {
     static char line[DR_ENTRY_BYTES_MAX + 4096];
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_fsm fsm = {.arg = &toy,
                          .apply = toy_apply,
                          .snapshot_begin = toy_begin,
@@ -342,7 +342,8 @@ static int serve(struct dr_log *log, struct dr_node_config *config)
     toy.hash = 14695981039346656037u;
     atomic_store(&shown_hash, toy.hash);
     enum dr_code rc =
-        is_toy ? DR_OK : dr_catalog_fsm_create(NULL, config->dir, log, NULL, NULL, &machine, &err);
+        is_toy ? DR_OK
+               : dr_catalog_fsm_create(nullptr, config->dir, log, nullptr, nullptr, &machine, &err);
     if (rc == DR_OK) {
         rc = dr_node_create(config, &node, &err);
     }
@@ -351,7 +352,7 @@ static int serve(struct dr_log *log, struct dr_node_config *config)
     }
     (void)printf("%s msg=%s\n", dr_code_name(rc), err.msg);
     (void)fflush(stdout);
-    while (rc == DR_OK && fgets(line, (int)sizeof line, stdin) != NULL) {
+    while (rc == DR_OK && fgets(line, (int)sizeof line, stdin) != nullptr) {
         line[strcspn(line, "\n")] = '\0';
         if (strcmp(line, "stop") == 0) {
             dr_node_stop(node);
@@ -367,21 +368,21 @@ static int serve(struct dr_log *log, struct dr_node_config *config)
 
 int main(int argc, char **argv)
 {
-    struct dr_node_config config = {0};
+    struct dr_node_config config = {};
     struct dr_log_config log_config = {.level = DR_LOG_WARN};
-    struct dr_log *log = NULL;
-    struct dr_err err = {0};
+    struct dr_log *log = nullptr;
+    struct dr_err err = {};
     if (argc < 4 || !dr_parse_u64(argv[1], &config.id)) {
         (void)fprintf(stderr, "usage: raft_peer ID LISTEN|- DIR [OPTION]...\n");
         return 2;
     }
-    config.listen = strcmp(argv[2], "-") == 0 ? NULL : argv[2];
+    config.listen = strcmp(argv[2], "-") == 0 ? nullptr : argv[2];
     config.dir = argv[3];
     for (int i = 4; i < argc; i++) {
         read_option(argv[i], &config);
     }
     const char *level = getenv("RAFT_PEER_LOG");
-    if (level != NULL) {
+    if (level != nullptr) {
         (void)dr_log_level_parse(level, &log_config.level);
     }
     enum dr_code rc = dr_log_create(&log_config, &log, &err);

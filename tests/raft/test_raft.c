@@ -106,7 +106,7 @@ static void a_peer_that_was_away_catches_up_from_a_snapshot(void **state)
     }
     (void)ask(&c, find_leader(&c, 0), "status");
     for (int i = 0; i < TRIES_MAX && number_of(&c, "snapshot") <= last + 5; i++) {
-        (void)poll(NULL, 0, 100); /* snapshots are written in the background */
+        (void)poll(nullptr, 0, 100); /* snapshots are written in the background */
         (void)ask(&c, find_leader(&c, 0), "status");
     }
     assert_true(number_of(&c, "snapshot") > last); /* the log alone cannot help it */
@@ -174,9 +174,9 @@ static void a_leader_killed_under_load_leaves_equal_logs(void **state)
         (void)ask(&c, halted, "applied 60000 %llu", (unsigned long long)loaded);
         assert_true(is_answer(&c, "OK"));
         freeze(c.peer[halted].pid);
-        (void)poll(NULL, 0, 300);
+        (void)poll(nullptr, 0, 300);
         assert_int_equal(kill(c.peer[halted].pid, SIGCONT), 0);
-        (void)poll(NULL, 0, 50 * round);
+        (void)poll(nullptr, 0, 50 * round);
         kill_peer(&c, leader);
         uint64_t index = propose(&c, 0, "after the load");
         uint64_t hash = assert_equal_states(&c, index);
@@ -200,7 +200,7 @@ static void a_leader_cut_off_answers_truthfully(void **state)
         }
     }
     send_line(&c.peer[old], "propose 30000 cut off"); /* written by the leader, seen by nobody */
-    (void)poll(NULL, 0, 100);
+    (void)poll(nullptr, 0, 100);
     freeze(c.peer[old].pid);
     for (unsigned id = 1; id <= 3; id++) {
         if (id != old) {
@@ -298,7 +298,7 @@ static void a_member_that_lost_its_folder_gets_everything_again(void **state)
     const uint64_t term = number_of(&c, "term");
     for (int i = 0; number_of(&c, "term") == term; i++) { /* until it loses what it has confirmed */
         assert_true(i < TRIES_MAX);
-        (void)poll(NULL, 0, 300);
+        (void)poll(nullptr, 0, 300);
         empty_folder_of(&c, 2);
         assert_int_equal(assert_equal_states(&c, index), hash);
         (void)ask(&c, 1, "status");
@@ -345,7 +345,7 @@ static void a_peer_on_its_own_may_get_an_address_and_company(void **state)
     char address[32];
     (void)snprintf(address, sizeof address, "%s", c.peer[1].address);
     (void)snprintf(c.peer[1].address, sizeof c.peer[1].address, "127.0.0.1:%u", reserve_port());
-    start_peer(&c, 1, NULL);
+    start_peer(&c, 1, nullptr);
     read_line(&c, &c.peer[1]);
     assert_true(is_answer(&c, "CONFLICT"));
     reap(&c.peer[1]);
@@ -399,7 +399,7 @@ static enum dr_code accept_entry(void *arg, uint64_t index, const char *entry, s
 static enum dr_code no_begin(void *arg, void **captured_out, struct dr_err *err)
 {
     (void)arg;
-    *captured_out = NULL;
+    *captured_out = nullptr;
     return dr_fail(err, DR_NOMEM, "none");
 }
 
@@ -410,9 +410,9 @@ static const struct dr_fsm counting_machine = {
 static void wrong_configurations_are_refused(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    struct dr_node *n = NULL;
-    struct dr_node *other = NULL;
+    struct dr_err err = {};
+    struct dr_node *n = nullptr;
+    struct dr_node *other = nullptr;
     char dir[] = "/tmp/drover-raft-XXXXXX";
     assert_non_null(mkdtemp(dir));
     struct dr_node_config config = {
@@ -440,8 +440,8 @@ static void wrong_configurations_are_refused(void **state)
 static void entries_are_bounded(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    struct dr_node *n = NULL;
+    struct dr_err err = {};
+    struct dr_node *n = nullptr;
     struct dr_node_answer a;
     char dir[] = "/tmp/drover-raft-XXXXXX";
     assert_non_null(mkdtemp(dir));
@@ -493,7 +493,7 @@ static void *call_often(void *arg)
     uint64_t last = 0;
     for (unsigned i = 0; i < ENTRIES_EACH; i++) {
         struct dr_node_answer a;
-        struct dr_err err = {0};
+        struct dr_err err = {};
         char text[32];
         (void)snprintf(text, sizeof text, "caller %u entry %u", c->number, i);
         if (dr_node_propose(c->node, text, strlen(text), 20000, &a, &err) == DR_OK &&
@@ -502,7 +502,7 @@ static void *call_often(void *arg)
         }
         last = a.index;
     }
-    return NULL;
+    return nullptr;
 }
 
 static void every_caller_gets_the_outcome_of_its_own_entry(void **state)
@@ -510,8 +510,8 @@ static void every_caller_gets_the_outcome_of_its_own_entry(void **state)
     (void)state;
     static uint64_t applied_index;
     static struct dr_node_status s;
-    struct dr_err err = {0};
-    struct dr_node *n = NULL;
+    struct dr_err err = {};
+    struct dr_node *n = nullptr;
     pthread_t thread[CALLERS];
     struct caller caller[CALLERS];
     char dir[] = "/tmp/drover-raft-XXXXXX";
@@ -524,10 +524,10 @@ static void every_caller_gets_the_outcome_of_its_own_entry(void **state)
     assert_int_equal(dr_node_start(n, &err), DR_OK);
     for (unsigned i = 0; i < CALLERS; i++) {
         caller[i] = (struct caller){.node = n, .number = i};
-        assert_int_equal(pthread_create(&thread[i], NULL, call_often, &caller[i]), 0);
+        assert_int_equal(pthread_create(&thread[i], nullptr, call_often, &caller[i]), 0);
     }
     for (unsigned i = 0; i < CALLERS; i++) {
-        assert_int_equal(pthread_join(thread[i], NULL), 0);
+        assert_int_equal(pthread_join(thread[i], nullptr), 0);
         assert_int_equal(caller[i].right, ENTRIES_EACH);
     }
     dr_node_status(n, &s);
@@ -560,5 +560,5 @@ int main(void)
         cmocka_unit_test(a_peer_on_its_own_may_get_an_address_and_company),
         cmocka_unit_test(a_peer_whose_disk_fails_stops_and_repeats_the_entry_later),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

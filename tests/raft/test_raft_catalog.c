@@ -40,13 +40,13 @@ static bool has_in_file(const struct cluster *c, unsigned id, const char *file, 
     char text[LINE_BYTES];
     (void)snprintf(path, sizeof path, "%s/collections/docs/%s", c->peer[id].dir, file);
     FILE *f = fopen(path, "r");
-    if (f == NULL) {
+    if (f == nullptr) {
         return false;
     }
     size_t got = fread(text, 1, sizeof text - 1, f);
     text[got] = '\0';
     (void)fclose(f);
-    return strstr(text, part) != NULL;
+    return strstr(text, part) != nullptr;
 }
 
 static void assert_promoted_everywhere(struct cluster *c)
@@ -151,7 +151,7 @@ static void a_leader_killed_while_it_proposes_leaves_all_or_nothing(void **state
     for (int round = 0; round < 4; round++) {
         unsigned leader = find_leader(&c, 0);
         send_line(&c.peer[leader], "propose 10000 " PROMOTE);
-        (void)poll(NULL, 0, round); /* a little later each time */
+        (void)poll(nullptr, 0, round); /* a little later each time */
         kill_peer(&c, leader);
         uint64_t index = propose(&c, 0, NOP);
         uint64_t hash = assert_equal_states(&c, index);
@@ -270,7 +270,7 @@ static void collections_without_a_log_are_not_guessed_at(void **state)
     stop_peer(&c, 1);
     (void)snprintf(command, sizeof command, "rm -rf '%s/raft'", c.peer[1].dir);
     assert_int_equal(system(command), 0);
-    start_peer(&c, 1, NULL);
+    start_peer(&c, 1, nullptr);
     read_line(&c, &c.peer[1]);
     assert_true(is_answer(&c, "CONFLICT"));
     assert_true(has_in_file(&c, 1, "collection_config.json", "u-1"));
@@ -289,5 +289,5 @@ int main(void)
         cmocka_unit_test(one_peer_killed_at_every_point_ends_like_one_that_was_not),
         cmocka_unit_test(collections_without_a_log_are_not_guessed_at),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

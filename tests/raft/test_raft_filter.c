@@ -43,8 +43,8 @@ static struct raft_configuration make_members(unsigned count)
 static struct raft_entry *make_entries(const char *letters)
 {
     size_t count = strlen(letters);
-    struct raft_entry *entries = count == 0 ? NULL : raft_calloc(count, sizeof *entries);
-    char *batch = count == 0 ? NULL : raft_calloc(count, 256);
+    struct raft_entry *entries = count == 0 ? nullptr : raft_calloc(count, sizeof *entries);
+    char *batch = count == 0 ? nullptr : raft_calloc(count, 256);
     char *at = batch;
     for (size_t i = 0; i < count; i++) {
         entries[i] = (struct raft_entry){letters[i] == 'B' ? 2 : 1, RAFT_BARRIER, {at, 8}, batch};
@@ -80,7 +80,7 @@ static int load(struct raft_io *io, raft_term *term, raft_id *vote, struct raft_
 {
     *term = *first = *count = 1;
     *vote = 0;
-    *snapshot = NULL;
+    *snapshot = nullptr;
     *entries = make_entries("3");
     return 0;
 }
@@ -102,7 +102,7 @@ static int send_to(struct raft_io *io, struct raft_io_send *req, const struct ra
 {
     played.sent[message->type]++;
     played.last_sent = *message;
-    if (cb != NULL) {
+    if (cb != nullptr) {
         cb(req, 0);
     }
     return 0;
@@ -156,8 +156,8 @@ static void end_writes(void)
     }
     played.write_count = 0;
     struct raft_io_snapshot_put *req = played.put;
-    played.put = NULL;
-    if (req != NULL) {
+    played.put = nullptr;
+    if (req != nullptr) {
         req->cb(req, 0);
     }
 }
@@ -177,14 +177,14 @@ static void receive(raft_id from, struct raft_message message)
 
 static void receive_entries(raft_index after, const char *letters, raft_index commit)
 {
-    receive(2,
-            (struct raft_message){.type = RAFT_APPEND_ENTRIES,
-                                  .append_entries = {.term = strchr(letters, 'B') == NULL ? 1 : 2,
-                                                     .prev_log_index = after,
-                                                     .prev_log_term = 1,
-                                                     .leader_commit = commit,
-                                                     .entries = make_entries(letters),
-                                                     .n_entries = (unsigned)strlen(letters)}});
+    receive(
+        2, (struct raft_message){.type = RAFT_APPEND_ENTRIES,
+                                 .append_entries = {.term = strchr(letters, 'B') == nullptr ? 1 : 2,
+                                                    .prev_log_index = after,
+                                                    .prev_log_term = 1,
+                                                    .leader_commit = commit,
+                                                    .entries = make_entries(letters),
+                                                    .n_entries = (unsigned)strlen(letters)}});
 }
 
 static void receive_vote(raft_id from, bool is_pre_vote)
@@ -232,7 +232,7 @@ static int start_node(void **state)
 static int stop_node(void **state)
 {
     end_writes();
-    raft_close(&node.raft, NULL);
+    raft_close(&node.raft, nullptr);
     return 0;
 }
 
@@ -268,7 +268,7 @@ static void a_leader_that_writes_keeps_its_heartbeat(void **state)
 {
     static struct raft_barrier barrier;
     become_leader();
-    assert_int_equal(raft_barrier(&node.raft, &barrier, NULL), 0);
+    assert_int_equal(raft_barrier(&node.raft, &barrier, nullptr), 0);
     unsigned before = played.sent[RAFT_APPEND_ENTRIES];
     let_pass(ELECTION_MS / 2);
     assert_int_equal(played.sent[RAFT_APPEND_ENTRIES], before + 2);
@@ -416,5 +416,5 @@ int main(void)
         TEST(a_late_rejection_ends_no_term),
         TEST(a_lost_log_ends_the_term_by_a_handover_or_else_without),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

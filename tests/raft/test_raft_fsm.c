@@ -24,11 +24,11 @@ static void count_shown(void *arg, const struct dr_catalog *c)
 
 static void open_machine(struct machine *m)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     memset(m, 0, sizeof *m);
     (void)snprintf(m->dir, sizeof m->dir, "/tmp/drover-fsm-XXXXXX");
     assert_non_null(mkdtemp(m->dir));
-    assert_int_equal(dr_catalog_fsm_create(NULL, m->dir, NULL, count_shown, m, &m->fsm, &err),
+    assert_int_equal(dr_catalog_fsm_create(nullptr, m->dir, nullptr, count_shown, m, &m->fsm, &err),
                      DR_OK);
 }
 
@@ -43,7 +43,7 @@ static void close_machine(struct machine *m)
 static enum dr_code restore(struct machine *m, const struct dr_catalog *c, uint64_t index,
                             struct dr_err *err)
 {
-    char *text = NULL;
+    char *text = nullptr;
     size_t bytes = 0;
     assert_int_equal(dr_catalog_encode(c, &text, &bytes, err), DR_OK);
     enum dr_code rc = m->fsm.restore(m->fsm.arg, index, text, bytes, err);
@@ -69,13 +69,13 @@ static bool has_in_file(const struct machine *m, const char *name, const char *p
     size_t got = fread(text, 1, sizeof text - 1, f);
     text[got] = '\0';
     (void)fclose(f);
-    return strstr(text, part) != NULL;
+    return strstr(text, part) != nullptr;
 }
 
 /* The files are what this state's are? `half` and damage are not. */
 static void assert_files(const struct machine *m)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     bool is_half = false;
     struct dr_catalog *c = dr_catalog_fsm_state(&m->fsm);
     assert_int_equal(dr_catalog_check_files(m->dir, c, &is_half, &err), DR_OK);
@@ -91,7 +91,7 @@ static void a_snapshot_promotes_in_place(void **state)
     struct stat before;
     struct stat after;
     char folder[128];
-    struct dr_err err = {0};
+    struct dr_err err = {};
     world_open(&w, 3);
     open_machine(&m);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':3}"), DR_OK);
@@ -115,7 +115,7 @@ static void a_snapshot_that_leads_from_custom_to_auto_is_refused(void **state)
     (void)state;
     struct world w;
     struct machine m;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     world_open(&w, 3);
     open_machine(&m);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':3}"), DR_OK);
@@ -142,13 +142,13 @@ static void a_successor_of_the_same_name_may_be_auto(void **state)
     (void)state;
     struct world w;
     struct machine m;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     world_open(&w, 3);
     open_machine(&m);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':3}"), DR_OK);
     assert_int_equal(call(&w, PROMOTE, "c", "{}"), DR_OK);
     assert_int_equal(restore(&m, w.c, w.index, &err), DR_OK);
-    assert_int_equal(call(&w, DELETE, "c", NULL), DR_OK);
+    assert_int_equal(call(&w, DELETE, "c", nullptr), DR_OK);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':2}"), DR_OK);
     assert_int_equal(restore(&m, w.c, w.index, &err), DR_OK);
     assert_int_equal(machine_hash(&m), state_hash(w.c));
@@ -163,7 +163,7 @@ static void a_snapshot_of_a_later_state_than_its_index_is_refused(void **state)
     (void)state;
     struct world w;
     struct machine m;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     world_open(&w, 2);
     open_machine(&m);
     assert_int_equal(restore(&m, w.c, w.index - 1, &err), DR_CORRUPT);
@@ -179,7 +179,7 @@ static void leftovers_of_a_crash_go_with_the_repair(void **state)
     struct world w;
     struct machine m;
     char path[256];
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_apply_result result;
     world_open(&w, 3);
     open_machine(&m);
@@ -212,5 +212,5 @@ int main(void)
         cmocka_unit_test(a_snapshot_of_a_later_state_than_its_index_is_refused),
         cmocka_unit_test(leftovers_of_a_crash_go_with_the_repair),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

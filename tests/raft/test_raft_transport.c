@@ -26,7 +26,7 @@ static const struct hello_secret other_secret = {(const unsigned char *)"another
 static int connect_to(const char *address)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    at.sin_port = htons((uint16_t)strtoul(strchr(address, ':') + 1, NULL, 10));
+    at.sin_port = htons((uint16_t)strtoul(strchr(address, ':') + 1, nullptr, 10));
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     assert_true(fd >= 0);
     assert_int_equal(connect(fd, (struct sockaddr *)&at, sizeof at), 0);
@@ -92,10 +92,10 @@ static unsigned count_lines(const char *path, const char *text)
     char line[2048];
     unsigned count = 0;
     FILE *f = fopen(path, "r");
-    while (f != NULL && fgets(line, sizeof line, f) != NULL) {
+    while (f != nullptr && fgets(line, sizeof line, f) != nullptr) {
         count += text_names(line, text);
     }
-    if (f != NULL) {
+    if (f != nullptr) {
         (void)fclose(f);
     }
     return count;
@@ -107,7 +107,7 @@ static void assert_logged(const char *path, const char *text)
         if (count_lines(path, text) > 0) {
             return;
         }
-        (void)poll(NULL, 0, 20);
+        (void)poll(nullptr, 0, 20);
     }
     print_error("%s never says \"%s\"\n", path, text);
     fail();
@@ -236,7 +236,7 @@ static void a_peer_with_another_secret_or_none_cannot_join(void **state)
     (void)state;
     static const char *const options[] = {"toy election=1000 secret=not-the-secret-of-them",
                                           "toy election=1000"};
-    static const char *const joiner_hears[] = {OTHER_SECRET, NULL};
+    static const char *const joiner_hears[] = {OTHER_SECRET, nullptr};
     static const char *const leader_says[] = {"stage=welcome cause=closed",
                                               "--raft-secret-file*stage=challenge cause=timeout"};
     struct guarded g;
@@ -252,7 +252,7 @@ static void a_peer_with_another_secret_or_none_cannot_join(void **state)
         (void)ask(&g.c, leader, "assign 3000 %u voter", id);
         assert_false(is_answer(&g.c, "OK"));
         assert_logged(g.log[leader], leader_says[i]);
-        if (joiner_hears[i] != NULL) {
+        if (joiner_hears[i] != nullptr) {
             assert_logged(g.log[id], joiner_hears[i]);
         }
         (void)ask(&g.c, id, "status");
@@ -266,7 +266,7 @@ static void a_peer_with_another_secret_or_none_cannot_join(void **state)
             if (is_answer(&g.c, "OK")) {
                 break;
             }
-            (void)poll(NULL, 0, 100);
+            (void)poll(nullptr, 0, 100);
         }
         (void)propose(&g.c, id, "they go on");
         leader = find_leader(&g.c, id);
@@ -293,7 +293,7 @@ static void a_member_that_lost_its_secret_is_told_so_once(void **state)
     (void)ask(&g.c, away, "status");
     assert_int_equal(number_of(&g.c, "leader"), 0);
     kill_peer(&g.c, away);
-    g.c.peer[away].options = NULL;
+    g.c.peer[away].options = nullptr;
     start_ready(&g.c, away);
     (void)assert_equal_states(&g.c, propose(&g.c, 0, "with it again"));
     end_cluster(&g.c);
@@ -390,7 +390,7 @@ static unsigned count_files(const struct peer *p)
     assert_non_null(f);
     assert_non_null(fgets(text, sizeof text, f));
     (void)pclose(f);
-    return (unsigned)strtoul(text, NULL, 10);
+    return (unsigned)strtoul(text, nullptr, 10);
 }
 
 static void a_crowd_of_strangers_does_not_stop_the_cluster(void **state)
@@ -424,7 +424,7 @@ static int listen_as(const char *address)
 {
     int yes = 1;
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    at.sin_port = htons((uint16_t)strtoul(strchr(address, ':') + 1, NULL, 10));
+    at.sin_port = htons((uint16_t)strtoul(strchr(address, ':') + 1, nullptr, 10));
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     assert_true(fd >= 0);
     assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes), 0);
@@ -443,7 +443,8 @@ static void a_peer_stops_in_the_middle_of_handshakes(void **state)
     unsigned away = leader % 3 + 1;
     kill_peer(&g.c, away);
     int listener = listen_as(g.c.peer[away].address);
-    int caller = accept(listener, NULL, NULL); /* who waits for a challenge that never comes */
+    int caller =
+        accept(listener, nullptr, nullptr); /* who waits for a challenge that never comes */
     int stranger = connect_to(g.c.peer[leader].address);
     assert_true(caller >= 0);
     assert_true(receive(stranger, challenge, sizeof challenge));
@@ -470,7 +471,7 @@ static void a_listener_without_the_secret_gets_nothing_from_us(void **state)
     unsigned away = leader % 3 + 1;
     kill_peer(&g.c, away);
     int fd = listen_as(g.c.peer[away].address);
-    int caller = accept(fd, NULL, NULL);
+    int caller = accept(fd, nullptr, nullptr);
     assert_true(caller >= 0);
     dr_hello_put_challenge(nonce, challenge);
     send_all(caller, challenge, sizeof challenge);
@@ -492,9 +493,9 @@ static enum dr_code try_node(const char *listen, const char *secret_text, bool i
 {
     char dir[] = "/tmp/drover-raft-XXXXXX";
     char command[64];
-    struct dr_node *node = NULL;
+    struct dr_node *node = nullptr;
     assert_non_null(mkdtemp(dir));
-    const struct dr_fsm never_started = {0};
+    const struct dr_fsm never_started = {};
     const struct dr_node_config config = {.id = 1,
                                           .fsm = &never_started,
                                           .listen = listen,
@@ -513,19 +514,19 @@ static void an_address_off_loopback_needs_a_secret_or_a_word(void **state)
 {
     (void)state;
     struct dr_err err;
-    assert_int_equal(try_node("127.0.0.1:7010", NULL, false, &err), DR_OK);
-    assert_int_equal(try_node("10.1.2.3:7010", NULL, false, &err), DR_REFUSED);
+    assert_int_equal(try_node("127.0.0.1:7010", nullptr, false, &err), DR_OK);
+    assert_int_equal(try_node("10.1.2.3:7010", nullptr, false, &err), DR_REFUSED);
     assert_non_null(strstr(err.msg, "--raft-secret-file"));
     assert_non_null(strstr(err.msg, "--raft-open"));
     assert_int_equal(try_node("10.1.2.3:7010", SECRET, false, &err), DR_OK);
-    assert_int_equal(try_node("10.1.2.3:7010", NULL, true, &err), DR_OK);
+    assert_int_equal(try_node("10.1.2.3:7010", nullptr, true, &err), DR_OK);
     assert_int_equal(try_node("10.1.2.3:7010", "short", false, &err), DR_INPUT);
     assert_null(strstr(err.msg, "short"));
     assert_int_equal(try_node("0.0.0.0:7010", SECRET, false, &err), DR_INPUT);
     assert_int_equal(try_node("peer.example:7010", SECRET, false, &err), DR_INPUT);
     assert_int_equal(try_node("10.1.2.3:70100", SECRET, false, &err), DR_INPUT);
     assert_int_equal(try_node("10.1.2.3", SECRET, false, &err), DR_INPUT);
-    assert_int_equal(try_node("127.evil.example:1", NULL, false, &err), DR_INPUT);
+    assert_int_equal(try_node("127.evil.example:1", nullptr, false, &err), DR_INPUT);
 }
 
 int main(void)
@@ -543,5 +544,5 @@ int main(void)
         cmocka_unit_test(a_listener_without_the_secret_gets_nothing_from_us),
         cmocka_unit_test(an_address_off_loopback_needs_a_secret_or_a_word),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -34,8 +34,8 @@ static void entries_come_back_as_they_were(void **state)
                                   .token = UINT64_MAX - bytes,
                                   .bytes = bytes};
         struct entry_header out;
-        const char *entry = NULL;
-        struct dr_err err = {0};
+        const char *entry = nullptr;
+        struct dr_err err = {};
         assert_int_equal(b.len % 8, 0); /* or libraft cannot read its log back */
         b.base = malloc(b.len);
         assert_non_null(b.base);
@@ -54,8 +54,8 @@ static void a_newer_entry_is_told_from_a_damaged_one(void **state)
     (void)state;
     unsigned char bytes[ENTRY_HEADER_BYTES + 8];
     struct entry_header h = {.format = DR_RAFT_FORMAT + 1, .bytes = 8};
-    const char *entry = NULL;
-    struct dr_err err = {0};
+    const char *entry = nullptr;
+    struct dr_err err = {};
     dr_wire_put_entry(bytes, &h, "12345678");
     struct raft_buffer b = {.base = bytes, .len = sizeof bytes};
     assert_int_equal(dr_wire_get_entry(&b, &h, &entry, &err), DR_UNSUPPORTED);
@@ -69,8 +69,8 @@ static void cut_or_lying_buffers_are_refused(void **state)
     unsigned char entry[ENTRY_HEADER_BYTES + 16];
     unsigned char snapshot[SNAPSHOT_HEADER_BYTES + 16];
     struct entry_header h = {.format = DR_RAFT_FORMAT, .bytes = 16};
-    struct dr_err err = {0};
-    const char *text = NULL;
+    struct dr_err err = {};
+    const char *text = nullptr;
     uint64_t index = 0;
     size_t bytes = 0;
     dr_wire_put_entry(entry, &h, "0123456789abcdef");
@@ -109,5 +109,5 @@ int main(void)
         cmocka_unit_test(a_newer_entry_is_told_from_a_damaged_one),
         cmocka_unit_test(cut_or_lying_buffers_are_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -32,16 +32,16 @@ static void check(const struct example *examples, size_t count)
             {.name = "rowid", .type = "INTEGER", .is_rowid = true}};
         uint32_t key = 0;
         const struct dr_sql_shape shape = {.column_count = 2, .column = column, .key = {1, &key}};
-        const struct dr_sql_create create = {&shape,    e->from,          e->to, NULL, "a\"b",
+        const struct dr_sql_create create = {&shape,    e->from,          e->to, nullptr, "a\"b",
                                              e->is_key, e->has_user_types};
-        struct dr_str sql = {0};
+        struct dr_str sql = {};
         char expected[512];
         (void)snprintf(expected, sizeof expected,
                        "CREATE TABLE IF NOT EXISTS \"a\"\"b\" (\"c\"%s%s)%s", e->expected,
-                       e->to[0] == 'm' && strstr(e->expected, "PRIMARY") == NULL ? invisible_key
-                                                                                 : "",
+                       e->to[0] == 'm' && strstr(e->expected, "PRIMARY") == nullptr ? invisible_key
+                                                                                    : "",
                        e->to[0] == 'm' ? " ENGINE=InnoDB" : "");
-        assert_int_equal(dr_sql_add_create(&create, &sql, NULL), DR_OK);
+        assert_int_equal(dr_sql_add_create(&create, &sql, nullptr), DR_OK);
         assert_string_equal(dr_str_text(&sql), expected);
         dr_str_fini(&sql);
     }
@@ -97,9 +97,9 @@ static void test_another_engine_gets_types_that_lose_nothing(void **state)
         CASE(PG, "mysql", "text", TEXT,
              " longtext CHARACTER SET utf8mb4 COLLATE utf8mb4_bin, KEY (\"c\"(255))",
              .is_key = true),
-        CASE("", PG, NULL, OTHER, " text"),
-        CASE("", "mariadb", NULL, OTHER, " longblob"),
-        CASE("", "sqlite", NULL, OTHER, ""),
+        CASE("", PG, nullptr, OTHER, " text"),
+        CASE("", "mariadb", nullptr, OTHER, " longblob"),
+        CASE("", "sqlite", nullptr, OTHER, ""),
     };
     (void)state;
     check(examples, sizeof examples / sizeof examples[0]);
@@ -130,5 +130,5 @@ int main(void)
         cmocka_unit_test(test_another_engine_gets_types_that_lose_nothing),
         cmocka_unit_test(test_a_type_that_is_more_than_a_type_is_not_used),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

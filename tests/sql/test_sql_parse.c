@@ -57,7 +57,7 @@ static void draw(const struct dr_syntax *s, const struct dr_node *n, struct dr_s
     if (n->alias != DR_NO_TOKEN) {
         dr_str_addf(out, "/%s", dr_syntax_name(s, n->alias));
     }
-    if (n->first == NULL && n->kind != DR_NODE_TERM) {
+    if (n->first == nullptr && n->kind != DR_NODE_TERM) {
         return;
     }
     dr_str_addc(out, '(');
@@ -71,9 +71,9 @@ static void draw(const struct dr_syntax *s, const struct dr_node *n, struct dr_s
 static void check_statement(enum dr_dialect dialect, const char *sql, const char *expected)
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
-    DR_AUTO(str) struct dr_str drawn = {0};
+    DR_AUTO(str) struct dr_str drawn = {};
     struct dr_syntax s;
-    assert_int_equal(dr_syntax_read_statement(dialect, sql, a, &s, NULL), DR_OK);
+    assert_int_equal(dr_syntax_read_statement(dialect, sql, a, &s, nullptr), DR_OK);
     draw(&s, s.root, &drawn);
     assert_string_equal(drawn.data, expected);
 }
@@ -81,9 +81,9 @@ static void check_statement(enum dr_dialect dialect, const char *sql, const char
 static void check_expression(enum dr_dialect dialect, const char *sql, const char *expected)
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
-    DR_AUTO(str) struct dr_str drawn = {0};
+    DR_AUTO(str) struct dr_str drawn = {};
     struct dr_syntax s;
-    assert_int_equal(dr_syntax_read_expression(dialect, sql, a, &s, NULL), DR_OK);
+    assert_int_equal(dr_syntax_read_expression(dialect, sql, a, &s, nullptr), DR_OK);
     draw(&s, s.root, &drawn);
     assert_string_equal(drawn.data, expected);
 }
@@ -146,16 +146,16 @@ static void check_names(enum dr_dialect dialect, enum dr_node_kind kind, const c
                         const char *expected)
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
-    DR_AUTO(str) struct dr_str found = {0};
+    DR_AUTO(str) struct dr_str found = {};
     struct dr_syntax s;
-    assert_int_equal(dr_syntax_read_statement(dialect, sql, a, &s, NULL), DR_OK);
+    assert_int_equal(dr_syntax_read_statement(dialect, sql, a, &s, nullptr), DR_OK);
     DR_NODE_ALL (n, s.root) {
         if (n->kind != kind) {
             continue;
         }
         const struct dr_node *meant =
             kind == DR_NODE_COLUMN ? dr_node_table_of(&s, n) : dr_node_cte_of(&s, n);
-        const char *text = meant == NULL ? "-" : dr_syntax_text(&s, meant->from, meant->upto);
+        const char *text = meant == nullptr ? "-" : dr_syntax_text(&s, meant->from, meant->upto);
         dr_str_addf(&found, "%s%s", found.len > 0 ? "|" : "", text);
     }
     assert_string_equal(dr_str_text(&found), expected);
@@ -205,13 +205,13 @@ static void test_a_table_names_the_nearest_visible_cte(void **state)
 static enum dr_code read_repeated(const char *start, const char *open, const char *close, int times)
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(65536);
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     struct dr_syntax s;
     dr_str_add(&sql, start);
     for (int i = 0; i < 2 * times; i++) {
         dr_str_add(&sql, i < times ? open : close);
     }
-    const enum dr_code rc = dr_syntax_read_statement(DR_SQL_MARIADB, sql.data, a, &s, NULL);
+    const enum dr_code rc = dr_syntax_read_statement(DR_SQL_MARIADB, sql.data, a, &s, nullptr);
     assert_true(rc == DR_OK || s.root->kind == DR_NODE_UNKNOWN);
     return rc;
 }
@@ -274,5 +274,5 @@ int main(void)
         cmocka_unit_test(test_nesting_is_limited),
         cmocka_unit_test(test_the_time_is_linear),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -15,31 +15,31 @@
 /* Every partner here is called p. */
 static bool accepts(void *arg, const char *from, const char *expression)
 {
-    return strstr(expression, "p.") == NULL;
+    return strstr(expression, "p.") == nullptr;
 }
 
 /* `expected` is "TABLE|WHERE|ASSIGNMENT...|QUERY" for the last part, or NULL for a refusal. */
 static void check(enum dr_dialect dialect, const char *sql, const char *expected)
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
-    DR_AUTO(sql_run_job) struct dr_sql_run_job job = {0};
-    const struct dr_sql_run_reader reader = {{.dialect = dialect}, a, accepts, NULL};
+    DR_AUTO(sql_run_job) struct dr_sql_run_job job = {};
+    const struct dr_sql_run_reader reader = {{.dialect = dialect}, a, accepts, nullptr};
     struct dr_sql_column key = {.name = "k", .quoted = "k"};
     const struct dr_sql_table t = {.dialect = dialect,
                                    .listed_name = "t",
                                    .column_count = 1,
                                    .column = &key,
-                                   .key = {1, &(uint32_t){0}}};
+                                   .key = {1, &(uint32_t){}}};
     struct dr_sql_run_statement s;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     bool is_accepted = dr_sql_run_read(&reader, sql, &s, &err) == DR_OK;
     for (size_t i = 0; is_accepted && i < s.part_count; i++) {
         s.part[i].described = &t;
     }
     for (size_t i = 0; is_accepted && i < s.part_count; i++) {
-        is_accepted = dr_sql_run_rewrite(&s, i, NULL, NULL, &job, &err) == DR_OK;
+        is_accepted = dr_sql_run_rewrite(&s, i, nullptr, nullptr, &job, &err) == DR_OK;
     }
-    if (is_accepted != (expected != NULL)) {
+    if (is_accepted != (expected != nullptr)) {
         fail_msg("%s: %s", sql, err.msg);
     }
     if (is_accepted) {
@@ -47,7 +47,7 @@ static void check(enum dr_dialect dialect, const char *sql, const char *expected
         for (size_t i = 0; i < json_array_size(job.set); i++) {
             made = dr_arena_printf(a, "%s|%s", made, json_string_value(json_array_get(job.set, i)));
         }
-        if (job.kept != NULL) {
+        if (job.kept != nullptr) {
             made = dr_arena_printf(a, "%s|%s", made, dr_json_get_text(job.kept, "query"));
         }
         assert_string_equal(made, expected);
@@ -100,30 +100,30 @@ static void test_each_table_of_a_statement_is_a_part(void **state)
 
 static void test_what_batches_cannot_keep_is_refused(void **state)
 {
-    check(DR_SQL_POSTGRES, "DELETE FROM t WHERE CURRENT OF c", NULL);
-    check(DR_SQL_POSTGRES, "DELETE FROM t WHERE a = $1", NULL);
-    check(DR_SQL_POSTGRES, "DELETE FROM t WHERE a) OR (b", NULL);
-    check(DR_SQL_POSTGRES, "WITH d AS (INSERT INTO u VALUES (1)) DELETE FROM t", NULL);
-    check(DR_SQL_POSTGRES, "WITH d AS (DELETE FROM u RETURNING a) INSERT INTO t TABLE d", NULL);
-    check(DR_SQL_POSTGRES, "WITH d AS (UPDATE t SET a = 1) DELETE FROM t", NULL);
-    check(DR_SQL_POSTGRES, "WITH d AS (SELECT 1) SELECT 1 FROM t FOR UPDATE", NULL);
-    check(DR_SQL_SQLITE, "UPDATE OR REPLACE t SET a = 1", NULL);
-    check(DR_SQL_SQLITE, "UPDATE t WHERE a", NULL);
-    check(DR_SQL_MARIADB, "UPDATE t, p SET t.a = 1 LIMIT 5", NULL);
+    check(DR_SQL_POSTGRES, "DELETE FROM t WHERE CURRENT OF c", nullptr);
+    check(DR_SQL_POSTGRES, "DELETE FROM t WHERE a = $1", nullptr);
+    check(DR_SQL_POSTGRES, "DELETE FROM t WHERE a) OR (b", nullptr);
+    check(DR_SQL_POSTGRES, "WITH d AS (INSERT INTO u VALUES (1)) DELETE FROM t", nullptr);
+    check(DR_SQL_POSTGRES, "WITH d AS (DELETE FROM u RETURNING a) INSERT INTO t TABLE d", nullptr);
+    check(DR_SQL_POSTGRES, "WITH d AS (UPDATE t SET a = 1) DELETE FROM t", nullptr);
+    check(DR_SQL_POSTGRES, "WITH d AS (SELECT 1) SELECT 1 FROM t FOR UPDATE", nullptr);
+    check(DR_SQL_SQLITE, "UPDATE OR REPLACE t SET a = 1", nullptr);
+    check(DR_SQL_SQLITE, "UPDATE t WHERE a", nullptr);
+    check(DR_SQL_MARIADB, "UPDATE t, p SET t.a = 1 LIMIT 5", nullptr);
     check(DR_SQL_POSTGRES,
-          "WITH d AS (UPDATE u SET k = 1 RETURNING k) DELETE FROM t WHERE a IN (TABLE d)", NULL);
+          "WITH d AS (UPDATE u SET k = 1 RETURNING k) DELETE FROM t WHERE a IN (TABLE d)", nullptr);
     check(DR_SQL_POSTGRES, "WITH d AS (UPDATE u SET k = 1 RETURNING f(u) v) DELETE FROM t USING d",
-          NULL);
+          nullptr);
     check(DR_SQL_POSTGRES, "WITH d AS (UPDATE u SET k = 1 RETURNING *) DELETE FROM t USING d x(a)",
-          NULL);
-    check(DR_SQL_MARIADB, "DELETE o FROM t o JOIN u O", NULL);
-    check(DR_SQL_MARIADB, "DELETE IGNORE FROM t", NULL);
-    check(DR_SQL_MARIADB, "DELETE HISTORY FROM t", NULL);
-    check(DR_SQL_MARIADB, "DELETE FROM t WHERE a = @a", NULL);
-    check(DR_SQL_MARIADB, "DELETE FROM t WHERE a /*!99999 OR b */", NULL);
-    check(DR_SQL_MARIADB, "DELETE t, p FROM t JOIN p WHERE rand() < 0.5", NULL);
-    check(DR_SQL_MARIADB, "UPDATE t, p SET t.a = 1, p.a = t.a", NULL);
-    check(DR_SQL_MARIADB, "UPDATE t, p SET t.a = t.b, t.b = t.a", NULL);
+          nullptr);
+    check(DR_SQL_MARIADB, "DELETE o FROM t o JOIN u O", nullptr);
+    check(DR_SQL_MARIADB, "DELETE IGNORE FROM t", nullptr);
+    check(DR_SQL_MARIADB, "DELETE HISTORY FROM t", nullptr);
+    check(DR_SQL_MARIADB, "DELETE FROM t WHERE a = @a", nullptr);
+    check(DR_SQL_MARIADB, "DELETE FROM t WHERE a /*!99999 OR b */", nullptr);
+    check(DR_SQL_MARIADB, "DELETE t, p FROM t JOIN p WHERE rand() < 0.5", nullptr);
+    check(DR_SQL_MARIADB, "UPDATE t, p SET t.a = 1, p.a = t.a", nullptr);
+    check(DR_SQL_MARIADB, "UPDATE t, p SET t.a = t.b, t.b = t.a", nullptr);
 }
 
 int main(void)
@@ -136,5 +136,5 @@ int main(void)
         cmocka_unit_test(test_each_table_of_a_statement_is_a_part),
         cmocka_unit_test(test_what_batches_cannot_keep_is_refused),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -16,7 +16,7 @@
 static void check_split(enum dr_dialect dialect, const char *file, const char *expected)
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
-    DR_AUTO(str) struct dr_str found = {0};
+    DR_AUTO(str) struct dr_str found = {};
     const struct dr_sql_reading reading = {.dialect = dialect, .version = 101119};
     const struct dr_sql_run_entries list = dr_sql_run_split(&reading, file, a);
     for (size_t i = 0; i < list.count; i++) {
@@ -82,5 +82,5 @@ int main(void)
         cmocka_unit_test(test_executable_comments_follow_the_version),
         cmocka_unit_test(test_only_variables_are_replaced),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

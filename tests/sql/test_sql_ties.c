@@ -14,7 +14,7 @@
 
 #define LAST "SELECT thread_id, max(at) AS latest FROM messages GROUP BY thread_id"
 #define CHECK_ALL(expected, ...)                                                                   \
-    check_all(DR_SQL_POSTGRES, expected, (const char *const[]){__VA_ARGS__, NULL})
+    check_all(DR_SQL_POSTGRES, expected, (const char *const[]){__VA_ARGS__, nullptr})
 
 enum outcome { QUICK, SLOW, READS_OTHERS, UNKNOWN, BY_CHANCE };
 
@@ -42,7 +42,7 @@ static struct result prove(enum dr_dialect dialect, const char *term, struct dr_
                                        .name = "threads",
                                        .column = columns,
                                        .column_count = 2,
-                                       .key = {1, (uint32_t[]){0}}};
+                                       .key = {1, (uint32_t[]){}}};
     DR_AUTO(json) json_t *links = json_array();
     const char *const family[][3] = {{"messages", "threads", "thread_id"},
                                      {"likes", "messages", "message_id"}};
@@ -65,7 +65,7 @@ static struct result prove(enum dr_dialect dialect, const char *term, struct dr_
     struct result result = {outcome_of(&p), is_grouped[1], ""};
     for (long i = 0; i < s.count; i++) {
         const struct selection_narrowing *n = &role[i].narrowing;
-        if (n->to != NULL) {
+        if (n->to != nullptr) {
             result.narrowed = dr_arena_printf(
                 a, "%s=%s", dr_syntax_text(&s, n->column->from, n->column->upto), n->to);
         }
@@ -76,7 +76,7 @@ static struct result prove(enum dr_dialect dialect, const char *term, struct dr_
 static void check_all(enum dr_dialect dialect, enum outcome expected, const char *const *terms)
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(4096);
-    for (; *terms != NULL; terms++) {
+    for (; *terms != nullptr; terms++) {
         const enum outcome found = prove(dialect, *terms, a).outcome;
         if (found != expected) {
             fail_msg("%d instead of %d: %s", found, expected, *terms);
@@ -130,7 +130,8 @@ static void test_other_rows_are_noticed(void **state)
         "EXISTS (SELECT 1 FROM tags ORDER BY (SELECT count(*) FROM likes))");
     check_all(DR_SQL_SQLITE, READS_OTHERS,
               (const char *const[]){"id IN ((SELECT thread_id FROM messages))",
-                                    "(id, 2) IN (SELECT thread_id, max(at) FROM messages)", NULL});
+                                    "(id, 2) IN (SELECT thread_id, max(at) FROM messages)",
+                                    nullptr});
 }
 
 static void test_what_is_not_understood_is_not_proven(void **state)
@@ -144,7 +145,7 @@ static void test_what_is_not_understood_is_not_proven(void **state)
     check_all(DR_SQL_SQLITE, UNKNOWN,
               (const char *const[]){
                   "id IN tags",
-                  "id IN (WITH r AS (SELECT 1 UNION SELECT * FROM r) SELECT * FROM r)", NULL});
+                  "id IN (WITH r AS (SELECT 1 UNION SELECT * FROM r) SELECT * FROM r)", nullptr});
 }
 
 static void test_an_order_across_rows_is_not_proven(void **state)
@@ -185,5 +186,5 @@ int main(void)
         cmocka_unit_test(test_an_order_across_rows_is_not_proven),
         cmocka_unit_test(test_a_query_is_narrowed_and_a_group_is_noted),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

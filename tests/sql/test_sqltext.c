@@ -138,8 +138,8 @@ static bool stays_inside(const char *text, const char *quotes, bool has_escapes)
 {
     long depth = 0;
     for (const char *at = text; *at != '\0'; at++) {
-        if ((*at != ']' && strchr(quotes, *at) != NULL) ||
-            (*at == '[' && strchr(quotes, ']') != NULL)) {
+        if ((*at != ']' && strchr(quotes, *at) != nullptr) ||
+            (*at == '[' && strchr(quotes, ']') != nullptr)) {
             const char close = *at == '[' ? ']' : *at;
             for (at++; *at != '\0' && *at != close; at++) {
                 at += has_escapes && *at == '\\' && at[1] != '\0';
@@ -165,7 +165,7 @@ static void random_texts_that_pass_are_safe_in_every_dialect(void **state)
     uint64_t seed = 20261121;
     unsigned accepted = 0;
     for (int i = 0; i < 400000; i++) {
-        char text[16] = {0};
+        char text[16] = {};
         seed = seed * 6364136223846793005U + 1442695040888963407U;
         size_t length = 1 + (size_t)(seed >> 60) % 12;
         for (size_t k = 0; k < length; k++) {
@@ -222,7 +222,7 @@ static void the_clients_forms_are_translated(void **state)
     };
     struct dr_arena *a = dr_arena_create(4096);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        const char *out = NULL;
+        const char *out = nullptr;
         enum dr_code rc =
             dr_sql_translate(&readings[cases[i].reading], "w", cases[i].text, a, &out, &err);
         assert_string_equal(rc == DR_OK ? out : "refused", cases[i].translated);
@@ -246,8 +246,8 @@ static void random_translations_stay_inside(void **state)
         const struct dr_sql_reading own = {.dialect = reading->dialect,
                                            .quotes_enclose_names = true};
         const char *text = "";
-        const char *out = NULL;
-        const char *again = NULL;
+        const char *out = nullptr;
+        const char *again = nullptr;
         dr_arena_reset(a);
         for (size_t k = 0; k < 1 + i % 9; k++) {
             seed = seed * 6364136223846793005U + 1442695040888963407U;
@@ -281,5 +281,5 @@ int main(void)
         cmocka_unit_test(random_translations_stay_inside),
         cmocka_unit_test(random_texts_that_pass_are_safe_in_every_dialect),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -12,11 +12,11 @@
 
 static void assert_written_as_read(const char *text)
 {
-    DR_AUTO(json) json_t *stored = json_loads(text, 0, NULL);
+    DR_AUTO(json) json_t *stored = json_loads(text, 0, nullptr);
     DR_AUTO(json) json_t *written = json_object();
     assert_non_null(stored);
     const struct dr_stored_moment moment = dr_stored_moment_of(stored);
-    assert_int_equal(dr_stored_moment_put(written, &moment, NULL), DR_OK);
+    assert_int_equal(dr_stored_moment_put(written, &moment, nullptr), DR_OK);
     assert_true(json_equal(written, stored));
 }
 
@@ -43,5 +43,5 @@ int main(void)
         cmocka_unit_test(every_member_is_written_as_it_was_read),
         cmocka_unit_test(missing_members_stay_missing),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

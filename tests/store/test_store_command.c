@@ -18,7 +18,7 @@ static int set_up(void **state)
 {
     (void)state;
     arena = dr_arena_create(1024);
-    return arena == NULL;
+    return arena == nullptr;
 }
 
 static int tear_down(void **state)
@@ -30,7 +30,7 @@ static int tear_down(void **state)
 
 static const struct dr_store_command *decode(enum dr_legacy_form form, const char *text)
 {
-    struct dr_store_command *c = NULL;
+    struct dr_store_command *c = nullptr;
     if (dr_store_command_decode(text, form, arena, &c, &err) != DR_OK) {
         fail_msg("%s: %s", text, err.msg);
     }
@@ -116,7 +116,7 @@ static void malformed_commands_and_drops_of_unheld_tables_are_refused(void **sta
         "{\"action\":\"drop_table\",\"table\":7}",
         "{\"action\":\"hold\"}",
     };
-    struct dr_store_command *c = NULL;
+    struct dr_store_command *c = nullptr;
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         if (dr_store_command_decode(bad[i], DR_LEGACY_SQLITE, arena, &c, &err) != DR_INPUT) {
             fail_msg("accepted: %s", bad[i]);

@@ -17,10 +17,10 @@ static inline size_t put_items(uint8_t *to, const struct dr_archive_item *item, 
     size_t at = 0;
     for (uint64_t i = 0; i < count; i++) {
         dr_put_le(to + at, item[i].key_len, 4);
-        dr_put_le(to + at + 4, item[i].value == NULL ? UINT32_MAX : item[i].value_len, 4);
+        dr_put_le(to + at + 4, item[i].value == nullptr ? UINT32_MAX : item[i].value_len, 4);
         memcpy(to + at + 8, item[i].key, item[i].key_len);
         at += 8 + item[i].key_len;
-        if (item[i].value != NULL) {
+        if (item[i].value != nullptr) {
             memcpy(to + at, item[i].value, item[i].value_len);
             at += item[i].value_len;
         }

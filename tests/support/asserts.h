@@ -13,14 +13,14 @@
 
 static inline void assert_has(const char *text, const char *part)
 {
-    if (text == NULL || strstr(text, part) == NULL) {
-        fail_msg("expected to find \"%s\" in \"%s\"", part, text == NULL ? "NULL" : text);
+    if (text == nullptr || strstr(text, part) == nullptr) {
+        fail_msg("expected to find \"%s\" in \"%s\"", part, text == nullptr ? "NULL" : text);
     }
 }
 
 static inline void assert_lacks(const char *text, const char *part)
 {
-    if (text != NULL && strstr(text, part) != NULL) {
+    if (text != nullptr && strstr(text, part) != nullptr) {
         fail_msg("did not expect \"%s\" in \"%s\"", part, text);
     }
 }

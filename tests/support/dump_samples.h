@@ -80,7 +80,7 @@ static inline size_t dump_sample_bytes(const struct dump_sample *s, uint8_t to[D
 {
     const size_t bytes = strlen(s->hex) / 2;
     for (size_t i = 0; i < bytes; i++) {
-        to[i] = (uint8_t)strtoul((const char[]){s->hex[2 * i], s->hex[2 * i + 1], 0}, NULL, 16);
+        to[i] = (uint8_t)strtoul((const char[]){s->hex[2 * i], s->hex[2 * i + 1], 0}, nullptr, 16);
     }
     return bytes;
 }
@@ -89,7 +89,7 @@ static inline size_t dump_sample_bytes(const struct dump_sample *s, uint8_t to[D
 static inline struct dr_archive_item dump_item(const char *type, const void *payload, size_t bytes,
                                                int64_t parts)
 {
-    struct dr_str encoded = {0};
+    struct dr_str encoded = {};
     struct dr_value value[10] = {{.type = DR_V_INT, .i = parts < 0 ? 1 : 3},
                                  {.type = DR_V_TEXT, .data = type, .len = strlen(type)},
                                  {.type = DR_V_BLOB, .data = payload, .len = bytes},

@@ -15,21 +15,21 @@ static inline bool is_thread_running(const char *stat_path)
 {
     char line[128] = "";
     FILE *f = fopen(stat_path, "re");
-    if (f != NULL) {
+    if (f != nullptr) {
         line[fread(line, 1, sizeof line - 1, f)] = '\0';
         (void)fclose(f);
     }
     const char *name_end = strrchr(line, ')');
-    return name_end != NULL && strchr("TtZX", name_end[2]) == NULL;
+    return name_end != nullptr && strchr("TtZX", name_end[2]) == nullptr;
 }
 
 static inline bool has_running_thread(pid_t pid)
 {
     char pattern[64];
-    glob_t threads = {0};
+    glob_t threads = {};
     bool is_running = false;
     (void)snprintf(pattern, sizeof pattern, "/proc/%d/task/*/stat", (int)pid);
-    if (glob(pattern, GLOB_NOSORT, NULL, &threads) != 0) {
+    if (glob(pattern, GLOB_NOSORT, nullptr, &threads) != 0) {
         (void)fprintf(stderr, "process %d cannot be frozen, because it has ended\n", (int)pid);
         abort();
     }
@@ -45,6 +45,6 @@ static inline void freeze(pid_t pid)
 {
     (void)kill(pid, SIGSTOP);
     while (has_running_thread(pid)) {
-        (void)poll(NULL, 0, 1);
+        (void)poll(nullptr, 0, 1);
     }
 }

@@ -41,7 +41,7 @@ static inline bool matches_from(const char *text, const char *at, const char *pa
 
 static inline bool text_names(const char *text, const char *pattern)
 {
-    for (const char *at = text; at != NULL; at = *at == '\0' ? NULL : at + 1) {
+    for (const char *at = text; at != nullptr; at = *at == '\0' ? nullptr : at + 1) {
         if (matches_from(text, at, pattern, false)) {
             return true;
         }
@@ -57,7 +57,7 @@ static inline bool text_begins(const char *text, const char *pattern)
 static inline void assert_names(const char *text, const char *pattern)
 {
     if (!text_names(text, pattern)) {
-        fail_msg("expected to find \"%s\" in \"%s\"", pattern, text == NULL ? "NULL" : text);
+        fail_msg("expected to find \"%s\" in \"%s\"", pattern, text == nullptr ? "NULL" : text);
     }
 }
 

@@ -10,10 +10,10 @@ static inline unsigned reserve_port(void)
 {
     char line[16] = "";
     FILE *allocator = popen("'" DROVER_TESTS_DIR "/support/ports.py'", "re");
-    if (allocator == NULL || fgets(line, sizeof line, allocator) == NULL) {
+    if (allocator == nullptr || fgets(line, sizeof line, allocator) == nullptr) {
         (void)fputs("tests/support/ports.py gave no port\n", stderr);
         abort();
     }
     (void)pclose(allocator);
-    return (unsigned)strtoul(line, NULL, 10);
+    return (unsigned)strtoul(line, nullptr, 10);
 }

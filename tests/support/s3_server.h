@@ -12,7 +12,7 @@
 /* Forgets the AWS settings of whoever runs the test. */
 static inline void s3_clear_settings(void)
 {
-    for (size_t i = 0; environ[i] != NULL;) {
+    for (size_t i = 0; environ[i] != nullptr;) {
         char name[256];
         (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(environ[i], "="), environ[i]);
         if (strncmp(name, "AWS_", 4) == 0 || strncmp(name, "DROVER_S3_", 10) == 0) {
@@ -38,16 +38,16 @@ static inline int s3_server_start(void **state)
     char line[256];
     (void)state;
     s3_clear_settings();
-    if (mkdtemp(dir) == NULL || setenv("S3_DIR", dir, 1) != 0) {
+    if (mkdtemp(dir) == nullptr || setenv("S3_DIR", dir, 1) != 0) {
         return -1;
     }
     FILE *output = popen(S3_SERVER " start \"$S3_DIR\"", "re");
-    while (output != NULL && fgets(line, sizeof line, output) != NULL) {
+    while (output != nullptr && fgets(line, sizeof line, output) != nullptr) {
         char *value = line;
         const char *name = strsep(&value, "=");
         (void)setenv(name, strsep(&value, "\n"), 1);
     }
-    return output == NULL ? -1 : pclose(output);
+    return output == nullptr ? -1 : pclose(output);
 }
 
 static inline int s3_server_stop(void **state)

@@ -77,7 +77,7 @@ static sqlite3_stmt *insert_into(struct dr_sqlite *s, const char *tenant, const 
                                  const char *marks)
 {
     char sql[512];
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     snprintf(sql, sizeof sql, "INSERT INTO \"%s.%s\" VALUES(%s)", tenant, table, marks);
     must(dr_sqlite_prepare(s, sql, &st, &err));
     return st;
@@ -222,7 +222,7 @@ static void fill_settings(const char *tenant, uint64_t rows)
 int main(int argc, char **argv)
 {
     static const char *both[] = {"acme", "globex"};
-    uint64_t rows = argc > 2 ? strtoull(argv[2], NULL, 10) : 0;
+    uint64_t rows = argc > 2 ? strtoull(argv[2], nullptr, 10) : 0;
     if (rows < 100) {
         fprintf(stderr, "usage: drover-sample DIR ROWS [TENANT...]   (ROWS from 100)\n");
         return 2;

@@ -20,7 +20,7 @@ static inline int counted_sqlite_sleep(sqlite3_vfs *vfs, int duration_us)
 /* No other thread may be using SQLite during this call or the next. */
 static inline void begin_counting_waits(void)
 {
-    sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+    sqlite3_vfs *vfs = sqlite3_vfs_find(nullptr);
     real_sqlite_sleep = vfs->xSleep;
     vfs->xSleep = counted_sqlite_sleep;
     sqlite_waited_us = 0;
@@ -29,6 +29,6 @@ static inline void begin_counting_waits(void)
 /* Returns the sum in milliseconds. */
 static inline uint64_t end_counting_waits(void)
 {
-    sqlite3_vfs_find(NULL)->xSleep = real_sqlite_sleep;
+    sqlite3_vfs_find(nullptr)->xSleep = real_sqlite_sleep;
     return sqlite_waited_us / 1000;
 }

@@ -49,9 +49,9 @@ static int lock_catalog(void)
 static json_t *load_record(void)
 {
     char path[160];
-    json_t *record = NULL;
+    json_t *record = nullptr;
     (void)snprintf(path, sizeof path, "%s/catalog.json", folder);
-    return dr_json_load(path, &record, NULL) == DR_OK ? record : NULL;
+    return dr_json_load(path, &record, nullptr) == DR_OK ? record : nullptr;
 }
 
 static void save_record(json_t *record)
@@ -77,9 +77,9 @@ static enum dr_code fake_read(void *arg, const char *table, json_t **out, struct
     (void)arg;
     *out = read_record();
     const char *name = json_string_value(json_object_get(*out, "name"));
-    if (name == NULL || strcmp(name, table) != 0) {
+    if (name == nullptr || strcmp(name, table) != 0) {
         json_decref(*out);
-        *out = NULL;
+        *out = nullptr;
         return dr_fail(e, DR_NOT_FOUND, "no table %s", table);
     }
     return DR_OK;
@@ -91,7 +91,7 @@ static enum dr_code fake_list(void *arg, json_t **out, struct dr_err *e)
     (void)e;
     *out = json_array();
     json_t *record = read_record();
-    return record == NULL || json_array_append_new(*out, record) == 0 ? DR_OK : DR_NOMEM;
+    return record == nullptr || json_array_append_new(*out, record) == 0 ? DR_OK : DR_NOMEM;
 }
 
 static enum dr_code apply_switch(json_t *record, const json_t *entry, struct dr_err *e)
@@ -134,7 +134,7 @@ static enum dr_code change_record(const json_t *entry, struct dr_err *e)
     int fd = lock_catalog();
     json_t *record = load_record();
     enum dr_code rc =
-        record == NULL ? dr_fail(e, DR_NOT_FOUND, "no table") : apply_entry(record, entry, e);
+        record == nullptr ? dr_fail(e, DR_NOT_FOUND, "no table") : apply_entry(record, entry, e);
     if (rc == DR_OK) {
         save_record(record);
     }
@@ -154,7 +154,7 @@ static enum dr_code fake_change(void *arg, const json_t *entry, struct dr_err *e
 {
     (void)arg;
     const json_t *from = json_object_get(entry, "from");
-    bool is_question = from != NULL && json_equal(from, json_object_get(entry, "to"));
+    bool is_question = from != nullptr && json_equal(from, json_object_get(entry, "to"));
     if (is_question) {
         return count_down(&catalog_silent) ? dr_fail(e, DR_UNKNOWN, "the catalog is silent")
                                            : change_record(entry, e);
@@ -210,7 +210,7 @@ static DR_UNUSED void make_world(const char *holders)
     json_t *nodes = json_array();
     json_t *list = json_array();
     catalog_mute = catalog_deaf = catalog_wrong = catalog_silent = 0;
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     for (int i = 0; i < NODES; i++) {
         char url[200];
         static const char *const parts[] = {"", "-wal", "-shm", "-journal"};
@@ -223,8 +223,8 @@ static DR_UNUSED void make_world(const char *holders)
         (void)snprintf(name, sizeof name, "n%d", i);
         (void)snprintf(url, sizeof url, "sqlite:%s", node_path(i));
         json_array_append_new(nodes, json_pack("{s:s, s:s}", "name", name, "url", url));
-        if (strstr(holders, name) != NULL) {
-            struct dr_store *s = NULL;
+        if (strstr(holders, name) != nullptr) {
+            struct dr_store *s = nullptr;
             must(dr_store_open(url, &s, &err));
             must(dr_shard_ensure(s, &users_s0, COLUMNS, "", &err));
             dr_store_close(s);
@@ -307,16 +307,16 @@ static DR_UNUSED uint64_t do_copy(const char *verb, const char *from, const char
     char text[800];
     struct dr_session s;
     struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
-    struct dr_step_report copied = {0};
+    struct dr_step_report copied = {};
     uint64_t rows = 0;
     struct dr_budget budget = {.items_max = 50, .bytes_max = 1 << 20, .ms_max = 1000};
     (void)snprintf(text, sizeof text, "{\"fleet\":\"%s\",\"shard\":%s,\"from\":%s,\"to\":[%s]%s}",
                    verb, SHARD, from, to, strcmp(verb, "follow") == 0 ? ",\"left_max\":5" : "");
     must(dr_session_open(&fake_world, &dr_table_runner, "fleet:", &s, &err));
     while (!copied.is_done) {
-        copied = (struct dr_step_report){0};
-        must(dr_table_runner.batch(s.impl, NULL, &(struct dr_lease){.query = text}, &budget, cursor,
-                                   &copied, &err));
+        copied = (struct dr_step_report){};
+        must(dr_table_runner.batch(s.impl, nullptr, &(struct dr_lease){.query = text}, &budget,
+                                   cursor, &copied, &err));
         rows += copied.items;
     }
     dr_session_close(&s);
@@ -351,7 +351,7 @@ static int write_one(sqlite3 *db, int64_t id, int64_t value)
                        "UPDATE SET n = excluded.n, v = excluded.v",
                        (long long)id, (long long)value, (long long)value);
     }
-    return sqlite3_exec(db, sql, NULL, NULL, NULL);
+    return sqlite3_exec(db, sql, nullptr, nullptr, nullptr);
 }
 
 static bool write_all(struct writer *w, sqlite3 **db, int64_t id, int64_t value)
@@ -365,8 +365,8 @@ static bool write_all(struct writer *w, sqlite3 **db, int64_t id, int64_t value)
         }
         const char *why = sqlite3_errmsg(db[at[1] - '0']);
         /* wording: clients match the first text, and the other is SQLite's */
-        bool is_moved = strstr(why, "drover: shard moved, ask the catalog") != NULL ||
-                        strstr(why, "no such table") != NULL;
+        bool is_moved = strstr(why, "drover: shard moved, ask the catalog") != nullptr ||
+                        strstr(why, "no such table") != nullptr;
         if (!is_moved && (rc & 0xff) != SQLITE_BUSY && (rc & 0xff) != SQLITE_LOCKED) {
             (void)snprintf(w->trouble, sizeof w->trouble, "%d %s", rc, why);
         }
@@ -385,28 +385,28 @@ static uint64_t roll(struct writer *w, uint64_t sides)
 static void *keep_writing(void *arg)
 {
     struct writer *w = arg;
-    sqlite3 *db[NODES] = {NULL};
+    sqlite3 *db[NODES] = {nullptr};
     for (int i = 0; i < NODES; i++) {
         (void)sqlite3_open_v2(node_path(i), &db[i], SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX,
-                              NULL);
+                              nullptr);
         (void)sqlite3_busy_timeout(db[i], 5000);
-        (void)sqlite3_exec(db[i], "PRAGMA synchronous=OFF", NULL, NULL, NULL);
+        (void)sqlite3_exec(db[i], "PRAGMA synchronous=OFF", nullptr, nullptr, nullptr);
     }
     for (int64_t value = 1; !atomic_load(&writers_stop); value++) {
         uint64_t slot = roll(w, IDS_PER_WRITER);
         int64_t wanted = roll(w, 4) == 0 ? 0 : value;
         int64_t id = (w->number + 1) * 1000 + (int64_t)slot;
         while (w->trouble[0] == '\0' && !write_all(w, db, id, wanted)) {
-            (void)dr_wait_ms(1, NULL, NULL);
+            (void)dr_wait_ms(1, nullptr, nullptr);
         }
         w->value[slot] = wanted;
         w->acked++;
-        (void)dr_wait_ms(3, NULL, NULL);
+        (void)dr_wait_ms(3, nullptr, nullptr);
     }
     for (int i = 0; i < NODES; i++) {
         (void)sqlite3_close(db[i]);
     }
-    return NULL;
+    return nullptr;
 }
 
 static DR_UNUSED void start_writers(void)
@@ -416,7 +416,7 @@ static DR_UNUSED void start_writers(void)
     for (int i = 0; i < WRITERS; i++) {
         writers[i].number = i;
         writers[i].seed = seed + (uint64_t)i;
-        assert_int_equal(pthread_create(&writers[i].thread, NULL, keep_writing, &writers[i]), 0);
+        assert_int_equal(pthread_create(&writers[i].thread, nullptr, keep_writing, &writers[i]), 0);
     }
 }
 
@@ -443,7 +443,7 @@ static DR_UNUSED void stop_writers(void)
 {
     atomic_store(&writers_stop, true);
     for (int i = 0; i < WRITERS; i++) {
-        assert_int_equal(pthread_join(writers[i].thread, NULL), 0);
+        assert_int_equal(pthread_join(writers[i].thread, nullptr), 0);
         assert_string_equal(writers[i].trouble, "");
     }
 }

@@ -34,7 +34,7 @@ static DR_UNUSED enum dr_code read_table(void *arg, const char *table, json_t **
             return DR_OK;
         }
     }
-    *out = NULL;
+    *out = nullptr;
     return dr_fail(err, DR_NOT_FOUND, "no table %s", table);
 }
 
@@ -66,7 +66,7 @@ static DR_UNUSED struct town *make_town(void)
                                        .change = change_table};
     t->world.catalog = &t->port;
     for (int i = 0; i < 2; i++) {
-        struct dr_sqlite s = {0};
+        struct dr_sqlite s = {};
         (void)snprintf(t->node[i], sizeof t->node[i], "sqlite:%s/n%d.db", t->r->dir, i);
         OK(t->r,
            dr_sqlite_open(&s, t->node[i] + strlen("sqlite:"), DR_SQLITE_CREATE, 5000, &t->r->err));
@@ -85,7 +85,7 @@ static DR_UNUSED void free_town(struct town *t)
 
 static DR_UNUSED void on_node(struct town *t, int node, const char *sql)
 {
-    struct dr_sqlite s = {0};
+    struct dr_sqlite s = {};
     OK(t->r,
        dr_sqlite_open(&s, t->node[node] + strlen("sqlite:"), DR_SQLITE_CREATE, 5000, &t->r->err));
     OK(t->r, dr_sqlite_exec(&s, sql, &t->r->err));
@@ -94,7 +94,7 @@ static DR_UNUSED void on_node(struct town *t, int node, const char *sql)
 
 static DR_UNUSED int64_t ask_node_int(struct town *t, int node, const char *sql)
 {
-    struct dr_sqlite s = {0};
+    struct dr_sqlite s = {};
     int64_t n = 0;
     OK(t->r,
        dr_sqlite_open(&s, t->node[node] + strlen("sqlite:"), DR_SQLITE_READONLY, 5000, &t->r->err));
@@ -121,7 +121,7 @@ static DR_UNUSED void add_table(struct town *t, const char *name, const char *st
 static DR_UNUSED void make_shard(struct town *t, int node, const char *name, const char *table,
                                  const char *owner, const char *operation)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     const struct dr_shard_id id = {
         .name = name, .table = table, .owner = owner, .operation = operation};
     OK(t->r, dr_store_open(t->node[node], &s, &t->r->err));
@@ -156,7 +156,7 @@ static DR_UNUSED void age_queue(struct rig *r, const char *ms)
 static DR_UNUSED struct dr_health_report look(struct rig *r, const struct dr_context *world)
 {
     struct dr_health_rules rules;
-    struct dr_health_report report = {0};
+    struct dr_health_report report = {};
     dr_health_rules_default(&rules);
     OK(r, dr_health_look(r->q, world, &rules, &report, &r->err));
     return report;
@@ -169,7 +169,7 @@ static DR_UNUSED const struct dr_finding *find(const struct dr_health_report *r,
             return &r->finding[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static DR_UNUSED uint64_t count_found(struct rig *r, const struct dr_context *world,
@@ -177,14 +177,14 @@ static DR_UNUSED uint64_t count_found(struct rig *r, const struct dr_context *wo
 {
     struct dr_health_report report = look(r, world);
     const struct dr_finding *f = find(&report, type);
-    uint64_t count = f == NULL ? 0 : f->count;
+    uint64_t count = f == nullptr ? 0 : f->count;
     dr_health_report_fini(&report);
     return count;
 }
 
 static DR_UNUSED json_t *recover(struct rig *r, const struct dr_context *world)
 {
-    json_t *out = NULL;
+    json_t *out = nullptr;
     struct dr_health_report report = look(r, world);
     OK(r, dr_health_recover(r->q, world, &report, "ann@host", "", &out, &r->err));
     dr_health_report_fini(&report);
@@ -195,7 +195,7 @@ static DR_UNUSED json_t *clean(struct rig *r, const struct dr_context *world, ui
                                bool is_dry_run)
 {
     struct dr_cleanup_ages ages;
-    json_t *out = NULL;
+    json_t *out = nullptr;
     dr_cleanup_ages_default(&ages);
     OK(r, dr_cleanup_run(r->q, world, what, &ages, is_dry_run, "ann@host", &out, &r->err));
     return out;

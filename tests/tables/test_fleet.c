@@ -78,7 +78,7 @@ static void retire(const struct move *m)
     first[2] = '\0';
     for (const char *at = m->from; *at != '\0'; at += at[2] == ',' ? 3 : 2) {
         char name[4] = {at[0], at[1], '\0'};
-        if (strstr(m->to, name) == NULL) {
+        if (strstr(m->to, name) == nullptr) {
             (void)snprintf(drop, sizeof drop, "\"%s\"", name);
         }
     }
@@ -93,7 +93,7 @@ static void assert_all_clean(const char *holders)
 {
     for (int i = 0; i < NODES; i++) {
         char name[4] = {'n', (char)('0' + i), '\0'};
-        assert_clean(i, strstr(holders, name) != NULL);
+        assert_clean(i, strstr(holders, name) != nullptr);
     }
 }
 
@@ -181,9 +181,9 @@ static bool run_and_die(const char *text, const char *fault)
     pid_t pid = 0;
     (void)snprintf(variable, sizeof variable, "DROVER_FAULT=%s", fault);
     (void)snprintf(folder_variable, sizeof folder_variable, "FLEET_FOLDER=%s", folder);
-    char *const environment[] = {variable, folder_variable, NULL};
-    char *const arguments[] = {(char *)"test_fleet", (char *)"--child", (char *)text, NULL};
-    assert_int_equal(posix_spawn(&pid, own_path, NULL, NULL, arguments, environment), 0);
+    char *const environment[] = {variable, folder_variable, nullptr};
+    char *const arguments[] = {(char *)"test_fleet", (char *)"--child", (char *)text, nullptr};
+    assert_int_equal(posix_spawn(&pid, own_path, nullptr, nullptr, arguments, environment), 0);
     assert_int_equal(waitpid(pid, &status, 0), pid);
     bool is_dead = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
     if (!is_dead && !(WIFEXITED(status) && WEXITSTATUS(status) <= 1)) {
@@ -315,7 +315,7 @@ static void a_failure_before_the_switch_lets_writes_go_on(void **state)
         (void)snprintf(fault, sizeof fault, "fleet.cutover.%s=error", there[p]);
         dr_fault_arm(fault);
         assert_int_equal(try_command("n0", cutover_text(&moves[1])), DR_IO);
-        dr_fault_arm(NULL);
+        dr_fault_arm(nullptr);
         assert_string_equal(holders_now(), "n0,n1");
         wait_for_writes(30); /* nobody is held */
         take_back(&moves[1]);
@@ -599,15 +599,16 @@ static void other_texts_go_to_the_nodes_own_store(void **state)
                      DR_BRAKED);
     must_run("catalog", "{\"fleet\":\"hold-until\",\"until\":1}");
     struct dr_session alone;
-    assert_int_equal(dr_session_open(NULL, &dr_table_runner, "fleet:", &alone, &err), DR_REFUSED);
+    assert_int_equal(dr_session_open(nullptr, &dr_table_runner, "fleet:", &alone, &err),
+                     DR_REFUSED);
 }
 
 static void a_survey_tells_of_every_node(void **state)
 {
     (void)state;
     struct dr_session s;
-    struct dr_survey *survey = NULL;
-    json_t *extra = NULL;
+    struct dr_survey *survey = nullptr;
+    json_t *extra = nullptr;
     make_world("n0,n1");
     (void)unlink(node_path(3));
     must(dr_session_open(&fake_world, &dr_table_runner, "fleet:", &s, &err));

@@ -15,7 +15,7 @@ static enum dr_code try_steps(const char *verb, const char *from, const char *to
     char text[800];
     struct dr_session s;
     struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
-    struct dr_step_report copied = {0};
+    struct dr_step_report copied = {};
     enum dr_code rc = DR_OK;
     struct dr_budget budget = {.items_max = items, .bytes_max = 64 << 20, .ms_max = 1000};
     rows_read = 0;
@@ -24,9 +24,9 @@ static enum dr_code try_steps(const char *verb, const char *from, const char *to
     must(dr_session_open(&fake_world, &dr_table_runner, "fleet:", &s, &err));
     must(dr_session_check(&s, "n1", text, true, &err));
     for (int busy = 0; !copied.is_done && (rc == DR_OK || rc == DR_BUSY) && busy < 50;) {
-        copied = (struct dr_step_report){0};
-        rc = dr_table_runner.batch(s.impl, NULL, &(struct dr_lease){.query = text}, &budget, cursor,
-                                   &copied, &err);
+        copied = (struct dr_step_report){};
+        rc = dr_table_runner.batch(s.impl, nullptr, &(struct dr_lease){.query = text}, &budget,
+                                   cursor, &copied, &err);
         busy += rc == DR_BUSY;
         rows_read += copied.read;
         assert_true(strcmp(verb, "verify") != 0 || copied.items == 0); /* nothing is copied */
@@ -126,7 +126,7 @@ static void what_differs_is_found_and_named(void **state)
         for (uint64_t items = 5; items <= 500; items *= 100) {
             assert_int_equal(try_steps("verify", "\"n0\"", "\"n1\"", items), DR_CONFLICT);
             assert_names(err.msg, "users_s0*n1*n0*TRUNCATE");
-            if (items == 5 && strstr(err.msg, cases[i].range) == NULL) {
+            if (items == 5 && strstr(err.msg, cases[i].range) == nullptr) {
                 print_error("%s: %s\n", cases[i].sql, err.msg);
                 fail();
             }
@@ -162,7 +162,7 @@ static void a_comparison_goes_on_after_a_failure(void **state)
     for (size_t i = 0; i < 4; i++) {
         dr_fault_arm(faults[i]);
         assert_int_not_equal(try_steps("verify", "\"n0\"", "\"n1\"", 10), DR_OK);
-        dr_fault_arm(NULL);
+        dr_fault_arm(nullptr);
         do_steps("verify", "\"n0\"", "\"n1\"", 10);
     }
 }
@@ -209,11 +209,11 @@ static atomic_bool probe_stop;
 static void *keep_probing(void *arg)
 {
     dr_mono_ms *longest = arg;
-    sqlite3 *db[NODES] = {NULL};
+    sqlite3 *db[NODES] = {nullptr};
     dr_mono_ms since = 0;
     for (int i = 0; i < NODES; i++) {
         (void)sqlite3_open_v2(node_path(i), &db[i], SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX,
-                              NULL);
+                              nullptr);
         (void)sqlite3_busy_timeout(db[i], 5000);
     }
     while (!atomic_load(&probe_stop)) {
@@ -224,12 +224,12 @@ static void *keep_probing(void *arg)
             *longest = took > *longest ? took : *longest;
             since = 0;
         }
-        (void)dr_wait_ms(1, NULL, NULL);
+        (void)dr_wait_ms(1, nullptr, nullptr);
     }
     for (int i = 0; i < NODES; i++) {
         (void)sqlite3_close(db[i]);
     }
-    return NULL;
+    return nullptr;
 }
 
 static dr_mono_ms turn_and_measure(const char *verb, unsigned fence_ms)
@@ -237,17 +237,17 @@ static dr_mono_ms turn_and_measure(const char *verb, unsigned fence_ms)
     dr_mono_ms longest = 0;
     pthread_t thread;
     atomic_store(&probe_stop, false);
-    assert_int_equal(pthread_create(&thread, NULL, keep_probing, &longest), 0);
-    (void)dr_wait_ms(20, NULL, NULL);
+    assert_int_equal(pthread_create(&thread, nullptr, keep_probing, &longest), 0);
+    (void)dr_wait_ms(20, nullptr, nullptr);
     dr_mono_ms begun = dr_mono_now();
     enum dr_code rc = DR_BUSY;
     for (int i = 0; rc == DR_BUSY && i < 100; i++) {
         rc = try_command("n0", turn_text(verb, "\"n0\"", "\"n1\"", fence_ms));
     }
     dr_mono_ms took = dr_mono_now() - begun;
-    (void)dr_wait_ms(20, NULL, NULL);
+    (void)dr_wait_ms(20, nullptr, nullptr);
     atomic_store(&probe_stop, true);
-    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(pthread_join(thread, nullptr), 0);
     print_message("%s of %d rows: %lld ms, a write waited %lld ms at most\n", verb, BIG,
                   (long long)took, (long long)longest);
     if (rc != DR_OK) {
@@ -266,7 +266,7 @@ static void a_big_shard_is_switched_within_a_short_fence(void **state)
     bring_to("n1", "\"n1\"");
     do_steps("verify", "\"n0\"", "\"n1\"", 20000);
     assert_true(rows_read >= BIG);
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     struct dr_shard_digest unused;
     char url[200];
     (void)snprintf(url, sizeof url, "sqlite:%s", node_path(0));

@@ -12,7 +12,7 @@ static void a_quiet_queue_is_healthy(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
-    struct dr_health_report report = look(r, NULL);
+    struct dr_health_report report = look(r, nullptr);
     assert_true(report.is_healthy);
     assert_int_equal(report.count, 0);
     json_t *j = dr_health_json(&report);
@@ -29,11 +29,11 @@ static void an_operation_that_does_not_move_is_stuck(void **state)
     struct rig *r = make_rig();
     add_many(r, 2, "s1", 1);
     int64_t op = put(r);
-    assert_int_equal(count_found(r, NULL, "stuck_operations"), 0); /* not yet */
+    assert_int_equal(count_found(r, nullptr, "stuck_operations"), 0); /* not yet */
     struct dr_lease l;
     lease_step(r, op, 1, &l);
     age_queue(r, HOUR);
-    struct dr_health_report report = look(r, NULL);
+    struct dr_health_report report = look(r, nullptr);
     const struct dr_finding *f = find(&report, "stuck_operations");
     assert_non_null(f);
     assert_true(f->is_issue);
@@ -49,7 +49,7 @@ static void an_operation_that_does_not_move_is_stuck(void **state)
     json_decref(j);
     dr_health_report_fini(&report);
     finish(r, &l, DR_OUT_DONE); /* it moves */
-    assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
+    assert_int_equal(count_found(r, nullptr, "stuck_operations"), 0);
     free_rig(r);
 }
 
@@ -69,19 +69,19 @@ static void what_is_braked_or_paused_is_not_stuck(void **state)
     int64_t op = put(r);
     run_step(r, op, 1, DR_OUT_RELEASE);
     age_queue(r, HOUR);
-    assert_int_equal(count_found(r, NULL, "stuck_operations"), 1);
+    assert_int_equal(count_found(r, nullptr, "stuck_operations"), 1);
     report_waiting(r, op, DR_CAUSE_QUIET_HOURS, "no space between these hours");
-    assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
+    assert_int_equal(count_found(r, nullptr, "stuck_operations"), 0);
     report_waiting(r, op, DR_CAUSE_BRAKE, "no space: replication lag 40 s, limit 10 s");
-    assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
+    assert_int_equal(count_found(r, nullptr, "stuck_operations"), 0);
     report_waiting(r, op, DR_CAUSE_DISK_FULL, "quiet hours filled the disk");
-    assert_int_equal(count_found(r, NULL, "stuck_operations"), 1);
+    assert_int_equal(count_found(r, nullptr, "stuck_operations"), 1);
     report_waiting(r, op, DR_CAUSE_NONE, "");
     desired_state(r, op, DR_DESIRED_PAUSE);
     age_queue(r, HOUR);
-    assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
+    assert_int_equal(count_found(r, nullptr, "stuck_operations"), 0);
     desired_state(r, op, DR_DESIRED_RUN); /* a moment ago: it shall have its time */
-    assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
+    assert_int_equal(count_found(r, nullptr, "stuck_operations"), 0);
     free_rig(r);
 }
 
@@ -101,7 +101,7 @@ static void a_step_told_not_now_is_no_stall_and_one_that_fails_is(void **state)
     OK(r, dr_queue_finish(r->q, &l, &f, true, &r->err));
     dr_lease_fini(&l);
     age_queue(r, HOUR);
-    assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
+    assert_int_equal(count_found(r, nullptr, "stuck_operations"), 0);
     raw_exec(r, "UPDATE steps SET next_attempt_at=1");
     uint64_t moved = 0;
     OK(r, dr_queue_sweep(r->q, &moved, &r->err));
@@ -110,9 +110,9 @@ static void a_step_told_not_now_is_no_stall_and_one_that_fails_is(void **state)
     run_step(r, op, 1, DR_OUT_RETRY);
     report_waiting(r, op, DR_CAUSE_RETRY, "quiet hours: connection refused"); /* a node's name */
     age_queue(r, HOUR);
-    assert_int_equal(count_found(r, NULL, "stuck_operations"), 1);
+    assert_int_equal(count_found(r, nullptr, "stuck_operations"), 1);
     report_waiting(r, op, DR_CAUSE_QUIET_HOURS, "not before tomorrow");
-    assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
+    assert_int_equal(count_found(r, nullptr, "stuck_operations"), 0);
     free_rig(r);
 }
 
@@ -123,12 +123,12 @@ static void work_that_nobody_owns_is_told(void **state)
     OK(r, dr_queue_open(r->dir, false, &r->q, &r->err));
     add_many(r, 1, "s1", 1);
     (void)put(r);
-    assert_int_equal(count_found(r, NULL, "owner_missing"), 0);
+    assert_int_equal(count_found(r, nullptr, "owner_missing"), 0);
     age_queue(r, HOUR);
-    assert_int_equal(count_found(r, NULL, "owner_missing"), 1);
-    assert_int_equal(count_found(r, NULL, "stuck_operations"), 0);
+    assert_int_equal(count_found(r, nullptr, "owner_missing"), 1);
+    assert_int_equal(count_found(r, nullptr, "stuck_operations"), 0);
     OK(r, dr_queue_own(r->q, &r->err));
-    assert_int_equal(count_found(r, NULL, "owner_missing"), 0);
+    assert_int_equal(count_found(r, nullptr, "owner_missing"), 0);
     free_rig(r);
 }
 
@@ -139,7 +139,7 @@ static void failed_operations_and_rollbacks_are_issues(void **state)
     add_many(r, 1, "s1", 1);
     int64_t op = put(r);
     run_step(r, op, 1, DR_OUT_QUARANTINE);
-    struct dr_health_report report = look(r, NULL);
+    struct dr_health_report report = look(r, nullptr);
     const struct dr_finding *f = find(&report, "failed_operations");
     assert_non_null(f);
     assert_true(f->is_issue);
@@ -151,8 +151,8 @@ static void failed_operations_and_rollbacks_are_issues(void **state)
     run_step(r, back, 1, DR_OUT_DONE);
     desired_state(r, back, DR_DESIRED_ROLLBACK);
     run_step(r, back, 1, DR_OUT_QUARANTINE);
-    assert_int_equal(count_found(r, NULL, "rollback_failures"), 1);
-    assert_int_equal(count_found(r, NULL, "failed_operations"), 1);
+    assert_int_equal(count_found(r, nullptr, "rollback_failures"), 1);
+    assert_int_equal(count_found(r, nullptr, "failed_operations"), 1);
     free_rig(r);
 }
 
@@ -163,15 +163,15 @@ static void a_silent_worker_is_dead_and_matters_when_there_is_work(void **state)
     dr_queue_heartbeat(r->q, "h:1", false);
     dr_queue_heartbeat(r->q, "h:2", true);
     OK(r, dr_queue_flush(r->q, &r->err));
-    assert_int_equal(count_found(r, NULL, "dead_workers"), 0);
+    assert_int_equal(count_found(r, nullptr, "dead_workers"), 0);
     raw_exec(r, "UPDATE heartbeats SET seen_at=seen_at-60000");
-    struct dr_health_report report = look(r, NULL);
+    struct dr_health_report report = look(r, nullptr);
     assert_int_equal(find(&report, "dead_workers")->count, 1);
     assert_true(report.is_healthy);
     dr_health_report_fini(&report);
     add_many(r, 1, "s1", 1);
     (void)put(r);
-    report = look(r, NULL);
+    report = look(r, nullptr);
     assert_true(find(&report, "dead_workers")->is_issue);
     dr_health_report_fini(&report);
     free_rig(r);
@@ -187,13 +187,13 @@ static void what_can_heal_is_put_back_three_times_and_then_a_person_is_asked(voi
     int64_t op = put(r);
     for (int i = 0; i < 3; i++) {
         fail_after_a_retry(r, op, 1);
-        json_t *did = recover(r, NULL);
+        json_t *did = recover(r, nullptr);
         assert_int_equal(json_array_size(json_object_get(did, "recovered")), 1);
         expect_step(r, op, 1, DR_S_CREATED);
         json_decref(did);
     }
     fail_after_a_retry(r, op, 1);
-    json_t *did = recover(r, NULL);
+    json_t *did = recover(r, nullptr);
     assert_int_equal(json_array_size(json_object_get(did, "recovered")), 0);
     assert_int_equal(json_array_size(json_object_get(did, "needs_a_person")), 1);
     expect_step(r, op, 1, DR_S_FAILED);
@@ -208,16 +208,16 @@ static void what_cannot_heal_or_is_paused_is_left_alone(void **state)
     add_many(r, 1, "s1", 1);
     int64_t op = put(r);
     run_step(r, op, 1, DR_OUT_QUARANTINE); /* at its first failure */
-    json_decref(recover(r, NULL));
+    json_decref(recover(r, nullptr));
     expect_step(r, op, 1, DR_S_FAILED);
     add_many(r, 2, "s2", 1);
     int64_t paused = put(r);
     fail_after_a_retry(r, paused, 1);
     desired_state(r, paused, DR_DESIRED_PAUSE);
-    json_decref(recover(r, NULL));
+    json_decref(recover(r, nullptr));
     expect_step(r, paused, 1, DR_S_FAILED);
     desired_state(r, paused, DR_DESIRED_RUN);
-    json_decref(recover(r, NULL));
+    json_decref(recover(r, nullptr));
     expect_step(r, paused, 1, DR_S_CREATED);
     free_rig(r);
 }
@@ -231,7 +231,7 @@ static void a_failed_rollback_is_put_back(void **state)
     run_step(r, op, 1, DR_OUT_DONE);
     desired_state(r, op, DR_DESIRED_ROLLBACK);
     run_step(r, op, 1, DR_OUT_QUARANTINE);
-    json_decref(recover(r, NULL));
+    json_decref(recover(r, nullptr));
     expect_step(r, op, 1, DR_S_UNDOING);
     run_step(r, op, 1, DR_OUT_DONE);
     expect_op(r, op, DR_O_ROLLED_BACK);
@@ -396,7 +396,7 @@ static void what_holds_rows_goes_when_it_is_retired_or_one_copy_too_many(void **
 {
     (void)state;
     struct town *t = make_town();
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     add_table(t, "users", "ready", "", "n0", "n1");
     make_shard(t, 0, "users_s0", "users", TABLE_UUID, CREATE_UUID);
     make_shard(t, 1, "users_s1", "users", TABLE_UUID, CREATE_UUID);
@@ -432,11 +432,11 @@ static void a_failed_operation_that_turned_back_is_forgotten_later(void **state)
     run_step(r, id, 2, DR_OUT_QUARANTINE);
     expect_op(r, id, DR_O_ROLLING_BACK);
     (void)run_all(r);
-    json_decref(clean(r, NULL, DR_CLEAN_GROUPS, false));
+    json_decref(clean(r, nullptr, DR_CLEAN_GROUPS, false));
     expect_op(r, id, DR_O_ROLLED_BACK); /* ended a moment ago */
     age_queue(r, TWO_DAYS);
-    json_t *dry = clean(r, NULL, DR_CLEAN_GROUPS, true);
-    expect_same(dry, clean(r, NULL, DR_CLEAN_GROUPS, false));
+    json_t *dry = clean(r, nullptr, DR_CLEAN_GROUPS, true);
+    expect_same(dry, clean(r, nullptr, DR_CLEAN_GROUPS, false));
     assert_int_equal(dr_queue_op(r->q, id, &op, &r->err), DR_NOT_FOUND);
     free_rig(r);
 }
@@ -458,7 +458,7 @@ static void a_rollback_by_a_person_is_kept_whatever_its_reason(void **state)
     OK(r, dr_queue_rollback_as_cleanup(r->q, by_cleanup, "ann", "other words", &r->err));
     (void)run_all(r);
     age_queue(r, TWO_DAYS);
-    json_decref(clean(r, NULL, DR_CLEAN_GROUPS, false));
+    json_decref(clean(r, nullptr, DR_CLEAN_GROUPS, false));
     expect_op(r, by_person, DR_O_ROLLED_BACK);
     assert_int_equal(dr_queue_op(r->q, by_cleanup, &op, &r->err), DR_NOT_FOUND);
     free_rig(r);
@@ -475,11 +475,11 @@ static void a_failed_change_is_rolled_back_by_one_cleanup_and_forgotten_by_a_lat
     run_step(r, id, 2, DR_OUT_QUARANTINE);
     raw_exec(r, "UPDATE operations SET atomic=1"); /* only now, or it would roll itself back */
     age_queue(r, TWO_DAYS);
-    json_decref(clean(r, NULL, DR_CLEAN_GROUPS, false));
+    json_decref(clean(r, nullptr, DR_CLEAN_GROUPS, false));
     (void)run_all(r);
     expect_op(r, id, DR_O_ROLLED_BACK);
     age_queue(r, TWO_DAYS);
-    json_decref(clean(r, NULL, DR_CLEAN_GROUPS, false));
+    json_decref(clean(r, nullptr, DR_CLEAN_GROUPS, false));
     assert_int_equal(dr_queue_op(r->q, id, &op, &r->err), DR_NOT_FOUND);
     free_rig(r);
 }
@@ -493,7 +493,7 @@ static void a_failed_deletion_is_named_and_left_to_a_person(void **state)
     run_step(r, id, 1, DR_OUT_DONE);
     run_step(r, id, 2, DR_OUT_QUARANTINE);
     age_queue(r, TWO_DAYS);
-    json_decref(clean(r, NULL, DR_CLEAN_GROUPS, false));
+    json_decref(clean(r, nullptr, DR_CLEAN_GROUPS, false));
     expect_op(r, id, DR_O_BLOCKED); /* nothing that was erased came back */
     free_rig(r);
 }
@@ -511,8 +511,8 @@ static void traces_of_what_is_gone_are_forgotten_and_those_of_others_kept(void *
     raw_exec(r, "UPDATE heartbeats SET seen_at=1");
     age_queue(r, "3456000000");
     int64_t before = raw_int(r, "SELECT count(*) FROM audit WHERE op_id<>0");
-    json_t *dry = clean(r, NULL, DR_CLEAN_STATE, true);
-    expect_same(dry, clean(r, NULL, DR_CLEAN_STATE, false));
+    json_t *dry = clean(r, nullptr, DR_CLEAN_STATE, true);
+    expect_same(dry, clean(r, nullptr, DR_CLEAN_STATE, false));
     assert_int_equal(raw_int(r, "SELECT count(*) FROM audit WHERE what='long ago'"), 0);
     assert_int_equal(raw_int(r, "SELECT count(*) FROM audit WHERE op_id<>0"), before);
     assert_int_equal(raw_int(r, "SELECT count(*) FROM heartbeats"), 0);
@@ -523,15 +523,15 @@ static void only_the_owner_cleans_up_and_anybody_may_look(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
-    struct dr_queue *other = NULL;
+    struct dr_queue *other = nullptr;
     struct dr_cleanup_ages ages;
-    json_t *out = NULL;
+    json_t *out = nullptr;
     dr_cleanup_ages_default(&ages);
     OK(r, dr_queue_open(r->dir, true, &other, &r->err));
-    assert_int_equal(dr_cleanup_run(other, NULL, DR_CLEAN_ALL, &ages, false, "x", &out, &r->err),
+    assert_int_equal(dr_cleanup_run(other, nullptr, DR_CLEAN_ALL, &ages, false, "x", &out, &r->err),
                      DR_BUSY);
     assert_null(out);
-    OK(r, dr_cleanup_run(other, NULL, DR_CLEAN_ALL, &ages, true, "x", &out, &r->err));
+    OK(r, dr_cleanup_run(other, nullptr, DR_CLEAN_ALL, &ages, true, "x", &out, &r->err));
     json_decref(out);
     dr_queue_close(other);
     free_rig(r);
@@ -634,5 +634,5 @@ int main(void)
         cmocka_unit_test(test_a_move_during_the_check_is_not_a_lost_shard),
         cmocka_unit_test(test_cleanup_leaves_a_table_that_another_peer_has_just_locked),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -66,7 +66,7 @@ static void set_survey(struct scene *s, const struct seen *seen, size_t count, c
     dr_str_addf(&s->extra, "{\"operation\":\"" OPERATION
                            "\",\"uuid\":\"0b1c2d3e-aaaa-4bbb-8ccc-ddddeeeeffff\","
                            "\"now\":1790000000123,\"engine\":\"manticore\",\"record\":");
-    if (layout == NULL) {
+    if (layout == nullptr) {
         dr_str_add(&s->extra, "null");
     } else {
         dr_str_addf(&s->extra,
@@ -96,8 +96,8 @@ static void set_survey(struct scene *s, const struct seen *seen, size_t count, c
 
 static enum dr_code make(struct scene *s, const char *job)
 {
-    json_t *j = NULL;
-    struct dr_protect protect = {0};
+    json_t *j = nullptr;
+    struct dr_protect protect = {};
     assert_int_equal(dr_json_parse("job", job, strlen(job), &j, &s->err), DR_OK);
     enum dr_code rc = dr_request_parse(j, "job", &s->request, &s->err);
     json_decref(j);
@@ -113,7 +113,7 @@ static void done(struct scene *s)
     dr_request_destroy(s->request);
     dr_str_fini(&s->extra);
     dr_str_fini(&s->job);
-    *s = (struct scene){0};
+    *s = (struct scene){};
 }
 
 /* Shows a catalog entry by its name, and a command without the fields that all of them have. */
@@ -121,17 +121,17 @@ static void add_commands(struct dr_str *out, const char *text)
 {
     static const char *const common[] = {"table", "shard", "uuid", "operation", "fence_ms"};
     struct dr_copies_command c;
-    json_t *j = NULL;
+    json_t *j = nullptr;
     const char *op = strstr(text, "\"op\":\"");
-    if (op != NULL) {
+    if (op != nullptr) {
         dr_str_addf(out, "%.*s", (int)strcspn(op + 6, "\""), op + 6);
         return;
     }
-    assert_int_equal(dr_copies_decode(text, &j, &c, NULL) == DR_OK, dr_copies_is_command(text));
+    assert_int_equal(dr_copies_decode(text, &j, &c, nullptr) == DR_OK, dr_copies_is_command(text));
     for (size_t i = 0; i < sizeof common / sizeof common[0]; i++) {
         (void)json_object_del(j, common[i]);
     }
-    char *rest = j == NULL ? dr_strdup(text) : dr_json_text_in_order(j);
+    char *rest = j == nullptr ? dr_strdup(text) : dr_json_text_in_order(j);
     for (const char *at = rest; *at != '\0'; at++) {
         dr_str_addn(out, at, *at != '"');
     }
@@ -142,7 +142,7 @@ static void add_commands(struct dr_str *out, const char *text)
 /* One line per step: "number stage node: query | undo". */
 static char *lines_of(struct scene *s)
 {
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step step;
     struct dr_str out;
     bool has = false;
@@ -156,8 +156,8 @@ static char *lines_of(struct scene *s)
         dr_str_add(&out, ": ");
         add_commands(&out, step.query);
         dr_str_add(&out, " | ");
-        add_commands(&out, step.rollback_query == NULL ? "NONE" : step.rollback_query);
-        dr_str_add(&out, step.cleanup == NULL ? "\n" : " | and later cleaned\n");
+        add_commands(&out, step.rollback_query == nullptr ? "NONE" : step.rollback_query);
+        dr_str_add(&out, step.cleanup == nullptr ? "\n" : " | and later cleaned\n");
     }
     dr_plan_end(it);
     return dr_str_take(&out);
@@ -183,7 +183,7 @@ static const struct seen three[] = {{"n1", "alive", ""}, {"n2", "alive", ""}, {"
 static char *golden_of(const char *name)
 {
     char path[1024], head[128];
-    char *all = NULL;
+    char *all = nullptr;
     size_t bytes = 0;
     struct dr_err err;
     (void)snprintf(path, sizeof path, "%s/tables/data/manticore_plans.txt", DROVER_TESTS_DIR);
@@ -195,7 +195,7 @@ static char *golden_of(const char *name)
     assert_non_null(from);
     from += strlen(head);
     const char *end = strstr(from, "\n== ");
-    char *part = dr_strndup(from, end == NULL ? strlen(from) : (size_t)(end - from) + 1);
+    char *part = dr_strndup(from, end == nullptr ? strlen(from) : (size_t)(end - from) + 1);
     dr_free(all);
     return part;
 }
@@ -243,9 +243,9 @@ static void refuse(struct scene *s, const char *job, enum dr_code code, const ch
 static void creation_has_the_golden_rows(void **state)
 {
     (void)state;
-    struct scene s = {0};
+    struct scene s = {};
     create_job(&s, 3, 2, 2);
-    set_survey(&s, three, 3, NULL, 0);
+    set_survey(&s, three, 3, nullptr, 0);
     expect(&s, dr_str_text(&s.job), "create 3n S2 R2");
     assert_int_equal(dr_plan_no_return(s.plan), 6); /* open: from then on it is dropped */
     done(&s);
@@ -254,9 +254,9 @@ static void creation_has_the_golden_rows(void **state)
 static void creation_without_copies_needs_no_clusters(void **state)
 {
     (void)state;
-    struct scene s = {0};
+    struct scene s = {};
     create_job(&s, 2, 2, 1);
-    set_survey(&s, three, 2, NULL, 0);
+    set_survey(&s, three, 2, nullptr, 0);
     expect(&s, dr_str_text(&s.job), "create 2n S2 R1");
     done(&s);
 }
@@ -264,7 +264,7 @@ static void creation_without_copies_needs_no_clusters(void **state)
 static void a_single_copy_moves_within_a_cluster_of_its_own(void **state)
 {
     (void)state;
-    struct scene s = {0};
+    struct scene s = {};
     const struct seen grown[] = {{"n1", "alive", ""}, {"n2", "alive", ""}, {"n3", "new", ""}};
     set_survey(&s, grown, 3, "n1;n1;n2;n2", 1);
     expect(&s, REBALANCE ADD("n3"), "rf1 [0,1][2,3] + n3");
@@ -274,7 +274,7 @@ static void a_single_copy_moves_within_a_cluster_of_its_own(void **state)
 static void survivors_make_the_copies_of_a_dead_node(void **state)
 {
     (void)state;
-    struct scene s = {0};
+    struct scene s = {};
     const struct seen dead[] = {{"n1", "dead", ""}, {"n2", "alive", ""}, {"n3", "alive", ""}};
     set_survey(&s, dead, 3, "n1 n3;n1 n2", 2);
     expect(&s, REBALANCE REMOVE("n1"), "3n S2 R2, n1 dead");
@@ -285,7 +285,7 @@ static void survivors_make_the_copies_of_a_dead_node(void **state)
 static void a_new_node_joins_and_no_good_copy_goes_first(void **state)
 {
     (void)state;
-    struct scene s = {0};
+    struct scene s = {};
     const struct seen five[] = {{"n1", "alive", ""},
                                 {"n2", "alive", ""},
                                 {"n3", "alive", ""},
@@ -299,7 +299,7 @@ static void a_new_node_joins_and_no_good_copy_goes_first(void **state)
 static void three_copies_lose_a_member_in_good_order(void **state)
 {
     (void)state;
-    struct scene s = {0};
+    struct scene s = {};
     const struct seen four[] = {
         {"n1", "alive", ""}, {"n2", "alive", ""}, {"n3", "alive", ""}, {"n4", "alive", ""}};
     set_survey(&s, four, 4, "n1 n2 n3", 3);
@@ -310,7 +310,7 @@ static void three_copies_lose_a_member_in_good_order(void **state)
 static void a_drop_first_closes_then_holds_then_removes(void **state)
 {
     (void)state;
-    struct scene s = {0};
+    struct scene s = {};
     set_survey(&s, three, 3, "n1 n3;n1 n2", 2);
     expect(&s, "{\"kind\":\"table.drop\",\"table\":\"users\",\"hold_s\":60}", "drop 3n S2 R2");
     done(&s);
@@ -319,7 +319,7 @@ static void a_drop_first_closes_then_holds_then_removes(void **state)
 static void what_could_lose_rows_is_refused(void **state)
 {
     (void)state;
-    struct scene s = {0};
+    struct scene s = {};
     const struct seen two_dead[] = {{"n1", "dead", ""},
                                     {"n2", "dead", ""},
                                     {"n3", "alive", ""},
@@ -346,11 +346,11 @@ static void what_is_there_already_is_not_made_over(void **state)
                {",\"system_tables\":[\"system.users_s1\"]", " system.users_s1 "},
                {",\"system_tables\":[\"system.USERS_s0\"]", " system.users_s0 "}};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        struct scene s = {0};
+        struct scene s = {};
         const struct seen seen[] = {
             {"n1", "alive", bad[i].facts}, {"n2", "alive", ""}, {"n3", "alive", ""}};
         create_job(&s, 3, 2, 2);
-        set_survey(&s, seen, 3, NULL, 0);
+        set_survey(&s, seen, 3, nullptr, 0);
         refuse(&s, dr_str_text(&s.job), DR_EXISTS, bad[i].part);
     }
 }
@@ -359,20 +359,20 @@ static void what_is_there_already_is_not_made_over(void **state)
 static void commands_to_nodes_hold_no_secrets(void **state)
 {
     (void)state;
-    struct scene s = {0};
+    struct scene s = {};
     const struct seen grown[] = {{"n1", "alive", ""}, {"n2", "alive", ""}, {"n3", "new", ""}};
     set_survey(&s, grown, 3, "n1;n1;n2;n2", 1);
     assert_int_equal(make(&s, REBALANCE ADD("n3")), DR_OK);
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step step;
     bool has = false;
     dr_plan_begin(s.plan, &it);
     while (dr_plan_next(it, &step, &has, &s.err) == DR_OK && has) {
         bool is_catalog = strcmp(step.node, "catalog") == 0;
-        assert_true(is_catalog || strstr(step.query, "secret") == NULL);
+        assert_true(is_catalog || strstr(step.query, "secret") == nullptr);
         assert_null(strstr(step.title, "secret"));
         bool is_behind = dr_plan_no_return(s.plan) > 0 && step.number >= dr_plan_no_return(s.plan);
-        assert_int_equal(step.rollback_query == NULL, is_behind);
+        assert_int_equal(step.rollback_query == nullptr, is_behind);
     }
     dr_plan_end(it);
     done(&s);
@@ -392,5 +392,5 @@ int main(void)
         cmocka_unit_test(what_is_there_already_is_not_made_over),
         cmocka_unit_test(commands_to_nodes_hold_no_secrets),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -31,13 +31,13 @@ struct scene {
 
 static enum dr_code parse(struct scene *s, const char *job)
 {
-    json_t *j = NULL;
+    json_t *j = nullptr;
     memset(s, 0, sizeof *s);
     assert_int_equal(dr_json_parse("job", job, strlen(job), &j, &s->err), DR_OK);
     enum dr_code rc = dr_request_parse(j, "job", &s->request, &s->err);
     json_decref(j);
     if (rc == DR_OK) {
-        struct dr_protect protect = {0};
+        struct dr_protect protect = {};
         rc = dr_request_guard(s->request, &protect, &s->err);
     }
     return rc;
@@ -84,12 +84,12 @@ static void refuse(const char *job, const char *extra, enum dr_code code, const 
 /* All steps as lines "number stage node kind query-verb undo-verb wait rollback_wait". */
 static const char *verb_of(const char *text, char *buf, size_t bytes)
 {
-    const char *at = text == NULL ? NULL : strstr(text, "\"op\":\"");
+    const char *at = text == nullptr ? nullptr : strstr(text, "\"op\":\"");
     size_t skip = 6;
-    if (text == NULL) {
+    if (text == nullptr) {
         return "NONE";
     }
-    if (at == NULL) {
+    if (at == nullptr) {
         at = strstr(text, "\":\"");
         skip = 3;
     }
@@ -99,7 +99,7 @@ static const char *verb_of(const char *text, char *buf, size_t bytes)
 
 static void expect_steps(const struct scene *s, const char *const *line, size_t count)
 {
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step step;
     struct dr_err err;
     bool has = false;
@@ -228,7 +228,7 @@ static void the_texts_for_people_hide_passwords(void **state)
     (void)state;
     struct scene s;
     struct dr_str out;
-    json_t *j = NULL;
+    json_t *j = nullptr;
     expect_made(&s, create_job, CREATE_EXTRA("null"));
     dr_str_init(&out);
     assert_int_equal(dr_plan_print(s.plan, true, 0, &out, &s.err), DR_OK);
@@ -363,7 +363,7 @@ static void what_was_left_on_a_leaving_node_goes_with_it(void **state)
                    "{\"name\":\"users_s0\",\"exists\":true,\"owned\":false,\"held\":false}"),
     };
     static const char *const left[] = {"9 3 b command retire NONE 0 0",
-                                       "9 3 catalog command give-up NONE 0 0", NULL};
+                                       "9 3 catalog command give-up NONE 0 0", nullptr};
     for (int i = 0; i < 3; i++) {
         struct scene s;
         const char *lines[] = {
@@ -375,14 +375,14 @@ static void what_was_left_on_a_leaving_node_goes_with_it(void **state)
             "6 1 c copy verify nothing 5 0",
             "7 1 b command cutover cutback 6 0",
             "8 3 b command retire NONE 0 0",
-            left[i] == NULL ? "9 4 catalog command table_end NONE 0 0" : left[i],
+            left[i] == nullptr ? "9 4 catalog command table_end NONE 0 0" : left[i],
             "10 4 catalog command table_end NONE 0 0",
         };
         expect_made(&s,
                     "{\"kind\":\"table.rebalance\",\"table\":\"users\",\"remove\":[\"a\"],"
                     "\"hold_s\":0}",
                     extra[i]);
-        expect_steps(&s, lines, left[i] == NULL ? 9 : 10);
+        expect_steps(&s, lines, left[i] == nullptr ? 9 : 10);
         done(&s);
     }
 }
@@ -400,7 +400,7 @@ static void copies_that_stay_are_compared_as_well(void **state)
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct scene s;
-        struct dr_plan_iter *it = NULL;
+        struct dr_plan_iter *it = nullptr;
         struct dr_plan_step step;
         bool has = true;
         int seen = 0;
@@ -415,8 +415,8 @@ static void copies_that_stay_are_compared_as_well(void **state)
                             "c", "true", "false", "") "," SEEN("d", "true", "false", "")));
         dr_plan_begin(s.plan, &it);
         while (dr_plan_next(it, &step, &has, &s.err) == DR_OK && has) {
-            bool is_verify = strstr(step.query, "{\"fleet\":\"verify\"") != NULL;
-            bool is_copy = strstr(step.query, "{\"fleet\":\"copy\"") != NULL;
+            bool is_verify = strstr(step.query, "{\"fleet\":\"verify\"") != nullptr;
+            bool is_copy = strstr(step.query, "{\"fleet\":\"copy\"") != nullptr;
             if (is_copy || is_verify) {
                 assert_non_null(strstr(step.query, is_copy ? cases[i].copied : cases[i].compared));
                 seen++;
@@ -475,7 +475,7 @@ static void moves_that_share_a_node_follow_each_other(void **state)
 {
     (void)state;
     struct scene s;
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step step;
     bool has = true;
     int64_t cutover = 0;
@@ -486,11 +486,11 @@ static void moves_that_share_a_node_follow_each_other(void **state)
                                 SEEN("a", "true", "false", "") "," SEEN("b", "true", "false", "")));
     dr_plan_begin(s.plan, &it);
     while (dr_plan_next(it, &step, &has, &s.err) == DR_OK && has) {
-        if (strstr(step.query, "\"ensure\"") != NULL) {
+        if (strstr(step.query, "\"ensure\"") != nullptr) {
             assert_int_equal(step.wait_for, cutover); /* of the move before */
             moves++;
         }
-        cutover = strstr(step.query, "\"cutover\"") != NULL ? step.number : cutover;
+        cutover = strstr(step.query, "\"cutover\"") != nullptr ? step.number : cutover;
     }
     assert_int_equal(moves, 2);
     dr_plan_end(it);
@@ -540,5 +540,5 @@ int main(void)
         cmocka_unit_test(moves_that_share_a_node_follow_each_other),
         cmocka_unit_test(a_drop_holds_before_it_drops),
     };
-    return cmocka_run_group_tests_name("plan_table", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("plan_table", tests, nullptr, nullptr);
 }

@@ -36,7 +36,7 @@ static enum dr_code change_real(void *arg, const json_t *entry, struct dr_err *e
     struct theatre *h = arg;
     const struct dr_catalog_port *p = dr_port_catalog(h->real);
     const char *op = json_string_value(json_object_get(entry, "op"));
-    if (h->swallow != NULL && op != NULL && strcmp(op, h->swallow) == 0) {
+    if (h->swallow != nullptr && op != nullptr && strcmp(op, h->swallow) == 0) {
         return DR_OK;
     }
     return p->change(p->arg, entry, err);
@@ -47,7 +47,7 @@ static struct theatre *open_theatre(void)
     struct theatre *h = calloc(1, sizeof *h);
     assert_non_null(h);
     h->t = make_town();
-    OK(h->t->r, dr_port_create(h->t->r->dir, NULL, &h->real, &h->t->r->err));
+    OK(h->t->r, dr_port_create(h->t->r->dir, nullptr, &h->real, &h->t->r->err));
     h->port = (struct dr_catalog_port){
         .arg = h, .read = read_real, .list = list_real, .change = change_real};
     h->context.catalog = &h->port;
@@ -78,7 +78,7 @@ static json_t *create_job(struct theatre *h)
 
 static enum dr_code rehearse(struct theatre *h, json_t *job, int64_t *op, struct dr_rehearsal *out)
 {
-    struct dr_prepared p = {0};
+    struct dr_prepared p = {};
     prepare(h, job, &p);
     enum dr_code rc = dr_rehearse(h->t->r->q, &h->context, &p, "ann@host", op, out, &h->t->r->err);
     dr_prepared_fini(&p);
@@ -96,11 +96,11 @@ static void what_a_rehearsal_makes_is_gone_at_its_end(void **state)
 {
     (void)state;
     struct theatre *h = open_theatre();
-    struct dr_rehearsal out = {0};
+    struct dr_rehearsal out = {};
     struct dr_rollback_run run;
     uint32_t count = 0;
     int64_t op = 0;
-    json_t *record = NULL;
+    json_t *record = nullptr;
     OK(h->t->r, rehearse(h, create_job(h), &op, &out));
     assert_int_equal(out.steps, 3); /* reserve, two shards; opening it cannot be taken back */
     assert_int_equal(out.undone, out.steps);
@@ -120,7 +120,7 @@ static void what_a_rollback_command_leaves_behind_is_named(void **state)
 {
     (void)state;
     struct theatre *h = open_theatre();
-    struct dr_rehearsal out = {0};
+    struct dr_rehearsal out = {};
     int64_t op = 0;
     h->swallow = "table_release";
     OK(h->t->r, rehearse(h, create_job(h), &op, &out));
@@ -138,10 +138,10 @@ static void a_step_that_fails_ends_it_and_everything_is_taken_back(void **state)
 {
     (void)state;
     struct theatre *h = open_theatre();
-    struct dr_rehearsal out = {0};
-    struct dr_prepared p = {0};
+    struct dr_rehearsal out = {};
+    struct dr_prepared p = {};
     int64_t op = 0;
-    json_t *record = NULL;
+    json_t *record = nullptr;
     prepare(h, create_job(h), &p);
     on_node(h->t, 0,
             "CREATE TABLE users_s0(mine INTEGER PRIMARY KEY); INSERT INTO users_s0 VALUES"
@@ -165,12 +165,12 @@ static void a_step_that_fails_ends_it_and_everything_is_taken_back(void **state)
 static void make_table(struct theatre *h)
 {
     struct rig *r = h->t->r;
-    struct dr_prepared p = {0};
+    struct dr_prepared p = {};
     enum dr_error_source error_source = DR_AT_NOTHING;
     int64_t op = 0;
     const struct dr_job_put put = {.desired_state = DR_DESIRED_RUN, .by = "ann@host"};
     prepare(h, create_job(h), &p);
-    OK(r, dr_job_store(r->q, &p, &put, &op, NULL, &error_source, &r->err));
+    OK(r, dr_job_store(r->q, &p, &put, &op, nullptr, &error_source, &r->err));
     dr_prepared_fini(&p);
     const struct dr_pool_config pool = {
         .queue = r->q, .context = &h->context, .threads = 2, .until_op = op};
@@ -182,12 +182,12 @@ static void a_rebalance_is_rehearsed_up_to_the_point_of_no_return(void **state)
 {
     (void)state;
     struct theatre *h = open_theatre();
-    struct dr_rehearsal out = {0};
-    struct dr_sqlite s = {0};
+    struct dr_rehearsal out = {};
+    struct dr_sqlite s = {};
     char third[96];
     int64_t op = 0;
-    json_t *before = NULL;
-    json_t *after = NULL;
+    json_t *before = nullptr;
+    json_t *after = nullptr;
     make_table(h);
     for (int node = 0; node < 2; node++) {
         if (ask_node_int(h->t, node, "SELECT count(*) FROM sqlite_master WHERE name='users_s0'") ==
@@ -232,7 +232,7 @@ int main(void)
         cmocka_unit_test(a_step_that_fails_ends_it_and_everything_is_taken_back),
         cmocka_unit_test(a_rebalance_is_rehearsed_up_to_the_point_of_no_return),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }
 #else
 int main(void)

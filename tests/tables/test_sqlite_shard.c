@@ -11,7 +11,7 @@ static void close_nodes(void)
 {
     for (int i = 0; i < NODES; i++) {
         dr_store_close(node[i]);
-        node[i] = NULL;
+        node[i] = nullptr;
     }
 }
 
@@ -125,7 +125,7 @@ static bool are_equal(int from, int to, uint64_t batch, uint64_t *rows_out)
 {
     struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
     struct dr_budget budget = {.items_max = batch, .bytes_max = 1 << 26, .ms_max = 9000};
-    struct dr_shard_compared one = {0};
+    struct dr_shard_compared one = {};
     *rows_out = 0;
     while (!one.is_end && !one.is_different) {
         must(dr_shard_compare(node[from], &node[to], 1, &users_s0, &budget, cursor, &one, &err));
@@ -183,7 +183,7 @@ static bool is_all_logged(uint64_t batch, int *different_out)
 {
     struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
     struct dr_budget budget = {.items_max = batch, .bytes_max = 1 << 26, .ms_max = 9000};
-    struct dr_shard_compared one = {0};
+    struct dr_shard_compared one = {};
     *different_out = 0;
     while (!one.is_end && (!one.is_different || one.is_logged)) {
         must(dr_shard_compare(node[0], &node[1], 1, &users_s0, &budget, cursor, &one, &err));
@@ -471,7 +471,7 @@ static void lost_replies_may_be_repeated(void **state)
             AGAIN(dr_shard_fence(node[0], &users_s0, true, 500, &err));
             AGAIN(dr_shard_soft_drop(node[0], &users_s0, true, &err));
             AGAIN(dr_shard_drop(node[0], &users_s0, true, &err));
-            dr_fault_arm(NULL);
+            dr_fault_arm(nullptr);
             dr_free(cursor);
             assert_clean(0, false);
         }
@@ -496,7 +496,7 @@ static void a_change_is_one_statement_or_only_a_comment(void **state)
 static void records_say_what_is_there(void **state)
 {
     (void)state;
-    struct dr_shard_record *r = NULL;
+    struct dr_shard_record *r = nullptr;
     uint32_t count = 0;
     struct dr_arena *a = dr_arena_create(4096);
     fresh_nodes();
@@ -528,14 +528,14 @@ static void a_file_with_shards_is_still_a_plain_file(void **state)
 {
     (void)state;
     char url[200];
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     fresh_nodes();
     must(dr_shard_ensure(node[0], &users_s0, COLUMNS, "", &err));
     close_nodes();
     (void)snprintf(url, sizeof url, "sqlite:%s", node_path(0));
     must(dr_store_open(url, &node[0], &err));
     assert_true(facts_of(0).exists);
-    must(dr_store_survey(node[0], "main", NULL, &survey, &err));
+    must(dr_store_survey(node[0], "main", nullptr, &survey, &err));
     for (uint32_t i = 0; i < survey->collection_count; i++) {
         bool is_users = strcmp(survey->collection[i].name, "main.users_s0") == 0;
         assert_int_equal(survey->collection[i].is_system, !is_users);

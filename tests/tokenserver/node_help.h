@@ -40,7 +40,7 @@ static struct {
 static DR_UNUSED const char *beside_tests(const char *name, char *buf, size_t buf_bytes)
 {
     const char *slash = strstr(__FILE__, "tokenserver/node_help.h");
-    int len = slash == NULL ? 0 : (int)(slash - __FILE__);
+    int len = slash == nullptr ? 0 : (int)(slash - __FILE__);
     (void)snprintf(buf, buf_bytes, "%.*s%s", len, __FILE__, name);
     return buf;
 }
@@ -53,14 +53,14 @@ static DR_UNUSED void run_nodes(int count, int in, int out)
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     (void)dup2(in, STDIN_FILENO);
     (void)dup2(out, STDOUT_FILENO);
-    (void)execlp("python3", "python3", script, "--nodes", number, "--secret", NODE_SECRET, NULL);
+    (void)execlp("python3", "python3", script, "--nodes", number, "--secret", NODE_SECRET, nullptr);
     _exit(127);
 }
 
 static DR_UNUSED void read_ports(const char *text)
 {
-    struct dr_err err = {0};
-    json_t *j = NULL;
+    struct dr_err err = {};
+    json_t *j = nullptr;
     assert_int_equal(dr_json_parse("ports", text, strlen(text), &j, &err), DR_OK);
     json_t *list = json_object_get(j, "ports");
     nodes.count = (int)json_array_size(list);
@@ -89,7 +89,7 @@ static DR_UNUSED void start_nodes(int count)
     do {
         n = read(out[0], text + len, sizeof text - 1 - len);
         len += n > 0 ? (size_t)n : 0;
-    } while (n > 0 && memchr(text, '\n', len) == NULL && len < sizeof text - 1);
+    } while (n > 0 && memchr(text, '\n', len) == nullptr && len < sizeof text - 1);
     text[len] = '\0';
     (void)close(out[0]);
     nodes.pid = pid;
@@ -103,7 +103,7 @@ static DR_UNUSED void stop_nodes(void)
     if (nodes.pid > 0) {
         (void)close(nodes.keep_fd);
         (void)kill(nodes.pid, SIGKILL);
-        (void)waitpid(nodes.pid, NULL, 0);
+        (void)waitpid(nodes.pid, nullptr, 0);
         nodes.pid = 0;
     }
 }
@@ -148,14 +148,14 @@ static DR_UNUSED void tell_node(int i, const char *format, ...)
 /* Caller releases with json_decref. */
 static DR_UNUSED json_t *ask_node(int i)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_str answer;
     dr_str_init(&answer);
     talk_to_node(nodes.ports[i], "GET /__control HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n",
                  &answer);
     const char *body = strstr(dr_str_text(&answer), "\r\n\r\n");
     assert_non_null(body);
-    json_t *j = NULL;
+    json_t *j = nullptr;
     assert_int_equal(dr_json_parse("node", body + 4, strlen(body + 4), &j, &err), DR_OK);
     dr_str_fini(&answer);
     return j;

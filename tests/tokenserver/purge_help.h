@@ -37,7 +37,7 @@ static struct {
 static DR_UNUSED void load_schema(void)
 {
     char path[512], name[128];
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)snprintf(name, sizeof name, "support/tokenserver_schema.%s.sql",
                    w.is_postgres ? "postgres" : "mysql");
     FILE *f = fopen(beside_tests(name, path, sizeof path), "r");
@@ -45,17 +45,17 @@ static DR_UNUSED void load_schema(void)
     struct dr_str statement;
     dr_str_init(&statement);
     char line[512];
-    while (fgets(line, sizeof line, f) != NULL) {
+    while (fgets(line, sizeof line, f) != nullptr) {
         if (strncmp(line, "--", 2) == 0) {
             continue;
         }
         char *end = strstr(line, ";\n");
-        if (end != NULL) {
+        if (end != nullptr) {
             *end = '\0';
         }
         dr_str_add(&statement, line);
-        if (end != NULL) {
-            sql_must(dr_sqldb_exec(w.db, statement.data, NULL, 0, NULL, &err), &err);
+        if (end != nullptr) {
+            sql_must(dr_sqldb_exec(w.db, statement.data, nullptr, 0, nullptr, &err), &err);
             dr_str_clear(&statement);
         }
     }
@@ -148,7 +148,7 @@ static DR_UNUSED long long counted(const char *name, const char *tags)
     (void)snprintf(end, sizeof end, "|c%s\n", tags);
     for (const char *line = dr_str_text(&w.metrics); *line != '\0'; line = strchr(line, '\n') + 1) {
         if (strncmp(line, start, strlen(start)) == 0) {
-            char *rest = NULL;
+            char *rest = nullptr;
             long long n = strtoll(line + strlen(start), &rest, 10);
             sum += strncmp(rest, end, strlen(end)) == 0 ? n : 0;
         }
@@ -159,14 +159,14 @@ static DR_UNUSED long long counted(const char *name, const char *tags)
 static DR_UNUSED bool has_metric(const char *line)
 {
     drain_metrics();
-    return strstr(dr_str_text(&w.metrics), line) != NULL;
+    return strstr(dr_str_text(&w.metrics), line) != nullptr;
 }
 
 /* ---- runs ---- */
 
 static DR_UNUSED struct dr_tokenserver *make_purger(struct dr_statsd **statsd)
 {
-    struct dr_tokenserver *t = NULL;
+    struct dr_tokenserver *t = nullptr;
     dr_statsd_create("127.0.0.1", w.statsd_port, "tokenserver", statsd);
     sql_must(dr_statsd_connect(*statsd, &w.err), &w.err);
     sql_must(dr_tokenserver_create(&w.o, w.log, *statsd, &t, &w.err), &w.err);
@@ -177,9 +177,9 @@ static DR_UNUSED struct dr_tokenserver *make_purger(struct dr_statsd **statsd)
 /* One run of a new purger. */
 static DR_UNUSED enum dr_code purge(void)
 {
-    struct dr_statsd *statsd = NULL;
+    struct dr_statsd *statsd = nullptr;
     struct dr_tokenserver *t = make_purger(&statsd);
-    enum dr_code rc = dr_tokenserver_run_once(t, NULL, NULL, &w.result, &w.err);
+    enum dr_code rc = dr_tokenserver_run_once(t, nullptr, nullptr, &w.result, &w.err);
     dr_tokenserver_destroy(t);
     dr_statsd_destroy(statsd);
     return rc;

@@ -26,11 +26,11 @@ static bool ask(struct dr_breaker *b, bool is_ok, int64_t now)
 static void opens_after_failures_in_a_row_only(void **state)
 {
     (void)state;
-    struct dr_breaker b = {0};
+    struct dr_breaker b = {};
     for (int i = 0; i < 100; i++) { /* two failures, one success: never three in a row */
         assert_true(ask(&b, i % 3 == 2, i));
     }
-    b = (struct dr_breaker){0};
+    b = (struct dr_breaker){};
     assert_true(ask(&b, false, 0));
     assert_true(ask(&b, false, 0));
     assert_false(dr_breaker_start(&b));
@@ -57,7 +57,7 @@ static void rests_twice_as_long_each_time_up_to_the_maximum(void **state)
 {
     (void)state;
     static const int64_t rests[] = {100, 200, 350, 350, 350};
-    struct dr_breaker b = {0};
+    struct dr_breaker b = {};
     int64_t now = 0;
     for (uint32_t i = 0; i < rule.failures_max; i++) {
         assert_true(ask(&b, false, now));
@@ -107,7 +107,7 @@ static void forgotten_probe_may_be_sent_again(void **state)
     assert_true(dr_breaker_start(&b));
     dr_breaker_forget_probe(&b);
     assert_true(dr_breaker_may_start(&b, 100));
-    b = (struct dr_breaker){0};
+    b = (struct dr_breaker){};
     dr_breaker_forget_probe(&b);
     assert_int_equal(b.state, DR_BREAKER_CLOSED);
 }
@@ -116,7 +116,7 @@ static void zero_failures_allowed_means_never_open(void **state)
 {
     (void)state;
     const struct dr_breaker_rule never = {.failures_max = 0, .open_ms = 1, .open_ms_max = 1};
-    struct dr_breaker b = {0};
+    struct dr_breaker b = {};
     for (int i = 0; i < 1000; i++) {
         assert_false(dr_breaker_note(&b, &never, false, false, i));
     }
@@ -134,5 +134,5 @@ int main(void)
         cmocka_unit_test(forgotten_probe_may_be_sent_again),
         cmocka_unit_test(zero_failures_allowed_means_never_open),
     };
-    return cmocka_run_group_tests_name("breaker", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("breaker", tests, nullptr, nullptr);
 }

@@ -48,7 +48,7 @@ static int close_handle(void **state)
 {
     (void)state;
     dr_http_destroy(h);
-    h = NULL;
+    h = nullptr;
     return 0;
 }
 
@@ -70,11 +70,11 @@ static void start_delete(int i, int uid, uint64_t timeout_ms, void *tag)
     const struct dr_token_user u = {
         .uid = uid, .node = node, .email = "a@b", .generation = 1, .client_state = "aabb"};
     struct dr_token t;
-    char *header = NULL;
-    must(dr_token_make(NODE_SECRET, &u, NULL, NULL, 300, &t, &err));
+    char *header = nullptr;
+    must(dr_token_make(NODE_SECRET, &u, nullptr, nullptr, 300, &t, &err));
     char *url = dr_token_data_url(node, uid);
     assert_non_null(url);
-    must(dr_hawk_header(&t, "DELETE", url, 0, NULL, &header, &err));
+    must(dr_hawk_header(&t, "DELETE", url, 0, nullptr, &header, &err));
     start_url(url, header, timeout_ms, tag);
     dr_free(header);
     dr_free(url);
@@ -83,7 +83,7 @@ static void start_delete(int i, int uid, uint64_t timeout_ms, void *tag)
 
 static struct dr_http_answer wait_answer(void)
 {
-    struct dr_http_answer a = {0};
+    struct dr_http_answer a = {};
     bool has = false;
     must(dr_http_wait(h, 20000, &a, &has, &err));
     assert_true(has);
@@ -92,7 +92,7 @@ static struct dr_http_answer wait_answer(void)
 
 static struct dr_http_answer do_delete(int i, int uid)
 {
-    start_delete(i, uid, TIMEOUT_MS, NULL);
+    start_delete(i, uid, TIMEOUT_MS, nullptr);
     return wait_answer();
 }
 
@@ -115,9 +115,9 @@ static void unsigned_and_spoiled_requests_are_not(void **state)
     char url[64];
     tell_node(0, "{\"data\": [7]}");
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%d/1.5/7", nodes.ports[0]);
-    start_url(url, NULL, TIMEOUT_MS, NULL);
+    start_url(url, nullptr, TIMEOUT_MS, nullptr);
     assert_int_equal(wait_answer().status, 401);
-    start_url(url, "Hawk id=\"QUJD\", ts=\"1\", nonce=\"a\", mac=\"b\"", TIMEOUT_MS, NULL);
+    start_url(url, "Hawk id=\"QUJD\", ts=\"1\", nonce=\"a\", mac=\"b\"", TIMEOUT_MS, nullptr);
     assert_int_not_equal(wait_answer().status, 200);
     assert_int_equal(node_number(0, "data"), 1);
 }
@@ -127,7 +127,7 @@ static void connections_are_kept_and_their_number_is_bounded(void **state)
     (void)state;
     tell_node(0, "{\"data_range\": [0, 60], \"slow_ms\": 2}");
     for (int i = 0; i < 60; i++) {
-        start_delete(0, i, TIMEOUT_MS, NULL);
+        start_delete(0, i, TIMEOUT_MS, nullptr);
     }
     assert_int_equal(dr_http_open_count(h), 60);
     for (int i = 0; i < 60; i++) {
@@ -157,7 +157,7 @@ static void timeout_is_an_unknown_outcome(void **state)
 {
     (void)state;
     tell_node(0, "{\"data\": [1], \"fail\": \"hang\"}");
-    start_delete(0, 1, 200, NULL);
+    start_delete(0, 1, 200, nullptr);
     struct dr_http_answer a = wait_answer();
     assert_int_equal(a.failure, DR_HTTP_TIMEOUT);
     assert_int_equal(a.status, 0);
@@ -178,12 +178,12 @@ static void refused_connection_was_never_sent(void **state)
     assert_int_equal(getsockname(fd, (struct sockaddr *)&a, &bytes), 0);
     char url[64];
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%d/1.5/7", ntohs(a.sin_port));
-    start_url(url, NULL, TIMEOUT_MS, NULL);
+    start_url(url, nullptr, TIMEOUT_MS, nullptr);
     assert_int_equal(wait_answer().failure, DR_HTTP_CONNECT);
-    start_url("http://not..a.name/1.5/7", NULL, TIMEOUT_MS, NULL);
+    start_url("http://not..a.name/1.5/7", nullptr, TIMEOUT_MS, nullptr);
     assert_int_equal(wait_answer().failure, DR_HTTP_CONNECT);
     (void)snprintf(url, sizeof url, "https://127.0.0.1:%d/1.5/7", nodes.ports[0]);
-    start_url(url, NULL, TIMEOUT_MS, NULL); /* TLS to a server that speaks none */
+    start_url(url, nullptr, TIMEOUT_MS, nullptr); /* TLS to a server that speaks none */
     assert_int_equal(wait_answer().failure, DR_HTTP_CONNECT);
     (void)close(fd);
 }
@@ -221,7 +221,7 @@ static void retry_after_is_read_as_seconds_and_as_date(void **state)
     assert_int_equal(a.status, 503);
     assert_int_equal(a.retry_after_ms, 7000);
     char date[64];
-    time_t later = time(NULL) + 100;
+    time_t later = time(nullptr) + 100;
     struct tm parts;
     (void)gmtime_r(&later, &parts);
     (void)strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", &parts);
@@ -259,7 +259,7 @@ static void waiting_ends_in_time_without_answers(void **state)
     assert_false(has);
     assert_true(dr_mono_now() - start >= 45);
     tell_node(0, "{\"held\": true, \"data\": [1]}");
-    start_delete(0, 1, TIMEOUT_MS, NULL);
+    start_delete(0, 1, TIMEOUT_MS, nullptr);
     must(dr_http_wait(h, 0, &a, &has, &err));
     assert_false(has);
     must(dr_http_wait(h, 50, &a, &has, &err));
@@ -273,7 +273,7 @@ static void open_requests_are_cut_with_the_handle(void **state)
     (void)state;
     tell_node(0, "{\"data_range\": [0, 5], \"fail\": \"hang\"}");
     for (int i = 0; i < 5; i++) {
-        start_delete(0, i, TIMEOUT_MS, NULL);
+        start_delete(0, i, TIMEOUT_MS, nullptr);
     }
     struct dr_http_answer a;
     bool has = true;
@@ -281,8 +281,8 @@ static void open_requests_are_cut_with_the_handle(void **state)
     assert_false(has);
     assert_int_equal(dr_http_open_count(h), 5);
     dr_http_destroy(h); /* the sanitizers look for leaks */
-    h = NULL;
-    dr_http_destroy(NULL);
+    h = nullptr;
+    dr_http_destroy(nullptr);
 }
 
 #define WITH_HANDLE(f) cmocka_unit_test_setup_teardown(f, open_handle, close_handle)

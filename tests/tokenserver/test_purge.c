@@ -378,10 +378,10 @@ static void run_sleeps_and_runs_again_until_stopped(void **state)
     add_users(0, 1, 14, 2 * DAY_S);
     w.o.purge_interval_s = 1;
     w.o.max_records = 5; /* ends a run, not the loop */
-    struct dr_statsd *statsd = NULL;
+    struct dr_statsd *statsd = nullptr;
     struct dr_tokenserver *t = make_purger(&statsd);
     dr_mono_ms start = dr_mono_now();
-    assert_int_equal(dr_tokenserver_run(t, has_run_twice, NULL, &w.result, &w.err), DR_STOPPED);
+    assert_int_equal(dr_tokenserver_run(t, has_run_twice, nullptr, &w.result, &w.err), DR_STOPPED);
     assert_true(dr_mono_now() - start >= 690);
     assert_int_equal(w.result.purged, 10);
     assert_int_equal(counted("max_records", ""), 2);
@@ -393,9 +393,9 @@ static void oneshot_runs_once(void **state)
 {
     (void)state;
     w.o.is_oneshot = true;
-    struct dr_statsd *statsd = NULL;
+    struct dr_statsd *statsd = nullptr;
     struct dr_tokenserver *t = make_purger(&statsd);
-    sql_must(dr_tokenserver_run(t, NULL, NULL, &w.result, &w.err), &w.err);
+    sql_must(dr_tokenserver_run(t, nullptr, nullptr, &w.result, &w.err), &w.err);
     assert_int_equal(counted("purge.run.success", ""), 1);
     assert_true(has_metric("tokenserver.purge.backlog.size:0|g\n"));
     dr_tokenserver_destroy(t);
@@ -406,7 +406,7 @@ static void options_out_of_bounds_are_refused(void **state)
 {
     (void)state;
     const struct dr_tokenserver_options good = w.o;
-    struct dr_tokenserver *t = NULL;
+    struct dr_tokenserver *t = nullptr;
     for (int i = 0; i < 8; i++) {
         w.o = good;
         w.o.max_per_loop = i == 0 ? 0 : 10;
@@ -414,16 +414,16 @@ static void options_out_of_bounds_are_refused(void **state)
         w.o.requests_per_node_max = i == 2 ? 0 : 4;
         w.o.request_timeout_s = i == 3 ? 0 : 60;
         w.o.secret = i == 4 ? "" : "s";
-        w.o.database_url = i == 5 ? NULL : "mysql://h/d";
+        w.o.database_url = i == 5 ? nullptr : "mysql://h/d";
         w.o.grace_period_s = i == 6 ? INT64_MIN : 0;
         w.o.purge_interval_s = i == 7 ? UINT64_MAX : 1;
-        assert_int_equal(dr_tokenserver_create(&w.o, NULL, NULL, &t, &w.err), DR_INPUT);
+        assert_int_equal(dr_tokenserver_create(&w.o, nullptr, nullptr, &t, &w.err), DR_INPUT);
         assert_null(t);
     }
     assert_true(dr_purge_is_same_batch((int64_t[]){1, 2}, 2, (int64_t[]){1, 2}, 2));
     assert_false(dr_purge_is_same_batch((int64_t[]){1, 2}, 2, (int64_t[]){1, 3}, 2));
     assert_false(dr_purge_is_same_batch((int64_t[]){1, 2}, 2, (int64_t[]){1}, 1));
-    assert_false(dr_purge_is_same_batch(NULL, 0, NULL, 0));
+    assert_false(dr_purge_is_same_batch(nullptr, 0, nullptr, 0));
 }
 
 #define ON_STAGE(f) cmocka_unit_test_setup(f, clear_stage)
@@ -454,10 +454,10 @@ int main(void)
     };
     int failed = 0;
     open_stage("mariadb");
-    failed += cmocka_run_group_tests_name("purge on mariadb", tests, NULL, NULL);
+    failed += cmocka_run_group_tests_name("purge on mariadb", tests, nullptr, nullptr);
     close_stage();
     open_stage("postgres");
-    failed += cmocka_run_group_tests_name("purge on postgres", tests, NULL, NULL);
+    failed += cmocka_run_group_tests_name("purge on postgres", tests, nullptr, nullptr);
     close_stage();
     return failed;
 }

@@ -37,7 +37,7 @@ static void server_errors_are_deferred_at_once(void **state)
     static const int codes[] = {500, 501, 502, 503, 504};
     one_row(0);
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
-        (void)clear_stage(NULL);
+        (void)clear_stage(nullptr);
         one_row(0);
         tell_node(0, "{\"status\": %d}", codes[i]);
         purge_ok();
@@ -58,7 +58,7 @@ static void other_errors_are_tried_again(void **state)
     (void)state;
     static const int codes[] = {400, 408, 409, 429, 505, 513};
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
-        (void)clear_stage(NULL);
+        (void)clear_stage(nullptr);
         one_row(0);
         tell_node(0, "{\"status\": %d, \"times\": 4}", codes[i]);
         purge_ok();
@@ -78,7 +78,7 @@ static void tries_are_bounded(void **state)
     assert_int_equal(w.result.deferred, 1);
     assert_true(is_deferred(1));
     assert_int_equal(counted("row_failure", "|#reason:http_4xx"), 1);
-    (void)clear_stage(NULL);
+    (void)clear_stage(nullptr);
     one_row(0);
     tell_node(0, "{\"redirect\": \"http://127.0.0.1:%d/1.5/1\"}", nodes.ports[1]);
     purge_ok();
@@ -93,7 +93,7 @@ static void broken_connections_are_tried_again(void **state)
     (void)state;
     static const char *const ways[] = {"close_before", "close_after", "garbage", "cut"};
     for (size_t i = 0; i < sizeof ways / sizeof ways[0]; i++) {
-        (void)clear_stage(NULL);
+        (void)clear_stage(nullptr);
         one_row(0);
         tell_node(0, "{\"fail\": \"%s\", \"times\": 2}", ways[i]);
         purge_ok();
@@ -102,7 +102,7 @@ static void broken_connections_are_tried_again(void **state)
         assert_int_equal(node_number(0, "deleted"), 1);
         assert_int_equal(users_left(), 0);
     }
-    (void)clear_stage(NULL);
+    (void)clear_stage(nullptr);
     one_row(0);
     tell_node(0, "{\"fail\": \"close_after\"}"); /* never an answer: the record must stay */
     purge_ok();
@@ -120,7 +120,7 @@ static void timeout_is_repeated(void **state)
     purge_ok();
     assert_int_equal(w.result.purged, 1);
     assert_int_equal(node_number(0, "requests"), 2);
-    (void)clear_stage(NULL);
+    (void)clear_stage(nullptr);
     one_row(0);
     w.o.request_timeout_s = 1;
     w.tuning.tries_max = 1;
@@ -177,7 +177,7 @@ static void refused_signature_stops_that_node_only(void **state)
     (void)state;
     static const int codes[] = {401, 403};
     for (size_t i = 0; i < 2; i++) {
-        (void)clear_stage(NULL);
+        (void)clear_stage(nullptr);
         add_node_row(0, false);
         add_node_row(1, false);
         add_users(0, 1, 101, 2 * DAY_S);
@@ -339,7 +339,7 @@ static void one_slow_node_among_ten_holds_up_nobody(void **state)
         add_users(i, 1 + i * 100, 101 + i * 100, 2 * DAY_S + 10 - i);
     }
     tell_node(0, "{\"slow_ms\": 1500}"); /* 800 rows, 4 at once: five minutes alone */
-    struct dr_statsd *statsd = NULL;
+    struct dr_statsd *statsd = nullptr;
     struct dr_tokenserver *t = make_purger(&statsd);
     dr_mono_ms looked = dr_mono_now();
     enum dr_code rc = dr_tokenserver_run_once(t, are_others_done, &looked, &w.result, &w.err);
@@ -390,16 +390,16 @@ static void breaker_rests_over_runs(void **state)
     tell_node(0, "{\"status\": 500}");
     w.o.requests_per_node_max = 1;
     w.tuning.breaker_ms = 600;
-    struct dr_statsd *statsd = NULL;
+    struct dr_statsd *statsd = nullptr;
     struct dr_tokenserver *t = make_purger(&statsd);
-    sql_must(dr_tokenserver_run_once(t, NULL, NULL, &w.result, &w.err), &w.err);
+    sql_must(dr_tokenserver_run_once(t, nullptr, nullptr, &w.result, &w.err), &w.err);
     assert_int_equal(node_number(0, "requests"), 22); /* five and a trial; a probe and a trial */
     struct dr_breaker *breaker = &t->node[0]->breaker;
     assert_int_equal(breaker->state, DR_BREAKER_OPEN);
     assert_int_equal(breaker->openings, 2);
     breaker->open_until_ms +=
         3600 * 1000; /* the second rest outlasts the next run on any machine */
-    sql_must(dr_tokenserver_run_once(t, NULL, NULL, &w.result, &w.err), &w.err);
+    sql_must(dr_tokenserver_run_once(t, nullptr, nullptr, &w.result, &w.err), &w.err);
     assert_int_equal(node_number(0, "requests"), 22);
     assert_int_equal(w.result.deferred, 0);
     dr_tokenserver_destroy(t);
@@ -411,7 +411,7 @@ static void killed_between_confirmation_and_delete_repeats_harmlessly(void **sta
     (void)state;
 #ifdef DROVER_FAULTS
     for (int nth = 1; nth <= 9; nth += 4) {
-        (void)clear_stage(NULL);
+        (void)clear_stage(nullptr);
         add_node_row(0, false);
         add_users(0, 1, 11, 2 * DAY_S);
         pid_t child = fork();
@@ -443,7 +443,7 @@ static void two_and_four_purgers_delete_each_record_once(void **state)
 {
     (void)state;
     for (int many = 2; many <= 4; many += 2) {
-        (void)clear_stage(NULL);
+        (void)clear_stage(nullptr);
         for (int i = 0; i < 3; i++) {
             add_node_row(i, false);
             add_users(i, 1 + i * 100, 101 + i * 100, 2 * DAY_S);
@@ -465,7 +465,7 @@ static void two_and_four_purgers_delete_each_record_once(void **state)
         for (int c = 0; c < many; c++) {
             assert_int_equal(read(out[0], &one, sizeof one), sizeof one);
             sum += one;
-            assert_true(wait(NULL) > 0);
+            assert_true(wait(nullptr) > 0);
         }
         (void)close(out[0]);
         (void)close(out[1]);
@@ -495,7 +495,7 @@ static void record_that_changed_meanwhile_is_not_deleted(void **state)
     bool is_done = false;
     one_row(0);
     tell_node(0, "{\"slow_ms\": 500}");
-    struct dr_statsd *statsd = NULL;
+    struct dr_statsd *statsd = nullptr;
     struct dr_tokenserver *t = make_purger(&statsd);
     sql_must(dr_tokenserver_run_once(t, defer_meanwhile, &is_done, &w.result, &w.err), &w.err);
     assert_true(is_done);
@@ -518,9 +518,9 @@ static void stop_awaits_open_requests(void **state)
     add_node_row(0, false);
     add_users(0, 1, 101, 2 * DAY_S);
     tell_node(0, "{\"slow_ms\": 20}");
-    struct dr_statsd *statsd = NULL;
+    struct dr_statsd *statsd = nullptr;
     struct dr_tokenserver *t = make_purger(&statsd);
-    assert_int_equal(dr_tokenserver_run_once(t, stop_after_some, NULL, &w.result, &w.err),
+    assert_int_equal(dr_tokenserver_run_once(t, stop_after_some, nullptr, &w.result, &w.err),
                      DR_STOPPED);
     long long asked = node_number(0, "requests");
     assert_true(asked >= 10 && asked < 60);
@@ -581,10 +581,10 @@ int main(void)
     };
     int failed = 0;
     open_stage("mariadb");
-    failed += cmocka_run_group_tests_name("purge in trouble on mariadb", tests, NULL, NULL);
+    failed += cmocka_run_group_tests_name("purge in trouble on mariadb", tests, nullptr, nullptr);
     close_stage();
     open_stage("postgres");
-    failed += cmocka_run_group_tests_name("purge in trouble on postgres", tests, NULL, NULL);
+    failed += cmocka_run_group_tests_name("purge in trouble on postgres", tests, nullptr, nullptr);
     close_stage();
     return failed;
 }

@@ -82,13 +82,13 @@ static void vectors_hold_at_every_intermediate_value(void **state)
 {
     (void)state;
     size_t i = 0;
-    json_t *v = NULL;
+    json_t *v = nullptr;
     assert_true(json_array_size(vectors) >= 4);
     json_array_foreach(vectors, i, v)
     {
         struct dr_token_user u = user_of(v);
         const char *secret = text_of(v, "master_secret");
-        char *text = NULL;
+        char *text = nullptr;
         must(dr_token_key_id(&u, &text, &err));
         assert_string_equal(text, text_of(v, "fxa_kid"));
         dr_free(text);
@@ -112,7 +112,7 @@ static void vectors_hold_at_every_intermediate_value(void **state)
         text = dr_token_data_url(u.node, u.uid);
         assert_string_equal(text, text_of(v, "url"));
         dr_free(text);
-        int64_t ts = strtoll(text_of(v, "ts"), NULL, 10);
+        int64_t ts = strtoll(text_of(v, "ts"), nullptr, 10);
         must(dr_hawk_normalize("DELETE", text_of(v, "url"), ts, text_of(v, "nonce"), &text, &err));
         assert_string_equal(text, text_of(v, "hawk_normalized"));
         dr_free(text);
@@ -153,7 +153,7 @@ static void zero_keys_changed_at_counts_as_absent(void **state)
                               .keys_changed_at = 0,
                               .has_keys_changed_at = true,
                               .client_state = "AAbb"};
-    char *text = NULL;
+    char *text = nullptr;
     must(dr_token_key_id(&u, &text, &err));
     assert_string_equal(text, "0000000000077-qrs");
     dr_free(text);
@@ -170,13 +170,13 @@ static void bad_hex_is_refused_with_its_place(void **state)
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct dr_token_user u = {
             .uid = 5, .node = "http://n", .email = "a", .client_state = bad[i]};
-        char *text = NULL;
+        char *text = nullptr;
         dr_err_clear(&err);
         assert_int_equal(dr_token_key_id(&u, &text, &err), DR_INPUT);
         assert_null(text);
         assert_non_null(strstr(err.msg, "client_state"));
         struct dr_token t;
-        assert_int_equal(dr_token_make("S3CRET", &u, NULL, NULL, 1, &t, &err), DR_INPUT);
+        assert_int_equal(dr_token_make("S3CRET", &u, nullptr, nullptr, 1, &t, &err), DR_INPUT);
         assert_null(t.token);
         assert_null(t.derived_secret);
         assert_null(strstr(err.msg, "S3CRET"));
@@ -191,7 +191,7 @@ static void payload_escapes_as_python_does(void **state)
                               .email = "J\xC3\xBCrgen\t\x01\xF0\x9F\x98\x80\xE2\x82\xAC@x",
                               .generation = 1,
                               .client_state = ""};
-    char *text = NULL;
+    char *text = nullptr;
     must(dr_token_payload(&u, "000000", "1", &text, &err));
     assert_string_equal(text, "{\"uid\": -1, \"node\": \"http://n/\\\"\\\\\\u007f\", \"fxa_uid\": "
                               "\"J\\u00fcrgen\\t\\u0001\\ud83d\\ude00\\u20ac\", \"fxa_kid\": "
@@ -226,7 +226,7 @@ static void urls_are_normalized_as_they_are_sent(void **state)
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         char want[256];
-        char *text = NULL;
+        char *text = nullptr;
         (void)snprintf(want, sizeof want, "hawk.1.header\n7\nn\nDELETE\n%s\n%s\n%s\n\n\n",
                        cases[i].path, cases[i].host, cases[i].port);
         must(dr_hawk_normalize("DELETE", cases[i].url, 7, "n", &text, &err));
@@ -255,7 +255,7 @@ static void urls_that_cannot_be_signed_are_refused(void **state)
         "http://h/a\nb",
     };
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        char *text = NULL;
+        char *text = nullptr;
         if (dr_hawk_normalize("DELETE", bad[i], 7, "n", &text, &err) != DR_INPUT) {
             fail_msg("\"%s\" was taken", bad[i]);
         }
@@ -286,17 +286,17 @@ static void salts_nonces_and_times_are_fresh(void **state)
     struct dr_token_user u = {
         .uid = 1, .node = "http://n", .email = "a", .generation = 1, .client_state = "aa"};
     struct dr_token one, two;
-    must(dr_token_make("s", &u, NULL, NULL, 300, &one, &err));
-    must(dr_token_make("s", &u, NULL, NULL, 300, &two, &err));
+    must(dr_token_make("s", &u, nullptr, nullptr, 300, &one, &err));
+    must(dr_token_make("s", &u, nullptr, nullptr, 300, &two, &err));
     assert_string_not_equal(one.token, two.token);
-    char *a = NULL, *b = NULL;
-    must(dr_hawk_header(&one, "DELETE", "http://n/1.5/1", 0, NULL, &a, &err));
-    must(dr_hawk_header(&one, "DELETE", "http://n/1.5/1", 0, NULL, &b, &err));
+    char *a = nullptr, *b = nullptr;
+    must(dr_hawk_header(&one, "DELETE", "http://n/1.5/1", 0, nullptr, &a, &err));
+    must(dr_hawk_header(&one, "DELETE", "http://n/1.5/1", 0, nullptr, &b, &err));
     const char *nonce_a = strstr(a, "nonce=\""), *nonce_b = strstr(b, "nonce=\"");
     assert_non_null(nonce_a);
     assert_non_null(nonce_b);
     assert_int_not_equal(strncmp(nonce_a, nonce_b, 15), 0);
-    int64_t ts = strtoll(strstr(a, "ts=\"") + 4, NULL, 10);
+    int64_t ts = strtoll(strstr(a, "ts=\"") + 4, nullptr, 10);
     int64_t now = dr_wall_now() / 1000;
     assert_true(ts >= now - 5 && ts <= now);
     dr_free(a);

@@ -50,7 +50,7 @@ static enum dr_code need_cluster(struct manticore_store *s, const char *name, bo
                                  struct dr_err *err)
 {
     DR_TRY(manticore_cluster_read(s, name, a, out, err));
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "Manticore node %s is in no cluster %s", s->shown, name);
     }
     return is_ready && !manticore_cluster_is_ready(*out) ? fail_state(s, *out, err) : DR_OK;
@@ -75,11 +75,11 @@ enum dr_code manticore_table_wanted(const struct dr_manticore_command *c, struct
 static enum dr_code create_table(struct manticore_store *s, const struct dr_manticore_command *c,
                                  struct dr_arena *a, struct dr_err *err)
 {
-    const struct manticore_table *there = NULL;
+    const struct manticore_table *there = nullptr;
     struct manticore_table wanted;
     DR_TRY(manticore_table_wanted(c, a, &wanted, err));
     DR_TRY(manticore_table_read(s, c->table, a, &there, err));
-    if (there == NULL) {
+    if (there == nullptr) {
         return manticore_send(s, c, a, err);
     }
     if (manticore_tables_equal(there, &wanted)) {
@@ -93,9 +93,9 @@ static enum dr_code create_table(struct manticore_store *s, const struct dr_mant
 static enum dr_code drop_table(struct manticore_store *s, const struct dr_manticore_command *c,
                                struct dr_arena *a, struct dr_err *err)
 {
-    const struct manticore_table *there = NULL;
+    const struct manticore_table *there = nullptr;
     DR_TRY(manticore_table_read(s, c->table, a, &there, err));
-    return there == NULL ? DR_OK : manticore_send(s, c, a, err);
+    return there == nullptr ? DR_OK : manticore_send(s, c, a, err);
 }
 
 /* --- clusters ----------------------------------------------------------------------------------
@@ -123,16 +123,16 @@ static enum dr_code compare_cluster(struct manticore_store *s, const struct dr_m
 static enum dr_code make_cluster(struct manticore_store *s, const struct dr_manticore_command *c,
                                  struct dr_arena *a, struct dr_err *err)
 {
-    struct manticore_cluster *there = NULL;
+    struct manticore_cluster *there = nullptr;
     DR_TRY(manticore_cluster_read(s, c->cluster, a, &there, err));
-    if (there != NULL) {
+    if (there != nullptr) {
         return compare_cluster(s, c, there, err);
     }
     enum dr_code rc = manticore_folder_make(s, c->cluster, a, err);
     if (rc == DR_OK) {
         rc = manticore_send(s, c, a, err);
     }
-    if (rc == DR_INPUT && strstr(err->msg, "cannot access directory") != NULL) {
+    if (rc == DR_INPUT && strstr(err->msg, "cannot access directory") != nullptr) {
         dr_wrap(err, "make the folder DATA_DIR/%s on %s as the user of searchd", c->cluster,
                 s->host);
     }
@@ -143,12 +143,12 @@ static enum dr_code alter_tables(struct manticore_store *s, const struct dr_mant
                                  struct dr_arena *a, struct dr_err *err)
 {
     bool is_add = c->verb == DR_MC_ALTER_ADD;
-    struct manticore_cluster *there = NULL;
+    struct manticore_cluster *there = nullptr;
     DR_TRY(manticore_cluster_read(s, c->cluster, a, &there, err));
-    if (there == NULL && !is_add) {
+    if (there == nullptr && !is_add) {
         return DR_OK; /* a cluster that is not there has no tables */
     }
-    if (there == NULL) {
+    if (there == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "Manticore node %s is in no cluster %s", s->shown,
                        c->cluster);
     }
@@ -169,9 +169,9 @@ static enum dr_code alter_tables(struct manticore_store *s, const struct dr_mant
 static enum dr_code delete_cluster(struct manticore_store *s, const struct dr_manticore_command *c,
                                    struct dr_arena *a, struct dr_err *err)
 {
-    struct manticore_cluster *there = NULL;
+    struct manticore_cluster *there = nullptr;
     DR_TRY(manticore_cluster_read(s, c->cluster, a, &there, err));
-    if (there != NULL) {
+    if (there != nullptr) {
         if (c->is_only_empty && there->tables[0] != '\0') {
             return DR_OK; /* a peer has taken it since it was seen empty */
         }
@@ -184,9 +184,9 @@ static enum dr_code delete_cluster(struct manticore_store *s, const struct dr_ma
 enum dr_code manticore_exit_cluster(struct manticore_store *s, const struct dr_manticore_command *c,
                                     struct dr_arena *a, struct dr_err *err)
 {
-    struct manticore_cluster *there = NULL;
+    struct manticore_cluster *there = nullptr;
     DR_TRY(manticore_cluster_read(s, c->cluster, a, &there, err));
-    if (there != NULL) {
+    if (there != nullptr) {
         /* A cluster that did not start allows only DELETE, which goes to every node in the view. */
         bool is_orphan =
             strcmp(there->status, "recovery-required") == 0 && there->nodes_view[0] == '\0';
@@ -207,7 +207,7 @@ enum dr_code manticore_exit_cluster(struct manticore_store *s, const struct dr_m
 static enum dr_code update_nodes(struct manticore_store *s, const struct dr_manticore_command *c,
                                  struct dr_arena *a, struct dr_err *err)
 {
-    struct manticore_cluster *there = NULL;
+    struct manticore_cluster *there = nullptr;
     DR_TRY(need_cluster(s, c->cluster, true, a, &there, err));
     return manticore_send(s, c, a, err);
 }
@@ -215,13 +215,13 @@ static enum dr_code update_nodes(struct manticore_store *s, const struct dr_mant
 static enum dr_code bootstrap(struct manticore_store *s, const struct dr_manticore_command *c,
                               struct dr_arena *a, struct dr_err *err)
 {
-    struct manticore_cluster *there = NULL;
+    struct manticore_cluster *there = nullptr;
     DR_TRY(need_cluster(s, c->cluster, false, a, &there, err));
     if (strcmp(there->status, "primary") == 0) {
         return DR_OK;
     }
     /* A peer that is only cut off could be made primary later, without the writes made here. */
-    if (c->node != NULL && !manticore_is_stopped(s, c->node)) {
+    if (c->node != nullptr && !manticore_is_stopped(s, c->node)) {
         return dr_fail(err, DR_REFUSED,
                        "Manticore node %s may still be running; bring it back, or give it up with "
                        "drover table rebalance --remove",
@@ -236,7 +236,7 @@ static enum dr_code bootstrap(struct manticore_store *s, const struct dr_mantico
 static enum dr_code revive(struct manticore_store *s, const struct dr_manticore_command *c,
                            struct dr_arena *a, struct dr_err *err)
 {
-    struct manticore_cluster *there = NULL;
+    struct manticore_cluster *there = nullptr;
     uint64_t members = 0;
     uint64_t stopped = 0;
     DR_TRY(need_cluster(s, c->cluster, false, a, &there, err));
@@ -244,8 +244,8 @@ static enum dr_code revive(struct manticore_store *s, const struct dr_manticore_
         return DR_OK;
     }
     char *rest = dr_arena_strdup(a, there->nodes_view);
-    for (const char *address; (address = strsep(&rest, ",")) != NULL;) {
-        if (strstr(address, ":replication") == NULL) {
+    for (const char *address; (address = strsep(&rest, ",")) != nullptr;) {
+        if (strstr(address, ":replication") == nullptr) {
             members++;
             stopped += manticore_is_stopped(s, address);
         }
@@ -266,7 +266,7 @@ static enum dr_code run_one(struct manticore_store *s, const struct dr_manticore
                             struct dr_arena *a, struct dr_err *err)
 {
     /* A bootstrap does not wait: it may be what the running statement needs. */
-    if (c->cluster != NULL && c->verb != DR_MC_BOOTSTRAP && c->verb != DR_MC_REVIVE &&
+    if (c->cluster != nullptr && c->verb != DR_MC_BOOTSTRAP && c->verb != DR_MC_REVIVE &&
         c->verb != DR_MC_WAIT_SYNCED) {
         DR_TRY(manticore_wait_turn(s, a, err));
     }
@@ -327,15 +327,15 @@ static enum dr_code run_one(struct manticore_store *s, const struct dr_manticore
 static enum dr_code check_there(struct manticore_store *s, const struct dr_manticore_command *c,
                                 struct dr_arena *a, struct dr_err *err)
 {
-    struct manticore_cluster *cluster = NULL;
+    struct manticore_cluster *cluster = nullptr;
     if (c->verb == DR_MC_ALTER_ADD || c->verb == DR_MC_ALTER_UPDATE || c->verb == DR_MC_BOOTSTRAP ||
         c->verb == DR_MC_WAIT_SYNCED) {
         DR_TRY(need_cluster(s, c->cluster, false, a, &cluster, err));
     }
     if (c->verb == DR_MC_ALTER_ADD) {
-        const struct manticore_table *there = NULL;
+        const struct manticore_table *there = nullptr;
         DR_TRY(manticore_table_read(s, c->table, a, &there, err));
-        if (there == NULL) {
+        if (there == nullptr) {
             return dr_fail(err, DR_NOT_FOUND, "Manticore node %s has no table %s to add", s->shown,
                            c->table);
         }
@@ -347,7 +347,7 @@ static enum dr_code check_there(struct manticore_store *s, const struct dr_manti
 static enum dr_code read_next(const char **text, struct dr_arena *a,
                               struct dr_manticore_command *out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     enum dr_code rc;
     *text += strspn(*text, " \t\r\n");
     if (**text == '{') {
@@ -361,7 +361,7 @@ static enum dr_code read_next(const char **text, struct dr_arena *a,
     DR_TRY(manticore_legacy_publish(&j, a, err));
     DR_TRY(dr_manticore_decode(j, a, out, err));
     struct manticore_table checked;
-    return out->columns != NULL ? manticore_table_wanted(out, a, &checked, err) : DR_OK;
+    return out->columns != nullptr ? manticore_table_wanted(out, a, &checked, err) : DR_OK;
 }
 
 static enum dr_code for_each(struct manticore_store *s, const char *text, bool is_check,
@@ -377,7 +377,7 @@ static enum dr_code for_each(struct manticore_store *s, const char *text, bool i
         if (!is_check) {
             DR_TRY(run_one(s, &c, a, err));
         } else if (is_now) {
-            DR_TRY(manticore_ask(s, "SHOW STATUS LIKE 'uptime'", NULL, NULL, err));
+            DR_TRY(manticore_ask(s, "SHOW STATUS LIKE 'uptime'", nullptr, nullptr, err));
             DR_TRY(check_there(s, &c, a, err));
         }
     }
@@ -393,7 +393,7 @@ enum dr_code manticore_command(void *impl, const char *node, const char *text, s
     (void)node; /* a handle is one node */
     /* A later command of several must not run because an earlier one was misread. */
     DR_TRY(for_each(impl, text, true, false, err));
-    return for_each(impl, text, false, false, err == NULL ? &mine : err);
+    return for_each(impl, text, false, false, err == nullptr ? &mine : err);
 }
 
 enum dr_code manticore_check(void *impl, const char *node, const char *text, bool is_now,

@@ -88,8 +88,8 @@ static enum dr_code note_row(void *arg, const char *const *cell, const char *con
     bool has_id = false;
     for (uint32_t i = 0; i < count; i++) {
         row.hash =
-            dr_fnv1a_text(dr_fnv1a_text(row.hash, name[i]), cell[i] == NULL ? "\1" : cell[i]);
-        has_id = has_id || (strcasecmp(name[i], "id") == 0 && cell[i] != NULL &&
+            dr_fnv1a_text(dr_fnv1a_text(row.hash, name[i]), cell[i] == nullptr ? "\1" : cell[i]);
+        has_id = has_id || (strcasecmp(name[i], "id") == 0 && cell[i] != nullptr &&
                             dr_parse_i64(cell[i], &row.id));
     }
     if (!has_id || p->count == p->room) {
@@ -120,7 +120,7 @@ static enum dr_code read_page(struct compare *c, int side, struct range ids, str
 /* The next row of a page up to `bound`, else NULL. */
 static const struct row *next_row(const struct page *p, int64_t bound)
 {
-    return p->at < p->count && p->row[p->at].id <= bound ? &p->row[p->at] : NULL;
+    return p->at < p->count && p->row[p->at].id <= bound ? &p->row[p->at] : nullptr;
 }
 
 static enum dr_code merge_pages(struct compare *c, int64_t bound, struct dr_err *err)
@@ -129,11 +129,11 @@ static enum dr_code merge_pages(struct compare *c, int64_t bound, struct dr_err 
     while (rc == DR_OK) {
         const struct row *ours = next_row(c->page[0], bound);
         const struct row *theirs = next_row(c->page[1], bound);
-        if (ours == NULL && theirs == NULL) {
+        if (ours == nullptr && theirs == nullptr) {
             break;
         }
-        bool is_ours = ours != NULL && (theirs == NULL || ours->id <= theirs->id);
-        bool is_theirs = theirs != NULL && (ours == NULL || theirs->id <= ours->id);
+        bool is_ours = ours != nullptr && (theirs == nullptr || ours->id <= theirs->id);
+        bool is_theirs = theirs != nullptr && (ours == nullptr || theirs->id <= ours->id);
         uint64_t our_hash = is_ours ? ours->hash : 0, their_hash = is_theirs ? theirs->hash : 0;
         if (our_hash != their_hash) {
             rc = c->differs(c->arg, is_ours ? ours->id : theirs->id, our_hash, their_hash, err);
@@ -191,7 +191,7 @@ static enum dr_code read_both(struct compare *c, struct dr_err *err)
 static enum dr_code read_row(struct compare *c, int side, int64_t id, uint64_t *hash,
                              struct dr_err *err)
 {
-    struct row row[REPEATS_MAX] = {0};
+    struct row row[REPEATS_MAX] = {};
     struct page page = {.row = row, .room = REPEATS_MAX};
     enum dr_code rc = manticore_ask_row(c->store[side], c->table, id, note_row, &page, err);
     *hash = 0;
@@ -235,9 +235,9 @@ static enum dr_code await_replication(struct compare *c, struct dr_err *err)
 {
     const dr_mono_ms start = dr_mono_now();
     for (int side = 0; side < 2; side++) {
-        struct manticore_cluster *in = NULL;
+        struct manticore_cluster *in = nullptr;
         DR_TRY(manticore_cluster_of(c->store[side], c->table, c->arena, &in, err));
-        if (in != NULL) {
+        if (in != nullptr) {
             if (strcmp(in->node_state, "joining") == 0) {
                 return dr_fail(err, DR_BUSY, "Manticore node %s is still catching up",
                                c->store[side]->shown);
@@ -284,7 +284,7 @@ static enum dr_code settle_doubts(struct compare *c, struct dr_err *err)
                            "compared; trying again",
                            c->table, c->doubts, c->store[0]->shown, c->store[1]->shown);
         }
-        (void)dr_wait_ms(STEP_MS, NULL, NULL);
+        (void)dr_wait_ms(STEP_MS, nullptr, nullptr);
         is_last = dr_mono_now() >= end;
         DR_TRY(dr_mono_now() >= oldest + SETTLE_MS ? await_replication(c, err) : DR_OK);
     }
@@ -346,7 +346,7 @@ static enum dr_code compare_counts(struct compare *c, struct dr_err *err)
         if (c->rows[1] > before ? c->rows[1] <= c->rows[0] : c->rows[1] >= c->rows[0]) {
             return DR_OK;
         }
-        (void)dr_wait_ms(STEP_MS, NULL, NULL);
+        (void)dr_wait_ms(STEP_MS, nullptr, nullptr);
     }
     return dr_fail(err, DR_CONFLICT,
                    "copies of %s differ: %" PRIu64 " rows on %s, %" PRIu64
@@ -363,7 +363,7 @@ static enum dr_code compare_rows(struct compare *work, struct dr_err *err)
 enum dr_code manticore_same_count(struct manticore_store *s, const struct dr_manticore_command *c,
                                   struct dr_arena *a, struct dr_err *err)
 {
-    struct compare work = {.store = {s, NULL},
+    struct compare work = {.store = {s, nullptr},
                            .table = c->table,
                            .arena = a,
                            .is_only_settled = c->is_only_settled,

@@ -33,11 +33,11 @@ static enum dr_code fail_url(struct dr_err *err, const char *what)
 static enum dr_code parse_host(struct manticore_store *s, struct dr_url_part address,
                                struct dr_err *err)
 {
-    struct dr_url_part host = {0};
+    struct dr_url_part host = {};
     s->port = MANTICORE_SQL_PORT;
     const char *wrong = dr_url_address(address, &host, &s->port);
-    if (wrong != NULL || host.len == 0) {
-        return fail_url(err, wrong != NULL ? wrong : "the host is missing");
+    if (wrong != nullptr || host.len == 0) {
+        return fail_url(err, wrong != nullptr ? wrong : "the host is missing");
     }
     return dr_url_decode(host, &s->host, err);
 }
@@ -45,18 +45,18 @@ static enum dr_code parse_host(struct manticore_store *s, struct dr_url_part add
 static enum dr_code parse_option(struct manticore_store *s, struct dr_url_part option,
                                  struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     uint64_t n = 0;
     DR_TRY(dr_url_decode(option, &text, err));
     char *value = strchr(text, '=');
-    if (value == NULL) {
+    if (value == nullptr) {
         return fail_url(err, "an option without a value");
     }
     *value++ = '\0';
     bool is_limit = strcmp(text, "connect_timeout") == 0 || strcmp(text, "read_timeout") == 0;
     if (is_limit && dr_parse_u64(value, &n) && n > 0 && n <= LIMIT_S_MAX) {
         *(text[0] == 'c' ? &s->connect_s : &s->read_s) = (unsigned)n;
-    } else if (strcmp(text, "binary") == 0 && strchr(value, ':') != NULL) {
+    } else if (strcmp(text, "binary") == 0 && strchr(value, ':') != nullptr) {
         dr_free(s->binary);
         s->binary = dr_strdup(value);
     } else {
@@ -69,7 +69,7 @@ static enum dr_code parse_option(struct manticore_store *s, struct dr_url_part o
 static enum dr_code parse_url(struct manticore_store *s, const char *text, struct dr_err *err)
 {
     struct dr_url url = dr_url_split(text, true);
-    if (url.hosts.at == NULL) {
+    if (url.hosts.at == nullptr) {
         return fail_url(err, "it does not begin with manticore://");
     }
     if (url.path.len > 0 && strspn(url.path.at, "/") < url.path.len) {
@@ -78,7 +78,7 @@ static enum dr_code parse_url(struct manticore_store *s, const char *text, struc
     DR_TRY(parse_host(s, url.hosts, err));
     DR_TRY(dr_url_decode(url.user, &s->user, err));
     DR_TRY(dr_url_decode(url.password, &s->password, err));
-    while (url.options.at != NULL) {
+    while (url.options.at != nullptr) {
         DR_TRY(parse_option(s, dr_url_next(&url.options, '&'), err));
     }
     return DR_OK;
@@ -86,15 +86,15 @@ static enum dr_code parse_url(struct manticore_store *s, const char *text, struc
 
 static void disconnect(struct manticore_store *s)
 {
-    if (s->mysql != NULL) {
+    if (s->mysql != nullptr) {
         mysql_close(s->mysql);
-        s->mysql = NULL;
+        s->mysql = nullptr;
     }
 }
 
 void manticore_close(struct manticore_store *s)
 {
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     disconnect(s);
@@ -117,11 +117,11 @@ static enum dr_code reconnect(struct manticore_store *s, struct dr_err *err)
 {
     unsigned protocol = MYSQL_PROTOCOL_TCP, off = 0;
     disconnect(s);
-    DR_AUTO(login) struct dr_login login = {0};
+    DR_AUTO(login) struct dr_login login = {};
     DR_TRY(dr_login_read(s->user, s->password, &login, err));
-    const char *user = login.user != NULL ? login.user : "drover";
-    MYSQL *mysql = mysql_init(NULL);
-    if (mysql == NULL) {
+    const char *user = login.user != nullptr ? login.user : "drover";
+    MYSQL *mysql = mysql_init(nullptr);
+    if (mysql == nullptr) {
         return dr_fail_nomem(err);
     }
     bool is_ok = mysql_options(mysql, MYSQL_OPT_PROTOCOL, &protocol) == 0 &&
@@ -133,8 +133,8 @@ static enum dr_code reconnect(struct manticore_store *s, struct dr_err *err)
     enum dr_code rc = DR_OK;
     if (!is_ok) {
         rc = dr_fail(err, DR_INTERNAL, "libmariadb refuses an option");
-    } else if (mysql_real_connect(mysql, s->host, user, dr_or_empty(login.password), NULL, s->port,
-                                  NULL, 0) == NULL) {
+    } else if (mysql_real_connect(mysql, s->host, user, dr_or_empty(login.password), nullptr,
+                                  s->port, nullptr, 0) == nullptr) {
         rc = dr_password_note_login(fail_connect(s, mysql, err));
     }
     if (rc != DR_OK) {
@@ -148,7 +148,7 @@ static enum dr_code reconnect(struct manticore_store *s, struct dr_err *err)
 static enum dr_code connect_to_url(struct manticore_store *s, const char *url, struct dr_err *err)
 {
     DR_TRY(parse_url(s, url, err));
-    bool is_v6 = strchr(s->host, ':') != NULL;
+    bool is_v6 = strchr(s->host, ':') != nullptr;
     (void)snprintf(s->shown, sizeof s->shown, "%s%.200s%s:%u", is_v6 ? "[" : "", s->host,
                    is_v6 ? "]" : "", s->port);
     return reconnect(s, err);
@@ -157,7 +157,7 @@ static enum dr_code connect_to_url(struct manticore_store *s, const char *url, s
 enum dr_code manticore_open(const char *url, struct manticore_store **out, struct dr_err *err)
 {
     struct manticore_store *s = dr_calloc(1, sizeof *s);
-    *out = NULL;
+    *out = nullptr;
     s->connect_s = MANTICORE_CONNECT_S;
     s->read_s = MANTICORE_READ_S;
     enum dr_code rc = connect_to_url(s, url, err);
@@ -172,18 +172,18 @@ enum dr_code manticore_open(const char *url, struct manticore_store **out, struc
 enum dr_code manticore_open_other(const struct manticore_store *s, const char *address,
                                   struct manticore_store **out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str url = {0};
-    *out = NULL;
+    DR_AUTO(str) struct dr_str url = {};
+    *out = nullptr;
     dr_str_add(&url, "manticore://");
-    if (s->user != NULL) {
+    if (s->user != nullptr) {
         dr_str_add_percent(&url, s->user);
         dr_str_addc(&url, ':');
-        dr_str_add_percent(&url, s->password == NULL ? "" : s->password);
+        dr_str_add_percent(&url, s->password == nullptr ? "" : s->password);
         dr_str_addc(&url, '@');
     }
     dr_str_addf(&url, "%s?connect_timeout=%u&read_timeout=%u", address, s->connect_s, s->read_s);
     enum dr_code rc = manticore_open(dr_str_text(&url), out, err);
-    if (url.data != NULL) {
+    if (url.data != nullptr) {
         explicit_bzero(url.data, url.len);
     }
     return rc;
@@ -206,18 +206,18 @@ static bool refuses_connections(const struct addrinfo *at, unsigned wait_s)
 bool manticore_is_stopped(const struct manticore_store *s, const char *address)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    struct addrinfo *list = NULL;
-    struct manticore_store other = {0};
+    struct addrinfo *list = nullptr;
+    struct manticore_store other = {};
     char port[16];
-    if (parse_host(&other, (struct dr_url_part){address, strlen(address)}, NULL) != DR_OK) {
+    if (parse_host(&other, (struct dr_url_part){address, strlen(address)}, nullptr) != DR_OK) {
         return false;
     }
     (void)snprintf(port, sizeof port, "%u", other.port);
     bool is_stopped = getaddrinfo(other.host, port, &hints, &list) == 0;
-    for (const struct addrinfo *at = list; is_stopped && at != NULL; at = at->ai_next) {
+    for (const struct addrinfo *at = list; is_stopped && at != nullptr; at = at->ai_next) {
         is_stopped = refuses_connections(at, s->connect_s);
     }
-    if (list != NULL) {
+    if (list != nullptr) {
         freeaddrinfo(list);
     }
     dr_free(other.host);
@@ -268,7 +268,7 @@ static enum dr_code code_of(unsigned number, const char *text)
         return DR_DENIED;
     }
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        if (strcasestr(text, texts[i].part) != NULL) {
+        if (strcasestr(text, texts[i].part) != nullptr) {
             return texts[i].code;
         }
     }
@@ -286,7 +286,7 @@ static enum dr_code fail_statement(struct manticore_store *s, const char *sql, b
 {
     unsigned number = mysql_errno(s->mysql);
     const char *text = mysql_error(s->mysql);
-    const bool has_rows = strstr(sql, " VALUES ") != NULL;
+    const bool has_rows = strstr(sql, " VALUES ") != nullptr;
     int shown = has_rows ? (int)strcspn(sql, "(") : 160;
     if (is_loss(number)) {
         enum dr_code rc =
@@ -307,7 +307,7 @@ static enum dr_code fail_statement(struct manticore_store *s, const char *sql, b
 static bool is_alive(struct manticore_store *s)
 {
     char byte;
-    if (s->mysql == NULL) {
+    if (s->mysql == nullptr) {
         return false;
     }
     ssize_t n = recv((int)mysql_get_socket(s->mysql), &byte, 1, MSG_PEEK | MSG_DONTWAIT);
@@ -328,8 +328,8 @@ static enum dr_code read_rows(MYSQL_RES *result, manticore_row_fn row, void *arg
     for (uint32_t i = 0; i < count; i++) {
         name[i] = fields[i].name;
     }
-    while ((cells = mysql_fetch_row(result)) != NULL) {
-        DR_TRY(row == NULL ? DR_OK : row(arg, (const char *const *)cells, name, count, err));
+    while ((cells = mysql_fetch_row(result)) != nullptr) {
+        DR_TRY(row == nullptr ? DR_OK : row(arg, (const char *const *)cells, name, count, err));
     }
     return DR_OK;
 }
@@ -356,7 +356,7 @@ static enum dr_code read_reply(struct manticore_store *s, const char *sql, bool 
         return fail_statement(s, sql, is_change, err);
     }
     MYSQL_RES *result = mysql_use_result(s->mysql); /* row by row: a page can be large */
-    if (result == NULL) {
+    if (result == nullptr) {
         return mysql_field_count(s->mysql) == 0 ? DR_OK : fail_statement(s, sql, is_change, err);
     }
     enum dr_code rc = read_rows(result, row, arg, err);
@@ -383,7 +383,7 @@ enum dr_code manticore_begin_change(struct manticore_store *s, const char *sql, 
         disconnect(s);
         return dr_fail(err, DR_UNKNOWN, "Manticore node %s is still running %.120s", s->shown, sql);
     }
-    DR_TRY(read_reply(s, sql, true, NULL, NULL, err));
+    DR_TRY(read_reply(s, sql, true, nullptr, nullptr, err));
     if (dr_fault_pass("manticore.change.done", err) != DR_OK) {
         return dr_fail(err, DR_UNKNOWN, "fault point: the answer to \"%.160s\" was lost", sql);
     }
@@ -400,10 +400,10 @@ enum dr_code manticore_change_locked(struct manticore_store *s, const char *tabl
 {
     char lock[MANTICORE_SHOWN_BYTES];
     (void)snprintf(lock, sizeof lock, "LOCK TABLES %s READ", table);
-    DR_TRY(manticore_ask(s, lock, NULL, NULL, err));
+    DR_TRY(manticore_ask(s, lock, nullptr, nullptr, err));
     s->has_lock = true;
     enum dr_code rc = manticore_change(s, sql, err);
-    if (manticore_ask(s, "UNLOCK TABLES", NULL, NULL, NULL) != DR_OK) {
+    if (manticore_ask(s, "UNLOCK TABLES", nullptr, nullptr, nullptr) != DR_OK) {
         disconnect(s);
     }
     s->has_lock = false;
@@ -423,7 +423,7 @@ void manticore_add_literal(struct dr_str *sql, const char *text)
 static enum dr_code note_number(void *arg, const char *const *cell, const char *const *name,
                                 uint32_t count, struct dr_err *err)
 {
-    if (count != 1 || cell[0] == NULL || !dr_parse_u64(cell[0], arg)) {
+    if (count != 1 || cell[0] == nullptr || !dr_parse_u64(cell[0], arg)) {
         return dr_fail(err, DR_INTERNAL, "the node's answer is not a number");
     }
     return DR_OK;

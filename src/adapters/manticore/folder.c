@@ -13,11 +13,11 @@
 /* The node's data_dir if this process can write to a folder of that name, else NULL. */
 static const char *local_data_dir(struct manticore_store *s, struct dr_arena *a)
 {
-    const char *data_dir = NULL;
-    const char *binary = NULL;
-    bool is_here = manticore_settings(s, a, &data_dir, &binary, NULL) == DR_OK &&
+    const char *data_dir = nullptr;
+    const char *binary = nullptr;
+    bool is_here = manticore_settings(s, a, &data_dir, &binary, nullptr) == DR_OK &&
                    data_dir[0] == '/' && access(data_dir, W_OK) == 0;
-    return is_here ? data_dir : NULL;
+    return is_here ? data_dir : nullptr;
 }
 
 /* For the clusters of older plans, whose names a user's table may have. */
@@ -25,9 +25,11 @@ static void make_here(struct manticore_store *s, const char *cluster, struct dr_
 {
     struct stat parent;
     const char *data_dir = local_data_dir(s, a);
-    const char *path = data_dir == NULL ? NULL : dr_arena_printf(a, "%s/%s", data_dir, cluster);
-    if (path != NULL && stat(data_dir, &parent) == 0 && mkdir(path, parent.st_mode & 0777) == 0 &&
-        geteuid() != parent.st_uid && chown(path, parent.st_uid, parent.st_gid) != 0) {
+    const char *path =
+        data_dir == nullptr ? nullptr : dr_arena_printf(a, "%s/%s", data_dir, cluster);
+    if (path != nullptr && stat(data_dir, &parent) == 0 &&
+        mkdir(path, parent.st_mode & 0777) == 0 && geteuid() != parent.st_uid &&
+        chown(path, parent.st_uid, parent.st_gid) != 0) {
         (void)rmdir(path);
     }
 }
@@ -43,7 +45,7 @@ enum dr_code manticore_folder_make(struct manticore_store *s, const char *cluste
     const char *create = dr_arena_printf(a, "CREATE TABLE IF NOT EXISTS %s (unused int)", cluster);
     const char *drop = dr_arena_printf(a, "DROP TABLE IF EXISTS %s", cluster);
     enum dr_code rc = manticore_change(s, create, err);
-    if (rc == DR_INPUT && strstr(err->msg, "directory is not empty") != NULL) {
+    if (rc == DR_INPUT && strstr(err->msg, "directory is not empty") != nullptr) {
         dr_err_clear(err);
         return DR_OK;
     }
@@ -60,18 +62,18 @@ static bool is_leftover(const char *file)
 void manticore_folder_remove(struct manticore_store *s, const char *name, struct dr_arena *a)
 {
     const char *data_dir = local_data_dir(s, a);
-    const char *path = data_dir == NULL ? NULL : dr_arena_printf(a, "%s/%s", data_dir, name);
-    DIR *folder = path == NULL ? NULL : opendir(path);
+    const char *path = data_dir == nullptr ? nullptr : dr_arena_printf(a, "%s/%s", data_dir, name);
+    DIR *folder = path == nullptr ? nullptr : opendir(path);
     const struct dirent *file;
     bool is_unused = true;
-    if (folder == NULL) {
+    if (folder == nullptr) {
         return;
     }
-    while ((file = readdir(folder)) != NULL) {
+    while ((file = readdir(folder)) != nullptr) {
         is_unused = is_unused && (file->d_name[0] == '.' || is_leftover(file->d_name));
     }
     rewinddir(folder);
-    while (is_unused && (file = readdir(folder)) != NULL) {
+    while (is_unused && (file = readdir(folder)) != nullptr) {
         if (is_leftover(file->d_name)) {
             (void)unlinkat(dr_dir_fd(folder), file->d_name, 0);
         }
@@ -85,16 +87,16 @@ void manticore_folder_remove(struct manticore_store *s, const char *name, struct
 void manticore_folder_sweep(struct manticore_store *s, const struct dr_manticore_command *c,
                             struct dr_arena *a)
 {
-    const char *data_dir = NULL;
+    const char *data_dir = nullptr;
     const char *at = c->at;
-    if (at == NULL && manticore_settings(s, a, &data_dir, &at, NULL) != DR_OK) {
+    if (at == nullptr && manticore_settings(s, a, &data_dir, &at, nullptr) != DR_OK) {
         return;
     }
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     dr_str_add(&sql, "JOIN CLUSTER " DR_MC_CLUSTER_PREFIX "none AT ");
     manticore_add_literal(&sql, at);
     dr_str_addf(&sql, " '%s' as path", c->cluster);
-    if (manticore_ask(s, dr_str_text(&sql), NULL, NULL, NULL) != DR_OK) {
+    if (manticore_ask(s, dr_str_text(&sql), nullptr, nullptr, nullptr) != DR_OK) {
         manticore_folder_remove(s, c->cluster, a);
     }
 }

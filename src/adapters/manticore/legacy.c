@@ -29,7 +29,7 @@ static enum dr_code convert_create(const char **text, bool is_publish, struct dr
                                            .options = t.options};
     *text = end;
     *out = dr_manticore_encode(&c);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* Fills in the fields of *c when the first line of `text` has the form of its verb. */
@@ -45,7 +45,7 @@ static bool match_form(const char *text, struct dr_arena *a, struct dr_manticore
         form++;
         const char **field = *form == 'c' ? &c->cluster : *form == 't' ? &c->table : &c->at;
         const char *word = dr_arena_printf(a, "%.*s", (int)strcspn(text, " '\n"), text);
-        if (*field != NULL && strcmp(*field, word) != 0) {
+        if (*field != nullptr && strcmp(*field, word) != 0) {
             return false;
         }
         *field = word;
@@ -66,7 +66,7 @@ enum dr_code manticore_legacy_statement(const char **text, struct dr_arena *a, j
         if (match_form(*text, a, &c)) {
             *text += strcspn(*text, "\n");
             *out = dr_manticore_encode(&c);
-            return *out == NULL ? dr_fail_text(err) : DR_OK;
+            return *out == nullptr ? dr_fail_text(err) : DR_OK;
         }
         const char *form = dr_manticore_form(verb);
         size_t first = strcspn(form, " ") + 1; /* two words tell the statement */
@@ -80,9 +80,9 @@ enum dr_code manticore_legacy_statement(const char **text, struct dr_arena *a, j
 
 enum dr_code manticore_legacy_publish(json_t **j, struct dr_arena *a, struct dr_err *err)
 {
-    const char *verb = NULL;
-    const char *create = NULL;
-    json_t *converted = NULL;
+    const char *verb = nullptr;
+    const char *create = nullptr;
+    json_t *converted = nullptr;
     if (json_unpack(*j, "{s:s,s:s!}", "manticore", &verb, "create", &create) != 0 ||
         strcmp(verb, "publish") != 0) {
         return DR_OK;

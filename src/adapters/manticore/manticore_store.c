@@ -5,7 +5,7 @@
 
 static enum dr_code open_store(const char *url, void **impl, struct dr_err *err)
 {
-    struct manticore_store *s = NULL;
+    struct manticore_store *s = nullptr;
     enum dr_code rc = manticore_open(url, &s, err);
     *impl = s;
     return rc;

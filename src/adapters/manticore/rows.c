@@ -18,7 +18,7 @@ enum dr_code manticore_note(struct manticore_store *s, const struct dr_manticore
 {
     const struct dr_manticore_command create = {
         .verb = DR_MC_CREATE_TABLE, .table = c->table, .columns = "id bigint, k string, v string"};
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     dr_str_addf(&sql, "REPLACE INTO %s (id, k, v) VALUES (%" PRIu64 ", ", c->table,
                 dr_fnv1a(DR_FNV_START, c->key, strlen(c->key)) / 4 + 1);
     manticore_add_literal(&sql, c->key);
@@ -32,7 +32,7 @@ enum dr_code manticore_note(struct manticore_store *s, const struct dr_manticore
 static enum dr_code add_note(void *arg, const char *const *cell, const char *const *name,
                              uint32_t count, struct dr_err *err)
 {
-    if (count < 2 || cell[0] == NULL || cell[1] == NULL) {
+    if (count < 2 || cell[0] == nullptr || cell[1] == nullptr) {
         return DR_OK;
     }
     return dr_json_set(arg, cell[0], json_string(cell[1]), err);
@@ -59,8 +59,8 @@ static enum dr_code add_type(void *arg, const char *const *cell, const char *con
                              uint32_t count, struct dr_err *err)
 {
     const struct merge *m = arg;
-    if (count > 2 && cell[1] != NULL && strcmp(cell[1], "text") == 0 &&
-        (cell[2] == NULL || strstr(cell[2], "stored") == NULL)) {
+    if (count > 2 && cell[1] != nullptr && strcmp(cell[1], "text") == 0 &&
+        (cell[2] == nullptr || strstr(cell[2], "stored") == nullptr)) {
         return dr_fail(err, DR_CONFLICT,
                        "the copies of %s on %s and %s differ, and rows cannot be saved because a "
                        "field is not stored; index the %s",
@@ -79,7 +79,7 @@ static void add_value(struct dr_str *out, const char *type, const char *value)
         strcmp(type, "text") == 0 || strcmp(type, "string") == 0 || strcmp(type, "json") == 0;
     if (is_text || !is_numeric) {
         manticore_add_literal(out, value);
-    } else if (dr_starts_with(type, "mva") || strstr(type, "vector") != NULL) {
+    } else if (dr_starts_with(type, "mva") || strstr(type, "vector") != nullptr) {
         dr_str_addf(out, "(%s)", value);
     } else {
         dr_str_add(out, value);
@@ -92,7 +92,7 @@ static enum dr_code format_row(void *arg, const char *const *cell, const char *c
 {
     struct merge *m = arg;
     int64_t id = 0;
-    if (count == 0 || cell[0] == NULL || strcmp(name[0], "id") != 0 ||
+    if (count == 0 || cell[0] == nullptr || strcmp(name[0], "id") != 0 ||
         !dr_parse_i64(cell[0], &id)) {
         return dr_fail(err, DR_UNSUPPORTED, "a row of %s does not begin with its id",
                        m->command->table);
@@ -106,7 +106,7 @@ static enum dr_code format_row(void *arg, const char *const *cell, const char *c
     for (uint32_t i = 1; i < count; i++) {
         const char *type = dr_json_get_text(m->types, name[i]);
         dr_str_add(&m->row, ", ");
-        add_value(&m->row, type == NULL ? "string" : type, cell[i] == NULL ? "" : cell[i]);
+        add_value(&m->row, type == nullptr ? "string" : type, cell[i] == nullptr ? "" : cell[i]);
     }
     dr_str_add(&m->row, ")");
     return DR_OK;
@@ -125,7 +125,7 @@ static enum dr_code prepare(struct merge *m, struct dr_err *err)
 
 static enum dr_code insert_row(struct merge *m, const char *table, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     dr_str_addf(&sql, "INSERT INTO %s ", table);
     dr_str_add(&sql, dr_str_text(&m->row));
     enum dr_code rc = manticore_change(m->ours, dr_str_text(&sql), err);
@@ -139,7 +139,7 @@ static enum dr_code rescue_row(void *arg, int64_t id, uint64_t ours, uint64_t th
     if (theirs == 0) {
         return DR_OK;
     }
-    DR_TRY(m->types == NULL ? prepare(m, err) : DR_OK);
+    DR_TRY(m->types == nullptr ? prepare(m, err) : DR_OK);
     dr_str_clear(&m->row);
     DR_TRY(manticore_ask_row(m->theirs, m->command->table, id, format_row, m, err));
     if (m->row.len == 0 && m->command->is_only_settled) {

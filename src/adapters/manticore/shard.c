@@ -38,11 +38,11 @@ static enum dr_code need_empty(struct manticore_store *s, const char *table, str
 enum dr_code manticore_publish(struct manticore_store *s, const struct dr_manticore_command *c,
                                struct dr_arena *a, struct dr_err *err)
 {
-    const struct manticore_table *there = NULL;
+    const struct manticore_table *there = nullptr;
     struct manticore_table wanted;
     DR_TRY(manticore_table_wanted(c, a, &wanted, err));
     DR_TRY(manticore_table_read(s, c->table, a, &there, err));
-    if (there != NULL) {
+    if (there != nullptr) {
         DR_TRY(need_wrapper(s, there, c->table, err));
         if (manticore_tables_equal(there, &wanted)) {
             return DR_OK;
@@ -55,9 +55,9 @@ enum dr_code manticore_publish(struct manticore_store *s, const struct dr_mantic
 enum dr_code manticore_withdraw(struct manticore_store *s, const struct dr_manticore_command *c,
                                 struct dr_arena *a, struct dr_err *err)
 {
-    const struct manticore_table *there = NULL;
+    const struct manticore_table *there = nullptr;
     DR_TRY(manticore_table_read(s, c->table, a, &there, err));
-    if (there == NULL) {
+    if (there == nullptr) {
         return DR_OK;
     }
     DR_TRY(need_wrapper(s, there, c->table, err));
@@ -73,7 +73,7 @@ static enum dr_code look_at_other(struct manticore_store *s, struct manticore_st
                                   const char *table, const char *cluster, struct dr_arena *a,
                                   struct dr_err *err)
 {
-    struct manticore_cluster *there = NULL;
+    struct manticore_cluster *there = nullptr;
     uint64_t ours = 0, theirs = 0;
     DR_TRY(manticore_count_rows(other, table, &theirs, err));
     DR_TRY(manticore_count_rows(s, table, &ours, err));
@@ -83,9 +83,9 @@ static enum dr_code look_at_other(struct manticore_store *s, struct manticore_st
                        "has none",
                        s->shown, table, (unsigned long long)ours, other->shown);
     }
-    if (cluster != NULL) {
+    if (cluster != nullptr) {
         DR_TRY(manticore_cluster_read(other, cluster, a, &there, err));
-        if (there == NULL || !manticore_cluster_is_ready(there) ||
+        if (there == nullptr || !manticore_cluster_is_ready(there) ||
             !manticore_list_has(there->tables, table)) {
             return dr_fail(
                 err, DR_REFUSED,
@@ -100,7 +100,7 @@ static enum dr_code look_at_other(struct manticore_store *s, struct manticore_st
 static enum dr_code need_other_copy(struct manticore_store *s, const char *node, const char *table,
                                     const char *cluster, struct dr_arena *a, struct dr_err *err)
 {
-    struct manticore_store *other = NULL;
+    struct manticore_store *other = nullptr;
     DR_TRY(manticore_open_other(s, node, &other, err));
     enum dr_code rc = look_at_other(s, other, table, cluster, a, err);
     manticore_close(other);
@@ -111,24 +111,24 @@ static enum dr_code need_other_copy(struct manticore_store *s, const char *node,
 static enum dr_code drop_copy(struct manticore_store *s, const struct dr_manticore_command *c,
                               const char *cluster, struct dr_arena *a, struct dr_err *err)
 {
-    const struct manticore_table *there = NULL;
-    struct manticore_cluster *in = NULL;
+    const struct manticore_table *there = nullptr;
+    struct manticore_cluster *in = nullptr;
     DR_TRY(manticore_table_read(s, c->table, a, &there, err));
-    if (there == NULL) {
+    if (there == nullptr) {
         return DR_OK;
     }
     if (there->is_wrapper) {
         return dr_fail(err, DR_REFUSED, "Manticore node %s: %s is not a shard", s->shown, c->table);
     }
     DR_TRY(manticore_cluster_of(s, c->table, a, &in, err));
-    if (in != NULL) {
+    if (in != nullptr) {
         return dr_fail(err, DR_CONFLICT,
                        "Manticore node %s: %s is in cluster %s and cannot be dropped", s->shown,
                        c->table, in->name);
     }
     if (c->is_only_empty) {
         DR_TRY(need_empty(s, c->table, err));
-    } else if (c->node != NULL) {
+    } else if (c->node != nullptr) {
         DR_TRY(need_other_copy(s, c->node, c->table, cluster, a, err));
     }
     const struct dr_manticore_command drop = {.verb = DR_MC_DROP_TABLE, .table = c->table};
@@ -138,7 +138,7 @@ static enum dr_code drop_copy(struct manticore_store *s, const struct dr_mantico
 enum dr_code manticore_drop_shard(struct manticore_store *s, const struct dr_manticore_command *c,
                                   struct dr_arena *a, struct dr_err *err)
 {
-    return drop_copy(s, c, NULL, a, err);
+    return drop_copy(s, c, nullptr, a, err);
 }
 
 /* The inverse of JOIN: out of the cluster, and the copy that came with it goes. Never the last good
@@ -146,19 +146,19 @@ enum dr_code manticore_drop_shard(struct manticore_store *s, const struct dr_man
 enum dr_code manticore_leave(struct manticore_store *s, const struct dr_manticore_command *c,
                              struct dr_arena *a, struct dr_err *err)
 {
-    struct manticore_cluster *there = NULL;
-    const struct manticore_table *table = NULL;
-    if (!c->is_only_empty && c->node == NULL) {
+    struct manticore_cluster *there = nullptr;
+    const struct manticore_table *table = nullptr;
+    if (!c->is_only_empty && c->node == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "\"leave\" needs \"node\", a member that stays, or \"only_empty\"");
     }
     DR_TRY(manticore_cluster_read(s, c->cluster, a, &there, err));
     DR_TRY(manticore_table_read(s, c->table, a, &table, err));
     /* Before leaving, too: once outside this copy grows old. */
-    if (there != NULL && table != NULL && manticore_list_has(there->tables, c->table) &&
-        c->node != NULL) {
+    if (there != nullptr && table != nullptr && manticore_list_has(there->tables, c->table) &&
+        c->node != nullptr) {
         DR_TRY(need_other_copy(s, c->node, c->table, c->cluster, a, err));
     }
     DR_TRY(manticore_exit_cluster(s, c, a, err));
-    return drop_copy(s, c, c->node == NULL ? NULL : c->cluster, a, err);
+    return drop_copy(s, c, c->node == nullptr ? nullptr : c->cluster, a, err);
 }

@@ -56,11 +56,11 @@ static enum dr_code note_counter(void *arg, const char *const *cell, const char 
         "_node_state", "_nodes_set", "_nodes_view", "_indexes",    "_last_error",    "_status",
         "_sst_stage",  "_sst_total", "_size",       "_replicated", "_last_committed"};
     struct clusters *all = arg;
-    if (count < 2 || cell[0] == NULL || strncmp(cell[0], "cluster_", PREFIX_BYTES) != 0) {
+    if (count < 2 || cell[0] == nullptr || strncmp(cell[0], "cluster_", PREFIX_BYTES) != 0) {
         return DR_OK;
     }
     const char *from = cell[0] + PREFIX_BYTES;
-    const char *value = cell[1] == NULL ? "" : cell[1];
+    const char *value = cell[1] == nullptr ? "" : cell[1];
     size_t bytes = strlen(from);
     for (size_t i = 0; i < COUNTERS; i++) {
         const char *end = ends[i];
@@ -69,7 +69,7 @@ static enum dr_code note_counter(void *arg, const char *const *cell, const char 
             continue;
         }
         size_t name_bytes = bytes - end_bytes;
-        if (all->only != NULL &&
+        if (all->only != nullptr &&
             (strlen(all->only) != name_bytes || strncmp(all->only, from, name_bytes) != 0)) {
             continue;
         }
@@ -91,7 +91,7 @@ enum dr_code manticore_clusters_read(struct manticore_store *s, struct dr_arena 
                                      struct dr_err *err)
 {
     struct clusters all = {.arena = a};
-    *out = NULL;
+    *out = nullptr;
     *count_out = 0;
     DR_TRY(manticore_ask(s, "SHOW STATUS LIKE 'cluster%'", note_counter, &all, err));
     /* Some of Galera's counters have the same endings. Only a name with a state is a cluster. */
@@ -111,7 +111,7 @@ enum dr_code manticore_cluster_read(struct manticore_store *s, const char *name,
                                     struct manticore_cluster **out, struct dr_err *err)
 {
     struct clusters all = {.arena = a, .only = name};
-    *out = NULL;
+    *out = nullptr;
     char *sql = dr_arena_printf(a, "SHOW STATUS LIKE 'cluster_%s_%%'", name);
     DR_TRY(manticore_ask(s, sql, note_counter, &all, err));
     if (all.count > 0 && all.cluster[0].node_state[0] != '\0') {
@@ -128,9 +128,9 @@ bool manticore_cluster_is_ready(const struct manticore_cluster *c)
 enum dr_code manticore_cluster_of(struct manticore_store *s, const char *table, struct dr_arena *a,
                                   struct manticore_cluster **out, struct dr_err *err)
 {
-    struct manticore_cluster *all = NULL;
+    struct manticore_cluster *all = nullptr;
     uint32_t count = 0;
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(manticore_clusters_read(s, a, &all, &count, err));
     for (uint32_t i = 0; i < count; i++) {
         if (manticore_list_has(all[i].tables, table)) {
@@ -149,7 +149,7 @@ static enum dr_code note_shown(void *arg, const char *const *cell, const char *c
                                uint32_t count, struct dr_err *err)
 {
     struct shown *shown = arg;
-    if (count < 2 || cell[1] == NULL) {
+    if (count < 2 || cell[1] == nullptr) {
         return dr_fail(err, DR_INTERNAL, "SHOW CREATE TABLE answers without a statement");
     }
     char *text = dr_arena_strdup(shown->arena, cell[1]);
@@ -170,7 +170,7 @@ static enum dr_code note_column(void *arg, const char *const *cell, const char *
                                 uint32_t count, struct dr_err *err)
 {
     struct described *d = arg;
-    if (count < 2 || cell[0] == NULL || cell[1] == NULL) {
+    if (count < 2 || cell[0] == nullptr || cell[1] == nullptr) {
         return dr_fail(err, DR_INTERNAL, "DESC returned a column without a name or type");
     }
     d->has_agents = strcasecmp(name[0], "Agent") == 0;
@@ -182,7 +182,7 @@ static enum dr_code note_column(void *arg, const char *const *cell, const char *
 static enum dr_code describe_shard(struct manticore_store *s, const char *name, struct shown *shown,
                                    struct dr_err *err)
 {
-    struct described d = {0};
+    struct described d = {};
     struct manticore_table *table = dr_arena_alloc(shown->arena, sizeof *table);
     const char *sql = dr_arena_printf(shown->arena, "DESC %s", name);
     enum dr_code rc = manticore_ask(s, sql, note_column, &d, err);
@@ -210,7 +210,7 @@ enum dr_code manticore_table_read(struct manticore_store *s, const char *table, 
                                   const struct manticore_table **out, struct dr_err *err)
 {
     struct shown shown = {.arena = a};
-    *out = NULL;
+    *out = nullptr;
     enum dr_code rc = dr_starts_with(table, "system.") ? describe_shard(s, table, &shown, err)
                                                        : show_table(s, table, &shown, err);
     if (rc == DR_NOT_FOUND) {
@@ -230,19 +230,19 @@ struct settings {
 static void note_listen(struct settings *t, const char *value)
 {
     const char *last = strrchr(value, ':');
-    const char *port = last == NULL ? value : last + 1;
+    const char *port = last == nullptr ? value : last + 1;
     if (t->binary[0] != '\0' || strspn(port, "0123456789") != strlen(port) || *port == '\0') {
         return;
     }
-    t->binary = last == NULL ? dr_arena_printf(t->arena, "0.0.0.0:%s", value)
-                             : dr_arena_strdup(t->arena, value);
+    t->binary = last == nullptr ? dr_arena_printf(t->arena, "0.0.0.0:%s", value)
+                                : dr_arena_strdup(t->arena, value);
 }
 
 static enum dr_code note_setting(void *arg, const char *const *cell, const char *const *name,
                                  uint32_t count, struct dr_err *err)
 {
     struct settings *t = arg;
-    if (count < 2 || cell[0] == NULL || cell[1] == NULL) {
+    if (count < 2 || cell[0] == nullptr || cell[1] == nullptr) {
         return DR_OK;
     }
     if (strcmp(cell[0], "searchd.listen") == 0) {
@@ -266,7 +266,7 @@ enum dr_code manticore_settings(struct manticore_store *s, struct dr_arena *a,
     if (rc == DR_OK && dr_starts_with(t.binary, "0.0.0.0:")) {
         t.binary = dr_arena_printf(a, "%s:%s", s->host, t.binary + 8);
     }
-    *binary = s->binary != NULL ? s->binary : t.binary;
+    *binary = s->binary != nullptr ? s->binary : t.binary;
     return rc;
 }
 
@@ -275,11 +275,11 @@ static enum dr_code note_ports(void *arg, const char *const *cell, const char *c
                                uint32_t count, struct dr_err *err)
 {
     uint32_t *ports = arg;
-    if (count < 2 || cell[0] == NULL || strcmp(cell[0], "searchd.listen") != 0) {
+    if (count < 2 || cell[0] == nullptr || strcmp(cell[0], "searchd.listen") != 0) {
         return DR_OK;
     }
-    for (const char *at = cell[1]; at != NULL; at = strchr(at, ':')) {
-        char *end = NULL;
+    for (const char *at = cell[1]; at != nullptr; at = strchr(at, ':')) {
+        char *end = nullptr;
         at += *at == ':';
         unsigned long first = strtoul(at, &end, 10);
         unsigned long last = *end == '-' ? strtoul(end + 1, &end, 10) : 0;
@@ -302,10 +302,10 @@ static enum dr_code note_version(void *arg, const char *const *cell, const char 
                                  uint32_t count, struct dr_err *err)
 {
     const struct manticore_store *s = arg;
-    const char *version = count < 2 || cell[1] == NULL ? "" : cell[1];
-    char *end = NULL;
+    const char *version = count < 2 || cell[1] == nullptr ? "" : cell[1];
+    char *end = nullptr;
     unsigned long major = strtoul(version, &end, 10);
-    unsigned long minor = *end == '.' ? strtoul(end + 1, NULL, 10) : 0;
+    unsigned long minor = *end == '.' ? strtoul(end + 1, nullptr, 10) : 0;
     if (major == 0 || major > MAJOR_MIN || (major == MAJOR_MIN && minor >= MINOR_MIN)) {
         return DR_OK;
     }
@@ -337,8 +337,8 @@ static enum dr_code note_table(void *arg, const char *const *cell, const char *c
                                uint32_t count, struct dr_err *err)
 {
     const struct listing *l = arg;
-    if (count < 2 || cell[0] == NULL || cell[1] == NULL ||
-        (l->type != NULL && strcmp(cell[1], l->type) != 0)) {
+    if (count < 2 || cell[0] == nullptr || cell[1] == nullptr ||
+        (l->type != nullptr && strcmp(cell[1], l->type) != 0)) {
         return DR_OK;
     }
     return dr_json_add(l->names, json_string(cell[0]), err);

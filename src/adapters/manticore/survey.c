@@ -16,7 +16,7 @@ enum dr_code manticore_health(void *impl, const char *node, struct dr_health *ou
                               struct dr_err *err)
 {
     struct manticore_store *s = impl;
-    struct manticore_cluster *all = NULL;
+    struct manticore_cluster *all = nullptr;
     uint32_t count = 0;
     *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
@@ -61,7 +61,7 @@ static enum dr_code add_cluster(json_t *clusters, const struct manticore_cluster
     json_t *j =
         json_pack("{s:s,s:s,s:I,s:b,s:s*}", "status", c->status, "node_state", c->node_state,
                   "size", (json_int_t)c->size, "took_writes", c->replicated > 0, "last_error",
-                  c->last_error[0] == '\0' ? NULL : c->last_error);
+                  c->last_error[0] == '\0' ? nullptr : c->last_error);
     dr_json_put(&j, "nodes_set", addresses(c->nodes_set));
     dr_json_put(&j, "nodes_view", addresses(c->nodes_view));
     dr_json_put(&j, "tables", addresses(c->tables));
@@ -74,10 +74,10 @@ static const char *shard_of(const char *name, const char *table)
     size_t bytes = strlen(table);
     if (!dr_starts_with(name, "system.") || strncasecmp(name + 7, table, bytes) != 0 ||
         !dr_starts_with(name + 7 + bytes, "_s")) {
-        return NULL;
+        return nullptr;
     }
     const char *digits = name + 7 + bytes + 2;
-    return *digits != '\0' && strspn(digits, "0123456789") == strlen(digits) ? name + 7 : NULL;
+    return *digits != '\0' && strspn(digits, "0123456789") == strlen(digits) ? name + 7 : nullptr;
 }
 
 /* One request for facts. README.md lists its keys. */
@@ -97,7 +97,7 @@ static enum dr_code add_last_cell(void *arg, const char *const *cell, const char
                                   uint32_t count, struct dr_err *err)
 {
     uint64_t number = 0;
-    if (count > 0 && cell[count - 1] != NULL && dr_parse_u64(cell[count - 1], &number)) {
+    if (count > 0 && cell[count - 1] != nullptr && dr_parse_u64(cell[count - 1], &number)) {
         *(uint64_t *)arg += number;
     }
     return DR_OK;
@@ -132,7 +132,7 @@ static enum dr_code add_shards(const struct inquiry *q, const char *table, struc
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
         const char *shard = shard_of(name, table);
-        if (shard != NULL) {
+        if (shard != nullptr) {
             json_t *j = json_pack("{s:s+,s:b,s:b,s:b}", "name", table, shard + strlen(table),
                                   "exists", 1, "owned", 1, "held", 0);
             DR_TRY(dr_json_add(json_object_get(q->facts, "shards"), j, err));
@@ -152,8 +152,8 @@ static enum dr_code gather_updates(const struct inquiry *q, struct dr_err *err)
 
 static enum dr_code gather_settings(const struct inquiry *q, struct dr_err *err)
 {
-    const char *data_dir = NULL;
-    const char *binary = NULL;
+    const char *data_dir = nullptr;
+    const char *binary = nullptr;
     uint32_t ports = 0;
     DR_TRY(manticore_replication_ports(q->store, &ports, err));
     DR_TRY(manticore_settings(q->store, q->arena, &data_dir, &binary, err));
@@ -169,7 +169,7 @@ static enum dr_code gather_settings(const struct inquiry *q, struct dr_err *err)
 
 static enum dr_code gather_clusters(const struct inquiry *q, struct dr_err *err)
 {
-    struct manticore_cluster *all = NULL;
+    struct manticore_cluster *all = nullptr;
     uint32_t count = 0;
     DR_TRY(manticore_clusters_read(q->store, q->arena, &all, &count, err));
     for (uint32_t i = 0; i < count; i++) {
@@ -182,9 +182,10 @@ static enum dr_code gather_tables(const struct inquiry *q, struct dr_err *err)
 {
     json_t *system = json_object_get(q->facts, "system_tables");
     const char *table = asked(q, "table");
-    DR_TRY(manticore_table_names(q->store, false, NULL, json_object_get(q->facts, "tables"), err));
-    DR_TRY(manticore_table_names(q->store, true, NULL, system, err));
-    return table != NULL ? add_shards(q, table, err) : DR_OK;
+    DR_TRY(
+        manticore_table_names(q->store, false, nullptr, json_object_get(q->facts, "tables"), err));
+    DR_TRY(manticore_table_names(q->store, true, nullptr, system, err));
+    return table != nullptr ? add_shards(q, table, err) : DR_OK;
 }
 
 static enum dr_code gather_wrappers(const struct inquiry *q, struct dr_err *err)
@@ -194,11 +195,11 @@ static enum dr_code gather_wrappers(const struct inquiry *q, struct dr_err *err)
     DR_TRY(manticore_table_names(q->store, false, "shard", names, err));
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        const struct manticore_table *wrapper = NULL;
-        if (only == NULL || strcasecmp(name, only) == 0) {
+        const struct manticore_table *wrapper = nullptr;
+        if (only == nullptr || strcasecmp(name, only) == 0) {
             DR_TRY(manticore_table_read(q->store, name, q->arena, &wrapper, err));
         }
-        if (wrapper != NULL) {
+        if (wrapper != nullptr) {
             json_t *parts = json_array();
             for (uint32_t k = 0; k < wrapper->part_count; k++) {
                 dr_json_push(&parts, json_string(wrapper->part[k]));
@@ -214,7 +215,7 @@ static enum dr_code gather_notes(const struct inquiry *q, struct dr_err *err)
     const json_t *tables = json_object_get(q->facts, "system_tables");
     const char *only = asked(q, "only");
     const char *pattern =
-        dr_arena_printf(q->arena, "system.%s" DR_MC_NOTES_SUFFIX, only == NULL ? "*" : only);
+        dr_arena_printf(q->arena, "system.%s" DR_MC_NOTES_SUFFIX, only == nullptr ? "*" : only);
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
         const char *name = json_string_value(json_array_get(tables, i));
@@ -234,7 +235,7 @@ static enum dr_code gather_notes(const struct inquiry *q, struct dr_err *err)
 /* The node prints one column per line, and does not quote reserved words. */
 static json_t *quoted_columns(const char *columns)
 {
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     while (!manticore_is_blank(columns)) {
         const char *name = columns + strspn(columns, "\n `");
         const char *rest = name + strcspn(name, " ");
@@ -251,12 +252,12 @@ static enum dr_code gather_definition(const struct inquiry *q, const char *shard
 {
     const struct dr_manticore_command drop = {.verb = DR_MC_DROP_TABLE,
                                               .table = DR_MC_CLUSTER_PREFIX "definition"};
-    const struct manticore_table *like = NULL;
+    const struct manticore_table *like = nullptr;
     const char *sql = dr_arena_printf(q->arena, "CREATE TABLE %s LIKE %s", drop.table, shard);
     DR_TRY(manticore_send(q->store, &drop, q->arena, err));
     DR_TRY(manticore_change(q->store, sql, err));
     DR_TRY(manticore_table_read(q->store, drop.table, q->arena, &like, err));
-    if (like == NULL) {
+    if (like == nullptr) {
         return dr_fail(err, DR_BUSY, "%s was dropped meanwhile", drop.table);
     }
     DR_TRY(dr_json_set(q->facts, "columns", quoted_columns(like->columns), err));
@@ -269,13 +270,13 @@ static enum dr_code gather(const struct inquiry *q, struct dr_err *err)
     static enum dr_code (*const parts[])(const struct inquiry *, struct dr_err *) = {
         gather_settings, gather_updates,  gather_clusters,
         gather_tables,   gather_wrappers, gather_notes};
-    if (asked(q, "size_of") != NULL) {
+    if (asked(q, "size_of") != nullptr) {
         return add_size(q, asked(q, "size_of"), q->facts, err);
     }
-    if (asked(q, "state_of") != NULL) {
+    if (asked(q, "state_of") != nullptr) {
         return gather_state(q, asked(q, "state_of"), err);
     }
-    if (asked(q, "definition_of") != NULL) {
+    if (asked(q, "definition_of") != nullptr) {
         return gather_definition(q, asked(q, "definition_of"), err);
     }
     DR_TRY(manticore_check_version(q->store, err));
@@ -290,15 +291,15 @@ enum dr_code manticore_survey_spec(void *impl, const char *spec, struct dr_surve
                                    struct dr_err *err)
 {
     struct manticore_store *s = impl;
-    DR_AUTO(json) json_t *request = NULL;
+    DR_AUTO(json) json_t *request = nullptr;
     DR_AUTO(json) json_t *facts = json_object();
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     DR_TRY(dr_json_parse("request", spec, strlen(spec), &request, err));
     DR_TRY(gather(&(struct inquiry){s, survey->arena, request, facts}, err));
     text = dr_json_text(facts);
     survey->node = dr_arena_alloc(survey->arena, sizeof *survey->node);
-    survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-    if (survey->extra == NULL) {
+    survey->extra = text == nullptr ? nullptr : dr_arena_strdup(survey->arena, text);
+    if (survey->extra == nullptr) {
         return dr_fail_text(err);
     }
     survey->node_count = 1;

@@ -29,7 +29,7 @@ static const char *closing_quote(const char *open)
         }
         p += *p == '\\' && p[1] != '\0';
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The parenthesis that closes the one at `open`; NULL when the statement ends first. */
@@ -41,12 +41,12 @@ static const char *closing_parenthesis(const char *open)
         if (*p == ')' && --depth == 0) {
             return p;
         }
-        p = strchr("'`\"", *p) != NULL ? closing_quote(p) : p;
-        if (p == NULL) {
+        p = strchr("'`\"", *p) != nullptr ? closing_quote(p) : p;
+        if (p == nullptr) {
             break;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Moves *text behind the next key='value' and gives it as "key=value".
@@ -56,8 +56,8 @@ static bool next_option(const char **text, struct dr_arena *a, const char **out)
     const char *key = skip(*text, BLANKS);
     const char *equals = skip(skip(key, NAME_BYTES), BLANKS);
     const char *open = *equals == '=' && equals > key ? skip(equals + 1, BLANKS) : "";
-    const char *close = *open == '\'' ? closing_quote(open) : NULL;
-    if (close == NULL) {
+    const char *close = *open == '\'' ? closing_quote(open) : nullptr;
+    if (close == nullptr) {
         return false;
     }
     *out = dr_arena_printf(a, "%.*s=%.*s", (int)strspn(key, NAME_BYTES), key,
@@ -68,7 +68,7 @@ static bool next_option(const char **text, struct dr_arena *a, const char **out)
 
 static void read_options(const char *text, struct dr_arena *a, struct manticore_table *t)
 {
-    const char *option = NULL;
+    const char *option = nullptr;
     t->rest = text;
     t->part = dr_arena_alloc(a, (strlen(text) / strlen("local=''") + 1) * sizeof *t->part);
     while (next_option(&t->rest, a, &option)) {
@@ -95,8 +95,8 @@ enum dr_code manticore_table_parse(const char *text, struct dr_arena *a,
     const char *name = skip(skip_words(behind, "IF NOT EXISTS "), BLANKS "`");
     int name_bytes = (int)strspn(name, NAME_BYTES ".");
     const char *open = skip(name + name_bytes, BLANKS "`");
-    const char *close = *open == '(' ? closing_parenthesis(open) : NULL;
-    if (behind == text || name_bytes == 0 || close == NULL) {
+    const char *close = *open == '(' ? closing_parenthesis(open) : nullptr;
+    if (behind == text || name_bytes == 0 || close == nullptr) {
         return dr_fail(err, DR_INPUT, "the table definition \"%.200s\" is not understood", text);
     }
     *out = (struct manticore_table){

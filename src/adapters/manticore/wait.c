@@ -22,11 +22,11 @@ enum dr_code manticore_wait_synced(struct manticore_store *s, const struct dr_ma
 {
     dr_mono_ms end = dr_mono_now() + WAIT_MS;
     for (;;) {
-        struct manticore_cluster *there = NULL;
+        struct manticore_cluster *there = nullptr;
         DR_TRY(manticore_cluster_read(s, c->cluster, a, &there, err));
-        bool is_out = there == NULL || c->without == NULL ||
+        bool is_out = there == nullptr || c->without == nullptr ||
                       !manticore_list_has(there->nodes_view, c->without);
-        if (there != NULL && manticore_cluster_is_ready(there) && there->size >= c->size &&
+        if (there != nullptr && manticore_cluster_is_ready(there) && there->size >= c->size &&
             is_out) {
             return DR_OK;
         }
@@ -34,13 +34,13 @@ enum dr_code manticore_wait_synced(struct manticore_store *s, const struct dr_ma
             return dr_fail(err, DR_BUSY,
                            "Manticore node %s: cluster %s is %s, %s with %llu members, wanted: "
                            "primary, synced with %llu%s%s",
-                           s->shown, c->cluster, there == NULL ? "not there" : there->status,
-                           there == NULL ? "not there" : there->node_state,
-                           (unsigned long long)(there == NULL ? 0 : there->size),
-                           (unsigned long long)c->size, c->without == NULL ? "" : ", without ",
-                           c->without == NULL ? "" : c->without);
+                           s->shown, c->cluster, there == nullptr ? "not there" : there->status,
+                           there == nullptr ? "not there" : there->node_state,
+                           (unsigned long long)(there == nullptr ? 0 : there->size),
+                           (unsigned long long)c->size, c->without == nullptr ? "" : ", without ",
+                           c->without == nullptr ? "" : c->without);
         }
-        (void)dr_wait_ms(STEP_MS, NULL, NULL);
+        (void)dr_wait_ms(STEP_MS, nullptr, nullptr);
     }
 }
 
@@ -51,9 +51,9 @@ static enum dr_code catch_up(struct manticore_store *s, const struct manticore_c
 {
     dr_mono_ms end = dr_mono_now() + WAIT_MS;
     for (;;) {
-        struct manticore_cluster *ours = NULL;
+        struct manticore_cluster *ours = nullptr;
         DR_TRY(manticore_cluster_read(s, theirs->name, a, &ours, err));
-        if (ours == NULL || strcmp(ours->status, "primary") != 0 ||
+        if (ours == nullptr || strcmp(ours->status, "primary") != 0 ||
             strcmp(ours->node_state, "joining") == 0 ||
             strcmp(ours->nodes_view, theirs->nodes_view) != 0 ||
             ours->committed >= theirs->committed) {
@@ -63,14 +63,14 @@ static enum dr_code catch_up(struct manticore_store *s, const struct manticore_c
             return dr_fail(err, DR_BUSY, "Manticore node %s has yet to apply writes of cluster %s",
                            s->shown, ours->name);
         }
-        (void)dr_wait_ms(STEP_MS, NULL, NULL);
+        (void)dr_wait_ms(STEP_MS, nullptr, nullptr);
     }
 }
 
 enum dr_code manticore_catch_up(struct manticore_store *s, struct manticore_store *other,
                                 struct dr_arena *a, struct dr_err *err)
 {
-    struct manticore_cluster *theirs = NULL;
+    struct manticore_cluster *theirs = nullptr;
     uint32_t count = 0;
     DR_TRY(manticore_clusters_read(other, a, &theirs, &count, err));
     for (uint32_t i = 0; i < count; i++) {
@@ -82,7 +82,7 @@ enum dr_code manticore_catch_up(struct manticore_store *s, struct manticore_stor
 enum dr_code manticore_wait_applied(struct manticore_store *s, const struct dr_manticore_command *c,
                                     struct dr_arena *a, struct dr_err *err)
 {
-    struct manticore_store *other = NULL;
+    struct manticore_store *other = nullptr;
     enum dr_code rc = manticore_open_other(s, c->node, &other, err);
     if (rc == DR_OK) {
         rc = manticore_catch_up(s, other, a, err);
@@ -111,9 +111,9 @@ struct sessions {
 static bool names_table(const char *text, const char *table)
 {
     size_t bytes = strlen(table);
-    for (const char *p = strcasestr(text, table); p != NULL; p = strcasestr(p + 1, table)) {
-        bool is_start = p == text || strchr(" \t\r\n`,:.(", p[-1]) != NULL;
-        bool is_end = p[bytes] == '\0' || strchr(" \t\r\n`,:;()=", p[bytes]) != NULL;
+    for (const char *p = strcasestr(text, table); p != nullptr; p = strcasestr(p + 1, table)) {
+        bool is_start = p == text || strchr(" \t\r\n`,:.(", p[-1]) != nullptr;
+        bool is_end = p[bytes] == '\0' || strchr(" \t\r\n`,:;()=", p[bytes]) != nullptr;
         if (is_start && is_end) {
             return true;
         }
@@ -126,7 +126,7 @@ static const char *cell_of(const char *const *cell, const char *const *name, uin
 {
     for (uint32_t i = 0; i < count; i++) {
         if (strcasecmp(name[i], wanted) == 0) {
-            return cell[i] == NULL ? "" : cell[i];
+            return cell[i] == nullptr ? "" : cell[i];
         }
     }
     return "";
@@ -137,7 +137,7 @@ static const char *running_statement(const char *const *cell, const char *const 
                                      uint32_t count)
 {
     const char *state = cell_of(cell, name, count, "state");
-    bool is_idle = strcasestr(state, "idle") != NULL || strcasestr(state, "net_") != NULL;
+    bool is_idle = strcasestr(state, "idle") != nullptr || strcasestr(state, "net_") != nullptr;
     return is_idle ? "" : cell_of(cell, name, count, "last cmd");
 }
 
@@ -163,16 +163,17 @@ static const char *possible_use(const char *const *cell, const char *const *name
 {
     const char *text = running_statement(cell, name, count);
     if (strcmp(text, list_sessions) == 0) { /* a table may be named "sessions" */
-        return NULL;
+        return nullptr;
     }
     if (dr_starts_with(cell_of(cell, name, count, "proto"), "http")) {
-        return strcmp(cell_of(cell, name, count, "state"), "net_idle") == 0 ? NULL : http_request;
+        return strcmp(cell_of(cell, name, count, "state"), "net_idle") == 0 ? nullptr
+                                                                            : http_request;
     }
     /* A write that another node's wrapper has sent. The time of one that has ended lacks the "ago".
      */
     bool is_forwarded = strcmp(text, "shard_write") == 0 &&
-                        strstr(cell_of(cell, name, count, "last cmd time"), "ago") != NULL;
-    return is_forwarded || names_table(text, table) || names_table(text, "COMMIT") ? text : NULL;
+                        strstr(cell_of(cell, name, count, "last cmd time"), "ago") != nullptr;
+    return is_forwarded || names_table(text, table) || names_table(text, "COMMIT") ? text : nullptr;
 }
 
 static enum dr_code note_session(void *arg, const char *const *cell, const char *const *name,
@@ -180,7 +181,7 @@ static enum dr_code note_session(void *arg, const char *const *cell, const char 
 {
     struct sessions *all = arg;
     const char *text = possible_use(cell, name, count, all->table);
-    if (text == NULL) {
+    if (text == nullptr) {
         return DR_OK;
     }
     DR_ARRAY_GROW_IN(all->arena, all->session, all->count, all->room);
@@ -223,7 +224,7 @@ enum dr_code manticore_wait_unused(struct manticore_store *s, const struct dr_ma
         struct sessions now;
         uint32_t statements = 0;
         uint32_t requests = 0;
-        (void)dr_wait_ms(STEP_MS, NULL, NULL);
+        (void)dr_wait_ms(STEP_MS, nullptr, nullptr);
         rc = read_sessions(s, c->table, a, &now, err);
         for (uint32_t i = 0; rc == DR_OK && i < first.count; i++) {
             struct session *one = &first.session[i];
@@ -265,9 +266,9 @@ static enum dr_code note_cluster_change(void *arg, const char *const *cell, cons
 
 static void add_progress(struct manticore_store *s, struct dr_arena *a, struct dr_err *err)
 {
-    struct manticore_cluster *all = NULL;
+    struct manticore_cluster *all = nullptr;
     uint32_t count = 0;
-    if (manticore_clusters_read(s, a, &all, &count, NULL) != DR_OK) {
+    if (manticore_clusters_read(s, a, &all, &count, nullptr) != DR_OK) {
         return;
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -291,6 +292,6 @@ enum dr_code manticore_wait_turn(struct manticore_store *s, struct dr_arena *a, 
             return rc;
         }
         dr_err_clear(err);
-        (void)dr_wait_ms(TURN_STEP_MS, NULL, NULL);
+        (void)dr_wait_ms(TURN_STEP_MS, nullptr, nullptr);
     }
 }

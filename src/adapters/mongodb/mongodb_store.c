@@ -21,13 +21,13 @@ static pthread_once_t library_once = PTHREAD_ONCE_INIT;
 /* Turns off the library's own log, because drover reports errors itself. */
 static void start_library(void)
 {
-    mongoc_log_set_handler(NULL, NULL);
+    mongoc_log_set_handler(nullptr, nullptr);
     mongoc_init();
 }
 
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {
-    *impl_out = NULL;
+    *impl_out = nullptr;
     if (pthread_once(&library_once, start_library) != 0) {
         return dr_fail(err, DR_INTERNAL, "mongodb: the driver cannot be started");
     }
@@ -37,7 +37,7 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
 /* The walk's cursor must go before the connection that it uses. */
 static void close_store(void *impl)
 {
-    if (impl == NULL) {
+    if (impl == nullptr) {
         return;
     }
     mongodb_live_close(impl);

@@ -14,7 +14,7 @@ static json_t *between(const struct search_index *x, const char *field, enum dr_
         x->store, type == DR_TIME_DATE ? "{'gte': %d, 'format': 'epoch_millis'}" : "{'gte': %d}",
         from_s * factor);
     (void)json_object_set_new(bounds, "lt",
-                              upto_s == NO_END ? NULL : json_integer(upto_s * factor));
+                              upto_s == NO_END ? nullptr : json_integer(upto_s * factor));
     return search_json(x->store, "{'range': {%s: %j}}", field, bounds);
 }
 
@@ -50,8 +50,8 @@ static enum dr_code spare_last_day(const struct search_index *x, const char *pat
         x, search_json(x->store, "{'size': 100, '_source': [%s], 'query': %j}", path, query),
         &hits));
     dr_age_clock_text(midnight_s, '"', day)[DAY_BYTES + 1] = '\0';
-    const bool has_only_days = format != NULL && strpbrk(format, "_Hhk") == NULL;
-    *cutoff_s = has_only_days || strstr(hits.at, day) != NULL ? midnight_s : *cutoff_s;
+    const bool has_only_days = format != nullptr && strpbrk(format, "_Hhk") == nullptr;
+    *cutoff_s = has_only_days || strstr(hits.at, day) != nullptr ? midnight_s : *cutoff_s;
     return DR_OK;
 }
 
@@ -61,7 +61,7 @@ enum dr_code search_check_age(const struct search_index *x, const struct dr_age 
     const bool may_be_number = age->type == DR_TIME_UNKNOWN || age->type >= DR_TIME_SECONDS;
     const bool has_times = search_has_type(field, SEARCH_DATES) ||
                            (search_has_type(field, SEARCH_NUMBERS) && may_be_number);
-    FAIL_IF(field != NULL && !has_times, x->store, DR_INPUT,
+    FAIL_IF(field != nullptr && !has_times, x->store, DR_INPUT,
             "%s has the type %s; an age needs a date, or a number and its unit", age->column,
             dr_json_text_at(field, "type"));
     return DR_OK;
@@ -77,7 +77,7 @@ enum dr_code search_by_age(const struct search_index *x, const struct dr_age *ag
         const int64_t local_s = dr_age_local_s(age, cutoff_s, 0);
         cutoff_s = local_s < cutoff_s ? local_s : cutoff_s;
         DR_TRY(spare_last_day(x, age->column, dr_json_get_text(field, "format"), &cutoff_s));
-    } else if (field != NULL) {
+    } else if (field != nullptr) {
         DR_TRY(search_check_age(x, age));
         DR_TRY(choose_unit(x, age, search_has_type(field, "integer"), type_out));
         first_s = dr_age_first_s(age, *type_out);
@@ -94,14 +94,14 @@ enum dr_code search_by_age(const struct search_index *x, const struct dr_age *ag
 bool search_is_due_when_empty(const struct search_index *x, const struct dr_age *age)
 {
     const dr_wall_ms created =
-        strtoll(dr_json_text_at(x->settings, "index.creation_date"), NULL, 10);
-    return dr_json_at(x->store->job, "filter") == NULL && created < age->cutoff;
+        strtoll(dr_json_text_at(x->settings, "index.creation_date"), nullptr, 10);
+    return dr_json_at(x->store->job, "filter") == nullptr && created < age->cutoff;
 }
 
 enum dr_code search_planned_age(struct search_store *s, struct dr_age **out)
 {
     DR_TRY(dr_age_of_job(s->job, s->arena, out, s->err));
-    if (*out != NULL) {
+    if (*out != nullptr) {
         dr_age_fix(*out, json_integer_value(dr_json_at(s->job, "planned/now_ms")), 0);
     }
     return DR_OK;

@@ -23,7 +23,7 @@ bool search_read_hit(struct dr_json_span hit, struct search_document *out)
         out->version = dr_json_span_is(name, "_version") ? dr_json_span_count(value) : out->version;
     }
     out->is_external = out->version - 1 > out->seq_no;
-    return dr_json_span_is(hit, "}") && out->id.at != NULL && out->seq_no >= 0 && out->term > 0;
+    return dr_json_span_is(hit, "}") && out->id.at != nullptr && out->seq_no >= 0 && out->term > 0;
 }
 
 struct search_group search_read_batch(struct search_store *s, const char *index,
@@ -42,7 +42,7 @@ struct search_group search_read_batch(struct search_store *s, const char *index,
 static void add_address(const char *before, const struct search_document *d, struct dr_str *out)
 {
     dr_str_addf(out, "%s{\"_id\":%.*s%s%.*s", before, (int)d->id.len, d->id.at,
-                d->routing.at != NULL ? ",\"routing\":" : "", (int)d->routing.len,
+                d->routing.at != nullptr ? ",\"routing\":" : "", (int)d->routing.len,
                 dr_or_empty(d->routing.at));
 }
 
@@ -74,10 +74,10 @@ static void add_lines(const struct search_document *d, enum search_action action
                     a->is_try ? INT64_MAX : d->term);
     }
     dr_str_add(out, action == SEARCH_TRY_UPDATE ? "}}\n{\"doc\":{}}\n" : "}}\n");
-    if (a->before != NULL) {
+    if (a->before != nullptr) {
         dr_str_add(out, a->before);
         dr_str_addn(out, d->source.at, d->source.len);
-        for (char *at = out->data + out->len - d->source.len; (at = strchr(at, '\n')) != NULL;) {
+        for (char *at = out->data + out->len - d->source.len; (at = strchr(at, '\n')) != nullptr;) {
             *at = ' '; /* only where the bytes are not kept */
         }
         dr_str_addf(out, "%s\n", a->after);
@@ -92,7 +92,8 @@ static void take_result(struct search_store *s, struct search_document *d,
     const bool has_failed =
         status / 100 != 2 && status != SEARCH_NOT_FOUND && status != SEARCH_CONFLICT;
     const size_t kept = json_array_size(s->kept);
-    const json_t *error = has_failed ? search_parse(s, dr_json_scan_member(result, "error")) : NULL;
+    const json_t *error =
+        has_failed ? search_parse(s, dr_json_scan_member(result, "error")) : nullptr;
     d->status = has_failed && status != BAD_REQUEST ? SEARCH_PENDING : status;
     const bool is_noop = dr_json_span_is(dr_json_scan_member(result, "result"), "\"noop\"");
     if (action == SEARCH_UPSERT && status == SEARCH_DONE) { /* the document was there */
@@ -117,7 +118,7 @@ static enum dr_code write_alone(const struct search_group *g, struct search_docu
                                 enum search_action action)
 {
     struct search_store *s = g->store;
-    DR_AUTO(str) struct dr_str route = {0};
+    DR_AUTO(str) struct dr_str route = {};
     uint32_t status = 0;
     enum dr_code rc = DR_OK;
     dr_str_add(&route, action == SEARCH_CREATE ? "PUT /@/_create/" : "PUT /@/_doc/");
@@ -127,7 +128,7 @@ static enum dr_code write_alone(const struct search_group *g, struct search_docu
         dr_str_addf(&route, "if_primary_term=%" PRId64 "&if_seq_no=%" PRId64 "&", d->term,
                     d->seq_no);
     }
-    dr_str_add(&route, d->routing.at != NULL ? "pipeline=_none&routing=" : "pipeline=_none");
+    dr_str_add(&route, d->routing.at != nullptr ? "pipeline=_none&routing=" : "pipeline=_none");
     dr_str_add_percent(&route, dr_or_empty(json_string_value(search_parse(s, d->routing))));
     if (action == SEARCH_CREATE_VERSION) {
         dr_str_addf(&route, "&version=%" PRId64 "&version_type=external", d->version);
@@ -141,11 +142,11 @@ static enum dr_code write_alone(const struct search_group *g, struct search_docu
 static enum dr_code write_once(const struct search_group *g, enum search_action action)
 {
     struct search_store *s = g->store;
-    DR_AUTO(str) struct dr_str lines = {0};
+    DR_AUTO(str) struct dr_str lines = {};
     bool has_gone_alone = false;
     EACH_DOCUMENT (d, g) {
         if (d->status == SEARCH_PENDING && actions[action].keeps_bytes &&
-            (memchr(d->source.at, '\n', d->source.len) != NULL ||
+            (memchr(d->source.at, '\n', d->source.len) != nullptr ||
              d->source.at[d->source.len - 1] == '\r')) {
             DR_TRY(write_alone(g, d, action));
             has_gone_alone = true;
@@ -154,18 +155,19 @@ static enum dr_code write_once(const struct search_group *g, enum search_action 
         }
     }
     if (lines.len == 0) {
-        return has_gone_alone ? search_ask(s, "POST /@/_refresh", g->index, NULL, NULL) : DR_OK;
+        return has_gone_alone ? search_ask(s, "POST /@/_refresh", g->index, nullptr, nullptr)
+                              : DR_OK;
     }
-    const bool restores = actions[action].before != NULL && !actions[action].is_try;
+    const bool restores = actions[action].before != nullptr && !actions[action].is_try;
     const char *route = restores ? BULK "&pipeline=_none&refresh=true" : BULK "&pipeline=_none";
     const struct dr_json_span body = {lines.data, lines.len};
     DR_TRY(search_send(s, (struct search_request){route, g->index, body, .is_write = true}));
-    struct dr_json_span items = dr_json_scan_member(s->answer, "items"), item, result = {0};
+    struct dr_json_span items = dr_json_scan_member(s->answer, "items"), item, result = {};
     enum dr_code rc = DR_OK;
     EACH_DOCUMENT (d, g) {
         if (d->status == SEARCH_PENDING) {
-            FAIL_IF(!dr_json_scan_next(&items, NULL, &item) ||
-                        !dr_json_scan_next(&item, NULL, &result),
+            FAIL_IF(!dr_json_scan_next(&items, nullptr, &item) ||
+                        !dr_json_scan_next(&item, nullptr, &result),
                     s, DR_UNKNOWN, "the answer to a bulk request lacks items");
             take_result(s, d, action,
                         (uint32_t)dr_json_span_count(dr_json_scan_member(result, "status")), result,
@@ -181,7 +183,7 @@ enum dr_code search_write(const struct search_group *g, enum search_action actio
     enum dr_code rc = write_once(g, action);
     for (uint32_t tries = 1; rc == DR_BUSY && tries < TRIES_MAX; tries++) {
         dr_err_clear(g->store->err);
-        (void)dr_wait_ms(dr_backoff_ms(&backoff, tries, dr_random()), NULL, NULL);
+        (void)dr_wait_ms(dr_backoff_ms(&backoff, tries, dr_random()), nullptr, nullptr);
         rc = write_once(g, action);
     }
     return rc;
@@ -215,7 +217,7 @@ static enum dr_code take_document(struct search_store *s, struct search_document
 enum dr_code search_look_up(const struct search_group *g, uint32_t status, bool with_source)
 {
     struct search_store *s = g->store;
-    DR_AUTO(str) struct dr_str body = {0};
+    DR_AUTO(str) struct dr_str body = {};
     EACH_DOCUMENT (d, g) {
         if (d->status == status) {
             add_address(body.len == 0 ? "{\"docs\":[" : "},", d, &body);
@@ -230,7 +232,7 @@ enum dr_code search_look_up(const struct search_group *g, uint32_t status, bool 
     struct dr_json_span docs = dr_json_scan_member(s->answer, "docs"), found;
     EACH_DOCUMENT (d, g) {
         if (d->status == status) {
-            (void)dr_json_scan_next(&docs, NULL, &found);
+            (void)dr_json_scan_next(&docs, nullptr, &found);
             DR_TRY(take_document(s, d, found));
         }
     }

@@ -10,7 +10,7 @@ struct search_store *search_begin(void *impl, struct dr_err *err)
     s->err = err;
     s->arena = dr_arena_create(BLOCK_BYTES);
     s->kept = json_array();
-    s->answer = (struct dr_json_span){0};
+    s->answer = (struct dr_json_span){};
     return s;
 }
 
@@ -23,12 +23,12 @@ void dr_auto_call(struct search_store **s)
 
 json_t *search_keep(struct search_store *s, json_t *value)
 {
-    return json_array_append_new(s->kept, value) == 0 ? value : NULL;
+    return json_array_append_new(s->kept, value) == 0 ? value : nullptr;
 }
 
 json_t *search_parse_text(struct search_store *s, const char *text)
 {
-    return search_keep(s, json_loads(dr_or_empty(text), JSON_ALLOW_NUL, NULL));
+    return search_keep(s, json_loads(dr_or_empty(text), JSON_ALLOW_NUL, nullptr));
 }
 
 void search_forget(struct search_store *s, size_t count)
@@ -40,6 +40,6 @@ void search_forget(struct search_store *s, size_t count)
 
 enum dr_code search_allow(struct search_store *s, enum dr_code expected, enum dr_code rc)
 {
-    dr_err_clear(rc == expected ? s->err : NULL);
+    dr_err_clear(rc == expected ? s->err : nullptr);
     return rc == expected ? DR_OK : rc;
 }

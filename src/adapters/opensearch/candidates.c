@@ -41,7 +41,7 @@ static json_t *may_contain(struct search_store *s, const char *path, const json_
 /* A regular expression for a text that has the address as a word, as in "Ann <ann@example.com>". */
 static const char *surround(struct dr_arena *arena, const char *address)
 {
-    DR_AUTO(str) struct dr_str pattern = {0};
+    DR_AUTO(str) struct dr_str pattern = {};
     dr_str_add(&pattern, "(.*[^a-zA-Z0-9._+\\-])?");
     for (const char *at = address; *at != '\0'; at++) {
         if (ispunct((unsigned char)*at)) {
@@ -64,7 +64,8 @@ static void add_finders(const struct search_index *x, const char *path, const js
         json_t *clause = search_json(s, SEARCH_LENIENT, path, text);
         if (is_indexed && search_has_type(field, SEARCH_TEXTS)) {
             clause = search_json(s, "{'match_phrase': {%s: %s}}", path, text);
-        } else if (is_indexed && search_has_type(field, "keyword") && strchr(text, '@') != NULL) {
+        } else if (is_indexed && search_has_type(field, "keyword") &&
+                   strchr(text, '@') != nullptr) {
             clause = search_json(s, regexp, path, surround(s->arena, text));
         } else if (is_indexed && search_has_type(field, SEARCH_KEYWORDS)) {
             clause = search_json(s, SEARCH_ANY_CASE, path, text);
@@ -104,10 +105,10 @@ static void add_field(const struct search_index *x, const char *path, const json
         p->needs_all = true;
         return;
     }
-    if (field == NULL) {
+    if (field == nullptr) {
         return;
     }
-    const json_t *clauses = NULL;
+    const json_t *clauses = nullptr;
     if (!json_is_object(values)) {
         clauses = search_json(s, "[{'exists': {'field': %s}}]", path);
     } else if (is_readable) {
@@ -128,7 +129,7 @@ static json_t *join(struct search_store *s, const json_t *probes, size_t from, s
         clauses += dr_json_get_count(probe, "clauses");
         (void)json_array_append(queries, json_object_get(probe, "query"));
     }
-    return clauses <= CLAUSES_MAX ? search_any_of(s, queries) : NULL;
+    return clauses <= CLAUSES_MAX ? search_any_of(s, queries) : nullptr;
 }
 
 /* Adds to `found` those of the probes `from` to `upto` that have hits. */
@@ -139,7 +140,7 @@ static enum dr_code sift(const struct search_index *x, const json_t *probes, siz
     const size_t kept = json_array_size(x->store->kept);
     const json_t *query = join(x->store, probes, from, upto);
     uint64_t hits = upto - from;
-    if (hits > 0 && query != NULL) {
+    if (hits > 0 && query != nullptr) {
         DR_TRY(search_count(x, query, &hits));
     }
     search_forget(x->store, kept);
@@ -180,8 +181,8 @@ enum dr_code search_find_candidates(const struct search_index *x, const json_t *
     DR_JSON_EACH (probe, found) {
         search_note_unreadable(x, dr_json_text_at(probe, "field"), notes);
     }
-    *out = p.needs_all ? NULL : join(s, p.readable, 0, json_array_size(p.readable));
-    if (*out == NULL && !p.needs_all) {
+    *out = p.needs_all ? nullptr : join(s, p.readable, 0, json_array_size(p.readable));
+    if (*out == nullptr && !p.needs_all) {
         (void)json_array_clear(found);
         DR_TRY(sift(x, p.readable, 0, json_array_size(p.readable), found));
         *out = join(s, found, 0, json_array_size(found));

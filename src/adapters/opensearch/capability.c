@@ -31,13 +31,13 @@ static const struct probe probes[] = {
     {TO_DELETE, "POST /@/_bulk?pipeline=_none", IMPOSSIBLE_DELETE},
     {TO_DELETE, "POST /@/_mget?_source=false", "{\"ids\":[\"0\"]}"},
     {TO_RESTORE, "POST /@/_bulk?pipeline=_none&refresh=true", IMPOSSIBLE_DELETE},
-    {TO_RESTORE, "PUT /@/_create/0?pipeline=_none", NULL},
-    {TO_RESTORE, "PUT /@/_doc/0?pipeline=_none", NULL},
-    {TO_DROP, "PUT /@/_block/write", NULL},
+    {TO_RESTORE, "PUT /@/_create/0?pipeline=_none", nullptr},
+    {TO_RESTORE, "PUT /@/_doc/0?pipeline=_none", nullptr},
+    {TO_DROP, "PUT /@/_block/write", nullptr},
     {TO_DROP | TO_LIFT, "PUT /@/_settings", "{\"index.blocks.write\":null}"},
-    {TO_DROP, "DELETE /@", NULL},
-    {TO_OPEN, "POST /@/_open", NULL},
-    {TO_OPEN, "POST /@/_close", NULL},
+    {TO_DROP, "DELETE /@", nullptr},
+    {TO_OPEN, "POST /@/_open", nullptr},
+    {TO_OPEN, "POST /@/_close", nullptr},
     {TO_RECREATE, "PUT /@", "{\"drover\":0}"},
 };
 
@@ -46,7 +46,7 @@ static const struct probe probes[] = {
 enum dr_code search_check_shown(struct search_store *s, const json_t *indices, const char *setting)
 {
     DR_JSON_MEMBERS (name, index, indices) {
-        if (dr_json_get_text(dr_json_at(index, "settings"), setting) == NULL) {
+        if (dr_json_get_text(dr_json_at(index, "settings"), setting) == nullptr) {
             s->lacks_api = true;
             return dr_fail(s->err, DR_UNSUPPORTED,
                            "drover needs %s from GET /INDEX/_settings, but this server does not "
@@ -61,12 +61,12 @@ enum dr_code search_check_shown(struct search_store *s, const json_t *indices, c
 enum dr_code search_check_listed(struct search_store *s, const char *expression,
                                  const json_t *listed)
 {
-    json_t *described = NULL;
+    json_t *described = nullptr;
     if (json_object_size(listed) > 0) {
         return search_check_shown(s, listed, "index.uuid");
     }
     DR_TRY(search_ask(s, "GET /@?expand_wildcards=open%2Cclosed&flat_settings=true", expression,
-                      NULL, &described));
+                      nullptr, &described));
     return search_check_shown(s, described, "index.uuid");
 }
 
@@ -82,7 +82,7 @@ static enum dr_code find_sequence_numbers(const struct search_index *x, bool *ha
         return DR_OK;
     }
     json_t *request = search_json(s, "{'size': 0, 'query': {'range': {'_seq_no': {'lte': 0}}}}");
-    const enum dr_code rc = search_find(x, request, &(struct dr_json_span){0});
+    const enum dr_code rc = search_find(x, request, &(struct dr_json_span){});
     *has_them_out = rc == DR_OK;
     return search_allow(s, DR_INPUT, rc);
 }
@@ -101,7 +101,7 @@ static enum dr_code check_sequence_numbers(const struct search_index *x, struct 
                        "needs to read and delete its documents; leave it out, or drop it whole "
                        "with --drop-indices --irreversible");
     }
-    c->create_text = NULL;
+    c->create_text = nullptr;
     c->drop_refusal = "it has no sequence numbers";
     return DR_OK;
 }
@@ -150,7 +150,7 @@ static unsigned list_needs(const struct dr_collection *c, const json_t *lock, bo
     if (c->rows_matched > 0 || !c->is_counted) {
         needs |= has_undo ? TO_DELETE | TO_RESTORE : TO_DELETE;
     }
-    if (c->create_text != NULL) {
+    if (c->create_text != nullptr) {
         needs |= has_undo ? TO_DROP | TO_RECREATE : TO_DROP;
     }
     return needs;
@@ -161,7 +161,7 @@ enum dr_code search_check_needs(const struct search_index *x, const json_t *lock
 {
     const json_t *job = x->store->job;
     const bool has_undo = !dr_json_get_flag(job, "irreversible");
-    const bool is_walked = c->create_text != NULL ? has_undo : c->rows_matched > 0;
+    const bool is_walked = c->create_text != nullptr ? has_undo : c->rows_matched > 0;
     if (is_walked && c->is_counted) {
         DR_TRY(check_sequence_numbers(x, c));
     }

@@ -21,19 +21,21 @@ enum dr_code search_fail(struct search_store *s, uint32_t status, const json_t *
         {400, DR_INPUT, "index_closed_exception", "; open the index with POST /INDEX/_open"},
         {400, DR_BUSY, .type = "snapshot_in_progress_exception"},
         {400, .code = DR_INPUT},
-        {401, DR_DENIED, NULL, "; check the login: USER@HOST?password_env=NAME, or auth=api_key"},
-        {403, DR_DENIED, NULL, "; docs/guides/opensearch.md lists the privileges"},
+        {401, DR_DENIED, nullptr,
+         "; check the login: USER@HOST?password_env=NAME, or auth=api_key"},
+        {403, DR_DENIED, nullptr, "; docs/guides/opensearch.md lists the privileges"},
         {404, DR_NOT_FOUND, .type = "index_not_found_exception"},
-        {413, DR_INPUT, NULL, "; lower --batch-bytes"},
+        {413, DR_INPUT, nullptr, "; lower --batch-bytes"},
         {429, .code = DR_BUSY},
-        {0}};
-    error = dr_json_at(error, "root_cause/0") != NULL ? dr_json_at(error, "root_cause/0") : error;
+        {}};
+    error =
+        dr_json_at(error, "root_cause/0") != nullptr ? dr_json_at(error, "root_cause/0") : error;
     const char *type = dr_json_text_at(error, "type");
     const char *reason =
         json_is_string(error) ? json_string_value(error) : dr_json_text_at(error, "reason");
     const struct cause *c = causes;
     while (c->status != 0 &&
-           (c->status != status || (c->type != NULL && strcmp(c->type, type) != 0))) {
+           (c->status != status || (c->type != nullptr && strcmp(c->type, type) != 0))) {
         c++;
     }
     const enum dr_code open = status < 500 ? DR_UNSUPPORTED
@@ -52,7 +54,7 @@ enum dr_code search_unless_lasting(struct search_store *s, enum dr_code rc)
 
 static bool has_json(const struct dr_http_answer *a)
 {
-    return a->body != NULL && strspn(a->body, "{[") > 0;
+    return a->body != nullptr && strspn(a->body, "{[") > 0;
 }
 
 /* Some servers report a missing route or parameter only in words, with a status that has other
@@ -70,7 +72,8 @@ static bool says_api_is_missing(const struct dr_http_answer *a)
         {404, "exists but is not available"},     /* Elastic Serverless, before it used 410 */
     };
     for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++) {
-        if (signs[i].status == a->status && strstr(dr_or_empty(a->body), signs[i].phrase) != NULL) {
+        if (signs[i].status == a->status &&
+            strstr(dr_or_empty(a->body), signs[i].phrase) != nullptr) {
             return true;
         }
     }
@@ -127,11 +130,11 @@ static enum dr_code judge_answer(struct search_store *s, const struct search_req
     if (means_missing_api(s, a)) {
         return fail_for_missing_api(s, r->route, a->status);
     }
-    if (r->status_out != NULL && has_json(a)) {
+    if (r->status_out != nullptr && has_json(a)) {
         *r->status_out = a->status;
     } else if (!has_succeeded) { /* a proxy's answer has another form */
         const json_t *error = dr_json_at(search_parse(s, s->answer), "error");
-        error = error != NULL ? error : search_json(s, "%s", a->detail);
+        error = error != nullptr ? error : search_json(s, "%s", a->detail);
         return search_fail(s, a->status, error, r->is_write);
     }
     FAIL_IF(!has_json(a), s, r->is_write ? DR_UNKNOWN : DR_UNSUPPORTED,
@@ -142,7 +145,7 @@ static enum dr_code judge_answer(struct search_store *s, const struct search_req
 
 enum dr_code search_send(struct search_store *s, struct search_request r)
 {
-    DR_AUTO(str) struct dr_str url = {0};
+    DR_AUTO(str) struct dr_str url = {};
     const char *path = strchr(r.route, ' ') + 1, *after = path + strcspn(path, "@");
     dr_str_addn(&url, path, (size_t)(after - path));
     dr_str_add_percent(&url, dr_or_empty(r.index));
@@ -171,7 +174,7 @@ enum dr_code search_ask(struct search_store *s, const char *route, const char *i
     const struct dr_json_span span = {text, strlen(dr_or_empty(text))};
     const bool is_write = dr_starts_with(route, "DELETE") || strcmp(route, "PUT /@") == 0;
     DR_TRY(search_send(s, (struct search_request){route, index, span, .is_write = is_write}));
-    FAIL_IF(out != NULL && (*out = search_parse(s, s->answer)) == NULL, s, DR_UNSUPPORTED,
+    FAIL_IF(out != nullptr && (*out = search_parse(s, s->answer)) == nullptr, s, DR_UNSUPPORTED,
             "the server's answer is not valid JSON");
     return DR_OK;
 }

@@ -25,7 +25,7 @@ static json_t *pick_settings(struct search_store *s, const json_t *settings, con
 {
     json_t *picked = search_json(s, "{}");
     DR_JSON_MEMBERS (name, value, settings) {
-        (void)json_object_set(picked, name, dr_opensearch_names(names, name) ? value : NULL);
+        (void)json_object_set(picked, name, dr_opensearch_names(names, name) ? value : nullptr);
     }
     return picked;
 }
@@ -52,19 +52,19 @@ static const char *name_blank(struct search_store *s, const char *name)
 enum dr_code search_remove_blank(struct search_store *s, const char *name)
 {
     const char *blank = name_blank(s, name);
-    json_t *found = NULL;
+    json_t *found = nullptr;
     DR_TRY(search_unless_lasting(s, search_list(s, blank, &found)));
-    return found == NULL ? DR_OK : search_ask(s, "DELETE /@", blank, NULL, NULL);
+    return found == nullptr ? DR_OK : search_ask(s, "DELETE /@", blank, nullptr, nullptr);
 }
 
 /* Whether a template would leave fields out of the sources, or run a pipeline on them. */
 static enum dr_code find_lossy_template(struct search_store *s, const char *name, bool *out)
 {
-    json_t *answer = NULL;
+    json_t *answer = nullptr;
     DR_TRY(search_unless_lasting(
-        s, search_ask(s, "POST /_index_template/_simulate_index/@", name, NULL, &answer)));
-    *out = dr_json_at(answer, "template/mappings/_source") != NULL ||
-           dr_json_at(answer, "template/settings/index/final_pipeline") != NULL;
+        s, search_ask(s, "POST /_index_template/_simulate_index/@", name, nullptr, &answer)));
+    *out = dr_json_at(answer, "template/mappings/_source") != nullptr ||
+           dr_json_at(answer, "template/settings/index/final_pipeline") != nullptr;
     return DR_OK;
 }
 
@@ -73,7 +73,7 @@ static enum dr_code clone_blank(struct search_store *s, const char *name, const 
 {
     const json_t *wanted = dr_json_at(definition, "settings");
     const char *blank = name_blank(s, name);
-    json_t *answer = NULL;
+    json_t *answer = nullptr;
     json_t *settings = pick_settings(s, wanted, "*,-index.lifecycle.*");
     json_t *changes = search_json(s, "{'index.hidden': null, 'index.blocks.write': null}");
     (void)json_object_update(settings,
@@ -87,8 +87,8 @@ static enum dr_code clone_blank(struct search_store *s, const char *name, const 
     DR_TRY(search_ask(s, "PUT /@", blank,
                       search_json(s, "{'settings': %j, 'mappings': %j}", settings,
                                   dr_json_at(definition, "mappings")),
-                      NULL));
-    DR_AUTO(str) struct dr_str route = {0};
+                      nullptr));
+    DR_AUTO(str) struct dr_str route = {};
     dr_str_add(&route, "POST /@/_clone/");
     dr_str_add_percent(&route, name);
     json_t *request = search_json(s, "{'settings': %j}", changes);
@@ -125,7 +125,7 @@ enum dr_code search_create(struct search_store *s, const char *name, json_t *def
     if (has_lossy_template) {
         DR_TRY(try_clone(s, name, definition, &is_made));
     }
-    const enum dr_code rc = is_made ? DR_OK : search_ask(s, "PUT /@", name, definition, NULL);
+    const enum dr_code rc = is_made ? DR_OK : search_ask(s, "PUT /@", name, definition, nullptr);
     if (rc != DR_INPUT) {
         return rc;
     }
@@ -141,7 +141,7 @@ enum dr_code search_create(struct search_store *s, const char *name, json_t *def
     return search_ask(s, "PUT /@", name,
                       search_json(s, "{'settings': %j, 'mappings': %j}", settings,
                                   dr_json_at(definition, "mappings")),
-                      NULL);
+                      nullptr);
 }
 
 enum dr_code search_create_like(struct search_store *s, const char *name, const json_t *definition)
@@ -150,5 +150,5 @@ enum dr_code search_create_like(struct search_store *s, const char *name, const 
     json_t *own = search_json(s, "{'settings': %j, 'mappings': %j}",
                               pick_settings(s, settings, "*,-index.*_pipeline"),
                               dr_json_at(definition, "mappings"));
-    return search_create(s, name, own, NULL, &(struct dr_err){0});
+    return search_create(s, name, own, nullptr, &(struct dr_err){});
 }

@@ -92,7 +92,7 @@ static bool has_rounded_value(const struct leaf *l)
     }
     const double exact_upto = search_has_type(l->field, "half_float") ? 0x1p11 : 0x1p24;
     DR_JSON_EACH (value, values_of(l)) {
-        if (fabs(strtod(text_of(l, value), NULL)) >= exact_upto) {
+        if (fabs(strtod(text_of(l, value), nullptr)) >= exact_upto) {
             return true;
         }
     }
@@ -103,14 +103,14 @@ static json_t *equal_whole_value(const struct leaf *l)
 {
     const json_t *values = values_of(l);
     if ((l->kind & SEARCH_STRINGS) == 0) {
-        return has_rounded_value(l) ? NULL : equal_leniently(l);
+        return has_rounded_value(l) ? nullptr : equal_leniently(l);
     }
-    if (l->keyword == NULL) {
-        return NULL;
+    if (l->keyword == nullptr) {
+        return nullptr;
     }
     DR_JSON_EACH (value, values) {
         if (!search_is_indexed(l->keyword, value)) {
-            return NULL;
+            return nullptr;
         }
     }
     if (is_by_words(l)) {
@@ -139,14 +139,14 @@ static json_t *read_narrowly(const struct leaf *l)
         return equal_whole_value(l);
     }
     if (is_range && (l->kinds & ~SEARCH_STRINGS) != 0) {
-        return has_order_of_range(l) ? on_field(l, l->path) : NULL;
+        return has_order_of_range(l) ? on_field(l, l->path) : nullptr;
     }
     if (is_range || dr_is_listed(l->type, "prefix wildcard regexp fuzzy")) {
-        return l->keyword != NULL ? on_field(l, l->keyword_path) : NULL;
+        return l->keyword != nullptr ? on_field(l, l->keyword_path) : nullptr;
     }
     const unsigned needed = dr_starts_with(l->type, "geo_") ? SEARCH_OTHER : SEARCH_TEXT;
     if (l->kind != needed) {
-        return NULL;
+        return nullptr;
     }
     return on_field(l, l->path);
 }
@@ -167,7 +167,7 @@ static bool is_in_word(char c)
  * the case of ASCII, so other letters become a star. */
 static const char *read_word(struct dr_arena *arena, const char **at)
 {
-    DR_AUTO(str) struct dr_str pattern = {0};
+    DR_AUTO(str) struct dr_str pattern = {};
     dr_str_addc(&pattern, '*');
     for (; is_in_word(**at); (*at)++) {
         if (is_ascii(**at)) {
@@ -218,9 +218,9 @@ static json_t *equal_loosely_in_text(const struct leaf *l, bool means_words)
     if (means_words) {
         (void)json_array_append(clauses, on_field(l, l->path));
     }
-    const bool needs_phrase = whole == NULL || (l->kinds & SEARCH_FOLDED) != 0;
+    const bool needs_phrase = whole == nullptr || (l->kinds & SEARCH_FOLDED) != 0;
     if (needs_phrase && !add_each(l, phrase, clauses)) {
-        return NULL;
+        return nullptr;
     }
     return search_any_of(l->store, clauses);
 }
@@ -231,7 +231,7 @@ static json_t *equal_loosely_in_keyword(const struct leaf *l, bool means_words)
     json_t *clauses = search_json(l->store, "[%j]", on_field(l, l->path));
     const bool needs_any_case = l->kind == SEARCH_KEYWORD && (l->kinds & SEARCH_FOLDED) != 0;
     if (needs_any_case && (!has_only_ascii(l) || !add_each(l, any_case, clauses))) {
-        return NULL;
+        return nullptr;
     }
     if (means_words) {
         const bool is_phrase = strcmp(l->type, "match_phrase") == 0;
@@ -244,8 +244,8 @@ static json_t *equal_loosely_in_keyword(const struct leaf *l, bool means_words)
 static json_t *equal_loosely(const struct leaf *l)
 {
     const bool means_words = is_by_words(l) && (l->kinds & SEARCH_TEXT) != 0;
-    if (json_object_get(l->operand, "fuzziness") != NULL) {
-        return NULL;
+    if (json_object_get(l->operand, "fuzziness") != nullptr) {
+        return nullptr;
     }
     if (l->kind == SEARCH_TEXT) {
         return equal_loosely_in_text(l, means_words);
@@ -263,7 +263,7 @@ static json_t *read_widely(const struct leaf *l)
     }
     const bool has_loose_strings = (l->kinds & (SEARCH_TEXT | SEARCH_FOLDED)) != 0;
     if ((l->kind & SEARCH_STRINGS) != 0 && has_loose_strings) {
-        return NULL;
+        return nullptr;
     }
     return read_narrowly(l);
 }
@@ -273,13 +273,13 @@ static json_t *read_widely(const struct leaf *l)
 const char *search_stand_in(const struct search_index *x, const char *path)
 {
     const char *dot = strrchr(path, '.');
-    if (dot == NULL || json_object_get(x->fields, path) != NULL) {
-        return NULL;
+    if (dot == nullptr || json_object_get(x->fields, path) != nullptr) {
+        return nullptr;
     }
     const char *parent = dr_arena_printf(x->store->arena, "%.*s", (int)(dot - path), path);
     const json_t *field = json_object_get(x->fields, parent);
-    const bool has_values = field != NULL && !search_has_type(field, SEARCH_OBJECTS);
-    return has_values ? parent : NULL;
+    const bool has_values = field != nullptr && !search_has_type(field, SEARCH_OBJECTS);
+    return has_values ? parent : nullptr;
 }
 
 static unsigned kinds_of(const struct search_reading *how, const char *path)
@@ -292,7 +292,7 @@ bool search_has_drifted(const struct search_index *x, const struct search_readin
 {
     const unsigned kind = search_kind_of(search_field(x, path, &(bool){false}));
     if (kind == 0) {
-        return search_stand_in(x, path) != NULL;
+        return search_stand_in(x, path) != nullptr;
     }
     return (kinds_of(how, path) & ~kind) != 0;
 }
@@ -311,7 +311,7 @@ static void find_keyword(struct leaf *l)
         l->keyword_path = l->path;
     }
     DR_JSON_MEMBERS (name, inner, dr_json_at(l->field, "fields")) {
-        if (l->keyword == NULL && has_whole_values(l, inner)) {
+        if (l->keyword == nullptr && has_whole_values(l, inner)) {
             l->keyword = inner;
             l->keyword_path = dr_arena_printf(l->store->arena, "%s.%s", l->path, name);
         }
@@ -322,7 +322,7 @@ static const char *describe_drift(const struct search_index *x, const char *path
                                   const char *stand_in)
 {
     struct dr_arena *arena = x->store->arena;
-    if (stand_in != NULL) {
+    if (stand_in != nullptr) {
         return dr_arena_printf(arena, "%.150s is mapped as %.150s there", path, stand_in);
     }
     const char *type = dr_json_text_at(search_field(x, path, &(bool){false}), "type");
@@ -334,7 +334,7 @@ void search_note_drift(const struct search_index *x, const struct search_reading
 {
     const char *stand_in = search_stand_in(x, path);
     const char *cause = describe_drift(x, path, stand_in);
-    if (how->hold != NULL) {
+    if (how->hold != nullptr) {
         (void)search_note(how->notes, x->name, DR_WARN_KEPT_AS_ASKED,
                           "%s, so %s keeps whatever its query may mean", cause, how->hold);
     } else if (is_exact) {
@@ -344,7 +344,7 @@ void search_note_drift(const struct search_index *x, const struct search_reading
         (void)search_note(how->notes, x->name, DR_WARN_ITEMS_STAY,
                           "%s, so documents that the query may mean stay; write a term query on "
                           "%.150s, or purge these indices by a job of their own",
-                          cause, stand_in != NULL ? stand_in : path);
+                          cause, stand_in != nullptr ? stand_in : path);
     }
 }
 
@@ -354,22 +354,23 @@ json_t *search_adapt(const struct search_index *x, const struct search_reading *
     struct search_store *s = x->store;
     const char *stand_in = search_stand_in(x, given.path);
     struct leaf l = {s, given.type, given.operand,
-                     .path = stand_in != NULL ? stand_in : given.path};
+                     .path = stand_in != nullptr ? stand_in : given.path};
     l.field = search_field(x, l.path, &(bool){false});
     l.kind = search_kind_of(l.field);
     l.kinds = kinds_of(how, given.path) | given.implied;
-    if (stand_in == NULL) {
+    if (stand_in == nullptr) {
         l.kinds |= l.kind;
     }
     find_keyword(&l);
-    json_t *clause = NULL;
-    if (given.operand != NULL && given.is_wide) {
+    json_t *clause = nullptr;
+    if (given.operand != nullptr && given.is_wide) {
         clause = read_widely(&l);
-    } else if (given.operand != NULL && stand_in == NULL) { /* a purge keeps to the given name */
+    } else if (given.operand != nullptr &&
+               stand_in == nullptr) { /* a purge keeps to the given name */
         clause = read_narrowly(&l);
     }
-    search_note_drift(x, how, given.path, clause != NULL);
-    if (clause != NULL) {
+    search_note_drift(x, how, given.path, clause != nullptr);
+    if (clause != nullptr) {
         return clause;
     }
     if (given.is_wide) {

@@ -22,8 +22,8 @@ static enum dr_code is_written_by_alias(const struct search_index *x, bool *out)
 {
     DR_JSON_MEMBERS (name, alias, x->aliases) {
         const json_t *flag = json_object_get(alias, "is_write_index");
-        json_t *members = NULL;
-        if (flag == NULL) {
+        json_t *members = nullptr;
+        if (flag == nullptr) {
             DR_TRY(search_list(x->store, name, &members));
         }
         *out |= json_is_true(flag) || json_object_size(members) == 1;
@@ -34,8 +34,8 @@ static enum dr_code is_written_by_alias(const struct search_index *x, bool *out)
 /* Whether an index in which this login sees nothing has documents. */
 static enum dr_code has_hidden_documents(const struct search_index *x, bool *out)
 {
-    json_t *stats = NULL;
-    DR_TRY(search_ask(x->store, "GET /@/_stats/docs", x->name, NULL, &stats));
+    json_t *stats = nullptr;
+    DR_TRY(search_ask(x->store, "GET /@/_stats/docs", x->name, nullptr, &stats));
     *out = json_integer_value(dr_json_at(stats, "_all/primaries/docs/count")) > 0;
     return DR_OK;
 }
@@ -50,8 +50,8 @@ static enum dr_code check_drop(const struct search_index *x, struct dr_arena *ar
     const bool stays_read_only = search_is_on(x->settings, "index.blocks.read_only") &&
                                  !search_is_writable(x, search_consent_of(s->job));
     bool is_written = false, is_hidden = false;
-    const char *misfit = NULL;
-    if (x->stream != NULL) {
+    const char *misfit = nullptr;
+    if (x->stream != nullptr) {
         struct search_index newest;
         DR_TRY(search_describe_newest(s, x->stream, &newest));
         is_written = strcmp(newest.name, x->name) == 0;
@@ -67,7 +67,7 @@ static enum dr_code check_drop(const struct search_index *x, struct dr_arena *ar
         c->drop_refusal = "its documents are hidden from this login";
     } else if (stays_read_only) {
         c->drop_refusal = "it is read-only";
-    } else if (misfit != NULL && needs_undo) {
+    } else if (misfit != nullptr && needs_undo) {
         c->drop_refusal = dr_arena_printf(
             arena,
             "its data stream now maps %.150s differently, and could not take its documents back; "
@@ -82,17 +82,17 @@ enum dr_code search_plan_drop(const struct search_index *x, struct dr_arena *are
 {
     struct search_store *s = x->store;
     DR_TRY(check_drop(x, arena, c));
-    if (c->drop_refusal != NULL) {
+    if (c->drop_refusal != nullptr) {
         return DR_OK;
     }
     /* As a text, since it may be nested more deeply than a step may. */
     const char *definition = dr_json_print(s->arena, search_define(x));
-    const char *block = search_consent_of(s->job).lift ? NULL : search_block(x->settings);
+    const char *block = search_consent_of(s->job).lift ? nullptr : search_block(x->settings);
     c->create_text = dr_json_print(
         arena,
         search_json(
             s, "{'definition': %s, 'block': %s, 'lock': %j, 'is_backing': %b, 'is_snapshot': %b}",
-            definition, block, search_lock_of(x, SEARCH_ANY_LOCK), x->stream != NULL,
+            definition, block, search_lock_of(x, SEARCH_ANY_LOCK), x->stream != nullptr,
             search_is_snapshot(x->settings)));
     return DR_OK;
 }
@@ -102,15 +102,15 @@ static enum dr_code open_index(void *impl, const struct dr_range *range, const c
 {
     struct dr_partition *p = *out = dr_calloc(1, sizeof *p);
     *p = (struct dr_partition){impl, range, search_index_of(range),
-                               .planned = json_loads(range->partition, 0, NULL)};
-    p->definition = json_loads(dr_json_text_at(p->planned, "definition"), JSON_ALLOW_NUL, NULL);
-    return p->definition != NULL ? DR_OK
-                                 : dr_fail(err, DR_CORRUPT, "the step lacks the definition");
+                               .planned = json_loads(range->partition, 0, nullptr)};
+    p->definition = json_loads(dr_json_text_at(p->planned, "definition"), JSON_ALLOW_NUL, nullptr);
+    return p->definition != nullptr ? DR_OK
+                                    : dr_fail(err, DR_CORRUPT, "the step lacks the definition");
 }
 
 static void close_index(struct dr_partition *p)
 {
-    if (p != NULL) {
+    if (p != nullptr) {
         json_decref(p->planned);
         json_decref(p->definition);
         dr_free(p);
@@ -125,17 +125,18 @@ static const char *name_of(const struct dr_partition *p)
 static enum dr_code find(struct dr_partition *p, enum dr_partition_state *out, struct dr_err *err)
 {
     DR_AUTO(call) struct search_store *s = search_begin(p->store, err);
-    json_t *listed = NULL;
+    json_t *listed = nullptr;
     DR_TRY(search_allow(s, DR_NOT_FOUND, search_list(s, p->name, &listed)));
     const json_t *settings = dr_json_at(json_object_get(listed, p->name), "settings");
     p->is_planned = json_equal(dr_json_at(settings, "index.uuid"),
                                dr_json_at(search_read_job(s, p->range->spec, p->name), "uuid"));
-    p->is_blocked = search_block(settings) != NULL || dr_json_get_flag(p->planned, "is_snapshot") ||
+    p->is_blocked = search_block(settings) != nullptr ||
+                    dr_json_get_flag(p->planned, "is_snapshot") ||
                     search_is_on(settings, "index.blocks.read_only_allow_delete");
     p->is_liftable = dr_is_same_text(search_block(settings), "index.blocks.write") &&
                      !dr_json_get_flag(p->planned, "is_snapshot") &&
-                     dr_json_get_text(p->planned, "block") == NULL;
-    *out = listed == NULL                                     ? DR_PARTITION_GONE
+                     dr_json_get_text(p->planned, "block") == nullptr;
+    *out = listed == nullptr                                  ? DR_PARTITION_GONE
            : p->is_detached && p->is_planned && p->is_blocked ? DR_PARTITION_DETACHED
                                                               : DR_PARTITION_ATTACHED;
     return DR_OK;
@@ -144,12 +145,12 @@ static enum dr_code find(struct dr_partition *p, enum dr_partition_state *out, s
 /* The plan could not make these checks on a closed index. */
 static enum dr_code check_empty(const struct search_index *x)
 {
-    struct dr_age *age = NULL;
+    struct dr_age *age = nullptr;
     bool is_hidden = false;
     DR_TRY(search_planned_age(x->store, &age));
     DR_TRY(has_hidden_documents(x, &is_hidden));
     FAIL_IF(is_hidden, x->store, DR_REFUSED, "its documents are hidden from this login");
-    FAIL_IF(age == NULL || !search_is_due_when_empty(x, age), x->store, DR_REFUSED,
+    FAIL_IF(age == nullptr || !search_is_due_when_empty(x, age), x->store, DR_REFUSED,
             "it is empty, and not due yet");
     return DR_OK;
 }
@@ -160,7 +161,7 @@ static enum dr_code inspect(struct dr_partition *p, uint64_t *rows_out, struct d
     struct search_selection sel;
     uint64_t others = 0, rows = 0;
     DR_TRY(search_allow(s, DR_CONFLICT, search_select(s, p->range, &sel)));
-    FAIL_IF(sel.query == NULL ||
+    FAIL_IF(sel.query == nullptr ||
                 !json_equal(sel.index.mappings, dr_json_at(p->definition, "mappings")) ||
                 !json_equal(sel.index.aliases, dr_json_at(p->definition, "aliases")),
             s, DR_REFUSED, "the index has changed since the plan");
@@ -168,11 +169,11 @@ static enum dr_code inspect(struct dr_partition *p, uint64_t *rows_out, struct d
     DR_TRY(
         search_count(&sel.index, search_json(s, "{'bool': {'must_not': %j}}", sel.query), &others));
     FAIL_IF(others > 0, s, DR_REFUSED, "it has documents that are not selected");
-    DR_TRY(search_count(&sel.index, NULL, &rows));
+    DR_TRY(search_count(&sel.index, nullptr, &rows));
     if (rows == 0 && json_is_true(dr_json_at(sel.planned, "lock/is_closed"))) {
         DR_TRY(check_empty(&sel.index));
     }
-    if (rows_out != NULL) {
+    if (rows_out != nullptr) {
         *rows_out = rows;
     }
     return DR_OK;
@@ -197,7 +198,7 @@ static enum dr_code compare(struct dr_partition *p, const struct dr_cursor *curs
     double sum = 0;
     DR_TRY(search_describe(s, p->name, &x));
     DR_TRY(search_refresh(&x));
-    DR_TRY(search_measure(&x, NULL, "sum", "_seq_no", &count, &sum));
+    DR_TRY(search_measure(&x, nullptr, "sum", "_seq_no", &count, &sum));
     *is_same_out =
         count == rows && fabs(sum - (double)search_cursor_part(cursor, SUM)) <= sum * DBL_EPSILON;
     return DR_OK;
@@ -207,9 +208,9 @@ static enum dr_code compare(struct dr_partition *p, const struct dr_cursor *curs
 static enum dr_code set_block(struct dr_partition *p, bool is_on, struct dr_err *err)
 {
     DR_AUTO(call) struct search_store *s = search_begin(p->store, err);
-    json_t *answer = NULL;
+    json_t *answer = nullptr;
     DR_TRY(search_ask(s, is_on ? "PUT /@/_block/write" : "PUT /@/_settings", p->name,
-                      is_on ? NULL : search_json(s, "{'index.blocks.write': null}"), &answer));
+                      is_on ? nullptr : search_json(s, "{'index.blocks.write': null}"), &answer));
     FAIL_IF(is_on && !dr_json_get_flag(answer, "shards_acknowledged"), s, DR_BUSY,
             "not all shards of %s have stopped writing", p->name);
     return DR_OK;
@@ -225,7 +226,7 @@ static enum dr_code detach(struct dr_partition *p, struct dr_err *err)
     const bool blocks = p->is_planned && !p->is_blocked;
     p->may_have_blocked |= blocks;
     enum dr_code rc = blocks ? set_block(p, true, err) : DR_OK;
-    rc = rc != DR_OK ? rc : inspect(p, NULL, err);
+    rc = rc != DR_OK ? rc : inspect(p, nullptr, err);
     DR_TRY(rc != DR_OK && blocks ? set_block(p, false, err) : DR_OK);
     p->is_detached = rc == DR_OK;
     return rc;
@@ -253,14 +254,14 @@ static enum dr_code drop(struct dr_partition *p, struct dr_err *err)
         return is_own_block ? set_block(p, false, err) : DR_OK;
     }
     DR_AUTO(call) struct search_store *s = search_begin(p->store, err);
-    return search_ask(s, "DELETE /@", p->name, NULL, NULL);
+    return search_ask(s, "DELETE /@", p->name, nullptr, nullptr);
 }
 
 static enum dr_code follow(struct dr_partition *p, const json_t *fit, struct dr_err *err)
 {
     const char *renamed =
-        dr_fit_table_name(&(struct dr_fit_location){fit, p->store->engine, p->name, NULL});
-    if (renamed != NULL) {
+        dr_fit_table_name(&(struct dr_fit_location){fit, p->store->engine, p->name, nullptr});
+    if (renamed != nullptr) {
         p->name = renamed;
         (void)json_object_del(p->definition, "aliases");
         (void)json_object_del(p->planned, "is_backing");
@@ -276,9 +277,9 @@ static enum dr_code fits_stream(struct search_store *s, const struct dr_partitio
 {
     struct search_index newest;
     json_t *fields = search_json(s, "{}");
-    search_add_field(fields, "", dr_json_at(p->definition, "mappings"), NULL, false);
+    search_add_field(fields, "", dr_json_at(p->definition, "mappings"), nullptr, false);
     const enum dr_code rc = search_describe_newest(s, stream, &newest);
-    *out = rc == DR_OK && search_find_misfit(&newest, fields) == NULL;
+    *out = rc == DR_OK && search_find_misfit(&newest, fields) == nullptr;
     return search_allow(s, DR_NOT_FOUND, rc);
 }
 
@@ -294,7 +295,7 @@ static const char *find_difference(const struct dr_partition *p, const struct se
     if (!json_equal(x->mappings, dr_json_at(p->definition, "mappings"))) {
         return "a template has added to its mapping";
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum dr_code remake(struct dr_partition *p, struct dr_err *difference, struct dr_err *err)
@@ -314,7 +315,7 @@ static enum dr_code remake(struct dr_partition *p, struct dr_err *difference, st
                                            &lifecycle));
     DR_TRY(search_create(s, p->name, p->definition, lifecycle.settings, difference));
     DR_TRY(search_describe(s, p->name, &x));
-    if (difference->code == DR_OK && find_difference(p, &x) != NULL) {
+    if (difference->code == DR_OK && find_difference(p, &x) != nullptr) {
         (void)dr_fail(difference, DR_CONFLICT, "%s", find_difference(p, &x));
     }
     search_lifecycle_add_note(&lifecycle, difference);
@@ -324,7 +325,8 @@ static enum dr_code remake(struct dr_partition *p, struct dr_err *difference, st
 static const json_t *planned_lock(struct search_store *s, const struct dr_partition *p)
 {
     const char *block = dr_json_get_text(p->planned, "block");
-    if (json_object_get(p->planned, "lock") == NULL && block != NULL) { /* a plan of version 0.5 */
+    if (json_object_get(p->planned, "lock") == nullptr &&
+        block != nullptr) { /* a plan of version 0.5 */
         return search_json(s, "{'blocks': [%s]}", block);
     }
     return dr_json_get_present(p->planned, "lock");
@@ -344,13 +346,13 @@ static enum dr_code complete(struct dr_partition *p, uint64_t rows, struct dr_er
         return DR_OK;
     }
     DR_TRY(search_remove_blank(s, p->name));
-    if (lock == NULL) {
+    if (lock == nullptr) {
         return DR_OK;
     }
     DR_TRY(search_describe(s, p->name, &x));
     if (!search_is_closed(x.settings)) {
         DR_TRY(search_refresh(&x));
-        DR_TRY(search_count(&x, NULL, &count));
+        DR_TRY(search_count(&x, nullptr, &count));
     }
     return count > rows ? DR_OK : search_set_lock(s, p->name, lock, true);
 }

@@ -9,13 +9,13 @@ enum { REHEARSED_MAX = 50 };
 /* In a new index of the same name, ids and sequence numbers repeat. */
 static enum dr_code check_group(const struct search_group *g, const struct dr_range *range)
 {
-    json_t *listed = NULL;
+    json_t *listed = nullptr;
     EACH_DOCUMENT (d, g) {
-        FAIL_IF(d->id.at == NULL, g->store, DR_CORRUPT, "an item of %s is damaged", g->index);
+        FAIL_IF(d->id.at == nullptr, g->store, DR_CORRUPT, "an item of %s is damaged", g->index);
     }
     DR_TRY(search_allow(g->store, DR_NOT_FOUND, search_list(g->store, g->index, &listed)));
     const char *uuid = dr_json_text_at(json_object_get(listed, g->index), "settings/index.uuid");
-    return listed == NULL ? DR_OK : search_check_uuid(g->store, range, uuid);
+    return listed == nullptr ? DR_OK : search_check_uuid(g->store, range, uuid);
 }
 
 /* DR_REFUSED if the server rejects a document for what it is. */
@@ -23,7 +23,7 @@ static enum dr_code write_all(const struct search_group *g, enum search_action a
 {
     DR_TRY(search_write(g, action));
     EACH_DOCUMENT (d, g) {
-        FAIL_IF(d->error != NULL, g->store, DR_REFUSED, "the server answered %s", d->error);
+        FAIL_IF(d->error != nullptr, g->store, DR_REFUSED, "the server answered %s", d->error);
     }
     return DR_OK;
 }
@@ -72,7 +72,7 @@ enum dr_code search_store_probe(void *impl, const struct dr_range *range,
 static bool is_unlocked(const struct search_store *s, const char *index)
 {
     const json_t *planned = json_object_get(dr_json_at(s->job, "planned/indices"), index);
-    return json_object_get(planned, "lock") != NULL;
+    return json_object_get(planned, "lock") != nullptr;
 }
 
 /* The server checks privileges, blocks and the mapping before it looks at a condition. So writes
@@ -85,7 +85,7 @@ static enum dr_code rehearse(struct search_store *s, const char *index,
     if (is_dropped ||
         is_unlocked(s,
                     index)) { /* an unknown setting tests the privilege, and changes nothing too */
-        result = search_ask(s, "PUT /@/_settings", index, search_json(s, "{'drover': 0}"), NULL);
+        result = search_ask(s, "PUT /@/_settings", index, search_json(s, "{'drover': 0}"), nullptr);
         DR_TRY(result == DR_DENIED ? result : DR_OK);
     }
     for (enum search_action a = SEARCH_TRY_DELETE + is_dropped; a <= SEARCH_TRY_UPDATE; a++) {
@@ -107,13 +107,13 @@ enum dr_code search_store_check_undo(void *impl, const struct dr_range *range,
     const struct dr_budget budget = {REHEARSED_MAX, UINT64_MAX, .with_values = true,
                                      .is_sample = true};
     const char *index = search_index_of(range);
-    DR_AUTO(batch) struct dr_batch *batch = NULL;
-    struct dr_err why = {0};
+    DR_AUTO(batch) struct dr_batch *batch = nullptr;
+    struct dr_err why = {};
     if (check->is_erased) {
         return DR_OK;
     }
     DR_TRY(dr_batch_create(&batch, err));
-    DR_TRY(search_store_scan(impl, range, &budget, &(struct dr_cursor){0}, batch, err));
+    DR_TRY(search_store_scan(impl, range, &budget, &(struct dr_cursor){}, batch, err));
     DR_AUTO(call) struct search_store *s = search_begin(impl, &why);
     const enum dr_code rc = rehearse(s, index, batch, check->is_recreated);
     check->rehearsed = rc == DR_OK ? batch->count : 0;
@@ -134,7 +134,7 @@ enum dr_code search_store_check_undo(void *impl, const struct dr_range *range,
     const bool may_be_blocked = check->is_recreated || is_unlocked(s, index);
     const bool is_expected =
         rc == DR_OK || (may_be_blocked && (rc == DR_READONLY || rc == DR_FULL));
-    dr_warn(is_expected ? NULL : check->warnings,
+    dr_warn(is_expected ? nullptr : check->warnings,
             rc == DR_REFUSED  ? DR_WARN_INCOMPLETE_UNDO
             : rc == DR_DENIED ? DR_WARN_MISSING_PRIVILEGE
                               : DR_WARN_NOT_CHECKED,

@@ -9,7 +9,7 @@
 static json_t *view_of(const struct dr_legal_hold *hold, const struct search_index *x)
 {
     json_t *view = search_view(x, hold->table);
-    for (size_t i = 0; view == NULL && i < hold->kin.count; i++) {
+    for (size_t i = 0; view == nullptr && i < hold->kin.count; i++) {
         if (strcmp(hold->kin.text[i], x->name) == 0) {
             view = search_view(x, x->name);
         }
@@ -20,7 +20,8 @@ static json_t *view_of(const struct dr_legal_hold *hold, const struct search_ind
 /* A new hold has no name yet. */
 static const char *describe(struct search_store *s, const struct dr_legal_hold *hold)
 {
-    return hold->name != NULL ? dr_arena_printf(s->arena, "legal hold %s", hold->name) : "the hold";
+    return hold->name != nullptr ? dr_arena_printf(s->arena, "legal hold %s", hold->name)
+                                 : "the hold";
 }
 
 /* "now" holds what it meant at first, too. */
@@ -31,7 +32,7 @@ static enum dr_code compile_hold(const struct dr_legal_hold *hold, const struct 
     const json_t *filter = search_parse_text(s, hold->filter);
     struct search_reading how = {
         .hold = describe(s, hold), .kinds = search_parse_text(s, hold->kinds), .notes = notes};
-    json_t *today = NULL, *then = NULL;
+    json_t *today = nullptr, *then = nullptr;
     DR_TRY(search_compile(x, filter, how, &today));
     how.now = hold->added_at;
     DR_TRY(search_compile(x, filter, how, &then));
@@ -48,10 +49,10 @@ static json_t *select_held(const struct dr_legal_hold *hold, const struct search
                            json_t *notes)
 {
     struct search_store *s = x->store;
-    json_t *view = view_of(hold, x), *query = NULL;
-    struct dr_err *callers = s->err, why = {0};
-    if (view == NULL) {
-        return NULL;
+    json_t *view = view_of(hold, x), *query = nullptr;
+    struct dr_err *callers = s->err, why = {};
+    if (view == nullptr) {
+        return nullptr;
     }
     s->err = &why;
     const enum dr_code rc = compile_hold(hold, x, notes, &query);
@@ -68,9 +69,10 @@ static json_t *select_held(const struct dr_legal_hold *hold, const struct search
 
 json_t *search_held(const struct search_index *x, json_t *notes)
 {
-    const struct dr_legal_hold *first = x->store->holds != NULL ? x->store->holds->first : NULL;
+    const struct dr_legal_hold *first =
+        x->store->holds != nullptr ? x->store->holds->first : nullptr;
     json_t *queries = search_json(x->store, "[]");
-    for (const struct dr_legal_hold *h = first; h != NULL; h = h->next) {
+    for (const struct dr_legal_hold *h = first; h != nullptr; h = h->next) {
         (void)json_array_append(queries, select_held(h, x, notes));
     }
     return search_any_of(x->store, queries);
@@ -93,7 +95,7 @@ static enum dr_code count_in(struct counting *c, const char *name)
     uint64_t count = 0;
     DR_TRY(search_describe(c->store, name, &x));
     const json_t *query = select_held(c->hold, &x, c->notes);
-    if (query == NULL) {
+    if (query == nullptr) {
         return DR_OK;
     }
     if (search_is_closed(x.settings)) {
@@ -132,7 +134,7 @@ static enum dr_code count_all(struct counting *c, const json_t *indices)
         (void)json_array_append_new(c->out->warnings,
                                     json_string(search_print_note(s, sentence, note)));
     }
-    return search_lifecycles_warn_held(&c->held, c->notes != NULL, c->out->warnings);
+    return search_lifecycles_warn_held(&c->held, c->notes != nullptr, c->out->warnings);
 }
 
 static enum dr_code count(void *impl, const struct dr_legal_hold *hold, struct dr_legal_count *out,
@@ -156,12 +158,12 @@ static enum dr_code check_query(struct search_store *s, const struct dr_legal_ho
 {
     json_t *known = search_json(s, "{}");
     const size_t kept = json_array_size(s->kept);
-    struct dr_err misfit = {0};
+    struct dr_err misfit = {};
     bool fits_one = false;
     DR_JSON_MEMBERS (name, ignored, indices) {
         struct search_index x;
         DR_TRY(search_describe(s, name, &x));
-        const enum dr_code rc = compile_hold(hold, &x, NULL, &(json_t *){NULL});
+        const enum dr_code rc = compile_hold(hold, &x, nullptr, &(json_t *){nullptr});
         if (rc == DR_INPUT) {
             misfit = *s->err;
         }
@@ -180,9 +182,9 @@ static enum dr_code check_query(struct search_store *s, const struct dr_legal_ho
 static void list_archived(struct dr_legal_hold *hold)
 {
     hold->archive_names.arena = hold->arena;
-    for (size_t i = 0; hold->archived != NULL && i < hold->archived->count; i++) {
-        const char *dot = strchr(dr_set_key(hold->archived, i, NULL), '.');
-        if (dot != NULL && dr_opensearch_names(hold->table, dot + 1)) {
+    for (size_t i = 0; hold->archived != nullptr && i < hold->archived->count; i++) {
+        const char *dot = strchr(dr_set_key(hold->archived, i, nullptr), '.');
+        if (dot != nullptr && dr_opensearch_names(hold->table, dot + 1)) {
             dr_legal_list_add(&hold->archive_names, dot + 1);
         }
     }
@@ -193,8 +195,8 @@ static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_le
                             struct dr_err *err)
 {
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
-    json_t *listed = NULL, *kinds = search_json(s, "{}");
-    FAIL_IF(hold->table == NULL, s, DR_INPUT, "name the index, alias or pattern with --index");
+    json_t *listed = nullptr, *kinds = search_json(s, "{}");
+    FAIL_IF(hold->table == nullptr, s, DR_INPUT, "name the index, alias or pattern with --index");
     DR_TRY(search_list(s, hold->table, &listed));
     FAIL_IF(json_object_size(listed) == 0, s, DR_NOT_FOUND, "no index matches %s", hold->table);
     hold->kin.arena = hold->arena;
@@ -202,7 +204,7 @@ static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_le
         dr_legal_list_add(&hold->kin, name);
     }
     list_archived(hold);
-    if (hold->filter != NULL) {
+    if (hold->filter != nullptr) {
         DR_TRY(search_learn_kinds(s, listed, search_parse_text(s, hold->filter), true, kinds));
         hold->kinds = dr_json_print(hold->arena, kinds);
         DR_TRY(check_query(s, hold, listed, kinds));
@@ -217,10 +219,11 @@ static enum dr_code find(void *impl, const char *database, const char *index, co
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
     struct search_index x;
     const enum dr_code rc = search_describe(s, index, &x);
-    for (const struct dr_legal_hold *h = s->holds->first; rc == DR_OK && h != NULL; h = h->next) {
-        const json_t *query = select_held(h, &x, NULL);
-        uint64_t held = query != NULL;
-        if (query != NULL && !search_is_closed(x.settings)) {
+    for (const struct dr_legal_hold *h = s->holds->first; rc == DR_OK && h != nullptr;
+         h = h->next) {
+        const json_t *query = select_held(h, &x, nullptr);
+        uint64_t held = query != nullptr;
+        if (query != nullptr && !search_is_closed(x.settings)) {
             DR_TRY(search_count(&x, query, &held));
         }
         if (held > 0) {

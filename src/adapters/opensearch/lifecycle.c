@@ -28,7 +28,7 @@ void search_lifecycles_add(struct search_lifecycles *all, const struct search_in
                                      .settings = json_object(),
                                      .documents = documents};
     (void)json_array_append_new(json_object_get(all->kept, "settings"), one->settings);
-    if (x->stream != NULL) {
+    if (x->stream != nullptr) {
         one->stream = dr_arena_strdup(arena, x->stream);
     }
     DR_JSON_MEMBERS (name, value, x->settings) {
@@ -36,7 +36,7 @@ void search_lifecycles_add(struct search_lifecycles *all, const struct search_in
             (void)json_object_set(one->settings, name, value);
         }
     }
-    if (all->last == NULL) {
+    if (all->last == nullptr) {
         all->first = one;
     } else {
         all->last->next = one;
@@ -75,7 +75,7 @@ static enum dr_code ask(struct search_store *s, const char *route, const char *n
         search_send(s, (struct search_request){route, name, .status_out = &status});
     if (rc == DR_OK) {
         json_t *body = search_parse(s, s->answer);
-        *out = (struct reply){classify(status, body), status == 200 ? body : NULL};
+        *out = (struct reply){classify(status, body), status == 200 ? body : nullptr};
         return DR_OK;
     }
     if (dr_code_retry(rc) != DR_RETRY_NEVER) {
@@ -110,10 +110,10 @@ static enum dr_code read_ilm_policy(struct search_lifecycles *all, const char *n
                                     const json_t **out)
 {
     json_t *policies = json_object_get(all->kept, "ilm");
-    if (json_object_get(policies, name) == NULL) {
+    if (json_object_get(policies, name) == nullptr) {
         struct reply reply;
         DR_TRY(ask(all->store, "GET /_ilm/policy/@", name, &reply));
-        json_t *policy = NULL;
+        json_t *policy = nullptr;
         if (reply.outcome == NOT_FOUND) {
             policy = json_object();
         } else {
@@ -128,10 +128,10 @@ static enum dr_code read_ilm_policy(struct search_lifecycles *all, const char *n
 /* *out is NULL without ISM, or if they are unreadable. Keeps them for the call. */
 static enum dr_code read_ism_policies(struct search_lifecycles *all, const json_t **out)
 {
-    if (json_object_get(all->kept, "ism") == NULL) {
+    if (json_object_get(all->kept, "ism") == nullptr) {
         struct reply reply;
-        DR_TRY(ask_manager(all->store, SEARCH_ISM, ism_policies_route, NULL, &reply));
-        (void)json_object_set(all->kept, "ism", reply.body != NULL ? reply.body : json_null());
+        DR_TRY(ask_manager(all->store, SEARCH_ISM, ism_policies_route, nullptr, &reply));
+        (void)json_object_set(all->kept, "ism", reply.body != nullptr ? reply.body : json_null());
     }
     *out = dr_json_get_present(all->kept, "ism");
     return DR_OK;
@@ -142,7 +142,7 @@ static enum dr_code read_ism_policies(struct search_lifecycles *all, const json_
 static const char *ilm_policy_name(const struct search_lifecycle *one)
 {
     const char *name = dr_json_get_string(one->settings, "index.lifecycle.name");
-    return name[0] != '\0' ? name : NULL;
+    return name[0] != '\0' ? name : nullptr;
 }
 
 static bool skips_ism_rollover(const json_t *settings)
@@ -166,9 +166,9 @@ static void judge_ism(struct search_lifecycle *one, const json_t *job)
         .documents = one->documents,
         .passes_rollover =
             dr_json_get_flag(job, "rolled_over") || skips_ism_rollover(one->settings)};
-    if (job == NULL) {
-        one->verdict = (struct search_verdict){SEARCH_ISM, NULL, .fate = SEARCH_FATE_UNKNOWN};
-    } else if (name != NULL) {
+    if (job == nullptr) {
+        one->verdict = (struct search_verdict){SEARCH_ISM, nullptr, .fate = SEARCH_FATE_UNKNOWN};
+    } else if (name != nullptr) {
         const enum search_fate fate = search_ism_fate(dr_json_get_present(job, "policy"), progress);
         one->verdict = (struct search_verdict){SEARCH_ISM, name, .fate = fate};
     }
@@ -177,7 +177,7 @@ static void judge_ism(struct search_lifecycle *one, const json_t *job)
 static enum dr_code judge_ilm(struct search_lifecycles *all, struct search_lifecycle *one,
                               const json_t *job)
 {
-    const json_t *policy = NULL;
+    const json_t *policy = nullptr;
     const struct search_progress progress = {
         .age_ms = age_since(dr_json_get_integer(job, "lifecycle_date_millis")),
         .passes_rollover = search_is_on(one->settings, "index.lifecycle.indexing_complete")};
@@ -191,8 +191,8 @@ static enum dr_code judge_ilm(struct search_lifecycles *all, struct search_lifec
 static void judge_stream(struct search_lifecycle *one, const json_t *job)
 {
     const json_t *lifecycle = json_object_get(job, "lifecycle");
-    const bool has_retention = dr_json_get_text(lifecycle, "effective_retention") != NULL ||
-                               dr_json_get_text(lifecycle, "data_retention") != NULL;
+    const bool has_retention = dr_json_get_text(lifecycle, "effective_retention") != nullptr ||
+                               dr_json_get_text(lifecycle, "data_retention") != nullptr;
     if (dr_json_get_flag(job, "managed_by_lifecycle")) {
         one->verdict =
             (struct search_verdict){SEARCH_STREAM_LIFECYCLE, one->stream,
@@ -220,7 +220,7 @@ static enum dr_code judge(struct search_lifecycles *all, enum search_manager man
     case SEARCH_UNMANAGED:
         break;
     }
-    if (one->verdict.manager == manager && one->verdict.policy != NULL) {
+    if (one->verdict.manager == manager && one->verdict.policy != nullptr) {
         one->verdict.policy = dr_arena_strdup(all->store->arena, one->verdict.policy);
     }
     return DR_OK;
@@ -232,9 +232,9 @@ static bool may_manage(enum search_manager manager, const struct search_lifecycl
         return false;
     }
     if (manager == SEARCH_STREAM_LIFECYCLE) {
-        return one->stream != NULL;
+        return one->stream != nullptr;
     }
-    return manager == SEARCH_ISM || ilm_policy_name(one) != NULL;
+    return manager == SEARCH_ISM || ilm_policy_name(one) != nullptr;
 }
 
 /* Adds the names for one request to `names`. Returns the first index that is left for the next. */
@@ -242,9 +242,9 @@ static struct search_lifecycle *list_names(enum search_manager manager,
                                            struct search_lifecycle *from, size_t bytes_max,
                                            struct dr_str *names)
 {
-    DR_AUTO(str) struct dr_str encoded = {0};
+    DR_AUTO(str) struct dr_str encoded = {};
     struct search_lifecycle *one = from;
-    for (; one != NULL && encoded.len < bytes_max; one = one->next) {
+    for (; one != nullptr && encoded.len < bytes_max; one = one->next) {
         if (may_manage(manager, one)) {
             dr_str_addf(names, "%s%s", names->len > 0 ? "," : "", one->index);
             dr_str_add_percent(&encoded, one->index);
@@ -261,8 +261,8 @@ static enum dr_code explain_all(struct search_lifecycles *all, enum search_manag
     struct search_store *s = all->store;
     const size_t kept = json_array_size(s->kept);
     size_t bytes_max = NAMES_BYTES_MAX;
-    for (struct search_lifecycle *one = all->first; one != NULL; search_forget(s, kept)) {
-        DR_AUTO(str) struct dr_str names = {0};
+    for (struct search_lifecycle *one = all->first; one != nullptr; search_forget(s, kept)) {
+        DR_AUTO(str) struct dr_str names = {};
         struct reply reply;
         const struct search_lifecycle *upto = list_names(manager, one, bytes_max, &names);
         if (names.len == 0) {
@@ -270,7 +270,7 @@ static enum dr_code explain_all(struct search_lifecycles *all, enum search_manag
         }
         DR_TRY(ask_manager(s, manager, explain_routes[manager], names.data, &reply));
         if (reply.outcome == NOT_FOUND) {
-            const bool has_several = strchr(names.data, ',') != NULL;
+            const bool has_several = strchr(names.data, ',') != nullptr;
             bytes_max = has_several ? 1 : NAMES_BYTES_MAX;
             if (has_several) {
                 continue;
@@ -300,9 +300,9 @@ static enum dr_code predict_ilm(struct search_lifecycles *all, const struct sear
                                 struct search_verdict *out)
 {
     const char *origin = dr_json_get_string(one->settings, "index.lifecycle.origination_date");
-    const json_t *policy = NULL;
+    const json_t *policy = nullptr;
     struct search_progress progress = {
-        .age_ms = age_since(strtoll(origin, NULL, 10)),
+        .age_ms = age_since(strtoll(origin, nullptr, 10)),
         .passes_rollover = search_is_on(one->settings, "index.lifecycle.indexing_complete")};
     /* ILM copies the date from the name into that setting. Until then, assume that it is old. */
     if (origin[0] == '\0' &&
@@ -327,9 +327,9 @@ enum dr_code search_lifecycles_predict(struct search_lifecycles *all,
                                        const struct search_lifecycle *one,
                                        struct search_verdict *out)
 {
-    const json_t *policies = NULL;
+    const json_t *policies = nullptr;
     *out = (struct search_verdict){.manager = SEARCH_UNMANAGED};
-    if (ilm_policy_name(one) != NULL) {
+    if (ilm_policy_name(one) != nullptr) {
         return predict_ilm(all, one, out);
     }
     if (search_opts_out_of_ism(one->settings)) {
@@ -339,11 +339,11 @@ enum dr_code search_lifecycles_predict(struct search_lifecycles *all,
     const json_t *policy = search_ism_template(policies, one->index);
     const struct search_progress progress = {.documents = one->documents,
                                              .passes_rollover = skips_ism_rollover(one->settings)};
-    if (policy != NULL) {
+    if (policy != nullptr) {
         *out = (struct search_verdict){SEARCH_ISM, dr_json_get_string(policy, "policy_id"),
                                        .fate = search_ism_fate(policy, progress)};
-    } else if (policies == NULL && !is_missing(all->store, SEARCH_ISM)) {
-        *out = (struct search_verdict){SEARCH_ISM, NULL, .fate = SEARCH_FATE_UNKNOWN};
+    } else if (policies == nullptr && !is_missing(all->store, SEARCH_ISM)) {
+        *out = (struct search_verdict){SEARCH_ISM, nullptr, .fate = SEARCH_FATE_UNKNOWN};
     }
     return DR_OK;
 }

@@ -22,13 +22,13 @@ static const json_t *find_state(const json_t *policy, const char *name)
             return state;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool has_action(const json_t *state, const char *name)
 {
     DR_JSON_EACH (action, json_object_get(state, "actions")) {
-        if (json_object_get(action, name) != NULL) {
+        if (json_object_get(action, name) != nullptr) {
             return true;
         }
     }
@@ -38,10 +38,10 @@ static bool has_action(const json_t *state, const char *name)
 static bool is_met(const json_t *conditions, const struct search_progress *progress)
 {
     const char *age = dr_json_get_text(conditions, "min_index_age");
-    if (age != NULL) {
+    if (age != nullptr) {
         return is_reached_soon(age, progress->age_ms);
     }
-    if (json_object_get(conditions, "min_doc_count") != NULL) {
+    if (json_object_get(conditions, "min_doc_count") != nullptr) {
         return progress->documents >= dr_json_get_count(conditions, "min_doc_count");
     }
     return json_object_size(conditions) == 0;
@@ -54,7 +54,7 @@ static bool reaches_delete(const json_t *policy, const char *first,
     DR_AUTO(json) json_t *reached = json_pack("[s]", first);
     DR_JSON_EACH (name, reached) {
         const json_t *state = find_state(policy, json_string_value(name));
-        if (today != NULL && has_action(state, "rollover") && !today->passes_rollover) {
+        if (today != nullptr && has_action(state, "rollover") && !today->passes_rollover) {
             continue;
         }
         /* The second is Amazon's, for cold storage. */
@@ -64,7 +64,7 @@ static bool reaches_delete(const json_t *policy, const char *first,
         DR_JSON_EACH (transition, json_object_get(state, "transitions")) {
             const char *next = dr_json_get_string(transition, "state_name");
             const bool is_open =
-                today == NULL || is_met(json_object_get(transition, "conditions"), today);
+                today == nullptr || is_met(json_object_get(transition, "conditions"), today);
             if (is_open && !dr_json_lists(reached, next)) {
                 (void)json_array_append_new(reached, json_string(next));
             }
@@ -76,13 +76,13 @@ static bool reaches_delete(const json_t *policy, const char *first,
 enum search_fate search_ism_fate(const json_t *policy, struct search_progress progress)
 {
     const char *first = progress.state;
-    if (policy == NULL) {
+    if (policy == nullptr) {
         return SEARCH_FATE_UNKNOWN;
     }
-    if (first == NULL) {
+    if (first == nullptr) {
         first = dr_json_get_string(policy, "default_state");
     }
-    if (!reaches_delete(policy, first, NULL)) {
+    if (!reaches_delete(policy, first, nullptr)) {
         return SEARCH_KEPT;
     }
     return reaches_delete(policy, first, &progress) ? SEARCH_DELETED_NOW : SEARCH_DELETED_LATER;
@@ -91,13 +91,13 @@ enum search_fate search_ism_fate(const json_t *policy, struct search_progress pr
 enum search_fate search_ilm_fate(const json_t *policy, struct search_progress progress)
 {
     const json_t *phase = dr_json_at(policy, "phases/delete");
-    if (policy == NULL) {
+    if (policy == nullptr) {
         return SEARCH_FATE_UNKNOWN;
     }
-    if (dr_json_at(phase, "actions/delete") == NULL) {
+    if (dr_json_at(phase, "actions/delete") == nullptr) {
         return SEARCH_KEPT;
     }
-    if (dr_json_at(policy, "phases/hot/actions/rollover") != NULL && !progress.passes_rollover) {
+    if (dr_json_at(policy, "phases/hot/actions/rollover") != nullptr && !progress.passes_rollover) {
         return SEARCH_DELETED_LATER;
     }
     const char *age = dr_json_get_text_or(phase, "min_age", "0ms");
@@ -116,7 +116,7 @@ static bool matches(const json_t *template, const char *index)
 
 const json_t *search_ism_template(const json_t *policies, const char *index)
 {
-    const json_t *best = NULL;
+    const json_t *best = nullptr;
     json_int_t best_priority = -1;
     DR_JSON_EACH (entry, json_object_get(policies, "policies")) {
         DR_JSON_EACH (template, dr_json_at(entry, "policy/ism_template")) {

@@ -14,7 +14,7 @@ static const char *describe_policy(struct search_store *s, const struct search_v
     static const char *const kinds[] = {[SEARCH_ISM] = "ISM policy",
                                         [SEARCH_ILM] = "ILM policy",
                                         [SEARCH_STREAM_LIFECYCLE] = "the lifecycle of data stream"};
-    if (v->policy == NULL) {
+    if (v->policy == nullptr) {
         return "an ISM policy";
     }
     return dr_arena_printf(s->arena, "%s %s", kinds[v->manager], v->policy);
@@ -39,11 +39,11 @@ static bool is_same_group(const struct search_verdict *a, const struct search_ve
 static void add_to_group(struct search_store *s, struct group **list,
                          const struct search_verdict *v, const char *index)
 {
-    while (*list != NULL && !is_same_group(&(*list)->verdict, v)) {
+    while (*list != nullptr && !is_same_group(&(*list)->verdict, v)) {
         list = &(*list)->next;
     }
     struct group *g = *list;
-    if (g == NULL) {
+    if (g == nullptr) {
         const struct group added = {.verdict = *v, .first = index, .names = index, .count = 1};
         *list = dr_arena_memdup(s->arena, &added, sizeof added);
         return;
@@ -101,23 +101,24 @@ static bool is_worth_warning(const struct search_verdict *v, bool is_new_hold)
     if (is_new_hold) {
         return v->fate != SEARCH_KEPT;
     }
-    return v->fate == SEARCH_DELETED_NOW || (v->fate == SEARCH_FATE_UNKNOWN && v->policy != NULL);
+    return v->fate == SEARCH_DELETED_NOW ||
+           (v->fate == SEARCH_FATE_UNKNOWN && v->policy != nullptr);
 }
 
 enum dr_code search_lifecycles_warn_held(struct search_lifecycles *all, bool is_new_hold,
                                          json_t *warnings)
 {
-    struct group *groups = NULL;
-    if (warnings == NULL) {
+    struct group *groups = nullptr;
+    if (warnings == nullptr) {
         return DR_OK;
     }
     DR_TRY(search_lifecycles_look_up(all));
-    for (const struct search_lifecycle *one = all->first; one != NULL; one = one->next) {
+    for (const struct search_lifecycle *one = all->first; one != nullptr; one = one->next) {
         if (is_worth_warning(&one->verdict, is_new_hold)) {
             add_to_group(all->store, &groups, &one->verdict, one->index);
         }
     }
-    for (const struct group *g = groups; g != NULL; g = g->next) {
+    for (const struct group *g = groups; g != nullptr; g = g->next) {
         (void)json_array_append_new(warnings, describe_held(all->store, g));
     }
     return DR_OK;
@@ -146,8 +147,8 @@ static const char *describe_due(struct search_store *s, const struct group *g)
 /* Stores in the job's entry what the rollback needs to know of the index. */
 static void record_drop(struct search_store *s, const struct search_lifecycle *one, json_t *entry)
 {
-    const char *policy = NULL;
-    if (one->verdict.policy != NULL) {
+    const char *policy = nullptr;
+    if (one->verdict.policy != nullptr) {
         policy = describe_policy(s, &one->verdict);
     }
     (void)json_object_set_new(
@@ -159,9 +160,9 @@ enum dr_code search_lifecycles_warn_plan(struct search_lifecycles *all, json_t *
                                          struct dr_warnings *warnings)
 {
     struct search_store *s = all->store;
-    struct group *due = NULL, *unmanaged = NULL;
+    struct group *due = nullptr, *unmanaged = nullptr;
     DR_TRY(search_lifecycles_look_up(all));
-    for (const struct search_lifecycle *one = all->first; one != NULL; one = one->next) {
+    for (const struct search_lifecycle *one = all->first; one != nullptr; one = one->next) {
         json_t *entry = json_object_get(planned, one->index);
         if (dr_json_get_flag(entry, "drops")) {
             struct search_verdict future;
@@ -174,10 +175,10 @@ enum dr_code search_lifecycles_warn_plan(struct search_lifecycles *all, json_t *
             add_to_group(s, &due, &one->verdict, one->index);
         }
     }
-    for (const struct group *g = due; g != NULL; g = g->next) {
+    for (const struct group *g = due; g != nullptr; g = g->next) {
         dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO, "%s", describe_due(s, g));
     }
-    for (const struct group *g = unmanaged; g != NULL; g = g->next) {
+    for (const struct group *g = unmanaged; g != nullptr; g = g->next) {
         dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO,
                 "%s %s delete a restored index at once, so a rollback does not put %s under it",
                 describe_policy(s, &g->verdict), would_or_might(&g->verdict),
@@ -189,8 +190,8 @@ enum dr_code search_lifecycles_warn_plan(struct search_lifecycles *all, json_t *
 enum dr_code search_lifecycle_check_restore(const struct search_index *x, const char **out)
 {
     struct search_lifecycles all = search_lifecycles_begin(x->store);
-    struct group *due = NULL;
-    *out = NULL;
+    struct group *due = nullptr;
+    *out = nullptr;
     search_lifecycles_add(&all, x, 0);
     DR_TRY(search_lifecycles_look_up(&all));
     if (all.first->verdict.fate == SEARCH_DELETED_NOW) {
@@ -218,17 +219,17 @@ static const char *describe_return(struct search_store *s, const struct search_v
         return dr_arena_printf(s->arena, "it is not managed by %s, which %s delete it at once",
                                describe_policy(s, v), would_or_might(v));
     }
-    if (v->policy != NULL && v->manager == SEARCH_ISM) {
+    if (v->policy != nullptr && v->manager == SEARCH_ISM) {
         return dr_arena_printf(
             s->arena, "%s starts from the beginning, and stops at any step that needs a rollover",
             describe_policy(s, v));
     }
-    if (v->policy != NULL) {
+    if (v->policy != nullptr) {
         return dr_arena_printf(s->arena, "%s starts from the beginning%s", describe_policy(s, v),
                                v->keeps_age ? ", with the index's old age" : "");
     }
-    if (before == NULL) {
-        return NULL;
+    if (before == nullptr) {
+        return nullptr;
     }
     if (v->fate == SEARCH_FATE_UNKNOWN) {
         return dr_arena_printf(s->arena, "%s may start again, or no longer manage it", before);
@@ -259,7 +260,7 @@ enum dr_code search_lifecycle_prepare_return(struct search_store *s, const char 
 void search_lifecycle_add_note(const struct search_return *lifecycle, struct dr_err *difference)
 {
     const struct dr_err other = *difference;
-    if (lifecycle->note != NULL) {
+    if (lifecycle->note != nullptr) {
         (void)dr_fail_from(difference, DR_CONFLICT, &other, "%s%s%s", lifecycle->note,
                            other.code != DR_OK ? "; " : "", other.msg);
     }

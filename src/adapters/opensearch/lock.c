@@ -16,7 +16,7 @@ const char *search_block(const json_t *settings)
     if (search_is_on(settings, read_only)) {
         return read_only;
     }
-    return search_is_on(settings, no_writes) ? no_writes : NULL;
+    return search_is_on(settings, no_writes) ? no_writes : nullptr;
 }
 
 bool search_is_closed(const json_t *settings)
@@ -43,7 +43,7 @@ json_t *search_lock_of(const struct search_index *x, struct search_consent may)
         }
     }
     if (search_is_snapshot(x->settings) || (!is_closed && json_array_size(blocks) == 0)) {
-        return NULL;
+        return nullptr;
     }
     return search_json(x->store, "{'is_closed': %b, 'blocks': %j}", is_closed, blocks);
 }
@@ -57,7 +57,7 @@ struct search_consent search_consent_of(const json_t *job)
 bool search_is_writable(const struct search_index *x, struct search_consent may)
 {
     return !search_is_snapshot(x->settings) && (may.open || !search_is_closed(x->settings)) &&
-           (may.lift || search_block(x->settings) == NULL);
+           (may.lift || search_block(x->settings) == nullptr);
 }
 
 /* Does nothing unless the lock has that block. */
@@ -70,18 +70,18 @@ static enum dr_code set_block(const struct search_index *x, const json_t *lock, 
         return DR_OK;
     }
     const json_t *change = search_json(s, is_on ? "{%s: true}" : "{%s: null}", name);
-    return search_ask(s, "PUT /@/_settings", x->name, change, NULL);
+    return search_ask(s, "PUT /@/_settings", x->name, change, nullptr);
 }
 
 /* Does nothing unless the lock says that the index was closed. */
 static enum dr_code set_closed(const struct search_index *x, const json_t *lock, bool is_on)
 {
-    json_t *answer = NULL;
+    json_t *answer = nullptr;
     if (!dr_json_get_flag(lock, "is_closed") || search_is_closed(x->settings) == is_on) {
         return DR_OK;
     }
-    DR_TRY(
-        search_ask(x->store, is_on ? "POST /@/_close" : "POST /@/_open", x->name, NULL, &answer));
+    DR_TRY(search_ask(x->store, is_on ? "POST /@/_close" : "POST /@/_open", x->name, nullptr,
+                      &answer));
     FAIL_IF(!dr_json_get_flag(answer, "acknowledged"), x->store, DR_BUSY,
             "the server has not confirmed that %s is %s", x->name, is_on ? "closed" : "open");
     return DR_OK;
@@ -93,7 +93,7 @@ static enum dr_code set_lock(struct search_store *s, const char *index, const ch
 {
     struct search_index x;
     const enum dr_code rc = search_describe(s, index, &x);
-    if (rc != DR_OK || (uuid != NULL && strcmp(uuid, x.uuid) != 0)) {
+    if (rc != DR_OK || (uuid != nullptr && strcmp(uuid, x.uuid) != 0)) {
         return search_allow(s, DR_NOT_FOUND, rc);
     }
     if (is_on) {
@@ -109,7 +109,7 @@ static enum dr_code set_lock(struct search_store *s, const char *index, const ch
 enum dr_code search_set_lock(struct search_store *s, const char *index, const json_t *lock,
                              bool is_on)
 {
-    return lock != NULL ? set_lock(s, index, NULL, lock, is_on) : DR_OK;
+    return lock != nullptr ? set_lock(s, index, nullptr, lock, is_on) : DR_OK;
 }
 
 enum dr_code search_store_command(void *impl, const char *node, const char *text,
@@ -119,7 +119,7 @@ enum dr_code search_store_command(void *impl, const char *node, const char *text
     const json_t *command = search_parse_text(s, text);
     const char *index = dr_json_get_text(command, "index");
     const char *uuid = dr_json_get_text(command, "uuid");
-    FAIL_IF(index == NULL, s, DR_INPUT, "this is not a command for an index");
+    FAIL_IF(index == nullptr, s, DR_INPUT, "this is not a command for an index");
     return set_lock(s, index, uuid, dr_json_at(command, "lock"),
                     dr_json_get_flag(command, "is_on"));
 }

@@ -14,7 +14,7 @@ bool search_is_indexed(const json_t *field, const json_t *value)
     for (const char *at = dr_or_empty(json_string_value(value)); *at != '\0'; at++) {
         units += (unsigned char)*at >= 0xF0 ? 2 : (*at & 0xC0) != 0x80;
     }
-    return dr_json_at(field, "ignore_above") == NULL ||
+    return dr_json_at(field, "ignore_above") == nullptr ||
            units <= dr_json_get_integer(field, "ignore_above");
 }
 
@@ -26,7 +26,7 @@ void search_add_field(json_t *fields, const char *path, json_t *mapping, const j
     const bool hides =
         json_is_false(dr_json_at(mapping, "enabled")) ||
         dr_starts_with(dr_json_text_at(mapping, "dynamic"), "false") ||
-        (dr_json_at(mapping, "dynamic") == NULL && dr_json_get_flag(parent, "hides"));
+        (dr_json_at(mapping, "dynamic") == nullptr && dr_json_get_flag(parent, "hides"));
     const bool is_nested = search_has_type(mapping, "nested") &&
                            !dr_json_get_flag(mapping, "include_in_parent") &&
                            !dr_json_get_flag(mapping, "include_in_root");
@@ -48,12 +48,12 @@ void search_add_field(json_t *fields, const char *path, json_t *mapping, const j
 const json_t *search_field(const struct search_index *x, const char *path, bool *is_hidden_out)
 {
     bool is_general = dr_is_listed(path, "_id _index _routing _ignored _seq_no _tier");
-    DR_JSON_MEMBERS (name, one, strchr(path, '*') != NULL ? x->fields : NULL) {
+    DR_JSON_MEMBERS (name, one, strchr(path, '*') != nullptr ? x->fields : nullptr) {
         is_general |= fnmatch(path, name, 0) == 0;
     }
-    const json_t *field = json_object_get(x->fields, is_general ? "" : path), *parent = NULL;
-    for (size_t len = strlen(path); field == NULL && parent == NULL && len-- > 0;) {
-        parent = len == 0 || path[len] == '.' ? json_object_getn(x->fields, path, len) : NULL;
+    const json_t *field = json_object_get(x->fields, is_general ? "" : path), *parent = nullptr;
+    for (size_t len = strlen(path); field == nullptr && parent == nullptr && len-- > 0;) {
+        parent = len == 0 || path[len] == '.' ? json_object_getn(x->fields, path, len) : nullptr;
     }
     if (search_has_type(field, "alias")) {
         field = json_object_get(x->fields, dr_json_text_at(field, "path"));
@@ -61,21 +61,21 @@ const json_t *search_field(const struct search_index *x, const char *path, bool 
     if (search_has_type(parent, "flattened flat_object")) {
         field = parent;
     }
-    if (field == NULL) {
+    if (field == nullptr) {
         *is_hidden_out = dr_json_get_flag(parent, "hides");
-        return NULL;
+        return nullptr;
     }
     *is_hidden_out = !is_general && json_is_false(dr_json_at(field, "enabled"));
-    return *is_hidden_out ? NULL : field;
+    return *is_hidden_out ? nullptr : field;
 }
 
 unsigned search_kind_of(const json_t *field)
 {
-    if (field == NULL) {
+    if (field == nullptr) {
         return 0;
     }
     if (search_has_type(field, SEARCH_KEYWORDS)) {
-        return dr_json_get_text(field, "normalizer") != NULL ? SEARCH_FOLDED : SEARCH_KEYWORD;
+        return dr_json_get_text(field, "normalizer") != nullptr ? SEARCH_FOLDED : SEARCH_KEYWORD;
     }
     if (search_has_type(field, SEARCH_TEXTS)) {
         return SEARCH_TEXT;
@@ -164,7 +164,7 @@ static bool is_strict(const struct search_index *x, const char *path)
 {
     for (size_t len = strlen(path); len-- > 0;) {
         const char *dynamic = dr_json_get_text(json_object_getn(x->fields, path, len), "dynamic");
-        if ((len == 0 || path[len] == '.') && dynamic != NULL) {
+        if ((len == 0 || path[len] == '.') && dynamic != nullptr) {
             return dr_starts_with(dynamic, "strict");
         }
     }
@@ -175,10 +175,10 @@ const char *search_find_misfit(const struct search_index *x, const json_t *old_f
 {
     DR_JSON_MEMBERS (path, old, old_fields) {
         const json_t *field = json_object_get(x->fields, path);
-        const bool fits = field != NULL ? takes_values(field, old) : !is_strict(x, path);
+        const bool fits = field != nullptr ? takes_values(field, old) : !is_strict(x, path);
         if (!fits && !dr_json_get_flag(old, "is_derived")) {
             return path;
         }
     }
-    return NULL;
+    return nullptr;
 }

@@ -14,13 +14,13 @@ json_t *search_note(json_t *notes, const char *index, enum dr_warning_code code,
 {
     char sentence[SENTENCE_BYTES];
     va_list args;
-    if (notes == NULL) {
-        return NULL;
+    if (notes == nullptr) {
+        return nullptr;
     }
     va_start(args, form);
     (void)vsnprintf(sentence, sizeof sentence, form, args);
     va_end(args);
-    if (json_object_get(notes, sentence) == NULL) {
+    if (json_object_get(notes, sentence) == nullptr) {
         (void)json_object_set_new_nocheck(
             notes, sentence,
             json_pack("{s:i, s:{}, s:i}", "code", (int)code, "indices", "documents", 0));
@@ -34,7 +34,7 @@ const char *search_print_note(struct search_store *s, const char *sentence, cons
 {
     const json_t *indices = json_object_get(note, "indices");
     const uint64_t documents = dr_json_get_count(note, "documents");
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     size_t named = 0;
     DR_JSON_MEMBERS (name, ignored, indices) {
         if (named == NAMED_MAX) {

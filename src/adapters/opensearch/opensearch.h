@@ -31,11 +31,11 @@ static inline bool dr_opensearch_names(const char *expression, const char *name)
 {
     bool is_named = false;
     for (struct dr_url_part rest = {expression, strlen(expression)};
-         name != NULL && rest.len > 0;) {
+         name != nullptr && rest.len > 0;) {
         const struct dr_url_part part = dr_url_next(&rest, ',');
         const bool excludes = part.at[0] == '-';
         DR_AUTO(free) char *text = dr_strndup(part.at + excludes, part.len - excludes);
-        if (strchr(text, '*') != NULL ? fnmatch(text, name, 0) == 0 : strcmp(text, name) == 0) {
+        if (strchr(text, '*') != nullptr ? fnmatch(text, name, 0) == 0 : strcmp(text, name) == 0) {
             is_named = !excludes;
         }
     }

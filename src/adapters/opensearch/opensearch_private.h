@@ -104,7 +104,7 @@ DR_MUST enum dr_code search_refresh(const struct search_index *x);
 DR_MUST enum dr_code search_find(const struct search_index *x, json_t *request,
                                  struct dr_json_span *hits_out);
 /* Counts (`query` NULL: all), and aggregates the field, unless it is NULL, by "min" or "sum". */
-#define search_count(x, query, out) search_measure(x, query, NULL, NULL, out, &(double){0})
+#define search_count(x, query, out) search_measure(x, query, nullptr, nullptr, out, &(double){})
 DR_MUST enum dr_code search_measure(const struct search_index *x, const json_t *query,
                                     const char *how, const char *field, uint64_t *count_out,
                                     double *out);
@@ -345,7 +345,7 @@ DR_MUST enum dr_code search_stream_put_back(const struct search_index *x,
                                             const struct search_group *g);
 
 /* ---- the store's functions ---- */
-#define STORE_OP(name) typeof(*((struct dr_store_ops *)NULL)->name) search_store_##name
+#define STORE_OP(name) typeof(*((struct dr_store_ops *)nullptr)->name) search_store_##name
 STORE_OP(survey_spec);
 STORE_OP(outline);
 STORE_OP(count);

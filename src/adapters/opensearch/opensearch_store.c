@@ -7,7 +7,7 @@ enum { PORT = 9200, HEALTH_VALID_MS = 2000, WAIT_MS = 1000 };
 static void close_store(void *impl)
 {
     struct search_store *s = impl;
-    if (s != NULL) {
+    if (s != nullptr) {
         dr_service_close(s->service);
         dr_free(s->spec);
         json_decref(s->job);
@@ -30,8 +30,8 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
     struct search_store *s = dr_malloc(sizeof *s);
     *s = (struct search_store){.engine = dr_url_engine(url)};
     const enum dr_code rc = dr_service_open(url, PORT, name_aws_service(url), &s->service, err);
-    *impl_out = rc == DR_OK ? s : NULL;
-    close_store(rc == DR_OK ? NULL : s);
+    *impl_out = rc == DR_OK ? s : nullptr;
+    close_store(rc == DR_OK ? nullptr : s);
     return rc;
 }
 
@@ -42,7 +42,7 @@ static enum dr_code refuse_missing_api(const struct search_store *s, enum dr_cod
     if (rc != DR_UNSUPPORTED || !s->lacks_api || !s->has_accepted) {
         return rc;
     }
-    if (err != NULL) {
+    if (err != nullptr) {
         err->code = DR_REFUSED;
     }
     return DR_REFUSED;
@@ -59,7 +59,7 @@ static enum dr_code survey_spec(void *impl, const char *spec, struct dr_survey *
 static enum dr_code ask_optional(struct search_store *s, const char *route, const char *index,
                                  json_t **out)
 {
-    return search_unless_lasting(s, search_ask(s, route, index, NULL, out));
+    return search_unless_lasting(s, search_ask(s, route, index, nullptr, out));
 }
 
 static void brake(struct dr_health *out, enum dr_brake cause, const char *name, const char *reason)
@@ -76,17 +76,17 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
     static const char pools_route[] =
         "GET /_cat/thread_pool/write?format=json&h=node_name%2Cqueue%2Cqueue_size";
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
-    const char *index = strchr(node, ':') != NULL ? strchr(node, ':') + 1 : node;
-    json_t *listed = NULL, *health = NULL, *pools = NULL;
+    const char *index = strchr(node, ':') != nullptr ? strchr(node, ':') + 1 : node;
+    json_t *listed = nullptr, *health = nullptr, *pools = nullptr;
     *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
     DR_TRY(search_unless_lasting(s, search_list(s, index, &listed)));
-    if (listed != NULL) {
+    if (listed != nullptr) {
         DR_TRY(ask_optional(s, "GET /_cluster/health/@?timeout=1s", index, &health));
     }
-    DR_TRY(ask_optional(s, pools_route, NULL, &pools));
+    DR_TRY(ask_optional(s, pools_route, nullptr, &pools));
     DR_JSON_EACH (pool, pools) {
-        const long room = strtol(dr_json_text_at(pool, "queue_size"), NULL, 10);
-        if (room > 0 && strtol(dr_json_text_at(pool, "queue"), NULL, 10) * 2 > room) {
+        const long room = strtol(dr_json_text_at(pool, "queue_size"), nullptr, 10);
+        if (room > 0 && strtol(dr_json_text_at(pool, "queue"), nullptr, 10) * 2 > room) {
             brake(out, DR_BRAKE_WRITE_QUEUE, dr_json_text_at(pool, "node_name"),
                   "has a write queue that is more than half full");
         }
@@ -107,10 +107,10 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
                              struct dr_err *err)
 {
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
-    json_t *answer = NULL;
-    DR_TRY(ask_optional(s, "GET /", NULL, &answer));
-    if (answer == NULL) {
-        DR_TRY(ask_optional(s, "GET /_cluster/state/version", NULL, &answer));
+    json_t *answer = nullptr;
+    DR_TRY(ask_optional(s, "GET /", nullptr, &answer));
+    if (answer == nullptr) {
+        DR_TRY(ask_optional(s, "GET /_cluster/state/version", nullptr, &answer));
     }
     const char *uuid = dr_json_get_text_or(answer, "cluster_uuid", "_na_");
     if (strcmp(uuid, "_na_") != 0) {

@@ -16,9 +16,9 @@ static void add_column(json_t *columns, const char *path, const json_t *field,
                              : search_has_type(field, SEARCH_TEXTS " " SEARCH_KEYWORDS) ? "text"
                              : search_has_type(field, "boolean")                        ? "flag"
                                                                                         : otherwise;
-    if (json_object_get(columns, path) == NULL) {
+    if (json_object_get(columns, path) == nullptr) {
         (void)json_object_set_new(columns, path,
-                                  dr_outline_column(path, class_name, true, field != NULL,
+                                  dr_outline_column(path, class_name, true, field != nullptr,
                                                     (unsigned)is_date << DR_TIME_DATE));
     }
 }
@@ -35,7 +35,7 @@ static void add_unmapped(json_t *columns, const char *path, const json_t *value)
         add_unmapped(columns, own, inner);
     }
     if (json_is_string(value) || json_is_integer(value)) {
-        add_column(columns, path, NULL, json_is_string(value) ? "text" : "number");
+        add_column(columns, path, nullptr, json_is_string(value) ? "text" : "number");
     }
 }
 
@@ -50,7 +50,7 @@ static void add_to_group(const struct search_index *x, json_t *groups, const cha
                             "['_id'], 'columns': {}, 'parents': []}}",
                             name, s->engine, name));
     json_t *group = json_object_get(groups, name), *columns = dr_json_at(group, "columns");
-    add_column(columns, "_id", NULL, "id");
+    add_column(columns, "_id", nullptr, "id");
     DR_JSON_MEMBERS (path, field, x->fields) {
         has_unmapped |=
             dr_json_get_flag(field, "hides") || search_has_type(field, "flattened flat_object");
@@ -63,7 +63,7 @@ static void add_to_group(const struct search_index *x, json_t *groups, const cha
     }
     const int64_t size = has_unmapped ? DR_OUTLINE_SAMPLE_ROWS : 0;
     if (search_find(x, search_json(s, "{'size': %d, 'track_total_hits': true}", size),
-                    &(struct dr_json_span){0}) == DR_OK) {
+                    &(struct dr_json_span){}) == DR_OK) {
         const json_t *answer = search_parse(s, s->answer);
         dr_json_increase(group, "rows", json_integer_value(dr_json_at(answer, "hits/total/value")));
         DR_JSON_EACH (hit, dr_json_at(answer, "hits/hits")) {
@@ -76,14 +76,14 @@ static void add_to_group(const struct search_index *x, json_t *groups, const cha
 static const char *name_group(const struct search_index *x)
 {
     size_t first = 0, digits = 0;
-    for (size_t i = strlen(x->name); i-- > 0 && strchr("0123456789.-_", x->name[i]) != NULL;) {
+    for (size_t i = strlen(x->name); i-- > 0 && strchr("0123456789.-_", x->name[i]) != nullptr;) {
         first = dr_is_digit(x->name[i]) ? i : first;
         digits += dr_is_digit(x->name[i]);
     }
     const char *alias = json_object_iter_key(json_object_iter(x->aliases)); /* outlives a rebuild */
-    const bool is_whole =
-        json_object_size(x->aliases) == 1 && dr_json_at(search_view(x, alias), "match_all") != NULL;
-    return x->stream != NULL ? x->stream
+    const bool is_whole = json_object_size(x->aliases) == 1 &&
+                          dr_json_at(search_view(x, alias), "match_all") != nullptr;
+    return x->stream != nullptr ? x->stream
            : digits < COUNTER_DIGITS_MIN
                ? (is_whole ? alias : x->name)
                : dr_arena_printf(x->store->arena, "%.*s*", (int)first + 1, x->name);
@@ -94,12 +94,12 @@ static enum dr_code add_index(struct search_store *s, const char *index, const j
 {
     struct search_index x;
     DR_TRY(search_describe(s, index, &x));
-    bool is_done = index[0] == '.' && x.stream == NULL; /* the server's own */
+    bool is_done = index[0] == '.' && x.stream == nullptr; /* the server's own */
     DR_JSON_MEMBERS (expression, ignored, named) {
         const json_t *view = search_view(&x, expression);
-        if (view != NULL) {
+        if (view != nullptr) {
             add_to_group(&x, groups, expression);
-            is_done |= dr_json_at(view, "match_all") != NULL;
+            is_done |= dr_json_at(view, "match_all") != nullptr;
         }
     }
     if (!is_done) {
@@ -112,8 +112,8 @@ enum dr_code search_store_outline(void *impl, const char *names, json_t *tables,
 {
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
     json_t *named = search_parse_text(s, names);
-    json_t *listed = NULL, *more = NULL, *groups = search_json(s, "{}");
-    DR_TRY(names == NULL ? DR_OK : search_list(s, "*", &listed)); /* links are not tested */
+    json_t *listed = nullptr, *more = nullptr, *groups = search_json(s, "{}");
+    DR_TRY(names == nullptr ? DR_OK : search_list(s, "*", &listed)); /* links are not tested */
     DR_JSON_MEMBERS (expression, ignored, named) { /* it may lead to hidden indices */
         DR_TRY(search_allow(s, DR_NOT_FOUND, search_list(s, expression, &more)));
         (void)json_object_update(listed, more);

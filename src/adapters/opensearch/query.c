@@ -13,7 +13,7 @@
     "match_bool_prefix geo_distance geo_bounding_box"
 #define OPTIONS "boost _name distance distance_type validation_method ignore_unmapped"
 #define WARN_IF(is_loose, c, ...)                                                                  \
-    (void)dr_warn((is_loose) ? (c)->how->warnings : NULL, DR_WARN_SELECTS_MORE, __VA_ARGS__)
+    (void)dr_warn((is_loose) ? (c)->how->warnings : nullptr, DR_WARN_SELECTS_MORE, __VA_ARGS__)
 
 struct context {
     struct search_store *store;
@@ -34,7 +34,7 @@ json_t *search_any_of(struct search_store *s, const json_t *clauses)
 /* Whether a clause here must find too much rather than too little. */
 static bool is_wide(const struct context *c)
 {
-    return (c->how->hold != NULL) != c->is_negated;
+    return (c->how->hold != nullptr) != c->is_negated;
 }
 
 static enum dr_code replace(const struct context *c, json_t *clause, json_t *other)
@@ -54,12 +54,12 @@ static void warn_of_field(const struct context *c, const char *type, const char 
 {
     WARN_IF(search_has_type(field, SEARCH_TEXTS) && strcmp(type, "exists") != 0, c,
             "%s is a text field, so %s also finds values that only share words", path, type);
-    WARN_IF(c->is_negated && field == NULL, c,
+    WARN_IF(c->is_negated && field == nullptr, c,
             "some indices lack the field %s, so must_not spares none of their documents", path);
-    WARN_IF(c->is_negated && dr_json_at(field, "ignore_above") != NULL &&
+    WARN_IF(c->is_negated && dr_json_at(field, "ignore_above") != nullptr &&
                 !dr_is_listed(type, "term terms"),
             c, "%s leaves out long values, so must_not does not spare their documents", path);
-    if (field == NULL && c->how->hold != NULL && !c->is_negated) {
+    if (field == nullptr && c->how->hold != nullptr && !c->is_negated) {
         (void)search_note(c->how->notes, c->index->name, DR_WARN_REMARK,
                           "no document has the field %.150s, by which %s selects", path,
                           c->how->hold);
@@ -73,7 +73,7 @@ static enum dr_code check_field(const struct context *c, const char *type, const
     const char *nested = dr_json_text_at(*out, "nested_in");
     const char *here = dr_json_text_at(json_object_get(c->index->fields, c->nested), "nested_in");
     const bool is_always_text = dr_json_get_integer(c->how->kinds, path) == SEARCH_TEXT;
-    FAIL_IF(*out != NULL && strchr(path, '*') == NULL && strcmp(nested, here) != 0, c->store,
+    FAIL_IF(*out != nullptr && strchr(path, '*') == nullptr && strcmp(nested, here) != 0, c->store,
             DR_INPUT, "%s belongs %s nested query with the path %s", path,
             nested[0] != '\0' ? "inside a" : "outside the", nested[0] != '\0' ? nested : here);
     FAIL_IF(is_always_text && compares_whole_values(type), c->store, DR_INPUT,
@@ -88,7 +88,7 @@ static enum dr_code check_field(const struct context *c, const char *type, const
 /* Replaces "now" by the time of the plan. */
 static void fix_clock(const struct context *c, const json_t *field, json_t *bounds)
 {
-    if (c->how->now == NULL || !search_has_type(field, "date date_nanos date_range")) {
+    if (c->how->now == nullptr || !search_has_type(field, "date date_nanos date_range")) {
         return;
     }
     const char *usual =
@@ -123,7 +123,8 @@ static enum dr_code check_lengths(const struct context *c, const char *path, con
 static unsigned imply_kind(const struct context *c, const char *type, const char *path,
                            const json_t *bounds)
 {
-    const bool is_unknown = c->how->hold != NULL && dr_json_get_integer(c->how->kinds, path) == 0;
+    const bool is_unknown =
+        c->how->hold != nullptr && dr_json_get_integer(c->how->kinds, path) == 0;
     if (!is_unknown || strcmp(type, "range") != 0) {
         return 0;
     }
@@ -141,18 +142,18 @@ static unsigned imply_kind(const struct context *c, const char *type, const char
 /* A clause whose one member is a field, apart from its options. */
 static enum dr_code visit_leaf(const struct context *c, const char *type, json_t *clause)
 {
-    json_t *body = json_object_get(clause, type), *operand = NULL;
-    const char *path = NULL;
-    const json_t *field = NULL;
+    json_t *body = json_object_get(clause, type), *operand = nullptr;
+    const char *path = nullptr;
+    const json_t *field = nullptr;
     DR_JSON_MEMBERS (name, value, body) {
         if (json_object_size(body) == 1 || !dr_is_listed(name, OPTIONS)) {
-            FAIL_IF(path != NULL, c->store, DR_INPUT,
+            FAIL_IF(path != nullptr, c->store, DR_INPUT,
                     "%s takes one field, but has %.100s and %.100s", type, path, name);
             path = name;
             operand = value;
         }
     }
-    if (path == NULL) {
+    if (path == nullptr) {
         return dr_fail(c->store->err, DR_INPUT, "%s needs a field", type);
     }
     DR_TRY(check_field(c, type, path, &field));
@@ -164,7 +165,7 @@ static enum dr_code visit_leaf(const struct context *c, const char *type, json_t
     }
     const unsigned implied = imply_kind(c, type, path, operand);
     const bool is_unlike_clause =
-        field != NULL && implied != 0 && (search_kind_of(field) & SEARCH_STRINGS) != 0;
+        field != nullptr && implied != 0 && (search_kind_of(field) & SEARCH_STRINGS) != 0;
     const bool has_become_text =
         search_has_type(field, SEARCH_TEXTS) && compares_whole_values(type);
     const bool has_drifted =
@@ -181,8 +182,8 @@ static enum dr_code visit_leaf(const struct context *c, const char *type, json_t
 static enum dr_code visit_exists(const struct context *c, json_t *clause)
 {
     const char *path = dr_json_text_at(clause, "exists/field");
-    DR_TRY(check_field(c, "exists", path, &(const json_t *){NULL}));
-    if (search_stand_in(c->index, path) == NULL) {
+    DR_TRY(check_field(c, "exists", path, &(const json_t *){nullptr}));
+    if (search_stand_in(c->index, path) == nullptr) {
         return DR_OK;
     }
     const struct search_leaf leaf = {"exists", path, .is_wide = is_wide(c)};
@@ -193,8 +194,8 @@ static enum dr_code visit_exists(const struct context *c, json_t *clause)
 static enum dr_code check_searched_field(const struct context *c, const char *type,
                                          const char *path, json_t *drifted)
 {
-    const bool is_pattern = strchr(path, '*') != NULL && strcmp(path, "*") != 0;
-    DR_TRY(check_field(c, type, path, &(const json_t *){NULL}));
+    const bool is_pattern = strchr(path, '*') != nullptr && strcmp(path, "*") != 0;
+    DR_TRY(check_field(c, type, path, &(const json_t *){nullptr}));
     if (search_has_drifted(c->index, c->how, path)) {
         (void)json_object_set(drifted, path, json_true());
     }
@@ -225,23 +226,23 @@ static const char *closers_of(char opener)
     case '{':
         return "]}";
     default:
-        return NULL;
+        return nullptr;
     }
 }
 
 /* In Lucene's syntax, a field stands before a colon that is not in a phrase, range or pattern. */
 static enum dr_code check_syntax(const struct context *c, const char *text, json_t *drifted)
 {
-    DR_AUTO(str) struct dr_str word = {0};
-    const char *ends = NULL; /* what ends the phrase, range or pattern */
+    DR_AUTO(str) struct dr_str word = {};
+    const char *ends = nullptr; /* what ends the phrase, range or pattern */
     bool follows_exists = false;
     for (const char *at = text; at == text || at[-1] != '\0'; at++) {
         if (*at == '\\' && at[1] != '\0') {
-            dr_str_addn(&word, ++at, ends == NULL);
-        } else if (ends != NULL) {
-            ends = strchr(ends, *at) != NULL ? NULL : ends;
-        } else if (strchr(" \t\n():\"/[{!^~", *at) == NULL) {
-            dr_str_addn(&word, at, word.len > 0 || strchr("+-", *at) == NULL);
+            dr_str_addn(&word, ++at, ends == nullptr);
+        } else if (ends != nullptr) {
+            ends = strchr(ends, *at) != nullptr ? nullptr : ends;
+        } else if (strchr(" \t\n():\"/[{!^~", *at) == nullptr) {
+            dr_str_addn(&word, at, word.len > 0 || strchr("+-", *at) == nullptr);
         } else if (*at != ' ' || at[strspn(at, " ")] != ':') {
             const bool is_exists = strcmp(dr_str_text(&word), "_exists_") == 0;
             if (word.len > 0 && !is_exists && (follows_exists || *at == ':')) {
@@ -273,16 +274,17 @@ static enum dr_code visit_text_search(const struct context *c, const char *type,
         DR_AUTO(free) char *path = dr_strndup(boosted, strcspn(boosted, "^"));
         DR_TRY(check_searched_field(c, type, path, drifted));
     }
-    WARN_IF(c->how->warnings != NULL && !dr_opensearch_is_explicit(text), c,
+    WARN_IF(c->how->warnings != nullptr && !dr_opensearch_is_explicit(text), c,
             "%s may find any of its words, in several fields; look at a --sample", type);
-    WARN_IF(strstr(text, "now") != NULL, c, "in a query_string, now moves on while the job runs");
+    WARN_IF(strstr(text, "now") != nullptr, c,
+            "in a query_string, now moves on while the job runs");
     DR_TRY(check_syntax(c, text, drifted));
     if (json_object_size(drifted) == 0) {
         return DR_OK;
     }
     const bool has_options = json_object_size(body) > 1;
-    json_t *plain = has_options ? NULL : search_keep(c->store, dr_opensearch_translate(text));
-    if (plain != NULL) {
+    json_t *plain = has_options ? nullptr : search_keep(c->store, dr_opensearch_translate(text));
+    if (plain != nullptr) {
         DR_TRY(visit(*c, plain));
         return replace(c, clause, plain);
     }
@@ -297,8 +299,8 @@ static enum dr_code visit_text_search(const struct context *c, const char *type,
 static enum dr_code visit(struct context c, json_t *clause)
 {
     const char *type = dr_or_empty(json_object_iter_key(json_object_iter(clause)));
-    json_t *body = json_object_get(clause, type), *other = NULL;
-    const json_t *field = NULL;
+    json_t *body = json_object_get(clause, type), *other = nullptr;
+    const json_t *field = nullptr;
     FAIL_IF(json_object_size(clause) != 1 || !json_is_object(body), c.store, DR_INPUT,
             "each clause of a query has one member, as in {\"term\": {\"tenant\": 42}}");
     if (dr_is_listed(type, BY_FIELD)) {
@@ -327,11 +329,11 @@ static enum dr_code visit(struct context c, json_t *clause)
     if (strcmp(type, "nested") == 0) {
         c.nested = dr_json_text_at(body, "path");
         DR_TRY(search_use_field(c.index, c.nested, c.how->fields, &field));
-        (void)json_object_set(body, "ignore_unmapped", json_boolean(field == NULL));
+        (void)json_object_set(body, "ignore_unmapped", json_boolean(field == nullptr));
     }
-    WARN_IF(dr_json_at(body, "should") != NULL &&
-                dr_json_at(body, "minimum_should_match") == NULL &&
-                (dr_json_at(body, "must") != NULL || dr_json_at(body, "filter") != NULL),
+    WARN_IF(dr_json_at(body, "should") != nullptr &&
+                dr_json_at(body, "minimum_should_match") == nullptr &&
+                (dr_json_at(body, "must") != nullptr || dr_json_at(body, "filter") != nullptr),
             &c, "beside must or filter, should restricts nothing; add \"minimum_should_match\": 1");
     DR_JSON_MEMBERS (name, inner, body) {
         if (!dr_is_listed(name, "must filter should must_not mustNot query queries")) {
@@ -353,7 +355,7 @@ static enum dr_code visit(struct context c, json_t *clause)
 enum dr_code search_compile(const struct search_index *x, const json_t *query,
                             struct search_reading how, json_t **out)
 {
-    *out = search_json(x->store, query != NULL ? "%j" : "{'match_all': {}}", query);
+    *out = search_json(x->store, query != nullptr ? "%j" : "{'match_all': {}}", query);
     return visit((struct context){x->store, x, &how, "", false}, *out);
 }
 
@@ -370,7 +372,7 @@ enum dr_code search_learn_kinds(struct search_store *s, const json_t *indices, c
         DR_TRY(search_allow(s, DR_NOT_FOUND, rc));
         if (rc == DR_OK) { /* a mistake is reported when the query is used */
             const struct search_reading how = {.fields = kinds};
-            DR_TRY(search_allow(s, DR_INPUT, search_compile(&x, query, how, &(json_t *){NULL})));
+            DR_TRY(search_allow(s, DR_INPUT, search_compile(&x, query, how, &(json_t *){nullptr})));
         }
         search_forget(s, kept);
     }

@@ -26,7 +26,7 @@ static enum dr_code warn(const struct restore *r, bool is_due, const char *form,
     if (!is_due) {
         return DR_OK;
     }
-    return dr_restore_warn(r->how, r->range->collection, NULL,
+    return dr_restore_warn(r->how, r->range->collection, nullptr,
                            dr_arena_printf(s->arena, form, text), s->err);
 }
 
@@ -37,7 +37,7 @@ static struct search_consent consent_for(const struct restore *r, const struct s
     if (dr_json_has_text(planned, "uuid", x->uuid)) {
         return search_consent_of(x->store->job);
     }
-    return dr_json_get_flag(planned, "drops") ? SEARCH_ANY_LOCK : (struct search_consent){0};
+    return dr_json_get_flag(planned, "drops") ? SEARCH_ANY_LOCK : (struct search_consent){};
 }
 
 /* Documents of a data stream return to their own index if they can, and otherwise to the newest. */
@@ -48,11 +48,11 @@ static enum dr_code describe_for_stream(struct search_store *s, struct restore *
     const enum dr_code rc = search_describe(s, index, &own);
     DR_TRY(search_allow(s, DR_NOT_FOUND, rc));
     r->today = own;
-    if (rc == DR_OK && (own.stream == NULL || search_is_writable(&own, consent_for(r, &own)))) {
+    if (rc == DR_OK && (own.stream == nullptr || search_is_writable(&own, consent_for(r, &own)))) {
         return DR_OK;
     }
     DR_TRY(search_describe_newest(s, stream, &r->today));
-    r->is_appended = rc != DR_OK || search_find_misfit(&r->today, own.fields) == NULL;
+    r->is_appended = rc != DR_OK || search_find_misfit(&r->today, own.fields) == nullptr;
     if (!r->is_appended) { /* the write then fails, and names the lock */
         r->today = own;
     }
@@ -64,11 +64,11 @@ static enum dr_code describe_target(struct search_store *s, struct restore *r, c
                                     bool is_home)
 {
     const char *stream = dr_json_get_text(r->archived, "data_stream");
-    if (is_home && stream != NULL) {
+    if (is_home && stream != nullptr) {
         return describe_for_stream(s, r, name, stream);
     }
     DR_TRY(search_describe(s, name, &r->today));
-    r->is_appended = r->today.stream != NULL;
+    r->is_appended = r->today.stream != nullptr;
     if (r->is_appended) {
         return search_describe_newest(s, r->today.stream, &r->today);
     }
@@ -88,7 +88,8 @@ static const json_t *dropped_definition(const struct restore *r)
 static bool has_other_mapping(const struct restore *r)
 {
     const json_t *definition = dropped_definition(r);
-    return definition != NULL && !json_equal(dr_json_at(definition, "mappings"), r->today.mappings);
+    return definition != nullptr &&
+           !json_equal(dr_json_at(definition, "mappings"), r->today.mappings);
 }
 
 /* Creates the target of "into" like the index that the documents come from. DR_NOT_FOUND if that is
@@ -96,7 +97,7 @@ static bool has_other_mapping(const struct restore *r)
 static enum dr_code create_copy(struct search_store *s, struct restore *r, const char *name)
 {
     const json_t *definition = dropped_definition(r);
-    if (definition == NULL) {
+    if (definition == nullptr) {
         struct search_index origin;
         DR_TRY(search_describe(s, dr_json_text_at(r->archived, "table"), &origin));
         definition = search_define(&origin);
@@ -119,8 +120,8 @@ static enum dr_code create_copy(struct search_store *s, struct restore *r, const
 
 static enum dr_code warn_of_target(const struct restore *r, bool is_remade)
 {
-    const char *loss = dr_json_get_text(r->archived, "loss"), *due = NULL;
-    DR_TRY(warn(r, loss != NULL, "documents do not come back exactly, because %s", loss));
+    const char *loss = dr_json_get_text(r->archived, "loss"), *due = nullptr;
+    DR_TRY(warn(r, loss != nullptr, "documents do not come back exactly, because %s", loss));
     DR_TRY(warn(r, r->is_appended,
                 "the documents go to the newest index of %s, where their retention starts again",
                 r->today.stream));
@@ -132,7 +133,7 @@ static enum dr_code warn_of_target(const struct restore *r, bool is_remade)
                 "indexed by that, unless --rename-table gives them a new index",
                 r->today.name));
     DR_TRY(search_lifecycle_check_restore(&r->today, &due));
-    return warn(r, due != NULL, "%s", due);
+    return warn(r, due != nullptr, "%s", due);
 }
 
 static enum dr_code find_target(struct search_store *s, struct restore *r)
@@ -140,10 +141,10 @@ static enum dr_code find_target(struct search_store *s, struct restore *r)
     const struct search_index *x = &r->today;
     const char *own = search_index_of(r->range), *named = dr_json_text_at(r->archived, "named_as");
     const char *renamed =
-        dr_fit_table_name(&(struct dr_fit_location){r->how->fit, s->engine, own, NULL});
-    const bool is_home = renamed == NULL && dr_json_has_text(r->archived, "table", own);
-    enum dr_code rc = describe_target(s, r, renamed != NULL ? renamed : own, is_home);
-    const bool is_copy = renamed == NULL && !is_home && r->archived != NULL;
+        dr_fit_table_name(&(struct dr_fit_location){r->how->fit, s->engine, own, nullptr});
+    const bool is_home = renamed == nullptr && dr_json_has_text(r->archived, "table", own);
+    enum dr_code rc = describe_target(s, r, renamed != nullptr ? renamed : own, is_home);
+    const bool is_copy = renamed == nullptr && !is_home && r->archived != nullptr;
     if (rc == DR_NOT_FOUND && is_copy && !x->has_siblings) {
         rc = create_copy(s, r, own);
     }
@@ -153,20 +154,20 @@ static enum dr_code find_target(struct search_store *s, struct restore *r)
     }
     r->is_missing = rc != DR_OK;
     const bool is_remade = is_home && dr_json_get_flag(r->archived, "is_remade");
-    const bool is_alias = strpbrk(named, "*,") == NULL && strcmp(named, own) != 0 &&
-                          dr_json_get_text(r->archived, "data_stream") == NULL;
+    const bool is_alias = strpbrk(named, "*,") == nullptr && strcmp(named, own) != 0 &&
+                          dr_json_get_text(r->archived, "data_stream") == nullptr;
     DR_TRY(warn(
-        r, is_home && is_alias && !is_remade && (r->is_missing || search_view(x, named) == NULL),
+        r, is_home && is_alias && !is_remade && (r->is_missing || search_view(x, named) == nullptr),
         "the alias does not lead to this index; --rename-table INDEX=%s follows it", named));
     if (r->is_missing) {
         const struct dr_difference missing = {DR_TABLE_MISSING, .table = r->range->collection};
-        const bool was_dropped = is_home && r->range->partition != NULL;
+        const bool was_dropped = is_home && r->range->partition != nullptr;
         if (was_dropped && r->how->mode == DR_RESTORE_COMPARE) {
             return DR_OK;
         }
         return dr_restore_differ(r->how, &missing, s->err);
     }
-    if (dr_json_get_text(r->archived, "loss") == NULL) {
+    if (dr_json_get_text(r->archived, "loss") == nullptr) {
         r->loss = search_loss(x);
     }
     r->lock = search_lock_of(x, consent_for(r, x));
@@ -178,7 +179,7 @@ static enum dr_code find_target(struct search_store *s, struct restore *r)
 static enum dr_code find_present(const struct restore *r)
 {
     const struct search_group *g = &r->group;
-    if (r->today.stream != NULL) {
+    if (r->today.stream != nullptr) {
         DR_TRY(search_stream_look_up(&r->today, r->is_appended, g));
     } else {
         DR_TRY(search_look_up(g, SEARCH_PENDING, true));
@@ -193,7 +194,7 @@ static enum dr_code find_present(const struct restore *r)
 
 static enum dr_code write_absent(const struct restore *r, bool is_external)
 {
-    if (r->today.stream == NULL) {
+    if (r->today.stream == nullptr) {
         return search_write(&r->group, is_external ? SEARCH_CREATE_VERSION : SEARCH_CREATE);
     }
     if (r->is_appended) {
@@ -206,12 +207,12 @@ static enum dr_code write_absent(const struct restore *r, bool is_external)
 static enum dr_code write_documents(const struct restore *r)
 {
     const struct search_group *g = &r->group;
-    const bool writes = r->how->mode == DR_RESTORE_WRITE && r->loss == NULL,
-               is_stream = r->today.stream != NULL;
+    const bool writes = r->how->mode == DR_RESTORE_WRITE && r->loss == nullptr,
+               is_stream = r->today.stream != nullptr;
     bool is_external = dr_json_get_flag(r->archived, "external_versions"), has_conflicts = false;
     EACH_DOCUMENT (d, g) {
         is_external |= d->is_external;
-        if (d->source.at == NULL) {
+        if (d->source.at == nullptr) {
             d->status = SEARCH_SKIPPED;
         }
     }
@@ -247,10 +248,10 @@ static enum dr_code write_unlocked(const struct restore *r)
         return warn(r, true, "%s is closed, so conflicts show only when it is opened",
                     r->today.name);
     }
-    if (r->how->mode != DR_RESTORE_WRITE || r->lock == NULL) {
+    if (r->how->mode != DR_RESTORE_WRITE || r->lock == nullptr) {
         return write_documents(r);
     }
-    if (r->how->add_cleanup != NULL) {
+    if (r->how->add_cleanup != nullptr) {
         const json_t *command =
             search_json(s, DR_OPENSEARCH_LOCK_FORM, r->today.name, r->today.uuid, r->lock, true);
         DR_TRY(r->how->add_cleanup(r->how->arg, dr_json_print(s->arena, command), s->err));
@@ -260,7 +261,7 @@ static enum dr_code write_unlocked(const struct restore *r)
     if (rc == DR_OK) {
         rc = write_documents(r);
     }
-    struct dr_err *callers = s->err, later = {0};
+    struct dr_err *callers = s->err, later = {};
     if (rc != DR_OK) {
         s->err = &later; /* the first failure is the one to report */
     }
@@ -273,7 +274,7 @@ static enum dr_code write_unlocked(const struct restore *r)
 static const char *judge(const struct restore *r, const struct search_document *d,
                          enum dr_reject_cause *out)
 {
-    if (d->source.at == NULL) {
+    if (d->source.at == nullptr) {
         *out = DR_REJECT_DAMAGED;
         return "the archived item is not a whole document";
     }
@@ -283,9 +284,9 @@ static const char *judge(const struct restore *r, const struct search_document *
     }
     if (d->is_found) {
         *out = DR_REJECT_KEY_TAKEN;
-        return d->has_same_source ? NULL : "another document has its id";
+        return d->has_same_source ? nullptr : "another document has its id";
     }
-    if (r->loss != NULL) {
+    if (r->loss != nullptr) {
         *out = DR_REJECT_ALTERED;
         return r->loss;
     }
@@ -299,9 +300,9 @@ enum dr_code search_store_restore(void *impl, const struct dr_range *range,
 {
     static const struct dr_restore plain = {.mode = DR_RESTORE_WRITE};
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
-    struct restore r = {.how = range->restore != NULL ? range->restore : &plain,
+    struct restore r = {.how = range->restore != nullptr ? range->restore : &plain,
                         .range = range,
-                        .group = search_read_batch(s, NULL, batch)};
+                        .group = search_read_batch(s, nullptr, batch)};
     r.archived = dr_json_at(search_parse_text(s, batch->schema), "tables/0");
     DR_TRY(find_target(s, &r));
     if (r.how->mode == DR_RESTORE_COMPARE) {
@@ -313,11 +314,11 @@ enum dr_code search_store_restore(void *impl, const struct dr_range *range,
     EACH_DOCUMENT (d, &r.group) {
         enum dr_reject_cause cause;
         const char *reason = judge(&r, d, &cause);
-        if (reason == NULL && d->is_found) {
+        if (reason == nullptr && d->is_found) {
             tally->same++;
             continue;
         }
-        if (reason == NULL) {
+        if (reason == nullptr) {
             tally->restored++;
             continue;
         }

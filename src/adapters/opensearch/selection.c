@@ -9,7 +9,7 @@ json_t *search_read_job(struct search_store *s, const char *spec, const char *in
         dr_free(s->spec);
         json_decref(s->job);
         s->spec = dr_strdup(dr_or_empty(spec));
-        s->job = json_loads(s->spec, JSON_ALLOW_NUL, NULL);
+        s->job = json_loads(s->spec, JSON_ALLOW_NUL, nullptr);
     }
     return json_object_get(dr_json_at(s->job, "planned/indices"), index);
 }
@@ -23,28 +23,29 @@ enum dr_code search_build_query(struct search_selection *sel, struct search_read
                                 bool is_held)
 {
     struct search_store *s = sel->index.store;
-    json_t *own = NULL;
-    const json_t *filter = search_candidate_groups(s) == NULL ? dr_json_at(s->job, "filter") : NULL;
+    json_t *own = nullptr;
+    const json_t *filter =
+        search_candidate_groups(s) == nullptr ? dr_json_at(s->job, "filter") : nullptr;
     DR_TRY(search_compile(&sel->index, filter, how, &own));
     json_t *all = search_json(s, "[%j, %j]", own, dr_json_at(sel->planned, "view"));
     (void)json_array_append(all, dr_json_at(sel->planned, "age"));
     (void)json_array_append(all, dr_json_at(sel->planned, "candidates"));
     sel->query = search_json(s, "{'bool': {'filter': %j, %s: %j}}", all,
                              is_held ? "must" : "must_not", search_held(&sel->index, how.notes));
-    return sel->query != NULL ? DR_OK : dr_fail_text(s->err);
+    return sel->query != nullptr ? DR_OK : dr_fail_text(s->err);
 }
 
 /* The plan could not look at the times of a closed index. Adds its "age" to the job in memory. */
 static enum dr_code complete_age(const struct search_selection *sel)
 {
     struct search_store *s = sel->index.store;
-    struct dr_age *age = NULL;
-    json_t *query = NULL;
-    if (dr_json_at(sel->planned, "age") != NULL) {
+    struct dr_age *age = nullptr;
+    json_t *query = nullptr;
+    if (dr_json_at(sel->planned, "age") != nullptr) {
         return DR_OK;
     }
     DR_TRY(search_planned_age(s, &age));
-    if (age != NULL) {
+    if (age != nullptr) {
         DR_TRY(search_by_age(&sel->index, age, &(enum dr_time_type){DR_TIME_UNKNOWN}, &query));
         (void)json_object_set(sel->planned, "age", query);
     }
@@ -85,7 +86,7 @@ enum dr_code search_select(struct search_store *s, const struct dr_range *range,
     DR_TRY(complete_age(out));
     const struct search_reading how = {.now = dr_json_text_at(s->job, "planned/now"),
                                        .kinds = dr_json_at(s->job, "planned/kinds")};
-    return search_build_query(out, how, s->holds != NULL && s->holds->is_inverted);
+    return search_build_query(out, how, s->holds != nullptr && s->holds->is_inverted);
 }
 
 enum dr_code search_store_count(void *impl, const struct dr_range *range, uint64_t *out,
@@ -94,7 +95,7 @@ enum dr_code search_store_count(void *impl, const struct dr_range *range, uint64
     DR_AUTO(call) struct search_store *s = search_begin(impl, err);
     struct search_selection sel;
     DR_TRY(search_select(s, range, &sel));
-    if (sel.query == NULL) {
+    if (sel.query == nullptr) {
         return DR_OK;
     }
     DR_TRY(search_refresh(&sel.index));

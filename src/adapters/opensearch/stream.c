@@ -13,12 +13,12 @@ enum { SEARCHED_IDS_MAX = 1000 };
 enum dr_code search_describe_newest(struct search_store *s, const char *stream,
                                     struct search_index *out)
 {
-    json_t *answer = NULL;
-    DR_TRY(search_ask(s, "GET /_data_stream/@", stream, NULL, &answer));
+    json_t *answer = nullptr;
+    DR_TRY(search_ask(s, "GET /_data_stream/@", stream, nullptr, &answer));
     const json_t *backing = dr_json_at(answer, "data_streams/0/indices");
     const char *name =
         dr_json_get_text(json_array_get(backing, json_array_size(backing) - 1), "index_name");
-    FAIL_IF(name == NULL, s, DR_NOT_FOUND, "there is no data stream %s", stream);
+    FAIL_IF(name == nullptr, s, DR_NOT_FOUND, "there is no data stream %s", stream);
     return search_describe(s, name, out);
 }
 
@@ -35,10 +35,10 @@ static enum dr_code search_part(const struct search_index *all, const char *own,
     const char *form = "{'size': %d, '_source': true, 'query': {'ids': {'values': %j}}}";
     json_t *request = search_json(g->store, form, search_page_size(all, INT_MAX), ids);
     DR_TRY(search_find(all, request, &hits));
-    while (dr_json_scan_next(&hits, NULL, &hit)) {
+    while (dr_json_scan_next(&hits, nullptr, &hit)) {
         (void)search_read_hit(hit, &today);
         const json_t *index = search_parse(g->store, dr_json_scan_member(hit, "_index"));
-        const bool is_in_the_way = own == NULL || dr_is_same_text(json_string_value(index), own);
+        const bool is_in_the_way = own == nullptr || dr_is_same_text(json_string_value(index), own);
         EACH_DOCUMENT (d, g) {
             if (d->status == SEARCH_PENDING && dr_json_span_equals(today.id, d->id)) {
                 d->has_same_source |= dr_json_span_equals(today.source, d->source);
@@ -59,7 +59,7 @@ enum dr_code search_stream_look_up(const struct search_index *x, bool is_appende
     const int64_t most = search_page_size(&all, SEARCHED_IDS_MAX);
     for (struct search_group part = *g; part.first < g->end; part.first = part.end) {
         part.end = part.first + MIN(most, g->end - part.first);
-        DR_TRY(search_part(&all, is_appended ? NULL : x->name, &part));
+        DR_TRY(search_part(&all, is_appended ? nullptr : x->name, &part));
     }
     return DR_OK;
 }
@@ -102,8 +102,8 @@ enum dr_code search_stream_put_back(const struct search_index *x, const struct s
     DR_TRY(search_write(g, SEARCH_UPSERT));
     DR_TRY(rewrite_equal(g));
     EACH_DOCUMENT (d, g) {
-        if (d->error != NULL) { /* a server may forbid the upsert too */
-            d->error = NULL;
+        if (d->error != nullptr) { /* a server may forbid the upsert too */
+            d->error = nullptr;
             d->status = SEARCH_PENDING;
             has_rejections = true;
         }

@@ -29,16 +29,17 @@ struct survey {
 static dr_wall_ms read_clock(struct search_store *s, const json_t *listed)
 {
     const dr_wall_ms here = json_integer_value(dr_json_at(s->job, "planned/now_ms"));
-    json_t *answer = NULL;
+    json_t *answer = nullptr;
     DR_JSON_MEMBERS (index, entry, listed) {
         if (!search_is_closed(dr_json_at(entry, "settings"))) {
-            if (search_ask(s, "GET /_cat/count/@?format=json", index, NULL, &answer) != DR_OK) {
+            if (search_ask(s, "GET /_cat/count/@?format=json", index, nullptr, &answer) != DR_OK) {
                 dr_err_clear(s->err);
             }
             break;
         }
     }
-    const dr_wall_ms there = strtoll(dr_json_text_at(answer, "0/epoch"), NULL, 10) * DR_SECOND_MS;
+    const dr_wall_ms there =
+        strtoll(dr_json_text_at(answer, "0/epoch"), nullptr, 10) * DR_SECOND_MS;
     return there > 0 && there + DR_SECOND_MS < here ? there + DR_SECOND_MS : here;
 }
 
@@ -46,12 +47,12 @@ static dr_wall_ms read_clock(struct search_store *s, const json_t *listed)
 static enum dr_code sample_versions(const struct search_selection *sel)
 {
     struct dr_json_span hits, hit;
-    struct search_document d = {0};
+    struct search_document d = {};
     const char *form =
         "{'size': %d, '_source': false, 'version': true, 'seq_no_primary_term': true}";
     json_t *request = search_json(sel->index.store, form, search_page_size(&sel->index, SAMPLED));
     DR_TRY(search_find(&sel->index, request, &hits));
-    while (!d.is_external && dr_json_scan_next(&hits, NULL, &hit)) {
+    while (!d.is_external && dr_json_scan_next(&hits, nullptr, &hit)) {
         (void)search_read_hit(hit, &d);
     }
     return dr_json_set(sel->planned, "external_versions", json_boolean(d.is_external),
@@ -62,7 +63,7 @@ static enum dr_code sample_versions(const struct search_selection *sel)
 static enum dr_code count_shards(struct survey *v, struct search_selection sel,
                                  struct dr_collection *c)
 {
-    const bool is_dropped = c->create_text != NULL;
+    const bool is_dropped = c->create_text != nullptr;
     const bool is_whole = is_dropped || c->rows_matched == 0;
     const size_t count = is_whole ? 1 : (size_t)sel.index.shards;
     struct dr_chunk *chunk = dr_arena_alloc(v->out->arena, count * sizeof *chunk);
@@ -94,9 +95,9 @@ static void note_oldest(struct survey *v, enum dr_time_type type, double oldest)
 static enum dr_code check_job(struct survey *v, struct search_selection *sel)
 {
     const struct search_index *x = &sel->index;
-    if (v->age != NULL) {
+    if (v->age != nullptr) {
         const json_t *exists = search_json(x->store, "{'exists': {'field': %s}}", v->age->column);
-        DR_TRY(search_compile(x, exists, v->how, &(json_t *){NULL}));
+        DR_TRY(search_compile(x, exists, v->how, &(json_t *){nullptr}));
         DR_TRY(search_check_age(x, v->age));
     }
     return search_build_query(sel, v->how, false);
@@ -108,13 +109,13 @@ static enum dr_code count_index(struct survey *v, struct search_selection *sel,
 {
     const struct search_index *x = &sel->index;
     struct search_store *s = x->store;
-    json_t *age = search_json(s, "{'match_all': {}}"), *candidates = NULL;
+    json_t *age = search_json(s, "{'match_all': {}}"), *candidates = nullptr;
     enum dr_time_type type = DR_TIME_UNKNOWN;
     double oldest = 0;
-    if (v->age != NULL) {
+    if (v->age != nullptr) {
         DR_TRY(search_by_age(x, v->age, &type, &age));
     }
-    if (search_candidate_groups(s) != NULL) {
+    if (search_candidate_groups(s) != nullptr) {
         DR_TRY(search_find_candidates(x, search_candidate_groups(s), v->how.notes, &candidates));
     }
     (void)json_object_set(sel->planned, "age", age);
@@ -124,10 +125,10 @@ static enum dr_code count_index(struct survey *v, struct search_selection *sel,
         DR_TRY(search_count(x, sel->query, &c->rows_held));
     }
     DR_TRY(search_build_query(sel, v->how, false));
-    DR_TRY(search_count(x, NULL, &c->rows_total));
-    const char *time_field = type != DR_TIME_UNKNOWN ? v->age->column : NULL;
+    DR_TRY(search_count(x, nullptr, &c->rows_total));
+    const char *time_field = type != DR_TIME_UNKNOWN ? v->age->column : nullptr;
     DR_TRY(search_measure(x, sel->query, "min", time_field, &c->rows_matched, &oldest));
-    if (time_field != NULL && c->rows_matched > 0) {
+    if (time_field != nullptr && c->rows_matched > 0) {
         note_oldest(v, type, oldest);
     }
     return DR_OK;
@@ -137,7 +138,7 @@ static enum dr_code count_index(struct survey *v, struct search_selection *sel,
 static bool is_due_whole(const struct survey *v, const struct search_index *x,
                          const struct dr_collection *c)
 {
-    if (v->age == NULL || c->rows_matched != c->rows_total) {
+    if (v->age == nullptr || c->rows_matched != c->rows_total) {
         return false;
     }
     return !c->is_counted || c->rows_total > 0 || search_is_due_when_empty(x, v->age);
@@ -160,8 +161,8 @@ static const char *find_obstacle(const struct survey *v, const struct search_ind
         return "a closed index is not searched, so its documents stay; --open-closed opens it "
                "for the purge, and closes it again";
     }
-    if (search_block(x->settings) == NULL || v->may.lift) {
-        return NULL;
+    if (search_block(x->settings) == nullptr || v->may.lift) {
+        return nullptr;
     }
     if (is_erasing) {
         return "documents stay, because of a write block; to lift it for the erasure, add "
@@ -184,7 +185,7 @@ static void leave_alone(struct survey *v, const struct search_index *x, const ch
         json_t *note = search_note(v->how.notes, x->name, code, "%s", obstacle);
         dr_json_increase(note, "documents", (json_int_t)c->rows_matched);
         dr_json_increase(v->extra, "staying", (json_int_t)c->rows_matched);
-        if (v->obstacle == NULL && (c->is_counted || v->age == NULL)) {
+        if (v->obstacle == nullptr && (c->is_counted || v->age == nullptr)) {
             v->obstacle = dr_arena_printf(x->store->arena, "%s: %s", x->name, obstacle);
         }
     }
@@ -203,19 +204,19 @@ static enum dr_code choose_work(struct survey *v, struct search_selection *sel,
     if (can_be_read && dr_json_get_flag(s->job, "drop_indices") && is_due_whole(v, x, c)) {
         DR_TRY(search_plan_drop(x, v->out->arena, c));
     }
-    const char *obstacle = v->options->is_only_read ? NULL : find_obstacle(v, x, c);
-    if (c->drop_refusal != NULL && c->rows_matched > 0) {
+    const char *obstacle = v->options->is_only_read ? nullptr : find_obstacle(v, x, c);
+    if (c->drop_refusal != nullptr && c->rows_matched > 0) {
         (void)search_note(v->how.notes, x->name,
-                          obstacle != NULL ? DR_WARN_ITEMS_STAY : DR_WARN_REMARK,
+                          obstacle != nullptr ? DR_WARN_ITEMS_STAY : DR_WARN_REMARK,
                           "not dropped, because %s", c->drop_refusal);
     }
-    if (obstacle != NULL && c->create_text == NULL) {
+    if (obstacle != nullptr && c->create_text == nullptr) {
         leave_alone(v, x, obstacle, c);
         return DR_OK;
     }
     v->reachable_count++;
     v->opened_count += !c->is_counted;
-    if (c->rows_matched == 0 && c->is_counted && c->create_text == NULL) {
+    if (c->rows_matched == 0 && c->is_counted && c->create_text == nullptr) {
         return DR_OK;
     }
     DR_TRY(search_check_needs(x, lock, v->options, c));
@@ -223,26 +224,26 @@ static enum dr_code choose_work(struct survey *v, struct search_selection *sel,
     if (c->rows_matched > 0) {
         DR_TRY(sample_versions(sel));
     }
-    return obstacle == NULL ? count_shards(v, *sel, c) : DR_OK;
+    return obstacle == nullptr ? count_shards(v, *sel, c) : DR_OK;
 }
 
 /* What the user should know about an index with work. */
 static void note_peculiarities(struct survey *v, const struct search_index *x,
                                const struct dr_collection *c)
 {
-    DR_JSON_MEMBERS (path, field, c->rows_matched > 0 ? x->fields : NULL) {
-        dr_warn(search_has_type(field, "join") ? v->how.warnings : NULL, DR_WARN_ITEMS_STAY,
+    DR_JSON_MEMBERS (path, field, c->rows_matched > 0 ? x->fields : nullptr) {
+        dr_warn(search_has_type(field, "join") ? v->how.warnings : nullptr, DR_WARN_ITEMS_STAY,
                 "%s is a join; the children of a deleted parent stay unless they are selected",
                 path);
     }
-    if (c->create_text != NULL && search_is_snapshot(x->settings)) {
+    if (c->create_text != nullptr && search_is_snapshot(x->settings)) {
         (void)search_note(v->how.notes, x->name, DR_WARN_ITEMS_STAY,
                           "the index is dropped, but its documents cannot be deleted from the "
                           "snapshot that it was mounted from");
     }
     DR_JSON_MEMBERS (path, ignored,
-                     v->options->is_only_read && c->rows_matched > 0 ? v->how.fields : NULL) {
-        if (json_object_get(x->fields, path) != NULL && !search_is_in_source(x, path)) {
+                     v->options->is_only_read && c->rows_matched > 0 ? v->how.fields : nullptr) {
+        if (json_object_get(x->fields, path) != nullptr && !search_is_in_source(x, path)) {
             search_note_unreadable(x, path, v->how.notes);
         }
     }
@@ -252,10 +253,10 @@ static enum dr_code check_reach(const struct survey *v, const struct search_inde
                                 const json_t *view)
 {
     struct search_store *s = x->store;
-    FAIL_IF(view == NULL, s, DR_INPUT,
+    FAIL_IF(view == nullptr, s, DR_INPUT,
             "it is not clear how %s leads here; name indices, their aliases or data streams",
             v->expression);
-    FAIL_IF(x->name[0] == '.' && x->stream == NULL && v->expression[0] != '.' &&
+    FAIL_IF(x->name[0] == '.' && x->stream == nullptr && v->expression[0] != '.' &&
                 dr_opensearch_names(v->expression, x->name),
             s, DR_REFUSED,
             "it seems to be the server's own; write %s,-.* to leave such indices out",
@@ -265,10 +266,10 @@ static enum dr_code check_reach(const struct survey *v, const struct search_inde
 
 static enum dr_code refresh(const struct survey *v, const struct search_index *x)
 {
-    DR_TRY(search_count(x, NULL, &(uint64_t){0})); /* a refresh would wait for a missing shard */
+    DR_TRY(search_count(x, nullptr, &(uint64_t){})); /* a refresh would wait for a missing shard */
     const enum dr_code rc = search_refresh(x);
     const bool is_excused = rc == DR_DENIED && v->options->is_dry_run;
-    dr_warn(is_excused ? v->how.warnings : NULL, DR_WARN_MISSING_PRIVILEGE,
+    dr_warn(is_excused ? v->how.warnings : nullptr, DR_WARN_MISSING_PRIVILEGE,
             "this login may not refresh an index, which the real run needs");
     return is_excused ? DR_OK : rc;
 }
@@ -285,7 +286,7 @@ static json_t *names_of(const struct search_index *x)
 
 static bool is_worth_listing(const struct dr_collection *c)
 {
-    return c->chunk_count > 0 || c->rows_held > 0 || c->create_text != NULL;
+    return c->chunk_count > 0 || c->rows_held > 0 || c->create_text != nullptr;
 }
 
 /* Only indices with work are listed, or else the first one. */
@@ -306,7 +307,7 @@ static void list_index(struct survey *v, const struct search_selection *sel,
 
 static enum dr_code add_index(struct search_store *s, struct survey *v, const char *name)
 {
-    struct search_selection sel = {0};
+    struct search_selection sel = {};
     const struct search_index *x = &sel.index;
     DR_TRY(search_describe(s, name, &sel.index));
     struct dr_collection c = {dr_arena_printf(v->out->arena, "%s.%s", s->engine, name),
@@ -331,10 +332,10 @@ static enum dr_code add_index(struct search_store *s, struct survey *v, const ch
     note_peculiarities(v, x, &c);
     (void)json_object_update(dr_json_at(v->extra, "names"), names);
     (void)json_object_update_missing(v->known, x->fields);
-    (void)json_object_set(sel.planned, "drops", json_boolean(c.create_text != NULL));
+    (void)json_object_set(sel.planned, "drops", json_boolean(c.create_text != nullptr));
     dr_json_increase(v->extra, "total", (json_int_t)c.rows_total);
-    const bool has_work = c.chunk_count > 0 || c.create_text != NULL;
-    const bool returns_elsewhere = x->stream != NULL && c.create_text != NULL;
+    const bool has_work = c.chunk_count > 0 || c.create_text != nullptr;
+    const bool returns_elsewhere = x->stream != nullptr && c.create_text != nullptr;
     if (has_work && !returns_elsewhere && !dr_json_get_flag(s->job, "irreversible")) {
         search_lifecycles_add(&v->restorable, x, c.rows_total);
     }
@@ -366,10 +367,10 @@ static enum dr_code begin(struct search_store *s, struct survey *v, const json_t
     char *now = dr_arena_alloc(s->arena, DR_AGE_TEXT_BYTES);
     json_t *kinds = search_json(s, "{}");
     /* The lookups of an erasure adapt to each mapping by themselves. */
-    if (filter != NULL && !v->options->is_only_read && !v->options->is_erasing) {
+    if (filter != nullptr && !v->options->is_only_read && !v->options->is_erasing) {
         DR_TRY(search_learn_kinds(s, listed, filter, v->may.open, kinds));
     }
-    if (v->age != NULL) {
+    if (v->age != nullptr) {
         dr_age_fix(v->age, now_ms, 0);
     }
     v->how = (struct search_reading){.now = dr_wall_text(now_ms, now, DR_AGE_TEXT_BYTES),
@@ -419,15 +420,16 @@ enum dr_code search_store_survey_spec(void *impl, const char *spec, struct dr_su
     (void)search_read_job(s, spec, "");
     struct survey v = {survey, dr_json_get_text(s->job, "index"), .may = search_consent_of(s->job),
                        .options = &survey->options, .known = search_json(s, "{}")};
-    json_t *listed = NULL;
-    FAIL_IF(v.expression == NULL, s, DR_UNSUPPORTED, "this kind of job does not work on indices");
+    json_t *listed = nullptr;
+    FAIL_IF(v.expression == nullptr, s, DR_UNSUPPORTED,
+            "this kind of job does not work on indices");
     DR_TRY(dr_age_of_job(s->job, s->arena, &v.age, err));
     DR_TRY(search_list(s, v.expression, &listed));
     const bool is_empty = json_object_size(listed) == 0;
     FAIL_IF(is_empty && !v.options->is_routine, s, DR_NOT_FOUND, "no index matches %s",
             v.expression);
     DR_TRY(begin(s, &v, listed));
-    dr_warn(is_empty ? v.how.warnings : NULL, DR_WARN_NOT_FOUND, "no index matches %s",
+    dr_warn(is_empty ? v.how.warnings : nullptr, DR_WARN_NOT_FOUND, "no index matches %s",
             v.expression);
     DR_TRY(add_indices(s, &v, listed));
     return finish(s, &v);

@@ -87,24 +87,24 @@ static enum dr_code take_hits(const struct search_index *x, struct dr_json_span 
     struct search_store *s = x->store;
     const char *index = dr_json_print(s->arena, search_json(s, "%s", x->name));
     const bool needs_source = budget->with_values && !budget->is_sample;
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     struct dr_json_span hit,
         *tied = dr_arena_alloc(s->arena, (budget->items_max + 1) * sizeof *tied);
     size_t tied_count = 0;
     struct search_document d;
-    while (batch->count <= budget->items_max && dr_json_scan_next(hits, NULL, &hit)) {
+    while (batch->count <= budget->items_max && dr_json_scan_next(hits, nullptr, &hit)) {
         FAIL_IF(!search_read_hit(hit, &d) || d.seq_no < at->next ||
-                    (needs_source && d.source.at == NULL),
+                    (needs_source && d.source.at == nullptr),
                 s, DR_UNSUPPORTED,
                 "%s: a document has no sequence number, or no _source in plain JSON", index);
         dr_str_clear(&key);
         dr_str_addf(&key, "[%.*s,%s", (int)d.id.len, d.id.at, index);
-        if (d.routing.at != NULL) {
+        if (d.routing.at != nullptr) {
             dr_str_addf(&key, ",%.*s", (int)d.routing.len, d.routing.at);
         }
         dr_str_addc(&key, ']');
         if (batch->count > 0 && batch->bytes + key.len + hit.len > budget->bytes_max) {
-            *hits = (struct dr_json_span){0};
+            *hits = (struct dr_json_span){};
             break;
         }
         DR_TRY(dr_batch_add(batch, key.data, key.len, hit.at, hit.len, s->err));
@@ -146,7 +146,7 @@ static enum dr_code read_page(struct search_selection sel, struct dr_budget budg
     DR_TRY(search_find(&sel.index, request, &hits));
     const bool is_empty = dr_json_span_is(hits, "[]");
     DR_TRY(take_hits(&sel.index, &hits, &budget, at, batch));
-    if (hits.at == NULL) {
+    if (hits.at == nullptr) {
         return DR_OK;
     }
     FAIL_IF(!is_empty && !dr_json_span_is(hits, "]"), s, DR_UNSUPPORTED,
@@ -175,7 +175,7 @@ static const char *print_schema(const struct search_selection *sel, const struct
         "{'engine': %s, 'encoding': '" DR_OPENSEARCH_ENCODING
         "', 'tables': [{'schema': %s, 'table': %s, 'key': ['_id'], 'columns': [], 'named_as': "
         "%s, 'data_stream': %s, 'loss': %s, 'is_remade': %b, 'external_versions': %b}]}";
-    const bool is_remade = range->partition != NULL && sel->index.stream == NULL;
+    const bool is_remade = range->partition != nullptr && sel->index.stream == nullptr;
     return dr_json_print(arena, search_json(s, form, s->engine, s->engine, search_index_of(range),
                                             dr_json_text_at(s->job, "index"), sel->index.stream,
                                             loss, is_remade,
@@ -185,7 +185,7 @@ static const char *print_schema(const struct search_selection *sel, const struct
 /* The first shard that the range does not have. */
 static int64_t end_of_shards(const struct search_selection *sel)
 {
-    if (sel->query == NULL) {
+    if (sel->query == nullptr) {
         return 0;
     }
     return sel->index.shard >= 0 ? sel->index.shard + 1 : sel->index.shards;
@@ -207,9 +207,9 @@ enum dr_code search_store_scan(void *impl, const struct dr_range *range,
     DR_TRY(search_select(s, range, &sel));
     DR_TRY(read_position(x, from, &at));
     const int64_t upto = end_of_shards(&sel);
-    const bool is_archived = sel.query != NULL && budget->with_values && !budget->is_sample;
-    const char *loss = is_archived ? search_loss(x) : NULL;
-    FAIL_IF(loss != NULL && !dr_json_get_flag(s->job, "allow_misfits"), s, DR_REFUSED,
+    const bool is_archived = sel.query != nullptr && budget->with_values && !budget->is_sample;
+    const char *loss = is_archived ? search_loss(x) : nullptr;
+    FAIL_IF(loss != nullptr && !dr_json_get_flag(s->job, "allow_misfits"), s, DR_REFUSED,
             "a rollback could not restore %s any more, because %s", x->name, loss);
     /* A search shows deleted documents until a refresh. A sample follows its plan's refresh. */
     const bool is_new = from->len == 0 || hash_position(range, from) != s->expected_scan;

@@ -37,14 +37,14 @@ static bool is_plain_set(const char *type)
     for (const char *at = type; *at != '\0'; at++) {
         members += *at == ',';
     }
-    return members < 64 && strstr(type, "(''") == NULL && strstr(type, ",''") == NULL;
+    return members < 64 && strstr(type, "(''") == nullptr && strstr(type, ",''") == nullptr;
 }
 
 /* ENUM and SET are sorted by number but compared as text, BIT and geometry are neither. */
 static void derive_mariadb_column(struct dr_arena *a, const char *base, struct sql_store_column *c)
 {
     const char *details = c->type + strcspn(c->type, "(");
-    c->is_unsigned = strcasestr(c->type, "unsigned") != NULL;
+    c->is_unsigned = strcasestr(c->type, "unsigned") != nullptr;
     c->is_sortable = c->class != SQL_STORE_PLAIN || dr_is_listed(base, "uuid inet4 inet6");
     c->class = c->is_sortable || dr_is_listed(base, "enum set json") ? c->class : SQL_STORE_BLOB;
     c->param = c->class != SQL_STORE_DECIMAL ? "?"
@@ -61,7 +61,7 @@ static void derive_mariadb_column(struct dr_arena *a, const char *base, struct s
     }
     /* The catalog shows "?" for a character it cannot hold; such a name would not be found. */
     if ((strcmp(base, "enum") == 0 || (strcmp(base, "set") == 0 && is_plain_set(c->type))) &&
-        strchr(c->type, '?') == NULL) {
+        strchr(c->type, '?') == nullptr) {
         c->is_sortable = true;
         c->rank = dr_arena_printf(a, "FIELD(CAST(? AS BINARY), %s", details + 1);
     }
@@ -98,7 +98,7 @@ static void derive_column(struct sql_store_table *t, const struct dr_sql_column 
 static bool is_backward_time(const struct sql_store_table *t, const struct dr_sql_index *from)
 {
     const struct dr_sql_index_part *part = from->part;
-    return t->time != NULL && from->part_count == 1 && !from->is_unique &&
+    return t->time != nullptr && from->part_count == 1 && !from->is_unique &&
            strcmp(from->method, "btree") == 0 && part->column == t->time - t->column &&
            part->is_descending && !part->has_own_order;
 }
@@ -109,7 +109,7 @@ static struct sql_store_index derive_index(const struct sql_store_table *t,
 {
     struct sql_store_index x = {.shown = {.name = from->name, .is_unique = from->is_unique},
                                 .is_primary = from->is_primary};
-    bool is_whole = from->is_valid && from->predicate == NULL;
+    bool is_whole = from->is_valid && from->predicate == nullptr;
     bool is_ordered = strcmp(from->method, "btree") == 0;
     bool is_key = from->is_unique;
     for (uint32_t k = 0; k < from->part_count; k++) {
@@ -121,8 +121,8 @@ static struct sql_store_index derive_index(const struct sql_store_table *t,
         const struct sql_store_column *c = &t->column[part->column];
         x.column[x.shown.field_count] = part->column;
         x.shown.field[x.shown.field_count++] = c->name;
-        x.has_enum = x.has_enum || c->rank != NULL;
-        is_whole = is_whole && c->is_sortable && part->collation == NULL;
+        x.has_enum = x.has_enum || c->rank != nullptr;
+        is_whole = is_whole && c->is_sortable && part->collation == nullptr;
         is_ordered =
             is_ordered && part->prefix == 0 && !part->is_descending && !part->has_own_order;
         is_key = is_key && !c->is_nullable;
@@ -140,17 +140,17 @@ enum key_sort { KEY_PLAIN, KEY_WITH_ENUM, KEY_LOOSE };
 /* The primary key, else the index of fewest columns, by name among equals. */
 static void choose_key(struct sql_store_table *t, enum key_sort sort)
 {
-    const struct sql_store_index *best = NULL;
+    const struct sql_store_index *best = nullptr;
     for (uint32_t i = 0; t->key_count == 0 && i < t->index_count; i++) {
         const struct sql_store_index *x = &t->index[i];
         bool is_fit = sort == KEY_LOOSE ? x->is_loose_key
                                         : x->is_strict && (!x->has_enum || sort == KEY_WITH_ENUM);
-        if (is_fit && (x->is_primary || best == NULL ||
+        if (is_fit && (x->is_primary || best == nullptr ||
                        (!best->is_primary && x->shown.field_count < best->shown.field_count))) {
             best = x;
         }
     }
-    if (best != NULL) {
+    if (best != nullptr) {
         t->key_count = best->shown.field_count;
         t->key_index = best->shown.name;
         memcpy(t->key, best->column, sizeof t->key);
@@ -174,9 +174,9 @@ static bool derive_keys(struct sql_store_table *t)
 
 static void derive_child(struct sql_store_table *t, const struct dr_sql_foreign_key *k)
 {
-    DR_AUTO(str) struct dr_str quoted = {0};
-    DR_AUTO(str) struct dr_str columns = {0};
-    DR_AUTO(str) struct dr_str join = {0};
+    DR_AUTO(str) struct dr_str quoted = {};
+    DR_AUTO(str) struct dr_str columns = {};
+    DR_AUTO(str) struct dr_str join = {};
     dr_sql_quote_table(&quoted, k->child_schema, k->child_table);
     for (uint32_t i = 0; i < k->columns.count; i++) {
         dr_str_add(&columns, i == 0 ? "" : ", ");
@@ -189,7 +189,7 @@ static void derive_child(struct sql_store_table *t, const struct dr_sql_foreign_
     struct sql_store_child *c = &t->child[t->child_count++];
     *c = (struct sql_store_child){
         .name = dr_arena_printf(t->arena, "%s.%s", k->child_schema, k->child_table),
-        .rule = k->on_delete == DR_SQL_RESTRICT ? NULL : dr_sql_action_name(k->on_delete),
+        .rule = k->on_delete == DR_SQL_RESTRICT ? nullptr : dr_sql_action_name(k->on_delete),
         .quoted = dr_arena_strdup(t->arena, dr_str_text(&quoted)),
         .columns = dr_arena_strdup(t->arena, dr_str_text(&columns)),
         .join = dr_arena_strdup(t->arena, dr_str_text(&join)),
@@ -224,13 +224,13 @@ struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct
         .is_transactional = from->is_transactional,
         .rows_estimate = from->rows_estimate,
         .bytes = from->bytes};
-    bool is_good = t->schema_text != NULL;
+    bool is_good = t->schema_text != nullptr;
     for (uint32_t i = 0; is_good && i < from->column_count; i++) {
         derive_column(t, &from->column[i]);
     }
     const char *time = from->hypertable.time_column;
-    const int time_at = time == NULL ? -1 : sql_store_column_find(t, time);
-    t->time = time_at < 0 ? NULL : &t->column[time_at];
+    const int time_at = time == nullptr ? -1 : sql_store_column_find(t, time);
+    t->time = time_at < 0 ? nullptr : &t->column[time_at];
     for (uint32_t i = 0; is_good && i < from->index_count; i++) {
         if (!from->index[i].is_hidden) { /* which cannot be forced */
             t->index[t->index_count++] = derive_index(t, &from->index[i]);
@@ -239,5 +239,5 @@ struct sql_store_table *sql_store_table_derive(const struct dr_sqldb *db, struct
     for (uint32_t i = 0; is_good && i < from->child_count; i++) {
         derive_child(t, &from->child[i]);
     }
-    return is_good && derive_keys(t) ? t : NULL;
+    return is_good && derive_keys(t) ? t : nullptr;
 }

@@ -45,7 +45,7 @@ static struct location read_location(struct dr_sql_script *x)
 {
     const struct dr_sql_rows rows = dr_sql_send_rows(x);
     if (rows.count == 0) {
-        return (struct location){0};
+        return (struct location){};
     }
     const struct dr_sql_cell *v = rows.at[rows.count - 1];
     return (struct location){rows.count, v[0].text, v[1].text, v[2].number != 0, v[3].number != 0};
@@ -65,11 +65,11 @@ static struct location find_index(struct run *r)
     struct dr_sql_script *x = &r->x;
     dr_str_add(&x->text, x->is_pg ? postgres_index_sql : mariadb_index_sql);
     dr_sql_bind_text(x, c->index);
-    if (c->table != NULL) {
+    if (c->table != nullptr) {
         dr_str_add(&x->text, x->is_pg ? " AND r.relname = ?::text" : " AND TABLE_NAME = ?");
         dr_sql_bind_text(x, c->table);
     }
-    if (c->table != NULL || c->schema != NULL) {
+    if (c->table != nullptr || c->schema != nullptr) {
         dr_str_add(&x->text, x->is_pg ? " AND n.nspname = ?::text" : " AND TABLE_SCHEMA = ?");
         dr_sql_bind_text(x, r->schema);
     }
@@ -84,7 +84,7 @@ static struct location find_index(struct run *r)
 /* The statement with the next of `names`, quoted, in the place of each @. */
 static const char *with_names(struct run *r, const char *form, const char *const *names)
 {
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     for (; *form != '\0'; form++) {
         if (*form == '@') {
             dr_sql_quote_name(&sql, *names++);
@@ -101,11 +101,11 @@ static const char *with_names(struct run *r, const char *form, const char *const
 static void execute(struct run *r, const char *sql, enum dr_code harmless)
 {
     struct dr_sql_script *x = &r->x;
-    if (sql == NULL) {
+    if (sql == nullptr) {
         dr_sql_fail(x, DR_CORRUPT, "the command has no statement");
     }
     if (dr_sql_ok(x)) {
-        x->setting = (struct dr_sqldb_setting){r->is_group ? x->syntax->checks_off : NULL,
+        x->setting = (struct dr_sqldb_setting){r->is_group ? x->syntax->checks_off : nullptr,
                                                x->syntax->checks_on};
         dr_sql_exec(x, "%s", sql);
         dr_sql_ignore_error(x, harmless);
@@ -128,7 +128,7 @@ static void change_index(struct run *r)
                                : SQL(r, "DROP INDEX CONCURRENTLY @.@", p.schema, c->index);
         execute(r, drop, DR_NOT_FOUND);
     }
-    if (is_create && c->statement != NULL) {
+    if (is_create && c->statement != nullptr) {
         execute(r, c->statement, DR_EXISTS);
     } else if (is_create) {
         const char *form = !find_table(r, c->table).is_partitioned && r->x.is_pg
@@ -174,16 +174,16 @@ static void change_table(struct run *r)
 static void choose(struct run *r, const struct dr_store_command *c)
 {
     r->c = c;
-    r->schema = c->schema != NULL ? c->schema : r->x.info->schema;
+    r->schema = c->schema != nullptr ? c->schema : r->x.info->schema;
 }
 
 /* Drops the tables of this command and of those like it that follow, in one statement: none goes
  * unless all are empty. Moves to the last of these commands. */
 static void drop_empty_tables(struct run *r)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     for (const struct dr_store_command *c = r->c;
-         dr_sql_ok(&r->x) && c != NULL && c->action == DR_DO_DROP_TABLE; c = c->next) {
+         dr_sql_ok(&r->x) && c != nullptr && c->action == DR_DO_DROP_TABLE; c = c->next) {
         choose(r, c);
         const char *table = dr_sql_table_name(&r->x, r->schema, c->table);
         if (find_table(r, c->table).count == 0) {
@@ -237,7 +237,7 @@ static enum dr_code run_one(struct run *r)
 static bool is_group(const struct dr_store_command *c)
 {
     size_t tables = 0;
-    for (; c != NULL; c = c->next) {
+    for (; c != nullptr; c = c->next) {
         tables += c->action == DR_DO_CREATE_TABLE || c->action == DR_DO_DROP_TABLE;
     }
     return tables > 1;
@@ -247,13 +247,13 @@ static bool is_group(const struct dr_store_command *c)
  * repeated for as long as fewer commands fail that way. */
 static enum dr_code run_all(struct run *r, const struct dr_store_command *first, struct dr_err *err)
 {
-    struct dr_err missing = {0};
+    struct dr_err missing = {};
     size_t failed = SIZE_MAX;
     size_t failed_before = 0;
     do {
         failed_before = failed;
         failed = 0;
-        for (const struct dr_store_command *c = first; c != NULL; c = r->c->next) {
+        for (const struct dr_store_command *c = first; c != nullptr; c = r->c->next) {
             choose(r, c);
             enum dr_code rc = run_one(r);
             if (rc != DR_OK && (!r->is_group || (rc != DR_NOT_FOUND && rc != DR_INPUT))) {
@@ -275,7 +275,7 @@ enum dr_code sql_store_command(void *impl, const char *node, const struct dr_sto
     sql_store_forget_tables(s); /* they may be about to change */
     DR_TRY(sql_store_find_node(node, err));
     DR_TRY(dr_fault_pass("store.sql.command.begun", err));
-    struct run r = {.x = dr_sql_script(s->db, NULL, err), .is_group = is_group(first)};
+    struct run r = {.x = dr_sql_script(s->db, nullptr, err), .is_group = is_group(first)};
     const enum dr_code rc = run_all(&r, first, err);
     dr_sql_script_fini(&r.x);
     DR_TRY(rc);
@@ -290,8 +290,8 @@ static bool may_drop(struct dr_sql_script *x)
     const struct dr_sql_rows grants = dr_sql_query(x, "SHOW GRANTS");
     for (size_t i = 0; i < grants.count; i++) {
         const char *grant = dr_sql_cell(&grants, i, 0);
-        if (strstr(grant, " DROP,") != NULL || strstr(grant, " DROP ON ") != NULL ||
-            strstr(grant, " ALL PRIVILEGES ") != NULL) {
+        if (strstr(grant, " DROP,") != nullptr || strstr(grant, " DROP ON ") != nullptr ||
+            strstr(grant, " ALL PRIVILEGES ") != nullptr) {
             return true;
         }
     }
@@ -303,7 +303,7 @@ enum dr_code sql_store_find_drop_refusal(struct sql_store *s, const struct sql_s
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, a, err);
     if (!s->is_pg) {
-        *out = may_drop(&x) ? NULL : "this user lacks the DROP privilege";
+        *out = may_drop(&x) ? nullptr : "this user lacks the DROP privilege";
         if (x.rc != DR_NOMEM && dr_sqldb_is_alive(s->db)) {
             dr_sql_ignore_error(&x, x.rc);
         }

@@ -42,12 +42,12 @@ static bool is_of_class(const struct sql_store_column *c, const struct dr_value 
 /* Text that no server can hold in a text column; jansson checks UTF-8 for us. */
 static bool is_text_possible(const struct dr_sql_script *q, const struct dr_value *v)
 {
-    if (q->is_pg && v->len > 0 && memchr(v->data, 0, v->len) != NULL) {
+    if (q->is_pg && v->len > 0 && memchr(v->data, 0, v->len) != nullptr) {
         return false;
     }
     json_t *j = json_stringn(v->len > 0 ? v->data : "", v->len);
     json_decref(j);
-    return j != NULL;
+    return j != nullptr;
 }
 
 /* ---- numbers ---- */
@@ -151,7 +151,8 @@ static void add_bytes(struct dr_sql_script *q, const struct sql_store_column *c)
 {
     if (c->class == SQL_STORE_BLOB) {
         dr_str_addf(&q->text,
-                    q->is_pg || (c->is_sortable && c->rank == NULL) ? "%s" : "CAST(%s AS BINARY)",
+                    q->is_pg || (c->is_sortable && c->rank == nullptr) ? "%s"
+                                                                       : "CAST(%s AS BINARY)",
                     c->quoted);
     } else if (q->is_pg) {
         dr_str_addf(&q->text, "%s::text COLLATE \"C\"", c->quoted);
@@ -350,7 +351,7 @@ void sql_store_add_filter(struct dr_sql_script *q, const struct sql_store_table 
 enum dr_code sql_store_filter_check(const struct sql_store_table *t, const struct dr_filter *f,
                                     struct dr_err *err)
 {
-    for (uint32_t i = 0; f != NULL && i < f->term_count; i++) {
+    for (uint32_t i = 0; f != nullptr && i < f->term_count; i++) {
         const struct dr_term *term = &f->term[i];
         if (sql_store_column_find(t, term->field) < 0) {
             return dr_fail(err, DR_INPUT, "filter: %s has no field \"%s\"", t->shown, term->field);

@@ -38,7 +38,7 @@ const struct sql_store_index *sql_store_find_time_index(const struct sql_store_t
             return x;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Beside compressed chunks, rows are deleted by their positions, which the server refuses there. */
@@ -47,17 +47,17 @@ bool sql_store_follow_time(const struct sql_store *s, struct sql_store_walk *w,
 {
     enum { VERSION_WITH_TIES = 130000 };
     const struct sql_store_table *t = w->table;
-    if (t->time == NULL || s->info->version < VERSION_WITH_TIES) {
+    if (t->time == nullptr || s->info->version < VERSION_WITH_TIES) {
         return false;
     }
-    if (r->mask != NULL || w->spec.is_slice || w->spec.where == NULL) {
+    if (r->mask != nullptr || w->spec.is_slice || w->spec.where == nullptr) {
         return false;
     }
     const bool is_plain_time = t->time->class == SQL_STORE_TIME || t->time->class == SQL_STORE_INT;
     const bool has_plain_chunks =
         !t->described->hypertable.has_compressed_chunks && !t->described->has_foreign_partition;
     const struct sql_store_index *x = sql_store_find_time_index(t);
-    if (x == NULL || !is_plain_time || t->time->is_nullable || !has_plain_chunks ||
+    if (x == nullptr || !is_plain_time || t->time->is_nullable || !has_plain_chunks ||
         !dr_sql_has_name(w->spec.where, t->time->name)) {
         return false;
     }
@@ -90,9 +90,9 @@ enum dr_code sql_store_find_window(struct sql_store *s, const struct sql_store_w
     const char *time = w->table->time->quoted;
     struct sql_store_position position;
     bool is_first = true;
-    *out = (struct sql_store_window){0};
-    if (sql_store_position_read(w, from, &position, NULL) != DR_OK) {
-        position = (struct sql_store_position){0};
+    *out = (struct sql_store_window){};
+    if (sql_store_position_read(w, from, &position, nullptr) != DR_OK) {
+        position = (struct sql_store_position){};
     }
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
     dr_str_addf(&q.text, "SELECT count(*), min(%s), max(%s) FROM (SELECT %s", time, time, time);
@@ -110,7 +110,7 @@ enum dr_code sql_store_skip_emptied_chunks(struct sql_store *s, struct sql_store
                                            struct dr_arena *a, struct dr_err *err)
 {
     const struct sql_store_table *t = w->table;
-    if (t->time == NULL || !t->described->hypertable.has_compressed_chunks) {
+    if (t->time == nullptr || !t->described->hypertable.has_compressed_chunks) {
         return DR_OK;
     }
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, a, err);
@@ -126,13 +126,13 @@ enum dr_code sql_store_survey_hypertable(struct sql_store *s, const struct sql_s
                                          struct dr_warnings *warnings, struct dr_err *err)
 {
     const struct dr_sql_hypertable *hypertable = &w->table->described->hypertable;
-    if (hypertable->aggregates != NULL) {
+    if (hypertable->aggregates != nullptr) {
         dr_warn(warnings, DR_WARN_AFFECTS_APPLICATION,
                 "a refresh of the purged times also takes their rows out of the continuous "
                 "aggregates (%s); to keep those, purge only what is older than the refresh window",
                 hypertable->aggregates);
     }
-    if (w->table->time != NULL && w->spec.drops_partitions) {
+    if (w->table->time != nullptr && w->spec.drops_partitions) {
         dr_warn(warnings, DR_WARN_TABLES_LEFT,
                 "the chunks of a hypertable are only emptied; remove them with drop_chunks()");
     }

@@ -21,7 +21,7 @@ static void use(void *impl, struct dr_legal_holds *holds)
 {
     struct sql_store *s = impl;
     s->holds = holds;
-    dr_sqldb_set_watch(s->db, NULL);
+    dr_sqldb_set_watch(s->db, nullptr);
     sql_store_forget_lists(s);
     sql_store_forget_tables(s);
 }
@@ -43,7 +43,7 @@ enum dr_code sql_store_guard_legal(struct sql_store *s, const struct sql_store_w
     if (dr_sqldb_in_transaction(s->db)) {
         return DR_OK;
     }
-    dr_sqldb_set_watch(s->db, NULL);
+    dr_sqldb_set_watch(s->db, nullptr);
     return dr_sql_legal_watch(s->db, &w->table->legal, w->table->described,
                               is_mask || w->spec.keeps_rows ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE,
                               err);
@@ -54,7 +54,7 @@ enum dr_code sql_store_count_held(struct sql_store *s, const struct sql_store_wa
 {
     bool is_first = true;
     *out = 0;
-    if (w->table->legal.held == NULL) {
+    if (w->table->legal.held == nullptr) {
         return DR_OK;
     }
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
@@ -69,6 +69,6 @@ enum dr_code sql_store_count_held(struct sql_store *s, const struct sql_store_wa
 bool sql_store_has_subquery(const struct sql_store_walk *w)
 {
     const char *held = w->table->legal.held;
-    return (w->spec.where != NULL && strcasestr(w->spec.where, "select") != NULL) ||
-           (held != NULL && strcasestr(held, "select") != NULL);
+    return (w->spec.where != nullptr && strcasestr(w->spec.where, "select") != nullptr) ||
+           (held != nullptr && strcasestr(held, "select") != nullptr);
 }

@@ -15,12 +15,12 @@
 enum dr_code sql_store_position_read(const struct sql_store_walk *w, const struct dr_cursor *from,
                                      struct sql_store_position *out, struct dr_err *err)
 {
-    *out = (struct sql_store_position){0};
-    if (from == NULL || from->len == 0 || w->ref_count == 0) {
+    *out = (struct sql_store_position){};
+    if (from == nullptr || from->len == 0 || w->ref_count == 0) {
         return DR_OK;
     }
     bool is_good = dr_values_decode(from->data, from->len, out->at, w->ref_count + 1, &out->count,
-                                    NULL) == DR_OK &&
+                                    nullptr) == DR_OK &&
                    out->count > 0;
     const enum dr_value_type last = is_good ? out->at[out->count - 1].type : DR_V_NULL;
     const bool has_sentinel = last == DR_V_MIN || last == DR_V_MAX;
@@ -42,7 +42,7 @@ enum dr_code sql_store_position_read(const struct sql_store_walk *w, const struc
 bool sql_store_position_write(const struct sql_store_walk *w, const struct sql_store_position *p,
                               struct dr_cursor *out)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     struct sql_store_position marked = *p;
     if (p->count > 0 && (p->is_before || p->count < w->ref_count)) {
         marked.at[marked.count++] = (struct dr_value){.type = p->is_before ? DR_V_MIN : DR_V_MAX};

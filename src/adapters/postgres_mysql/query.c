@@ -8,7 +8,7 @@
 struct dr_sql_script sql_store_script(const struct sql_store *s, const struct sql_store_walk *w,
                                       struct dr_err *err)
 {
-    struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
+    struct dr_sql_script q = dr_sql_script(s->db, nullptr, err);
     q.zone = w->spec.zone;
     return q;
 }
@@ -43,7 +43,7 @@ static void add_set_rank(struct dr_sql_script *q, const struct sql_store_column 
     for (size_t at = 0; v->type == DR_V_TEXT && at < v->len;) {
         const char *member = (const char *)v->data + at;
         const char *comma = memchr(member, ',', v->len - at);
-        size_t len = comma == NULL ? v->len - at : (size_t)(comma - member);
+        size_t len = comma == nullptr ? v->len - at : (size_t)(comma - member);
         dr_str_addf(&q->text, " | (1 << (%s - 1))", c->rank);
         dr_sql_bind(q, &(struct dr_value){.type = DR_V_TEXT, .data = member, .len = len});
         at += len + 1;
@@ -59,7 +59,7 @@ void sql_store_add_compare(struct dr_sql_script *q, const struct sql_store_colum
         return;
     }
     dr_str_addf(&q->text, "%s %s ", c->quoted, sign);
-    if (c->rank != NULL && sign[0] != '=' && dr_starts_with(c->type, "set(")) {
+    if (c->rank != nullptr && sign[0] != '=' && dr_starts_with(c->type, "set(")) {
         add_set_rank(q, c, v);
         return;
     }
@@ -68,7 +68,7 @@ void sql_store_add_compare(struct dr_sql_script *q, const struct sql_store_colum
         dr_sql_bind(q, v);
         return;
     }
-    if (c->rank != NULL && sign[0] != '=') {
+    if (c->rank != nullptr && sign[0] != '=') {
         dr_str_add(&q->text, c->rank);
         dr_sql_bind(q, v);
         return;

@@ -16,8 +16,8 @@ static bool can_check(const struct sql_store_walk *w, const struct sql_store_chi
     if (w->table->key_count == 0 || !child->is_readable || w->spec.keeps_rows) {
         return false;
     }
-    if (w->spec.where == NULL) {
-        return w->filter != NULL || w->table->legal.holds != NULL;
+    if (w->spec.where == nullptr) {
+        return w->filter != nullptr || w->table->legal.holds != nullptr;
     }
     return !child->is_self || w->spec.is_fixed ||
            !dr_sql_reads_table(w->spec.where, w->table->name);
@@ -30,7 +30,7 @@ void sql_store_plan_references(struct sql_store_walk *w)
         bool is_checked = can_check(w, child);
         w->checks_references = w->checks_references || is_checked;
         w->is_tree = w->is_tree || (is_checked && child->is_self);
-        bool is_unguarded = child->rule != NULL || w->table->described->child[i].is_implied;
+        bool is_unguarded = child->rule != nullptr || w->table->described->child[i].is_implied;
         w->may_cascade = w->may_cascade || (!is_checked && is_unguarded);
     }
 }
@@ -43,7 +43,7 @@ static void add_no_child(struct dr_sql_script *q, const struct sql_store_table *
     dr_str_addf(&q->text, "%s(SELECT 1 FROM %s drover_child WHERE %s",
                 q->is_pg ? "NOT EXISTS " : "", child->quoted, child->join);
     /* A row that refers only to itself can be deleted, except under InnoDB's RESTRICT. */
-    if (child->is_self && (q->is_pg || child->rule != NULL)) {
+    if (child->is_self && (q->is_pg || child->rule != nullptr)) {
         for (uint32_t k = 0; k < t->key_count; k++) {
             const char *column = t->column[t->key[k]].quoted;
             dr_str_addf(&q->text, "%sdrover_child.%s <> %s.%s", k == 0 ? " AND (" : " OR ", column,
@@ -88,7 +88,7 @@ static enum dr_code warn_of_children(struct sql_store *s, const struct sql_store
         if (!child->is_readable) {
             dr_warn(warnings, DR_WARN_MISSING_PRIVILEGE,
                     "%s refers to it, and this user cannot read all of that table", child->name);
-        } else if (!child->is_indexed && (doubtful++)->index == NULL) {
+        } else if (!child->is_indexed && (doubtful++)->index == nullptr) {
             dr_warn(
                 warnings, DR_WARN_CHILD_NEEDS_INDEX,
                 "deleting one row reads all of %s: first run CREATE INDEX CONCURRENTLY ON %s (%s)",
@@ -103,7 +103,7 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
                                          struct dr_sql_references *out,
                                          struct dr_warnings *warnings, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {};
     bool is_first = true;
     DR_TRY(w->spec.keeps_rows ? DR_OK : warn_of_children(s, w->table, a, warnings, err));
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
@@ -144,7 +144,7 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
 static enum dr_code take_heir(void *arg, const struct dr_value *v, uint32_t count,
                               struct dr_err *err)
 {
-    for (struct dr_sql_obstacle *o = arg; o != NULL; o = o->next) {
+    for (struct dr_sql_obstacle *o = arg; o != nullptr; o = o->next) {
         if (o->kind == DR_OBSTACLE_HEIR && dr_sql_is(&v[0], o->schema) &&
             dr_sql_is(&v[1], o->table)) {
             o->is_idle = false;
@@ -161,7 +161,7 @@ enum dr_code sql_store_survey_relatives(struct sql_store *s, const struct sql_st
     if (w->table->described->heirs.count == 0) {
         return DR_OK;
     }
-    for (struct dr_sql_obstacle *o = c->obstacles; o != NULL; o = o->next) {
+    for (struct dr_sql_obstacle *o = c->obstacles; o != nullptr; o = o->next) {
         o->is_idle = o->kind == DR_OBSTACLE_HEIR;
     }
     /* Without the bounds of the walk, which are those of the table's own rows. */
@@ -176,7 +176,7 @@ enum dr_code sql_store_survey_relatives(struct sql_store *s, const struct sql_st
     sql_store_add_selection(&q, &all, &is_first);
     dr_str_add(&q.text, ") due WHERE c.oid = heir AND n.oid = relnamespace");
     enum dr_code rc = dr_sql_send(&q, take_heir, c->obstacles);
-    for (struct dr_sql_obstacle *o = c->obstacles; rc != DR_OK && o != NULL; o = o->next) {
+    for (struct dr_sql_obstacle *o = c->obstacles; rc != DR_OK && o != nullptr; o = o->next) {
         o->is_idle = false;
     }
     return rc;

@@ -15,10 +15,10 @@ void sql_store_add_archived(struct dr_sql_script *q, const struct sql_store_tabl
     q->returns_columns = true;
     for (uint32_t i = 0; i < t->column_count; i++) {
         const struct sql_store_column *c = &t->column[i];
-        dr_str_add(&q->text, c->read == NULL || c->archived_at == 0 ? "" : ", ");
+        dr_str_add(&q->text, c->read == nullptr || c->archived_at == 0 ? "" : ", ");
         if (sql_store_is_archived_plainly(c)) {
             sql_store_add_read(q, c);
-        } else if (c->read != NULL) {
+        } else if (c->read != nullptr) {
             dr_str_add(&q->text, c->read);
         }
     }
@@ -99,12 +99,12 @@ static void add_key_arrays(struct dr_sql_script *q, const struct sql_store_table
     const struct sql_store_column *first = &t->column[t->key[0]];
     const bool is_any = t->key_count == 1 && !t->is_partitioned &&
                         (first->class != SQL_STORE_PLAIN || strcmp(first->type, "uuid") == 0);
-    struct dr_sql_times times = {0};
+    struct dr_sql_times times = {};
     dr_str_addc(&q->text, '(');
     sql_store_add_key_columns(q, t);
     dr_str_add(&q->text, is_any ? ") = ANY (ARRAY(SELECT " : ") IN (SELECT * FROM (SELECT ");
     for (uint32_t k = 0; k < t->key_count; k++) {
-        struct dr_str array = {0};
+        struct dr_str array = {};
         for (uint64_t i = from; i < upto; i++) {
             dr_str_addc(&array, i == from ? '{' : ',');
             add_element(&array, &keys[pick[i] * t->key_count + k]);

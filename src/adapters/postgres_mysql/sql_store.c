@@ -16,7 +16,7 @@
 static void close_store(void *impl)
 {
     DR_AUTO(free) struct sql_store *s = impl;
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX; i++) {
@@ -24,7 +24,7 @@ static void close_store(void *impl)
     }
     for (uint32_t i = 0; i < s->replica_count; i++) {
         dr_sqldb_close(s->replica[i].db);
-        if (s->replica[i].url != NULL) {
+        if (s->replica[i].url != nullptr) {
             explicit_bzero(s->replica[i].url, strlen(s->replica[i].url));
         }
         dr_free(s->replica[i].url);
@@ -56,7 +56,7 @@ static enum dr_code read_option(struct sql_store *s, struct dr_url_part option, 
     if (!dr_starts_with(name.at, "drover.")) {
         return DR_OK;
     }
-    if (option.at == NULL) {
+    if (option.at == nullptr) {
         return dr_fail(err, DR_INPUT, "URL option %.*s needs a value", (int)name.len, name.at);
     }
     if (dr_url_part_is(name, "drover.replica")) {
@@ -76,7 +76,7 @@ static enum dr_code read_option(struct sql_store *s, struct dr_url_part option, 
     }
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         if (dr_url_part_is(name, numbers[i].name)) {
-            DR_AUTO(free) char *text = NULL;
+            DR_AUTO(free) char *text = nullptr;
             DR_TRY(dr_url_decode(option, &text, err));
             if (!dr_parse_u64(text, numbers[i].to) || *numbers[i].to > INT64_MAX) {
                 return dr_fail(err, DR_INPUT, "URL option %s: a number is needed", numbers[i].name);
@@ -133,7 +133,7 @@ static enum dr_code connect_store(struct sql_store *s, const char *url, struct d
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {
     struct sql_store *s = dr_calloc(1, sizeof *s);
-    *impl_out = NULL;
+    *impl_out = nullptr;
     const enum dr_code rc = connect_store(s, url, err);
     if (rc != DR_OK) {
         close_store(s);
@@ -157,7 +157,7 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
                              struct dr_err *err)
 {
     struct sql_store *s = impl;
-    DR_TRY(node == NULL ? DR_OK : sql_store_find_node(node, err));
+    DR_TRY(node == nullptr ? DR_OK : sql_store_find_node(node, err));
     return dr_identity_read_sql(s->db, out, err);
 }
 

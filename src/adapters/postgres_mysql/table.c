@@ -12,7 +12,7 @@ enum dr_code sql_store_split_name(const char *collection, struct dr_arena *a, co
                                   const char **table, struct dr_err *err)
 {
     const char *dot = strchr(collection, '.');
-    if (dot == NULL || dot == collection || dot[1] == '\0') {
+    if (dot == nullptr || dot == collection || dot[1] == '\0') {
         return dr_fail(err, DR_INPUT, "\"%s\" is not a table name; write schema.table", collection);
     }
     char *first = dr_arena_strdup(a, collection);
@@ -38,8 +38,8 @@ enum dr_code sql_store_epoch_now(void *impl, const char *collection, uint64_t *o
                                  struct dr_err *err)
 {
     struct sql_store *s = impl;
-    const char *schema = NULL;
-    const char *name = NULL;
+    const char *schema = nullptr;
+    const char *name = nullptr;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(256);
     DR_TRY(sql_store_split_name(collection, a, &schema, &name, err));
     return dr_sql_table_epoch(s->db, schema, name, out, err);
@@ -49,7 +49,7 @@ enum dr_code sql_store_epoch_now(void *impl, const char *collection, uint64_t *o
 
 void sql_store_table_destroy(struct sql_store_table *t)
 {
-    if (t != NULL) {
+    if (t != nullptr) {
         dr_arena_destroy(t->arena);
     }
 }
@@ -57,9 +57,9 @@ void sql_store_table_destroy(struct sql_store_table *t)
 void sql_store_table_forget(struct sql_store *s, const char *collection)
 {
     for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX; i++) {
-        if (s->table[i] != NULL && strcmp(s->table[i]->shown, collection) == 0) {
+        if (s->table[i] != nullptr && strcmp(s->table[i]->shown, collection) == 0) {
             sql_store_table_destroy(s->table[i]);
-            s->table[i] = NULL;
+            s->table[i] = nullptr;
         }
     }
 }
@@ -68,7 +68,7 @@ void sql_store_forget_tables(struct sql_store *s)
 {
     for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX; i++) {
         sql_store_table_destroy(s->table[i]);
-        s->table[i] = NULL;
+        s->table[i] = nullptr;
     }
 }
 
@@ -76,22 +76,22 @@ void sql_store_forget_tables(struct sql_store *s)
 static enum dr_code load_table(struct sql_store *s, const char *collection,
                                struct sql_store_table **out, struct dr_err *err)
 {
-    const char *schema = NULL;
-    const char *name = NULL;
+    const char *schema = nullptr;
+    const char *name = nullptr;
     uint64_t epoch = 0;
-    DR_AUTO(sql_table) struct dr_sql_table *described = NULL;
-    struct dr_sql_legal legal = {0};
+    DR_AUTO(sql_table) struct dr_sql_table *described = nullptr;
+    struct dr_sql_legal legal = {};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(256);
     DR_TRY(sql_store_split_name(collection, a, &schema, &name, err));
     DR_TRY(dr_sql_table_epoch(s->db, schema, name, &epoch, err));
     DR_TRY(dr_sql_table_read(s->db, schema, name, DR_SQL_FOR_GUARDS, &described, err));
     DR_TRY(dr_sql_legal_read(s->db, s->holds, described, described->arena, &legal, err));
     *out = sql_store_table_derive(s->db, described, epoch);
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail_text(err);
     }
-    described = NULL;
-    for (struct sql_store_table *t = *out; t != NULL; t = t->by_enum) {
+    described = nullptr;
+    for (struct sql_store_table *t = *out; t != nullptr; t = t->by_enum) {
         t->legal = legal;
     }
     return DR_OK;
@@ -100,17 +100,17 @@ static enum dr_code load_table(struct sql_store *s, const char *collection,
 enum dr_code sql_store_table_get(struct sql_store *s, const char *collection,
                                  struct sql_store_table **out, struct dr_err *err)
 {
-    struct sql_store_table *t = NULL;
-    *out = NULL;
+    struct sql_store_table *t = nullptr;
+    *out = nullptr;
     for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX; i++) {
         t = s->table[i];
-        if (t != NULL && strcmp(t->shown, collection) == 0) {
+        if (t != nullptr && strcmp(t->shown, collection) == 0) {
             if (dr_mono_now() - t->loaded_at < SQL_STORE_FACTS_MS) {
                 *out = t;
                 return DR_OK;
             }
             sql_store_table_destroy(t);
-            s->table[i] = NULL;
+            s->table[i] = nullptr;
         }
     }
     DR_TRY(load_table(s, collection, &t, err));
@@ -130,7 +130,7 @@ enum dr_code sql_store_table_usable(const struct sql_store_table *t, bool allow_
                        "%s is not an ordinary table (a view, a foreign table or a sequence)",
                        t->shown);
     }
-    if (t->key_count == 0 && !allow_no_key && t->time == NULL) {
+    if (t->key_count == 0 && !allow_no_key && t->time == nullptr) {
         (void)dr_fail(err, DR_UNSUPPORTED,
                       "table %s has no usable key: a primary key or a unique index over columns "
                       "that are never NULL is needed to identify its rows; add one, or set "

@@ -39,12 +39,12 @@ static uint32_t find_ref(const struct sql_store_walk *w, int column)
 
 static const struct sql_store_index *find_index(const struct sql_store_table *t, const char *name)
 {
-    for (uint32_t i = 0; name != NULL && i < t->index_count; i++) {
+    for (uint32_t i = 0; name != nullptr && i < t->index_count; i++) {
         if (strcmp(t->index[i].shown.name, name) == 0) {
             return &t->index[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void sql_store_walk_listed(struct sql_store_walk *w, const struct sql_store_index *x)
@@ -57,7 +57,7 @@ void sql_store_walk_listed(struct sql_store_walk *w, const struct sql_store_inde
 bool sql_store_walk_sparse(struct sql_store_walk *w)
 {
     const struct sql_store_index *x = find_index(w->table, w->spec.finding_index);
-    if (x == NULL || !w->is_by_key || w->spec.last.parts != w->table->key_count) {
+    if (x == nullptr || !w->is_by_key || w->spec.last.parts != w->table->key_count) {
         return false;
     }
     w->spec.last_row = w->spec.last; /* no planner takes that for a range of the key */
@@ -92,7 +92,7 @@ static enum dr_code plan_index(struct sql_store_walk *w, const char *name, struc
 {
     const struct sql_store_table *t = w->table;
     const struct sql_store_index *x = find_index(t, name);
-    if (x == NULL) {
+    if (x == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "table %s has no index \"%s\"", t->shown, name);
     }
     follow_index(w, x->shown.is_partial ? find_index(t, t->key_index) : x);
@@ -131,7 +131,7 @@ static bool begins_with(const struct sql_store_table *t, const struct sql_store_
 static enum dr_code follow_key(struct sql_store_walk *w, struct dr_err *err)
 {
     const struct sql_store_table *t = w->table;
-    const struct sql_store_index *best = NULL;
+    const struct sql_store_index *best = nullptr;
     for (uint32_t i = 0; i < w->spec.key_count; i++) {
         if (sql_store_column_find(t, w->spec.key[i]) < 0) {
             return dr_fail(err, DR_INPUT, "key: table %s has no column \"%s\"", t->shown,
@@ -144,17 +144,17 @@ static enum dr_code follow_key(struct sql_store_walk *w, struct dr_err *err)
             continue;
         }
         bool is_better =
-            best == NULL || (x->is_strict && !best->is_strict) ||
+            best == nullptr || (x->is_strict && !best->is_strict) ||
             (x->is_strict == best->is_strict && x->shown.field_count < best->shown.field_count);
-        if (best != NULL && x->has_enum != best->has_enum) {
+        if (best != nullptr && x->has_enum != best->has_enum) {
             is_better = best->has_enum;
         }
-        if (best != NULL && x->shown.is_partial != best->shown.is_partial) {
+        if (best != nullptr && x->shown.is_partial != best->shown.is_partial) {
             is_better = best->shown.is_partial;
         }
         best = is_better ? x : best;
     }
-    if (best == NULL) {
+    if (best == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "table %s has no index that begins with the key's columns (%s, ...); name "
                        "the columns of an index, or leave the key out",
@@ -167,11 +167,11 @@ static enum dr_code follow_key(struct sql_store_walk *w, struct dr_err *err)
 enum dr_code sql_store_walk_by_spec(struct sql_store_walk *w, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    w->index = NULL;
+    w->index = nullptr;
     if (w->table->key_count > 0) {
         rc = w->spec.key_count > 0 ? follow_key(w, err) : plan_index(w, w->table->key_index, err);
     }
-    if (w->spec.listed_index != NULL) {
+    if (w->spec.listed_index != nullptr) {
         sql_store_walk_listed(w, find_index(w->table, w->spec.listed_index));
     }
     return rc;
@@ -199,11 +199,11 @@ enum dr_code sql_store_walk_plan(struct sql_store *s, const struct dr_range *r, 
     *out = (struct sql_store_walk){.filter = r->filter, .allows_misfits = r->allows_misfits};
     DR_TRY(sql_store_table_get(s, r->collection, &out->table, err));
     DR_TRY(dr_purge_spec_parse(r->spec, s->info->schema, s->info->dialect, a, &out->spec, err));
-    if (out->table->by_enum != NULL && !out->spec.allow_no_key) {
+    if (out->table->by_enum != nullptr && !out->spec.allow_no_key) {
         out->table = out->table->by_enum;
     }
     DR_TRY(sql_store_table_usable(out->table, out->spec.allow_no_key, err));
-    DR_TRY(sql_store_guard_legal(s, out, r->mask != NULL, err));
+    DR_TRY(sql_store_guard_legal(s, out, r->mask != nullptr, err));
     DR_TRY(sql_store_filter_check(out->table, r->filter, err));
     DR_TRY(sql_store_skip_emptied_chunks(s, out, a, err));
     sql_store_plan_references(out);
@@ -283,15 +283,15 @@ void sql_store_add_choice(struct dr_sql_script *q, const struct sql_store_walk *
         add_last(q, w->table, w->table->key, &w->spec.last_row);
         dr_str_add(&q->text, ") IS TRUE"); /* so that no planner reads the key's index for it */
     }
-    if (w->filter != NULL) {
+    if (w->filter != nullptr) {
         sql_store_add_and(q, is_first);
         sql_store_add_filter(q, w->table, w->filter);
     }
-    if (w->spec.where != NULL) {
+    if (w->spec.where != nullptr) {
         sql_store_add_and(q, is_first);
         dr_sql_add_where(&q->text, w->spec.where);
     }
-    if (w->earliest != NULL) {
+    if (w->earliest != nullptr) {
         sql_store_add_and(q, is_first);
         dr_str_add(&q->text, w->earliest);
     }
@@ -301,7 +301,7 @@ void sql_store_add_selection(struct dr_sql_script *q, const struct sql_store_wal
                              bool *is_first)
 {
     sql_store_add_choice(q, w, is_first);
-    if (w->restorable != NULL) {
+    if (w->restorable != nullptr) {
         sql_store_add_and(q, is_first);
         dr_str_add(&q->text, w->restorable);
     }
@@ -325,7 +325,7 @@ void sql_store_add_order(struct dr_sql_script *q, const struct sql_store_walk *w
 static void add_from(struct dr_sql_script *q, const struct sql_store_table *t, const char *index)
 {
     dr_str_addf(&q->text, " FROM %s", t->from);
-    if (!q->is_pg && index != NULL) {
+    if (!q->is_pg && index != nullptr) {
         /* Towards the end of a table the planner would rather read all of it. */
         dr_str_add(&q->text, " FORCE INDEX (");
         dr_sql_quote_name(&q->text, index);
@@ -335,7 +335,7 @@ static void add_from(struct dr_sql_script *q, const struct sql_store_table *t, c
 
 void sql_store_add_from(struct dr_sql_script *q, const struct sql_store_walk *w)
 {
-    add_from(q, w->table, w->index == NULL ? NULL : w->index->shown.name);
+    add_from(q, w->table, w->index == nullptr ? nullptr : w->index->shown.name);
 }
 
 void sql_store_add_from_key(struct dr_sql_script *q, const struct sql_store_table *t)
@@ -368,16 +368,17 @@ void sql_store_add_count(const struct sql_store *s, struct dr_sql_script *q,
                          bool is_unreferenced)
 {
     const struct sql_store_table *t = w->table;
-    const bool is_blind = q->is_pg && x != NULL && !x->shown.is_partial && t->rows_estimate <= 0;
+    const bool is_blind = q->is_pg && x != nullptr && !x->shown.is_partial && t->rows_estimate <= 0;
     /* A count that is quick anyway should not take several of the application's processors. */
-    const bool is_serial =
-        q->is_pg && !s->clients.are_idle && x != NULL && t->rows_estimate <= SERIAL_COUNT_ROWS_MAX;
+    const bool is_serial = q->is_pg && !s->clients.are_idle && x != nullptr &&
+                           t->rows_estimate <= SERIAL_COUNT_ROWS_MAX;
     bool is_first = true;
     dr_str_add(&q->text, is_blind || is_serial ? "count(*) FROM (SELECT 1" : "count(*)");
     /* In the repeated hour MariaDB finds other rows with an index than without: count as the walk
      * reads. */
     add_from(q, t,
-             q->zone == NULL || w->is_by_key || w->index == NULL ? NULL : w->index->shown.name);
+             q->zone == nullptr || w->is_by_key || w->index == nullptr ? nullptr
+                                                                       : w->index->shown.name);
     sql_store_add_selection(q, w, &is_first);
     if (is_unreferenced) {
         sql_store_add_unreferenced(q, w, &is_first);
@@ -395,19 +396,19 @@ enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out
 {
     struct sql_store *s = impl;
     struct sql_store_walk w;
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, nullptr, err);
     *out = 0;
     DR_TRY(sql_store_find_node(r->node, err));
     DR_TRY(sql_store_walk_plan(s, r, q.arena, &w, err));
     if (sql_store_walk_sparse(&w)) {
-        w.index = NULL; /* it may have been dropped since the table was described */
+        w.index = nullptr; /* it may have been dropped since the table was described */
     }
     q.zone = w.spec.zone;
     dr_str_add(&q.text, "SELECT ");
     /* The parents of held rows are meant to stay. */
-    sql_store_add_count(s, &q, &w, w.is_by_key || w.is_listed ? NULL : w.index,
-                        w.filter == NULL && w.spec.where == NULL && dr_legal_has_holds(s->holds) &&
-                            !s->holds->is_inverted);
+    sql_store_add_count(s, &q, &w, w.is_by_key || w.is_listed ? nullptr : w.index,
+                        w.filter == nullptr && w.spec.where == nullptr &&
+                            dr_legal_has_holds(s->holds) && !s->holds->is_inverted);
     *out = (uint64_t)dr_sql_send_number(&q);
     return q.rc;
 }
@@ -517,7 +518,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     }
     bool with_values = c->budget->with_values;
     return dr_batch_add(b, dr_str_text(&c->key_text), c->key_text.len,
-                        with_values ? dr_str_text(&c->row_text) : NULL,
+                        with_values ? dr_str_text(&c->row_text) : nullptr,
                         with_values ? c->row_text.len : 0, err);
 }
 
@@ -567,7 +568,7 @@ static enum dr_code scan_ranges(struct scan *c, const struct dr_cursor *from, st
     if (b->count > 0) {
         b->after.len = (uint32_t)c->at_text.len;
         memcpy(b->after.data, c->at_text.data, c->at_text.len);
-    } else if (from != NULL) {
+    } else if (from != nullptr) {
         b->after = *from;
     }
     return DR_OK;
@@ -624,7 +625,7 @@ static enum dr_code read_listed(void *arg, const struct dr_value *position, uint
      * a subquery for each part of the list. */
     dr_str_add(&q.text, " AND (TRUE");
     sql_store_add_selection(&q, w, &is_first);
-    dr_str_add(&q.text, q.is_pg && w->index == NULL ? ")" : ") IS TRUE");
+    dr_str_add(&q.text, q.is_pg && w->index == nullptr ? ")" : ") IS TRUE");
     DR_TRY(read_rows(c, &q, is_first, &is_over));
     *is_full_out = !is_over;
     return DR_OK;
@@ -659,7 +660,8 @@ static enum dr_code check_empty(struct scan *c, bool *is_empty_out, struct dr_er
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &w, err);
     dr_str_add(&q.text, "SELECT count(*)");
     add_from(&q, w.table,
-             q.zone == NULL && (w.restorable == NULL || w.is_by_key) ? NULL : w.index->shown.name);
+             q.zone == nullptr && (w.restorable == nullptr || w.is_by_key) ? nullptr
+                                                                           : w.index->shown.name);
     sql_store_add_selection(&q, &w, &is_first);
     *is_empty_out = dr_sql_send_number(&q) == 0;
     return q.rc;

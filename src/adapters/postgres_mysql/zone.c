@@ -18,7 +18,7 @@ enum { TIME_BYTES = 32, CLOCK_CHANGE_S_MAX = 3 * 3600 };
 
 bool sql_store_is_shifted(const struct dr_sql_script *q, const struct sql_store_column *c)
 {
-    return q->zone != NULL && !q->is_pg && dr_starts_with(c->type, "timestamp");
+    return q->zone != nullptr && !q->is_pg && dr_starts_with(c->type, "timestamp");
 }
 
 void sql_store_add_read(struct dr_sql_script *q, const struct sql_store_column *c)
@@ -54,12 +54,12 @@ void sql_store_add_shifted_compare(struct dr_sql_script *q, const struct sql_sto
                                    const char *sign, const struct dr_value *v)
 {
     char text[TIME_BYTES] = "";
-    struct tm tm = {0};
+    struct tm tm = {};
     if (v->type == DR_V_TEXT && v->len > 0 && v->len < sizeof text) {
         memcpy(text, v->data, v->len);
     }
     const char *rest = strptime(text, "%Y-%m-%d %H:%M:%S", &tm);
-    if (rest == NULL) { /* the zero date */
+    if (rest == nullptr) { /* the zero date */
         dr_str_addf(&q->text, "%s %s ", c->quoted, sign);
         sql_store_add_value(q, c, v);
         return;
@@ -102,9 +102,9 @@ enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
     DR_TRY(dr_stored_moment_add_ages(moment_out, survey->options.age_where, s->is_pg, a, err));
     DR_TRY(dr_sql_sight_note(s->db, w->table->described, m.translated, m.warnings, a,
                              &moment_out->sight, err));
-    if (dr_warnings_first(m.warnings) != NULL) {
+    if (dr_warnings_first(m.warnings) != nullptr) {
         moment_out->warnings = dr_warnings_to_json(m.warnings);
-        if (moment_out->warnings == NULL) {
+        if (moment_out->warnings == nullptr) {
             return dr_fail_text(err);
         }
     }

@@ -51,13 +51,13 @@ static enum dr_code read_option(struct dr_qdrant *q, struct dr_url_part value, s
 
 static enum dr_code choose_key(struct dr_qdrant *q, struct dr_err *err)
 {
-    DR_AUTO(secret) char *own = NULL;
+    DR_AUTO(secret) char *own = nullptr;
     DR_TRY(dr_password_read(q->key, &own, err));
-    const char *key = q->key_variable != NULL ? getenv(q->key_variable)
-                      : own != NULL           ? own
-                                              : getenv("QDRANT_API_KEY");
-    if (key == NULL || key[0] == '\0') {
-        return q->key_variable == NULL
+    const char *key = q->key_variable != nullptr ? getenv(q->key_variable)
+                      : own != nullptr           ? own
+                                                 : getenv("QDRANT_API_KEY");
+    if (key == nullptr || key[0] == '\0') {
+        return q->key_variable == nullptr
                    ? DR_OK
                    : dr_fail(err, DR_INPUT,
                              "Qdrant URL: password_env names the environment variable %.64s, but "
@@ -77,10 +77,10 @@ static enum dr_code choose_key(struct dr_qdrant *q, struct dr_err *err)
 static enum dr_code read_url(struct dr_qdrant *q, const char *text, struct dr_err *err)
 {
     struct dr_url u = dr_url_split(text, true);
-    struct dr_url_part host = {0};
+    struct dr_url_part host = {};
     uint32_t port = 0;
     if ((!dr_url_part_is(u.scheme, "http") && !dr_url_part_is(u.scheme, "https")) ||
-        u.hosts.len == 0 || dr_url_address(u.hosts, &host, &port) != NULL || host.len == 0 ||
+        u.hosts.len == 0 || dr_url_address(u.hosts, &host, &port) != nullptr || host.len == 0 ||
         dr_url_has_stray_password(text)) {
         return dr_fail(err, DR_INPUT,
                        "write Qdrant's URL as http://HOST:6333 or https://HOST:6333");
@@ -89,7 +89,7 @@ static enum dr_code read_url(struct dr_qdrant *q, const char *text, struct dr_er
         u.path.len--;
     }
     /* Qdrant's own clients also take 6333 where the URL has no port. */
-    struct dr_str base = {0};
+    struct dr_str base = {};
     dr_str_addf(&base, "%.*s://%.*s", (int)u.scheme.len, u.scheme.at, (int)u.hosts.len, u.hosts.at);
     if (port == 0) {
         dr_str_addf(&base, ":%d", DEFAULT_PORT);
@@ -98,7 +98,7 @@ static enum dr_code read_url(struct dr_qdrant *q, const char *text, struct dr_er
         dr_str_addf(&base, "/%.*s", (int)u.path.len, u.path.at);
     }
     q->base = dr_str_take(&base);
-    DR_TRY(dr_url_decode(u.password.at != NULL ? u.password : u.user, &q->key, err));
+    DR_TRY(dr_url_decode(u.password.at != nullptr ? u.password : u.user, &q->key, err));
     while (u.options.len > 0) {
         DR_TRY(read_option(q, dr_url_next(&u.options, '&'), err));
     }
@@ -116,19 +116,19 @@ static enum dr_code create_http(struct dr_qdrant *q, struct dr_err *err)
 static void destroy_http(struct dr_qdrant *q)
 {
     dr_http_destroy(q->http);
-    q->http = NULL;
+    q->http = nullptr;
 }
 
 /* Each request's tag is the place for its answer. */
 static enum dr_code exchange(struct dr_qdrant *q, const struct dr_http_request *requests,
                              size_t count, struct dr_err *err)
 {
-    enum dr_code rc = q->http == NULL ? create_http(q, err) : DR_OK;
+    enum dr_code rc = q->http == nullptr ? create_http(q, err) : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         rc = dr_http_start(q->http, &requests[i], err);
     }
     while (rc == DR_OK && count > 0) {
-        struct dr_http_answer answer = {0};
+        struct dr_http_answer answer = {};
         bool has_answer = false;
         rc = dr_http_wait(q->http, q->timeout_s * 1000, &answer, &has_answer, err);
         if (rc == DR_OK && has_answer) {
@@ -160,16 +160,16 @@ static enum dr_code exchange(struct dr_qdrant *q, const struct dr_http_request *
 
 static enum dr_code configure(struct dr_qdrant *q, const char *url, struct dr_err *err)
 {
-    DR_AUTO(secret) char *resolved = NULL;
+    DR_AUTO(secret) char *resolved = nullptr;
     DR_TRY(dr_named_resolve(url, &resolved, err));
-    DR_TRY(read_url(q, resolved != NULL ? resolved : url, err));
+    DR_TRY(read_url(q, resolved != nullptr ? resolved : url, err));
     return create_http(q, err);
 }
 
 enum dr_code dr_qdrant_open(const char *url, struct dr_qdrant **out, struct dr_err *err)
 {
     struct dr_qdrant *q = dr_calloc(1, sizeof *q);
-    *out = NULL;
+    *out = nullptr;
     q->timeout_s = TIMEOUT_S;
     enum dr_code rc = configure(q, url, err);
     if (rc != DR_OK) {
@@ -182,7 +182,7 @@ enum dr_code dr_qdrant_open(const char *url, struct dr_qdrant **out, struct dr_e
 
 void dr_qdrant_close(struct dr_qdrant *q)
 {
-    if (q != NULL) {
+    if (q != nullptr) {
         destroy_http(q);
         dr_free(q->base);
         dr_free(q->authorization);
@@ -216,8 +216,9 @@ static enum dr_code explain_refusal(const struct dr_qdrant *q, const struct dr_h
         dr_json_scan_member(dr_json_scan_value(a->body, a->body_bytes), "status");
     const struct dr_json_span error = dr_json_scan_member(status, "error");
     DR_AUTO(json)
-    json_t *text = error.at == NULL ? NULL : json_loadb(error.at, error.len, JSON_DECODE_ANY, NULL);
-    const char *advice = a->status == 401 && q->authorization == NULL
+    json_t *text =
+        error.at == nullptr ? nullptr : json_loadb(error.at, error.len, JSON_DECODE_ANY, nullptr);
+    const char *advice = a->status == 401 && q->authorization == nullptr
                              ? "; set QDRANT_API_KEY, or add ?password_env=NAME to the URL"
                              : "";
     const char *message_text = json_is_string(text) ? json_string_value(text) : a->detail;
@@ -237,19 +238,19 @@ static enum dr_code judge(const struct dr_qdrant *q, const struct dr_qdrant_call
     }
     if (a->status < 200 || a->status > 299) {
         const bool has_points =
-            call->is_write && call->path != NULL && strstr(call->path, "/points") != NULL;
+            call->is_write && call->path != nullptr && strstr(call->path, "/points") != nullptr;
         return explain_refusal(q, a, code_of_status(a->status, open), has_points, err);
     }
     const struct dr_json_span whole = dr_json_scan_value(a->body, a->body_bytes);
-    if (whole.at == NULL || whole.at[0] != '{') {
+    if (whole.at == nullptr || whole.at[0] != '{') {
         return dr_fail(err, call->is_write ? DR_UNKNOWN : DR_UNSUPPORTED,
                        "%s does not answer like Qdrant's HTTP API", q->base);
     }
     const struct dr_json_span result = dr_json_scan_member(whole, "result");
-    *result_out = result.at != NULL ? result : whole;
+    *result_out = result.at != nullptr ? result : whole;
     const struct dr_json_span status =
-        call->is_write ? dr_json_scan_member(result, "status") : (struct dr_json_span){0};
-    if (status.at != NULL && !dr_json_span_is(status, "\"completed\"")) {
+        call->is_write ? dr_json_scan_member(result, "status") : (struct dr_json_span){};
+    if (status.at != nullptr && !dr_json_span_is(status, "\"completed\"")) {
         return dr_fail(err, DR_UNKNOWN, "%s has not completed a write: its status is %.*s", q->base,
                        (int)(status.len < 40 ? status.len : 40), status.at);
     }
@@ -261,11 +262,11 @@ static struct dr_http_request make_request(const struct dr_qdrant *q,
                                            const struct dr_qdrant_call *call, struct dr_str *url)
 {
     dr_str_add(url, q->base);
-    if (call->collection != NULL) {
+    if (call->collection != nullptr) {
         dr_str_add(url, "/collections/");
         dr_str_add_percent(url, call->collection);
     }
-    dr_str_add(url, call->path == NULL ? "" : call->path);
+    dr_str_add(url, call->path == nullptr ? "" : call->path);
     return (struct dr_http_request){
         .method = call->method,
         .url = dr_str_text(url),
@@ -273,7 +274,7 @@ static struct dr_http_request make_request(const struct dr_qdrant *q,
         .timeout_ms = q->timeout_s * 1000,
         .body = call->body,
         .body_bytes =
-            call->body_bytes == 0 && call->body != NULL ? strlen(call->body) : call->body_bytes,
+            call->body_bytes == 0 && call->body != nullptr ? strlen(call->body) : call->body_bytes,
         .content_type = "application/json",
         .answer_bytes_max = DR_QDRANT_ANSWER_BYTES_MAX,
     };
@@ -287,9 +288,9 @@ const char *qdrant_address(const struct dr_qdrant *q)
 enum dr_code qdrant_send_plainly(struct dr_qdrant *q, const struct dr_qdrant_call *calls,
                                  size_t count, struct dr_qdrant_answer *out, struct dr_err *err)
 {
-    struct dr_http_request request[DR_QDRANT_CALLS_MAX] = {0};
-    struct dr_http_answer answer[DR_QDRANT_CALLS_MAX] = {0};
-    struct dr_str url[DR_QDRANT_CALLS_MAX] = {0};
+    struct dr_http_request request[DR_QDRANT_CALLS_MAX] = {};
+    struct dr_http_answer answer[DR_QDRANT_CALLS_MAX] = {};
+    struct dr_str url[DR_QDRANT_CALLS_MAX] = {};
     assert(count <= DR_QDRANT_CALLS_MAX);
     memset(out, 0, count * sizeof *out);
     DR_TRY(choose_key(q, err)); /* each request is a login */
@@ -299,7 +300,7 @@ enum dr_code qdrant_send_plainly(struct dr_qdrant *q, const struct dr_qdrant_cal
     }
     enum dr_code rc = exchange(q, request, count, err);
     for (size_t i = 0; i < count; i++) {
-        struct dr_json_span result = {0};
+        struct dr_json_span result = {};
         if (rc == DR_OK) {
             rc = judge(q, &calls[i], &answer[i], &result, err);
         }
@@ -318,7 +319,7 @@ enum dr_code dr_qdrant_send(struct dr_qdrant *q, const struct dr_qdrant_call *ca
 void dr_qdrant_answer_fini(struct dr_qdrant_answer *a)
 {
     dr_free(a->text);
-    *a = (struct dr_qdrant_answer){0};
+    *a = (struct dr_qdrant_answer){};
 }
 
 static bool is_huge_integer(struct dr_json_span word)
@@ -334,13 +335,13 @@ static bool is_huge_integer(struct dr_json_span word)
 
 enum dr_code dr_qdrant_parse(struct dr_json_span text, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str quoted = {0};
+    DR_AUTO(str) struct dr_str quoted = {};
     for (size_t at = 0; at < text.len;) {
         struct dr_json_span word = {text.at + at, 1};
-        if (strchr("{}[],: \t\r\n", text.at[at]) == NULL) {
+        if (strchr("{}[],: \t\r\n", text.at[at]) == nullptr) {
             word = dr_json_scan_value(text.at + at, text.len - at);
         }
-        if (word.at == NULL) {
+        if (word.at == nullptr) {
             break;
         }
         const char *quote = is_huge_integer(word) ? "\"" : "";
@@ -351,15 +352,15 @@ enum dr_code dr_qdrant_parse(struct dr_json_span text, json_t **out, struct dr_e
     }
     json_error_t why;
     *out = json_loadb(dr_str_text(&quoted), quoted.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &why);
-    return *out != NULL ? DR_OK
-                        : dr_fail(err, DR_CORRUPT, "malformed JSON at byte %d", why.position);
+    return *out != nullptr ? DR_OK
+                           : dr_fail(err, DR_CORRUPT, "malformed JSON at byte %d", why.position);
 }
 
 enum dr_code dr_qdrant_ask(struct dr_qdrant *q, const struct dr_qdrant_call *call,
                            json_t **result_out, struct dr_err *err)
 {
-    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
-    *result_out = NULL;
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {};
+    *result_out = nullptr;
     DR_TRY(dr_qdrant_send(q, call, &answer, err));
     return dr_qdrant_parse(answer.result, result_out, err);
 }

@@ -27,7 +27,7 @@ struct selection {
 static json_t *read_name(struct dr_json_span spec, const char *key)
 {
     const struct dr_json_span name = dr_json_scan_member(spec, key);
-    return name.at == NULL ? NULL : json_loadb(name.at, name.len, JSON_DECODE_ANY, NULL);
+    return name.at == nullptr ? nullptr : json_loadb(name.at, name.len, JSON_DECODE_ANY, nullptr);
 }
 
 /* `batch` may be NULL. Release *out in any case. */
@@ -36,7 +36,7 @@ static enum dr_code select_points(struct qdrant_store *s, const struct dr_range 
                                   struct dr_err *err)
 {
     const struct dr_json_span spec =
-        dr_json_scan_value(range->spec, range->spec == NULL ? 0 : strlen(range->spec));
+        dr_json_scan_value(range->spec, range->spec == nullptr ? 0 : strlen(range->spec));
     *out = (struct selection){.name = read_name(spec, "collection"),
                               .resolved = read_name(spec, "resolved"),
                               .repeats_ids =
@@ -44,20 +44,20 @@ static enum dr_code select_points(struct qdrant_store *s, const struct dr_range 
                               .filter = dr_json_scan_member(spec, qdrant_filter_key(spec))};
     struct qdrant_group *g = &out->group;
     g->collection = json_string_value(out->resolved);
-    if (g->collection == NULL || !json_is_string(out->name) || out->filter.at == NULL) {
+    if (g->collection == nullptr || !json_is_string(out->name) || out->filter.at == nullptr) {
         return dr_fail(err, DR_INPUT, "%s: the step has no filter in Qdrant's form",
                        range->collection);
     }
     if (range->from.parts > 0) {
         g->key = (struct dr_json_span){range->from.part[0].data, range->from.part[0].len};
     }
-    if (batch != NULL) {
+    if (batch != nullptr) {
         g->item = dr_calloc(batch->count, sizeof(struct dr_item *));
         for (; g->count < batch->count; g->count++) {
             g->item[g->count] = &batch->item[g->count];
         }
     }
-    return s->holds != NULL && s->holds->is_inverted
+    return s->holds != nullptr && s->holds->is_inverted
                ? DR_OK
                : qdrant_narrow(s, g->collection, false, &out->filter, &out->narrowed, err);
 }
@@ -74,9 +74,9 @@ enum dr_code qdrant_count(void *impl, const struct dr_range *range, uint64_t *co
                           struct dr_err *err)
 {
     struct qdrant_store *s = impl;
-    DR_AUTO(selection) struct selection chosen = {0};
-    DR_TRY(select_points(impl, range, NULL, &chosen, err));
-    if (s->holds != NULL && s->holds->is_inverted) {
+    DR_AUTO(selection) struct selection chosen = {};
+    DR_TRY(select_points(impl, range, nullptr, &chosen, err));
+    if (s->holds != nullptr && s->holds->is_inverted) {
         DR_TRY(qdrant_count_held(s, chosen.group.collection, chosen.filter, chosen.group.key,
                                  count_out, err));
     } else {
@@ -92,7 +92,7 @@ enum dr_code qdrant_count(void *impl, const struct dr_range *range, uint64_t *co
 static json_t *describe_keys(struct qdrant_store *s, const struct selection *chosen,
                              const struct dr_qdrant_collection *c, const struct dr_batch *batch)
 {
-    DR_AUTO(str) struct dr_str ids = {0};
+    DR_AUTO(str) struct dr_str ids = {};
     for (uint64_t i = 0; i < batch->count; i++) {
         dr_str_addc(&ids, i == 0 ? '[' : ',');
         dr_str_addn(&ids, batch->item[i].key, batch->item[i].key_len);
@@ -103,7 +103,7 @@ static json_t *describe_keys(struct qdrant_store *s, const struct selection *cho
         (batch->count > 0 && qdrant_repeats_ids(s->client, chosen->group.collection, c,
                                                 chosen->group.key, dr_str_text(&ids)));
     return json_pack("{s:O, s:O*, s:b}", "collection", chosen->resolved, "keys",
-                     json_array_size(c->keys) <= LISTED_KEYS_MAX ? c->keys : NULL, "ids_repeat",
+                     json_array_size(c->keys) <= LISTED_KEYS_MAX ? c->keys : nullptr, "ids_repeat",
                      repeats);
 }
 
@@ -117,9 +117,9 @@ static enum dr_code describe_batch(struct qdrant_store *s, const struct selectio
                                DR_QDRANT_DATABASE, "table", chosen->name, "key", "id", "columns",
                                "vectors", json_object_get(c->params, "vectors"), "sharding",
                                describe_keys(s, chosen, c, batch));
-    DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text(schema);
-    batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
-    return batch->schema == NULL ? dr_fail_text(err) : DR_OK;
+    DR_AUTO(free) char *text = schema == nullptr ? nullptr : dr_json_text(schema);
+    batch->schema = text == nullptr ? nullptr : dr_arena_strdup(batch->arena, text);
+    return batch->schema == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code fill_batch(struct dr_json_span page, bool is_archived,
@@ -129,8 +129,8 @@ static enum dr_code fill_batch(struct dr_json_span page, bool is_archived,
     struct dr_json_span rest = dr_json_scan_member(page, "points"), point;
     struct dr_json_span next = dr_json_scan_member(page, "next_page_offset");
     enum dr_code rc =
-        rest.at != NULL ? DR_OK : dr_fail(err, DR_UNSUPPORTED, "the answer has no points");
-    while (rc == DR_OK && dr_json_scan_next(&rest, NULL, &point)) {
+        rest.at != nullptr ? DR_OK : dr_fail(err, DR_UNSUPPORTED, "the answer has no points");
+    while (rc == DR_OK && dr_json_scan_next(&rest, nullptr, &point)) {
         const struct dr_json_span id = dr_json_scan_member(point, "id");
         const uint64_t bytes = batch->bytes + point.len;
         if (batch->count > 0 && (batch->count == budget->items_max || bytes > budget->bytes_max ||
@@ -141,13 +141,13 @@ static enum dr_code fill_batch(struct dr_json_span page, bool is_archived,
         if (is_archived && !dr_qdrant_point_is_finite(point)) {
             continue;
         }
-        rc = id.at == NULL
+        rc = id.at == nullptr
                  ? dr_fail(err, DR_UNSUPPORTED, "the answer has a point without an id")
-                 : dr_batch_add(batch, id.at, id.len, budget->with_values ? point.at : NULL,
+                 : dr_batch_add(batch, id.at, id.len, budget->with_values ? point.at : nullptr,
                                 budget->with_values ? point.len : 0, err);
     }
-    batch->is_end = next.at == NULL || dr_json_span_is(next, "null");
-    if (!batch->is_end && next.at != NULL && next.len <= DR_CURSOR_BYTES_MAX) {
+    batch->is_end = next.at == nullptr || dr_json_span_is(next, "null");
+    if (!batch->is_end && next.at != nullptr && next.len <= DR_CURSOR_BYTES_MAX) {
         memcpy(batch->after.data, next.at, next.len);
         batch->after.len = (uint32_t)next.len;
         batch->looked = batch->count == 0; /* all of the page was left out, or deleted meanwhile */
@@ -159,7 +159,7 @@ static enum dr_code fill_batch(struct dr_json_span page, bool is_archived,
 static enum dr_code check_alias(struct qdrant_store *s, const struct selection *chosen,
                                 struct dr_err *err)
 {
-    DR_AUTO(free) char *today = NULL;
+    DR_AUTO(free) char *today = nullptr;
     const char *name = json_string_value(chosen->name);
     DR_TRY(dr_qdrant_resolve(s->client, name, &today, err));
     if (strcmp(today, chosen->group.collection) != 0) {
@@ -191,8 +191,8 @@ static enum dr_code scroll(struct qdrant_store *s, const struct selection *chose
     const struct dr_qdrant_call call = {
         .method = "POST", .collection = chosen->group.collection, .path = "/points/scroll"};
     const char *whole = budget->with_values ? "true" : "false";
-    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
-    struct dr_str body = {0};
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {};
+    struct dr_str body = {};
     dr_str_addf(&body, "{\"limit\":%" PRIu64 ",\"with_payload\":%s,\"with_vector\":%s", limit,
                 whole, whole);
     dr_qdrant_add_member(&body, "filter", chosen->filter);
@@ -211,12 +211,12 @@ enum dr_code qdrant_scan(void *impl, const struct dr_range *range, const struct 
                          const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
 {
     struct qdrant_store *s = impl;
-    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {0};
-    DR_AUTO(selection) struct selection chosen = {0};
-    DR_TRY(select_points(impl, range, NULL, &chosen, err));
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {};
+    DR_AUTO(selection) struct selection chosen = {};
+    DR_TRY(select_points(impl, range, nullptr, &chosen, err));
     DR_TRY(check_alias(s, &chosen, err));
     DR_TRY(dr_qdrant_describe(s->client, chosen.group.collection, &c, err));
-    if (c.is_custom != (chosen.group.key.at != NULL)) {
+    if (c.is_custom != (chosen.group.key.at != nullptr)) {
         return dr_fail(
             err, DR_CONFLICT,
             "the sharding of %s has changed since the job was planned; stop this operation "
@@ -245,10 +245,11 @@ struct sorting {
 static void sort_item(void *arg, struct dr_item *item, struct dr_json_span today)
 {
     struct sorting *s = arg;
-    item->has_stayed = today.at != NULL;
-    if (today.at == NULL) {
+    item->has_stayed = today.at != nullptr;
+    if (today.at == nullptr) {
         s->tally->absent++;
-    } else if (item->value != NULL && !dr_qdrant_point_is_unchanged(qdrant_point_of(item), today)) {
+    } else if (item->value != nullptr &&
+               !dr_qdrant_point_is_unchanged(qdrant_point_of(item), today)) {
         s->tally->changed++;
     } else {
         s->same[s->tally->same++] = item;
@@ -260,7 +261,7 @@ static enum dr_code compare(struct qdrant_store *s, struct qdrant_group *g, stru
                             struct dr_err *err)
 {
     struct sorting sorting = {tally, g->item};
-    const bool is_brief = g->count == 0 || g->item[0]->value == NULL;
+    const bool is_brief = g->count == 0 || g->item[0]->value == nullptr;
     enum dr_code rc = qdrant_look_up(s, g, is_brief, sort_item, &sorting, err);
     g->count = tally->same;
     return rc;
@@ -269,7 +270,7 @@ static enum dr_code compare(struct qdrant_store *s, struct qdrant_group *g, stru
 enum dr_code qdrant_probe(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err)
 {
-    DR_AUTO(selection) struct selection chosen = {0};
+    DR_AUTO(selection) struct selection chosen = {};
     DR_TRY(select_points(impl, range, batch, &chosen, err));
     return compare(impl, &chosen.group, tally, err);
 }
@@ -277,7 +278,7 @@ enum dr_code qdrant_probe(void *impl, const struct dr_range *range, const struct
 static void note_outcome(void *arg, struct dr_item *item, struct dr_json_span today)
 {
     struct dr_tally *tally = arg;
-    item->has_stayed = today.at != NULL;
+    item->has_stayed = today.at != nullptr;
     tally->changed += item->has_stayed;
     tally->erased += !item->has_stayed;
 }
@@ -289,9 +290,9 @@ static enum dr_code delete_points(struct qdrant_store *s, const struct selection
                                         .collection = chosen->group.collection,
                                         .path = "/points/delete?wait=true&ordering=medium",
                                         .is_write = true};
-    struct dr_str body = {0};
+    struct dr_str body = {};
     const bool is_by_ids =
-        chosen->group.item[0]->value != NULL &&
+        chosen->group.item[0]->value != nullptr &&
         qdrant_is_filter_full(chosen->filter, qdrant_limits_of(s->client, call.collection));
     dr_str_add(&body, is_by_ids ? "{\"points\":" : "{\"filter\":{\"must\":[{\"has_id\":");
     qdrant_add_ids(&chosen->group, &body);
@@ -300,7 +301,7 @@ static enum dr_code delete_points(struct qdrant_store *s, const struct selection
     }
     dr_qdrant_add_member(&body, "shard_key", chosen->group.key);
     dr_str_addc(&body, '}');
-    enum dr_code rc = dr_qdrant_send_built(s->client, call, &body, NULL, err);
+    enum dr_code rc = dr_qdrant_send_built(s->client, call, &body, nullptr, err);
     if (rc == DR_OK && qdrant_look_up(s, &chosen->group, true, note_outcome, tally, err) != DR_OK) {
         rc = err->code = DR_UNKNOWN;
     }
@@ -311,7 +312,7 @@ static enum dr_code delete_points(struct qdrant_store *s, const struct selection
 enum dr_code qdrant_erase(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err)
 {
-    DR_AUTO(selection) struct selection chosen = {0};
+    DR_AUTO(selection) struct selection chosen = {};
     enum dr_code rc = select_points(impl, range, batch, &chosen, err);
     if (rc == DR_OK) {
         dr_qdrant_await_write(((struct qdrant_store *)impl)->client, chosen.group.collection);
@@ -346,9 +347,9 @@ enum dr_code qdrant_check_undo(void *impl, const struct dr_range *range,
                                struct dr_undo_check *check, struct dr_err *err)
 {
     struct qdrant_store *s = impl;
-    DR_AUTO(selection) struct selection chosen = {0};
-    struct misfits m = {0};
-    DR_TRY(select_points(s, range, NULL, &chosen, err));
+    DR_AUTO(selection) struct selection chosen = {};
+    struct misfits m = {};
+    DR_TRY(select_points(s, range, nullptr, &chosen, err));
     enum dr_code rc = DR_OK;
     if (check->is_erased) {
         const struct dr_qdrant_walk w = {

@@ -55,12 +55,12 @@ static enum dr_code check_members(const struct walk *w, const json_t *object, co
 static enum dr_code note_field(const struct walk *w, const json_t *holder)
 {
     const char *key = json_string_value(dr_json_get_present(holder, "key"));
-    if (key == NULL || key[0] == '\0') {
+    if (key == nullptr || key[0] == '\0') {
         return dr_fail(w->err, DR_INPUT, "%s: \"key\" must be the name of a payload field",
                        w->path);
     }
     DR_AUTO(free) char *whole = dr_asprintf("%s%s", w->prefix, key);
-    if (w->fields != NULL) {
+    if (w->fields != nullptr) {
         (void)dr_set_add_text(w->fields, whole);
     }
     return DR_OK;
@@ -71,7 +71,7 @@ static enum dr_code check_match(const struct walk *w, const json_t *match)
     static const char *const widening[] = {"except", "text", "text_any", "phrase", "prefix"};
     for (size_t i = 0; i < sizeof widening / sizeof widening[0]; i++) {
         const json_t *value = dr_json_get_present(match, widening[i]);
-        if (value != NULL && json_array_size(value) == 0 && json_string_length(value) == 0) {
+        if (value != nullptr && json_array_size(value) == 0 && json_string_length(value) == 0) {
             return dr_fail(w->err, DR_INPUT, "%s: an empty \"%s\" would match every value", w->path,
                            widening[i]);
         }
@@ -83,16 +83,16 @@ static enum dr_code check_match(const struct walk *w, const json_t *match)
 /* Two tests in one condition mean "or" to Qdrant, which nobody expects. */
 static enum dr_code check_field(const struct walk *w, const json_t *c)
 {
-    const json_t *range =
-        dr_json_get_present(c, dr_json_get_present(c, "range") != NULL ? "range" : "values_count");
+    const json_t *range = dr_json_get_present(
+        c, dr_json_get_present(c, "range") != nullptr ? "range" : "values_count");
     DR_TRY(check_members(w, c, "a condition on a field",
                          "key, match, range, values_count, geo_bounding_box, "
                          "geo_radius, geo_polygon, is_empty, is_null",
                          2, 2));
-    if (range != NULL) {
+    if (range != nullptr) {
         DR_TRY(check_members(w, range, "a range", "lt, lte, gt, gte", 1, 4));
     }
-    if (dr_json_get_present(c, "match") != NULL) {
+    if (dr_json_get_present(c, "match") != nullptr) {
         DR_TRY(check_match(w, dr_json_get_present(c, "match")));
     }
     return note_field(w, c);
@@ -104,7 +104,7 @@ static enum dr_code check_nested(const struct walk *w, const json_t *nested)
 {
     const char *key = json_string_value(dr_json_get_present(nested, "key"));
     DR_TRY(check_members(w, nested, "\"nested\"", "key, filter", 2, 2));
-    if (key == NULL) {
+    if (key == nullptr) {
         return note_field(w, nested);
     }
     const bool has_brackets = strlen(key) > 2 && strcmp(key + strlen(key) - 2, "[]") == 0;
@@ -115,22 +115,23 @@ static enum dr_code check_nested(const struct walk *w, const json_t *nested)
 
 static enum dr_code check_condition(const struct walk *w, const json_t *c)
 {
-    const json_t *test =
-        dr_json_get_present(c, dr_json_get_present(c, "is_empty") != NULL ? "is_empty" : "is_null");
-    if (dr_json_get_present(c, "key") != NULL) {
+    const json_t *test = dr_json_get_present(
+        c, dr_json_get_present(c, "is_empty") != nullptr ? "is_empty" : "is_null");
+    if (dr_json_get_present(c, "key") != nullptr) {
         return check_field(w, c);
     }
-    if (test == NULL && dr_json_get_present(c, "nested") == NULL &&
-        dr_json_get_present(c, "has_id") == NULL && dr_json_get_present(c, "has_vector") == NULL &&
-        dr_json_get_present(c, "slice") == NULL) {
+    if (test == nullptr && dr_json_get_present(c, "nested") == nullptr &&
+        dr_json_get_present(c, "has_id") == nullptr &&
+        dr_json_get_present(c, "has_vector") == nullptr &&
+        dr_json_get_present(c, "slice") == nullptr) {
         return check_filter(w, c);
     }
     DR_TRY(check_members(w, c, "a condition without \"key\"",
                          "has_id, has_vector, is_empty, is_null, nested, slice", 1, 1));
-    if (test != NULL) {
+    if (test != nullptr) {
         DR_TRY(note_field(w, test));
     }
-    return dr_json_get_present(c, "nested") != NULL
+    return dr_json_get_present(c, "nested") != nullptr
                ? check_nested(w, dr_json_get_present(c, "nested"))
                : DR_OK;
 }
@@ -158,11 +159,11 @@ static enum dr_code check_filter(const struct walk *w, const json_t *filter)
     const json_t *some = dr_json_get_present(filter, "min_should");
     DR_TRY(check_members(w, filter, "a filter", clauses, 1, 4));
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-        if (dr_json_get_present(filter, lists[i]) != NULL) {
+        if (dr_json_get_present(filter, lists[i]) != nullptr) {
             DR_TRY(check_list(w, lists[i], dr_json_get_present(filter, lists[i])));
         }
     }
-    if (some == NULL) {
+    if (some == nullptr) {
         return DR_OK;
     }
     DR_TRY(check_members(w, some, "\"min_should\"", "conditions, min_count", 2, 2));
@@ -184,8 +185,8 @@ static uint64_t count_conditions(struct dr_json_span part)
     static const char *const holders[] = {"must",       "should", "must_not", "min_should",
                                           "conditions", "nested", "filter"};
     uint64_t count = 0;
-    if (part.at == NULL || part.at[0] != '{') {
-        for (struct dr_json_span one; dr_json_scan_next(&part, NULL, &one);) {
+    if (part.at == nullptr || part.at[0] != '{') {
+        for (struct dr_json_span one; dr_json_scan_next(&part, nullptr, &one);) {
             count += count_conditions(one);
         }
         return count;

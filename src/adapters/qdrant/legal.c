@@ -11,30 +11,30 @@
 static enum dr_code concerns(struct qdrant_store *s, const struct dr_legal_hold *hold,
                              const char *collection, bool *out, struct dr_err *err)
 {
-    const char *then = hold->kin.count > 0 ? hold->kin.text[0] : NULL;
-    DR_AUTO(free) char *today = NULL;
-    *out = hold->table == NULL || then == NULL || strcmp(hold->table, collection) == 0 ||
+    const char *then = hold->kin.count > 0 ? hold->kin.text[0] : nullptr;
+    DR_AUTO(free) char *today = nullptr;
+    *out = hold->table == nullptr || then == nullptr || strcmp(hold->table, collection) == 0 ||
            strcmp(then, collection) == 0;
     enum dr_code rc = *out ? DR_OK : dr_qdrant_resolve(s->client, hold->table, &today, err);
-    *out = *out || (today != NULL && strcmp(today, collection) == 0);
+    *out = *out || (today != nullptr && strcmp(today, collection) == 0);
     return rc == DR_NOT_FOUND ? DR_OK : rc;
 }
 
 static struct dr_json_span filter_of(const struct dr_legal_hold *hold)
 {
-    return (struct dr_json_span){hold->filter, hold->filter == NULL ? 0 : strlen(hold->filter)};
+    return (struct dr_json_span){hold->filter, hold->filter == nullptr ? 0 : strlen(hold->filter)};
 }
 
 enum dr_code qdrant_narrow(struct qdrant_store *s, const char *collection, bool is_inverted,
                            struct dr_json_span *filter, struct dr_str *buffer, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str held = {0};
-    for (const struct dr_legal_hold *hold = s->holds != NULL ? s->holds->first : NULL; hold != NULL;
-         hold = hold->next) {
+    DR_AUTO(str) struct dr_str held = {};
+    for (const struct dr_legal_hold *hold = s->holds != nullptr ? s->holds->first : nullptr;
+         hold != nullptr; hold = hold->next) {
         bool is_concerned = false;
         DR_TRY(concerns(s, hold, collection, &is_concerned, err));
         if (is_concerned) { /* without a filter, it holds whatever the job selects */
-            const struct dr_json_span own = hold->filter != NULL ? filter_of(hold) : *filter;
+            const struct dr_json_span own = hold->filter != nullptr ? filter_of(hold) : *filter;
             dr_str_addf(&held, "%s%.*s", held.len > 0 ? "," : "", (int)own.len, own.at);
         }
     }
@@ -50,7 +50,7 @@ enum dr_code qdrant_count_held(struct qdrant_store *s, const char *collection,
                                struct dr_json_span filter, struct dr_json_span key, uint64_t *out,
                                struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str buffer = {0};
+    DR_AUTO(str) struct dr_str buffer = {};
     *out = 0;
     DR_TRY(qdrant_narrow(s, collection, true, &filter, &buffer, err));
     return buffer.len > 0 ? dr_qdrant_count(s->client, collection, filter, key, out, err) : DR_OK;
@@ -61,15 +61,15 @@ static enum dr_code count(void *impl, const struct dr_legal_hold *hold, struct d
                           struct dr_err *err)
 {
     const struct qdrant_store *s = impl;
-    const char *name[] = {hold->table, hold->kin.count > 0 ? hold->kin.text[0] : NULL};
-    char *collection[] = {NULL, NULL};
+    const char *name[] = {hold->table, hold->kin.count > 0 ? hold->kin.text[0] : nullptr};
+    char *collection[] = {nullptr, nullptr};
     enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < 2 && name[i] != NULL; i++) {
+    for (size_t i = 0; rc == DR_OK && i < 2 && name[i] != nullptr; i++) {
         uint64_t points = 0;
         rc = dr_qdrant_resolve(s->client, name[i], &collection[i], err);
         if (rc == DR_OK && (i == 0 || strcmp(collection[0], collection[1]) != 0)) {
-            rc = dr_qdrant_count(s->client, collection[i], filter_of(hold),
-                                 (struct dr_json_span){0}, &points, err);
+            rc = dr_qdrant_count(s->client, collection[i], filter_of(hold), (struct dr_json_span){},
+                                 &points, err);
             rc = rc == DR_NOT_FOUND ? dr_legal_count_missing(hold, err) : rc;
         }
         out->items += points;
@@ -83,17 +83,18 @@ static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_le
                             struct dr_err *err)
 {
     const struct qdrant_store *s = impl;
-    DR_AUTO(json) json_t *filter = hold->filter == NULL ? NULL : json_loads(hold->filter, 0, NULL);
+    DR_AUTO(json)
+    json_t *filter = hold->filter == nullptr ? nullptr : json_loads(hold->filter, 0, nullptr);
     const char *name = hold->table;
-    DR_AUTO(free) char *resolved = NULL;
-    if (name == NULL) {
+    DR_AUTO(free) char *resolved = nullptr;
+    if (name == nullptr) {
         return dr_fail(err, DR_INPUT, "name the collection with --table");
     }
-    DR_TRY(filter == NULL ? DR_OK : dr_qdrant_filter_check(filter, "filter", NULL, err));
+    DR_TRY(filter == nullptr ? DR_OK : dr_qdrant_filter_check(filter, "filter", nullptr, err));
     DR_TRY(dr_qdrant_resolve(s->client, name, &resolved, err));
     hold->kin.arena = hold->arena;
     dr_legal_list_add(&hold->kin, resolved);
-    return dr_qdrant_count(s->client, resolved, filter_of(hold), (struct dr_json_span){0},
+    return dr_qdrant_count(s->client, resolved, filter_of(hold), (struct dr_json_span){},
                            &out->items, err);
 }
 
@@ -103,10 +104,10 @@ static enum dr_code find(void *impl, const char *database, const char *collectio
     struct qdrant_store *s = impl;
     enum dr_code rc = DR_OK;
     for (const struct dr_legal_hold *hold = s->holds->first;
-         rc == DR_OK && *name_out == NULL && hold != NULL; hold = hold->next) {
+         rc == DR_OK && *name_out == nullptr && hold != nullptr; hold = hold->next) {
         bool is_concerned = false;
         rc = concerns(s, hold, collection, &is_concerned, err);
-        *name_out = is_concerned ? hold->name : NULL;
+        *name_out = is_concerned ? hold->name : nullptr;
     }
     return rc;
 }

@@ -82,8 +82,8 @@ struct qdrant_limits qdrant_limits_of(struct dr_qdrant *q, const char *name)
     const struct dr_qdrant_call call = {.method = "GET", .collection = name};
     const struct entry known = *lock_entry(q, name);
     (void)pthread_mutex_unlock(&lock);
-    struct dr_err ignored = {0}; /* the call that follows reports it */
-    DR_AUTO(json) json_t *info = NULL;
+    struct dr_err ignored = {}; /* the call that follows reports it */
+    DR_AUTO(json) json_t *info = nullptr;
     if (dr_mono_now() < known.fresh_until || dr_qdrant_ask(q, &call, &info, &ignored) != DR_OK) {
         return known.limits;
     }
@@ -101,7 +101,7 @@ static void await_turn(struct dr_qdrant *q, const char *name, bool is_write, uin
     (void)pthread_mutex_unlock(&lock);
     const uint64_t burst_ms = RATE_SHARE * MINUTE_MS / BURST_SHARE;
     if ((uint64_t)owed > burst_ms) {
-        (void)dr_wait_ms((uint64_t)owed - burst_ms, NULL, NULL);
+        (void)dr_wait_ms((uint64_t)owed - burst_ms, nullptr, nullptr);
     }
 }
 
@@ -114,7 +114,7 @@ void dr_qdrant_await_write(struct dr_qdrant *q, const char *name)
 
 static bool is_on_points(const struct dr_qdrant_call *c)
 {
-    return c->collection != NULL && c->body != NULL && c->path != NULL &&
+    return c->collection != nullptr && c->body != nullptr && c->path != nullptr &&
            dr_starts_with(c->path, "/points");
 }
 
@@ -128,8 +128,9 @@ static size_t size_of(const struct dr_qdrant_call *c)
 static bool learn_size(struct dr_qdrant *q, const struct dr_qdrant_call *c,
                        const struct dr_qdrant_answer *a)
 {
-    const bool is_too_large = a->status == 413 || (a->status == 400 && a->text != NULL &&
-                                                   strstr(a->text, "larger than allowed") != NULL);
+    const bool is_too_large =
+        a->status == 413 || (a->status == 400 && a->text != nullptr &&
+                             strstr(a->text, "larger than allowed") != nullptr);
     if (is_too_large || (a->status == 0 && size_of(c) > SAFE_BYTES)) {
         lower(&lock_entry(q, c->collection)->limits.bytes, size_of(c) / 2);
         (void)pthread_mutex_unlock(&lock);
@@ -142,12 +143,12 @@ static struct dr_json_span find_list(const struct dr_qdrant_call *c, bool *is_wr
 {
     const struct dr_json_span body = {c->body, size_of(c)};
     struct dr_json_span list = dr_json_scan_member(body, "points"), first;
-    *is_write_out = c->is_write || list.at != NULL;
-    if (list.at != NULL || !c->is_write) {
-        return list.at != NULL ? list : dr_json_scan_member(body, "ids");
+    *is_write_out = c->is_write || list.at != nullptr;
+    if (list.at != nullptr || !c->is_write) {
+        return list.at != nullptr ? list : dr_json_scan_member(body, "ids");
     }
     struct dr_json_span must = dr_json_scan_member(dr_json_scan_member(body, "filter"), "must");
-    return dr_json_scan_next(&must, NULL, &first) ? dr_json_scan_member(first, "has_id") : list;
+    return dr_json_scan_next(&must, nullptr, &first) ? dr_json_scan_member(first, "has_id") : list;
 }
 
 /* Copies the body with as many elements from *rest as fit, at least one, and returns how many. */
@@ -159,7 +160,7 @@ static uint64_t take_part(const struct dr_qdrant_call *c, struct dr_json_span li
     uint64_t count = 0;
     dr_str_clear(out);
     dr_str_addn(out, c->body, before);
-    for (struct dr_json_span next = *rest, one; dr_json_scan_next(&next, NULL, &one);
+    for (struct dr_json_span next = *rest, one; dr_json_scan_next(&next, nullptr, &one);
          *rest = next) {
         if (count > 0 &&
             (count == l.points || (l.bytes > 0 && out->len + one.len + after >= l.bytes))) {
@@ -183,7 +184,7 @@ static enum dr_code send_in_turn(struct dr_qdrant *q, const struct dr_qdrant_cal
         if (rc != DR_BUSY || c->is_write || tries == BUSY_TRIES_MAX) {
             return rc;
         }
-        (void)dr_wait_ms(TURN_MS, NULL, NULL);
+        (void)dr_wait_ms(TURN_MS, nullptr, nullptr);
     }
 }
 
@@ -194,13 +195,13 @@ static enum dr_code send_in_parts(struct dr_qdrant *q, const struct dr_qdrant_ca
     bool is_write = false;
     const struct dr_json_span list = find_list(c, &is_write);
     struct dr_json_span rest = list, next = list, one;
-    DR_AUTO(str) struct dr_str body = {0};
-    DR_AUTO(str) struct dr_str found = {0};
+    DR_AUTO(str) struct dr_str body = {};
+    DR_AUTO(str) struct dr_str found = {};
     enum dr_code rc = DR_OK;
-    if (!dr_json_scan_next(&next, NULL, &one)) {
+    if (!dr_json_scan_next(&next, nullptr, &one)) {
         return send_in_turn(q, c, is_write, 1, out, err);
     }
-    for (next = rest; rc == DR_OK && dr_json_scan_next(&next, NULL, &one); next = rest) {
+    for (next = rest; rc == DR_OK && dr_json_scan_next(&next, nullptr, &one); next = rest) {
         const struct dr_json_span from = rest;
         const uint64_t count = take_part(c, list, &rest, qdrant_limits_of(q, c->collection), &body);
         const struct dr_qdrant_call part = {c->method,          c->collection, c->path,
@@ -211,7 +212,7 @@ static enum dr_code send_in_parts(struct dr_qdrant *q, const struct dr_qdrant_ca
             rc = DR_OK;
         }
         for (struct dr_json_span got = out->result;
-             !is_write && dr_json_scan_next(&got, NULL, &one);) {
+             !is_write && dr_json_scan_next(&got, nullptr, &one);) {
             dr_str_addc(&found, found.len == 0 ? '[' : ',');
             dr_str_addn(&found, one.at, one.len);
         }
@@ -235,7 +236,7 @@ static bool is_limited(struct dr_qdrant *q, const struct dr_qdrant_call *c)
 enum dr_code dr_qdrant_send_all(struct dr_qdrant *q, const struct dr_qdrant_call *calls,
                                 size_t count, struct dr_qdrant_answer *out, struct dr_err *err)
 {
-    struct dr_qdrant_answer answer[DR_QDRANT_CALLS_MAX] = {0};
+    struct dr_qdrant_answer answer[DR_QDRANT_CALLS_MAX] = {};
     bool has_points = true, needs_parts = false;
     for (size_t i = 0; i < count; i++) {
         has_points = has_points && is_on_points(&calls[i]);
@@ -247,10 +248,10 @@ enum dr_code dr_qdrant_send_all(struct dr_qdrant *q, const struct dr_qdrant_call
     }
     rc = needs_parts ? DR_OK : rc;
     for (size_t i = 0; i < count; i++) {
-        if (needs_parts && rc == DR_OK && answer[i].result.at == NULL) {
+        if (needs_parts && rc == DR_OK && answer[i].result.at == nullptr) {
             rc = send_in_parts(q, &calls[i], &answer[i], err);
         }
-        if (out != NULL) {
+        if (out != nullptr) {
             out[i] = answer[i];
         } else {
             dr_qdrant_answer_fini(&answer[i]);

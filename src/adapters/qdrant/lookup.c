@@ -32,10 +32,10 @@ enum dr_code qdrant_look_up(struct qdrant_store *s, const struct qdrant_group *g
 {
     const struct dr_qdrant_call call = {
         .method = "POST", .collection = g->collection, .path = "/points"};
-    const struct dr_json_span absent = {0};
+    const struct dr_json_span absent = {};
     const char *whole = is_brief ? "false" : "true";
-    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
-    struct dr_str body = {0};
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {};
+    struct dr_str body = {};
     size_t count = 0;
     if (g->count == 0) {
         return DR_OK;
@@ -51,15 +51,15 @@ enum dr_code qdrant_look_up(struct qdrant_store *s, const struct qdrant_group *g
     }
     DR_AUTO(free) struct found *found = dr_calloc(g->count, sizeof *found);
     struct dr_json_span rest = answer.result, point;
-    while (count < g->count && dr_json_scan_next(&rest, NULL, &point)) {
+    while (count < g->count && dr_json_scan_next(&rest, nullptr, &point)) {
         found[count] = (struct found){dr_json_scan_member(point, "id"), point};
-        count += found[count].id.at != NULL;
+        count += found[count].id.at != nullptr;
     }
     qsort(found, count, sizeof *found, compare_ids);
     for (size_t i = 0; i < g->count; i++) {
         const struct dr_json_span id = qdrant_id_of(g->item[i]);
         const struct found *today = bsearch(&id, found, count, sizeof *found, compare_ids);
-        visit(arg, g->item[i], today == NULL ? absent : today->point);
+        visit(arg, g->item[i], today == nullptr ? absent : today->point);
     }
     return DR_OK;
 }
@@ -81,15 +81,15 @@ bool qdrant_repeats_ids(struct dr_qdrant *q, const char *name, const struct dr_q
 {
     const struct dr_qdrant_call call = {.method = "POST", .collection = name, .path = "/points"};
     struct dr_qdrant_answer answer;
-    struct dr_str body = {0}, others = {0};
+    struct dr_str body = {}, others = {};
     struct dr_json_span point;
     if (json_array_size(c->keys) < 2) {
         return false;
     }
     dr_str_addf(&body, "{\"with_payload\":false,\"ids\":%s,\"shard_key\":%s}", ids,
                 qdrant_other_keys(c, key, &others).at);
-    const bool are_repeated = dr_qdrant_send_built(q, call, &body, &answer, NULL) != DR_OK ||
-                              dr_json_scan_next(&answer.result, NULL, &point);
+    const bool are_repeated = dr_qdrant_send_built(q, call, &body, &answer, nullptr) != DR_OK ||
+                              dr_json_scan_next(&answer.result, nullptr, &point);
     dr_qdrant_answer_fini(&answer);
     dr_str_fini(&others);
     return are_repeated;

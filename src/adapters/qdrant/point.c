@@ -18,17 +18,17 @@ struct tolerance {
 static bool read_fraction(struct dr_json_span text, double *out, bool *is_whole_out)
 {
     char number[NUMBER_BYTES_MAX] = "";
-    char *end = NULL;
+    char *end = nullptr;
     memcpy(number, text.at, text.len < sizeof number ? text.len : 0);
     *out = strtod(number, &end);
-    *is_whole_out = strpbrk(number, ".eE") == NULL;
+    *is_whole_out = strpbrk(number, ".eE") == nullptr;
     return end == number + text.len && (!*is_whole_out || *out >= 0x1p63);
 }
 
 static size_t count_members(struct dr_json_span object)
 {
     size_t count = 0;
-    for (struct dr_json_span value; dr_json_scan_next(&object, NULL, &value);) {
+    for (struct dr_json_span value; dr_json_scan_next(&object, nullptr, &value);) {
         count++;
     }
     return count;
@@ -41,14 +41,14 @@ static struct dr_json_span find_member(struct dr_json_span object, struct dr_jso
             return value;
         }
     }
-    return (struct dr_json_span){0};
+    return (struct dr_json_span){};
 }
 
 static bool are_equal(struct dr_json_span a, struct dr_json_span b, struct tolerance t, int depth)
 {
     double x = 0, y = 0;
     bool is_x_whole = false, is_y_whole = false;
-    if (a.at == NULL || b.at == NULL || depth > DEPTH_MAX) {
+    if (a.at == nullptr || b.at == nullptr || depth > DEPTH_MAX) {
         return false;
     }
     if (dr_json_span_equals(a, b)) {
@@ -64,7 +64,7 @@ static bool are_equal(struct dr_json_span a, struct dr_json_span b, struct toler
     }
     struct dr_json_span rest = b, key, value, other_key, other;
     while (dr_json_scan_next(&a, &key, &value) && dr_json_scan_next(&rest, &other_key, &other)) {
-        if (key.at != NULL && !dr_json_span_equals(key, other_key)) {
+        if (key.at != nullptr && !dr_json_span_equals(key, other_key)) {
             other = find_member(b, key);
         }
         if (!are_equal(value, other, t, depth + 1)) {
@@ -78,18 +78,18 @@ static bool are_equal(struct dr_json_span a, struct dr_json_span b, struct toler
 static struct dr_json_span part_of(struct dr_json_span point, const char *name)
 {
     const struct dr_json_span value = dr_json_scan_member(point, name);
-    return value.at == NULL || dr_json_span_is(value, "null") ? (struct dr_json_span){"{}", 2}
-                                                              : value;
+    return value.at == nullptr || dr_json_span_is(value, "null") ? (struct dr_json_span){"{}", 2}
+                                                                 : value;
 }
 
 static struct tolerance tolerance_of(const json_t *vector)
 {
     const char *distance = dr_json_get_text(vector, "distance");
     const char *type = dr_json_get_text(vector, "datatype");
-    if (distance == NULL || strcmp(distance, "Cosine") != 0) {
-        return (struct tolerance){0};
+    if (distance == nullptr || strcmp(distance, "Cosine") != 0) {
+        return (struct tolerance){};
     }
-    return type != NULL && strcmp(type, "float16") == 0
+    return type != nullptr && strcmp(type, "float16") == 0
                ? (struct tolerance){.relative = 0x1p-9, .absolute = 0x1p-23}
                : (struct tolerance){.relative = 1e-5};
 }
@@ -112,7 +112,7 @@ static bool are_vectors_equal(struct dr_json_span a, struct dr_json_span b, cons
 
 static bool are_points_equal(struct dr_json_span a, struct dr_json_span b, const json_t *params)
 {
-    const struct tolerance of_payload = {.relative = params == NULL ? 0 : 4 * DBL_EPSILON};
+    const struct tolerance of_payload = {.relative = params == nullptr ? 0 : 4 * DBL_EPSILON};
     return dr_json_span_equals(a, b) ||
            (dr_json_span_equals(dr_json_scan_member(a, "id"), dr_json_scan_member(b, "id")) &&
             are_equal(part_of(a, "payload"), part_of(b, "payload"), of_payload, 0) &&
@@ -122,7 +122,7 @@ static bool are_points_equal(struct dr_json_span a, struct dr_json_span b, const
 
 bool dr_qdrant_point_is_unchanged(struct dr_json_span a, struct dr_json_span b)
 {
-    return are_points_equal(a, b, NULL);
+    return are_points_equal(a, b, nullptr);
 }
 
 bool dr_qdrant_point_is_copy(struct dr_json_span a, struct dr_json_span b, const json_t *params)
@@ -143,7 +143,7 @@ void dr_qdrant_point_add_written(struct dr_json_span point, struct dr_str *out)
 
 static bool has_null(struct dr_json_span text)
 {
-    return memmem(text.at, text.len, "null", strlen("null")) != NULL;
+    return memmem(text.at, text.len, "null", strlen("null")) != nullptr;
 }
 
 bool dr_qdrant_point_is_finite(struct dr_json_span point)
@@ -152,7 +152,7 @@ bool dr_qdrant_point_is_finite(struct dr_json_span point)
         return true;
     }
     for (struct dr_json_span rest = part_of(point, "vector"), one;
-         dr_json_scan_next(&rest, NULL, &one);) {
+         dr_json_scan_next(&rest, nullptr, &one);) {
         if (has_null(one)) {
             return false;
         }
@@ -163,19 +163,19 @@ bool dr_qdrant_point_is_finite(struct dr_json_span point)
 static const char *lossy_datatype(const json_t *vector)
 {
     const char *type = dr_json_get_text(vector, "datatype");
-    return type == NULL || strcmp(type, "float32") == 0 || strcmp(type, "float16") == 0 ||
+    return type == nullptr || strcmp(type, "float32") == 0 || strcmp(type, "float16") == 0 ||
                    strcmp(type, "uint8") == 0
-               ? NULL
+               ? nullptr
                : type;
 }
 
 const char *dr_qdrant_lossy_datatype(const json_t *params)
 {
-    json_t *vectors = json_object_get(params, "vectors"), *vector = NULL;
-    const char *type = lossy_datatype(vectors), *name = NULL;
+    json_t *vectors = json_object_get(params, "vectors"), *vector = nullptr;
+    const char *type = lossy_datatype(vectors), *name = nullptr;
     json_object_foreach(vectors, name, vector)
     {
-        type = type != NULL ? type : lossy_datatype(vector);
+        type = type != nullptr ? type : lossy_datatype(vector);
     }
     return type;
 }

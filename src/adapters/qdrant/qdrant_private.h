@@ -89,7 +89,7 @@ bool qdrant_is_filter_full(struct dr_json_span filter, struct qdrant_limits limi
 /* The job key of the filter that selects. A job with an age has it from its plan. */
 static inline const char *qdrant_filter_key(struct dr_json_span job)
 {
-    return dr_json_scan_member(job, "older_than").at != NULL ? "planned_filter" : "filter";
+    return dr_json_scan_member(job, "older_than").at != nullptr ? "planned_filter" : "filter";
 }
 /* ---- legal.c: `collection` is not an alias ---- */
 

@@ -10,7 +10,7 @@
 static void close_store(void *impl)
 {
     struct qdrant_store *s = impl;
-    if (s != NULL) {
+    if (s != nullptr) {
         dr_qdrant_close(s->client);
         dr_free(s);
     }
@@ -42,9 +42,9 @@ static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epo
     const struct qdrant_store *s = impl;
     const char *dot = strchr(collection, '.');
     const struct dr_qdrant_call call = {.method = "GET",
-                                        .collection = dot == NULL ? collection : dot + 1};
+                                        .collection = dot == nullptr ? collection : dot + 1};
     *epoch_out = 0;
-    return dr_qdrant_send(s->client, &call, NULL, err);
+    return dr_qdrant_send(s->client, &call, nullptr, err);
 }
 
 /* A missing collection is no reason to wait: the step itself reports it. */
@@ -52,7 +52,7 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
                                 struct dr_err *err)
 {
     const struct qdrant_store *s = impl;
-    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {0};
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {};
     enum dr_code rc = dr_qdrant_describe(s->client, node, &c, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
@@ -66,7 +66,7 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
 static void add_peer(struct dr_store_identity *out, struct dr_json_span id)
 {
     const size_t used = strlen(out->database);
-    if (id.at != NULL && used + sizeof " qdrant:" + id.len < sizeof out->database) {
+    if (id.at != nullptr && used + sizeof " qdrant:" + id.len < sizeof out->database) {
         (void)snprintf(out->database + used, sizeof out->database - used, "%sqdrant:%.*s",
                        used > 0 ? " " : "", (int)id.len, id.at);
     }
@@ -76,14 +76,14 @@ static void add_peer(struct dr_store_identity *out, struct dr_json_span id)
 static enum dr_code identify_alone(struct dr_qdrant *q, struct dr_store_identity *out,
                                    struct dr_err *err)
 {
-    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {};
     struct dr_qdrant_call call = {.method = "GET", .path = "/collections"};
-    DR_AUTO(json) json_t *list = NULL;
+    DR_AUTO(json) json_t *list = nullptr;
     enum dr_code rc = dr_qdrant_ask(q, &call, &list, err);
     const json_t *first = json_array_get(json_object_get(list, "collections"), 0);
     call.collection = dr_json_get_text(first, "name");
     call.path = "/cluster";
-    if (call.collection != NULL) {
+    if (call.collection != nullptr) {
         rc = dr_qdrant_send(q, &call, &answer, err);
         add_peer(out, dr_json_scan_member(answer.result, "peer_id"));
     }
@@ -95,7 +95,7 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
                              struct dr_err *err)
 {
     const struct qdrant_store *s = impl;
-    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {};
     enum dr_code rc = dr_qdrant_send(
         s->client, &(struct dr_qdrant_call){.method = "GET", .path = "/cluster"}, &answer, err);
     struct dr_json_span peers = dr_json_scan_member(answer.result, "peers"), id, peer;

@@ -33,11 +33,11 @@ struct restore {
 static void reject(struct restore *r, const struct dr_item *item, enum dr_reject_cause cause,
                    const char *reason)
 {
-    json_t *id = NULL;
+    json_t *id = nullptr;
     if (r->rc != DR_OK || r->how->mode == DR_RESTORE_COMPARE) {
         return;
     }
-    const bool has_id = dr_qdrant_parse(qdrant_id_of(item), &id, NULL) == DR_OK;
+    const bool has_id = dr_qdrant_parse(qdrant_id_of(item), &id, nullptr) == DR_OK;
     r->rc = dr_batch_reject(r->batch, (uint64_t)(item - r->batch->item), cause,
                             has_id ? json_pack("{s:o}", "id", id) : json_object(), reason, r->err);
     *(dr_reject_disposition(cause) == DR_DISPOSITION_CONFLICT ? &r->tally->conflicts
@@ -65,7 +65,7 @@ static bool is_stored_alike(const json_t *a, const json_t *b)
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
         const char *x = dr_json_get_text(a, settings[i][0]);
         const char *y = dr_json_get_text(b, settings[i][0]);
-        if (strcmp(x == NULL ? settings[i][1] : x, y == NULL ? settings[i][1] : y) != 0) {
+        if (strcmp(x == nullptr ? settings[i][1] : x, y == nullptr ? settings[i][1] : y) != 0) {
             return false;
         }
     }
@@ -77,7 +77,7 @@ static bool is_stored_alike(const json_t *a, const json_t *b)
 static void fit_vector(struct restore *r, const char *table, const char *name, const json_t *then,
                        const json_t *now)
 {
-    if (now != NULL && !is_stored_alike(then, now)) {
+    if (now != nullptr && !is_stored_alike(then, now)) {
         note_difference(
             r, &(struct dr_difference){DR_COLUMN_RETYPED, table, name, .is_settled = false});
         reject_all(r, DR_REJECT_COLUMNS_CHANGED, "a vector has another distance or datatype now");
@@ -86,8 +86,8 @@ static void fit_vector(struct restore *r, const char *table, const char *name, c
 
 static void fit_vectors(struct restore *r, const char *table)
 {
-    json_t *then = NULL;
-    const char *name = NULL, *text = r->batch->schema == NULL ? "{}" : r->batch->schema;
+    json_t *then = nullptr;
+    const char *name = nullptr, *text = r->batch->schema == nullptr ? "{}" : r->batch->schema;
     r->rc = dr_json_parse("schema", text, strlen(text), &r->schema, r->err);
     r->archived = json_array_get(json_object_get(r->schema, "tables"), 0);
     json_t *archived = json_object_get(r->archived, "vectors");
@@ -98,7 +98,7 @@ static void fit_vectors(struct restore *r, const char *table)
         json_object_foreach(archived, name, then)
         {
             fit_vector(r, table, name, then,
-                       dr_fit_drops(&r->location, name) ? NULL : json_object_get(now, name));
+                       dr_fit_drops(&r->location, name) ? nullptr : json_object_get(now, name));
         }
     }
 }
@@ -111,7 +111,7 @@ static bool add_without_dropped(struct restore *r, const char *table, struct dr_
     struct dr_json_span rest = vectors, name, value;
     const char *comma = "";
     bool has_dropped = false;
-    if (vectors.at == NULL || vectors.at[0] != '{') {
+    if (vectors.at == nullptr || vectors.at[0] != '{') {
         return false;
     }
     dr_str_clear(out);
@@ -136,8 +136,8 @@ static bool add_without_dropped(struct restore *r, const char *table, struct dr_
 
 static void drop_vectors(struct restore *r, const char *table)
 {
-    DR_AUTO(str) struct dr_str text = {0};
-    for (size_t i = 0; r->rc == DR_OK && r->how->fit != NULL && i < r->group.count; i++) {
+    DR_AUTO(str) struct dr_str text = {};
+    for (size_t i = 0; r->rc == DR_OK && r->how->fit != nullptr && i < r->group.count; i++) {
         struct dr_item *item = r->group.item[i];
         if (add_without_dropped(r, table, qdrant_point_of(item), &text)) {
             item->value = dr_arena_strdup(r->batch->arena, text.data);
@@ -155,22 +155,22 @@ static const json_t *sharding_then(const struct restore *r, const char *name)
 static bool is_copy_of_collection(struct restore *r)
 {
     const char *then = json_string_value(sharding_then(r, "collection"));
-    DR_AUTO(free) char *now = NULL;
+    DR_AUTO(free) char *now = nullptr;
     r->rc = dr_qdrant_resolve(r->store->client, r->group.collection, &now, r->err);
-    return then != NULL && now != NULL && strcmp(then, now) != 0;
+    return then != nullptr && now != nullptr && strcmp(then, now) != 0;
 }
 
 /* A key that the operator gave, else the archived one, else the only or the default one. */
 static struct dr_json_span choose_key(struct restore *r, const char *given)
 {
     static const char usual[] = "\"default\"";
-    if (given != NULL) {
+    if (given != nullptr) {
         const struct dr_json_span key = {given, strlen(given)};
         dr_json_write_string(&r->key, key.at, key.len);
         return dr_qdrant_has_key(&r->today, key) ? key
                                                  : (struct dr_json_span){r->key.data, r->key.len};
     }
-    if (r->former_key.at != NULL &&
+    if (r->former_key.at != nullptr &&
         (dr_qdrant_has_key(&r->today, r->former_key) || !is_copy_of_collection(r))) {
         return r->former_key;
     }
@@ -180,20 +180,20 @@ static struct dr_json_span choose_key(struct restore *r, const char *given)
 
 static void find_copies(struct restore *r, const char *table)
 {
-    DR_AUTO(free) char *now = NULL;
-    if (r->rc == DR_OK && r->how->find_copies != NULL &&
+    DR_AUTO(free) char *now = nullptr;
+    if (r->rc == DR_OK && r->how->find_copies != nullptr &&
         (r->rc = dr_qdrant_resolve(r->store->client, r->group.collection, &now, r->err)) == DR_OK) {
         r->rc = r->how->find_copies(r->how->arg, now, &r->copies, r->err);
     }
     const char *successor = dr_json_get_text(r->copies, "successor");
-    if (r->rc == DR_OK && successor != NULL && now != NULL &&
+    if (r->rc == DR_OK && successor != nullptr && now != nullptr &&
         strcmp(now, r->group.collection) == 0) {
         const char *text =
             dr_arena_printf(r->batch->arena,
                             "%s is being resharded; once that has switched, the application sees "
                             "the points only with --rename-table %s=%s",
                             now, r->location.table, successor);
-        r->rc = dr_restore_warn(r->how, table, NULL, text, r->err);
+        r->rc = dr_restore_warn(r->how, table, nullptr, text, r->err);
     }
 }
 
@@ -207,9 +207,9 @@ static void list_new_keys(struct restore *r)
                                      .field = field,
                                      .indexes = json_object_get(r->today.info, "payload_schema")};
     const bool has_former_key = dr_qdrant_has_key(&r->today, r->former_key);
-    const json_t *then = has_former_key && field == NULL ? sharding_then(r, "keys") : NULL;
+    const json_t *then = has_former_key && field == nullptr ? sharding_then(r, "keys") : nullptr;
     router->former_key = has_former_key ? r->former_key : router->former_key;
-    router->are_new = then != NULL || !has_former_key;
+    router->are_new = then != nullptr || !has_former_key;
     for (size_t i = 0; i < json_array_size(r->today.keys); i++) {
         const struct dr_json_span key = qdrant_key_at(r->today.keys, i);
         if (!dr_json_span_equals(key, r->group.key) &&
@@ -230,7 +230,7 @@ static void fit_keys(struct restore *r, const char *table)
     size_t kept = 0;
     r->former_key = dr_json_span_is(former, "null") ? r->former_key : former;
     r->group.key = choose_key(r, given);
-    if (given == NULL) {
+    if (given == nullptr) {
         list_new_keys(r);
     }
     for (size_t i = 0; r->rc == DR_OK && i < r->group.count; i++) {
@@ -254,7 +254,7 @@ static void fit_keys(struct restore *r, const char *table)
 static enum dr_code fit(struct restore *r, const char *table)
 {
     const char *renamed = dr_fit_table_name(&r->location);
-    r->group.collection = renamed != NULL ? renamed : r->location.table;
+    r->group.collection = renamed != nullptr ? renamed : r->location.table;
     enum dr_code rc = dr_qdrant_describe(r->store->client, r->group.collection, &r->today, r->err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(r->err);
@@ -266,7 +266,7 @@ static enum dr_code fit(struct restore *r, const char *table)
     fit_vectors(r, table);
     drop_vectors(r, table);
     find_copies(r, table);
-    if (renamed != NULL) {
+    if (renamed != nullptr) {
         note_difference(
             r, &(struct dr_difference){DR_TABLE_RENAMED, table, .to = renamed, .is_settled = true});
     }
@@ -290,7 +290,7 @@ static bool is_back(struct restore *r, const struct dr_item *item, struct dr_jso
 static void see_before(void *arg, struct dr_item *item, struct dr_json_span today)
 {
     struct restore *r = arg;
-    if (today.at == NULL) {
+    if (today.at == nullptr) {
         r->missing[r->missing_count++] = item;
     } else {
         r->tally->same += is_back(r, item, today);
@@ -300,7 +300,7 @@ static void see_before(void *arg, struct dr_item *item, struct dr_json_span toda
 static void see_after(void *arg, struct dr_item *item, struct dr_json_span today)
 {
     struct restore *r = arg;
-    if (today.at != NULL) {
+    if (today.at != nullptr) {
         r->tally->restored += is_back(r, item, today);
     } else if (r->rc == DR_OK) {
         r->rc = dr_fail(r->err, DR_BUSY, "%s: a point that was written cannot be read yet",
@@ -315,7 +315,7 @@ static enum dr_code insert(struct restore *r, const struct qdrant_group *g)
                                         .collection = g->collection,
                                         .path = "/points?wait=true&ordering=medium",
                                         .is_write = true};
-    struct dr_str body = {0};
+    struct dr_str body = {};
     dr_str_add(&body, "{\"update_mode\":\"insert_only\",\"points\":[");
     for (size_t i = 0; i < g->count; i++) {
         dr_str_add(&body, i == 0 ? "" : ",");
@@ -324,7 +324,7 @@ static enum dr_code insert(struct restore *r, const struct qdrant_group *g)
     dr_str_addc(&body, ']');
     dr_qdrant_add_member(&body, "shard_key", g->key);
     dr_str_addc(&body, '}');
-    return dr_qdrant_send_built(r->store->client, call, &body, NULL, r->err);
+    return dr_qdrant_send_built(r->store->client, call, &body, nullptr, r->err);
 }
 
 /* Halves a group that the server refuses, until single points are to blame. */
@@ -353,7 +353,7 @@ static enum dr_code write_points(struct restore *r, struct qdrant_group g)
 static void see_elsewhere(void *arg, struct dr_item *item, struct dr_json_span today)
 {
     struct restore *r = arg;
-    if (today.at == NULL ||
+    if (today.at == nullptr ||
         dr_qdrant_point_is_copy(qdrant_point_of(item), today, r->today.params)) {
         see_before(r, item, today);
     } else {
@@ -365,9 +365,9 @@ static void see_elsewhere(void *arg, struct dr_item *item, struct dr_json_span t
 /* An id must be free under all keys, unless the application has used ids under several before. */
 static enum dr_code look_elsewhere(struct restore *r, struct qdrant_group g)
 {
-    DR_AUTO(str) struct dr_str others = {0};
+    DR_AUTO(str) struct dr_str others = {};
     const bool is_unique =
-        r->former_key.at == NULL || json_is_false(sharding_then(r, "ids_repeat"));
+        r->former_key.at == nullptr || json_is_false(sharding_then(r, "ids_repeat"));
     if (json_array_size(r->today.keys) < 2 || dr_fit_converts(&r->location, "id") ||
         (!is_unique && (dr_json_span_equals(g.key, r->former_key) ||
                         !dr_qdrant_has_key(&r->today, r->former_key)))) {
@@ -462,9 +462,9 @@ enum dr_code qdrant_restore(void *impl, const struct dr_range *range, const stru
 {
     static const struct dr_restore plainly = {.mode = DR_RESTORE_WRITE};
     struct restore r = {.store = impl, .batch = batch, .tally = tally, .err = err};
-    r.how = range->restore != NULL ? range->restore : &plainly;
+    r.how = range->restore != nullptr ? range->restore : &plainly;
     r.location = (struct dr_fit_location){r.how->fit, DR_QDRANT_DATABASE,
-                                          strchr(range->collection, '.') + 1, NULL};
+                                          strchr(range->collection, '.') + 1, nullptr};
     r.group.item = dr_calloc(batch->count, sizeof(struct dr_item *));
     r.target = dr_calloc(batch->count, sizeof *r.target);
     enum dr_code rc = restore_all(&r, range, batch, err);

@@ -16,16 +16,16 @@ static bool find_names(struct dr_json_span value, const char *path, int depth,
 {
     struct dr_json_span name, inner, second;
     bool is_whole = true;
-    if (value.at == NULL || depth > DEPTH_MAX) {
+    if (value.at == nullptr || depth > DEPTH_MAX) {
         return true;
     }
     if (value.at[0] == '[') {
-        return !dr_json_scan_next(&value, NULL, &inner) ||
-               dr_json_scan_next(&value, NULL, &second) ||
+        return !dr_json_scan_next(&value, nullptr, &inner) ||
+               dr_json_scan_next(&value, nullptr, &second) ||
                find_names(inner, path, depth + 1, r, found);
     }
     if (value.at[0] != '{') {
-        return (json_object_getn(r->keys, value.at, value.len) == NULL &&
+        return (json_object_getn(r->keys, value.at, value.len) == nullptr &&
                 !dr_json_span_equals(value, r->former_key)) ||
                json_object_set_new_nocheck(found, path, json_stringn(value.at, value.len)) == 0;
     }
@@ -47,13 +47,13 @@ struct sample {
 static bool see_point(void *arg, struct dr_json_span point)
 {
     struct sample *s = arg;
-    json_t *own = json_object(), *name = NULL;
-    const char *path = NULL;
-    void *next = NULL;
+    json_t *own = json_object(), *name = nullptr;
+    const char *path = nullptr;
+    void *next = nullptr;
     s->has_failed |= !find_names(dr_json_scan_member(point, "payload"), "", 0, s->router, own);
     json_object_foreach_safe(own, next, path, name)
     {
-        if (s->shared != NULL && !json_equal(name, json_object_get(s->shared, path))) {
+        if (s->shared != nullptr && !json_equal(name, json_object_get(s->shared, path))) {
             (void)json_object_del(own, path);
         }
     }
@@ -74,7 +74,8 @@ static enum dr_code sample_key(const struct qdrant_router *r, struct dr_json_spa
                                      .visit = see_point,
                                      .arg = &s};
     const enum dr_code rc = dr_qdrant_walk(r->client, &w, err);
-    return json_object_set_new(r->keys, key.at, s.shared != NULL ? s.shared : json_null()) != 0 ||
+    return json_object_set_new(r->keys, key.at, s.shared != nullptr ? s.shared : json_null()) !=
+                       0 ||
                    s.has_failed
                ? dr_fail_text(err)
                : rc;
@@ -93,12 +94,12 @@ static enum dr_code ask_tenant_field(const struct qdrant_router *r, const char *
     enum dr_code rc = DR_OK;
     void *entry = json_object_iter(r->keys);
     *out = is_tenant_index(r->indexes, path);
-    for (int i = 0; rc == DR_OK && !*out && entry != NULL && i < SAMPLE_KEYS; i++) {
+    for (int i = 0; rc == DR_OK && !*out && entry != nullptr && i < SAMPLE_KEYS; i++) {
         const struct dr_json_span key = {json_object_iter_key(entry),
                                          json_object_iter_key_len(entry)};
         rc = json_is_true(json_object_iter_value(entry)) ? sample_key(r, key, err) : DR_OK;
         const char *name = dr_json_get_text(json_object_iter_value(entry), path);
-        *out = name != NULL && dr_json_span_is(key, name);
+        *out = name != nullptr && dr_json_span_is(key, name);
         entry = json_object_iter_next(r->keys, entry);
     }
     return rc;
@@ -119,7 +120,7 @@ static enum agreement compare_fields(const struct qdrant_router *r, json_t *shar
             return json_equal(own, name) ? AGREES : STAYS;
         }
         if (json_equal(value, name) && !json_equal(own, name) && result != STAYS) {
-            result = own != NULL && dr_json_span_is(r->former_key, json_string_value(own))
+            result = own != nullptr && dr_json_span_is(r->former_key, json_string_value(own))
                          ? STAYS
                          : IS_UNCLEAR;
         }
@@ -141,10 +142,10 @@ static enum dr_code weigh(const struct qdrant_router *r, const json_t *found, co
     if (json_is_null(shared) && r->are_new) {
         rc = ask_tenant_field(r, path, &is_known, err);
         /* Any field may happen to hold the number of an empty key. */
-        *out = is_known                   ? AGREES
-               : r->former_key.at != NULL ? STAYS
-               : named.at[0] == '"'       ? AGREES
-                                          : IS_UNCLEAR;
+        *out = is_known                      ? AGREES
+               : r->former_key.at != nullptr ? STAYS
+               : named.at[0] == '"'          ? AGREES
+                                             : IS_UNCLEAR;
     }
     return rc;
 }
@@ -152,25 +153,26 @@ static enum dr_code weigh(const struct qdrant_router *r, const json_t *found, co
 enum dr_code qdrant_route(const struct qdrant_router *r, struct dr_json_span point,
                           struct dr_json_span *key, struct dr_err *err)
 {
-    const struct dr_json_span absent = {0}, payload = dr_json_scan_member(point, "payload");
-    const char *path = NULL, *chosen = NULL;
+    const struct dr_json_span absent = {}, payload = dr_json_scan_member(point, "payload");
+    const char *path = nullptr, *chosen = nullptr;
     bool is_unclear = false;
     if (json_object_size(r->keys) == 0) {
         return DR_OK;
     }
-    json_t *found = json_object(), *name = NULL;
+    json_t *found = json_object(), *name = nullptr;
     enum dr_code rc = find_names(payload, "", 0, r, found) ? DR_OK : dr_fail_text(err);
     json_object_foreach(found, path, name)
     {
         void *entry = json_object_iter_at(r->keys, json_string_value(name));
-        if (rc != DR_OK || entry == NULL || (r->field != NULL && strcmp(path, r->field) != 0)) {
+        if (rc != DR_OK || entry == nullptr ||
+            (r->field != nullptr && strcmp(path, r->field) != 0)) {
             continue;
         }
         const struct dr_json_span named = {json_object_iter_key(entry), json_string_length(name)};
         enum agreement agreement = AGREES;
-        rc = r->field != NULL ? DR_OK : weigh(r, found, path, named, &agreement, err);
+        rc = r->field != nullptr ? DR_OK : weigh(r, found, path, named, &agreement, err);
         if (agreement != STAYS) {
-            is_unclear |= agreement == IS_UNCLEAR || (chosen != NULL && chosen != named.at);
+            is_unclear |= agreement == IS_UNCLEAR || (chosen != nullptr && chosen != named.at);
             chosen = named.at;
             *key = is_unclear ? absent : named;
         }

@@ -30,9 +30,9 @@ static enum dr_code count_chunks(const struct survey *s, struct dr_collection *c
     c->chunk = chunk;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const char *text = json_string_value(json_array_get(s->today.keys, i));
-        const struct dr_json_span key = {text, text == NULL ? 0 : strlen(text)};
+        const struct dr_json_span key = {text, text == nullptr ? 0 : strlen(text)};
         struct dr_chunk *k = &chunk[c->chunk_count];
-        *k = (struct dr_chunk){.node = node, .is_rows_known = true, .from.parts = text != NULL};
+        *k = (struct dr_chunk){.node = node, .is_rows_known = true, .from.parts = text != nullptr};
         k->from.part[0] = (struct dr_value){
             .type = DR_V_TEXT, .data = dr_arena_memdup(s->arena, text, key.len), .len = key.len};
         rc = dr_qdrant_count(s->client, s->name, s->filter, key, &k->rows, err);
@@ -46,16 +46,16 @@ static enum dr_code list_unindexed(const struct survey *s, const json_t *filter,
                                    struct dr_err *err)
 {
     const json_t *indexes = json_object_get(s->today.info, "payload_schema");
-    DR_AUTO(set) struct dr_set fields = {0};
+    DR_AUTO(set) struct dr_set fields = {};
     enum dr_code rc = dr_qdrant_filter_check(filter, "filter", &fields, err);
     *out = json_array();
     for (size_t i = 0; i < fields.count; i++) {
-        const char *field = dr_set_key(&fields, i, NULL);
-        if (json_object_get(indexes, field) == NULL) {
+        const char *field = dr_set_key(&fields, i, nullptr);
+        if (json_object_get(indexes, field) == nullptr) {
             dr_json_push(out, json_string(field));
         }
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && *out == nullptr ? dr_fail_text(err) : rc;
 }
 
 static const char *find_refusal(const struct survey *s, const json_t *unindexed)
@@ -67,7 +67,7 @@ static const char *find_refusal(const struct survey *s, const json_t *unindexed)
     }
     return dr_json_get_integer(queue, "deferred_points") > 0
                ? "some of its points cannot be read until they are indexed; try again later"
-               : NULL;
+               : nullptr;
 }
 
 /* The guards need to know only whether any point is left, so a big collection is not read. */
@@ -112,7 +112,7 @@ static bool repeats_ids(const struct survey *s, const struct dr_collection *c)
             .left = s->today.batch_points < SAMPLE_POINTS ? s->today.batch_points : SAMPLE_POINTS};
         const struct dr_qdrant_walk w = {s->name,     s->filter,       {key->data, key->len},
                                          sample.left, .visit = add_id, .arg = &sample};
-        if (dr_qdrant_walk(s->client, &w, NULL) == DR_OK && sample.ids.len > 0) {
+        if (dr_qdrant_walk(s->client, &w, nullptr) == DR_OK && sample.ids.len > 0) {
             dr_str_addc(&sample.ids, ']');
             are_repeated =
                 qdrant_repeats_ids(s->client, s->name, &s->today, w.key, dr_str_text(&sample.ids));
@@ -125,7 +125,7 @@ static bool repeats_ids(const struct survey *s, const struct dr_collection *c)
 static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey *survey,
                          struct dr_err *err)
 {
-    DR_AUTO(json) json_t *unindexed = NULL;
+    DR_AUTO(json) json_t *unindexed = nullptr;
     struct dr_collection *c = dr_arena_alloc(s->arena, sizeof *c);
     *c = (struct dr_collection){.name = dr_arena_printf(s->arena, DR_QDRANT_DATABASE ".%s",
                                                         dr_json_get_text(spec, "collection")),
@@ -143,24 +143,24 @@ static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey 
         "{s:s, s:O, s:b, s:b, s:s*}", "resolved", s->name, "unindexed", unindexed, "full_filter",
         qdrant_is_filter_full(s->filter, qdrant_limits_of(s->client, s->name)), "ids_repeat",
         repeats_ids(s, c), "lossy", dr_qdrant_lossy_datatype(s->today.params));
-    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
-    survey->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
+    DR_AUTO(free) char *text = extra == nullptr ? nullptr : dr_json_text(extra);
+    survey->extra = text == nullptr ? nullptr : dr_arena_strdup(s->arena, text);
+    return survey->extra == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code run_survey(void *impl, struct survey *s, const char *spec,
                                struct dr_survey *survey, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
-    DR_AUTO(str) struct dr_str narrowed = {0};
+    DR_AUTO(json) json_t *job = nullptr;
+    DR_AUTO(str) struct dr_str narrowed = {};
     DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
     const char *name = dr_json_get_text(job, "collection");
-    if (name == NULL || s->filter.at == NULL) {
+    if (name == nullptr || s->filter.at == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "this kind of job does not work on Qdrant");
     }
     DR_TRY(dr_qdrant_resolve(s->client, name, &s->name, err));
     DR_TRY(dr_qdrant_describe(s->client, s->name, &s->today, err));
-    DR_TRY(qdrant_count_held(impl, s->name, s->filter, (struct dr_json_span){0}, &s->held, err));
+    DR_TRY(qdrant_count_held(impl, s->name, s->filter, (struct dr_json_span){}, &s->held, err));
     DR_TRY(qdrant_narrow(impl, s->name, false, &s->filter, &narrowed, err));
     return fill(s, job, survey, err);
 }

@@ -19,7 +19,7 @@ enum { TIME_BYTES_MAX = 40, BLOCK_BYTES = 1024, DAY_S = 86400, NAMED_KEYS = 20 }
 enum dr_code redis_age_read(struct redis_spec *p, const json_t *job, struct dr_err *err)
 {
     const json_t *planned = json_object_get(job, "planned_age");
-    if (json_object_get(job, "older_than") == NULL) {
+    if (json_object_get(job, "older_than") == nullptr) {
         return DR_OK;
     }
     if (dr_json_get_integer(planned, "now_ms") <= 0) {
@@ -48,7 +48,7 @@ const char *redis_age_text(struct redis_store *s)
 {
     const struct dr_age *age = s->spec->age;
     const char *forms = "";
-    if (age == NULL) {
+    if (age == nullptr) {
         return "- 0 0 0 ";
     }
     for (enum dr_time_type t = DR_TIME_SECONDS; t < DR_TIME_TYPES; t++) {
@@ -60,7 +60,7 @@ const char *redis_age_text(struct redis_store *s)
     return dr_arena_printf(s->scratch, "%s%s %" PRId64 " %" PRId64 " %" PRId64 " %s", forms,
                            accepts(age, DR_TIME_TEXT) ? "text" : "", first_s(age), cutoff_s,
                            dr_age_local_s(age, cutoff_s, s->spec->usual_s),
-                           age->column == NULL ? "" : age->column);
+                           age->column == nullptr ? "" : age->column);
 }
 
 static bool is_old_number(struct redis_spec *p, double number)
@@ -114,7 +114,7 @@ static bool is_old(struct redis_spec *p, const redisReply *r, int64_t local_s)
     }
     p->has_placeholder |= has_form(r->str, "@(0|-1)");
     return has_form(r->str, "+([0-9])?(.*([0-9]))")
-               ? r->str[0] != '0' && is_old_number(p, strtod(r->str, NULL))
+               ? r->str[0] != '0' && is_old_number(p, strtod(r->str, nullptr))
                : is_old_text(p, r->str, local_s);
 }
 
@@ -122,7 +122,7 @@ static bool is_old(struct redis_spec *p, const redisReply *r, int64_t local_s)
 static enum dr_code read_fields(struct redis_store *s, const char *node, const struct dr_item *item,
                                 size_t count, struct dr_err *err)
 {
-    struct redis_call *call = NULL;
+    struct redis_call *call = nullptr;
     const enum dr_code rc = redis_ask_each(s, node, REDIS_WORDS("HRANDFIELD", REDIS_THE_KEY, "100"),
                                            item, count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
@@ -139,10 +139,10 @@ enum dr_code redis_age_check(struct redis_store *s, const char *node, const stru
                              size_t count, bool *fits, struct dr_err *err)
 {
     struct redis_spec *p = s->spec;
-    struct redis_call *call = NULL;
-    const char *const of_hash[] = {"HGET", REDIS_THE_KEY, p->age->column, NULL};
-    const char *const of_string[] = {"GETRANGE", REDIS_THE_KEY, "0", "40", NULL};
-    const char *const *words = p->age->column != NULL ? of_hash : of_string;
+    struct redis_call *call = nullptr;
+    const char *const of_hash[] = {"HGET", REDIS_THE_KEY, p->age->column, nullptr};
+    const char *const of_string[] = {"GETRANGE", REDIS_THE_KEY, "0", "40", nullptr};
+    const char *const *words = p->age->column != nullptr ? of_hash : of_string;
     const int64_t local_s = dr_age_local_s(p->age, p->age->cutoff / DR_SECOND_MS, p->usual_s);
     enum dr_code rc = redis_ask_each(s, node, words, item, count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
@@ -158,7 +158,7 @@ enum dr_code redis_age_check(struct redis_store *s, const char *node, const stru
     }
     redis_calls_free(call, count);
     DR_TRY(rc);
-    const bool wants_fields = s->is_planning && !s->has_proxy && p->age->column != NULL &&
+    const bool wants_fields = s->is_planning && !s->has_proxy && p->age->column != nullptr &&
                               p->forms_seen == 0 && p->times_asked - count < NAMED_KEYS;
     return wants_fields ? read_fields(s, node, item, count < NAMED_KEYS ? count : NAMED_KEYS, err)
                         : DR_OK;
@@ -167,7 +167,7 @@ enum dr_code redis_age_check(struct redis_store *s, const char *node, const stru
 enum dr_code redis_age_guard(struct redis_spec *p, struct dr_err *err)
 {
     const struct dr_age *age = p->age;
-    const char *location = age->column != NULL ? age->column : "the value";
+    const char *location = age->column != nullptr ? age->column : "the value";
     enum dr_time_type unused;
     if (age->type != DR_TIME_UNKNOWN) {
         return dr_age_choose_type(age, location, p->forms_seen, &unused, err);

@@ -20,7 +20,7 @@ enum dr_code redis_read_expiry(struct redis_store *s, const char *node, const st
     for (;;) { /* twice where a server turns out to lack PEXPIRETIME */
         const bool is_relative = s->lacks_pexpiretime;
         const char *command = is_relative ? "PTTL" : "PEXPIRETIME";
-        struct redis_call *call = NULL;
+        struct redis_call *call = nullptr;
         DR_TRY(redis_ask_each(s, node, REDIS_WORDS(command, REDIS_THE_KEY), key, 1, &call, err));
         const redisReply *r = call->reply;
         const bool is_repeated = !is_relative && redis_is_unknown_command(r);
@@ -60,7 +60,7 @@ enum dr_code redis_big_has_contents(struct redis_store *s, const char *node,
     struct comparison c = {.type = redis_big_type_of(was->type, was->type_bytes),
                            .horizon_ms = horizon_ms,
                            .was = &was->big.digest};
-    enum dr_code rc = c.type == NULL
+    enum dr_code rc = c.type == nullptr
                           ? dr_fail(err, DR_CORRUPT, "redis: an archived key has an unknown type")
                           : redis_big_read(s, node, key, c.type, compare_piece, &c, err);
     *has_out = rc == DR_OK && redis_digest_same(&c.is, c.was);
@@ -71,7 +71,7 @@ enum dr_code redis_big_compare(struct redis_store *s, const char *node, const st
                                const struct redis_value *was, int64_t horizon_ms,
                                enum redis_verdict *out, struct dr_err *err)
 {
-    struct redis_value is = {0};
+    struct redis_value is = {};
     bool is_same = false;
     enum dr_code rc = redis_read_expiry(s, node, key, &is.expires_ms, err);
     if (rc == DR_OK && is.expires_ms != -2 && redis_expiry_same(s, was, &is)) {
@@ -110,7 +110,7 @@ static enum dr_code keep_piece(void *arg, struct dr_span piece, struct dr_err *e
                        ELEMENT_MIB_MAX);
     }
     const bool is_full = t->pieces.len > 0 && t->pieces.len + piece.bytes >= PART_BYTES;
-    enum dr_code rc = is_full && t->parts != NULL ? store_part(t, err) : DR_OK;
+    enum dr_code rc = is_full && t->parts != nullptr ? store_part(t, err) : DR_OK;
     dr_str_addn(&t->pieces, piece.at, piece.bytes);
     t->value.big.bytes += piece.bytes;
     redis_digest_add(&t->value.big.digest, t->type, 0, piece);
@@ -122,7 +122,7 @@ static enum dr_code keep_piece(void *arg, struct dr_span piece, struct dr_err *e
 static enum dr_code is_simple_stream(struct redis_store *s, const char *node,
                                      const struct dr_item *key, bool *is_out, struct dr_err *err)
 {
-    struct redis_call *call = NULL;
+    struct redis_call *call = nullptr;
     enum dr_code rc =
         redis_ask_each(s, node, REDIS_WORDS("XINFO", "STREAM", REDIS_THE_KEY), key, 1, &call, err);
     *is_out = rc == DR_OK && redis_reply_number(call->reply, "groups") == 0 &&
@@ -137,7 +137,7 @@ static enum dr_code may_use_pieces(struct redis_store *s, const char *node,
                                    bool *may_out, struct dr_err *err)
 {
     *may_out = false;
-    if (type == NULL || s->has_proxy) {
+    if (type == nullptr || s->has_proxy) {
         return DR_OK;
     }
     enum dr_code rc = redis_check_piece_rights(s, node, key, type, err);
@@ -165,7 +165,7 @@ void redis_explain_kept(const struct dr_item *key, struct dr_err *err)
 static enum dr_code add_item(struct taking *t, const struct dr_item *key, struct dr_batch *batch,
                              struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     t->value.payload = t->pieces.data;
     t->value.payload_bytes = t->pieces.len;
     redis_value_encode(&t->value, &text);
@@ -186,10 +186,10 @@ enum dr_code redis_big_take(struct redis_store *s, const struct dr_range *range,
                             bool *needs_whole_out, struct dr_err *err)
 {
     const char *node = range->node;
-    struct taking t = {.type = redis_big_type_of(type, strlen(type)),
-                       .parts =
-                           range->parts != NULL && range->parts->put != NULL ? range->parts : NULL,
-                       .value = {.is_big = true, .type = type, .type_bytes = strlen(type)}};
+    struct taking t = {
+        .type = redis_big_type_of(type, strlen(type)),
+        .parts = range->parts != nullptr && range->parts->put != nullptr ? range->parts : nullptr,
+        .value = {.is_big = true, .type = type, .type_bytes = strlen(type)}};
     bool may_use = false;
     enum dr_code rc = may_use_pieces(s, node, key, t.type, &may_use, err);
     *needs_whole_out = !may_use;

@@ -27,7 +27,7 @@ struct reading {
 static enum dr_code exchange(const struct reading *r, struct redis_call *call, struct dr_err *err)
 {
     call->slot = redis_slot_of(r->s, r->key->key, r->key->key_len);
-    return redis_exchange(r->s, r->node, call, 1, NULL, err);
+    return redis_exchange(r->s, r->node, call, 1, nullptr, err);
 }
 
 /* The key is the word that is NULL. No memory is taken: a key may have millions of pages. */
@@ -36,8 +36,8 @@ static enum dr_code ask(const struct reading *r, int argc, const char **argv,
 {
     size_t bytes[REDIS_TRIAL_WORDS_MAX];
     for (int i = 0; i < argc; i++) {
-        bytes[i] = argv[i] == NULL ? r->key->key_len : strlen(argv[i]);
-        argv[i] = argv[i] == NULL ? r->key->key : argv[i];
+        bytes[i] = argv[i] == nullptr ? r->key->key_len : strlen(argv[i]);
+        argv[i] = argv[i] == nullptr ? r->key->key : argv[i];
     }
     struct redis_call call = {.argc = argc, .argv = argv, .bytes = bytes};
     enum dr_code rc = exchange(r, &call, err);
@@ -97,7 +97,7 @@ static enum dr_code fail_page(const struct reading *r, const struct redis_call *
 static void add_score(struct reading *r, const redisReply *score)
 {
     char text[TEXT_BYTES];
-    (void)snprintf(text, sizeof text, "%.17g", strtod(score->str, NULL) + 0.0);
+    (void)snprintf(text, sizeof text, "%.17g", strtod(score->str, nullptr) + 0.0);
     add_text(r, text);
 }
 
@@ -109,14 +109,14 @@ static enum dr_code add_elements(struct reading *r, const redisReply *list,
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < list->elements; i += strings) {
         const redisReply *first = list->element[i];
-        const redisReply *second = strings > 1 ? list->element[i + 1] : NULL;
-        const long long expiry = expiries == NULL ? -1 : expiries->element[i / strings]->integer;
+        const redisReply *second = strings > 1 ? list->element[i + 1] : nullptr;
+        const long long expiry = expiries == nullptr ? -1 : expiries->element[i / strings]->integer;
         rc =
             begin_element(r, strings + (expiry >= 0), first->len + (second ? second->len : 0), err);
         dr_element_add(&r->piece, first->str, first->len);
-        if (second != NULL && r->type->kind == REDIS_BIG_ZSET) {
+        if (second != nullptr && r->type->kind == REDIS_BIG_ZSET) {
             add_score(r, second);
-        } else if (second != NULL) {
+        } else if (second != nullptr) {
             dr_element_add(&r->piece, second->str, second->len);
         }
         if (expiry >= 0) {
@@ -140,7 +140,7 @@ static enum dr_code add_fields(struct reading *r, const redisReply *list, struct
                            .bytes = dr_calloc(FIXED_WORDS + fields, sizeof *c.bytes)};
     const char *fixed[FIXED_WORDS] = {"HPEXPIRETIME", r->key->key, "FIELDS", count};
     for (size_t i = 0; i < FIXED_WORDS + fields; i++) {
-        const redisReply *field = i < FIXED_WORDS ? NULL : list->element[2 * (i - FIXED_WORDS)];
+        const redisReply *field = i < FIXED_WORDS ? nullptr : list->element[2 * (i - FIXED_WORDS)];
         c.argv[i] = i < FIXED_WORDS ? fixed[i] : field->str;
         c.bytes[i] = i >= FIXED_WORDS ? field->len : i == 1 ? r->key->key_len : strlen(fixed[i]);
     }
@@ -149,7 +149,7 @@ static enum dr_code add_fields(struct reading *r, const redisReply *list, struct
         rc = add_elements(r, list, c.reply, err);
     } else if (rc == DR_OK && redis_is_unknown_command(c.reply)) {
         r->s->lacks_field_expiry = true;
-        rc = add_elements(r, list, NULL, err);
+        rc = add_elements(r, list, nullptr, err);
     } else if (rc == DR_OK && !redis_is_error(c.reply, "WRONGTYPE")) {
         rc = redis_fail_reply(c.to, c.reply, "HPEXPIRETIME", err);
     }
@@ -183,7 +183,7 @@ static enum dr_code read_chunk(struct reading *r, struct redis_call *c, struct d
     char last[TEXT_BYTES];
     (void)snprintf(from, sizeof from, "%" PRIu64, r->bytes);
     (void)snprintf(last, sizeof last, "%" PRIu64, r->bytes + REDIS_CHUNK_BYTES - 1);
-    DR_TRY(ask(r, 4, (const char *[]){"GETRANGE", NULL, from, last}, c, err));
+    DR_TRY(ask(r, 4, (const char *[]){"GETRANGE", nullptr, from, last}, c, err));
     if (c->reply->type != REDIS_REPLY_STRING) {
         return fail_page(r, c, err);
     }
@@ -200,7 +200,7 @@ static enum dr_code read_by_rank(struct reading *r, struct redis_call *c, struct
 {
     char from[TEXT_BYTES];
     char last[TEXT_BYTES];
-    const char *words[] = {r->type->read_command, NULL, from, last, "WITHSCORES"};
+    const char *words[] = {r->type->read_command, nullptr, from, last, "WITHSCORES"};
     (void)snprintf(from, sizeof from, "%" PRIu64, r->elements);
     (void)snprintf(last, sizeof last, "%" PRIu64, r->elements + r->page_elements - 1);
     DR_TRY(ask(r, r->type->kind == REDIS_BIG_ZSET ? 5 : 4, words, c, err));
@@ -208,13 +208,13 @@ static enum dr_code read_by_rank(struct reading *r, struct redis_call *c, struct
         return fail_page(r, c, err);
     }
     r->is_end = c->reply->elements / r->type->strings < r->page_elements;
-    return add_elements(r, c->reply, NULL, err);
+    return add_elements(r, c->reply, nullptr, err);
 }
 
 static enum dr_code read_by_scan(struct reading *r, struct redis_call *c, struct dr_err *err)
 {
     char count[TEXT_BYTES];
-    const char *words[] = {r->type->read_command, NULL, r->cursor, "COUNT", count};
+    const char *words[] = {r->type->read_command, nullptr, r->cursor, "COUNT", count};
     (void)snprintf(count, sizeof count, "%" PRIu64, r->page_elements);
     DR_TRY(ask(r, 5, words, c, err));
     if (!is_pair(c->reply) || !is_list_of_strings(c->reply->element[1], r->type->strings)) {
@@ -225,13 +225,13 @@ static enum dr_code read_by_scan(struct reading *r, struct redis_call *c, struct
     r->is_end = strcmp(r->cursor, "0") == 0;
     return r->type->kind == REDIS_BIG_HASH && !r->s->lacks_field_expiry && list->elements > 0
                ? add_fields(r, list, err)
-               : add_elements(r, list, NULL, err);
+               : add_elements(r, list, nullptr, err);
 }
 
 static enum dr_code read_entries(struct reading *r, struct redis_call *c, struct dr_err *err)
 {
     char count[TEXT_BYTES];
-    const char *words[] = {"XRANGE", NULL, r->cursor, "+", "COUNT", count};
+    const char *words[] = {"XRANGE", nullptr, r->cursor, "+", "COUNT", count};
     (void)snprintf(count, sizeof count, "%" PRIu64, r->page_elements);
     DR_TRY(ask(r, 6, words, c, err));
     if (c->reply->type != REDIS_REPLY_ARRAY) {
@@ -279,7 +279,7 @@ static enum dr_code add_stream_state(struct reading *r, struct dr_err *err)
     char added[TEXT_BYTES];
     char groups[TEXT_BYTES];
     struct redis_call c;
-    enum dr_code rc = ask(r, 3, (const char *[]){"XINFO", "STREAM", NULL}, &c, err);
+    enum dr_code rc = ask(r, 3, (const char *[]){"XINFO", "STREAM", nullptr}, &c, err);
     if (rc == DR_OK && c.reply->type == REDIS_REPLY_ARRAY) {
         (void)snprintf(added, sizeof added, "%lld", redis_reply_number(c.reply, "entries-added"));
         (void)snprintf(groups, sizeof groups, "%lld", redis_reply_number(c.reply, "groups"));
@@ -302,7 +302,7 @@ static enum dr_code read_pages(struct reading *r, const struct redis_big_type *t
 {
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && !r->is_end) {
-        struct redis_call call = {0};
+        struct redis_call call = {};
         const uint64_t elements = r->elements;
         const uint64_t bytes = r->bytes;
         rc = read_page(r, &call, err);

@@ -17,7 +17,7 @@ static enum dr_code note_values(const struct redis_call *c, struct redis_value *
         const redisReply *r = c->reply->element[i];
         value[i] = (struct redis_value){.is_plain = true,
                                         .expires_ms = -1,
-                                        .payload = r->type == REDIS_REPLY_STRING ? r->str : NULL,
+                                        .payload = r->type == REDIS_REPLY_STRING ? r->str : nullptr,
                                         .payload_bytes = r->len};
     }
     return DR_OK;
@@ -32,7 +32,7 @@ static enum dr_code read_values(struct redis_store *s, const char *node, const s
         run = redis_run_length(s, item, i, l->count, per_command);
         redis_call_make(s, &l->call[l->call_count++], "MGET", &item[i], run);
     }
-    DR_TRY(redis_exchange(s, node, l->call, l->call_count, NULL, err));
+    DR_TRY(redis_exchange(s, node, l->call, l->call_count, nullptr, err));
     for (size_t c = 0, i = 0; c < l->call_count; i += l->call[c++].keys) {
         DR_TRY(note_values(&l->call[c], &l->value[i], err));
     }
@@ -47,14 +47,14 @@ static enum dr_code read_expiries(struct redis_store *s, const char *node,
     const char *command = is_relative ? "PTTL" : "PEXPIRETIME";
     size_t at = l->call_count;
     for (size_t i = 0; i < l->count; i++) {
-        if (l->value[i].payload != NULL) {
+        if (l->value[i].payload != nullptr) {
             redis_call_make(s, &l->call[l->call_count++], command, &item[i], 1);
         }
     }
-    enum dr_code rc = redis_exchange(s, node, l->call + at, l->call_count - at, NULL, err);
+    enum dr_code rc = redis_exchange(s, node, l->call + at, l->call_count - at, nullptr, err);
     const int64_t origin = is_relative ? dr_wall_now() : 0;
     for (size_t i = 0; rc == DR_OK && i < l->count; i++) {
-        if (l->value[i].payload == NULL) {
+        if (l->value[i].payload == nullptr) {
             continue;
         }
         const struct redis_call *c = &l->call[at++];
@@ -62,7 +62,7 @@ static enum dr_code read_expiries(struct redis_store *s, const char *node,
             return redis_fail_reply(c->to, c->reply, command, err);
         }
         if (c->reply->integer == -2) {
-            l->value[i].payload = NULL; /* gone in between */
+            l->value[i].payload = nullptr; /* gone in between */
         } else {
             l->value[i].expires_ms = c->reply->integer < 0 ? -1 : origin + c->reply->integer;
         }
@@ -77,7 +77,7 @@ static enum dr_code note_expiries(const struct redis_store *s, struct redis_node
     static const char *words[] = {"INFO", "keyspace"};
     char db[16];
     char line[128];
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     if (n->expiries_token == s->token) {
         return DR_OK;
     }
@@ -85,8 +85,8 @@ static enum dr_code note_expiries(const struct redis_store *s, struct redis_node
     enum dr_code rc = n->lacks_info ? DR_OK : redis_ask(n, &reply, err, 2, words);
     (void)snprintf(db, sizeof db, "db%u", s->db);
     n->has_no_expiries =
-        reply != NULL && reply->type == REDIS_REPLY_STRING &&
-        strstr(redis_info_field(reply->str, db, line, sizeof line), ",expires=0,") != NULL;
+        reply != nullptr && reply->type == REDIS_REPLY_STRING &&
+        strstr(redis_info_field(reply->str, db, line, sizeof line), ",expires=0,") != nullptr;
     return rc;
 }
 
@@ -96,7 +96,7 @@ static enum dr_code read_dumps(struct redis_store *s, const char *node, const st
     for (size_t i = 0; i < l->count; i++) {
         redis_call_make(s, &l->call[l->call_count++], "DUMP", &item[i], 1);
     }
-    DR_TRY(redis_exchange(s, node, l->call, l->call_count, NULL, err));
+    DR_TRY(redis_exchange(s, node, l->call, l->call_count, nullptr, err));
     for (size_t i = 0; i < l->count; i++) {
         const redisReply *r = l->call[i].reply;
         l->value[i] =

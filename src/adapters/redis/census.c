@@ -27,7 +27,7 @@ struct census {
 
 static json_t *printable(const struct dr_item *key, size_t bytes)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (size_t i = 0; i < bytes && i < SHOWN_BYTES; i++) {
         const unsigned char c = ((const unsigned char *)key->key)[i];
         dr_str_addf(&text, c < ' ' || c > '~' ? "\\x%02x" : "%c", c);
@@ -56,7 +56,7 @@ static size_t prefix_bytes(const struct dr_item *item)
 static bool add_count(json_t *counts, const char *name, json_int_t count)
 {
     json_t *old = json_object_get(counts, name);
-    if (old != NULL) {
+    if (old != nullptr) {
         return json_integer_set(old, json_integer_value(old) + count) == 0;
     }
     return json_object_size(counts) >= PREFIXES_MAX ||
@@ -84,7 +84,7 @@ static bool note_name(struct census *c, const struct dr_item *item, uint64_t byt
     const size_t at = place_in_top(c->largest, "bytes", (json_int_t)bytes);
     DR_AUTO(json) json_t *prefix = printable(item, prefix_bytes(item));
     const bool is_counted =
-        prefix != NULL && add_count(c->own_prefixes, json_string_value(prefix), 1);
+        prefix != nullptr && add_count(c->own_prefixes, json_string_value(prefix), 1);
     return is_counted && (at == TOP || insert_in_top(c->largest, at,
                                                      json_pack("{s:o, s:I}", "key",
                                                                printable(item, item->key_len),
@@ -96,7 +96,7 @@ static enum dr_code note_batch(struct census *c, struct dr_err *err)
     const struct dr_batch *b = c->batch;
     const size_t room = c->measured < MEASURED_MAX ? MEASURED_MAX - c->measured : 0;
     const size_t count = c->wants_names || b->count < room ? b->count : room;
-    struct redis_call *call = NULL;
+    struct redis_call *call = nullptr;
     c->found += b->count;
     if (count == 0 || c->s->has_proxy) {
         return DR_OK;
@@ -172,7 +172,7 @@ static json_t *commonest_prefixes(const struct census *c)
         if (at < TOP && name[0] != '\0' &&
             !insert_in_top(list, at, json_pack("{s:s, s:O}", "prefix", name, "keys", count))) {
             json_decref(list);
-            return NULL;
+            return nullptr;
         }
     }
     return list;
@@ -183,14 +183,14 @@ static dr_wall_ms read_clock(struct redis_store *s)
 {
     dr_wall_ms now = 0;
     for (uint32_t i = 0;
-         now == 0 && (s->spec->expiry_from_ms > 0 || s->spec->age != NULL) && i < s->node_count;
+         now == 0 && (s->spec->expiry_from_ms > 0 || s->spec->age != nullptr) && i < s->node_count;
          i++) {
         struct dr_err ignored;
-        DR_AUTO(reply) redisReply *r = NULL;
+        DR_AUTO(reply) redisReply *r = nullptr;
         uint64_t seconds = 0;
-        if (s->node[i]->c != NULL &&
+        if (s->node[i]->c != nullptr &&
             redis_ask(s->node[i], &r, &ignored, 1, (const char *[]){"TIME"}) == DR_OK &&
-            r->type == REDIS_REPLY_ARRAY && r->elements == 2 && r->element[0]->str != NULL &&
+            r->type == REDIS_REPLY_ARRAY && r->elements == 2 && r->element[0]->str != nullptr &&
             dr_parse_u64(r->element[0]->str, &seconds)) {
             now = (dr_wall_ms)(seconds + 1) * 1000;
         }
@@ -206,10 +206,11 @@ static bool lacks_times(const struct redis_spec *p)
 static json_t *describe_age(struct redis_spec *p)
 {
     const struct dr_age *age = p->age;
-    return age == NULL ? json_null()
-                       : json_pack("{s:b, s:s, s:I, s:I}", "lacks_times", lacks_times(p), "fields",
-                                   dr_candidates_text(&p->fields), "now_ms", (json_int_t)age->now,
-                                   "oldest_ms", (json_int_t)age->oldest_overdue);
+    return age == nullptr
+               ? json_null()
+               : json_pack("{s:b, s:s, s:I, s:I}", "lacks_times", lacks_times(p), "fields",
+                           dr_candidates_text(&p->fields), "now_ms", (json_int_t)age->now,
+                           "oldest_ms", (json_int_t)age->oldest_overdue);
 }
 
 static enum dr_code count_servers(struct census *c, const struct dr_collection *all,
@@ -217,7 +218,7 @@ static enum dr_code count_servers(struct census *c, const struct dr_collection *
 {
     struct redis_spec *p = c->s->spec;
     enum dr_code rc = DR_OK;
-    if (p->age != NULL) {
+    if (p->age != nullptr) {
         dr_age_fix(p->age, p->age->now, read_clock(c->s) - 1); /* which rounds up */
     }
     for (uint64_t i = 0; rc == DR_OK && i < servers; i++) {
@@ -231,9 +232,9 @@ static enum dr_code count_servers(struct census *c, const struct dr_collection *
     }
     /* The job may have deleted all keys that had the field. */
     const bool is_plausible =
-        c->is_routine || (p->age != NULL && p->age->column != NULL && !p->has_other_value &&
+        c->is_routine || (p->age != nullptr && p->age->column != nullptr && !p->has_other_value &&
                           !dr_candidates_show_typo(&p->fields));
-    return rc == DR_OK && p->age != NULL && !(is_plausible && lacks_times(p))
+    return rc == DR_OK && p->age != nullptr && !(is_plausible && lacks_times(p))
                ? redis_age_guard(p, err)
                : rc;
 }
@@ -250,7 +251,7 @@ static enum dr_code take_census(struct redis_store *s, struct census *c,
                      (json_int_t)c->range.length, "share", c->shares / (double)servers, "by_server",
                      c->by_server, "largest", c->largest, "prefixes", commonest_prefixes(c),
                      "now_ms", (json_int_t)read_clock(s), "age", describe_age(s->spec));
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t *job,
@@ -259,10 +260,10 @@ enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t 
     const struct dr_survey_options *options = &survey->options;
     const struct dr_collection *all = survey->collection;
     const json_t *listed = json_object_get(job, "keys");
-    const uint64_t servers = listed != NULL && s->is_cluster ? 1 : all->chunk_count;
+    const uint64_t servers = listed != nullptr && s->is_cluster ? 1 : all->chunk_count;
     struct census c = {.s = s,
                        .range = {.collection = all->name,
-                                 .access = listed != NULL ? DR_BY_KEYS : DR_BY_SCAN,
+                                 .access = listed != nullptr ? DR_BY_KEYS : DR_BY_SCAN,
                                  .spec = spec,
                                  .length = json_array_size(listed)},
                        .wants_names = options->is_dry_run,
@@ -272,7 +273,7 @@ enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t 
                        .largest = json_array(),
                        .prefixes = json_object(),
                        .own_prefixes = json_object()};
-    *out = NULL;
+    *out = nullptr;
     enum dr_code rc = take_census(s, &c, all, options->census_keys, servers, out, err);
     dr_batch_destroy(c.batch);
     json_decref(c.by_server);

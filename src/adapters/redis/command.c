@@ -25,7 +25,7 @@ static enum dr_code change_set(struct redis_store *s, const char *node,
         rc = dr_fail(err, DR_UNREACHABLE, "redis: the reply to %s was lost; it may be repeated",
                      call.argv[0]);
     }
-    assert(rc != DR_OK || call.reply != NULL);
+    assert(rc != DR_OK || call.reply != nullptr);
     if (rc == DR_OK &&
         redis_is_error(call.reply, "OOM")) { /* a rollback must end, not wait for ever */
         rc = dr_fail(err, DR_REFUSED,
@@ -42,7 +42,7 @@ static enum dr_code change_set(struct redis_store *s, const char *node,
 enum dr_code redis_command(void *impl, const char *node, const struct dr_store_command *first,
                            struct dr_err *err)
 {
-    for (const struct dr_store_command *c = first; c != NULL; c = c->next) {
+    for (const struct dr_store_command *c = first; c != nullptr; c = c->next) {
         if (c->action != DR_DO_ADD_MEMBER && c->action != DR_DO_REMOVE_MEMBER) {
             return dr_store_command_unsupported(c, "Redis", err);
         }

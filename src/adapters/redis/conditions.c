@@ -18,7 +18,7 @@ enum { OWN_REFERENCES_MAX = 65535 };
 bool redis_has_conditions(const struct redis_spec *p)
 {
     return p->no_ttl || p->idle_s > 0 || p->larger_than > 0 || p->expiry_from_ms > 0 ||
-           p->age != NULL;
+           p->age != nullptr;
 }
 
 int64_t redis_planned_expiry(const struct redis_spec *p, const struct dr_item *key)
@@ -61,7 +61,7 @@ static enum dr_code run_test(struct redis_store *s, const char *node, const stru
                              const struct dr_item *item, size_t count, bool *fits,
                              struct dr_err *err)
 {
-    struct redis_call *call = NULL;
+    struct redis_call *call = nullptr;
     enum dr_code rc = redis_ask_each(s, node, t->words, item, count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const redisReply *r = call[i].reply;
@@ -101,6 +101,6 @@ enum dr_code redis_check_conditions(struct redis_store *s, const char *node, uin
             DR_TRY(run_test(s, node, &tests[i], item, count, fits_out, err));
         }
     }
-    return count > 0 && p->age != NULL ? redis_age_check(s, node, item, count, fits_out, err)
-                                       : DR_OK;
+    return count > 0 && p->age != nullptr ? redis_age_check(s, node, item, count, fits_out, err)
+                                          : DR_OK;
 }

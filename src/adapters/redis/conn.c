@@ -13,10 +13,10 @@
 
 void redis_node_drop(struct redis_node *n)
 {
-    if (n->c != NULL) {
+    if (n->c != nullptr) {
         redis_tls_close(n);
         redisFree(n->c);
-        n->c = NULL;
+        n->c = nullptr;
     }
     n->watch_token = 0;
     n->has_asked_no_touch = false;
@@ -25,7 +25,7 @@ void redis_node_drop(struct redis_node *n)
 
 void redis_node_destroy(struct redis_node *n)
 {
-    if (n != NULL) {
+    if (n != nullptr) {
         redis_node_drop(n);
         dr_free(n->name);
         dr_free(n->host);
@@ -35,7 +35,7 @@ void redis_node_destroy(struct redis_node *n)
 
 bool redis_is_error(const redisReply *r, const char *prefix)
 {
-    return r != NULL && r->type == REDIS_REPLY_ERROR && dr_starts_with(r->str, prefix);
+    return r != nullptr && r->type == REDIS_REPLY_ERROR && dr_starts_with(r->str, prefix);
 }
 
 bool redis_is_unknown_command(const redisReply *r)
@@ -79,9 +79,9 @@ enum dr_code redis_fail_reply(struct redis_node *n, const redisReply *r, const c
         {"OOM", DR_FULL, "; free memory or raise maxmemory"},
         {"WRONGTYPE", DR_CONFLICT, ""},
     };
-    if (r == NULL || r->type != REDIS_REPLY_ERROR) {
+    if (r == nullptr || r->type != REDIS_REPLY_ERROR) {
         return dr_fail(err, DR_UNSUPPORTED, "redis %s: unexpected reply to %s (type %d)", n->name,
-                       what, r == NULL ? 0 : r->type);
+                       what, r == nullptr ? 0 : r->type);
     }
     /* Redis puts keys and arguments in quotes, but also the command that an ACL forbids. */
     char message_text[DR_ERR_BYTES];
@@ -145,7 +145,7 @@ static bool append_command(redisContext *c, int argc, const char **argv, const s
     char buf[BUFFER_BYTES];
     char *at = put_length(buf, '*', (size_t)argc);
     for (int i = 0; i < argc; i++) {
-        const size_t length = bytes != NULL ? bytes[i] : strlen(argv[i]);
+        const size_t length = bytes != nullptr ? bytes[i] : strlen(argv[i]);
         at = put_length(at, '$', length);
         if ((size_t)(at - buf) + length + FRAMING_BYTES <= sizeof buf) {
             at = mempcpy(at, argv[i], length);
@@ -164,7 +164,7 @@ static bool append_command(redisContext *c, int argc, const char **argv, const s
 enum dr_code redis_append(struct redis_node *n, int argc, const char **argv, const size_t *bytes,
                           struct dr_err *err)
 {
-    if (n->c == NULL) {
+    if (n->c == nullptr) {
         return dr_fail(err, DR_UNREACHABLE, "redis %s: the connection was lost", n->name);
     }
     const size_t buffered = sdslen(n->c->obuf);
@@ -178,11 +178,11 @@ enum dr_code redis_append(struct redis_node *n, int argc, const char **argv, con
 
 void redis_flush(struct redis_node *n)
 {
-    if (n->tls != NULL) {
+    if (n->tls != nullptr) {
         (void)redis_tls_flush(n); /* the next redis_receive reports a failure */
         return;
     }
-    int is_done = n->c == NULL;
+    int is_done = n->c == nullptr;
     while (!is_done && redisBufferWrite(n->c, &is_done) == REDIS_OK) {
     }
 }
@@ -190,15 +190,15 @@ void redis_flush(struct redis_node *n)
 enum dr_code redis_receive(struct redis_node *n, bool is_write, redisReply **out,
                            struct dr_err *err)
 {
-    void *reply = NULL;
-    *out = NULL;
-    if (n->c == NULL) {
+    void *reply = nullptr;
+    *out = nullptr;
+    if (n->c == nullptr) {
         return dr_fail(err, is_write ? DR_UNKNOWN : DR_UNREACHABLE,
                        "redis %s: the connection was lost", n->name);
     }
     const int status =
-        n->tls != NULL ? redis_tls_get_reply(n, &reply) : redisGetReply(n->c, &reply);
-    if (status != REDIS_OK || reply == NULL) {
+        n->tls != nullptr ? redis_tls_get_reply(n, &reply) : redisGetReply(n->c, &reply);
+    if (status != REDIS_OK || reply == nullptr) {
         return fail_lost(n, is_write, err);
     }
     *out = reply;
@@ -210,11 +210,11 @@ enum dr_code redis_receive_transaction(struct redis_node *n, size_t count, redis
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        redisReply *reply = NULL;
+        redisReply *reply = nullptr;
         rc = redis_receive(n, true, &reply, err);
         if (i + 1 == count) {
             *exec_out = reply;
-        } else if (redis_is_error(reply, "") && *refusal_out == NULL) {
+        } else if (redis_is_error(reply, "") && *refusal_out == nullptr) {
             *refusal_out = reply;
         } else {
             freeReplyObject(reply);
@@ -226,8 +226,8 @@ enum dr_code redis_receive_transaction(struct redis_node *n, size_t count, redis
 enum dr_code redis_ask(struct redis_node *n, redisReply **out, struct dr_err *err, int argc,
                        const char **argv)
 {
-    *out = NULL;
-    DR_TRY(redis_append(n, argc, argv, NULL, err));
+    *out = nullptr;
+    DR_TRY(redis_append(n, argc, argv, nullptr, err));
     return redis_receive(n, false, out, err);
 }
 
@@ -235,7 +235,7 @@ const char *redis_info_field(const char *info, const char *field, char *buf, siz
 {
     size_t length = strlen(field);
     buf[0] = '\0';
-    for (const char *at = info; at != NULL && *at != '\0';) {
+    for (const char *at = info; at != nullptr && *at != '\0';) {
         if (strncmp(at, field, length) == 0 && at[length] == ':') {
             const char *value = at + length + 1;
             size_t bytes = strcspn(value, "\r\n");
@@ -245,7 +245,7 @@ const char *redis_info_field(const char *info, const char *field, char *buf, siz
             return buf;
         }
         at = strchr(at, '\n');
-        at = at == NULL ? NULL : at + 1;
+        at = at == nullptr ? nullptr : at + 1;
     }
     return buf;
 }
@@ -259,25 +259,26 @@ uint64_t redis_info_number(const char *info, const char *field)
 
 static const redisReply *find_field(const redisReply *r, const char *field, int type)
 {
-    for (size_t i = 0; r != NULL && r->type == REDIS_REPLY_ARRAY && i + 1 < r->elements; i += 2) {
+    for (size_t i = 0; r != nullptr && r->type == REDIS_REPLY_ARRAY && i + 1 < r->elements;
+         i += 2) {
         if (r->element[i]->type == REDIS_REPLY_STRING && strcmp(r->element[i]->str, field) == 0 &&
             r->element[i + 1]->type == type) {
             return r->element[i + 1];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const char *redis_reply_field(const redisReply *r, const char *field)
 {
     const redisReply *value = find_field(r, field, REDIS_REPLY_STRING);
-    return value == NULL ? "" : value->str;
+    return value == nullptr ? "" : value->str;
 }
 
 long long redis_reply_number(const redisReply *r, const char *field)
 {
     const redisReply *value = find_field(r, field, REDIS_REPLY_INTEGER);
-    return value == NULL ? -1 : value->integer;
+    return value == nullptr ? -1 : value->integer;
 }
 
 const char *redis_printable(struct dr_arena *a, const redisReply *r)

@@ -48,7 +48,7 @@ enum dr_code redis_compare_contents(struct redis_store *s, const char *node,
                               .argv = argv,
                               .bytes = bytes,
                               .slot = redis_slot_of(s, item->key, item->key_len)};
-    enum dr_code rc = redis_exchange(s, node, &call, 1, NULL, err);
+    enum dr_code rc = redis_exchange(s, node, &call, 1, nullptr, err);
     if (rc == DR_OK && call.reply->type == REDIS_REPLY_INTEGER && call.reply->integer >= 0) {
         *out = call.reply->integer == 1 ? REDIS_ALIKE : REDIS_UNLIKE;
     }

@@ -102,7 +102,7 @@ static struct outline read_outline(const struct redis_value *v)
          i++) {
         o.layout = layouts[i].type == payload[0] ? &layouts[i] : o.layout;
     }
-    if (o.layout == NULL) {
+    if (o.layout == nullptr) {
         return o;
     }
     struct reader r = {.at = payload + 1, .end = payload + v->payload_bytes - FOOTER_BYTES};

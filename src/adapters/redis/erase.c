@@ -23,7 +23,7 @@ static enum dr_code append_words(struct redis_node *n, struct dr_err *err, int a
                                  const char **argv, size_t *sent)
 {
     (*sent)++;
-    return redis_append(n, argc, argv, NULL, err);
+    return redis_append(n, argc, argv, nullptr, err);
 }
 
 static enum dr_code append_call(struct redis_node *n, const struct redis_call *c, size_t *sent,
@@ -56,14 +56,14 @@ static enum dr_code append_group(struct redis_erase_run *run, struct redis_node 
 {
     struct redis_call call;
     for (size_t i = 0; i < g->count;) {
-        if (g->more[i].trash.key != NULL) {
+        if (g->more[i].trash.key != nullptr) {
             DR_TRY(append_rename(run, n, &g->item[i], &g->more[i].trash, sent, err));
             i++;
             continue;
         }
         size_t some = 1;
         while (some < run->keys_per_command && i + some < g->count &&
-               g->more[i + some].trash.key == NULL) {
+               g->more[i + some].trash.key == nullptr) {
             some++;
         }
         redis_call_make(run->s, &call, redis_erase_command(run->s), &g->item[i], some);
@@ -81,13 +81,13 @@ static enum dr_code count_exec(struct redis_erase_run *run, struct redis_node *n
     size_t at = 0;
     for (size_t i = 0; i < g->count; at++) {
         size_t some = 1;
-        const redisReply *one = at < r->elements ? r->element[at] : NULL;
-        bool is_big = g->more[i].trash.key != NULL;
+        const redisReply *one = at < r->elements ? r->element[at] : nullptr;
+        bool is_big = g->more[i].trash.key != nullptr;
         while (!is_big && some < run->keys_per_command && i + some < g->count &&
-               g->more[i + some].trash.key == NULL) {
+               g->more[i + some].trash.key == nullptr) {
             some++;
         }
-        if (is_big ? one == NULL : one == NULL || one->type != REDIS_REPLY_INTEGER) {
+        if (is_big ? one == nullptr : one == nullptr || one->type != REDIS_REPLY_INTEGER) {
             return redis_fail_reply(n, one, "EXEC", err);
         }
         uint64_t gone = is_big ? one->type == REDIS_REPLY_STATUS : (uint64_t)one->integer;
@@ -101,11 +101,11 @@ static enum dr_code count_exec(struct redis_erase_run *run, struct redis_node *n
 static void empty_trash(struct redis_erase_run *run, struct redis_node *n,
                         const struct redis_erase_group *g)
 {
-    for (size_t i = 0; i < g->count && n->c != NULL; i++) {
+    for (size_t i = 0; i < g->count && n->c != nullptr; i++) {
         struct dr_err ignored; /* the key is gone from its name; what is left of it expires */
-        redisReply *reply = NULL;
+        redisReply *reply = nullptr;
         struct redis_call call;
-        if (g->more[i].trash.key == NULL) {
+        if (g->more[i].trash.key == nullptr) {
             continue;
         }
         size_t sent = 0;
@@ -124,7 +124,7 @@ static enum dr_code judge_exec(struct redis_erase_run *run, struct redis_node *n
                                const struct redis_erase_group *g, const redisReply *refusal,
                                const redisReply *exec, enum outcome *out, struct dr_err *err)
 {
-    assert(exec != NULL);
+    assert(exec != nullptr);
     if (exec->type == REDIS_REPLY_ARRAY) {
         *out = OUT_DONE;
         return count_exec(run, n, g, exec, err);
@@ -133,7 +133,7 @@ static enum dr_code judge_exec(struct redis_erase_run *run, struct redis_node *n
         *out = OUT_ABORTED;
         return DR_OK;
     }
-    if (refusal == NULL) {
+    if (refusal == nullptr) {
         refusal = exec;
     }
     *out = OUT_ELSEWHERE;
@@ -184,8 +184,8 @@ static enum dr_code receive_and_judge(struct redis_erase_run *run, struct redis_
                                       const struct redis_erase_group *g, size_t sent,
                                       enum outcome *out, struct dr_err *err)
 {
-    DR_AUTO(reply) redisReply *refusal = NULL;
-    DR_AUTO(reply) redisReply *exec = NULL;
+    DR_AUTO(reply) redisReply *refusal = nullptr;
+    DR_AUTO(reply) redisReply *exec = nullptr;
     DR_TRY(redis_receive_transaction(n, sent, &refusal, &exec, err));
     DR_TRY(judge_exec(run, n, g, refusal, exec, out, err));
     if (*out == OUT_DONE) {
@@ -230,14 +230,14 @@ static enum dr_code append_reads(struct redis_erase_run *run, const struct redis
     const char *names[3] = {"WATCH", redis_item_is_plain(item) ? "GET" : "DUMP",
                             run->s->lacks_pexpiretime ? "PTTL" : "PEXPIRETIME"};
     size_t count = 3;
-    if (item->value == NULL) {
+    if (item->value == nullptr) {
         names[1] = "GETRANGE";
         count = 2;
     }
     for (size_t i = 0; i < count; i++) {
         struct redis_call call;
         redis_call_make(run->s, &call, names[i], item, 1);
-        if (i == 1 && item->value == NULL) {
+        if (i == 1 && item->value == nullptr) {
             redis_call_add(run->s, &call, "0", 1);
             redis_call_add(run->s, &call, "1", 1);
         }
@@ -274,7 +274,7 @@ static enum dr_code compare_one(struct redis_erase_run *run, const struct redis_
             return redis_fail_reply(to->node, reply[i], "look at a key", err);
         }
     }
-    if (item->value == NULL) {
+    if (item->value == nullptr) {
         *out = data->len == 1 && data->str[0] == '0' ? REDIS_UNCHANGED
                : data->len == 0                      ? REDIS_ABSENT
                                                      : REDIS_CHANGED;
@@ -299,8 +299,8 @@ static enum dr_code look_at_one(struct redis_erase_run *run, struct redis_target
                                 const struct dr_item *item, enum redis_verdict *out,
                                 struct dr_err *err)
 {
-    redisReply *reply[6] = {0};
-    redisReply *kept[3] = {0};
+    redisReply *reply[6] = {};
+    redisReply *kept[3] = {};
     size_t sent = 0;
     size_t count = 0;
     bool is_out = false;
@@ -330,7 +330,7 @@ static enum dr_code look_at_one(struct redis_erase_run *run, struct redis_target
 static enum dr_code erase_one(struct redis_erase_run *run, const struct redis_erase_group *g,
                               struct dr_err *err)
 {
-    struct redis_target to = {0};
+    struct redis_target to = {};
     int tries = 0;
     uint32_t slot = redis_slot_of(run->s, g->item[0].key, g->item[0].key_len);
     DR_TRY(redis_route(run->s, run->range->node, slot, &to.node, err));
@@ -374,7 +374,7 @@ static struct redis_erase_group part_of(const struct redis_erase_group *g, size_
 static enum dr_code compare_group(struct redis_erase_run *run, struct redis_erase_group *g,
                                   struct redis_node **node_out, bool *is_split, struct dr_err *err)
 {
-    struct redis_look look = {0};
+    struct redis_look look = {};
     uint64_t redirects = run->s->redirects;
     size_t kept = 0;
     DR_TRY(redis_look(run->s, run->range->node, g->item, g->count, true, &look, err));
@@ -385,7 +385,7 @@ static enum dr_code compare_group(struct redis_erase_run *run, struct redis_eras
     for (size_t i = 0; rc == DR_OK && !*is_split && i < g->count; i++) {
         struct redis_value was;
         rc = redis_value_decode(&g->item[i], &was, err);
-        if (look.value[i].payload == NULL) {
+        if (look.value[i].payload == nullptr) {
             run->tally->absent++;
         } else if (rc == DR_OK && !redis_value_same(run->s, &was, &look.value[i])) {
             run->tally->changed++;
@@ -405,10 +405,10 @@ static enum dr_code compare_group(struct redis_erase_run *run, struct redis_eras
 static enum dr_code erase_compared(struct redis_erase_run *run, struct redis_erase_group g,
                                    struct dr_err *err)
 {
-    struct redis_target to = {0};
+    struct redis_target to = {};
     enum outcome outcome = OUT_ELSEWHERE;
     bool is_split = false;
-    if (g.count == 1 || g.item[0].value == NULL) {
+    if (g.count == 1 || g.item[0].value == nullptr) {
         for (size_t i = 0; i < g.count; i++) {
             struct redis_erase_group one = part_of(&g, i, 1);
             DR_TRY(erase_one(run, &one, err));
@@ -436,7 +436,7 @@ static enum dr_code erase_compared(struct redis_erase_run *run, struct redis_era
 static enum dr_code erase_watched(struct redis_erase_run *run, struct redis_erase_group g,
                                   struct dr_err *err)
 {
-    struct redis_target to = {0};
+    struct redis_target to = {};
     enum outcome outcome = OUT_ELSEWHERE;
     DR_TRY(redis_route(run->s, run->range->node,
                        redis_slot_of(run->s, g.item[0].key, g.item[0].key_len), &to.node, err));
@@ -493,7 +493,7 @@ static enum dr_code erase_values(struct redis_erase_run *run, struct dr_err *err
     const struct redis_erase_group *all = &run->all;
     bool is_read_here = run->batch->read_token != 0 && run->batch->read_token == run->s->token;
     uint64_t watched = is_read_here ? run->s->watched : 0;
-    bool are_strings = all->item[0].value == NULL || all->more[0].is_plain;
+    bool are_strings = all->item[0].value == nullptr || all->more[0].is_plain;
     if (are_strings && !run->s->lacks_eval) {
         DR_TRY(redis_erase_by_script(run, &run->all, err));
     }
@@ -537,7 +537,7 @@ static enum dr_code erase_mixed(struct redis_erase_run *run, struct dr_err *err)
 static enum dr_code erase_all(struct redis_erase_run *run, struct dr_err *err)
 {
     const struct redis_spec *p = run->spec;
-    const bool has_values = run->batch->item[0].value != NULL;
+    const bool has_values = run->batch->item[0].value != nullptr;
     run->checks_conditions =
         redis_has_conditions(p) || (p->keys.is_general && p->are_types_given && !has_values);
     if (p->expiry_from_ms > 0) {
@@ -558,7 +558,7 @@ static enum dr_code erase_batch(struct redis_store *s, struct redis_erase_run *r
 {
     DR_TRY(redis_spec_use(s, range->spec, &run->spec, err));
     DR_TRY(redis_prepare(s, range->node, err));
-    run->keys_per_command = run->spec->log_path != NULL ? 1 : REDIS_KEYS_PER_COMMAND;
+    run->keys_per_command = run->spec->log_path != nullptr ? 1 : REDIS_KEYS_PER_COMMAND;
     DR_TRY(redis_erase_prepare(run, err));
     DR_TRY(erase_all(run, err));
     DR_TRY(redis_sentinel_confirm(s, err));
@@ -575,6 +575,6 @@ enum dr_code redis_erase(void *impl, const struct dr_range *range, const struct 
     struct redis_erase_run run = {.s = s, .range = range, .batch = batch, .tally = tally};
     dr_arena_reset(s->scratch);
     enum dr_code rc = erase_batch(s, &run, range, err);
-    enum dr_code logged = redis_erase_finish(&run, rc == DR_OK ? err : NULL);
+    enum dr_code logged = redis_erase_finish(&run, rc == DR_OK ? err : nullptr);
     return rc == DR_OK ? logged : rc;
 }

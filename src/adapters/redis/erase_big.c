@@ -10,7 +10,7 @@ enum dr_code redis_erase_look_at_big(struct redis_erase_run *run, struct redis_t
                                      struct dr_err *err)
 {
     struct redis_store *s = run->s;
-    struct redis_call *watch = NULL;
+    struct redis_call *watch = nullptr;
     struct redis_value was;
     DR_TRY(redis_value_decode(item, &was, err));
     DR_TRY(redis_ask_each(s, run->range->node, REDIS_WORDS("WATCH", REDIS_THE_KEY), item, 1, &watch,
@@ -39,7 +39,7 @@ static enum dr_code change_key(struct redis_erase_run *run, const char *command,
 {
     struct redis_call call;
     redis_call_make(run->s, &call, command, key, 1);
-    if (other != NULL) {
+    if (other != nullptr) {
         redis_call_add(run->s, &call, other->key, other->key_len);
     }
     enum dr_code rc =
@@ -57,7 +57,7 @@ static enum dr_code change_key(struct redis_erase_run *run, const char *command,
 enum dr_code redis_erase_big_when_full(struct redis_erase_run *run,
                                        const struct redis_erase_group *g, struct dr_err *err)
 {
-    struct dr_item aside = {0};
+    struct dr_item aside = {};
     struct redis_value was;
     enum redis_verdict verdict = REDIS_ABSENT;
     bool is_done = false;
@@ -72,7 +72,7 @@ enum dr_code redis_erase_big_when_full(struct redis_erase_run *run,
         rc = change_key(run, "RENAMENX", &aside, g->item, &is_done, err);
         run->tally->changed++;
     } else if (rc == DR_OK) {
-        rc = change_key(run, redis_erase_command(run->s), &aside, NULL, &is_done, err);
+        rc = change_key(run, redis_erase_command(run->s), &aside, nullptr, &is_done, err);
         redis_erase_count_unlinked(run, g->more, 1, is_done);
     }
     if (rc != DR_OK || (verdict == REDIS_CHANGED && !is_done)) {

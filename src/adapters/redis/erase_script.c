@@ -76,7 +76,7 @@ static enum dr_code add_values(struct redis_store *s, struct redis_call *c,
     uint8_t *at = pack(start, PACK_ARRAY, c->keys);
     for (size_t i = 0; i < c->keys; i++) {
         struct redis_value was = {.payload = "0", .payload_bytes = 1, .expires_ms = -1};
-        DR_TRY(item[i].value == NULL ? DR_OK : redis_value_decode(&item[i], &was, err));
+        DR_TRY(item[i].value == nullptr ? DR_OK : redis_value_decode(&item[i], &was, err));
         at = mempcpy(pack(at, PACK_STRING, was.payload_bytes), was.payload, was.payload_bytes);
         expires_ms[i] = was.expires_ms;
         expiring += was.expires_ms >= 0;
@@ -93,7 +93,7 @@ static enum dr_code add_values(struct redis_store *s, struct redis_call *c,
 
 static const char *comparing_command(const struct redis_erase_run *run, const struct dr_item *item)
 {
-    if (item->value == NULL) {
+    if (item->value == nullptr) {
         return run->checks_conditions ? "" : "MGET";
     }
     return redis_item_is_plain(item) ? "MGET" : "DUMP";
@@ -119,13 +119,13 @@ static enum dr_code make_call(const struct redis_erase_run *run, struct redis_ca
     }
     redis_call_text(c, redis_erase_command(s));
     redis_call_text(c, comparing_command(run, item));
-    redis_call_text(c, item->value == NULL ? "" : expiry);
+    redis_call_text(c, item->value == nullptr ? "" : expiry);
     add_number(s, c, is_relative ? dr_wall_now() : 0);
     add_number(s, c, is_relative ? REDIS_EXPIRY_SLACK_MS : 0);
     add_number(s, c, c->to->has_no_expiries && count >= INFO_WORTH_KEYS ? (int64_t)s->db : -1);
     DR_TRY(add_values(s, c, item, err));
     if (run->checks_conditions) {
-        redis_call_text(c, redis_conditions_text(s, item->value != NULL));
+        redis_call_text(c, redis_conditions_text(s, item->value != nullptr));
     }
     return DR_OK;
 }

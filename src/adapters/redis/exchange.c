@@ -49,7 +49,7 @@ void redis_call_words(struct redis_store *s, struct redis_call *call, const stru
                       const char *const *words)
 {
     size_t count = 0;
-    while (words[count] != NULL) {
+    while (words[count] != nullptr) {
         count++;
     }
     *call = (struct redis_call){.argc = (int)count,
@@ -66,9 +66,9 @@ void redis_call_words(struct redis_store *s, struct redis_call *call, const stru
 
 void redis_calls_free(struct redis_call *call, size_t count)
 {
-    for (size_t i = 0; call != NULL && i < count; i++) {
+    for (size_t i = 0; call != nullptr && i < count; i++) {
         freeReplyObject(call[i].reply);
-        call[i].reply = NULL;
+        call[i].reply = nullptr;
     }
 }
 
@@ -96,8 +96,8 @@ static enum dr_code send_again(struct redis_call *call, const struct redis_targe
                                bool is_write, struct dr_err *err)
 {
     static const char *asking[] = {"ASKING"};
-    redisReply *ignored = NULL;
-    enum dr_code rc = to->is_asking ? redis_append(to->node, 1, asking, NULL, err) : DR_OK;
+    redisReply *ignored = nullptr;
+    enum dr_code rc = to->is_asking ? redis_append(to->node, 1, asking, nullptr, err) : DR_OK;
     if (rc == DR_OK) {
         rc = redis_append(to->node, call->argc, call->argv, call->bytes, err);
     }
@@ -106,7 +106,7 @@ static enum dr_code send_again(struct redis_call *call, const struct redis_targe
         freeReplyObject(ignored);
     }
     freeReplyObject(call->reply);
-    call->reply = NULL;
+    call->reply = nullptr;
     call->to = to->node;
     return rc == DR_OK ? redis_receive(to->node, is_write, &call->reply, err) : rc;
 }
@@ -134,7 +134,7 @@ static enum dr_code follow(struct redis_store *s, struct redis_call *call, bool 
 static void drop_all(struct redis_call *call, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (call[i].to != NULL) {
+        if (call[i].to != nullptr) {
             redis_node_drop(call[i].to);
         }
     }
@@ -175,7 +175,7 @@ static struct packet cut_packet(const struct redis_pace *pace, struct redis_call
 static enum dr_code send_packet(struct packet *p, const char *write_point, struct dr_err *err)
 {
     for (const struct redis_call *c = p->call; c < p->call + p->count; c++) {
-        assert(c->to != NULL);
+        assert(c->to != nullptr);
         DR_TRY(redis_append(c->to, c->argc, c->argv, c->bytes, err));
     }
     p->sent_us = dr_mono_us();
@@ -184,7 +184,7 @@ static enum dr_code send_packet(struct packet *p, const char *write_point, struc
             redis_flush(p->call[i].to);
         }
     }
-    if (write_point != NULL && p->count > 0 && dr_fault_pass(write_point, err) != DR_OK) {
+    if (write_point != nullptr && p->count > 0 && dr_fault_pass(write_point, err) != DR_OK) {
         return dr_fail(err, DR_UNKNOWN, "redis: a change was sent, but its reply was not read");
     }
     return DR_OK;
@@ -203,7 +203,7 @@ static enum dr_code receive_packet(const struct redis_store *s, struct redis_pac
 enum dr_code redis_exchange(struct redis_store *s, const char *node, struct redis_call *call,
                             size_t count, const char *write_point, struct dr_err *err)
 {
-    const bool is_write = write_point != NULL;
+    const bool is_write = write_point != nullptr;
     DR_TRY(route_all(s, node, call, count, err));
     if (count == 0) {
         return DR_OK;
@@ -243,11 +243,11 @@ enum dr_code redis_ask_each(struct redis_store *s, const char *node, const char 
 {
     struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
     size_t made = 0;
-    *call_out = NULL;
+    *call_out = nullptr;
     for (; made < count; made++) {
         redis_call_words(s, &call[made], &item[made], words);
     }
-    enum dr_code rc = redis_exchange(s, node, call, count, NULL, err);
+    enum dr_code rc = redis_exchange(s, node, call, count, nullptr, err);
     if (rc != DR_OK) {
         redis_calls_free(call, made);
         return rc;

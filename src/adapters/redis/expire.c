@@ -43,9 +43,9 @@ static const char *number_text(struct redis_store *s, int64_t number)
 static const char *archived_expiry(struct redis_store *s, const struct dr_item *item)
 {
     struct redis_value was;
-    return item->value == NULL                             ? ""
-           : redis_value_decode(item, &was, NULL) == DR_OK ? number_text(s, was.expires_ms)
-                                                           : NULL;
+    return item->value == nullptr                             ? ""
+           : redis_value_decode(item, &was, nullptr) == DR_OK ? number_text(s, was.expires_ms)
+                                                              : nullptr;
 }
 
 static enum dr_code check_replies(const struct redis_call *call, size_t count, struct dr_err *err)
@@ -72,13 +72,13 @@ enum dr_code redis_erase_expire(struct redis_erase_run *run, struct dr_err *err)
     const struct redis_spec *p = run->spec;
     const struct redis_erase_group *all = &run->all;
     const char *last = number_text(s, p->expiry_from_ms + (int64_t)p->expiry_spread_ms);
-    const char *conditions = redis_conditions_text(s, all->item->value != NULL);
+    const char *conditions = redis_conditions_text(s, all->item->value != nullptr);
     struct redis_call *call = dr_arena_alloc(s->scratch, all->count * sizeof *call);
     size_t made = 0;
     for (; made < all->count; made++) {
         const char *at = number_text(s, redis_planned_expiry(p, &all->item[made]));
         const char *was = archived_expiry(s, &all->item[made]);
-        if (was == NULL) {
+        if (was == nullptr) {
             return dr_fail(err, DR_CORRUPT, "an archived key is malformed");
         }
         redis_call_words(
@@ -101,7 +101,7 @@ enum dr_code redis_erase_expire(struct redis_erase_run *run, struct dr_err *err)
 enum dr_code redis_probe_expiries(struct redis_store *s, const char *node, struct dr_item *item,
                                   size_t count, struct dr_tally *tally, struct dr_err *err)
 {
-    struct redis_call *call = NULL;
+    struct redis_call *call = nullptr;
     DR_TRY(redis_ask_each(s, node, REDIS_WORDS("PEXPIRETIME", REDIS_THE_KEY), item, count, &call,
                           err));
     enum dr_code rc = check_replies(call, count, err);
@@ -147,14 +147,14 @@ static enum dr_code undo_some(struct undo *u, uint64_t first, size_t count, stru
 {
     struct redis_store *s = u->s;
     const struct dr_restore *restore = u->range->restore;
-    const bool is_writing = restore == NULL || restore->mode == DR_RESTORE_WRITE;
+    const bool is_writing = restore == nullptr || restore->mode == DR_RESTORE_WRITE;
     struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
     size_t made = 0;
     for (; made < count; made++) {
         const struct dr_item *item = &u->batch->item[first + made];
         const char *set = number_text(s, redis_planned_expiry(s->spec, item));
         const char *was = archived_expiry(s, item);
-        if (was == NULL) {
+        if (was == nullptr) {
             return dr_fail(err, DR_CORRUPT, "an archived key is malformed");
         }
         redis_call_words(

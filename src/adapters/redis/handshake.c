@@ -15,11 +15,11 @@ enum { INFO_TRIES = 2, LONG_VALUE_BYTES = 512, FAILOVER_MS_MAX = 120 * 1000 };
 static enum dr_code log_in(struct redis_node *n, const char *user, const char *given,
                            struct dr_err *err)
 {
-    DR_AUTO(login) struct dr_login login = {0};
+    DR_AUTO(login) struct dr_login login = {};
     DR_TRY(dr_login_read(user, given, &login, err));
-    const char *words[] = {"AUTH", user != NULL ? login.user : login.password, login.password};
-    DR_AUTO(reply) redisReply *reply = NULL;
-    enum dr_code rc = redis_ask(n, &reply, err, user != NULL ? 3 : 2, words);
+    const char *words[] = {"AUTH", user != nullptr ? login.user : login.password, login.password};
+    DR_AUTO(reply) redisReply *reply = nullptr;
+    enum dr_code rc = redis_ask(n, &reply, err, user != nullptr ? 3 : 2, words);
     if (redis_is_error(reply, "")) {
         rc = redis_fail_reply(n, reply, "AUTH", err);
         if (rc == DR_UNSUPPORTED) {
@@ -40,16 +40,16 @@ enum dr_code redis_node_open(struct redis_store *s, struct redis_node *n, const 
     n->idle_us = INT64_MAX;
     n->c = is_socket ? redisConnectUnixWithTimeout(n->name, connect_limit)
                      : redisConnectWithTimeout(n->host, n->port, connect_limit);
-    if (n->c == NULL) {
+    if (n->c == nullptr) {
         return dr_fail_nomem(err);
     }
     if (n->c->err != 0 || redisSetTimeout(n->c, command_limit) != REDIS_OK ||
         (!is_socket && redisEnableKeepAlive(n->c) != REDIS_OK)) {
         rc = dr_fail(err, DR_UNREACHABLE, "redis %s: cannot connect: %s", n->name, n->c->errstr);
-    } else if (s->tls != NULL) {
+    } else if (s->tls != nullptr) {
         rc = redis_tls_connect(s, n, err);
     }
-    if (rc == DR_OK && password != NULL) {
+    if (rc == DR_OK && password != nullptr) {
         rc = dr_password_note_login(log_in(n, user, password, err));
     }
     if (rc != DR_OK) {
@@ -71,8 +71,8 @@ static void note_info(struct redis_node *n, const char *info)
     n->is_cluster = strcmp(redis_info_field(info, "cluster_enabled", text, sizeof text), "1") == 0;
     n->is_loading = strcmp(redis_info_field(info, "loading", text, sizeof text), "1") == 0;
     uint64_t keys = 0;
-    for (const char *at = strstr(info, ":keys="); at != NULL; at = strstr(at + 1, ":keys=")) {
-        keys += strtoull(at + strlen(":keys="), NULL, 10);
+    for (const char *at = strstr(info, ":keys="); at != nullptr; at = strstr(at + 1, ":keys=")) {
+        keys += strtoull(at + strlen(":keys="), nullptr, 10);
     }
     n->has_long_values =
         redis_info_number(info, "used_memory_dataset") / (keys + 1) > LONG_VALUE_BYTES;
@@ -82,7 +82,7 @@ static void note_info(struct redis_node *n, const char *info)
 static enum dr_code ask_hello(struct redis_node *n, struct dr_err *err)
 {
     static const char *words[] = {"HELLO", "2"};
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     enum dr_code rc = redis_ask(n, &reply, err, 2, words);
     (void)snprintf(n->run_id, sizeof n->run_id, "%016" PRIx64, dr_random());
     dr_copy_text(n->version, sizeof n->version, redis_reply_field(reply, "version"));
@@ -94,13 +94,13 @@ static enum dr_code ask_hello(struct redis_node *n, struct dr_err *err)
 static enum dr_code ask_info(struct redis_node *n, struct dr_err *err)
 {
     static const char *words[] = {"INFO"};
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     DR_TRY(redis_ask(n, &reply, err, 1, words));
     if (reply->type != REDIS_REPLY_STRING) {
         return redis_is_unavailable(reply) ? ask_hello(n, err)
                                            : redis_fail_reply(n, reply, "INFO", err);
     }
-    if (strstr(reply->str, "_mode:sentinel") != NULL) {
+    if (strstr(reply->str, "_mode:sentinel") != nullptr) {
         return dr_fail(err, DR_INPUT, "redis %s: is a sentinel; add ?sentinel=NAME to the URL",
                        n->name);
     }
@@ -111,7 +111,7 @@ static enum dr_code ask_info(struct redis_node *n, struct dr_err *err)
 enum dr_code redis_node_ping(struct redis_node *n, int64_t *spent_us_out, struct dr_err *err)
 {
     static const char *words[] = {"PING"};
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     const int64_t start = dr_mono_us();
     enum dr_code rc = redis_ask(n, &reply, err, 1, words);
     *spent_us_out = dr_mono_us() - start;
@@ -145,7 +145,7 @@ static enum dr_code select_database(const struct redis_store *s, struct redis_no
 {
     char db[16];
     const char *words[] = {"SELECT", db};
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     if (n->is_proxy) {
         return dr_fail(err, DR_INPUT, "redis %s: a proxy has only database 0", n->name);
     }
@@ -169,7 +169,7 @@ static enum dr_code shake_hands(struct redis_store *s, struct redis_node *n, str
 
 enum dr_code redis_node_connect(struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
-    if (n->c != NULL) {
+    if (n->c != nullptr) {
         return DR_OK;
     }
     enum dr_code rc = shake_hands(s, n, err);
@@ -177,7 +177,7 @@ enum dr_code redis_node_connect(struct redis_store *s, struct redis_node *n, str
         redis_node_drop(n);
         return rc;
     }
-    const long major = n->is_proxy ? 0 : strtol(n->version, NULL, 10);
+    const long major = n->is_proxy ? 0 : strtol(n->version, nullptr, 10);
     s->has_slot_cursors = s->has_slot_cursors || strverscmp(n->version, "7.4") >= 0;
     s->has_proxy = s->has_proxy || n->is_proxy;
     s->lacks_unlink = s->lacks_unlink || major < 4;
@@ -188,13 +188,14 @@ enum dr_code redis_node_connect(struct redis_store *s, struct redis_node *n, str
 /* From 7.2 on, a connection can read values without resetting their idle time. */
 static enum dr_code ask_no_touch(struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     enum dr_code rc =
         !n->is_proxy && strverscmp(n->version, "7.2") >= 0
             ? redis_ask(n, &reply, err, 3, (const char *[]){"CLIENT", "NO-TOUCH", "ON"})
             : DR_OK;
     n->has_asked_no_touch = rc == DR_OK;
-    s->reading_touches = s->reading_touches || reply == NULL || reply->type != REDIS_REPLY_STATUS;
+    s->reading_touches =
+        s->reading_touches || reply == nullptr || reply->type != REDIS_REPLY_STATUS;
     return rc;
 }
 
@@ -227,7 +228,7 @@ enum dr_code redis_node_use(struct redis_store *s, struct redis_node *n, struct 
                              : fail_replica(s, n, err);
     }
     n->replica_since = 0;
-    return s->spec != NULL && s->spec->keys.is_general && !n->has_asked_no_touch
+    return s->spec != nullptr && s->spec->keys.is_general && !n->has_asked_no_touch
                ? ask_no_touch(s, n, err)
                : DR_OK;
 }

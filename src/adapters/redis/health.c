@@ -41,9 +41,9 @@ static void check_replicas(const struct redis_node *n, const char *info, uint64_
         (void)snprintf(field, sizeof field, "slave%" PRIu64, i);
         (void)redis_info_field(info, field, line, sizeof line);
         const char *at = strstr(line, "offset=");
-        uint64_t offset = at == NULL ? own : strtoull(at + 7, NULL, 10);
+        uint64_t offset = at == nullptr ? own : strtoull(at + 7, nullptr, 10);
         /* Offset 0: it never acknowledges anything, like redis-cli --replica. */
-        if (line[0] != '\0' && strstr(line, "state=online") == NULL) {
+        if (line[0] != '\0' && strstr(line, "state=online") == nullptr) {
             say(out, DR_BRAKE_REPLICA_DOWN, n, "a replica is not in step (%.100s)", line);
         } else if (offset > 0 && own > offset && own - offset > lag_bytes_max) {
             say(out, DR_BRAKE_REPLICA_LAG, n,
@@ -72,7 +72,7 @@ static enum dr_code ask_info(const struct redis_store *s, struct redis_node *n,
                              struct dr_health *out, struct dr_err *err)
 {
     static const char *words[] = {"INFO"};
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     DR_TRY(redis_ask(n, &reply, err, 1, words));
     if (reply->type != REDIS_REPLY_STRING) {
         return redis_fail_reply(n, reply, "INFO", err);
@@ -85,7 +85,7 @@ static enum dr_code check_node(struct redis_store *s, struct redis_node *n, stru
                                struct dr_err *err)
 {
     static const char *words[] = {"PING"};
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     DR_TRY(redis_node_connect(s, n, err));
     if (!n->lacks_info) {
         DR_TRY(ask_info(s, n, out, err));
@@ -113,7 +113,7 @@ static enum dr_code check_cluster(struct redis_store *s, const char *node, struc
                                   struct dr_err *err)
 {
     uint16_t primary[REDIS_NODES_MAX];
-    struct redis_node *n = NULL;
+    struct redis_node *n = nullptr;
     enum dr_code rc = DR_OK;
     if (redis_is_primary(s, node)) {
         rc = redis_node_find(s, node, false, &n, err);
@@ -138,7 +138,7 @@ static enum dr_code check_cluster(struct redis_store *s, const char *node, struc
 enum dr_code redis_health(void *impl, const char *node, struct dr_health *out, struct dr_err *err)
 {
     struct redis_store *s = impl;
-    struct redis_node *n = NULL;
+    struct redis_node *n = nullptr;
     *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
     enum dr_code rc = redis_learn(s, err);
     if (s->is_kind_known && s->is_cluster) {

@@ -56,7 +56,7 @@ static void add_host(struct dr_store_identity *out, const char *host, const char
 {
     char word[WORD_BYTES];
     if (host[0] != '\0' && strcmp(port, "0") != 0) {
-        (void)snprintf(word, sizeof word, strchr(host, ':') != NULL ? "[%s]:%s" : "%s:%s", host,
+        (void)snprintf(word, sizeof word, strchr(host, ':') != nullptr ? "[%s]:%s" : "%s:%s", host,
                        port);
         add_word(out->hosts, word);
     }
@@ -67,8 +67,8 @@ static enum dr_code ask_anew(struct redis_store *s, struct redis_node *n, int ar
                              const char **words, redisReply **out, struct dr_err *err)
 {
     enum dr_code rc = DR_UNREACHABLE;
-    *out = NULL;
-    for (int tries = n->c != NULL ? 2 : 1; rc == DR_UNREACHABLE && tries > 0; tries--) {
+    *out = nullptr;
+    for (int tries = n->c != nullptr ? 2 : 1; rc == DR_UNREACHABLE && tries > 0; tries--) {
         rc = redis_node_connect(s, n, err);
         if (rc == DR_OK && !n->is_proxy) {
             rc = redis_ask(n, out, err, argc, words);
@@ -81,9 +81,9 @@ static enum dr_code read_facts(struct redis_store *s, struct redis_node *n,
                                struct server_facts *out, struct dr_err *err)
 {
     char path[PATH_MAX];
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     enum dr_code rc = ask_anew(s, n, 1, (const char *[]){"INFO"}, &reply, err);
-    const char *info = reply != NULL && reply->type == REDIS_REPLY_STRING ? reply->str : "";
+    const char *info = reply != nullptr && reply->type == REDIS_REPLY_STRING ? reply->str : "";
     (void)redis_info_field(info, "run_id", out->run_id, REDIS_RUN_ID_BYTES);
     (void)redis_info_field(info, "master_replid", out->replication_id, REDIS_RUN_ID_BYTES);
     (void)redis_info_field(info, "master_replid2", out->earlier_replication_id, REDIS_RUN_ID_BYTES);
@@ -100,7 +100,7 @@ static enum dr_code add_servers(struct redis_store *s, struct dr_store_identity 
                                 struct dr_err *err)
 {
     char folder[PATH_MAX];
-    struct server_facts f = {0};
+    struct server_facts f = {};
     uint64_t places = 0;
     uint64_t runs = 0;
     for (uint32_t i = 0; i < s->seed_count; i++) {
@@ -129,12 +129,12 @@ static void add_sentinels(const struct redis_store *s, struct dr_store_identity 
     const char *name = s->option[REDIS_SENTINEL];
     const uint64_t seed = dr_fnv1a_text(DR_FNV_START, name);
     struct dr_err ignored; /* the login may lack these commands */
-    struct redis_node *n = NULL;
-    DR_AUTO(reply) redisReply *reply = NULL;
-    for (uint32_t i = 0; n == NULL && i < s->sentinel_count; i++) {
-        n = s->sentinel[i]->c != NULL ? s->sentinel[i] : NULL;
+    struct redis_node *n = nullptr;
+    DR_AUTO(reply) redisReply *reply = nullptr;
+    for (uint32_t i = 0; n == nullptr && i < s->sentinel_count; i++) {
+        n = s->sentinel[i]->c != nullptr ? s->sentinel[i] : nullptr;
     }
-    if (n == NULL) {
+    if (n == nullptr) {
         return;
     }
     add_word(out->hosts, n->name);
@@ -160,8 +160,9 @@ static void add_cluster_node(const struct redis_store *s, const char *line,
 {
     char id[REDIS_RUN_ID_BYTES];
     char address[256];
-    char *colon = sscanf(line, "%40s %255[^@ ]", id, address) == 2 ? strrchr(address, ':') : NULL;
-    if (colon != NULL) {
+    char *colon =
+        sscanf(line, "%40s %255[^@ ]", id, address) == 2 ? strrchr(address, ':') : nullptr;
+    if (colon != nullptr) {
         *colon = '\0';
         add_id(s, out, DR_FNV_START, id);
         add_host(out, address, colon + 1);
@@ -171,14 +172,14 @@ static void add_cluster_node(const struct redis_store *s, const char *line,
 static enum dr_code add_cluster(struct redis_store *s, struct dr_store_identity *out,
                                 struct dr_err *err)
 {
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; reply == NULL && i < s->node_count; i++) {
-        if (s->node[i]->c != NULL) {
+    for (uint32_t i = 0; reply == nullptr && i < s->node_count; i++) {
+        if (s->node[i]->c != nullptr) {
             rc = ask_anew(s, s->node[i], 2, (const char *[]){"CLUSTER", "NODES"}, &reply, err);
         }
     }
-    const char *line = reply != NULL && reply->type == REDIS_REPLY_STRING ? reply->str : "";
+    const char *line = reply != nullptr && reply->type == REDIS_REPLY_STRING ? reply->str : "";
     while (*line != '\0') {
         add_cluster_node(s, line, out);
         line = strchrnul(line, '\n');
@@ -205,10 +206,10 @@ static enum dr_code read_history(struct redis_store *s, const char *node,
 {
     uint16_t primary[REDIS_NODES_MAX];
     const uint32_t count = s->is_cluster ? redis_primaries(s, primary) : 0;
-    struct redis_node *n = NULL;
+    struct redis_node *n = nullptr;
     uint64_t sum = 0;
     enum dr_code rc = s->is_cluster ? DR_OK : redis_node_find(s, node, false, &n, err);
-    if (n != NULL) {
+    if (n != nullptr) {
         rc = add_history(s, n, &sum, err);
     }
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
@@ -225,17 +226,17 @@ enum dr_code redis_identify(void *impl, const char *node, struct dr_store_identi
     struct redis_store *s = impl;
     struct dr_err ignored;
     /* Drops the connection to a primary that the sentinels have replaced. */
-    if (s->node[0]->c != NULL && redis_sentinel_confirm(s, &ignored) != DR_OK) {
+    if (s->node[0]->c != nullptr && redis_sentinel_confirm(s, &ignored) != DR_OK) {
         s->is_kind_known = false;
     }
     s->is_table_fresh = false;
     DR_TRY(redis_learn(s, err));
     /* A question about one of several servers does not wait for the others. */
-    if (node == NULL || s->is_cluster || s->seed_count == 1) {
+    if (node == nullptr || s->is_cluster || s->seed_count == 1) {
         DR_TRY(s->is_cluster ? add_cluster(s, out, err) : add_servers(s, out, err));
     }
     if (s->sentinel_count > 0) {
         add_sentinels(s, out);
     }
-    return node == NULL ? DR_OK : read_history(s, node, out, err);
+    return node == nullptr ? DR_OK : read_history(s, node, out, err);
 }

@@ -34,7 +34,7 @@ struct census {
 static void warn(struct census *c, const char *text)
 {
     (void)json_array_append_new(c->warnings, json_string(text));
-    c->warnings = NULL;
+    c->warnings = nullptr;
 }
 
 /* Keys that SCAN has not shown may be missing. */
@@ -42,29 +42,29 @@ static enum dr_code take_keys(struct census *c, const struct redis_node *n,
                               const struct dr_item *key, size_t count, bool is_scanned,
                               struct dr_err *err)
 {
-    struct redis_call *call = NULL;
+    struct redis_call *call = nullptr;
     enum dr_code rc =
-        count == 0 || (is_scanned && c->warnings == NULL)
+        count == 0 || (is_scanned && c->warnings == nullptr)
             ? DR_OK
-            : redis_ask_each(c->s, n->name, (const char *[]){"PTTL", REDIS_THE_KEY, NULL}, key,
+            : redis_ask_each(c->s, n->name, (const char *[]){"PTTL", REDIS_THE_KEY, nullptr}, key,
                              count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        const redisReply *ttl = call == NULL ? NULL : call[i].reply;
-        const bool is_known = ttl != NULL && ttl->type == REDIS_REPLY_INTEGER;
-        if (ttl != NULL && (!is_known || ttl->integer >= 0)) {
+        const redisReply *ttl = call == nullptr ? nullptr : call[i].reply;
+        const bool is_known = ttl != nullptr && ttl->type == REDIS_REPLY_INTEGER;
+        if (ttl != nullptr && (!is_known || ttl->integer >= 0)) {
             warn(c, is_known
                         ? "some held keys have an expiry, which a hold does not stop; remove it "
                           "with PERSIST"
                         : "this login may not run PTTL, so check that no held key has an expiry");
         }
-        if (ttl != NULL && !is_known && !is_scanned) {
+        if (ttl != nullptr && !is_known && !is_scanned) {
             rc = redis_fail_reply(call[i].to, ttl, "PTTL", err);
         } else if (!is_known || ttl->integer != NO_SUCH_KEY) {
             const uint64_t hash = dr_fnv1a(DR_FNV_START, key[i].key, key[i].key_len);
             rc = dr_set_try_add(&c->hashes, &hash, sizeof hash, err);
         }
     }
-    redis_calls_free(call, call == NULL ? 0 : count);
+    redis_calls_free(call, call == nullptr ? 0 : count);
     dr_arena_reset(c->s->scratch);
     return rc;
 }
@@ -101,7 +101,7 @@ static enum dr_code scan_node(struct census *c, struct redis_node *n, const char
 {
     char cursor[NAME_BYTES] = "0";
     do {
-        DR_AUTO(reply) redisReply *r = NULL;
+        DR_AUTO(reply) redisReply *r = nullptr;
         DR_TRY(redis_ask(n, &r, err, 6,
                          (const char *[]){"SCAN", cursor, "MATCH", pattern, "COUNT", "1000"}));
         if (r->type != REDIS_REPLY_ARRAY || r->elements != 2 ||
@@ -117,12 +117,12 @@ static enum dr_code scan_node(struct census *c, struct redis_node *n, const char
 /* The other policies evict only keys that have an expiry. */
 static enum dr_code check_eviction(struct census *c, struct redis_node *n, struct dr_err *err)
 {
-    DR_AUTO(reply) redisReply *r = NULL;
-    const enum dr_code rc = c->warnings == NULL || n->lacks_info
+    DR_AUTO(reply) redisReply *r = nullptr;
+    const enum dr_code rc = c->warnings == nullptr || n->lacks_info
                                 ? DR_OK
                                 : redis_ask(n, &r, err, 2, (const char *[]){"INFO", "memory"});
-    if (r != NULL && r->str != NULL && redis_info_number(r->str, "maxmemory") > 0 &&
-        strstr(r->str, "maxmemory_policy:allkeys") != NULL) {
+    if (r != nullptr && r->str != nullptr && redis_info_number(r->str, "maxmemory") > 0 &&
+        strstr(r->str, "maxmemory_policy:allkeys") != nullptr) {
         warn(c, "the server evicts any key when its memory is full, held or not; change "
                 "maxmemory-policy");
     }
@@ -137,7 +137,7 @@ static enum dr_code count(void *impl, const struct dr_legal_hold *hold, struct d
     uint16_t primary[REDIS_NODES_MAX];
     const bool has_keys = hold->keys.count > 0;
     const char *pattern = hold->match.count == 1 && !has_keys ? hold->match.text[0] : "*";
-    if (!dr_legal_names(hold, database_of(s, name), NULL)) {
+    if (!dr_legal_names(hold, database_of(s, name), nullptr)) {
         return dr_fail(err, DR_NOT_FOUND, "the hold is on another database than %s", name);
     }
     struct census c = {.s = s, .hold = hold, .warnings = out->warnings};

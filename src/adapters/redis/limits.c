@@ -17,11 +17,11 @@ static enum dr_code guess_sizes(struct redis_store *s, const char *node, const s
     size_t made = 0;
     for (; made < count; made++) {
         const struct redis_big_type *t = redis_big_type_of(type[made], strlen(type[made]));
-        const char *command = t == NULL ? "EXISTS" : t->length_command;
+        const char *command = t == nullptr ? "EXISTS" : t->length_command;
         bytes_out[made] = strcmp(type[made], "string") == 0 ? 1 : ELEMENT_BYTES_GUESS;
         redis_call_make(s, &call[made], command, &item[made], 1);
     }
-    enum dr_code rc = redis_exchange(s, node, call, count, NULL, err);
+    enum dr_code rc = redis_exchange(s, node, call, count, nullptr, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const redisReply *r = call[i].reply;
         bytes_out[i] *= r->type == REDIS_REPLY_INTEGER ? (uint64_t)r->integer : 0;
@@ -36,24 +36,24 @@ enum dr_code redis_sizes(struct redis_store *s, const char *node, const struct d
 {
     const char *const *of_strings = REDIS_WORDS("STRLEN", REDIS_THE_KEY);
     const char *const *of_any = REDIS_WORDS("MEMORY", "USAGE", REDIS_THE_KEY, "SAMPLES", "64");
-    struct redis_call *call = NULL;
+    struct redis_call *call = nullptr;
     bool is_refused = false;
     enum dr_code rc =
-        redis_ask_each(s, node, type == NULL ? of_strings : of_any, item, count, &call, err);
+        redis_ask_each(s, node, type == nullptr ? of_strings : of_any, item, count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const redisReply *r = call[i].reply;
         bytes_out[i] = r->type == REDIS_REPLY_INTEGER && r->integer > 0 ? (uint64_t)r->integer : 0;
         is_refused = is_refused || redis_is_unavailable(r);
     }
     redis_calls_free(call, count);
-    return is_refused && type != NULL ? guess_sizes(s, node, item, type, count, bytes_out, err)
-                                      : rc;
+    return is_refused && type != nullptr ? guess_sizes(s, node, item, type, count, bytes_out, err)
+                                         : rc;
 }
 
 enum dr_code redis_read_setting(struct redis_node *n, const char *name, char *value_out,
                                 size_t value_bytes, struct dr_err *err)
 {
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     enum dr_code rc =
         n->is_proxy ? DR_OK : redis_ask(n, &reply, err, 3, (const char *[]){"CONFIG", "GET", name});
     dr_copy_text(value_out, value_bytes, redis_reply_field(reply, name));
@@ -82,7 +82,7 @@ static enum dr_code try_offset(struct redis_store *s, const char *node, const st
                                uint64_t bytes, struct dr_err *err)
 {
     char offset[24];
-    struct redis_call *call = NULL;
+    struct redis_call *call = nullptr;
     (void)snprintf(offset, sizeof offset, "%" PRIu64, bytes * 8 - 1);
     enum dr_code rc =
         redis_ask_each(s, node, REDIS_WORDS("GETBIT", REDIS_THE_KEY, offset), item, 1, &call, err);
@@ -98,7 +98,7 @@ enum dr_code redis_check_limits(struct redis_store *s, const char *node, const s
 {
     const uint64_t longest =
         wanted.string_bytes > wanted.argument_bytes ? wanted.string_bytes : wanted.argument_bytes;
-    struct redis_node *n = NULL;
+    struct redis_node *n = nullptr;
     bool is_known = false;
     if (longest <= REDIS_SAFE_BYTES) {
         return DR_OK;

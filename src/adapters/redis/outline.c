@@ -29,7 +29,7 @@ static enum dr_code note_key(struct redis_node *n, const redisReply *key, json_t
     if (bytes == 0 || bytes >= PREFIX_BYTES || (key->str[bytes] != ':' && key->str[bytes] != '/')) {
         return DR_OK;
     }
-    if (json_object_getn(groups, key->str, bytes + 1) == NULL &&
+    if (json_object_getn(groups, key->str, bytes + 1) == nullptr &&
         json_object_setn_new(groups, key->str, bytes + 1, json_pack("[iii]", 0, 0, 0)) != 0) {
         return dr_fail_text(err);
     }
@@ -37,7 +37,7 @@ static enum dr_code note_key(struct redis_node *n, const redisReply *key, json_t
     if (add_to(group, SEEN, 1) > ASKED_MAX) {
         return DR_OK;
     }
-    DR_AUTO(reply) redisReply *r = NULL;
+    DR_AUTO(reply) redisReply *r = nullptr;
     DR_TRY(redis_ask(n, &r, err, 2, (const char *[]){"PTTL", key->str}));
     if (r->type == REDIS_REPLY_INTEGER) {
         (void)add_to(group, ASKED, 1);
@@ -50,9 +50,9 @@ static enum dr_code note_key(struct redis_node *n, const redisReply *key, json_t
 static enum dr_code read_page(struct redis_node *n, char cursor[PREFIX_BYTES], json_t *groups,
                               size_t *count, struct dr_err *err)
 {
-    DR_AUTO(reply) redisReply *r = NULL;
+    DR_AUTO(reply) redisReply *r = nullptr;
     DR_TRY(redis_ask(n, &r, err, 4, (const char *[]){"SCAN", cursor, "COUNT", "500"}));
-    if (r->type != REDIS_REPLY_ARRAY || r->elements != 2 || r->element[0]->str == NULL) {
+    if (r->type != REDIS_REPLY_ARRAY || r->elements != 2 || r->element[0]->str == nullptr) {
         return redis_fail_reply(n, r, "SCAN", err);
     }
     dr_copy_text(cursor, PREFIX_BYTES, r->element[0]->str);
@@ -68,7 +68,7 @@ static enum dr_code sample_server(struct redis_store *s, struct redis_node *n, j
                                   size_t *count, double *total, struct dr_err *err)
 {
     char cursor[PREFIX_BYTES] = "0";
-    DR_AUTO(reply) redisReply *r = NULL;
+    DR_AUTO(reply) redisReply *r = nullptr;
     size_t own = 0;
     DR_TRY(redis_node_use(s, n, err));
     for (unsigned page = 0;

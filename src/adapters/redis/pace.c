@@ -22,7 +22,7 @@ static enum dr_code listen_to(struct redis_store *s, struct redis_node *n, bool 
 {
     struct redis_traffic *t = &n->traffic;
     const dr_mono_ms now = dr_mono_now();
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     enum dr_code rc = redis_ask(n, &reply, err, 2, (const char *[]){"INFO", "stats"});
     const bool has_text = rc == DR_OK && reply->type == REDIS_REPLY_STRING;
     const uint64_t received = has_text ? redis_info_number(reply->str, "total_net_input_bytes") : 0;
@@ -46,7 +46,7 @@ static enum dr_code listen_to(struct redis_store *s, struct redis_node *n, bool 
  * more than `block_us`, and smaller packets would not change that. */
 static enum dr_code measure_ping(struct redis_node *n, struct dr_err *err)
 {
-    int64_t sorted_us[PINGS] = {0};
+    int64_t sorted_us[PINGS] = {};
     for (int count = 0; count < PINGS; count++) {
         int64_t spent_us = 0;
         DR_TRY(redis_node_ping(n, &spent_us, err));
@@ -66,11 +66,11 @@ enum dr_code redis_pace_listen(struct redis_store *s, bool is_new_range, struct 
     const dr_mono_ms now = dr_mono_now();
     for (uint32_t i = 0; i < s->node_count; i++) {
         struct redis_node *n = s->node[i];
-        if (n->c != NULL && !n->lacks_info && n->traffic.is_paced &&
+        if (n->c != nullptr && !n->lacks_info && n->traffic.is_paced &&
             now - n->traffic.read_at >= LISTEN_MS) {
             DR_TRY(listen_to(s, n, is_new_range, err));
         }
-        if (n->c != NULL && n->traffic.packets >= PACKETS_PER_MEASUREMENT) {
+        if (n->c != nullptr && n->traffic.packets >= PACKETS_PER_MEASUREMENT) {
             DR_TRY(measure_ping(n, err));
         }
     }
@@ -85,11 +85,11 @@ bool redis_pace_overlaps(const struct redis_store *s, const struct redis_node *n
 struct redis_pace *redis_pace_of(struct redis_store *s, const char *command)
 {
     struct redis_pace *p = s->pace;
-    while (p < &s->pace[REDIS_PACES_MAX - 1] && p->command != NULL &&
+    while (p < &s->pace[REDIS_PACES_MAX - 1] && p->command != nullptr &&
            strcmp(p->command, command) != 0) {
         p++;
     }
-    if (p->command == NULL) {
+    if (p->command == nullptr) {
         *p = (struct redis_pace){.command = command, .keys = KEYS_FIRST};
     }
     return p;

@@ -57,7 +57,7 @@ static enum dr_code keep_selected(struct redis_store *s, const redisReply *page,
             continue;
         }
         if (keys->has(keys->state, key->str, key->len)) {
-            rc = dr_batch_add(s->rest, key->str, key->len, NULL, 0, err);
+            rc = dr_batch_add(s->rest, key->str, key->len, nullptr, 0, err);
         } else if (keys->is_unclear(keys->state, key->str, key->len)) {
             note_unclear(key, batch);
         }
@@ -77,7 +77,7 @@ static enum dr_code ask_page(struct redis_store *s, struct redis_node *n, struct
     const char *words[] = {"SCAN",  s->rest_next, "MATCH", s->spec->keys.pattern,
                            "COUNT", count,        "TYPE",  s->spec->type[0]};
     (void)snprintf(count, sizeof count, "%zu", redis_pace_of(s, "SCAN")->keys);
-    enum dr_code rc = redis_append(n, filters_type(s) ? 8 : 6, words, NULL, err);
+    enum dr_code rc = redis_append(n, filters_type(s) ? 8 : 6, words, nullptr, err);
     redis_flush(n);
     return rc;
 }
@@ -90,7 +90,7 @@ static enum dr_code receive_page(struct redis_store *s, struct redis_node *n, re
     if (filters_type(s) && redis_is_error(*out, "ERR syntax error")) {
         s->lacks_scan_type = true;
         freeReplyObject(*out);
-        *out = NULL;
+        *out = nullptr;
         DR_TRY(ask_page(s, n, err));
         DR_TRY(redis_receive(n, false, out, err));
     }
@@ -124,7 +124,7 @@ static enum dr_code read_on(struct redis_store *s, struct redis_node *n,
     DR_TRY(ask_page(s, n, err));
     bool has_next = true;
     for (int pages = 1; has_next; pages++) {
-        DR_AUTO(reply) redisReply *reply = NULL;
+        DR_AUTO(reply) redisReply *reply = nullptr;
         DR_TRY(receive_page(s, n, &reply, err));
         const int64_t now_us = dr_mono_us();
         batch->looked += pace->keys;

@@ -36,17 +36,17 @@ const struct redis_big_type *redis_big_type_of(const char *name, size_t bytes)
             return &types[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 uint64_t redis_big_memory(const struct redis_value *v)
 {
     const struct redis_big_type *type = redis_big_type_of(v->type, v->type_bytes);
     const uint64_t bytes = v->big.bytes + v->big.bytes / 4;
-    if (type != NULL && type->kind == REDIS_BIG_STRING) { /* the server allocates ahead */
+    if (type != nullptr && type->kind == REDIS_BIG_STRING) { /* the server allocates ahead */
         return bytes + (bytes < STRING_SLACK_BYTES ? bytes : STRING_SLACK_BYTES);
     }
-    return bytes + v->big.digest.elements * (type == NULL ? 0 : type->overhead_bytes);
+    return bytes + v->big.digest.elements * (type == nullptr ? 0 : type->overhead_bytes);
 }
 
 /* ---- pieces ---- */
@@ -94,8 +94,9 @@ enum dr_code redis_pieces_visit(const struct redis_value *v, const struct dr_par
                                 redis_piece_visitor visit, void *arg, struct dr_err *err)
 {
     const struct redis_big_type *type = redis_big_type_of(v->type, v->type_bytes);
-    const bool is_out_of_reach = v->big.part_count > 0 && (parts == NULL || parts->get == NULL);
-    if (type == NULL || is_out_of_reach) {
+    const bool is_out_of_reach =
+        v->big.part_count > 0 && (parts == nullptr || parts->get == nullptr);
+    if (type == nullptr || is_out_of_reach) {
         return fail_malformed(err);
     }
     for (uint64_t i = 0; i <= v->big.part_count; i++) {
@@ -123,7 +124,7 @@ static bool expires_before(struct dr_element e, int64_t horizon_ms)
     (void)dr_element_string(&e);
     const struct dr_span expiry = dr_element_string(&e);
     memcpy(text, expiry.at, expiry.bytes < sizeof text ? expiry.bytes : sizeof text - 1);
-    return strtoll(text, NULL, 10) < horizon_ms;
+    return strtoll(text, nullptr, 10) < horizon_ms;
 }
 
 void redis_digest_add(struct redis_digest *d, const struct redis_big_type *type, int64_t horizon_ms,

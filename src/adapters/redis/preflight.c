@@ -22,9 +22,9 @@ struct trial {
 static enum dr_code is_allowed(struct redis_node *n, const char **words, bool *is_out,
                                struct dr_err *err)
 {
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     int count = 0;
-    while (words[count] != NULL) {
+    while (words[count] != nullptr) {
         count++;
     }
     enum dr_code rc = redis_ask(n, &reply, err, count, words);
@@ -36,16 +36,16 @@ static enum dr_code is_allowed(struct redis_node *n, const char **words, bool *i
 static enum dr_code has_transactions(struct redis_store *s, struct redis_node *n, bool *has_out,
                                      struct dr_err *err)
 {
-    enum dr_code rc = is_allowed(n, (const char *[]){"UNWATCH", NULL}, has_out, err);
+    enum dr_code rc = is_allowed(n, (const char *[]){"UNWATCH", nullptr}, has_out, err);
     n->watch_token = 0;
     DR_TRY(rc);
     if (*has_out) {
-        DR_TRY(is_allowed(n, (const char *[]){"MULTI", NULL}, has_out, err));
+        DR_TRY(is_allowed(n, (const char *[]){"MULTI", nullptr}, has_out, err));
     }
     if (!*has_out) {
         return DR_OK;
     }
-    DR_TRY(is_allowed(n, (const char *[]){"EXEC", NULL}, has_out, err));
+    DR_TRY(is_allowed(n, (const char *[]){"EXEC", nullptr}, has_out, err));
     if (!*has_out) {
         redis_node_drop(n); /* it may still be inside the transaction */
         DR_TRY(redis_node_use(s, n, err));
@@ -81,9 +81,9 @@ static enum dr_code list_missing(struct redis_store *s, struct redis_node *n, co
     const bool has_dumps = has_undo && redis_spec_has_collections(p);
     const char *expiry = s->lacks_pexpiretime ? "pttl" : "pexpiretime";
     /* Of the default user, only what keeps the data safe is asked. */
-    const bool is_named = s->user != NULL;
+    const bool is_named = s->user != nullptr;
     bool has_eval = false;
-    DR_TRY(is_allowed(n, (const char *[]){"EVAL", "return 1", "0", NULL}, &has_eval, err));
+    DR_TRY(is_allowed(n, (const char *[]){"EVAL", "return 1", "0", nullptr}, &has_eval, err));
     const bool needs_multi = has_dumps || (!has_eval && (has_undo || p->zero_values));
     const bool has_strings =
         has_undo && (!has_dumps || (p->keys.is_general && !p->are_types_given));
@@ -92,8 +92,8 @@ static enum dr_code list_missing(struct redis_store *s, struct redis_node *n, co
     struct trial trials[] = {
         {needs_eval, "eval", {"EVAL", "return 1", "0"}},
         {p->no_ttl, "pttl", {"PTTL", key}},
-        {p->age != NULL && p->age->column != NULL, "hget", {"HGET", key, "field"}},
-        {p->age != NULL && p->age->column == NULL, "getrange", {"GETRANGE", key, "0", "0"}},
+        {p->age != nullptr && p->age->column != nullptr, "hget", {"HGET", key, "field"}},
+        {p->age != nullptr && p->age->column == nullptr, "getrange", {"GETRANGE", key, "0", "0"}},
         {p->idle_s > 0, "object|idletime", {"OBJECT", "IDLETIME", key}},
         {p->larger_than > 0, "memory|usage", {"MEMORY", "USAGE", key}},
         {p->expiry_from_ms > 0, "pexpiretime (Redis 7.0 or later)", {"PEXPIRETIME", key}},
@@ -105,7 +105,7 @@ static enum dr_code list_missing(struct redis_store *s, struct redis_node *n, co
         {is_named, "exists", {"EXISTS", key}},
         {is_named, "dbsize", {"DBSIZE"}},
         {is_named, "type", {"TYPE", key}},
-        {is_named && (p->zero_values || p->log_path != NULL),
+        {is_named && (p->zero_values || p->log_path != nullptr),
          "getrange",
          {"GETRANGE", key, "0", "1"}},
         {is_named && has_undo, expiry, {expiry, key}},
@@ -137,8 +137,8 @@ static enum dr_code list_missing(struct redis_store *s, struct redis_node *n, co
 enum dr_code redis_check_rights(struct redis_store *s, struct redis_node *n, const char *spec,
                                 const json_t *job, const char *marked_set, struct dr_err *err)
 {
-    struct redis_spec *p = NULL;
-    DR_AUTO(str) struct dr_str missing = {0};
+    struct redis_spec *p = nullptr;
+    DR_AUTO(str) struct dr_str missing = {};
     DR_TRY(redis_spec_use(s, spec, &p, err));
     if (n->is_proxy && redis_spec_has_collections(p)) {
         return dr_fail(err, DR_UNSUPPORTED, "redis %s: only strings can be deleted through a proxy",
@@ -150,8 +150,8 @@ enum dr_code redis_check_rights(struct redis_store *s, struct redis_node *n, con
     const char *key = make_absent_key(s, p->keys.first_pattern);
     /* The default user's key patterns may be narrower than the name that is tried. */
     bool may_try = true;
-    if (s->user == NULL) {
-        DR_TRY(is_allowed(n, (const char *[]){"EXISTS", key, NULL}, &may_try, err));
+    if (s->user == nullptr) {
+        DR_TRY(is_allowed(n, (const char *[]){"EXISTS", key, nullptr}, &may_try, err));
     }
     if (!may_try) {
         return DR_OK;
@@ -159,8 +159,8 @@ enum dr_code redis_check_rights(struct redis_store *s, struct redis_node *n, con
     DR_TRY(list_missing(s, n, job, marked_set, key, &missing, err));
     bool may_delete = true, may_read = false;
     if (missing.len > 0 && s->is_dry_run) {
-        DR_TRY(is_allowed(n, (const char *[]){"UNLINK", key, NULL}, &may_delete, err));
-        DR_TRY(is_allowed(n, (const char *[]){"EXISTS", key, NULL}, &may_read, err));
+        DR_TRY(is_allowed(n, (const char *[]){"UNLINK", key, nullptr}, &may_delete, err));
+        DR_TRY(is_allowed(n, (const char *[]){"EXISTS", key, nullptr}, &may_read, err));
     }
     if (may_read && !may_delete) {
         (void)snprintf(s->run_needs, sizeof s->run_needs,
@@ -182,7 +182,7 @@ static enum dr_code try_command(struct redis_store *s, struct redis_node *n,
                                 const char **missing, struct dr_err *err)
 {
     struct redis_call call;
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     redis_call_words(s, &call, name, words);
     DR_TRY(redis_append(n, call.argc, call.argv, call.bytes, err));
     DR_TRY(redis_receive(n, false, &reply, err));
@@ -208,10 +208,10 @@ static enum dr_code try_commands(struct redis_store *s, struct redis_node *n,
     for (size_t i = 0; i < sizeof common / sizeof common[0]; i++) {
         DR_TRY(try_command(s, n, name, common[i], missing, err));
     }
-    for (size_t i = 0; type->trial[i][0] != NULL; i++) {
+    for (size_t i = 0; type->trial[i][0] != nullptr; i++) {
         DR_TRY(try_command(s, n, name, type->trial[i], missing, err));
     }
-    return is_allowed(n, (const char *[]){"DISCARD", NULL}, is_fine, err);
+    return is_allowed(n, (const char *[]){"DISCARD", nullptr}, is_fine, err);
 }
 
 /* The server checks the rights for a command when it queues it, so nothing has to run. */
@@ -220,7 +220,7 @@ static enum dr_code find_missing(struct redis_store *s, struct redis_node *n,
                                  const char **missing, struct dr_err *err)
 {
     bool is_fine = false;
-    enum dr_code rc = is_allowed(n, (const char *[]){"MULTI", NULL}, &is_fine, err);
+    enum dr_code rc = is_allowed(n, (const char *[]){"MULTI", nullptr}, &is_fine, err);
     if (rc != DR_OK || !is_fine) {
         *missing = "MULTI";
         return rc;
@@ -238,7 +238,7 @@ enum dr_code redis_check_piece_rights(struct redis_store *s, const char *node,
                                       struct dr_err *err)
 {
     struct dr_item name;
-    struct redis_node *n = NULL;
+    struct redis_node *n = nullptr;
     const char *missing = "MULTI, EXEC or WATCH";
     bool is_fine = false;
     DR_TRY(redis_temporary_name(s, key, "restore", dr_random(), &name, err));
@@ -247,13 +247,13 @@ enum dr_code redis_check_piece_rights(struct redis_store *s, const char *node,
         DR_TRY(has_transactions(s, n, &is_fine, err));
     }
     if (is_fine) {
-        missing = NULL;
+        missing = nullptr;
         DR_TRY(try_command(s, n, &name, REDIS_WORDS("WATCH", REDIS_THE_KEY), &missing, err));
     }
     if (is_fine) {
         DR_TRY(find_missing(s, n, &name, type, &missing, err));
     }
-    return missing == NULL
+    return missing == nullptr
                ? DR_OK
                : dr_fail(err, DR_DENIED,
                          "redis %s: a big %s is written in pieces as KEY:drover-restore-..., for "
@@ -276,7 +276,7 @@ static enum dr_code find_key(struct redis_store *s, const char *node, const char
     const struct dr_item item = {.key = key, .key_len = (uint32_t)strlen(key)};
     struct redis_call call;
     redis_call_make(s, &call, "EXISTS", &item, 1);
-    enum dr_code rc = redis_exchange(s, node, &call, 1, NULL, err);
+    enum dr_code rc = redis_exchange(s, node, &call, 1, nullptr, err);
     if (rc == DR_OK && (call.reply->type != REDIS_REPLY_INTEGER || call.reply->integer > 0)) {
         *is_there = true;
     }
@@ -291,7 +291,7 @@ static enum dr_code find_statistics(struct redis_node *n, const char *pattern, s
     const char *words[] = {"SCAN", cursor, "MATCH", pattern, "COUNT", "500"};
     bool has_page = !n->is_proxy;
     for (int i = 0; has_page && !t->is_known && i < SEARCH_PAGES_MAX; i++) {
-        DR_AUTO(reply) redisReply *r = NULL;
+        DR_AUTO(reply) redisReply *r = nullptr;
         DR_TRY(redis_ask(n, &r, err, 6, words));
         has_page = r->type == REDIS_REPLY_ARRAY && r->elements == 2 &&
                    r->element[0]->type == REDIS_REPLY_STRING;
@@ -313,9 +313,9 @@ enum dr_code redis_check_service(struct redis_store *s, const char *spec, const 
     const char *id = json_string_value(json_array_get(json_object_get(job, "services"), 0));
     uint16_t primary[REDIS_NODES_MAX];
     const uint32_t count = redis_primaries(s, primary);
-    struct traces t = {0};
-    struct redis_spec *p = NULL;
-    if (id == NULL) {
+    struct traces t = {};
+    struct redis_spec *p = nullptr;
+    if (id == nullptr) {
         return DR_OK;
     }
     const char *key = dr_arena_printf(s->scratch, "service/id:%s/provider_key", id);

@@ -24,8 +24,9 @@ static enum dr_code mark_archived(struct redis_erase_run *run, size_t i, struct 
     DR_TRY(redis_value_decode(&run->all.item[i], &v, err));
     more->is_plain = v.is_plain;
     more->is_big = v.is_big;
-    const struct redis_big_type *type = v.is_big ? redis_big_type_of(v.type, v.type_bytes) : NULL;
-    if (type == NULL || type->kind == REDIS_BIG_STRING || redis_big_memory(&v) < BIG_BYTES) {
+    const struct redis_big_type *type =
+        v.is_big ? redis_big_type_of(v.type, v.type_bytes) : nullptr;
+    if (type == nullptr || type->kind == REDIS_BIG_STRING || redis_big_memory(&v) < BIG_BYTES) {
         return DR_OK;
     }
     more->type = type->name;
@@ -43,7 +44,7 @@ static enum dr_code shrink_in_place(struct redis_erase_run *run, struct dr_err *
     DR_TRY(redis_sizes(s, run->range->node, run->all.item, type, count, size, err));
     for (size_t i = 0; i < count; i++) {
         const struct dr_item *item = &run->all.item[i];
-        struct redis_node *n = NULL;
+        struct redis_node *n = nullptr;
         if (size[i] < BIG_BYTES || strcmp(type[i], "string") == 0 ||
             !redis_spec_has_type(run->spec, type[i])) {
             continue;
@@ -57,7 +58,7 @@ static enum dr_code shrink_in_place(struct redis_erase_run *run, struct dr_err *
 
 static enum dr_code handle_big(struct redis_erase_run *run, struct dr_err *err)
 {
-    const bool is_archived = run->all.item[0].value != NULL;
+    const bool is_archived = run->all.item[0].value != nullptr;
     /* Looking for big keys would cost a job on any keys more than UNLINK does. */
     const bool shrinks =
         !is_archived && !run->spec->keys.is_general && redis_spec_has_collections(run->spec);
@@ -132,7 +133,7 @@ static enum dr_code read_logged(struct redis_erase_run *run, struct dr_err *err)
         redis_call_add(s, &call[made], "4095", 4);
     }
     static_assert(LOGGED_BYTES_MAX == 4096, "must match the GETRANGE above");
-    enum dr_code rc = redis_exchange(s, run->range->node, call, count, NULL, err);
+    enum dr_code rc = redis_exchange(s, run->range->node, call, count, nullptr, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const redisReply *r = call[i].reply;
         bool is_text = r->type == REDIS_REPLY_STRING;
@@ -154,10 +155,10 @@ enum dr_code redis_erase_prepare(struct redis_erase_run *run, struct dr_err *err
     memset(run->all.more, 0, count * sizeof *run->all.more);
     for (size_t i = 0; i < count; i++) {
         run->all.more[i].origin = &run->batch->item[i];
-        run->batch->item[i].has_stayed = run->all.item[i].value != NULL;
+        run->batch->item[i].has_stayed = run->all.item[i].value != nullptr;
     }
     enum dr_code rc = DR_OK;
-    if (run->spec->log_path != NULL) { /* opened first: what cannot be logged is not erased */
+    if (run->spec->log_path != nullptr) { /* opened first: what cannot be logged is not erased */
         rc = dr_file_open(run->spec->log_path, O_WRONLY | O_CREAT | O_APPEND, &run->log_fd, err);
         run->has_log = rc == DR_OK;
         DR_TRY(rc);

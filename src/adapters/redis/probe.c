@@ -15,14 +15,14 @@ static void count_verdict(struct dr_item *item, enum redis_verdict verdict, stru
 static enum dr_code probe_values(struct redis_store *s, const char *node, struct dr_item *item,
                                  size_t count, struct dr_tally *tally, struct dr_err *err)
 {
-    struct redis_look look = {0};
+    struct redis_look look = {};
     DR_TRY(redis_look(s, node, item, count, false, &look, err));
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const struct redis_value *is = &look.value[i];
         struct redis_value was;
         rc = redis_value_decode(&item[i], &was, err);
-        if (rc == DR_OK && is->payload == NULL) {
+        if (rc == DR_OK && is->payload == nullptr) {
             count_verdict(&item[i], REDIS_ABSENT, tally);
         } else if (rc == DR_OK) {
             const bool is_same = redis_value_equivalent(s, &was, is);
@@ -49,7 +49,7 @@ static enum dr_code probe_big(struct redis_store *s, const char *node, struct dr
 static enum dr_code probe_names(struct redis_store *s, const char *node, struct dr_item *item,
                                 size_t count, struct dr_tally *tally, struct dr_err *err)
 {
-    struct redis_call *call = NULL;
+    struct redis_call *call = nullptr;
     enum dr_code rc =
         redis_ask_each(s, node, REDIS_WORDS("EXISTS", REDIS_THE_KEY), item, count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
@@ -68,11 +68,11 @@ enum dr_code redis_probe(void *impl, const struct dr_range *range, const struct 
                          struct dr_tally *tally, struct dr_err *err)
 {
     struct redis_store *s = impl;
-    const bool has_values = batch->item[0].value != NULL;
+    const bool has_values = batch->item[0].value != nullptr;
     const size_t most = has_values ? LOOK_KEYS : REDIS_PIPE_CALLS;
-    struct redis_spec *p = NULL;
-    DR_TRY(range->spec == NULL ? DR_OK : redis_spec_use(s, range->spec, &p, err));
-    const bool sets_expiry = p != NULL && p->expiry_from_ms > 0;
+    struct redis_spec *p = nullptr;
+    DR_TRY(range->spec == nullptr ? DR_OK : redis_spec_use(s, range->spec, &p, err));
+    const bool sets_expiry = p != nullptr && p->expiry_from_ms > 0;
     DR_TRY(redis_prepare(s, range->node, err));
     for (uint64_t i = 0; i < batch->count;) {
         struct dr_item *item = &batch->item[i];

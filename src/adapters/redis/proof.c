@@ -22,12 +22,12 @@ static bool add_epoch(struct redis_node *n, uint64_t *hash)
 {
     static const char *words[] = {"CLUSTER", "NODES"};
     char epoch[24] = "";
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     struct dr_err ignored;
     const bool has_text =
         redis_ask(n, &reply, &ignored, 2, words) == DR_OK && reply->type == REDIS_REPLY_STRING;
-    const char *flags = has_text ? strstr(reply->str, " myself,") : NULL;
-    const bool is_known = flags != NULL && sscanf(flags, "%*s %*s %*s %*s %23s", epoch) == 1;
+    const char *flags = has_text ? strstr(reply->str, " myself,") : nullptr;
+    const bool is_known = flags != nullptr && sscanf(flags, "%*s %*s %*s %*s %23s", epoch) == 1;
     *hash = dr_fnv1a(*hash, epoch, strlen(epoch));
     return is_known;
 }
@@ -37,7 +37,7 @@ static bool add_server(struct redis_store *s, struct redis_node *n, uint64_t *ha
 {
     static const char *words[] = {"INFO", "replication"};
     char id[REDIS_RUN_ID_BYTES] = "";
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     struct dr_err ignored; /* the full read that follows reports it */
     if (redis_node_use(s, n, &ignored) == DR_OK && !n->lacks_info &&
         redis_ask(n, &reply, &ignored, 2, words) == DR_OK && reply->type == REDIS_REPLY_STRING) {

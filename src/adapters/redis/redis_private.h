@@ -34,7 +34,7 @@ enum {
 
 #define REDIS_WATCH_STRAY UINT64_MAX /* something is WATCHed, but no whole read */
 #define REDIS_THE_KEY "<key>"        /* stands for the key in a list of words */
-#define REDIS_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define REDIS_WORDS(...) ((const char *const[]){__VA_ARGS__, nullptr})
 /* Defines old(key), as age.c decides it. */
 #define REDIS_LUA_OLD                                                                              \
     "local function old(k)\n"                                                                      \

@@ -11,7 +11,7 @@ enum { SCRATCH_BLOCK_BYTES = 256 * 1024 };
 static void close_store(void *impl)
 {
     DR_AUTO(free) struct redis_store *s = impl;
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     for (uint32_t i = 0; i < s->node_count; i++) {
@@ -36,17 +36,17 @@ static void close_store(void *impl)
 static void ignore_sigpipe(void)
 {
     struct sigaction now;
-    if (sigaction(SIGPIPE, NULL, &now) == 0 && (now.sa_flags & SA_SIGINFO) == 0 &&
+    if (sigaction(SIGPIPE, nullptr, &now) == 0 && (now.sa_flags & SA_SIGINFO) == 0 &&
         now.sa_handler == SIG_DFL) {
         now.sa_handler = SIG_IGN;
-        (void)sigaction(SIGPIPE, &now, NULL);
+        (void)sigaction(SIGPIPE, &now, nullptr);
     }
 }
 
 /* Nothing is connected here: one server that is down must not keep the others from being used. */
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {
-    *impl_out = NULL;
+    *impl_out = nullptr;
     struct redis_store *s = dr_calloc(1, sizeof *s);
     ignore_sigpipe();
     s->scratch = dr_arena_create(SCRATCH_BLOCK_BYTES);

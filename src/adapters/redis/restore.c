@@ -89,7 +89,7 @@ enum dr_code redis_judge_refusal(struct redis_restoring *run, struct redis_entry
 enum dr_code redis_read_clock(const struct redis_store *s, struct redis_node *n,
                               int64_t *now_ms_out, struct dr_err *err)
 {
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     if (s->lacks_pexpiretime) { /* expiries are then computed from drover's clock, and back */
         *now_ms_out = dr_wall_now();
         return DR_OK;
@@ -103,8 +103,8 @@ enum dr_code redis_read_clock(const struct redis_store *s, struct redis_node *n,
     } else if (reply->type == REDIS_REPLY_ARRAY && reply->elements == 2 &&
                reply->element[0]->type == REDIS_REPLY_STRING &&
                reply->element[1]->type == REDIS_REPLY_STRING) {
-        *now_ms_out = strtoll(reply->element[0]->str, NULL, 10) * 1000 +
-                      strtoll(reply->element[1]->str, NULL, 10) / 1000;
+        *now_ms_out = strtoll(reply->element[0]->str, nullptr, 10) * 1000 +
+                      strtoll(reply->element[1]->str, nullptr, 10) / 1000;
     }
     return DR_OK;
 }
@@ -255,11 +255,11 @@ static enum dr_code advance_group(struct redis_restoring *run, struct redis_grou
 /* The first pending entry, and those that can go with it. */
 static void gather_group(struct redis_entry *entry, size_t count, struct redis_group *out)
 {
-    const struct redis_entry *first = NULL;
+    const struct redis_entry *first = nullptr;
     uint64_t bytes = 0;
     out->count = 0;
     for (struct redis_entry *e = entry; e < entry + count; e++) {
-        first = first == NULL && e->state == REDIS_PENDING ? e : first;
+        first = first == nullptr && e->state == REDIS_PENDING ? e : first;
         if (e->state != REDIS_PENDING || e->node != first->node ||
             e->is_redirected != first->is_redirected ||
             e->value.is_plain != first->value.is_plain) {
@@ -303,7 +303,7 @@ static enum dr_code restore_items(struct redis_restoring *run, const struct dr_i
     enum dr_code rc = DR_OK;
     size_t wanted = 0;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        if (run->is_wanted == NULL || run->is_wanted[&item[i] - run->batch->item]) {
+        if (run->is_wanted == nullptr || run->is_wanted[&item[i] - run->batch->item]) {
             rc = prepare_entry(run, &item[i], &run->entry[wanted++], err);
         }
     }
@@ -351,7 +351,7 @@ static enum dr_code undo_expiries(struct redis_restoring *run, const struct dr_r
 static enum dr_code restore_wanted(struct redis_restoring *run, const struct dr_range *range,
                                    const struct redis_spec *p, struct dr_err *err)
 {
-    if (p != NULL && p->expiry_from_ms > 0) {
+    if (p != nullptr && p->expiry_from_ms > 0) {
         DR_TRY(undo_expiries(run, range, err));
     }
     return restore_batch(run, err);
@@ -361,22 +361,22 @@ enum dr_code redis_restore(void *impl, const struct dr_range *range, const struc
                            struct dr_tally *tally, struct dr_err *err)
 {
     struct redis_store *s = impl;
-    struct redis_spec *p = NULL;
+    struct redis_spec *p = nullptr;
     const enum dr_restore_mode mode =
-        range->restore != NULL ? range->restore->mode : DR_RESTORE_WRITE;
+        range->restore != nullptr ? range->restore->mode : DR_RESTORE_WRITE;
     if (mode == DR_RESTORE_COMPARE) {
         return DR_OK; /* keys have no columns that could differ */
     }
-    DR_TRY(range->spec == NULL ? DR_OK : redis_spec_use(s, range->spec, &p, err));
+    DR_TRY(range->spec == nullptr ? DR_OK : redis_spec_use(s, range->spec, &p, err));
     DR_AUTO(free) struct redis_restoring *run = dr_malloc(sizeof *run);
     run->s = s;
     run->node = range->node;
     run->parts = range->parts;
     run->batch = batch;
     run->tally = tally;
-    run->overwrite = p != NULL && p->overwrite && !dr_legal_has_holds(s->holds);
+    run->overwrite = p != nullptr && p->overwrite && !dr_legal_has_holds(s->holds);
     run->is_dry_run = mode == DR_RESTORE_DRY_RUN;
-    run->is_wanted = NULL;
+    run->is_wanted = nullptr;
     enum dr_code rc = restore_wanted(run, range, p, err);
     dr_free(run->is_wanted);
     return rc;

@@ -71,7 +71,7 @@ static void send_command(struct building *b, const char *command, const char *ar
                          struct dr_err *err)
 {
     begin_command(b, command);
-    if (argument != NULL) {
+    if (argument != nullptr) {
         add_text(b, argument);
     }
     end_command(b, err);
@@ -96,7 +96,7 @@ static const redisReply *find_error(const redisReply *r)
             return r->element[i];
         }
     }
-    return r->type == REDIS_REPLY_ERROR ? r : NULL;
+    return r->type == REDIS_REPLY_ERROR ? r : nullptr;
 }
 
 static enum dr_code fail_modified(const struct building *b, struct dr_err *err)
@@ -128,10 +128,10 @@ static enum dr_code judge_error(struct building *b, const redisReply *r, struct 
 /* *exec_out is the caller's. */
 static enum dr_code commit(struct building *b, redisReply **exec_out, struct dr_err *err)
 {
-    DR_AUTO(reply) redisReply *refusal = NULL;
+    DR_AUTO(reply) redisReply *refusal = nullptr;
     add_text(b, "EXEC");
     end_command(b, err);
-    *exec_out = NULL;
+    *exec_out = nullptr;
     if (b->sending != DR_OK) {
         return b->sending;
     }
@@ -142,8 +142,8 @@ static enum dr_code commit(struct building *b, redisReply **exec_out, struct dr_
     }
     b->n->watch_token = 0;
     DR_TRY(redis_receive_transaction(b->n, b->commands, &refusal, exec_out, err));
-    const redisReply *error = refusal != NULL ? refusal : find_error(*exec_out);
-    if (error != NULL) {
+    const redisReply *error = refusal != nullptr ? refusal : find_error(*exec_out);
+    if (error != nullptr) {
         DR_TRY(judge_error(b, error, err));
     } else if ((*exec_out)->type != REDIS_REPLY_ARRAY) {
         return fail_modified(b, err);
@@ -234,7 +234,7 @@ static void send_field_expiries(struct building *b, struct dr_span piece, struct
 
 static enum dr_code send_piece(struct building *b, struct dr_span piece, struct dr_err *err)
 {
-    DR_AUTO(reply) redisReply *exec = NULL;
+    DR_AUTO(reply) redisReply *exec = nullptr;
     size_t words = 0;
     struct dr_element e;
     for (struct dr_span rest = piece; dr_element_next(&rest, &e);) {
@@ -279,8 +279,8 @@ static enum dr_code write_piece(void *arg, struct dr_span piece, struct dr_err *
 {
     static const char *size_words[] = {"DBSIZE"};
     struct building *b = arg;
-    DR_AUTO(reply) redisReply *before = NULL;
-    DR_AUTO(reply) redisReply *after = NULL;
+    DR_AUTO(reply) redisReply *before = nullptr;
+    DR_AUTO(reply) redisReply *after = nullptr;
     DR_TRY(b->raw_bytes > 0 ? check_room(b, err) : DR_OK);
     const bool is_blind = b->n->room.kind == REDIS_ROOM_UNKNOWN;
     if (is_blind) {
@@ -299,7 +299,7 @@ static enum dr_code write_piece(void *arg, struct dr_span piece, struct dr_err *
 
 static enum dr_code send_alone(struct building *b, const char *command, struct dr_err *err)
 {
-    struct redis_call *call = NULL;
+    struct redis_call *call = nullptr;
     DR_TRY(redis_ask_each(b->run->s, b->run->node, REDIS_WORDS(command, REDIS_THE_KEY), &b->name, 1,
                           &call, err));
     enum dr_code rc = DR_OK;
@@ -338,7 +338,7 @@ static enum dr_code publish(struct building *b, bool *is_renamed_out, struct dr_
     const bool is_relative = b->run->s->lacks_pexpiretime;
     const int64_t expires_ms = b->e->value.expires_ms;
     char time[24];
-    DR_AUTO(reply) redisReply *exec = NULL;
+    DR_AUTO(reply) redisReply *exec = nullptr;
     begin_transaction(b, 0, err);
     (void)snprintf(time, sizeof time, "%" PRId64, expires_ms - (is_relative ? dr_wall_now() : 0));
     if (b->run->overwrite) {
@@ -350,13 +350,13 @@ static enum dr_code publish(struct building *b, bool *is_renamed_out, struct dr_
                  expires_ms < 0 ? "PERSIST"
                  : is_relative  ? "PEXPIRE"
                                 : "PEXPIREAT",
-                 expires_ms < 0 ? NULL : time, err);
+                 expires_ms < 0 ? nullptr : time, err);
     begin_command(b, "RENAMENX");
     add_key(b, b->e->item);
     end_command(b, err);
-    send_command(b, unlink_command(b), NULL, err);
+    send_command(b, unlink_command(b), nullptr, err);
     enum dr_code rc = commit(b, &exec, err);
-    *is_renamed_out = rc == DR_OK && exec != NULL && exec->elements >= 2 &&
+    *is_renamed_out = rc == DR_OK && exec != nullptr && exec->elements >= 2 &&
                       exec->element[exec->elements - 2]->integer == 1;
     return rc;
 }
@@ -404,7 +404,7 @@ static enum dr_code build(struct building *b, struct dr_err *err)
 {
     struct dr_err ignored;
     enum dr_code rc = write_and_publish(b, err);
-    if (b->n->c != NULL && send_alone(b, unlink_command(b), &ignored) != DR_OK) {
+    if (b->n->c != nullptr && send_alone(b, unlink_command(b), &ignored) != DR_OK) {
         redis_node_drop(b->n); /* what is left expires */
     }
     return rc;

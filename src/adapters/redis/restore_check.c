@@ -75,12 +75,12 @@ static enum dr_code settle_absent(struct redis_restoring *run, struct redis_entr
 static enum dr_code check_in_bulk(struct redis_restoring *run, const struct checked *c,
                                   struct dr_err *err)
 {
-    struct redis_look look = {0};
+    struct redis_look look = {};
     run->s->token++; /* the write may have added the first key that expires */
     enum dr_code rc = redis_look_in_bulk(run->s, run->node, c->item, c->count,
                                          c->entry[0]->value.is_plain, &look, err);
     for (size_t i = 0; rc == DR_OK && i < c->count; i++) {
-        if (look.value[i].payload != NULL &&
+        if (look.value[i].payload != nullptr &&
             redis_value_equivalent(run->s, &c->entry[i]->value, &look.value[i])) {
             settle_equal(run, c->entry[i]);
         }
@@ -99,7 +99,7 @@ static enum dr_code check_sizes(struct redis_restoring *run, const struct checke
     for (size_t i = 0; i < c->count; i++) {
         const struct redis_value *v = &c->entry[i]->value;
         const struct redis_big_type *known = redis_big_type_of(v->type, v->type_bytes);
-        type[i] = known != NULL ? known->name : "other";
+        type[i] = known != nullptr ? known->name : "other";
         has_taken = has_taken || c->entry[i]->state == REDIS_TAKEN;
     }
     if (has_taken) {
@@ -118,7 +118,7 @@ static enum dr_code check_sizes(struct redis_restoring *run, const struct checke
 static enum dr_code check_expiry(struct redis_restoring *run, struct redis_entry *e,
                                  struct dr_err *err)
 {
-    struct redis_value is = {0};
+    struct redis_value is = {};
     DR_TRY(redis_read_expiry(run->s, run->node, e->item, &is.expires_ms, err));
     if (is.expires_ms == -2) {
         return settle_absent(run, e, err);
@@ -136,7 +136,7 @@ static enum dr_code judge_value(struct redis_restoring *run, struct redis_entry 
     const struct redis_value *was = &e->value;
     enum redis_comparison likeness = REDIS_UNLIKE;
     enum dr_code rc = DR_OK;
-    if (is->payload == NULL) {
+    if (is->payload == nullptr) {
         return settle_absent(run, e, err);
     }
     if (redis_value_equivalent(run->s, was, is)) {
@@ -159,7 +159,7 @@ static enum dr_code judge_value(struct redis_restoring *run, struct redis_entry 
 static enum dr_code check_each(struct redis_restoring *run, const struct checked *c,
                                struct dr_err *err)
 {
-    struct redis_look look = {0};
+    struct redis_look look = {};
     enum dr_code rc = redis_look(run->s, run->node, c->item, c->count, false, &look, err);
     for (size_t i = 0; rc == DR_OK && i < c->count; i++) {
         rc = judge_value(run, c->entry[i], &look.value[i], err);
@@ -200,7 +200,7 @@ enum dr_code redis_find_taken(struct redis_restoring *run, const struct redis_gr
                               struct dr_err *err)
 {
     struct dr_item *item = dr_arena_alloc(run->s->scratch, g->count * sizeof *item);
-    struct redis_call *call = NULL;
+    struct redis_call *call = nullptr;
     for (size_t i = 0; i < g->count; i++) {
         item[i] = *g->entry[i]->item;
     }

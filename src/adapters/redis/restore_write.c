@@ -243,7 +243,7 @@ enum dr_code redis_rehearse_group(struct redis_restoring *run, const struct redi
     for (size_t i = 0; i < count; i++) {
         DR_TRY(make_trial(run->s, g->entry[i], &call[i], err));
     }
-    enum dr_code rc = redis_exchange(run->s, run->node, call, count, NULL, err);
+    enum dr_code rc = redis_exchange(run->s, run->node, call, count, nullptr, err);
     for (size_t i = 0; rc == DR_OK && i < g->count; i++) {
         const struct redis_call *c = &call[i < count ? i : 0];
         struct redis_entry *e = g->entry[i];

@@ -29,7 +29,7 @@ enum {
 static uint64_t number_after(const char *text, const char *label)
 {
     const char *at = strstr(text, label);
-    return at == NULL ? 0 : strtoull(at + strlen(label), NULL, 10);
+    return at == nullptr ? 0 : strtoull(at + strlen(label), nullptr, 10);
 }
 
 static void note_info(const struct redis_store *s, struct redis_room *room, const char *info)
@@ -57,7 +57,7 @@ static enum dr_code read_without_info(struct redis_node *n, struct dr_err *err)
     struct redis_room *room = &n->room;
     char limit[32];
     char policy[32];
-    DR_AUTO(reply) redisReply *stats = NULL;
+    DR_AUTO(reply) redisReply *stats = nullptr;
     enum dr_code rc = redis_read_setting(n, "maxmemory", limit, sizeof limit, err);
     room->kind = REDIS_ROOM_UNKNOWN;
     room->may_evict = true;
@@ -86,10 +86,10 @@ static enum dr_code read_without_info(struct redis_node *n, struct dr_err *err)
 enum dr_code redis_room_read(const struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
     struct redis_room *room = &n->room;
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     enum dr_code rc = n->is_proxy ? DR_OK : redis_ask(n, &reply, err, 1, (const char *[]){"INFO"});
-    if (reply != NULL && reply->type == REDIS_REPLY_STRING &&
-        strstr(reply->str, "\nmaxmemory:") != NULL) {
+    if (reply != nullptr && reply->type == REDIS_REPLY_STRING &&
+        strstr(reply->str, "\nmaxmemory:") != nullptr) {
         note_info(s, room, reply->str);
     } else if (redis_is_error(reply, "") && !redis_is_unavailable(reply)) {
         rc = redis_fail_reply(n, reply, "INFO", err);
@@ -169,7 +169,7 @@ enum dr_code redis_room_await(const struct redis_store *s, struct redis_node *n,
     const dr_mono_ms until = dr_mono_now() + (dr_mono_now() < n->room.short_until ? 0 : WAIT_MS);
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && redis_room_spare(n) < need_bytes && dr_mono_now() < until) {
-        (void)dr_wait_ms(POLL_MS, NULL, NULL);
+        (void)dr_wait_ms(POLL_MS, nullptr, nullptr);
         rc = redis_room_read(s, n, err);
     }
     if (redis_room_spare(n) < need_bytes) {

@@ -45,7 +45,7 @@ static const char *host_of(const redisReply *endpoint, const struct redis_node *
     const redisReply *host = endpoint->element[0];
     const char *text = host->type == REDIS_REPLY_STRING ? host->str : "";
     if (strcmp(text, "?") == 0) {
-        text = redis_reply_field(endpoint->elements > 3 ? endpoint->element[3] : NULL, "ip");
+        text = redis_reply_field(endpoint->elements > 3 ? endpoint->element[3] : nullptr, "ip");
     }
     return text[0] != '\0' ? text : from->host;
 }
@@ -54,7 +54,7 @@ static enum dr_code note_slots(struct redis_store *s, const struct redis_node *f
                                const redisReply *r, uint16_t *owner, struct dr_err *err)
 {
     char name[ADDRESS_BYTES];
-    struct redis_node *n = NULL;
+    struct redis_node *n = nullptr;
     if (r->type != REDIS_REPLY_ARRAY || r->elements < 3 ||
         r->element[0]->type != REDIS_REPLY_INTEGER || r->element[1]->type != REDIS_REPLY_INTEGER ||
         r->element[2]->type != REDIS_REPLY_ARRAY || r->element[2]->elements < 2 ||
@@ -64,7 +64,7 @@ static enum dr_code note_slots(struct redis_store *s, const struct redis_node *f
     long long first = r->element[0]->integer;
     long long last = r->element[1]->integer;
     const char *text = host_of(r->element[2], from);
-    (void)snprintf(name, sizeof name, strchr(text, ':') != NULL ? "[%s]:%lld" : "%s:%lld", text,
+    (void)snprintf(name, sizeof name, strchr(text, ':') != nullptr ? "[%s]:%lld" : "%s:%lld", text,
                    r->element[2]->element[1]->integer);
     DR_TRY(redis_node_find(s, name, true, &n, err));
     for (long long slot = first; slot <= last && slot >= 0 && slot < REDIS_SLOTS; slot++) {
@@ -76,8 +76,8 @@ static enum dr_code note_slots(struct redis_store *s, const struct redis_node *f
 static enum dr_code read_slots(struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
     static const char *words[] = {"CLUSTER", "SLOTS"};
-    DR_AUTO(free) uint16_t *owner = NULL;
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(free) uint16_t *owner = nullptr;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     DR_TRY(redis_node_connect(s, n, err));
     DR_TRY(redis_ask(n, &reply, err, 2, words));
     if (reply->type != REDIS_REPLY_ARRAY) {
@@ -97,14 +97,14 @@ enum dr_code redis_refresh(struct redis_store *s, struct dr_err *err)
 {
     enum dr_code rc = dr_fail(err, DR_UNREACHABLE, "redis: no server of the cluster answers");
     uint32_t count = s->node_count; /* reading may add nodes */
-    struct dr_err denial = {0};
+    struct dr_err denial = {};
     s->is_table_fresh = false;
     for (int connected = 1; connected >= 0; connected--) {
         for (uint32_t i = 0; rc != DR_OK && rc != DR_NOMEM && i < count; i++) {
-            if ((s->node[i]->c != NULL) == (connected == 1)) {
+            if ((s->node[i]->c != nullptr) == (connected == 1)) {
                 rc = read_slots(s, s->node[i], err);
             }
-            if (rc == DR_DENIED && err != NULL) {
+            if (rc == DR_DENIED && err != nullptr) {
                 denial = *err;
             }
         }
@@ -138,7 +138,7 @@ uint32_t redis_slot_of(const struct redis_store *s, const char *key, size_t byte
 
 struct redis_node *redis_owner(const struct redis_store *s, uint32_t slot)
 {
-    return s->owner[slot] == 0 ? NULL : s->node[s->owner[slot] - 1];
+    return s->owner[slot] == 0 ? nullptr : s->node[s->owner[slot] - 1];
 }
 
 uint32_t redis_primaries(const struct redis_store *s, uint16_t *out)
@@ -198,7 +198,7 @@ static enum dr_code route_by_slot(struct redis_store *s, uint32_t slot, struct r
 enum dr_code redis_route(struct redis_store *s, const char *node, uint32_t slot,
                          struct redis_node **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     enum dr_code rc = redis_learn(s, err);
     if (!s->is_kind_known) {
         return rc;
@@ -212,7 +212,7 @@ enum dr_code redis_route(struct redis_store *s, const char *node, uint32_t slot,
 
 enum dr_code redis_prepare(struct redis_store *s, const char *node, struct dr_err *err)
 {
-    struct redis_node *n = NULL;
+    struct redis_node *n = nullptr;
     DR_TRY(redis_learn(s, err));
     return s->is_cluster ? DR_OK : redis_route(s, node, 0, &n, err);
 }
@@ -232,10 +232,10 @@ enum dr_code redis_redirect(struct redis_store *s, const redisReply *r, struct r
         return dr_fail(err, DR_BUSY, "redis: a slot is moving to a node without a host name");
     }
     /* The host is empty if it is that of the node that answered. IPv6 comes without brackets. */
-    const char *port = strrchr(address, ':') != NULL ? strrchr(address, ':') : "";
+    const char *port = strrchr(address, ':') != nullptr ? strrchr(address, ':') : "";
     const char *host = port != address ? address : to->node->host;
     const size_t bytes = strlen(host) - (host == address ? strlen(port) : 0);
-    const bool needs_brackets = host[0] != '[' && memchr(host, ':', bytes) != NULL;
+    const bool needs_brackets = host[0] != '[' && memchr(host, ':', bytes) != nullptr;
     (void)snprintf(name, sizeof name, needs_brackets ? "[%.*s]%s" : "%.*s%s", (int)bytes, host,
                    port);
     s->redirects++;

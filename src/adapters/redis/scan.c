@@ -38,12 +38,12 @@ static enum dr_code unwatch_all(struct redis_store *s, struct dr_err *err)
     s->watched = 0;
     for (uint32_t i = 0; rc == DR_OK && i < s->node_count; i++) {
         struct redis_node *n = s->node[i];
-        redisReply *reply = NULL;
+        redisReply *reply = nullptr;
         if (n->watch_token == 0) {
             continue;
         }
         n->watch_token = 0;
-        if (n->c != NULL) {
+        if (n->c != nullptr) {
             rc = redis_ask(n, &reply, err, 1, words);
             freeReplyObject(reply);
         }
@@ -53,7 +53,7 @@ static enum dr_code unwatch_all(struct redis_store *s, struct dr_err *err)
 
 static void make_picked(struct redis_store *s, size_t count, struct picked *out)
 {
-    *out = (struct picked){0};
+    *out = (struct picked){};
     out->item = dr_arena_alloc(s->scratch, count * sizeof *out->item);
     out->type = dr_arena_alloc(s->scratch, count * sizeof *out->type);
     out->index = dr_arena_alloc(s->scratch, count * sizeof *out->index);
@@ -103,7 +103,7 @@ static enum dr_code pick_existing(struct redis_store *s, const char *node, const
         i += run;
     }
     first[calls] = count;
-    enum dr_code rc = redis_exchange(s, node, call, calls, NULL, err);
+    enum dr_code rc = redis_exchange(s, node, call, calls, nullptr, err);
     for (size_t c = 0; rc == DR_OK && c < calls; c++) {
         rc = pick_run(&call[c], item, first[c], first[c + 1] - first[c], out, err);
     }
@@ -130,7 +130,7 @@ static enum dr_code keep_zeroes(struct redis_store *s, const char *node, struct 
                                 struct dr_err *err)
 {
     size_t count = all->count;
-    bool *zero = count == 0 ? NULL : dr_arena_alloc(s->scratch, count * sizeof *zero);
+    bool *zero = count == 0 ? nullptr : dr_arena_alloc(s->scratch, count * sizeof *zero);
     if (count == 0) {
         return DR_OK;
     }
@@ -296,7 +296,7 @@ static enum dr_code read_sizes(struct fetching *f, struct dr_err *err)
     f->size = dr_arena_alloc(s->scratch, p->count * sizeof *f->size);
     memset(f->size, 0, p->count * sizeof *f->size);
     s->short_strings += p->count;
-    return is_needed ? redis_sizes(s, f->range->node, p->item, f->are_strings ? NULL : p->type,
+    return is_needed ? redis_sizes(s, f->range->node, p->item, f->are_strings ? nullptr : p->type,
                                    p->count, f->size, err)
                      : DR_OK;
 }
@@ -314,10 +314,10 @@ static enum dr_code add_value(struct fetching *f, struct redis_value *v, struct 
     const struct dr_item *key = &f->picked->item[f->done];
     const struct redis_limits wanted = {.argument_bytes = v->payload_bytes};
     bool needs_whole = true;
-    if (v->payload == NULL && f->others != NULL) {
-        pick(f->others, key, NULL, f->picked->index[f->done]);
+    if (v->payload == nullptr && f->others != nullptr) {
+        pick(f->others, key, nullptr, f->picked->index[f->done]);
     }
-    if (v->payload == NULL || is_no_longer_zero(f->s->spec, v)) {
+    if (v->payload == nullptr || is_no_longer_zero(f->s->spec, v)) {
         return DR_OK;
     }
     if (v->payload_bytes >= REDIS_BIG_BYTES &&
@@ -343,7 +343,7 @@ static enum dr_code add_whole(struct fetching *f, size_t count, struct dr_err *e
 {
     struct redis_store *s = f->s;
     struct dr_batch *batch = f->batch;
-    struct redis_look look = {0};
+    struct redis_look look = {};
     const struct dr_item *item = &f->picked->item[f->done];
     const bool is_bulk = f->are_strings || s->spec->keys.is_general;
     const bool watch = !is_bulk && batch->read_token != 0 && s->watched == batch->count &&
@@ -434,7 +434,7 @@ static enum dr_code fetch_strings_first(struct fetching f, size_t *taken, struct
 static enum dr_code add_unread(struct redis_store *s, const char *node, const struct picked *picked,
                                struct dr_batch *batch, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (size_t i = 0; i < picked->count; i++) {
         const struct dr_item *key = &picked->item[i];
         struct redis_value v = {.is_big = true,
@@ -455,7 +455,7 @@ enum dr_code redis_take(struct redis_store *s, const struct dr_range *range,
                         const struct dr_item *item, size_t count, struct dr_batch *batch,
                         size_t *taken_out, struct dr_err *err)
 {
-    struct picked picked = {0};
+    struct picked picked = {};
     *taken_out = count;
     if (count == 0) {
         return DR_OK;
@@ -463,7 +463,8 @@ enum dr_code redis_take(struct redis_store *s, const struct dr_range *range,
     DR_TRY(pick_selected(s, range, p, budget, item, count, &picked, err));
     if (!budget->with_values) {
         for (size_t i = 0; i < picked.count; i++) {
-            DR_TRY(dr_batch_add(batch, picked.item[i].key, picked.item[i].key_len, NULL, 0, err));
+            DR_TRY(
+                dr_batch_add(batch, picked.item[i].key, picked.item[i].key_len, nullptr, 0, err));
         }
         return DR_OK;
     }
@@ -535,7 +536,7 @@ static enum dr_code redis_scan_keys(struct redis_store *s, const struct dr_range
     dr_mono_ms start = dr_mono_now();
     DR_TRY(read_offset(range, from, &done, err));
     for (int page = 0; page < PAGES_MAX && (page == 0 || !is_spent(budget, batch, start)); page++) {
-        struct dr_item *item = NULL;
+        struct dr_item *item = nullptr;
         size_t count = 0;
         size_t taken = 0;
         uint64_t most = budget->items_max - batch->count;
@@ -564,7 +565,7 @@ enum dr_code redis_scan(void *impl, const struct dr_range *range, const struct d
                         const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
 {
     struct redis_store *s = impl;
-    struct redis_spec *p = NULL;
+    struct redis_spec *p = nullptr;
     if (range->access != DR_BY_KEYS && range->access != DR_BY_SCAN) {
         return dr_fail(err, DR_UNSUPPORTED, "redis: keys are walked by a scan or by generation");
     }
@@ -605,8 +606,8 @@ static enum dr_code count_keys(struct redis_store *s, const struct dr_range *ran
                                const struct redis_spec *p, uint64_t *rows, struct dr_err *err)
 {
     for (uint64_t done = 0; done < range->length;) {
-        struct dr_item *item = NULL;
-        struct picked picked = {0};
+        struct dr_item *item = nullptr;
+        struct picked picked = {};
         size_t count = 0;
         uint64_t most = range->length - done;
         most = most > PAGE_KEYS ? PAGE_KEYS : most;
@@ -627,7 +628,7 @@ static enum dr_code count_keys(struct redis_store *s, const struct dr_range *ran
 static enum dr_code count_scan(struct redis_store *s, const struct dr_range *range, uint64_t *rows,
                                struct dr_err *err)
 {
-    DR_AUTO(batch) struct dr_batch *batch = NULL;
+    DR_AUTO(batch) struct dr_batch *batch = nullptr;
     DR_AUTO(free) struct dr_cursor *at = dr_calloc(1, sizeof *at);
     const struct dr_budget budget = {.items_max = 10000, .bytes_max = UINT64_MAX};
     DR_TRY(dr_batch_create(&batch, err));
@@ -649,7 +650,7 @@ enum dr_code redis_count(void *impl, const struct dr_range *range, uint64_t *row
                          struct dr_err *err)
 {
     struct redis_store *s = impl;
-    struct redis_spec *p = NULL;
+    struct redis_spec *p = nullptr;
     *rows_out = 0;
     dr_arena_reset(s->scratch);
     DR_TRY(redis_spec_use(s, range->spec, &p, err));

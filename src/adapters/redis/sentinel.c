@@ -19,7 +19,7 @@ static enum dr_code ask_one(struct redis_store *s, struct redis_node *sentinel,
                             struct primary *newest, struct dr_err *err)
 {
     const char *words[] = {"SENTINEL", "MASTER", s->option[REDIS_SENTINEL]};
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     uint64_t port = 0;
     uint64_t epoch = 0;
     DR_TRY(redis_ask(sentinel, &reply, err, 3, words));
@@ -31,7 +31,7 @@ static enum dr_code ask_one(struct redis_store *s, struct redis_node *sentinel,
                port > UINT16_MAX ||
                !dr_parse_u64(redis_reply_field(reply, "config-epoch"), &epoch)) {
         rc = redis_fail_reply(sentinel, reply, "SENTINEL MASTER", err);
-    } else if (strstr(redis_reply_field(reply, "flags"), "failover_in_progress") != NULL) {
+    } else if (strstr(redis_reply_field(reply, "flags"), "failover_in_progress") != nullptr) {
         newest->is_failing_over = true;
     } else if (newest->port == 0 || epoch > newest->epoch) {
         dr_copy_text(newest->host, sizeof newest->host, redis_reply_field(reply, "ip"));
@@ -46,18 +46,18 @@ static enum dr_code ask_all(struct redis_store *s, bool may_connect, struct prim
                             struct dr_err *err)
 {
     enum dr_code rc = dr_fail(err, DR_UNREACHABLE, "redis: no sentinel answers");
-    struct dr_err denial = {0};
-    *out = (struct primary){0};
+    struct dr_err denial = {};
+    *out = (struct primary){};
     for (uint32_t i = 0; i < s->sentinel_count; i++) {
         struct redis_node *n = s->sentinel[i];
-        if (n->c == NULL && may_connect) {
+        if (n->c == nullptr && may_connect) {
             rc = redis_node_open(s, n, s->option[REDIS_SENTINEL_USER],
                                  s->option[REDIS_SENTINEL_PASSWORD], err);
         }
-        if (n->c != NULL) {
+        if (n->c != nullptr) {
             rc = ask_one(s, n, out, err);
         }
-        if (rc == DR_DENIED && err != NULL) {
+        if (rc == DR_DENIED && err != nullptr) {
             denial = *err;
         }
     }

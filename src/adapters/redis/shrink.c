@@ -19,11 +19,11 @@ struct way {
 };
 
 static const struct way ways[] = {
-    {"list", "LLEN", 4, {"LTRIM", NULL, "0", "-1001"}},
-    {"set", "SCARD", 3, {"SPOP", NULL, "1000"}},
-    {"zset", "ZCARD", 4, {"ZREMRANGEBYRANK", NULL, "0", "999"}},
-    {"hash", "HLEN", 0, {NULL}},
-    {"stream", "XLEN", 0, {NULL}},
+    {"list", "LLEN", 4, {"LTRIM", nullptr, "0", "-1001"}},
+    {"set", "SCARD", 3, {"SPOP", nullptr, "1000"}},
+    {"zset", "ZCARD", 4, {"ZREMRANGEBYRANK", nullptr, "0", "999"}},
+    {"hash", "HLEN", 0, {nullptr}},
+    {"stream", "XLEN", 0, {nullptr}},
 };
 
 static enum dr_code ask_key(struct redis_node *n, int argc, const char *const *words,
@@ -31,10 +31,10 @@ static enum dr_code ask_key(struct redis_node *n, int argc, const char *const *w
 {
     const char *argv[6];
     size_t bytes[6];
-    *out = NULL;
+    *out = nullptr;
     for (int i = 0; i < argc; i++) {
-        argv[i] = words[i] == NULL ? key : words[i];
-        bytes[i] = words[i] == NULL ? key_bytes : strlen(words[i]);
+        argv[i] = words[i] == nullptr ? key : words[i];
+        bytes[i] = words[i] == nullptr ? key_bytes : strlen(words[i]);
     }
     DR_TRY(redis_append(n, argc, argv, bytes, err));
     DR_TRY(redis_receive(n, true, out, err));
@@ -50,9 +50,9 @@ static enum dr_code cut_hash(struct redis_node *n, const void *key, size_t key_b
                              struct dr_arena *scratch, char *cursor, size_t cursor_bytes,
                              struct dr_err *err)
 {
-    const char *const words[] = {"HSCAN", NULL, cursor, "COUNT", "1000"};
-    DR_AUTO(reply) redisReply *page = NULL;
-    DR_AUTO(reply) redisReply *reply = NULL;
+    const char *const words[] = {"HSCAN", nullptr, cursor, "COUNT", "1000"};
+    DR_AUTO(reply) redisReply *page = nullptr;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     DR_TRY(ask_key(n, 5, words, key, key_bytes, &page, err));
     bool is_page = page->type == REDIS_REPLY_ARRAY && page->elements == 2;
     size_t fields = is_page ? page->element[1]->elements / 2 : 0;
@@ -78,8 +78,8 @@ static enum dr_code cut_stream(struct redis_node *n, const void *key, size_t key
                                long long length, struct dr_err *err)
 {
     char keep[24];
-    const char *const words[] = {"XTRIM", NULL, "MAXLEN", keep};
-    DR_AUTO(reply) redisReply *reply = NULL;
+    const char *const words[] = {"XTRIM", nullptr, "MAXLEN", keep};
+    DR_AUTO(reply) redisReply *reply = nullptr;
     (void)snprintf(keep, sizeof keep, "%lld", length - STEP);
     return ask_key(n, 4, words, key, key_bytes, &reply, err);
 }
@@ -87,19 +87,19 @@ static enum dr_code cut_stream(struct redis_node *n, const void *key, size_t key
 enum dr_code redis_shrink(struct redis_node *n, const void *key, size_t key_bytes, const char *type,
                           struct dr_err *err)
 {
-    const struct way *way = NULL;
+    const struct way *way = nullptr;
     char cursor[24] = "0";
     int turns = 0; /* of HSCAN, from zero to zero: new fields may be written all the time */
     for (size_t i = 0; i < sizeof ways / sizeof ways[0]; i++) {
         way = strcmp(ways[i].type, type) == 0 ? &ways[i] : way;
     }
-    if (way == NULL) {
+    if (way == nullptr) {
         return DR_OK;
     }
     DR_AUTO(arena) struct dr_arena *scratch = dr_arena_create(65536);
     for (int i = 0; i < ROUNDS_MAX && turns < TURNS_MAX; i++) {
-        const char *const words[] = {way->length, NULL};
-        DR_AUTO(reply) redisReply *reply = NULL;
+        const char *const words[] = {way->length, nullptr};
+        DR_AUTO(reply) redisReply *reply = nullptr;
         DR_TRY(ask_key(n, 2, words, key, key_bytes, &reply, err));
         long long length = reply->integer;
         if (length <= 2LL * STEP) {
@@ -107,7 +107,7 @@ enum dr_code redis_shrink(struct redis_node *n, const void *key, size_t key_byte
         }
         dr_arena_reset(scratch);
         if (way->argc > 0) {
-            DR_AUTO(reply) redisReply *cut = NULL;
+            DR_AUTO(reply) redisReply *cut = nullptr;
             DR_TRY(ask_key(n, way->argc, way->cut, key, key_bytes, &cut, err));
         } else if (strcmp(type, "hash") == 0) {
             DR_TRY(cut_hash(n, key, key_bytes, scratch, cursor, sizeof cursor, err));

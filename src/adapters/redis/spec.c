@@ -7,10 +7,10 @@
 
 void redis_spec_destroy(struct redis_spec *p)
 {
-    if (p == NULL) {
+    if (p == nullptr) {
         return;
     }
-    if (p->keys.destroy != NULL) {
+    if (p->keys.destroy != nullptr) {
         p->keys.destroy(p->keys.state);
     }
     for (uint32_t i = 0; i < p->type_count; i++) {
@@ -46,7 +46,7 @@ static void add_type(struct redis_spec *p, const char *type)
 static enum dr_code read_types(struct redis_spec *p, const json_t *types, struct dr_err *err)
 {
     static const char *known = " string list set zset hash stream ";
-    if (types == NULL) {
+    if (types == nullptr) {
         add_type(p, "string");
         return DR_OK;
     }
@@ -57,8 +57,8 @@ static enum dr_code read_types(struct redis_spec *p, const json_t *types, struct
     }
     for (size_t i = 0; i < json_array_size(types); i++) {
         const char *type = json_string_value(json_array_get(types, i));
-        const char *at = type == NULL || type[0] == '\0' ? NULL : strstr(known, type);
-        if (at == NULL || at[-1] != ' ' || at[strlen(type)] != ' ') {
+        const char *at = type == nullptr || type[0] == '\0' ? nullptr : strstr(known, type);
+        if (at == nullptr || at[-1] != ' ' || at[strlen(type)] != ' ') {
             return dr_fail(err, DR_INPUT,
                            "types: expected string, list, set, zset, hash or stream");
         }
@@ -72,7 +72,7 @@ static enum dr_code read_types(struct redis_spec *p, const json_t *types, struct
 static void read_planned(const json_t *job, const char *key, char out[REDIS_HASH_BYTES])
 {
     const char *hash = dr_json_get_text(json_object_get(job, "planned_on"), key);
-    dr_copy_text(out, REDIS_HASH_BYTES, hash == NULL ? "" : hash);
+    dr_copy_text(out, REDIS_HASH_BYTES, hash == nullptr ? "" : hash);
 }
 
 /* "other" stands for the types of modules. */
@@ -98,7 +98,7 @@ static enum dr_code read_conditions(struct redis_spec *p, const json_t *job, str
     p->larger_than = read_number(job, "larger_than");
     p->expiry_from_ms = (int64_t)read_number(expiry, "from_ms");
     p->expiry_spread_ms = read_number(expiry, "spread_ms");
-    if (json_object_get(job, "expire") != NULL &&
+    if (json_object_get(job, "expire") != nullptr &&
         (p->expiry_from_ms == 0 || p->expiry_spread_ms == 0)) {
         return dr_fail(err, DR_CORRUPT,
                        "redis: the job sets an expiry, but its plan names no time");
@@ -113,15 +113,15 @@ static enum dr_code read_spec(struct redis_spec *p, const json_t *job, struct dr
     p->overwrite = dr_json_get_flag(job, "overwrite");
     read_planned(job, "slots", p->planned_slots);
     read_planned(job, "servers", p->planned_servers);
-    if (log_path != NULL) {
+    if (log_path != nullptr) {
         p->log_path = dr_strdup(log_path);
     }
     const json_t *types = json_object_get(job, "types");
-    if (types == NULL) {
+    if (types == nullptr) {
         types = json_object_get(json_object_get(job, "layout"), "types");
     }
     DR_TRY(dr_key_selection_open(job, &p->keys, err));
-    if (types == NULL && p->keys.is_general) {
+    if (types == nullptr && p->keys.is_general) {
         add_all_types(p);
     } else {
         DR_TRY(read_types(p, types, err));
@@ -132,12 +132,12 @@ static enum dr_code read_spec(struct redis_spec *p, const json_t *job, struct dr
 enum dr_code redis_spec_use(struct redis_store *s, const char *text, struct redis_spec **out,
                             struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
-    *out = NULL;
-    if (text == NULL) {
+    DR_AUTO(json) json_t *job = nullptr;
+    *out = nullptr;
+    if (text == nullptr) {
         return dr_fail(err, DR_INPUT, "redis: a walk needs the job's description of the keys");
     }
-    if (s->spec != NULL && !s->spec->is_spent && strcmp(s->spec->text, text) == 0) {
+    if (s->spec != nullptr && !s->spec->is_spent && strcmp(s->spec->text, text) == 0) {
         *out = s->spec;
         return DR_OK;
     }

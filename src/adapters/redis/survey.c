@@ -33,11 +33,11 @@ struct facts {
 
 static enum dr_code read_options(const char *spec, struct facts *f, struct dr_err *err)
 {
-    json_t *job = NULL;
+    json_t *job = nullptr;
     DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
     const char *set = dr_json_get_text(json_object_get(job, "layout"), "marked_set");
     f->wants_marked = dr_json_get_flag(job, "marked");
-    f->marked_set = dr_strdup(set == NULL ? REDIS_MARKED_SET : set);
+    f->marked_set = dr_strdup(set == nullptr ? REDIS_MARKED_SET : set);
     f->has_scan = true;
     f->down = json_array();
     f->slots = json_object();
@@ -50,7 +50,7 @@ static enum dr_code read_options(const char *spec, struct facts *f, struct dr_er
 static enum dr_code read_size(struct redis_node *n, struct dr_chunk *chunk, struct dr_err *err)
 {
     static const char *words[] = {"DBSIZE"};
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     DR_TRY(redis_ask(n, &reply, err, 1, words));
     if (reply->type == REDIS_REPLY_INTEGER) {
         chunk->rows = (uint64_t)reply->integer;
@@ -64,7 +64,7 @@ static enum dr_code read_size(struct redis_node *n, struct dr_chunk *chunk, stru
 static enum dr_code try_scan(struct redis_node *n, bool *has_scan, struct dr_err *err)
 {
     static const char *words[] = {"SCAN", "0", "COUNT", "1"};
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     enum dr_code rc = redis_ask(n, &reply, err, 4, words);
     if (rc == DR_OK && redis_is_unavailable(reply)) {
         *has_scan = false;
@@ -103,7 +103,7 @@ static enum dr_code read_marked(struct redis_store *s, const char *node, struct 
         dr_arena_reset(s->scratch);
         redis_call_make(s, &call, "SSCAN", &set, 1);
         redis_call_add(s, &call, cursor, strlen(cursor));
-        DR_TRY(redis_exchange(s, node, &call, 1, NULL, err));
+        DR_TRY(redis_exchange(s, node, &call, 1, nullptr, err));
         const redisReply *r = call.reply;
         bool is_page = r->type == REDIS_REPLY_ARRAY && r->elements == 2 &&
                        r->element[0]->type == REDIS_REPLY_STRING;
@@ -127,7 +127,7 @@ static enum dr_code read_marked(struct redis_store *s, const char *node, struct 
 static json_t *slot_ranges(const struct redis_store *s, uint16_t node)
 {
     json_t *ranges = json_array();
-    for (uint32_t slot = 0; ranges != NULL && slot < REDIS_SLOTS; slot++) {
+    for (uint32_t slot = 0; ranges != nullptr && slot < REDIS_SLOTS; slot++) {
         uint32_t from = slot;
         while (slot < REDIS_SLOTS && s->owner[slot] == node + 1) {
             slot++;
@@ -175,7 +175,7 @@ static json_t *list_marked(const struct facts *f, struct dr_arena *a)
     json_t *list = json_array();
     const char **names = dr_arena_alloc(a, (f->marked.count + 1) * sizeof *names);
     for (size_t i = 0; i < count; i++) {
-        names[i] = dr_set_key(&f->marked, i, NULL);
+        names[i] = dr_set_key(&f->marked, i, nullptr);
     }
     qsort(names, count, sizeof *names, dr_compare_texts);
     for (size_t i = 0; i < count; i++) {
@@ -201,9 +201,9 @@ static enum dr_code add_extra(struct redis_store *s, struct facts *f, struct dr_
                   f->slots, "unreadable", f->unreadable, "info", !f->lacks_info, "planned_on",
                   "slots", slots, "servers", servers, "census", f->census);
     dr_json_put(&extra, "run_needs", json_string(s->run_needs));
-    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
-    survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-    return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
+    DR_AUTO(free) char *text = extra == nullptr ? nullptr : dr_json_text(extra);
+    survey->extra = text == nullptr ? nullptr : dr_arena_strdup(survey->arena, text);
+    return survey->extra == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* Every server is a chunk of the one collection; one that is down has an unknown number of rows. */
@@ -242,8 +242,8 @@ static enum dr_code survey_nodes(struct redis_store *s, struct facts *f, struct 
 static enum dr_code take_census(struct redis_store *s, struct facts *f,
                                 const struct dr_survey *survey, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *held = NULL;
-    if (!f->has_scan && json_object_get(f->job, "keys") == NULL) {
+    DR_AUTO(json) json_t *held = nullptr;
+    if (!f->has_scan && json_object_get(f->job, "keys") == nullptr) {
         return DR_OK;
     }
     DR_TRY(redis_census(s, f->spec, f->job, survey, &f->census, err));
@@ -260,7 +260,7 @@ static enum dr_code take_census(struct redis_store *s, struct facts *f,
 static enum dr_code gather_facts(struct redis_store *s, struct facts *f, const char *spec,
                                  struct dr_survey *survey, struct dr_err *err)
 {
-    struct redis_spec *p = NULL;
+    struct redis_spec *p = nullptr;
     DR_TRY(read_options(spec, f, err));
     s->is_dry_run = survey->options.is_dry_run;
     DR_TRY(redis_spec_use(s, spec, &p, err));
@@ -282,13 +282,13 @@ enum dr_code redis_survey_spec(void *impl, const char *spec, struct dr_survey *s
                                struct dr_err *err)
 {
     struct redis_store *s = impl;
-    struct facts f = {0};
+    struct facts f = {};
     dr_arena_reset(s->scratch);
     s->is_table_fresh = false;
     s->is_planning = true;
     enum dr_code rc = gather_facts(s, &f, spec, survey, err);
     s->is_planning = false;
-    if (s->spec != NULL && survey->options.census_keys > 0) {
+    if (s->spec != nullptr && survey->options.census_keys > 0) {
         s->spec->is_spent = true;
     }
     json_decref(f.census);

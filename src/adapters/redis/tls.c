@@ -17,7 +17,7 @@ static const char *take_reason(void)
     const char *reason = ERR_SYSTEM_ERROR(code) ? strerrordesc_np(ERR_GET_REASON(code))
                                                 : ERR_reason_error_string(code);
     ERR_clear_error();
-    return code != 0 && reason != NULL ? reason : "no answer, or the connection was closed";
+    return code != 0 && reason != nullptr ? reason : "no answer, or the connection was closed";
 }
 
 enum dr_code redis_tls_create(struct redis_store *s, struct dr_err *err)
@@ -25,22 +25,22 @@ enum dr_code redis_tls_create(struct redis_store *s, struct dr_err *err)
     static char no_passphrase[] = ""; /* or OpenSSL would prompt on the terminal */
     const char *authority = s->option[REDIS_CACERT];
     const char *cert = s->option[REDIS_CERT];
-    const char *key = s->option[REDIS_KEY] != NULL ? s->option[REDIS_KEY] : cert;
+    const char *key = s->option[REDIS_KEY] != nullptr ? s->option[REDIS_KEY] : cert;
     ERR_clear_error();
     s->tls = SSL_CTX_new(TLS_client_method());
-    if (s->tls == NULL || SSL_CTX_set_min_proto_version(s->tls, TLS1_2_VERSION) != 1) {
+    if (s->tls == nullptr || SSL_CTX_set_min_proto_version(s->tls, TLS1_2_VERSION) != 1) {
         return dr_fail_nomem(err);
     }
-    SSL_CTX_set_verify(s->tls, SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_verify(s->tls, SSL_VERIFY_PEER, nullptr);
     SSL_CTX_set_default_passwd_cb_userdata(s->tls, no_passphrase);
     (void)SSL_CTX_set_options(s->tls,
                               SSL_OP_IGNORE_UNEXPECTED_EOF); /* replies carry their length */
-    if ((authority != NULL ? SSL_CTX_load_verify_file(s->tls, authority)
-                           : SSL_CTX_set_default_verify_paths(s->tls)) != 1) {
+    if ((authority != nullptr ? SSL_CTX_load_verify_file(s->tls, authority)
+                              : SSL_CTX_set_default_verify_paths(s->tls)) != 1) {
         return dr_fail(err, DR_INPUT, "redis URL: cannot load cacert: %s", take_reason());
     }
-    if (cert == NULL) {
-        return key == NULL ? DR_OK : dr_fail(err, DR_INPUT, "redis URL: key needs cert");
+    if (cert == nullptr) {
+        return key == nullptr ? DR_OK : dr_fail(err, DR_INPUT, "redis URL: key needs cert");
     }
     if (SSL_CTX_use_certificate_chain_file(s->tls, cert) != 1 ||
         SSL_CTX_use_PrivateKey_file(s->tls, key, SSL_FILETYPE_PEM) != 1) {
@@ -63,8 +63,8 @@ static bool expect_name(SSL *tls, char *name)
 enum dr_code redis_tls_connect(struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
     n->tls = SSL_new(s->tls);
-    if (n->tls == NULL || SSL_set_fd(n->tls, n->c->fd) != 1 ||
-        !expect_name(n->tls, s->option[REDIS_SNI] != NULL ? s->option[REDIS_SNI] : n->host)) {
+    if (n->tls == nullptr || SSL_set_fd(n->tls, n->c->fd) != 1 ||
+        !expect_name(n->tls, s->option[REDIS_SNI] != nullptr ? s->option[REDIS_SNI] : n->host)) {
         return dr_fail(err, DR_IO, "redis %s: cannot set up TLS: %s", n->name, take_reason());
     }
     ERR_clear_error();
@@ -85,7 +85,7 @@ enum dr_code redis_tls_connect(struct redis_store *s, struct redis_node *n, stru
 void redis_tls_close(struct redis_node *n)
 {
     SSL_free(n->tls);
-    n->tls = NULL;
+    n->tls = nullptr;
 }
 
 /* After a failed read or write: true if a signal interrupted it. Otherwise records the failure. */
@@ -117,7 +117,7 @@ int redis_tls_get_reply(struct redis_node *n, void **reply_out)
     char buf[READ_BYTES];
     while (redisGetReplyFromReader(n->c, reply_out) == REDIS_OK) {
         size_t bytes = 0;
-        if (*reply_out != NULL) {
+        if (*reply_out != nullptr) {
             return REDIS_OK;
         }
         if (redis_tls_flush(n) != REDIS_OK ||

@@ -66,7 +66,7 @@ bool redis_unlink_checks_types(const struct redis_store *s, const struct dr_rang
 {
     const struct redis_spec *p = s->spec;
     return range->access == DR_BY_KEYS && !s->has_proxy && !p->keys.takes_any_type &&
-           !p->are_types_given && !p->zero_values && p->log_path == NULL;
+           !p->are_types_given && !p->zero_values && p->log_path == nullptr;
 }
 
 struct stream {
@@ -104,7 +104,7 @@ static enum dr_code send_round(struct stream *st, struct round *r, struct dr_err
 
 static enum dr_code receive_unlink(struct stream *st, struct round *r, struct dr_err *err)
 {
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     enum dr_code rc = redis_receive(st->node, true, &reply, err);
     if (rc == DR_OK && reply->type == REDIS_REPLY_INTEGER &&
         (uint64_t)reply->integer <= r->unlink.keys) {
@@ -119,7 +119,7 @@ static enum dr_code receive_unlink(struct stream *st, struct round *r, struct dr
 /* Turns the MGET's arguments into those of the next UNLINK. */
 static enum dr_code receive_mget(struct stream *st, struct round *r, struct dr_err *err)
 {
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     DR_TRY(redis_receive(st->node, false, &reply, err));
     redis_pace_note(st->run->s, st->pace, st->node, r->mget.keys, dr_mono_us() - r->sent_us);
     st->is_refused =
@@ -140,7 +140,7 @@ static enum dr_code receive_mget(struct stream *st, struct round *r, struct dr_e
 
 static enum dr_code run_rounds(struct stream *st, struct dr_err *err)
 {
-    struct round round[2] = {0};
+    struct round round[2] = {};
     const size_t rounds = redis_pace_overlaps(st->run->s, st->node) ? 2 : 1;
     for (size_t turn = 0, idle = 0; idle < rounds; turn++) {
         struct round *r = &round[turn % rounds];

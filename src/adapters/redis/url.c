@@ -23,9 +23,9 @@ static enum dr_code add_node(struct redis_store *s, struct dr_url_part name,
                              struct redis_node **out, struct dr_err *err)
 {
     struct dr_url_part host;
-    uint32_t port = s->option[REDIS_SENTINEL] != NULL ? SENTINEL_PORT : DEFAULT_PORT;
-    *out = NULL;
-    if (dr_url_address(name, &host, &port) != NULL || host.len == 0) {
+    uint32_t port = s->option[REDIS_SENTINEL] != nullptr ? SENTINEL_PORT : DEFAULT_PORT;
+    *out = nullptr;
+    if (dr_url_address(name, &host, &port) != nullptr || host.len == 0) {
         return dr_fail(err, DR_INPUT, "\"%.128s\" is not a host:port", name.at);
     }
     if (s->node_count == REDIS_NODES_MAX) {
@@ -34,8 +34,8 @@ static enum dr_code add_node(struct redis_store *s, struct dr_url_part name,
     struct redis_node *n = dr_calloc(1, sizeof *n);
     n->host = dr_strndup(host.at, host.len);
     n->port = (int)port;
-    n->name = strchr(n->host, ':') != NULL ? dr_asprintf("[%s]:%d", n->host, n->port)
-                                           : dr_asprintf("%s:%d", n->host, n->port);
+    n->name = strchr(n->host, ':') != nullptr ? dr_asprintf("[%s]:%d", n->host, n->port)
+                                              : dr_asprintf("%s:%d", n->host, n->port);
     s->node[s->node_count++] = n;
     *out = n;
     return DR_OK;
@@ -44,7 +44,7 @@ static enum dr_code add_node(struct redis_store *s, struct dr_url_part name,
 enum dr_code redis_node_find(struct redis_store *s, const char *name, bool may_add,
                              struct redis_node **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     for (uint32_t i = 0; i < s->node_count; i++) {
         if (strcmp(s->node[i]->name, name) == 0) {
             *out = s->node[i];
@@ -66,14 +66,14 @@ static enum dr_code parse_hosts(struct redis_store *s, const char *url, struct d
                                 struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    while (rc == DR_OK && hosts.at != NULL) {
-        struct redis_node *n = NULL;
+    while (rc == DR_OK && hosts.at != nullptr) {
+        struct redis_node *n = nullptr;
         uint32_t before = s->node_count;
         rc = add_node(s, dr_url_next(&hosts, ','), &n, err);
         if (rc == DR_INPUT) {
             return fail_url(err, url, "a host or port is malformed");
         }
-        assert(rc != DR_OK || n != NULL);
+        assert(rc != DR_OK || n != nullptr);
         for (uint32_t i = 0; rc == DR_OK && i < before; i++) {
             if (strcmp(s->node[i]->name, n->name) == 0) {
                 rc = fail_url(err, url, "a server is named twice");
@@ -150,15 +150,15 @@ static enum dr_code add_named_node(struct redis_store *s, const char *name, stru
 static enum dr_code parse_servers(struct redis_store *s, const char *url, struct dr_url_part hosts,
                                   struct dr_err *err)
 {
-    if (s->option[REDIS_SOCKET] != NULL) {
-        return hosts.len > 0 || s->tls != NULL || s->option[REDIS_SENTINEL] != NULL
+    if (s->option[REDIS_SOCKET] != nullptr) {
+        return hosts.len > 0 || s->tls != nullptr || s->option[REDIS_SENTINEL] != nullptr
                    ? dr_fail(err, DR_INPUT,
                              "redis URL: a socket excludes hosts, TLS and Sentinel; "
                              "write redis:///0?socket=/path")
                    : add_named_node(s, s->option[REDIS_SOCKET], err);
     }
     DR_TRY(parse_hosts(s, url, hosts, err));
-    if (s->option[REDIS_SENTINEL] == NULL) {
+    if (s->option[REDIS_SENTINEL] == nullptr) {
         return DR_OK;
     }
     if (s->node_count > REDIS_SENTINELS_MAX) {
@@ -178,21 +178,21 @@ static enum dr_code parse_address(struct redis_store *s, const char *url, struct
     const bool is_tls =
         dr_url_part_is(parts.scheme, "rediss") || dr_url_part_is(parts.scheme, "valkeys");
     uint64_t db = s->number[REDIS_DB];
-    if (parts.hosts.at == NULL) {
+    if (parts.hosts.at == nullptr) {
         return fail_url(err, url, "not a redis:// URL");
     }
-    if (!is_tls && (s->option[REDIS_CACERT] != NULL || s->option[REDIS_CERT] != NULL ||
-                    s->option[REDIS_KEY] != NULL || s->option[REDIS_SNI] != NULL)) {
+    if (!is_tls && (s->option[REDIS_CACERT] != nullptr || s->option[REDIS_CERT] != nullptr ||
+                    s->option[REDIS_KEY] != nullptr || s->option[REDIS_SNI] != nullptr)) {
         return dr_fail(err, DR_INPUT, "redis URL: cacert, cert, key and sni need rediss://");
     }
-    if (parts.user.at != NULL && parts.password.at == NULL &&
-        s->option[REDIS_PASSWORD_ENV] == NULL) {
+    if (parts.user.at != nullptr && parts.password.at == nullptr &&
+        s->option[REDIS_PASSWORD_ENV] == nullptr) {
         return fail_url(err, url, "a password needs a colon before it, also without a user");
     }
     if ((parts.path.len > 0 && !dr_parse_u64(parts.path.at, &db)) || db > REDIS_DB_MAX) {
         return fail_url(err, url, "the database is not a number");
     }
-    if (s->option[REDIS_DB] != NULL && db != s->number[REDIS_DB]) {
+    if (s->option[REDIS_DB] != nullptr && db != s->number[REDIS_DB]) {
         return fail_url(err, url, "the path and the option db name different databases");
     }
     s->db = (uint32_t)db;
@@ -210,11 +210,11 @@ static enum dr_code parse_address(struct redis_store *s, const char *url, struct
 static enum dr_code read_password(const struct redis_store *s, enum redis_option option,
                                   char **password, struct dr_err *err)
 {
-    if (s->option[option] == NULL) {
+    if (s->option[option] == nullptr) {
         return DR_OK;
     }
     const char *value = getenv(s->option[option]);
-    if (value == NULL) {
+    if (value == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "redis URL: %s names the environment variable %.64s, but it is not set",
                        options[option].name, s->option[option]);
@@ -227,14 +227,14 @@ static enum dr_code read_password(const struct redis_store *s, enum redis_option
 enum dr_code redis_url_parse(struct redis_store *s, const char *url, struct dr_err *err)
 {
     const char *hosts = dr_url_split(url, false).hosts.at; /* a password may contain a plain "?" */
-    const char *end = strchrnul(hosts == NULL ? url : hosts, '?');
+    const char *end = strchrnul(hosts == nullptr ? url : hosts, '?');
     struct dr_url_part rest = {end, strlen(end)};
     DR_AUTO(free) char *address = dr_strndup(url, (size_t)(end - url));
     for (int i = 0; i < REDIS_OPTION_COUNT; i++) {
         s->number[i] = options[i].preset;
     }
     (void)dr_url_next(&rest, '?');
-    while (rest.at != NULL) {
+    while (rest.at != nullptr) {
         DR_TRY(parse_option(s, dr_url_next(&rest, '&'), err));
     }
     DR_TRY(parse_address(s, address, err));

@@ -61,7 +61,7 @@ enum dr_code redis_value_decode(const struct dr_item *item, struct redis_value *
 {
     struct dr_value part[BIG_PARTS];
     uint32_t count = 0;
-    *out = (struct redis_value){0};
+    *out = (struct redis_value){};
     DR_TRY(dr_values_decode(item->value, item->value_len, part, BIG_PARTS, &count, err));
     if (count == PLAIN_PARTS && part[0].type == DR_V_INT && part[0].i == PLAIN_FORM &&
         part[1].type == DR_V_BLOB && (part[2].type == DR_V_INT || part[2].type == DR_V_NULL)) {
@@ -102,13 +102,13 @@ enum dr_code redis_value_decode(const struct dr_item *item, struct redis_value *
 bool redis_item_is_plain(const struct dr_item *item)
 {
     struct redis_value v;
-    return item->value != NULL && redis_value_decode(item, &v, NULL) == DR_OK && v.is_plain;
+    return item->value != nullptr && redis_value_decode(item, &v, nullptr) == DR_OK && v.is_plain;
 }
 
 bool redis_item_is_big(const struct dr_item *item)
 {
     struct redis_value v;
-    return item->value != NULL && redis_value_decode(item, &v, NULL) == DR_OK && v.is_big;
+    return item->value != nullptr && redis_value_decode(item, &v, nullptr) == DR_OK && v.is_big;
 }
 
 /* Servers before 7.0 tell only the remaining time, so the computed expiry differs a little. */
@@ -154,7 +154,7 @@ enum dr_code redis_types(struct redis_store *s, const char *node, const struct r
                          const struct dr_item *item, size_t count, const char **type_out,
                          struct dr_err *err)
 {
-    struct redis_call *call = NULL;
+    struct redis_call *call = nullptr;
     enum dr_code rc =
         redis_ask_each(s, node, REDIS_WORDS("TYPE", REDIS_THE_KEY), item, count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
@@ -164,7 +164,7 @@ enum dr_code redis_types(struct redis_store *s, const char *node, const struct r
             rc = redis_fail_reply(call[i].to, call[i].reply, "TYPE", err);
         }
     }
-    redis_calls_free(call, call == NULL ? 0 : count);
+    redis_calls_free(call, call == nullptr ? 0 : count);
     return rc;
 }
 
@@ -172,7 +172,7 @@ enum dr_code redis_types(struct redis_store *s, const char *node, const struct r
 enum dr_code redis_zeroes(struct redis_store *s, const char *node, const struct dr_item *item,
                           size_t count, bool *out, struct dr_err *err)
 {
-    struct redis_call *call = NULL;
+    struct redis_call *call = nullptr;
     enum dr_code rc = redis_ask_each(s, node, REDIS_WORDS("GETRANGE", REDIS_THE_KEY, "0", "1"),
                                      item, count, &call, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
@@ -182,7 +182,7 @@ enum dr_code redis_zeroes(struct redis_store *s, const char *node, const struct 
             rc = redis_fail_reply(call[i].to, r, "GETRANGE", err);
         }
     }
-    redis_calls_free(call, call == NULL ? 0 : count);
+    redis_calls_free(call, call == nullptr ? 0 : count);
     return rc;
 }
 
@@ -191,7 +191,7 @@ enum dr_code redis_zeroes(struct redis_store *s, const char *node, const struct 
 void redis_look_free(struct redis_look *l)
 {
     redis_calls_free(l->call, l->call_count);
-    *l = (struct redis_look){0};
+    *l = (struct redis_look){};
 }
 
 static void make_look(struct redis_store *s, const struct dr_item *item, size_t count, bool watch,
@@ -271,7 +271,7 @@ static enum dr_code read_look(struct redis_store *s, struct redis_look *l, bool 
 static enum dr_code exchange_and_read(struct redis_store *s, const char *node,
                                       struct redis_look *out, bool *again, struct dr_err *err)
 {
-    DR_TRY(redis_exchange(s, node, out->call, out->call_count, NULL, err));
+    DR_TRY(redis_exchange(s, node, out->call, out->call_count, nullptr, err));
     return read_look(s, out, again, err);
 }
 

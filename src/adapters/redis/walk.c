@@ -38,7 +38,7 @@ static void copy_value(char *buf, size_t buf_bytes, const struct dr_value *v)
 
 static void save_position(const struct position *p, struct dr_cursor *out)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     struct dr_value part[POSITION_PARTS] = {
         {.type = DR_V_INT, .i = POSITION_VERSION},
         {.type = DR_V_INT, .i = p->is_whole},
@@ -62,7 +62,7 @@ static enum dr_code load_position(const struct dr_cursor *from, struct position 
     static const enum dr_value_type wanted[POSITION_PARTS] = {DR_V_INT,  DR_V_INT,  DR_V_INT,
                                                               DR_V_TEXT, DR_V_TEXT, DR_V_TEXT,
                                                               DR_V_INT,  DR_V_INT,  DR_V_INT};
-    struct dr_value part[POSITION_PARTS] = {0};
+    struct dr_value part[POSITION_PARTS] = {};
     uint32_t count = 0;
     DR_TRY(dr_values_decode(from->data, from->len, part, POSITION_PARTS, &count, err));
     bool is_right = count >= POSITION_PARTS_MIN;
@@ -90,7 +90,7 @@ static enum dr_code begin_walk(struct redis_store *s, const char *node, bool is_
 {
     *p = (struct position){.is_whole = is_whole, .table_hash = s->is_cluster ? s->table_hash : 0};
     dr_copy_text(p->page, sizeof p->page, at_start);
-    dr_copy_text(p->node, sizeof p->node, node == NULL ? "" : node);
+    dr_copy_text(p->node, sizeof p->node, node == nullptr ? "" : node);
     if (is_whole) {
         uint16_t primary[REDIS_NODES_MAX];
         if (redis_primaries(s, primary) == 0) {
@@ -104,7 +104,7 @@ static enum dr_code begin_walk(struct redis_store *s, const char *node, bool is_
 enum dr_code redis_scan_whole(struct redis_store *s, struct dr_cursor *out, struct dr_err *err)
 {
     struct position p;
-    DR_TRY(begin_walk(s, NULL, true, &p, err));
+    DR_TRY(begin_walk(s, nullptr, true, &p, err));
     save_position(&p, out);
     return DR_OK;
 }
@@ -142,14 +142,14 @@ static enum dr_code check_layout(struct redis_store *s, const struct dr_range *r
     }
     DR_TRY(load_position(from, p, err));
     if (s->is_cluster && p->table_hash != s->table_hash) {
-        DR_TRY(begin_walk(s, NULL, true, p, err));
+        DR_TRY(begin_walk(s, nullptr, true, p, err));
     }
     return DR_OK;
 }
 
 static enum dr_code read_size(struct redis_node *n, uint64_t *keys_out, struct dr_err *err)
 {
-    DR_AUTO(reply) redisReply *reply = NULL;
+    DR_AUTO(reply) redisReply *reply = nullptr;
     enum dr_code rc = redis_ask(n, &reply, err, 1, (const char *[]){"DBSIZE"});
     *keys_out = rc == DR_OK && reply->type == REDIS_REPLY_INTEGER ? (uint64_t)reply->integer : 0;
     return rc;
@@ -186,16 +186,16 @@ static enum dr_code check_no_open_slot(struct redis_store *s, struct dr_err *err
     uint32_t count = redis_primaries(s, primary);
     for (uint32_t i = 0; i < count; i++) {
         struct redis_node *n = s->node[primary[i]];
-        DR_AUTO(reply) redisReply *reply = NULL;
+        DR_AUTO(reply) redisReply *reply = nullptr;
         DR_TRY(redis_node_use(s, n, err));
         DR_TRY(redis_ask(n, &reply, err, 2, words));
         if (reply->type != REDIS_REPLY_STRING) {
             return redis_fail_reply(n, reply, "CLUSTER NODES", err);
         }
         const char *own = strstr(reply->str, "myself");
-        size_t length = own == NULL ? 0 : strcspn(own, "\n");
-        const char *open = own == NULL ? NULL : strstr(own, " [");
-        if (open != NULL && open < own + length && !dr_starts_with(open, " [-")) {
+        size_t length = own == nullptr ? 0 : strcspn(own, "\n");
+        const char *open = own == nullptr ? nullptr : strstr(own, " [");
+        if (open != nullptr && open < own + length && !dr_starts_with(open, " [-")) {
             return dr_fail(err, DR_BUSY,
                            "redis %s: a slot is being moved (%.40s); the scan ends when it has "
                            "arrived (an abandoned move: redis-cli --cluster fix)",
@@ -255,7 +255,7 @@ static enum dr_code read_pages(struct redis_store *s, const struct dr_range *ran
     for (int i = 0; i < ROUNDS_MAX && strcmp(at->page, at_end) != 0 &&
                     (i == 0 || !is_spent(budget, batch, start));
          i++) {
-        struct redis_node *n = NULL;
+        struct redis_node *n = nullptr;
         DR_TRY(use_server(s, at, &n, err));
         bool has_rest = at->rest_token != 0 && at->rest_token == s->rest_token;
         if (!has_rest) {
@@ -280,7 +280,7 @@ static double share_before(const char *page)
 {
     double share = 0;
     double weight = 1;
-    for (uint64_t cursor = strtoull(page, NULL, 10); cursor != 0; cursor >>= 1) {
+    for (uint64_t cursor = strtoull(page, nullptr, 10); cursor != 0; cursor >>= 1) {
         weight /= 2;
         share += (double)(cursor & 1) * weight;
     }
@@ -320,7 +320,7 @@ enum dr_code redis_scan_all(struct redis_store *s, const struct dr_range *range,
                             const struct dr_cursor *from, struct dr_batch *batch,
                             struct dr_err *err)
 {
-    struct position at = {0};
+    struct position at = {};
     DR_TRY(check_layout(s, range, from, budget->is_check, &at, err));
     DR_TRY(read_pages(s, range, p, budget, &at, batch, err));
     batch->scanned = share_scanned(s, &at);

@@ -21,7 +21,7 @@ struct look {
 static enum state compare(const json_t *read, const json_t *today)
 {
     static const char *const facts[] = {"id",    "marker",  "etag", "modified",
-                                        "bytes", "headers", "tags", NULL};
+                                        "bytes", "headers", "tags", nullptr};
     const size_t count = json_array_size(today);
     size_t at = 0;
     for (size_t i = 0; i < count; i++, at++) {
@@ -45,7 +45,7 @@ static enum dr_code is_still_selected(const struct look *l, size_t i, bool *is_o
     const json_t *history = l->today[i];
     enum dr_code rc = DR_OK;
     if (l->store->selection.has_age &&
-        json_object_get(json_array_get(history, 0), "changed_ms") == NULL) {
+        json_object_get(json_array_get(history, 0), "changed_ms") == nullptr) {
         rc = objects_read(l->store, &listed, err);
         history = listed.history;
     }
@@ -62,7 +62,7 @@ static enum dr_code look_at(void *arg, size_t i, struct dr_err *err)
     const struct look *l = arg;
     const struct dr_item *item = &l->batch->item[i];
     struct objects_reading reading = {
-        .name = l->name[i], .depth = item->value != NULL ? OBJECTS_DESCRIBED : OBJECTS_LISTED};
+        .name = l->name[i], .depth = item->value != nullptr ? OBJECTS_DESCRIBED : OBJECTS_LISTED};
     bool is_selected = false;
     enum dr_code rc = objects_read(l->store, &reading, err);
     json_decref(l->today[i]);
@@ -73,7 +73,7 @@ static enum dr_code look_at(void *arg, size_t i, struct dr_err *err)
         return DR_OK;
     }
     DR_AUTO(json) json_t *read = dr_objects_history(item->value, item->value_len);
-    l->state[i] = item->value == NULL ? SAME : compare(read, reading.history);
+    l->state[i] = item->value == nullptr ? SAME : compare(read, reading.history);
     if (l->state[i] == SAME && (rc = is_still_selected(l, i, &is_selected, err)) == DR_OK &&
         !is_selected) {
         l->state[i] = CHANGED;
@@ -93,7 +93,7 @@ static enum dr_code look_init(struct look *l, const struct dr_range *range, stru
 
 static void look_fini(struct look *l)
 {
-    for (size_t i = 0; l->today != NULL && i < l->batch->count; i++) {
+    for (size_t i = 0; l->today != nullptr && i < l->batch->count; i++) {
         json_decref(l->today[i]);
     }
     dr_free(l->today);
@@ -133,16 +133,16 @@ static void list_doomed(const struct look *l, bool is_latest, struct dr_s3_versi
             }
             DR_ARRAY_GROW_IN(l->batch->arena, *out, *count_out, room);
             const bool can_change =
-                (id == NULL || strcmp(id, "null") == 0) && is_latest && etag[0] != '\0';
+                (id == nullptr || strcmp(id, "null") == 0) && is_latest && etag[0] != '\0';
             (*out)[(*count_out)++] =
-                (struct dr_s3_version){l->name[i], id, can_change ? etag : NULL, false};
+                (struct dr_s3_version){l->name[i], id, can_change ? etag : nullptr, false};
         }
     }
 }
 
 static enum dr_code delete_unchanged(struct look *l, struct dr_err *err)
 {
-    struct dr_s3_version *older = NULL, *latest = NULL;
+    struct dr_s3_version *older = nullptr, *latest = nullptr;
     size_t older_count = 0, latest_count = 0;
     list_doomed(l, false, &older, &older_count);
     list_doomed(l, true, &latest, &latest_count);

@@ -9,9 +9,10 @@
 
 json_t *dr_objects_history(const void *value, size_t bytes)
 {
-    const char *end = value == NULL ? NULL : memchr(value, '\n', bytes);
-    json_t *history =
-        end == NULL ? NULL : json_loadb(value, (size_t)(end - (const char *)value), 0, NULL);
+    const char *end = value == nullptr ? nullptr : memchr(value, '\n', bytes);
+    json_t *history = end == nullptr
+                          ? nullptr
+                          : json_loadb(value, (size_t)(end - (const char *)value), 0, nullptr);
     bool is_whole = json_array_size(history) > 0;
     for (size_t i = 0; is_whole && i < json_array_size(history); i++) {
         is_whole = json_is_object(json_array_get(history, i));
@@ -19,12 +20,12 @@ json_t *dr_objects_history(const void *value, size_t bytes)
     if (!is_whole) {
         json_decref(history);
     }
-    return is_whole ? history : NULL;
+    return is_whole ? history : nullptr;
 }
 
 bool objects_agree(const json_t *a, const json_t *b, const char *const *keys)
 {
-    for (; *keys != NULL; keys++) {
+    for (; *keys != nullptr; keys++) {
         const json_t *x = json_object_get(a, *keys), *y = json_object_get(b, *keys);
         if (x != y && !json_equal(x, y)) {
             return false;
@@ -49,7 +50,7 @@ static enum dr_code add_listed(void *arg, const struct dr_s3_object *object, str
     for (; at < end; at++) {
         const json_t *other = json_array_get(r->history, at);
         const char *id = dr_json_get_text(other, "id");
-        const bool is_first = id != NULL && strcmp(id, "null") == 0 && object->is_latest;
+        const bool is_first = id != nullptr && strcmp(id, "null") == 0 && object->is_latest;
         if (dr_json_get_count(other, "changed_ms") >= (uint64_t)object->modified_at + is_first) {
             break;
         }
@@ -79,11 +80,11 @@ static enum dr_code keep_piece(const struct objects_reading *r, const struct dr_
     if (piece->bytes == 0) {
         return DR_OK;
     }
-    if (r->content != NULL) {
+    if (r->content != nullptr) {
         dr_str_addn(r->content, piece->data, piece->bytes);
         return r->content->len <= OBJECTS_PART_BYTES ? DR_OK : DR_CONFLICT;
     }
-    if (r->parts == NULL) {
+    if (r->parts == nullptr) {
         return DR_OK;
     }
     DR_TRY(r->parts->put(r->parts->arg, piece->data, piece->bytes, &number, err));
@@ -97,9 +98,9 @@ static enum dr_code keep_piece(const struct objects_reading *r, const struct dr_
 static enum dr_code read_version(const struct objects_store *s, const struct objects_reading *r,
                                  json_t *version, struct dr_err *err)
 {
-    static const char *const identity[] = {"etag", "modified", "bytes", NULL};
+    static const char *const identity[] = {"etag", "modified", "bytes", nullptr};
     const bool is_hashed = r->depth == OBJECTS_HASHED;
-    XXH128_hash_t hash = {0};
+    XXH128_hash_t hash = {};
     uint64_t offset = 0;
     enum dr_code rc = DR_OK;
     do {
@@ -107,7 +108,7 @@ static enum dr_code read_version(const struct objects_store *s, const struct obj
                                     .version = dr_json_get_text(version, "id"),
                                     .offset = offset,
                                     .asks_upload =
-                                        is_hashed && (r->content != NULL || r->parts != NULL),
+                                        is_hashed && (r->content != nullptr || r->parts != nullptr),
                                     .bytes = is_hashed ? OBJECTS_PART_BYTES : 1};
         rc = dr_s3_read(s->s3, &piece, err);
         if (rc == DR_OK && offset == 0 && json_object_update(version, piece.facts) != 0) {

@@ -26,13 +26,13 @@ static void *run_tasks(void *arg)
 {
     struct tasks *t = arg;
     for (size_t i = 0; !t->has_failed && (i = atomic_fetch_add(&t->next, 1)) < t->count;) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         const enum dr_code rc = t->task(t->arg, i, &err);
         if (rc != DR_OK && !atomic_exchange(&t->has_failed, true)) {
             t->rc = dr_fail_as(t->err, rc, &err);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum dr_code objects_each(size_t count, objects_task task, void *arg, struct dr_err *err)
@@ -41,12 +41,12 @@ enum dr_code objects_each(size_t count, objects_task task, void *arg, struct dr_
     pthread_t thread[THREADS_MAX];
     size_t started = 0;
     while (started + 1 < THREADS_MAX && started + 1 < count &&
-           pthread_create(&thread[started], NULL, run_tasks, &t) == 0) {
+           pthread_create(&thread[started], nullptr, run_tasks, &t) == 0) {
         started++;
     }
     (void)run_tasks(&t);
     while (started > 0) {
-        (void)pthread_join(thread[--started], NULL);
+        (void)pthread_join(thread[--started], nullptr);
     }
     return t.rc;
 }
@@ -65,29 +65,29 @@ static void forget_spec(struct objects_store *s)
 {
     dr_arena_destroy(s->arena);
     dr_free(s->spec);
-    s->arena = NULL;
-    s->spec = NULL;
+    s->arena = nullptr;
+    s->spec = nullptr;
 }
 
 enum dr_code objects_begin(struct objects_store *s, const char *spec, struct dr_err *err)
 {
     DR_TRY(dr_s3_versioning(s->s3, &s->versioning, err));
-    if (spec == NULL || (s->spec != NULL && strcmp(s->spec, spec) == 0)) {
+    if (spec == nullptr || (s->spec != nullptr && strcmp(s->spec, spec) == 0)) {
         return DR_OK;
     }
     forget_spec(s);
-    DR_AUTO(json) json_t *json = json_loads(spec, 0, NULL);
+    DR_AUTO(json) json_t *json = json_loads(spec, 0, nullptr);
     s->arena = dr_arena_create(OBJECTS_BLOCK_BYTES);
     enum dr_code rc =
-        json == NULL ? dr_fail_text(err) : dr_objects_select(json, s->arena, &s->selection, err);
-    s->spec = rc == DR_OK ? dr_strdup(spec) : NULL;
+        json == nullptr ? dr_fail_text(err) : dr_objects_select(json, s->arena, &s->selection, err);
+    s->spec = rc == DR_OK ? dr_strdup(spec) : nullptr;
     return rc;
 }
 
 static void close_store(void *impl)
 {
     struct objects_store *s = impl;
-    if (s != NULL) {
+    if (s != nullptr) {
         forget_spec(s);
         json_decref(s->example);
         dr_s3_destroy(s->s3);
@@ -99,7 +99,7 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
 {
     struct objects_store *s = dr_calloc(1, sizeof *s);
     enum dr_code rc = dr_s3_create(url, &s->s3, err);
-    if (rc == DR_OK && strchr(s->bucket = dr_s3_url(s->s3) + strlen("s3://"), '/') != NULL) {
+    if (rc == DR_OK && strchr(s->bucket = dr_s3_url(s->s3) + strlen("s3://"), '/') != nullptr) {
         rc = dr_fail(err, DR_INPUT,
                      "name the bucket alone, as s3://%.*s, and the folder in ‹prefixes›",
                      (int)strcspn(s->bucket, "/"), s->bucket);
@@ -143,7 +143,7 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
     struct objects_store *s = impl;
     int64_t created = 0;
     s->is_unlisted =
-        s->is_unlisted || dr_s3_created_at(s->s3, &created, &(struct dr_err){0}) != DR_OK;
+        s->is_unlisted || dr_s3_created_at(s->s3, &created, &(struct dr_err){}) != DR_OK;
     (void)snprintf(out->database, sizeof out->database,
                    s->is_unlisted ? "s3:%s" : "s3:%s " DR_IDENTITY_BUCKET "%" PRIx64 "/%s",
                    s->bucket, (uint64_t)created, s->bucket);

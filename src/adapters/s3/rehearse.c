@@ -28,7 +28,7 @@ struct rehearsal {
 static enum dr_code write_scratch(const struct rehearsal *r, const json_t *facts, bool is_new,
                                   struct dr_err *err)
 {
-    struct dr_s3_upload *upload = NULL;
+    struct dr_s3_upload *upload = nullptr;
     DR_TRY(dr_s3_upload_create(r->store->s3, r->name, &upload, err));
     enum dr_code rc = dr_s3_upload_describe(upload, facts, is_new, err);
     if (rc == DR_OK && (rc = dr_s3_upload_write(upload, CONTENT, strlen(CONTENT), err)) == DR_OK) {
@@ -67,21 +67,21 @@ static json_t *make_facts(const json_t *example, bool has_tags)
         }
     }
     return json_pack("{s:o, s:{s:s*}, s:{s:s}}", "headers", headers, "tags", "drover",
-                     has_tags ? "rehearsal" : NULL, "checksum", "x-amz-checksum-crc32",
+                     has_tags ? "rehearsal" : nullptr, "checksum", "x-amz-checksum-crc32",
                      CONTENT_CRC32);
 }
 
 static const char *storage_class(const json_t *facts)
 {
     const char *class = dr_json_get_text(json_object_get(facts, "headers"), "x-amz-storage-class");
-    return class == NULL ? "STANDARD" : class;
+    return class == nullptr ? "STANDARD" : class;
 }
 
 /* A hint, because the job would show it every night. */
 static void note_limit(const struct rehearsal *r, const char *text)
 {
     struct dr_warning *w = dr_warn(r->warnings, DR_WARN_INCOMPLETE_UNDO, "this server %s", text);
-    if (w != NULL) {
+    if (w != nullptr) {
         w->is_hint = true;
     }
 }
@@ -96,7 +96,7 @@ static enum dr_code rehearse(const struct rehearsal *r, struct dr_err *err)
 {
     const json_t *example = r->store->example;
     DR_AUTO(json) json_t *facts = make_facts(example, true);
-    DR_AUTO(json) json_t *today = NULL;
+    DR_AUTO(json) json_t *today = nullptr;
     enum dr_code rc = try_copy(r, facts, &today, err);
     const bool lacks_tags = is_rejection(rc), ignores_tags = rc == DR_CONFLICT;
     if ((lacks_tags || rc == DR_DENIED) &&
@@ -106,7 +106,7 @@ static enum dr_code rehearse(const struct rehearsal *r, struct dr_err *err)
     }
     if (is_rejection(rc)) {
         DR_AUTO(json) json_t *none = json_object();
-        return write_scratch(r, none, false, &(struct dr_err){0}) == DR_OK ? DR_CONFLICT : DR_FULL;
+        return write_scratch(r, none, false, &(struct dr_err){}) == DR_OK ? DR_CONFLICT : DR_FULL;
     }
     DR_TRY(rc);
     dr_fault_point("objects.rehearsed");
@@ -133,7 +133,7 @@ static enum dr_code rehearse(const struct rehearsal *r, struct dr_err *err)
 static enum dr_code check_removable(const struct rehearsal *r, struct dr_err *err)
 {
     const bool has_versions = objects_has_versions(r->store);
-    struct dr_s3_version version = {.name = r->name, .id = has_versions ? "null" : NULL};
+    struct dr_s3_version version = {.name = r->name, .id = has_versions ? "null" : nullptr};
     bool is_locked = false;
     if (has_versions) {
         DR_TRY(dr_s3_locks_new_objects(r->store->s3, &is_locked, err));
@@ -150,22 +150,22 @@ enum dr_code objects_check_undo(void *impl, const struct dr_range *range,
                                 struct dr_undo_check *check, struct dr_err *err)
 {
     struct objects_store *s = impl;
-    struct dr_err why = {0}, left = {0};
+    struct dr_err why = {}, left = {};
     if (check->is_erased) {
         return DR_OK;
     }
     DR_TRY(objects_begin(s, range->spec, err));
     const char *first = s->selection.entry->text, *slash = strrchr(first, '/');
     DR_AUTO(free)
-    char *name =
-        dr_asprintf("%.*s" DR_OBJECTS_SCRATCH, slash == NULL ? 0 : (int)(slash - first) + 1, first);
+    char *name = dr_asprintf("%.*s" DR_OBJECTS_SCRATCH,
+                             slash == nullptr ? 0 : (int)(slash - first) + 1, first);
     const struct rehearsal r = {s, name, check->warnings};
     enum dr_code rc = check_removable(&r, &why);
     const bool is_tried = rc == DR_OK;
     if (is_tried) {
         rc = rehearse(&r, &why);
         for (int n = 1; n < TRIES && (rc == DR_CONFLICT || rc == DR_NOT_FOUND); n++) {
-            (void)dr_wait_ms(dr_random() % PAUSE_MS_MAX, NULL, NULL);
+            (void)dr_wait_ms(dr_random() % PAUSE_MS_MAX, nullptr, nullptr);
             rc = rehearse(&r, &why);
         }
         if (dr_s3_remove(s->s3, &r.name, 1, 0, &left) != DR_OK) {
@@ -179,7 +179,7 @@ enum dr_code objects_check_undo(void *impl, const struct dr_range *range,
                             "true to delete them anyway",
                             s->bucket, why.msg);
     }
-    if (rc != DR_OK && r.warnings != NULL) {
+    if (rc != DR_OK && r.warnings != nullptr) {
         struct dr_warning *w =
             dr_warn(r.warnings, DR_WARN_NOT_CHECKED, "the undo was not tried: %s", why.msg);
         w->is_hint = !is_tried;

@@ -40,13 +40,13 @@ static bool has_headers_of(const json_t *a, const json_t *b, bool is_archived)
 
 bool objects_has_facts_of(const json_t *archived, const json_t *today)
 {
-    static const char *const facts[] = {"tags", NULL};
+    static const char *const facts[] = {"tags", nullptr};
     return objects_agree(archived, today, facts) && has_headers_of(archived, today, true);
 }
 
 static bool is_copy(const json_t *archived, const json_t *today)
 {
-    static const char *const facts[] = {"marker", "hash", NULL};
+    static const char *const facts[] = {"marker", "hash", nullptr};
     return objects_agree(archived, today, facts) && objects_has_facts_of(archived, today) &&
            has_headers_of(today, archived, false);
 }
@@ -100,11 +100,11 @@ static enum dr_code send_content(const struct restore *r, const struct object *o
                    ? DR_CORRUPT
                    : dr_s3_upload_write(upload, value + at, left, err);
     }
-    if (r->parts == NULL || r->parts->get == NULL) {
+    if (r->parts == nullptr || r->parts->get == nullptr) {
         return DR_CORRUPT;
     }
     for (uint64_t part = dr_json_get_count(version, "first_part"); left > 0; part++) {
-        const void *data = NULL;
+        const void *data = nullptr;
         size_t bytes = 0;
         DR_TRY(r->parts->get(r->parts->arg, part, &data, &bytes, err));
         if (bytes == 0 || bytes > left) {
@@ -132,7 +132,7 @@ static enum dr_code write_version(const struct restore *r, const struct object *
 {
     const json_t *version = json_array_get(o->history, k);
     struct dr_s3_version marker = {.name = o->name};
-    struct dr_s3_upload *upload = NULL;
+    struct dr_s3_upload *upload = nullptr;
     if (objects_is_marker(version)) {
         return dr_s3_delete(r->store->s3, &marker, 1, err);
     }
@@ -206,7 +206,7 @@ static void prepare(const struct restore *r, struct object *o)
     o->history = dr_objects_history(o->item->value, o->item->value_len);
     const size_t count = json_array_size(o->history);
     for (size_t i = 0; i < count; i++) {
-        o->has_parts |= json_object_get(json_array_get(o->history, i), "first_part") != NULL;
+        o->has_parts |= json_object_get(json_array_get(o->history, i), "first_part") != nullptr;
     }
     if (count == 0) {
         o->outcome = DAMAGED;
@@ -247,10 +247,10 @@ enum dr_code objects_restore(void *impl, const struct dr_range *range, const str
                              struct dr_tally *tally, struct dr_err *err)
 {
     const enum dr_restore_mode mode =
-        range->restore == NULL ? DR_RESTORE_WRITE : range->restore->mode;
+        range->restore == nullptr ? DR_RESTORE_WRITE : range->restore->mode;
     struct restore r = {.store = impl, .parts = range->parts, .is_dry = mode == DR_RESTORE_DRY_RUN};
-    const char **name = NULL;
-    DR_TRY(objects_begin(impl, NULL, err));
+    const char **name = nullptr;
+    DR_TRY(objects_begin(impl, nullptr, err));
     if (mode == DR_RESTORE_COMPARE) {
         return DR_OK;
     }

@@ -22,19 +22,19 @@ bool objects_has_dot_part(const char *name)
 bool objects_is_selected(const struct objects_store *s, const char *name, dr_wall_ms changed_at)
 {
     const struct dr_objects_selection *chosen = &s->selection;
-    return (chosen->spared == NULL || !dr_starts_with(name, chosen->spared)) &&
+    return (chosen->spared == nullptr || !dr_starts_with(name, chosen->spared)) &&
            (!chosen->has_age || (changed_at > 0 && changed_at < chosen->before));
 }
 
 bool objects_is_held(const struct objects_store *s, const char *name)
 {
-    return dr_legal_has_holds(s->holds) && dr_legal_has_key(s->holds, NULL, name, strlen(name));
+    return dr_legal_has_holds(s->holds) && dr_legal_has_key(s->holds, nullptr, name, strlen(name));
 }
 
 static const char *find_fault(const json_t *json, bool is_prefix)
 {
     const char *text = json_string_value(json);
-    if (text == NULL || strlen(text) != json_string_length(json)) {
+    if (text == nullptr || strlen(text) != json_string_length(json)) {
         return "must be a string";
     }
     if (text[strspn(text, is_prefix ? "/" : "")] == '\0') {
@@ -46,7 +46,7 @@ static const char *find_fault(const json_t *json, bool is_prefix)
     if (dr_starts_with(text, "s3://")) {
         return "must be a name inside the bucket, without s3://BUCKET/";
     }
-    return objects_has_dot_part(text) ? "has \".\" or \"..\" between slashes" : NULL;
+    return objects_has_dot_part(text) ? "has \".\" or \"..\" between slashes" : nullptr;
 }
 
 static enum dr_code add_entries(const json_t *spec, const char *key, struct dr_arena *arena,
@@ -54,13 +54,13 @@ static enum dr_code add_entries(const json_t *spec, const char *key, struct dr_a
 {
     const json_t *list = json_object_get(spec, key);
     const bool is_prefix = strcmp(key, "prefixes") == 0;
-    if (list != NULL && json_array_size(list) == 0) {
+    if (list != nullptr && json_array_size(list) == 0) {
         return dr_fail(err, DR_INPUT, "‹%s› must be a list with at least one entry", key);
     }
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *fault = find_fault(json_array_get(list, i), is_prefix);
         const char *text = json_string_value(json_array_get(list, i));
-        if (fault != NULL) {
+        if (fault != nullptr) {
             return dr_fail(err, DR_INPUT, "‹%s›: entry %zu %s", key, i + 1, fault);
         }
         text = dr_arena_printf(arena, "%s%s", text,
@@ -100,12 +100,12 @@ enum dr_code dr_objects_select(const json_t *spec, struct dr_arena *arena,
                *endpoint = dr_json_get_text(spec, "planned_on");
     const size_t room = dr_json_get_length(spec, "keys") + dr_json_get_length(spec, "prefixes") + 1;
     *out = (struct dr_objects_selection){.entry = dr_arena_alloc(arena, room * sizeof *out->entry),
-                                         .has_age = before != NULL,
+                                         .has_age = before != nullptr,
                                          .before = json_integer_value(before)};
-    if (endpoint != NULL) {
+    if (endpoint != nullptr) {
         out->endpoint = dr_arena_strdup(arena, endpoint);
     }
-    if (spared != NULL) {
+    if (spared != nullptr) {
         out->spared = dr_arena_strdup(arena, spared);
     }
     DR_TRY(add_entries(spec, "keys", arena, out, err));

@@ -66,7 +66,7 @@ static const char *find_obstacle(const char *name, const struct found *f, bool *
         return "is larger than 100 GB and cannot be archived; set ‹irreversible›: true";
     }
     return f->is_cold ? "is in cold storage and cannot be archived; set ‹irreversible›: true"
-                      : NULL;
+                      : nullptr;
 }
 
 /* Takes the name whose versions have all been visited. DR_EXISTS ends the listing. */
@@ -83,7 +83,7 @@ static enum dr_code take_current(struct listing *l, struct dr_err *err)
         l->spared++;
         return rc;
     }
-    const bool is_inverted = l->store->holds != NULL && l->store->holds->is_inverted;
+    const bool is_inverted = l->store->holds != nullptr && l->store->holds->is_inverted;
     if (objects_is_held(l->store, l->name) != is_inverted) {
         l->held++;
         return DR_OK;
@@ -91,13 +91,13 @@ static enum dr_code take_current(struct listing *l, struct dr_err *err)
     l->oldest = l->names++ == 0 || f->changed_at < l->oldest ? f->changed_at : l->oldest;
     l->bytes += f->bytes;
     l->versions += f->versions;
-    if (l->obstacle == NULL &&
-        (l->obstacle = find_obstacle(l->name, f, &l->is_obstacle_of_archive)) != NULL) {
+    if (l->obstacle == nullptr &&
+        (l->obstacle = find_obstacle(l->name, f, &l->is_obstacle_of_archive)) != nullptr) {
         l->odd_name = dr_strdup(l->name);
     }
     const bool is_folder = l->name[0] != '\0' && l->name[strlen(l->name) - 1] == '/';
-    if (l->example == NULL && !is_folder && !f->is_deleted &&
-        strstr(l->name, DR_OBJECTS_SCRATCH) == NULL) {
+    if (l->example == nullptr && !is_folder && !f->is_deleted &&
+        strstr(l->name, DR_OBJECTS_SCRATCH) == nullptr) {
         l->example = dr_strdup(l->name);
     }
     if (l->wanted == 0) {
@@ -113,7 +113,7 @@ static enum dr_code visit(void *arg, const struct dr_s3_object *object, struct d
 {
     struct listing *l = arg;
     struct found *f = &l->current;
-    if (l->after != NULL && strcmp(object->name, l->after) == 0) {
+    if (l->after != nullptr && strcmp(object->name, l->after) == 0) {
         return DR_OK;
     }
     if (strcmp(object->name, l->name) != 0) {
@@ -157,7 +157,7 @@ static enum dr_code list_entries(const struct listing *first, size_t count,
     for (size_t i = 0; i < count; i++) {
         l[i] = *first;
         l[i].entry += i;
-        l[i].after = i == 0 ? first->after : NULL;
+        l[i].after = i == 0 ? first->after : nullptr;
     }
     enum dr_code rc = objects_each(count, list_entry, l, err);
     for (size_t i = 0; i < count; i++) {
@@ -175,7 +175,7 @@ static enum dr_code begin_range(struct objects_store *s, const struct dr_range *
     DR_TRY(objects_begin(s, range->spec, err));
     const char *planned = s->selection.endpoint;
     /* Another server may have a bucket of the same name. */
-    if (planned != NULL && strcmp(planned, dr_s3_endpoint(s->s3)) != 0) {
+    if (planned != nullptr && strcmp(planned, dr_s3_endpoint(s->s3)) != 0) {
         return dr_fail(err, DR_REFUSED,
                        "the purge of %s was planned at %s; set AWS_ENDPOINT_URL as it was then and "
                        "retry, or stop it and plan again",
@@ -207,7 +207,7 @@ enum dr_code objects_count(void *impl, const struct dr_range *range, uint64_t *c
 static void warn_of_rules(const struct objects_store *s, json_t *warnings)
 {
     DR_AUTO(json) json_t *rules = json_array();
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (dr_s3_expiring_prefixes(s->s3, rules, &why) != DR_OK) {
         (void)json_array_append_new(
             warnings,
@@ -236,9 +236,9 @@ enum dr_code objects_count_hold(void *impl, const struct dr_legal_hold *hold,
     struct objects_store *s = impl;
     struct dr_legal_holds *holds = s->holds;
     DR_AUTO(json) json_t *stored = dr_legal_hold_json(hold);
-    DR_AUTO(free) char *spec = stored == NULL ? NULL : dr_json_text(stored);
-    enum dr_code rc = spec == NULL ? dr_fail_text(err) : objects_begin(s, spec, err);
-    s->holds = NULL;
+    DR_AUTO(free) char *spec = stored == nullptr ? nullptr : dr_json_text(stored);
+    enum dr_code rc = spec == nullptr ? dr_fail_text(err) : objects_begin(s, spec, err);
+    s->holds = nullptr;
     for (struct listing first = {.store = s}; rc == DR_OK && first.entry < s->selection.count;
          first.entry += DR_OBJECTS_SLICE) {
         const size_t left = s->selection.count - first.entry;
@@ -247,7 +247,7 @@ enum dr_code objects_count_hold(void *impl, const struct dr_legal_hold *hold,
     }
     s->holds = holds;
     DR_TRY(rc);
-    if (out->warnings != NULL) {
+    if (out->warnings != nullptr) {
         warn_of_rules(s, out->warnings);
     }
     return DR_OK;
@@ -303,11 +303,11 @@ static enum dr_code add_to_census(void *arg, struct listing *l, struct dr_err *e
     c->younger += l->younger;
     all->rows_held += l->held;
     c->chunk[l->entry / DR_OBJECTS_SLICE].rows += l->names;
-    if (l->obstacle != NULL && (c->is_archived || !l->is_obstacle_of_archive)) {
+    if (l->obstacle != nullptr && (c->is_archived || !l->is_obstacle_of_archive)) {
         all->refusal = dr_arena_printf(c->arena, "%.200s %s", l->odd_name, l->obstacle);
         return DR_OK;
     }
-    if (!c->is_archived || c->is_tried || l->example == NULL) {
+    if (!c->is_archived || c->is_tried || l->example == nullptr) {
         return DR_OK;
     }
     c->is_tried = true;
@@ -324,14 +324,14 @@ static const char *describe_census(const struct objects_store *s, const struct c
                   (json_int_t)c->oldest, "planned_on", dr_s3_endpoint(s->s3), "of_archives",
                   (json_int_t)c->spared, "younger", (json_int_t)c->younger);
     DR_AUTO(free) char *text = dr_json_text(json);
-    return text == NULL ? NULL : dr_arena_strdup(c->arena, text);
+    return text == nullptr ? nullptr : dr_arena_strdup(c->arena, text);
 }
 
 enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *survey,
                             struct dr_err *err)
 {
     struct objects_store *s = impl;
-    DR_AUTO(json) json_t *job = json_loads(spec, 0, NULL);
+    DR_AUTO(json) json_t *job = json_loads(spec, 0, nullptr);
     struct census c = {
         .store = s, .arena = survey->arena, .is_archived = !dr_json_get_flag(job, "irreversible")};
     DR_TRY(objects_begin(s, spec, err));
@@ -352,7 +352,7 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
     survey->collection = c.collection;
     survey->collection_count = 1;
     survey->extra = describe_census(s, &c);
-    return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
+    return survey->extra == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* ---- scan ---- */
@@ -377,7 +377,7 @@ static enum dr_code add_to_scan(void *arg, struct listing *l, struct dr_err *err
             s->count > 0 && (s->bytes > s->budget->bytes_max || s->bytes > BATCH_BYTES_MAX);
         if (!s->is_full) {
             s->found[s->count++] = l->found[i];
-            l->found[i].name = NULL;
+            l->found[i].name = nullptr;
             s->is_full = s->count == s->wanted;
         }
     }
@@ -403,11 +403,11 @@ static enum dr_code read_big(const struct scan *s, struct found *f, struct dr_er
 {
     if (s->budget->is_sample) {
         f->reading.depth = OBJECTS_DESCRIBED;
-    } else if (s->parts == NULL || s->parts->put == NULL) {
+    } else if (s->parts == nullptr || s->parts->put == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: a large object cannot be archived here",
                        s->store->bucket);
     }
-    f->reading.content = NULL;
+    f->reading.content = nullptr;
     f->reading.parts = s->parts;
     return objects_read(s->store, &f->reading, err);
 }
@@ -416,17 +416,17 @@ static enum dr_code add_item(const struct scan *s, struct found *f, struct dr_ba
                              struct dr_err *err)
 {
     if (!s->budget->with_values) {
-        return dr_batch_add(batch, f->name, strlen(f->name), NULL, 0, err);
+        return dr_batch_add(batch, f->name, strlen(f->name), nullptr, 0, err);
     }
     DR_TRY(is_big(f) ? read_big(s, f, err) : DR_OK);
     if (json_array_size(f->reading.history) == 0) {
         return DR_OK;
     }
-    DR_AUTO(str) struct dr_str value = {0};
+    DR_AUTO(str) struct dr_str value = {};
     DR_AUTO(free) char *text = dr_json_text(f->reading.history);
-    dr_str_addf(&value, "%s\n", text == NULL ? "" : text);
+    dr_str_addf(&value, "%s\n", text == nullptr ? "" : text);
     dr_str_addn(&value, dr_str_text(&f->content), f->content.len);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     return dr_batch_add(batch, f->name, strlen(f->name), value.data, value.len, err);
@@ -435,8 +435,8 @@ static enum dr_code add_item(const struct scan *s, struct found *f, struct dr_ba
 /* A cursor is an entry's number, and perhaps the last name that was taken from the entry. */
 static void set_cursor(const struct scan *s, struct dr_cursor *out)
 {
-    const struct found *last = s->is_full ? &s->found[s->count - 1] : NULL;
-    const bool is_inside = last != NULL && last->entry == s->next_entry;
+    const struct found *last = s->is_full ? &s->found[s->count - 1] : nullptr;
+    const bool is_inside = last != nullptr && last->entry == s->next_entry;
     const bool is_prefix = is_inside && s->store->selection.entry[last->entry].is_prefix;
     out->len =
         (uint32_t)snprintf((char *)out->data, sizeof out->data, "%zu %s",
@@ -446,20 +446,20 @@ static void set_cursor(const struct scan *s, struct dr_cursor *out)
 static enum dr_code find_names(struct scan *s, const struct dr_range *range,
                                const struct dr_cursor *from, struct dr_err *err)
 {
-    char cursor[DR_S3_KEY_BYTES_MAX + 32], *after = NULL;
+    char cursor[DR_S3_KEY_BYTES_MAX + 32], *after = nullptr;
     const size_t upto = range->offset + range->length;
     const dr_mono_ms until = dr_mono_now() + (dr_mono_ms)s->budget->ms_max;
     (void)snprintf(cursor, sizeof cursor, "%.*s", (int)from->len, (const char *)from->data);
     s->next_entry = from->len == 0 ? range->offset : strtoull(cursor, &after, 10);
-    after = after != NULL && after[0] == ' ' && after[1] != '\0' ? after + 1 : NULL;
+    after = after != nullptr && after[0] == ' ' && after[1] != '\0' ? after + 1 : nullptr;
     enum dr_code rc = DR_OK;
     for (bool has_time = true; rc == DR_OK && has_time && !s->is_full && s->next_entry < upto;
-         after = NULL) {
+         after = nullptr) {
         const struct listing first = {.store = s->store,
                                       .entry = s->next_entry,
                                       .after = after,
                                       .wanted = s->wanted - s->count};
-        const size_t width = after != NULL                    ? 1
+        const size_t width = after != nullptr                 ? 1
                              : first.wanted < ENTRIES_AT_ONCE ? first.wanted
                                                               : ENTRIES_AT_ONCE;
         rc = list_entries(&first, upto - first.entry < width ? upto - first.entry : width,

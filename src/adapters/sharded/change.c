@@ -20,7 +20,7 @@ static enum dr_code decode(struct sharded_store *s, const struct dr_batch *batch
                            struct dr_err *err)
 {
     DR_AUTO(json)
-    json_t *schema = batch->schema == NULL ? NULL : json_loads(batch->schema, 0, NULL);
+    json_t *schema = batch->schema == nullptr ? nullptr : json_loads(batch->schema, 0, nullptr);
     DR_TRY(dr_sql_shape_parse(json_array_get(json_object_get(schema, "tables"), 0), s->arena,
                               &out->shape, err));
     if (out->shape.key.count == 0) {
@@ -28,7 +28,7 @@ static enum dr_code decode(struct sharded_store *s, const struct dr_batch *batch
     }
     out->row = dr_arena_alloc(s->arena, (batch->count + 1) * sizeof *out->row);
     for (uint64_t i = 0; i < batch->count; i++) {
-        out->row[i] = (struct dr_sql_row){0};
+        out->row[i] = (struct dr_sql_row){};
         dr_sql_row_decode(&out->shape, batch->item[i].value, batch->item[i].value_len, s->arena,
                           &out->row[i]);
     }
@@ -51,7 +51,7 @@ static enum dr_code add_key(const struct dr_sql_table *t, const struct rows *row
     for (uint32_t k = 0; k < rows->shape.key.count; k++) {
         const uint32_t at = rows->shape.key.at[k];
         const struct dr_sql_column *c = dr_sql_table_column(t, rows->shape.column[at].name);
-        if (c == NULL || rows->row[i].value == NULL) {
+        if (c == nullptr || rows->row[i].value == nullptr) {
             return dr_fail(err, DR_CONFLICT, "the copies of %s have different keys", t->name);
         }
         dr_str_addf(sql, "%s%s = ", k == 0 ? "(" : " AND ", c->quoted);
@@ -65,7 +65,7 @@ static enum dr_code add_key(const struct dr_sql_table *t, const struct rows *row
 static enum dr_code delete_keys(const struct erasure *e, struct dr_sqldb *db,
                                 const struct dr_sql_table *t, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     for (uint64_t i = 0; i < e->batch->count;) {
         uint32_t keys = 0;
         dr_str_clear(&sql);
@@ -77,7 +77,7 @@ static enum dr_code delete_keys(const struct erasure *e, struct dr_sqldb *db,
             }
         }
         if (keys > 0) {
-            DR_TRY(dr_sqldb_exec(db, dr_str_text(&sql), NULL, 0, NULL, err));
+            DR_TRY(dr_sqldb_exec(db, dr_str_text(&sql), nullptr, 0, nullptr, err));
         }
     }
     return DR_OK;
@@ -86,7 +86,7 @@ static enum dr_code delete_keys(const struct erasure *e, struct dr_sqldb *db,
 static enum dr_code begin_deletion(const struct erasure *e, struct sharded_copy *c,
                                    struct dr_err *err)
 {
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
     DR_TRY(dr_sql_table_describe(c->node->db, c->schema, c->table, &t, err));
     DR_TRY(dr_sqldb_begin(c->node->db, err));
     return delete_keys(e, c->node->db, t, err);
@@ -103,7 +103,7 @@ static enum dr_code erase_copies(void *arg, struct dr_err *err)
     uint32_t begun = 1;
     for (; rc == DR_OK && begun < count; begun++) {
         struct sharded_copy *c = &copy[begun];
-        rc = sharded_open(s, e->shard, begun, NULL, c, err);
+        rc = sharded_open(s, e->shard, begun, nullptr, c, err);
         if (rc != DR_OK) {
             break;
         }
@@ -131,19 +131,19 @@ static enum dr_code erase(struct sharded_store *s, const struct dr_range *range,
     struct sharded_copy first;
     const bool is_known = sharded_origin(s, batch, &e.shard);
     const bool has_copies = is_known && sharded_copies(s, e.shard) > 1;
-    if (!is_known || (has_copies && batch->schema == NULL)) {
+    if (!is_known || (has_copies && batch->schema == nullptr)) {
         return dr_fail(err, DR_BUSY, "%s: its shards have just changed", s->table);
     }
     DR_TRY(has_copies ? decode(s, batch, &e.rows, err) : DR_OK);
     DR_TRY(sharded_open(s, e.shard, 0, range, &first, err));
     struct dr_batch own = *batch;
     own.read_token = 0; /* it may be that of a copy which has been replaced since */
-    assert(dr_range_hooks(range).may_commit == NULL); /* a sharded table has no "dest" */
-    const bool reports = dr_range_hooks(range).before_partial_commit != NULL;
-    first.range.hooks =
-        &(struct dr_commit_hooks){.before_partial_commit = reports ? report_undeleted_rows : NULL,
-                                  .before_commit = erase_copies,
-                                  .arg = &e};
+    assert(dr_range_hooks(range).may_commit == nullptr); /* a sharded table has no "dest" */
+    const bool reports = dr_range_hooks(range).before_partial_commit != nullptr;
+    first.range.hooks = &(struct dr_commit_hooks){.before_partial_commit =
+                                                      reports ? report_undeleted_rows : nullptr,
+                                                  .before_commit = erase_copies,
+                                                  .arg = &e};
     return dr_store_erase(first.node->store, &first.range, &own, tally, err);
 }
 
@@ -179,20 +179,20 @@ static enum dr_code find_shards(struct sharded_store *s, const char *collection,
                                 const struct dr_batch *batch, uint32_t *shard_of,
                                 struct dr_err *err)
 {
-    struct rows rows = {0};
+    struct rows rows = {};
     uint32_t origin = 0;
     const char *dot = strchr(collection, '.');
     bool is_known = sharded_origin(s, batch, &origin);
-    for (uint32_t i = 0; !is_known && dot != NULL && i < sharded_count(s); i++) {
+    for (uint32_t i = 0; !is_known && dot != nullptr && i < sharded_count(s); i++) {
         is_known = strcmp(sharded_name(s, i), dot + 1) == 0;
         origin = i;
     }
     DR_TRY(is_known ? DR_OK : decode(s, batch, &rows, err));
     for (uint64_t i = 0; i < batch->count; i++) {
-        const struct dr_value *value = is_known ? NULL : rows.row[i].value;
-        shard_of[i] = is_known        ? origin
-                      : value == NULL ? 0 /* which rejects it as damaged */
-                                      : sharded_route(s, &value[rows.shape.key.at[0]]);
+        const struct dr_value *value = is_known ? nullptr : rows.row[i].value;
+        shard_of[i] = is_known           ? origin
+                      : value == nullptr ? 0 /* which rejects it as damaged */
+                                         : sharded_route(s, &value[rows.shape.key.at[0]]);
     }
     return DR_OK;
 }
@@ -207,7 +207,7 @@ static enum dr_code each_part(struct sharded_store *s, const struct dr_range *ra
     enum dr_code rc = DR_OK;
     for (uint32_t shard = 0; rc == DR_OK && shard < sharded_count(s); shard++) {
         struct dr_batch part = {.arena = batch->arena, .item = item, .schema = batch->schema};
-        struct dr_tally one = {0};
+        struct dr_tally one = {};
         for (uint64_t i = 0; i < batch->count; i++) {
             if (shard_of[i] == shard) {
                 item[part.count++] = batch->item[i];
@@ -238,12 +238,12 @@ static enum dr_code restore_to_others(struct sharded_store *s, uint32_t shard,
 {
     for (uint32_t i = 1; part->count > 0 && i < sharded_copies(s, shard); i++) {
         struct sharded_copy copy;
-        struct dr_tally tally = {0};
+        struct dr_tally tally = {};
         DR_TRY(sharded_open(s, shard, i, range, &copy, err));
         DR_TRY(dr_store_restore(copy.node->store, &copy.range, part, &tally, err));
         for (uint64_t k = 0; k < part->count; k++) {
             const struct dr_reject *reject = part->item[k].reject;
-            if (reject != NULL && reject->cause != DR_REJECT_KEY_TAKEN) {
+            if (reject != nullptr && reject->cause != DR_REJECT_KEY_TAKEN) {
                 return dr_fail(err, DR_CONFLICT,
                                "copy %u of %s refuses a row that the first takes: %s", i + 1,
                                copy.table, reject->reason);
@@ -271,7 +271,7 @@ static void choose(struct sharded_store *s, const struct dr_batch *part,
 
 static bool is_there(const struct dr_item *item)
 {
-    return item->has_stayed && item->value != NULL;
+    return item->has_stayed && item->value != nullptr;
 }
 
 /* After a crash between the commits, the first holder has rows that the others have lost. */
@@ -280,7 +280,7 @@ static enum dr_code probe_part(struct sharded_store *s, uint32_t shard,
                                struct dr_tally *tally, struct dr_err *err)
 {
     struct sharded_copy first;
-    struct dr_batch kept = {0};
+    struct dr_batch kept = {};
     DR_TRY(sharded_open(s, shard, 0, range, &first, err));
     DR_TRY(dr_store_probe(first.node->store, &first.range, part, tally, err));
     choose(s, part, is_there, &kept);
@@ -299,7 +299,7 @@ enum dr_code sharded_probe(void *impl, const struct dr_range *range, const struc
 
 static bool is_accepted(const struct dr_item *item)
 {
-    return item->reject == NULL;
+    return item->reject == nullptr;
 }
 
 /* A row appears on the first holder last, so that no writer changes it before all copies have it.
@@ -309,9 +309,9 @@ static enum dr_code restore_part(struct sharded_store *s, uint32_t shard,
                                  struct dr_tally *tally, struct dr_err *err)
 {
     struct sharded_copy first;
-    struct dr_batch accepted = {0};
-    struct dr_restore trial = {0};
-    if (range->restore != NULL) {
+    struct dr_batch accepted = {};
+    struct dr_restore trial = {};
+    if (range->restore != nullptr) {
         trial = *range->restore;
     }
     DR_TRY(sharded_open(s, shard, 0, range, &first, err));
@@ -330,7 +330,8 @@ static enum dr_code restore_part(struct sharded_store *s, uint32_t shard,
 enum dr_code sharded_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                              struct dr_tally *tally, struct dr_err *err)
 {
-    if (range->restore != NULL && json_object_get(range->restore->fit, "rename_table") != NULL) {
+    if (range->restore != nullptr &&
+        json_object_get(range->restore->fit, "rename_table") != nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "%s is sharded; to restore into another table, name its database with --url",
                        range->collection);

@@ -11,8 +11,8 @@ static enum dr_code count_each_shard(struct sharded_store *s, const struct dr_le
     DR_TRY(sharded_begin(s, hold->table, err));
     for (uint32_t i = 0; i < sharded_count(s); i++) {
         struct sharded_copy copy;
-        DR_TRY(sharded_open(s, i, 0, NULL, &copy, err));
-        if (added != NULL && i == 0) {
+        DR_TRY(sharded_open(s, i, 0, nullptr, &copy, err));
+        if (added != nullptr && i == 0) {
             DR_TRY(dr_sql_legal_settle(copy.node->db, copy.schema, copy.table, added, err));
         }
         DR_TRY(dr_sql_legal_count(copy.node->db, copy.schema, copy.table, hold, out, err));
@@ -33,7 +33,7 @@ static enum dr_code count_shards(struct sharded_store *s, const struct dr_legal_
 static enum dr_code count(void *impl, const struct dr_legal_hold *hold, struct dr_legal_count *out,
                           struct dr_err *err)
 {
-    return hold->is_sharded ? count_shards(impl, hold, NULL, out, err)
+    return hold->is_sharded ? count_shards(impl, hold, nullptr, out, err)
                             : dr_fail(err, DR_NOT_FOUND, "the hold is not on a sharded table");
 }
 
@@ -41,7 +41,7 @@ static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_le
                             struct dr_err *err)
 {
     struct sharded_store *s = impl;
-    if (hold->table == NULL) {
+    if (hold->table == nullptr) {
         return dr_fail(err, DR_INPUT, "name the table with --table");
     }
     DR_TRY(count_shards(s, hold, hold, out, err));

@@ -51,9 +51,9 @@ enum dr_code sharded_begin(struct sharded_store *s, const char *collection, stru
     const char *dot = strchr(collection, '.');
     dr_arena_destroy(s->arena);
     json_decref(s->map);
-    s->map = NULL;
+    s->map = nullptr;
     s->arena = dr_arena_create(BLOCK_BYTES);
-    s->table = dr_arena_strdup(s->arena, dot == NULL ? collection : dot + 1);
+    s->table = dr_arena_strdup(s->arena, dot == nullptr ? collection : dot + 1);
     enum dr_code rc = dr_sharded_map(s->table, &s->map, err);
     if (rc == DR_NOT_FOUND) {
         return dr_fail(err, rc,
@@ -71,7 +71,7 @@ enum dr_code sharded_begin(struct sharded_store *s, const char *collection, stru
 
 enum dr_code sharded_check_map(const struct sharded_store *s, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *now = NULL;
+    DR_AUTO(json) json_t *now = nullptr;
     DR_TRY(dr_sharded_map(s->table, &now, err));
     if (!json_equal(json_object_get(now, "shards"), json_object_get(s->map, "shards"))) {
         return dr_fail(err, DR_BUSY, "%s: a shard has just moved", s->table);
@@ -81,19 +81,19 @@ enum dr_code sharded_check_map(const struct sharded_store *s, struct dr_err *err
 
 static bool may_be_moving(const struct sharded_store *s)
 {
-    DR_AUTO(json) json_t *now = NULL;
-    return dr_sharded_map(s->table, &now, NULL) == DR_OK &&
+    DR_AUTO(json) json_t *now = nullptr;
+    return dr_sharded_map(s->table, &now, nullptr) == DR_OK &&
            (dr_json_get_flag(now, "is_changing") || !json_equal(now, s->map));
 }
 
 enum dr_code sharded_end(struct sharded_store *s, enum dr_code rc, struct dr_err *err)
 {
-    if (rc == DR_OK || s->map == NULL) {
+    if (rc == DR_OK || s->map == nullptr) {
         return rc;
     }
     sharded_disconnect(s);
     if (rc == DR_STALE || (dr_code_retry(rc) == DR_RETRY_NEVER && may_be_moving(s))) {
-        return err == NULL
+        return err == nullptr
                    ? DR_BUSY
                    : dr_fail_from(err, DR_BUSY, err, "%s is being changed: %s", s->table, err->msg);
     }
@@ -112,7 +112,7 @@ static void close_node(struct sharded_node *n)
 
 void sharded_disconnect(struct sharded_store *s)
 {
-    while (s->nodes != NULL) {
+    while (s->nodes != nullptr) {
         struct sharded_node *n = s->nodes;
         s->nodes = n->next;
         close_node(n);
@@ -130,7 +130,7 @@ enum dr_code sharded_guard(void *impl, const struct dr_sqldb_guards *guards, str
 {
     struct sharded_store *s = impl;
     s->guards = guards;
-    for (struct sharded_node *n = s->nodes; n != NULL; n = n->next) {
+    for (struct sharded_node *n = s->nodes; n != nullptr; n = n->next) {
         DR_TRY(guard_node(s, n, err));
     }
     return DR_OK;
@@ -139,7 +139,7 @@ enum dr_code sharded_guard(void *impl, const struct dr_sqldb_guards *guards, str
 static enum dr_code connect_node(const struct sharded_store *s, struct sharded_node *n,
                                  struct dr_err *err)
 {
-    DR_AUTO(secret) char *primary = NULL;
+    DR_AUTO(secret) char *primary = nullptr;
     DR_TRY(dr_shard_open(n->url, &n->store, &primary, err));
     DR_TRY(dr_sqldb_open_any(dr_url_is_file(n->url) ? n->url : primary, &n->db, err));
     return guard_node(s, n, err);
@@ -148,7 +148,7 @@ static enum dr_code connect_node(const struct sharded_store *s, struct sharded_n
 static enum dr_code find_node(struct sharded_store *s, const char *url, struct sharded_node **out,
                               struct dr_err *err)
 {
-    for (*out = s->nodes; *out != NULL; *out = (*out)->next) {
+    for (*out = s->nodes; *out != nullptr; *out = (*out)->next) {
         if (strcmp((*out)->url, url) == 0) {
             s->last_node = *out;
             return DR_OK;
@@ -169,13 +169,13 @@ static enum dr_code find_node(struct sharded_store *s, const char *url, struct s
 enum dr_code sharded_spec(struct sharded_store *s, const struct sharded_copy *c, const char *spec,
                           const char **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     DR_TRY(dr_json_parse_upto("job", spec, strlen(spec), strlen(spec), &job, err));
     const int bad = json_object_update_new(
         job, json_pack("{s:s, s:s}", "database", c->schema, "table", c->table));
-    DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text(job);
-    *out = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    DR_AUTO(free) char *text = bad != 0 ? nullptr : dr_json_text(job);
+    *out = text == nullptr ? nullptr : dr_arena_strdup(s->arena, text);
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code sharded_open(struct sharded_store *s, uint32_t shard, uint32_t copy,
@@ -184,21 +184,21 @@ enum dr_code sharded_open(struct sharded_store *s, uint32_t shard, uint32_t copy
 {
     const char *url = json_string_value(json_array_get(shard_at(s, shard, "urls"), copy));
     *out = (struct sharded_copy){.table = sharded_name(s, shard)};
-    if (url == NULL || out->table == NULL) {
+    if (url == nullptr || out->table == nullptr) {
         return dr_fail(err, DR_UNREACHABLE, "%s: shard %u has no node", s->table, shard);
     }
     DR_TRY(find_node(s, url, &out->node, err));
-    if (s->holds != NULL) {
+    if (s->holds != nullptr) {
         dr_store_set_legal_holds(out->node->store, s->holds->stored);
         dr_store_legal_holds(out->node->store)->is_inverted = s->holds->is_inverted;
     }
     out->schema = dr_sqldb_info(out->node->db)->schema;
-    if (range == NULL) {
+    if (range == nullptr) {
         return DR_OK;
     }
     out->range = *range;
     out->range.collection = dr_arena_printf(s->arena, "%s.%s", out->schema, out->table);
-    if (range->spec != NULL) {
+    if (range->spec != nullptr) {
         DR_TRY(sharded_spec(s, out, range->spec, &out->range.spec, err));
     }
     /* A move's triggers change the shard's epoch, but not what the job selects. */

@@ -18,7 +18,7 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
 static void close_store(void *impl)
 {
     struct sharded_store *s = impl;
-    if (s != NULL) {
+    if (s != nullptr) {
         sharded_disconnect(s);
         dr_arena_destroy(s->arena);
         json_decref(s->map);
@@ -46,8 +46,8 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
 {
     struct sharded_store *s = impl;
     enum dr_code rc = DR_OK;
-    *out = (struct dr_health){.is_ok = true, .valid_ms = s->nodes == NULL ? 1 : HEALTH_VALID_MS};
-    for (const struct sharded_node *n = s->nodes; rc == DR_OK && out->is_ok && n != NULL;
+    *out = (struct dr_health){.is_ok = true, .valid_ms = s->nodes == nullptr ? 1 : HEALTH_VALID_MS};
+    for (const struct sharded_node *n = s->nodes; rc == DR_OK && out->is_ok && n != nullptr;
          n = n->next) {
         const struct dr_health others = *out;
         rc = dr_store_health(n->store, node, out, err);
@@ -70,10 +70,10 @@ static enum dr_code gauge(void *impl, const char *collection, const char *query,
     DR_TRY(sharded_begin(s, collection, err));
     for (uint32_t i = 0; i < sharded_count(s); i++) {
         for (uint32_t copy = 0; copy < sharded_copies(s, i); copy++) {
-            DR_TRY(sharded_open(s, i, copy, NULL, &(struct sharded_copy){0}, err));
+            DR_TRY(sharded_open(s, i, copy, nullptr, &(struct sharded_copy){}, err));
         }
     }
-    for (const struct sharded_node *n = s->nodes; n != NULL; n = n->next) {
+    for (const struct sharded_node *n = s->nodes; n != nullptr; n = n->next) {
         DR_TRY(sharded_end(s, dr_store_gauge(n->store, collection, query, out, err), err));
     }
     return DR_OK;

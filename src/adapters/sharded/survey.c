@@ -23,7 +23,7 @@ struct sum {
 /* Text is ordered by a collation of the server, so only numbers can be compared here. */
 static void take_greater(json_t **greatest, json_t *bound)
 {
-    int order = *greatest == NULL ? 1 : 0;
+    int order = *greatest == nullptr ? 1 : 0;
     if (json_array_size(bound) == 0 || json_is_null(*greatest)) {
         return;
     }
@@ -55,7 +55,7 @@ static void add_shard(struct sum *sum, uint32_t shard, struct dr_survey **one, j
     sum->is_known = sum->is_known && c->chunk[0].is_rows_known;
     sum->has_rest |= c->rows_total > 0 && dr_collection_selected(c) == DR_EXTENT_PART;
     sum->is_doubtful |= c->selected == DR_EXTENT_UNKNOWN;
-    sum->key = sum->key == NULL ? json_incref(key) : sum->key;
+    sum->key = sum->key == nullptr ? json_incref(key) : sum->key;
     if (!json_equal(sum->key, key)) { /* bounds on different keys cannot be compared */
         json_decref(sum->last_key);
         json_decref(sum->last_row);
@@ -63,7 +63,7 @@ static void add_shard(struct sum *sum, uint32_t shard, struct dr_survey **one, j
     }
     take_greater(&sum->last_key, json_object_get(extra, "last_key"));
     take_greater(&sum->last_row, dr_stored_moment_of(extra).last_row);
-    if (sum->model == NULL || c->rows_matched > sum->model->collection->rows_matched) {
+    if (sum->model == nullptr || c->rows_matched > sum->model->collection->rows_matched) {
         struct dr_survey *former = sum->model;
         json_decref(sum->extra);
         sum->extra = json_incref(extra);
@@ -78,15 +78,15 @@ static enum dr_code survey_shard(struct sharded_store *s, uint32_t shard, const 
                                  struct dr_err *err)
 {
     struct sharded_copy copy;
-    DR_AUTO(survey) struct dr_survey *one = NULL;
-    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(survey) struct dr_survey *one = nullptr;
+    DR_AUTO(json) json_t *extra = nullptr;
     for (uint32_t i = sharded_copies(s, shard); i > 1; i--) {
-        DR_TRY(sharded_open(s, shard, i - 1, NULL, &copy, err));
+        DR_TRY(sharded_open(s, shard, i - 1, nullptr, &copy, err));
     }
-    DR_TRY(sharded_open(s, shard, 0, NULL, &copy, err));
+    DR_TRY(sharded_open(s, shard, 0, nullptr, &copy, err));
     DR_TRY(sharded_spec(s, &copy, spec, &spec, err));
     DR_TRY(dr_store_survey_with(copy.node->store, spec, options, &one, err));
-    if (one->collection_count != 1 || one->collection->chunk_count != 1 || one->sql == NULL) {
+    if (one->collection_count != 1 || one->collection->chunk_count != 1 || one->sql == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "the shard %s is missing; see drover health", copy.table);
     }
     DR_TRY(dr_json_parse("survey", one->extra, strlen(one->extra), &extra, err));
@@ -98,11 +98,11 @@ static enum dr_code survey_shard(struct sharded_store *s, uint32_t shard, const 
 static enum dr_code generalise_extra(const struct sum *sum, struct dr_err *err)
 {
     struct dr_stored_moment moment = dr_stored_moment_of(sum->extra);
-    moment.finding_index = NULL; /* names differ between shards */
-    if (moment.listed_index != NULL && moment.listed_index[0] != '\0') {
-        moment.listed_index = NULL;
+    moment.finding_index = nullptr; /* names differ between shards */
+    if (moment.listed_index != nullptr && moment.listed_index[0] != '\0') {
+        moment.listed_index = nullptr;
     }
-    moment.last_row = json_is_array(sum->last_row) ? sum->last_row : NULL;
+    moment.last_row = json_is_array(sum->last_row) ? sum->last_row : nullptr;
     DR_TRY(dr_stored_moment_put(sum->extra, &moment, err));
     if (!json_is_array(sum->last_key)) {
         (void)json_object_del(sum->extra, "last_key");
@@ -115,15 +115,15 @@ static enum dr_code write_extra(struct sharded_store *s, const struct sum *sum,
                                 struct dr_survey *survey, struct dr_err *err)
 {
     struct sharded_copy copy;
-    DR_TRY(sharded_open(s, sum->model_shard, 0, NULL, &copy, err));
+    DR_TRY(sharded_open(s, sum->model_shard, 0, nullptr, &copy, err));
     DR_TRY(generalise_extra(sum, err));
-    survey->sql->advice = NULL;
+    survey->sql->advice = nullptr;
     survey->sql->model.url = dr_arena_strdup(survey->arena, copy.node->url);
     survey->sql->model.schema = dr_arena_strdup(survey->arena, copy.schema);
     survey->sql->model.table = dr_arena_strdup(survey->arena, copy.table);
     DR_AUTO(free) char *text = dr_json_text(sum->extra);
-    survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-    return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
+    survey->extra = text == nullptr ? nullptr : dr_arena_strdup(survey->arena, text);
+    return survey->extra == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* Takes over the model's memory. */
@@ -137,7 +137,7 @@ static enum dr_code present(struct sharded_store *s, struct sum *sum, struct dr_
     struct dr_chunk *chunk = dr_arena_memdup(survey->arena, c->chunk, sizeof *chunk);
     c->name = dr_arena_printf(survey->arena, "main.%s", s->table);
     survey->database = "main";
-    c->table = NULL; /* no command can name it */
+    c->table = nullptr; /* no command can name it */
     c->epoch = 0;
     c->rows_total = sum->rows_total;
     c->is_total_estimated = sum->is_total_estimated;
@@ -151,7 +151,7 @@ static enum dr_code present(struct sharded_store *s, struct sum *sum, struct dr_
     c->bytes_total = chunk->bytes = sum->bytes;
     chunk->is_rows_known = sum->is_known;
     c->chunk = chunk;
-    for (struct dr_sql_obstacle **o = &c->obstacles; *o != NULL;) {
+    for (struct dr_sql_obstacle **o = &c->obstacles; *o != nullptr;) {
         if ((*o)->kind == DR_OBSTACLE_SHARD) {
             *o = (*o)->next;
         } else {
@@ -166,10 +166,10 @@ enum dr_code sharded_survey(void *impl, const char *spec, struct dr_survey *surv
 {
     struct sharded_store *s = impl;
     struct sum sum = {.is_known = true};
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     DR_TRY(dr_json_parse_upto("job", spec, strlen(spec), strlen(spec), &job, err));
     const char *table = dr_json_get_text(job, "table");
-    if (table == NULL) {
+    if (table == nullptr) {
         return dr_fail(err, DR_INPUT, "the request names no table");
     }
     enum dr_code rc = sharded_begin(s, dr_arena_printf(survey->arena, "main.%s", table), err);
@@ -181,7 +181,7 @@ enum dr_code sharded_survey(void *impl, const char *spec, struct dr_survey *surv
     for (uint32_t i = 0; rc == DR_OK && i < sharded_count(s); i++) {
         rc = survey_shard(s, i, spec, &survey->options, &sum, err);
     }
-    if (rc == DR_OK && sum.model != NULL) {
+    if (rc == DR_OK && sum.model != nullptr) {
         rc = present(s, &sum, survey, err);
     }
     dr_survey_destroy(sum.model);

@@ -24,7 +24,7 @@ static uint64_t layout_token(const struct sharded_store *s, uint32_t shard)
 static bool read_position(const struct sharded_store *s, const struct dr_cursor *c,
                           struct position *out)
 {
-    *out = (struct position){0};
+    *out = (struct position){};
     const uint32_t shard = c->len < POSITION_BYTES ? UINT32_MAX : (uint32_t)dr_get_le(c->data, 4);
     if (shard >= sharded_count(s) || dr_get_le(c->data + 4, 8) != layout_token(s, shard)) {
         return false;
@@ -53,12 +53,12 @@ bool sharded_origin(const struct sharded_store *s, const struct dr_batch *batch,
                     uint32_t *shard_out)
 {
     struct position position;
-    if (batch->schema == NULL) {
+    if (batch->schema == nullptr) {
         const bool is_known = read_position(s, &batch->after, &position);
         *shard_out = position.shard;
         return is_known;
     }
-    DR_AUTO(json) json_t *schema = json_loads(batch->schema, 0, NULL);
+    DR_AUTO(json) json_t *schema = json_loads(batch->schema, 0, nullptr);
     const json_t *shard = json_object_get(schema, "shard");
     const json_int_t count = dr_json_get_integer(shard, "of");
     const json_int_t number = dr_json_get_integer(shard, "number");
@@ -70,15 +70,15 @@ bool sharded_origin(const struct sharded_store *s, const struct dr_batch *batch,
 static enum dr_code rename_schema(const struct sharded_store *s, uint32_t shard, struct dr_batch *b,
                                   struct dr_err *err)
 {
-    DR_AUTO(json) json_t *schema = json_loads(b->schema, 0, NULL);
+    DR_AUTO(json) json_t *schema = json_loads(b->schema, 0, nullptr);
     int bad = json_object_update_new(json_array_get(json_object_get(schema, "tables"), 0),
                                      json_pack("{s:s, s:s}", "schema", "main", "table", s->table));
     bad |= json_object_set_new(
         schema, "shard",
         json_pack("{s:I, s:I}", "number", (json_int_t)shard, "of", (json_int_t)sharded_count(s)));
-    DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text_in_order(schema);
-    b->schema = text == NULL ? NULL : dr_arena_strdup(b->arena, text);
-    return b->schema == NULL ? dr_fail_text(err) : DR_OK;
+    DR_AUTO(free) char *text = bad != 0 ? nullptr : dr_json_text_in_order(schema);
+    b->schema = text == nullptr ? nullptr : dr_arena_strdup(b->arena, text);
+    return b->schema == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code scan(struct sharded_store *s, const struct dr_range *range,
@@ -88,7 +88,7 @@ static enum dr_code scan(struct sharded_store *s, const struct dr_range *range,
     struct position position;
     struct sharded_copy copy;
     struct dr_budget own = *budget;
-    struct dr_cursor inner = {0};
+    struct dr_cursor inner = {};
     if (read_position(s, from, &position) && !position.is_done) {
         inner.len = from->len - POSITION_BYTES;
         memcpy(inner.data, from->data + POSITION_BYTES, inner.len);
@@ -102,7 +102,7 @@ static enum dr_code scan(struct sharded_store *s, const struct dr_range *range,
     own.with_values = budget->with_values || (!budget->is_check && sharded_copies(s, s->shard) > 1);
     DR_TRY(sharded_open(s, s->shard, 0, range, &copy, err));
     DR_TRY(dr_store_scan(copy.node->store, &copy.range, &own, &inner, b, err));
-    if (b->schema != NULL) {
+    if (b->schema != nullptr) {
         DR_TRY(rename_schema(s, s->shard, b, err));
     }
     DR_TRY(write_position(s, s->shard, b, err));

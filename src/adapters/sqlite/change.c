@@ -42,7 +42,7 @@ static enum dr_code init_change(struct change *c, void *impl, const struct dr_ra
 {
     *c = (struct change){.store = impl, .range = r, .batch = batch, .tally = tally};
     DR_TRY(sqlite_node_find(impl, r->node, &c->node, err));
-    c->sql = dr_sql_script(c->node->db, NULL, err);
+    c->sql = dr_sql_script(c->node->db, nullptr, err);
     c->row_arena = dr_arena_create(CHANGE_BLOCK_BYTES);
     return DR_OK;
 }
@@ -58,7 +58,7 @@ static void dr_auto_change(struct change *c)
 /* Loads the table's description and allocates buffers. Needs an open transaction. */
 static enum dr_code load_change(struct change *c, struct dr_err *err)
 {
-    const char *name = NULL;
+    const char *name = nullptr;
     DR_TRY(sqlite_table_name(c->store, c->range->collection, &name, err));
     DR_TRY(sqlite_table_usable(c->node, name, &c->table, err));
     const struct sqlite_open_table *t = c->table;
@@ -72,7 +72,7 @@ static enum dr_code load_for_writing(struct change *c, struct dr_err *err)
 {
     assert(dr_sql_is_guarded());
     DR_TRY(load_change(c, err));
-    return c->range->mask != NULL
+    return c->range->mask != nullptr
                ? DR_OK
                : dr_sql_guard_delete(c->table->described, c->range->allows_triggers, true, err);
 }
@@ -101,7 +101,7 @@ static enum dr_code plan_selection(struct change *c, struct dr_err *err)
 {
     bool is_needed = false;
     for (uint64_t i = 0; i < c->batch->count && !is_needed; i++) {
-        is_needed = c->batch->item[i].value == NULL;
+        is_needed = c->batch->item[i].value == nullptr;
     }
     struct dr_range r = *c->range;
     r.access = r.access == DR_BY_INDEX ? DR_BY_SCAN : r.access;
@@ -110,12 +110,12 @@ static enum dr_code plan_selection(struct change *c, struct dr_err *err)
     }
     DR_TRY(sqlite_walk_plan(c->store, c->node, c->table, &r, c->sql.arena, &c->walk, err));
     /* A slice is too long to be asked for each row, unless a trigger may change the answer. */
-    if (c->walk.where == NULL || strlen(c->walk.where) < LONG_WHERE_BYTES ||
+    if (c->walk.where == nullptr || strlen(c->walk.where) < LONG_WHERE_BYTES ||
         dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE)) {
         return DR_OK;
     }
     DR_TRY(find_meeting(c, c->walk.where, &c->meets_where, err));
-    c->walk.where = NULL;
+    c->walk.where = nullptr;
     return DR_OK;
 }
 
@@ -130,9 +130,10 @@ static bool is_same_row(struct change *c, const struct dr_item *item)
         return memcmp(c->text.data, item->value, item->value_len) == 0;
     }
     /* The schema of a masked batch has further members. */
-    if (!sqlite_has_hidden_rowid(c->table) || c->batch->schema == NULL ||
+    if (!sqlite_has_hidden_rowid(c->table) || c->batch->schema == nullptr ||
         strncmp(c->batch->schema, c->table->schema_text, strlen(c->table->schema_text) - 1) != 0 ||
-        dr_values_decode(item->value, item->value_len, c->row, count + 1, &found, NULL) != DR_OK ||
+        dr_values_decode(item->value, item->value_len, c->row, count + 1, &found, nullptr) !=
+            DR_OK ||
         found != count + 1) {
         return false;
     }
@@ -149,7 +150,7 @@ static bool is_selected(struct change *c)
     if (!sqlite_row_selected(&c->walk, c->range, c->value)) {
         return false;
     }
-    if (c->walk.where == NULL && c->table->legal.held == NULL) {
+    if (c->walk.where == nullptr && c->table->legal.held == nullptr) {
         return true;
     }
     dr_str_addf(&c->sql.text, "SELECT 1 FROM %s", c->table->quoted);
@@ -168,9 +169,9 @@ static enum dr_code look_at_row(struct change *c, const struct dr_item *item,
     dr_arena_reset(c->row_arena);
     if (!sqlite_row_fetch(c->node, &c->sql, c->table, c->id, c->row_arena, c->value)) {
         *state_out = ROW_ABSENT;
-    } else if (item->value == NULL) {
+    } else if (item->value == nullptr) {
         const bool may_be_selected =
-            c->meets_where == NULL || c->meets_where[item - c->batch->item];
+            c->meets_where == nullptr || c->meets_where[item - c->batch->item];
         *state_out = may_be_selected && is_selected(c) ? ROW_SAME : ROW_CHANGED;
     } else {
         dr_str_clear(&c->text);
@@ -214,19 +215,19 @@ static enum dr_code find_free(struct change *c, bool **out, struct dr_err *err)
     struct dr_purge_spec spec;
     DR_TRY(sqlite_spec_parse(c->range->spec, c->sql.arena, &spec, err));
     struct sqlite_walk w = {.table = c->table, .where = spec.where};
-    sqlite_plan_references(&w, c->range->filter != NULL, c->sql.arena);
-    const char *test = c->range->mask != NULL ? NULL : w.references.none;
+    sqlite_plan_references(&w, c->range->filter != nullptr, c->sql.arena);
+    const char *test = c->range->mask != nullptr ? nullptr : w.references.none;
     if (spec.reads_other_rows) {
-        test = dr_sql_format(&c->sql, "(%s) AND (%s)", spec.where, test != NULL ? test : "1");
+        test = dr_sql_format(&c->sql, "(%s) AND (%s)", spec.where, test != nullptr ? test : "1");
     }
-    return test == NULL ? DR_OK : find_meeting(c, test, out, err);
+    return test == nullptr ? DR_OK : find_meeting(c, test, out, err);
 }
 
 static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
 {
-    DR_AUTO(statement) struct sqlite_statement one = {0};
-    bool *is_free = NULL;
-    const bool is_mask = c->range->mask != NULL;
+    DR_AUTO(statement) struct sqlite_statement one = {};
+    bool *is_free = nullptr;
+    const bool is_mask = c->range->mask != nullptr;
     DR_TRY(plan_selection(c, err));
     DR_TRY(find_free(c, &is_free, err));
     if (!is_mask) {
@@ -236,7 +237,7 @@ static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
     for (uint64_t i = 0; i < c->batch->count; i++) {
         enum row_state state = ROW_ABSENT;
         DR_TRY(look_at_row(c, &c->batch->item[i], &state, err));
-        if (state == ROW_SAME && is_free != NULL && !is_free[i]) {
+        if (state == ROW_SAME && is_free != nullptr && !is_free[i]) {
             state = ROW_CHANGED;
         }
         c->batch->item[i].has_stayed = state != ROW_SAME;
@@ -309,7 +310,7 @@ static enum dr_code delete_run(struct change *c, const struct sqlite_statement *
  * as the batch. That is a good deal faster than deleting row by row. */
 static enum dr_code erase_rowids(struct change *c, struct dr_err *err)
 {
-    int64_t *rowid = NULL;
+    int64_t *rowid = nullptr;
     bool is_unique = false;
     uint64_t count = c->batch->count;
     DR_TRY(read_rowids(c, &rowid, &is_unique, err));
@@ -341,7 +342,7 @@ static enum dr_code erase_rowids(struct change *c, struct dr_err *err)
 
 static enum dr_code erase_unchanged(struct change *c, struct dr_err *err)
 {
-    if (c->range->mask != NULL) {
+    if (c->range->mask != nullptr) {
         c->tally->erased = c->batch->count;
         return sqlite_mask_rows(c->store, c->node, c->range, c->batch, err);
     }
@@ -381,7 +382,8 @@ static enum dr_code run_erase(void *arg, struct dr_err *err)
     uint64_t token = 0;
     DR_TRY(load_for_writing(c, err));
     DR_TRY(dr_sql_legal_watch(c->node->db, &c->table->legal, c->table->described,
-                              c->range->mask != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE, err));
+                              c->range->mask != nullptr ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE,
+                              err));
     DR_TRY(dr_sqldb_watch(c->node->db, false, err));
     DR_TRY(sqlite_node_version(c->node, c->table->name, &token, err));
     c->node->writes++;
@@ -393,17 +395,17 @@ static enum dr_code call_hooks(void *arg, struct dr_err *err)
 {
     const struct dr_range *r = ((const struct change *)arg)->range;
     const struct dr_commit_hooks h = dr_range_hooks(r);
-    DR_TRY(h.before_partial_commit != NULL ? h.before_partial_commit(h.arg, err) : DR_OK);
-    return h.before_commit != NULL ? h.before_commit(h.arg, err) : DR_OK;
+    DR_TRY(h.before_partial_commit != nullptr ? h.before_partial_commit(h.arg, err) : DR_OK);
+    return h.before_commit != nullptr ? h.before_commit(h.arg, err) : DR_OK;
 }
 
 enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err)
 {
-    DR_AUTO(change) struct change c = {0};
-    *tally = (struct dr_tally){0};
+    DR_AUTO(change) struct change c = {};
+    *tally = (struct dr_tally){};
     DR_TRY(init_change(&c, impl, r, batch, tally, err));
-    tally->changed = dr_range_hooks(r).may_commit != NULL ? batch->count : 0;
+    tally->changed = dr_range_hooks(r).may_commit != nullptr ? batch->count : 0;
     if (tally->changed == batch->count) {
         return DR_OK;
     }
@@ -417,10 +419,10 @@ enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_
                                    .changed = "store.sqlite.erase.deleted",
                                    .committed = "store.sqlite.erase.committed"};
     const enum dr_code rc = dr_sql_transact(&t, err);
-    dr_sqldb_set_watch(c.node->db, NULL);
+    dr_sqldb_set_watch(c.node->db, nullptr);
     if (rc != DR_OK) {
-        *tally =
-            (struct dr_tally){.is_undone = t.is_undone && dr_range_hooks(r).before_commit == NULL};
+        *tally = (struct dr_tally){.is_undone =
+                                       t.is_undone && dr_range_hooks(r).before_commit == nullptr};
     }
     return rc;
 }
@@ -428,8 +430,8 @@ enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_
 enum dr_code sqlite_delete_for_rehearsal(struct sqlite_store *s, const struct dr_range *r,
                                          const struct dr_batch *batch, struct dr_err *err)
 {
-    DR_AUTO(change) struct change c = {0};
-    struct dr_tally unused = {0};
+    DR_AUTO(change) struct change c = {};
+    struct dr_tally unused = {};
     DR_TRY(init_change(&c, s, r, batch, &unused, err));
     DR_TRY(load_for_writing(&c, err));
     return erase_carefully(&c, err);
@@ -455,11 +457,11 @@ static enum dr_code run_probe(struct change *c, struct dr_err *err)
 enum dr_code sqlite_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err)
 {
-    DR_AUTO(change) struct change c = {0};
-    *tally = (struct dr_tally){0};
+    DR_AUTO(change) struct change c = {};
+    *tally = (struct dr_tally){};
     DR_TRY(init_change(&c, impl, r, batch, tally, err));
     DR_TRY(sqlite_begin_read(c.node, err));
-    const bool has_values = batch->count > 0 && batch->item[0].value != NULL;
+    const bool has_values = batch->count > 0 && batch->item[0].value != nullptr;
     const enum dr_code rc =
         has_values ? sqlite_probe_rows(impl, c.node, r, batch, tally, err) : run_probe(&c, err);
     sqlite_end_read(c.node);

@@ -19,7 +19,7 @@ static bool exists(struct dr_sql_script *x, const char *type, const char *name, 
     const char *its_table = dr_sql_cell(&rows, 0, 1);
     if (rows.count > 0 && strcmp(its_type, type) != 0) {
         dr_sql_fail(x, DR_CONFLICT, "\"%s\" is a %s, not a %s", name, its_type, type);
-    } else if (rows.count > 0 && on != NULL && sqlite3_stricmp(its_table, on) != 0) {
+    } else if (rows.count > 0 && on != nullptr && sqlite3_stricmp(its_table, on) != 0) {
         dr_sql_fail(x, DR_CONFLICT, "an index \"%s\" exists already, on table \"%s\"", name,
                     its_table);
     }
@@ -29,7 +29,7 @@ static bool exists(struct dr_sql_script *x, const char *type, const char *name, 
 static enum dr_code rename_table(struct dr_sql_script *x, const struct dr_store_command *c,
                                  bool has_old)
 {
-    const bool has_new = exists(x, "table", c->to, NULL);
+    const bool has_new = exists(x, "table", c->to, nullptr);
     DR_TRY(x->rc);
     if (!has_old && has_new) {
         return DR_OK;
@@ -65,7 +65,7 @@ static enum dr_code check_allowed(const struct sqlite_store *s, const struct dr_
         return dr_fail(err, DR_UNSUPPORTED, "%s: whole tables are changed in plain files only",
                        s->path);
     }
-    if (c->schema != NULL && strcasecmp(c->schema, "main") != 0) {
+    if (c->schema != nullptr && strcasecmp(c->schema, "main") != 0) {
         return dr_fail(err, DR_REFUSED, "only the schema main is changed, not %s", c->schema);
     }
     const char *name = is_about_index(c) ? c->index : c->table;
@@ -79,12 +79,12 @@ static enum dr_code check_allowed(const struct sqlite_store *s, const struct dr_
 static enum dr_code run_one(struct sqlite_node *n, const struct dr_store_command *c,
                             struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, nullptr, err);
     bool is_create = c->action == DR_DO_CREATE_TABLE || c->action == DR_DO_CREATE_INDEX;
     const char *type = is_about_index(c) ? "index" : "table";
     const char *name = is_about_index(c) ? c->index : c->table;
     const char *quoted = dr_sql_name(&x, name);
-    const bool is_there = exists(&x, type, name, is_create ? c->table : NULL);
+    const bool is_there = exists(&x, type, name, is_create ? c->table : nullptr);
     DR_TRY(x.rc);
     if (c->action == DR_DO_RENAME) {
         return rename_table(&x, c, is_there);
@@ -92,7 +92,7 @@ static enum dr_code run_one(struct sqlite_node *n, const struct dr_store_command
     if (is_there == is_create) {
         return DR_OK;
     }
-    if (is_create && c->statement != NULL) { /* rows that break a unique index are DR_CONFLICT */
+    if (is_create && c->statement != nullptr) { /* rows that break a unique index are DR_CONFLICT */
         return dr_sqlite_exec(&n->sql, c->statement, err);
     }
     if (is_create) {
@@ -116,7 +116,7 @@ static enum dr_code run_all(const struct sqlite_store *s, struct sqlite_node *n,
                             const struct dr_store_command *first, struct dr_err *err)
 {
     DR_TRY(dr_fault_pass("store.sqlite.command.begun", err));
-    for (const struct dr_store_command *c = first; c != NULL; c = c->next) {
+    for (const struct dr_store_command *c = first; c != nullptr; c = c->next) {
         DR_TRY(check_allowed(s, c, err));
         DR_TRY(run_one(n, c, err));
     }
@@ -126,7 +126,7 @@ static enum dr_code run_all(const struct sqlite_store *s, struct sqlite_node *n,
 enum dr_code sqlite_command(void *impl, const char *node, const struct dr_store_command *first,
                             struct dr_err *err)
 {
-    struct sqlite_node *n = NULL;
+    struct sqlite_node *n = nullptr;
     DR_TRY(sqlite_node_find(impl, node, &n, err));
     DR_TRY(dr_sqldb_begin(n->db, err));
     n->writes++;
@@ -141,7 +141,7 @@ enum dr_code sqlite_command(void *impl, const char *node, const struct dr_store_
 enum dr_code sqlite_can_run(void *impl, const char *node, const struct dr_store_command *c,
                             bool is_now, struct dr_err *err)
 {
-    struct sqlite_node *n = NULL;
+    struct sqlite_node *n = nullptr;
     DR_TRY(check_allowed(impl, c, err));
     const enum dr_code rc = is_now ? sqlite_node_find(impl, node, &n, err) : DR_OK;
     /* A missing node says nothing about the table, which may well be there. */

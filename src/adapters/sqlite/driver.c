@@ -58,11 +58,11 @@ static enum dr_code note_refusal(struct sqlite_node *n, enum dr_code rc, struct 
     const char *name = strstr(sqlite3_errmsg(n->sql.db), before);
     n->refusal.kind = refusal_of(sqlite3_extended_errcode(n->sql.db));
     dr_copy_text(n->refusal.name, sizeof n->refusal.name,
-                 name == NULL ? "" : name + strlen(before));
+                 name == nullptr ? "" : name + strlen(before));
     if (n->refusal.kind != DR_REFUSAL_UNIQUE) {
         return rc;
     }
-    if (err != NULL) {
+    if (err != nullptr) {
         err->code = DR_EXISTS;
     }
     return DR_EXISTS;
@@ -71,16 +71,16 @@ static enum dr_code note_refusal(struct sqlite_node *n, enum dr_code rc, struct 
 static enum dr_code read_rows(struct sqlite_node *n, sqlite3_stmt *st, dr_sqldb_row_fn row,
                               void *arg, struct dr_err *err)
 {
-    DR_AUTO(free) struct dr_value *value = NULL;
+    DR_AUTO(free) struct dr_value *value = nullptr;
     while (true) {
         bool has_row = false;
         const enum dr_code rc = dr_sqlite_step(&n->sql, st, &has_row, err);
         if (!has_row) {
             return rc == DR_OK ? DR_OK : note_refusal(n, rc, err);
         }
-        if (row != NULL) {
+        if (row != nullptr) {
             const uint32_t count = (uint32_t)sqlite3_column_count(st);
-            value = value != NULL ? value : dr_calloc(count, sizeof *value);
+            value = value != nullptr ? value : dr_calloc(count, sizeof *value);
             DR_TRY(sqlite_read_columns(n, st, 0, count, value, err));
             DR_TRY(row(arg, value, count, err));
         }
@@ -118,7 +118,7 @@ static enum dr_code run_statement(struct sqlite_node *n, const char *sql,
                                   const struct dr_value *param, uint32_t param_count,
                                   dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     bool is_cached = param_count > 0 && strlen(sql) <= CACHED_SQL_BYTES_MAX;
     DR_TRY(is_cached ? sqlite_prepare(n, sql, &st, err)
                      : dr_sqlite_prepare(&n->sql, sql, &st, err));
@@ -169,7 +169,7 @@ static struct dr_sqldb_refusal *last_refusal(void *impl)
 static void set_triggers(void *impl, bool is_on)
 {
     const struct sqlite_node *n = impl;
-    (void)sqlite3_db_config(n->sql.db, SQLITE_DBCONFIG_ENABLE_TRIGGER, (int)is_on, NULL);
+    (void)sqlite3_db_config(n->sql.db, SQLITE_DBCONFIG_ENABLE_TRIGGER, (int)is_on, nullptr);
 }
 
 static int is_overdue(void *impl)
@@ -180,7 +180,7 @@ static int is_overdue(void *impl)
 static void limit_time(void *impl, int64_t ms)
 {
     struct sqlite_node *n = impl;
-    if (n == NULL) {
+    if (n == nullptr) {
         return;
     }
     n->deadline = dr_mono_now() + ms;

@@ -15,8 +15,8 @@ static enum dr_code read_node(struct sqlite_store *s, const char *node, const ch
                               const char *field, int rows, struct column_facts *facts,
                               struct dr_err *err)
 {
-    struct sqlite_node *n = NULL;
-    const struct sqlite_open_table *t = NULL;
+    struct sqlite_node *n = nullptr;
+    const struct sqlite_open_table *t = nullptr;
     DR_TRY(sqlite_node_find(s, node, &n, err));
     DR_TRY(sqlite_table_usable(n, table, &t, err));
     const int at = sqlite_column_find(t, field);
@@ -24,7 +24,7 @@ static enum dr_code read_node(struct sqlite_store *s, const char *node, const ch
         return DR_OK;
     }
     const struct sqlite_column *c = &t->column[at];
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, nullptr, err);
     facts->affinity = c->affinity;
     facts->classes |= (unsigned)dr_sql_number(
         &x,
@@ -73,7 +73,7 @@ enum dr_code sqlite_filter_fit(struct sqlite_store *s, const struct dr_survey *s
     struct dr_field_type type[DR_FILTER_TERMS_MAX];
     for (uint32_t i = 0; i < f->term_count; i++) {
         const struct dr_term *t = &f->term[i];
-        struct column_facts facts = {0};
+        struct column_facts facts = {};
         unsigned wanted = 0;
         for (uint32_t k = 0; k < t->value_count; k++) {
             wanted |= 1U << dr_filter_value_class(&t->value[k]);

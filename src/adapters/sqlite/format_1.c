@@ -50,8 +50,8 @@ static bool find_names(struct search *s, uint32_t count, uint32_t next)
         for (uint32_t i = 0; i < s->dropped_count; i++) {
             const char *dropped = s->dropped[i];
             s->name[count] = dropped;
-            s->dropped[i] = NULL;
-            bool is_found = dropped != NULL && find_names(s, count + 1, next);
+            s->dropped[i] = nullptr;
+            bool is_found = dropped != nullptr && find_names(s, count + 1, next);
             s->dropped[i] = dropped;
             if (is_found) {
                 return true;
@@ -69,14 +69,14 @@ static bool find_names(struct search *s, uint32_t count, uint32_t next)
 static const char *column_part(const char *option)
 {
     const char *dot = strrchr(option, '.');
-    return dot == NULL ? option : dot + 1;
+    return dot == nullptr ? option : dot + 1;
 }
 
 static const char *name_before(const struct dr_fit_location *location, const char *today)
 {
     DR_JSON_MEMBERS (option, value, json_object_get(location->fit, "rename_column")) {
         const char *now = dr_fit_column_name(location, column_part(option));
-        if (now != NULL && sqlite3_stricmp(now, today) == 0) {
+        if (now != nullptr && sqlite3_stricmp(now, today) == 0) {
             return column_part(option);
         }
     }
@@ -137,9 +137,9 @@ static void find_shape(struct dr_sql_batch *b, const struct sqlite_open_table *t
 
 static bool decode_item(const struct dr_item *item, struct dr_value *v, uint32_t *count_out)
 {
-    bool is_good =
-        dr_values_decode(item->value, item->value_len, v, VALUES_MAX, count_out, NULL) == DR_OK &&
-        *count_out > 1 && v[0].type == DR_V_INT;
+    bool is_good = dr_values_decode(item->value, item->value_len, v, VALUES_MAX, count_out,
+                                    nullptr) == DR_OK &&
+                   *count_out > 1 && v[0].type == DR_V_INT;
     for (uint32_t k = 1; is_good && k < *count_out; k++) {
         is_good = v[k].type != DR_V_MIN && v[k].type != DR_V_MAX && v[k].type != DR_V_TAGGED;
     }
@@ -197,14 +197,14 @@ enum dr_code sqlite_decode_format_1(struct sqlite_node *n, struct dr_sql_batch *
                                     struct dr_err *err)
 {
     const struct dr_restore *restore = b->range->restore;
-    const struct dr_fit_location location = {restore == NULL ? NULL : restore->fit, b->shape.schema,
-                                             b->shape.table, NULL};
+    const struct dr_fit_location location = {restore == nullptr ? nullptr : restore->fit,
+                                             b->shape.schema, b->shape.table, nullptr};
     const char *renamed = dr_fit_table_name(&location);
-    const struct sqlite_open_table *t = NULL;
-    if (renamed != NULL && dr_starts_with(renamed, "main.")) {
+    const struct sqlite_open_table *t = nullptr;
+    if (renamed != nullptr && dr_starts_with(renamed, "main.")) {
         renamed += strlen("main.");
     }
-    enum dr_code rc = sqlite_table_get(n, renamed != NULL ? renamed : b->shape.table, &t, err);
+    enum dr_code rc = sqlite_table_get(n, renamed != nullptr ? renamed : b->shape.table, &t, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         return reject_all(b, err);

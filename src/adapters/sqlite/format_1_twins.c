@@ -18,7 +18,7 @@ struct copies {
 
 static void make_room(struct sqlite_old_twins *t, const struct dr_range *r, size_t more)
 {
-    const char *spec = r->spec == NULL ? "" : r->spec;
+    const char *spec = r->spec == nullptr ? "" : r->spec;
     const uint64_t range =
         XXH3_64bits_withSeed(spec, strlen(spec), XXH3_64bits(r->collection, strlen(r->collection)));
     if (t->range != range || t->hashes.count + more > ROWS_MAX) {
@@ -37,10 +37,10 @@ static int64_t rowid_of(const struct dr_sql_batch *b, uint64_t i)
 static void count_copies(struct sqlite_old_twins *t, const struct dr_sql_batch *b,
                          struct copies **of)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (uint64_t i = 0; i < b->batch->count; i++) {
-        if (b->row[i].value == NULL) {
-            of[i] = NULL;
+        if (b->row[i].value == nullptr) {
+            of[i] = nullptr;
             continue;
         }
         dr_str_clear(&text);
@@ -53,13 +53,13 @@ static void count_copies(struct sqlite_old_twins *t, const struct dr_sql_batch *
         of[i]->in_batch = 0;
     }
     for (uint64_t i = 0; i < b->batch->count; i++) {
-        if (of[i] != NULL) {
+        if (of[i] != nullptr) {
             of[i]->count += rowid_of(b, i) < of[i]->lowest || rowid_of(b, i) > of[i]->highest;
             of[i]->in_batch++;
         }
     }
     for (uint64_t i = 0; i < b->batch->count; i++) {
-        if (of[i] != NULL) {
+        if (of[i] != nullptr) {
             of[i]->lowest = rowid_of(b, i) < of[i]->lowest ? rowid_of(b, i) : of[i]->lowest;
             of[i]->highest = rowid_of(b, i) > of[i]->highest ? rowid_of(b, i) : of[i]->highest;
         }
@@ -70,13 +70,13 @@ static void count_copies(struct sqlite_old_twins *t, const struct dr_sql_batch *
 static enum dr_code are_gaps(struct sqlite_node *n, const struct sqlite_open_table *t,
                              const struct dr_sql_batch *b, bool *out, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, nullptr, err);
     dr_str_addf(&x.text, "SELECT min(%s) > ?1 FROM %s WHERE %s >= ?1", t->rowid, t->quoted,
                 t->rowid);
     DR_AUTO(statement) struct sqlite_statement gap = sqlite_statement(n, &x);
     *out = true;
     for (uint64_t i = 0; *out && i < b->batch->count; i++) {
-        if (b->row[i].value != NULL) {
+        if (b->row[i].value != nullptr) {
             sqlite_rewind(&gap, &(struct dr_value){.type = DR_V_INT, .i = rowid_of(b, i)}, 1);
             *out = sqlite_next(&gap) && sqlite3_column_int(gap.st, 0) != 0;
         }
@@ -91,11 +91,11 @@ enum dr_code sqlite_guess_twins(struct sqlite_node *n, const struct sqlite_open_
     DR_AUTO(free) struct copies **of = dr_calloc(b->batch->count + 1, sizeof(struct copies *));
     make_room(&n->old_twins, b->range, b->batch->count);
     count_copies(&n->old_twins, b, of);
-    if (t->rowid != NULL && dr_sql_batch_mode(b) != DR_RESTORE_COMPARE) {
+    if (t->rowid != nullptr && dr_sql_batch_mode(b) != DR_RESTORE_COMPARE) {
         DR_TRY(are_gaps(n, t, b, &has_gaps, err));
     }
     for (uint64_t i = 0; i < b->batch->count; i++) {
-        if (of[i] != NULL) {
+        if (of[i] != nullptr) {
             const int64_t others = (int64_t)of[i]->count - of[i]->in_batch;
             b->row[i].twins = has_gaps ? DR_TWINS_UNKNOWN : others > 0 ? others : 0;
         }

@@ -39,8 +39,8 @@ enum dr_code sqlite_hash_column(struct sqlite_store *s, const char *collection, 
                                 const char **out, struct dr_err *err)
 {
     const char *dot = strchr(collection, '.');
-    *out = NULL;
-    if (s->is_plain || dot == NULL) {
+    *out = nullptr;
+    if (s->is_plain || dot == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: %s is not sharded", s->path, collection);
     }
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->layout->db, a, err);
@@ -48,7 +48,7 @@ enum dr_code sqlite_hash_column(struct sqlite_store *s, const char *collection, 
     dr_sql_bind_text(&x, dot + 1);
     const char *column = dr_sql_string(&x, "SELECT hash_column FROM drover_collections WHERE "
                                            "database = ? AND name = ? AND sharding = 'hashed'");
-    if (column == NULL || column[0] == '\0') {
+    if (column == nullptr || column[0] == '\0') {
         return dr_sql_fail(&x, DR_NOT_FOUND, "%s: the layout has no hash column for %s", s->path,
                            collection);
     }
@@ -112,8 +112,8 @@ static void copy_indexes(struct surveyor *v, const struct sqlite_open_table *t)
 /* The commands that make the table and its indexes again. */
 static enum dr_code read_create_text(struct surveyor *v, struct sqlite_node *n, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, nullptr, err);
+    DR_AUTO(str) struct dr_str text = {};
     dr_sql_bind_text(&x, v->table);
     const struct dr_sql_rows rows = dr_sql_query(
         &x, "SELECT sql, name, type FROM sqlite_master WHERE tbl_name = ? COLLATE NOCASE "
@@ -121,11 +121,11 @@ static enum dr_code read_create_text(struct surveyor *v, struct sqlite_node *n, 
     DR_TRY(x.rc);
     for (size_t i = 0; i < rows.count; i++) {
         bool is_index = strcmp(dr_sql_cell(&rows, i, 2), "index") == 0;
-        const struct dr_store_command create = {.action = is_index ? DR_DO_CREATE_INDEX
-                                                                   : DR_DO_CREATE_TABLE,
-                                                .table = v->table,
-                                                .index = is_index ? dr_sql_cell(&rows, i, 1) : NULL,
-                                                .statement = dr_sql_cell(&rows, i, 0)};
+        const struct dr_store_command create = {
+            .action = is_index ? DR_DO_CREATE_INDEX : DR_DO_CREATE_TABLE,
+            .table = v->table,
+            .index = is_index ? dr_sql_cell(&rows, i, 1) : nullptr,
+            .statement = dr_sql_cell(&rows, i, 0)};
         dr_store_command_encode(&create, &text);
     }
     const struct dr_store_command drop = {.action = DR_DO_DROP_TABLE, .table = v->table};
@@ -140,19 +140,19 @@ static enum dr_code read_create_text(struct surveyor *v, struct sqlite_node *n, 
 static enum dr_code survey_children(struct surveyor *v, struct sqlite_node *n,
                                     const struct sqlite_open_table *t, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, nullptr, err);
     struct dr_collection *c = v->at;
     struct sqlite_walk w = {.table = t};
     sqlite_plan_references(&w, true, v->arena);
-    c->has_reference = c->has_reference || w.references.tables != NULL;
-    bool is_wanted = v->survey->only == NULL
-                         ? v->only == NULL
+    c->has_reference = c->has_reference || w.references.tables != nullptr;
+    bool is_wanted = v->survey->only == nullptr
+                         ? v->only == nullptr
                          : strcmp(v->survey->only, strchr(c->name, '.') + 1) == 0;
-    if (is_wanted && c->missing_field == NULL && c->filter_error == NULL) {
+    if (is_wanted && c->missing_field == nullptr && c->filter_error == nullptr) {
         c->rows_referenced +=
-            sqlite_count_referenced(&x, &w, c->filter != NULL ? c->filter : v->filter);
+            sqlite_count_referenced(&x, &w, c->filter != nullptr ? c->filter : v->filter);
     }
-    c->keeps_parents = v->filter != NULL || (dr_sql_ok(&x) && c->rows_referenced == 0);
+    c->keeps_parents = v->filter != nullptr || (dr_sql_ok(&x) && c->rows_referenced == 0);
     return x.rc;
 }
 
@@ -188,7 +188,7 @@ static enum dr_code warn_of_sorting(struct surveyor *v, const struct sqlite_open
 {
     const char *const *key = v->at->key;
     uint32_t count = v->at->key_count;
-    const char *hashed[1] = {NULL};
+    const char *hashed[1] = {nullptr};
     if (v->at->sharding == DR_SHARDED_HASHED) {
         enum dr_code rc = sqlite_hash_column(v->store, v->at->name, v->arena, &hashed[0], err);
         if (rc != DR_OK) {
@@ -216,15 +216,16 @@ static enum dr_code describe_table(struct surveyor *v, struct sqlite_node *n,
 {
     bool is_of_virtual = t->described->is_system && !begins(v->table, "sqlite_");
     dr_sql_obstacles(t->described, v->arena, &v->at->obstacles);
-    v->at->shard_of =
-        t->described->shard_of == NULL ? NULL : dr_arena_strdup(v->arena, t->described->shard_of);
+    v->at->shard_of = t->described->shard_of == nullptr
+                          ? nullptr
+                          : dr_arena_strdup(v->arena, t->described->shard_of);
     v->at->is_view = t->is_view;
     v->at->is_system = t->is_virtual || is_of_virtual || begins(v->table, "sqlite_") ||
                        begins(v->table, "drover_");
     if (t->is_virtual || is_of_virtual) {
         dr_warn(v->at->warnings, DR_WARN_REMARK, "belongs to a virtual table");
     }
-    if (t->id_count == 1 && t->id[0].sql == NULL) {
+    if (t->id_count == 1 && t->id[0].sql == nullptr) {
         dr_warn(v->at->warnings, DR_WARN_ITEMS_STAY,
                 "its rows cannot be named: rowid, _rowid_ and oid are columns");
     }
@@ -242,12 +243,12 @@ static enum dr_code describe_table(struct surveyor *v, struct sqlite_node *n,
 
 static const char *missing_field(const struct sqlite_open_table *t, const struct dr_filter *f)
 {
-    for (uint32_t i = 0; f != NULL && i < f->term_count; i++) {
+    for (uint32_t i = 0; f != nullptr && i < f->term_count; i++) {
         if (sqlite_column_find(t, f->term[i].field) < 0) {
             return f->term[i].field;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void make_range(const struct surveyor *v, const struct dr_chunk *c,
@@ -295,13 +296,13 @@ static enum dr_code count_table(struct surveyor *v, struct sqlite_node *n,
                                 const struct sqlite_open_table *t, uint64_t *total_out,
                                 uint64_t *matched_out, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, nullptr, err);
     struct dr_collection *c = v->at;
     bool is_first = true;
     *total_out = dr_sql_count(&x, "SELECT count(*) FROM %s", t->quoted);
-    *matched_out = v->filter == NULL ? *total_out : 0;
+    *matched_out = v->filter == nullptr ? *total_out : 0;
     DR_TRY(x.rc);
-    if (v->filter != NULL && missing_field(t, v->filter) == NULL) {
+    if (v->filter != nullptr && missing_field(t, v->filter) == nullptr) {
         DR_TRY(sqlite_filter_check(t, v->filter, c->name, err));
         dr_str_addf(&x.text, "SELECT count(*) FROM %s", t->quoted);
         sqlite_add_filter(&x, t, c->filter, &is_first);
@@ -334,7 +335,7 @@ static enum dr_code count_node(struct surveyor *v, struct sqlite_node *n,
     if (t->is_view || t->is_virtual) {
         return DR_OK;
     }
-    if (t->legal.refusal != NULL) {
+    if (t->legal.refusal != nullptr) {
         v->at->refusal = dr_arena_strdup(v->arena, t->legal.refusal);
         v->at->withheld = dr_withheld_copy(t->legal.withheld, v->arena);
     }
@@ -342,10 +343,10 @@ static enum dr_code count_node(struct surveyor *v, struct sqlite_node *n,
     v->at->rows_total += total;
     v->at->rows_matched += matched;
     DR_TRY(rc);
-    DR_TRY(count_chunks(v, n->name, missing == NULL && t->legal.refusal == NULL, &sum, &is_known,
-                        err));
+    DR_TRY(count_chunks(v, n->name, missing == nullptr && t->legal.refusal == nullptr, &sum,
+                        &is_known, err));
     DR_TRY(survey_children(v, n, t, err));
-    if (v->filter == NULL && is_known && sum < total && t->legal.holds == NULL) {
+    if (v->filter == nullptr && is_known && sum < total && t->legal.holds == nullptr) {
         dr_warn(v->at->warnings, DR_WARN_ITEMS_STAY,
                 "node %s holds %" PRIu64 " rows outside its chunks (orphans)", n->name,
                 total - sum);
@@ -366,23 +367,23 @@ static bool has_chunk_on(const struct dr_collection *c, const char *node)
 /* Surveys one node's part of the collection. Only a failure of the primary is fatal. */
 static enum dr_code survey_node(struct surveyor *v, const char *name, struct dr_err *err)
 {
-    struct sqlite_node *n = NULL;
-    const struct sqlite_open_table *t = NULL;
+    struct sqlite_node *n = nullptr;
+    const struct sqlite_open_table *t = nullptr;
     bool is_primary = strcmp(name, v->primary) == 0;
     enum dr_code rc = sqlite_node_find(v->store, name, &n, err);
     if (rc == DR_OK) {
         rc = sqlite_table_get(n, v->table, &t, err);
     }
-    if (rc == DR_NOT_FOUND && n != NULL && !is_primary && !has_chunk_on(v->at, name)) {
+    if (rc == DR_NOT_FOUND && n != nullptr && !is_primary && !has_chunk_on(v->at, name)) {
         dr_err_clear(err);
         return DR_OK; /* a shard that never got a chunk need not have the table */
     }
     if (rc != DR_OK) {
-        return is_primary && n == NULL ? rc : soften(v, rc, err);
+        return is_primary && n == nullptr ? rc : soften(v, rc, err);
     }
     if (is_primary) {
         const char *missing = missing_field(t, v->filter);
-        if (missing != NULL) {
+        if (missing != nullptr) {
             dr_warn(v->at->warnings, DR_WARN_NOT_FOUND, "has no field \"%s\"", missing);
             v->at->missing_field = dr_arena_strdup(v->arena, missing);
         }
@@ -397,7 +398,7 @@ static enum dr_code survey_collection(struct surveyor *v, struct dr_err *err)
     v->at->warnings = dr_warnings_create(v->arena);
     v->at->is_counted = true;
     v->has_rest = false;
-    if (v->filter != NULL) {
+    if (v->filter != nullptr) {
         DR_TRY(sqlite_filter_fit(v->store, v->survey, v->table, v->filter, v->at, err));
     }
     DR_TRY(survey_node(v, v->primary, err)); /* the primary first: it describes the table */
@@ -427,7 +428,7 @@ static void set_one_chunk(struct surveyor *v)
 /* Adds an empty collection for each table and view. */
 static enum dr_code list_plain_file(struct surveyor *v, struct dr_err *err)
 {
-    struct sqlite_node *n = NULL;
+    struct sqlite_node *n = nullptr;
     if (strcmp(v->survey->database, "main") != 0) {
         return dr_fail(err, DR_NOT_FOUND,
                        "%s: there is no database \"%s\"; a plain file has only \"main\"",
@@ -437,12 +438,12 @@ static enum dr_code list_plain_file(struct surveyor *v, struct dr_err *err)
     v->survey->node = dr_arena_memdup(v->arena, &v->primary, sizeof v->primary);
     v->survey->node_count = 1;
     DR_TRY(sqlite_node_find(v->store, "main", &n, err));
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, nullptr, err);
     const struct dr_sql_rows rows = dr_sql_query(
         &x, "SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') ORDER BY name");
     make_room(v, rows.count);
     for (size_t i = 0; i < rows.count; i++) {
-        if (v->only != NULL && sqlite3_stricmp(v->only, dr_sql_cell(&rows, i, 0)) != 0) {
+        if (v->only != nullptr && sqlite3_stricmp(v->only, dr_sql_cell(&rows, i, 0)) != 0) {
             continue;
         }
         append_collection(v, dr_sql_cell(&rows, i, 0), "main", 1);
@@ -470,7 +471,7 @@ static enum dr_code read_json(struct surveyor *v, const char *text, json_t **out
 static enum dr_code read_bound(struct surveyor *v, const char *text, struct dr_bound *out,
                                struct dr_err *err)
 {
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     DR_TRY(read_json(v, text, &j, err));
     DR_TRY(dr_bound_from_json(j, v->arena, out, err));
     if (out->parts > v->at->key_count) {
@@ -491,7 +492,7 @@ static int order_chunks(const void *a, const void *b)
 
 static enum dr_code read_chunks(struct surveyor *v, const char *name, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(v->store->layout->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(v->store->layout->db, nullptr, err);
     dr_sql_bind_text(&x, v->survey->database);
     dr_sql_bind_text(&x, name);
     const struct dr_sql_rows rows = dr_sql_query(
@@ -510,7 +511,7 @@ static enum dr_code read_chunks(struct surveyor *v, const char *name, struct dr_
 
 static enum dr_code read_key(struct surveyor *v, const char *text, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     DR_TRY(read_json(v, text, &j, err));
     if (!json_is_array(j) || json_array_size(j) == 0 || json_array_size(j) > DR_KEY_PARTS_MAX) {
         return dr_fail(err, DR_CORRUPT, "%s: the key of %s is not an array of 1 to %d column names",
@@ -518,7 +519,7 @@ static enum dr_code read_key(struct surveyor *v, const char *text, struct dr_err
     }
     for (size_t i = 0; i < json_array_size(j); i++) {
         const char *field = json_string_value(json_array_get(j, i));
-        if (field == NULL) {
+        if (field == nullptr) {
             return dr_fail(err, DR_CORRUPT, "%s: the key of %s has a part that is not a name",
                            v->store->path, v->at->name);
         }
@@ -552,7 +553,7 @@ static enum dr_code read_collection(struct surveyor *v, const struct dr_sql_cell
 
 static enum dr_code fail_no_database(const struct surveyor *v, struct dr_sql_script *x)
 {
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {};
     const struct dr_sql_rows rows =
         dr_sql_query(x, "SELECT DISTINCT database FROM drover_collections ORDER BY database");
     for (size_t i = 0; i < rows.count && i <= NAMES_SHOWN_MAX; i++) {
@@ -596,13 +597,13 @@ static enum dr_code list_layout_file(struct surveyor *v, struct dr_err *err)
 
 static enum dr_code run_survey(struct surveyor *v, struct dr_err *err)
 {
-    struct dr_err own = {0};
-    err = err == NULL ? &own : err; /* warnings need the message */
+    struct dr_err own = {};
+    err = err == nullptr ? &own : err; /* warnings need the message */
     enum dr_code rc = v->store->is_plain ? list_plain_file(v, err) : list_layout_file(v, err);
     for (uint32_t i = 0; rc == DR_OK && i < v->survey->collection_count; i++) {
         v->at = &v->survey->collection[i];
         v->table = v->store->is_plain ? v->at->name + strlen("main.") : v->at->name;
-        assert(v->listed != NULL);
+        assert(v->listed != nullptr);
         v->primary = v->listed[i].primary;
         rc = survey_collection(v, err);
         if (rc != DR_OK) {

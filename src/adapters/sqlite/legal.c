@@ -14,29 +14,29 @@ static enum dr_code open_main(struct sqlite_store *s, struct sqlite_node **out, 
 static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
                             struct dr_err *err)
 {
-    struct sqlite_node *n = NULL;
+    struct sqlite_node *n = nullptr;
     DR_TRY(open_main(impl, &n, err));
-    return n != NULL ? dr_sql_legal_examine(n->db, hold, out, err) : DR_OK;
+    return n != nullptr ? dr_sql_legal_examine(n->db, hold, out, err) : DR_OK;
 }
 
 static enum dr_code count(void *impl, const struct dr_legal_hold *hold, struct dr_legal_count *out,
                           struct dr_err *err)
 {
-    struct sqlite_node *n = NULL;
+    struct sqlite_node *n = nullptr;
     DR_TRY(open_main(impl, &n, err));
-    return n != NULL ? dr_sql_legal_recount(n->db, hold, out, err) : DR_OK;
+    return n != nullptr ? dr_sql_legal_recount(n->db, hold, out, err) : DR_OK;
 }
 
 static void use(void *impl, struct dr_legal_holds *holds)
 {
     const struct sqlite_store *s = impl;
-    struct sqlite_node *n = s->is_plain ? s->node[0] : NULL;
-    if (n != NULL && n->db != NULL) {
-        dr_sqldb_set_watch(n->db, NULL); /* it points to the old holds */
+    struct sqlite_node *n = s->is_plain ? s->node[0] : nullptr;
+    if (n != nullptr && n->db != nullptr) {
+        dr_sqldb_set_watch(n->db, nullptr); /* it points to the old holds */
     }
-    for (uint32_t i = 0; n != NULL && i < SQLITE_TABLES_MAX; i++) {
+    for (uint32_t i = 0; n != nullptr && i < SQLITE_TABLES_MAX; i++) {
         sqlite_table_destroy(n->table[i]);
-        n->table[i] = NULL;
+        n->table[i] = nullptr;
         n->holds = holds;
     }
 }
@@ -45,9 +45,9 @@ static enum dr_code find(void *impl, const char *database, const char *table, co
                          struct dr_err *err)
 {
     struct sqlite_store *s = impl;
-    struct sqlite_node *n = NULL;
+    struct sqlite_node *n = nullptr;
     DR_TRY(s->is_plain ? open_main(s, &n, err) : DR_OK);
-    return n != NULL ? dr_sql_legal_find(n->db, n->holds, "main", table, name_out, err) : DR_OK;
+    return n != nullptr ? dr_sql_legal_find(n->db, n->holds, "main", table, name_out, err) : DR_OK;
 }
 
 const struct dr_legal_ops sqlite_legal_ops = {
@@ -66,7 +66,7 @@ uint64_t sqlite_count_held(struct sqlite_node *n, struct dr_sql_script *x,
                            const struct sqlite_walk *w, const struct dr_filter *f)
 {
     bool is_first = true;
-    if (w->table->legal.held == NULL) {
+    if (w->table->legal.held == nullptr) {
         return 0;
     }
     dr_str_addf(&x->text, "SELECT count(*) FROM %s", w->table->quoted);

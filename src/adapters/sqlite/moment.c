@@ -20,8 +20,8 @@ static const double julian_day_of_1970 = 2440587.5;
 static bool has_offset(sqlite3_value *time)
 {
     const char *text = (const char *)sqlite3_value_text(time);
-    const char *colon = text == NULL ? NULL : strchr(text, ':');
-    return colon != NULL && strpbrk(colon, "Zz+-") != NULL;
+    const char *colon = text == nullptr ? nullptr : strchr(text, ':');
+    return colon != nullptr && strpbrk(colon, "Zz+-") != nullptr;
 }
 
 /* Guesses as SQLite does, so that a repeated or skipped hour gets the same answer. */
@@ -41,12 +41,12 @@ static void convert(sqlite3_context *context, int count, sqlite3_value **argumen
     if (sqlite3_value_type(argument[1]) == SQLITE_NULL || !(day >= 0 && day <= JULIAN_DAY_MAX)) {
         return;
     }
-    struct dr_zone *loaded = NULL;
+    struct dr_zone *loaded = nullptr;
     const struct dr_zone *zone = sqlite3_get_auxdata(context, 0);
-    if (zone == NULL) {
+    if (zone == nullptr) {
         const char *name = (const char *)sqlite3_value_text(argument[0]);
         loaded = dr_malloc(sizeof *loaded);
-        if (name == NULL || !dr_zone_load(name, loaded)) {
+        if (name == nullptr || !dr_zone_load(name, loaded)) {
             dr_free(loaded);
             sqlite3_result_error(context, "the time zone of the plan cannot be loaded", -1);
             return;
@@ -61,7 +61,7 @@ static void convert(sqlite3_context *context, int count, sqlite3_value **argumen
         shift_s = to_utc(zone, at_s) - at_s;
     }
     sqlite3_result_double(context, day + (double)shift_s / DAY_S);
-    if (loaded != NULL) {
+    if (loaded != nullptr) {
         sqlite3_set_auxdata(context, 0, loaded, dr_free);
     }
 }
@@ -97,14 +97,15 @@ static void hash_values(sqlite3_context *context, int count, sqlite3_value **arg
 enum dr_code sqlite_add_zone_functions(struct dr_sqlite *sql, struct dr_err *err)
 {
     const int flags = SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_DIRECTONLY;
-    int rc =
-        sqlite3_create_function(sql->db, "drover_localtime", 2, flags, NULL, convert, NULL, NULL);
+    int rc = sqlite3_create_function(sql->db, "drover_localtime", 2, flags, nullptr, convert,
+                                     nullptr, nullptr);
     if (rc == SQLITE_OK) {
-        rc = sqlite3_create_function(sql->db, "drover_utc", 3, flags, NULL, convert, NULL, NULL);
+        rc = sqlite3_create_function(sql->db, "drover_utc", 3, flags, nullptr, convert, nullptr,
+                                     nullptr);
     }
     if (rc == SQLITE_OK) {
-        rc = sqlite3_create_function(sql->db, "drover_hash", -1, flags, NULL, hash_values, NULL,
-                                     NULL);
+        rc = sqlite3_create_function(sql->db, "drover_hash", -1, flags, nullptr, hash_values,
+                                     nullptr, nullptr);
     }
     return rc == SQLITE_OK ? DR_OK : dr_fail_nomem(err);
 }
@@ -115,7 +116,7 @@ enum dr_code sqlite_fix_moment(json_t *job, const char *age_where, struct dr_are
     struct dr_sql_moment m = {.written = dr_json_get_text(job, "where"),
                               .named_zone = dr_json_get_text(job, "where_timezone"),
                               .at_us = dr_json_get_integer(job, "clock_us")};
-    if (m.written == NULL || json_object_get(job, "slice") != NULL) {
+    if (m.written == nullptr || json_object_get(job, "slice") != nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_sql_moment_fix(&m, a, err));

@@ -17,7 +17,7 @@ static enum dr_code set_up(struct sqlite_node *n, struct dr_err *err)
 {
     int64_t is_utf8 = 0;
     /* A misspelt name in double quotes must be an error, not a text that may match every row. */
-    (void)sqlite3_db_config(n->sql.db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
+    (void)sqlite3_db_config(n->sql.db, SQLITE_DBCONFIG_DQS_DML, 0, nullptr);
     DR_TRY(dr_sqlite_exec(&n->sql, "PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL;", err));
     DR_TRY(sqlite_add_zone_functions(&n->sql, err));
     DR_TRY(
@@ -39,9 +39,9 @@ static enum dr_code set_up(struct sqlite_node *n, struct dr_err *err)
 static bool is_at_rest(const char *path)
 {
     char real[PATH_MAX];
-    DR_AUTO(str) struct dr_str wal = {0};
-    DR_AUTO(str) struct dr_str journal = {0};
-    if (realpath(path, real) == NULL) {
+    DR_AUTO(str) struct dr_str wal = {};
+    DR_AUTO(str) struct dr_str journal = {};
+    if (realpath(path, real) == nullptr) {
         return false;
     }
     dr_str_addf(&wal, "%s-wal", real);
@@ -84,23 +84,23 @@ static void disconnect(struct sqlite_node *n)
     sqlite_twins_forget(n);
     dr_sql_loader_destroy(n->loader);
     dr_sqldb_close(n->db);
-    n->loader = NULL;
-    n->db = NULL;
+    n->loader = nullptr;
+    n->db = nullptr;
     for (int i = 0; i < SQLITE_STATEMENTS_MAX; i++) {
         (void)sqlite3_finalize(n->statement[i].st);
         dr_free(n->statement[i].text);
-        n->statement[i] = (struct sqlite_cached){0};
+        n->statement[i] = (struct sqlite_cached){};
     }
     for (int i = 0; i < SQLITE_TABLES_MAX; i++) {
         sqlite_table_destroy(n->table[i]);
-        n->table[i] = NULL;
+        n->table[i] = nullptr;
     }
     dr_sqlite_close(&n->sql);
 }
 
 void sqlite_node_destroy(struct sqlite_node *n)
 {
-    if (n != NULL) {
+    if (n != nullptr) {
         disconnect(n);
         dr_set_fini(&n->old_twins.hashes);
         dr_free(n->old_twins.copies);
@@ -113,8 +113,8 @@ void sqlite_node_destroy(struct sqlite_node *n)
 
 enum dr_code sqlite_node_connect(struct sqlite_node *n, struct dr_err *err)
 {
-    assert(n != NULL);
-    const enum dr_code rc = n->sql.db != NULL ? DR_OK : sqlite_node_open(n, err);
+    assert(n != nullptr);
+    const enum dr_code rc = n->sql.db != nullptr ? DR_OK : sqlite_node_open(n, err);
     if (rc != DR_OK) {
         dr_wrap(err, "node %s", n->name);
     }
@@ -136,7 +136,7 @@ enum dr_code sqlite_node_follow_path(struct sqlite_node *n, struct dr_err *err)
 static const char *join_path(struct dr_sql_script *x, const char *layout_path, const char *path)
 {
     const char *slash = strrchr(layout_path, '/');
-    if (path[0] == '/' || slash == NULL) {
+    if (path[0] == '/' || slash == nullptr) {
         return path;
     }
     return dr_sql_format(x, "%.*s/%s", (int)(slash - layout_path), layout_path, path);
@@ -149,23 +149,23 @@ static struct sqlite_node *find_known(struct sqlite_store *s, const char *name)
             return s->node[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum dr_code sqlite_node_find(struct sqlite_store *s, const char *name, struct sqlite_node **out,
                               struct dr_err *err)
 {
     struct sqlite_node *n = find_known(s, name);
-    *out = NULL;
+    *out = nullptr;
     if (s->is_plain) {
-        if (n == NULL) {
+        if (n == nullptr) {
             return dr_fail(err, DR_NOT_FOUND, "%s: no node \"%s\"; a plain file has only \"main\"",
                            s->path, name);
         }
         *out = n;
         return sqlite_node_connect(n, err);
     }
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->layout->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->layout->db, nullptr, err);
     dr_sql_bind_text(&x, name);
     const struct dr_sql_rows rows =
         dr_sql_query(&x, "SELECT path FROM drover_shards WHERE name = ?");
@@ -173,7 +173,7 @@ enum dr_code sqlite_node_find(struct sqlite_store *s, const char *name, struct s
         return dr_sql_fail(&x, DR_NOT_FOUND, "%s: the layout has no node \"%s\"", s->path, name);
     }
     const char *path = join_path(&x, s->path, dr_sql_cell(&rows, 0, 0));
-    if (n == NULL) {
+    if (n == nullptr) {
         n = sqlite_node_create(name, path);
         n->guards = s->guards;
         s->node = dr_realloc(s->node, (s->node_count + 1) * sizeof(struct sqlite_node *));
@@ -210,17 +210,17 @@ enum dr_code sqlite_prepare(struct sqlite_node *n, const char *text, sqlite3_stm
                             struct dr_err *err)
 {
     struct sqlite_cached *oldest = &n->statement[0];
-    *out = NULL;
+    *out = nullptr;
     for (int i = 0; i < SQLITE_STATEMENTS_MAX; i++) {
         struct sqlite_cached *s = &n->statement[i];
-        if (s->text != NULL && strcmp(s->text, text) == 0) {
+        if (s->text != nullptr && strcmp(s->text, text) == 0) {
             s->used_at = ++n->clock;
             *out = s->st;
             return DR_OK;
         }
         oldest = s->used_at < oldest->used_at ? s : oldest;
     }
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     DR_TRY(dr_sqlite_prepare(&n->sql, text, &st, err));
     (void)sqlite3_finalize(oldest->st);
     dr_free(oldest->text);
@@ -231,7 +231,7 @@ enum dr_code sqlite_prepare(struct sqlite_node *n, const char *text, sqlite3_stm
 
 void sqlite_done(sqlite3_stmt *st)
 {
-    if (st != NULL) {
+    if (st != nullptr) {
         (void)sqlite3_reset(st);
         (void)sqlite3_clear_bindings(st);
     }
@@ -241,7 +241,7 @@ void sqlite_done(sqlite3_stmt *st)
 
 static enum dr_code run(struct sqlite_node *n, const char *text, struct dr_err *err)
 {
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     DR_TRY(sqlite_prepare(n, text, &st, err));
     return dr_sqlite_run(&n->sql, st, err);
 }
@@ -286,7 +286,7 @@ enum dr_code sqlite_commit(struct sqlite_node *n, struct dr_err *err)
 enum dr_code sqlite_read_pragma(struct sqlite_node *n, const char *text, int64_t *out,
                                 struct dr_err *err)
 {
-    DR_AUTO(statement) struct sqlite_statement s = {0};
+    DR_AUTO(statement) struct sqlite_statement s = {};
     bool has_row = false;
     DR_TRY(sqlite_prepare(n, text, &s.st, err));
     DR_TRY(dr_sqlite_step(&n->sql, s.st, &has_row, err));
@@ -321,9 +321,9 @@ enum dr_code sqlite_node_version(struct sqlite_node *n, const char *table, uint6
 static enum dr_code read_plain_epoch(struct sqlite_store *s, const char *collection, uint64_t *out,
                                      struct dr_err *err)
 {
-    struct sqlite_node *n = NULL;
-    const struct sqlite_open_table *t = NULL;
-    const char *name = NULL;
+    struct sqlite_node *n = nullptr;
+    const struct sqlite_open_table *t = nullptr;
+    const char *name = nullptr;
     *out = 0;
     DR_TRY(sqlite_node_find(s, "main", &n, err));
     DR_TRY(sqlite_table_name(s, collection, &name, err));
@@ -339,10 +339,10 @@ enum dr_code sqlite_epoch(void *impl, const char *collection, uint64_t *out, str
     if (s->is_plain) {
         return read_plain_epoch(s, collection, out, err);
     }
-    if (dot == NULL) {
+    if (dot == nullptr) {
         return dr_fail(err, DR_INPUT, "\"%s\" is no \"database.name\"", collection);
     }
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->layout->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->layout->db, nullptr, err);
     dr_sql_bind_text(&x, dr_sql_format(&x, "%.*s", (int)(dot - collection), collection));
     dr_sql_bind_text(&x, dot + 1);
     const uint64_t epoch =

@@ -12,7 +12,7 @@ static enum dr_code add_key(struct sqlite_walk *w, const char *field, struct dr_
     if (column < 0) {
         return dr_fail(err, DR_INPUT, "table %s has no column \"%s\"", w->table->name, field);
     }
-    assert(w->ref != NULL);
+    assert(w->ref != nullptr);
     w->ref[w->ref_count++] = (struct sqlite_ref){
         .sql = w->table->column[column].quoted,
         .affinity = w->table->column[column].affinity,
@@ -61,12 +61,13 @@ static bool begins_with_keys(const struct dr_index *x, const struct sqlite_walk 
 
 static const struct dr_index *find_index(const struct sqlite_walk *w, const char *name)
 {
-    const struct dr_index *best = NULL;
+    const struct dr_index *best = nullptr;
     for (uint32_t i = 0; i < w->table->index_count; i++) {
         const struct dr_index *x = &w->table->index[i];
-        if (name != NULL) {
+        if (name != nullptr) {
             best = strcmp(x->name, name) == 0 ? x : best;
-        } else if (begins_with_keys(x, w) && (best == NULL || x->field_count < best->field_count)) {
+        } else if (begins_with_keys(x, w) &&
+                   (best == nullptr || x->field_count < best->field_count)) {
             best = x;
         }
     }
@@ -90,7 +91,7 @@ static enum dr_code use_index(struct sqlite_walk *w, const struct dr_index *x, b
 static enum dr_code plan_hashed(struct sqlite_store *s, const struct dr_range *r,
                                 struct dr_arena *a, struct sqlite_walk *w, struct dr_err *err)
 {
-    const char *column = NULL;
+    const char *column = nullptr;
     if (r->key_count != 1) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "%s: a hashed key of %" PRIu32 " fields; only one is "
@@ -113,7 +114,7 @@ static enum dr_code plan_index(const struct sqlite_node *n, const struct dr_rang
         return DR_OK;
     }
     const struct dr_index *x = find_index(w, r->index);
-    if (x == NULL) {
+    if (x == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "node %s: table %s has no index \"%s\"", n->name,
                        w->table->name, r->index);
     }
@@ -132,8 +133,8 @@ static enum dr_code plan_keys(struct sqlite_store *s, const struct dr_range *r, 
     }
     w->key_count = w->ref_count;
     w->is_own_tree = is_own_order(w);
-    const struct dr_index *x = w->is_own_tree ? NULL : find_index(w, NULL);
-    return x != NULL ? use_index(w, x, false, a, err) : DR_OK;
+    const struct dr_index *x = w->is_own_tree ? nullptr : find_index(w, nullptr);
+    return x != nullptr ? use_index(w, x, false, a, err) : DR_OK;
 }
 
 /* Whether an index that cannot be walked begins with the walk's first column. */
@@ -170,17 +171,17 @@ static enum dr_code plan_spec(const struct dr_range *r, struct dr_arena *a, stru
         memcpy(w->ref, w->table->id, own * sizeof *w->ref);
     }
     w->is_own_tree = is_own_order(w);
-    const struct dr_index *x = spec.listed_index != NULL ? find_index(w, spec.listed_index)
-                               : w->is_own_tree          ? NULL
-                                                         : find_index(w, NULL);
-    w->is_listed = x == NULL && !w->is_own_tree;
+    const struct dr_index *x = spec.listed_index != nullptr ? find_index(w, spec.listed_index)
+                               : w->is_own_tree             ? nullptr
+                                                            : find_index(w, nullptr);
+    w->is_listed = x == nullptr && !w->is_own_tree;
     if (w->is_listed && !has_other_order(w)) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "no index of table %s begins with the key %s%s; create one or name another "
                        "key",
                        w->table->name, spec.key[0], spec.key_count > 1 ? ", ..." : "");
     }
-    return x == NULL ? DR_OK : use_index(w, x, spec.listed_index != NULL, a, err);
+    return x == nullptr ? DR_OK : use_index(w, x, spec.listed_index != nullptr, a, err);
 }
 
 enum dr_code sqlite_walk_plan(struct sqlite_store *s, struct sqlite_node *n,
@@ -223,14 +224,14 @@ static const struct dr_value *find_field(void *arg, const char *field)
 {
     const struct row_view *row = arg;
     int column = sqlite_column_find(row->table, field);
-    return column < 0 ? NULL : &row->value[column];
+    return column < 0 ? nullptr : &row->value[column];
 }
 
 bool sqlite_row_selected(const struct sqlite_walk *w, const struct dr_range *r,
                          const struct dr_value *value)
 {
     struct row_view row = {.table = w->table, .value = value};
-    struct dr_bound at = {0};
+    struct dr_bound at = {};
     for (uint32_t i = 0; i < w->key_count; i++) {
         at.part[i] = value[w->ref[i].column];
     }
@@ -242,5 +243,5 @@ bool sqlite_row_selected(const struct sqlite_walk *w, const struct dr_range *r,
     if (at.parts > 0 && dr_bound_compare(&at, &r->upto) >= 0) {
         return false;
     }
-    return r->filter == NULL || dr_filter_match(r->filter, find_field, &row);
+    return r->filter == nullptr || dr_filter_match(r->filter, find_field, &row);
 }

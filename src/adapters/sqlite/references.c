@@ -9,8 +9,8 @@
 
 static void append(const char **list, const char *separator, const char *text, struct dr_arena *a)
 {
-    *list = *list == NULL ? dr_arena_strdup(a, text)
-                          : dr_arena_printf(a, "%s%s%s", *list, separator, text);
+    *list = *list == nullptr ? dr_arena_strdup(a, text)
+                             : dr_arena_printf(a, "%s%s%s", *list, separator, text);
 }
 
 static void add_columns(struct dr_str *sql, const char *alias, const char *const *name,
@@ -60,15 +60,17 @@ void sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_ar
 {
     const struct dr_sql_table *t = w->table->described;
     struct sqlite_references *r = &w->references;
-    DR_AUTO(str) struct dr_str test = {0};
-    const bool has_predicate = w->where != NULL || has_filter || w->table->legal.holds != NULL;
+    DR_AUTO(str) struct dr_str test = {};
+    const bool has_predicate =
+        w->where != nullptr || has_filter || w->table->legal.holds != nullptr;
     for (uint32_t i = 0; has_predicate && i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->child[i];
         dr_str_clear(&test);
         add_no_child(&test, w->table, k);
         append(&r->none, " AND ", test.data, a);
         if (k->is_self) {
-            r->is_tree = w->where == NULL || w->is_fixed || !dr_sql_reads_table(w->where, t->name);
+            r->is_tree =
+                w->where == nullptr || w->is_fixed || !dr_sql_reads_table(w->where, t->name);
         } else {
             bool is_listed = i > 0 && strcmp(k[-1].child_table, k->child_table) == 0;
             append(&r->none_elsewhere, " AND ", test.data, a);
@@ -83,7 +85,7 @@ uint64_t sqlite_count_referenced(struct dr_sql_script *x, const struct sqlite_wa
                                  const struct dr_filter *f)
 {
     bool is_first = false;
-    if (w->references.none_elsewhere == NULL) {
+    if (w->references.none_elsewhere == nullptr) {
         return 0;
     }
     dr_str_addf(&x->text, "SELECT count(*) FROM %s WHERE NOT (%s)", w->table->quoted,

@@ -13,13 +13,13 @@ static enum dr_code decode_batch(struct dr_sql_batch *b, struct sqlite_store *s,
                                  struct sqlite_node *n, const struct dr_range *r,
                                  const struct dr_batch *batch, struct dr_err *err)
 {
-    const char *name = NULL;
-    n->loader = n->loader != NULL ? n->loader : dr_sql_loader_create(n->db);
+    const char *name = nullptr;
+    n->loader = n->loader != nullptr ? n->loader : dr_sql_loader_create(n->db);
     dr_sql_loader_obey(n->loader, dr_sql_legal_gate(n->holds));
     *b = dr_sql_batch(n->loader, r, batch);
     DR_TRY(sqlite_table_name(s, r->collection, &name, err));
     DR_TRY(dr_sql_batch_decode(b, "main", name, err));
-    return batch->schema == NULL ? sqlite_decode_format_1(n, b, err) : DR_OK;
+    return batch->schema == nullptr ? sqlite_decode_format_1(n, b, err) : DR_OK;
 }
 
 enum dr_code sqlite_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
@@ -28,10 +28,10 @@ enum dr_code sqlite_restore(void *impl, const struct dr_range *r, const struct d
     static const struct dr_sql_restorer restorer = {"store.sqlite.restore.begun",
                                                     "store.sqlite.restore.inserted",
                                                     "store.sqlite.restore.committed"};
-    struct sqlite_node *n = NULL;
-    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
-    const bool is_compared = r->restore != NULL && r->restore->mode == DR_RESTORE_COMPARE;
-    *tally = (struct dr_tally){0};
+    struct sqlite_node *n = nullptr;
+    DR_AUTO(sql_batch) struct dr_sql_batch b = {};
+    const bool is_compared = r->restore != nullptr && r->restore->mode == DR_RESTORE_COMPARE;
+    *tally = (struct dr_tally){};
     DR_TRY(sqlite_node_find(impl, r->node, &n, err));
     DR_TRY(is_compared ? sqlite_begin_read(n, err) : dr_sqldb_begin(n->db, err));
     n->writes++;
@@ -49,7 +49,7 @@ enum dr_code sqlite_probe_rows(struct sqlite_store *s, struct sqlite_node *n,
                                const struct dr_range *r, const struct dr_batch *batch,
                                struct dr_tally *tally, struct dr_err *err)
 {
-    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
+    DR_AUTO(sql_batch) struct dr_sql_batch b = {};
     DR_TRY(decode_batch(&b, s, n, r, batch, err));
     return dr_sql_batch_probe(&b, n->db, tally, err);
 }
@@ -58,10 +58,10 @@ enum dr_code sqlite_mask_rows(struct sqlite_store *s, struct sqlite_node *n,
                               const struct dr_range *r, const struct dr_batch *batch,
                               struct dr_err *err)
 {
-    if (r->updated != NULL) {
+    if (r->updated != nullptr) {
         return sqlite_update_rows(s, n, r, err);
     }
-    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
+    DR_AUTO(sql_batch) struct dr_sql_batch b = {};
     DR_TRY(decode_batch(&b, s, n, r, batch, err));
     return dr_sql_mask_apply(&b, true, err);
 }
@@ -79,16 +79,16 @@ struct rehearsal {
 
 static enum dr_code read_first(struct rehearsal *r, struct dr_err *err)
 {
-    const struct sqlite_open_table *t = NULL;
-    const char *name = NULL;
+    const struct sqlite_open_table *t = nullptr;
+    const char *name = nullptr;
     DR_TRY(dr_sql_batch_read_first(sqlite_scan, r->store, &r->range, r->batch, err));
     DR_TRY(sqlite_node_find(r->store, r->range.node, &r->node, err));
     DR_TRY(sqlite_table_name(r->store, r->range.collection, &name, err));
     DR_TRY(sqlite_table_get(r->node, name, &t, err));
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(r->node->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(r->node->db, nullptr, err);
     struct dr_sql_trial trial;
     const unsigned events =
-        r->range.mask != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE | DR_SQL_ON_INSERT;
+        r->range.mask != nullptr ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE | DR_SQL_ON_INSERT;
     DR_TRY(dr_sql_trial_study(r->node->db, t->described, events, true, x.arena, &trial, err));
     for (size_t i = 0; i < trial.emptied_count; i++) {
         dr_sql_trial_tell_loss(&trial, name, trial.emptied[i], r->check->warnings, x.arena);
@@ -112,12 +112,12 @@ static enum dr_code give_up(const struct rehearsal *r, const char *obstacle, str
 static enum dr_code rehearse(void *arg, struct dr_err *err)
 {
     struct rehearsal *r = arg;
-    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
+    DR_AUTO(sql_batch) struct dr_sql_batch b = {};
     const enum dr_code rc = sqlite_delete_for_rehearsal(r->store, &r->range, r->batch, err);
     /* With foreign keys off, only a trigger can object to a DELETE. */
     r->is_vetoed =
-        r->range.mask == NULL ? rc == DR_CONFLICT : dr_sql_trial_is_veto(r->node->db, rc);
-    r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != NULL);
+        r->range.mask == nullptr ? rc == DR_CONFLICT : dr_sql_trial_is_veto(r->node->db, rc);
+    r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != nullptr);
     DR_TRY(rc);
     DR_TRY(decode_batch(&b, r->store, r->node, &r->range, r->batch, err));
     return dr_sql_batch_rehearse(&b, r->fires, r->check, err);
@@ -126,7 +126,7 @@ static enum dr_code rehearse(void *arg, struct dr_err *err)
 enum dr_code sqlite_check_undo(void *impl, const struct dr_range *range,
                                struct dr_undo_check *check, struct dr_err *err)
 {
-    DR_AUTO(batch) struct dr_batch *batch = NULL;
+    DR_AUTO(batch) struct dr_batch *batch = nullptr;
     if (check->is_erased || !check->may_rehearse) {
         return DR_OK;
     }

@@ -16,7 +16,7 @@ static enum dr_code bind_value(struct sqlite_node *n, sqlite3_stmt *st, int at,
                                const struct dr_value *v, struct dr_err *err)
 {
     /* A NULL pointer would bind NULL instead of an empty text or blob. */
-    const void *data = v->data == NULL ? "" : v->data;
+    const void *data = v->data == nullptr ? "" : v->data;
     int rc = SQLITE_MISUSE;
     switch (v->type) {
     case DR_V_NULL:
@@ -76,7 +76,7 @@ static enum dr_code read_column(struct sqlite_node *n, sqlite3_stmt *st, int at,
     /* column_blob gives a text's bytes as they are, valid UTF-8 or not. */
     out->data = sqlite3_column_blob(st, at);
     out->len = (size_t)sqlite3_column_bytes(st, at);
-    if (out->data == NULL) {
+    if (out->data == nullptr) {
         if (sqlite3_errcode(n->sql.db) == SQLITE_NOMEM) {
             return dr_fail_nomem(err);
         }

@@ -73,15 +73,15 @@ static enum dr_code look(struct sqlite_shard *s)
 static enum dr_code start(struct sqlite_store *store, const struct dr_shard_id *id,
                           struct sqlite_shard *s, struct dr_err *err)
 {
-    struct sqlite_node *n = NULL;
-    *s = (struct sqlite_shard){0};
+    struct sqlite_node *n = nullptr;
+    *s = (struct sqlite_shard){};
     if (!store->is_plain) {
         (void)dr_fail(err, DR_UNSUPPORTED, "%s: a layout file; shards live in plain files only",
                       store->path);
         return DR_UNSUPPORTED;
     }
     DR_TRY(sqlite_node_find(store, "main", &n, err));
-    *s = (struct sqlite_shard){.node = n, .sql = dr_sql_script(n->db, NULL, err), .id = id};
+    *s = (struct sqlite_shard){.node = n, .sql = dr_sql_script(n->db, nullptr, err), .id = id};
     return DR_OK;
 }
 
@@ -132,16 +132,16 @@ static enum dr_code commit(struct sqlite_shard *s)
 
 void sqlite_shard_close(struct sqlite_shard *s)
 {
-    if (s->node != NULL) {
+    if (s->node != nullptr) {
         dr_sqlite_rollback(&s->node->sql);
         dr_sql_script_fini(&s->sql);
-        s->node = NULL;
+        s->node = nullptr;
     }
 }
 
 enum dr_code sqlite_shard_end(struct sqlite_shard *s, enum dr_code rc)
 {
-    if (rc == DR_OK && s->node != NULL) {
+    if (rc == DR_OK && s->node != nullptr) {
         rc = commit(s);
     }
     sqlite_shard_close(s);
@@ -199,20 +199,20 @@ static enum dr_code change_record(struct sqlite_shard *s, const char *change, co
  * mistake of reading it. */
 static enum dr_code run_definition(struct sqlite_shard *s, const char *text)
 {
-    sqlite3_stmt *st = NULL;
-    DR_TRY(text == NULL ? dr_fail_nomem(s->sql.err) : s->sql.rc);
-    const int got = sqlite3_prepare_v2(s->node->sql.db, text, -1, &st, NULL);
+    sqlite3_stmt *st = nullptr;
+    DR_TRY(text == nullptr ? dr_fail_nomem(s->sql.err) : s->sql.rc);
+    const int got = sqlite3_prepare_v2(s->node->sql.db, text, -1, &st, nullptr);
     if (got != SQLITE_OK) {
         return dr_sqlite_fail(&s->node->sql, got, "reading the statement", s->sql.err);
     }
-    const bool is_empty = st == NULL;
+    const bool is_empty = st == nullptr;
     (void)sqlite3_finalize(st);
     return is_empty ? DR_OK : dr_sql_exec(&s->sql, "%s", text);
 }
 
 enum dr_code sqlite_shard_connect(void *impl, struct dr_sqldb **out, struct dr_err *err)
 {
-    struct sqlite_node *n = NULL;
+    struct sqlite_node *n = nullptr;
     DR_TRY(sqlite_node_find(impl, "main", &n, err));
     *out = n->db;
     return DR_OK;
@@ -257,7 +257,7 @@ static enum dr_code make(struct sqlite_shard *s, const char *columns, const char
                                      s->node->path, s->id->name);
     }
     sqlite_shard_add_record(s, "shard", columns, extra);
-    if (definition == NULL) {
+    if (definition == nullptr) {
         DR_TRY(run_definition(
             s, dr_sql_format(x, "CREATE TABLE \"%s\" (%s\n) %s", s->id->name, columns, extra)));
     }
@@ -420,7 +420,7 @@ enum dr_code sqlite_shard_records(void *impl, struct dr_arena *a, struct dr_shar
                                   uint32_t *count_out, struct dr_err *err)
 {
     struct sqlite_store *s = impl;
-    struct sqlite_node *n = NULL;
+    struct sqlite_node *n = nullptr;
     if (!s->is_plain) {
         return DR_OK; /* a layout file holds no shards of ours */
     }

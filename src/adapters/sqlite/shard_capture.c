@@ -8,7 +8,7 @@
 /* The statement that logs the key of the row "OLD" or "NEW". */
 static const char *log_row(struct sqlite_shard *s, const char *row)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     dr_str_addf(&text, "INSERT INTO \"%s\"(%s) SELECT ", s->log, sqlite_shard_log_columns(s));
     for (uint32_t i = 0; i < s->shape.key_count; i++) {
         dr_str_addf(&text, "%s%s.%s", i == 0 ? "" : ", ", row, s->shape.key_quoted[i]);
@@ -24,7 +24,7 @@ static void create_trigger(struct sqlite_shard *s, char letter, const char *even
 
 static void log_changes(struct sqlite_shard *s)
 {
-    DR_AUTO(str) struct dr_str both = {0};
+    DR_AUTO(str) struct dr_str both = {};
     create_trigger(s, 'i', "AFTER INSERT", log_row(s, "NEW"));
     create_trigger(s, 'd', "AFTER DELETE", log_row(s, "OLD"));
     /* A changed key logs both values. They are compared as bytes, which a collation may call equal.
@@ -42,7 +42,7 @@ static void log_changes(struct sqlite_shard *s)
  * is logged beforehand. An extra entry is harmless. An index over an expression is left out. */
 static void log_displaced(struct sqlite_shard *s)
 {
-    DR_AUTO(str) struct dr_str body = {0};
+    DR_AUTO(str) struct dr_str body = {};
     dr_sql_bind_text(&s->sql, s->name);
     const struct dr_sql_rows parts = dr_sql_query(
         &s->sql, "SELECT l.seq, i.name FROM pragma_index_list(?1) l, pragma_index_info(l.name) i "
@@ -128,7 +128,7 @@ static enum dr_code stop_fence(struct sqlite_shard *s)
 static void set_wait(struct sqlite_store *s, dr_mono_ms ms)
 {
     for (uint32_t i = 0; i < s->node_count; i++) {
-        if (s->node[i]->sql.db != NULL) {
+        if (s->node[i]->sql.db != nullptr) {
             (void)sqlite3_busy_timeout(s->node[i]->sql.db, ms > INT32_MAX ? INT32_MAX
                                                            : ms > 0       ? (int)ms
                                                                           : 1);

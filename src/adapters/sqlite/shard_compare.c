@@ -80,7 +80,7 @@ enum dr_code sqlite_shard_digest(void *impl, const struct dr_shard_id *id,
                                  struct dr_shard_digest *out, struct dr_err *err)
 {
     struct sqlite_shard s;
-    struct digest_sum sum = {0};
+    struct digest_sum sum = {};
     DR_TRY(open_table(impl, id, &s, err));
     dr_str_addf(&s.sql.text, "SELECT %s FROM %s", s.shape.columns, s.shape.table);
     const enum dr_code rc = sum_rows(&s, 0, UINT64_MAX, &sum);
@@ -169,7 +169,7 @@ static enum dr_code compare_target(const struct comparing *c, void *impl, bool *
                                    struct dr_err *err)
 {
     struct sqlite_shard to;
-    struct digest_sum sum = {0};
+    struct digest_sum sum = {};
     DR_TRY(open_target(c, impl, &to, err));
     /* One row more than the source has is enough to know. */
     const enum dr_code rc = sum_rows(&to, to.shape.key_count, c->sum.rows + 1, &sum);
@@ -183,12 +183,13 @@ static enum dr_code compare_target(const struct comparing *c, void *impl, bool *
 static void select_log(struct comparing *c)
 {
     struct sqlite_shard *s = &c->from;
-    DR_AUTO(str) struct dr_str keys = {0};
+    DR_AUTO(str) struct dr_str keys = {};
     for (uint32_t i = 0; i < s->shape.key_count; i++) {
-        const char *collation = NULL;
-        if (sqlite3_table_column_metadata(s->node->sql.db, NULL, s->name, s->shape.key_name[i],
-                                          NULL, &collation, NULL, NULL, NULL) != SQLITE_OK ||
-            collation == NULL) {
+        const char *collation = nullptr;
+        if (sqlite3_table_column_metadata(s->node->sql.db, nullptr, s->name, s->shape.key_name[i],
+                                          nullptr, &collation, nullptr, nullptr,
+                                          nullptr) != SQLITE_OK ||
+            collation == nullptr) {
             collation = "BINARY";
         }
         dr_str_addf(&keys, "%sk%u COLLATE \"%s\"", i == 0 ? "" : ", ", i, collation);
@@ -200,7 +201,7 @@ static void select_log(struct comparing *c)
 
 static enum dr_code list_rows(struct sqlite_shard *s, struct dr_shard_rows *out)
 {
-    return sqlite_span_hash_rows(s, DR_SHARD_ROWS_MAX + 1, NULL, out);
+    return sqlite_span_hash_rows(s, DR_SHARD_ROWS_MAX + 1, nullptr, out);
 }
 
 static enum dr_code read_side(void *arg, uint32_t side, struct dr_shard_rows *out,

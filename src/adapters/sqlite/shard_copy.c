@@ -160,7 +160,7 @@ enum dr_code sqlite_shard_copy(void *source, void *const *target, uint32_t targe
                                bool *is_end_out, struct dr_err *err)
 {
     struct transfer t = {.budget = budget, .to_count = target_count};
-    DR_AUTO(str) struct dr_str last = {0};
+    DR_AUTO(str) struct dr_str last = {};
     bool is_end = false;
     DR_TRY(sqlite_shard_begin_read(source, id, &t.from, err));
     const enum dr_code rc = copy_rows(&t, target, cursor, &last, &is_end);

@@ -10,7 +10,7 @@ static enum dr_code find_key(struct sqlite_shard *s, const struct sqlite_open_ta
 {
     struct dr_sql_script *x = &s->sql;
     struct sqlite_shard_shape *shape = &s->shape;
-    DR_AUTO(str) struct dr_str all = {0};
+    DR_AUTO(str) struct dr_str all = {};
     dr_sql_bind_text(x, t->name);
     const struct dr_sql_rows rows =
         dr_sql_query(x, "SELECT name FROM pragma_table_xinfo(?) WHERE pk > 0 ORDER BY pk");
@@ -35,8 +35,8 @@ static enum dr_code find_key(struct sqlite_shard *s, const struct sqlite_open_ta
 
 enum dr_code sqlite_shard_read_shape(struct sqlite_shard *s, const char *table)
 {
-    const struct sqlite_open_table *t = NULL;
-    struct dr_str all = {0};
+    const struct sqlite_open_table *t = nullptr;
+    struct dr_str all = {};
     DR_TRY(s->sql.rc);
     s->sql.rc = sqlite_table_get(s->node, table, &t, s->sql.err);
     DR_TRY(s->sql.rc);
@@ -62,7 +62,7 @@ void sqlite_shard_add_placeholders(struct dr_str *out, uint32_t count)
 
 const char *sqlite_shard_log_columns(struct sqlite_shard *s)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (uint32_t i = 0; i < s->shape.key_count; i++) {
         dr_str_addf(&text, "%sk%u", i == 0 ? "" : ", ", i);
     }
@@ -137,8 +137,9 @@ struct dr_str sqlite_print_key(const void *data, size_t bytes)
 {
     struct dr_value key[DR_KEY_PARTS_MAX];
     uint32_t count = 0;
-    struct dr_str text = {0};
-    if (bytes > 0 && dr_values_decode(data, bytes, key, DR_KEY_PARTS_MAX, &count, NULL) == DR_OK) {
+    struct dr_str text = {};
+    if (bytes > 0 &&
+        dr_values_decode(data, bytes, key, DR_KEY_PARTS_MAX, &count, nullptr) == DR_OK) {
         for (uint32_t i = 0; i < count; i++) {
             dr_str_add(&text, i == 0 ? "(" : ", ");
             dr_value_print(&key[i], &text);

@@ -18,7 +18,7 @@ void sqlite_span_select(struct sqlite_shard *s, const struct dr_shard_span *span
 enum dr_code sqlite_span_narrow(struct sqlite_shard *s, struct dr_shard_span *span,
                                 uint64_t rows_max)
 {
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     sqlite_span_select(s, span, s->shape.key_columns);
     dr_str_addf(&s->sql.text, " LIMIT 1 OFFSET %" PRIu64, rows_max - 1);
     DR_AUTO(statement) struct sqlite_statement row = sqlite_statement(s->node, &s->sql);
@@ -33,7 +33,7 @@ enum dr_code sqlite_span_narrow(struct sqlite_shard *s, struct dr_shard_span *sp
 enum dr_code sqlite_span_hash_rows(struct sqlite_shard *s, uint64_t rows_max,
                                    struct dr_shard_sum *sum, struct dr_shard_rows *list)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     DR_AUTO(statement) struct sqlite_statement rows = sqlite_statement(s->node, &s->sql);
     DR_TRY(s->sql.rc);
     const uint32_t key_count = s->shape.key_count;
@@ -46,7 +46,7 @@ enum dr_code sqlite_span_hash_rows(struct sqlite_shard *s, uint64_t rows_max,
         const size_t key_bytes = text.len;
         dr_values_encode(value + key_count, count - key_count, &text);
         const uint64_t hash = XXH3_64bits(dr_str_text(&text), text.len);
-        if (sum != NULL) {
+        if (sum != nullptr) {
             *sum = (struct dr_shard_sum){.rows = sum->rows + 1, .hash = sum->hash + hash};
         } else {
             dr_shard_rows_add(list, text.data, key_bytes, hash);
@@ -67,7 +67,7 @@ struct reading {
 static enum dr_code read_rows(struct sqlite_shard *s, const struct reading *r)
 {
     DR_TRY(sqlite_shard_read_shape(s, s->id->name));
-    if (r->sum == NULL && r->rows == NULL) {
+    if (r->sum == nullptr && r->rows == nullptr) {
         return sqlite_span_narrow(s, r->span, r->rows_max);
     }
     if (r->is_log) { /* whatever the span, because its columns lack the key's collations */

@@ -41,12 +41,12 @@ static struct file *find_file(const struct batch *b, const struct dr_shard_locat
             return &b->file[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void add_file(struct batch *b, const struct dr_shard_location *location)
 {
-    if (find_file(b, location) == NULL) {
+    if (find_file(b, location) == nullptr) {
         b->file[b->file_count++] = (struct file){.location = location};
     }
 }
@@ -84,7 +84,7 @@ static enum dr_code lock_files(struct batch *b, struct dr_err *err)
 
 static enum dr_code close_file(struct file *f, enum dr_code rc, struct dr_err *err)
 {
-    if (f->shard.node == NULL) {
+    if (f->shard.node == nullptr) {
         return rc;
     }
     DR_TRY(sqlite_shard_end(&f->shard, rc));
@@ -142,7 +142,7 @@ static enum dr_code begin_batch(struct batch *b, struct dr_err *err)
 static enum dr_code prepare(struct sqlite_node *n, struct dr_str *text, sqlite3_stmt **out,
                             struct dr_err *err)
 {
-    int got = sqlite3_prepare_v2(n->sql.db, text->data, -1, out, NULL);
+    int got = sqlite3_prepare_v2(n->sql.db, text->data, -1, out, nullptr);
     dr_str_fini(text);
     return got == SQLITE_OK ? DR_OK : dr_sqlite_fail(&n->sql, got, "writing to a new shard", err);
 }
@@ -150,8 +150,8 @@ static enum dr_code prepare(struct sqlite_node *n, struct dr_str *text, sqlite3_
 static enum dr_code prepare_target(const struct batch *b, struct sqlite_node *n, const char *name,
                                    struct target *t, struct dr_err *err)
 {
-    struct dr_str put = {0};
-    struct dr_str drop = {0};
+    struct dr_str put = {};
+    struct dr_str drop = {};
     dr_str_addf(&put, "INSERT OR %s INTO \"%s\"(%s) VALUES(", b->may_displace ? "REPLACE" : "ABORT",
                 name, b->source->shape.columns);
     sqlite_shard_add_placeholders(&put, b->source->shape.column_count);
@@ -201,7 +201,7 @@ static enum dr_code write_row(struct batch *b, sqlite3_stmt *row, bool is_delete
     for (uint32_t i = 0; i < copies->count; i++) {
         struct target *t = &b->target[(size_t)shard * DR_SHARD_TARGETS_MAX + i];
         struct sqlite_node *n = find_file(b, &copies->location[i])->shard.node;
-        if (t->put == NULL) {
+        if (t->put == nullptr) {
             DR_TRY(prepare_target(b, n, copies->location[i].id.name, t, err));
         }
         if (is_delete || !b->may_displace) {

@@ -21,7 +21,7 @@ enum dr_code sqlite_spec_parse(const char *text, struct dr_arena *a, struct dr_p
 
 bool sqlite_is_rowid(const struct sqlite_open_table *t, const struct dr_purge_spec *spec)
 {
-    return spec->key_count == 1 && !t->is_without_rowid && t->rowid != NULL &&
+    return spec->key_count == 1 && !t->is_without_rowid && t->rowid != nullptr &&
            strcasecmp(spec->key[0], "rowid") == 0 && sqlite_column_find(t, spec->key[0]) < 0;
 }
 
@@ -29,11 +29,11 @@ bool sqlite_is_rowid(const struct sqlite_open_table *t, const struct dr_purge_sp
 
 void sqlite_add_where(struct dr_sql_script *x, const struct sqlite_walk *w, bool *is_first)
 {
-    if (w->where != NULL) {
+    if (w->where != nullptr) {
         dr_str_addf(&x->text, "%s(%s\n)", *is_first ? " WHERE " : " AND ", w->where);
         *is_first = false;
     }
-    if (w->table != NULL) {
+    if (w->table != nullptr) {
         dr_sql_legal_add(&w->table->legal, &x->text, is_first);
     }
 }

@@ -37,10 +37,10 @@ struct evidence {
 static enum dr_code check_where(struct evidence *e, struct dr_err *err)
 {
     bool is_first = true;
-    if (e->spec.where == NULL) {
+    if (e->spec.where == nullptr) {
         return DR_OK;
     }
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, nullptr, err);
     dr_str_addf(&x.text, "SELECT 1 FROM %s", e->table->quoted);
     sqlite_add_where(&x, &(struct sqlite_walk){.where = e->spec.where}, &is_first);
     DR_AUTO(statement) struct sqlite_statement s = sqlite_statement(e->node, &x);
@@ -84,7 +84,7 @@ static enum dr_code read_end(struct evidence *e, bool is_last, struct dr_value *
 /* Reads the greatest key, which keeps later rows out. A key with a NULL part gives no bound. */
 static enum dr_code find_last(struct evidence *e, struct dr_err *err)
 {
-    struct dr_value at[2 * DR_KEY_PARTS_MAX] = {0};
+    struct dr_value at[2 * DR_KEY_PARTS_MAX] = {};
     if (e->walk.ref_count > sizeof at / sizeof at[0]) {
         return dr_fail(err, DR_UNSUPPORTED, "table %s: a key of more than %d columns",
                        e->table->name, DR_KEY_PARTS_MAX);
@@ -114,7 +114,8 @@ static bool explain(struct dr_sql_script *x, char *first)
     bool has_sort = false;
     dr_copy_text(first, SPEC_PLAN_BYTES, dr_sql_cell(&rows, 0, 3));
     for (size_t i = 0; i < rows.count; i++) {
-        has_sort = has_sort || strstr(dr_sql_cell(&rows, i, 3), "TEMP B-TREE FOR ORDER BY") != NULL;
+        has_sort =
+            has_sort || strstr(dr_sql_cell(&rows, i, 3), "TEMP B-TREE FOR ORDER BY") != nullptr;
     }
     return has_sort;
 }
@@ -124,11 +125,11 @@ static enum dr_code explain_walk(struct evidence *e, struct dr_err *err)
 {
     if (e->walk.is_listed) {
         dr_copy_text(e->plan, sizeof e->plan, "one query lists the rows");
-        e->has_sort = e->walk.index == NULL;
+        e->has_sort = e->walk.index == nullptr;
         return DR_OK;
     }
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, NULL, err);
-    DR_TRY(sqlite_add_explain(&x, &e->walk, e->has_rows ? e->first : NULL));
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, nullptr, err);
+    DR_TRY(sqlite_add_explain(&x, &e->walk, e->has_rows ? e->first : nullptr));
     e->has_sort = explain(&x, e->plan);
     return x.rc;
 }
@@ -138,15 +139,15 @@ static enum dr_code explain_selection(struct evidence *e, const struct dr_filter
                                       const struct dr_index *forced, char *plan, struct dr_err *err)
 {
     bool is_first = true;
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, nullptr, err);
     dr_str_addf(&x.text, "EXPLAIN QUERY PLAN SELECT * FROM %s", e->table->quoted);
-    if (forced != NULL) {
+    if (forced != nullptr) {
         dr_str_addf(&x.text, " INDEXED BY %s", dr_sql_name(&x, forced->name));
     }
     sqlite_add_filter(&x, e->table, filter, &is_first);
     sqlite_add_where(&x, &e->walk, &is_first);
     (void)explain(&x, plan);
-    if (forced != NULL && x.rc != DR_NOMEM) {
+    if (forced != nullptr && x.rc != DR_NOMEM) {
         dr_sql_ignore_error(&x, x.rc); /* a partial index that lacks rows */
     }
     return x.rc;
@@ -156,7 +157,7 @@ static bool names_index(const char *plan, const char *name)
 {
     const char *at = strstr(plan, " INDEX ");
     const size_t len = strlen(name);
-    return at != NULL && strncmp(at + 7, name, len) == 0 &&
+    return at != nullptr && strncmp(at + 7, name, len) == 0 &&
            (at[7 + len] == '\0' || dr_starts_with(at + 7 + len, " ("));
 }
 
@@ -164,10 +165,10 @@ static bool names_index(const char *plan, const char *name)
 static enum dr_code explain_where(struct evidence *e, struct dr_err *err)
 {
     char plan[SPEC_PLAN_BYTES];
-    enum dr_code rc = explain_selection(e, NULL, NULL, plan, err);
+    enum dr_code rc = explain_selection(e, nullptr, nullptr, plan, err);
     e->serves = dr_starts_with(plan, "SEARCH ") &&
-                (e->walk.index == NULL ? strstr(plan, "PRIMARY KEY") != NULL
-                                       : names_index(plan, e->walk.index_name));
+                (e->walk.index == nullptr ? strstr(plan, "PRIMARY KEY") != nullptr
+                                          : names_index(plan, e->walk.index_name));
     return rc;
 }
 
@@ -199,7 +200,7 @@ static enum dr_code report(const struct evidence *e, struct dr_survey *survey, s
         }
     }
     out->key_index =
-        e->walk.index != NULL ? dr_arena_strdup(e->arena, e->walk.index_name) : "PRIMARY KEY";
+        e->walk.index != nullptr ? dr_arena_strdup(e->arena, e->walk.index_name) : "PRIMARY KEY";
     out->plan = dr_arena_strdup(e->arena, e->plan[0] != '\0' ? e->plan : "?");
     out->is_unique = out->is_by_key = e->walk.is_own_tree;
     out->uses_index = !e->has_sort;
@@ -209,17 +210,17 @@ static enum dr_code report(const struct evidence *e, struct dr_survey *survey, s
     json_t *stored = json_pack("{s:o, s:o}", "key", key, "last_key", dr_bound_to_json(&e->last));
     DR_TRY(dr_stored_moment_put(stored, &moment, err));
     DR_AUTO(free) char *text = dr_json_text(stored);
-    survey->extra = text == NULL ? NULL : dr_arena_strdup(e->arena, text);
-    return text == NULL ? dr_fail_text(err) : DR_OK;
+    survey->extra = text == nullptr ? nullptr : dr_arena_strdup(e->arena, text);
+    return text == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* Reads e->job as the steps will read it. */
 static enum dr_code reread_job(struct evidence *e, struct dr_range *r, struct dr_err *err)
 {
     DR_AUTO(free) char *text = dr_json_text(e->job);
-    r->spec = text == NULL ? NULL : dr_arena_strdup(e->arena, text);
+    r->spec = text == nullptr ? nullptr : dr_arena_strdup(e->arena, text);
     e->last.parts = 0;
-    if (r->spec == NULL) {
+    if (r->spec == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(sqlite_spec_parse(r->spec, e->arena, &e->spec, err));
@@ -241,8 +242,8 @@ static enum dr_code count_matches(struct evidence *e, const struct dr_range *r,
 {
     struct dr_chunk *chunk = dr_arena_memdup(e->arena, c->chunk, sizeof *chunk);
     DR_TRY(sqlite_count(e->store, r, &c->rows_matched, err));
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, NULL, err);
-    c->rows_held = sqlite_count_held(e->node, &x, &e->walk, NULL);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, nullptr, err);
+    c->rows_held = sqlite_count_held(e->node, &x, &e->walk, nullptr);
     chunk->rows = c->rows_matched;
     chunk->is_rows_known = true;
     c->chunk = chunk;
@@ -254,19 +255,19 @@ static enum dr_code count_matches(struct evidence *e, const struct dr_range *r,
 static enum dr_code find_serving(struct evidence *e, const struct dr_filter *filter, bool is_forced,
                                  const struct dr_index **out, struct dr_err *err)
 {
-    for (uint32_t i = 0; *out == NULL && i < e->table->index_count; i++) {
+    for (uint32_t i = 0; *out == nullptr && i < e->table->index_count; i++) {
         const struct dr_index *x = &e->table->index[i];
         struct evidence unselected = {.node = e->node, .table = e->table};
         char plan[SPEC_PLAN_BYTES];
-        DR_TRY(explain_selection(e, filter, is_forced ? x : NULL, plan, err));
+        DR_TRY(explain_selection(e, filter, is_forced ? x : nullptr, plan, err));
         if (!names_index(plan, x->name)) {
             continue;
         }
         bool is_search = dr_starts_with(plan, "SEARCH ");
         if (!is_search) { /* all of an index serves too, if it has a WHERE of its own */
-            DR_TRY(explain_selection(&unselected, NULL, x, plan, err));
+            DR_TRY(explain_selection(&unselected, nullptr, x, plan, err));
         }
-        *out = is_search || plan[0] == '\0' ? x : NULL;
+        *out = is_search || plan[0] == '\0' ? x : nullptr;
     }
     return DR_OK;
 }
@@ -275,9 +276,9 @@ enum dr_code sqlite_survey_listing(struct sqlite_node *n, const struct sqlite_op
                                    struct dr_arena *a, struct dr_collection *c, struct dr_err *err)
 {
     struct evidence e = {.node = n, .table = t};
-    const struct dr_index *x = NULL;
+    const struct dr_index *x = nullptr;
     DR_TRY(find_serving(&e, c->filter, false, &x, err));
-    if (x != NULL && x->is_partial) {
+    if (x != nullptr && x->is_partial) {
         c->serving_index = dr_arena_strdup(a, x->name);
     }
     return DR_OK;
@@ -312,15 +313,15 @@ static enum dr_code list_by(struct evidence *e, const struct dr_index *x, struct
 static enum dr_code choose_index(struct evidence *e, struct dr_range *r,
                                  const struct dr_collection *c, struct dr_err *err)
 {
-    const struct dr_index *x = NULL;
+    const struct dr_index *x = nullptr;
     const bool is_given = e->spec.key_count > 0 || e->spec.last.parts > 0;
-    if (e->spec.where == NULL || e->serves || (!e->walk.is_listed && is_given)) {
+    if (e->spec.where == nullptr || e->serves || (!e->walk.is_listed && is_given)) {
         return DR_OK;
     }
-    DR_TRY(find_serving(e, NULL, false, &x, err));
-    DR_TRY(find_serving(e, NULL, true, &x, err));
-    e->lacks_index = x == NULL;
-    if (x == NULL || (!e->walk.is_listed && dr_sql_is_many(c->rows_matched, c->rows_total))) {
+    DR_TRY(find_serving(e, nullptr, false, &x, err));
+    DR_TRY(find_serving(e, nullptr, true, &x, err));
+    e->lacks_index = x == nullptr;
+    if (x == nullptr || (!e->walk.is_listed && dr_sql_is_many(c->rows_matched, c->rows_total))) {
         return DR_OK;
     }
     if (!x->is_partial && !is_given) {
@@ -345,13 +346,13 @@ static enum dr_code survey_tree(struct evidence *e, struct dr_sql_references *ou
 {
     const struct sqlite_open_table *t = e->table;
     const char *elsewhere = e->walk.references.none_elsewhere;
-    const char *column = NULL;
+    const char *column = nullptr;
     struct dr_sql_tree tree = {.ignores_loops = true};
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, nullptr, err);
     dr_str_add(&x.text, "SELECT ");
     add_identity(&x.text, t, t->quoted);
     dr_str_addf(&x.text, " FROM %s WHERE (%s\n) AND %s", t->quoted, e->walk.where,
-                elsewhere == NULL ? "1" : elsewhere);
+                elsewhere == nullptr ? "1" : elsewhere);
     dr_sql_send(&x, dr_sql_tree_add_row, &tree);
     for (uint32_t i = 0; i < t->described->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->described->child[i];
@@ -375,7 +376,7 @@ static enum dr_code survey_tree(struct evidence *e, struct dr_sql_references *ou
         }
         dr_sql_send(&x, dr_sql_tree_add_link, &tree);
     }
-    out->column = column == NULL ? NULL : dr_arena_strdup(e->arena, column);
+    out->column = column == nullptr ? nullptr : dr_arena_strdup(e->arena, column);
     return dr_sql_tree_finish(&tree, x.rc, out, c, err);
 }
 
@@ -397,10 +398,10 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     struct dr_sql_references *references = &survey->sql->references;
     references->tables = dr_arena_strdup(e->arena, dr_or_empty(e->walk.references.tables));
     references->is_tree = e->walk.references.is_tree;
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, NULL, err);
-    references->rows = sqlite_count_referenced(&x, &e->walk, NULL);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, nullptr, err);
+    references->rows = sqlite_count_referenced(&x, &e->walk, nullptr);
     DR_TRY(x.rc);
-    if (references->is_tree && e->walk.where != NULL) {
+    if (references->is_tree && e->walk.where != nullptr) {
         DR_TRY(survey_tree(e, references, c, err));
     }
     return report(e, survey, err);
@@ -417,7 +418,7 @@ enum dr_code sqlite_survey_spec(void *impl, const char *spec, struct dr_survey *
                        e.store->path);
     }
     DR_TRY(sqlite_spec_parse(spec, survey->arena, &e.spec, err));
-    if (e.spec.table == NULL) {
+    if (e.spec.table == nullptr) {
         return dr_fail(err, DR_INPUT, "the request names no table");
     }
     DR_TRY(sqlite_survey_one(e.store, e.spec.table, survey, err));
@@ -427,7 +428,7 @@ enum dr_code sqlite_survey_spec(void *impl, const char *spec, struct dr_survey *
         survey->extra = "{}";
         return DR_OK;
     }
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     DR_TRY(dr_json_parse("request", spec, strlen(spec), &job, err));
     e.job = job;
     return survey_table(&e, spec, survey, err);

@@ -27,7 +27,7 @@ static const uint64_t wal_bytes_max = UINT64_C(512) << 20;
 static void close_store(void *impl)
 {
     DR_AUTO(free) struct sqlite_store *s = impl;
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     for (uint32_t i = 0; i < s->node_count; i++) {
@@ -43,14 +43,14 @@ static enum dr_code open_file(struct sqlite_store *s, struct dr_err *err)
 {
     s->layout = sqlite_node_create("main", s->path);
     DR_TRY(sqlite_node_open(s->layout, err));
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->layout->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->layout->db, nullptr, err);
     s->is_plain =
         dr_sql_number(&x, "SELECT 1 FROM pragma_table_info('drover_shards') WHERE name = 'path'") ==
         0;
     if (s->is_plain) {
         s->node = dr_memdup(&s->layout, sizeof(struct sqlite_node *));
         s->node_count = 1;
-        s->layout = NULL;
+        s->layout = nullptr;
     }
     return x.rc;
 }
@@ -58,7 +58,7 @@ static enum dr_code open_file(struct sqlite_store *s, struct dr_err *err)
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {
     const char *path = dr_url_is_file(url) ? dr_url_file(url) : url;
-    *impl_out = NULL;
+    *impl_out = nullptr;
     if (path[0] == '\0') {
         return dr_fail(err, DR_INPUT, "\"%s\" names no file; write sqlite:/path/to/file.db", url);
     }
@@ -77,7 +77,7 @@ static enum dr_code guard_node(const struct sqlite_store *s, struct sqlite_node 
                                struct dr_err *err)
 {
     n->guards = s->guards;
-    return n->db != NULL ? dr_sqldb_guard(n->db, n->guards, err) : DR_OK;
+    return n->db != nullptr ? dr_sqldb_guard(n->db, n->guards, err) : DR_OK;
 }
 
 static enum dr_code guard(void *impl, const struct dr_sqldb_guards *guards, struct dr_err *err)
@@ -87,7 +87,7 @@ static enum dr_code guard(void *impl, const struct dr_sqldb_guards *guards, stru
     for (uint32_t i = 0; i < s->node_count; i++) {
         DR_TRY(guard_node(s, s->node[i], err));
     }
-    return s->layout != NULL ? guard_node(s, s->layout, err) : DR_OK;
+    return s->layout != nullptr ? guard_node(s, s->layout, err) : DR_OK;
 }
 
 static uint64_t bytes_of_wal(const char *path)
@@ -101,11 +101,11 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
                                 struct dr_err *err)
 {
     struct sqlite_store *s = impl;
-    struct sqlite_node *n = NULL;
+    struct sqlite_node *n = nullptr;
     uint64_t disk_free = 0;
     char have[32];
     char limit[32];
-    *out = (struct dr_health){0};
+    *out = (struct dr_health){};
     DR_TRY(sqlite_node_find(s, node, &n, err));
     if (access(n->path, F_OK) != 0) { /* an open connection would not notice */
         return dr_fail(err, DR_UNREACHABLE, "node %s: %s: %s; the file has gone", n->name, n->path,
@@ -137,7 +137,7 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
 static enum dr_code name_file(const char *path, char out[DR_STORE_IDENTITY_BYTES],
                               bool *is_unique_out, struct dr_err *err)
 {
-    struct statx st = {0};
+    struct statx st = {};
     if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &st) != 0) {
         return dr_fail(err, DR_UNREACHABLE, "%s: %s", path, strerror(errno));
     }
@@ -154,12 +154,12 @@ static enum dr_code read_versions(struct sqlite_node *n, struct dr_store_identit
                                   struct dr_err *err)
 {
     enum { COUNTER_AT = 24, COUNTER_BYTES = 4 };
-    uint8_t counter[COUNTER_BYTES] = {0};
-    sqlite3_file *file = NULL;
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    uint8_t counter[COUNTER_BYTES] = {};
+    sqlite3_file *file = nullptr;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, nullptr, err);
     out->schema_version = dr_sql_count(&x, "PRAGMA schema_version");
     (void)sqlite3_file_control(n->sql.db, "main", SQLITE_FCNTL_FILE_POINTER, &file);
-    if (file != NULL && file->pMethods != NULL) {
+    if (file != nullptr && file->pMethods != nullptr) {
         (void)file->pMethods->xRead(file, counter, sizeof counter, COUNTER_AT);
     }
     for (size_t i = 0; i < sizeof counter; i++) {
@@ -172,14 +172,14 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
                              struct dr_err *err)
 {
     struct sqlite_store *s = impl;
-    struct sqlite_node *n = NULL;
+    struct sqlite_node *n = nullptr;
     bool is_unique = false;
     enum dr_code rc = name_file(s->path, out->database, &is_unique, err);
     if (!is_unique) {
         out->database[0] = '\0';
     }
     DR_TRY(rc);
-    if (node == NULL) {
+    if (node == nullptr) {
         return DR_OK;
     }
     DR_TRY(sqlite_node_find(s, node, &n, err));
@@ -207,7 +207,7 @@ static const struct dr_shard_ops shard_ops = {
 static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)
 {
     const struct sqlite_store *s = impl;
-    struct sqlite_node *n = NULL;
+    struct sqlite_node *n = nullptr;
     if (!s->is_plain) {
         return DR_OK;
     }
@@ -220,7 +220,7 @@ static enum dr_code gauge(void *impl, const char *collection, const char *query,
 {
     struct sqlite_node *n = ((struct sqlite_store *)impl)->layout;
     const dr_mono_ms deadline = dr_mono_now() + GAUGE_MS;
-    DR_TRY(n == NULL ? sqlite_node_find(impl, "main", &n, err) : DR_OK);
+    DR_TRY(n == nullptr ? sqlite_node_find(impl, "main", &n, err) : DR_OK);
     dr_sqldb_limit_time(n->db, GAUGE_MS);
     const enum dr_code rc = dr_sql_gauge(n->db, query, out, err);
     dr_sqldb_limit_time(n->db, 0);

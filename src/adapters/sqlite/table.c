@@ -7,7 +7,7 @@
 
 char *sqlite_quote(struct dr_arena *a, const char *name)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     dr_sql_quote_name(&text, name);
     return dr_arena_strdup(a, text.data);
 }
@@ -25,18 +25,18 @@ int sqlite_column_find(const struct sqlite_open_table *t, const char *name)
 /* The five rules of https://sqlite.org/datatype3.html#determination_of_column_affinity */
 static enum sqlite_affinity affinity_of(const char *type)
 {
-    if (strcasestr(type, "INT") != NULL) {
+    if (strcasestr(type, "INT") != nullptr) {
         return SQLITE_AFF_INTEGER;
     }
-    if (strcasestr(type, "CHAR") != NULL || strcasestr(type, "CLOB") != NULL ||
-        strcasestr(type, "TEXT") != NULL) {
+    if (strcasestr(type, "CHAR") != nullptr || strcasestr(type, "CLOB") != nullptr ||
+        strcasestr(type, "TEXT") != nullptr) {
         return SQLITE_AFF_TEXT;
     }
-    if (type[0] == '\0' || strcasestr(type, "BLOB") != NULL) {
+    if (type[0] == '\0' || strcasestr(type, "BLOB") != nullptr) {
         return SQLITE_AFF_NONE;
     }
-    if (strcasestr(type, "REAL") != NULL || strcasestr(type, "FLOA") != NULL ||
-        strcasestr(type, "DOUB") != NULL) {
+    if (strcasestr(type, "REAL") != nullptr || strcasestr(type, "FLOA") != nullptr ||
+        strcasestr(type, "DOUB") != nullptr) {
         return SQLITE_AFF_REAL;
     }
     return SQLITE_AFF_NUMERIC;
@@ -70,7 +70,7 @@ static void derive_index(struct sqlite_open_table *t, const struct dr_sql_index 
 {
     struct dr_index *x = &t->index[t->index_count++];
     *x = (struct dr_index){
-        .name = from->name, .is_unique = from->is_unique, .is_partial = from->predicate != NULL};
+        .name = from->name, .is_unique = from->is_unique, .is_partial = from->predicate != nullptr};
     for (uint32_t k = 0; k < from->part_count; k++) {
         const struct dr_sql_index_part *part = &from->part[k];
         if (part->column < 0 || part->is_descending || !is_binary(part) ||
@@ -105,8 +105,8 @@ static void derive_indexes(struct sqlite_open_table *t)
     if (t->is_without_rowid) {
         return;
     }
-    for (int i = 0; i < 3 && t->rowid == NULL; i++) {
-        t->rowid = sqlite_column_find(t, names[i]) < 0 ? names[i] : NULL;
+    for (int i = 0; i < 3 && t->rowid == nullptr; i++) {
+        t->rowid = sqlite_column_find(t, names[i]) < 0 ? names[i] : nullptr;
     }
     t->id[t->id_count++] = (struct sqlite_ref){t->rowid, SQLITE_AFF_INTEGER, true, t->rowid_column};
 }
@@ -133,8 +133,8 @@ static struct sqlite_open_table *derive_table(const struct dr_sqldb *db, struct 
         .index = dr_arena_alloc(a, (from->index_count + 1) * sizeof *made.index),
         .schema_text = dr_sql_batch_schema(db, from, a),
         .declared_key = dr_arena_alloc(a, room * sizeof *made.declared_key)};
-    if (made.schema_text == NULL) {
-        return NULL;
+    if (made.schema_text == nullptr) {
+        return nullptr;
     }
     struct sqlite_open_table *t = dr_arena_memdup(a, &made, sizeof made);
     derive_columns(t);
@@ -145,7 +145,7 @@ static struct sqlite_open_table *derive_table(const struct dr_sqldb *db, struct 
 static enum dr_code create_table(struct sqlite_node *n, const char *name, int64_t version,
                                  struct sqlite_open_table **out, struct dr_err *err)
 {
-    struct dr_sql_table *described = NULL;
+    struct dr_sql_table *described = nullptr;
     const enum dr_code rc =
         dr_sql_table_read(n->db, "main", name, DR_SQL_FOR_GUARDS, &described, err);
     if (rc == DR_NOT_FOUND) {
@@ -154,7 +154,7 @@ static enum dr_code create_table(struct sqlite_node *n, const char *name, int64_
     }
     DR_TRY(rc);
     *out = derive_table(n->db, described);
-    if (*out == NULL) {
+    if (*out == nullptr) {
         dr_sql_table_destroy(described);
         return dr_fail_text(err);
     }
@@ -164,7 +164,7 @@ static enum dr_code create_table(struct sqlite_node *n, const char *name, int64_
 
 void sqlite_table_destroy(struct sqlite_open_table *t)
 {
-    if (t != NULL) {
+    if (t != nullptr) {
         dr_arena_destroy(t->arena);
     }
 }
@@ -173,11 +173,11 @@ enum dr_code sqlite_table_get(struct sqlite_node *n, const char *name,
                               const struct sqlite_open_table **out, struct dr_err *err)
 {
     int64_t version = 0;
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(sqlite_read_pragma(n, "PRAGMA schema_version", &version, err));
     uint32_t slot = n->table_next % SQLITE_TABLES_MAX;
     for (uint32_t i = 0; i < SQLITE_TABLES_MAX; i++) {
-        if (n->table[i] != NULL && strcmp(n->table[i]->name, name) == 0) {
+        if (n->table[i] != nullptr && strcmp(n->table[i]->name, name) == 0) {
             if (n->table[i]->schema_version == version) {
                 *out = n->table[i];
                 return DR_OK;
@@ -185,7 +185,7 @@ enum dr_code sqlite_table_get(struct sqlite_node *n, const char *name,
             slot = i;
         }
     }
-    struct sqlite_open_table *t = NULL;
+    struct sqlite_open_table *t = nullptr;
     DR_TRY(create_table(n, name, version, &t, err));
     const enum dr_code rc = sqlite_read_legal(n, t, err);
     if (rc != DR_OK) {
@@ -202,8 +202,8 @@ enum dr_code sqlite_table_get(struct sqlite_node *n, const char *name,
 enum dr_code sqlite_table_usable(struct sqlite_node *n, const char *name,
                                  const struct sqlite_open_table **out, struct dr_err *err)
 {
-    const struct sqlite_open_table *t = NULL;
-    *out = NULL;
+    const struct sqlite_open_table *t = nullptr;
+    *out = nullptr;
     DR_TRY(sqlite_table_get(n, name, &t, err));
     if (t->is_view || t->is_virtual) {
         return dr_fail(err, DR_UNSUPPORTED,
@@ -211,7 +211,7 @@ enum dr_code sqlite_table_usable(struct sqlite_node *n, const char *name,
                        "their own",
                        n->name, name, t->is_view ? "view" : "virtual table");
     }
-    if (t->id_count == 1 && t->id[0].sql == NULL) {
+    if (t->id_count == 1 && t->id[0].sql == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "node %s: table \"%s\" has columns named rowid, _rowid_ and oid, so its "
                        "rows cannot be identified; rename one of them",

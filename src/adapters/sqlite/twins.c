@@ -35,11 +35,11 @@ struct census {
 
 void sqlite_twins_forget(struct sqlite_node *n)
 {
-    if (n->twins != NULL) {
+    if (n->twins != nullptr) {
         dr_free(n->twins->twin);
     }
     dr_free(n->twins);
-    n->twins = NULL;
+    n->twins = nullptr;
 }
 
 static uint64_t hash_row(const struct dr_value *value, uint32_t count, struct dr_str *text)
@@ -154,19 +154,19 @@ static enum dr_code find_keyless(const struct sqlite_open_table *t, const struct
 static enum dr_code note_batch(struct sqlite_twins *twins, const struct sqlite_open_table *t,
                                struct dr_batch *batch, struct dr_value *row, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     DR_AUTO(free) struct twin **found = dr_calloc(batch->count + 1, sizeof(struct twin *));
     for (uint64_t i = 0; i < batch->count; i++) {
         DR_TRY(decode_item(t, &batch->item[i], row, err));
         const uint64_t hash = hash_row(row, t->archived_count, &text);
         found[i] =
             bsearch(&hash, twins->twin, twins->count, sizeof *twins->twin, dr_compare_uint64);
-        if (found[i] != NULL) {
+        if (found[i] != nullptr) {
             found[i]->count--;
         }
     }
     for (uint64_t i = 0; i < batch->count; i++) {
-        if (found[i] != NULL && found[i]->count > 0) {
+        if (found[i] != nullptr && found[i]->count > 0) {
             DR_TRY(dr_sql_batch_note_twins(batch, i, found[i]->count, row, t->archived_count + 1,
                                            err));
         }
@@ -186,8 +186,8 @@ enum dr_code sqlite_twins_note(struct sqlite_node *n, const struct sqlite_walk *
 {
     const struct sqlite_open_table *t = w->table;
     bool is_needed = false;
-    if (n->twins != NULL &&
-        (from == NULL || from->len == 0 || n->twins->position != name_position(t, from))) {
+    if (n->twins != nullptr &&
+        (from == nullptr || from->len == 0 || n->twins->position != name_position(t, from))) {
         sqlite_twins_forget(n);
     }
     batch->may_read_on = true;
@@ -196,14 +196,14 @@ enum dr_code sqlite_twins_note(struct sqlite_node *n, const struct sqlite_walk *
     }
     DR_AUTO(free) struct dr_value *row = dr_calloc(t->archived_count + 2, sizeof *row);
     enum dr_code rc = DR_OK;
-    if (n->twins == NULL) {
+    if (n->twins == nullptr) {
         rc = find_keyless(t, batch, row, &is_needed, err);
     }
     if (is_needed) {
         n->twins = dr_calloc(1, sizeof *n->twins);
         rc = take_census(n, w, r, err);
     }
-    if (rc == DR_OK && n->twins != NULL) {
+    if (rc == DR_OK && n->twins != nullptr) {
         batch->may_read_on = false;
         n->twins->position = name_position(t, &batch->after);
         rc = n->twins->count == 0 ? DR_OK : note_batch(n->twins, t, batch, row, err);

@@ -15,7 +15,7 @@ static void add_keys(const struct dr_sql_update *u, struct dr_sql_script *x, uin
                      uint64_t upto)
 {
     const struct sqlite_open_table *t = u->arg;
-    if (u->integer_key == NULL) {
+    if (u->integer_key == nullptr) {
         sqlite_add_identity_where(x, t, &u->key[u->pick[from] * t->id_count]);
         return;
     }
@@ -30,8 +30,8 @@ enum dr_code sqlite_update_rows(struct sqlite_store *s, struct sqlite_node *n,
                                 const struct dr_range *r, struct dr_err *err)
 {
     const struct dr_batch *b = r->updated;
-    const struct sqlite_open_table *t = NULL;
-    const char *name = NULL;
+    const struct sqlite_open_table *t = nullptr;
+    const char *name = nullptr;
     struct dr_purge_spec spec;
     DR_TRY(sqlite_table_name(s, r->collection, &name, err));
     DR_TRY(sqlite_table_usable(n, name, &t, err));
@@ -48,7 +48,7 @@ enum dr_code sqlite_update_rows(struct sqlite_store *s, struct sqlite_node *n,
                               .key = key,
                               .pick = pick,
                               .keys_max = t->is_without_rowid ? 1 : ROWIDS_MAX,
-                              .integer_key = t->is_without_rowid ? NULL : t->rowid,
+                              .integer_key = t->is_without_rowid ? nullptr : t->rowid,
                               .add_keys = add_keys,
                               .arg = t};
     for (uint64_t i = 0; i < b->count; i++) {
@@ -75,7 +75,7 @@ enum dr_code sqlite_take(void *impl, const struct dr_range *r, struct dr_take *t
     if (!dr_mask_is_update(r->mask)) {
         return DR_OK;
     }
-    struct sqlite_node *n = NULL;
+    struct sqlite_node *n = nullptr;
     DR_TRY(sqlite_node_find(impl, r->node, &n, err));
     /* Rows are read four times. Those of a slice are few enough for the usual cache. */
     if (!dr_json_scan_has_key(r->spec, "slice")) {

@@ -55,7 +55,7 @@ static enum dr_code make_span(const struct sqlite_walk *w, const struct dr_range
                               const struct dr_cursor *from, struct dr_value *at,
                               struct sqlite_span *out, struct dr_err *err)
 {
-    *out = (struct sqlite_span){0};
+    *out = (struct sqlite_span){};
     if (r->from.parts > w->key_count || r->upto.parts > w->key_count) {
         return dr_fail(err, DR_INPUT, "%s: bounds with more parts than the scan has keys",
                        r->collection);
@@ -70,7 +70,7 @@ static enum dr_code make_span(const struct sqlite_walk *w, const struct dr_range
         out->is_up_inside = true;
         out->has_up = true;
     }
-    if (from == NULL || from->len == 0) {
+    if (from == nullptr || from->len == 0) {
         span_from_bound(&r->from, out);
         return DR_OK;
     }
@@ -95,7 +95,7 @@ static void add_from(struct dr_sql_script *x, const struct sqlite_walk *w)
 {
     dr_str_addf(&x->text, " FROM %s", w->table->quoted);
     /* A partial index can only be forced together with the expression that implies it. */
-    if (w->index != NULL && (!w->is_listed || w->where != NULL)) {
+    if (w->index != nullptr && (!w->is_listed || w->where != nullptr)) {
         dr_str_addf(&x->text, " INDEXED BY %s", w->index);
     } else if (w->is_own_tree) {
         dr_str_add(&x->text, " NOT INDEXED");
@@ -120,7 +120,7 @@ static void add_selection(struct dr_sql_script *x, const struct sqlite_walk *w,
 {
     sqlite_add_filter(x, w->table, f, &is_first);
     sqlite_add_where(x, w, &is_first);
-    if (w->references.none != NULL) {
+    if (w->references.none != nullptr) {
         dr_str_addf(&x->text, " %s %s", is_first ? "WHERE" : "AND", w->references.none);
     }
 }
@@ -131,17 +131,17 @@ static void add_selection(struct dr_sql_script *x, const struct sqlite_walk *w,
 static enum dr_code run_count(struct sqlite_store *s, struct sqlite_node *n, const char *name,
                               const struct dr_range *r, uint64_t *out, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
-    const struct sqlite_open_table *t = NULL;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, nullptr, err);
+    const struct sqlite_open_table *t = nullptr;
     struct sqlite_walk w;
     struct sqlite_span span;
     DR_TRY(sqlite_table_usable(n, name, &t, err));
     DR_TRY(sqlite_walk_plan(s, n, t, r, x.arena, &w, err));
-    if (r->filter == NULL && w.where == NULL && dr_legal_has_holds(n->holds) &&
+    if (r->filter == nullptr && w.where == nullptr && dr_legal_has_holds(n->holds) &&
         !n->holds->is_inverted) { /* the parents of held rows are meant to stay */
         sqlite_plan_references(&w, false, x.arena);
     }
-    DR_TRY(make_span(&w, r, NULL, NULL, &span, err));
+    DR_TRY(make_span(&w, r, nullptr, nullptr, &span, err));
     for (uint32_t i = 0; i < sqlite_span_segments(&span); i++) {
         bool is_first = true;
         dr_str_add(&x.text, "SELECT count(*)");
@@ -155,8 +155,8 @@ static enum dr_code run_count(struct sqlite_store *s, struct sqlite_node *n, con
 
 enum dr_code sqlite_count(void *impl, const struct dr_range *r, uint64_t *out, struct dr_err *err)
 {
-    struct sqlite_node *n = NULL;
-    const char *name = NULL;
+    struct sqlite_node *n = nullptr;
+    const char *name = nullptr;
     *out = 0;
     DR_TRY(sqlite_node_find(impl, r->node, &n, err));
     DR_TRY(sqlite_table_name(impl, r->collection, &name, err));
@@ -173,7 +173,7 @@ static bool tells_twins_apart(const char *where)
 {
     static const char *const names[] = {"rowid", "_rowid_", "oid", "random", "randomblob"};
     bool is_named = false;
-    for (size_t i = 0; where != NULL && i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; where != nullptr && i < sizeof names / sizeof names[0]; i++) {
         is_named = is_named || dr_sql_has_name(where, names[i]);
     }
     return is_named;
@@ -187,9 +187,9 @@ enum dr_code sqlite_walk_rows(struct sqlite_node *n, const struct sqlite_walk *w
     struct sqlite_walk whole = *w;
     struct sqlite_span span;
     whole.last.parts = 0;
-    whole.where = tells_twins_apart(w->where) ? NULL : w->where;
-    DR_TRY(make_span(&whole, r, NULL, NULL, &span, err));
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    whole.where = tells_twins_apart(w->where) ? nullptr : w->where;
+    DR_TRY(make_span(&whole, r, nullptr, nullptr, &span, err));
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, nullptr, err);
     for (uint32_t i = 0; i < sqlite_span_segments(&span); i++) {
         bool is_first = true;
         const char *before = "SELECT ";
@@ -333,8 +333,8 @@ enum dr_code sqlite_add_explain(struct dr_sql_script *x, const struct sqlite_wal
     struct sqlite_span span;
     const struct dr_range open = {.collection = w->table->name};
     bool is_first = true;
-    DR_TRY(make_span(w, &open, NULL, NULL, &span, x->err));
-    if (at != NULL) {
+    DR_TRY(make_span(w, &open, nullptr, nullptr, &span, x->err));
+    if (at != nullptr) {
         span.low = at;
         span.low_count = w->ref_count;
         span.is_low_inside = false;
@@ -351,8 +351,8 @@ enum dr_code sqlite_add_explain(struct dr_sql_script *x, const struct sqlite_wal
 static enum dr_code fail_hash(const struct scan *c, const struct dr_value *stored, int64_t right,
                               struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str id = {0};
-    DR_AUTO(str) struct dr_str shown = {0};
+    DR_AUTO(str) struct dr_str id = {};
+    DR_AUTO(str) struct dr_str shown = {};
     for (uint32_t i = 0; i < c->walk.table->id_count; i++) {
         dr_str_add(&id, i == 0 ? "" : ", ");
         dr_value_print(&c->id[i], &id);
@@ -451,12 +451,13 @@ static enum dr_code take_row(struct scan *c, const struct sqlite_statement *rows
     dr_str_clear(&c->at_text);
     dr_values_encode(c->at, c->walk.ref_count, &c->at_text);
     return dr_batch_add(c->batch, c->key_text.data, c->key_text.len,
-                        with_values ? c->row_text.data : NULL, c->row_text.len, err);
+                        with_values ? c->row_text.data : nullptr, c->row_text.len, err);
 }
 
 static bool is_picky(const struct scan *c)
 {
-    return c->range->filter != NULL || c->walk.where != NULL || c->walk.table->legal.held != NULL;
+    return c->range->filter != nullptr || c->walk.where != nullptr ||
+           c->walk.table->legal.held != nullptr;
 }
 
 static bool is_spent(const struct scan *c)
@@ -495,7 +496,7 @@ static enum dr_code fill_list(void *arg, struct dr_key_list *list, struct dr_err
     const struct sqlite_walk *w = &c->walk;
     bool is_first = false;
     /* Not the script of the scan, which goes on when the list stops this statement. */
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(c->node->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(c->node->db, nullptr, err);
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_addf(&x.text, "%s%s", i == 0 ? "SELECT " : ", ", w->ref[i].sql);
     }
@@ -567,8 +568,8 @@ static enum dr_code save_cursor(const struct scan *c, const struct dr_cursor *fr
 {
     struct dr_cursor *after = &c->batch->after;
     if (c->batch->count == 0) {
-        after->len = from == NULL ? 0 : from->len;
-        memcpy(after->data, from == NULL ? after->data : from->data, after->len);
+        after->len = from == nullptr ? 0 : from->len;
+        memcpy(after->data, from == nullptr ? after->data : from->data, after->len);
         return DR_OK;
     }
     if (c->at_text.len > DR_CURSOR_BYTES_MAX) {
@@ -609,18 +610,18 @@ static enum dr_code describe_batch(struct scan *c, const struct dr_cursor *from,
 static enum dr_code run_scan(struct sqlite_store *s, struct scan *c, const char *name,
                              const struct dr_cursor *from, struct dr_err *err)
 {
-    const struct sqlite_open_table *t = NULL;
+    const struct sqlite_open_table *t = nullptr;
     DR_TRY(sqlite_table_usable(c->node, name, &t, err));
     DR_TRY(sqlite_node_version(c->node, t->name, &c->batch->read_token, err));
     DR_TRY(sqlite_walk_plan(s, c->node, t, c->range, c->sql.arena, &c->walk, err));
-    if (c->range->mask == NULL) {
-        sqlite_plan_references(&c->walk, c->range->filter != NULL, c->sql.arena);
+    if (c->range->mask == nullptr) {
+        sqlite_plan_references(&c->walk, c->range->filter != nullptr, c->sql.arena);
     }
     c->batch->is_layered = c->walk.references.is_tree;
     struct dr_value *at = dr_arena_alloc(c->sql.arena, c->walk.ref_count * sizeof *at);
     DR_TRY(make_span(&c->walk, c->range, from, at, &c->span, err));
     prepare_scan(c);
-    if (c->walk.hashed_column >= 0 && (from == NULL || from->len == 0)) {
+    if (c->walk.hashed_column >= 0 && (from == nullptr || from->len == 0)) {
         DR_TRY(check_unhashed(c, "IS NULL", err));
         DR_TRY(check_unhashed(c, "> 9223372036854775807", err));
     }
@@ -634,12 +635,12 @@ static enum dr_code run_scan(struct sqlite_store *s, struct scan *c, const char 
 enum dr_code sqlite_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
                          const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
 {
-    const char *name = NULL;
+    const char *name = nullptr;
     struct scan c = {.range = r, .budget = budget, .batch = batch, .started = dr_mono_now()};
     DR_TRY(sqlite_node_find(impl, r->node, &c.node, err));
     DR_TRY(sqlite_table_name(impl, r->collection, &name, err));
     DR_TRY(sqlite_begin_read(c.node, err));
-    c.sql = dr_sql_script(c.node->db, NULL, err);
+    c.sql = dr_sql_script(c.node->db, nullptr, err);
     c.row_arena = dr_arena_create(SCAN_BLOCK_BYTES);
     const enum dr_code rc = run_scan(impl, &c, name, from, err);
     sqlite_end_read(c.node);

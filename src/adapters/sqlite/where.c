@@ -226,7 +226,7 @@ static void add_term(struct dr_sql_script *x, const struct sqlite_ref *r, const 
 void sqlite_add_filter(struct dr_sql_script *x, const struct sqlite_open_table *t,
                        const struct dr_filter *f, bool *is_first)
 {
-    for (uint32_t i = 0; f != NULL && i < f->term_count; i++) {
+    for (uint32_t i = 0; f != nullptr && i < f->term_count; i++) {
         int column = sqlite_column_find(t, f->term[i].field);
         assert(column >= 0); /* sqlite_filter_check() came first */
         struct sqlite_ref r = {.sql = t->column[column].quoted,
@@ -241,7 +241,7 @@ void sqlite_add_filter(struct dr_sql_script *x, const struct sqlite_open_table *
 enum dr_code sqlite_filter_check(const struct sqlite_open_table *t, const struct dr_filter *f,
                                  const char *collection, struct dr_err *err)
 {
-    for (uint32_t i = 0; f != NULL && i < f->term_count; i++) {
+    for (uint32_t i = 0; f != nullptr && i < f->term_count; i++) {
         const struct dr_term *term = &f->term[i];
         if (sqlite_column_find(t, term->field) < 0) {
             return dr_fail(err, DR_INPUT, "filter: %s has no field \"%s\"", collection,

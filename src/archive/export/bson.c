@@ -20,7 +20,7 @@ static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows 
                           const struct dr_export_options *options, void **state_out,
                           struct dr_str *out, struct dr_err *err)
 {
-    *state_out = NULL;
+    *state_out = nullptr;
     return table->kind == DR_ARCHIVED_DOCUMENT
                ? DR_OK
                : dr_fail(err, DR_INPUT, "bson is only for MongoDB documents; choose jsonl instead");
@@ -50,7 +50,7 @@ static void add_folder(const char *database, struct dr_str *out)
 {
     bool is_safe = *database != '\0' && *database != '-' && strlen(database) <= DATABASE_BYTES_MAX;
     for (const char *at = database; *at != '\0'; at++) {
-        is_safe = is_safe && !iscntrl((unsigned char)*at) && strchr("/\\. \"$", *at) == NULL;
+        is_safe = is_safe && !iscntrl((unsigned char)*at) && strchr("/\\. \"$", *at) == nullptr;
     }
     if (is_safe) {
         dr_str_addf(out, "%s/", database);
@@ -82,8 +82,8 @@ static bool add_stem(const struct dr_rows *rows, const char *database, const cha
 static void add_path(const struct dr_rows *rows, const struct dr_archived_table *table,
                      struct dr_str *out)
 {
-    (void)add_stem(rows, table->shape.schema == NULL ? "" : table->shape.schema, table->shape.table,
-                   out);
+    (void)add_stem(rows, table->shape.schema == nullptr ? "" : table->shape.schema,
+                   table->shape.table, out);
 }
 
 /* ---- metadata ---- */
@@ -96,14 +96,14 @@ struct collection {
 /* Sets *files to NULL if a text is not UTF-8. */
 static void put_metadata(const struct dr_rows *rows, const struct collection *c, json_t **files)
 {
-    DR_AUTO(str) struct dr_str path = {0};
+    DR_AUTO(str) struct dr_str path = {};
     const bool is_name_whole = add_stem(rows, c->database, c->name, &path);
     dr_str_add(&path, ".metadata.json");
-    if (c->options != NULL || !is_name_whole) {
+    if (c->options != nullptr || !is_name_whole) {
         json_t *metadata = json_pack("{s:s, s:s, s:O*, s:O*}", "collectionName", c->name, "type",
                                      "collection", "options", c->options, "indexes", c->indexes);
-        DR_AUTO(free) char *text = metadata == NULL ? NULL : dr_json_text_in_order(metadata);
-        dr_json_put(files, dr_str_text(&path), text == NULL ? NULL : json_string(text));
+        DR_AUTO(free) char *text = metadata == nullptr ? nullptr : dr_json_text_in_order(metadata);
+        dr_json_put(files, dr_str_text(&path), text == nullptr ? nullptr : json_string(text));
         json_decref(metadata);
     }
 }
@@ -118,7 +118,7 @@ static bool is_wanted(const struct dr_rows *rows, const struct dr_rows_query *qu
             return dr_export_has_table(query, t);
         }
     }
-    return query->table == NULL && query->filter == NULL &&
+    return query->table == nullptr && query->filter == nullptr &&
            query->key_count == 0; /* it was empty */
 }
 
@@ -126,21 +126,21 @@ static bool is_wanted(const struct dr_rows *rows, const struct dr_rows_query *qu
 static enum dr_code read_definition(const struct dr_store_command *first, struct dr_arena *a,
                                     struct collection *c, struct dr_err *err)
 {
-    for (const struct dr_store_command *one = first; one != NULL; one = one->next) {
-        if (one->action != DR_DO_DOCUMENT || one->document == NULL || one->schema == NULL) {
+    for (const struct dr_store_command *one = first; one != nullptr; one = one->next) {
+        if (one->action != DR_DO_DOCUMENT || one->document == nullptr || one->schema == nullptr) {
             continue;
         }
-        DR_AUTO(json) json_t *command = json_loads(one->document, JSON_ALLOW_NUL, NULL);
+        DR_AUTO(json) json_t *command = json_loads(one->document, JSON_ALLOW_NUL, nullptr);
         const char *created = dr_json_get_text(command, "create");
-        if (command == NULL) {
+        if (command == nullptr) {
             return dr_fail_text(err);
         }
-        if (created != NULL && c->options == NULL) {
+        if (created != nullptr && c->options == nullptr) {
             c->database = one->schema;
             c->name = dr_arena_strdup(a, created);
             c->options = json_incref(command);
             (void)json_object_del(command, "create");
-        } else if (json_object_get(command, "createIndexes") != NULL && c->indexes == NULL) {
+        } else if (json_object_get(command, "createIndexes") != nullptr && c->indexes == nullptr) {
             c->indexes = json_incref(json_object_get(command, "indexes"));
         }
     }
@@ -151,11 +151,11 @@ static enum dr_code put_definition(const struct dr_rows *rows, const struct dr_r
                                    const char *undo, struct collection *c, json_t **files,
                                    struct dr_err *err)
 {
-    struct dr_store_command *first = NULL;
+    struct dr_store_command *first = nullptr;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
     DR_TRY(dr_store_command_decode(undo, DR_LEGACY_MONGODB, a, &first, err));
     DR_TRY(read_definition(first, a, c, err));
-    if (c->name != NULL && is_wanted(rows, query, c)) {
+    if (c->name != nullptr && is_wanted(rows, query, c)) {
         put_metadata(rows, c, files);
     }
     return DR_OK;
@@ -164,7 +164,7 @@ static enum dr_code put_definition(const struct dr_rows *rows, const struct dr_r
 static enum dr_code put_dropped(const struct dr_rows *rows, const struct dr_rows_query *query,
                                 const char *undo, json_t **files, struct dr_err *err)
 {
-    struct collection c = {0};
+    struct collection c = {};
     enum dr_code rc = put_definition(rows, query, undo, &c, files, err);
     json_decref(c.options);
     json_decref(c.indexes);
@@ -176,14 +176,14 @@ static enum dr_code put_all_dropped(const struct dr_rows *rows, const struct dr_
 {
     const json_t *manifest = dr_rows_manifest(rows);
     const char *store = dr_json_get_text(manifest, "store");
-    const json_t *commands = store != NULL && dr_glob_match("mongodb*", store)
+    const json_t *commands = store != nullptr && dr_glob_match("mongodb*", store)
                                  ? json_object_get(manifest, "commands")
-                                 : NULL;
+                                 : nullptr;
     enum dr_code rc =
-        manifest == NULL ? dr_fail(err, DR_NOT_FOUND, "the archive has no manifest") : DR_OK;
+        manifest == nullptr ? dr_fail(err, DR_NOT_FOUND, "the archive has no manifest") : DR_OK;
     for (size_t i = 0; rc != DR_NOMEM && i < json_array_size(commands); i++) {
         const char *undo = dr_json_get_text(json_array_get(commands, i), "rollback");
-        const bool is_for_store = undo != NULL && !dr_json_scan_has_key(undo, "do");
+        const bool is_for_store = undo != nullptr && !dr_json_scan_has_key(undo, "do");
         const enum dr_code one = is_for_store ? put_dropped(rows, query, undo, files, err) : DR_OK;
         rc = one == DR_OK ? rc : one;
     }
@@ -194,23 +194,24 @@ static enum dr_code companions(const struct dr_rows *rows, const struct dr_rows_
                                const struct dr_export_options *options, json_t **files,
                                struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *t = dr_rows_table_at(rows, i);
         if (t->kind != DR_ARCHIVED_DOCUMENT) {
             return DR_OK; /* begin refuses it */
         }
         if (dr_export_has_table(query, t)) {
-            put_metadata(rows, &(struct collection){t->shape.schema, t->shape.table, NULL, NULL},
+            put_metadata(rows,
+                         &(struct collection){t->shape.schema, t->shape.table, nullptr, nullptr},
                          files);
         }
     }
     const enum dr_code rc = put_all_dropped(rows, query, files, &why);
-    if (rc != DR_OK && rc != DR_NOMEM && options->warn != NULL) {
+    if (rc != DR_OK && rc != DR_NOMEM && options->warn != nullptr) {
         dr_wrap(&why, "the options and indexes of a dropped collection may be missing");
         options->warn(options->warn_arg, why.msg);
     }
-    return rc == DR_NOMEM ? dr_fail_nomem(err) : *files == NULL ? dr_fail_text(err) : DR_OK;
+    return rc == DR_NOMEM ? dr_fail_nomem(err) : *files == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 const struct dr_export_format dr_export_bson = {

@@ -43,7 +43,7 @@ static bool is_reinterpreted(const char *text, size_t bytes)
     for (size_t i = 0; i < bytes; i++) {
         if (dr_is_digit(text[i])) {
             digits++;
-        } else if (strchr(" .,:/+-%$()eE", text[i]) == NULL) {
+        } else if (strchr(" .,:/+-%$()eE", text[i]) == nullptr) {
             return is_word(text, bytes, "true") || is_word(text, bytes, "false");
         }
     }
@@ -85,7 +85,7 @@ static void add_text(const struct csv *csv, const char *text, size_t bytes,
     }
     dr_append(out, "\"'", is_marked ? 2 : 1);
     const char *end = text + bytes;
-    for (const char *quote; (quote = memchr(text, '"', (size_t)(end - text))) != NULL;
+    for (const char *quote; (quote = memchr(text, '"', (size_t)(end - text))) != nullptr;
          text = quote + 1) {
         dr_append(out, text, (size_t)(quote - text));
         dr_append(out, "\"\"", 2);
@@ -96,7 +96,7 @@ static void add_text(const struct csv *csv, const char *text, size_t bytes,
 
 static bool is_year(const struct dr_sql_column *column)
 {
-    return column->type != NULL && dr_starts_with(column->type, "year");
+    return column->type != nullptr && dr_starts_with(column->type, "year");
 }
 
 static void add_field(struct csv *csv, uint32_t column, const struct dr_value *value,
@@ -123,7 +123,7 @@ static void add_field(struct csv *csv, uint32_t column, const struct dr_value *v
 static void destroy(void *state)
 {
     struct csv *csv = state;
-    if (csv != NULL) {
+    if (csv != nullptr) {
         dr_cells_fini(&csv->cells);
         dr_free(csv);
     }

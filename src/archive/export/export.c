@@ -35,28 +35,28 @@ struct dr_export {
 
 static const struct dr_export_format *find_format(const char *name)
 {
-    for (size_t i = 0; name != NULL && i < FORMAT_COUNT; i++) {
+    for (size_t i = 0; name != nullptr && i < FORMAT_COUNT; i++) {
         if (strcmp(name, formats[i]->name) == 0) {
             return formats[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum dr_code dr_export_check_format(const char *format, bool *is_binary_out, struct dr_err *err)
 {
     const struct dr_export_format *found = find_format(format);
-    if (found == NULL) {
-        DR_AUTO(str) struct dr_str names = {0};
+    if (found == nullptr) {
+        DR_AUTO(str) struct dr_str names = {};
         for (size_t i = 0; i < FORMAT_COUNT; i++) {
             dr_str_add(&names, i == 0 ? "" : i + 1 < FORMAT_COUNT ? ", " : " or ");
             dr_str_add(&names, formats[i]->name);
         }
         (void)dr_fail(err, DR_INPUT, "\"%.40s\" is not a format; choose %s",
-                      format == NULL ? "" : format, dr_str_text(&names));
+                      format == nullptr ? "" : format, dr_str_text(&names));
         return DR_INPUT;
     }
-    if (is_binary_out != NULL) {
+    if (is_binary_out != nullptr) {
         *is_binary_out = found->is_binary;
     }
     return DR_OK;
@@ -65,7 +65,7 @@ enum dr_code dr_export_check_format(const char *format, bool *is_binary_out, str
 bool dr_export_contains_several_tables(const char *format)
 {
     const struct dr_export_format *found = find_format(format);
-    return found != NULL && found->head != NULL;
+    return found != nullptr && found->head != nullptr;
 }
 
 /* ---- names ---- */
@@ -89,7 +89,7 @@ static bool add_name(const char *name, bool is_ascii, struct dr_str *out)
             if (out->len - from >= NAME_BYTES_MAX) {
                 return false;
             }
-            is_kept = strchr(safe, c) != NULL || (at > name && (c == '.' || c == '-')) ||
+            is_kept = strchr(safe, c) != nullptr || (at > name && (c == '.' || c == '-')) ||
                       (!is_ascii && is_letter(c));
         }
         dr_str_addf(out, is_kept ? "%c" : "%%%02X", c);
@@ -115,8 +115,8 @@ void dr_export_add_path(const struct dr_rows *rows, const struct dr_archived_tab
                         const char *format, struct dr_str *out)
 {
     const struct dr_export_format *found = find_format(format);
-    assert(found != NULL);
-    if (found->add_path != NULL) {
+    assert(found != nullptr);
+    if (found->add_path != nullptr) {
         found->add_path(rows, table, out);
     } else {
         add_file_name(rows, table, table->shown, false, out);
@@ -129,27 +129,27 @@ enum dr_code dr_export_companions(const struct dr_rows *rows, const struct dr_ro
                                   struct dr_err *err)
 {
     const struct dr_export_format *found = find_format(options->format);
-    assert(found != NULL);
+    assert(found != nullptr);
     *out = json_object();
-    return found->companions == NULL ? DR_OK : found->companions(rows, query, options, out, err);
+    return found->companions == nullptr ? DR_OK : found->companions(rows, query, options, out, err);
 }
 
 /* ---- the export ---- */
 
 bool dr_export_has_table(const struct dr_rows_query *query, const struct dr_archived_table *table)
 {
-    if (table->first_part != NULL) {
+    if (table->first_part != nullptr) {
         return dr_rows_is_selected(table);
     }
-    if (query->table != NULL) {
+    if (query->table != nullptr) {
         return table == query->table;
     }
-    return table->is_root || (query->filter == NULL && query->key_count == 0);
+    return table->is_root || (query->filter == nullptr && query->key_count == 0);
 }
 
 static enum dr_code refuse_several(const struct dr_export *x, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {};
     for (uint32_t i = 0; i < x->table_count && names.len < DR_ERR_BYTES; i++) {
         dr_str_addf(&names, "%s%s", i > 0 ? ", " : "", x->table[i]->shown);
     }
@@ -178,7 +178,7 @@ static enum dr_code choose_tables(struct dr_export *x, const struct dr_rows_quer
             x->table[x->table_count++] = dr_rows_table_at(x->rows, i);
         }
     }
-    if (x->table_count > 1 && x->format->head == NULL && !fits_in_lines(x)) {
+    if (x->table_count > 1 && x->format->head == nullptr && !fits_in_lines(x)) {
         return refuse_several(x, err);
     }
     if (x->table_count == 0 && x->format->needs_table) {
@@ -206,14 +206,14 @@ static enum dr_code begin_table(struct dr_export *x, struct dr_err *err)
 
 static enum dr_code end_table(struct dr_export *x, struct dr_err *err)
 {
-    enum dr_code rc = x->format->end == NULL ? DR_OK : x->format->end(x->state, &x->piece, err);
+    enum dr_code rc = x->format->end == nullptr ? DR_OK : x->format->end(x->state, &x->piece, err);
     x->format->destroy(x->state);
-    x->state = NULL;
+    x->state = nullptr;
     DR_TRY(rc);
     if (++x->at < x->table_count) {
         return begin_table(x, err);
     }
-    dr_str_add(&x->piece, x->format->tail == NULL ? "" : x->format->tail);
+    dr_str_add(&x->piece, x->format->tail == nullptr ? "" : x->format->tail);
     return DR_OK;
 }
 
@@ -225,7 +225,7 @@ static enum dr_code start(struct dr_export *x, const struct dr_rows_query *query
     if (x->table_count == 0) {
         return DR_OK;
     }
-    if (x->format->head != NULL) {
+    if (x->format->head != nullptr) {
         DR_TRY(x->format->head(x->table, x->table_count, x->rows, &x->piece, err));
     }
     return begin_table(x, err);
@@ -247,10 +247,10 @@ enum dr_code dr_export_open(struct dr_rows *rows, const struct dr_rows_query *qu
                             const struct dr_export_options *options, struct dr_export **out,
                             struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     const struct dr_export_format *format = find_format(options->format);
-    if (format == NULL) {
-        return dr_export_check_format(options->format, NULL, err);
+    if (format == nullptr) {
+        return dr_export_check_format(options->format, nullptr, err);
     }
     struct dr_export *x = dr_malloc(sizeof *x);
     *x = (struct dr_export){.rows = rows, .format = format, .options = *options};
@@ -268,10 +268,10 @@ enum dr_code dr_export_open(struct dr_rows *rows, const struct dr_rows_query *qu
 static enum dr_code fill_piece(struct dr_export *x, struct dr_err *err)
 {
     while (x->at < x->table_count && x->piece.len < PIECE_BYTES) {
-        const struct dr_archived_row *row = NULL;
+        const struct dr_archived_row *row = nullptr;
         DR_TRY(dr_rows_next(x->rows, &row, err));
-        x->count += row != NULL;
-        DR_TRY(row != NULL ? x->format->add(x->state, row, &x->piece, err) : end_table(x, err));
+        x->count += row != nullptr;
+        DR_TRY(row != nullptr ? x->format->add(x->state, row, &x->piece, err) : end_table(x, err));
     }
     return DR_OK;
 }
@@ -306,7 +306,7 @@ const char *dr_export_file_name(const struct dr_export *x)
 
 void dr_export_close(struct dr_export *x)
 {
-    if (x == NULL) {
+    if (x == nullptr) {
         return;
     }
     x->format->destroy(x->state);

@@ -5,7 +5,7 @@
 
 static void destroy(void *state)
 {
-    if (state != NULL) {
+    if (state != nullptr) {
         dr_cells_fini(state);
         dr_free(state);
     }

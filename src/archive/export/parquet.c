@@ -14,7 +14,7 @@ struct parquet {
 static void destroy(void *state)
 {
     DR_AUTO(free) struct parquet *f = state;
-    if (f == NULL) {
+    if (f == nullptr) {
         return;
     }
     parquet_destroy(f->writer);
@@ -30,7 +30,7 @@ static enum dr_code start(struct parquet *f, struct dr_rows *rows,
     f->field = dr_calloc(count, sizeof *f->field);
     DR_TRY(parquet_choose_types(&f->cells, rows, options, f->field, err));
     f->writer = parquet_create(f->field, count, limits, out);
-    return f->writer == NULL ? dr_fail_nomem(err) : DR_OK;
+    return f->writer == nullptr ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows *rows,
@@ -75,7 +75,7 @@ static enum dr_code add(void *state, const struct dr_archived_row *row, struct d
                            "%s: a value of column %s is not of its type; use jsonl",
                            row->table->shown, f->field[i].name);
         }
-        parquet_add_value(f->writer, i, is_null ? NULL : &converted, out);
+        parquet_add_value(f->writer, i, is_null ? nullptr : &converted, out);
     }
     return parquet_end_row(f->writer, out, err);
 }

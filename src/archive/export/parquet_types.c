@@ -36,7 +36,7 @@ static void offer(struct choice *c, enum parquet_kind kind)
 
 static bool begins_with_any(const char *type, const char *const *starts)
 {
-    for (; *starts != NULL; starts++) {
+    for (; *starts != nullptr; starts++) {
         if (dr_starts_with(type, *starts)) {
             return true;
         }
@@ -46,8 +46,8 @@ static bool begins_with_any(const char *type, const char *const *starts)
 
 static void offer_integer(struct choice *c, const char *type)
 {
-    static const char *const small[] = {"tinyint", "smallint", "mediumint", "year", NULL};
-    bool is_unsigned = strstr(type, " unsigned") != NULL;
+    static const char *const small[] = {"tinyint", "smallint", "mediumint", "year", nullptr};
+    bool is_unsigned = strstr(type, " unsigned") != nullptr;
     if (is_unsigned && dr_starts_with(type, "bigint")) {
         offer(c, PARQUET_UINT64);
     } else if (begins_with_any(type, small) || (!is_unsigned && dr_starts_with(type, "int"))) {
@@ -87,7 +87,7 @@ static void offer_loosely(struct choice *c, const struct dr_sql_column *column, 
         c->is_binary = logical == DR_LOGICAL_BINARY;
         return;
     }
-    if (logical == DR_LOGICAL_DECIMAL && strchr(type, '(') != NULL) {
+    if (logical == DR_LOGICAL_DECIMAL && strchr(type, '(') != nullptr) {
         offer_decimal(c, type);
     }
     bool is_fractional = logical == DR_LOGICAL_DECIMAL || logical == DR_LOGICAL_FLOAT;
@@ -151,9 +151,9 @@ static bool always_fits(enum dr_logical_type logical, const char *type)
 static void list_candidates(const struct dr_archived_table *table,
                             const struct dr_sql_column *column, struct choice *c)
 {
-    const char *type = column->type != NULL ? column->type : "";
+    const char *type = column->type != nullptr ? column->type : "";
     if (strcmp(table->engine, "sqlite") == 0 ||
-        (column->type == NULL && column->logical == DR_LOGICAL_OTHER)) {
+        (column->type == nullptr && column->logical == DR_LOGICAL_OTHER)) {
         offer_loosely(c, column, type);
     } else {
         bool is_postgres = strcmp(table->engine, "postgresql") == 0;
@@ -190,9 +190,9 @@ static void weigh(struct choice *c, struct dr_cells *cells, uint32_t column,
 static enum dr_code survey(struct dr_cells *cells, struct dr_rows *rows, struct choice *choice,
                            struct dr_err *err)
 {
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     enum dr_code rc = DR_OK;
-    while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
+    while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != nullptr) {
         for (uint32_t i = 0; i < cells->table->shape.column_count; i++) {
             enum dr_value_type type = row->value[i].type;
             if (type != DR_V_NULL && !(type == DR_V_TEXT && choice[i].trusts_text)) {
@@ -216,10 +216,10 @@ static struct parquet_type chosen(const struct choice *c)
 static void warn_of_change(const struct dr_archived_table *table, uint32_t column,
                            const struct choice *c, const struct dr_export_options *options)
 {
-    struct choice declared = {0};
+    struct choice declared = {};
     list_candidates(table, &table->shape.column[column], &declared);
     enum parquet_kind kind = chosen(c).kind;
-    const char *reason = NULL;
+    const char *reason = nullptr;
     if (c->is_loose && kind >= PARQUET_STRING && __builtin_popcount(c->classes) > 1) {
         reason = "its values are of different types";
     } else if (!c->is_untyped && kind != chosen(&declared).kind) {
@@ -250,7 +250,7 @@ enum dr_code parquet_choose_types(struct dr_cells *cells, struct dr_rows *rows,
     DR_TRY(survey(cells, rows, choice, err));
     for (uint32_t i = 0; i < count; i++) {
         field[i] = (struct parquet_field){table->shape.column[i].name, chosen(&choice[i])};
-        if (options->warn != NULL) {
+        if (options->warn != nullptr) {
             warn_of_change(table, i, &choice[i], options);
         }
     }

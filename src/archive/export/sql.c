@@ -81,20 +81,20 @@ static const struct dialect *find_dialect(const struct dr_archived_table *table)
     const size_t bytes = strlen(table->engine);
     for (size_t i = 0; bytes > 0 && i < sizeof dialects / sizeof dialects[0]; i++) {
         const char *at = strstr(dialects[i].engines, table->engine);
-        if (at != NULL && at > dialects[i].engines && at[-1] == ' ' && at[bytes] == ' ') {
+        if (at != nullptr && at > dialects[i].engines && at[-1] == ' ' && at[bytes] == ' ') {
             return &dialects[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The clients of MariaDB and MySQL take a backslash in a quoted name for an escape, and the servers
  * do not. After one, the rest of the script would mean something else to each of them. */
 static bool can_quote(const struct dialect *dialect, const char *name)
 {
-    const char *backslash = name == NULL ? NULL : strrchr(name, '\\');
-    return dialect->naming != WITH_DATABASE_IF_SEVERAL || backslash == NULL ||
-           (backslash[1] != '\0' && strstr(name, "\\\"") == NULL);
+    const char *backslash = name == nullptr ? nullptr : strrchr(name, '\\');
+    return dialect->naming != WITH_DATABASE_IF_SEVERAL || backslash == nullptr ||
+           (backslash[1] != '\0' && strstr(name, "\\\"") == nullptr);
 }
 
 static enum dr_code check_table(const struct dr_archived_table *table,
@@ -103,7 +103,7 @@ static enum dr_code check_table(const struct dr_archived_table *table,
     if (table->kind != DR_ARCHIVED_SQL_ROW) {
         return dr_fail(err, DR_INPUT, "the format sql is for rows of SQL databases; choose jsonl");
     }
-    if (dialect == NULL || find_dialect(table) != dialect) {
+    if (dialect == nullptr || find_dialect(table) != dialect) {
         return dr_fail(err, DR_INPUT,
                        "the archive does not say which SQL %s is written in; choose csv or jsonl",
                        table->shown);
@@ -126,21 +126,21 @@ static const char *schema_of(const struct dr_archived_table *table, const struct
     const char *schema = table->shape.schema;
     const enum naming naming = find_dialect(table)->naming;
     bool is_needed = naming == WITH_SCHEMA;
-    if (schema == NULL || *schema == '\0' || naming == AS_SHOWN) {
-        return NULL;
+    if (schema == nullptr || *schema == '\0' || naming == AS_SHOWN) {
+        return nullptr;
     }
     for (uint32_t i = 0; !is_needed && i < dr_rows_table_count(rows); i++) {
         const char *other = dr_rows_table_at(rows, i)->shape.schema;
-        is_needed = other != NULL && strcmp(other, schema) != 0;
+        is_needed = other != nullptr && strcmp(other, schema) != 0;
     }
-    return is_needed ? schema : NULL;
+    return is_needed ? schema : nullptr;
 }
 
 /* An update's rows are not rows of its table, so they get a table of their own. dr_free it. */
 static char *name_of(const struct dr_archived_table *table)
 {
     const bool is_as_shown =
-        table->first_part != NULL ? table->is_update : find_dialect(table)->naming == AS_SHOWN;
+        table->first_part != nullptr ? table->is_update : find_dialect(table)->naming == AS_SHOWN;
     return dr_asprintf("%s%s", table->is_update ? "updated_" : "",
                        is_as_shown ? table->shown : table->shape.table);
 }
@@ -180,7 +180,7 @@ static enum dr_code head(const struct dr_archived_table *const *table, uint32_t 
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(check_table(table[i], dialect, err));
     }
-    if (dialect == NULL) {
+    if (dialect == nullptr) {
         return DR_OK;
     }
     if (table[0]->is_changed) {
@@ -189,7 +189,7 @@ static enum dr_code head(const struct dr_archived_table *const *table, uint32_t 
     dr_str_add(out, dialect->settings);
     for (uint32_t i = 0; i < count; i++) {
         const char *schema = schema_of(table[i], rows);
-        if (schema != NULL && strcmp(schema, created) != 0) {
+        if (schema != nullptr && strcmp(schema, created) != 0) {
             dr_str_add(out, "CREATE SCHEMA IF NOT EXISTS ");
             dr_sql_quote_name(out, schema);
             dr_str_add(out, ";\n");
@@ -206,7 +206,7 @@ static enum dr_code head(const struct dr_archived_table *const *table, uint32_t 
 static void destroy(void *state)
 {
     struct script *s = state;
-    if (s != NULL) {
+    if (s != nullptr) {
         dr_cells_fini(&s->cells);
         dr_str_fini(&s->name);
         dr_str_fini(&s->columns);
@@ -222,9 +222,9 @@ static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows 
     struct script *s = dr_calloc(1, sizeof *s);
     *state_out = s;
     s->dialect = find_dialect(table);
-    s->has_names = !dr_rows_gaps(rows).lacks_names || table->shape.column[0].type != NULL;
+    s->has_names = !dr_rows_gaps(rows).lacks_names || table->shape.column[0].type != nullptr;
     dr_cells_init(&s->cells, table);
-    if (schema_of(table, rows) != NULL) {
+    if (schema_of(table, rows) != nullptr) {
         dr_sql_quote_name(&s->name, table->shape.schema);
         dr_str_addc(&s->name, '.');
     }

@@ -51,11 +51,11 @@ static bool escape_common(char c, struct dr_str *out)
                          : c == '\n' ? "\\n"
                          : c == '\r' ? "\\r"
                          : c == '\t' ? "\\t"
-                                     : NULL;
-    if (escape != NULL) {
+                                     : nullptr;
+    if (escape != nullptr) {
         dr_append(out, escape, 2);
     }
-    return escape != NULL;
+    return escape != nullptr;
 }
 
 /* ---- PostgreSQL ---- */
@@ -108,7 +108,7 @@ void export_add_postgres_literal(struct dr_cells *cells, uint32_t column,
 bool export_is_enum_error(const struct dr_sql_column *column, const struct dr_value *value)
 {
     return dr_value_has_bytes(value) && (value->len == 0 || *(const char *)value->data == ' ') &&
-           value->len <= 1 && column->type != NULL && dr_starts_with(column->type, "enum(");
+           value->len <= 1 && column->type != nullptr && dr_starts_with(column->type, "enum(");
 }
 
 static void escape_mysql(char c, struct dr_str *out)
@@ -154,7 +154,7 @@ void export_add_mysql_literal(struct dr_cells *cells, uint32_t column, const str
         add_hex_between("x'", value, "'", out);
     } else if (cell.kind != DR_CELL_TEXT && cell.kind != DR_CELL_BAD_TEXT) {
         dr_append(out, cell.data, cell.len);
-        bool is_decimal = cell.kind == DR_CELL_FLOAT && memchr(cell.data, 'e', cell.len) == NULL;
+        bool is_decimal = cell.kind == DR_CELL_FLOAT && memchr(cell.data, 'e', cell.len) == nullptr;
         dr_append(out, "e0", is_decimal ? 2 : 0);
     } else if (cell.kind == DR_CELL_TEXT && !is_converted(cell, value) && can_quote_mysql(cell)) {
         add_quoted(cell, escape_mysql, out);

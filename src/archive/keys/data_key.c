@@ -77,7 +77,7 @@ static enum dr_code fetch(const struct dr_archive_location *location, json_t **o
     const struct dr_repository *r = &location->repository;
     size_t bytes = 0;
     DR_AUTO(free) char *text = dr_malloc(OBJECT_BYTES_MAX);
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(r->ops->get(r, dr_data_key_name(location->op_id, name), 0, text, OBJECT_BYTES_MAX,
                        &bytes, err));
     *out = dr_json_parse_stored(text, bytes);
@@ -88,7 +88,7 @@ static enum dr_code fetch(const struct dr_archive_location *location, json_t **o
 static enum dr_code fetch_entries(const struct dr_archive_location *location, json_t **out,
                                   struct dr_err *err)
 {
-    DR_AUTO(json) json_t *object = NULL;
+    DR_AUTO(json) json_t *object = nullptr;
     enum dr_code rc = fetch(location, &object, err);
     json_t *entries = json_object_get(object, "recipients");
     if (rc == DR_NOT_FOUND) {
@@ -99,7 +99,7 @@ static enum dr_code fetch_entries(const struct dr_archive_location *location, js
     } else if (rc == DR_OK && strcmp(dr_json_get_string(object, "uid"), location->op_uid) != 0) {
         rc = refuse_object(location, "is not this operation's key", err);
     }
-    *out = rc == DR_OK ? json_incref(entries) : NULL;
+    *out = rc == DR_OK ? json_incref(entries) : nullptr;
     return rc;
 }
 
@@ -116,8 +116,8 @@ static enum dr_code store_entries(const struct dr_archive_location *location, js
     DR_AUTO(json)
     json_t *object = json_pack("{s:i, s:s, s:o}", "format", FORMAT, "uid", location->op_uid,
                                "recipients", entries);
-    DR_AUTO(free) char *text = object == NULL ? NULL : dr_json_text_in_order(object);
-    if (text == NULL) {
+    DR_AUTO(free) char *text = object == nullptr ? nullptr : dr_json_text_in_order(object);
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     const size_t bytes = strlen(text);
@@ -157,7 +157,7 @@ enum dr_code dr_data_key_store(const struct dr_archive_location *location,
                                const struct dr_cipher_key *key, struct dr_err *err)
 {
     const struct dr_key_settings settings = dr_keyring_settings();
-    if (dr_uid_is_private(location->op_uid) && (settings.is_off || settings.key_file == NULL)) {
+    if (dr_uid_is_private(location->op_uid) && (settings.is_off || settings.key_file == nullptr)) {
         return store_entries(location, open_entries_json(key), err);
     }
     struct dr_public_keys recipients;
@@ -181,7 +181,7 @@ static bool is_key_of(const struct dr_cipher_key *key, const char *uid)
 
 static bool is_open(const json_t *entry)
 {
-    return json_object_get(entry, "open") != NULL;
+    return json_object_get(entry, "open") != nullptr;
 }
 
 static bool open_entry(const json_t *entry, const char *uid, struct dr_cipher_key *out)
@@ -191,10 +191,10 @@ static bool open_entry(const json_t *entry, const char *uid, struct dr_cipher_ke
                                        sizeof out->bytes) == sizeof out->bytes;
         return out->is_set && dr_uid_is_private(uid) && is_key_of(out, uid);
     }
-    uint8_t sealed[KEYS_SEALED_BYTES] = {0};
+    uint8_t sealed[KEYS_SEALED_BYTES] = {};
     const char *text = dr_json_get_string(entry, "sealed");
-    return sodium_base642bin(sealed, sizeof sealed, text, strlen(text), NULL, NULL, NULL, BASE64) ==
-               0 &&
+    return sodium_base642bin(sealed, sizeof sealed, text, strlen(text), nullptr, nullptr, nullptr,
+                             BASE64) == 0 &&
            keyring_unseal(dr_json_get_string(entry, "key"), sealed, out) && is_key_of(out, uid);
 }
 
@@ -202,7 +202,7 @@ static bool open_entry(const json_t *entry, const char *uid, struct dr_cipher_ke
 static enum dr_code refuse_locked(const struct dr_archive_location *location, const json_t *entries,
                                   const struct dr_err *why, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str ids = {0};
+    DR_AUTO(str) struct dr_str ids = {};
     for (size_t i = 0; i < json_array_size(entries) && i < IDS_SHOWN_MAX; i++) {
         const char *id = dr_json_get_string(json_array_get(entries, i), "key");
         dr_str_addf(&ids, "%s%.*s", i > 0 ? " or " : "", (int)strspn(id, "0123456789abcdef"), id);
@@ -224,7 +224,7 @@ static enum dr_code open_entries(const struct dr_archive_location *location, con
                                  struct dr_cipher_key *out, struct dr_err *err)
 {
     struct dr_public_keys own;
-    struct dr_err why = {0};
+    struct dr_err why = {};
     bool is_named = false;
     if (dr_keyring_own(&own, &why) == DR_NOMEM) {
         return dr_fail_nomem(err);
@@ -245,8 +245,8 @@ static enum dr_code open_entries(const struct dr_archive_location *location, con
 enum dr_code dr_data_key_load(const struct dr_archive_location *location, struct dr_cipher_key *out,
                               struct dr_err *err)
 {
-    DR_AUTO(json) json_t *entries = NULL;
-    *out = (struct dr_cipher_key){0};
+    DR_AUTO(json) json_t *entries = nullptr;
+    *out = (struct dr_cipher_key){};
     if (!dr_uid_is_encrypted(location->op_uid) || keyring_recall(location->op_uid, out)) {
         return DR_OK;
     }
@@ -261,9 +261,9 @@ enum dr_code dr_data_key_load(const struct dr_archive_location *location, struct
 enum dr_code dr_data_key_recipients(const struct dr_archive_location *location, json_t **out,
                                     struct dr_err *err)
 {
-    DR_AUTO(json) json_t *entries = NULL;
+    DR_AUTO(json) json_t *entries = nullptr;
     const enum dr_code rc = fetch_entries(location, &entries, err);
-    *out = rc == DR_OK ? json_array() : NULL;
+    *out = rc == DR_OK ? json_array() : nullptr;
     for (size_t i = 0; i < json_array_size(entries) && !is_open(json_array_get(entries, i)); i++) {
         const char *id = dr_json_get_string(json_array_get(entries, i), "key");
         dr_json_push(out, json_stringn(id, strspn(id, "0123456789abcdef")));
@@ -275,7 +275,7 @@ static enum dr_code reseal(const struct dr_archive_location *location,
                            const struct dr_public_keys *added, const json_t *removed,
                            struct dr_cipher_key *key, bool *is_changed_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *before = NULL;
+    DR_AUTO(json) json_t *before = nullptr;
     DR_AUTO(json) json_t *after = json_array();
     size_t unchanged = 0;
     *is_changed_out = false;
@@ -300,7 +300,7 @@ enum dr_code dr_data_key_reseal(const struct dr_archive_location *location,
                                 const struct dr_public_keys *added, const json_t *removed,
                                 bool *is_changed_out, struct dr_err *err)
 {
-    struct dr_cipher_key key = {0};
+    struct dr_cipher_key key = {};
     enum dr_code rc = reseal(location, added, removed, &key, is_changed_out, err);
     dr_cipher_key_wipe(&key);
     return rc;
@@ -310,11 +310,11 @@ enum dr_code dr_data_key_destroy(const struct dr_archive_location *location, str
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     const struct dr_repository *r = &location->repository;
-    DR_AUTO(json) json_t *object = NULL;
+    DR_AUTO(json) json_t *object = nullptr;
     if (!dr_uid_is_encrypted(location->op_uid)) {
         return DR_OK;
     }
-    keyring_remember(location->op_uid, &(struct dr_cipher_key){0});
+    keyring_remember(location->op_uid, &(struct dr_cipher_key){});
     enum dr_code rc = fetch(location, &object, err);
     const char *uid = dr_json_get_string(object, "uid");
     const bool is_foreign = uid[0] != '\0' && strcmp(uid, location->op_uid) != 0;

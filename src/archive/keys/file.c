@@ -32,7 +32,7 @@ static const char heading[] = "# Secret keys of drover's archives; the last one 
 static void hash_key(const uint8_t *key, uint8_t hash[crypto_generichash_BYTES])
 {
     dr_cipher_start();
-    (void)crypto_generichash(hash, crypto_generichash_BYTES, key, KEY_BYTES, NULL, 0);
+    (void)crypto_generichash(hash, crypto_generichash_BYTES, key, KEY_BYTES, nullptr, 0);
 }
 
 static char *write_key(const char *prefix, const uint8_t *key, char text[DR_PUBLIC_KEY_TEXT_BYTES])
@@ -51,8 +51,8 @@ static bool read_key(const char *prefix, const char *text, uint8_t *key_out)
     uint8_t checked[KEY_BYTES + CHECK_BYTES];
     uint8_t hash[crypto_generichash_BYTES];
     if (!dr_starts_with(text, prefix) || strlen(text) != strlen(prefix) + DIGITS ||
-        sodium_hex2bin(checked, sizeof checked, text + strlen(prefix), DIGITS, NULL, NULL, NULL) !=
-            0) {
+        sodium_hex2bin(checked, sizeof checked, text + strlen(prefix), DIGITS, nullptr, nullptr,
+                       nullptr) != 0) {
         return false;
     }
     memcpy(key_out, checked, KEY_BYTES);
@@ -72,13 +72,13 @@ static void set_id(struct dr_public_key *key)
 enum dr_code dr_public_key_parse(const char *where, const char *text, struct dr_public_key *out,
                                  struct dr_err *err)
 {
-    if (text != NULL && read_key(public_prefix, text, out->bytes)) {
+    if (text != nullptr && read_key(public_prefix, text, out->bytes)) {
         set_id(out);
         return DR_OK;
     }
     return dr_fail(err, DR_INPUT, "%s: %s; drover key show prints the public key of a key file",
                    where,
-                   text != NULL && dr_starts_with(text, secret_prefix)
+                   text != nullptr && dr_starts_with(text, secret_prefix)
                        ? "is a secret key, which does not belong here"
                        : "is not a public key, or is mistyped");
 }
@@ -90,7 +90,7 @@ char *dr_public_key_text(const struct dr_public_key *key, char text[DR_PUBLIC_KE
 
 bool dr_public_keys_have(const struct dr_public_keys *keys, const char *id)
 {
-    for (size_t i = 0; id != NULL && i < keys->count; i++) {
+    for (size_t i = 0; id != nullptr && i < keys->count; i++) {
         if (strcmp(keys->at[i].id, id) == 0) {
             return true;
         }
@@ -135,18 +135,18 @@ static enum dr_code take_line(const char *path, size_t number, const char *line,
 
 enum dr_code key_file_read(const char *path, struct key_file *out, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
-    struct dr_err why = {0};
+    DR_AUTO(free) char *text = nullptr;
+    struct dr_err why = {};
     out->public.count = 0;
     enum dr_code rc = dr_text_load(path, FILE_BYTES_MAX, &text, &why);
-    const size_t bytes = text == NULL ? 0 : strlen(text);
+    const size_t bytes = text == nullptr ? 0 : strlen(text);
     char *rest = text;
-    for (size_t number = 1; rc == DR_OK && rest != NULL; number++) {
+    for (size_t number = 1; rc == DR_OK && rest != nullptr; number++) {
         const char *line = strsep(&rest, "\n");
         line += strspn(line, " \t");
         rc = line[0] == '\0' || line[0] == '#' ? DR_OK : take_line(path, number, line, out, &why);
     }
-    if (text != NULL) {
+    if (text != nullptr) {
         sodium_memzero(text, bytes);
     }
     if (rc == DR_NOT_FOUND) {
@@ -214,7 +214,7 @@ enum dr_code dr_key_file_create(const char *path, struct dr_public_key *out, str
 static enum dr_code check_extensible(const char *path, off_t *bytes_out, struct dr_err *err)
 {
     struct stat status;
-    DR_AUTO(secret) char *data = NULL;
+    DR_AUTO(secret) char *data = nullptr;
     size_t bytes = 0;
     DR_AUTO(free) struct key_file *f = dr_malloc(sizeof *f);
     enum dr_code rc = key_file_read(path, f, err);
@@ -227,7 +227,7 @@ static enum dr_code check_extensible(const char *path, off_t *bytes_out, struct 
         return dr_fail(err, DR_REFUSED, "%s: is not a regular file, so no key can be added", path);
     }
     DR_TRY(dr_file_load(path, FILE_BYTES_MAX, &data, &bytes, err));
-    if (strlen(data) != bytes || strchr(data, '\x1a') != NULL) {
+    if (strlen(data) != bytes || strchr(data, '\x1a') != nullptr) {
         return dr_fail(err, DR_REFUSED, "%s: save it as plain UTF-8 before a key is added", path);
     }
     *bytes_out = (off_t)bytes;

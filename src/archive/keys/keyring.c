@@ -51,8 +51,8 @@ static bool is_unchanged(const struct stat *now)
 static enum dr_code refresh(struct dr_err *err)
 {
     const char *path = ring.settings.key_file;
-    struct stat status = {0};
-    if (path == NULL) {
+    struct stat status = {};
+    if (path == nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "no key file is named; use --key-file, $DROVER_KEY_FILE or "
                        "encryption.key_file in the configuration");
@@ -69,7 +69,7 @@ static enum dr_code refresh(struct dr_err *err)
 
 enum dr_code dr_keyring_own(struct dr_public_keys *out, struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     (void)pthread_mutex_lock(&mutex);
     const enum dr_code rc = refresh(&why);
     out->count = rc == DR_OK ? ring.file.public.count : 0;
@@ -113,7 +113,7 @@ static struct cached_key *find_entry(const char *uid)
 {
     const dr_mono_ms now = dr_mono_now();
     struct cached_key *oldest = ring.cached;
-    struct cached_key *own = NULL;
+    struct cached_key *own = nullptr;
     for (struct cached_key *c = ring.cached; c < ring.cached + CACHED_KEYS_MAX; c++) {
         if (c->key.is_set && c->until <= now) {
             dr_cipher_key_wipe(&c->key);
@@ -121,7 +121,7 @@ static struct cached_key *find_entry(const char *uid)
         own = strcmp(c->uid, uid) == 0 ? c : own;
         oldest = c->until < oldest->until ? c : oldest;
     }
-    return own != NULL ? own : oldest;
+    return own != nullptr ? own : oldest;
 }
 
 void keyring_remember(const char *uid, const struct dr_cipher_key *key)
@@ -138,7 +138,7 @@ bool keyring_recall(const char *uid, struct dr_cipher_key *out)
 {
     (void)pthread_mutex_lock(&mutex);
     const struct cached_key *c = find_entry(uid);
-    *out = strcmp(c->uid, uid) == 0 ? c->key : (struct dr_cipher_key){0};
+    *out = strcmp(c->uid, uid) == 0 ? c->key : (struct dr_cipher_key){};
     (void)pthread_mutex_unlock(&mutex);
     return out->is_set;
 }

@@ -191,7 +191,7 @@ static void begin_value(struct parquet_column *c, const struct parquet_value *v)
 void parquet_column_add(struct parquet_column *c, const struct parquet_value *v,
                         struct parquet_packer *p, struct dr_str *out)
 {
-    if (v == NULL) {
+    if (v == nullptr) {
         c->page_rows++;
         c->page_nulls++;
     } else {
@@ -240,5 +240,5 @@ void parquet_column_describe(struct parquet_column *c, uint64_t offset, bool wan
     }
     thrift_end(t);
     thrift_end(t);
-    c->chunk = (struct parquet_chunk){0};
+    c->chunk = (struct parquet_chunk){};
 }

@@ -38,7 +38,7 @@ struct parquet_writer {
 
 void parquet_destroy(struct parquet_writer *w)
 {
-    if (w == NULL) {
+    if (w == nullptr) {
         return;
     }
     for (uint32_t i = 0; i < w->column_count; i++) {
@@ -57,9 +57,9 @@ struct parquet_writer *parquet_create(const struct parquet_field *field, uint32_
 {
     struct parquet_writer *w = dr_calloc(1, sizeof *w);
     w->packer.zstd = ZSTD_createCCtx();
-    if (w->packer.zstd == NULL) {
+    if (w->packer.zstd == nullptr) {
         parquet_destroy(w);
-        return NULL;
+        return nullptr;
     }
     (void)ZSTD_CCtx_setParameter(w->packer.zstd, ZSTD_c_compressionLevel, ZSTD_LEVEL);
     size_t share = OPEN_PAGES_BYTES_MAX / count;
@@ -122,7 +122,7 @@ enum dr_code parquet_end_group(struct parquet_writer *w, struct dr_str *out, str
     }
     for (uint32_t i = 0; i < w->column_count; i++) {
         parquet_column_write(&w->column[i], &w->packer, out);
-        DR_TRY(w->drain == NULL ? DR_OK : w->drain(w->drain_arg, err));
+        DR_TRY(w->drain == nullptr ? DR_OK : w->drain(w->drain_arg, err));
     }
     return describe_group(w, err);
 }

@@ -65,7 +65,7 @@ static void take_number(struct reader *r, uint64_t path)
     } else if (path == FIELD_BYTES) {
         r->group.bytes = n;
     }
-    if (r->out != NULL && (path == FIELD_OFFSET || path == FIELD_PAGE_OFFSET)) {
+    if (r->out != nullptr && (path == FIELD_OFFSET || path == FIELD_PAGE_OFFSET)) {
         dr_str_addn(r->out, r->copied, (size_t)(start - r->copied));
         thrift_varint(r->out, (n + r->shift) << 1);
         r->copied = r->at;
@@ -130,7 +130,7 @@ enum dr_code parquet_read_groups(const void *footer, size_t bytes, struct parque
     struct reader r = {.at = footer, .end = (const uint8_t *)footer + bytes};
     unsigned element = 0;
     size_t room = 0;
-    *out = NULL;
+    *out = nullptr;
     *count_out = 0;
     skip_to_groups(&r);
     for (uint64_t left = take_list(&r, &element); left > 0 && !r.has_failed; left--) {

@@ -11,10 +11,10 @@ enum { DECLARED_DIGITS_MAX = 1000 };
 bool parquet_parse_digits(const char *type, long *precision_out, long *scale_out)
 {
     const char *open = strchr(type, '(');
-    if (open == NULL) {
+    if (open == nullptr) {
         return false;
     }
-    char *end = NULL;
+    char *end = nullptr;
     long precision = strtol(open + 1, &end, 10);
     long scale = *end == ',' ? strtol(end + 1, &end, 10) : 0;
     if (*end != ')' || precision < 1 || precision > DECLARED_DIGITS_MAX ||

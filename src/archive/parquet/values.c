@@ -182,7 +182,7 @@ static bool convert_real(const struct parquet_type *type, const struct dr_value 
     }
     memcpy(text, v->data, v->len);
     text[v->len] = '\0';
-    char *end = NULL;
+    char *end = nullptr;
     r = type->kind == PARQUET_FLOAT ? strtof(text, &end) : strtod(text, &end);
     return end == text + v->len && set_real(r, type->kind, out);
 }
@@ -229,7 +229,7 @@ static bool parse_decimal(const struct parquet_type *type, struct cursor c,
     }
     while (skip(&c, '0')) {
     }
-    struct wide n = {0};
+    struct wide n = {};
     for (int room = type->precision - type->scale; room > 0 && is_at_digit(&c); room--) {
         append_digit(&n, *c.at++ - '0');
     }
@@ -248,7 +248,7 @@ static bool parse_decimal(const struct parquet_type *type, struct cursor c,
 static bool convert_sqlite_decimal(const struct parquet_type *type, const struct dr_value *v,
                                    struct parquet_value *out)
 {
-    struct wide n = {0};
+    struct wide n = {};
     int scale = 0;
     if (v->type == DR_V_INT) {
         n.low = v->i < 0 ? 0 - (uint64_t)v->i : (uint64_t)v->i;
@@ -386,7 +386,7 @@ static int surrogate_half(const char *at, const char *end)
 /* PostgreSQL's json allows "\ud800" alone. DuckDB refuses a whole file that calls this JSON. */
 static bool has_lone_surrogate(const char *at, const char *end)
 {
-    while (end - at > 1 && (at = memchr(at, '\\', (size_t)(end - at - 1))) != NULL) {
+    while (end - at > 1 && (at = memchr(at, '\\', (size_t)(end - at - 1))) != nullptr) {
         int half = surrogate_half(at, end);
         if (half == 2 || (half == 1 && (end - at < 12 || surrogate_half(at + 6, end) != 2))) {
             return true;

@@ -55,7 +55,7 @@ static void finish_oldest(struct appender *a)
 {
     struct upload *u = &a->upload[a->finished++ % DR_REMOTE_UPLOADS_MAX];
     const bool is_sound = a->failure.code == DR_OK;
-    if (remote_finish(&u->request, is_sound ? &a->failure : NULL) == DR_OK && is_sound) {
+    if (remote_finish(&u->request, is_sound ? &a->failure : nullptr) == DR_OK && is_sound) {
         a->next.durable = u->upto;
     }
     dr_str_fini(&u->data);
@@ -86,7 +86,7 @@ static enum dr_code send_pending(struct appender *a, struct dr_err *err)
         .limit_ms = a->wait == DR_REMOTE_BRIEFLY ? BRIEF_MS : remote_limit_ms(a->pending.len)};
     (void)remote_piece_key(a->found.prefix, &a->next, u->key);
     remote_start(&u->request);
-    a->pending = (struct dr_str){0};
+    a->pending = (struct dr_str){};
     a->next.from = a->next.upto;
     a->has_sent = true;
     return DR_OK;
@@ -126,7 +126,7 @@ enum dr_code remote_open(const struct dr_repository *r, const char *name, bool m
                          struct dr_appender **out, struct dr_err *err)
 {
     struct appender *a = dr_calloc(1, sizeof *a);
-    *out = NULL;
+    *out = nullptr;
     enum dr_code rc = remote_segment_find(r, name, &a->found, err);
     if (rc == DR_OK || (rc == DR_NOT_FOUND && may_create)) {
         const struct remote_map *m = &a->found.map;
@@ -184,7 +184,7 @@ enum dr_code remote_sync(struct dr_appender *appender, struct dr_err *err)
 void remote_close(struct dr_appender *appender)
 {
     DR_AUTO(free) struct appender *a = own(appender);
-    if (a == NULL) {
+    if (a == nullptr) {
         return;
     }
     while (a->finished < a->started) {
@@ -197,15 +197,15 @@ void remote_close(struct dr_appender *appender)
 /* NULL for a writer in a folder. */
 static struct appender *appender_of(struct dr_archive_writer *w)
 {
-    const struct dr_repository_ops *ops = NULL;
+    const struct dr_repository_ops *ops = nullptr;
     struct dr_appender *a = dr_archive_appender(w, &ops);
-    return ops->open == remote_open ? own(a) : NULL;
+    return ops->open == remote_open ? own(a) : nullptr;
 }
 
 void dr_remote_set_wait(struct dr_archive_writer *w, enum dr_remote_wait wait)
 {
     struct appender *a = appender_of(w);
-    if (a != NULL) {
+    if (a != nullptr) {
         a->wait = wait;
     }
 }
@@ -213,11 +213,11 @@ void dr_remote_set_wait(struct dr_archive_writer *w, enum dr_remote_wait wait)
 enum dr_code dr_remote_await(struct dr_archive_writer *w, uint64_t bytes, struct dr_err *err)
 {
     struct appender *a = appender_of(w);
-    return a == NULL ? DR_OK : await(a, bytes, err);
+    return a == nullptr ? DR_OK : await(a, bytes, err);
 }
 
 enum dr_code dr_remote_flush(struct dr_archive_writer *w, struct dr_err *err)
 {
     struct appender *a = appender_of(w);
-    return a == NULL ? DR_OK : flush(a, err);
+    return a == nullptr ? DR_OK : flush(a, err);
 }

@@ -37,13 +37,13 @@ static size_t encode(const struct dr_generation *m, int64_t birth, char text[TEX
 
 static struct dr_generation decode(const char *text, size_t bytes, int64_t birth)
 {
-    DR_AUTO(json) json_t *j = json_loadb(text, bytes, 0, NULL);
+    DR_AUTO(json) json_t *j = json_loadb(text, bytes, 0, nullptr);
     const struct dr_generation m = {.generation = dr_json_get_integer(j, "generation"),
                                     .last_operation = dr_json_get_integer(j, "last_operation"),
                                     .last_rollback = dr_json_get_integer(j, "last_rollback"),
                                     .erasures = dr_json_get_integer(j, "erasures"),
                                     .is_copy =
-                                        j != NULL && dr_json_get_integer(j, "birth") != birth};
+                                        j != nullptr && dr_json_get_integer(j, "birth") != birth};
     return m;
 }
 
@@ -52,7 +52,7 @@ static struct dr_generation decode(const char *text, size_t bytes, int64_t birth
 /* The system call is direct, because tools that fake the clock shift what libc returns. */
 static int64_t birth_of(int fd)
 {
-    struct statx status = {0};
+    struct statx status = {};
     const bool is_known = syscall(SYS_statx, fd, "", AT_EMPTY_PATH, STATX_BTIME, &status) == 0 &&
                           (status.stx_mask & STATX_BTIME) != 0;
     return is_known ? status.stx_btime.tv_sec % INT32_MAX * 1000000000 + status.stx_btime.tv_nsec
@@ -64,10 +64,10 @@ static int64_t scan_folder(const char *folder, int64_t kept_from)
 {
     int64_t highest = 0;
     DIR *dir = opendir(folder);
-    if (dir == NULL) {
+    if (dir == nullptr) {
         return 0;
     }
-    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
+    for (const struct dirent *entry; (entry = readdir(dir)) != nullptr;) {
         int64_t generation = 0;
         if (!dr_starts_with(entry->d_name, FILE_PREFIX) ||
             !dr_parse_i64(entry->d_name + strlen(FILE_PREFIX), &generation)) {
@@ -149,7 +149,7 @@ enum dr_code dr_generation_load(const struct dr_generation_location *location,
                                 struct dr_generation *out, struct dr_err *err)
 {
     struct generation_request m = {.location = location};
-    *out = (struct dr_generation){0};
+    *out = (struct dr_generation){};
     if (!dr_remote_is_url(location->location)) {
         return load_file(location->location, out, err);
     }
@@ -172,9 +172,9 @@ void dr_generation_name_server(const char *url, char out[DR_ERR_BYTES])
 {
     char machine[DR_HOST_BYTES] = "";
     struct dr_host host;
-    struct dr_s3 *s3 = NULL;
+    struct dr_s3 *s3 = nullptr;
     const char *endpoint =
-        remote_client(remote_bucket_of(url), &s3, NULL) == DR_OK ? dr_s3_endpoint(s3) : "";
+        remote_client(remote_bucket_of(url), &s3, nullptr) == DR_OK ? dr_s3_endpoint(s3) : "";
     if (dr_host_of_url(endpoint, &host) && host.is_loopback) {
         (void)gethostname(machine, sizeof machine - 1);
     }

@@ -85,7 +85,7 @@ static void take_folder(const struct group *g, const struct remote_objects *list
 static enum dr_code list_group(struct remote_request *r, struct dr_err *err)
 {
     const struct group *g = (const struct group *)r;
-    DR_AUTO(remote_objects) struct remote_objects list = {0};
+    DR_AUTO(remote_objects) struct remote_objects list = {};
     DR_TRY(remote_list(r->s3, g->prefix, true, &list, err));
     for (size_t i = 0; i < g->count; i++) {
         take_folder(g, &list, g->folder[i]);

@@ -28,12 +28,12 @@ char *remote_piece_key(const char *prefix, const struct remote_piece *p, char ke
 /* How many numbers the last part of the name has; 0 if it has anything else. */
 static int parse_name(const char *name, uint64_t field[FIELDS])
 {
-    const char *at = strrchr(name, '/') == NULL ? name : strrchr(name, '/') + 1;
+    const char *at = strrchr(name, '/') == nullptr ? name : strrchr(name, '/') + 1;
     for (int i = 0; i < FIELDS && strspn(at, "0123456789abcdef") == DIGITS; i++) {
         if (at[DIGITS] != '-' && at[DIGITS] != '\0') {
             break;
         }
-        field[i] = strtoull(at, NULL, 16);
+        field[i] = strtoull(at, nullptr, 16);
         if (at[DIGITS] == '\0') {
             return i + 1;
         }
@@ -100,7 +100,7 @@ void remote_map_make(const struct remote_object *object, size_t count, struct re
 {
     *out = (struct remote_map){.at = dr_calloc(count + 1, sizeof *out->at)};
     for (size_t i = 0; i < count; i++) { /* names sort like their numbers */
-        uint64_t f[FIELDS] = {0};
+        uint64_t f[FIELDS] = {};
         const int fields = parse_name(object[i].name, f);
         const struct remote_piece p = {.attempt = f[0],
                                        .from = f[1],

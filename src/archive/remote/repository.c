@@ -33,8 +33,8 @@ static char *locate(const struct dr_repository *r, const char *name, char *text,
 enum dr_code remote_segment_find(const struct dr_repository *r, const char *name,
                                  struct remote_segment *out, struct dr_err *err)
 {
-    DR_AUTO(remote_objects) struct remote_objects list = {0};
-    *out = (struct remote_segment){0};
+    DR_AUTO(remote_objects) struct remote_objects list = {};
+    *out = (struct remote_segment){};
     DR_TRY(remote_client(r->state, &out->s3, err));
     DR_TRY(remote_list(out->s3, key_of(r, name, "/", out->prefix), true, &list, err));
     remote_map_make(list.at, list.count, &out->map);
@@ -95,11 +95,11 @@ static enum dr_code get_range(const struct dr_repository *r, const char *name, u
                               void *data, size_t bytes, size_t *got_out, struct dr_err *err)
 {
     struct call c = {.verb = GET, .target = data, .offset = offset, .bytes = bytes};
-    struct dr_view *v = NULL;
+    struct dr_view *v = nullptr;
     enum dr_code rc = has_suffix(name, segment_suffix)
-                          ? remote_view(r, name, NULL, &v, &c.size, err)
+                          ? remote_view(r, name, nullptr, &v, &c.size, err)
                           : call(r, name, &c, err);
-    if (v != NULL) {
+    if (v != nullptr) {
         rc = remote_view_get(v, offset, data, bytes, &c.bytes, err);
     }
     remote_view_close(v);
@@ -111,9 +111,9 @@ static enum dr_code stat_object(const struct dr_repository *r, const char *name,
                                 uint64_t *bytes_out, struct dr_err *err)
 {
     struct call c = {.verb = STAT};
-    struct dr_view *v = NULL;
+    struct dr_view *v = nullptr;
     enum dr_code rc = has_suffix(name, segment_suffix)
-                          ? remote_view(r, name, NULL, &v, &c.size, err)
+                          ? remote_view(r, name, nullptr, &v, &c.size, err)
                           : call(r, name, &c, err);
     remote_view_close(v);
     *bytes_out = c.size;
@@ -129,7 +129,7 @@ static enum dr_code visit_entry(const char *folder, const struct remote_object *
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     struct dr_repository_entry entry = {.name = name, .bytes = object->bytes};
-    struct remote_map map = {0};
+    struct remote_map map = {};
     const size_t length = strcspn(object->name, "/");
     (void)snprintf(name, sizeof name, "%s%.*s", folder, (int)length, object->name);
     *count_out = 1;
@@ -149,8 +149,8 @@ static enum dr_code list_folder(const struct dr_repository *r, const char *folde
                                 dr_repository_visit visit, void *arg, struct dr_err *err)
 {
     char prefix[REMOTE_NAME_BYTES];
-    DR_AUTO(remote_objects) struct remote_objects list = {0};
-    struct dr_s3 *s3 = NULL;
+    DR_AUTO(remote_objects) struct remote_objects list = {};
+    struct dr_s3 *s3 = nullptr;
     DR_TRY(remote_client(r->state, &s3, err));
     if (folder[0] != '\0') {
         DR_TRY(remote_list(s3, key_of(r, folder, "", prefix), true, &list, err));
@@ -192,7 +192,7 @@ static enum dr_code remove_below(const struct dr_repository *r, const char *pref
                                  bool wants_claims, struct dr_err *err)
 {
     struct removal x = {.request.run = run_removal};
-    DR_AUTO(remote_objects) struct remote_objects list = {0};
+    DR_AUTO(remote_objects) struct remote_objects list = {};
     DR_TRY(remote_client(r->state, &x.request.s3, err));
     DR_TRY(remote_list(x.request.s3, prefix, true, &list, err));
     x.key = dr_arena_alloc(list.arena, (list.count + 1) * sizeof *x.key);

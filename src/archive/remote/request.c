@@ -31,10 +31,10 @@ struct remote_bucket *remote_bucket_of(const char *url)
 {
     (void)pthread_mutex_lock(&mutex);
     struct remote_bucket *b = buckets;
-    while (b != NULL && strcmp(b->url, url) != 0) {
+    while (b != nullptr && strcmp(b->url, url) != 0) {
         b = b->next;
     }
-    if (b == NULL) {
+    if (b == nullptr) {
         b = dr_calloc(1, sizeof *b);
         dr_copy_text(b->url, sizeof b->url, url);
         b->next = buckets;
@@ -46,13 +46,13 @@ struct remote_bucket *remote_bucket_of(const char *url)
 
 const char *remote_bucket_url(const struct remote_bucket *b)
 {
-    return b == NULL ? "s3:/" : b->url;
+    return b == nullptr ? "s3:/" : b->url;
 }
 
 enum dr_code remote_client(struct remote_bucket *b, struct dr_s3 **out, struct dr_err *err)
 {
     (void)pthread_mutex_lock(&mutex);
-    enum dr_code rc = b->s3 == NULL ? dr_s3_create(b->url, &b->s3, err) : DR_OK;
+    enum dr_code rc = b->s3 == nullptr ? dr_s3_create(b->url, &b->s3, err) : DR_OK;
     *out = b->s3;
     (void)pthread_mutex_unlock(&mutex);
     return rc;
@@ -70,7 +70,7 @@ void dr_remote_watch(struct dr_remote_watcher *w)
 
 enum dr_code remote_check_mine(struct dr_err *err)
 {
-    return watcher == NULL ? DR_OK : watcher->still_mine(watcher->arg, err);
+    return watcher == nullptr ? DR_OK : watcher->still_mine(watcher->arg, err);
 }
 
 static void *request_main(void *arg)
@@ -78,13 +78,13 @@ static void *request_main(void *arg)
     struct remote_request *r = arg;
     r->rc = r->run(r, &r->err);
     dr_bell_close(&r->ended);
-    return NULL;
+    return nullptr;
 }
 
 void remote_start(struct remote_request *r)
 {
     dr_bell_init(&r->ended);
-    r->is_running = pthread_create(&r->thread, NULL, request_main, r) == 0;
+    r->is_running = pthread_create(&r->thread, nullptr, request_main, r) == 0;
     if (!r->is_running) {
         (void)request_main(r);
         dr_bell_fini(&r->ended);
@@ -102,7 +102,7 @@ static void watch_request(struct remote_request *r)
         is_late = true;
     }
     if (is_late && r->rc != DR_UNREACHABLE) {
-        watcher->tell_wait(watcher->arg, NULL);
+        watcher->tell_wait(watcher->arg, nullptr);
     }
     watcher->waited_us += dr_mono_us() - begin_us;
 }
@@ -110,14 +110,14 @@ static void watch_request(struct remote_request *r)
 enum dr_code remote_finish(struct remote_request *r, struct dr_err *err)
 {
     if (r->is_running) {
-        if (watcher != NULL) {
+        if (watcher != nullptr) {
             watch_request(r);
         }
-        (void)pthread_join(r->thread, NULL);
+        (void)pthread_join(r->thread, nullptr);
         dr_bell_fini(&r->ended);
         r->is_running = false;
     }
-    if (watcher != NULL && r->rc == DR_UNREACHABLE) {
+    if (watcher != nullptr && r->rc == DR_UNREACHABLE) {
         watcher->was_unreachable = true;
     }
     return r->rc == DR_OK ? DR_OK : dr_fail_as(err, r->rc, &r->err);
@@ -179,5 +179,5 @@ void remote_objects_fini(struct remote_objects *list)
 {
     dr_free(list->at);
     dr_arena_destroy(list->arena);
-    *list = (struct remote_objects){0};
+    *list = (struct remote_objects){};
 }

@@ -59,12 +59,12 @@ static enum dr_code run_reading(struct remote_request *r, struct dr_err *err)
 static enum dr_code read_back(struct dr_s3 *s3, const char *key, struct dr_err *err)
 {
     char prefix[REMOTE_NAME_BYTES];
-    DR_AUTO(remote_objects) struct remote_objects list = {0};
+    DR_AUTO(remote_objects) struct remote_objects list = {};
     struct reading read = {.request = {.run = run_reading, .s3 = s3}, .key = key};
     (void)snprintf(prefix, sizeof prefix, "%.*s", (int)strlen(key) - 1, key);
     remote_start(&read.request);
     const enum dr_code listed = remote_list(s3, prefix, true, &list, err);
-    const enum dr_code rc = remote_finish(&read.request, listed == DR_OK ? err : NULL);
+    const enum dr_code rc = remote_finish(&read.request, listed == DR_OK ? err : nullptr);
     DR_TRY(listed);
     DR_TRY(rc);
     if (read.got != strlen(key) || list.count == 0) {
@@ -78,8 +78,8 @@ static enum dr_code check_bucket(const char *url, struct dr_err *err)
 {
     char key[REMOTE_NAME_BYTES];
     const char *const keys[] = {key};
-    struct dr_s3 *s3 = NULL;
-    DR_AUTO(remote_objects) struct remote_objects list = {0};
+    struct dr_s3 *s3 = nullptr;
+    DR_AUTO(remote_objects) struct remote_objects list = {};
     (void)snprintf(key, sizeof key, "check-%016" PRIx64, dr_random());
     DR_TRY(remote_client(remote_bucket_of(url), &s3, err));
     /* First, because some servers create a mistyped bucket when it is written. */
@@ -87,7 +87,7 @@ static enum dr_code check_bucket(const char *url, struct dr_err *err)
     DR_TRY(dr_s3_put(s3, key, key, strlen(key), remote_limit_ms(0), err));
     const enum dr_code read = read_back(s3, key, err);
     enum dr_code rc =
-        remote_remove_or_hide(s3, keys, 1, remote_limit_ms(0), read == DR_OK ? err : NULL);
+        remote_remove_or_hide(s3, keys, 1, remote_limit_ms(0), read == DR_OK ? err : nullptr);
     return read == DR_OK ? rc : read;
 }
 
@@ -122,7 +122,7 @@ static bool is_id(const char *text)
 static int64_t old_number(const char *name)
 {
     const size_t digits = dr_starts_with(name, "op-") ? strspn(name + 3, "0123456789") : 0;
-    return digits > 0 && digits <= NUMBER_DIGITS_MAX ? strtoll(name + 3, NULL, 10) : 0;
+    return digits > 0 && digits <= NUMBER_DIGITS_MAX ? strtoll(name + 3, nullptr, 10) : 0;
 }
 
 static enum dr_code visit_operation(struct walk *w, const char *name, struct dr_err *err)
@@ -141,7 +141,7 @@ static enum dr_code visit_operation(struct walk *w, const char *name, struct dr_
 static enum dr_code visit_installation(struct walk *w, const char *path, struct dr_err *err)
 {
     char prefix[DR_ARCHIVE_ID_BYTES + 1];
-    struct remote_objects list = {0};
+    struct remote_objects list = {};
     dr_copy_text(w->location.installation, sizeof w->location.installation, path);
     if (strlen(path) > ID_DIGITS + 1) {
         return visit_operation(w, path + ID_DIGITS + 1, err);
@@ -157,7 +157,7 @@ static enum dr_code visit_installation(struct walk *w, const char *path, struct 
 
 static enum dr_code visit_root(struct walk *w, struct dr_err *err)
 {
-    DR_AUTO(remote_objects) struct remote_objects list = {0};
+    DR_AUTO(remote_objects) struct remote_objects list = {};
     DR_TRY(remote_client(remote_bucket_of(w->root), &w->s3, err));
     DR_TRY(remote_list(w->s3, "", false, &list, err));
     for (size_t i = 0; i < list.count; i++) {
@@ -171,11 +171,11 @@ static char *find_installation(char *url)
 {
     char *path = url + strlen(scheme);
     char *last = strrchr(path, '/');
-    char *before = last == NULL ? NULL : memrchr(path, '/', (size_t)(last - path));
-    if (before != NULL && is_id(before + 1) && (is_id(last + 1) || old_number(last + 1) > 0)) {
+    char *before = last == nullptr ? nullptr : memrchr(path, '/', (size_t)(last - path));
+    if (before != nullptr && is_id(before + 1) && (is_id(last + 1) || old_number(last + 1) > 0)) {
         return before;
     }
-    return last != NULL && is_id(last + 1) ? last : NULL;
+    return last != nullptr && is_id(last + 1) ? last : nullptr;
 }
 
 /* A prefix may look like an id too, so the URL is first taken as it is. */
@@ -186,8 +186,8 @@ enum dr_code dr_remote_each_folder(const char *url, dr_remote_visit visit, void 
     struct walk w = {.root = root, .visit = visit, .arg = arg};
     DR_TRY(dr_remote_parse_url(url, root, err));
     DR_TRY(visit_root(&w, err));
-    char *slash = w.found == 0 ? find_installation(root) : NULL;
-    if (slash == NULL) {
+    char *slash = w.found == 0 ? find_installation(root) : nullptr;
+    if (slash == nullptr) {
         return DR_OK;
     }
     *slash = '\0';

@@ -45,7 +45,7 @@ static void drop(struct download **link)
 {
     DR_AUTO(free) struct download *d = *link;
     *link = d->next;
-    (void)remote_finish(&d->request, NULL);
+    (void)remote_finish(&d->request, nullptr);
     dr_free(d->data);
 }
 
@@ -53,7 +53,7 @@ static void drop(struct download **link)
 static struct download **find(struct dr_view *v, size_t index)
 {
     struct download **link = &v->downloads;
-    while (*link != NULL && (*link)->index != index) {
+    while (*link != nullptr && (*link)->index != index) {
         link = &(*link)->next;
     }
     return link;
@@ -70,15 +70,15 @@ static struct download *fetch(struct dr_view *v, size_t index, size_t bytes)
 {
     struct download **link = find(v, index);
     bytes = bytes < piece_bytes(v, index) ? bytes : piece_bytes(v, index);
-    if (*link != NULL && (*link)->bytes >= bytes) {
+    if (*link != nullptr && (*link)->bytes >= bytes) {
         return *link;
     }
-    if (*link != NULL) {
+    if (*link != nullptr) {
         drop(link);
     }
     uint8_t *data = dr_try_malloc(bytes);
-    if (data == NULL) {
-        return NULL;
+    if (data == nullptr) {
+        return nullptr;
     }
     struct download *d = dr_malloc(sizeof *d);
     *d = (struct download){.request = {.run = run_download, .s3 = v->segment.s3},
@@ -100,14 +100,14 @@ static size_t distance(size_t a, size_t b)
 /* Of whole pieces that a reader has passed, the beginning stays: it has notes on earlier frames. */
 static void forget_far(struct dr_view *v, size_t index, bool is_whole)
 {
-    for (struct download **link = &v->downloads; *link != NULL;) {
+    for (struct download **link = &v->downloads; *link != nullptr;) {
         struct download *d = *link;
         if (distance(d->index, index) > HEADS_KEPT) {
             drop(link);
             continue;
         }
         if (is_whole && d->bytes > HEAD_BYTES && distance(d->index, index) > WHOLE_AHEAD) {
-            (void)remote_finish(&d->request, NULL);
+            (void)remote_finish(&d->request, nullptr);
             d->data = dr_realloc(d->data, HEAD_BYTES);
             d->bytes = HEAD_BYTES;
         }
@@ -129,9 +129,9 @@ static void fetch_next(struct dr_view *v, size_t index, bool is_backward, size_t
 
 static struct download *fetch_head(struct dr_view *v, size_t index)
 {
-    if (*find(v, index) == NULL) {
+    if (*find(v, index) == nullptr) {
         forget_far(v, index, false);
-        fetch_next(v, index, *find(v, index + 1) != NULL, HEADS_AT_ONCE - 1, HEAD_BYTES);
+        fetch_next(v, index, *find(v, index + 1) != nullptr, HEADS_AT_ONCE - 1, HEAD_BYTES);
     }
     return fetch(v, index, HEAD_BYTES);
 }
@@ -179,9 +179,9 @@ enum dr_code remote_view_get(struct dr_view *v, uint64_t offset, void *data, siz
         struct download *d = offset == 0            ? fetch(v, i, needed + HEAD_BYTES)
                              : needed <= HEAD_BYTES ? fetch_head(v, i)
                                                     : fetch_whole(v, i);
-        enum dr_code rc = d == NULL ? dr_fail_nomem(err) : remote_finish(&d->request, err);
+        enum dr_code rc = d == nullptr ? dr_fail_nomem(err) : remote_finish(&d->request, err);
         if (rc != DR_OK) {
-            while (v->downloads != NULL) {
+            while (v->downloads != nullptr) {
                 drop(&v->downloads);
             }
             return rc;
@@ -204,10 +204,10 @@ enum dr_code remote_view(const struct dr_repository *r, const char *name,
                          struct dr_err *err)
 {
     struct dr_view *v = dr_calloc(1, sizeof *v);
-    *out = NULL;
+    *out = nullptr;
     *bytes_out = 0;
     enum dr_code rc = DR_OK;
-    if (a != NULL) {
+    if (a != nullptr) {
         copy_segment(remote_found(a), &v->segment);
     } else {
         rc = remote_segment_find(r, name, &v->segment, err);
@@ -224,10 +224,10 @@ enum dr_code remote_view(const struct dr_repository *r, const char *name,
 
 void remote_view_close(struct dr_view *v)
 {
-    if (v == NULL) {
+    if (v == nullptr) {
         return;
     }
-    while (v->downloads != NULL) {
+    while (v->downloads != nullptr) {
         drop(&v->downloads);
     }
     dr_free(v->segment.map.at);

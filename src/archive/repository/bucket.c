@@ -57,7 +57,7 @@ static enum dr_code remove_object(const struct dr_repository *r, const char *nam
     }
     if (name[strlen(name) - 1] == '/') {
         const struct dr_s3_listing listing = {.prefix = name};
-        const enum dr_code rc = dr_s3_list(r->state, &listing, stop_at_first, NULL, err);
+        const enum dr_code rc = dr_s3_list(r->state, &listing, stop_at_first, nullptr, err);
         if (rc != DR_OK) {
             return rc == DR_EXISTS ? DR_OK : rc;
         }

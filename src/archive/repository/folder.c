@@ -47,7 +47,7 @@ static char *locate(const struct dr_repository *r, const char *name, char *text,
 static char *locate_parent(const struct dr_repository *r, const char *name, char path[PATH_BYTES])
 {
     char *slash = strrchr(locate(r, name, path, PATH_BYTES), '/');
-    if (slash != NULL) {
+    if (slash != nullptr) {
         *slash = '\0';
     }
     return path;
@@ -86,7 +86,7 @@ static enum dr_code stat_file(const struct dr_repository *r, const char *name, u
                               struct dr_err *err)
 {
     char path[PATH_BYTES];
-    struct stat info = {0};
+    struct stat info = {};
     *bytes_out = 0;
     (void)locate(r, name, path, sizeof path);
     const int failure = FAILURE_OF(stat(path, &info));
@@ -104,7 +104,7 @@ static enum dr_code visit_entry(DIR *entries, const char *folder, const char *fi
                                 dr_repository_visit visit, void *arg, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
-    struct stat info = {0};
+    struct stat info = {};
     if (strcmp(file, ".") == 0 || strcmp(file, "..") == 0) {
         return DR_OK;
     }
@@ -124,8 +124,8 @@ static enum dr_code list_folder(const struct dr_repository *r, const char *folde
     char path[PATH_BYTES];
     int failure = dr_fault_io_pass();
     (void)locate(r, folder, path, sizeof path);
-    DIR *entries = failure == 0 ? opendir(path) : NULL;
-    if (entries == NULL) {
+    DIR *entries = failure == 0 ? opendir(path) : nullptr;
+    if (entries == nullptr) {
         failure = failure == 0 ? errno : failure;
         return failure == ENOENT ? DR_OK : dr_fail_errno(err, failure, "open folder", path);
     }
@@ -133,7 +133,7 @@ static enum dr_code list_folder(const struct dr_repository *r, const char *folde
     while (rc == DR_OK) {
         errno = 0;
         const struct dirent *entry = readdir(entries);
-        if (entry == NULL) {
+        if (entry == nullptr) {
             rc = errno == 0 ? DR_OK : dr_fail_errno(err, errno, "read folder", path);
             break;
         }
@@ -182,7 +182,7 @@ static enum dr_code measure_space(const struct dr_repository *r, uint64_t *free_
 
 static void close_file(struct dr_appender *a)
 {
-    if (a != NULL && a->fd >= 0) {
+    if (a != nullptr && a->fd >= 0) {
         (void)close(a->fd);
     }
     dr_free(a);
@@ -216,7 +216,7 @@ static enum dr_code open_file(const struct dr_repository *r, const char *name, b
                               struct dr_appender **out, struct dr_err *err)
 {
     struct dr_appender *a = dr_malloc(sizeof *a);
-    *out = NULL;
+    *out = nullptr;
     a->fd = -1;
     enum dr_code rc = open_locked(r, name, may_create, a, err);
     if (rc != DR_OK) {

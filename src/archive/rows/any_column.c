@@ -40,10 +40,10 @@ static bool text_has_value(const struct dr_str *cell, const char *value)
         return true;
     }
     const bool may_be_json = text[0] == '{' || text[0] == '[' || text[0] == '"';
-    if (!may_be_json || (strcasestr(text, value) == NULL && strchr(text, '\\') == NULL)) {
+    if (!may_be_json || (strcasestr(text, value) == nullptr && strchr(text, '\\') == nullptr)) {
         return false;
     }
-    DR_AUTO(json) json_t *json = json_loadb(text, cell->len, JSON_DECODE_ANY, NULL);
+    DR_AUTO(json) json_t *json = json_loadb(text, cell->len, JSON_DECODE_ANY, nullptr);
     return json_has_value(json, value);
 }
 

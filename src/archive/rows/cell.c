@@ -43,7 +43,8 @@ static struct dr_cell real_cell(struct dr_cells *c, const struct dr_sql_column *
     if (!isfinite(real)) {
         return word_cell(DR_CELL_TEXT, isnan(real) ? "NaN" : real < 0 ? "-Infinity" : "Infinity");
     }
-    bool is_single = c->is_mysql && column->type != NULL && dr_starts_with(column->type, "float");
+    bool is_single =
+        c->is_mysql && column->type != nullptr && dr_starts_with(column->type, "float");
     size_t len =
         dr_digits_of_real(real, is_single ? DR_DIGITS_SINGLE : DR_DIGITS_DOUBLE, c->digits);
     return (struct dr_cell){DR_CELL_FLOAT, c->digits, len};
@@ -98,7 +99,7 @@ struct dr_cell dr_cells_get(struct dr_cells *c, uint32_t column, const struct dr
     if (value->type == DR_V_TEXT) {
         return text_cell(c, about->logical, cell);
     }
-    if (about->charset == NULL || about->logical == DR_LOGICAL_BINARY) {
+    if (about->charset == nullptr || about->logical == DR_LOGICAL_BINARY) {
         return (struct dr_cell){DR_CELL_BYTES, cell.data, cell.len};
     }
     dr_str_clear(&c->text);
@@ -171,8 +172,9 @@ static void add_embedded(const struct dr_cells *c, struct dr_cell cell, struct d
 static void add_float(struct dr_cell cell, struct dr_str *out)
 {
     dr_append(out, cell.data, cell.len);
-    if (memchr(cell.data, '.', cell.len) == NULL && memchr(cell.data, 'e', cell.len) == NULL &&
-        memchr(cell.data, 'E', cell.len) == NULL) {
+    if (memchr(cell.data, '.', cell.len) == nullptr &&
+        memchr(cell.data, 'e', cell.len) == nullptr &&
+        memchr(cell.data, 'E', cell.len) == nullptr) {
         dr_append(out, ".0", 2); /* without it, readers drop the sign of -0 */
     }
 }
@@ -206,7 +208,7 @@ static void cells_add_json(struct dr_cells *c, uint32_t column, const struct dr_
         break;
     case DR_CELL_BYTES: /* geometry has no logical type */
         if (logical == DR_LOGICAL_BINARY ||
-            (c->is_mysql && c->table->shape.column[column].type != NULL)) {
+            (c->is_mysql && c->table->shape.column[column].type != nullptr)) {
             add_hex_between("\"\\\\x", cell, "\"", out);
         } else {
             add_hex_between("{\"$blob\":\"", cell, "\"}", out);
@@ -260,14 +262,15 @@ enum { TREE_BYTES_MAX = 2 * 1024 * 1024 }; /* a tree can take 40 times the memor
 
 static json_t *value_tree(struct dr_cells *c, uint32_t column, const struct dr_value *value)
 {
-    DR_AUTO(str) struct dr_str text = {0};
-    json_error_t error = {0};
+    DR_AUTO(str) struct dr_str text = {};
+    json_error_t error = {};
     cells_add_json(c, column, value, &text);
     const bool is_huge =
         text.len > TREE_BYTES_MAX && c->table->shape.column[column].logical == DR_LOGICAL_JSON;
-    json_t *tree =
-        is_huge ? NULL : json_loadb(text.data, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
-    if (tree == NULL) {
+    json_t *tree = is_huge
+                       ? nullptr
+                       : json_loadb(text.data, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
+    if (tree == nullptr) {
         tree = c->table->shape.column[column].logical == DR_LOGICAL_JSON
                    ? json_pack("{s:s%}", "$json", text.data, text.len)
                    : json_stringn(text.data, text.len);
@@ -279,7 +282,7 @@ json_t *dr_cell_row_json(const struct dr_archived_row *row)
 {
     const struct dr_sql_shape *shape = &row->table->shape;
     struct dr_cells c;
-    json_t *tree = NULL;
+    json_t *tree = nullptr;
     dr_cells_init(&c, row->table);
     if (row->table->kind == DR_ARCHIVED_DOCUMENT) {
         tree = value_tree(&c, DOCUMENT_COLUMN, &row->value[DOCUMENT_COLUMN]);

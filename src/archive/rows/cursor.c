@@ -13,9 +13,9 @@ static void close_segment(struct rows_cursor *c)
 {
     dr_archive_read_close(c->reader);
     json_decref(c->context);
-    c->reader = NULL;
-    c->context = NULL;
-    c->segment = NULL;
+    c->reader = nullptr;
+    c->context = nullptr;
+    c->segment = nullptr;
     c->collection = "";
     c->count = 0;
     c->contents.is_valid = false; /* a decoder's table depends on the context */
@@ -26,7 +26,7 @@ void rows_cursor_fini(struct rows_cursor *c)
     close_segment(c);
     rows_contents_fini(&c->contents);
     dr_free(c->run);
-    *c = (struct rows_cursor){0};
+    *c = (struct rows_cursor){};
 }
 
 enum dr_code rows_cursor_open(struct dr_rows *r, struct rows_cursor *c,
@@ -36,9 +36,10 @@ enum dr_code rows_cursor_open(struct dr_rows *r, struct rows_cursor *c,
         return DR_OK;
     }
     close_segment(c);
-    if (r->given_schema == NULL) {
+    if (r->given_schema == nullptr) {
         struct dr_archive_location location = segment->part->shown.location;
-        const struct dr_archive_known known = {segment->known.frames, segment->known.bytes, NULL};
+        const struct dr_archive_known known = {segment->known.frames, segment->known.bytes,
+                                               nullptr};
         location.step_id = segment->known.id;
         DR_TRY(dr_archive_read_open(&location, &known, &c->reader, err));
         const char *context = dr_archive_context(c->reader);
@@ -51,13 +52,13 @@ enum dr_code rows_cursor_open(struct dr_rows *r, struct rows_cursor *c,
 
 static bool has_frame(const struct rows_cursor *c, uint64_t n)
 {
-    return c->reader != NULL && n < dr_archive_frame_count(c->reader);
+    return c->reader != nullptr && n < dr_archive_frame_count(c->reader);
 }
 
 static void rows_note_damage(struct dr_rows *r, const struct rows_cursor *c, uint64_t n)
 {
     const struct dr_archive_frame frame =
-        has_frame(c, n) ? dr_archive_frame_at(c->reader, n) : (struct dr_archive_frame){0};
+        has_frame(c, n) ? dr_archive_frame_at(c->reader, n) : (struct dr_archive_frame){};
     if ((c->segment->flags[n] & ROWS_FRAME_DAMAGED) == 0) {
         c->segment->flags[n] |= ROWS_FRAME_DAMAGED;
         r->gaps.damaged_frames++;
@@ -73,7 +74,7 @@ static enum dr_code begin_frame(const struct dr_rows *r, struct rows_cursor *c, 
     c->run_count = 0;
     c->archived_at = 0;
     c->has_returned = has_frame(c, n) && dr_archive_frame_at(c->reader, n).has_returned;
-    return r->is_stop_asked != NULL && atomic_load(r->is_stop_asked)
+    return r->is_stop_asked != nullptr && atomic_load(r->is_stop_asked)
                ? dr_fail(err, DR_STOPPED, "reading the archive was stopped")
                : DR_OK;
 }
@@ -82,7 +83,7 @@ enum dr_code rows_cursor_read(struct dr_rows *r, struct rows_cursor *c, uint64_t
                               struct dr_err *err)
 {
     DR_TRY(begin_frame(r, c, n, err));
-    if (r->given_schema != NULL) {
+    if (r->given_schema != nullptr) {
         c->item = r->given_item;
         c->count = r->given_count;
         c->schema = r->given_schema;
@@ -111,7 +112,7 @@ static void add_run(struct rows_cursor *c, struct rows_run run)
 static enum dr_code parse_contents(const struct dr_rows *r, struct rows_cursor *c,
                                    struct dr_err *err)
 {
-    if (c->schema != NULL) {
+    if (c->schema != nullptr) {
         return rows_contents_parse(&c->contents, c->schema, c->context, err);
     }
     const char *url = dr_json_get_string(c->context, "store");
@@ -126,9 +127,9 @@ static enum dr_code take_runs(struct dr_rows *r, struct rows_cursor *c)
     for (size_t i = 0; i < c->contents.run_count; i++) {
         struct rows_run run = c->contents.run[i];
         run.count = run.count == 0 ? c->count : run.count;
-        if (run.form != NULL) {
+        if (run.form != nullptr) {
             run.form = rows_tables_form(&r->tables, run.form->hash, c->collection);
-            if (run.form == NULL) {
+            if (run.form == nullptr) {
                 return DR_CORRUPT;
             }
         }
@@ -173,7 +174,7 @@ enum dr_code rows_cursor_load(struct dr_rows *r, struct rows_cursor *c, uint64_t
 static enum dr_code read_index(struct rows_cursor *c, size_t bytes_max, struct rows_index *out,
                                struct dr_err *err)
 {
-    const uint8_t *sections = NULL;
+    const uint8_t *sections = nullptr;
     size_t bytes = 0;
     enum dr_code rc =
         dr_archive_read_sections(c->reader, c->frame, bytes_max, &sections, &bytes, err);
@@ -184,7 +185,7 @@ static enum dr_code read_index(struct rows_cursor *c, size_t bytes_max, struct r
 enum dr_code rows_cursor_peek(struct dr_rows *r, struct rows_cursor *c, uint64_t n, bool with_keys,
                               struct rows_index *index_out, struct dr_err *err)
 {
-    *index_out = (struct rows_index){0};
+    *index_out = (struct rows_index){};
     DR_TRY(begin_frame(r, c, n, err));
     if (!has_frame(c, n)) {
         return DR_OK;
@@ -196,8 +197,8 @@ enum dr_code rows_cursor_peek(struct dr_rows *r, struct rows_cursor *c, uint64_t
     for (size_t i = 0; rc == DR_OK && i < index_out->run_count; i++) {
         uint64_t hash = 0;
         struct rows_run run = {.count = rows_index_run(index_out, i, &hash)};
-        run.form = hash == 0 ? NULL : rows_tables_form(&r->tables, hash, c->collection);
-        if (run.count == 0 || (hash != 0 && run.form == NULL)) {
+        run.form = hash == 0 ? nullptr : rows_tables_form(&r->tables, hash, c->collection);
+        if (run.count == 0 || (hash != 0 && run.form == nullptr)) {
             break;
         }
         add_run(c, run);

@@ -38,7 +38,7 @@ struct state {
 void rows_json_destroy(void *state)
 {
     struct state *s = state;
-    if (s != NULL) {
+    if (s != nullptr) {
         dr_arena_destroy(s->arena);
         json_decref(s->texts);
         dr_free(s);
@@ -54,8 +54,8 @@ enum dr_code rows_json_create(const struct rows_json_layout *layout, const json_
     s->texts = json_array();
     s->row = dr_arena_alloc(s->arena, layout->column_count * sizeof *s->row);
     const enum dr_code rc =
-        filter == NULL ? DR_OK : dr_filter_parse(filter, s->arena, &s->filter, err);
-    *state_out = rc == DR_OK ? s : NULL;
+        filter == nullptr ? DR_OK : dr_filter_parse(filter, s->arena, &s->filter, err);
+    *state_out = rc == DR_OK ? s : nullptr;
     if (rc != DR_OK) {
         rows_json_destroy(s);
     }
@@ -76,7 +76,7 @@ static const struct dr_value *give_value(void *arg, const char *field)
 
 static void note_scalar(struct search *s, struct dr_json_span text)
 {
-    json_t *json = json_loadb(text.at, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+    json_t *json = json_loadb(text.at, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, nullptr);
     struct dr_value value = {.type = DR_V_INT,
                              .i = json_is_true(json) ? 1 : json_integer_value(json)};
     if (json_is_string(json)) {
@@ -84,7 +84,7 @@ static void note_scalar(struct search *s, struct dr_json_span text)
             .type = DR_V_TEXT, .data = json_string_value(json), .len = json_string_length(json)};
     } else if (json_is_real(json)) {
         value = (struct dr_value){.type = DR_V_REAL, .r = json_real_value(json)};
-    } else if (json == NULL) { /* an integer above 2^63 */
+    } else if (json == nullptr) { /* an integer above 2^63 */
         value = (struct dr_value){.type = DR_V_TEXT, .data = text.at, .len = text.len};
     }
     const struct dr_term *t = s->one.term;
@@ -98,7 +98,7 @@ static void note_scalar(struct search *s, struct dr_json_span text)
 static void search_path(struct search *s, struct dr_json_span value, const char *path, int depth)
 {
     struct dr_json_span name, inner;
-    if (value.at == NULL || depth > DEPTH_MAX || dr_json_span_is(value, "null")) {
+    if (value.at == nullptr || depth > DEPTH_MAX || dr_json_span_is(value, "null")) {
         return;
     }
     if (value.at[0] != '[' && path[0] == '\0') {
@@ -109,11 +109,11 @@ static void search_path(struct search *s, struct dr_json_span value, const char 
         return;
     }
     while (dr_json_scan_next(&value, &name, &inner)) {
-        if (name.at == NULL) {
+        if (name.at == nullptr) {
             search_path(s, inner, path, depth + 1);
         } else if (strncmp(path, name.at, name.len) == 0 && name.len <= strlen(path) &&
-                   strchr(".", path[name.len]) != NULL &&
-                   (s->has_dotted_names || memchr(path, '.', name.len) == NULL)) {
+                   strchr(".", path[name.len]) != nullptr &&
+                   (s->has_dotted_names || memchr(path, '.', name.len) == nullptr)) {
             search_path(s, inner, path + name.len + (path[name.len] == '.'), depth + 1);
         }
     }
@@ -142,11 +142,12 @@ enum dr_code rows_json_start(void *state, const struct dr_archive_item *item,
     (void)json_array_clear(s->texts);
     for (size_t i = 0; i < s->layout->column_count; i++) {
         struct dr_json_span text = dr_json_scan_member(object, s->layout->column[i].name);
-        bool is_null = text.at == NULL || dr_json_span_is(text, "null");
+        bool is_null = text.at == nullptr || dr_json_span_is(text, "null");
         if (!is_null && s->layout->column[i].logical == DR_LOGICAL_TEXT) {
-            json_t *string = json_loadb(text.at, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+            json_t *string =
+                json_loadb(text.at, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, nullptr);
             text = (struct dr_json_span){json_string_value(string), json_string_length(string)};
-            is_null = json_array_append_new(s->texts, string) != 0 || text.at == NULL;
+            is_null = json_array_append_new(s->texts, string) != 0 || text.at == nullptr;
         }
         s->row[i] = (struct dr_value){.type = is_null ? DR_V_NULL : DR_V_TEXT,
                                       .data = text.at,
@@ -156,7 +157,7 @@ enum dr_code rows_json_start(void *state, const struct dr_archive_item *item,
     if (!s->has_row) {
         return dr_fail(err, DR_CORRUPT, "an archived %s is malformed", s->layout->noun);
     }
-    for (uint32_t i = 0; s->has_row && s->filter != NULL && i < s->filter->term_count; i++) {
+    for (uint32_t i = 0; s->has_row && s->filter != nullptr && i < s->filter->term_count; i++) {
         s->has_row = matches(s->layout, &s->filter->term[i], object);
     }
     return DR_OK;
@@ -165,7 +166,7 @@ enum dr_code rows_json_start(void *state, const struct dr_archive_item *item,
 enum dr_code rows_json_next(void *state, const struct dr_value **value_out, struct dr_err *err)
 {
     struct state *s = state;
-    *value_out = s->has_row ? s->row : NULL;
+    *value_out = s->has_row ? s->row : nullptr;
     s->has_row = false;
     return DR_OK;
 }

@@ -31,7 +31,7 @@ enum rows_disposition rows_disposition_of(const struct dr_rows *r, const struct 
     if (item->outcome == DR_ARCHIVE_DELETED && c->has_returned) {
         return c->contents.is_family ? ROWS_STAYED : ROWS_IN_DOUBT;
     }
-    if (item->outcome == DR_ARCHIVE_DELETED || r->given_schema != NULL) {
+    if (item->outcome == DR_ARCHIVE_DELETED || r->given_schema != nullptr) {
         return ROWS_DELETED;
     }
     if (item->outcome == DR_ARCHIVE_STAYED) {
@@ -53,7 +53,7 @@ void rows_doubts_fini(struct rows_doubts *d)
     dr_free(d->at);
     dr_set_fini(&d->latest);
     rows_scratch_fini(&d->scratch);
-    *d = (struct rows_doubts){0};
+    *d = (struct rows_doubts){};
 }
 
 /* A hash that is the same for an item and for its later version, in either format. */
@@ -64,13 +64,13 @@ static uint64_t identify(const struct rows_form *form, const struct dr_archive_i
     const uint64_t table = (uint64_t)(uintptr_t)form->table;
     int64_t twins = 0;
     const struct dr_value *value =
-        form->decoder != NULL ? NULL : rows_item_decode(form, item, s, &twins);
+        form->decoder != nullptr ? nullptr : rows_item_decode(form, item, s, &twins);
     bool has_key = shape->key.count > 0 || form->table->form[0]->old_key_parts > 0;
-    for (uint32_t i = 0; value != NULL && i < shape->key.count; i++) {
+    for (uint32_t i = 0; value != nullptr && i < shape->key.count; i++) {
         has_key = has_key && value[shape->key.at[i]].type != DR_V_NULL;
     }
     *twins_out = twins < INT32_MAX ? (uint32_t)twins : INT32_MAX;
-    if (value == NULL || form->table->form[0]->old_key_parts > 0) {
+    if (value == nullptr || form->table->form[0]->old_key_parts > 0) {
         return table ^ rows_hash(item->key, item->key_len);
     }
     if (has_key) {
@@ -90,13 +90,13 @@ static struct rows_doubt *find_doubt(const struct rows_doubts *d, uint64_t ident
     while (at != 0 && d->at[at - 1].frame > frame) {
         at = d->at[at - 1].earlier;
     }
-    return at == 0 ? NULL : &d->at[at - 1];
+    return at == 0 ? nullptr : &d->at[at - 1];
 }
 
 static void note_return(struct rows_doubts *d, uint64_t identity, uint64_t frame, uint32_t twins)
 {
-    struct rows_doubt *doubt = frame == 0 ? NULL : find_doubt(d, identity, frame - 1);
-    if (doubt != NULL && (doubt->next_frame == 0 || doubt->next_frame == frame)) {
+    struct rows_doubt *doubt = frame == 0 ? nullptr : find_doubt(d, identity, frame - 1);
+    if (doubt != nullptr && (doubt->next_frame == 0 || doubt->next_frame == frame)) {
         d->open_count -= doubt->is_open;
         d->last_change = frame;
         doubt->is_open = false;
@@ -111,7 +111,7 @@ static bool note_doubt(struct rows_doubts *d, uint64_t identity, uint64_t frame,
                        const struct dr_archive_item *item, bool is_in_doubt)
 {
     uint64_t *latest = dr_set_try_put(&d->latest, &identity, sizeof identity);
-    if (latest == NULL) {
+    if (latest == nullptr) {
         return false;
     }
     DR_ARRAY_GROW(d->at, d->count, d->room);
@@ -138,7 +138,7 @@ static enum dr_code take_frame(struct dr_rows *r, const struct rows_cursor *c, b
     const struct dr_archive_item *item = c->item;
     bool has_failed = false;
     for (size_t i = 0; i < c->run_count; item += c->run[i++].count) {
-        for (uint64_t k = 0; c->run[i].form != NULL && !has_failed && k < c->run[i].count; k++) {
+        for (uint64_t k = 0; c->run[i].form != nullptr && !has_failed && k < c->run[i].count; k++) {
             uint32_t twins = 0;
             if (item[k].outcome == DR_ARCHIVE_STAYED) {
                 continue;
@@ -188,7 +188,7 @@ static enum dr_code fill_window(struct dr_rows *r, struct dr_err *err)
     for (struct rows_segment *s = first;
          rc == DR_OK && !is_over && s < r->segment + r->segment_count && s->part == first->part;
          s++) {
-        if (s->has_rows && (s->table == NULL || d->table == NULL || s->table == d->table)) {
+        if (s->has_rows && (s->table == nullptr || d->table == nullptr || s->table == d->table)) {
             rc = pass_segment(r, s, s == first ? r->cursor.frame : s->first_frame, &is_over, err);
         }
     }
@@ -211,7 +211,7 @@ static void mark_items(struct dr_rows *r, bool *is_hidden_out, bool is_first_rou
     const struct rows_cursor *c = &r->cursor;
     const uint64_t frame = c->segment->frames_before + c->frame;
     for (uint64_t i = 0, at = 0; i < c->run_count; at += c->run[i++].count) {
-        for (uint64_t k = at; c->run[i].form != NULL && k < at + c->run[i].count; k++) {
+        for (uint64_t k = at; c->run[i].form != nullptr && k < at + c->run[i].count; k++) {
             uint32_t twins = 0;
             if (rows_disposition_of(r, c, &c->item[k]) != ROWS_IN_DOUBT) {
                 continue;
@@ -220,7 +220,7 @@ static void mark_items(struct dr_rows *r, bool *is_hidden_out, bool is_first_rou
                 &r->doubts, identify(c->run[i].form, &c->item[k], &r->doubts.scratch, &twins),
                 frame);
             is_hidden_out[k] = false;
-            if (doubt != NULL && doubt->frame == frame) {
+            if (doubt != nullptr && doubt->frame == frame) {
                 doubt->given = is_first_round ? 0 : doubt->given + 1;
                 is_hidden_out[k] =
                     c->has_returned ? doubt->next_frame != 0 : doubt->given > count_deleted(doubt);
@@ -234,7 +234,7 @@ enum dr_code rows_doubts_settle(struct dr_rows *r, bool *is_hidden_out, struct d
     const struct rows_doubts *d = &r->doubts;
     const struct rows_segment *s = r->cursor.segment;
     const uint64_t frame = s->frames_before + r->cursor.frame;
-    if (frame < d->from || frame >= d->upto || (d->table != NULL && d->table != s->table)) {
+    if (frame < d->from || frame >= d->upto || (d->table != nullptr && d->table != s->table)) {
         DR_TRY(fill_window(r, err));
     }
     mark_items(r, is_hidden_out, true);

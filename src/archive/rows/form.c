@@ -21,7 +21,7 @@ uint64_t rows_number(const json_t *object, const char *key)
 
 static void add_field(struct dr_str *out, const char *text)
 {
-    dr_str_add(out, text == NULL ? "" : text);
+    dr_str_add(out, text == nullptr ? "" : text);
     dr_str_addc(out, '\0');
 }
 
@@ -49,7 +49,7 @@ static void describe_form(const struct rows_form *form, struct dr_str *out)
 
 void rows_form_complete(struct rows_form *form, struct dr_arena *a)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     const uint32_t count = form->archived.shape.column_count;
     describe_form(form, &text);
     form->hash = rows_hash(text.data, text.len);
@@ -66,18 +66,18 @@ void rows_contents_fini(struct rows_contents *c)
     dr_arena_destroy(c->arena);
     dr_str_fini(&c->text);
     json_decref(c->schema);
-    *c = (struct rows_contents){0};
+    *c = (struct rows_contents){};
 }
 
 void rows_contents_reset(struct rows_contents *c, size_t runs_max)
 {
-    if (c->arena == NULL) {
+    if (c->arena == nullptr) {
         c->arena = dr_arena_create(ROWS_ARENA_BYTES);
     } else {
         dr_arena_reset(c->arena);
     }
     json_decref(c->schema);
-    c->schema = NULL;
+    c->schema = nullptr;
     c->run_count = 0;
     c->is_family = false;
     c->is_valid = false;
@@ -108,8 +108,8 @@ static enum dr_code add_sections(struct rows_contents *c, const json_t *sections
         if (count == 0 || !dr_json_get_flag(s, "stored")) {
             continue;
         }
-        if (json_object_get(s, "reset") != NULL) {
-            c->run[c->run_count++] = (struct rows_run){NULL, count};
+        if (json_object_get(s, "reset") != nullptr) {
+            c->run[c->run_count++] = (struct rows_run){nullptr, count};
         } else {
             DR_TRY(add_sql_run(c, rows_number(s, "entry"), count, err));
         }
@@ -121,11 +121,11 @@ static enum dr_code add_decoded_run(struct rows_contents *c, const char *encodin
                                     const json_t *context, struct dr_err *err)
 {
     const struct dr_store_description *const *store = dr_store_descriptions();
-    while (*store != NULL &&
-           ((*store)->decoder == NULL || strcmp((*store)->decoder->encoding, encoding) != 0)) {
+    while (*store != nullptr &&
+           ((*store)->decoder == nullptr || strcmp((*store)->decoder->encoding, encoding) != 0)) {
         store++;
     }
-    if (*store == NULL) {
+    if (*store == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "items in the encoding \"%.40s\" cannot be read as rows by this drover",
                        encoding);
@@ -144,12 +144,12 @@ static enum dr_code add_runs(struct rows_contents *c, const json_t *context, str
     const char *encoding = dr_json_get_string(c->schema, "encoding");
     enum dr_code rc = DR_OK;
     if (strcmp(encoding, "sql-row") == 0) {
-        rc = sections == NULL ? add_sql_run(c, 0, 0, err) : add_sections(c, sections, err);
+        rc = sections == nullptr ? add_sql_run(c, 0, 0, err) : add_sections(c, sections, err);
     } else if (strcmp(encoding, "part") != 0) {
         rc = add_decoded_run(c, encoding, context, err);
     }
     if (c->run_count == 0) {
-        c->run[c->run_count++] = (struct rows_run){0};
+        c->run[c->run_count++] = (struct rows_run){};
     }
     return rc;
 }
@@ -157,7 +157,7 @@ static enum dr_code add_runs(struct rows_contents *c, const json_t *context, str
 enum dr_code rows_contents_parse(struct rows_contents *c, const char *schema, const json_t *context,
                                  struct dr_err *err)
 {
-    json_t *parsed = NULL;
+    json_t *parsed = nullptr;
     if (c->is_valid && strcmp(schema, dr_str_text(&c->text)) == 0) {
         return DR_OK;
     }
@@ -197,13 +197,13 @@ void rows_scratch_fini(struct rows_scratch *s)
     dr_free(s->value);
     rows_room_fini(&s->room);
     dr_str_fini(&s->key);
-    *s = (struct rows_scratch){0};
+    *s = (struct rows_scratch){};
 }
 
 uint32_t rows_scratch_decode(struct rows_scratch *s, const void *data, size_t bytes,
                              uint32_t count_max)
 {
-    if (data == NULL || bytes < VALUES_HEAD_BYTES) {
+    if (data == nullptr || bytes < VALUES_HEAD_BYTES) {
         return 0;
     }
     uint32_t count = (uint32_t)dr_get_le((const uint8_t *)data + 1, 4);
@@ -215,8 +215,8 @@ uint32_t rows_scratch_decode(struct rows_scratch *s, const void *data, size_t by
         s->value = dr_malloc(count * sizeof *s->value);
         s->value_room = count;
     }
-    if (s->value == NULL ||
-        dr_values_decode(data, bytes, s->value, (uint32_t)s->value_room, &count, NULL) != DR_OK) {
+    if (s->value == nullptr || dr_values_decode(data, bytes, s->value, (uint32_t)s->value_room,
+                                                &count, nullptr) != DR_OK) {
         return 0;
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -239,9 +239,9 @@ const struct dr_value *rows_item_decode(const struct rows_form *form,
     const uint32_t count = rows_scratch_decode(s, item->value, item->value_len, upto + 1);
     if (count == 0 || count < upto ||
         (count > upto && (s->value[upto].type != DR_V_INT || s->value[upto].i < 0))) {
-        return NULL;
+        return nullptr;
     }
-    if (twins_out != NULL) {
+    if (twins_out != nullptr) {
         *twins_out = count > upto ? s->value[upto].i : 0;
     }
     return s->value + from;
@@ -261,17 +261,17 @@ bool rows_item_key(const struct rows_form *form, const struct dr_archive_item *i
                    struct rows_scratch *s)
 {
     dr_str_clear(&s->key);
-    if (form->decoder != NULL) {
+    if (form->decoder != nullptr) {
         return form->decoder->add_key(item, &s->key);
     }
     const uint32_t parts = rows_form_key_parts(form);
     const bool is_old = form->old_key_parts > 0;
     const struct dr_value *value =
-        parts == 0 || is_old ? NULL : rows_item_decode(form, item, s, NULL);
+        parts == 0 || is_old ? nullptr : rows_item_decode(form, item, s, nullptr);
     if (is_old && rows_scratch_decode(s, item->key, item->key_len, parts) == parts) {
         value = s->value;
     }
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     for (uint32_t i = 0; i < parts; i++) {

@@ -57,7 +57,7 @@ static enum dr_code add_section(struct rows_contents *c, const json_t *section, 
     shape->table = dr_json_get_string(section, "table");
     for (size_t i = 0; i < columns; i++) {
         shape->column[i].name = json_string_value(json_array_get(names, i));
-        if (shape->column[i].name == NULL) {
+        if (shape->column[i].name == nullptr) {
             return refuse_malformed(err);
         }
         shape->column[i].is_rowid =
@@ -79,8 +79,8 @@ static enum dr_code add_family(struct rows_contents *c, json_t *progress, const 
         if (rows_number(s, "rows") == 0 || !dr_json_get_flag(s, "stored")) {
             continue;
         }
-        if (json_object_get(s, "reset") != NULL) {
-            c->run[c->run_count++] = (struct rows_run){NULL, rows_number(s, "rows")};
+        if (json_object_get(s, "reset") != nullptr) {
+            c->run[c->run_count++] = (struct rows_run){nullptr, rows_number(s, "rows")};
         } else {
             DR_TRY(add_section(c, s, engine, err));
         }
@@ -107,8 +107,8 @@ static void name_table(struct rows_form *form, const char *collection, struct dr
     const char *dot = strchr(collection, '.');
     struct dr_sql_shape *shape = &form->archived.shape;
     shape->schema =
-        dot == NULL ? "main" : dr_arena_printf(a, "%.*s", (int)(dot - collection), collection);
-    shape->table = dot == NULL ? collection : dot + 1;
+        dot == nullptr ? "main" : dr_arena_printf(a, "%.*s", (int)(dot - collection), collection);
+    shape->table = dot == nullptr ? collection : dot + 1;
 }
 
 static enum dr_code add_plain(struct rows_contents *c, const char *collection, const char *engine,
@@ -144,15 +144,15 @@ static enum dr_code add_decoded(struct rows_contents *c, const struct rows_decod
     form->hash = rows_hash(decoder->encoding, strlen(decoder->encoding));
     form->encoding = ROWS_DECODED;
     form->decoder = decoder;
-    return decoder->describe(NULL, context, c->arena, &form->archived, err);
+    return decoder->describe(nullptr, context, c->arena, &form->archived, err);
 }
 
 static enum dr_code add_collection(struct rows_contents *c, const json_t *context, const char *url,
                                    const struct dr_archive_item *first, struct dr_err *err)
 {
-    struct rows_scratch scratch = {0};
+    struct rows_scratch scratch = {};
     const struct dr_store_description *store = dr_store_describe(url);
-    if (store != NULL && store->decoder != NULL) {
+    if (store != nullptr && store->decoder != nullptr) {
         return add_decoded(c, store->decoder, context, err);
     }
     if (url[0] != '\0' && rows_engine_of(url)[0] == '\0') {
@@ -168,9 +168,9 @@ static enum dr_code add_collection(struct rows_contents *c, const json_t *contex
 enum dr_code rows_contents_guess(struct rows_contents *c, const json_t *context, const char *url,
                                  const struct dr_archive_item *first, struct dr_err *err)
 {
-    json_t *progress = NULL;
+    json_t *progress = nullptr;
     rows_contents_reset(c, 1);
-    if (json_object_get(context, "collection") != NULL) {
+    if (json_object_get(context, "collection") != nullptr) {
         return add_collection(c, context, url, first, err);
     }
     enum dr_code rc = DR_OK;
@@ -184,7 +184,7 @@ enum dr_code rows_contents_guess(struct rows_contents *c, const json_t *context,
         DR_TRY(add_family(c, progress, rows_engine_of(url), err));
     }
     if (c->run_count == 0) {
-        c->run[c->run_count++] = (struct rows_run){0};
+        c->run[c->run_count++] = (struct rows_run){};
     }
     return DR_OK;
 }

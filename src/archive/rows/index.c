@@ -41,7 +41,7 @@ struct dr_indexer *dr_indexer_create(void)
 
 void dr_indexer_destroy(struct dr_indexer *indexer)
 {
-    if (indexer != NULL) {
+    if (indexer != nullptr) {
         rows_contents_fini(&indexer->contents);
         rows_scratch_fini(&indexer->scratch);
         dr_free(indexer->data);
@@ -61,7 +61,7 @@ static size_t close_section(uint8_t *section, uint32_t type, size_t body_bytes, 
 
 static bool has_keys(const struct rows_form *form)
 {
-    return form != NULL && (form->decoder != NULL || form->archived.shape.key.count > 0);
+    return form != nullptr && (form->decoder != nullptr || form->archived.shape.key.count > 0);
 }
 
 static size_t write_contents(const struct rows_contents *c, uint64_t items, uint8_t *body)
@@ -69,7 +69,7 @@ static size_t write_contents(const struct rows_contents *c, uint64_t items, uint
     uint8_t *at = body + TIME_BYTES;
     dr_put_le(body, (uint64_t)dr_wall_now(), TIME_BYTES);
     for (size_t i = 0; i < c->run_count; i++, at += ROWS_INDEX_RUN_BYTES) {
-        dr_put_le(at, c->run[i].form == NULL ? 0 : c->run[i].form->hash, 8);
+        dr_put_le(at, c->run[i].form == nullptr ? 0 : c->run[i].form->hash, 8);
         dr_put_le(at + 8, c->run[i].count == 0 ? items : c->run[i].count, 4);
     }
     return (size_t)(at - body);
@@ -111,8 +111,9 @@ enum dr_code dr_indexer_make(struct dr_indexer *x, uint64_t n, const char *schem
     const struct rows_contents *c = &x->contents;
     *sections_out = "";
     *bytes_out = 0;
-    enum dr_code rc =
-        schema[0] == '\0' ? DR_UNSUPPORTED : rows_contents_parse(&x->contents, schema, NULL, NULL);
+    enum dr_code rc = schema[0] == '\0'
+                          ? DR_UNSUPPORTED
+                          : rows_contents_parse(&x->contents, schema, nullptr, nullptr);
     if (rc != DR_OK || !rows_runs_fit(c->run, c->run_count, count)) {
         return rc == DR_NOMEM ? dr_fail_nomem(err) : DR_OK;
     }
@@ -122,9 +123,9 @@ enum dr_code dr_indexer_make(struct dr_indexer *x, uint64_t n, const char *schem
     if (needed > x->room) {
         dr_free(x->data);
         x->data = dr_try_malloc(2 * needed);
-        x->room = x->data == NULL ? 0 : 2 * needed;
+        x->room = x->data == nullptr ? 0 : 2 * needed;
     }
-    if (x->data == NULL) {
+    if (x->data == nullptr) {
         return dr_fail_nomem(err);
     }
     size_t bytes =
@@ -142,7 +143,7 @@ enum dr_code dr_indexer_make(struct dr_indexer *x, uint64_t n, const char *schem
 
 struct rows_index rows_index_parse(const uint8_t *sections, size_t bytes, uint64_t frame)
 {
-    struct rows_index index = {0};
+    struct rows_index index = {};
     while (bytes >= HEAD_BYTES + CHECKSUM_BYTES) {
         const uint64_t type = dr_get_le(sections, 4);
         const size_t body_bytes = (size_t)dr_get_le(sections + 4, 4);

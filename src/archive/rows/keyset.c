@@ -14,7 +14,7 @@ uint64_t rows_hash(const void *data, size_t bytes)
 bool rows_keys_add(struct rows_keys *keys, const void *key, size_t bytes)
 {
     const size_t count = keys->set.count;
-    if (dr_set_try_add(&keys->set, key, bytes, NULL) != DR_OK) {
+    if (dr_set_try_add(&keys->set, key, bytes, nullptr) != DR_OK) {
         return false;
     }
     DR_ARRAY_GROW(keys->at, count, keys->room);
@@ -30,7 +30,7 @@ bool rows_keys_add(struct rows_keys *keys, const void *key, size_t bytes)
 struct rows_key *rows_keys_find(const struct rows_keys *keys, const void *key, size_t bytes)
 {
     const size_t at = dr_set_find(&keys->set, key, bytes);
-    return at == DR_SET_NONE ? NULL : &keys->at[at];
+    return at == DR_SET_NONE ? nullptr : &keys->at[at];
 }
 
 void rows_keys_fini(struct rows_keys *keys)
@@ -38,5 +38,5 @@ void rows_keys_fini(struct rows_keys *keys)
     dr_free(keys->at);
     dr_free(keys->meaning);
     dr_set_fini(&keys->set);
-    *keys = (struct rows_keys){0};
+    *keys = (struct rows_keys){};
 }

@@ -166,19 +166,19 @@ static const char *add_meanings(struct maker *m)
     case ROWS_AS_NUMBER:
     case ROWS_AS_FLOAT:
     case ROWS_AS_BITS:
-        return add_number(m) || (strlen(m->text.data) > 3 && add_boolean(m)) ? NULL : "a number";
+        return add_number(m) || (strlen(m->text.data) > 3 && add_boolean(m)) ? nullptr : "a number";
     case ROWS_AS_BOOLEAN:
-        return add_boolean(m) || (m->rule->is_loose && add_number(m)) ? NULL : "true or false";
+        return add_boolean(m) || (m->rule->is_loose && add_number(m)) ? nullptr : "true or false";
     case ROWS_AS_MOMENT: {
         const bool is_number = m->rule->is_loose && add_number(m);
         return add_moment(m, rows_parse_moment) || add_date(m) || is_number
-                   ? NULL
+                   ? nullptr
                    : "a date or timestamp such as 2024-01-31 or 2024-01-31T10:00:00+01:00";
     }
     case ROWS_AS_TIME:
-        return add_moment(m, rows_parse_time) ? NULL : "a time such as 10:30:00";
+        return add_moment(m, rows_parse_time) ? nullptr : "a time such as 10:30:00";
     case ROWS_AS_UUID:
-        return add_hex(m, m->text, ROWS_UUID_BYTES) ? NULL : "a UUID";
+        return add_hex(m, m->text, ROWS_UUID_BYTES) ? nullptr : "a UUID";
     case ROWS_AS_TEXT:
         (void)add_text(m);
         break;
@@ -190,23 +190,23 @@ static const char *add_meanings(struct maker *m)
         add_any(m);
         break;
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum dr_code refuse(const struct rows_rule *rule, const struct dr_value *value,
                            const char *wanted, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str shown = {0};
+    DR_AUTO(str) struct dr_str shown = {};
     const struct dr_sql_column *c = &rule->table->shape.column[rule->column];
     dr_value_print(value, &shown);
     return dr_fail(err, DR_INPUT, "%s is not %s, as column %s (%s) needs", dr_str_text(&shown),
-                   wanted, c->name, c->type == NULL ? "" : c->type);
+                   wanted, c->name, c->type == nullptr ? "" : c->type);
 }
 
 /* Bytes mean what they would mean in the archive. */
 static void add_exact(struct maker *m, const struct dr_value *value)
 {
-    struct rows_room scratch = {0};
+    struct rows_room scratch = {};
     struct rows_typed typed;
     struct dr_value copy = *value;
     copy.data = m->text.data;
@@ -245,5 +245,5 @@ enum dr_code rows_literal_make(const struct rows_rule *rule, const struct dr_val
         return DR_OK;
     }
     const char *wanted = add_meanings(&m);
-    return wanted == NULL ? DR_OK : refuse(rule, value, wanted, err);
+    return wanted == nullptr ? DR_OK : refuse(rule, value, wanted, err);
 }

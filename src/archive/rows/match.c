@@ -13,7 +13,7 @@ static enum dr_code find_column(const struct dr_archived_table *table, const cha
 {
     int (*const compares[])(const char *, const char *) = {strcmp, strcasecmp};
     const struct dr_sql_shape *shape = &table->shape;
-    DR_AUTO(str) struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {};
     for (size_t k = 0; k < 2; k++) {
         for (*out = 0; *out < shape->column_count; ++*out) {
             if (compares[k](shape->column[*out].name, name) == 0) {
@@ -35,7 +35,7 @@ static bool is_exact(const json_t *filter, const struct dr_term *term, uint32_t 
     static const char *const names[] = {"eq", "ne", "lt", "le", "gt", "ge", "in"};
     const json_t *field = json_object_get(filter, term->field);
     const json_t *value = json_object_get(field, names[term->op]);
-    return json_is_object(value == NULL         ? field
+    return json_is_object(value == nullptr      ? field
                           : term->op == DR_F_IN ? json_array_get(value, i)
                                                 : value);
 }
@@ -92,7 +92,7 @@ static enum dr_code refuse_dollars(const json_t *filter, struct dr_err *err)
     static const char *const names[] = {"$eq", "$ne", "$lt", "$lte", "$gt", "$gte", "$in"};
     DR_JSON_MEMBERS (field, value, filter) {
         for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-            if (json_object_get(value, names[i]) != NULL) {
+            if (json_object_get(value, names[i]) != nullptr) {
                 return dr_fail(
                     err, DR_INPUT,
                     "filter.%.200s: unknown comparison \"%s\"; use one of eq ne lt le gt "
@@ -107,7 +107,7 @@ static enum dr_code refuse_dollars(const json_t *filter, struct dr_err *err)
 static enum dr_code compile_terms(const struct rows_table *table, const json_t *json,
                                   struct dr_arena *a, struct dr_err *err)
 {
-    const struct dr_filter *filter = NULL;
+    const struct dr_filter *filter = nullptr;
     DR_TRY(refuse_dollars(json, err));
     DR_TRY(dr_filter_parse(json, a, &filter, err));
     for (size_t k = 0; k < table->form_count; k++) {
@@ -203,7 +203,7 @@ bool rows_match_row(const struct rows_form *form, const struct dr_value *value,
 
 static bool has_same_keys(const struct rows_form *a, const struct rows_form *b)
 {
-    if (a->decoder != NULL) {
+    if (a->decoder != nullptr) {
         return true;
     }
     const struct dr_sql_shape *x = &a->archived.shape;
@@ -213,9 +213,9 @@ static bool has_same_keys(const struct rows_form *a, const struct rows_form *b)
     for (uint32_t i = 0; is_same && i < x->key.count; i++) {
         const struct dr_sql_column *one = &x->column[x->key.at[i]];
         const struct dr_sql_column *other = &y->column[y->key.at[i]];
-        is_same = one->type != NULL && other->type != NULL && strcmp(one->type, other->type) == 0 &&
-                  strcmp(one->name, other->name) == 0 && one->charset == NULL &&
-                  other->charset == NULL;
+        is_same = one->type != nullptr && other->type != nullptr &&
+                  strcmp(one->type, other->type) == 0 && strcmp(one->name, other->name) == 0 &&
+                  one->charset == nullptr && other->charset == nullptr;
     }
     return is_same;
 }
@@ -232,7 +232,7 @@ static enum dr_code compile_key(const struct rows_table *table, const char *text
         }
         dr_arena_reset(scratch);
         keys->typed++;
-        enum dr_code rc = form->decoder != NULL
+        enum dr_code rc = form->decoder != nullptr
                               ? form->decoder->parse_key(text, keys, err)
                               : rows_sql_keys_parse(form, text, scratch, keys, err);
         if (rc == DR_NOMEM) {
@@ -270,7 +270,7 @@ static enum dr_code create_state(const struct rows_form *form, const json_t *fil
                                  struct dr_err *err)
 {
     struct rows_match *m = form->match;
-    struct rows_keys unused = {0};
+    struct rows_keys unused = {};
     enum dr_code rc =
         form->decoder->create(filter, m->needs_key ? &unused : m->keys, &m->state, err);
     m->has_hints = m->needs_key || m->keys->set.count > 0;
@@ -287,11 +287,11 @@ static json_t *resolve_typed(const json_t *filter, enum dr_archived_kind kind)
         json_t *text = json_object_get(value, "as_typed");
         if (json_is_string(text) && json_object_size(value) == 1) {
             json_t *other = kind == DR_ARCHIVED_SQL_ROW || kind == DR_ARCHIVED_KEY
-                                ? NULL
-                                : json_loads(json_string_value(text), JSON_DECODE_ANY, NULL);
+                                ? nullptr
+                                : json_loads(json_string_value(text), JSON_DECODE_ANY, nullptr);
             (void)json_object_set_new(resolved, field,
-                                      other == NULL ? json_incref(text)
-                                                    : json_pack("{s:[Oo]}", "in", text, other));
+                                      other == nullptr ? json_incref(text)
+                                                       : json_pack("{s:[Oo]}", "in", text, other));
         }
     }
     return resolved;
@@ -308,8 +308,8 @@ enum dr_code rows_match_compile(struct rows_table *table, const struct dr_rows_q
     json_t *filter = resolve_typed(query->filter, table->shown.kind);
     table->form[0]->match->filter = filter;
     DR_TRY(query->key_count > 0 ? compile_keys(table, query, err) : DR_OK);
-    if (table->form[0]->decoder == NULL) {
-        return filter != NULL ? compile_filter(table, filter, a, err) : DR_OK;
+    if (table->form[0]->decoder == nullptr) {
+        return filter != nullptr ? compile_filter(table, filter, a, err) : DR_OK;
     }
     for (size_t k = 0; k < table->form_count; k++) {
         DR_TRY(create_state(table->form[k], filter, err));
@@ -319,12 +319,12 @@ enum dr_code rows_match_compile(struct rows_table *table, const struct dr_rows_q
 
 void rows_match_release(struct rows_form *form)
 {
-    if (form->match != NULL) {
-        if (form->decoder != NULL) {
+    if (form->match != nullptr) {
+        if (form->decoder != nullptr) {
             form->decoder->destroy(form->match->state);
         }
         rows_keys_fini(&form->match->own_keys);
         json_decref(form->match->filter);
-        form->match = NULL;
+        form->match = nullptr;
     }
 }

@@ -39,14 +39,15 @@ static void adopt_names(struct dr_sql_shape *old, const struct dr_sql_shape *nam
 
 static bool is_unsigned(const char *type)
 {
-    return strstr(type, "unsigned") != NULL;
+    return strstr(type, "unsigned") != nullptr;
 }
 
 /* A type for the values of two types with one logical type, or NULL if only text holds both. */
 static const char *widen(const char *earlier, const struct dr_sql_column *c, bool is_mysql)
 {
     if (c->logical == DR_LOGICAL_INTEGER && is_unsigned(earlier) != is_unsigned(c->type)) {
-        return strstr(is_unsigned(earlier) ? earlier : c->type, "bigint") != NULL ? NULL : "bigint";
+        return strstr(is_unsigned(earlier) ? earlier : c->type, "bigint") != nullptr ? nullptr
+                                                                                     : "bigint";
     }
     if (c->logical == DR_LOGICAL_INTEGER) {
         return is_mysql && is_unsigned(earlier) ? "bigint unsigned" : "bigint";
@@ -64,19 +65,19 @@ static void merge_column(struct dr_sql_column *merged, const struct dr_sql_colum
                          const char *engine)
 {
     const bool is_mysql = engine[0] == 'm';
-    if (c->type == NULL) {
+    if (c->type == nullptr) {
         return;
     }
-    if (merged->type == NULL) {
+    if (merged->type == nullptr) {
         *merged = *c;
         return;
     }
     if (merged->logical != c->logical || !dr_is_same_text(merged->charset, c->charset)) {
-        merged->type = NULL;
+        merged->type = nullptr;
     } else if (strcmp(merged->type, c->type) != 0) {
         merged->type = widen(merged->type, c, is_mysql);
     }
-    if (merged->type == NULL) {
+    if (merged->type == nullptr) {
         *merged = (struct dr_sql_column){.name = c->name,
                                          .after = c->after,
                                          .type = is_mysql ? "longtext" : "text",
@@ -115,7 +116,7 @@ static void merge_key(struct rows_table *table)
     for (size_t i = 0; i < table->form_count; i++) {
         const struct dr_sql_shape *from = &table->form[i]->archived.shape;
         bool is_same = !is_known || from->key.count == shape->key.count;
-        if (from->key.count == 0 && from->column[0].type == NULL) {
+        if (from->key.count == 0 && from->column[0].type == nullptr) {
             continue;
         }
         for (uint32_t k = 0; is_same && k < from->key.count; k++) {
@@ -166,8 +167,8 @@ static void place_columns(const struct dr_sql_shape *shape, struct rows_form *fo
         const struct dr_sql_column *c = at == ROWS_ABSENT ? to : &from->column[at];
         form->position[i] = (struct rows_position){
             .column = at,
-            .becomes_text = c->type != NULL && (c->logical != to->logical ||
-                                                !dr_is_same_text(c->charset, to->charset))};
+            .becomes_text = c->type != nullptr && (c->logical != to->logical ||
+                                                   !dr_is_same_text(c->charset, to->charset))};
         form->is_direct = form->is_direct && at == i && !form->position[i].becomes_text;
     }
 }

@@ -30,22 +30,22 @@ static uint64_t count_progress(const json_t *state)
 static json_t *read_progress(const struct rows_cursor *c)
 {
     const size_t bytes = c->count == 0 ? 0 : c->item->key_len;
-    return bytes > 0 ? dr_json_parse_stored(c->item->key, bytes) : NULL;
+    return bytes > 0 ? dr_json_parse_stored(c->item->key, bytes) : nullptr;
 }
 
 /* Format 1 has no notes, but a frame that starts from less progress voids those that had more. */
 static enum dr_code follow_progress(const struct rows_cursor *c, struct survey *survey,
                                     struct dr_err *err)
 {
-    DR_AUTO(json) json_t *progress = NULL;
-    if (survey->progress == NULL) {
+    DR_AUTO(json) json_t *progress = nullptr;
+    if (survey->progress == nullptr) {
         survey->progress = dr_try_calloc(c->segment->frames, sizeof *survey->progress);
     }
-    if (survey->progress == NULL) {
+    if (survey->progress == nullptr) {
         return dr_fail_nomem(err);
     }
     progress = read_progress(c);
-    if (progress == NULL) {
+    if (progress == nullptr) {
         return DR_OK;
     }
     const uint64_t before = count_progress(json_object_get(progress, "before"));
@@ -53,7 +53,7 @@ static enum dr_code follow_progress(const struct rows_cursor *c, struct survey *
          n-- > 0 && (survey->progress[n] == 0 || survey->progress[n] > before);) {
         c->segment->flags[n] |= survey->progress[n] > 0 ? ROWS_FRAME_EMPTY : 0;
     }
-    if (c->schema == NULL) {
+    if (c->schema == nullptr) {
         survey->progress[c->frame] = count_progress(json_object_get(progress, "after"));
     }
     return DR_OK;
@@ -62,7 +62,7 @@ static enum dr_code follow_progress(const struct rows_cursor *c, struct survey *
 /* The last readable frame of a purge with children says where its last run began. */
 static enum dr_code find_first_frame(struct dr_rows *r, struct rows_cursor *c, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *progress = NULL;
+    DR_AUTO(json) json_t *progress = nullptr;
     for (uint64_t n = c->segment->frames; c->count == 0 && n-- > 0;) {
         DR_TRY(rows_cursor_read(r, c, n, err));
     }
@@ -76,7 +76,7 @@ static bool is_countable(const struct rows_cursor *c, const struct dr_archive_fr
 {
     uint64_t rows = 0;
     for (size_t i = 0; i < c->run_count; i++) {
-        rows += c->run[i].form == NULL ? 0 : c->run[i].count;
+        rows += c->run[i].form == nullptr ? 0 : c->run[i].count;
     }
     return frame->deleted + frame->stayed == frame->count && !frame->has_returned &&
            (c->run_count == 1 || frame->deleted == rows);
@@ -85,27 +85,27 @@ static bool is_countable(const struct rows_cursor *c, const struct dr_archive_fr
 static void take_runs(struct dr_rows *r, const struct rows_cursor *c)
 {
     struct rows_segment *s = c->segment;
-    const struct dr_archive_frame frame = c->reader != NULL
+    const struct dr_archive_frame frame = c->reader != nullptr
                                               ? dr_archive_frame_at(c->reader, c->frame)
                                               : (struct dr_archive_frame){.count = c->count};
     const bool is_counted = is_countable(c, &frame);
     bool has_rows = false;
     for (size_t i = 0; i < c->run_count; i++) {
         const struct rows_form *form = c->run[i].form;
-        if (form == NULL) {
+        if (form == nullptr) {
             continue;
         }
         form->table->sure_count += !is_counted         ? 0
                                    : c->run_count == 1 ? frame.deleted
                                                        : c->run[i].count;
         form->table->needs_scan |= !is_counted;
-        s->table = !s->has_rows || s->table == form->table ? form->table : NULL;
+        s->table = !s->has_rows || s->table == form->table ? form->table : nullptr;
         rows_table_note_part(form->table, s->part);
         s->has_rows = true;
         has_rows = true;
-        if (c->count > 0 && c->schema == NULL) {
+        if (c->count > 0 && c->schema == nullptr) {
             r->gaps.lacks_outcomes |= !is_counted;
-            r->gaps.lacks_types |= form->decoder == NULL;
+            r->gaps.lacks_types |= form->decoder == nullptr;
         }
     }
     s->flags[c->frame] |= (is_counted ? ROWS_FRAME_COUNTED : 0) | (has_rows ? 0 : ROWS_FRAME_EMPTY);
@@ -117,17 +117,17 @@ static enum dr_code survey_frame(struct dr_rows *r, uint64_t n, struct survey *s
     struct rows_cursor *c = &r->cursor;
     struct rows_index index;
     const struct dr_archive_frame frame = dr_archive_frame_at(c->reader, n);
-    if (frame.count > 0 && frame.stayed == frame.count && survey->progress == NULL &&
+    if (frame.count > 0 && frame.stayed == frame.count && survey->progress == nullptr &&
         !r->is_for_undo) {
         c->segment->flags[n] |= ROWS_FRAME_EMPTY;
         return DR_OK;
     }
     DR_TRY(rows_cursor_peek(r, c, n, false, &index, err));
-    if (c->run_count == 0 || survey->progress != NULL) {
+    if (c->run_count == 0 || survey->progress != nullptr) {
         DR_TRY(rows_cursor_load(r, c, n, true, err));
     }
     if (c->count > 0 && c->contents.is_family && !r->is_for_undo &&
-        (c->schema == NULL || survey->progress != NULL)) {
+        (c->schema == nullptr || survey->progress != nullptr)) {
         DR_TRY(follow_progress(c, survey, err));
     }
     take_runs(r, c);
@@ -138,7 +138,7 @@ static enum dr_code survey_frame(struct dr_rows *r, uint64_t n, struct survey *s
 static enum dr_code survey_segment(struct dr_rows *r, struct rows_segment *s, struct dr_err *err)
 {
     struct rows_cursor *c = &r->cursor;
-    struct survey survey = {0};
+    struct survey survey = {};
     enum dr_code rc = rows_cursor_open(r, c, s, err);
     if (rc == DR_CONFLICT) {
         r->gaps.damaged_frames += s->known.frames > 0 ? s->known.frames : s->known.bytes > 0;
@@ -152,7 +152,7 @@ static enum dr_code survey_segment(struct dr_rows *r, struct rows_segment *s, st
     }
     const struct dr_archive_summary summary = dr_archive_summary(c->reader);
     s->flags = dr_try_calloc(summary.frames + 1, 1);
-    if (s->flags == NULL) {
+    if (s->flags == nullptr) {
         return dr_fail_nomem(err);
     }
     s->frames = summary.frames;
@@ -180,7 +180,7 @@ static int compare_segments(const void *a, const void *b)
 static void limit_frames(struct dr_rows *r, struct dr_archive_object *known,
                          const struct dr_archive_object *found, uint64_t *spare)
 {
-    const uint64_t held = found == NULL ? 0 : found->bytes / FRAME_BYTES_MIN;
+    const uint64_t held = found == nullptr ? 0 : found->bytes / FRAME_BYTES_MIN;
     const uint64_t missing = known->frames > held ? known->frames - held : 0;
     const uint64_t kept = missing < *spare ? missing : *spare;
     *spare -= kept;
@@ -202,21 +202,21 @@ static enum dr_code list_segments(struct dr_rows *r, const struct rows_part *par
                                   const struct dr_archive_objects *given, struct dr_err *err)
 {
     const struct dr_archive_location *location = &part->shown.location;
-    const struct dr_archive_objects *known = given != NULL ? given : &r->manifest.objects;
+    const struct dr_archive_objects *known = given != nullptr ? given : &r->manifest.objects;
     const size_t first = r->segment_count;
-    struct dr_archive_objects found = {0};
+    struct dr_archive_objects found = {};
     uint64_t spare = MISSING_FRAMES_MAX;
-    enum dr_code rc = given != NULL && (location->op_uid[0] == '\0' || r->is_for_undo)
+    enum dr_code rc = given != nullptr && (location->op_uid[0] == '\0' || r->is_for_undo)
                           ? DR_OK
                           : dr_archive_list_segments(location, &found, err);
     for (size_t i = 0; i < known->count; i++) {
         struct rows_segment *s = add_segment(r, part, known->at[i]);
-        if (given == NULL) {
+        if (given == nullptr) {
             limit_frames(r, &s->known, dr_archive_objects_find(&found, known->at[i].id), &spare);
         }
     }
     for (size_t i = 0; i < found.count; i++) {
-        if (dr_archive_objects_find(known, found.at[i].id) == NULL) {
+        if (dr_archive_objects_find(known, found.at[i].id) == nullptr) {
             (void)add_segment(r, part, (struct dr_archive_object){.id = found.at[i].id});
         }
     }
@@ -229,10 +229,10 @@ static enum dr_code list_segments(struct dr_rows *r, const struct rows_part *par
 
 static enum dr_code load_manifest(struct dr_rows *r, struct rows_part *part, struct dr_err *err)
 {
-    struct dr_manifest manifest = {0};
+    struct dr_manifest manifest = {};
     const enum dr_code rc = dr_manifest_load(&part->shown.location, &manifest, err);
     part->is_done = rc == DR_OK && dr_json_has_text(manifest.facts, "status", "done");
-    if (rc == DR_OK && r->manifest.facts == NULL) {
+    if (rc == DR_OK && r->manifest.facts == nullptr) {
         r->manifest = manifest;
         return DR_OK;
     }
@@ -246,10 +246,10 @@ static enum dr_code load_manifest(struct dr_rows *r, struct rows_part *part, str
 
 static struct rows_part *copy_part(struct dr_rows *r, const struct dr_rows_part *given)
 {
-    r->parts = r->parts != NULL ? r->parts : dr_arena_create(PARTS_BLOCK_BYTES);
+    r->parts = r->parts != nullptr ? r->parts : dr_arena_create(PARTS_BLOCK_BYTES);
     struct rows_part *part =
         dr_arena_memdup(r->parts, &(struct rows_part){.shown = *given}, sizeof *part);
-    if (given->title != NULL) {
+    if (given->title != nullptr) {
         part->shown.title = dr_arena_strdup(r->parts, given->title);
         part->shown.root = dr_arena_strdup(r->parts, given->root);
     }
@@ -263,7 +263,7 @@ enum dr_code dr_rows_add_part(struct dr_rows *r, const struct dr_rows_part *give
     const size_t first = r->segment_count;
     rows_cursor_fini(&r->cursor); /* the segments may move */
     DR_TRY(r->is_for_undo ? DR_OK : load_manifest(r, part, err));
-    r->gaps.lacks_manifest = known == NULL && r->manifest.facts == NULL;
+    r->gaps.lacks_manifest = known == nullptr && r->manifest.facts == nullptr;
     r->gaps.is_unproven = r->gaps.lacks_manifest && dr_uid_is_encrypted(given->location.op_uid);
     DR_TRY(list_segments(r, part, known, err));
     for (size_t i = first; i < r->segment_count; i++) {
@@ -276,12 +276,12 @@ enum dr_code dr_rows_add_part(struct dr_rows *r, const struct dr_rows_part *give
 
 static enum dr_code survey_items(struct dr_rows *r, struct dr_err *err)
 {
-    const struct rows_part *part = copy_part(r, &(struct dr_rows_part){0});
+    const struct rows_part *part = copy_part(r, &(struct dr_rows_part){});
     struct rows_segment *s = add_segment(r, part, (struct dr_archive_object){.id = 1});
     s->frames = 1;
     s->flags = dr_calloc(1, 1);
     DR_TRY(rows_cursor_open(r, &r->cursor, r->segment, err));
-    DR_TRY(rows_contents_parse(&r->cursor.contents, r->given_schema, NULL, err));
+    DR_TRY(rows_contents_parse(&r->cursor.contents, r->given_schema, nullptr, err));
     rows_tables_learn(&r->tables, &r->cursor.contents, ""); /* also without items */
     DR_TRY(rows_cursor_load(r, &r->cursor, 0, false, err));
     take_runs(r, &r->cursor);
@@ -296,7 +296,7 @@ static enum dr_code finish_tables(struct dr_rows *r, struct dr_err *err)
         root = dr_json_get_string(json_object_get(r->manifest.facts, "job"), "table");
     }
     rows_tables_finish(&r->tables, root);
-    return dr_rows_select(r, &(struct dr_rows_query){0}, err);
+    return dr_rows_select(r, &(struct dr_rows_query){}, err);
 }
 
 /* `rc` is the result of the survey. */
@@ -322,7 +322,7 @@ static enum dr_code open_archive(const struct dr_archive_location *location,
                                  struct dr_rows **out, struct dr_err *err)
 {
     struct dr_rows *r = dr_calloc(1, sizeof *r);
-    *out = NULL;
+    *out = nullptr;
     r->location = *location;
     r->is_for_undo = is_for_undo;
     const struct dr_rows_part only = {.location = *location};
@@ -335,7 +335,7 @@ enum dr_code dr_rows_open_parts(const struct dr_archive_location *whole,
                                 void *arg, struct dr_rows **out, struct dr_err *err)
 {
     struct dr_rows *r = dr_calloc(1, sizeof *r);
-    *out = NULL;
+    *out = nullptr;
     r->location = *whole;
     r->tables.has_parts = true;
     return finish(r, add_all(arg, r, err), out, err);
@@ -365,8 +365,8 @@ enum dr_code dr_rows_open_for_undo(const struct dr_archive_location *location,
 enum dr_code dr_rows_open_items(const char *schema, const struct dr_archive_item *item,
                                 uint64_t count, struct dr_rows **out, struct dr_err *err)
 {
-    *out = NULL;
-    if (schema == NULL) {
+    *out = nullptr;
+    if (schema == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "the items of this store cannot be read as rows");
     }
     struct dr_rows *r = dr_calloc(1, sizeof *r);
@@ -378,7 +378,7 @@ enum dr_code dr_rows_open_items(const char *schema, const struct dr_archive_item
 
 void dr_rows_close(struct dr_rows *r)
 {
-    if (r == NULL) {
+    if (r == nullptr) {
         return;
     }
     dr_rows_sieve_fini(&r->sieve);
@@ -417,7 +417,7 @@ void dr_rows_trust_probes(struct dr_rows *r)
 
 void dr_rows_sieve_fini(const struct dr_rows_sieve *sieve)
 {
-    if (sieve->destroy != NULL) {
+    if (sieve->destroy != nullptr) {
         sieve->destroy(sieve->arg);
     }
 }
@@ -429,7 +429,7 @@ void dr_rows_sift(struct dr_rows *r, struct dr_rows_sieve sieve)
 
 const struct dr_archive_location *dr_rows_location(const struct dr_rows *r)
 {
-    return r->given_schema == NULL ? &r->location : NULL;
+    return r->given_schema == nullptr ? &r->location : nullptr;
 }
 
 const json_t *dr_rows_manifest(const struct dr_rows *r)

@@ -86,8 +86,8 @@ bool rows_parse_decimal(struct rows_span text, struct rows_decimal *out)
 bool rows_parse_real(struct rows_span text, double *out)
 {
     char copy[REAL_BYTES_MAX];
-    char *end = NULL;
-    if (text.len == 0 || text.len >= sizeof copy || memchr(text.data, 'x', text.len) != NULL) {
+    char *end = nullptr;
+    if (text.len == 0 || text.len >= sizeof copy || memchr(text.data, 'x', text.len) != nullptr) {
         return false;
     }
     memcpy(copy, text.data, text.len);
@@ -119,7 +119,7 @@ static bool take_clock(struct rows_span *s, int hour_digits_max, struct rows_mom
 /* "Z", "UTC", "+01", "-0800", "+05:30", or nothing. */
 static bool take_offset(struct rows_span *s, int64_t *seconds_out)
 {
-    int64_t part[3] = {0};
+    int64_t part[3] = {};
     (void)take(s, ' ');
     (void)(take_word(s, "z") || take_word(s, "utc") || take_word(s, "gmt"));
     const bool is_west = take(s, '-');
@@ -161,7 +161,7 @@ bool rows_parse_moment(struct rows_span text, struct rows_moment *out)
     }
     const bool is_before_christ = text.len > 3 && memcmp(text.data + text.len - 3, " BC", 3) == 0;
     text.len -= is_before_christ ? 3 : 0;
-    *out = (struct rows_moment){0};
+    *out = (struct rows_moment){};
     if (!take_number(&text, 4, YEAR_DIGITS_MAX, &year) || !take(&text, '-') ||
         !take_number(&text, 1, 2, &month) || !take(&text, '-') || !take_number(&text, 1, 2, &day)) {
         return false;
@@ -234,7 +234,7 @@ struct rows_span rows_print_real(double number, char room[ROWS_DIGITS_BYTES])
     }
     for (int digits = 15; digits <= 17; digits++) {
         (void)snprintf(room, ROWS_DIGITS_BYTES, "%.*g", digits, number);
-        if (strtod(room, NULL) == number) {
+        if (strtod(room, nullptr) == number) {
             break;
         }
     }

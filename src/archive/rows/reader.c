@@ -44,7 +44,7 @@ struct rows_walk {
 void rows_walk_destroy(struct dr_rows *r)
 {
     DR_AUTO(free) struct rows_walk *w = r->walk;
-    if (w == NULL) {
+    if (w == nullptr) {
         return;
     }
     for (size_t i = 0; i < r->tables.form_count; i++) {
@@ -57,14 +57,14 @@ void rows_walk_destroy(struct dr_rows *r)
     dr_str_fini(&w->cell);
     dr_free(w->is_hidden);
     dr_free(w->value);
-    r->walk = NULL;
+    r->walk = nullptr;
 }
 
 /* *out stays NULL for an archive without tables. */
 static enum dr_code find_root(const struct rows_tables *t, struct rows_table **out,
                               struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {};
     size_t roots = 0;
     for (size_t i = 0; i < t->count; i++) {
         if (t->at[i]->shown.is_root) {
@@ -91,7 +91,7 @@ static void copy_keys(struct rows_walk *w, const struct dr_rows_query *query)
 
 static bool is_candidate(const struct dr_rows_query *query, const struct dr_archived_table *table)
 {
-    return query->table != NULL ? dr_rows_are_namesakes(query->table, table) : table->is_root;
+    return query->table != nullptr ? dr_rows_are_namesakes(query->table, table) : table->is_root;
 }
 
 /* An update has only some columns, so a table that the query does not fit is left out. One must
@@ -99,7 +99,7 @@ static bool is_candidate(const struct dr_rows_query *query, const struct dr_arch
 static enum dr_code compile_parts(struct dr_rows *r, const struct dr_rows_query *query,
                                   struct dr_err *err)
 {
-    struct dr_err misfit = {0};
+    struct dr_err misfit = {};
     bool has_table = false;
     for (size_t i = 0; i < r->tables.count; i++) {
         struct rows_table *table = r->tables.at[i];
@@ -113,7 +113,7 @@ static enum dr_code compile_parts(struct dr_rows *r, const struct dr_rows_query 
             DR_TRY(rc);
             continue;
         }
-        (void)dr_fail_as(&misfit, rc, err != NULL ? err : &(struct dr_err){0});
+        (void)dr_fail_as(&misfit, rc, err != nullptr ? err : &(struct dr_err){});
         dr_err_clear(err);
         for (size_t k = 0; k < table->form_count; k++) {
             rows_match_release(table->form[k]);
@@ -131,7 +131,7 @@ static enum dr_code compile(struct dr_rows *r, struct dr_rows_query query, struc
         return dr_fail(err, DR_INPUT, "%zu keys are given, and at most %d are allowed",
                        query.key_count, DR_ROWS_KEYS_MAX);
     }
-    const bool needs_root = table == NULL && (query.filter != NULL || query.key_count > 0);
+    const bool needs_root = table == nullptr && (query.filter != nullptr || query.key_count > 0);
     query.filter = w->filter;
     if (r->tables.has_parts && (needs_root || query.with_namesakes)) {
         return compile_parts(r, &query, err);
@@ -140,12 +140,12 @@ static enum dr_code compile(struct dr_rows *r, struct dr_rows_query query, struc
     w->table = table;
     DR_TRY(rc);
     for (size_t i = 0; i < r->tables.count; i++) {
-        if (table == NULL || table == r->tables.at[i]) {
+        if (table == nullptr || table == r->tables.at[i]) {
             r->tables.at[i]->uncertain = r->tables.at[i]->left_out = 0;
             DR_TRY(rows_match_compile(r->tables.at[i], &query, w->arena, err));
         }
     }
-    for (size_t i = 0; table != NULL && i < table->form_count; i++) {
+    for (size_t i = 0; table != nullptr && i < table->form_count; i++) {
         w->has_hints = w->has_hints || table->form[i]->match->has_hints;
     }
     copy_keys(w, &query);
@@ -163,7 +163,8 @@ static enum dr_code get_part(void *arg, uint64_t number, const void **data_out, 
     if (number < c->segment->frames) {
         DR_TRY(rows_cursor_read(r, c, number, err));
     }
-    if (c->count != 1 || c->schema == NULL || strcmp(c->schema, "{\"encoding\":\"part\"}") != 0) {
+    if (c->count != 1 || c->schema == nullptr ||
+        strcmp(c->schema, "{\"encoding\":\"part\"}") != 0) {
         return dr_fail(err, DR_CORRUPT, "frame %" PRIu64 " is not a part of a big value", number);
     }
     *data_out = c->item->value;
@@ -179,14 +180,14 @@ enum dr_code dr_rows_select(struct dr_rows *r, const struct dr_rows_query *query
     struct rows_walk *w = dr_calloc(1, sizeof *w);
     r->walk = w;
     w->arena = dr_arena_create(ROWS_ARENA_BYTES);
-    w->filter = query->filter == NULL ? NULL : json_deep_copy(query->filter);
-    w->any_value = query->value == NULL ? NULL : dr_arena_strdup(w->arena, query->value);
+    w->filter = query->filter == nullptr ? nullptr : json_deep_copy(query->filter);
+    w->any_value = query->value == nullptr ? nullptr : dr_arena_strdup(w->arena, query->value);
     w->value = dr_calloc(r->tables.columns_max + 1, sizeof *w->value);
     w->parts = (struct dr_parts){.get = get_part, .arg = r};
     w->after = query->after;
     w->from = query->from;
     w->upto = query->upto;
-    w->may_finish = query->filter != NULL && query->key_count == 0 && w->after.step_id == 0;
+    w->may_finish = query->filter != nullptr && query->key_count == 0 && w->after.step_id == 0;
     while (w->segment < r->segment_count && r->segment[w->segment].known.id < w->after.step_id) {
         w->segment++;
     }
@@ -213,14 +214,14 @@ static enum dr_code want_frame(struct dr_rows *r, uint64_t n, bool *is_wanted_ou
     const unsigned unwanted =
         ROWS_FRAME_DAMAGED | ROWS_FRAME_EMPTY | (w->is_counting ? ROWS_FRAME_COUNTED : 0);
     *is_wanted_out = n >= c->segment->first_frame && (c->segment->flags[n] & unwanted) == 0;
-    if (!*is_wanted_out || w->table == NULL || (!w->has_hints && c->segment->table != NULL)) {
+    if (!*is_wanted_out || w->table == nullptr || (!w->has_hints && c->segment->table != nullptr)) {
         return DR_OK;
     }
     enum dr_code rc = rows_cursor_peek(r, c, n, w->has_hints, &index, err);
     *is_wanted_out = c->run_count == 0;
     for (size_t i = 0; !*is_wanted_out && i < c->run_count; i++) {
         const struct rows_form *form = c->run[i].form;
-        *is_wanted_out = form != NULL && form->match != NULL &&
+        *is_wanted_out = form != nullptr && form->match != nullptr &&
                          (!form->match->has_hints ||
                           rows_index_may_contain(&index, form->hash, form->match->keys));
     }
@@ -263,7 +264,7 @@ static enum dr_code next_frame(struct dr_rows *r, struct dr_err *err)
     while (rc == DR_OK && !w->has_frame && w->segment < r->segment_count) {
         struct rows_segment *s = &r->segment[w->segment];
         if (w->frame < s->frames && s->has_rows &&
-            (w->table == NULL || s->table == NULL || s->table == w->table)) {
+            (w->table == nullptr || s->table == nullptr || s->table == w->table)) {
             rc = enter_frame(r, s, w->frame, err);
             w->frame += rc == DR_OK;
         } else {
@@ -298,7 +299,7 @@ static enum dr_code check_disposition(struct dr_rows *r, enum rows_disposition d
     struct rows_walk *w = r->walk;
     w->row.is_uncertain = disposition != ROWS_DELETED &&
                           w->row.item->outcome == DR_ARCHIVE_UNKNOWN &&
-                          w->row.item->guess != DR_ARCHIVE_DELETED && w->row.schema != NULL;
+                          w->row.item->guess != DR_ARCHIVE_DELETED && w->row.schema != nullptr;
     *is_given_out = disposition != ROWS_IN_DOUBT;
     if (*is_given_out) {
         return DR_OK;
@@ -308,9 +309,9 @@ static enum dr_code check_disposition(struct dr_rows *r, enum rows_disposition d
         w->is_hidden = dr_calloc(r->cursor.count, sizeof *w->is_hidden);
         w->hidden_room = r->cursor.count;
     }
-    enum dr_code rc = w->is_hidden == NULL ? dr_fail_nomem(err)
-                      : w->is_settled      ? DR_OK
-                                           : rows_doubts_settle(r, w->is_hidden, err);
+    enum dr_code rc = w->is_hidden == nullptr ? dr_fail_nomem(err)
+                      : w->is_settled         ? DR_OK
+                                              : rows_doubts_settle(r, w->is_hidden, err);
     w->is_settled = rc == DR_OK;
     *is_given_out = rc == DR_OK && !w->is_hidden[w->row.position.item];
     return rc;
@@ -348,8 +349,8 @@ static enum dr_code take_sql_item(struct dr_rows *r, const struct rows_form *for
 {
     struct rows_walk *w = r->walk;
     bool is_given = false;
-    const struct dr_value *value = rows_item_decode(form, w->row.item, &w->scratch, NULL);
-    if (value == NULL) {
+    const struct dr_value *value = rows_item_decode(form, w->row.item, &w->scratch, nullptr);
+    if (value == nullptr) {
         return note_bad_item(r, err);
     }
     enum dr_code rc = rows_match_row(form, value, &w->scratch.room)
@@ -371,8 +372,8 @@ static enum dr_code start_decoding(struct dr_rows *r, const struct rows_form *fo
         w->row.value = w->value;
     } else if (is_given) {
         rc = form->decoder->start(form->match->state, w->row.item,
-                                  r->given_schema == NULL ? &w->parts : NULL, err);
-        w->decoding = rc == DR_OK ? form : NULL;
+                                  r->given_schema == nullptr ? &w->parts : nullptr, err);
+        w->decoding = rc == DR_OK ? form : nullptr;
     }
     return rc == DR_CORRUPT ? note_bad_item(r, err) : rc;
 }
@@ -382,9 +383,9 @@ static enum dr_code go_on_decoding(struct dr_rows *r, struct dr_err *err)
     struct rows_walk *w = r->walk;
     enum dr_code rc = w->decoding->decoder->next(w->decoding->match->state, &w->row.value, err);
     w->row.position.part++;
-    if (rc != DR_OK || w->row.value == NULL) {
-        w->row.value = NULL;
-        w->decoding = NULL;
+    if (rc != DR_OK || w->row.value == nullptr) {
+        w->row.value = nullptr;
+        w->decoding = nullptr;
     }
     return rc == DR_CORRUPT ? note_bad_item(r, err) : rc;
 }
@@ -402,24 +403,24 @@ static enum dr_code take_item(struct dr_rows *r, struct dr_err *err)
         w->run_upto += c->run[++w->run].count;
     }
     const struct rows_form *form = c->run[w->run].form;
-    if (form == NULL || form->match == NULL) {
+    if (form == nullptr || form->match == nullptr) {
         w->item = w->run_upto;
         return DR_OK;
     }
     w->row.table = &form->table->shown;
     w->row.item = &c->item[w->item];
     w->row.position.item = w->item++;
-    w->row.position.part = form->decoder == NULL; /* rows count from 1; 0 is before the item */
+    w->row.position.part = form->decoder == nullptr; /* rows count from 1; 0 is before the item */
     const enum rows_disposition disposition = rows_disposition_of(r, c, w->row.item);
     const bool needs_key = form->match->needs_key;
     w->key = needs_key && rows_item_key(form, w->row.item, &w->scratch)
                  ? rows_keys_find(form->match->keys, w->scratch.key.data, w->scratch.key.len)
-                 : NULL;
-    if (disposition == ROWS_STAYED || (needs_key && w->key == NULL)) {
+                 : nullptr;
+    if (disposition == ROWS_STAYED || (needs_key && w->key == nullptr)) {
         return DR_OK;
     }
-    return form->decoder == NULL ? take_sql_item(r, form, disposition, err)
-                                 : start_decoding(r, form, disposition, err);
+    return form->decoder == nullptr ? take_sql_item(r, form, disposition, err)
+                                    : start_decoding(r, form, disposition, err);
 }
 
 static bool was_given(const struct rows_walk *w)
@@ -433,13 +434,13 @@ static bool was_given(const struct rows_walk *w)
 static enum dr_code finish(struct dr_rows *r, struct dr_err *err)
 {
     struct rows_walk *w = r->walk;
-    const struct rows_table *table = w->may_finish && !w->has_hints ? w->table : NULL;
+    const struct rows_table *table = w->may_finish && !w->has_hints ? w->table : nullptr;
     enum dr_code rc = DR_OK;
     w->may_finish = false;
-    for (size_t i = 0; table != NULL && i < table->form_count && (i == 0 || rc != DR_OK); i++) {
+    for (size_t i = 0; table != nullptr && i < table->form_count && (i == 0 || rc != DR_OK); i++) {
         const struct rows_form *form = table->form[i];
         dr_err_clear(err);
-        rc = form->decoder == NULL || form->decoder->finish == NULL
+        rc = form->decoder == nullptr || form->decoder->finish == nullptr
                  ? DR_OK
                  : form->decoder->finish(form->match->state, err);
     }
@@ -454,11 +455,11 @@ static enum dr_code sift(struct dr_rows *r, struct dr_err *err)
     const enum dr_code rc = r->sieve.rejects(r->sieve.arg, &w->row, &is_rejected, err);
     if (is_rejected) {
         ((struct rows_table *)w->row.table)->left_out++;
-        w->row.value = NULL;
-        w->decoding = NULL;
+        w->row.value = nullptr;
+        w->decoding = nullptr;
         w->may_finish = false;
     }
-    if (is_rejected && w->key != NULL) {
+    if (is_rejected && w->key != nullptr) {
         w->key->is_found = true;
     }
     return rc;
@@ -467,32 +468,32 @@ static enum dr_code sift(struct dr_rows *r, struct dr_err *err)
 /* Applies the query's value, if it has one. */
 static void drop_row_without_value(struct rows_walk *w)
 {
-    if (w->row.value != NULL && w->any_value != NULL &&
+    if (w->row.value != nullptr && w->any_value != nullptr &&
         !rows_has_value(&w->row, w->any_value, &w->cell)) {
-        w->row.value = NULL;
+        w->row.value = nullptr;
     }
 }
 
 enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_row **out, struct dr_err *err)
 {
     struct rows_walk *w = r->walk;
-    *out = NULL;
-    while (w != NULL) {
-        w->row.value = NULL;
-        if (w->decoding == NULL && !w->has_frame && w->segment == r->segment_count) {
+    *out = nullptr;
+    while (w != nullptr) {
+        w->row.value = nullptr;
+        if (w->decoding == nullptr && !w->has_frame && w->segment == r->segment_count) {
             return finish(r, err);
         }
-        DR_TRY(w->decoding != NULL ? go_on_decoding(r, err)
-               : w->has_frame      ? take_item(r, err)
-                                   : next_frame(r, err));
+        DR_TRY(w->decoding != nullptr ? go_on_decoding(r, err)
+               : w->has_frame         ? take_item(r, err)
+                                      : next_frame(r, err));
         drop_row_without_value(w);
-        if (w->row.value != NULL && r->sieve.rejects != NULL && !w->is_counting) {
+        if (w->row.value != nullptr && r->sieve.rejects != nullptr && !w->is_counting) {
             DR_TRY(sift(r, err));
             drop_row_without_value(w); /* it may have been a mention, which the sieve has cleared */
         }
-        if (w->row.value != NULL && !was_given(w)) {
+        if (w->row.value != nullptr && !was_given(w)) {
             ((struct rows_table *)w->row.table)->uncertain += w->row.is_uncertain;
-            if (w->key != NULL) {
+            if (w->key != nullptr) {
                 w->key->is_found = true;
             }
             w->may_finish = false;
@@ -506,14 +507,14 @@ enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_row **out,
 const char *dr_rows_missing_key(const struct dr_rows *r)
 {
     const struct rows_walk *w = r->walk;
-    if (w == NULL || (r->tables.has_parts && w->table != NULL && r->tables.count > 1)) {
-        return NULL;
+    if (w == nullptr || (r->tables.has_parts && w->table != nullptr && r->tables.count > 1)) {
+        return nullptr;
     }
     memset(w->is_found, 0, w->typed_count);
     for (size_t i = 0; i < r->tables.form_count; i++) {
         const struct rows_match *match = r->tables.form[i]->match;
-        const struct rows_keys *keys = match != NULL ? &match->own_keys : NULL;
-        for (size_t k = 0; keys != NULL && k < keys->meaning_count; k++) {
+        const struct rows_keys *keys = match != nullptr ? &match->own_keys : nullptr;
+        for (size_t k = 0; keys != nullptr && k < keys->meaning_count; k++) {
             w->is_found[keys->meaning[k].typed] |= keys->at[keys->meaning[k].key].is_found;
         }
     }
@@ -522,15 +523,15 @@ const char *dr_rows_missing_key(const struct dr_rows *r)
             return w->typed[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum dr_code dr_rows_count(struct dr_rows *r, const struct dr_archived_table *table,
                            uint64_t *count_out, struct dr_err *err)
 {
     const struct rows_table *counted = (const struct rows_table *)table;
-    const struct dr_archived_row *row = NULL;
-    const bool is_sifted = r->sieve.concerns != NULL && r->sieve.concerns(r->sieve.arg, table);
+    const struct dr_archived_row *row = nullptr;
+    const bool is_sifted = r->sieve.concerns != nullptr && r->sieve.concerns(r->sieve.arg, table);
     const bool needs_scan = is_sifted || counted->needs_scan;
 
     enum dr_code rc = DR_OK;
@@ -541,7 +542,7 @@ enum dr_code dr_rows_count(struct dr_rows *r, const struct dr_archived_table *ta
     if (needs_scan && rc == DR_OK) {
         r->walk->is_counting = !is_sifted;
 
-        while ((rc = dr_rows_next(r, &row, err)) == DR_OK && row != NULL) {
+        while ((rc = dr_rows_next(r, &row, err)) == DR_OK && row != nullptr) {
             *count_out += row->position.part <= 1;
         }
     }

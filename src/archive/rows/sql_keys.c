@@ -27,7 +27,7 @@ static void choices_fini(struct choices *c)
 static void add_choices(struct choices *c, uint32_t part, const struct rows_rule *rule,
                         const struct rows_literal *literal)
 {
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     const bool contains_reals =
         rule->reading == ROWS_AS_FLOAT || (rule->is_loose && literal->meaning[0].class != ROWS_INT);
     for (uint32_t i = 0; i < literal->count; i++) {
@@ -37,7 +37,7 @@ static void add_choices(struct choices *c, uint32_t part, const struct rows_rule
         dr_str_clear(&key);
         rows_typed_add_key(&literal->meaning[i], &key);
         c->has_failed =
-            c->has_failed || dr_set_try_add(&c->of[part], key.data, key.len, NULL) != DR_OK;
+            c->has_failed || dr_set_try_add(&c->of[part], key.data, key.len, nullptr) != DR_OK;
     }
 }
 
@@ -54,7 +54,7 @@ static size_t count_combinations(const struct choices *c, size_t limit)
 static enum dr_code add_combinations(const struct choices *c, size_t count, struct rows_keys *keys,
                                      struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     bool has_failed = c->has_failed;
     for (size_t n = 0; !has_failed && n < count; n++) {
         size_t rest = n;
@@ -97,7 +97,7 @@ enum dr_code rows_sql_keys_hint(const struct rows_form *form, struct rows_match 
 static enum dr_code refuse_parts(const struct rows_form *form, const char *text, struct dr_err *err)
 {
     const struct dr_sql_shape *shape = &form->archived.shape;
-    DR_AUTO(str) struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {};
     for (uint32_t i = 0; i < shape->key.count; i++) {
         rows_list_name(&list, shape->column[shape->key.at[i]].name);
     }
@@ -114,12 +114,12 @@ static const json_t *find_part(const struct rows_form *form, const json_t *json,
     const struct dr_sql_shape *shape = &form->archived.shape;
     const uint32_t parts = rows_form_key_parts(form);
     if (json_is_array(json)) {
-        return json_array_size(json) == parts ? json_array_get(json, i) : NULL;
+        return json_array_size(json) == parts ? json_array_get(json, i) : nullptr;
     }
     const json_t *named = json_object_size(json) == parts && shape->key.count > 0
                               ? json_object_get(json, shape->column[shape->key.at[i]].name)
-                              : NULL;
-    return named == NULL && parts == 1 ? json : named;
+                              : nullptr;
+    return named == nullptr && parts == 1 ? json : named;
 }
 
 /* A text that is the only column of a key may look like JSON itself. */
@@ -137,18 +137,18 @@ static enum dr_code choose_parts(const struct rows_form *form, const char *text,
 {
     const char *rest = text;
     for (uint32_t i = 0; i < c->parts; i++) {
-        const json_t *part = json == NULL ? NULL : find_part(form, json, i);
+        const json_t *part = json == nullptr ? nullptr : find_part(form, json, i);
         const struct rows_rule rule = rows_form_key_rule(form, i);
         struct dr_value value = {.type = DR_V_TEXT,
                                  .data = rest,
                                  .len = c->parts == 1 ? strlen(rest) : strcspn(rest, ",")};
         struct rows_literal literal;
-        if (json != NULL ? part == NULL : (rest[value.len] == '\0') != (i + 1 == c->parts)) {
+        if (json != nullptr ? part == nullptr : (rest[value.len] == '\0') != (i + 1 == c->parts)) {
             return refuse_parts(form, text, err);
         }
         rest += value.len + (rest[value.len] == ',');
         rest += strspn(rest, " ");
-        enum dr_code rc = part == NULL ? DR_OK : dr_value_from_json(part, a, &value, err);
+        enum dr_code rc = part == nullptr ? DR_OK : dr_value_from_json(part, a, &value, err);
         if (rc == DR_OK) {
             rc = rows_literal_make(&rule, &value, json_is_object(part), a, &literal, err);
         }
@@ -165,7 +165,7 @@ enum dr_code rows_sql_keys_parse(const struct rows_form *form, const char *text,
                                  struct rows_keys *keys, struct dr_err *err)
 {
     const uint32_t parts = rows_form_key_parts(form);
-    DR_AUTO(json) json_t *json = NULL;
+    DR_AUTO(json) json_t *json = nullptr;
     if (parts == 0 || parts > KEY_PARTS_MAX) {
         return dr_fail(err, DR_INPUT, "the archive knows no key of %.200s; use a filter instead",
                        form->table->shown.shown);
@@ -191,7 +191,7 @@ enum dr_code rows_sql_keys_parse(const struct rows_form *form, const char *text,
 static bool is_plain(const struct dr_value *v)
 {
     return v->len == 0 ||
-           (memchr(v->data, 0, v->len) == NULL && u8_check(v->data, v->len) == NULL &&
+           (memchr(v->data, 0, v->len) == nullptr && u8_check(v->data, v->len) == nullptr &&
             (v->len < 3 || memcmp(v->data, "{\"$", 3) != 0));
 }
 
@@ -207,7 +207,7 @@ static void add_hex(const char *tag, const struct dr_value *v, struct dr_str *ou
 static bool find_text(const struct rows_rule *rule, struct rows_room *room, struct dr_value *text)
 {
     const bool is_converted =
-        text->type == DR_V_BLOB && rule->table->shape.column[rule->column].charset != NULL;
+        text->type == DR_V_BLOB && rule->table->shape.column[rule->column].charset != nullptr;
     const bool takes_any = rule->reading == ROWS_AS_TEXT || rule->reading == ROWS_AS_ANY;
     struct rows_typed typed;
     rows_typed_read(rule, rule->reading, text, room, &typed);
@@ -224,16 +224,16 @@ static void add_part(const struct dr_archived_table *table, uint32_t column,
 {
     const struct rows_rule rule = rows_rule_of(table, column);
     char digits[ROWS_DIGITS_BYTES];
-    struct rows_room room = {0};
+    struct rows_room room = {};
     struct dr_value text = *v;
-    DR_AUTO(json) json_t *string = NULL;
+    DR_AUTO(json) json_t *string = nullptr;
     if (v->type == DR_V_INT || v->type == DR_V_REAL) {
         const struct rows_span number =
             v->type == DR_V_INT ? rows_print_integer(v->i, digits) : rows_print_real(v->r, digits);
         const char *quote = is_alone || v->type == DR_V_INT ? "" : "\"";
         dr_str_addf(out, "%s%.*s%s", quote, (int)number.len, number.data, quote);
     } else if (!find_text(&rule, &room, &text) ||
-               (!is_alone && (string = json_stringn(text.data, text.len)) == NULL)) {
+               (!is_alone && (string = json_stringn(text.data, text.len)) == nullptr)) {
         add_hex(v->type == DR_V_BLOB ? "$blob" : "$text", v, out);
     } else if (is_alone) {
         dr_str_addn(out, text.data, text.len);
@@ -247,13 +247,14 @@ static void add_parts(const struct dr_archived_table *table, const struct dr_val
                       const uint32_t *at, uint32_t count, struct dr_str *out)
 {
     for (uint32_t i = 0; i < count; i++) {
-        if (value[at == NULL ? i : at[i]].type == DR_V_NULL) {
+        if (value[at == nullptr ? i : at[i]].type == DR_V_NULL) {
             return;
         }
     }
     for (uint32_t i = 0; i < count; i++) {
         dr_str_add(out, count == 1 ? "" : i == 0 ? "[" : ",");
-        add_part(table, at == NULL ? 0 : at[i], &value[at == NULL ? i : at[i]], count == 1, out);
+        add_part(table, at == nullptr ? 0 : at[i], &value[at == nullptr ? i : at[i]], count == 1,
+                 out);
     }
     dr_str_add(out, count > 1 ? "]" : "");
 }
@@ -264,9 +265,9 @@ static void add_old_key(const struct dr_archive_item *item, struct dr_str *out)
     struct dr_sql_column column = {.name = ""};
     const struct dr_archived_table untyped = {.engine = "",
                                               .shape = {.column_count = 1, .column = &column}};
-    struct rows_scratch s = {0};
+    struct rows_scratch s = {};
     const uint32_t count = rows_scratch_decode(&s, item->key, item->key_len, DR_KEY_PARTS_MAX);
-    add_parts(&untyped, s.value, NULL, count, out);
+    add_parts(&untyped, s.value, nullptr, count, out);
     rows_scratch_fini(&s);
 }
 
@@ -274,7 +275,8 @@ void dr_rows_add_key(const struct dr_archived_row *row, struct dr_str *out)
 {
     const struct dr_archived_table *table = row->table;
     const struct dr_value *first = &row->value[0];
-    if (table->kind == DR_ARCHIVED_SQL_ROW && row->schema == NULL && table->shape.key.count == 0) {
+    if (table->kind == DR_ARCHIVED_SQL_ROW && row->schema == nullptr &&
+        table->shape.key.count == 0) {
         add_old_key(row->item, out);
     } else if (table->kind == DR_ARCHIVED_SQL_ROW) {
         add_parts(table, row->value, table->shape.key.at, table->shape.key.count, out);

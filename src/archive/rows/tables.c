@@ -19,12 +19,12 @@ struct rows_form *rows_tables_form(struct rows_tables *t, uint64_t hash, const c
         const size_t at = (t->last_found + i) % t->form_count;
         struct rows_form *form = t->form[at];
         if (form->hash == hash &&
-            (form->decoder == NULL || strcmp(form->collection, collection) == 0)) {
+            (form->decoder == nullptr || strcmp(form->collection, collection) == 0)) {
             t->last_found = at;
             return form;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 struct copier {
@@ -38,7 +38,7 @@ static void *copy_bytes(struct copier *c, const void *data, size_t bytes)
 
 static const char *copy_text(struct copier *c, const char *text)
 {
-    return text == NULL ? NULL : copy_bytes(c, text, strlen(text) + 1);
+    return text == nullptr ? nullptr : copy_bytes(c, text, strlen(text) + 1);
 }
 
 static struct rows_form *copy_form(struct dr_arena *a, const struct rows_form *from,
@@ -59,7 +59,7 @@ static struct rows_form *copy_form(struct dr_arena *a, const struct rows_form *f
         shape->column[i].charset = copy_text(&c, shape->column[i].charset);
         shape->column[i].after = copy_text(&c, shape->column[i].after);
     }
-    if (form->decoder == NULL) {
+    if (form->decoder == nullptr) {
         rows_form_complete(form, a);
     }
     return form;
@@ -75,7 +75,7 @@ static bool is_named(const struct rows_table *table, const char *schema, const c
 static void join_table(struct rows_tables *t, struct rows_form *form)
 {
     const struct dr_sql_shape *shape = &form->archived.shape;
-    for (size_t i = 0; form->table == NULL && i < t->count; i++) {
+    for (size_t i = 0; form->table == nullptr && i < t->count; i++) {
         const struct rows_form *other = t->at[i]->form[0];
         const bool stays_apart =
             t->has_parts && (form->archived.is_changed || other->archived.is_changed);
@@ -84,8 +84,8 @@ static void join_table(struct rows_tables *t, struct rows_form *form)
             form->table = t->at[i];
         }
     }
-    if (form->table == NULL) {
-        form->table = dr_arena_memdup(t->arena, &(struct rows_table){0}, sizeof *form->table);
+    if (form->table == nullptr) {
+        form->table = dr_arena_memdup(t->arena, &(struct rows_table){}, sizeof *form->table);
         DR_ARRAY_GROW_IN(t->arena, t->at, t->count, t->room);
         t->at[t->count++] = form->table;
     }
@@ -116,14 +116,14 @@ static void add_links(struct rows_tables *t, struct rows_table *table, const jso
 
 void rows_tables_learn(struct rows_tables *t, const struct rows_contents *c, const char *collection)
 {
-    t->arena = t->arena != NULL ? t->arena : dr_arena_create(ROWS_ARENA_BYTES);
+    t->arena = t->arena != nullptr ? t->arena : dr_arena_create(ROWS_ARENA_BYTES);
     for (size_t i = 0; i < c->run_count; i++) {
         const struct rows_form *found = c->run[i].form;
-        if (found == NULL || rows_tables_form(t, found->hash, collection) != NULL) {
+        if (found == nullptr || rows_tables_form(t, found->hash, collection) != nullptr) {
             continue;
         }
         struct rows_form *form = copy_form(t->arena, found, collection);
-        form->archived.is_changed = json_object_get(c->schema, "mask") != NULL;
+        form->archived.is_changed = json_object_get(c->schema, "mask") != nullptr;
         join_table(t, form);
         add_links(t, form->table, json_object_get(c->schema, "links"));
         form->table->is_in_family = c->is_family;
@@ -143,10 +143,10 @@ static bool has_name(const struct dr_sql_shape *shape, const char *name,
 
 void rows_table_note_part(struct rows_table *table, const struct rows_part *part)
 {
-    if (part->shown.title == NULL || table->last_part == part) {
+    if (part->shown.title == nullptr || table->last_part == part) {
         return;
     }
-    table->first_part = table->last_part == NULL ? part->shown.title : table->first_part;
+    table->first_part = table->last_part == nullptr ? part->shown.title : table->first_part;
     table->last_part = part;
     table->part_count++;
     table->is_root_of_part |=
@@ -177,7 +177,7 @@ static void name_tables(struct rows_tables *t)
         bool has_namesake = false;
         for (size_t k = 0; k < t->count; k++) {
             const struct dr_archived_table *other = &t->at[k]->shown;
-            if (k != i && table->first_part != NULL && dr_rows_are_namesakes(table, other)) {
+            if (k != i && table->first_part != nullptr && dr_rows_are_namesakes(table, other)) {
                 has_namesake = true;
             } else if (k != i && has_name(&other->shape, table->shape.table, strncmp)) {
                 is_unique = false;
@@ -287,14 +287,14 @@ static struct rows_table *find_attached(const struct rows_tables *t,
             return t->at[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const struct dr_archived_table *dr_rows_find_attached(const struct dr_rows *r,
                                                       const struct dr_archived_table *table)
 {
-    const struct rows_table *found = table == NULL ? NULL : find_attached(&r->tables, table);
-    return found == NULL ? NULL : &found->shown;
+    const struct rows_table *found = table == nullptr ? nullptr : find_attached(&r->tables, table);
+    return found == nullptr ? nullptr : &found->shown;
 }
 
 void rows_tables_finish(struct rows_tables *t, const char *root)
@@ -310,7 +310,7 @@ void rows_tables_finish(struct rows_tables *t, const char *root)
     }
     for (size_t i = 0; i < t->count; i++) {
         struct rows_table *chunks = find_attached(t, &t->at[i]->shown);
-        if (chunks != NULL) {
+        if (chunks != nullptr) {
             chunks->shown.is_root = false;
         }
     }
@@ -348,7 +348,7 @@ void rows_list_name(struct dr_str *list, const char *name)
 
 enum dr_code rows_refuse(struct dr_err *err, enum dr_code code)
 {
-    for (char *c = err == NULL ? NULL : err->msg; c != NULL && *c != '\0'; c++) {
+    for (char *c = err == nullptr ? nullptr : err->msg; c != nullptr && *c != '\0'; c++) {
         *c = (unsigned char)*c < ' ' || *c == 0x7f ? '?' : *c;
     }
     return code;
@@ -373,7 +373,7 @@ enum dr_code dr_rows_find_table(const struct dr_rows *r, const char *name,
                                 const struct dr_archived_table **out, struct dr_err *err)
 {
     const struct rows_tables *t = &r->tables;
-    DR_AUTO(str) struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {};
     enum dr_code rc = DR_OK;
     for (size_t i = 0; i < t->count; i++) {
         if (strcmp(t->at[i]->shown.shown, name) == 0) {
@@ -394,7 +394,7 @@ enum dr_code dr_rows_find_table(const struct dr_rows *r, const char *name,
                      dr_str_text(&list));
     }
     if (rc != DR_OK) {
-        *out = NULL;
+        *out = nullptr;
     }
     return rc == DR_OK ? rc : rows_refuse(err, rc);
 }
@@ -406,13 +406,13 @@ enum dr_code dr_rows_choose_table(const struct dr_rows *r, const char *name,
     if (rc != DR_INPUT || !r->tables.has_parts) {
         return rc;
     }
-    const struct dr_archived_table *first = NULL;
+    const struct dr_archived_table *first = nullptr;
     for (size_t i = 0; i < r->tables.count; i++) {
         const struct dr_archived_table *table = &r->tables.at[i]->shown;
         if (!has_name(&table->shape, name, strncasecmp)) {
             continue;
         }
-        first = first != NULL ? first : table;
+        first = first != nullptr ? first : table;
         if (!dr_rows_are_namesakes(first, table)) {
             return rc;
         }
@@ -425,5 +425,5 @@ enum dr_code dr_rows_choose_table(const struct dr_rows *r, const char *name,
 
 bool dr_rows_is_selected(const struct dr_archived_table *table)
 {
-    return ((const struct rows_table *)table)->form[0]->match != NULL;
+    return ((const struct rows_table *)table)->form[0]->match != nullptr;
 }

@@ -37,7 +37,7 @@ struct rows_rule rows_rule_of(const struct dr_archived_table *table, uint32_t co
         [DR_LOGICAL_JSON] = ROWS_AS_TEXT,       [DR_LOGICAL_TIMESTAMPTZ] = ROWS_AS_MOMENT,
         [DR_LOGICAL_UUID] = ROWS_AS_UUID};
     const struct dr_sql_column *c = &table->shape.column[column];
-    const char *type = c->type == NULL ? "" : c->type;
+    const char *type = c->type == nullptr ? "" : c->type;
     const bool is_sqlite = strcmp(table->engine, "sqlite") == 0;
     struct rows_rule rule = {
         .table = table,
@@ -46,8 +46,8 @@ struct rows_rule rows_rule_of(const struct dr_archived_table *table, uint32_t co
         .is_single = !is_sqlite && (starts_with(type, "float") || starts_with(type, "real")),
         .is_padded = !is_sqlite && (starts_with(type, "character(") || starts_with(type, "char(") ||
                                     starts_with(type, "bpchar")),
-        .is_loose = is_sqlite || c->type == NULL,
-        .is_untyped = c->type == NULL};
+        .is_loose = is_sqlite || c->type == nullptr,
+        .is_untyped = c->type == nullptr};
     if (is_sqlite && rule.reading == ROWS_AS_ANY) {
         rule.reading = guess_reading(type);
     } else if (rule.reading == ROWS_AS_BINARY && starts_with(type, "bit")) {
@@ -120,7 +120,7 @@ void rows_room_fini(struct rows_room *room)
 {
     dr_str_fini(&room->text);
     dr_charsets_fini(&room->converters);
-    *room = (struct rows_room){0};
+    *room = (struct rows_room){};
 }
 
 /* Bytes that have no form in UTF-8 stand for themselves. */
@@ -128,7 +128,7 @@ static struct rows_span convert(const char *charset, struct rows_span bytes, str
 {
     if (strcmp(room->charset, charset) != 0) {
         dr_charsets_fini(&room->converters);
-        room->converters = (struct dr_charsets){0};
+        room->converters = (struct dr_charsets){};
         dr_copy_text(room->charset, sizeof room->charset, charset);
     }
     dr_str_clear(&room->text);
@@ -147,7 +147,7 @@ void rows_typed_read(const struct rows_rule *rule, enum rows_reading reading,
         out->integer = value->i;
         return;
     }
-    if (charset != NULL && value->type == DR_V_BLOB) {
+    if (charset != nullptr && value->type == DR_V_BLOB) {
         text = convert(charset, text, room);
         reading = ROWS_AS_TEXT;
     }

@@ -26,7 +26,7 @@ enum dr_code tier_parquet_init(struct tier_parquet *p, const char *columns, stru
     }
     p->field[count] = (struct parquet_field){DR_TIER_RAW_COLUMN, {.kind = PARQUET_STRING}};
     p->writer = parquet_create(p->field, count + 1, limits, &p->pending);
-    if (p->writer == NULL) {
+    if (p->writer == nullptr) {
         return dr_fail_nomem(err);
     }
     return DR_OK;
@@ -83,16 +83,16 @@ static void find_sources(struct encoder *e)
         if (t->index[i] != DR_TIER_OMITTED) {
             struct source *s = &e->source[t->index[i]];
             s->column = (int)i;
-            s->type = t->mask[i] != NULL ? bytes_type : s->type; /* a mask gives UTF-8 */
+            s->type = t->mask[i] != nullptr ? bytes_type : s->type; /* a mask gives UTF-8 */
         }
     }
 }
 
 static void keep_raw(struct encoder *e, uint32_t field, uint32_t column)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     dr_cell_add_text(e->table->archived, column, &e->value[column], &text);
-    if (e->raw == NULL) {
+    if (e->raw == nullptr) {
         e->raw = json_object();
     }
     (void)json_object_set_new(e->raw, e->parquet->field[field].name,
@@ -103,18 +103,18 @@ static void keep_raw(struct encoder *e, uint32_t field, uint32_t column)
 static void add_raw(struct encoder *e)
 {
     struct tier_parquet *p = e->parquet;
-    if (e->raw == NULL) {
-        parquet_add_value(p->writer, p->column_count, NULL, &p->pending);
+    if (e->raw == nullptr) {
+        parquet_add_value(p->writer, p->column_count, nullptr, &p->pending);
         return;
     }
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     struct parquet_value converted;
     dr_json_append(&text, e->raw);
     const struct dr_value value = {.type = DR_V_TEXT, .data = text.data, .len = text.len};
     (void)parquet_convert(&bytes_type, &e->cells, 0, &value, &converted);
     parquet_add_value(p->writer, p->column_count, &converted, &p->pending);
     json_decref(e->raw);
-    e->raw = NULL;
+    e->raw = nullptr;
 }
 
 static enum dr_code encode_row(void *arg, const void *record, size_t bytes, struct dr_err *err)
@@ -134,12 +134,12 @@ static enum dr_code encode_row(void *arg, const void *record, size_t bytes, stru
             keep_raw(e, i, column);
             has_value = false;
         }
-        parquet_add_value(p->writer, i, has_value ? &converted : NULL, &p->pending);
+        parquet_add_value(p->writer, i, has_value ? &converted : nullptr, &p->pending);
     }
     add_raw(e);
     DR_TRY(parquet_end_row(p->writer, &p->pending, err));
     e->bytes_since_asked += bytes;
-    if (e->bytes_since_asked < MIB || e->io->go_on == NULL) {
+    if (e->bytes_since_asked < MIB || e->io->go_on == nullptr) {
         return DR_OK;
     }
     e->bytes_since_asked = 0;
@@ -163,11 +163,11 @@ enum dr_code tier_pack_rows(const struct dr_tier_rows *rows, struct dr_str *pack
                             uint64_t *raw_values, struct dr_err *err)
 {
     DR_AUTO(free) char *columns = dr_json_text(json_object_get(rows->table->layout, "columns"));
-    DR_AUTO(tier_parquet) struct tier_parquet p = {0};
+    DR_AUTO(tier_parquet) struct tier_parquet p = {};
     DR_TRY(tier_parquet_init(&p, columns, err));
-    DR_TRY(tier_encode_pile(&p, rows, &(struct dr_tier_io){0}, raw_values, err));
+    DR_TRY(tier_encode_pile(&p, rows, &(struct dr_tier_io){}, raw_values, err));
     DR_TRY(parquet_finish(p.writer, &p.pending, err));
     *pack_out = p.pending;
-    p.pending = (struct dr_str){0};
+    p.pending = (struct dr_str){};
     return DR_OK;
 }

@@ -28,7 +28,7 @@ static void dr_auto_output(struct output *o)
 
 static enum dr_code go_on(const struct dr_tier_io *io, struct dr_err *err)
 {
-    return io->go_on == NULL ? DR_OK : io->go_on(io->arg, err);
+    return io->go_on == nullptr ? DR_OK : io->go_on(io->arg, err);
 }
 
 static enum dr_code write_bytes(struct output *o, const void *data, size_t bytes,
@@ -64,7 +64,7 @@ static enum dr_code begin_file(struct output *o, struct dr_err *err)
 {
     DR_TRY(tier_parquet_init(&o->parquet, o->file->columns, err));
     o->hash = XXH3_createState();
-    if (o->hash == NULL) {
+    if (o->hash == nullptr) {
         return dr_fail_nomem(err);
     }
     parquet_set_drain(o->parquet.writer, drain, o);
@@ -93,7 +93,7 @@ static enum dr_code copy_pack(void *output, const void *record, size_t bytes, st
     const uint8_t *pack = record;
     const size_t footer_bytes =
         parquet_footer_bytes(pack + bytes - PARQUET_TAIL_BYTES) + PARQUET_TAIL_BYTES;
-    DR_AUTO(free) struct parquet_group *group = NULL;
+    DR_AUTO(free) struct parquet_group *group = nullptr;
     size_t count = 0;
     DR_TRY(parquet_read_groups(pack + bytes - footer_bytes, footer_bytes, &group, &count, err));
     for (size_t i = 0; i < count; i++) {
@@ -110,7 +110,7 @@ enum dr_code dr_tier_write_pile(const struct dr_tier_io *io, const struct dr_tie
     DR_AUTO(output) struct output o = {.io = io, .file = file};
     const struct dr_tier_pile *packs = dr_tier_piles_find(rows->packs, rows->pile->key);
     DR_TRY(begin_file(&o, err));
-    if (packs != NULL) {
+    if (packs != nullptr) {
         DR_TRY(dr_tier_piles_read(rows->packs, packs, copy_pack, &o, err));
     }
     DR_TRY(tier_encode_pile(&o.parquet, rows, io, raw_values, err));
@@ -177,11 +177,11 @@ static enum dr_code read_part(struct input *in, const struct dr_tier_part *part,
         DR_TRY(go_on(in->io, err));
         DR_TRY(dr_tier_place_read(in->io->place, in->file->name, at, piece, bytes, err));
         (void)XXH3_64bits_update(in->hash, piece, bytes);
-        if (to != NULL) {
+        if (to != nullptr) {
             DR_TRY(write_bytes(to, piece, bytes, err));
         }
     }
-    for (const struct parquet_group *group = first; to != NULL && group <= last; group++) {
+    for (const struct parquet_group *group = first; to != nullptr && group <= last; group++) {
         parquet_adopt_group(to->parquet.writer, group);
     }
     return XXH3_64bits_digest(in->hash) == part->checksum ? DR_OK : fail_changed(in, err);
@@ -192,7 +192,7 @@ static enum dr_code read_parts(const struct dr_tier_io *io, const struct dr_tier
 {
     DR_AUTO(input) struct input in = {.io = io, .file = file, .hash = XXH3_createState()};
     size_t at = 0;
-    if (in.hash == NULL) {
+    if (in.hash == nullptr) {
         return dr_fail_nomem(err);
     }
     DR_TRY(read_footer(&in, err));
@@ -228,5 +228,5 @@ enum dr_code dr_tier_verify_file(const struct dr_tier_io *io, const struct dr_ti
     if (memcmp(magic, "PAR1", sizeof magic) != 0) {
         return fail_changed(&(struct input){.io = io, .file = file}, err);
     }
-    return read_parts(io, file, NULL, err);
+    return read_parts(io, file, nullptr, err);
 }

@@ -72,7 +72,7 @@ enum dr_code tier_draft_publish(struct tier_draft *d, struct dr_err *err)
 
 void tier_draft_fini(struct tier_draft *d)
 {
-    if (d->path != NULL && d->fd >= 0) {
+    if (d->path != nullptr && d->fd >= 0) {
         (void)close(d->fd);
         (void)unlink(d->hidden_path);
     }
@@ -155,11 +155,11 @@ static enum dr_code list(const struct walk *w, const char *folder, int depth, st
 {
     DR_AUTO(free) char *path = dr_asprintf("%s/%s", w->root, folder);
     DIR *dir = opendir(path);
-    if (dir == NULL) {
+    if (dir == nullptr) {
         return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "read", path);
     }
     enum dr_code rc = DR_OK;
-    for (const struct dirent *entry; rc == DR_OK && (entry = readdir(dir)) != NULL;) {
+    for (const struct dirent *entry; rc == DR_OK && (entry = readdir(dir)) != nullptr;) {
         DR_AUTO(free) char *name = dr_asprintf("%s/%s", folder, entry->d_name);
         struct stat st;
         if (tier_is_hidden(entry->d_name) || fstatat(dr_dir_fd(dir), entry->d_name, &st, 0) != 0) {

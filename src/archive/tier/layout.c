@@ -37,7 +37,7 @@ static const char *decimal_type(const char *declared, char buf[TYPE_BYTES])
 /* SQLite keeps any number with a fraction as a double, and dates as text or as numbers. */
 static const char *sqlite_type(const struct dr_sql_column *c, const char *declared)
 {
-    if (c->logical == DR_LOGICAL_INTEGER || strcasestr(declared, "bool") != NULL) {
+    if (c->logical == DR_LOGICAL_INTEGER || strcasestr(declared, "bool") != nullptr) {
         return "bigint";
     }
     if (c->logical == DR_LOGICAL_FLOAT || c->logical == DR_LOGICAL_DECIMAL) {
@@ -56,7 +56,7 @@ static const char *type_of(const char *engine, const struct dr_sql_column *c, ch
     }
     switch (c->logical) {
     case DR_LOGICAL_INTEGER:
-        return dr_starts_with(declared, "bigint") && strstr(declared, " unsigned") != NULL
+        return dr_starts_with(declared, "bigint") && strstr(declared, " unsigned") != nullptr
                    ? "decimal(38,0)"
                    : "bigint";
     case DR_LOGICAL_DECIMAL:
@@ -115,7 +115,7 @@ struct parquet_type dr_tier_parse_type(const char *name)
 int dr_tier_find_column(const struct dr_sql_shape *shape, const char *name)
 {
     int found = -1;
-    for (uint32_t i = 0; name != NULL && i < shape->column_count; i++) {
+    for (uint32_t i = 0; name != nullptr && i < shape->column_count; i++) {
         if (strcmp(shape->column[i].name, name) == 0) {
             return (int)i;
         }
@@ -165,8 +165,8 @@ void dr_tier_layout_fit(json_t *layout, const char *engine, const struct dr_sql_
         char buf[TYPE_BYTES];
         const struct dr_sql_column *c = &shape->column[i];
         const struct dr_mask *mask = dr_tier_mask_of(s, shape->table, c->name);
-        const bool becomes_text = mask != NULL && mask->kind != DR_MASK_NULL;
-        if (mask != NULL || dr_tier_omits(s, shape->table, c->name)) {
+        const bool becomes_text = mask != nullptr && mask->kind != DR_MASK_NULL;
+        if (mask != nullptr || dr_tier_omits(s, shape->table, c->name)) {
             (void)json_object_set_new(json_object_get(layout, "hidden"), c->name, json_true());
         }
         index_out[i] = DR_TIER_OMITTED;
@@ -181,7 +181,7 @@ void dr_tier_layout_fit(json_t *layout, const char *engine, const struct dr_sql_
 
 json_t *dr_tier_layout_create(const struct dr_sql_shape *shape, const struct dr_tier_settings *s)
 {
-    const char *by = s->by != NULL ? s->by : "month";
+    const char *by = s->by != nullptr ? s->by : "month";
     const bool is_column = dr_tier_find_column(shape, by) >= 0;
     DR_AUTO(free) char *key = dr_asprintf("%s%s", is_column ? "tier_" : "", by);
     return json_pack("{s:s, s:s, s:s, s:s, s:{}, s:[]}", "schema", shape->schema, "table",
@@ -230,7 +230,7 @@ static bool has_folder(const json_t *layouts, const char *name)
 json_t *dr_tier_layout_find(const json_t *layouts, const struct dr_sql_shape *shape,
                             char **folder_out)
 {
-    DR_AUTO(str) struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {};
     DR_JSON_MEMBERS (folder, layout, layouts) {
         if (dr_json_has_text(layout, "schema", shape->schema) &&
             dr_json_has_text(layout, "table", shape->table)) {
@@ -250,7 +250,7 @@ json_t *dr_tier_layout_find(const json_t *layouts, const struct dr_sql_shape *sh
         dr_free(*folder_out);
         *folder_out = dr_asprintf("%s_%d", dr_str_text(&name), n);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* ---- files ---- */
@@ -258,7 +258,7 @@ json_t *dr_tier_layout_find(const json_t *layouts, const struct dr_sql_shape *sh
 char *dr_tier_name_file(const char *folder, const json_t *layout, int32_t period)
 {
     char text[DR_TIER_PERIOD_BYTES];
-    struct dr_str name = {0};
+    struct dr_str name = {};
     dr_str_addf(&name, "%s/", folder);
     if (dr_tier_layout_unit(layout) != DR_TIER_BY_NONE) {
         dr_str_addf(&name, "%s=%s/", dr_json_get_string(layout, "key"),
@@ -271,5 +271,5 @@ char *dr_tier_name_file(const char *folder, const json_t *layout, int32_t period
 bool dr_tier_is_own_name(const char *name)
 {
     const char *slash = strrchr(name, '/');
-    return slash != NULL && dr_starts_with(slash + 1, file_prefix);
+    return slash != nullptr && dr_starts_with(slash + 1, file_prefix);
 }

@@ -43,13 +43,13 @@ static void *run_task(void *task)
     struct task *t = task;
     const struct dr_tier_rows rows = {.table = t->table, .piles = &t->rows, .pile = t->rows.pile};
     t->rc = tier_pack_rows(&rows, &t->pack, &t->raw_values, &t->why);
-    return NULL;
+    return nullptr;
 }
 
 static void join_task(struct task *t)
 {
     if (t->has_thread) {
-        (void)pthread_join(t->thread, NULL);
+        (void)pthread_join(t->thread, nullptr);
         t->has_thread = false;
     }
 }
@@ -59,14 +59,14 @@ static void free_task(struct task *t)
     join_task(t);
     dr_tier_piles_clear(&t->rows);
     dr_str_fini(&t->pack);
-    *t = (struct task){0};
+    *t = (struct task){};
 }
 
 /* Waits for the task, moves its pack to `packs`, and frees it. */
 static enum dr_code collect_task(struct dr_tier_packer *p, struct task *t, struct dr_err *err)
 {
     join_task(t);
-    if (t->table == NULL) {
+    if (t->table == nullptr) {
         return DR_OK;
     }
     if (t->rc != DR_OK) {
@@ -86,7 +86,7 @@ static enum dr_code start_task(struct dr_tier_packer *p, struct dr_tier_pile *pi
     p->oldest = (p->oldest + 1) % TASKS;
     t->table = &p->table[dr_tier_pile_table(pile)];
     dr_tier_piles_take_out(p->piles, pile, &t->rows);
-    t->has_thread = pthread_create(&t->thread, NULL, run_task, t) == 0;
+    t->has_thread = pthread_create(&t->thread, nullptr, run_task, t) == 0;
     if (!t->has_thread) {
         (void)run_task(t);
     }
@@ -99,9 +99,9 @@ static struct dr_tier_pile *choose_pile(const struct dr_tier_piles *piles)
     const size_t limit = piles->memory_bytes_max;
     if (piles->memory_bytes < limit / START_FRACTION ||
         piles->longest_record_bytes > limit / LONG_RECORD_FRACTION) {
-        return NULL;
+        return nullptr;
     }
-    struct dr_tier_pile *largest = NULL;
+    struct dr_tier_pile *largest = nullptr;
     uint64_t largest_bytes = limit / SMALLEST_FRACTION;
     for (size_t i = 0; i < piles->count; i++) {
         struct dr_tier_pile *pile = &piles->pile[i];
@@ -125,7 +125,7 @@ struct dr_tier_packer *dr_tier_packer_create(const struct dr_tier_table *table,
 
 void dr_tier_packer_destroy(struct dr_tier_packer *p)
 {
-    if (p == NULL) {
+    if (p == nullptr) {
         return;
     }
     for (size_t i = 0; i < TASKS; i++) {
@@ -141,7 +141,7 @@ enum dr_code dr_tier_packer_poll(struct dr_tier_packer *p, struct dr_err *err)
     }
     p->next_look_bytes = p->piles->bytes + p->piles->memory_bytes_max / LOOK_FRACTION;
     struct dr_tier_pile *pile = choose_pile(p->piles);
-    if (pile == NULL) {
+    if (pile == nullptr) {
         return DR_OK;
     }
     return start_task(p, pile, err);

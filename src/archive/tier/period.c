@@ -42,7 +42,7 @@ static int32_t checked_day(int64_t day)
 static int32_t day_of_seconds(int64_t seconds)
 {
     struct tm t;
-    if (gmtime_r(&(time_t){seconds}, &t) == NULL) {
+    if (gmtime_r(&(time_t){seconds}, &t) == nullptr) {
         return DR_TIER_UNDATED;
     }
     return checked_day((t.tm_year + INT64_C(1900)) * YEAR + (int64_t)(t.tm_mon + 1) * MONTH +
@@ -103,8 +103,8 @@ static bool may_have_offset(const char *text, size_t bytes)
     if (bytes <= CLOCK_BYTES_MIN || ends_with(text, bytes, "+00")) {
         return false;
     }
-    return memchr(text + CLOCK_BYTES_MIN, '+', bytes - CLOCK_BYTES_MIN) != NULL ||
-           memchr(text + CLOCK_BYTES_MIN, '-', bytes - CLOCK_BYTES_MIN) != NULL;
+    return memchr(text + CLOCK_BYTES_MIN, '+', bytes - CLOCK_BYTES_MIN) != nullptr ||
+           memchr(text + CLOCK_BYTES_MIN, '-', bytes - CLOCK_BYTES_MIN) != nullptr;
 }
 
 static int32_t day_of_text(const char *text, size_t bytes)
@@ -118,7 +118,7 @@ static int32_t day_of_text(const char *text, size_t bytes)
         return written;
     }
     *(char *)mempcpy(copy, text, bytes) = '\0';
-    char *end = NULL;
+    char *end = nullptr;
     const double number = strtod(copy, &end);
     if (*end == '\0') {
         return day_of_number(number);

@@ -37,7 +37,7 @@ void dr_tier_piles_clear(struct dr_tier_piles *all)
 const struct dr_tier_pile *dr_tier_piles_find(const struct dr_tier_piles *all, uint64_t key)
 {
     const size_t index = dr_set_find(&all->keys, &key, sizeof key);
-    return index == DR_SET_NONE ? NULL : &all->pile[index];
+    return index == DR_SET_NONE ? nullptr : &all->pile[index];
 }
 
 static struct dr_tier_pile *find_or_add(struct dr_tier_piles *all, uint64_t key)
@@ -64,7 +64,7 @@ static enum dr_code seal(struct dr_tier_piles *all, struct dr_tier_pile *pile, b
         chunk.data = dr_memdup(pile->tail.data, chunk.bytes);
         all->memory_bytes += chunk.bytes;
     } else {
-        if (all->spill == NULL) {
+        if (all->spill == nullptr) {
             all->spill = tier_spill_create();
         }
         pile->has_spilled = true;
@@ -144,9 +144,9 @@ enum dr_code dr_tier_piles_read(const struct dr_tier_piles *all, const struct dr
 {
     for (size_t i = 0; i < pile->chunk_count; i++) {
         const struct dr_tier_chunk *chunk = &pile->chunk[i];
-        DR_AUTO(free) char *loaded = NULL;
+        DR_AUTO(free) char *loaded = nullptr;
         const char *data = chunk->data;
-        if (data == NULL) {
+        if (data == nullptr) {
             DR_TRY(tier_spill_read(all->spill, chunk->number, &loaded, err));
             data = loaded;
         }

@@ -23,8 +23,8 @@ struct dr_tier_upload {
 
 enum dr_code dr_tier_place_open(const char *name, struct dr_tier_place **out, struct dr_err *err)
 {
-    struct dr_s3 *s3 = NULL;
-    *out = NULL;
+    struct dr_s3 *s3 = nullptr;
+    *out = nullptr;
     if (dr_remote_is_url(name)) {
         DR_TRY(dr_s3_create(name, &s3, err));
     }
@@ -35,10 +35,10 @@ enum dr_code dr_tier_place_open(const char *name, struct dr_tier_place **out, st
 
 void dr_tier_place_close(struct dr_tier_place *p)
 {
-    if (p == NULL) {
+    if (p == nullptr) {
         return;
     }
-    if (p->s3 != NULL) {
+    if (p->s3 != nullptr) {
         dr_s3_destroy(p->s3);
     }
     dr_free(p->name);
@@ -62,13 +62,13 @@ static enum dr_code ignore_object(void *arg, const struct dr_s3_object *object, 
 
 enum dr_code dr_tier_place_probe(struct dr_tier_place *p, struct dr_err *err)
 {
-    if (p->s3 == NULL) {
+    if (p->s3 == nullptr) {
         return tier_folder_probe(p->name, err);
     }
     DR_AUTO(free) char *name = dr_asprintf(".drover-check-%016" PRIx64, dr_random());
     const struct dr_s3_listing listing = {.prefix = name, .limit_ms = PROBE_MS};
     /* First, because some servers create a mistyped bucket when it is written. */
-    DR_TRY(dr_s3_list(p->s3, &listing, ignore_object, NULL, err));
+    DR_TRY(dr_s3_list(p->s3, &listing, ignore_object, nullptr, err));
     DR_TRY(dr_s3_put(p->s3, name, name, strlen(name), PROBE_MS, err));
     return dr_s3_remove(p->s3, (const char *[]){name}, 1, PROBE_MS, err);
 }
@@ -77,8 +77,8 @@ enum dr_code dr_tier_place_stat(struct dr_tier_place *p, const char *name, uint6
                                 struct dr_err *err)
 {
     DR_AUTO(free) char *path = path_of(p, name);
-    return p->s3 != NULL ? dr_s3_stat(p->s3, name, 0, bytes_out, err)
-                         : tier_folder_stat(path, bytes_out, err);
+    return p->s3 != nullptr ? dr_s3_stat(p->s3, name, 0, bytes_out, err)
+                            : tier_folder_stat(path, bytes_out, err);
 }
 
 enum dr_code dr_tier_place_read(struct dr_tier_place *p, const char *name, uint64_t offset,
@@ -86,15 +86,15 @@ enum dr_code dr_tier_place_read(struct dr_tier_place *p, const char *name, uint6
 {
     DR_AUTO(free) char *path = path_of(p, name);
     size_t got = 0;
-    DR_TRY(p->s3 != NULL ? dr_s3_get(p->s3, name, offset, data, bytes, 0, &got, err)
-                         : tier_folder_read(path, offset, data, bytes, &got, err));
+    DR_TRY(p->s3 != nullptr ? dr_s3_get(p->s3, name, offset, data, bytes, 0, &got, err)
+                            : tier_folder_read(path, offset, data, bytes, &got, err));
     return got == bytes ? DR_OK : dr_fail(err, DR_CORRUPT, "%s is shorter than it was", path);
 }
 
 enum dr_code dr_tier_place_remove(struct dr_tier_place *p, const char *const *names, size_t count,
                                   struct dr_err *err)
 {
-    if (p->s3 != NULL && count > 0) {
+    if (p->s3 != nullptr && count > 0) {
         return dr_s3_remove(p->s3, names, count, 0, err);
     }
     for (size_t i = 0; i < count; i++) {
@@ -121,7 +121,7 @@ static enum dr_code visit_object(void *arg, const struct dr_s3_object *object, s
 enum dr_code dr_tier_place_list(struct dr_tier_place *p, const char *folder, dr_tier_visit visit,
                                 void *arg, struct dr_err *err)
 {
-    if (p->s3 == NULL) {
+    if (p->s3 == nullptr) {
         return tier_folder_list(p->name, folder, visit, arg, err);
     }
     DR_AUTO(free) char *prefix = dr_asprintf("%s/", folder);
@@ -136,11 +136,11 @@ enum dr_code dr_tier_upload_create(struct dr_tier_place *p, const char *name,
 {
     DR_AUTO(free) char *path = path_of(p, name);
     struct dr_tier_upload *u = dr_calloc(1, sizeof *u);
-    const enum dr_code rc = p->s3 != NULL ? dr_s3_upload_create(p->s3, name, &u->object, err)
-                                          : tier_draft_init(&u->draft, path, err);
+    const enum dr_code rc = p->s3 != nullptr ? dr_s3_upload_create(p->s3, name, &u->object, err)
+                                             : tier_draft_init(&u->draft, path, err);
     if (rc != DR_OK) {
         dr_tier_upload_destroy(u);
-        u = NULL;
+        u = nullptr;
     }
     *out = u;
     return rc;
@@ -149,20 +149,20 @@ enum dr_code dr_tier_upload_create(struct dr_tier_place *p, const char *name,
 enum dr_code dr_tier_upload_write(struct dr_tier_upload *u, const void *data, size_t bytes,
                                   struct dr_err *err)
 {
-    return u->object != NULL
+    return u->object != nullptr
                ? dr_s3_upload_write(u->object, data, bytes, err)
                : dr_file_write_all(u->draft.fd, u->draft.hidden_path, data, bytes, err);
 }
 
 enum dr_code dr_tier_upload_finish(struct dr_tier_upload *u, struct dr_err *err)
 {
-    return u->object != NULL ? dr_s3_upload_finish(u->object, err)
-                             : tier_draft_publish(&u->draft, err);
+    return u->object != nullptr ? dr_s3_upload_finish(u->object, err)
+                                : tier_draft_publish(&u->draft, err);
 }
 
 void dr_tier_upload_destroy(struct dr_tier_upload *u)
 {
-    if (u == NULL) {
+    if (u == nullptr) {
         return;
     }
     dr_s3_upload_destroy(u->object);

@@ -72,25 +72,25 @@ bool dr_tier_is_within(const char *place, const char *allowed)
 
 static const char *read_text(struct dr_jr *jr, const char *key, struct dr_arena *a)
 {
-    const char *text = NULL;
-    return dr_jr_string(jr, key, false, &text) ? dr_arena_strdup(a, text) : NULL;
+    const char *text = nullptr;
+    return dr_jr_string(jr, key, false, &text) ? dr_arena_strdup(a, text) : nullptr;
 }
 
 static bool is_name(const char *text)
 {
-    return text != NULL && text[0] != '\0' && strlen(text) <= NAME_BYTES_MAX;
+    return text != nullptr && text[0] != '\0' && strlen(text) <= NAME_BYTES_MAX;
 }
 
 static enum dr_code check_values(const struct dr_tier_settings *s, const char *path,
                                  struct dr_err *err)
 {
-    if (s->by != NULL && !dr_tier_parse_unit(s->by, &(enum dr_tier_unit){0})) {
+    if (s->by != nullptr && !dr_tier_parse_unit(s->by, &(enum dr_tier_unit){})) {
         return dr_fail(err, DR_INPUT, "%s.tier_by: expected day, month, year or none", path);
     }
-    if (s->keep != NULL && !dr_age_parse_span(s->keep, &(struct dr_age_span){0})) {
+    if (s->keep != nullptr && !dr_age_parse_span(s->keep, &(struct dr_age_span){})) {
         return dr_fail(err, DR_INPUT, "%s.tier_keep: expected an age such as 7y, or forever", path);
     }
-    if (s->column != NULL && !is_name(s->column)) {
+    if (s->column != nullptr && !is_name(s->column)) {
         return dr_fail(err, DR_INPUT, "%s.tier_column: expected the name of a column", path);
     }
     DR_JSON_EACH (name, s->omitted) {
@@ -122,9 +122,9 @@ enum dr_code dr_tier_read_settings(struct dr_jr *jr, struct dr_arena *a,
                                    struct dr_tier_settings **out, struct dr_err *err)
 {
     char place[DR_TIER_PLACE_BYTES];
-    struct dr_tier_settings s = {0};
-    const json_t *masks = NULL;
-    *out = NULL;
+    struct dr_tier_settings s = {};
+    const json_t *masks = nullptr;
+    *out = nullptr;
     s.place = read_text(jr, "tier_to", a);
     s.by = read_text(jr, "tier_by", a);
     s.column = read_text(jr, "tier_column", a);
@@ -132,7 +132,7 @@ enum dr_code dr_tier_read_settings(struct dr_jr *jr, struct dr_arena *a,
     (void)dr_jr_array(jr, "tier_omit", false, OMITTED_MAX, &s.omitted);
     (void)dr_jr_object(jr, "tier_mask", false, &masks);
     DR_TRY(jr->rc);
-    if (s.place == NULL) {
+    if (s.place == nullptr) {
         return refuse_without_place(jr, err);
     }
     if (dr_tier_parse_place(s.place, place, err) != DR_OK) {
@@ -140,7 +140,7 @@ enum dr_code dr_tier_read_settings(struct dr_jr *jr, struct dr_arena *a,
         return DR_INPUT;
     }
     s.place = dr_arena_strdup(a, place);
-    if (masks != NULL) {
+    if (masks != nullptr) {
         DR_TRY(
             dr_masks_parse(masks, dr_arena_printf(a, "%s.tier_mask", jr->path), a, &s.masks, err));
     }
@@ -183,10 +183,10 @@ bool dr_tier_omits(const struct dr_tier_settings *s, const char *table, const ch
 const struct dr_mask *dr_tier_mask_of(const struct dr_tier_settings *s, const char *table,
                                       const char *column)
 {
-    const struct dr_mask *found = NULL;
+    const struct dr_mask *found = nullptr;
     for (uint32_t i = 0; i < s->masks.count; i++) {
         const struct dr_mask *m = &s->masks.mask[i];
-        const bool is_closer = found == NULL || strlen(m->name) > strlen(found->name);
+        const bool is_closer = found == nullptr || strlen(m->name) > strlen(found->name);
         if (is_closer && dr_tier_names_column(m->name, table, column)) {
             found = m;
         }

@@ -76,7 +76,7 @@ struct dr_tier_sorter *dr_tier_sorter_create(const struct dr_tier_table *table, 
         t->time_at = dr_tier_find_column(shape, dr_json_get_text(table[i].layout, "time"));
         t->waits = t->time_at < 0 && !table[i].archived->is_root;
         for (uint32_t k = 0; k < shape->column_count; k++) {
-            t->has_masks |= table[i].mask[k] != NULL || table[i].index[k] == DR_TIER_OMITTED;
+            t->has_masks |= table[i].mask[k] != nullptr || table[i].index[k] == DR_TIER_OMITTED;
         }
         s->has_waiting_tables |= t->waits;
         columns_max = shape->column_count > columns_max ? shape->column_count : columns_max;
@@ -88,7 +88,7 @@ struct dr_tier_sorter *dr_tier_sorter_create(const struct dr_tier_table *table, 
 
 void dr_tier_sorter_destroy(struct dr_tier_sorter *s)
 {
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     for (uint32_t i = 0; i < s->count; i++) {
@@ -143,7 +143,7 @@ static void learn_links(struct dr_tier_sorter *s, const char *schema)
 {
     DR_AUTO(json) json_t *parsed = dr_json_parse_stored(schema, strlen(schema));
     DR_JSON_EACH (entry, json_object_get(parsed, "links")) {
-        struct link link = {0};
+        struct link link = {};
         if (!dr_json_get_flag(entry, "resets") &&
             read_end(s, json_object_get(entry, "child"), &link.child) &&
             read_end(s, json_object_get(entry, "parent"), &link.parent) &&
@@ -228,9 +228,9 @@ static const struct dr_value *apply_masks(struct dr_tier_sorter *s, uint32_t tab
     dr_arena_reset(s->tokens);
     for (uint32_t i = 0; i < t->archived->shape.column_count; i++) {
         const struct dr_mask *mask = t->mask[i];
-        if (t->index[i] == DR_TIER_OMITTED || (mask != NULL && mask->kind == DR_MASK_NULL)) {
+        if (t->index[i] == DR_TIER_OMITTED || (mask != nullptr && mask->kind == DR_MASK_NULL)) {
             s->masked[i] = (struct dr_value){.type = DR_V_NULL};
-        } else if (mask == NULL || value[i].type == DR_V_NULL) {
+        } else if (mask == nullptr || value[i].type == DR_V_NULL) {
             s->masked[i] = value[i];
         } else if (mask->kind == DR_MASK_TEXT) {
             s->masked[i] =
@@ -268,7 +268,7 @@ enum dr_code dr_tier_sorter_add(struct dr_tier_sorter *s, const struct dr_archiv
         s->current = (s->current + 1) % s->count;
     }
     const struct table_state *t = &s->state[s->current];
-    if (s->has_waiting_tables && !s->has_frame && row->schema != NULL) {
+    if (s->has_waiting_tables && !s->has_frame && row->schema != nullptr) {
         learn_links(s, row->schema);
     }
     s->has_frame = true;
@@ -316,7 +316,7 @@ static enum dr_code read_waiting(struct dr_tier_sorter *s, dr_tier_take take, st
     for (uint32_t i = 0; i < s->count; i++) {
         const struct dr_tier_pile *pile = dr_tier_piles_find(&s->waiting, i);
         s->current = i;
-        if (pile != NULL) {
+        if (pile != nullptr) {
             DR_TRY(dr_tier_piles_read(&s->waiting, pile, take, s, err));
         }
     }

@@ -38,13 +38,13 @@ static void *write_closed(void *spill)
     }
     b->count = 0;
     dr_str_clear(&b->data);
-    return NULL;
+    return nullptr;
 }
 
 static void join_thread(struct tier_spill *s)
 {
     if (s->has_thread) {
-        (void)pthread_join(s->thread, NULL);
+        (void)pthread_join(s->thread, nullptr);
         s->has_thread = false;
     }
 }
@@ -67,7 +67,7 @@ static enum dr_code swap_batches(struct tier_spill *s, struct dr_err *err)
 static enum dr_code begin_writing(struct tier_spill *s, struct dr_err *err)
 {
     DR_TRY(swap_batches(s, err));
-    s->has_thread = pthread_create(&s->thread, NULL, write_closed, s) == 0;
+    s->has_thread = pthread_create(&s->thread, nullptr, write_closed, s) == 0;
     if (!s->has_thread) {
         (void)write_closed(s);
     }
@@ -84,14 +84,14 @@ static enum dr_code write_all(struct tier_spill *s, struct dr_err *err)
 struct tier_spill *tier_spill_create(void)
 {
     struct tier_spill *s = dr_calloc(1, sizeof *s);
-    (void)pthread_mutex_init(&s->mutex, NULL);
+    (void)pthread_mutex_init(&s->mutex, nullptr);
     s->spool = dr_spool_create();
     return s;
 }
 
 void tier_spill_destroy(struct tier_spill *s)
 {
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     join_thread(s);

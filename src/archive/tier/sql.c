@@ -90,9 +90,9 @@ static bool is_first_version(const struct table *t, size_t column)
 
 static void add_glob(const struct table *t, struct dr_str *out)
 {
-    DR_AUTO(str) struct dr_str glob = {0};
+    DR_AUTO(str) struct dr_str glob = {};
     for (const char *at = t->location; *at != '\0'; at++) {
-        dr_str_addf(&glob, strchr("*?[", *at) != NULL ? "[%c]" : "%c", *at);
+        dr_str_addf(&glob, strchr("*?[", *at) != nullptr ? "[%c]" : "%c", *at);
     }
     dr_str_add(&glob, has_periods(t) ? "*/*.parquet" : "*.parquet");
     add_quoted(dr_str_text(&glob), '\'', out);

@@ -66,14 +66,14 @@ static enum dr_code write_share(struct team *t, struct dr_err *err)
 static void *writer_main(void *team)
 {
     struct team *t = team;
-    struct dr_err why = {0};
+    struct dr_err why = {};
     const enum dr_code rc = write_share(t, &why);
     (void)pthread_mutex_lock(&t->mutex);
     note_result(t, rc, &why);
     t->running--;
     (void)pthread_cond_signal(&t->has_news);
     (void)pthread_mutex_unlock(&t->mutex);
-    return NULL;
+    return nullptr;
 }
 
 /* ---- the caller's thread ---- */
@@ -82,8 +82,8 @@ static void *writer_main(void *team)
 static void answer(struct team *t)
 {
     const uint64_t asked = t->asked;
-    if (t->rc == DR_OK && t->io->go_on != NULL) {
-        struct dr_err why = {0};
+    if (t->rc == DR_OK && t->io->go_on != nullptr) {
+        struct dr_err why = {};
         (void)pthread_mutex_unlock(&t->mutex);
         const enum dr_code rc = t->io->go_on(t->io->arg, &why);
         (void)pthread_mutex_lock(&t->mutex);
@@ -99,7 +99,7 @@ static bool run_team(struct team *t, size_t threads)
     pthread_t thread[DR_TIER_WRITERS_MAX];
     size_t started = 0;
     (void)pthread_mutex_lock(&t->mutex);
-    while (started < threads && pthread_create(&thread[started], NULL, writer_main, t) == 0) {
+    while (started < threads && pthread_create(&thread[started], nullptr, writer_main, t) == 0) {
         started++;
     }
     for (t->running = started; t->running > 0;) {
@@ -111,7 +111,7 @@ static bool run_team(struct team *t, size_t threads)
     }
     (void)pthread_mutex_unlock(&t->mutex);
     for (size_t i = 0; i < started; i++) {
-        (void)pthread_join(thread[i], NULL);
+        (void)pthread_join(thread[i], nullptr);
     }
     return started > 0;
 }

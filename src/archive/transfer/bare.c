@@ -19,14 +19,14 @@ enum {
 void dr_bare_archives_fini(struct dr_bare_archives *list)
 {
     dr_arena_destroy(list->arena);
-    *list = (struct dr_bare_archives){0};
+    *list = (struct dr_bare_archives){};
 }
 
 static const char *get_id(const json_t *identity, const char *key)
 {
     const char *id = dr_json_get_text(identity, key);
-    const size_t length = id == NULL ? 0 : strspn(id, "0123456789abcdefk"); /* k: keys.h */
-    return id != NULL && id[length] == '\0' && length < DR_ARCHIVE_ID_BYTES ? id : NULL;
+    const size_t length = id == nullptr ? 0 : strspn(id, "0123456789abcdefk"); /* k: keys.h */
+    return id != nullptr && id[length] == '\0' && length < DR_ARCHIVE_ID_BYTES ? id : nullptr;
 }
 
 /* False if the manifest or file header does not name an operation. */
@@ -35,7 +35,7 @@ static bool take_identity(struct dr_archive_location *location, const json_t *id
     const char *installation = get_id(identity, "installation");
     const char *uid = get_id(identity, "uid");
     const json_int_t op_id = dr_json_get_integer(identity, "operation");
-    if (installation == NULL || uid == NULL || op_id <= 0) {
+    if (installation == nullptr || uid == nullptr || op_id <= 0) {
         return false;
     }
     dr_copy_text(location->installation, sizeof location->installation, installation);
@@ -49,10 +49,10 @@ static enum dr_code read_header(struct dr_archive_location location, int64_t ste
 {
     struct archive_segment s;
     location.step_id = step_id;
-    archive_segment_init(&s, &location, &(struct dr_archive_known){0});
-    enum dr_code rc = archive_segment_stat(&s, NULL);
+    archive_segment_init(&s, &location, &(struct dr_archive_known){});
+    enum dr_code rc = archive_segment_stat(&s, nullptr);
     if (rc == DR_OK) {
-        rc = archive_read_identity(&s, out, NULL);
+        rc = archive_read_identity(&s, out, nullptr);
     }
     archive_segment_fini(&s);
     return rc;
@@ -62,16 +62,16 @@ static enum dr_code read_header(struct dr_archive_location location, int64_t ste
 static enum dr_code identify(struct dr_archive_location *location, bool *is_archive_out)
 {
     struct dr_manifest manifest;
-    DR_AUTO(objects) struct dr_archive_objects segments = {0};
-    enum dr_code rc = dr_manifest_load(location, &manifest, NULL);
+    DR_AUTO(objects) struct dr_archive_objects segments = {};
+    enum dr_code rc = dr_manifest_load(location, &manifest, nullptr);
     bool is_known = take_identity(location, manifest.facts);
     dr_manifest_fini(&manifest);
     *is_archive_out = rc != DR_NOT_FOUND;
     if (rc != DR_NOMEM && !is_known) {
-        rc = dr_archive_list_segments(location, &segments, NULL);
+        rc = dr_archive_list_segments(location, &segments, nullptr);
     }
     for (size_t i = 0; rc != DR_NOMEM && !is_known && i < segments.count; i++) {
-        DR_AUTO(json) json_t *header = NULL;
+        DR_AUTO(json) json_t *header = nullptr;
         rc = read_header(*location, segments.at[i].id, &header);
         is_known = take_identity(location, header);
         *is_archive_out = true;
@@ -83,7 +83,7 @@ enum dr_code dr_bare_identify_remote(struct dr_archive_location *location, bool 
                                      struct dr_err *err)
 {
     struct dr_manifest manifest;
-    struct dr_archive_objects segments = {0};
+    struct dr_archive_objects segments = {};
     enum dr_code rc = dr_manifest_load(location, &manifest, err);
     *is_archive_out = take_identity(location, manifest.facts);
     dr_manifest_fini(&manifest);
@@ -169,7 +169,7 @@ static enum dr_code add_folder(struct dr_bare_archives *list, const char *path, 
 static enum dr_code add_repository(struct dr_bare_archives *list, const char *path,
                                    struct dr_err *err)
 {
-    DR_AUTO(objects) struct dr_archive_objects folders = {0};
+    DR_AUTO(objects) struct dr_archive_objects folders = {};
     const struct dr_repository root = dr_repository_single(path);
     DR_TRY(dr_archive_list_folders(&root, &folders, err));
     list->at = dr_arena_alloc(list->arena, (folders.count + 1) * sizeof *list->at);
@@ -184,7 +184,7 @@ static int64_t number_in_name(const char *path)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     const char *slash = strrchr(path, '/');
-    (void)snprintf(name, sizeof name, "%s/", slash == NULL ? path : slash + 1);
+    (void)snprintf(name, sizeof name, "%s/", slash == nullptr ? path : slash + 1);
     return archive_op_of(name);
 }
 
@@ -205,7 +205,7 @@ enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_archives *ou
                                    struct dr_err *err)
 {
     size_t length = strlen(path);
-    *out = (struct dr_bare_archives){0};
+    *out = (struct dr_bare_archives){};
     if (length == 0 || length > PATH_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "the path of an archive must be 1 to %d bytes long",
                        PATH_BYTES_MAX);
@@ -215,7 +215,8 @@ enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_archives *ou
     }
     out->arena = dr_arena_create(ARENA_BLOCK_BYTES);
     const char *kept = dr_arena_printf(out->arena, "%.*s", (int)length, path);
-    DR_TRY(dr_remote_is_url(path) ? search_bucket(out, path, NULL, err) : search(out, kept, err));
+    DR_TRY(dr_remote_is_url(path) ? search_bucket(out, path, nullptr, err)
+                                  : search(out, kept, err));
     if (out->count == 0) {
         return dr_fail(err, DR_NOT_FOUND,
                        "%s: no archive found; give the path of a folder such as op-7, of the "

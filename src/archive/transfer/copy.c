@@ -52,7 +52,7 @@ static enum dr_code copy_object(const struct dr_repository *from, const char *na
                                 const struct dr_repository *to, struct dr_err *err)
 {
     char staged[DR_REPOSITORY_NAME_BYTES];
-    struct dr_appender *a = NULL;
+    struct dr_appender *a = nullptr;
     uint64_t bytes = 0;
     (void)snprintf(staged, sizeof staged, STAGE "%s", strchr(name, '/'));
     DR_TRY(from->ops->stat(from, name, &bytes, err));
@@ -73,7 +73,7 @@ static enum dr_code check_space(const struct dr_repository *r,
     for (size_t i = 0; i < segments->count; i++) {
         bytes += segments->at[i].bytes;
     }
-    DR_TRY(r->ops->space == NULL ? DR_OK : r->ops->space(r, &free_bytes, err));
+    DR_TRY(r->ops->space == nullptr ? DR_OK : r->ops->space(r, &free_bytes, err));
     if (free_bytes < bytes) {
         return dr_fail(err, DR_FULL, "%s: has %s free, and the copy needs %s; make room",
                        r->location, dr_human_bytes(free_bytes, left, sizeof left),
@@ -100,7 +100,7 @@ enum dr_code dr_archive_copy(const struct dr_archive_location *from, const struc
                              uint64_t spare_bytes, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
-    DR_AUTO(objects) struct dr_archive_objects segments = {0};
+    DR_AUTO(objects) struct dr_archive_objects segments = {};
     struct dr_archive_location location = *from;
     DR_TRY(dr_archive_copy_drop(to, err));
     DR_TRY(copy_object(&from->repository, archive_manifest_name(from->op_id, name), to, err));
@@ -132,7 +132,7 @@ static enum dr_code put_whole(const struct dr_archive_location *from, const char
     }
     DR_TRY(rc);
     DR_AUTO(free) void *data = dr_try_malloc((size_t)bytes + 1);
-    if (data == NULL) {
+    if (data == nullptr) {
         return dr_fail_nomem(err);
     }
     DR_TRY(r->ops->get(r, name, 0, data, (size_t)bytes, &got, err));
@@ -142,7 +142,7 @@ static enum dr_code put_whole(const struct dr_archive_location *from, const char
 enum dr_code dr_archive_upload(const struct dr_archive_location *from,
                                const struct dr_repository *to, struct dr_err *err)
 {
-    DR_AUTO(objects) struct dr_archive_objects segments = {0};
+    DR_AUTO(objects) struct dr_archive_objects segments = {};
     struct dr_archive_location location = *from;
     DR_TRY(put_whole(from, "key", to, err));
     DR_TRY(dr_archive_list_segments(from, &segments, err));

@@ -74,10 +74,10 @@ static enum dr_code adopt(struct dr_archive_writer *w, const struct archive_segm
     w->checksum = found->checksum;
     w->frames = found->frames;
     w->items = found->items;
-    const struct archive_entry *last = found->frames == 0 ? NULL : &s->entry[found->frames - 1];
-    w->last_count = last == NULL ? 0 : last->frame.count;
+    const struct archive_entry *last = found->frames == 0 ? nullptr : &s->entry[found->frames - 1];
+    w->last_count = last == nullptr ? 0 : last->frame.count;
     w->ended_in_doubt =
-        last != NULL && !last->is_note_certain && last->frame.verdict == DR_ARCHIVE_UNJUDGED;
+        last != nullptr && !last->is_note_certain && last->frame.verdict == DR_ARCHIVE_UNJUDGED;
     enum dr_code rc = fit_file(w, context, found, err);
     w->synced_length = w->length;
     w->needs_seal = rc == DR_OK && found->frames > 0 && !s->is_sealed;
@@ -102,8 +102,8 @@ static enum dr_code open_segment(struct dr_archive_writer *w, struct archive_seg
     }
     DR_TRY(rc);
     s->appender = w->appender; /* a bucket checks its objects itself */
-    DR_TRY(archive_scan(s, context, w->ops->view == NULL ? ARCHIVE_BY_CHECKSUM : ARCHIVE_BY_HEADER,
-                        err));
+    DR_TRY(archive_scan(s, context,
+                        w->ops->view == nullptr ? ARCHIVE_BY_CHECKSUM : ARCHIVE_BY_HEADER, err));
     if (damage == DR_ARCHIVE_REFUSE_DAMAGE && has_lost_frames(s)) {
         return archive_refuse_damage(s, err);
     }
@@ -115,9 +115,9 @@ enum dr_code dr_archive_open(const struct dr_archive_location *location,
                              struct dr_archive_writer **out, struct dr_err *err)
 {
     struct archive_segment s;
-    *out = NULL;
-    assert(location->repository.ops->open != NULL);
-    if (known->context != NULL && strlen(known->context) > ARCHIVE_CONTEXT_BYTES_MAX) {
+    *out = nullptr;
+    assert(location->repository.ops->open != nullptr);
+    if (known->context != nullptr && strlen(known->context) > ARCHIVE_CONTEXT_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "archive: the context has %zu bytes, and at most %d fit",
                        strlen(known->context), ARCHIVE_CONTEXT_BYTES_MAX);
     }
@@ -128,7 +128,7 @@ enum dr_code dr_archive_open(const struct dr_archive_location *location,
     w->owner = s.owner;
     w->packer = ZSTD_createCCtx();
     w->indexer = dr_indexer_create();
-    enum dr_code rc = w->packer == NULL ? dr_fail_nomem(err) : archive_unlock(&s, true, err);
+    enum dr_code rc = w->packer == nullptr ? dr_fail_nomem(err) : archive_unlock(&s, true, err);
     w->location = *location;
     w->key = s.key;
     if (rc == DR_OK) {
@@ -189,7 +189,7 @@ static enum dr_code append_record(struct dr_archive_writer *w, struct archive_re
     }
     if (rc != DR_OK) { /* the first failure is the one to report */
         w->has_leftover = true;
-        (void)cut_leftover(w, NULL);
+        (void)cut_leftover(w, nullptr);
         return rc;
     }
     w->length += bytes;
@@ -215,7 +215,7 @@ static enum dr_code pack_frame(struct dr_archive_writer *w, const char *schema,
     }
     const size_t raw = (size_t)frame->raw_bytes;
     const size_t room = ZSTD_compressBound(raw);
-    const void *sections = NULL;
+    const void *sections = nullptr;
     size_t section_bytes = 0;
     DR_TRY(dr_indexer_make(w->indexer, frame->sequence, schema, item, frame->count, &sections,
                            &section_bytes, err));
@@ -240,7 +240,7 @@ enum dr_code dr_archive_put(struct dr_archive_writer *w, const char *schema,
     if (count == 0) {
         return dr_fail(err, DR_INTERNAL, "%s: asked to archive a batch without items", w->path);
     }
-    DR_TRY(pack_frame(w, schema == NULL ? "" : schema, item, &frame, err));
+    DR_TRY(pack_frame(w, schema == nullptr ? "" : schema, item, &frame, err));
     DR_TRY(append_record(w, &frame, err));
     dr_fault_point("archive.put.synced");
     w->frames++;
@@ -253,9 +253,9 @@ enum dr_code dr_archive_put(struct dr_archive_writer *w, const char *schema,
 static uint8_t *reserve_body(struct dr_archive_writer *w, size_t bytes)
 {
     return archive_reserve(&w->record, ARCHIVE_RECORD_HEADER_BYTES + bytes + ARCHIVE_SEALING_BYTES,
-                           NULL) == DR_OK
+                           nullptr) == DR_OK
                ? w->record.data + ARCHIVE_RECORD_HEADER_BYTES
-               : NULL;
+               : nullptr;
 }
 
 static void append_note(struct dr_archive_writer *w, uint64_t n,
@@ -267,7 +267,7 @@ static void append_note(struct dr_archive_writer *w, uint64_t n,
                                   .sequence = n,
                                   .count = count,
                                   .payload_bytes = runs * ARCHIVE_RUN_BYTES};
-    (void)append_record(w, &note, NULL);
+    (void)append_record(w, &note, nullptr);
 }
 
 void dr_archive_note(struct dr_archive_writer *w, uint64_t n, enum dr_archive_certainty certainty,
@@ -275,7 +275,7 @@ void dr_archive_note(struct dr_archive_writer *w, uint64_t n, enum dr_archive_ce
 {
     uint8_t *body = reserve_body(w, (size_t)count * ARCHIVE_RUN_BYTES);
     uint64_t runs = 0;
-    if (body == NULL) {
+    if (body == nullptr) {
         return;
     }
     for (uint64_t from = 0, upto = 0; from < count; from = upto) {
@@ -293,7 +293,7 @@ void dr_archive_note_all(struct dr_archive_writer *w, uint64_t n,
                          enum dr_archive_certainty certainty, enum dr_archive_outcome outcome)
 {
     uint8_t *run = reserve_body(w, ARCHIVE_RUN_BYTES);
-    if (run != NULL) {
+    if (run != nullptr) {
         dr_put_le(run, UINT32_MAX, 4);
         run[4] = (uint8_t)outcome;
         append_note(w, n, certainty, n + 1 == w->frames ? w->last_count : 0, 1);
@@ -308,7 +308,7 @@ enum dr_code dr_archive_put_verdict(struct dr_archive_writer *w, uint64_t n,
         dr_archive_note_all(w, n, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_STAYED);
     }
     uint8_t *body = reserve_body(w, 1);
-    if (body == NULL) {
+    if (body == nullptr) {
         return dr_fail_nomem(err);
     }
     *body = (uint8_t)verdict;
@@ -319,11 +319,11 @@ void dr_archive_seal(struct dr_archive_writer *w)
 {
     struct archive_record seal = {
         .type = ARCHIVE_SEAL, .sequence = w->frames, .payload_bytes = ARCHIVE_SEAL_BODY_BYTES};
-    uint8_t *body = w->needs_seal ? reserve_body(w, ARCHIVE_SEAL_BODY_BYTES) : NULL;
-    if (body != NULL) {
+    uint8_t *body = w->needs_seal ? reserve_body(w, ARCHIVE_SEAL_BODY_BYTES) : nullptr;
+    if (body != nullptr) {
         dr_put_le(body, w->items, 8);
         dr_put_le(body + 8, w->checksum, 8);
-        (void)append_record(w, &seal, NULL);
+        (void)append_record(w, &seal, nullptr);
     }
 }
 
@@ -351,7 +351,7 @@ bool dr_archive_ended_in_doubt(const struct dr_archive_writer *w)
 
 void dr_archive_close(struct dr_archive_writer *w)
 {
-    if (w == NULL) {
+    if (w == nullptr) {
         return;
     }
     dr_archive_seal(w);

@@ -22,25 +22,25 @@ enum { FORM_WORDS_MAX = 32 };
 #define OPT_UNDO_SPEED \
     {"rate", "N", "put back at most N items per second (default: no limit)", DR_OPT_U64, \
      .key = "tuning.rate"}, \
-    {"throttled", NULL, "keep the operation's rate, sleep ratio and quiet hours while rolling back", \
+    {"throttled", nullptr, "keep the operation's rate, sleep ratio and quiet hours while rolling back", \
      DR_OPT_FLAG, .key = "tuning.throttle_rollback"}
 #define OPT_REASON \
     {"reason", "TEXT", "why, for status, explain and the audit log", \
      .type = DR_OPT_TEXT, .shown_as = "note"}
 #define OPT_ROLLBACK \
-    {"dry-run", NULL, "show what would come back and what would not; write nothing", \
+    {"dry-run", nullptr, "show what would come back and what would not; write nothing", \
      .type = DR_OPT_FLAG}, \
     {"url", "URL", "a new address or password for the same database", .type = DR_OPT_TEXT, \
      .is_url = true}, \
-    {"same-database", NULL, "accept --url although nothing shows that it is the same database", \
+    {"same-database", nullptr, "accept --url although nothing shows that it is the same database", \
      .type = DR_OPT_FLAG}, \
     DR_OPTIONS_FIT, \
-    {"reset-options", NULL, "forget the column and table options of earlier rollbacks", \
+    {"reset-options", nullptr, "forget the column and table options of earlier rollbacks", \
      .type = DR_OPT_FLAG}, \
     {"dest", "URL", "a new address or password for the history table", .type = DR_OPT_TEXT,        \
      .is_url = true},                                                                              \
-    {"keep-dest", NULL, "leave the history table as it is", .type = DR_OPT_FLAG},                  \
-    {"undo-later", NULL, "also put back what later operations have deleted or changed", \
+    {"keep-dest", nullptr, "leave the history table as it is", .type = DR_OPT_FLAG},                  \
+    {"undo-later", nullptr, "also put back what later operations have deleted or changed", \
      .type = DR_OPT_FLAG}, \
     {"to", "STEP", "undo only the steps after this one", .type = DR_OPT_U64, \
      .shown_as = "to-step"}, \
@@ -51,46 +51,46 @@ enum { FORM_WORDS_MAX = 32 };
      .type = DR_OPT_DURATION}
 /* clang-format on */
 
-static const struct dr_option no_options[] = {{0}};
+static const struct dr_option no_options[] = {{}};
 static const struct dr_option key_create_options[] = {
-    {"recovery", NULL, "make a key to keep offline; the data folder does not use it",
+    {"recovery", nullptr, "make a key to keep offline; the data folder does not use it",
      .type = DR_OPT_FLAG},
-    {0},
+    {},
 };
 static const struct dr_option key_reseal_options[] = {
     {"recipient", "PUBLIC-KEY", "also seal for this key; may be repeated", DR_OPT_TEXT,
      .is_many = true},
     {"revoke", "ID", "take this key's access away; may be repeated", DR_OPT_TEXT, .is_many = true},
-    {0},
+    {},
 };
 static const struct dr_option plan_options[] = {
-    {"save", NULL, "store the plan; it runs only after drover run OP", .type = DR_OPT_FLAG},
+    {"save", nullptr, "store the plan; it runs only after drover run OP", .type = DR_OPT_FLAG},
     {"steps", "N", "as --verbose, with N steps (default 20, 0 for all)", .type = DR_OPT_U64},
     DR_OPTION_SAMPLE,
     DR_OPTION_VERBOSE,
     DR_OPTIONS_IDEMPOTENCY,
     DR_OPTIONS_GUARDS,
-    {0},
+    {},
 };
 static const struct dr_option run_options[] = {
-    {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},
+    {"dry-run", nullptr, "only show the plan", .type = DR_OPT_FLAG},
     DR_OPTION_SAMPLE,
     DR_OPTION_VERBOSE,
     DR_OPTIONS_REPORT,
     DR_OPTIONS_IDEMPOTENCY,
     DR_OPTIONS_GUARDS,
-    {0},
+    {},
 };
 static const struct dr_option submit_options[] = {
     DR_OPTIONS_IDEMPOTENCY,
     {"key", "TEXT", "the same as --idempotency-key", .type = DR_OPT_ALIAS},
     DR_OPTION_VERBOSE,
     DR_OPTIONS_GUARDS,
-    {0},
+    {},
 };
 static const struct dr_option work_options[] = {
-    {"forever", NULL, "wait for new operations instead of exiting", .type = DR_OPT_FLAG},
-    {0},
+    {"forever", nullptr, "wait for new operations instead of exiting", .type = DR_OPT_FLAG},
+    {},
 };
 static const struct dr_option serve_options[] = {
     {"listen", "ADDR:PORT", "address of the HTTP API (default " DR_SERVE_LISTEN ")",
@@ -99,7 +99,7 @@ static const struct dr_option serve_options[] = {
      .type = DR_OPT_TEXT},
     {"allow-host", "NAME", "without --tokens, also answer for this host name; may be repeated",
      DR_OPT_TEXT, .is_many = true},
-    {"allow-rows", NULL, "without --tokens, let every local user read archived rows",
+    {"allow-rows", nullptr, "without --tokens, let every local user read archived rows",
      .type = DR_OPT_FLAG},
     {"threads", "N", "number of concurrent steps", .type = DR_OPT_U64},
     {"raft-listen", "ADDR:PORT", "run as a peer of a cluster, with Raft at this address",
@@ -108,10 +108,11 @@ static const struct dr_option serve_options[] = {
      "the secret that all peers share for Raft, on the first line (default "
      "$DROVER_RAFT_SECRET)",
      .type = DR_OPT_TEXT},
-    {"raft-open", NULL, "allow --raft-listen on a network without a secret", .type = DR_OPT_FLAG},
+    {"raft-open", nullptr, "allow --raft-listen on a network without a secret",
+     .type = DR_OPT_FLAG},
     {"raft-id", "N", "this peer's number, which cannot be changed later (default 1)",
      .type = DR_OPT_U64},
-    {"bootstrap", NULL, "start a new cluster; only for its first peer", .type = DR_OPT_FLAG},
+    {"bootstrap", nullptr, "start a new cluster; only for its first peer", .type = DR_OPT_FLAG},
     {"peers", "URL,...",
      "with --bootstrap: begin a cluster only if these peers answer and have none",
      .type = DR_OPT_TEXT},
@@ -131,11 +132,11 @@ static const struct dr_option serve_options[] = {
     {"tls-ca", "FILE",
      "trust other peers' certificates from this authority instead of the system's",
      .type = DR_OPT_TEXT},
-    {"no-catalog", NULL, "turn off the catalog of collections", .type = DR_OPT_FLAG},
-    {0},
+    {"no-catalog", nullptr, "turn off the catalog of collections", .type = DR_OPT_FLAG},
+    {},
 };
 
-static const struct dr_option remote_options[] = {OPT_REMOTE, {0}};
+static const struct dr_option remote_options[] = {OPT_REMOTE, {}};
 static const struct dr_option collection_create_options[] = {
     {"shard-number", "N", "number of shards; with custom sharding, per key", .type = DR_OPT_U64,
      .shown_as = "shards"},
@@ -147,34 +148,34 @@ static const struct dr_option collection_create_options[] = {
     {"vectors", "JSON", "the vectors' settings, such as {\"size\": 4, \"distance\": \"Dot\"}",
      .type = DR_OPT_TEXT},
     OPT_REMOTE,
-    {0},
+    {},
 };
 static const struct dr_option collection_promote_options[] = {
     {"default-shard-key", "K", "the key all shards get (default \"default\")", .type = DR_OPT_TEXT},
     OPT_REMOTE,
-    {0},
+    {},
 };
 static const struct dr_option collection_route_options[] = {
     {"shard-key", "K", "only under this key", .type = DR_OPT_TEXT},
     OPT_REMOTE,
-    {0},
+    {},
 };
 static const struct dr_option collection_keys_options[] = {
     {"create", "K", "create this shard key", .type = DR_OPT_TEXT},
     {"shards", "N", "shards of the new key", .type = DR_OPT_U64},
     {"drop", "K", "drop this shard key with its points", .type = DR_OPT_TEXT},
-    {"confirm-drop-promoted", NULL, "allow dropping the key that the promotion created",
+    {"confirm-drop-promoted", nullptr, "allow dropping the key that the promotion created",
      .type = DR_OPT_FLAG},
     OPT_REMOTE,
-    {0},
+    {},
 };
 
-static const struct dr_option reason_options[] = {OPT_REASON, {0}};
+static const struct dr_option reason_options[] = {OPT_REASON, {}};
 static const struct dr_option stop_options[] = {
-    {"now", NULL, "also roll back what was done", .type = DR_OPT_FLAG, .shown_as = "rollback"},
+    {"now", nullptr, "also roll back what was done", .type = DR_OPT_FLAG, .shown_as = "rollback"},
     OPT_UNDO_SPEED,
     OPT_REASON,
-    {0},
+    {},
 };
 static const struct dr_option tune_options[] = {
     DR_OPTIONS_SPEED,
@@ -182,88 +183,90 @@ static const struct dr_option tune_options[] = {
      .key = "tuning.max_items"},
     {"fence-ms", "MS", "the longest that the switch of an SQL table may block writes", DR_OPT_MS,
      .key = "tuning.fence_ms", .shown_as = "write-pause-ms"},
-    {0},
+    {},
 };
 static const struct dr_option retry_options[] = {
     {"outcome", "committed|not-committed", "what became of an update's batch, if drover asks",
      .type = DR_OPT_TEXT},
-    {0},
+    {},
 };
-static const struct dr_option history_options[] = {DR_OPTIONS_HISTORY, {0}};
+static const struct dr_option history_options[] = {DR_OPTIONS_HISTORY, {}};
 static const struct dr_option status_options[] = {
     DR_OPTIONS_HISTORY,
     {"status", "S", "only with this status, such as open, blocked, done or rolled-back",
      .type = DR_OPT_TEXT},
     {"search", "TEXT", "only with this in the note, tables, condition or policy",
      .type = DR_OPT_TEXT},
-    {"totals", NULL, "only the sums by table, which outlast the operations", .type = DR_OPT_FLAG},
+    {"totals", nullptr, "only the sums by table, which outlast the operations",
+     .type = DR_OPT_FLAG},
     DR_OPTION_LIST_LIMIT,
-    {0},
+    {},
 };
 static const struct dr_option archive_list_options[] = {
-    DR_OPTIONS_HISTORY, DR_OPTION_LIST_LIMIT, {0}};
+    DR_OPTIONS_HISTORY, DR_OPTION_LIST_LIMIT, {}};
 static const struct dr_option steps_options[] = {
     {"status", "S", "only steps with this status, such as failed", .type = DR_OPT_TEXT},
     {"limit", "N", "at most N steps (default 100, 0 for all)", .type = DR_OPT_U64},
-    {0},
+    {},
 };
 static const struct dr_option cleanup_options[] = {
-    {"dry-run", NULL, "only say what would be removed", .type = DR_OPT_FLAG},
+    {"dry-run", nullptr, "only say what would be removed", .type = DR_OPT_FLAG},
     {"older-than", "AGE", "remove operations that ended this long ago (default 30d)",
      .type = DR_OPT_DURATION},
-    {"leftovers", NULL, "leftovers of moves and creations, older than 1h", .type = DR_OPT_FLAG},
-    {"clusters", NULL, "the same as --leftovers", .type = DR_OPT_ALIAS},
-    {"failed", NULL, "roll back and remove failed table operations, older than 1d",
+    {"leftovers", nullptr, "leftovers of moves and creations, older than 1h", .type = DR_OPT_FLAG},
+    {"clusters", nullptr, "the same as --leftovers", .type = DR_OPT_ALIAS},
+    {"failed", nullptr, "roll back and remove failed table operations, older than 1d",
      .type = DR_OPT_FLAG},
-    {"groups", NULL, "the same as --failed", .type = DR_OPT_ALIAS},
-    {"queue", NULL, "ended operations and their steps, older than 7d", .type = DR_OPT_FLAG},
-    {"state", NULL, "audit and history of removed operations, older than 30d", .type = DR_OPT_FLAG,
-     .shown_as = "history"},
-    {"archives", NULL, "expired archives", .type = DR_OPT_FLAG},
-    {"all", NULL, "leftovers, failed and ended operations, history and archives",
+    {"groups", nullptr, "the same as --failed", .type = DR_OPT_ALIAS},
+    {"queue", nullptr, "ended operations and their steps, older than 7d", .type = DR_OPT_FLAG},
+    {"state", nullptr, "audit and history of removed operations, older than 30d",
+     .type = DR_OPT_FLAG, .shown_as = "history"},
+    {"archives", nullptr, "expired archives", .type = DR_OPT_FLAG},
+    {"all", nullptr, "leftovers, failed and ended operations, history and archives",
      .type = DR_OPT_FLAG},
     {"same-database", "OP", "the database at this operation's address replaces its own",
      .type = DR_OPT_U64},
-    {0},
+    {},
 };
-static const struct dr_option rollback_options[] = {OPT_ROLLBACK, {0}};
-static const struct dr_option archive_restore_options[] = {DR_OPTIONS_RESTORE, OPT_ROLLBACK, {0}};
+static const struct dr_option rollback_options[] = {OPT_ROLLBACK, {}};
+static const struct dr_option archive_restore_options[] = {DR_OPTIONS_RESTORE, OPT_ROLLBACK, {}};
 static const struct dr_option migrate_options[] = {
-    {"dry-run", NULL, "check the state and the bucket, and show what would be moved",
+    {"dry-run", nullptr, "check the state and the bucket, and show what would be moved",
      .type = DR_OPT_FLAG},
-    {0},
+    {},
 };
 static const struct dr_option health_options[] = {
-    {"recover", NULL, "repair what can be repaired automatically", .type = DR_OPT_FLAG},
+    {"recover", nullptr, "repair what can be repaired automatically", .type = DR_OPT_FLAG},
     {"keep", "NODE,...|all",
      "if the recovery asks: whose Manticore copies to keep, best first; all merges them",
      .type = DR_OPT_TEXT},
-    {0},
+    {},
 };
 static const struct dr_option alert_options[] = {
-    {"dry-run", NULL, "send nothing", .type = DR_OPT_FLAG},
-    {0},
+    {"dry-run", nullptr, "send nothing", .type = DR_OPT_FLAG},
+    {},
 };
 static const struct dr_option stores_options[] = {
-    {"connect", NULL, "also log in to each store", .type = DR_OPT_FLAG},
-    {0},
+    {"connect", nullptr, "also log in to each store", .type = DR_OPT_FLAG},
+    {},
 };
 static const struct dr_option policy_run_options[] = {
-    {"due", NULL, "run every policy whose time has come", .type = DR_OPT_FLAG},
-    {0},
+    {"due", nullptr, "run every policy whose time has come", .type = DR_OPT_FLAG},
+    {},
 };
 static const struct dr_option policy_list_options[] = {
-    {"measure", NULL, "ask the stores for their oldest overdue item", .type = DR_OPT_FLAG},
-    {0},
+    {"measure", nullptr, "ask the stores for their oldest overdue item", .type = DR_OPT_FLAG},
+    {},
 };
 static const struct dr_option policy_runs_options[] = {
     {"limit", "N", "at most N runs (default 20, 0 for all)", .type = DR_OPT_U64},
-    {0},
+    {},
 };
 static const struct dr_option policy_pause_options[] = {
-    {"all", NULL, "all policies, except those that a rollback has suspended", .type = DR_OPT_FLAG},
+    {"all", nullptr, "all policies, except those that a rollback has suspended",
+     .type = DR_OPT_FLAG},
     OPT_REASON,
-    {0},
+    {},
 };
 static const struct dr_option policy_report_options[] = {
     {"from", "T", "start of the period (UTC), such as 2026-01-01 (default: 30 days before its end)",
@@ -271,39 +274,39 @@ static const struct dr_option policy_report_options[] = {
     {"to", "T", "its end, inclusive; a date means the whole day (default: now)",
      .type = DR_OPT_TEXT},
     {"output", "FILE", "write it there instead of to standard output", .type = DR_OPT_TEXT},
-    {0},
+    {},
 };
-static const struct dr_option policy_approve_options[] = {OPT_REASON, {0}};
+static const struct dr_option policy_approve_options[] = {OPT_REASON, {}};
 static const struct dr_option import_options[] = {
-    {"dry-run", NULL, "check the archives and show what would be imported", .type = DR_OPT_FLAG},
-    {0},
+    {"dry-run", nullptr, "check the archives and show what would be imported", .type = DR_OPT_FLAG},
+    {},
 };
 static const struct dr_option show_options[] = {
     DR_OPTIONS_LOOK,
     {"limit", "N", "at most N rows (default 20, 0 for all)", .type = DR_OPT_U64},
     {"after", "POSITION", "begin at a batch that a message names", .type = DR_OPT_TEXT},
-    {0},
+    {},
 };
 static const struct dr_option find_options[] = {
     DR_OPTIONS_LOOK,
     {"value", "TEXT", "only rows with this id or address in any column", .type = DR_OPT_TEXT},
     {"limit", "N", "at most N rows (default 100, up to 10,000)", .type = DR_OPT_U64},
-    {0},
+    {},
 };
 static const struct dr_option export_options[] = {
     {"format", "jsonl|csv|parquet|sql|bson", "format of the export (default jsonl)",
      .type = DR_OPT_TEXT},
     {"output", "FOLDER", "write one file for each table here, or to s3://BUCKET/PREFIX",
      .type = DR_OPT_TEXT},
-    {"exact", NULL, "CSV for a database: do not protect text from spreadsheets",
+    {"exact", nullptr, "CSV for a database: do not protect text from spreadsheets",
      .type = DR_OPT_FLAG},
     DR_OPTIONS_LOOK,
     DR_OPTIONS_PERIOD,
-    {0},
+    {},
 };
 static const struct dr_option expire_options[] = {
-    {"due", NULL, "all expired archives", .type = DR_OPT_FLAG},
-    {0},
+    {"due", nullptr, "all expired archives", .type = DR_OPT_FLAG},
+    {},
 };
 
 /* Why a command cannot go to a daemon. */
@@ -725,13 +728,13 @@ static const struct dr_command other_commands[] = {
 static struct dr_command command_of(const struct dr_kind *kind)
 {
     const struct dr_form *form = kind->form;
-    const uint32_t words = form->name_key != NULL ? 1 : 0;
+    const uint32_t words = form->name_key != nullptr ? 1 : 0;
     return (struct dr_command){
-        .name = form->shown_as != NULL ? form->shown_as : form->command,
-        .sent_as = form->shown_as != NULL ? form->command : NULL,
-        .args = words == 0                ? ""
-                : form->name_word != NULL ? form->name_word
-                                          : "NAME",
+        .name = form->shown_as != nullptr ? form->shown_as : form->command,
+        .sent_as = form->shown_as != nullptr ? form->command : nullptr,
+        .args = words == 0                   ? ""
+                : form->name_word != nullptr ? form->name_word
+                                             : "NAME",
         .words_min = form->takes_words ? 0 : words,
         .words_max = form->takes_words ? FORM_WORDS_MAX : words,
         .summary = form->summary,
@@ -755,8 +758,8 @@ void dr_commands_register(void)
     for (size_t i = 0; i < sizeof start_commands / sizeof start_commands[0]; i++) {
         dr_command_add(start_commands[i]);
     }
-    for (uint32_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
-        if (kind->form != NULL) {
+    for (uint32_t i = 0; (kind = dr_kinds_at(i)) != nullptr; i++) {
+        if (kind->form != nullptr) {
             dr_command_add(command_of(kind));
         }
     }

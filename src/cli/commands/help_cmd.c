@@ -45,11 +45,11 @@ enum dr_code dr_cli_version(struct dr_cli *c, int *exit_out, struct dr_err *err)
 
 enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     uint32_t used = 0;
-    const char *words = NULL;
+    const char *words = nullptr;
     const struct dr_command *command = dr_command_find(c->word, c->word_count, &used);
-    if (command != NULL) {
+    if (command != nullptr) {
         words = command->name;
         dr_help_command(command, &out);
     } else if (c->word_count == 0) {
@@ -62,7 +62,7 @@ enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return dr_command_unknown(c->word, c->word_count, err);
     }
     /* --help beside a command's usual options still prints text. */
-    const bool is_beside_command = command != NULL && dr_args_has(c->args, "help");
+    const bool is_beside_command = command != nullptr && dr_args_has(c->args, "help");
     if (dr_args_has(c->args, "json") && !is_beside_command) {
         return dr_cli_put_json(dr_help_json(words), err);
     }
@@ -72,7 +72,7 @@ enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
 
 enum dr_code dr_cli_manual(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     if (c->word_count == 0) {
         dr_help_manual(&out);
     } else if (!dr_help_group_manual(c->word[0], &out)) {
@@ -85,7 +85,7 @@ enum dr_code dr_cli_manual(struct dr_cli *c, int *exit_out, struct dr_err *err)
 
 enum dr_code dr_cli_completion(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     DR_TRY(dr_help_completion(c->word[0], &out, err));
     dr_cli_put_text(&out);
     return DR_OK;

@@ -37,7 +37,7 @@ static const char *name_for_daemon(const struct dr_given *given)
 static json_t *arguments_of(const struct dr_cli *c)
 {
     json_t *list = json_array();
-    const char *command = c->command->sent_as != NULL ? c->command->sent_as : c->command->name;
+    const char *command = c->command->sent_as != nullptr ? c->command->sent_as : c->command->name;
     for (const char *name = command; *name != '\0'; name += strspn(name, " ")) {
         const size_t length = strcspn(name, " ");
         dr_json_push(&list, json_stringn(name, length));
@@ -47,8 +47,8 @@ static json_t *arguments_of(const struct dr_cli *c)
         const struct dr_given *given = &c->args->given[i];
         if (is_forwarded(c, given->option)) {
             dr_json_push(&list, json_sprintf("--%s%s%s", name_for_daemon(given),
-                                             given->text != NULL ? "=" : "",
-                                             given->text != NULL ? given->text : ""));
+                                             given->text != nullptr ? "=" : "",
+                                             given->text != nullptr ? given->text : ""));
         }
     }
     if (c->is_dry_run && !dr_args_has(c->args, "dry-run")) {
@@ -66,8 +66,8 @@ enum dr_code dr_cli_call_body(const struct dr_cli *c, json_t **out, struct dr_er
     *out = json_pack("{s:o, s:b}", "arguments", arguments_of(c), "terminal",
                      (int)dr_cli_has_terminal(c));
     dr_cli_hide_urls(c->args);
-    return *out == NULL ? dr_fail(err, DR_USAGE, "arguments for a daemon must be valid UTF-8")
-                        : DR_OK;
+    return *out == nullptr ? dr_fail(err, DR_USAGE, "arguments for a daemon must be valid UTF-8")
+                           : DR_OK;
 }
 
 /* --- one call --------------------------------------------------------------------------------- */
@@ -76,11 +76,12 @@ enum dr_code dr_cli_call_body(const struct dr_cli *c, json_t **out, struct dr_er
 static enum dr_code write_report(struct dr_cli *c, const json_t *output, enum dr_code rc,
                                  struct dr_err *err)
 {
-    struct dr_err own = {0};
-    const char *path = dr_args_text(c->args, "report", NULL);
+    struct dr_err own = {};
+    const char *path = dr_args_text(c->args, "report", nullptr);
     const json_t *report = json_object_get(output, "report");
     c->has_reported = c->has_reported || json_is_object(report);
-    if (path == NULL || !json_is_object(report) || dr_report_write(path, report, &own) == DR_OK) {
+    if (path == nullptr || !json_is_object(report) ||
+        dr_report_write(path, report, &own) == DR_OK) {
         return rc;
     }
     if (rc == DR_OK && dr_json_get_count(output, "exit_code") == DR_EXIT_DONE) {
@@ -110,7 +111,7 @@ static enum dr_code send_with_width(struct dr_cli *c, const struct dr_cli_reques
         return rc;
     }
     json_decref(*output_out);
-    *output_out = NULL;
+    *output_out = nullptr;
     dr_err_clear(err);
     return dr_cli_request(c, request, output_out, err);
 }
@@ -118,7 +119,7 @@ static enum dr_code send_with_width(struct dr_cli *c, const struct dr_cli_reques
 enum dr_code dr_cli_call(struct dr_cli *c, const json_t *body, json_t **output_out, int *exit_out,
                          struct dr_err *err)
 {
-    const bool has_ended = json_object_get(body, "ended") != NULL;
+    const bool has_ended = json_object_get(body, "ended") != nullptr;
     const struct dr_cli_request request = {
         .method = "POST",
         .path = "/commands",
@@ -132,7 +133,7 @@ enum dr_code dr_cli_call(struct dr_cli *c, const json_t *body, json_t **output_o
         return dr_fail(
             err, DR_UNSUPPORTED,
             "%s is not a daemon that runs commands; check the URL, or upgrade the daemon",
-            c->server != NULL ? c->server : c->owner.url);
+            c->server != nullptr ? c->server : c->owner.url);
     }
     dr_cli_write(dr_json_get_string(*output_out, "stdout"), stdout);
     (void)fflush(stdout);
@@ -151,11 +152,11 @@ enum dr_code dr_cli_answer_question(struct dr_cli *c, const json_t *output, stru
 enum dr_code dr_cli_call_about(struct dr_cli *c, json_t *body, const char *stage, int64_t op_id,
                                int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *output = NULL;
+    DR_AUTO(json) json_t *output = nullptr;
     DR_AUTO(json)
     json_t *about = json_pack("{s:O, s:I}", "arguments", json_object_get(body, "arguments"), stage,
                               (json_int_t)op_id);
-    return about == NULL ? dr_fail_text(err) : dr_cli_call(c, about, &output, exit_out, err);
+    return about == nullptr ? dr_fail_text(err) : dr_cli_call(c, about, &output, exit_out, err);
 }
 
 /* --- following -------------------------------------------------------------------------------- */
@@ -185,7 +186,7 @@ static enum dr_code call_and_ask(struct dr_cli *c, json_t *body, json_t **output
 {
     enum dr_code rc = call_to_start(c, body, output_out, exit_out, err);
     json_t *target = json_object_get(json_object_get(*output_out, "question"), "target");
-    if (target == NULL) {
+    if (target == nullptr) {
         return rc;
     }
     atomic_store(&c->stop->is_graceful, false); /* nothing has started yet */
@@ -195,19 +196,19 @@ static enum dr_code call_and_ask(struct dr_cli *c, json_t *body, json_t **output
     DR_TRY(dr_cli_answer_question(c, *output_out, err));
     DR_TRY(dr_json_set(body, "confirmed", json_incref(target), err));
     json_decref(*output_out);
-    *output_out = NULL;
+    *output_out = nullptr;
     return call_to_start(c, body, output_out, exit_out, err);
 }
 
 enum dr_code dr_cli_forward(struct dr_cli *c, bool *is_moving_out, int *exit_out,
                             struct dr_err *err)
 {
-    DR_AUTO(json) json_t *body = NULL;
-    DR_AUTO(json) json_t *output = NULL;
-    DR_AUTO(json) json_t *op = NULL;
+    DR_AUTO(json) json_t *body = nullptr;
+    DR_AUTO(json) json_t *output = nullptr;
+    DR_AUTO(json) json_t *op = nullptr;
     DR_TRY(dr_cli_call_body(c, &body, err));
     DR_TRY(call_and_ask(c, body, &output, exit_out, err));
-    if (is_moving_out != NULL) {
+    if (is_moving_out != nullptr) {
         *is_moving_out = dr_json_get_flag(output, "moving");
     }
     const int64_t op_id = (int64_t)dr_json_get_count(output, "follow");

@@ -26,7 +26,7 @@ static bool has(const json_t *op, const char *key, const char *text)
 
 static bool has_ended(const json_t *op)
 {
-    return dr_json_get_present(op, "ended_at") != NULL;
+    return dr_json_get_present(op, "ended_at") != nullptr;
 }
 
 static json_int_t count_of(const json_t *op, const char *group, const char *key)
@@ -62,7 +62,7 @@ static bool is_any(const json_t *op)
 
 static bool has_kept_archive(const json_t *op)
 {
-    return dr_json_get_present(op, "archive_until") != NULL && !is_restore(op);
+    return dr_json_get_present(op, "archive_until") != nullptr && !is_restore(op);
 }
 
 /* Also true after a rollback, so that a repeated command undoes no second operation, and for an
@@ -117,13 +117,13 @@ static const struct use {
     const char *wanted;   /* follows "an operation that"; NULL: if none fits, the command answers */
     enum dr_code refusal; /* if only an older one fits */
 } uses[] = {
-    [DR_USES_ANY] = {is_any, NULL, DR_REFUSED},
+    [DR_USES_ANY] = {is_any, nullptr, DR_REFUSED},
     [DR_USES_ROWS] = {has_rows, "has archived rows", DR_REFUSED},
     [DR_USES_ARCHIVE] = {has_archive, "has an archive", DR_REFUSED},
     [DR_USES_KEPT_ARCHIVE] = {has_kept_archive, "has an archive", DR_NOT_FOUND},
     [DR_USES_CHANGES] = {has_changes, "has changed anything", DR_REFUSED},
-    [DR_USES_OPEN] = {is_open, NULL, DR_REFUSED},
-    [DR_USES_RESUMABLE] = {is_resumable, NULL, DR_REFUSED},
+    [DR_USES_OPEN] = {is_open, nullptr, DR_REFUSED},
+    [DR_USES_RESUMABLE] = {is_resumable, nullptr, DR_REFUSED},
     [DR_USES_QUARANTINE] = {has_quarantine, "has steps in quarantine", DR_REFUSED},
     [DR_USES_UNDONE] = {is_undone, "was rolled back", DR_REFUSED},
     [DR_USES_UNDONE_OR_RESTORE] = {is_undone_or_restore, "was rolled back or is a restore",
@@ -134,7 +134,7 @@ static const struct use {
 static struct dr_last rule_of(const struct dr_cli *c)
 {
     const struct dr_last *rule = &c->command->last;
-    for (uint32_t i = 0; rule->other_options != NULL && i < c->args->given_count; i++) {
+    for (uint32_t i = 0; rule->other_options != nullptr && i < c->args->given_count; i++) {
         if (dr_is_listed(c->args->given[i].option->name, rule->other_options)) {
             return (struct dr_last){.uses = rule->other_uses};
         }
@@ -148,9 +148,9 @@ static struct dr_last rule_of(const struct dr_cli *c)
 static enum dr_code read_page(struct dr_cli *c, int64_t before, json_t **out, struct dr_err *err)
 {
     const uint32_t limit = before == INT64_MAX ? FIRST_PAGE_OPS : PAGE_OPS;
-    if (c->server != NULL) {
+    if (c->server != nullptr) {
         char path[PATH_BYTES];
-        DR_AUTO(json) json_t *page = NULL;
+        DR_AUTO(json) json_t *page = nullptr;
         const struct dr_cli_request request = {
             .method = "GET", .path = path, .is_repeatable = true};
         (void)snprintf(path, sizeof path, "/operations?limit=%u&before=%lld", limit,
@@ -193,7 +193,7 @@ static enum dr_code search(struct dr_cli *c, const struct use *use, json_t *late
 {
     bool is_newest = true;
     for (int64_t before = INT64_MAX, pages = 0; before != 0 && pages < PAGES_MAX; pages++) {
-        DR_AUTO(json) json_t *page = NULL;
+        DR_AUTO(json) json_t *page = nullptr;
         DR_TRY(read_page(c, before, &page, err));
         before = 0;
         DR_JSON_EACH (op, page) {
@@ -243,7 +243,7 @@ static const json_t *find_obstacle(enum dr_passes passes, const json_t *later, c
             return op;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* --- answering -------------------------------------------------------------------------------- */
@@ -259,7 +259,7 @@ static void describe(const json_t *op, struct dr_str *out)
 
 static void take(struct dr_cli *c, const json_t *op, bool is_newest)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     (void)snprintf(c->last_text, sizeof c->last_text, "%lld", (long long)id_of(op));
     describe(op, &text);
     if (!is_newest) {
@@ -273,7 +273,7 @@ static void take(struct dr_cli *c, const json_t *op, bool is_newest)
 static enum dr_code refuse(const struct dr_cli *c, struct dr_last rule, const json_t *later,
                            const json_t *found, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     const json_t *obstacle = find_obstacle(rule.passes, later, found);
     const int64_t source = source_of(obstacle, later);
     dr_str_addf(&text, "%s cannot use operation %lld, and last goes no further back; ",
@@ -294,24 +294,24 @@ enum dr_code dr_cli_find_last(struct dr_cli *c, struct dr_err *err)
     if (c->last_text[0] != '0') {
         return DR_OK;
     }
-    DR_AUTO(json) json_t *found = NULL;
+    DR_AUTO(json) json_t *found = nullptr;
     DR_AUTO(json) json_t *later = json_array();
     const struct dr_last rule = rule_of(c);
     const struct use *use = &uses[rule.uses];
     DR_TRY(search(c, use, later, &found, err));
     const json_t *newest_unfit = find_obstacle(DR_PASSES_NOTHING, later, found);
-    if (found != NULL && find_obstacle(rule.passes, later, found) != NULL) {
+    if (found != nullptr && find_obstacle(rule.passes, later, found) != nullptr) {
         c->error_source = DR_AT_NOTHING;
         return refuse(c, rule, later, found, err);
     }
-    if (found != NULL) {
-        take(c, found, newest_unfit == NULL);
+    if (found != nullptr) {
+        take(c, found, newest_unfit == nullptr);
         return DR_OK;
     }
-    if (newest_unfit == NULL) {
+    if (newest_unfit == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "there is no last operation: nothing was run yet");
     }
-    if (use->wanted != NULL) {
+    if (use->wanted != nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "no recent operation %s; drover status lists them",
                        use->wanted);
     }

@@ -33,7 +33,7 @@ const char *dr_reach_why_local(const struct dr_cli *c)
 {
     const struct dr_reach *reach = &c->command->reach;
     if (reach->way == DR_WAY_LOCAL) {
-        return reach->why_local != NULL ? reach->why_local : "it has no remote form";
+        return reach->why_local != nullptr ? reach->why_local : "it has no remote form";
     }
     for (uint32_t i = 0; reach->way == DR_WAY_SENT && i < c->args->given_count; i++) {
         struct dr_access_rule rule;
@@ -41,7 +41,7 @@ const char *dr_reach_why_local(const struct dr_cli *c)
             return "with --map, --people-from or --output, it uses files of this machine";
         }
     }
-    return names_a_path(c) ? "with a path, it reads the archive from this machine" : NULL;
+    return names_a_path(c) ? "with a path, it reads the archive from this machine" : nullptr;
 }
 
 /* A job's other options have become its keys on the client, and are dropped. */
@@ -77,7 +77,7 @@ enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_args *args, struct
     /* A path reaches the archives of every data folder that the daemon's user can read. */
     if (dr_command_is(c->command, "archive import") && c->word_count > 0) {
         DR_TRY(dr_cli_need(c, DR_ROLE_ROWS, "an import from a path", err));
-        if (c->word[0][0] != '/' && strstr(c->word[0], "://") == NULL) {
+        if (c->word[0][0] != '/' && strstr(c->word[0], "://") == nullptr) {
             return dr_fail(
                 err, DR_USAGE,
                 "with a daemon, PATH must be an absolute path on its machine, or an s3:// "
@@ -90,7 +90,7 @@ enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_args *args, struct
 /* A command may have an option of the same name. */
 static bool has_global(const struct dr_args *a, const char *name)
 {
-    return dr_args_given(a, dr_option_find(dr_global_options(), name)) != NULL;
+    return dr_args_given(a, dr_option_find(dr_global_options(), name)) != nullptr;
 }
 
 /* Ignoring them would put an archive in another place than was asked for, or in the clear. */
@@ -110,20 +110,20 @@ static enum dr_code refuse_settings(const struct dr_args *a, struct dr_err *err)
 
 enum dr_code dr_cli_choose_server(struct dr_cli *c, struct dr_err *err)
 {
-    const char *given = dr_args_text(c->args, "server", NULL);
+    const char *given = dr_args_text(c->args, "server", nullptr);
     const char *variable = getenv("DROVER_SERVER");
     const char *why_local = dr_reach_why_local(c);
-    if (given != NULL && given[0] == '\0') { /* an unset variable must not mean "run here" */
+    if (given != nullptr && given[0] == '\0') { /* an unset variable must not mean "run here" */
         return dr_fail(err, DR_USAGE, "--server needs the URL of a daemon");
     }
-    if (given != NULL && why_local != NULL) {
+    if (given != nullptr && why_local != nullptr) {
         return dr_fail(err, DR_USAGE, "drover %s cannot be used with --server: %s",
                        c->command->name, why_local);
     }
     c->server = given;
-    if (given == NULL && why_local == NULL && variable != NULL && variable[0] != '\0' &&
+    if (given == nullptr && why_local == nullptr && variable != nullptr && variable[0] != '\0' &&
         !has_global(c->args, "data") && !has_global(c->args, "state")) {
         c->server = variable;
     }
-    return c->server != NULL ? refuse_settings(c->args, err) : DR_OK;
+    return c->server != nullptr ? refuse_settings(c->args, err) : DR_OK;
 }

@@ -7,7 +7,7 @@ static const struct dr_option *options_of_words(void *arg, const char *const *wo
 {
     uint32_t used = 0;
     const struct dr_command *command = dr_command_find(word, word_count, &used);
-    return command != NULL ? command->options : NULL;
+    return command != nullptr ? command->options : nullptr;
 }
 
 /* Find the command; --help turns any of them into its own help. */
@@ -22,7 +22,7 @@ static enum dr_code choose_command(struct dr_cli *c, struct dr_args *a, struct d
         return DR_OK;
     }
     c->command = dr_command_find(a->word, a->word_count, &used);
-    if (c->command == NULL) {
+    if (c->command == nullptr) {
         return dr_command_unknown(a->word, a->word_count, err);
     }
     c->word = a->word + used;
@@ -42,8 +42,8 @@ enum dr_code dr_cli_read_command(struct dr_cli *c, int argc, const char *const *
                                  const struct dr_option *global, struct dr_args *args,
                                  struct dr_err *err)
 {
-    const enum dr_code rc = dr_args_parse(argc, argv, global, options_of_words, NULL, args, err);
-    if (args->unknown != NULL) {
+    const enum dr_code rc = dr_args_parse(argc, argv, global, options_of_words, nullptr, args, err);
+    if (args->unknown != nullptr) {
         return dr_option_unknown(args, global, err);
     }
     return rc == DR_OK ? choose_command(c, args, err) : rc;

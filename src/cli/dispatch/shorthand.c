@@ -15,7 +15,7 @@ static const char last_word[] = "last";
 static bool is_path(const struct dr_cli *c, const char *word)
 {
     const char *args = c->command->args;
-    return (strstr(args, "PATH") != NULL || strstr(args, "JOB") != NULL) &&
+    return (strstr(args, "PATH") != nullptr || strstr(args, "JOB") != nullptr) &&
            (access(word, F_OK) == 0 || strcspn(word, "/") < strcspn(word, "="));
 }
 
@@ -36,17 +36,17 @@ static enum dr_code read_conditions(struct dr_cli *c, struct dr_args *a, struct 
     DR_AUTO(json) json_t *filter = json_object();
     const struct dr_option *o = dr_option_find(c->command->options, "filter");
     const struct dr_given *given = dr_args_given(a, o);
-    const size_t at = given != NULL ? (size_t)(given - a->given) : a->given_count;
-    const bool is_json = given != NULL && (given->text[strspn(given->text, " \t\r\n")] == '{' ||
-                                           strchr(given->text, '=') == NULL);
+    const size_t at = given != nullptr ? (size_t)(given - a->given) : a->given_count;
+    const bool is_json = given != nullptr && (given->text[strspn(given->text, " \t\r\n")] == '{' ||
+                                              strchr(given->text, '=') == nullptr);
     uint32_t kept =
-        c->word_count > 0 &&
-        (c->command->words_min > 0 || strpbrk(c->word[0], "=<>") == NULL || is_path(c, c->word[0]));
-    while (kept > 0 && kept < c->word_count && strstr(c->command->args, "OP...") != NULL &&
-           strpbrk(c->word[kept], "=<>") == NULL) {
+        c->word_count > 0 && (c->command->words_min > 0 || strpbrk(c->word[0], "=<>") == nullptr ||
+                              is_path(c, c->word[0]));
+    while (kept > 0 && kept < c->word_count && strstr(c->command->args, "OP...") != nullptr &&
+           strpbrk(c->word[kept], "=<>") == nullptr) {
         kept++;
     }
-    DR_TRY(given == NULL || is_json ? DR_OK : add_condition(filter, given->text, err));
+    DR_TRY(given == nullptr || is_json ? DR_OK : add_condition(filter, given->text, err));
     for (uint32_t i = kept; i < c->word_count; i++) {
         DR_TRY(add_condition(filter, c->word[i], err));
     }
@@ -60,7 +60,7 @@ static enum dr_code read_conditions(struct dr_cli *c, struct dr_args *a, struct 
     c->word_count = kept;
     c->filter_text = dr_json_text(filter);
     a->given[at] = (struct dr_given){.option = o, .text = c->filter_text};
-    a->given_count += given == NULL;
+    a->given_count += given == nullptr;
     return DR_OK;
 }
 
@@ -68,18 +68,18 @@ static enum dr_code read_conditions(struct dr_cli *c, struct dr_args *a, struct 
 
 enum dr_code dr_cli_read_shorthand(struct dr_cli *c, struct dr_args *a, struct dr_err *err)
 {
-    for (uint32_t i = 0; c->served != NULL && i < a->given_count; i++) {
+    for (uint32_t i = 0; c->served != nullptr && i < a->given_count; i++) {
         if (dr_option_takes_last(a->given[i].option, a->given[i].text)) {
             return dr_fail(err, DR_USAGE, "a daemon needs the operation's number, not \"last\"");
         }
     }
-    if (c->served != NULL) {
+    if (c->served != nullptr) {
         return DR_OK;
     }
-    if (strstr(c->command->args, "COLUMN=VALUE") != NULL) {
+    if (strstr(c->command->args, "COLUMN=VALUE") != nullptr) {
         DR_TRY(read_conditions(c, a, err));
     }
-    if (c->word_count > 0 && strstr(c->command->args, "OP") != NULL &&
+    if (c->word_count > 0 && strstr(c->command->args, "OP") != nullptr &&
         strcmp(c->word[0], last_word) == 0 && !is_path(c, last_word)) {
         a->word[c->word - a->word] = c->last_text;
         c->last_text[0] = '0';

@@ -23,7 +23,7 @@ static bool starts_group(const struct dr_command *table, uint32_t i)
 /* A placeholder such as "rows|drop" lists its values; "JOB|OP" does not. */
 static bool is_choice(const char *placeholder)
 {
-    return strchr(placeholder, '|') != NULL && placeholder[0] >= 'a' && placeholder[0] <= 'z';
+    return strchr(placeholder, '|') != nullptr && placeholder[0] >= 'a' && placeholder[0] <= 'z';
 }
 
 static void add_first_words(struct dr_str *out)
@@ -53,13 +53,13 @@ static void add_values(const char *placeholder, struct dr_str *out)
 
 static bool takes_operation(const char *placeholder)
 {
-    return strstr(placeholder, "OP") != NULL;
+    return strstr(placeholder, "OP") != nullptr;
 }
 
 static bool takes_file(const char *placeholder)
 {
-    return strstr(placeholder, "JOB") != NULL || strstr(placeholder, "FILE") != NULL ||
-           strstr(placeholder, "DIR") != NULL || strstr(placeholder, "PATH") != NULL;
+    return strstr(placeholder, "JOB") != nullptr || strstr(placeholder, "FILE") != nullptr ||
+           strstr(placeholder, "DIR") != nullptr || strstr(placeholder, "PATH") != nullptr;
 }
 
 static void add_shell_reply(const char *placeholder, struct dr_str *out)
@@ -75,14 +75,14 @@ static void add_shell_options(const char *command, const struct dr_option *optio
 {
     const char *space = command[0] != '\0' ? " " : "";
     dr_str_addf(out, "    '%s%s -') REPLY='", space, command);
-    for (const struct dr_option *o = options; o->name != NULL; o++) {
+    for (const struct dr_option *o = options; o->name != nullptr; o++) {
         if (dr_option_is_listed(o)) {
             dr_str_addf(out, " --%s", dr_option_shown(o));
         }
     }
     dr_str_add(out, "' ;;\n");
-    for (const struct dr_option *o = options; o->name != NULL; o++) {
-        if (o->value != NULL && dr_option_is_listed(o)) {
+    for (const struct dr_option *o = options; o->name != nullptr; o++) {
+        if (o->value != nullptr && dr_option_is_listed(o)) {
             dr_str_addf(out, "    '%s%s --%s') ", space, command, dr_option_shown(o));
             add_shell_reply(o->value, out);
         }
@@ -168,13 +168,13 @@ static void add_fish_values(const char *placeholder, struct dr_str *out)
 static void add_fish_options(const char *command, const struct dr_option *options,
                              struct dr_str *out)
 {
-    for (const struct dr_option *o = options; o->name != NULL; o++) {
+    for (const struct dr_option *o = options; o->name != nullptr; o++) {
         if (!dr_option_is_listed(o)) {
             continue;
         }
         dr_str_addf(out, "complete -c drover -n '__drover_starts drover %s' -l %s", command,
                     dr_option_shown(o));
-        if (o->value != NULL) {
+        if (o->value != nullptr) {
             dr_str_add(out, " -r");
             add_fish_values(o->value, out);
         }
@@ -188,8 +188,8 @@ static void add_fish(struct dr_str *out)
     const struct dr_command *c = dr_command_table(&count);
     dr_str_add(out, completion_fish_txt);
     dr_str_add(out, "set -g __drover_options");
-    for (const struct dr_option *o = dr_global_options(); o->name != NULL; o++) {
-        dr_str_addf(out, " %s%s", o->name, o->value != NULL ? "=" : "");
+    for (const struct dr_option *o = dr_global_options(); o->name != nullptr; o++) {
+        dr_str_addf(out, " %s%s", o->name, o->value != nullptr ? "=" : "");
     }
     dr_str_addc(out, '\n');
     add_fish_options("", dr_global_options(), out);

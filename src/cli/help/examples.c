@@ -24,11 +24,11 @@ bool dr_example_next(struct dr_example *example)
     enum { FILES = 2 };
     static const char *const files[FILES] = {examples_txt, examples_more_txt};
     const struct dr_store_description *const *stores = dr_store_descriptions();
-    for (unsigned i = example->source; i < FILES || stores[i - FILES] != NULL; i++) {
-        const struct dr_store_purge *purge = i < FILES ? NULL : stores[i - FILES]->purge;
-        const char *text = i < FILES ? files[i] : purge != NULL ? purge->examples : NULL;
+    for (unsigned i = example->source; i < FILES || stores[i - FILES] != nullptr; i++) {
+        const struct dr_store_purge *purge = i < FILES ? nullptr : stores[i - FILES]->purge;
+        const char *text = i < FILES ? files[i] : purge != nullptr ? purge->examples : nullptr;
         const bool is_shared = i > FILES && purge == stores[i - FILES - 1]->purge;
-        if (text != NULL && !is_shared && read_pair(text, example)) {
+        if (text != nullptr && !is_shared && read_pair(text, example)) {
             return true;
         }
         *example = (struct dr_example){.is_more = true, .source = i + 1};

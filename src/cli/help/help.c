@@ -18,7 +18,7 @@ enum { EXAMPLES_SHOWN = 2, FEW_OPTIONS = 8, TEXT_WIDTH = 76, LINE_WIDTH = 80, NA
 static void add_item(const char *name, const char *meaning, struct dr_str *out)
 {
     DR_AUTO(free) char *indent = dr_asprintf("  %*s  ", NAME_WIDTH, "");
-    DR_AUTO(str) struct dr_str filled = {0};
+    DR_AUTO(str) struct dr_str filled = {};
     dr_help_fill(meaning, indent, LINE_WIDTH, &filled);
     if (strlen(name) > NAME_WIDTH) {
         dr_str_addf(out, "  %s\n%s", name, dr_str_text(&filled));
@@ -30,8 +30,8 @@ static void add_item(const char *name, const char *meaning, struct dr_str *out)
 static void add_option(const struct dr_option *o, struct dr_str *out)
 {
     char left[64];
-    (void)snprintf(left, sizeof left, "--%s%s%s", dr_option_shown(o), o->value != NULL ? " " : "",
-                   o->value != NULL ? o->value : "");
+    (void)snprintf(left, sizeof left, "--%s%s%s", dr_option_shown(o),
+                   o->value != nullptr ? " " : "", o->value != nullptr ? o->value : "");
     add_item(left, o->help, out);
 }
 
@@ -39,7 +39,7 @@ static void add_option(const struct dr_option *o, struct dr_str *out)
 static enum dr_option_rank rank_in(const struct dr_option *options, const struct dr_option *o)
 {
     size_t count = 0;
-    while (options[count].name != NULL) {
+    while (options[count].name != nullptr) {
         count++;
     }
     return count <= FEW_OPTIONS ? DR_OPTION_COMMON : dr_option_rank_of(o);
@@ -56,10 +56,10 @@ static size_t order_in(const struct dr_option *options, const struct dr_option *
 const struct dr_option *dr_help_next_option(const struct dr_option *options,
                                             const struct dr_option *previous)
 {
-    const size_t from = previous != NULL ? order_in(options, previous) + 1 : 0;
-    const struct dr_option *next = NULL;
+    const size_t from = previous != nullptr ? order_in(options, previous) + 1 : 0;
+    const struct dr_option *next = nullptr;
     size_t next_order = SIZE_MAX;
-    for (const struct dr_option *o = options; o->name != NULL; o++) {
+    for (const struct dr_option *o = options; o->name != nullptr; o++) {
         const size_t order = order_in(options, o);
         if (dr_option_is_listed(o) && order >= from && order < next_order) {
             next = o;
@@ -73,12 +73,12 @@ static void add_options(const struct dr_option *options, struct dr_str *out)
 {
     static const char *const headings[DR_OPTION_RANKS] = {"options", "more options",
                                                           "speed and quiet hours"};
-    const struct dr_option *previous = NULL;
-    for (const struct dr_option *o = dr_help_next_option(options, NULL); o != NULL;
+    const struct dr_option *previous = nullptr;
+    for (const struct dr_option *o = dr_help_next_option(options, nullptr); o != nullptr;
          o = dr_help_next_option(options, o)) {
         const enum dr_option_rank rank = rank_in(options, o);
-        if (previous == NULL || rank != rank_in(options, previous)) {
-            dr_str_addf(out, "\n%s:\n", headings[previous == NULL ? DR_OPTION_COMMON : rank]);
+        if (previous == nullptr || rank != rank_in(options, previous)) {
+            dr_str_addf(out, "\n%s:\n", headings[previous == nullptr ? DR_OPTION_COMMON : rank]);
         }
         add_option(o, out);
         previous = o;
@@ -88,7 +88,7 @@ static void add_options(const struct dr_option *options, struct dr_str *out)
 static void add_usage(const struct dr_command *c, struct dr_str *out)
 {
     dr_str_addf(out, "drover %s%s%s%s", c->name, c->args[0] != '\0' ? " " : "", c->args,
-                c->options[0].name != NULL ? " [OPTIONS]" : "");
+                c->options[0].name != nullptr ? " [OPTIONS]" : "");
 }
 
 static void add_line(const struct dr_command *c, struct dr_str *out)
@@ -96,13 +96,13 @@ static void add_line(const struct dr_command *c, struct dr_str *out)
     char left[64];
     const char *more = strstr(c->args, " [COLUMN"); /* too long for a list */
     (void)snprintf(left, sizeof left, "%s %.*s", c->name,
-                   (int)(more != NULL ? more - c->args : (long)sizeof left), c->args);
+                   (int)(more != nullptr ? more - c->args : (long)sizeof left), c->args);
     add_item(left, c->summary, out);
 }
 
 bool dr_help_is_named(const struct dr_command *command, const char *words)
 {
-    if (words == NULL) {
+    if (words == nullptr) {
         return true;
     }
     const size_t length = strlen(words);
@@ -157,14 +157,14 @@ void dr_help_all(struct dr_str *out)
 {
     DR_AUTO(free) struct dr_task_entry *list = dr_help_by_task();
     dr_str_add(out, "usage: drover COMMAND [ARGUMENTS] [OPTIONS]\n");
-    for (const struct dr_task_entry *entry = list; entry->command != NULL; entry++) {
+    for (const struct dr_task_entry *entry = list; entry->command != nullptr; entry++) {
         if (entry->is_first) {
             dr_str_addf(out, "\n%s:\n", entry->heading);
         }
         add_line(entry->command, out);
     }
     dr_str_add(out, "\noptions of all commands:\n");
-    for (const struct dr_option *o = dr_global_options(); o->name != NULL; o++) {
+    for (const struct dr_option *o = dr_global_options(); o->name != nullptr; o++) {
         add_option(o, out);
     }
     dr_str_add(out, "\n" DR_HELP_SHORTCUTS
@@ -173,7 +173,7 @@ void dr_help_all(struct dr_str *out)
 
 static void add_examples(const struct dr_command *command, struct dr_str *out)
 {
-    struct dr_example example = {0};
+    struct dr_example example = {};
     for (unsigned shown = 0; shown < EXAMPLES_SHOWN && dr_example_next(&example);) {
         if (dr_example_is_of(&example, command->name)) {
             dr_help_fill(example.sentence, "  ", LINE_WIDTH, out);
@@ -185,8 +185,8 @@ static void add_examples(const struct dr_command *command, struct dr_str *out)
 
 static void add_global_names(struct dr_str *out)
 {
-    DR_AUTO(str) struct dr_str names = {0};
-    for (const struct dr_option *o = dr_global_options(); o->name != NULL; o++) {
+    DR_AUTO(str) struct dr_str names = {};
+    for (const struct dr_option *o = dr_global_options(); o->name != nullptr; o++) {
         dr_str_addf(&names, "--%s ", o->name);
     }
     dr_str_add(&names, "(see drover help all)");
@@ -207,21 +207,22 @@ void dr_help_command(const struct dr_command *command, struct dr_str *out)
     add_options(command->options, out);
     add_global_names(out);
     dr_str_addf(out, "  -y is --yes.%s%s\n",
-                dr_option_find(command->options, "dry-run") != NULL ? " -n is --dry-run." : "",
-                strstr(command->args, "OP") != NULL ? " OP is an operation's number or last." : "");
+                dr_option_find(command->options, "dry-run") != nullptr ? " -n is --dry-run." : "",
+                strstr(command->args, "OP") != nullptr ? " OP is an operation's number or last."
+                                                       : "");
 }
 
 /* "names" has the shown name first. */
 static json_t *options_json(const struct dr_option *options)
 {
     json_t *list = json_array();
-    for (const struct dr_option *o = dr_help_next_option(options, NULL); o != NULL;
+    for (const struct dr_option *o = dr_help_next_option(options, nullptr); o != nullptr;
          o = dr_help_next_option(options, o)) {
-        json_t *names = json_pack("[s, s*]", dr_option_shown(o), o->shown_as ? o->name : NULL);
+        json_t *names = json_pack("[s, s*]", dr_option_shown(o), o->shown_as ? o->name : nullptr);
         for (const struct dr_option *alias = o + 1; alias->type == DR_OPT_ALIAS; alias++) {
             dr_json_push(&names, json_string(alias->name));
         }
-        for (const char *const *other = dr_option_url_names; *other != NULL; other++) {
+        for (const char *const *other = dr_option_url_names; *other != nullptr; other++) {
             if (dr_option_find(options, *other) == o && strcmp(*other, o->name) != 0) {
                 dr_json_push(&names, json_string(*other));
             }
@@ -237,7 +238,7 @@ static json_t *command_json(const struct dr_task_entry *entry)
 {
     const struct dr_command *c = entry->command;
     json_t *examples = json_array();
-    for (struct dr_example example = {0}; dr_example_next(&example);) {
+    for (struct dr_example example = {}; dr_example_next(&example);) {
         if (dr_example_is_of(&example, c->name)) {
             dr_json_push(&examples, json_pack("[s, s]", example.sentence, example.command));
         }
@@ -245,15 +246,15 @@ static json_t *command_json(const struct dr_task_entry *entry)
     json_t *names = json_pack("[s, s*]", c->name, c->sent_as);
     return json_pack("{s:s, s:o, s:s, s:s, s:s, s:s, s:s?, s:o, s:o}", "name", c->name, "names",
                      names, "group", entry->heading, "arguments", c->args, "summary", c->summary,
-                     "help", c->help, "kind", c->kind != NULL ? c->kind->name : NULL, "examples",
-                     examples, "options", options_json(c->options));
+                     "help", c->help, "kind", c->kind != nullptr ? c->kind->name : nullptr,
+                     "examples", examples, "options", options_json(c->options));
 }
 
 json_t *dr_help_json(const char *words)
 {
     DR_AUTO(free) struct dr_task_entry *list = dr_help_by_task();
     json_t *commands = json_array();
-    for (const struct dr_task_entry *entry = list; entry->command != NULL; entry++) {
+    for (const struct dr_task_entry *entry = list; entry->command != nullptr; entry++) {
         if (dr_help_is_named(entry->command, words)) {
             dr_json_push(&commands, command_json(entry));
         }

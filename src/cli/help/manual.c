@@ -98,7 +98,7 @@ static void add_roff_item(const char *name, const char *value, const char *text,
     dr_str_add(out, ".TP\n\\fB");
     add_roff(name, out);
     dr_str_add(out, "\\fR");
-    if (value != NULL) {
+    if (value != nullptr) {
         dr_str_add(out, " \\fI");
         add_roff(value, out);
         dr_str_add(out, "\\fR");
@@ -110,7 +110,7 @@ static void add_roff_item(const char *name, const char *value, const char *text,
 
 static void add_roff_options(const struct dr_option *options, struct dr_str *out)
 {
-    for (const struct dr_option *o = dr_help_next_option(options, NULL); o != NULL;
+    for (const struct dr_option *o = dr_help_next_option(options, nullptr); o != nullptr;
          o = dr_help_next_option(options, o)) {
         char name[64];
         (void)snprintf(name, sizeof name, "--%s", dr_option_shown(o));
@@ -120,11 +120,11 @@ static void add_roff_options(const struct dr_option *options, struct dr_str *out
 
 static void add_roff_examples(const char *group, struct dr_str *out)
 {
-    struct dr_example example = {0};
+    struct dr_example example = {};
     dr_str_add(out, ".SH EXAMPLES\n");
     bool has_basic = false; /* otherwise the group has its examples from its store */
     while (dr_example_next(&example) && !(example.is_more && has_basic)) {
-        if (group == NULL || dr_example_is_of(&example, group)) {
+        if (group == nullptr || dr_example_is_of(&example, group)) {
             has_basic |= !example.is_more;
             dr_str_add(out, ".TP\n");
             add_roff(example.sentence, out);
@@ -154,7 +154,7 @@ static void add_roff_command(const struct dr_command *c, struct dr_str *out)
 static void add_roff_commands(struct dr_str *out)
 {
     DR_AUTO(free) struct dr_task_entry *list = dr_help_by_task();
-    for (const struct dr_task_entry *entry = list; entry->command != NULL; entry++) {
+    for (const struct dr_task_entry *entry = list; entry->command != nullptr; entry++) {
         if (entry->is_first) {
             dr_str_add(out, ".SH COMMANDS: ");
             for (const char *at = entry->heading; *at != '\0'; at++) {
@@ -169,14 +169,14 @@ static void add_roff_commands(struct dr_str *out)
 static void add_roff_route_sections(struct dr_str *out)
 {
     const struct dr_kind *kind;
-    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != nullptr; i++) {
         char text[256];
         const struct dr_form_route *r = dr_kind_route(kind);
-        if (r != NULL) {
+        if (r != nullptr) {
             (void)snprintf(text, sizeof text,
                            "for drover serve: the job that %s %s starts from, {\"store\": URL}",
                            r->method, r->path);
-            add_roff_item(r->config_key, NULL, text, out);
+            add_roff_item(r->config_key, nullptr, text, out);
         }
     }
 }
@@ -189,7 +189,7 @@ void dr_help_manual(struct dr_str *out)
                 "drover\n\\fICOMMAND\\fR "
                 "[\\fIARGUMENTS\\fR] [\\fIOPTIONS\\fR]\n",
                 DROVER_VERSION);
-    add_roff_examples(NULL, out);
+    add_roff_examples(nullptr, out);
     dr_str_add(out, ".SH DESCRIPTION\n");
     add_roff("drover plans a job, stores it as an operation, and works through it in small "
              "batches. What is deleted or changed is archived first. An operation can be "
@@ -208,16 +208,16 @@ void dr_help_manual(struct dr_str *out)
     }
     dr_str_add(out, ".SH CONFIGURATION\nA JSON object; unknown keys are refused.\n");
     for (size_t i = 0; i < sizeof config_keys / sizeof config_keys[0]; i++) {
-        add_roff_item(config_keys[i].name, NULL, config_keys[i].text, out);
+        add_roff_item(config_keys[i].name, nullptr, config_keys[i].text, out);
     }
     add_roff_route_sections(out);
     dr_str_add(out, ".SH FILES\n");
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
-        add_roff_item(files[i].name, NULL, files[i].text, out);
+        add_roff_item(files[i].name, nullptr, files[i].text, out);
     }
     dr_str_add(out, ".SH ENVIRONMENT\n");
     for (size_t i = 0; i < sizeof environment / sizeof environment[0]; i++) {
-        add_roff_item(environment[i].name, NULL, environment[i].text, out);
+        add_roff_item(environment[i].name, nullptr, environment[i].text, out);
     }
 }
 

@@ -11,24 +11,24 @@
 /* Where the file names the first `length` bytes of `name`, or NULL. */
 static const char *find_name(const char *name, size_t length)
 {
-    for (const char *at = strpbrk(tasks_txt, ":,"); at != NULL; at = strpbrk(at + 1, ":,")) {
+    for (const char *at = strpbrk(tasks_txt, ":,"); at != nullptr; at = strpbrk(at + 1, ":,")) {
         const char *listed = at + strlen(", ");
         if (strcspn(listed, ",\n") == length && strncmp(listed, name, length) == 0) {
             return listed;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct dr_task_entry entry_of(const struct dr_command *command)
 {
     const char *at = find_name(command->name, strlen(command->name));
-    if (at == NULL) {
+    if (at == nullptr) {
         at = find_name(command->name, strcspn(command->name, " "));
     }
-    const size_t order = at != NULL ? (size_t)(at - tasks_txt) : strcspn(tasks_txt, "\n");
+    const size_t order = at != nullptr ? (size_t)(at - tasks_txt) : strcspn(tasks_txt, "\n");
     const char *previous_end = memrchr(tasks_txt, '\n', order);
-    const char *line = previous_end != NULL ? previous_end + 1 : tasks_txt;
+    const char *line = previous_end != nullptr ? previous_end + 1 : tasks_txt;
     struct dr_task_entry entry = {.command = command, .order = order};
     (void)snprintf(entry.heading, sizeof entry.heading, "%.*s", (int)strcspn(line, ":"), line);
     return entry;

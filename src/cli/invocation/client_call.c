@@ -6,7 +6,7 @@
 enum dr_code dr_cli_need(struct dr_cli *c, enum dr_api_role role, const char *what,
                          struct dr_err *err)
 {
-    if (c->served == NULL) {
+    if (c->served == nullptr) {
         return DR_OK;
     }
     enum dr_code rc = c->served->call->need(c->served->call->call, role, what, err);
@@ -19,16 +19,17 @@ enum dr_code dr_cli_need(struct dr_cli *c, enum dr_api_role role, const char *wh
 enum dr_code dr_cli_audit_rows(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
     char line[DR_REASON_BYTES];
-    const char *table = dr_args_text(c->args, "table", NULL);
-    if (c->served == NULL) {
+    const char *table = dr_args_text(c->args, "table", nullptr);
+    if (c->served == nullptr) {
         return DR_OK;
     }
-    (void)snprintf(
-        line, sizeof line, "read %s rows with drover %s%s%s",
-        dr_option_find(c->command->options, "sample") != NULL || dr_command_is(c->command, "submit")
-            ? "a sample of"
-            : "archived",
-        c->command->name, table != NULL ? ", from table " : "", table != NULL ? table : "");
+    (void)snprintf(line, sizeof line, "read %s rows with drover %s%s%s",
+                   dr_option_find(c->command->options, "sample") != nullptr ||
+                           dr_command_is(c->command, "submit")
+                       ? "a sample of"
+                       : "archived",
+                   c->command->name, table != nullptr ? ", from table " : "",
+                   table != nullptr ? table : "");
     enum dr_code rc = c->served->call->audit(c->served->call->call, op_id, line, err);
     if (rc != DR_OK) {
         c->error_source = DR_AT_DATA;
@@ -52,7 +53,7 @@ enum dr_code dr_cli_audit_search(struct dr_cli *c, const json_t *found, struct d
 
 enum dr_code dr_served_confirm(struct dr_served *s, json_t *question, struct dr_err *err)
 {
-    if (s->confirmed != NULL && dr_json_has_text(question, "target", s->confirmed)) {
+    if (s->confirmed != nullptr && dr_json_has_text(question, "target", s->confirmed)) {
         (void)fflush(stderr);
         dr_str_clear(&s->messages); /* the client has shown them above the question */
         return DR_OK;

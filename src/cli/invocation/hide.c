@@ -16,9 +16,9 @@ void dr_cli_hide_word(const char *word)
 static bool has_password(const char *url)
 {
     const char *host = strstr(url, "://");
-    return host == NULL ? strstr(url, "password") != NULL /* libpq's keywords */
-                        : strchr(host, '@') != NULL || strcasestr(host, "%40") != NULL ||
-                              strcasestr(host, "pass") != NULL;
+    return host == nullptr ? strstr(url, "password") != nullptr /* libpq's keywords */
+                           : strchr(host, '@') != nullptr || strcasestr(host, "%40") != nullptr ||
+                                 strcasestr(host, "pass") != nullptr;
 }
 
 void dr_cli_hide_urls(const struct dr_args *a)
@@ -35,9 +35,9 @@ enum dr_code dr_cli_take_words(const struct dr_cli *c, json_t **out, struct dr_e
     *out = json_array();
     for (uint32_t i = 0; i < c->word_count; i++) {
         dr_json_push(out, json_string(c->word[i]));
-        if (c->served == NULL) {
+        if (c->served == nullptr) {
             dr_cli_hide_word(c->word[i]);
         }
     }
-    return *out != NULL ? DR_OK : dr_fail(err, DR_INPUT, "a word of the command is not UTF-8");
+    return *out != nullptr ? DR_OK : dr_fail(err, DR_INPUT, "a word of the command is not UTF-8");
 }

@@ -31,7 +31,7 @@ static enum dr_code add_lines(const char *text, json_t *list, struct dr_err *err
 
 enum dr_code dr_cli_read_names(json_t *list, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     enum dr_code rc = dr_text_load("-", INPUT_BYTES_MAX, &text, err);
     if (rc != DR_OK) {
         return rc == DR_NOMEM ? rc : DR_INPUT;

@@ -7,12 +7,12 @@ static thread_local FILE *own_out, *own_messages;
 
 FILE *dr_cli_stdout(void)
 {
-    return own_out != NULL ? own_out : stdout;
+    return own_out != nullptr ? own_out : stdout;
 }
 
 FILE *dr_cli_stderr(void)
 {
-    return own_messages != NULL ? own_messages : stderr;
+    return own_messages != nullptr ? own_messages : stderr;
 }
 
 void dr_cli_redirect(FILE *out, FILE *messages)

@@ -19,14 +19,14 @@ enum dr_code dr_cli_id(const struct dr_cli *c, uint32_t n, int64_t *out, struct 
 
 bool dr_cli_has_kind_config(const struct dr_cli *c)
 {
-    return c->command != NULL && c->command->kind != NULL && c->command->kind->form->reads_config &&
-           dr_args_has(c->args, "config");
+    return c->command != nullptr && c->command->kind != nullptr &&
+           c->command->kind->form->reads_config && dr_args_has(c->args, "config");
 }
 
 const char *dr_cli_idempotency_key(const struct dr_cli *c)
 {
     return dr_args_text(c->args, "idempotency-key",
-                        c->served != NULL ? c->served->call->idempotency_key : NULL);
+                        c->served != nullptr ? c->served->call->idempotency_key : nullptr);
 }
 
 bool dr_cli_names_operation(const struct dr_cli *c)
@@ -37,7 +37,7 @@ bool dr_cli_names_operation(const struct dr_cli *c)
 
 struct dr_cli_reason dr_cli_reason(const struct dr_cli *c)
 {
-    struct dr_cli_reason shown = {0};
+    struct dr_cli_reason shown = {};
     const char *given = dr_args_text(c->args, "reason", "");
     (void)dr_secret_hide(given, strlen(given), shown.text, sizeof shown.text);
     return shown;

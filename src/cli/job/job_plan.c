@@ -18,10 +18,10 @@ static void collect_refusals(struct dr_cli *c, struct dr_prepared *p, struct dr_
 {
     DR_AUTO(json) json_t *refusals = dr_refusals_collect(&c->config.rules, &c->context, p, err);
     const bool is_listed = dr_refusals_are_listed(refusals);
-    if (c->served != NULL || is_listed) {
+    if (c->served != nullptr || is_listed) {
         dr_refusals_append(refusals, err);
     }
-    if (c->refusals == NULL) {
+    if (c->refusals == nullptr) {
         c->refusals = json_incref(refusals);
     }
 }
@@ -33,7 +33,7 @@ enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
         c->is_dry_run || (dr_command_is(c->command, "plan") && !dr_args_has(c->args, "save"));
     DR_TRY(dr_cli_parse_job(c, job, name, out, err));
     DR_TRY(dr_cli_check_state(c, is_dry_run, err));
-    if (c->served != NULL) {
+    if (c->served != nullptr) {
         out->request->is_dry_run = is_dry_run;
         DR_TRY(c->served->call->may_plan(c->served->call->call, out, err));
     }
@@ -45,7 +45,7 @@ enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
     }
     /* It has the legal holds, and its archives show whether a key is right. Storing the plan
      * reports any failure. */
-    const enum dr_code ignored = dr_cli_queue(c, true, NULL);
+    const enum dr_code ignored = dr_cli_queue(c, true, nullptr);
     (void)ignored;
     out->request->is_dry_run = is_dry_run;
     const enum dr_code rc = dr_job_plan(&c->config.rules, &c->context, out, &c->error_source, err);
@@ -90,19 +90,19 @@ static enum dr_code print_plan(struct dr_cli *c, const struct dr_prepared *p, in
                                uint64_t steps_max, json_t *sample, struct dr_err *err)
 {
     if (c->is_json) {
-        json_t *j = NULL;
+        json_t *j = nullptr;
         DR_TRY(dr_plan_to_json(p->plan, true, &j, err));
         (void)json_object_set(j, "examples", dr_cli_examples(c, p->plan));
         if (json_object_update_new(j, outcome_json(c, op_id)) != 0 ||
-            (sample != NULL && json_object_set(j, "sample", sample) != 0)) {
+            (sample != nullptr && json_object_set(j, "sample", sample) != 0)) {
             json_decref(j);
             return dr_fail_text(err);
         }
         return dr_cli_put_json(j, err);
     }
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     DR_TRY(dr_cli_format_plan(c, p->plan, op_id == 0, steps_max, &out, err));
-    if (sample != NULL) {
+    if (sample != nullptr) {
         print_sample(sample, &out);
     }
     dr_cli_put_text(&out);
@@ -113,7 +113,7 @@ static enum dr_code print_plan(struct dr_cli *c, const struct dr_prepared *p, in
 static enum dr_code take_sample(struct dr_cli *c, const struct dr_prepared *p, json_t **out,
                                 struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     if (!dr_args_has(c->args, "sample")) {
         return DR_OK;
     }
@@ -140,16 +140,16 @@ enum dr_code dr_cli_store_plan(struct dr_cli *c, const struct dr_prepared *p,
 {
     const struct dr_job_put put = {
         .desired_state = desired_state, .by = c->who, .key = dr_cli_idempotency_key(c)};
-    return dr_job_store(c->queue, p, &put, op_id_out, NULL, &c->error_source, err);
+    return dr_job_store(c->queue, p, &put, op_id_out, nullptr, &c->error_source, err);
 }
 
 enum dr_code dr_cli_show_plan(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
 {
-    DR_AUTO(prepared) struct dr_prepared p = {0};
+    DR_AUTO(prepared) struct dr_prepared p = {};
     DR_TRY(dr_cli_prepare(c, job, name, &p, err));
     int64_t op_id = 0;
     uint64_t steps_max = dr_args_u64(c->args, "steps", STEPS_SHOWN_DEFAULT);
-    DR_AUTO(json) json_t *sample = NULL;
+    DR_AUTO(json) json_t *sample = nullptr;
     DR_TRY(take_sample(c, &p, &sample, err));
     if (dr_args_has(c->args, "save") && !dr_job_is_nothing_due(&p)) {
         DR_TRY(dr_cli_queue(c, false, err));
@@ -168,7 +168,7 @@ enum dr_code dr_cli_show_plan(struct dr_cli *c, json_t *job, const char *name, s
 static enum dr_code print_and_report(struct dr_cli *c, const struct dr_prepared *p,
                                      dr_mono_ms begin, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *sample = NULL;
+    DR_AUTO(json) json_t *sample = nullptr;
     DR_TRY(take_sample(c, p, &sample, err));
     DR_TRY(print_plan(c, p, 0, STEPS_SHOWN_DEFAULT, sample, err));
     return dr_cli_report_plan(c, p->plan, (uint64_t)(dr_mono_now() - begin), err);
@@ -177,7 +177,7 @@ static enum dr_code print_and_report(struct dr_cli *c, const struct dr_prepared 
 static enum dr_code show_dry_run(struct dr_cli *c, const struct dr_prepared *p, dr_mono_ms begin,
                                  struct dr_err *err)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     /* A dry run continues without a log, and creates no folder for one. */
     if (dr_cli_log(c, DR_LOG_WARN, &ignored) == DR_OK) {
         dr_cli_log_begin(c, p->request->kind->name, dr_request_target(p->request), 0);
@@ -190,7 +190,7 @@ static enum dr_code show_dry_run(struct dr_cli *c, const struct dr_prepared *p, 
 enum dr_code dr_cli_try_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                             struct dr_err *err)
 {
-    DR_AUTO(prepared) struct dr_prepared p = {0};
+    DR_AUTO(prepared) struct dr_prepared p = {};
     dr_mono_ms begin = dr_mono_now();
     DR_TRY(dr_cli_prepare(c, job, name, &p, err));
     if (dr_args_has(c->args, "rehearse") && !dr_job_is_nothing_due(&p)) {

@@ -29,7 +29,7 @@ static enum dr_code read_option(const struct dr_args *a, const struct dr_given *
 enum dr_code dr_cli_fill_job(const struct dr_cli *c, json_t *values, json_t *job,
                              struct dr_err *err)
 {
-    if (values == NULL || job == NULL) {
+    if (values == nullptr || job == nullptr) {
         return dr_fail_text(err);
     }
     for (uint32_t i = 0; i < c->args->given_count; i++) {
@@ -55,8 +55,8 @@ enum dr_code dr_cli_tuning_options(const struct dr_cli *c, json_t **out, struct 
 bool dr_cli_needs_catalog(const json_t *job)
 {
     const char *name = dr_json_get_text(job, "kind");
-    const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
-    return kind != NULL && kind->fixed_store != NULL;
+    const struct dr_kind *kind = name != nullptr ? dr_kinds_find(name) : nullptr;
+    return kind != nullptr && kind->fixed_store != nullptr;
 }
 
 enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out, struct dr_err *err)
@@ -83,7 +83,7 @@ enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out, s
 void dr_cli_reword_warnings(const struct dr_cli *c, struct dr_request *r)
 {
     char text[WARNING_BYTES];
-    for (struct dr_warning *w = dr_warnings_first(r->warnings); w != NULL; w = w->next) {
+    for (struct dr_warning *w = dr_warnings_first(r->warnings); w != nullptr; w = w->next) {
         (void)dr_cli_reword(c->command, w->text, &w->cited, text, sizeof text);
         w->text = dr_arena_strdup(r->arena, text);
     }
@@ -95,7 +95,7 @@ enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
     c->error_source = DR_AT_NOTHING;
     enum dr_code rc = dr_job_parse(&c->config.rules, json_incref(job), name, out, err);
     if (rc == DR_INPUT) {
-        dr_yaml_locate(c->job_file, NULL, name, err);
+        dr_yaml_locate(c->job_file, nullptr, name, err);
     }
     DR_TRY(rc);
     dr_cli_reword_warnings(c, out->request);

@@ -18,14 +18,14 @@ static enum dr_code supersede(struct dr_cli *c, const struct dr_prepared *p, jso
                               struct dr_err *err)
 {
     DR_TRY(dr_cli_queue_if_any(c, err));
-    if (c->queue == NULL) {
+    if (c->queue == nullptr) {
         return DR_OK;
     }
     c->error_source = DR_AT_DATA;
     DR_TRY(dr_supersede_by_plan(c->queue, p, result, err));
     /* A killed process never ends its batch. Joining the data folder ends its leases. */
-    const bool has_found = json_object_get(result, DR_REPEATED_OPS_KEY) != NULL;
-    if (has_found && c->served == NULL && dr_cli_share(c, NULL) == DR_OK) {
+    const bool has_found = json_object_get(result, DR_REPEATED_OPS_KEY) != nullptr;
+    if (has_found && c->served == nullptr && dr_cli_share(c, nullptr) == DR_OK) {
         DR_JSON_EACH (found, json_object_get(result, DR_REPEATED_OPS_KEY)) {
             dr_recount_op(c->queue, dr_json_get_integer(found, "operation"));
         }
@@ -38,7 +38,7 @@ static enum dr_code end_with_nothing_due(struct dr_cli *c, const struct dr_prepa
                                          dr_mono_ms begin, struct dr_err *err)
 {
     DR_AUTO(json) json_t *result = dr_job_nothing_due_json(p);
-    if (result == NULL) {
+    if (result == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(supersede(c, p, result, err));
@@ -51,11 +51,11 @@ static enum dr_code find_repeat(struct dr_cli *c, const json_t *job, int64_t *op
                                 struct dr_err *err)
 {
     const char *key = dr_cli_idempotency_key(c);
-    if (key == NULL) {
+    if (key == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_cli_queue_if_any(c, err));
-    if (c->queue != NULL) {
+    if (c->queue != nullptr) {
         DR_TRY(dr_job_find(c->queue, key, job, op_id_out, err));
     }
     if (*op_id_out != 0) {
@@ -73,13 +73,13 @@ static void say_stored(const struct dr_cli *c, int64_t op_id)
 
 enum dr_code dr_cli_say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     c->error_source = DR_AT_DATA;
     DR_TRY(dr_job_read_summary(c->queue, op_id, &summary, err));
     if (c->is_yes) {
         dr_cli_warn_of_plan(c, summary, "");
     }
-    const bool is_detached = c->command->kind != NULL && c->command->kind->form->is_detached;
+    const bool is_detached = c->command->kind != nullptr && c->command->kind->form->is_detached;
     if (!dr_command_is(c->command, "submit") && !is_detached) {
         say_stored(c, op_id);
     }
@@ -120,7 +120,7 @@ enum dr_code dr_cli_store_here(struct dr_cli *c, json_t *job, const char *name, 
     } else if (rc == DR_OK) {
         rc = store_approved(c, &p, will_run, op_id_out, err);
     }
-    if (rc == DR_OK && *op_id_out != 0 && will_run && !c->is_following && c->served == NULL) {
+    if (rc == DR_OK && *op_id_out != 0 && will_run && !c->is_following && c->served == nullptr) {
         dr_prepared_pass_on(&p);
     } else {
         dr_prepared_fini(&p);
@@ -141,6 +141,6 @@ enum dr_code dr_cli_plan_for_client(struct dr_cli *c, json_t *job, const char *n
     }
     /* It never passes the question: jobs are submitted with POST /operations, which checks more. */
     c->is_yes = false;
-    c->served->confirmed = NULL;
+    c->served->confirmed = nullptr;
     return dr_cli_store_here(c, job, name, false, &c->served->follow_id, err);
 }

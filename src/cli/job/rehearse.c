@@ -38,7 +38,7 @@ static void print_rehearsal(const struct dr_rehearsal *r, int64_t op_id)
 enum dr_code dr_cli_rehearse(struct dr_cli *c, const struct dr_prepared *p, int *exit_out,
                              struct dr_err *err)
 {
-    DR_AUTO(rehearsal) struct dr_rehearsal r = {0};
+    DR_AUTO(rehearsal) struct dr_rehearsal r = {};
     int64_t op_id = 0;
     DR_TRY(dr_cli_approve(c, p, err));
     DR_TRY(dr_cli_open_catalog(c, false, err));

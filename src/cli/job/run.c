@@ -19,7 +19,7 @@
 /* Only the owner of the folder can read the catalog, so a daemon plans table jobs itself. */
 static bool is_planned_by_daemon(struct dr_cli *c, const json_t *job)
 {
-    struct dr_err ignored = {0}; /* planning here reports the same failure */
+    struct dr_err ignored = {}; /* planning here reports the same failure */
     if (!dr_cli_needs_catalog(job) || dr_cli_queue(c, true, &ignored) != DR_OK) {
         return false;
     }
@@ -30,7 +30,7 @@ static bool is_planned_by_daemon(struct dr_cli *c, const json_t *job)
 static enum dr_code plan_at_daemon(struct dr_cli *c, json_t *job, const char *name, bool will_run,
                                    int64_t *op_id_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *op = NULL;
+    DR_AUTO(json) json_t *op = nullptr;
     DR_TRY(dr_job_resolve_node_paths(job, err));
     const enum dr_code rc = dr_cli_send_job(c, job, name, will_run, &op, err);
     if (rc == DR_DENIED) {
@@ -54,10 +54,10 @@ static enum dr_code enqueue(struct dr_cli *c, json_t *job, const char *name, boo
 enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     char holder[DR_NAME_BYTES];
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     int64_t op_id = 0;
     DR_TRY(dr_cli_load_job(c, c->word[0], &job, err));
-    if (c->server != NULL) {
+    if (c->server != nullptr) {
         return dr_cli_submit_there(c, job, c->word[0], err);
     }
     DR_TRY(enqueue(c, job, c->word[0], false, &op_id, err));
@@ -76,11 +76,11 @@ enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
 
 enum dr_code dr_cli_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     DR_TRY(dr_cli_check_sample(c, true, err));
     DR_TRY(dr_cli_load_job(c, c->word[0], &job, err));
-    return c->server != NULL ? dr_cli_plan_there(c, job, c->word[0], exit_out, err)
-                             : dr_cli_show_plan(c, job, c->word[0], err);
+    return c->server != nullptr ? dr_cli_plan_there(c, job, c->word[0], exit_out, err)
+                                : dr_cli_show_plan(c, job, c->word[0], err);
 }
 
 /* If the owner ends first, this run ends too: taking over would keep a daemon from restarting. */
@@ -101,7 +101,7 @@ static enum dr_code follow_owner(struct dr_cli *c, int64_t op_id, struct dr_err 
 /* Runs the operation to its end, prints the result, and always writes the report. */
 static enum dr_code work_on(struct dr_cli *c, int64_t op_id, int *exit_out, struct dr_err *err)
 {
-    if (c->served != NULL) {
+    if (c->served != nullptr) {
         c->served->follow_id = op_id;
         return DR_OK;
     }
@@ -129,7 +129,7 @@ static enum dr_code run_stored(struct dr_cli *c, int64_t op_id, int *exit_out, s
 static bool may_expire_archives(const json_t *job)
 {
     const struct dr_kind *kind = dr_kinds_find(dr_json_get_string(job, "kind"));
-    return kind != NULL && !kind->reads_archive;
+    return kind != nullptr && !kind->reads_archive;
 }
 
 enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
@@ -138,7 +138,7 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
     int64_t op_id = 0;
     DR_TRY(dr_cli_check_sample(c, c->is_dry_run, err));
     DR_TRY(dr_cli_check_report(c, err));
-    if (c->server != NULL) {
+    if (c->server != nullptr) {
         return c->is_dry_run ? dr_cli_plan_there(c, job, name, exit_out, err)
                              : dr_cli_run_there(c, job, name, exit_out, err);
     }
@@ -182,8 +182,8 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
         }
     }
     DR_TRY(dr_cli_check_report(c, err));
-    if (c->server != NULL) {
-        return dr_cli_forward(c, NULL, exit_out, err);
+    if (c->server != nullptr) {
+        return dr_cli_forward(c, nullptr, exit_out, err);
     }
     DR_TRY(dr_cli_op(c, &op, err));
     if (is_over(&op)) {
@@ -217,7 +217,7 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
 
 enum dr_code dr_cli_run(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     if (dr_cli_names_operation(c)) {
         return run_op(c, exit_out, err);
     }

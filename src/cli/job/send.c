@@ -35,7 +35,7 @@ static bool has_open_ended_url(const json_t *job)
 /* The client's own list of stores has no say, so any name is unknown here. */
 static bool names_a_store(json_t *job)
 {
-    struct dr_err unknown = {0};
+    struct dr_err unknown = {};
     DR_AUTO(json) json_t *copy = json_copy(job);
     dr_named_clear();
     return json_is_object(copy) && dr_logins_record_names(copy, &unknown) != DR_OK;
@@ -45,7 +45,7 @@ static bool names_a_store(json_t *job)
  * stands for. */
 static enum dr_code check_job(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
 {
-    DR_AUTO(prepared) struct dr_prepared p = {0};
+    DR_AUTO(prepared) struct dr_prepared p = {};
     const char *key = dr_cli_idempotency_key(c);
     if (dr_args_has(c->args, "rehearse")) {
         return dr_fail(err, DR_USAGE,
@@ -57,11 +57,11 @@ static enum dr_code check_job(struct dr_cli *c, json_t *job, const char *name, s
                        "the daemon has other variables and client files than this command; give a "
                        "URL with the host and the database");
     }
-    if (key != NULL && !is_header_value(key)) {
+    if (key != nullptr && !is_header_value(key)) {
         return dr_fail(err, DR_USAGE,
                        "an idempotency key for a daemon must be printable ASCII without spaces");
     }
-    if (c->server != NULL && names_a_store(job)) {
+    if (c->server != nullptr && names_a_store(job)) {
         return DR_OK;
     }
     return dr_cli_parse_job(c, job, name, &p, err);
@@ -71,8 +71,8 @@ static enum dr_code confirm_request(struct dr_cli *c, const struct dr_request *r
                                     struct dr_err *err)
 {
     char what[WHAT_BYTES];
-    DR_AUTO(json) json_t *summary = NULL;
-    struct dr_op op = {0};
+    DR_AUTO(json) json_t *summary = nullptr;
+    struct dr_op op = {};
     dr_copy_text(op.target, sizeof op.target, dr_request_target(r));
     DR_TRY(dr_plan_scope_of_request(r, &summary, err));
     dr_cli_recall_plan(c, summary);
@@ -84,7 +84,7 @@ static enum dr_code confirm_request(struct dr_cli *c, const struct dr_request *r
 /* For a daemon of an older version, which shows no plan: the question shows what the job says. */
 static enum dr_code confirm_job(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
 {
-    DR_AUTO(prepared) struct dr_prepared p = {0};
+    DR_AUTO(prepared) struct dr_prepared p = {};
     DR_TRY(dr_cli_parse_job(c, job, name, &p, err));
     return confirm_request(c, p.request, err);
 }
@@ -93,17 +93,17 @@ static enum dr_code confirm_job(struct dr_cli *c, json_t *job, const char *name,
 static enum dr_code call_with_job(struct dr_cli *c, json_t *job, const char *name,
                                   json_t **output_out, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *body = NULL;
+    DR_AUTO(json) json_t *body = nullptr;
     DR_TRY(dr_cli_call_body(c, &body, err));
     dr_json_put(&body, "job", json_incref(job));
     dr_json_put(&body, "job_name", dr_show_text_json(name));
-    return body == NULL ? dr_fail_text(err) : dr_cli_call(c, body, output_out, exit_out, err);
+    return body == nullptr ? dr_fail_text(err) : dr_cli_call(c, body, output_out, exit_out, err);
 }
 
 enum dr_code dr_cli_plan_there(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                                struct dr_err *err)
 {
-    DR_AUTO(json) json_t *output = NULL;
+    DR_AUTO(json) json_t *output = nullptr;
     DR_TRY(check_job(c, job, name, err));
     return call_with_job(c, job, name, &output, exit_out, err);
 }
@@ -113,7 +113,7 @@ enum dr_code dr_cli_plan_there(struct dr_cli *c, json_t *job, const char *name, 
 static enum dr_code confirm_plan(struct dr_cli *c, json_t *job, const char *name, bool *is_due_out,
                                  struct dr_err *err)
 {
-    DR_AUTO(json) json_t *output = NULL;
+    DR_AUTO(json) json_t *output = nullptr;
     int exit_code = 0;
     enum dr_code rc = call_with_job(c, job, name, &output, &exit_code, err);
     if (json_is_object(json_object_get(output, "question"))) {
@@ -129,7 +129,7 @@ static enum dr_code confirm_plan(struct dr_cli *c, json_t *job, const char *name
 
 static enum dr_code say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *body = NULL;
+    DR_AUTO(json) json_t *body = nullptr;
     int exit_code = 0;
     enum dr_code rc = dr_cli_call_body(c, &body, err);
     if (rc == DR_OK) {
@@ -155,11 +155,11 @@ static enum dr_code post_job(struct dr_cli *c, json_t *job, json_t **op_out, str
                                            .is_slow = true};
     const dr_mono_ms begin = dr_mono_now();
     DR_TRY(dr_cli_request(c, &request, op_out, err));
-    if (json_object_get(*op_out, "target") == NULL) {
+    if (json_object_get(*op_out, "target") == nullptr) {
         return dr_fail(err, DR_UNREACHABLE, "POST /operations: this is not an answer from drover");
     }
     if (dr_cli_idempotency_key(c) ==
-        NULL) { /* a repeat by this command does not concern its user */
+        nullptr) { /* a repeat by this command does not concern its user */
         (void)json_object_set_new(*op_out, "repeated", json_false());
     }
     if (id_of(*op_out) != 0) {
@@ -173,7 +173,7 @@ enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name, bo
                              json_t **op_out, struct dr_err *err)
 {
     bool is_due = true;
-    *op_out = NULL;
+    *op_out = nullptr;
     DR_TRY(check_job(c, job, name, err));
     if (!c->is_yes) {
         DR_TRY(confirm_plan(c, job, name, &is_due, err));
@@ -187,7 +187,7 @@ enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name, bo
 enum dr_code dr_cli_submit_there(struct dr_cli *c, json_t *job, const char *name,
                                  struct dr_err *err)
 {
-    DR_AUTO(json) json_t *op = NULL;
+    DR_AUTO(json) json_t *op = nullptr;
     DR_TRY(dr_cli_send_job(c, job, name, false, &op, err));
     const int64_t id = id_of(op);
     if (id == 0) {
@@ -223,8 +223,8 @@ static enum dr_code conclude_here(struct dr_cli *c, json_t *answer, int *exit_ou
 enum dr_code dr_cli_run_there(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                               struct dr_err *err)
 {
-    DR_AUTO(json) json_t *op = NULL;
-    DR_AUTO(json) json_t *body = NULL;
+    DR_AUTO(json) json_t *op = nullptr;
+    DR_AUTO(json) json_t *body = nullptr;
     DR_TRY(dr_cli_send_job(c, job, name, true, &op, err));
     const int64_t id = id_of(op);
     if (id == 0) {

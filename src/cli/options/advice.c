@@ -57,7 +57,8 @@ static void consider(const char *word, const char *name, const char *shown, stru
 static const char *verb_in(const struct dr_command *c, const char *group)
 {
     const size_t length = strlen(group);
-    return dr_starts_with(c->name, group) && c->name[length] == ' ' ? c->name + length + 1 : NULL;
+    return dr_starts_with(c->name, group) && c->name[length] == ' ' ? c->name + length + 1
+                                                                    : nullptr;
 }
 
 static enum dr_code unknown_verb(const char *group, const char *verb, const char *verbs,
@@ -66,20 +67,20 @@ static enum dr_code unknown_verb(const char *group, const char *verb, const char
     uint32_t count = 0;
     const struct dr_command *c = dr_command_table(&count);
     struct nearest near = {.score = UINT32_MAX};
-    for (struct guess g = {0}; next_guess(verb, &g);) {
+    for (struct guess g = {}; next_guess(verb, &g);) {
         if (strcmp(g.condition, group) == 0) {
             return dr_fail(err, DR_USAGE, "unknown command \"%s %s\"; %s", group, verb, g.advice);
         }
     }
     for (uint32_t i = 0; i < count; i++) {
         const char *own = verb_in(&c[i], group);
-        for (struct guess g = {0}; own != NULL && next_guess(verb, &g);) {
+        for (struct guess g = {}; own != nullptr && next_guess(verb, &g);) {
             if (dr_is_listed(own, g.condition)) {
                 return dr_fail(err, DR_USAGE, "unknown command \"%s %s\"; use drover %s to %s",
                                group, verb, c[i].name, c[i].summary);
             }
         }
-        if (own != NULL) {
+        if (own != nullptr) {
             consider(verb, own, own, &near);
         }
     }
@@ -104,19 +105,19 @@ enum dr_code dr_command_unknown(const char *const *word, uint32_t word_count, st
     char other[WORD_BYTES];
     uint32_t count = 0;
     const struct dr_command *c = dr_command_table(&count);
-    DR_AUTO(str) struct dr_str verbs = {0};
-    DR_AUTO(str) struct dr_str owners = {0}; /* the commands whose second word it is */
+    DR_AUTO(str) struct dr_str verbs = {};
+    DR_AUTO(str) struct dr_str owners = {}; /* the commands whose second word it is */
     struct nearest near = {.score = UINT32_MAX};
-    struct guess g = {0};
+    struct guess g = {};
     if (word_count == 0) {
         return dr_fail(err, DR_USAGE, "no command given; drover help lists them");
     }
     (void)plain_word(word[0], first);
     for (uint32_t i = 0; i < count; i++) {
         const char *verb = verb_in(&c[i], plain_word(c[i].name, other));
-        if (verb != NULL && strcmp(other, first) == 0) {
+        if (verb != nullptr && strcmp(other, first) == 0) {
             dr_str_addf(&verbs, "%s%s", verbs.len > 0 ? ", " : "", verb);
-        } else if (verb != NULL && strcmp(verb, first) == 0) {
+        } else if (verb != nullptr && strcmp(verb, first) == 0) {
             dr_str_addf(&owners, "%sdrover %s", owners.len > 0 ? " or " : "", c[i].name);
         }
         consider(first, other, other, &near);
@@ -137,9 +138,9 @@ enum dr_code dr_command_unknown(const char *const *word, uint32_t word_count, st
     if (!near.is_sure) {
         return dr_fail(err, DR_USAGE, "unknown command \"%s\"; drover help all lists them", first);
     }
-    c = word_count > 1 ? dr_command_find((const char *[]){near.name, word[1]}, 2, &count) : NULL;
+    c = word_count > 1 ? dr_command_find((const char *[]){near.name, word[1]}, 2, &count) : nullptr;
     return dr_fail(err, DR_USAGE, "unknown command \"%s\" (did you mean \"%s\"?)", first,
-                   c != NULL ? c->name : near.name);
+                   c != nullptr ? c->name : near.name);
 }
 
 /* --- options ---------------------------------------------------------------------------------- */
@@ -148,8 +149,8 @@ static const struct dr_option *find_shown(const struct dr_command *command,
                                           const struct dr_option *global, const char *name)
 {
     const struct dr_option *o = dr_option_find(command->options, name);
-    o = o != NULL ? o : dr_option_find(global, name);
-    return o != NULL && strcmp(dr_option_shown(o), name) == 0 ? o : NULL;
+    o = o != nullptr ? o : dr_option_find(global, name);
+    return o != nullptr && strcmp(dr_option_shown(o), name) == 0 ? o : nullptr;
 }
 
 static bool find_guess(const struct dr_command *command, const struct dr_option *global,
@@ -157,7 +158,7 @@ static bool find_guess(const struct dr_command *command, const struct dr_option 
 {
     while (next_guess(word, g)) {
         if (dr_starts_with(g->condition, "--")
-                ? find_shown(command, global, g->condition + 2) != NULL
+                ? find_shown(command, global, g->condition + 2) != nullptr
                 : dr_command_is(command, g->condition)) {
             return true;
         }
@@ -168,8 +169,8 @@ static bool find_guess(const struct dr_command *command, const struct dr_option 
 enum dr_code dr_word_unexpected(const struct dr_command *command, const char *word,
                                 struct dr_err *err)
 {
-    struct guess g = {0};
-    if (!find_guess(command, dr_global_options(), strchr(word, '=') != NULL ? "WORD=" : "WORD",
+    struct guess g = {};
+    if (!find_guess(command, dr_global_options(), strchr(word, '=') != nullptr ? "WORD=" : "WORD",
                     &g)) {
         (void)snprintf(g.advice, sizeof g.advice, "see drover help %s", command->name);
     }
@@ -181,7 +182,7 @@ static bool is_known_elsewhere(const char *name)
 {
     uint32_t count = 0;
     const struct dr_command *c = dr_command_table(&count);
-    while (count > 0 && dr_option_find(c[count - 1].options, name) == NULL) {
+    while (count > 0 && dr_option_find(c[count - 1].options, name) == nullptr) {
         count--;
     }
     return count > 0;
@@ -189,7 +190,7 @@ static bool is_known_elsewhere(const char *name)
 
 static void consider_options(const char *word, const struct dr_option *table, struct nearest *n)
 {
-    for (const struct dr_option *o = table; o->name != NULL; o++) {
+    for (const struct dr_option *o = table; o->name != nullptr; o++) {
         if (dr_option_is_listed(o)) {
             consider(word, o->name, dr_option_shown(o), n);
             consider(word, dr_option_shown(o), dr_option_shown(o), n);
@@ -208,20 +209,20 @@ enum dr_code dr_option_unknown(const struct dr_args *a, const struct dr_option *
     if (strcmp(name, "version") == 0 || strcmp(name, "V") == 0) {
         return dr_fail(err, DR_USAGE, "%s stands alone; or use drover version", typed);
     }
-    if (command == NULL && a->word_count > 0) {
+    if (command == nullptr && a->word_count > 0) {
         return dr_command_unknown(a->word, a->word_count, err);
     }
-    if (command != NULL && find_shown(command, global, name) != NULL) {
+    if (command != nullptr && find_shown(command, global, name) != nullptr) {
         return dr_fail(err, DR_USAGE, "unknown option %s; write --%s", typed, name);
     }
     if (typed[1] != '-' && strspn(name, "ny") != strlen(name)) {
         typed[2] = '\0'; /* -pPASSWORD */
     }
-    if (command == NULL) {
+    if (command == nullptr) {
         return dr_fail(err, DR_USAGE, "unknown option %s; write the command first, see drover help",
                        typed);
     }
-    struct guess g = {0};
+    struct guess g = {};
     if (find_guess(command, global, typed, &g)) {
         return g.advice[0] == '.'
                    ? dr_fail(err, DR_USAGE, "unknown option %s; use %s", typed, g.condition)

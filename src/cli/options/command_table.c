@@ -26,14 +26,14 @@ static const struct dr_option global_options[] = {
     {"token-file", "FILE", "the daemon's token (default $DROVER_TOKEN)", .type = DR_OPT_TEXT},
     {"server-wait", "DURATION", "wait so long for the daemon (default 5m once it has answered)",
      .type = DR_OPT_DURATION},
-    {"json", NULL, "print JSON on standard output", .type = DR_OPT_FLAG},
-    {"quiet", NULL, "no progress or summary; data, warnings and errors are still printed",
+    {"json", nullptr, "print JSON on standard output", .type = DR_OPT_FLAG},
+    {"quiet", nullptr, "no progress or summary; data, warnings and errors are still printed",
      .type = DR_OPT_FLAG},
-    {"yes", NULL, "do not ask for confirmation", .type = DR_OPT_FLAG},
+    {"yes", nullptr, "do not ask for confirmation", .type = DR_OPT_FLAG},
     {"log-format", "human|json", "format of the log (default human)", .type = DR_OPT_TEXT},
     {"log-level", "LEVEL", "error, warn, info or debug", .type = DR_OPT_TEXT},
-    {"help", NULL, "explain the command instead of running it", .type = DR_OPT_FLAG},
-    {0},
+    {"help", nullptr, "explain the command instead of running it", .type = DR_OPT_FLAG},
+    {},
 };
 
 static struct dr_command commands[COMMANDS_MAX];
@@ -79,7 +79,7 @@ static uint32_t match_name(const char *name, const char *const *word, uint32_t w
     if (word_count == 0) {
         return 0;
     }
-    if (blank == NULL) {
+    if (blank == nullptr) {
         return strcmp(name, word[0]) == 0 ? 1 : 0;
     }
     size_t first = (size_t)(blank - name);
@@ -103,12 +103,12 @@ const struct dr_command *dr_command_find(const char *const *word, uint32_t word_
 {
     for (uint32_t i = 0; i < command_count; i++) {
         *used_out = match_name(commands[i].name, word, word_count);
-        if (*used_out == 0 && commands[i].sent_as != NULL) {
+        if (*used_out == 0 && commands[i].sent_as != nullptr) {
             *used_out = match_name(commands[i].sent_as, word, word_count);
         }
         if (*used_out > 0) {
             return &commands[i];
         }
     }
-    return NULL;
+    return nullptr;
 }

@@ -31,14 +31,14 @@ static bool is_named(const char *whole, const char *name, size_t length)
 static const struct dr_option *find_in(const struct dr_option *table, const char *name,
                                        size_t length)
 {
-    const struct dr_option *shown = NULL;
-    for (const struct dr_option *o = table; o != NULL && o->name != NULL; o++) {
+    const struct dr_option *shown = nullptr;
+    for (const struct dr_option *o = table; o != nullptr && o->name != nullptr; o++) {
         if (is_named(o->name, name, length)) {
             return o->type == DR_OPT_ALIAS ? o - 1 : o;
         }
         shown = is_named(dr_option_shown(o), name, length) ? o : shown;
     }
-    for (const char *const *other = dr_option_url_names; *other != NULL; other++) {
+    for (const char *const *other = dr_option_url_names; *other != nullptr; other++) {
         if (is_named(*other, name, length)) {
             return find_in(table, "url", strlen("url"));
         }
@@ -55,14 +55,14 @@ const struct dr_option *dr_option_find(const struct dr_option *table, const char
 static enum dr_code find_abbreviated(const struct dr_option *own, const char *name, size_t length,
                                      const struct dr_option **out, struct dr_err *err)
 {
-    *out = NULL;
-    for (const struct dr_option *o = own; length > 0 && o != NULL && o->name != NULL; o++) {
+    *out = nullptr;
+    for (const struct dr_option *o = own; length > 0 && o != nullptr && o->name != nullptr; o++) {
         if (!o->is_optparse || strncmp(o->name, name, length) != 0) {
             continue;
         }
-        if (*out != NULL || strncmp("help", name, length) == 0) {
+        if (*out != nullptr || strncmp("help", name, length) == 0) {
             return dr_fail(err, DR_USAGE, "--%.*s is ambiguous: it could be --%s or --%s",
-                           (int)length, name, *out != NULL ? (*out)->name : "help", o->name);
+                           (int)length, name, *out != nullptr ? (*out)->name : "help", o->name);
         }
         *out = o;
     }
@@ -85,15 +85,15 @@ static const struct dr_option *find_letter(const struct dr_option *global,
     for (size_t i = 0; i < sizeof letters / sizeof letters[0]; i++) {
         if (strcmp(text, letters[i][0]) == 0) {
             const struct dr_option *o = dr_option_find(own, letters[i][1]);
-            return o != NULL ? o : dr_option_find(global, letters[i][1]);
+            return o != nullptr ? o : dr_option_find(global, letters[i][1]);
         }
     }
-    return text[1 + strspn(text + 1, "v")] == '\0' ? dr_option_find(own, "verbose") : NULL;
+    return text[1 + strspn(text + 1, "v")] == '\0' ? dr_option_find(own, "verbose") : nullptr;
 }
 
 static bool is_real(const char *text)
 {
-    char *end = NULL;
+    char *end = nullptr;
     errno = 0;
     double value = strtod(text, &end);
     return end != text && *end == '\0' && errno == 0 && isfinite(value) && value >= 0;
@@ -129,35 +129,36 @@ static const char *wanted_instead(const struct dr_option *o, const char *text)
     case DR_OPT_ALIAS:
         break;
     case DR_OPT_U64:
-        return dr_option_parse_number(o, text, &u) ? NULL : "a whole number such as 500, 10k or 1M";
+        return dr_option_parse_number(o, text, &u) ? nullptr
+                                                   : "a whole number such as 500, 10k or 1M";
     case DR_OPT_SIZE:
-        return dr_option_parse_number(o, text, &u) ? NULL
+        return dr_option_parse_number(o, text, &u) ? nullptr
                                                    : "a size such as 4096, 64kB, 4MB or 4MiB";
     case DR_OPT_I64:
-        return read_signed(o, text, &i) ? NULL : "a whole number";
+        return read_signed(o, text, &i) ? nullptr : "a whole number";
     case DR_OPT_REAL:
-        return is_real(text) ? NULL : "a number, 0 or more";
+        return is_real(text) ? nullptr : "a number, 0 or more";
     case DR_OPT_DURATION:
-        return dr_option_parse_number(o, text, &u) ? NULL : duration;
+        return dr_option_parse_number(o, text, &u) ? nullptr : duration;
     case DR_OPT_SIGNED_DURATION:
-        return read_signed(o, text, &i) ? NULL : duration;
+        return read_signed(o, text, &i) ? nullptr : duration;
     case DR_OPT_DAYS:
-        return dr_option_parse_number(o, text, &u) ? NULL : "whole days, such as 30, 30d or 2w";
+        return dr_option_parse_number(o, text, &u) ? nullptr : "whole days, such as 30, 30d or 2w";
     case DR_OPT_MS:
-        return dr_option_parse_number(o, text, &u) ? NULL : "whole milliseconds, as 10ms or 2s";
+        return dr_option_parse_number(o, text, &u) ? nullptr : "whole milliseconds, as 10ms or 2s";
     }
-    return NULL;
+    return nullptr;
 }
 
 bool dr_option_takes_last(const struct dr_option *o, const char *text)
 {
-    return text != NULL && strcmp(o->value, "OP") == 0 && strcmp(text, "last") == 0;
+    return text != nullptr && strcmp(o->value, "OP") == 0 && strcmp(text, "last") == 0;
 }
 
 static enum dr_code check_value(const struct dr_option *o, const char *text, struct dr_err *err)
 {
-    const char *wanted = dr_option_takes_last(o, text) ? NULL : wanted_instead(o, text);
-    if (wanted != NULL) {
+    const char *wanted = dr_option_takes_last(o, text) ? nullptr : wanted_instead(o, text);
+    if (wanted != nullptr) {
         return dr_fail(err, DR_USAGE, "--%s wants %s, not \"%.40s\"", dr_option_shown(o), wanted,
                        text);
     }
@@ -179,13 +180,13 @@ static enum dr_code keep_option(struct dr_args *a, struct dr_given given, struct
 {
     const struct dr_option *o = given.option;
     const char *text = given.text;
-    if (o->is_optparse && text != NULL) {
+    if (o->is_optparse && text != nullptr) {
         if (text[0] == '\0') {
             return DR_OK;
         }
         forget_option(a, o);
     }
-    if (o->type != DR_OPT_FLAG && !o->is_many && dr_args_given(a, o) != NULL) {
+    if (o->type != DR_OPT_FLAG && !o->is_many && dr_args_given(a, o) != nullptr) {
         return dr_fail(err, DR_USAGE, "--%s is given twice", dr_option_shown(o));
     }
     if (a->given_count == DR_ARGS_OPTIONS_MAX) {
@@ -193,7 +194,7 @@ static enum dr_code keep_option(struct dr_args *a, struct dr_given given, struct
                        "more than %d options; give \"-\" and pass the names on standard input",
                        DR_ARGS_OPTIONS_MAX);
     }
-    if (text != NULL) {
+    if (text != nullptr) {
         DR_TRY(check_value(o, text, err));
     }
     a->given[a->given_count++] = given;
@@ -205,7 +206,7 @@ static enum dr_code note_dash(struct dr_args *a, const char *text, struct dr_err
     if (strcmp(text, "-") != 0) {
         return DR_OK;
     }
-    if (a->stdin_dash != NULL) {
+    if (a->stdin_dash != nullptr) {
         return dr_fail(err, DR_USAGE,
                        "\"-\" is given twice, but standard input can be read only once");
     }
@@ -220,30 +221,30 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
 {
     const char *name = argv[*at] + 2;
     const char *equals = strchr(name, '=');
-    size_t length = equals != NULL ? (size_t)(equals - name) : strlen(name);
+    size_t length = equals != nullptr ? (size_t)(equals - name) : strlen(name);
     const struct dr_option *o = find_in(own, name, length);
     const struct dr_option *general = find_in(global, name, length);
     /* cleanup has a flag --state. Followed by a URL, that is the global option. */
-    const char *value = equals != NULL ? equals : *at + 1 < argc ? argv[*at + 1] : "";
-    const bool has_url = value[0] != '-' && strstr(value, "://") != NULL;
-    if (o == NULL ||
-        (general != NULL && o->type == DR_OPT_FLAG && general->type != DR_OPT_FLAG && has_url)) {
+    const char *value = equals != nullptr ? equals : *at + 1 < argc ? argv[*at + 1] : "";
+    const bool has_url = value[0] != '-' && strstr(value, "://") != nullptr;
+    if (o == nullptr ||
+        (general != nullptr && o->type == DR_OPT_FLAG && general->type != DR_OPT_FLAG && has_url)) {
         o = general;
     }
-    if (o == NULL) {
+    if (o == nullptr) {
         DR_TRY(find_abbreviated(own, name, length, &o, err));
     }
-    if (o == NULL) {
+    if (o == nullptr) {
         return fail_unknown(argv[*at], a, err);
     }
     if (o->type == DR_OPT_FLAG) {
-        if (equals != NULL) {
+        if (equals != nullptr) {
             return dr_fail(err, DR_USAGE, "--%s takes no value", dr_option_shown(o));
         }
         return keep_option(a, (struct dr_given){.option = o}, err);
     }
     const bool has_unit_in_name = dr_option_names_unit(name, length);
-    if (equals != NULL) {
+    if (equals != nullptr) {
         return keep_option(a, (struct dr_given){o, equals + 1, has_unit_in_name}, err);
     }
     /* "--data --json" is a forgotten value far more often than a folder named "--json". With a
@@ -303,10 +304,10 @@ enum dr_code dr_args_parse(int argc, const char *const *argv, const struct dr_op
         const struct dr_option *own = options_of(arg, out->word, out->word_count);
         const struct dr_option *letter = find_letter(global, own, text);
         const struct dr_option *file =
-            dr_starts_with(text, "-f") ? dr_option_find(own, "file") : NULL;
-        if (letter != NULL) {
+            dr_starts_with(text, "-f") ? dr_option_find(own, "file") : nullptr;
+        if (letter != nullptr) {
             DR_TRY(keep_option(out, (struct dr_given){.option = letter}, err));
-        } else if (file != NULL) {
+        } else if (file != nullptr) {
             DR_TRY(take_file(argc, argv, &i, file, out, err));
         } else if (text[1] != '-') {
             return fail_unknown(text, out, err);
@@ -324,7 +325,7 @@ static const struct dr_given *find_given(const struct dr_args *a, const char *na
             return &a->given[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const struct dr_given *dr_args_given(const struct dr_args *a, const struct dr_option *o)
@@ -334,37 +335,37 @@ const struct dr_given *dr_args_given(const struct dr_args *a, const struct dr_op
             return &a->given[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool dr_args_has(const struct dr_args *a, const char *name)
 {
-    return find_given(a, name, 0) != NULL;
+    return find_given(a, name, 0) != nullptr;
 }
 
 const char *dr_args_nth(const struct dr_args *a, const char *name, uint32_t n)
 {
     const struct dr_given *given = find_given(a, name, n);
-    return given != NULL ? given->text : NULL;
+    return given != nullptr ? given->text : nullptr;
 }
 
 const char *dr_args_text(const struct dr_args *a, const char *name, const char *absent)
 {
     const char *text = dr_args_nth(a, name, 0);
-    return text != NULL ? text : absent;
+    return text != nullptr ? text : absent;
 }
 
 uint64_t dr_args_u64(const struct dr_args *a, const char *name, uint64_t absent)
 {
     const struct dr_given *given = find_given(a, name, 0);
     uint64_t value = absent;
-    return given != NULL && dr_option_parse_number(given->option, given->text, &value) ? value
-                                                                                       : absent;
+    return given != nullptr && dr_option_parse_number(given->option, given->text, &value) ? value
+                                                                                          : absent;
 }
 
 int64_t dr_args_i64(const struct dr_args *a, const char *name, int64_t absent)
 {
     const struct dr_given *given = find_given(a, name, 0);
     int64_t value = absent;
-    return given != NULL && read_signed(given->option, given->text, &value) ? value : absent;
+    return given != nullptr && read_signed(given->option, given->text, &value) ? value : absent;
 }

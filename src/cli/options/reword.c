@@ -19,20 +19,20 @@ static const struct dr_option *option_of(const struct dr_command *command, const
 {
     static const char tuning[] = "tuning.";
     char key[KEY_BYTES];
-    const struct dr_option *setter = NULL;
+    const struct dr_option *setter = nullptr;
     (void)snprintf(key, sizeof key, "%.*s", (int)length, at);
-    for (const struct dr_option *o = command->options; o->name != NULL; o++) {
-        const bool is_tuning = o->key != NULL && dr_starts_with(o->key, tuning);
-        if (o->key != NULL && !o->is_hidden &&
+    for (const struct dr_option *o = command->options; o->name != nullptr; o++) {
+        const bool is_tuning = o->key != nullptr && dr_starts_with(o->key, tuning);
+        if (o->key != nullptr && !o->is_hidden &&
             strcmp(o->key + (is_tuning ? strlen(tuning) : 0), key) == 0) {
             setter = o;
         }
     }
-    for (char *c = strchr(key, '_'); c != NULL; c = strchr(c, '_')) {
+    for (char *c = strchr(key, '_'); c != nullptr; c = strchr(c, '_')) {
         *c = '-';
     }
     const struct dr_option *named = dr_option_find(command->options, key);
-    return named != NULL ? named : setter;
+    return named != nullptr ? named : setter;
 }
 
 const struct dr_option *dr_cli_option_of_key(const struct dr_command *command, const char *key)
@@ -45,7 +45,7 @@ static size_t key_length(const struct dr_command *command, const char *at)
 {
     const size_t outer = strspn(at, key_letters);
     const size_t both = at[outer] == '.' ? outer + 1 + strspn(at + outer + 1, key_letters) : outer;
-    return option_of(command, at, both) != NULL ? both : outer;
+    return option_of(command, at, both) != nullptr ? both : outer;
 }
 
 static bool skip(const char **at, const char *prefix)
@@ -65,7 +65,7 @@ static const char *reword_location(const struct dr_command *command, const char 
     }
     const size_t length = key_length(command, at);
     const struct dr_option *o = option_of(command, at, length);
-    if (o == NULL) {
+    if (o == nullptr) {
         return text;
     }
     dr_str_addf(out, "--%s", dr_option_shown(o));
@@ -75,14 +75,14 @@ static const char *reword_location(const struct dr_command *command, const char 
 /* Writes a JSON string, or a list of strings, as an option's value. Returns the rest. */
 static const char *reword_value(const char *at, struct dr_str *out)
 {
-    const char *end = NULL;
+    const char *end = nullptr;
     if (*at == '"') {
         end = strchr(at + 1, '"');
     } else if (*at == '[') {
         end = strchr(at, ']');
     }
     dr_str_addc(out, ' ');
-    if (end == NULL || (*at == '"' && memchr(at, ' ', (size_t)(end - at)) != NULL)) {
+    if (end == nullptr || (*at == '"' && memchr(at, ' ', (size_t)(end - at)) != nullptr)) {
         return at;
     }
     for (at++; at < end; at++) {
@@ -102,11 +102,11 @@ static const char *reword_key(const struct dr_command *command, const struct dr_
     const size_t length = dr_cited_key_length(key);
     const char *at = key + length;
     if (!skip(&at, "\"") || !dr_cited_has(cited, key, length)) {
-        return NULL;
+        return nullptr;
     }
     const struct dr_option *o = option_of(command, key, length);
-    if (o == NULL) {
-        return NULL;
+    if (o == nullptr) {
+        return nullptr;
     }
     dr_str_addf(out, "--%s", dr_option_shown(o));
     if (o->type == DR_OPT_FLAG) {
@@ -120,14 +120,14 @@ static const char *reword_key(const struct dr_command *command, const struct dr_
 char *dr_cli_reword(const struct dr_command *command, const char *text,
                     const struct dr_cited_keys *cited, char *buf, size_t buf_bytes)
 {
-    DR_AUTO(str) struct dr_str out = {0};
-    if (command == NULL || strstr(command->args, "JOB") != NULL) {
+    DR_AUTO(str) struct dr_str out = {};
+    if (command == nullptr || strstr(command->args, "JOB") != nullptr) {
         dr_copy_text(buf, buf_bytes, text);
         return buf;
     }
     for (const char *at = reword_location(command, text, &out); *at != '\0';) {
-        const char *rest = *at == '"' ? reword_key(command, cited, at, &out) : NULL;
-        if (rest != NULL) {
+        const char *rest = *at == '"' ? reword_key(command, cited, at, &out) : nullptr;
+        if (rest != nullptr) {
             at = rest;
         } else {
             dr_str_addc(&out, *at++);

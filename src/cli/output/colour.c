@@ -31,8 +31,8 @@ void dr_cli_choose_colour(bool is_json)
 {
     const char *no_colour = getenv("NO_COLOR");
     const char *terminal = getenv("TERM");
-    const bool is_wanted = !is_json && (no_colour == NULL || no_colour[0] == '\0') &&
-                           terminal != NULL && strcmp(terminal, "dumb") != 0;
+    const bool is_wanted = !is_json && (no_colour == nullptr || no_colour[0] == '\0') &&
+                           terminal != nullptr && strcmp(terminal, "dumb") != 0;
     is_out_coloured = is_wanted && isatty(STDOUT_FILENO) != 0;
     is_err_coloured = is_wanted && isatty(STDERR_FILENO) != 0;
 }
@@ -56,9 +56,9 @@ static const char *put_word(const char *line, FILE *to)
 void dr_cli_write(const char *text, FILE *to)
 {
     const bool is_coloured = to == stdout ? is_out_coloured : to == stderr && is_err_coloured;
-    DR_AUTO(str) struct dr_str buffer = {0};
+    DR_AUTO(str) struct dr_str buffer = {};
     text = dr_cli_complete_hints(text, to == stdout, &buffer);
-    for (const char *end; is_coloured && (end = strchr(text, '\n')) != NULL; text = end + 1) {
+    for (const char *end; is_coloured && (end = strchr(text, '\n')) != nullptr; text = end + 1) {
         text = put_word(text, to);
         (void)fwrite(text, 1, (size_t)(end + 1 - text), to);
     }

@@ -21,7 +21,7 @@ enum { ANSWER_BYTES = 512, STEPS_SHOWN = 6 };
 
 bool dr_cli_has_terminal(const struct dr_cli *c)
 {
-    return c->served != NULL ? c->served->has_terminal : isatty(STDIN_FILENO) != 0;
+    return c->served != nullptr ? c->served->has_terminal : isatty(STDIN_FILENO) != 0;
 }
 
 enum dr_code dr_cli_ask(struct dr_cli *c, json_t *question, struct dr_err *err)
@@ -31,11 +31,11 @@ enum dr_code dr_cli_ask(struct dr_cli *c, json_t *question, struct dr_err *err)
     DR_AUTO(json) json_t *shown = dr_question_show(question, typed);
     const char *what = dr_json_get_string(shown, "text");
     const char *wanted = dr_json_get_text(shown, "name");
-    const bool is_yes_no = wanted == NULL;
+    const bool is_yes_no = wanted == nullptr;
     if (c->is_yes) {
         return DR_OK;
     }
-    if (c->served != NULL) {
+    if (c->served != nullptr) {
         c->error_source = DR_AT_NOTHING;
         return dr_served_confirm(c->served, question, err);
     }
@@ -50,7 +50,7 @@ enum dr_code dr_cli_ask(struct dr_cli *c, json_t *question, struct dr_err *err)
     } else {
         (void)fprintf(stderr, "%s Type %s to go on: ", what, wanted);
     }
-    if (fgets(answer, sizeof answer, stdin) == NULL) {
+    if (fgets(answer, sizeof answer, stdin) == nullptr) {
         (void)fputc('\n', stderr);
         return dr_fail(err, DR_REFUSED, "not confirmed; nothing was done");
     }
@@ -85,8 +85,9 @@ enum dr_code dr_cli_confirm_op(struct dr_cli *c, const char *what, const struct 
 
 void dr_cli_warn_of_plan(const struct dr_cli *c, const json_t *summary, const char *prefix)
 {
-    DR_AUTO(str) struct dr_str lines = {0};
-    const bool is_watched = dr_cli_has_terminal(c) || (c->served == NULL && isatty(STDERR_FILENO));
+    DR_AUTO(str) struct dr_str lines = {};
+    const bool is_watched =
+        dr_cli_has_terminal(c) || (c->served == nullptr && isatty(STDERR_FILENO));
     dr_plan_print_warnings(summary,
                            is_watched && !c->is_quiet ? DR_WARNINGS_ALL : DR_WARNINGS_UNATTENDED,
                            prefix, &lines);
@@ -95,8 +96,8 @@ void dr_cli_warn_of_plan(const struct dr_cli *c, const json_t *summary, const ch
 
 static void print_scope(const json_t *summary, enum dr_warning_choice choice)
 {
-    DR_AUTO(str) struct dr_str lines = {0};
-    dr_plan_print_scope(json_object_get(summary, "scope"), NULL, &lines);
+    DR_AUTO(str) struct dr_str lines = {};
+    dr_plan_print_scope(json_object_get(summary, "scope"), nullptr, &lines);
     dr_plan_print_warnings(summary, choice, "", &lines);
     dr_cli_write(dr_str_text(&lines), stderr);
 }
@@ -124,7 +125,7 @@ static enum dr_code check_accepted(struct dr_cli *c, const json_t *summary, stru
 
 static void warn_before(const json_t *question)
 {
-    if (dr_json_get_text(question, "warning") != NULL) {
+    if (dr_json_get_text(question, "warning") != nullptr) {
         dr_cli_warn("%s", dr_json_get_text(question, "warning"));
     }
 }
@@ -133,8 +134,8 @@ static void warn_before(const json_t *question)
 static enum dr_code scope_of_stored_job(struct dr_cli *c, const struct dr_op *op, json_t **out,
                                         struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
-    struct dr_request *request = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
+    struct dr_request *request = nullptr;
     DR_TRY(dr_job_read_stored(c->queue, op->id, &job, err));
     DR_TRY(dr_request_parse(job, "stored job", &request, err));
     request->planned_at = op->created_at;
@@ -150,7 +151,7 @@ static enum dr_code scope_of_stored_job(struct dr_cli *c, const struct dr_op *op
 static enum dr_code read_scope(struct dr_cli *c, const struct dr_op *op, json_t *summary,
                                json_t **out, struct dr_err *err)
 {
-    if (json_object_get(summary, "scope") == NULL && will_ask(c)) {
+    if (json_object_get(summary, "scope") == nullptr && will_ask(c)) {
         dr_cli_warn_of_plan(c, summary, "");
         return scope_of_stored_job(c, op, out, err);
     }
@@ -160,10 +161,10 @@ static enum dr_code read_scope(struct dr_cli *c, const struct dr_op *op, json_t 
 
 json_t *dr_cli_examples(struct dr_cli *c, const struct dr_plan *plan)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     json_t *rows = dr_plan_examples(plan);
-    const bool may_see = rows != NULL && dr_cli_need(c, DR_ROLE_ROWS, "", &ignored) == DR_OK;
-    return may_see && dr_cli_audit_rows(c, 0, &ignored) == DR_OK ? rows : NULL;
+    const bool may_see = rows != nullptr && dr_cli_need(c, DR_ROLE_ROWS, "", &ignored) == DR_OK;
+    return may_see && dr_cli_audit_rows(c, 0, &ignored) == DR_OK ? rows : nullptr;
 }
 
 static void add_examples(const json_t *rows, struct dr_str *out)
@@ -171,7 +172,7 @@ static void add_examples(const json_t *rows, struct dr_str *out)
     enum { ROWS_MAX = 3, FORM = JSON_ENCODE_ANY | JSON_REAL_PRECISION(15) };
     const char *name;
     json_t *row, *value;
-    for (size_t i = 0; i < ROWS_MAX && (row = json_array_get(rows, i)) != NULL; i++) {
+    for (size_t i = 0; i < ROWS_MAX && (row = json_array_get(rows, i)) != nullptr; i++) {
         dr_str_add(out, i == 0 ? "\nbefore -> after:\n" : "");
         json_object_foreach(json_object_get(row, "after"), name, value)
         {
@@ -189,7 +190,7 @@ static void add_examples(const json_t *rows, struct dr_str *out)
 enum dr_code dr_cli_format_plan(struct dr_cli *c, const struct dr_plan *plan, bool is_dry_run,
                                 uint64_t steps_max, struct dr_str *out, struct dr_err *err)
 {
-    const bool is_brief = dr_option_find(c->command->options, "verbose") != NULL &&
+    const bool is_brief = dr_option_find(c->command->options, "verbose") != nullptr &&
                           !dr_args_has(c->args, "verbose") && !dr_args_has(c->args, "steps");
     if (!is_brief || !dr_plan_has_brief(plan)) {
         DR_TRY(dr_plan_print(plan, is_dry_run, steps_max, out, err));
@@ -203,11 +204,11 @@ enum dr_code dr_cli_format_plan(struct dr_cli *c, const struct dr_plan *plan, bo
 enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struct dr_err *err)
 {
     c->error_source = DR_AT_NOTHING;
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
     DR_TRY(check_accepted(c, summary, err));
     if (will_ask(c) && !c->is_quiet) {
-        DR_AUTO(str) struct dr_str out = {0};
+        DR_AUTO(str) struct dr_str out = {};
         DR_TRY(dr_cli_format_plan(c, p->plan, false, STEPS_SHOWN, &out, err));
         dr_str_addc(&out, '\n');
         dr_cli_write(dr_str_text(&out), stderr);
@@ -220,18 +221,18 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
 
 enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *scope = NULL;
+    DR_AUTO(json) json_t *scope = nullptr;
     if (dr_op_is_approved(op)) {
         return DR_OK;
     }
-    if (c->served != NULL &&
+    if (c->served != nullptr &&
         c->served->call->may_approve(c->served->call->call, op, err) != DR_OK) {
         c->error_source = DR_AT_NOTHING;
         return err->code;
     }
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     DR_TRY(dr_job_read_summary(c->queue, op->id, &summary, err));
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     DR_TRY(op->is_irreversible ? dr_job_read_stored(c->queue, op->id, &job, err) : DR_OK);
     DR_AUTO(json) json_t *question = dr_question_of_start(op, job, summary);
     warn_before(question);
@@ -244,9 +245,9 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
 enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, int64_t to_step,
                                      struct dr_err *err)
 {
-    DR_AUTO(json) json_t *scope = NULL;
-    DR_AUTO(json) json_t *summary = NULL;
-    struct dr_err ignored = {0}; /* a scope that cannot be read must not prevent a rollback */
+    DR_AUTO(json) json_t *scope = nullptr;
+    DR_AUTO(json) json_t *summary = nullptr;
+    struct dr_err ignored = {}; /* a scope that cannot be read must not prevent a rollback */
     const bool is_read =
         !c->is_yes && dr_job_read_summary(c->queue, op->id, &summary, &ignored) == DR_OK;
     DR_AUTO(json) json_t *question = dr_question_of_rollback(op, summary, to_step);

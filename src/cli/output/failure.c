@@ -34,7 +34,7 @@ static void add_word(const struct dr_args *a, const char *word, struct dr_str *l
     char shown[DR_URL_BYTES];
     const char *joined = strchr(word, '=');
     for (const struct dr_given *g = a->given; g < a->given + a->given_count; g++) {
-        const bool is_its_value = g->text == word || (joined != NULL && g->text == joined + 1);
+        const bool is_its_value = g->text == word || (joined != nullptr && g->text == joined + 1);
         if (is_its_value &&
             (g->option->is_url || dr_is_listed(g->option->name, "state server archive"))) {
             dr_str_addf(line, "%.*s", (int)(g->text - word), word);
@@ -42,7 +42,7 @@ static void add_word(const struct dr_args *a, const char *word, struct dr_str *l
             return;
         }
     }
-    if (strstr(word, "://") != NULL && dr_secret_is_in(word)) {
+    if (strstr(word, "://") != nullptr && dr_secret_is_in(word)) {
         word = dr_secret_hide(word, strlen(word), shown, sizeof shown);
     }
     dr_shell_add_word(line, word);
@@ -64,10 +64,11 @@ static bool list_options(const struct dr_cli *c, struct dr_str *out)
 {
     for (size_t i = 0; i < json_array_size(c->refusals); i++) {
         const char *key = dr_json_get_text(json_array_get(c->refusals, i), "key");
-        const struct dr_option *o = key == NULL ? NULL : dr_cli_option_of_key(c->command, key);
-        if (o != NULL) {
+        const struct dr_option *o =
+            key == nullptr ? nullptr : dr_cli_option_of_key(c->command, key);
+        if (o != nullptr) {
             dr_str_addf(out, " --%s", dr_option_shown(o));
-        } else if (key != NULL) {
+        } else if (key != nullptr) {
             return false;
         }
     }
@@ -78,7 +79,7 @@ static size_t count_keys(const json_t *refusals)
 {
     size_t count = 0;
     DR_JSON_EACH (refusal, refusals) {
-        count += dr_json_get_text(refusal, "key") != NULL;
+        count += dr_json_get_text(refusal, "key") != nullptr;
     }
     return count;
 }
@@ -91,7 +92,7 @@ static void print_consequences(const struct dr_cli *c, bool has_options)
                   has_options ? "" : " to the job");
     DR_JSON_EACH (refusal, c->refusals) {
         const char *key = dr_json_get_text(refusal, "key");
-        if (key == NULL) {
+        if (key == nullptr) {
             continue;
         }
         DR_AUTO(free)
@@ -101,7 +102,7 @@ static void print_consequences(const struct dr_cli *c, bool has_options)
                 : dr_asprintf("\"%s\": true", key);
         (void)fprintf(stderr, "  %-*s  %s\n", has_options ? 20 : 26, name,
                       dr_json_get_string(refusal, "consequence"));
-        if (!has_options && dr_json_get_text(refusal, "kind") != NULL) {
+        if (!has_options && dr_json_get_text(refusal, "kind") != nullptr) {
             (void)fprintf(stderr, "  \"kind\": \"%s\"  in place of its present kind\n",
                           dr_json_get_text(refusal, "kind"));
         }
@@ -119,20 +120,20 @@ static void print_command(const struct dr_cli *c, const struct dr_str *options, 
 /* After its first line, the message has only as much of the list as fits. */
 static void print_listed(const struct dr_cli *c, const char *message, struct dr_str *line)
 {
-    DR_AUTO(str) struct dr_str options = {0}, items = {0}, warnings = {0};
+    DR_AUTO(str) struct dr_str options = {}, items = {}, warnings = {};
     dr_cli_print_error("%.*s", (int)strcspn(message, "\n"), message);
     DR_JSON_EACH (one, c->refusals) {
         const bool is_warning = dr_json_get_flag(one, "warning");
         dr_str_addf(is_warning ? &warnings : &items, "%s %s\n", is_warning ? "warning:" : " ",
                     dr_json_get_string(one, "message"));
-        if (dr_json_get_text(one, "accept") != NULL) {
+        if (dr_json_get_text(one, "accept") != nullptr) {
             dr_str_add(&options, " --accept ");
             dr_shell_add_word(&options, dr_json_get_text(one, "accept"));
         }
     }
     dr_cli_write(dr_str_text(&items), stderr);
     dr_cli_write(dr_str_text(&warnings), stderr);
-    if (options.len > 0 && dr_cli_option_of_key(c->command, "accept") != NULL) {
+    if (options.len > 0 && dr_cli_option_of_key(c->command, "accept") != nullptr) {
         (void)fputs("\nNothing was changed. This accepts all that can be accepted:\n", stderr);
         print_command(c, &options, line);
     } else if (options.len > 0) {
@@ -144,7 +145,7 @@ static void print_others(const struct dr_cli *c, const json_t *refusal,
                          const struct dr_cited_keys *cited)
 {
     char text[DR_ERR_BYTES];
-    DR_AUTO(str) struct dr_str lines = {0};
+    DR_AUTO(str) struct dr_str lines = {};
     DR_JSON_EACH (other, json_object_get(refusal, "others")) {
         const char *message = dr_or_empty(json_string_value(other));
         dr_str_addf(&lines, "  also: %s\n", reword(c, message, cited, text));
@@ -157,7 +158,7 @@ static void print_refusals(const struct dr_cli *c, const struct dr_cited_keys *c
                            struct dr_str *line)
 {
     char text[DR_ERR_BYTES];
-    DR_AUTO(str) struct dr_str options = {0};
+    DR_AUTO(str) struct dr_str options = {};
     for (size_t i = 0; i < json_array_size(c->refusals); i++) {
         const json_t *refusal = json_array_get(c->refusals, i);
         if (i > 0) {
@@ -180,13 +181,13 @@ void dr_cli_print_failure(const struct dr_cli *c, enum dr_code code, const struc
 {
     const char *message = err->msg[0] != '\0' ? err->msg : dr_code_text(code);
     char text[DR_ERR_BYTES];
-    DR_AUTO(str) struct dr_str line = {0};
+    DR_AUTO(str) struct dr_str line = {};
     (void)fflush(stdout);
     if (dr_refusals_are_listed(c->refusals)) {
         print_listed(c, message, &line);
     } else {
         message = print_message(c, code, message, &err->cited, text);
-        if (c->refusals != NULL) {
+        if (c->refusals != nullptr) {
             print_refusals(c, &err->cited, &line);
         }
     }
@@ -197,8 +198,8 @@ void dr_cli_print_failure(const struct dr_cli *c, enum dr_code code, const struc
     DR_AUTO(json)
     json_t *error = json_pack("{s:{s:s, s:o, s:O*, s:o*}}", "error", "code", dr_code_name(code),
                               "message", dr_show_text_json(message), "refusals", c->refusals,
-                              "command", line.len > 0 ? json_string(line.data) : NULL);
-    if (error != NULL && json_dumpf(error, stderr, JSON_PRESERVE_ORDER) == 0) {
+                              "command", line.len > 0 ? json_string(line.data) : nullptr);
+    if (error != nullptr && json_dumpf(error, stderr, JSON_PRESERVE_ORDER) == 0) {
         (void)fputc('\n', stderr);
     }
 }

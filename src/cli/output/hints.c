@@ -48,7 +48,7 @@ static void carry_global(const struct dr_cli *c, const struct dr_option *option)
 {
     const struct dr_given *given = dr_args_given(c->args, option);
     const char *name = option->name;
-    if (given == NULL || (strcmp(name, "config") == 0 && dr_cli_has_kind_config(c))) {
+    if (given == nullptr || (strcmp(name, "config") == 0 && dr_cli_has_kind_config(c))) {
         return;
     }
     if (strcmp(name, "state") == 0) { /* the word on the command line may be overwritten by now */
@@ -70,11 +70,11 @@ void dr_cli_aim_hints(const struct dr_cli *c)
     if (dr_command_is(c->command, "serve")) { /* its clients add their own */
         return;
     }
-    for (const struct dr_option *o = dr_global_options(); o->name != NULL; o++) {
+    for (const struct dr_option *o = dr_global_options(); o->name != nullptr; o++) {
         carry_global(c, o);
     }
     const bool replaces_map = dr_command_is(c->command, "subject convert");
-    for (uint32_t i = 0; !replaces_map && dr_args_nth(c->args, "map", i) != NULL; i++) {
+    for (uint32_t i = 0; !replaces_map && dr_args_nth(c->args, "map", i) != nullptr; i++) {
         carry("map", dr_args_nth(c->args, "map", i), &carried.maps);
     }
 }
@@ -98,7 +98,7 @@ static const struct dr_command *read_name(const char *at, const char **end_out)
         at += length + 1;
     }
     const struct dr_command *command = dr_command_find(word, count, &used);
-    if (command != NULL) {
+    if (command != nullptr) {
         *end_out = end[used - 1];
     }
     return command;
@@ -109,10 +109,10 @@ static size_t measure_quoted(const char *word)
 {
     static const char inner_quote[] = "'\\''";
     const char *end = strchr(word + 1, '\'');
-    while (end != NULL && dr_starts_with(end, inner_quote)) {
+    while (end != nullptr && dr_starts_with(end, inner_quote)) {
         end = strchr(end + strlen(inner_quote), '\'');
     }
-    return end != NULL ? (size_t)(end + 1 - word) : 0;
+    return end != nullptr ? (size_t)(end + 1 - word) : 0;
 }
 
 /* A name may contain dots and colons, but does not end with one. */
@@ -122,7 +122,7 @@ static size_t measure_argument(const char *word)
         return measure_quoted(word);
     }
     size_t length = strcspn(word, " ,;)`\n");
-    while (length > 0 && strchr(".:", word[length - 1]) != NULL) {
+    while (length > 0 && strchr(".:", word[length - 1]) != nullptr) {
         length--;
     }
     return length;
@@ -140,14 +140,14 @@ static bool is_argument(const struct dr_command *command, uint32_t position, con
         return true;
     }
     const bool takes_name =
-        strstr(command->args, "NAME") != NULL || strstr(command->args, "NODE") != NULL;
+        strstr(command->args, "NAME") != nullptr || strstr(command->args, "NODE") != nullptr;
     const bool is_surely_name = command->words_min > 0 || word[0] == '\'' || word[length] != ' ';
     return takes_name && position == 0 && word[0] != '-' && is_surely_name;
 }
 
 static bool needs_an_option(const struct dr_command *command)
 {
-    for (const struct dr_option *o = command->options; o->name != NULL; o++) {
+    for (const struct dr_option *o = command->options; o->name != nullptr; o++) {
         if (o->is_required) {
             return true;
         }
@@ -165,9 +165,9 @@ static const char *skip_options(const struct dr_command *command, const char *at
         (void)snprintf(name, sizeof name, "%.*s", (int)(end - begin), begin);
         const struct dr_option *option = dr_option_find(command->options, name);
         const size_t digits = end[0] == ' ' ? strspn(end + 1, "0123456789") : 0;
-        if (option != NULL && option->type == DR_OPT_FLAG) {
+        if (option != nullptr && option->type == DR_OPT_FLAG) {
             at = end;
-        } else if (option != NULL && digits > 0 && digits == measure_argument(end + 1)) {
+        } else if (option != nullptr && digits > 0 && digits == measure_argument(end + 1)) {
             at = end + 1 + digits;
         } else {
             break;
@@ -181,14 +181,14 @@ static const char *skip_arguments(const struct dr_command *command, const char *
 {
     uint32_t count = 0;
     if (command->is_about_program || dr_starts_with(at, " (pid ")) {
-        return NULL;
+        return nullptr;
     }
     while (at[0] == ' ' && is_argument(command, count, at + 1, measure_argument(at + 1))) {
         at += 1 + measure_argument(at + 1);
         count++;
     }
     const bool lacks_option = needs_an_option(command) && !dr_starts_with(at, " --");
-    return count >= command->words_min && !lacks_option ? skip_options(command, at) : NULL;
+    return count >= command->words_min && !lacks_option ? skip_options(command, at) : nullptr;
 }
 
 /* --- completing it ---------------------------------------------------------------------------- */
@@ -201,7 +201,7 @@ static void add_options(const struct dr_command *command, struct dr_str *out)
     if (!is_local) {
         dr_str_add(out, dr_str_text(&carried.daemon));
     }
-    if (reads_files && dr_option_find(command->options, "map") != NULL) {
+    if (reads_files && dr_option_find(command->options, "map") != nullptr) {
         dr_str_add(out, dr_str_text(&carried.maps));
     }
 }
@@ -216,7 +216,7 @@ static bool is_in_warning(const char *text, const char *at)
 
 static bool may_be_advice(const char *text, const char *at, bool is_output)
 {
-    const bool begins_word = at == text || strchr(" \n(`", at[-1]) != NULL;
+    const bool begins_word = at == text || strchr(" \n(`", at[-1]) != nullptr;
     return begins_word && (!is_output || carried.is_for_output ||
                            (carried.is_for_plan && is_in_warning(text, at)));
 }
@@ -229,13 +229,13 @@ const char *dr_cli_complete_hints(const char *text, bool is_output, struct dr_st
         return text;
     }
     const char *copied = text;
-    for (const char *at = strstr(text, program); at != NULL; at = strstr(at, program)) {
+    for (const char *at = strstr(text, program); at != nullptr; at = strstr(at, program)) {
         const bool is_advice = may_be_advice(text, at, is_output);
-        const char *end = NULL;
+        const char *end = nullptr;
         at += strlen(program);
-        const struct dr_command *command = is_advice ? read_name(at, &end) : NULL;
-        end = command != NULL ? skip_arguments(command, end) : NULL;
-        if (end != NULL) {
+        const struct dr_command *command = is_advice ? read_name(at, &end) : nullptr;
+        end = command != nullptr ? skip_arguments(command, end) : nullptr;
+        if (end != nullptr) {
             dr_str_addn(buffer, copied, (size_t)(end - copied));
             add_options(command, buffer);
             copied = end;

@@ -42,7 +42,7 @@ void dr_cli_print_error(const char *fmt, ...)
 
 enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err)
 {
-    if (j == NULL) {
+    if (j == nullptr) {
         return dr_fail_text(err);
     }
     /* A failing write shows in ferror(stdout), which the end of the program looks at. */

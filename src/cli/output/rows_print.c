@@ -51,7 +51,7 @@ void dr_cli_print_table(const json_t *table, struct dr_str *out)
     if (!dr_json_has_text(table, "action", "deleted")) {
         dr_str_addf(out, " (%s, not deleted)", dr_json_get_string(table, "action"));
     }
-    if (dr_json_get_text(table, "first_part") != NULL) {
+    if (dr_json_get_text(table, "first_part") != nullptr) {
         const json_int_t others = dr_json_get_integer(table, "part_count") - 1;
         dr_str_addf(out, " by %s", dr_json_get_text(table, "first_part"));
         if (others > 0) {
@@ -123,7 +123,7 @@ static void add_line(struct group *g, const size_t *width, const size_t *row, st
     for (size_t k = 0; k < count; k++) {
         const char *logical = dr_json_get_string(json_array_get(g->columns, k), "logical");
         const bool is_number = strcmp(logical, "integer") == 0 || strcmp(logical, "decimal") == 0;
-        const json_t *text = row == NULL ? name_at(g, k) : cell_at(g, *row, k);
+        const json_t *text = row == nullptr ? name_at(g, k) : cell_at(g, *row, k);
         dr_print_cell(out, visible(text, &g->scratch), k + 1 < count || is_number ? width[k] : 0,
                       is_number);
         dr_str_add(out, k + 1 < count ? "  " : "\n");
@@ -145,10 +145,10 @@ static void add_record(struct group *g, size_t row, struct dr_str *out)
 
 static void add_group(struct group *g, struct dr_str *out)
 {
-    size_t width[COLUMNS_MAX] = {0};
+    size_t width[COLUMNS_MAX] = {};
     const bool is_table = fits_in_lines(g, width);
     if (is_table) {
-        add_line(g, width, NULL, out);
+        add_line(g, width, nullptr, out);
     }
     for (size_t i = g->from; i < g->upto; i++) {
         if (is_table) {
@@ -167,7 +167,7 @@ static const json_t *columns_of(const json_t *tables, const json_t *name)
             return json_object_get(json_array_get(tables, i), "columns");
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void dr_cli_print_rows(const json_t *tables, const json_t *rows, struct dr_str *out)

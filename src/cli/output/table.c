@@ -17,12 +17,12 @@ static bool is_line_width(uint64_t width)
 
 void dr_cli_choose_line_width(void)
 {
-    struct winsize size = {0};
+    struct winsize size = {};
     uint64_t named = 0;
     const char *columns = getenv("COLUMNS");
     if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && is_line_width(size.ws_col)) {
         dr_layout_set_line_width(size.ws_col);
-    } else if (columns != NULL && dr_parse_u64(columns, &named) && is_line_width(named)) {
+    } else if (columns != nullptr && dr_parse_u64(columns, &named) && is_line_width(named)) {
         dr_layout_set_line_width(named);
     } else {
         dr_layout_set_line_width(isatty(STDOUT_FILENO) != 0 ? WIDTH_DEFAULT : 0);
@@ -32,7 +32,7 @@ void dr_cli_choose_line_width(void)
 void dr_cli_put_columns(const struct dr_column *columns, size_t count, json_t *list,
                         dr_print_row_fn *fill)
 {
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     dr_print_columns(columns, count, json_array_size(list), fill, list, &out);
     if (out.len > 0) {
         dr_cli_write(out.data + 1, stdout); /* without the table's empty first line */
@@ -43,7 +43,7 @@ void dr_cli_put_columns(const struct dr_column *columns, size_t count, json_t *l
 
 void dr_cli_table_init(struct dr_cli_table *t, const struct dr_column *columns, size_t count)
 {
-    *t = (struct dr_cli_table){0};
+    *t = (struct dr_cli_table){};
     dr_layout_init(&t->layout, columns, count);
 }
 
@@ -71,8 +71,8 @@ static size_t read_row(const struct dr_cli_table *t, size_t at, const char **cel
 /* The first page decides the layout. */
 static void put_page(struct dr_cli_table *t)
 {
-    const char *cell[DR_COLUMNS_MAX + 1] = {0};
-    struct dr_str out = {0};
+    const char *cell[DR_COLUMNS_MAX + 1] = {};
+    struct dr_str out = {};
     if (!t->has_begun) {
         for (size_t at = 0; at < t->page.len;) {
             at = read_row(t, at, cell);
@@ -105,7 +105,7 @@ void dr_cli_table_end_row(struct dr_cli_table *t)
 
 void dr_cli_table_finish(struct dr_cli_table *t)
 {
-    struct dr_str footer = {0};
+    struct dr_str footer = {};
     put_page(t);
     dr_layout_add_footer(&t->layout, &footer);
     dr_cli_put_text(&footer);

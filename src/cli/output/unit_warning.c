@@ -22,7 +22,7 @@ void dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r)
 
 static void print_section(const json_t *section, const char *path, const char *const *key)
 {
-    for (; *key != NULL; key++) {
+    for (; *key != nullptr; key++) {
         const json_t *value = json_object_get(section, *key);
         if (json_number_value(value) > 0 || dr_is_bare_number(json_string_value(value))) {
             dr_cli_warn("%s.%s in the configuration has no unit and means seconds; "
@@ -34,11 +34,11 @@ static void print_section(const json_t *section, const char *path, const char *c
 
 static void print_config(const json_t *config)
 {
-    static const char *const alerts[] = {"stuck", "repeat", NULL};
+    static const char *const alerts[] = {"stuck", "repeat", nullptr};
     static const char *const schedule[] = {"node_wait", "health_every", "leftovers_every",
-                                           "clusters_every", NULL};
+                                           "clusters_every", nullptr};
     static const char *const ages[] = {"leftovers", "failed", "clusters", "groups",
-                                       "queue",     "state",  NULL};
+                                       "queue",     "state",  nullptr};
     print_section(json_object_get(config, "alerts"), "alerts", alerts);
     print_section(json_object_get(config, "tend"), "tend", schedule);
     print_section(json_object_get(json_object_get(config, "tend"), "ages"), "tend.ages", ages);
@@ -50,7 +50,7 @@ static void print_config(const json_t *config)
 void dr_cli_print_unit_warnings(const struct dr_cli *c)
 {
     char text[DR_UNIT_WARNING_BYTES];
-    const bool has_plan = dr_option_find(c->command->options, "idempotency-key") != NULL;
+    const bool has_plan = dr_option_find(c->command->options, "idempotency-key") != nullptr;
     if (has_plan || c->command->logs_warnings || dr_command_is(c->command, "help")) {
         return;
     }

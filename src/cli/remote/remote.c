@@ -36,8 +36,8 @@ enum {
 
 enum dr_code dr_cli_read_token(const char *option, const char *path, char **out, struct dr_err *err)
 {
-    char *text = NULL;
-    *out = NULL;
+    char *text = nullptr;
+    *out = nullptr;
     enum dr_code rc = dr_text_load_private(path, TOKEN_FILE_BYTES, &text, err);
     if (rc != DR_OK) {
         dr_wrap(err, "--%s", option);
@@ -60,7 +60,7 @@ enum dr_code dr_cli_read_token(const char *option, const char *path, char **out,
 enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *request,
                             json_t **answer_out, struct dr_err *err)
 {
-    *answer_out = NULL;
+    *answer_out = nullptr;
     return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("http"));
 }
 #else
@@ -68,17 +68,17 @@ enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *reque
 /* "Bearer TOKEN", or NULL without a token. */
 static enum dr_code make_authorization(const struct dr_cli *c, char **out, struct dr_err *err)
 {
-    const char *file = dr_args_text(c->args, "token-file", NULL);
+    const char *file = dr_args_text(c->args, "token-file", nullptr);
     const char *variable = getenv("DROVER_TOKEN");
-    DR_AUTO(secret) char *token = NULL;
-    *out = NULL;
-    if (file != NULL) {
+    DR_AUTO(secret) char *token = nullptr;
+    *out = nullptr;
+    if (file != nullptr) {
         DR_TRY(dr_cli_read_token("token-file", file, &token, err));
     }
-    if (token == NULL && (variable == NULL || variable[0] == '\0')) {
+    if (token == nullptr && (variable == nullptr || variable[0] == '\0')) {
         return DR_OK;
     }
-    *out = dr_asprintf("Bearer %s", token != NULL ? token : variable);
+    *out = dr_asprintf("Bearer %s", token != nullptr ? token : variable);
     return DR_OK;
 }
 
@@ -151,10 +151,10 @@ static enum dr_code fail_answer(const struct dr_http_answer *a, const json_t *js
 {
     const json_t *error = json_object_get(json, "error");
     const char *text = dr_json_get_text(json_object_get(json, "status"), "error");
-    if (text == NULL) {
+    if (text == nullptr) {
         text = dr_json_get_text(error, "message");
     }
-    if (text == NULL) {
+    if (text == nullptr) {
         text = a->detail[0] != '\0' ? a->detail : "no reason was given";
     }
     (void)dr_fail(err, code_of(a->status, text), "%.*s", SHOWN_BYTES, text);
@@ -179,7 +179,7 @@ static void adopt_failure(struct exchange *x, const json_t *json, const char *lo
         }
     }
     json_t *refusals = json_object_get(json_object_get(json, "error"), "refusals");
-    if (x->c->refusals == NULL && json_array_size(refusals) > 0) {
+    if (x->c->refusals == nullptr && json_array_size(refusals) > 0) {
         x->c->refusals = json_incref(refusals);
         if (!dr_refusals_are_listed(refusals)) { /* the daemon's message repeats the list */
             dr_copy_text(err->msg, sizeof err->msg,
@@ -214,13 +214,13 @@ static enum dr_code fail_unanswered(struct exchange *x, const struct dr_http_ans
 static enum dr_code read_answer(struct exchange *x, const struct dr_http_answer *a,
                                 const char *location, json_t **out, struct dr_err *err)
 {
-    struct dr_err unread = {0};
-    if (a->body != NULL && dr_json_parse_upto("answer", a->body, a->body_bytes, ANSWER_BYTES_MAX,
-                                              out, &unread) != DR_OK) {
-        *out = NULL;
+    struct dr_err unread = {};
+    if (a->body != nullptr && dr_json_parse_upto("answer", a->body, a->body_bytes, ANSWER_BYTES_MAX,
+                                                 out, &unread) != DR_OK) {
+        *out = nullptr;
     }
     if (a->status == 200 || a->status == 202) {
-        return json_is_object(*out) || x->request->take != NULL
+        return json_is_object(*out) || x->request->take != nullptr
                    ? DR_OK
                    : dr_fail(err, DR_UNREACHABLE, "%s: this is not an answer from drover: %.100s",
                              x->http.url, a->detail);
@@ -246,8 +246,8 @@ static enum dr_code read_answer(struct exchange *x, const struct dr_http_answer 
  * such as http:// at a port with TLS, looks the same; only a second request tells them apart. */
 static bool is_http_spoken(struct dr_http *h, const struct exchange *x)
 {
-    struct dr_err ignored = {0};
-    struct dr_http_answer answer = {0};
+    struct dr_err ignored = {};
+    struct dr_http_answer answer = {};
     const int base_bytes = (int)(strlen(x->http.url) - strlen(x->request->path));
     DR_AUTO(free) char *url = dr_asprintf("%.*s/healthz", base_bytes, x->http.url);
     const struct dr_http_request probe = {.method = "GET", .url = url, .timeout_ms = AGAIN_MS_MAX};
@@ -277,9 +277,10 @@ static enum dr_code send_and_read(struct exchange *x, struct dr_http *h,
 
 static enum dr_code attempt(struct exchange *x, json_t **out, struct dr_err *err)
 {
-    struct dr_http *h = NULL;
-    struct dr_http_answer answer = {0};
-    struct dr_http_header headers[] = {{"Drover-Commands", ""}, {"Drover-Place", ""}, {NULL, ""}};
+    struct dr_http *h = nullptr;
+    struct dr_http_answer answer = {};
+    struct dr_http_header headers[] = {
+        {"Drover-Commands", ""}, {"Drover-Place", ""}, {nullptr, ""}};
     const struct dr_http_config config = {.connections_max = 1,
                                           .ca_file = getenv("DROVER_CA_FILE")};
     x->may_pass = false;
@@ -287,7 +288,7 @@ static enum dr_code attempt(struct exchange *x, json_t **out, struct dr_err *err
     DR_TRY(dr_http_create(&config, &h, err));
     x->http.answer_headers = headers;
     const enum dr_code rc = send_and_read(x, h, &answer, out, err);
-    x->http.answer_headers = NULL;
+    x->http.answer_headers = nullptr;
     dr_free(answer.body);
     dr_http_destroy(h);
     return rc;
@@ -312,12 +313,12 @@ static enum dr_code attempt_patiently(struct exchange *x, json_t **out, struct d
          ms = ms < AGAIN_MS_MAX / 2 ? 2 * ms : AGAIN_MS_MAX) {
         (void)dr_wait_ms(ms, dr_cli_is_stop_asked, c);
         json_decref(*out);
-        *out = NULL;
+        *out = nullptr;
         dr_err_clear(err);
         rc = attempt(x, out, err);
     }
     if (x->is_in_doubt && (x->may_pass || rc == DR_UNKNOWN) && strcmp(x->http.method, "GET") != 0 &&
-        x->request->take == NULL) {
+        x->request->take == nullptr) {
         const struct dr_err last = *err;
         return dr_fail_from(err, DR_UNKNOWN, &last,
                             "%.*s; the outcome is not known, so check before you retry",
@@ -328,7 +329,7 @@ static enum dr_code attempt_patiently(struct exchange *x, json_t **out, struct d
 
 static char *url_of(const struct dr_cli *c, const char *path)
 {
-    const char *server = c->server != NULL         ? c->server
+    const char *server = c->server != nullptr      ? c->server
                          : c->owner.url[0] != '\0' ? c->owner.url
                                                    : DR_CLI_SERVER;
     size_t length = strlen(server);
@@ -342,31 +343,33 @@ enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *reque
                             json_t **answer_out, struct dr_err *err)
 {
     char own_key[KEY_BYTES];
-    DR_AUTO(secret) char *authorization = NULL;
+    DR_AUTO(secret) char *authorization = nullptr;
     DR_AUTO(secret)
-    char *text = request->body != NULL ? dr_json_text_in_order(request->body) : NULL;
+    char *text = request->body != nullptr ? dr_json_text_in_order(request->body) : nullptr;
     DR_AUTO(free) char *url = url_of(c, request->path);
     const char *key = dr_cli_idempotency_key(c);
-    *answer_out = NULL;
+    *answer_out = nullptr;
     c->error_source = DR_AT_STORE;
     (void)snprintf(own_key, sizeof own_key, "once-%016llx%016llx", (unsigned long long)dr_random(),
                    (unsigned long long)dr_random());
-    DR_TRY(request->body != NULL && text == NULL ? dr_fail_text(err)
-                                                 : make_authorization(c, &authorization, err));
+    DR_TRY(request->body != nullptr && text == nullptr
+               ? dr_fail_text(err)
+               : make_authorization(c, &authorization, err));
     struct exchange x = {.c = c, .request = request};
     x.http = (struct dr_http_request){
         .method = request->method,
         .url = url,
         .authorization = authorization,
-        .idempotency_key = key == NULL && request->is_repeatable && text != NULL ? own_key : key,
+        .idempotency_key =
+            key == nullptr && request->is_repeatable && text != nullptr ? own_key : key,
         .timeout_ms = request->is_slow ? SLOW_REQUEST_MS
                                        : REQUEST_MS + dr_args_u64(c->args, "timeout", 0) * 1000,
         .body = text,
-        .body_bytes = text != NULL ? strlen(text) : 0,
-        .content_type = text != NULL ? "application/json" : NULL,
+        .body_bytes = text != nullptr ? strlen(text) : 0,
+        .content_type = text != nullptr ? "application/json" : nullptr,
         .answer_bytes_max = ANSWER_BYTES_MAX,
         .is_once = true,
-        .take = request->take != NULL ? take_piece : NULL,
+        .take = request->take != nullptr ? take_piece : nullptr,
         .tag = &x,
     };
     return attempt_patiently(&x, answer_out, err);
@@ -376,13 +379,13 @@ enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *reque
 enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const char *path,
                            const json_t *body, json_t **result_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *answer = NULL;
+    DR_AUTO(json) json_t *answer = nullptr;
     const struct dr_cli_request request = {
         .method = method, .path = path, .body = body, .is_repeatable = strcmp(method, "GET") == 0};
-    *result_out = NULL;
+    *result_out = nullptr;
     DR_TRY(dr_cli_request(c, &request, &answer, err));
     *result_out = json_incref(json_object_get(answer, "result"));
-    if (*result_out == NULL) {
+    if (*result_out == nullptr) {
         return dr_fail(err, DR_UNREACHABLE, "%s: this is not an answer from drover", path);
     }
     return DR_OK;

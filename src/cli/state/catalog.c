@@ -30,10 +30,10 @@ static enum dr_code list_files(void *arg, json_t **out, struct dr_err *err)
 
 static enum dr_code read_file(void *arg, const char *table, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *all = NULL;
+    DR_AUTO(json) json_t *all = nullptr;
     DR_TRY(list_files(arg, &all, err));
     *out = json_incref((json_t *)dr_record_find(all, "name", table));
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "there is no sharded table \"%s\"", table);
     }
     return DR_OK;
@@ -56,7 +56,7 @@ void dr_cli_view_catalog(struct dr_cli *c)
 
 enum dr_code dr_cli_open_catalog(struct dr_cli *c, bool is_looking, struct dr_err *err)
 {
-    if (c->served != NULL || (c->context.catalog != NULL && c->context.catalog != &c->view)) {
+    if (c->served != nullptr || (c->context.catalog != nullptr && c->context.catalog != &c->view)) {
         return DR_OK;
     }
     if (is_looking && !has_catalog(c)) {
@@ -65,7 +65,7 @@ enum dr_code dr_cli_open_catalog(struct dr_cli *c, bool is_looking, struct dr_er
     }
     DR_TRY(dr_cli_queue(c, false, err));
     DR_TRY(dr_cli_own_folder(c, err));
-    if (c->port == NULL) {
+    if (c->port == nullptr) {
         DR_TRY(dr_port_create(c->data_dir, c->log, &c->port, err));
     }
     c->context.catalog = dr_port_catalog(c->port);
@@ -75,6 +75,6 @@ enum dr_code dr_cli_open_catalog(struct dr_cli *c, bool is_looking, struct dr_er
 void dr_cli_close_catalog(struct dr_cli *c)
 {
     dr_port_destroy(c->port);
-    c->port = NULL;
-    c->context.catalog = NULL;
+    c->port = nullptr;
+    c->context.catalog = nullptr;
 }

@@ -14,8 +14,9 @@ enum { TERMINAL_LINES = 100, BACKLOG_MIN = 64, PROGRESS_EVERY_MS = 2000, COUNT_B
 static const char *get_option(const void *arg, const char *name)
 {
     const struct dr_cli *c = arg;
-    return dr_option_find(c->command->options, name) != NULL ? dr_args_text(c->args, name, NULL)
-                                                             : NULL;
+    return dr_option_find(c->command->options, name) != nullptr
+               ? dr_args_text(c->args, name, nullptr)
+               : nullptr;
 }
 
 enum dr_code dr_cli_read_filter(const struct dr_cli *c, struct dr_op_filter *out,
@@ -39,9 +40,9 @@ enum dr_code dr_cli_read_filter_or_op(const struct dr_cli *c, struct dr_op_filte
 /* Scripts read whole lists, so only a terminal gets a short one. */
 uint64_t dr_cli_list_limit(const struct dr_cli *c)
 {
-    const bool is_for_person = c->served == NULL && !c->is_json && isatty(STDOUT_FILENO) != 0;
+    const bool is_for_person = c->served == nullptr && !c->is_json && isatty(STDOUT_FILENO) != 0;
     uint64_t limit = is_for_person ? TERMINAL_LINES : 0;
-    if (dr_option_find(c->command->options, "limit") != NULL) {
+    if (dr_option_find(c->command->options, "limit") != nullptr) {
         limit = dr_args_u64(c->args, "limit", limit);
     }
     return limit == 0 ? UINT64_MAX : limit;
@@ -73,8 +74,8 @@ void dr_cli_catch_up_history(const struct dr_cli *c)
     struct progress progress = {.c = c};
     struct dr_catch_up all = {.max = INT64_MAX, .progress = say_progress, .arg = &progress};
     struct dr_id_list waiting;
-    struct dr_err err = {0};
-    if (c->served != NULL || c->queue == NULL) { /* a daemon catches up by itself */
+    struct dr_err err = {};
+    if (c->served != nullptr || c->queue == nullptr) { /* a daemon catches up by itself */
         return;
     }
     if (dr_queue_find_page(c->queue, backlog, &waiting, &err) != DR_OK ||
@@ -88,13 +89,13 @@ void dr_cli_catch_up_history(const struct dr_cli *c)
 
 void dr_cli_say_no_match(const struct dr_cli *c, const struct dr_op_filter *f)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     uint64_t pruned = 0;
     (void)fflush(stdout);
-    if (c->queue != NULL && dr_history_check_names(c->queue, f, &why) == DR_NOT_FOUND) {
+    if (c->queue != nullptr && dr_history_check_names(c->queue, f, &why) == DR_NOT_FOUND) {
         dr_cli_warn("%s; drover status --totals lists the tables and stores", why.msg);
-    } else if (c->queue != NULL && dr_history_pruned_items(c->queue, f, &pruned, &why) == DR_OK &&
-               pruned > 0) {
+    } else if (c->queue != nullptr &&
+               dr_history_pruned_items(c->queue, f, &pruned, &why) == DR_OK && pruned > 0) {
         dr_cli_say(c, "the cleanup has removed operations that matched; drover status --totals "
                       "still counts them");
     } else {
@@ -125,7 +126,7 @@ void dr_cli_print_totals(const json_t *totals)
         {.head = "OPERATIONS", .is_number = true, .drop_order = 1},
         {.head = "STORE"}};
     json_t *tables = json_object_get(totals, "tables");
-    struct dr_str out = {0};
+    struct dr_str out = {};
     if (json_array_size(tables) > 0) {
         (void)dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(tables),
                                fill_total, tables, &out);
@@ -150,7 +151,7 @@ bool dr_cli_say_pruned(const struct dr_cli *c, const json_t *totals)
 void dr_cli_warn_if_incomplete(const json_t *totals)
 {
     const char *complete_from = dr_json_get_text(totals, "complete_from");
-    if (complete_from != NULL) {
+    if (complete_from != nullptr) {
         (void)fflush(stdout);
         dr_cli_warn("the totals may be incomplete until %.10s: an older drover removed operations "
                     "without keeping their sums",

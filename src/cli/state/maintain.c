@@ -8,7 +8,7 @@
 
 static bool has_daemon(struct dr_queue *q)
 {
-    struct dr_owner owner = {0};
+    struct dr_owner owner = {};
     if (dr_queue_is_shared(q)) {
         return dr_queue_is_owned(q, owner.holder, sizeof owner.holder);
     }
@@ -18,7 +18,7 @@ static bool has_daemon(struct dr_queue *q)
 
 static bool replaces_daemon(const struct dr_cli *c)
 {
-    return c->queue != NULL && c->served == NULL && !c->is_dry_run &&
+    return c->queue != nullptr && c->served == nullptr && !c->is_dry_run &&
            !atomic_load(&c->stop->is_asked) && !has_daemon(c->queue);
 }
 

@@ -16,7 +16,7 @@
 /* Where the operations may be instead, as a further sentence, or "". */
 static const char *suggest_other_folder(const struct dr_cli *c)
 {
-    if (c->state_dir != NULL && access(DR_CLI_SERVICE_DIR, F_OK) == 0) {
+    if (c->state_dir != nullptr && access(DR_CLI_SERVICE_DIR, F_OK) == 0) {
         return ". For the service's operations, use sudo -u drover drover";
     }
     if (strcmp(c->data_dir, DR_CLI_LOCAL_DIR) == 0 && dr_is_installed()) {
@@ -27,11 +27,11 @@ static const char *suggest_other_folder(const struct dr_cli *c)
 
 enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)
 {
-    if (c->state_url != NULL) {
+    if (c->state_url != nullptr) {
         return dr_cli_open_state(c, must_exist, err);
     }
     c->error_source = DR_AT_DATA;
-    if (c->queue != NULL) {
+    if (c->queue != nullptr) {
         return DR_OK;
     }
     enum dr_code rc = dr_queue_open(c->data_dir, must_exist, &c->queue, err);
@@ -39,7 +39,7 @@ enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err)
     if (rc == DR_OK) {
         dr_queue_legal_watch(c->queue)->archive_url = c->context.archive_url;
     }
-    if (rc == DR_NOT_FOUND && must_exist && c->context.archive_url != NULL) {
+    if (rc == DR_NOT_FOUND && must_exist && c->context.archive_url != nullptr) {
         return dr_fail(err, rc,
                        "no operations in %s: nothing was run there yet; drover archive import "
                        "takes over those in %s",
@@ -73,10 +73,10 @@ enum dr_code dr_cli_queue_if_any(struct dr_cli *c, struct dr_err *err)
 
 enum dr_code dr_cli_log(struct dr_cli *c, enum dr_log_level level, struct dr_err *err)
 {
-    if (c->log != NULL) {
+    if (c->log != nullptr) {
         return DR_OK;
     }
-    if (c->config.log_file != NULL) {
+    if (c->config.log_file != nullptr) {
         enum dr_code rc =
             dr_file_open(c->config.log_file, O_WRONLY | O_APPEND | O_CREAT, &c->log_fd, err);
         if (rc != DR_OK) {
@@ -109,8 +109,8 @@ void dr_cli_say_unowned(const struct dr_cli *c, const char *verb, int64_t op_id)
 bool dr_cli_mark_interrupted(const struct dr_cli *c, json_t *answer)
 {
     struct dr_op op;
-    return !c->is_json && c->queue != NULL &&
-           dr_queue_op(c->queue, dr_json_get_integer(answer, "operation"), &op, NULL) == DR_OK &&
+    return !c->is_json && c->queue != nullptr &&
+           dr_queue_op(c->queue, dr_json_get_integer(answer, "operation"), &op, nullptr) == DR_OK &&
            dr_show_is_interrupted(c->queue, &op) &&
            json_object_set_new(answer, "status", json_string(dr_show_status(c->queue, &op))) == 0;
 }

@@ -35,12 +35,12 @@ static void await_turn(struct dr_cli *c)
     DR_AUTO(free) char *path = dr_asprintf("%s/turn.lock", c->data_dir);
     (void)snprintf(self, sizeof self, "drover %s (pid %ld)", c->command->name, (long)getpid());
     while (dr_mono_now() - begin < TURN_MS_MAX &&
-           dr_file_lock(path, self, &c->turn_fd, holder, sizeof holder, NULL) == DR_BUSY) {
+           dr_file_lock(path, self, &c->turn_fd, holder, sizeof holder, nullptr) == DR_BUSY) {
         if (!is_announced && dr_mono_now() - begin >= TURN_SILENT_MS) {
             dr_cli_say(c, "waiting for %s to finish", holder);
             is_announced = true;
         }
-        (void)dr_wait_ms(TURN_PAUSE_MS, NULL, NULL);
+        (void)dr_wait_ms(TURN_PAUSE_MS, nullptr, nullptr);
     }
 }
 
@@ -56,7 +56,7 @@ void dr_cli_close_folder(struct dr_cli *c)
 {
     dr_cli_close_catalog(c);
     dr_queue_close(c->queue);
-    c->queue = c->context.queue = NULL;
+    c->queue = c->context.queue = nullptr;
     end_turn(c);
 }
 
@@ -93,7 +93,7 @@ enum dr_code dr_cli_own_folder(struct dr_cli *c, struct dr_err *err)
 
 static bool needs_folder(const struct dr_cli *c)
 {
-    return !dr_queue_is_shared(c->queue) && c->served == NULL;
+    return !dr_queue_is_shared(c->queue) && c->served == nullptr;
 }
 
 enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err)
@@ -104,7 +104,7 @@ enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err)
 
 static bool own_briefly(struct dr_cli *c)
 {
-    return !needs_folder(c) || enter(c, ALONE_BRIEFLY, &(struct dr_err){0}) == DR_OK;
+    return !needs_folder(c) || enter(c, ALONE_BRIEFLY, &(struct dr_err){}) == DR_OK;
 }
 
 enum dr_code dr_cli_share(struct dr_cli *c, struct dr_err *err)
@@ -116,7 +116,7 @@ enum dr_code dr_cli_share(struct dr_cli *c, struct dr_err *err)
 
 enum dr_code dr_cli_take(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
 {
-    c->owner = (struct dr_owner){0};
+    c->owner = (struct dr_owner){};
     DR_TRY(dr_admit_needs_folder(op) ? dr_cli_own(c, err) : dr_cli_share(c, err));
     const enum dr_code rc = dr_admit_op(c->queue, op->id, err);
     if (rc == DR_BUSY && dr_queue_is_neighbours(c->queue, op->id, c->owner.holder)) {
@@ -147,7 +147,7 @@ enum dr_code dr_cli_take_plan(struct dr_cli *c, const struct dr_admit_plan *plan
     c->is_following = rc == DR_BUSY && c->owner.is_daemon;
     DR_TRY(c->is_following ? DR_OK : rc);
     dr_err_clear(err);
-    if (c->is_following || (dr_queue_is_shared(c->queue) && c->served == NULL)) {
+    if (c->is_following || (dr_queue_is_shared(c->queue) && c->served == nullptr)) {
         dr_cli_become_graceful(c); /* once it is stored, a daemon runs it */
     }
     rc = dr_admit_plan(c->queue, plan, op_id_out, err);
@@ -161,7 +161,7 @@ enum dr_code dr_cli_take_plan(struct dr_cli *c, const struct dr_admit_plan *plan
 
 static void record_manifests(struct dr_cli *c)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (dr_registry_record(c->queue, &err) != DR_OK) {
         dr_cli_warn("an archive's manifest could not be written: %s", err.msg);
     }
@@ -169,8 +169,8 @@ static void record_manifests(struct dr_cli *c)
 
 void dr_cli_catch_up_records(struct dr_cli *c)
 {
-    struct dr_mirror *mirror = NULL;
-    struct dr_err ignored = {0};
+    struct dr_mirror *mirror = nullptr;
+    struct dr_err ignored = {};
     if (needs_folder(c) && own_briefly(c)) {
         const struct dr_mirror_config mirrored = {.queue = c->queue, .log = c->log};
         if (dr_mirror_start(&mirrored, &mirror, &ignored) == DR_OK) {
@@ -184,7 +184,7 @@ void dr_cli_catch_up_records(struct dr_cli *c)
 void dr_cli_run_cleanups(struct dr_cli *c)
 {
     struct dr_cleanup first;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     uint32_t count = 0;
     const bool shares_folder = dr_queue_shares_folder(c->queue);
     if (shares_folder && dr_queue_take_cleanup_tasks(c->queue, &err) != DR_OK) {
@@ -204,7 +204,7 @@ void dr_cli_run_cleanups(struct dr_cli *c)
 
 void dr_cli_maintain_archives(struct dr_cli *c)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     if (dr_cli_queue(c, true, &ignored) != DR_OK) {
         return;
     }

@@ -12,11 +12,11 @@
 
 void dr_cli_notify_final(struct dr_cli *c)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     bool has_erasures = false;
-    if (c->served == NULL && c->queue != NULL && !dr_queue_is_shared(c->queue) &&
+    if (c->served == nullptr && c->queue != nullptr && !dr_queue_is_shared(c->queue) &&
         json_object_size(json_object_get(c->config.json, "notify")) > 0 &&
-        dr_queue_has_erasures(c->queue, &has_erasures, NULL) == DR_OK && has_erasures &&
+        dr_queue_has_erasures(c->queue, &has_erasures, nullptr) == DR_OK && has_erasures &&
         dr_cli_own(c, &ignored) == DR_OK) {
         dr_notifier_stop(dr_notifier_start(c->queue, c->config.json, c->log));
     }
@@ -39,8 +39,8 @@ enum dr_code dr_cli_close_erasures(struct dr_cli *c, const struct dr_expiry *exp
 void dr_cli_call_parties(struct dr_cli *c, int64_t op_id)
 {
     struct dr_op op;
-    struct dr_err why = {0};
-    if (dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK && op.has_children &&
+    struct dr_err why = {};
+    if (dr_queue_op(c->queue, op_id, &op, nullptr) == DR_OK && op.has_children &&
         op.desired_state != DR_DESIRED_ROLLBACK &&
         dr_erasure_call_parties(c->queue, op_id, dr_wall_now(), &why) == DR_REFUSED) {
         dr_cli_warn("%s", why.msg);
@@ -51,7 +51,7 @@ static void say_next_step(struct dr_queue *q, const struct dr_erasure *e, const 
 {
     const long long op_id = e->op_id;
     const long long later = e->covered_by;
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (dr_certificate_is_verified_in_stores(verdict)) {
         dr_cli_warn("operation %lld is not verified until its outside parties confirm; drover "
                     "subject tasks lists them when they are due",
@@ -77,8 +77,8 @@ static void say_next_step(struct dr_queue *q, const struct dr_erasure *e, const 
 void dr_cli_conclude_erasure(struct dr_cli *c, int64_t op_id, int *exit_out)
 {
     struct dr_erasure e;
-    struct dr_err ignored = {0};
-    DR_AUTO(str) struct dr_str text = {0};
+    struct dr_err ignored = {};
+    DR_AUTO(str) struct dr_str text = {};
     if (dr_queue_erasure(c->queue, op_id, &e, &ignored) != DR_OK) {
         return;
     }

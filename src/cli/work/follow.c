@@ -81,7 +81,7 @@ static unsigned terminal_width(void)
 static void show_line(struct watcher *w, dr_mono_ms now)
 {
     char line[DR_PROGRESS_LINE_BYTES];
-    const char *pace = dr_show_yielding(NULL, &w->op) != NULL ? "  yielding" : "";
+    const char *pace = dr_show_yielding(nullptr, &w->op) != nullptr ? "  yielding" : "";
     const unsigned width = (w->is_terminal ? terminal_width() : WIDTH_MAX) - (unsigned)strlen(pace);
     const char *text = dr_progress_line(&w->progress, now, width, line, sizeof line);
     if (pace[0] != '\0' && !w->has_advised && now - w->line_at >= PLAIN_LINE_MS) {
@@ -95,8 +95,8 @@ static void show_line(struct watcher *w, dr_mono_ms now)
         w->is_line_open = true;
     } else if (now - w->line_at >= PLAIN_LINE_MS) {
         char state[sizeof w->printed];
-        const char *status = w->c->server != NULL ? dr_op_status_name(w->op.status)
-                                                  : dr_show_status(w->c->queue, &w->op);
+        const char *status = w->c->server != nullptr ? dr_op_status_name(w->op.status)
+                                                     : dr_show_status(w->c->queue, &w->op);
         (void)snprintf(state, sizeof state, "%s%s %llu %.3f %.200s", status, pace,
                        (unsigned long long)w->progress.done, w->op.scanned, w->op.waiting);
         if (strcmp(state, w->printed) != 0) {
@@ -121,7 +121,7 @@ static void close_line(struct watcher *w)
 static bool refresh(struct watcher *w, dr_mono_ms now)
 {
     uint64_t version = 0;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     bool is_due = !w->is_seen || now - w->looked_at >= LOOK_MS;
     if (!is_due) {
         enum dr_code rc = dr_queue_version(w->c->queue, &version, &ignored);
@@ -162,8 +162,8 @@ static void report_pause(struct watcher *w)
 
 static void show_glimpses(struct watcher *w)
 {
-    DR_AUTO(json) json_t *list = w->c->is_json ? NULL : dr_cli_take_glimpses(w->c, w->op_id);
-    if (list != NULL) {
+    DR_AUTO(json) json_t *list = w->c->is_json ? nullptr : dr_cli_take_glimpses(w->c, w->op_id);
+    if (list != nullptr) {
         close_line(w);
         dr_cli_print_glimpses(list);
     }
@@ -178,7 +178,7 @@ static void on_tick(void *arg)
     if (!w->is_shown) {
         return;
     }
-    if (w->c->server == NULL) {
+    if (w->c->server == nullptr) {
         (void)refresh(w, now);
     }
     if (!w->is_seen) {
@@ -217,15 +217,15 @@ static bool may_expire_archives(struct dr_cli *c, int64_t op_id)
 {
     struct dr_op op;
     return dr_scheduler_expires_archives(c->config.json) &&
-           (op_id == 0 || (dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK &&
+           (op_id == 0 || (dr_queue_op(c->queue, op_id, &op, nullptr) == DR_OK &&
                            op.desired_state == DR_DESIRED_RUN));
 }
 
 static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *err)
 {
     struct dr_cli *c = w->c;
-    struct dr_mirror *mirror = NULL;
-    struct dr_err own = {0};
+    struct dr_mirror *mirror = nullptr;
+    struct dr_err own = {};
     const struct dr_mirror_config mirrored = {.queue = c->queue, .log = c->log};
     const struct dr_pool_config pool = {
         .queue = c->queue,
@@ -246,7 +246,8 @@ static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *
     }
     struct dr_notifier *notifier = dr_notifier_start(c->queue, c->config.json, c->log);
     struct dr_policy_runner *policies =
-        is_forever ? dr_policy_daemon_start(c->queue, &c->context, &c->config, c->log, NULL) : NULL;
+        is_forever ? dr_policy_daemon_start(c->queue, &c->context, &c->config, c->log, nullptr)
+                   : nullptr;
     enum dr_code rc = dr_pool_run(&pool, err);
     dr_policy_runner_stop(policies);
     w->is_seen = false; /* read the last state, not the one of 200 ms ago */
@@ -261,7 +262,7 @@ static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *
 static void log_begin(struct dr_cli *c, int64_t op_id)
 {
     struct dr_op op;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     if (op_id != 0 && dr_queue_op(c->queue, op_id, &op, &ignored) == DR_OK) {
         dr_cli_log_begin(c, op.kind, op.target, op_id);
     }
@@ -270,7 +271,7 @@ static void log_begin(struct dr_cli *c, int64_t op_id)
 static void log_end(struct dr_cli *c, int64_t op_id, dr_mono_ms begin)
 {
     struct dr_op op;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     if (op_id != 0 && dr_queue_op(c->queue, op_id, &op, &ignored) == DR_OK) {
         dr_cli_log_end(c, op_id, dr_op_status_name(op.status), begin);
     }
@@ -285,14 +286,14 @@ static void warn_of_interrupted(struct dr_cli *c, int64_t op_id)
     struct dr_id_list ids;
     struct dr_op op;
     uint32_t count = 0;
-    if (dr_queue_is_shared(c->queue) || dr_queue_op(c->queue, op_id, &op, NULL) != DR_OK ||
-        dr_queue_find_page(c->queue, earlier, &ids, NULL) != DR_OK ||
-        dr_queue_listed_ops(c->queue, &ids, page, &count, NULL) != DR_OK) {
+    if (dr_queue_is_shared(c->queue) || dr_queue_op(c->queue, op_id, &op, nullptr) != DR_OK ||
+        dr_queue_find_page(c->queue, earlier, &ids, nullptr) != DR_OK ||
+        dr_queue_listed_ops(c->queue, &ids, page, &count, nullptr) != DR_OK) {
         return;
     }
     for (const struct dr_op *old = page; old < page + count; old++) {
         if (old->started_at != 0 && !dr_op_status_is_resting(old->status) &&
-            !dr_queue_is_neighbours(c->queue, old->id, NULL) && old->archive_until != 0 &&
+            !dr_queue_is_neighbours(c->queue, old->id, nullptr) && old->archive_until != 0 &&
             old->parent_id == 0 && !old->has_children && strcmp(old->target, op.target) == 0 &&
             strcmp(old->store_url, op.store_url) == 0) {
             dr_cli_warn("operation %lld on %s is interrupted, and has an undo of its own; see "
@@ -307,12 +308,12 @@ static enum dr_code fail_on_full_disk(const struct dr_cli *c, int64_t op_id, boo
                                       struct dr_err *err)
 {
     struct dr_op op;
-    DR_AUTO(str) struct dr_str command = {0};
+    DR_AUTO(str) struct dr_str command = {};
     const struct dr_err why = *err;
     if (is_policy) {
         dr_str_addf(&command, "policy run %s",
                     dr_shell_quote(c->word_count > 0 ? c->word[0] : "--due").text);
-    } else if (dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK) {
+    } else if (dr_queue_op(c->queue, op_id, &op, nullptr) == DR_OK) {
         const char *verb = op.desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run";
         dr_str_addf(&command, "%s %lld", verb, (long long)op_id);
     } else {
@@ -342,7 +343,7 @@ static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
     w.choice = choice;
     dr_cli_become_graceful(c);
     if (is_forever) {
-        dr_queue_announce_daemon(c->queue, NULL);
+        dr_queue_announce_daemon(c->queue, nullptr);
     } else if (op_id != 0) {
         dr_queue_announce_op(c->queue, op_id);
     }
@@ -355,9 +356,9 @@ static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
         warn_of_interrupted(c, op_id);
     }
     if (rc == DR_FULL) {
-        return fail_on_full_disk(c, op_id, choice != NULL, err);
+        return fail_on_full_disk(c, op_id, choice != nullptr, err);
     }
-    if (rc == DR_STOPPED && choice == NULL && op_id != 0 && dr_cli_is_taken_over(c, op_id)) {
+    if (rc == DR_STOPPED && choice == nullptr && op_id != 0 && dr_cli_is_taken_over(c, op_id)) {
         return dr_cli_halt(c, op_id, err);
     }
     if (rc == DR_STOPPED || (rc == DR_OK && is_forever && atomic_load(&c->stop->is_asked))) {
@@ -368,7 +369,7 @@ static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
 
 enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever, struct dr_err *err)
 {
-    return work(c, op_id, is_forever, NULL, err);
+    return work(c, op_id, is_forever, nullptr, err);
 }
 
 enum dr_code dr_cli_pool_of_choice(struct dr_cli *c, int64_t op_id,
@@ -385,7 +386,7 @@ enum dr_code dr_cli_follow_there(struct dr_cli *c, int64_t op_id, bool waits_in_
     start_watcher(&w, c, op_id);
     dr_cli_become_graceful(c);
     dr_cli_release_interrupt(c);
-    enum dr_code rc = *op_json == NULL ? dr_cli_fetch_op(c, op_id, op_json, err) : DR_OK;
+    enum dr_code rc = *op_json == nullptr ? dr_cli_fetch_op(c, op_id, op_json, err) : DR_OK;
     for (uint64_t ms = POLL_MS; rc == DR_OK; ms += ms < POLL_THERE_MS_MAX ? POLL_MS : 0) {
         rc = dr_cli_op_of_json(*op_json, &w.op, err);
         if (rc != DR_OK || (dr_op_status_is_resting(w.op.status) &&
@@ -395,7 +396,7 @@ enum dr_code dr_cli_follow_there(struct dr_cli *c, int64_t op_id, bool waits_in_
         w.is_seen = true;
         on_tick(&w);
         json_decref(*op_json);
-        *op_json = NULL;
+        *op_json = nullptr;
         rc = dr_wait_ms(ms, dr_cli_is_stop_asked, c) ? DR_STOPPED
                                                      : dr_cli_fetch_op(c, op_id, op_json, err);
     }
@@ -452,7 +453,7 @@ static void say_late(struct dr_cli *c, const struct dr_op *op)
 {
     char count[DR_SHOW_ITEMS_BYTES];
     struct dr_items_left left;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     if (dr_parts_count_left(c->queue, op, &left, &ignored) != DR_OK) {
         return;
     }
@@ -469,11 +470,11 @@ static void say_late(struct dr_cli *c, const struct dr_op *op)
 
 static void say_parts(struct dr_cli *c, const struct dr_op *op)
 {
-    DR_AUTO(str) struct dr_str lines = {0};
+    DR_AUTO(str) struct dr_str lines = {};
     if (dr_parts_are_one(op) && !c->is_quiet) {
         dr_parts_print(c->queue, op, "", &lines);
     }
-    for (char *rest = lines.data; rest != NULL && *rest != '\0';) {
+    for (char *rest = lines.data; rest != nullptr && *rest != '\0';) {
         dr_cli_say(c, "%s", strsep(&rest, "\n"));
     }
 }
@@ -482,7 +483,7 @@ void dr_cli_warn_of_run(const struct dr_cli *c, int64_t op_id, bool is_only_undo
                         const char *prefix)
 {
     DR_AUTO(json) json_t *list = json_array();
-    if (dr_queue_warnings(c->queue, op_id, is_only_undo, list, NULL) == DR_OK) {
+    if (dr_queue_warnings(c->queue, op_id, is_only_undo, list, nullptr) == DR_OK) {
         for (size_t i = 0; i < json_array_size(list); i++) {
             dr_cli_warn("%s%s", prefix, json_string_value(json_array_get(list, i)));
         }
@@ -491,7 +492,7 @@ void dr_cli_warn_of_run(const struct dr_cli *c, int64_t op_id, bool is_only_undo
 
 static void say_incomplete(struct dr_cli *c, const struct dr_op *op)
 {
-    DR_AUTO(str) struct dr_str advice = {0};
+    DR_AUTO(str) struct dr_str advice = {};
     dr_show_incomplete(op, &advice);
     dr_cli_say(c, "%s", dr_str_text(&advice));
 }
@@ -514,15 +515,15 @@ static bool is_repeated_rollback(struct dr_queue *q, const struct dr_op *op)
 {
     struct dr_rollback_run run[2];
     uint32_t count = 0;
-    return dr_queue_rollbacks(q, op->id, 0, run, 2, &count, NULL) == DR_OK && count == 2;
+    return dr_queue_rollbacks(q, op->id, 0, run, 2, &count, nullptr) == DR_OK && count == 2;
 }
 
 /* Commands that empty or drop a table count nothing, so the plan's count stands in. */
 static uint64_t count_planned(struct dr_queue *q, const struct dr_op *op)
 {
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     return op->status == DR_O_DONE && !op->is_atomic &&
-                   dr_job_read_summary(q, op->id, &summary, NULL) == DR_OK
+                   dr_job_read_summary(q, op->id, &summary, nullptr) == DR_OK
                ? dr_json_get_count(summary, "estimated")
                : 0;
 }
@@ -530,9 +531,9 @@ static uint64_t count_planned(struct dr_queue *q, const struct dr_op *op)
 /* One line for people: what happened, to how much, and what may come next. */
 static bool is_move(struct dr_queue *q, const struct dr_op *op)
 {
-    DR_AUTO(json) json_t *job = NULL;
-    return dr_job_read_stored(q, op->id, &job, &(struct dr_err){0}) == DR_OK &&
-           dr_json_get_text(job, "dest") != NULL;
+    DR_AUTO(json) json_t *job = nullptr;
+    return dr_job_read_stored(q, op->id, &job, &(struct dr_err){}) == DR_OK &&
+           dr_json_get_text(job, "dest") != nullptr;
 }
 
 static void say_halted(struct dr_cli *c, const struct dr_op *op)
@@ -555,7 +556,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     char done[DR_SHOW_ITEMS_BYTES];
     char counts[DR_SHOW_COUNTS_BYTES];
     char took[32];
-    DR_AUTO(str) struct dr_str what = {0};
+    DR_AUTO(str) struct dr_str what = {};
     if (op->items_undone + op->items_left_out + dr_show_not_restored(op) > 0 &&
         op->source_op == 0 && op->desired_state == DR_DESIRED_ROLLBACK) {
         struct dr_op rest = *op;
@@ -579,7 +580,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     say_parts(c, op);
     const char *kind = dr_kinds_shown(op->kind);
     dr_cli_say(c, "operation %lld (%s%s %s) is %s: %stook %s", (long long)op->id, kind,
-               strchr(kind, ' ') != NULL ? " of" : "", op->target, dr_show_status(c->queue, op),
+               strchr(kind, ' ') != nullptr ? " of" : "", op->target, dr_show_status(c->queue, op),
                dr_str_text(&what), dr_human_ms(dr_show_took_ms(c->queue, op), took, sizeof took));
     if (dr_op_is_incomplete(op)) {
         say_incomplete(c, op);
@@ -621,8 +622,8 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
 
 static void warn_if_suspended(struct dr_cli *c, int64_t op_id)
 {
-    struct dr_policy_rows rows = {0};
-    struct dr_err ignored = {0};
+    struct dr_policy_rows rows = {};
+    struct dr_err ignored = {};
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(POLICY_BLOCK_BYTES);
     if (dr_queue_policy_of_op(c->queue, op_id, arena, &rows, &ignored) == DR_OK && rows.count > 0 &&
         !rows.at->is_removed && strcmp(rows.at->halt, DR_HALT_ROLLBACK) == 0) {
@@ -635,7 +636,7 @@ static void warn_if_suspended(struct dr_cli *c, int64_t op_id)
 static json_t *ending_json(struct dr_queue *q, const struct dr_op *op, json_t *glimpses)
 {
     json_t *j = dr_show_op_json(q, op);
-    if (glimpses != NULL) {
+    if (glimpses != nullptr) {
         (void)json_object_set(j, "checks", glimpses);
     }
     DR_AUTO(json) json_t *reclaimed = dr_queue_reclaimed(q, op->id);
@@ -648,7 +649,7 @@ static json_t *ending_json(struct dr_queue *q, const struct dr_op *op, json_t *g
 /* A daemon would do it a moment later, when this command could no longer tell of it. */
 static void supersede_now(struct dr_cli *c, const struct dr_op *op)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const bool is_daemons_work = c->is_following || dr_queue_is_shared(c->queue);
     if (is_daemons_work && !dr_command_is(c->command, "watch") &&
         dr_supersede_by_op(c->queue, op, &err) != DR_OK) {
@@ -659,9 +660,9 @@ static void supersede_now(struct dr_cli *c, const struct dr_op *op)
 /* Also with --quiet, since a script would otherwise take these items to be back. */
 static void say_held(struct dr_cli *c, const struct dr_op *op)
 {
-    DR_AUTO(json) json_t *holds = NULL;
-    DR_AUTO(str) struct dr_str lines = {0};
-    struct dr_err ignored = {0};
+    DR_AUTO(json) json_t *holds = nullptr;
+    DR_AUTO(str) struct dr_str lines = {};
+    struct dr_err ignored = {};
     if (dr_conflicts_read_held(c->queue, op, &holds, &ignored) == DR_OK) {
         dr_conflicts_print_held(holds, op->source_op != 0, &lines);
         dr_cli_write(dr_str_text(&lines), stderr);
@@ -686,7 +687,7 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     *exit_out = (int)dr_exit_of_op(&op, is_undo_asked);
     DR_AUTO(json) json_t *glimpses = dr_cli_take_glimpses(c, op_id);
-    dr_cli_print_glimpses(c->is_json ? NULL : glimpses);
+    dr_cli_print_glimpses(c->is_json ? nullptr : glimpses);
     supersede_now(c, &op);
     dr_cli_warn_of_run(c, op_id, is_undo_asked, "");
     say_ending(c, &op);

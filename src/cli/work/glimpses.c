@@ -34,7 +34,7 @@ static void add_records(const json_t *glimpse, struct dr_str *out)
         json_t *name = json_array_get(json_object_get(glimpse, "columns"), i);
         dr_json_push(&columns,
                      json_pack("{s:o}", "name",
-                               name != NULL ? json_incref(name) : json_sprintf("%zu", i + 1)));
+                               name != nullptr ? json_incref(name) : json_sprintf("%zu", i + 1)));
     }
     DR_JSON_EACH (cells, rows) {
         DR_AUTO(json) json_t *row = json_pack("{s:O, s:O}", "columns", columns, "cells", cells);
@@ -45,7 +45,7 @@ static void add_records(const json_t *glimpse, struct dr_str *out)
 
 static void add_rows(const json_t *glimpse, struct dr_str *out)
 {
-    DR_AUTO(str) struct dr_str scratch = {0};
+    DR_AUTO(str) struct dr_str scratch = {};
     DR_AUTO(json) json_t *rows = json_copy(json_object_get(glimpse, "rows"));
     const size_t count = json_array_size(rows), columns = json_array_size(json_array_get(rows, 0));
     DR_AUTO(free) size_t *width = dr_calloc(columns + 1, sizeof *width);
@@ -76,30 +76,30 @@ static void add_rows(const json_t *glimpse, struct dr_str *out)
 
 json_t *dr_cli_take_glimpses(struct dr_cli *c, int64_t op_id)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     DR_AUTO(json) json_t *list = dr_glimpses_take(op_id);
     if (json_array_size(list) == 0) {
-        return NULL;
+        return nullptr;
     }
     if (dr_cli_need(c, DR_ROLE_ROWS, "", &ignored) != DR_OK ||
         dr_cli_audit_rows(c, op_id, &ignored) != DR_OK) {
         dr_cli_say(c, "the rows of the checks are shown only to a role that may read archives");
-        return NULL;
+        return nullptr;
     }
     return json_incref(list);
 }
 
 void dr_cli_print_glimpses(const json_t *list)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     DR_JSON_EACH (glimpse, list) {
         const json_t *error = json_object_get(glimpse, "error");
         dr_str_addf(&text, "line %d: ", (int)dr_json_get_integer(glimpse, "line"));
-        if (json_object_get(glimpse, "rows") != NULL) {
+        if (json_object_get(glimpse, "rows") != nullptr) {
             add_rows(glimpse, &text);
             continue;
         }
-        dr_cli_add_visible(error != NULL ? error : json_object_get(glimpse, "text"), &text);
+        dr_cli_add_visible(error != nullptr ? error : json_object_get(glimpse, "text"), &text);
         dr_str_addc(&text, '\n');
     }
     dr_cli_write(dr_str_text(&text), stdout);

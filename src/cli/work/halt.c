@@ -32,7 +32,7 @@ bool dr_cli_is_taken_over(const struct dr_cli *c, int64_t op_id)
         return dr_queue_is_owned(c->queue, holder, sizeof holder);
     }
     dr_queue_owner(c->queue, &owner);
-    return owner.is_daemon || dr_queue_is_neighbours(c->queue, op_id, NULL);
+    return owner.is_daemon || dr_queue_is_neighbours(c->queue, op_id, nullptr);
 }
 
 enum dr_code dr_cli_fail_unwatched(int64_t op_id, struct dr_err *err)
@@ -131,7 +131,7 @@ static enum dr_code pause_here(struct dr_cli *c, const struct dr_op *op, struct 
 static enum dr_cause read_cause(struct dr_queue *q, const struct dr_op *op)
 {
     DR_AUTO(json) json_t *shown = json_object();
-    const enum dr_code rc = dr_cause_add_json(q, op, shown, &(struct dr_err){0});
+    const enum dr_code rc = dr_cause_add_json(q, op, shown, &(struct dr_err){});
     return rc == DR_OK ? dr_cause_of_name(dr_json_get_string(shown, "cause")) : DR_CAUSE_NONE;
 }
 
@@ -164,7 +164,7 @@ static enum dr_code pause_there(struct dr_cli *c, int64_t op_id, struct dr_err *
 {
     char path[PATH_BYTES];
     DR_AUTO(json) json_t *body = json_pack("{s:s}", "reason", DR_CLI_BY_KEYBOARD);
-    DR_AUTO(json) json_t *answer = NULL;
+    DR_AUTO(json) json_t *answer = nullptr;
     const struct dr_cli_request request = {.method = "POST", .path = path, .body = body};
     (void)snprintf(path, sizeof path, "/operations/%lld/pause", (long long)op_id);
     const enum dr_code rc = dr_cli_request(c, &request, &answer, err);
@@ -176,7 +176,7 @@ static enum dr_code read_there(struct dr_cli *c, int64_t op_id, json_t **op_json
                                struct dr_err *err)
 {
     json_decref(*op_json);
-    *op_json = NULL;
+    *op_json = nullptr;
     DR_TRY(dr_cli_fetch_op(c, op_id, op_json, err));
     return dr_cli_op_of_json(*op_json, out, err);
 }
@@ -184,7 +184,7 @@ static enum dr_code read_there(struct dr_cli *c, int64_t op_id, json_t **op_json
 static enum dr_code is_in_batch_there(struct dr_cli *c, json_t **op_json, struct dr_op *op,
                                       bool *is_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *child_json = NULL;
+    DR_AUTO(json) json_t *child_json = nullptr;
     struct dr_op child;
     DR_TRY(read_there(c, op->id, op_json, op, err));
     bool is_busy = op->count[DR_S_LEASED] > 0;

@@ -22,7 +22,7 @@ enum dr_code dr_cli_fail_interrupted(const struct dr_cli *c, int64_t op_id, stru
                        "interrupted; go on with: drover work. A daemon would go on too; to prevent "
                        "that: drover stop OP");
     }
-    const bool is_read = dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK;
+    const bool is_read = dr_queue_op(c->queue, op_id, &op, nullptr) == DR_OK;
     if (is_read && (op.desired_state != DR_DESIRED_RUN || op.ended_at != 0)) {
         return dr_fail(err, DR_STOPPED, "interrupted; go on with: drover %s %lld",
                        op.desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run", id);
@@ -55,7 +55,7 @@ static int read_letter(const struct dr_cli *c)
 
 static int ask(const struct dr_cli *c, const struct dr_op *op)
 {
-    const bool can_undo = dr_queue_check_rollback(c->queue, op->id, &(struct dr_err){0}) == DR_OK;
+    const bool can_undo = dr_queue_check_rollback(c->queue, op->id, &(struct dr_err){}) == DR_OK;
     int letter = 0;
     atomic_store(&c->stop->is_asked, false);
     while (letter != 's' && letter != 'l' && !(letter == 'u' && can_undo)) {
@@ -82,7 +82,7 @@ enum dr_code dr_cli_offer_stop(struct dr_cli *c, int64_t op_id, struct dr_err *e
     struct dr_op op;
     int ignored_exit = 0;
     const bool is_open =
-        can_ask(c) && dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK && is_unfinished(c, &op);
+        can_ask(c) && dr_queue_op(c->queue, op_id, &op, nullptr) == DR_OK && is_unfinished(c, &op);
     const int answer = is_open ? ask(c, &op) : 'l';
     if (answer == 'l') {
         return DR_STOPPED;
@@ -95,12 +95,12 @@ enum dr_code dr_cli_offer_stop(struct dr_cli *c, int64_t op_id, struct dr_err *e
         DR_TRY(dr_registry_set_desired_state(c->queue, op_id, DR_DESIRED_STOP, c->who,
                                              DR_CLI_BY_KEYBOARD, err));
         /* The pool runs the clean-ups and writes the manifest. */
-        DR_TRY(dr_cli_take(c, &op, &(struct dr_err){0}) == DR_OK
+        DR_TRY(dr_cli_take(c, &op, &(struct dr_err){}) == DR_OK
                    ? dr_cli_pool(c, op_id, false, err)
                    : dr_cli_follow(c, op_id, true, &is_ended, err));
     }
     DR_TRY(dr_cli_conclude(c, op_id, answer == 'u', &ignored_exit, err));
-    if (answer == 's' && dr_queue_op(c->queue, op_id, &op, NULL) == DR_OK) {
+    if (answer == 's' && dr_queue_op(c->queue, op_id, &op, nullptr) == DR_OK) {
         dr_cli_say_undo(c, &op);
     }
     return dr_fail(err, DR_STOPPED, "interrupted");

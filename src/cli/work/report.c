@@ -19,17 +19,17 @@ enum { ROWS_SHOWN = 60, CONFLICTS_SHOWN = 10, HMS_BYTES = 40 };
 
 enum dr_code dr_cli_check_report(struct dr_cli *c, struct dr_err *err)
 {
-    const char *path = dr_args_text(c->args, "report", NULL);
+    const char *path = dr_args_text(c->args, "report", nullptr);
     c->error_source = DR_AT_NOTHING;
-    return path == NULL || c->served != NULL ? DR_OK : dr_report_check(path, err);
+    return path == nullptr || c->served != nullptr ? DR_OK : dr_report_check(path, err);
 }
 
 void dr_cli_report_failure(const struct dr_cli *c, const char *reason)
 {
-    struct dr_err err = {0};
-    const char *path = dr_args_text(c->args, "report", NULL);
+    struct dr_err err = {};
+    const char *path = dr_args_text(c->args, "report", nullptr);
     /* The failure may be that --report has taken the name of the job file. */
-    if (path == NULL || c->has_reported || !dr_report_may_replace(path)) {
+    if (path == nullptr || c->has_reported || !dr_report_may_replace(path)) {
         return;
     }
     DR_AUTO(json)
@@ -45,7 +45,7 @@ static enum dr_code put_report(struct dr_cli *c, const char *path, json_t *repor
                                struct dr_err *err)
 {
     c->has_reported = true;
-    if (c->served == NULL) {
+    if (c->served == nullptr) {
         return dr_report_write(path, report, err);
     }
     c->served->report = json_incref(report);
@@ -55,10 +55,10 @@ static enum dr_code put_report(struct dr_cli *c, const char *path, json_t *repor
 enum dr_code dr_cli_report_plan(struct dr_cli *c, const struct dr_plan *plan, uint64_t took_ms,
                                 struct dr_err *err)
 {
-    DR_AUTO(json) json_t *report = NULL;
-    const char *path = dr_args_text(c->args, "report", NULL);
+    DR_AUTO(json) json_t *report = nullptr;
+    const char *path = dr_args_text(c->args, "report", nullptr);
     c->error_source = DR_AT_NOTHING;
-    if (path == NULL) {
+    if (path == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_report_plan(plan, took_ms, &report, err));
@@ -68,20 +68,20 @@ enum dr_code dr_cli_report_plan(struct dr_cli *c, const struct dr_plan *plan, ui
 enum dr_code dr_cli_report_nothing_due(struct dr_cli *c, const json_t *summary, uint64_t took_ms,
                                        struct dr_err *err)
 {
-    const char *path = dr_args_text(c->args, "report", NULL);
+    const char *path = dr_args_text(c->args, "report", nullptr);
     c->error_source = DR_AT_NOTHING;
-    if (path == NULL) {
+    if (path == nullptr) {
         return DR_OK;
     }
     DR_AUTO(json) json_t *report = dr_report_nothing_due(summary, took_ms);
-    return report == NULL ? dr_fail_text(err) : put_report(c, path, report, err);
+    return report == nullptr ? dr_fail_text(err) : put_report(c, path, report, err);
 }
 
 static enum dr_code write_report(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *report = NULL;
-    const char *path = dr_args_text(c->args, "report", NULL);
-    if (path == NULL) {
+    DR_AUTO(json) json_t *report = nullptr;
+    const char *path = dr_args_text(c->args, "report", nullptr);
+    if (path == nullptr) {
         return DR_OK;
     }
     c->error_source = DR_AT_DATA;
@@ -99,7 +99,7 @@ static enum dr_code write_report(struct dr_cli *c, int64_t op_id, struct dr_err 
 enum dr_code dr_cli_report_op(struct dr_cli *c, int64_t op_id, enum dr_code rc, int exit_code,
                               struct dr_err *err)
 {
-    struct dr_err own = {0};
+    struct dr_err own = {};
     enum dr_error_source error_source = c->error_source;
     enum dr_code wrote = write_report(c, op_id, &own);
     if (wrote == DR_OK) {
@@ -119,24 +119,24 @@ enum dr_code dr_cli_report_op(struct dr_cli *c, int64_t op_id, enum dr_code rc, 
 /* The last line has the numbers of a single table, unless the run was interrupted. */
 static bool adds_to_ending(const struct dr_account *a, const struct dr_op *op)
 {
-    return a->row_count > 1 ||
-           (a->row_count == 1 && (a->row[0].error != NULL || !dr_op_status_is_resting(op->status) ||
-                                  dr_account_is_whole(op->kind)));
+    return a->row_count > 1 || (a->row_count == 1 && (a->row[0].error != nullptr ||
+                                                      !dr_op_status_is_resting(op->status) ||
+                                                      dr_account_is_whole(op->kind)));
 }
 
 void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
 {
-    struct dr_err err = {0};
-    DR_AUTO(str) struct dr_str out = {0};
-    DR_AUTO(account) struct dr_account *a = NULL;
+    struct dr_err err = {};
+    DR_AUTO(str) struct dr_str out = {};
+    DR_AUTO(account) struct dr_account *a = nullptr;
     if (c->is_quiet || c->is_json) {
         return;
     }
     /* Errors are ignored here, because the final status line follows anyway. */
     struct dr_op op;
     const bool has_op = dr_queue_op(c->queue, op_id, &op, &err) == DR_OK;
-    DR_AUTO(json) json_t *conflicts = NULL;
-    if (dr_conflicts_read(c->queue, op_id, &conflicts, &err) == DR_OK && conflicts != NULL) {
+    DR_AUTO(json) json_t *conflicts = nullptr;
+    if (dr_conflicts_read(c->queue, op_id, &conflicts, &err) == DR_OK && conflicts != nullptr) {
         dr_conflicts_print(op_id, conflicts, CONFLICTS_SHOWN, &out);
     } else if (!dr_certificate_print(c->queue, op_id, false, &out) &&
                dr_account_make(c->queue, op_id, &a, &err) == DR_OK && has_op &&
@@ -144,7 +144,7 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
         a->is_interrupted = !dr_op_status_is_resting(op.status); /* its run has ended */
         dr_account_print(a, op.store_url, op.kind, ROWS_SHOWN, &out);
     }
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     if (dr_job_read_summary(c->queue, op_id, &summary, &err) == DR_OK) {
         dr_plan_print_scope(json_object_get(summary, "scope"), "note", &out);
     }
@@ -183,7 +183,7 @@ static void log_parts(struct dr_cli *c, const struct dr_plan *plan)
                (unsigned long long)part->total, part->why);
         DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
         for (const struct dr_warning *w = dr_warnings_first(dr_plan_part_warnings(part, arena));
-             w != NULL; w = w->next) {
+             w != nullptr; w = w->next) {
             dr_log(c->log, w->is_hint ? DR_LOG_INFO : DR_LOG_WARN, "collection",
                    "name=%s warning=%s", part->collection, w->text);
         }
@@ -199,7 +199,7 @@ static void log_chunks(struct dr_cli *c, const json_t *chunks)
                "collection=%s shard=%s chunk=%lld bytes=%lld documents=%lld min=%s",
                dr_json_get_text(row, "collection"), dr_json_get_text(row, "shard"),
                dr_json_get_integer(row, "chunk"), dr_json_get_integer(row, "bytes"),
-               dr_json_get_integer(row, "documents"), range == NULL ? "?" : range);
+               dr_json_get_integer(row, "documents"), range == nullptr ? "?" : range);
     }
     DR_JSON_EACH (row, json_object_get(chunks, "shards")) {
         dr_log(c->log, DR_LOG_INFO, "shard", "name=%s chunks=%lld mb=%.2f documents=%lld",
@@ -211,9 +211,9 @@ static void log_chunks(struct dr_cli *c, const json_t *chunks)
 
 void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan)
 {
-    struct dr_err err = {0};
-    DR_AUTO(json) json_t *summary = NULL;
-    if (c->log == NULL || c->served != NULL) {
+    struct dr_err err = {};
+    DR_AUTO(json) json_t *summary = nullptr;
+    if (c->log == nullptr || c->served != nullptr) {
         return;
     }
     log_parts(c, plan);
@@ -228,7 +228,7 @@ void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan)
 
 enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str line = {0};
+    DR_AUTO(str) struct dr_str line = {};
     if (c->is_json || c->is_quiet) {
         dr_plan_print_scope(json_object_get(result, "scope"), "held", &line);
         dr_cli_write(line.len > 0 ? "warning: " : "", stderr);

@@ -26,7 +26,7 @@ enum dr_code dr_cli_undo_to_the_end(struct dr_cli *c, const struct dr_op *op, st
 {
     char holder[DR_NAME_BYTES];
     bool is_ended = false;
-    if (c->served != NULL) {
+    if (c->served != nullptr) {
         c->served->follow_id = op->id;
         return DR_OK;
     }
@@ -46,7 +46,7 @@ enum dr_code dr_cli_undo_to_the_end(struct dr_cli *c, const struct dr_op *op, st
         } else if (atomic_load(&c->stop->is_asked)) {
             return dr_cli_fail_interrupted(c, op->id, err);
         } else {
-            (void)dr_wait_ms(TAKE_AGAIN_MS, NULL, NULL);
+            (void)dr_wait_ms(TAKE_AGAIN_MS, nullptr, nullptr);
         }
     }
     return DR_OK;
@@ -55,7 +55,7 @@ enum dr_code dr_cli_undo_to_the_end(struct dr_cli *c, const struct dr_op *op, st
 enum dr_code dr_cli_undo(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
 {
     const struct dr_rollback_request request = {.is_stop = true};
-    DR_AUTO(rollback) struct dr_rollback r = {0};
+    DR_AUTO(rollback) struct dr_rollback r = {};
     DR_TRY(dr_rollback_init(&r, c->queue, &c->context, op, &request, &c->error_source, err));
     DR_TRY(dr_rollback_ask(&r, c->who, DR_CLI_BY_KEYBOARD, err));
     return dr_cli_undo_to_the_end(c, op, err);

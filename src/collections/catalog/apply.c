@@ -39,12 +39,12 @@ static const struct dr_apply_named operations[] = {
     {"start_resharding", dr_apply_start_resharding},
     {"start_transfer", dr_apply_start_transfer},
     {"update_collection", dr_apply_update_collection},
-    {0},
+    {},
 };
 
 static dr_apply_op *find_named(const struct dr_apply_named *list, const char *op)
 {
-    while (list->op != NULL && strcmp(list->op, op) != 0) {
+    while (list->op != nullptr && strcmp(list->op, op) != 0) {
         list++;
     }
     return list->apply;
@@ -58,15 +58,15 @@ static enum dr_code apply_to_section(struct dr_apply *a, dr_apply_op *apply)
     enum dr_code rc = apply(a);
     void *spare = a->after;
     a->before = c;
-    a->after = NULL;
+    a->after = nullptr;
     if (rc == DR_OK && a->result->changed) {
         dr_apply_clone(a);
     }
-    if (a->after != NULL) {
+    if (a->after != nullptr) {
         dr_apply_after(a)->section_state = spare;
         spare = c->section_state; /* the reference that the clone took */
     }
-    if (spare != NULL) {
+    if (spare != nullptr) {
         c->section->unref(spare);
     }
     return rc;
@@ -75,7 +75,7 @@ static enum dr_code apply_to_section(struct dr_apply *a, dr_apply_op *apply)
 static enum dr_code apply_parsed(struct dr_apply *a, const json_t *entry)
 {
     uint64_t version = 0;
-    const char *op = NULL;
+    const char *op = nullptr;
     dr_jr_init(&a->fields, entry, "entry", &a->input_err);
     (void)dr_jr_u64(&a->fields, "v", true, 1, (uint64_t)INT64_MAX, &version);
     if (a->fields.rc == DR_OK && version > DR_CATALOG_FORMAT) {
@@ -92,11 +92,11 @@ static enum dr_code apply_parsed(struct dr_apply *a, const json_t *entry)
     }
     const struct dr_section *section = dr_apply_before(a)->section;
     dr_apply_op *apply = find_named(operations, op);
-    if (apply != NULL) {
+    if (apply != nullptr) {
         return apply(a);
     }
-    apply = section == NULL ? NULL : find_named(section->operations, op);
-    if (apply != NULL) {
+    apply = section == nullptr ? nullptr : find_named(section->operations, op);
+    if (apply != nullptr) {
         return apply_to_section(a, apply);
     }
     dr_apply_refuse(a, DR_UNSUPPORTED, "unknown operation \"%.64s\": update this peer", op);
@@ -105,7 +105,7 @@ static enum dr_code apply_parsed(struct dr_apply *a, const json_t *entry)
 
 static enum dr_code apply_text(struct dr_apply *a, const char *entry, size_t bytes)
 {
-    DR_AUTO(json) json_t *parsed = NULL;
+    DR_AUTO(json) json_t *parsed = nullptr;
     enum dr_code rc = bytes > DR_ENTRY_BYTES_MAX
                           ? dr_fail(&a->input_err, DR_INPUT,
                                     "an entry of %zu bytes; at most %d "
@@ -123,7 +123,7 @@ enum dr_code dr_catalog_apply(const struct dr_catalog *c, uint64_t index, const 
                               size_t bytes, struct dr_catalog **out, struct dr_apply_result *result,
                               struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     memset(result, 0, sizeof *result);
     struct dr_apply a = {.before = c, .index = index, .result = result, .err = err};
     a.arena = dr_arena_create(APPLY_BLOCK_BYTES);
@@ -137,11 +137,11 @@ enum dr_code dr_catalog_apply(const struct dr_catalog *c, uint64_t index, const 
     }
     if (result->code != DR_OK) { /* refused, perhaps with some of the work done */
         dr_catalog_unref(a.after);
-        a.after = NULL;
+        a.after = nullptr;
         json_decref(result->value);
-        result->value = NULL;
+        result->value = nullptr;
     }
-    result->changed = a.after != NULL;
-    *out = a.after != NULL ? a.after : dr_catalog_ref(c);
+    result->changed = a.after != nullptr;
+    *out = a.after != nullptr ? a.after : dr_catalog_ref(c);
     return DR_OK;
 }

@@ -48,10 +48,10 @@ static bool read_parameters(struct dr_apply *a, struct dr_catalog_draft *d)
 static enum dr_code check_extras(struct dr_apply *a, const struct dr_catalog_draft *d)
 {
     enum dr_code rc = DR_OK;
-    if (d->info.vectors != NULL) {
+    if (d->info.vectors != nullptr) {
         rc = dr_extra_check(d->info.vectors, "vectors", &a->input_err);
     }
-    if (rc == DR_OK && d->info.metadata != NULL) {
+    if (rc == DR_OK && d->info.metadata != nullptr) {
         rc = dr_extra_check(d->info.metadata, "metadata", &a->input_err);
     }
     if (rc != DR_INPUT) {
@@ -74,7 +74,7 @@ static bool check_name_is_free(struct dr_apply *a, const struct dr_catalog_draft
         }
         return *is_repeat_out;
     }
-    if (dr_alias_table_find(dr_apply_before(a)->aliases, d->info.name) != NULL) {
+    if (dr_alias_table_find(dr_apply_before(a)->aliases, d->info.name) != nullptr) {
         dr_apply_refuse(a, DR_INPUT,
                         "Can't create collection with name %s. Alias with the same name "
                         "already exists",
@@ -92,12 +92,12 @@ static bool check_name_is_free(struct dr_apply *a, const struct dr_catalog_draft
 enum dr_code dr_apply_create_collection(struct dr_apply *a)
 {
     struct dr_catalog_draft d;
-    const json_t *peers = NULL;
-    const json_t *placement = NULL;
-    struct dr_shard *shard = NULL;
+    const json_t *peers = nullptr;
+    const json_t *placement = nullptr;
+    struct dr_shard *shard = nullptr;
     uint32_t count = 0;
     bool is_repeat = false;
-    dr_draft_begin(&d, a->arena, NULL, 0);
+    dr_draft_begin(&d, a->arena, nullptr, 0);
     if (!read_parameters(a, &d)) {
         return DR_OK;
     }
@@ -117,7 +117,7 @@ enum dr_code dr_apply_create_collection(struct dr_apply *a)
         return DR_OK;
     }
     dr_apply_placement(a, peers, placement, DR_REPLICA_ACTIVE, &shard, &count);
-    if (shard == NULL) {
+    if (shard == nullptr) {
         return DR_OK;
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -126,7 +126,7 @@ enum dr_code dr_apply_create_collection(struct dr_apply *a)
     d.shard = shard;
     d.shard_count = count;
     d.next_shard_id = d.info.method == DR_SHARDING_CUSTOM ? DR_CATALOG_FIRST_CUSTOM_SHARD : 0;
-    return dr_apply_finish(a, &d, NULL);
+    return dr_apply_finish(a, &d, nullptr);
 }
 
 /* All aliases except those of collection `gone` (may be NULL). */
@@ -152,9 +152,9 @@ static void set_value(struct dr_apply *a, json_t *value)
 enum dr_code dr_apply_delete_collection(struct dr_apply *a)
 {
     const char *name = "";
-    const char *uuid = NULL;
+    const char *uuid = nullptr;
     uint32_t at = 0;
-    struct dr_alias_table *aliases = NULL;
+    struct dr_alias_table *aliases = nullptr;
     (void)dr_jr_string(&a->fields, "name", true, &name);
     (void)dr_jr_string(&a->fields, "uuid", false, &uuid);
     if (!dr_apply_fields_end(a)) {
@@ -164,7 +164,7 @@ enum dr_code dr_apply_delete_collection(struct dr_apply *a)
         set_value(a, json_false());
         return DR_OK;
     }
-    if (uuid == NULL || strcmp(dr_apply_before(a)->collection[at]->info.uuid, uuid) != 0) {
+    if (uuid == nullptr || strcmp(dr_apply_before(a)->collection[at]->info.uuid, uuid) != 0) {
         dr_apply_refuse(a, DR_CONFLICT,
                         "Collection `%s` was created after its deletion was requested; "
                         "check it, then repeat the request",
@@ -185,9 +185,9 @@ enum dr_code dr_apply_delete_collection(struct dr_apply *a)
 static enum dr_code merge_metadata(struct dr_apply *a, const json_t *old, const json_t *given,
                                    json_t **out)
 {
-    json_t *merged = old == NULL ? json_object() : json_copy((json_t *)old);
+    json_t *merged = old == nullptr ? json_object() : json_copy((json_t *)old);
     json_t *from = (json_t *)given; /* jansson's iterator only reads through it */
-    for (void *at = json_object_iter(from); at != NULL; at = json_object_iter_next(from, at)) {
+    for (void *at = json_object_iter(from); at != nullptr; at = json_object_iter_next(from, at)) {
         const char *key = json_object_iter_key(at);
         json_t *value = json_object_iter_value(at);
         if (json_is_null(value)) {
@@ -205,7 +205,7 @@ static bool read_method(struct dr_apply *a, const struct dr_catalog_collection *
                         const char *method)
 {
     enum dr_sharding_method asked = c->info.method;
-    if (method != NULL && !dr_sharding_method_parse(method, &asked)) {
+    if (method != nullptr && !dr_sharding_method_parse(method, &asked)) {
         dr_apply_refuse(a, DR_INPUT, "sharding_method must be auto or custom");
         return false;
     }
@@ -226,11 +226,11 @@ static bool read_method(struct dr_apply *a, const struct dr_catalog_collection *
 enum dr_code dr_apply_update_collection(struct dr_apply *a)
 {
     struct dr_catalog_draft d;
-    const char *method = NULL;
-    const json_t *metadata = NULL;
-    DR_AUTO(json) json_t *merged = NULL;
+    const char *method = nullptr;
+    const json_t *metadata = nullptr;
+    DR_AUTO(json) json_t *merged = nullptr;
     const struct dr_catalog_collection *c = dr_apply_collection(a);
-    if (c == NULL) {
+    if (c == nullptr) {
         return DR_OK;
     }
     uint64_t replicas = c->info.replication_factor;
@@ -243,15 +243,15 @@ enum dr_code dr_apply_update_collection(struct dr_apply *a)
         return DR_OK;
     }
     dr_draft_begin(&d, a->arena, c, 0);
-    if (metadata != NULL) {
+    if (metadata != nullptr) {
         DR_TRY(merge_metadata(a, c->info.metadata, metadata, &merged));
     }
     d.info.replication_factor = (uint32_t)replicas;
     d.info.write_consistency_factor = (uint32_t)writes;
-    d.info.metadata = merged != NULL ? merged : c->info.metadata;
+    d.info.metadata = merged != nullptr ? merged : c->info.metadata;
     bool is_same = replicas == c->info.replication_factor &&
                    writes == c->info.write_consistency_factor &&
-                   (merged == NULL || json_equal(merged, c->info.metadata));
+                   (merged == nullptr || json_equal(merged, c->info.metadata));
     enum dr_code rc = check_extras(a, &d);
     if (rc == DR_OK && a->result->code == DR_OK && !is_same) {
         rc = dr_apply_finish(a, &d, c);
@@ -281,7 +281,7 @@ static bool put_alias(struct dr_apply *a, struct alias_list *l, struct dr_alias 
 {
     struct dr_alias before;
     uint32_t at = 0;
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (dr_collection_name_check(alias.name, &why) != DR_OK) {
         dr_apply_refuse(a, DR_INPUT, "the alias: %s", why.msg);
         return false;
@@ -326,13 +326,13 @@ static bool change_alias(struct dr_apply *a, struct alias_list *l, const json_t 
     struct dr_jr r;
     struct dr_alias taken;
     const char *from = "";
-    const char *to = NULL;
+    const char *to = nullptr;
     const json_t *create = json_object_get(action, "create_alias");
     const json_t *rename = json_object_get(action, "rename_alias");
-    if (create != NULL) {
+    if (create != nullptr) {
         return create_alias(a, l, create);
     }
-    if (rename != NULL) {
+    if (rename != nullptr) {
         dr_jr_init(&r, rename, "rename_alias", &a->input_err);
         (void)dr_jr_string(&r, "old_alias_name", true, &from);
         (void)dr_jr_string(&r, "new_alias_name", true, &to);
@@ -349,7 +349,7 @@ static bool change_alias(struct dr_apply *a, struct alias_list *l, const json_t 
         return false;
     }
     taken.name = to;
-    return to == NULL || put_alias(a, l, taken);
+    return to == nullptr || put_alias(a, l, taken);
 }
 
 static bool is_same_table(const struct dr_alias_table *a, const struct dr_alias_table *b)
@@ -365,8 +365,8 @@ static bool is_same_table(const struct dr_alias_table *a, const struct dr_alias_
 /* Applies all actions in order, or none. */
 enum dr_code dr_apply_aliases(struct dr_apply *a)
 {
-    const json_t *actions = NULL;
-    struct dr_alias_table *table = NULL;
+    const json_t *actions = nullptr;
+    struct dr_alias_table *table = nullptr;
     const struct dr_alias_table *old = dr_apply_before(a)->aliases;
     (void)dr_jr_array(&a->fields, "actions", true, DR_ALIAS_ACTIONS_MAX, &actions);
     if (!dr_apply_fields_end(a)) {

@@ -15,13 +15,13 @@ static void read_create_key(struct dr_apply *a, const struct dr_catalog_collecti
                             uint32_t *count_out)
 {
     const char *state_name = "";
-    const json_t *peers = NULL;
-    const json_t *placement = NULL;
+    const json_t *peers = nullptr;
+    const json_t *placement = nullptr;
     enum dr_replica_state state = DR_REPLICA_ACTIVE;
     char print[KEY_PRINT_BYTES];
-    *shard_out = NULL;
+    *shard_out = nullptr;
     const struct dr_catalog_collection *c = dr_apply_collection(a);
-    if (c == NULL) {
+    if (c == nullptr) {
         return;
     }
     (void)dr_apply_key(a, "key", true, key);
@@ -44,7 +44,7 @@ static void read_create_key(struct dr_apply *a, const struct dr_catalog_collecti
                         print);
         return;
     }
-    if (dr_collection_ring(&c->info, key) != NULL) {
+    if (dr_collection_ring(&c->info, key) != nullptr) {
         dr_apply_refuse(a, DR_EXISTS, "Shard key %s already exists", print);
         return;
     }
@@ -60,13 +60,13 @@ static void read_create_key(struct dr_apply *a, const struct dr_catalog_collecti
  * from every store yet, and must not be taken for the new key's. */
 enum dr_code dr_apply_create_key(struct dr_apply *a)
 {
-    const struct dr_catalog_collection *c = NULL;
+    const struct dr_catalog_collection *c = nullptr;
     struct dr_shard_key key;
-    struct dr_shard *shard = NULL;
+    struct dr_shard *shard = nullptr;
     struct dr_catalog_draft d;
     uint32_t count = 0;
     read_create_key(a, &c, &key, &shard, &count);
-    if (shard == NULL) {
+    if (shard == nullptr) {
         return DR_OK;
     }
     if (c->next_shard_id > UINT32_MAX - 1 - count) {
@@ -109,19 +109,19 @@ static const struct dr_key_ring *check_drop_key(struct dr_apply *a,
     if (c->info.method == DR_SHARDING_AUTO) {
         dr_apply_refuse(a, DR_INPUT, "Shard Key %s cannot be dropped with Auto sharding method",
                         print);
-        return NULL;
+        return nullptr;
     }
-    if (ring == NULL) {
+    if (ring == nullptr) {
         dr_apply_refuse(a, DR_INPUT, "Sharding key %s does not exist for collection %s", print,
                         c->info.name);
-        return NULL;
+        return nullptr;
     }
     if (c->info.key_ring_count == 1) {
         dr_apply_refuse(a, DR_REFUSED,
                         "%s is the last shard key of collection %s and stays: delete the "
                         "collection if that is what you want",
                         print, c->info.name);
-        return NULL;
+        return nullptr;
     }
     if (c->info.has_default_key && dr_shard_key_compare(&c->info.default_key, key) == 0 &&
         !is_confirmed) {
@@ -130,10 +130,10 @@ static const struct dr_key_ring *check_drop_key(struct dr_apply *a,
             "%s is the key collection %s was promoted with: dropping it deletes all points that "
             "were there before; pass \"confirm\": true if you want that",
             print, c->info.name);
-        return NULL;
+        return nullptr;
     }
     const struct dr_resharding *r = c->info.resharding;
-    bool is_busy = r != NULL && r->has_key && dr_shard_key_compare(&r->key, key) == 0;
+    bool is_busy = r != nullptr && r->has_key && dr_shard_key_compare(&r->key, key) == 0;
     for (uint32_t i = 0; i < c->info.transfer_count; i++) {
         is_busy =
             is_busy || is_in_ring(ring, c->info.transfer[i].shard_id) ||
@@ -144,7 +144,7 @@ static const struct dr_key_ring *check_drop_key(struct dr_apply *a,
                         "shards of key %s are being transferred or resharded: finish or "
                         "abort that first",
                         print);
-        return NULL;
+        return nullptr;
     }
     return ring;
 }
@@ -155,7 +155,7 @@ enum dr_code dr_apply_drop_key(struct dr_apply *a)
     bool is_confirmed = false;
     struct dr_catalog_draft d;
     const struct dr_catalog_collection *c = dr_apply_collection(a);
-    if (c == NULL) {
+    if (c == nullptr) {
         return DR_OK;
     }
     (void)dr_apply_key(a, "key", true, &key);
@@ -164,7 +164,7 @@ enum dr_code dr_apply_drop_key(struct dr_apply *a)
         return DR_OK;
     }
     const struct dr_key_ring *ring = check_drop_key(a, c, &key, is_confirmed);
-    if (ring == NULL) {
+    if (ring == nullptr) {
         return DR_OK;
     }
     dr_draft_begin(&d, a->arena, c, 0);
@@ -220,7 +220,7 @@ static bool check_replicas_are_stable(struct dr_apply *a, const struct dr_collec
 static bool check_may_promote(struct dr_apply *a, const struct dr_collection_info *c,
                               const json_t *shard_ids)
 {
-    if (c->resharding != NULL) {
+    if (c->resharding != nullptr) {
         dr_apply_refuse(a, DR_CONFLICT,
                         "Collection `%s` cannot be promoted now: it is being resharded "
                         "(shard %u, %s); finish or abort that first",
@@ -280,12 +280,12 @@ static enum dr_code tell_promotion(struct dr_apply *a, const struct dr_collectio
                    is_new ? "promoted" : "promoted already", c->shard_count, c->name,
                    dr_shard_key_print(key, print, sizeof print), c->shard_number);
     json_t *shown = dr_shard_key_to_json(key);
-    a->result->value =
-        shown == NULL ? NULL
-                      : json_pack("{s:s, s:o, s:i, s:s}", "collection", c->name,
-                                  "default_shard_key", shown, "shard_number", (int)c->shard_number,
-                                  "shard_number_means", "shards of each new shard key");
-    return a->result->value == NULL ? dr_fail_text(a->err) : DR_OK;
+    a->result->value = shown == nullptr ? nullptr
+                                        : json_pack("{s:s, s:o, s:i, s:s}", "collection", c->name,
+                                                    "default_shard_key", shown, "shard_number",
+                                                    (int)c->shard_number, "shard_number_means",
+                                                    "shards of each new shard key");
+    return a->result->value == nullptr ? dr_fail_text(a->err) : DR_OK;
 }
 
 /* Every shard gets the key, and with it every replica set; the ring goes over to the key as it is,
@@ -318,9 +318,9 @@ static enum dr_code promote(struct dr_apply *a, const struct dr_catalog_collecti
 enum dr_code dr_apply_promote(struct dr_apply *a)
 {
     struct dr_shard_key key;
-    const json_t *shard_ids = NULL;
+    const json_t *shard_ids = nullptr;
     const struct dr_catalog_collection *c = dr_apply_collection(a);
-    if (c == NULL) {
+    if (c == nullptr) {
         return DR_OK;
     }
     (void)dr_apply_key(a, "key", true, &key);

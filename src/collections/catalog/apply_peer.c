@@ -30,7 +30,7 @@ static bool is_same_peer(const struct dr_peer *a, const struct dr_peer *b)
 
 static enum dr_code set_peers(struct dr_apply *a, const struct dr_peer *peer, uint32_t count)
 {
-    struct dr_peer_table *table = NULL;
+    struct dr_peer_table *table = nullptr;
     DR_TRY(dr_peer_table_create(peer, count, &table, a->err));
     dr_apply_clone(a);
     dr_peer_table_unref(dr_apply_after(a)->peers);
@@ -61,20 +61,20 @@ static const struct dr_collection_info *find_promoted(const struct dr_catalog *c
             return &c->collection[i]->info;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool check_format(struct dr_apply *a, const struct dr_peer *p)
 {
     const struct dr_collection_info *promoted =
-        p->format < DR_PROMOTE_FORMAT ? find_promoted(a->before) : NULL;
-    if (promoted != NULL) {
+        p->format < DR_PROMOTE_FORMAT ? find_promoted(a->before) : nullptr;
+    if (promoted != nullptr) {
         dr_apply_refuse(a, DR_REFUSED,
                         "peer %" PRIu64 " understands entries up to format %u, but `%s` is "
                         "promoted, which needs format %d: update its program first",
                         p->id, p->format, promoted->name, DR_PROMOTE_FORMAT);
     }
-    return promoted == NULL;
+    return promoted == nullptr;
 }
 
 enum dr_code dr_apply_peer(struct dr_apply *a)
@@ -98,19 +98,19 @@ enum dr_code dr_apply_peer(struct dr_apply *a)
         return DR_OK;
     }
     const struct dr_peer *before = dr_catalog_peer(a->before, p.id);
-    if (before == NULL && must_be_listed) {
+    if (before == nullptr && must_be_listed) {
         dr_apply_refuse(a, DR_NOT_FOUND, "peer %" PRIu64 " is not a member (any more)", p.id);
         return DR_OK;
     }
-    if (before != NULL && is_same_peer(before, &p)) {
+    if (before != nullptr && is_same_peer(before, &p)) {
         return DR_OK;
     }
-    if (before == NULL && dr_apply_before(a)->peers->count >= DR_PEERS_MAX) {
+    if (before == nullptr && dr_apply_before(a)->peers->count >= DR_PEERS_MAX) {
         dr_apply_refuse(a, DR_REFUSED, "the limit of %d peers is reached", DR_PEERS_MAX);
         return DR_OK;
     }
     struct dr_peer *peer = copy_others(a, p.id, &count);
-    if (before != NULL) {
+    if (before != nullptr) {
         p.folder = before->folder;
     }
     peer[count++] = p;
@@ -120,7 +120,7 @@ enum dr_code dr_apply_peer(struct dr_apply *a)
 static bool is_on_peer(const struct dr_collection_info *c, uint64_t id)
 {
     for (uint32_t i = 0; i < c->shard_count; i++) {
-        if (dr_shard_replica(&c->shard[i], id) != NULL) {
+        if (dr_shard_replica(&c->shard[i], id) != nullptr) {
             return true;
         }
     }
@@ -162,7 +162,7 @@ static enum dr_code strip_collection(struct dr_apply *a, const struct dr_catalog
             has_copy = has_copy ||
                        (s->replica[k].peer_id != id && dr_replica_is_source(s->replica[k].state));
         }
-        if (dr_shard_replica(s, id) != NULL) {
+        if (dr_shard_replica(s, id) != nullptr) {
             if (has_copy) {
                 dr_draft_drop_replica(&d, s, id);
             } else {
@@ -181,7 +181,7 @@ static uint64_t find_spare_peer(const struct dr_catalog *c, const struct dr_shar
     uint32_t count = 0;
     for (uint32_t i = 0; i < c->peers->count; i++) {
         uint64_t id = c->peers->peer[i].id;
-        if (id != leaving && dr_shard_replica(s, id) == NULL) {
+        if (id != leaving && dr_shard_replica(s, id) == nullptr) {
             spare[count++] = id;
         }
     }
@@ -195,7 +195,7 @@ static uint64_t find_orphan(const struct dr_catalog *c, const struct dr_shard *s
     bool has_source = false;
     for (uint32_t i = 0; i < s->replica_count; i++) {
         const struct dr_replica *r = &s->replica[i];
-        if (r->peer_id == leaving || dr_catalog_peer(c, r->peer_id) == NULL) {
+        if (r->peer_id == leaving || dr_catalog_peer(c, r->peer_id) == nullptr) {
             orphan = r->peer_id;
         } else if (dr_replica_is_source(r->state)) {
             has_source = true;
@@ -234,7 +234,7 @@ static enum dr_code replace_copies(struct dr_apply *a, const struct dr_catalog_c
     dr_draft_begin(&d, a->arena, c, 0);
     end_transfers(a, &d, lost);
     for (uint32_t i = 0; i < d.shard_count; i++) {
-        if (dr_shard_replica(&d.shard[i], lost) != NULL) {
+        if (dr_shard_replica(&d.shard[i], lost) != nullptr) {
             dr_draft_set_replica(&d, &d.shard[i], lost, DR_REPLICA_DEAD);
         }
         move_orphan(a, &d, &d.shard[i], is_leaving ? lost : 0);
@@ -245,7 +245,7 @@ static enum dr_code replace_copies(struct dr_apply *a, const struct dr_catalog_c
 enum dr_code dr_apply_folder(struct dr_apply *a)
 {
     const struct dr_catalog *before = a->before;
-    struct dr_folder folder = {0};
+    struct dr_folder folder = {};
     uint64_t id = 0;
     uint32_t count = 0;
     (void)dr_jr_u64(&a->fields, "id", true, 1, INT64_MAX, &id);
@@ -256,7 +256,7 @@ enum dr_code dr_apply_folder(struct dr_apply *a)
         return DR_OK;
     }
     const struct dr_peer *listed = dr_catalog_peer(before, id);
-    if (listed == NULL) {
+    if (listed == nullptr) {
         dr_apply_refuse(a, DR_NOT_FOUND, "Peer %" PRIu64 " does not exist", id);
         return DR_OK;
     }
@@ -304,13 +304,13 @@ enum dr_code dr_apply_remove_peer(struct dr_apply *a)
     if (!dr_apply_fields_end(a)) {
         return DR_OK;
     }
-    if (dr_catalog_peer(a->before, id) == NULL) {
+    if (dr_catalog_peer(a->before, id) == nullptr) {
         dr_apply_refuse(a, DR_NOT_FOUND, "Peer %" PRIu64 " does not exist", id);
         return DR_OK;
     }
     for (uint32_t i = 0; i < dr_apply_before(a)->count; i++) {
         const struct dr_catalog_collection *c = dr_apply_before(a)->collection[i];
-        if (c->info.resharding != NULL && c->info.resharding->peer_id == id) {
+        if (c->info.resharding != nullptr && c->info.resharding->peer_id == id) {
             dr_apply_refuse(a, DR_CONFLICT,
                             "Cannot remove peer %" PRIu64
                             ": it leads the resharding of `%s`; finish or abort that first",

@@ -47,8 +47,8 @@ static const struct dr_key_ring *find_ring(struct dr_apply *a, const struct dr_c
                                            const struct dr_resharding *r)
 {
     char print[DR_SHARD_KEY_BYTES_MAX + 3];
-    const struct dr_key_ring *ring = dr_collection_ring(c, r->has_key ? &r->key : NULL);
-    if (ring != NULL) {
+    const struct dr_key_ring *ring = dr_collection_ring(c, r->has_key ? &r->key : nullptr);
+    if (ring != nullptr) {
         return ring;
     }
     if (!r->has_key) {
@@ -60,7 +60,7 @@ static const struct dr_key_ring *find_ring(struct dr_apply *a, const struct dr_c
         dr_apply_refuse(a, DR_INPUT, "Shard key %s not found",
                         dr_shard_key_print(&r->key, print, sizeof print));
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool is_transferred(const struct dr_collection_info *c, uint32_t shard_id)
@@ -79,14 +79,14 @@ static bool check_start(struct dr_apply *a, const struct dr_catalog_collection *
 {
     const struct dr_collection_info *info = &c->info;
     const struct dr_key_ring *ring = find_ring(a, info, r);
-    if (ring == NULL) {
+    if (ring == nullptr) {
         return false;
     }
-    if (info->resharding != NULL) {
+    if (info->resharding != nullptr) {
         dr_apply_refuse(a, DR_CONFLICT, "Collection `%s` is being resharded already", info->name);
         return false;
     }
-    if (dr_catalog_peer(a->before, r->peer_id) == NULL) {
+    if (dr_catalog_peer(a->before, r->peer_id) == nullptr) {
         dr_apply_refuse(a, DR_INPUT, "Peer %" PRIu64 " does not exist", r->peer_id);
         return false;
     }
@@ -116,7 +116,7 @@ enum dr_code dr_apply_start_resharding(struct dr_apply *a)
     struct dr_catalog_draft d;
     struct dr_resharding r;
     const struct dr_catalog_collection *c = dr_apply_collection(a);
-    if (c == NULL || !read_start(a, &r) || !check_start(a, c, &r)) {
+    if (c == nullptr || !read_start(a, &r) || !check_start(a, c, &r)) {
         return DR_OK;
     }
     dr_draft_begin(&d, a->arena, c, 1);
@@ -143,12 +143,12 @@ enum dr_code dr_apply_start_resharding(struct dr_apply *a)
 static void begin_step(struct dr_apply *a, const struct dr_catalog_collection **c_out,
                        struct dr_catalog_draft *d)
 {
-    *c_out = NULL;
+    *c_out = nullptr;
     const struct dr_catalog_collection *c = dr_apply_collection(a);
-    if (c == NULL || !dr_apply_fields_end(a)) {
+    if (c == nullptr || !dr_apply_fields_end(a)) {
         return;
     }
-    if (c->info.resharding == NULL) {
+    if (c->info.resharding == nullptr) {
         dr_apply_refuse(a, DR_NOT_FOUND, "Collection `%s` is not being resharded", c->info.name);
         return;
     }
@@ -177,8 +177,8 @@ static bool is_receiving(const struct dr_collection_info *c, const struct dr_sha
     if (r->is_up) {
         return s->id == r->shard_id;
     }
-    return s->id != r->shard_id && dr_collection_ring(c, s->has_key ? &s->key : NULL) ==
-                                       dr_collection_ring(c, r->has_key ? &r->key : NULL);
+    return s->id != r->shard_id && dr_collection_ring(c, s->has_key ? &s->key : nullptr) ==
+                                       dr_collection_ring(c, r->has_key ? &r->key : nullptr);
 }
 
 /* The old places of the points are given up only while the new ones exist. A log from before
@@ -206,9 +206,9 @@ static bool check_receivers(struct dr_apply *a, const struct dr_collection_info 
 enum dr_code dr_apply_commit_read(struct dr_apply *a)
 {
     struct dr_catalog_draft d;
-    const struct dr_catalog_collection *c = NULL;
+    const struct dr_catalog_collection *c = nullptr;
     begin_step(a, &c, &d);
-    if (c == NULL || d.resharding.stage == DR_RESHARD_READ_COMMITTED) {
+    if (c == nullptr || d.resharding.stage == DR_RESHARD_READ_COMMITTED) {
         return DR_OK;
     }
     if (d.resharding.stage != DR_RESHARD_MIGRATING) {
@@ -235,9 +235,9 @@ enum dr_code dr_apply_commit_read(struct dr_apply *a)
 enum dr_code dr_apply_commit_write(struct dr_apply *a)
 {
     struct dr_catalog_draft d;
-    const struct dr_catalog_collection *c = NULL;
+    const struct dr_catalog_collection *c = nullptr;
     begin_step(a, &c, &d);
-    if (c == NULL || d.resharding.stage == DR_RESHARD_WRITE_COMMITTED) {
+    if (c == nullptr || d.resharding.stage == DR_RESHARD_WRITE_COMMITTED) {
         return DR_OK;
     }
     if (d.resharding.stage != DR_RESHARD_READ_COMMITTED) {
@@ -254,9 +254,9 @@ enum dr_code dr_apply_commit_write(struct dr_apply *a)
 enum dr_code dr_apply_finish_resharding(struct dr_apply *a)
 {
     struct dr_catalog_draft d;
-    const struct dr_catalog_collection *c = NULL;
+    const struct dr_catalog_collection *c = nullptr;
     begin_step(a, &c, &d);
-    if (c == NULL) {
+    if (c == nullptr) {
         return DR_OK;
     }
     uint32_t shard_id = d.resharding.shard_id;
@@ -284,9 +284,9 @@ enum dr_code dr_apply_finish_resharding(struct dr_apply *a)
 enum dr_code dr_apply_abort_resharding(struct dr_apply *a)
 {
     struct dr_catalog_draft d;
-    const struct dr_catalog_collection *c = NULL;
+    const struct dr_catalog_collection *c = nullptr;
     begin_step(a, &c, &d);
-    if (c == NULL) {
+    if (c == nullptr) {
         return DR_OK;
     }
     uint32_t shard_id = d.resharding.shard_id;

@@ -8,18 +8,18 @@
 
 const struct dr_catalog_collection *dr_apply_collection(struct dr_apply *a)
 {
-    const char *name = NULL;
-    const char *uuid = NULL;
+    const char *name = nullptr;
+    const char *uuid = nullptr;
     uint32_t at = 0;
     (void)dr_jr_string(&a->fields, "name", true, &name);
     (void)dr_jr_string(&a->fields, "uuid", true, &uuid);
     if (a->fields.rc != DR_OK) {
         dr_apply_refuse(a, DR_INPUT, "%s", a->input_err.msg);
-        return NULL;
+        return nullptr;
     }
     if (!dr_catalog_position(a->before, name, &at)) {
         dr_apply_refuse(a, DR_NOT_FOUND, "Collection `%s` doesn't exist!", name);
-        return NULL;
+        return nullptr;
     }
     const struct dr_catalog_collection *c = dr_catalog_collection(a->before, at);
     if (strcmp(c->info.uuid, uuid) != 0) {
@@ -27,14 +27,14 @@ const struct dr_catalog_collection *dr_apply_collection(struct dr_apply *a)
                         "Collection `%s` was deleted and created again after this request; "
                         "check it, then repeat the request",
                         name);
-        return NULL;
+        return nullptr;
     }
     return c;
 }
 
 bool dr_apply_key(struct dr_apply *a, const char *field, bool is_required, struct dr_shard_key *out)
 {
-    const json_t *value = NULL;
+    const json_t *value = nullptr;
     if (!dr_jr_any(&a->fields, field, is_required, &value)) {
         return false;
     }
@@ -45,8 +45,8 @@ bool dr_apply_key(struct dr_apply *a, const char *field, bool is_required, struc
 static enum dr_code freeze_draft(struct dr_apply *a, struct dr_catalog_draft *d,
                                  const struct dr_catalog_collection *old)
 {
-    struct dr_catalog_collection *made = NULL;
-    struct dr_err why = {0};
+    struct dr_catalog_collection *made = nullptr;
+    struct dr_err why = {};
     if (dr_draft_check(d, &why) != DR_OK) {
         dr_apply_refuse(a, DR_INPUT, "Collection `%s`: %s", d->info.name, why.msg);
         return DR_OK;
@@ -113,10 +113,10 @@ static void read_replicas(struct dr_apply *a, const json_t *peers, const json_t 
 void dr_apply_placement(struct dr_apply *a, const json_t *peers, const json_t *placement,
                         enum dr_replica_state state, struct dr_shard **out, uint32_t *count_out)
 {
-    *out = NULL;
+    *out = nullptr;
     DR_JSON_EACH (id, peers) {
         if (!json_is_integer(id) ||
-            dr_catalog_peer(a->before, (uint64_t)json_integer_value(id)) == NULL) {
+            dr_catalog_peer(a->before, (uint64_t)json_integer_value(id)) == nullptr) {
             dr_apply_refuse(a, DR_INPUT, "placement contains unknown peers: [%" PRId64 "]",
                             (int64_t)json_integer_value(id));
             return;

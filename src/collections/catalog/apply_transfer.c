@@ -14,8 +14,8 @@ static const struct dr_catalog_collection *read_transfer(struct dr_apply *a, str
     uint64_t to_shard_id = 0;
     memset(t, 0, sizeof *t);
     const struct dr_catalog_collection *c = dr_apply_collection(a);
-    if (c == NULL) {
-        return NULL;
+    if (c == nullptr) {
+        return nullptr;
     }
     (void)dr_jr_u64(&a->fields, "shard_id", true, 0, UINT32_MAX, &shard_id);
     t->has_to_shard = dr_jr_u64(&a->fields, "to_shard_id", false, 0, UINT32_MAX, &to_shard_id);
@@ -70,7 +70,7 @@ static enum dr_replica_state filling_state(struct dr_catalog_draft *d, const str
         d->resharding.stage == DR_RESHARD_MIGRATING) {
         return DR_REPLICA_RESHARDING;
     }
-    if (before != NULL && before->state != DR_REPLICA_PARTIAL) {
+    if (before != nullptr && before->state != DR_REPLICA_PARTIAL) {
         return DR_REPLICA_RECOVERY;
     }
     return strcmp(t->method, "stream_records") == 0 ? DR_REPLICA_PARTIAL : DR_REPLICA_RECOVERY;
@@ -102,7 +102,7 @@ static bool check_other_shard(struct dr_apply *a, const struct dr_collection_inf
                               const struct dr_transfer *t)
 {
     const struct dr_shard *target = dr_collection_shard(c, t->to_shard_id);
-    if (strcmp(t->method, "resharding_stream_records") != 0 || c->resharding == NULL ||
+    if (strcmp(t->method, "resharding_stream_records") != 0 || c->resharding == nullptr ||
         t->shard_id == t->to_shard_id ||
         (c->resharding->shard_id != t->shard_id && c->resharding->shard_id != t->to_shard_id)) {
         dr_apply_refuse(a, DR_INPUT,
@@ -110,7 +110,7 @@ static bool check_other_shard(struct dr_apply *a, const struct dr_collection_inf
                         "resharding_stream_records and its shard at one end");
         return false;
     }
-    if (target == NULL || dr_shard_replica(target, t->to) == NULL) {
+    if (target == nullptr || dr_shard_replica(target, t->to) == nullptr) {
         dr_apply_refuse(a, DR_INPUT, "Shard %u has no replica on peer %" PRIu64, t->to_shard_id,
                         t->to);
         return false;
@@ -128,12 +128,12 @@ static bool check_same_shard(struct dr_apply *a, const struct dr_shard *s,
                         "to_shard_id");
         return false;
     }
-    if (target != NULL && dr_replica_is_source(target->state)) {
+    if (target != nullptr && dr_replica_is_source(target->state)) {
         dr_apply_refuse(a, DR_INPUT, "Shard %u is on peer %" PRIu64 " already (%s)", s->id, t->to,
                         dr_replica_state_name(target->state));
         return false;
     }
-    if (target == NULL && s->replica_count >= DR_REPLICAS_MAX) {
+    if (target == nullptr && s->replica_count >= DR_REPLICAS_MAX) {
         dr_apply_refuse(a, DR_REFUSED, "Shard %u already has the maximum of %d replicas", s->id,
                         DR_REPLICAS_MAX);
         return false;
@@ -145,8 +145,8 @@ static bool check_start(struct dr_apply *a, const struct dr_collection_info *c,
                         const struct dr_transfer *t)
 {
     const struct dr_shard *s = dr_collection_shard(c, t->shard_id);
-    const struct dr_replica *source = s == NULL ? NULL : dr_shard_replica(s, t->from);
-    if (s == NULL) {
+    const struct dr_replica *source = s == nullptr ? nullptr : dr_shard_replica(s, t->from);
+    if (s == nullptr) {
         dr_apply_refuse(a, DR_INPUT, "Shard %u of %s does not exist", t->shard_id, c->name);
         return false;
     }
@@ -157,14 +157,14 @@ static bool check_start(struct dr_apply *a, const struct dr_collection_info *c,
                         t->to);
         return false;
     }
-    if (dr_catalog_peer(a->before, t->to) == NULL) {
+    if (dr_catalog_peer(a->before, t->to) == nullptr) {
         dr_apply_refuse(a, DR_INPUT, "Peer %" PRIu64 " does not exist", t->to);
         return false;
     }
-    if (source == NULL || !dr_replica_is_source(source->state)) {
+    if (source == nullptr || !dr_replica_is_source(source->state)) {
         dr_apply_refuse(a, DR_INPUT, "Shard %u has no whole copy on peer %" PRIu64 " (%s)",
                         t->shard_id, t->from,
-                        source == NULL ? "none" : dr_replica_state_name(source->state));
+                        source == nullptr ? "none" : dr_replica_state_name(source->state));
         return false;
     }
     return check_no_conflict(a, c, t) &&
@@ -176,7 +176,7 @@ enum dr_code dr_apply_start_transfer(struct dr_apply *a)
     struct dr_transfer t;
     struct dr_catalog_draft d;
     const struct dr_catalog_collection *c = read_transfer(a, &t);
-    if (c == NULL) {
+    if (c == nullptr) {
         return DR_OK;
     }
     (void)dr_jr_bool(&a->fields, "sync", true, &t.is_sync);
@@ -196,7 +196,7 @@ enum dr_code dr_apply_restart_transfer(struct dr_apply *a)
     struct dr_transfer t;
     struct dr_catalog_draft d;
     const struct dr_catalog_collection *c = read_transfer(a, &t);
-    if (c == NULL || !read_method(a, &t)) {
+    if (c == nullptr || !read_method(a, &t)) {
         return DR_OK;
     }
     uint32_t at = find_transfer(a, &c->info, &t);
@@ -220,9 +220,9 @@ enum dr_code dr_apply_restart_transfer(struct dr_apply *a)
 static void begin_ending(struct dr_apply *a, const struct dr_catalog_collection **c_out,
                          struct dr_catalog_draft *d, struct dr_transfer *t)
 {
-    *c_out = NULL;
+    *c_out = nullptr;
     const struct dr_catalog_collection *c = read_transfer(a, t);
-    if (c == NULL || !dr_apply_fields_end(a)) {
+    if (c == nullptr || !dr_apply_fields_end(a)) {
         return;
     }
     uint32_t at = find_transfer(a, &c->info, t);
@@ -241,9 +241,9 @@ enum dr_code dr_apply_finish_transfer(struct dr_apply *a)
 {
     struct dr_transfer t;
     struct dr_catalog_draft d;
-    const struct dr_catalog_collection *c = NULL;
+    const struct dr_catalog_collection *c = nullptr;
     begin_ending(a, &c, &d, &t);
-    if (c == NULL) {
+    if (c == nullptr) {
         return DR_OK;
     }
     struct dr_shard *s = dr_draft_shard(&d, t.shard_id);
@@ -263,9 +263,9 @@ enum dr_code dr_apply_abort_transfer(struct dr_apply *a)
 {
     struct dr_transfer t;
     struct dr_catalog_draft d;
-    const struct dr_catalog_collection *c = NULL;
+    const struct dr_catalog_collection *c = nullptr;
     begin_ending(a, &c, &d, &t);
-    if (c == NULL) {
+    if (c == nullptr) {
         return DR_OK;
     }
     struct dr_shard *s = dr_draft_shard(&d, t.shard_id);
@@ -286,8 +286,8 @@ static const struct dr_catalog_collection *read_replica(struct dr_apply *a, uint
 {
     uint64_t id = 0;
     const struct dr_catalog_collection *c = dr_apply_collection(a);
-    if (c == NULL) {
-        return NULL;
+    if (c == nullptr) {
+        return nullptr;
     }
     (void)dr_jr_u64(&a->fields, "shard_id", true, 0, UINT32_MAX, &id);
     (void)dr_jr_u64(&a->fields, "peer_id", true, 1, (uint64_t)INT64_MAX, peer_id);
@@ -300,12 +300,12 @@ static const struct dr_replica *find_replica(struct dr_apply *a, const struct dr
                                              const struct dr_shard **shard_out)
 {
     *shard_out = dr_collection_shard(c, shard_id);
-    if (*shard_out == NULL) {
+    if (*shard_out == nullptr) {
         dr_apply_refuse(a, DR_INPUT, "Shard %u of %s does not exist", shard_id, c->name);
-        return NULL;
+        return nullptr;
     }
     const struct dr_replica *r = dr_shard_replica(*shard_out, peer_id);
-    if (r == NULL) {
+    if (r == nullptr) {
         dr_apply_refuse(a, DR_INPUT, "Shard %u has no replica on peer %" PRIu64, shard_id, peer_id);
     }
     return r;
@@ -323,7 +323,7 @@ static const struct dr_transfer *find_use(const struct dr_collection_info *c, ui
             return t;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Whether the shard has another replica for which `is_good` holds. */
@@ -342,11 +342,11 @@ enum dr_code dr_apply_drop_replica(struct dr_apply *a)
 {
     uint32_t shard_id = 0;
     uint64_t peer_id = 0;
-    const struct dr_shard *s = NULL;
+    const struct dr_shard *s = nullptr;
     struct dr_catalog_draft d;
     const struct dr_catalog_collection *c = read_replica(a, &shard_id, &peer_id);
-    if (c == NULL || !dr_apply_fields_end(a) ||
-        find_replica(a, &c->info, shard_id, peer_id, &s) == NULL) {
+    if (c == nullptr || !dr_apply_fields_end(a) ||
+        find_replica(a, &c->info, shard_id, peer_id, &s) == nullptr) {
         return DR_OK;
     }
     if (!has_other(s, peer_id, dr_replica_is_readable)) {
@@ -356,7 +356,7 @@ enum dr_code dr_apply_drop_replica(struct dr_apply *a)
                         shard_id, peer_id);
         return DR_OK;
     }
-    if (find_use(&c->info, shard_id, peer_id) != NULL) {
+    if (find_use(&c->info, shard_id, peer_id) != nullptr) {
         dr_apply_refuse(a, DR_CONFLICT,
                         "the replica of shard %u on peer %" PRIu64
                         " takes part in a transfer: abort that first",
@@ -374,7 +374,7 @@ static bool check_new_state(struct dr_apply *a, const struct dr_collection_info 
 {
     const struct dr_transfer *use = find_use(c, s->id, r->peer_id);
     bool is_of_resharding = to == DR_REPLICA_RESHARDING || to == DR_REPLICA_RESHARDING_SCALE_DOWN;
-    if (is_of_resharding && c->resharding == NULL) {
+    if (is_of_resharding && c->resharding == nullptr) {
         dr_apply_refuse(a, DR_CONFLICT, "Collection `%s` is not being resharded", c->name);
         return false;
     }
@@ -386,7 +386,7 @@ static bool check_new_state(struct dr_apply *a, const struct dr_collection_info 
                         s->id, r->peer_id, dr_replica_state_name(r->state));
         return false;
     }
-    if (use != NULL && !use->has_to_shard && use->to == r->peer_id && dr_replica_is_source(to)) {
+    if (use != nullptr && !use->has_to_shard && use->to == r->peer_id && dr_replica_is_source(to)) {
         dr_apply_refuse(a, DR_CONFLICT,
                         "the replica of shard %u on peer %" PRIu64
                         " is being filled: finish the transfer instead",
@@ -401,12 +401,12 @@ enum dr_code dr_apply_replica_state(struct dr_apply *a)
     uint32_t shard_id = 0;
     uint64_t peer_id = 0;
     const char *name = "";
-    const char *from_name = NULL;
+    const char *from_name = nullptr;
     enum dr_replica_state state = DR_REPLICA_ACTIVE;
-    const struct dr_shard *s = NULL;
+    const struct dr_shard *s = nullptr;
     struct dr_catalog_draft d;
     const struct dr_catalog_collection *c = read_replica(a, &shard_id, &peer_id);
-    if (c == NULL) {
+    if (c == nullptr) {
         return DR_OK;
     }
     (void)dr_jr_string(&a->fields, "state", true, &name);
@@ -419,10 +419,10 @@ enum dr_code dr_apply_replica_state(struct dr_apply *a)
         return DR_OK;
     }
     const struct dr_replica *r = find_replica(a, &c->info, shard_id, peer_id, &s);
-    if (r == NULL) {
+    if (r == nullptr) {
         return DR_OK;
     }
-    if (from_name != NULL && strcmp(from_name, dr_replica_state_name(r->state)) != 0) {
+    if (from_name != nullptr && strcmp(from_name, dr_replica_state_name(r->state)) != 0) {
         dr_apply_refuse(a, DR_CONFLICT,
                         "the replica of shard %u on peer %" PRIu64 " is %s, not %.32s", shard_id,
                         peer_id, dr_replica_state_name(r->state), from_name);
@@ -439,11 +439,11 @@ enum dr_code dr_apply_replica_state(struct dr_apply *a)
 enum dr_code dr_apply_replicas_dead(struct dr_apply *a)
 {
     uint64_t peer_id = 0;
-    const json_t *ids = NULL;
+    const json_t *ids = nullptr;
     bool is_changed = false;
     struct dr_catalog_draft d;
     const struct dr_catalog_collection *c = dr_apply_collection(a);
-    if (c == NULL) {
+    if (c == nullptr) {
         return DR_OK;
     }
     (void)dr_jr_u64(&a->fields, "peer_id", true, 1, INT64_MAX, &peer_id);
@@ -458,8 +458,8 @@ enum dr_code dr_apply_replicas_dead(struct dr_apply *a)
             return DR_OK;
         }
         struct dr_shard *s = dr_draft_shard(&d, (uint32_t)json_integer_value(id));
-        const struct dr_replica *r = s == NULL ? NULL : dr_shard_replica(s, peer_id);
-        if (r != NULL && r->state == DR_REPLICA_ACTIVE &&
+        const struct dr_replica *r = s == nullptr ? nullptr : dr_shard_replica(s, peer_id);
+        if (r != nullptr && r->state == DR_REPLICA_ACTIVE &&
             has_other(s, peer_id, dr_replica_is_source)) {
             dr_draft_set_replica(&d, s, peer_id, DR_REPLICA_DEAD);
             is_changed = true;

@@ -84,7 +84,7 @@ static void add_collection(struct dr_str *s, const struct dr_catalog_collection 
         dr_str_addc(s, ',');
     }
     add_keys(s, info);
-    if (info->metadata != NULL) {
+    if (info->metadata != nullptr) {
         dr_str_add(s, "\"metadata\":");
         dr_snapshot_add(s, json_incref((json_t *)info->metadata));
         dr_str_addc(s, ',');
@@ -94,14 +94,14 @@ static void add_collection(struct dr_str *s, const struct dr_catalog_collection 
     add_text(s, info->name);
     dr_str_addf(s, ",\"next_shard_id\":%u,\"replication_factor\":%u,", c->next_shard_id,
                 info->replication_factor);
-    if (info->resharding != NULL) {
+    if (info->resharding != nullptr) {
         add_resharding(s, info->resharding);
     }
     dr_str_addf(s, "\"shard_number\":%u,", info->shard_number);
     add_shards(s, info);
     add_transfers(s, info);
     dr_str_addf(s, "\"uuid\":\"%s\",", info->uuid);
-    if (info->vectors != NULL) {
+    if (info->vectors != nullptr) {
         dr_str_add(s, "\"vectors\":");
         dr_snapshot_add(s, json_incref((json_t *)info->vectors));
         dr_str_addc(s, ',');
@@ -131,9 +131,9 @@ static void add_peer(struct dr_str *s, const struct dr_peer *p)
 enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_out, size_t *bytes_out,
                                struct dr_err *err)
 {
-    *text_out = NULL;
+    *text_out = nullptr;
     *bytes_out = 0;
-    DR_AUTO(str) struct dr_str s = {0};
+    DR_AUTO(str) struct dr_str s = {};
     dr_str_add(&s, "{\"aliases\":[");
     for (uint32_t i = 0; i < c->aliases->count; i++) {
         dr_str_add(&s, i == 0 ? "[" : ",[");
@@ -154,7 +154,7 @@ enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_out, size
     }
     dr_str_addc(&s, ']');
     uint32_t format = DR_CATALOG_FORMAT_FIRST; /* older peers can read a state without a section */
-    if (c->section_state != NULL) {
+    if (c->section_state != nullptr) {
         dr_str_addf(&s, ",\"%s\":", c->section->key);
         c->section->encode(c->section_state, &s);
         format = c->section->format;
@@ -176,7 +176,7 @@ enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_out, size
 
 enum dr_code dr_catalog_hash(const struct dr_catalog *c, uint64_t *out, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     size_t bytes = 0;
     DR_TRY(dr_catalog_encode(c, &text, &bytes, err));
     *out = XXH64(text, bytes, 0);

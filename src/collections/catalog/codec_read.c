@@ -49,7 +49,7 @@ static enum dr_code read_shard(struct reading *r, const json_t *j, const struct 
     for (uint32_t i = 0; i < s->replica_count; i++) {
         const json_t *peer = json_array_get(j, 2 + 2 * (size_t)i);
         const char *state = json_string_value(json_array_get(j, 3 + 2 * (size_t)i));
-        if (!json_is_integer(peer) || json_integer_value(peer) <= 0 || state == NULL ||
+        if (!json_is_integer(peer) || json_integer_value(peer) <= 0 || state == nullptr ||
             !dr_replica_state_parse(state, &replica[i].state)) {
             return fail_shard(r, at);
         }
@@ -112,7 +112,7 @@ static enum dr_code read_resharding(struct reading *r, const json_t *object)
     const char *direction = "";
     const char *stage = "";
     const char *uuid = "";
-    const json_t *key = NULL;
+    const json_t *key = nullptr;
     uint64_t shard_id = 0;
     dr_jr_init(&j, object, "resharding", r->err);
     (void)dr_jr_string(&j, "direction", true, &direction);
@@ -144,10 +144,10 @@ static enum dr_code check_head(struct reading *r, const char *name, const char *
     if (!dr_uuid_text_is_good(uuid) || !dr_sharding_method_parse(method, &info->method)) {
         return dr_fail(r->err, DR_INPUT, "invalid uuid or method");
     }
-    if (info->vectors != NULL) {
+    if (info->vectors != nullptr) {
         DR_TRY(dr_extra_check(info->vectors, "vectors", r->err));
     }
-    if (info->metadata != NULL) {
+    if (info->metadata != nullptr) {
         DR_TRY(dr_extra_check(info->metadata, "metadata", r->err));
     }
     info->name = name;
@@ -165,7 +165,7 @@ static enum dr_code read_head(struct reading *r, const json_t *object, const jso
     const char *name = "";
     const char *uuid = "";
     const char *method = "";
-    const json_t *key = NULL;
+    const json_t *key = nullptr;
     uint64_t next = 0;
     uint64_t shards_each = 0;
     uint64_t replicas = 0;
@@ -202,20 +202,20 @@ static enum dr_code read_collection(struct dr_arena *arena, const json_t *object
                                     struct dr_catalog_collection **out, struct dr_err *err)
 {
     struct reading r = {.arena = arena, .err = err, .d = {.arena = arena}};
-    const json_t *keys = NULL;
-    const json_t *shards = NULL;
-    const json_t *transfers = NULL;
-    const json_t *resharding = NULL;
+    const json_t *keys = nullptr;
+    const json_t *shards = nullptr;
+    const json_t *transfers = nullptr;
+    const json_t *resharding = nullptr;
     DR_TRY(read_head(&r, object, &keys, &shards, &transfers, &resharding));
     DR_TRY(read_shards(&r, keys, shards));
     DR_TRY(read_transfers(&r, transfers));
-    if (resharding != NULL) {
+    if (resharding != nullptr) {
         DR_TRY(read_resharding(&r, resharding));
     }
     DR_TRY(dr_draft_check(&r.d, err));
-    DR_TRY(dr_draft_freeze(&r.d, NULL, out, err));
+    DR_TRY(dr_draft_freeze(&r.d, nullptr, out, err));
     if (r.d.info.has_default_key &&
-        dr_collection_ring(&(*out)->info, &r.d.info.default_key) == NULL) {
+        dr_collection_ring(&(*out)->info, &r.d.info.default_key) == nullptr) {
         return dr_fail(err, DR_INPUT, "collection.default_key: no shard has it");
     }
     return DR_OK;
@@ -228,7 +228,7 @@ static enum dr_code read_collections(struct dr_catalog *c, const json_t *list, s
     c->room = (uint32_t)json_array_size(list);
     c->collection = dr_calloc(c->room, sizeof(struct dr_catalog_collection *));
     for (size_t i = 0; i < json_array_size(list); i++) {
-        struct dr_catalog_collection *made = NULL;
+        struct dr_catalog_collection *made = nullptr;
         uint32_t at = 0;
         dr_arena_reset(arena);
         rc = read_collection(arena, json_array_get(list, i), &made, err);
@@ -254,8 +254,9 @@ static enum dr_code read_aliases(struct dr_catalog *c, const json_t *list, struc
         uint32_t at = 0;
         alias[i].name = json_string_value(json_array_get(pair, 0));
         alias[i].collection = json_string_value(json_array_get(pair, 1));
-        if (json_array_size(pair) != 2 || alias[i].name == NULL || alias[i].collection == NULL ||
-            dr_collection_name_check(alias[i].name, NULL) != DR_OK ||
+        if (json_array_size(pair) != 2 || alias[i].name == nullptr ||
+            alias[i].collection == nullptr ||
+            dr_collection_name_check(alias[i].name, nullptr) != DR_OK ||
             dr_catalog_position(c, alias[i].name, &at) ||
             !dr_catalog_position(c, alias[i].collection, &at)) {
             return dr_fail(
@@ -311,10 +312,10 @@ static enum dr_code read_state(struct dr_catalog *c, const json_t *object, struc
 {
     struct dr_jr j;
     uint64_t version = 0;
-    const json_t *aliases = NULL;
-    const json_t *collections = NULL;
-    const json_t *peers = NULL;
-    const json_t *section = NULL;
+    const json_t *aliases = nullptr;
+    const json_t *collections = nullptr;
+    const json_t *peers = nullptr;
+    const json_t *section = nullptr;
     dr_jr_init(&j, object, "snapshot", err);
     (void)dr_jr_u64(&j, "v", true, 1, (uint64_t)INT64_MAX, &version);
     if (j.rc == DR_OK && version > DR_CATALOG_FORMAT) {
@@ -326,11 +327,11 @@ static enum dr_code read_state(struct dr_catalog *c, const json_t *object, struc
     (void)dr_jr_array(&j, "aliases", true, DR_ALIASES_MAX, &aliases);
     (void)dr_jr_array(&j, "collections", true, DR_COLLECTIONS_PER_CATALOG_MAX, &collections);
     (void)dr_jr_array(&j, "peers", true, DR_PEERS_MAX, &peers);
-    if (c->section != NULL && version > DR_CATALOG_FORMAT_FIRST) {
+    if (c->section != nullptr && version > DR_CATALOG_FORMAT_FIRST) {
         (void)dr_jr_any(&j, c->section->key, version < DR_CATALOG_FORMAT_FOLDERS, &section);
     }
     DR_TRY(dr_jr_finish(&j));
-    if (section != NULL) {
+    if (section != nullptr) {
         DR_TRY(c->section->decode(section, &c->section_state, err));
     }
     DR_TRY(read_collections(c, collections, err));
@@ -352,7 +353,7 @@ static enum dr_code parse_text(const char *text, size_t bytes, json_t **out, str
 static enum dr_code read_snapshot(struct dr_catalog *c, const char *text, size_t bytes,
                                   struct dr_err *err)
 {
-    DR_AUTO(json) json_t *object = NULL;
+    DR_AUTO(json) json_t *object = nullptr;
     DR_TRY(parse_text(text, bytes, &object, err));
     return read_state(c, object, err);
 }
@@ -360,11 +361,11 @@ static enum dr_code read_snapshot(struct dr_catalog *c, const char *text, size_t
 enum dr_code dr_catalog_decode(const struct dr_section *section, const char *text, size_t bytes,
                                struct dr_catalog **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     DR_AUTO(catalog) struct dr_catalog *c = dr_calloc(1, sizeof *c);
     c->refs = 1;
     c->section = section;
-    struct dr_err why = {0};
+    struct dr_err why = {};
     enum dr_code rc = read_snapshot(c, text, bytes, &why);
     if (rc != DR_OK) {
         bool is_machine = rc == DR_NOMEM || rc == DR_UNSUPPORTED;
@@ -372,6 +373,6 @@ enum dr_code dr_catalog_decode(const struct dr_section *section, const char *tex
                             why.msg);
     }
     *out = c;
-    c = NULL;
+    c = nullptr;
     return DR_OK;
 }

@@ -18,7 +18,7 @@ static struct dr_ring_box *take_box(struct dr_ring_box *box)
 
 static void give_back_box(struct dr_ring_box *box)
 {
-    if (box != NULL && dr_refs_drop(&box->refs)) {
+    if (box != nullptr && dr_refs_drop(&box->refs)) {
         dr_ring_destroy(box->ring);
         dr_free(box);
     }
@@ -44,7 +44,7 @@ static enum dr_code create_box(const uint32_t *shard_id, uint32_t count, struct 
 
 static bool is_box_of(const struct dr_ring_box *box, const uint32_t *shard_id, uint32_t count)
 {
-    return box != NULL && box->count == count &&
+    return box != nullptr && box->count == count &&
            memcmp(box->shard_id, shard_id, count * sizeof *shard_id) == 0;
 }
 
@@ -58,10 +58,10 @@ struct dr_catalog_collection *dr_collection_ref(const struct dr_catalog_collecti
 
 void dr_collection_unref(struct dr_catalog_collection *c)
 {
-    if (c == NULL || !dr_refs_drop(&c->refs)) {
+    if (c == nullptr || !dr_refs_drop(&c->refs)) {
         return;
     }
-    for (uint32_t i = 0; c->box != NULL && i < 2 * c->info.key_ring_count; i++) {
+    for (uint32_t i = 0; c->box != nullptr && i < 2 * c->info.key_ring_count; i++) {
         give_back_box(c->box[i]);
     }
     json_decref((json_t *)c->info.vectors);
@@ -80,10 +80,10 @@ static const struct dr_catalog_collection *collection_of(const struct dr_collect
 static uint32_t find_ring(const struct dr_collection_info *info, const struct dr_shard_key *key)
 {
     if (info->method == DR_SHARDING_AUTO) {
-        return key == NULL && info->key_ring_count == 1 ? 0 : UINT32_MAX;
+        return key == nullptr && info->key_ring_count == 1 ? 0 : UINT32_MAX;
     }
     uint32_t from = 0;
-    uint32_t upto = key == NULL ? 0 : info->key_ring_count;
+    uint32_t upto = key == nullptr ? 0 : info->key_ring_count;
     while (from < upto) {
         uint32_t middle = from + (upto - from) / 2;
         int order = dr_shard_key_compare(&info->key_ring[middle].key, key);
@@ -103,7 +103,7 @@ const struct dr_key_ring *dr_collection_ring(const struct dr_collection_info *c,
                                              const struct dr_shard_key *key)
 {
     uint32_t at = find_ring(c, key);
-    return at == UINT32_MAX ? NULL : &c->key_ring[at];
+    return at == UINT32_MAX ? nullptr : &c->key_ring[at];
 }
 
 const struct dr_shard *dr_collection_shard(const struct dr_collection_info *c, uint32_t id)
@@ -118,7 +118,7 @@ const struct dr_shard *dr_collection_shard(const struct dr_collection_info *c, u
             upto = middle;
         }
     }
-    return from < c->shard_count && c->shard[from].id == id ? &c->shard[from] : NULL;
+    return from < c->shard_count && c->shard[from].id == id ? &c->shard[from] : nullptr;
 }
 
 /* The box for these ids: one of `old` when it has them under this key, or under none. */
@@ -126,7 +126,7 @@ static enum dr_code obtain_box(const struct dr_catalog_collection *old,
                                const struct dr_shard_key *key, const uint32_t *shard_id,
                                uint32_t count, struct dr_ring_box **out, struct dr_err *err)
 {
-    if (old != NULL && old->info.key_ring_count > 0) {
+    if (old != nullptr && old->info.key_ring_count > 0) {
         uint32_t at = old->info.method == DR_SHARDING_AUTO ? 0 : find_ring(&old->info, key);
         for (uint32_t i = 0; at != UINT32_MAX && i < 2; i++) {
             if (is_box_of(old->box[2 * (size_t)at + i], shard_id, count)) {
@@ -152,10 +152,10 @@ static uint32_t leave_out(const uint32_t *all, uint32_t count, uint32_t id, uint
 
 static bool is_resharded(const struct dr_catalog_draft *d, const struct dr_shard_key *key)
 {
-    if (!d->is_resharding || d->resharding.has_key != (key != NULL)) {
+    if (!d->is_resharding || d->resharding.has_key != (key != nullptr)) {
         return false;
     }
-    return key == NULL || dr_shard_key_compare(&d->resharding.key, key) == 0;
+    return key == nullptr || dr_shard_key_compare(&d->resharding.key, key) == 0;
 }
 
 /* The ring, or both while a resharding is not committed, of one key. Up: the new shard joins in the
@@ -166,7 +166,7 @@ static enum dr_code fill_rings(const struct dr_catalog_draft *d,
                                struct dr_err *err)
 {
     struct dr_key_ring *ring = (struct dr_key_ring *)&c->info.key_ring[at];
-    const struct dr_shard_key *key = ring->has_key ? &ring->key : NULL;
+    const struct dr_shard_key *key = ring->has_key ? &ring->key : nullptr;
     const struct dr_resharding *r = &d->resharding;
     const uint32_t *now = ring->shard_id;
     const uint32_t *next = now;
@@ -191,7 +191,7 @@ static enum dr_code fill_rings(const struct dr_catalog_draft *d,
         DR_TRY(obtain_box(old, key, next, next_count, &c->box[2 * (size_t)at + 1], err));
     }
     ring->ring = c->box[2 * (size_t)at]->ring;
-    ring->next = is_moving ? c->box[2 * (size_t)at + 1]->ring : NULL;
+    ring->next = is_moving ? c->box[2 * (size_t)at + 1]->ring : nullptr;
     return DR_OK;
 }
 
@@ -286,16 +286,16 @@ enum dr_code dr_draft_freeze(const struct dr_catalog_draft *d,
                              const struct dr_catalog_collection *old,
                              struct dr_catalog_collection **out, struct dr_err *err)
 {
-    *out = NULL;
-    DR_AUTO(free) uint32_t *scratch = NULL;
-    DR_AUTO(free) const struct dr_shard **ref = NULL;
+    *out = nullptr;
+    DR_AUTO(free) uint32_t *scratch = nullptr;
+    DR_AUTO(free) const struct dr_shard **ref = nullptr;
     enum dr_code rc = DR_OK;
     struct dr_catalog_collection *c = dr_calloc(1, sizeof *c);
     c->refs = 1;
     c->info = d->info;
     c->info.vectors = json_incref((json_t *)d->info.vectors);
     c->info.metadata = json_incref((json_t *)d->info.metadata);
-    c->info.resharding = NULL;
+    c->info.resharding = nullptr;
     c->info.key_ring_count = 0;
     c->next_shard_id = d->next_shard_id;
     c->arena = dr_arena_create(COLLECTION_BLOCK_BYTES);

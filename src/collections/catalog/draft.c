@@ -13,12 +13,12 @@ void dr_draft_begin(struct dr_catalog_draft *d, struct dr_arena *arena,
     memset(d, 0, sizeof *d);
     d->arena = arena;
     const struct dr_collection_info none = {.name = ""};
-    const struct dr_collection_info *info = old == NULL ? &none : &old->info;
+    const struct dr_collection_info *info = old == nullptr ? &none : &old->info;
     d->info = *info;
     d->shard_count = info->shard_count;
     d->shard_room = info->shard_count + extra_shards;
     d->transfer_count = info->transfer_count;
-    d->next_shard_id = old == NULL ? 0 : old->next_shard_id;
+    d->next_shard_id = old == nullptr ? 0 : old->next_shard_id;
     d->shard = dr_arena_alloc(arena, (size_t)d->shard_room * sizeof *d->shard);
     d->transfer = dr_arena_alloc(arena, ((size_t)d->transfer_count + 1) * sizeof *d->transfer);
     if (info->shard_count > 0) {
@@ -27,7 +27,7 @@ void dr_draft_begin(struct dr_catalog_draft *d, struct dr_arena *arena,
     if (info->transfer_count > 0) {
         memcpy(d->transfer, info->transfer, info->transfer_count * sizeof *d->transfer);
     }
-    if (info->resharding != NULL) {
+    if (info->resharding != nullptr) {
         d->is_resharding = true;
         d->resharding = *info->resharding;
     }
@@ -52,7 +52,7 @@ static uint32_t find_place(const struct dr_catalog_draft *d, uint32_t id)
 struct dr_shard *dr_draft_shard(struct dr_catalog_draft *d, uint32_t id)
 {
     uint32_t at = find_place(d, id);
-    return at < d->shard_count && d->shard[at].id == id ? &d->shard[at] : NULL;
+    return at < d->shard_count && d->shard[at].id == id ? &d->shard[at] : nullptr;
 }
 
 void dr_draft_add_shard(struct dr_catalog_draft *d, const struct dr_shard *shard)
@@ -88,7 +88,7 @@ const struct dr_replica *dr_shard_replica(const struct dr_shard *s, uint64_t pee
             return &s->replica[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A shard's replicas are shared with the frozen collection until they are written: then the array
@@ -162,7 +162,7 @@ static enum dr_code check_resharding(struct dr_catalog_draft *d, struct dr_err *
 {
     const struct dr_resharding *r = &d->resharding;
     const struct dr_shard *s = dr_draft_shard(d, r->shard_id);
-    if (s == NULL) {
+    if (s == nullptr) {
         return dr_fail(err, DR_INPUT, "the resharding is of shard %u, which does not exist",
                        r->shard_id);
     }
@@ -192,8 +192,9 @@ static enum dr_code check_transfers(struct dr_catalog_draft *d, struct dr_err *e
         uint32_t target_id = t->has_to_shard ? t->to_shard_id : t->shard_id;
         const struct dr_shard *source = dr_draft_shard(d, t->shard_id);
         const struct dr_shard *target = dr_draft_shard(d, target_id);
-        if (source == NULL || target == NULL || dr_shard_replica(source, t->from) == NULL ||
-            dr_shard_replica(target, t->to) == NULL) {
+        if (source == nullptr || target == nullptr ||
+            dr_shard_replica(source, t->from) == nullptr ||
+            dr_shard_replica(target, t->to) == nullptr) {
             return dr_fail(err, DR_INPUT,
                            "the transfer of shard %u from peer %" PRIu64 " to %" PRIu64
                            " has no replica at one end",

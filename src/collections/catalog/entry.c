@@ -18,19 +18,19 @@ enum dr_code dr_entry_begin_collection(const struct dr_catalog *c, const char *o
                                        const struct dr_collection_info **info_out, json_t **out,
                                        struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     *info_out = dr_catalog_find(c, name);
-    if (*info_out == NULL) {
+    if (*info_out == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "Collection `%s` doesn't exist!", name);
     }
     *out = json_pack("{s:i, s:s, s:s, s:s}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op", op, "name",
                      (*info_out)->name, "uuid", (*info_out)->uuid);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code try_entry(const struct dr_catalog *c, const char *text, struct dr_err *err)
 {
-    DR_AUTO(catalog) struct dr_catalog *after = NULL;
+    DR_AUTO(catalog) struct dr_catalog *after = nullptr;
     struct dr_apply_result result;
     DR_TRY(dr_catalog_apply(c, dr_catalog_index(c) + 1, text, strlen(text), &after, &result, err));
     json_decref(result.value);
@@ -41,17 +41,17 @@ enum dr_code dr_entry_end(const struct dr_catalog *c, const json_t *entry, char 
                           struct dr_err *err)
 {
     DR_AUTO(free) char *text = dr_json_text(entry);
-    *out = NULL;
-    if (text == NULL) {
+    *out = nullptr;
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     if (strlen(text) > DR_ENTRY_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "this needs an entry of %zu bytes; the limit is %d",
                        strlen(text), DR_ENTRY_BYTES_MAX);
     }
-    DR_TRY(c == NULL ? DR_OK : try_entry(c, text, err));
+    DR_TRY(c == nullptr ? DR_OK : try_entry(c, text, err));
     *out = text;
-    text = NULL;
+    text = nullptr;
     return DR_OK;
 }
 
@@ -59,7 +59,7 @@ enum dr_code dr_entry_number(const json_t *body, const char *field, uint64_t min
                              uint64_t *out, struct dr_err *err)
 {
     const json_t *value = dr_json_get_present(body, field);
-    if (value == NULL) {
+    if (value == nullptr) {
         return DR_OK;
     }
     json_int_t number = json_integer_value(value);
@@ -73,7 +73,7 @@ enum dr_code dr_entry_number(const json_t *body, const char *field, uint64_t min
 
 enum dr_code dr_entry_check_body(const json_t *body, struct dr_err *err)
 {
-    if (body != NULL && !json_is_object(body) && !json_is_null(body)) {
+    if (body != nullptr && !json_is_object(body) && !json_is_null(body)) {
         return dr_fail(err, DR_INPUT, "body: expected an object");
     }
     return DR_OK;
@@ -81,10 +81,10 @@ enum dr_code dr_entry_check_body(const json_t *body, struct dr_err *err)
 
 static bool is_one_of(const char *name, const char *const *names)
 {
-    while (*names != NULL && strcmp(*names, name) != 0) {
+    while (*names != nullptr && strcmp(*names, name) != 0) {
         names++;
     }
-    return *names != NULL;
+    return *names != nullptr;
 }
 
 /* The fields of `body` that are none of `known`, into entry.metadata. Nulls are kept when they mean
@@ -93,7 +93,7 @@ static enum dr_code keep_rest(json_t *metadata, const json_t *body, const char *
                               bool is_update, struct dr_err *err)
 {
     json_t *from = (json_t *)body; /* jansson's iterator only reads through it */
-    for (void *at = json_object_iter(from); at != NULL; at = json_object_iter_next(from, at)) {
+    for (void *at = json_object_iter(from); at != nullptr; at = json_object_iter_next(from, at)) {
         const char *key = json_object_iter_key(at);
         json_t *value = json_object_iter_value(at);
         if (is_one_of(key, known) || (json_is_null(value) && !is_update)) {
@@ -114,7 +114,7 @@ static enum dr_code set_metadata(json_t *entry, json_t *metadata, struct dr_err 
 
 static const char *const create_fields[] = {
     "vectors", "shard_number", "sharding_method", "replication_factor", "write_consistency_factor",
-    NULL};
+    nullptr};
 
 static enum dr_code fill_create(const struct dr_catalog *c, json_t *entry, const json_t *body,
                                 uint64_t seed, struct dr_err *err)
@@ -124,7 +124,7 @@ static enum dr_code fill_create(const struct dr_catalog *c, json_t *entry, const
     enum dr_sharding_method method = DR_SHARDING_AUTO;
     uint64_t replicas = 1;
     uint64_t writes = 1;
-    if (method_value != NULL &&
+    if (method_value != nullptr &&
         (!json_is_string(method_value) ||
          !dr_sharding_method_parse(json_string_value(method_value), &method))) {
         return dr_fail(err, DR_INPUT, "sharding_method: expected \"auto\" or \"custom\"");
@@ -135,26 +135,26 @@ static enum dr_code fill_create(const struct dr_catalog *c, json_t *entry, const
     DR_TRY(dr_entry_number(body, "replication_factor", 1, DR_FACTOR_MAX, &replicas, err));
     DR_TRY(dr_entry_number(body, "write_consistency_factor", 1, DR_FACTOR_MAX, &writes, err));
     if (json_object_set_new(entry, "method", json_string(dr_sharding_method_name(method))) != 0 ||
-        json_object_set_new(entry, "is_method_given", json_boolean(method_value != NULL)) != 0 ||
+        json_object_set_new(entry, "is_method_given", json_boolean(method_value != nullptr)) != 0 ||
         json_object_set_new(entry, "shard_number", json_integer((json_int_t)shards)) != 0 ||
         json_object_set_new(entry, "replication_factor", json_integer((json_int_t)replicas)) != 0 ||
         json_object_set_new(entry, "write_consistency_factor", json_integer((json_int_t)writes)) !=
             0 ||
-        (vectors != NULL && json_object_set(entry, "vectors", (json_t *)vectors) != 0)) {
+        (vectors != nullptr && json_object_set(entry, "vectors", (json_t *)vectors) != 0)) {
         return dr_fail_text(err);
     }
     DR_AUTO(json) json_t *metadata = json_object();
     DR_TRY(keep_rest(metadata, body, create_fields, false, err));
     DR_TRY(set_metadata(entry, metadata, err));
     uint32_t placed = method == DR_SHARDING_AUTO ? (uint32_t)shards : 0;
-    return dr_entry_place(c, entry, placed, (uint32_t)replicas, NULL, 0, seed, err);
+    return dr_entry_place(c, entry, placed, (uint32_t)replicas, nullptr, 0, seed, err);
 }
 
 enum dr_code dr_entry_create_collection(const struct dr_catalog *c, const char *name,
                                         const json_t *body, const char *uuid, uint64_t seed,
                                         char **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(dr_collection_name_check(name, err));
     DR_TRY(dr_entry_check_body(body, err));
     if (!dr_uuid_text_is_good(uuid)) {
@@ -163,7 +163,7 @@ enum dr_code dr_entry_create_collection(const struct dr_catalog *c, const char *
     DR_AUTO(json)
     json_t *entry = json_pack("{s:i, s:s, s:s, s:s}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op",
                               "create_collection", "name", name, "uuid", uuid);
-    DR_TRY(entry == NULL ? dr_fail_text(err) : fill_create(c, entry, body, seed, err));
+    DR_TRY(entry == nullptr ? dr_fail_text(err) : fill_create(c, entry, body, seed, err));
     return dr_entry_end(c, entry, out, err);
 }
 
@@ -171,10 +171,10 @@ enum dr_code dr_entry_create_collection(const struct dr_catalog *c, const char *
 enum dr_code dr_entry_delete_collection(const struct dr_catalog *c, const char *name, char **out,
                                         struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     const struct dr_alias *alias = dr_alias_table_find(c->aliases, name);
     uint32_t at = 0;
-    if (alias != NULL) {
+    if (alias != nullptr) {
         return dr_fail(
             err, DR_REFUSED,
             "`%s` is an alias of collection `%s`: delete the collection by its own name, "
@@ -191,9 +191,9 @@ enum dr_code dr_entry_delete_collection(const struct dr_catalog *c, const char *
     return dr_entry_end(c, entry, out, err);
 }
 
-static const char *const update_fields[] = {"params", "vectors", NULL};
+static const char *const update_fields[] = {"params", "vectors", nullptr};
 static const char *const update_params[] = {"replication_factor", "write_consistency_factor",
-                                            "sharding_method", "shard_number", NULL};
+                                            "sharding_method", "shard_number", nullptr};
 
 static enum dr_code fill_update(json_t *entry, const json_t *body, struct dr_err *err)
 {
@@ -208,17 +208,17 @@ static enum dr_code fill_update(json_t *entry, const json_t *body, struct dr_err
         }
     }
     const json_t *method = dr_json_get_present(params, "sharding_method");
-    if (method == NULL) {
+    if (method == nullptr) {
         method = dr_json_get_present(body, "sharding_method");
     }
-    if (method != NULL) {
+    if (method != nullptr) {
         if (!json_is_string(method)) {
             return dr_fail(err, DR_INPUT, "sharding_method: expected \"auto\" or \"custom\"");
         }
         DR_TRY(dr_json_set(entry, "method", json_incref((json_t *)method), err));
     }
-    if (dr_json_get_present(params, "shard_number") != NULL ||
-        dr_json_get_present(body, "shard_number") != NULL) {
+    if (dr_json_get_present(params, "shard_number") != nullptr ||
+        dr_json_get_present(body, "shard_number") != nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "shard_number: cannot be changed here; reshard the collection, or create "
                        "another shard key");
@@ -234,9 +234,9 @@ static enum dr_code fill_update(json_t *entry, const json_t *body, struct dr_err
 enum dr_code dr_entry_update_collection(const struct dr_catalog *c, const char *name,
                                         const json_t *body, char **out, struct dr_err *err)
 {
-    const struct dr_collection_info *info = NULL;
-    DR_AUTO(json) json_t *entry = NULL;
-    *out = NULL;
+    const struct dr_collection_info *info = nullptr;
+    DR_AUTO(json) json_t *entry = nullptr;
+    *out = nullptr;
     DR_TRY(dr_entry_check_body(body, err));
     DR_TRY(dr_entry_begin_collection(c, "update_collection", name, &info, &entry, err));
     DR_TRY(fill_update(entry, body, err));
@@ -249,23 +249,23 @@ static enum dr_code add_action(const struct dr_catalog *c, json_t *actions, cons
 {
     const json_t *create = json_object_get(action, "create_alias");
     if (json_object_size(action) != 1 ||
-        (create == NULL && json_object_get(action, "delete_alias") == NULL &&
-         json_object_get(action, "rename_alias") == NULL)) {
+        (create == nullptr && json_object_get(action, "delete_alias") == nullptr &&
+         json_object_get(action, "rename_alias") == nullptr)) {
         return dr_fail(err, DR_INPUT,
                        "actions: each is one of create_alias, delete_alias, "
                        "rename_alias");
     }
     json_t *copy = json_deep_copy(action);
     DR_TRY(dr_json_add(actions, copy, err));
-    if (create == NULL) {
+    if (create == nullptr) {
         return DR_OK;
     }
     const char *name = dr_json_get_text(create, "collection_name");
     uint32_t at = 0;
-    if (name == NULL || !dr_catalog_position(c, name, &at)) {
-        return dr_fail(err, name == NULL ? DR_INPUT : DR_NOT_FOUND,
-                       name == NULL ? "create_alias.collection_name: expected a name"
-                                    : "Collection `%s` doesn't exist!",
+    if (name == nullptr || !dr_catalog_position(c, name, &at)) {
+        return dr_fail(err, name == nullptr ? DR_INPUT : DR_NOT_FOUND,
+                       name == nullptr ? "create_alias.collection_name: expected a name"
+                                       : "Collection `%s` doesn't exist!",
                        name);
     }
     return dr_json_set(json_object_get(copy, "create_alias"), "uuid",
@@ -275,7 +275,7 @@ static enum dr_code add_action(const struct dr_catalog *c, json_t *actions, cons
 enum dr_code dr_entry_aliases(const struct dr_catalog *c, const json_t *body, char **out,
                               struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     const json_t *given = dr_json_get_present(body, "actions");
     if (!json_is_array(given) || json_array_size(given) > DR_ALIAS_ACTIONS_MAX) {
         return dr_fail(err, DR_INPUT, "actions: expected a list of at most %d",

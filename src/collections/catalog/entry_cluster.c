@@ -26,7 +26,7 @@ static enum dr_code copy_key(json_t *entry, const char *field, const json_t *op,
 {
     struct dr_shard_key key;
     const json_t *value = dr_json_get_present(op, op_field);
-    if (value == NULL) {
+    if (value == nullptr) {
         return is_required ? dr_fail(err, DR_INPUT, "%s: is missing", op_field) : DR_OK;
     }
     DR_TRY(dr_shard_key_from_json(value, op_field, &key, err));
@@ -39,8 +39,8 @@ static enum dr_code read_pool(const json_t *body, uint64_t *pool, uint32_t *coun
 {
     const json_t *list = dr_json_get_present(body, "placement");
     *count_out = 0;
-    *is_given_out = list != NULL;
-    if (list == NULL) {
+    *is_given_out = list != nullptr;
+    if (list == nullptr) {
         return DR_OK;
     }
     if (!json_is_array(list) || json_array_size(list) > DR_PEERS_MAX) {
@@ -67,27 +67,27 @@ static enum dr_code fill_create_key(const struct dr_catalog *c,
     uint64_t replicas = info->replication_factor;
     const json_t *state = dr_json_get_present(body, "initial_state");
     DR_TRY(copy_key(entry, "key", body, "shard_key", true, err));
-    if (state != NULL && !json_is_string(state)) {
+    if (state != nullptr && !json_is_string(state)) {
         return dr_fail(err, DR_INPUT, "initial_state: expected \"Active\" or \"Partial\"");
     }
     DR_TRY(dr_json_set(entry, "state",
-                       state == NULL ? json_string(dr_replica_state_name(DR_REPLICA_ACTIVE))
-                                     : json_incref((json_t *)state),
+                       state == nullptr ? json_string(dr_replica_state_name(DR_REPLICA_ACTIVE))
+                                        : json_incref((json_t *)state),
                        err));
     DR_TRY(dr_entry_number(body, "shard_number", 1, DR_SHARDS_MAX, &shards, err));
     DR_TRY(dr_entry_number(body, "shards_number", 1, DR_SHARDS_MAX, &shards, err));
     DR_TRY(dr_entry_number(body, "replication_factor", 1, DR_FACTOR_MAX, &replicas, err));
     DR_TRY(read_pool(body, pool, &pool_count, &is_pool_given, err));
     return dr_entry_place(c, entry, (uint32_t)shards, (uint32_t)replicas,
-                          is_pool_given ? pool : NULL, pool_count, seed, err);
+                          is_pool_given ? pool : nullptr, pool_count, seed, err);
 }
 
 enum dr_code dr_entry_create_key(const struct dr_catalog *c, const char *name, const json_t *body,
                                  uint64_t seed, char **out, struct dr_err *err)
 {
-    const struct dr_collection_info *info = NULL;
-    DR_AUTO(json) json_t *entry = NULL;
-    *out = NULL;
+    const struct dr_collection_info *info = nullptr;
+    DR_AUTO(json) json_t *entry = nullptr;
+    *out = nullptr;
     DR_TRY(dr_entry_begin_collection(c, "create_key", name, &info, &entry, err));
     if (info->method == DR_SHARDING_AUTO) {
         return dr_fail(err, DR_INPUT, "Shard Key cannot be created with Auto sharding method");
@@ -99,13 +99,13 @@ enum dr_code dr_entry_create_key(const struct dr_catalog *c, const char *name, c
 enum dr_code dr_entry_drop_key(const struct dr_catalog *c, const char *name, const json_t *body,
                                char **out, struct dr_err *err)
 {
-    const struct dr_collection_info *info = NULL;
-    DR_AUTO(json) json_t *entry = NULL;
-    *out = NULL;
+    const struct dr_collection_info *info = nullptr;
+    DR_AUTO(json) json_t *entry = nullptr;
+    *out = nullptr;
     DR_TRY(dr_entry_begin_collection(c, "drop_key", name, &info, &entry, err));
     const json_t *confirm = dr_json_get_present(body, "confirm");
     DR_TRY(copy_key(entry, "key", body, "shard_key", true, err));
-    if (confirm != NULL) {
+    if (confirm != nullptr) {
         if (!json_is_boolean(confirm)) {
             return dr_fail(err, DR_INPUT, "confirm: expected true or false");
         }
@@ -133,7 +133,7 @@ static enum dr_code fill_promote(const struct dr_collection_info *info, json_t *
                                  const json_t *body, struct dr_err *err)
 {
     DR_TRY(copy_key(entry, "key", body, "default_shard_key", false, err));
-    if (json_object_get(entry, "key") == NULL) {
+    if (json_object_get(entry, "key") == nullptr) {
         DR_TRY(dr_json_set(entry, "key", json_string("default"), err));
     }
     json_t *ids = json_array();
@@ -146,9 +146,9 @@ static enum dr_code fill_promote(const struct dr_collection_info *info, json_t *
 enum dr_code dr_entry_promote(const struct dr_catalog *c, const char *name, const json_t *body,
                               char **out, struct dr_err *err)
 {
-    const struct dr_collection_info *info = NULL;
-    DR_AUTO(json) json_t *entry = NULL;
-    *out = NULL;
+    const struct dr_collection_info *info = nullptr;
+    DR_AUTO(json) json_t *entry = nullptr;
+    *out = nullptr;
     DR_TRY(dr_entry_check_body(body, err));
     DR_TRY(dr_entry_begin_collection(c, "promote_to_custom_sharding", name, &info, &entry, err));
     if (info->method == DR_SHARDING_AUTO) {
@@ -178,14 +178,15 @@ static enum dr_code fill_transfer(const struct cluster_call *k, bool has_method,
         return DR_OK;
     }
     const json_t *method = dr_json_get_present(k->op, "method");
-    if (method != NULL && !json_is_string(method)) {
+    if (method != nullptr && !json_is_string(method)) {
         return dr_fail(err, DR_INPUT, "method: expected the name of a transfer method");
     }
-    const char *fallback = json_object_get(k->entry, "to_shard_id") == NULL
+    const char *fallback = json_object_get(k->entry, "to_shard_id") == nullptr
                                ? "stream_records"
                                : "resharding_stream_records";
     return dr_json_set(k->entry, "method",
-                       method == NULL ? json_string(fallback) : json_incref((json_t *)method), err);
+                       method == nullptr ? json_string(fallback) : json_incref((json_t *)method),
+                       err);
 }
 
 static enum dr_code fill_replicate(const struct cluster_call *k, struct dr_err *err)
@@ -233,7 +234,7 @@ static enum dr_code set_uuid(const struct cluster_call *k, struct dr_err *err)
 {
     const json_t *given = dr_json_get_present(k->op, "uuid");
     char text[DR_UUID_TEXT_BYTES];
-    if (given != NULL) {
+    if (given != nullptr) {
         return json_is_string(given)
                    ? dr_json_set(k->entry, "resharding_uuid", json_incref((json_t *)given), err)
                    : dr_fail(err, DR_INPUT, "uuid: expected a text");
@@ -251,10 +252,10 @@ static enum dr_code set_resharding_shard(const struct cluster_call *k, bool is_u
     struct dr_shard_key key;
     const json_t *given = json_object_get(k->entry, "key");
     uint64_t peer_id = 0;
-    if (given != NULL) {
+    if (given != nullptr) {
         DR_TRY(dr_shard_key_from_json(given, "shard_key", &key, err));
     }
-    const struct dr_key_ring *ring = dr_collection_ring(k->info, given == NULL ? NULL : &key);
+    const struct dr_key_ring *ring = dr_collection_ring(k->info, given == nullptr ? nullptr : &key);
     uint32_t at = 0;
     bool is_there = dr_catalog_position(k->c, k->info->name, &at);
     uint32_t shard_id = 0; /* without a ring apply says what is wrong */
@@ -262,7 +263,7 @@ static enum dr_code set_resharding_shard(const struct cluster_call *k, bool is_u
         shard_id = k->info->method == DR_SHARDING_CUSTOM ? k->c->collection[at]->next_shard_id
                                                          : k->info->shard_count;
         DR_TRY(dr_entry_pick_peer(k->c, k->seed, &peer_id, err));
-    } else if (ring != NULL) {
+    } else if (ring != nullptr) {
         shard_id = ring->shard_id[ring->shard_count - 1];
         peer_id = dr_collection_shard(k->info, shard_id)->replica[0].peer_id;
     } else {
@@ -270,7 +271,7 @@ static enum dr_code set_resharding_shard(const struct cluster_call *k, bool is_u
     }
     DR_TRY(dr_json_set(k->entry, "shard_id", json_integer(shard_id), err));
     DR_TRY(copy_number(k->entry, "peer_id", k->op, "peer_id", false, INT64_MAX, err));
-    if (json_object_get(k->entry, "peer_id") == NULL) {
+    if (json_object_get(k->entry, "peer_id") == nullptr) {
         DR_TRY(dr_json_set(k->entry, "peer_id", json_integer((json_int_t)peer_id), err));
     }
     return DR_OK;
@@ -279,7 +280,7 @@ static enum dr_code set_resharding_shard(const struct cluster_call *k, bool is_u
 static enum dr_code fill_start_resharding(const struct cluster_call *k, struct dr_err *err)
 {
     const char *direction = dr_json_get_text(k->op, "direction");
-    if (direction == NULL) {
+    if (direction == nullptr) {
         return dr_fail(err, DR_INPUT, "direction: expected \"up\" or \"down\"");
     }
     DR_TRY(dr_json_set(k->entry, "direction", json_string(direction), err));
@@ -309,7 +310,7 @@ static const struct {
 enum dr_code dr_entry_cluster(const struct dr_catalog *c, const char *name, const json_t *body,
                               uint64_t seed, char **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     if (!json_is_object(body) || json_object_size(body) != 1) {
         return dr_fail(err, DR_INPUT,
                        "body: expected an object with exactly one operation, such "
@@ -330,7 +331,7 @@ enum dr_code dr_entry_cluster(const struct dr_catalog *c, const char *name, cons
     }
     for (size_t i = 0; i < sizeof cluster_ops / sizeof cluster_ops[0]; i++) {
         if (strcmp(cluster_ops[i].name, wanted) == 0) {
-            DR_AUTO(json) json_t *entry = NULL;
+            DR_AUTO(json) json_t *entry = nullptr;
             DR_TRY(dr_entry_begin_collection(c, cluster_ops[i].op, name, &k.info, &entry, err));
             k.entry = entry;
             DR_TRY(cluster_ops[i].fill(&k, err));
@@ -345,14 +346,14 @@ enum dr_code dr_entry_replica_state(const struct dr_catalog *c, const char *name
                                     const enum dr_replica_state *from, char **out,
                                     struct dr_err *err)
 {
-    const struct dr_collection_info *info = NULL;
-    DR_AUTO(json) json_t *entry = NULL;
-    *out = NULL;
+    const struct dr_collection_info *info = nullptr;
+    DR_AUTO(json) json_t *entry = nullptr;
+    *out = nullptr;
     DR_TRY(dr_entry_begin_collection(c, "replica_state", name, &info, &entry, err));
     DR_TRY(dr_json_set(entry, "shard_id", json_integer(shard_id), err));
     DR_TRY(dr_json_set(entry, "peer_id", json_integer((json_int_t)peer_id), err));
     DR_TRY(dr_json_set(entry, "state", json_string(dr_replica_state_name(state)), err));
-    if (from != NULL) {
+    if (from != nullptr) {
         DR_TRY(dr_json_set(entry, "from", json_string(dr_replica_state_name(*from)), err));
     }
     return dr_entry_end(c, entry, out, err);
@@ -361,9 +362,9 @@ enum dr_code dr_entry_replica_state(const struct dr_catalog *c, const char *name
 enum dr_code dr_entry_replicas_dead(const struct dr_catalog *c, const char *name, uint64_t peer_id,
                                     json_t *shard_ids, char **out, struct dr_err *err)
 {
-    const struct dr_collection_info *info = NULL;
-    DR_AUTO(json) json_t *entry = NULL;
-    *out = NULL;
+    const struct dr_collection_info *info = nullptr;
+    DR_AUTO(json) json_t *entry = nullptr;
+    *out = nullptr;
     DR_TRY(dr_entry_begin_collection(c, "replicas_dead", name, &info, &entry, err));
     if (json_object_update_new(entry, json_pack("{s:i, s:I, s:O}", "v",
                                                 (int)DR_CATALOG_FORMAT_FOLDERS, "peer_id",
@@ -375,7 +376,7 @@ enum dr_code dr_entry_replicas_dead(const struct dr_catalog *c, const char *name
 
 static enum dr_code make_peer(const struct dr_peer *p, bool is_news, char **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     if (p->id == 0 || p->id > (uint64_t)INT64_MAX) {
         return dr_fail(err, DR_INPUT, "a peer's id is from 1 to %" PRId64, INT64_MAX);
     }
@@ -391,7 +392,7 @@ static enum dr_code make_peer(const struct dr_peer *p, bool is_news, char **out,
         json_pack("{s:i, s:s, s:I, s:s, s:s, s:I, s:s}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op",
                   "peer", "id", (json_int_t)p->id, "uri", p->uri, "raft", p->raft, "format",
                   (json_int_t)p->format, "version", p->version);
-    if (entry == NULL) {
+    if (entry == nullptr) {
         return dr_fail_text(err);
     }
     if (p->store[0] != '\0') {
@@ -400,7 +401,7 @@ static enum dr_code make_peer(const struct dr_peer *p, bool is_news, char **out,
     if (is_news) {
         DR_TRY(dr_json_set(entry, "listed", json_true(), err));
     }
-    return dr_entry_end(NULL, entry, out, err);
+    return dr_entry_end(nullptr, entry, out, err);
 }
 
 enum dr_code dr_entry_peer(const struct dr_peer *p, char **out, struct dr_err *err)
@@ -416,7 +417,7 @@ enum dr_code dr_entry_peer_news(const struct dr_peer *p, char **out, struct dr_e
 enum dr_code dr_entry_remove_peer(const struct dr_catalog *c, uint64_t id, bool is_forced,
                                   char **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     DR_AUTO(json)
     json_t *entry = json_pack("{s:i, s:s, s:I, s:b}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op",
                               "remove_peer", "id", (json_int_t)id, "force", (int)is_forced);
@@ -431,5 +432,5 @@ enum dr_code dr_entry_folder(uint64_t peer_id, const struct dr_folder *folder, c
         json_pack("{s:i, s:s, s:I, s:I, s:I, s:I}", "v", (int)DR_CATALOG_FORMAT_FOLDERS, "op",
                   "folder", "id", (json_int_t)peer_id, "cluster", (json_int_t)folder->cluster_id,
                   "folder", (json_int_t)folder->id, "generation", (json_int_t)folder->generation);
-    return dr_entry_end(NULL, entry, out, err);
+    return dr_entry_end(nullptr, entry, out, err);
 }

@@ -30,7 +30,7 @@ static void count_load(const struct dr_catalog *c, struct candidate *pool, uint3
                 const struct candidate wanted = {.id = info->shard[s].replica[k].peer_id};
                 struct candidate *found =
                     bsearch(&wanted, pool, count, sizeof *pool, compare_candidates);
-                if (found != NULL) {
+                if (found != nullptr) {
                     found->load++;
                 }
             }
@@ -41,18 +41,18 @@ static void count_load(const struct dr_catalog *c, struct candidate *pool, uint3
 static enum dr_code fill_pool(const struct dr_catalog *c, const uint64_t *pool, uint32_t pool_count,
                               struct candidate *out, uint32_t *count_out, struct dr_err *err)
 {
-    uint32_t count = pool == NULL ? dr_catalog_peer_count(c) : pool_count;
+    uint32_t count = pool == nullptr ? dr_catalog_peer_count(c) : pool_count;
     if (count == 0) {
-        return dr_fail(err, pool == NULL ? DR_REFUSED : DR_INPUT,
-                       pool == NULL ? "no peer is known yet to put a shard on"
-                                    : "placement cannot be empty");
+        return dr_fail(err, pool == nullptr ? DR_REFUSED : DR_INPUT,
+                       pool == nullptr ? "no peer is known yet to put a shard on"
+                                       : "placement cannot be empty");
     }
     if (count > DR_PEERS_MAX) {
         return dr_fail(err, DR_INPUT, "placement: at most %d peers", DR_PEERS_MAX);
     }
     for (uint32_t i = 0; i < count; i++) {
-        out[i] = (struct candidate){.id = pool == NULL ? dr_catalog_peer_at(c, i)->id : pool[i]};
-        if (dr_catalog_peer(c, out[i].id) == NULL) {
+        out[i] = (struct candidate){.id = pool == nullptr ? dr_catalog_peer_at(c, i)->id : pool[i]};
+        if (dr_catalog_peer(c, out[i].id) == nullptr) {
             return dr_fail(err, DR_INPUT, "placement contains unknown peers: [%" PRIu64 "]",
                            out[i].id);
         }
@@ -123,7 +123,7 @@ enum dr_code dr_entry_place(const struct dr_catalog *c, json_t *entry, uint32_t 
                             uint32_t replicas, const uint64_t *pool, uint32_t pool_count,
                             uint64_t seed, struct dr_err *err)
 {
-    struct candidate candidate[DR_PEERS_MAX] = {{0}};
+    struct candidate candidate[DR_PEERS_MAX] = {{}};
     uint32_t count = 0;
     if (shards > 0) {
         DR_TRY(fill_pool(c, pool, pool_count, candidate, &count, err));
@@ -146,9 +146,9 @@ enum dr_code dr_entry_place(const struct dr_catalog *c, json_t *entry, uint32_t 
 enum dr_code dr_entry_pick_peer(const struct dr_catalog *c, uint64_t seed, uint64_t *peer_out,
                                 struct dr_err *err)
 {
-    struct candidate candidate[DR_PEERS_MAX] = {{0}};
+    struct candidate candidate[DR_PEERS_MAX] = {{}};
     uint32_t count = 0;
-    DR_TRY(fill_pool(c, NULL, 0, candidate, &count, err));
+    DR_TRY(fill_pool(c, nullptr, 0, candidate, &count, err));
     *peer_out = candidate[choose(candidate, count, seed, 1)].id;
     return DR_OK;
 }

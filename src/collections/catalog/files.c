@@ -51,7 +51,7 @@ const struct dr_collection_info *dr_files_find_by_folder(const struct dr_catalog
 {
     if (folder[0] != '%') {
         const struct dr_collection_info *info = dr_catalog_find(c, folder);
-        return info != NULL && strcmp(info->name, folder) == 0 ? info : NULL;
+        return info != nullptr && strcmp(info->name, folder) == 0 ? info : nullptr;
     }
     for (uint32_t i = 0; i < dr_catalog_collection_count(c); i++) {
         const struct dr_collection_info *info = dr_catalog_collection_at(c, i);
@@ -59,7 +59,7 @@ const struct dr_collection_info *dr_files_find_by_folder(const struct dr_catalog
             return info;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* --- what should be there --- */
@@ -67,7 +67,7 @@ const struct dr_collection_info *dr_files_find_by_folder(const struct dr_catalog
 static json_t *render_ids(const uint32_t *id, uint32_t count)
 {
     json_t *ids = json_array();
-    for (uint32_t i = 0; ids != NULL && i < count; i++) {
+    for (uint32_t i = 0; ids != nullptr && i < count; i++) {
         dr_json_push(&ids, json_integer((json_int_t)id[i]));
     }
     return ids;
@@ -77,7 +77,7 @@ static json_t *render_ids(const uint32_t *id, uint32_t count)
 json_t *dr_files_render_mapping(const struct dr_collection_info *info)
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < info->key_ring_count; i++) {
+    for (uint32_t i = 0; list != nullptr && i < info->key_ring_count; i++) {
         const struct dr_key_ring *ring = &info->key_ring[i];
         if (!ring->has_key) {
             continue;
@@ -114,7 +114,7 @@ json_t *dr_files_render_config(const struct dr_collection_info *info)
 /* Equal but for the log index: many entries change nothing that these files show. */
 bool dr_files_is_config_equal(const json_t *a, const json_t *b)
 {
-    if (a == NULL || b == NULL || json_object_size(a) != json_object_size(b)) {
+    if (a == nullptr || b == nullptr || json_object_size(a) != json_object_size(b)) {
         return false;
     }
     DR_JSON_MEMBERS (key, value, a) {
@@ -130,11 +130,11 @@ bool dr_files_is_config_equal(const json_t *a, const json_t *b)
 /* One file as JSON; a missing one is DR_OK and NULL. Damage is DR_CORRUPT. */
 enum dr_code dr_files_load_json(const char *path, json_t **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     if (access(path, F_OK) != 0 && errno == ENOENT) {
         return DR_OK;
     }
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     size_t bytes = 0;
     DR_TRY(dr_file_load(path, FILE_BYTES_MAX, &text, &bytes, err));
     enum dr_code rc = dr_json_parse(path, text, bytes, out, err);
@@ -149,14 +149,14 @@ static void forget_facts(struct folder_facts *f)
 {
     json_decref(f->config);
     json_decref(f->mapping);
-    *f = (struct folder_facts){0};
+    *f = (struct folder_facts){};
 }
 
 /* For writing: damaged files count as missing, since they are about to be replaced. */
 static enum dr_code read_folder(const char *folder, struct folder_facts *out, struct dr_err *err)
 {
-    *out = (struct folder_facts){0};
-    DR_AUTO(json) json_t *raw = NULL;
+    *out = (struct folder_facts){};
+    DR_AUTO(json) json_t *raw = nullptr;
     DR_AUTO(free) char *config = join_path(folder, CONFIG_NAME);
     DR_AUTO(free) char *mapping = join_path(folder, MAPPING_NAME);
     enum dr_code rc = dr_files_load_json(config, &out->config, err);
@@ -182,7 +182,7 @@ static enum dr_code put_json(const char *folder, const char *name, const json_t 
 {
     DR_AUTO(free) char *path = join_path(folder, name);
     DR_AUTO(free) char *text = dr_json_text(value);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     return dr_file_replace(path, text, strlen(text), err);
@@ -207,10 +207,10 @@ static enum dr_code drop_leftovers(const char *folder, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     DIR *d = opendir(folder);
-    if (d == NULL) {
+    if (d == nullptr) {
         return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "open folder", folder);
     }
-    for (struct dirent *e = readdir(d); e != NULL && rc == DR_OK; e = readdir(d)) {
+    for (struct dirent *e = readdir(d); e != nullptr && rc == DR_OK; e = readdir(d)) {
         size_t length = strlen(e->d_name);
         bool is_ours = strncmp(e->d_name, CONFIG_NAME ".", sizeof CONFIG_NAME) == 0 ||
                        strncmp(e->d_name, MAPPING_NAME ".", sizeof MAPPING_NAME) == 0;
@@ -241,7 +241,7 @@ static enum dr_code drop_folder(const char *root, const char *folder, struct dr_
 static enum dr_code drop_collection(const char *root, const char *name, uint64_t index,
                                     struct dr_err *err)
 {
-    struct folder_facts facts = {0};
+    struct folder_facts facts = {};
     DR_AUTO(free) char *folder = join_path(root, name);
     if (access(folder, F_OK) != 0) {
         return DR_OK;
@@ -262,15 +262,15 @@ static enum dr_code write_folder(const char *root, const char *folder, bool is_n
         DR_TRY(dr_dir_sync(root, err));
         DR_TRY(dr_fault_pass("catalog.folder-made", err));
     }
-    if (mapping != NULL || config != NULL) {
+    if (mapping != nullptr || config != nullptr) {
         DR_TRY(drop_leftovers(folder, err)); /* left by a crash during this change */
     }
-    if (mapping != NULL) {
+    if (mapping != nullptr) {
         DR_TRY(dr_fault_pass("catalog.mapping-due", err));
         DR_TRY(put_json(folder, MAPPING_NAME, mapping, err));
         DR_TRY(dr_fault_pass("catalog.mapping-written", err));
     }
-    if (config != NULL) {
+    if (config != nullptr) {
         DR_TRY(put_json(folder, CONFIG_NAME, config, err));
         DR_TRY(dr_fault_pass("catalog.config-written", err));
     }
@@ -281,13 +281,13 @@ static enum dr_code write_folder(const char *root, const char *folder, bool is_n
 static enum dr_code write_collection(const char *root, const struct dr_collection_info *info,
                                      uint64_t index, struct dr_err *err)
 {
-    struct folder_facts facts = {0};
+    struct folder_facts facts = {};
     enum dr_code rc = DR_OK;
     DR_AUTO(json) json_t *mapping = dr_files_render_mapping(info);
     DR_AUTO(json) json_t *config = dr_files_render_config(info);
     DR_AUTO(free) char *name = dr_files_name_folder(info->name, info->uuid);
     DR_AUTO(free) char *folder = join_path(root, name);
-    if (mapping == NULL || config == NULL) {
+    if (mapping == nullptr || config == nullptr) {
         rc = dr_fail_text(err);
         goto out;
     }
@@ -295,10 +295,10 @@ static enum dr_code write_collection(const char *root, const struct dr_collectio
     if (rc != DR_OK || facts.log_index > index) {
         goto out;
     }
-    bool is_mapping_due = facts.mapping == NULL || !json_equal(facts.mapping, mapping);
+    bool is_mapping_due = facts.mapping == nullptr || !json_equal(facts.mapping, mapping);
     bool is_config_due = !dr_files_is_config_equal(facts.config, config);
-    rc = write_folder(root, folder, facts.config == NULL, is_mapping_due ? mapping : NULL,
-                      is_config_due ? config : NULL, err);
+    rc = write_folder(root, folder, facts.config == nullptr, is_mapping_due ? mapping : nullptr,
+                      is_config_due ? config : nullptr, err);
 out:
     if (rc != DR_OK) {
         dr_wrap(err, "files of collection \"%s\"", info->name);
@@ -310,14 +310,14 @@ out:
 /* Same collection, not the same name used again. */
 static bool is_same(const struct dr_collection_info *a, const struct dr_collection_info *b)
 {
-    return a == b || (a != NULL && b != NULL && strcmp(a->uuid, b->uuid) == 0);
+    return a == b || (a != nullptr && b != nullptr && strcmp(a->uuid, b->uuid) == 0);
 }
 
 /* The collection of that very name (an alias of it does not count), or NULL. */
 static const struct dr_collection_info *find_named(const struct dr_catalog *c, const char *name)
 {
     const struct dr_collection_info *info = dr_catalog_find(c, name);
-    return info != NULL && strcmp(info->name, name) == 0 ? info : NULL;
+    return info != nullptr && strcmp(info->name, name) == 0 ? info : nullptr;
 }
 
 static enum dr_code drop_missing(const char *root, const struct dr_catalog *before,
@@ -343,14 +343,14 @@ static enum dr_code drop_unknown_files(const char *root, const struct dr_catalog
 {
     enum dr_code rc = DR_OK;
     DIR *d = opendir(root);
-    if (d == NULL) {
+    if (d == nullptr) {
         return dr_fail_errno(err, errno, "open folder", root);
     }
-    for (struct dirent *e = readdir(d); e != NULL && rc == DR_OK; e = readdir(d)) {
+    for (struct dirent *e = readdir(d); e != nullptr && rc == DR_OK; e = readdir(d)) {
         if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) {
             continue;
         }
-        if (dr_files_find_by_folder(after, e->d_name) == NULL) {
+        if (dr_files_find_by_folder(after, e->d_name) == nullptr) {
             rc = drop_collection(root, e->d_name, dr_catalog_index(after), err);
             continue;
         }
@@ -374,28 +374,28 @@ static enum dr_code make_root(const char *dir, char **root_out, struct dr_err *e
 enum dr_code dr_catalog_write_files(const char *dir, const struct dr_catalog *before,
                                     const struct dr_catalog *after, struct dr_err *err)
 {
-    assert(dir != NULL && after != NULL);
-    DR_AUTO(free) char *root = NULL;
+    assert(dir != nullptr && after != nullptr);
+    DR_AUTO(free) char *root = nullptr;
     if (before == after) {
         return DR_OK;
     }
     DR_TRY(make_root(dir, &root, err));
-    DR_TRY(before == NULL ? drop_unknown_files(root, after, err)
-                          : drop_missing(root, before, after, err));
+    DR_TRY(before == nullptr ? drop_unknown_files(root, after, err)
+                             : drop_missing(root, before, after, err));
     for (uint32_t i = 0; i < dr_catalog_collection_count(after); i++) {
         const struct dr_collection_info *info = dr_catalog_collection_at(after, i);
-        if (before != NULL && i < dr_catalog_collection_count(before) &&
+        if (before != nullptr && i < dr_catalog_collection_count(before) &&
             dr_catalog_collection_at(before, i) == info) {
             continue;
         }
-        if (before != NULL && find_named(before, info->name) == info) {
+        if (before != nullptr && find_named(before, info->name) == info) {
             continue;
         }
         DR_TRY(write_collection(root, info, dr_catalog_index(after), err));
     }
-    if (after->section != NULL) {
-        DR_TRY(after->section->write_files(dir, before == NULL,
-                                           before == NULL ? NULL : before->section_state,
+    if (after->section != nullptr) {
+        DR_TRY(after->section->write_files(dir, before == nullptr,
+                                           before == nullptr ? nullptr : before->section_state,
                                            after->section_state, after->index, err));
     }
     return DR_OK;

@@ -59,7 +59,7 @@ json_t *dr_shard_key_to_json(const struct dr_shard_key *k)
     if (!k->is_number) {
         return json_string(k->text);
     }
-    return k->number > (uint64_t)INT64_MAX ? NULL : json_integer((json_int_t)k->number);
+    return k->number > (uint64_t)INT64_MAX ? nullptr : json_integer((json_int_t)k->number);
 }
 
 char *dr_shard_key_print(const struct dr_shard_key *k, char *buf, size_t buf_bytes)
@@ -140,7 +140,7 @@ json_t *dr_point_id_to_json(const struct dr_point_id *id)
     case DR_POINT_TEXT:
         return json_stringn(id->text, id->text_len);
     }
-    return NULL;
+    return nullptr;
 }
 
 static uint64_t hash_text(const struct dr_point_id *id)

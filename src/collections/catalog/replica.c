@@ -119,7 +119,7 @@ enum dr_code dr_collection_name_check(const char *name, struct dr_err *err)
         return dr_fail(err, DR_INPUT, "a collection's name has 1 to %d bytes, this one has %zu",
                        DR_COLLECTION_NAME_BYTES_MAX, bytes);
     }
-    if (!dr_entry_is_clean_text(name, bytes) || strpbrk(name, "<>:\"/\\|?*") != NULL) {
+    if (!dr_entry_is_clean_text(name, bytes) || strpbrk(name, "<>:\"/\\|?*") != nullptr) {
         return dr_fail(err, DR_INPUT,
                        "a collection's name is UTF-8 text without control characters and without "
                        "any of < > : \" / \\ | ? *");
@@ -134,7 +134,7 @@ enum dr_code dr_collection_name_check(const char *name, struct dr_err *err)
 
 char *dr_collection_keys_print(const struct dr_collection_info *c, char *buf, size_t buf_bytes)
 {
-    DR_AUTO(str) struct dr_str s = {0};
+    DR_AUTO(str) struct dr_str s = {};
     char one[DR_SHARD_KEY_BYTES_MAX + 3];
     for (uint32_t i = 0; i < c->key_ring_count && s.len < buf_bytes; i++) {
         dr_str_addf(&s, "%s%s", i == 0 ? "" : ", ",

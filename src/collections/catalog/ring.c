@@ -170,7 +170,7 @@ static void build_ring(struct dr_ring *r)
 enum dr_code dr_ring_create(const uint32_t *shard_id, uint32_t count, struct dr_ring **out,
                             struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     if (count > UINT32_MAX / DR_RING_NODES_PER_SHARD - 1) {
         return dr_fail(err, DR_INPUT, "the ring has %u shards; the limit is %u", count,
                        UINT32_MAX / DR_RING_NODES_PER_SHARD - 1);
@@ -198,7 +198,7 @@ enum dr_code dr_ring_create(const uint32_t *shard_id, uint32_t count, struct dr_
 
 void dr_ring_destroy(struct dr_ring *r)
 {
-    if (r == NULL) {
+    if (r == nullptr) {
         return;
     }
     dr_free(r->node);

@@ -32,18 +32,18 @@ static enum dr_code add_shard(struct target *t, uint32_t shard_id, struct dr_err
 static bool is_resharded(const struct dr_collection_info *c, const struct dr_key_ring *ring)
 {
     const struct dr_resharding *r = c->resharding;
-    return r != NULL && r->has_key == ring->has_key &&
+    return r != nullptr && r->has_key == ring->has_key &&
            (!r->has_key || dr_shard_key_compare(&r->key, &ring->key) == 0);
 }
 
 static enum dr_code add_owner(const struct dr_collection_info *c, const struct dr_key_ring *ring,
                               uint64_t hash, bool is_write, struct target *t, struct dr_err *err)
 {
-    bool reads_next = ring->next != NULL && c->resharding->stage == DR_RESHARD_READ_COMMITTED;
+    bool reads_next = ring->next != nullptr && c->resharding->stage == DR_RESHARD_READ_COMMITTED;
     const struct dr_ring *first = !is_write && reads_next ? ring->next : ring->ring;
     uint32_t owner = dr_ring_owner(first, hash);
     DR_TRY(add_shard(t, owner, err));
-    if (is_write && ring->next != NULL) {
+    if (is_write && ring->next != nullptr) {
         uint32_t other = dr_ring_owner(ring->next, hash);
         DR_TRY(other == owner ? DR_OK : add_shard(t, other, err));
     }
@@ -99,8 +99,8 @@ static enum dr_code add_key(const json_t *j, struct dr_selector *s, struct dr_er
 static enum dr_code read_fallback(const json_t *j, struct dr_selector *s, struct dr_err *err)
 {
     struct dr_jr r;
-    const json_t *target = NULL;
-    const json_t *fallback = NULL;
+    const json_t *target = nullptr;
+    const json_t *fallback = nullptr;
     dr_jr_init(&r, j, "shard_key", err);
     (void)dr_jr_any(&r, "target", true, &target);
     (void)dr_jr_any(&r, "fallback", true, &fallback);
@@ -115,7 +115,7 @@ enum dr_code dr_selector_from_json(const json_t *j, struct dr_arena *a, struct d
                                    struct dr_err *err)
 {
     memset(out, 0, sizeof *out);
-    if (j == NULL || json_is_null(j)) {
+    if (j == nullptr || json_is_null(j)) {
         return DR_OK;
     }
     size_t count = json_is_array(j) ? json_array_size(j) : 1;
@@ -215,16 +215,16 @@ static enum dr_code choose_with_fallback(const struct dr_collection_info *c,
     const struct dr_key_ring *target = dr_collection_ring(c, &s->key[0]);
     const struct dr_key_ring *fallback = dr_collection_ring(c, &s->fallback);
     char print[DR_SHARD_KEY_BYTES_MAX + 3];
-    if (target == NULL && fallback == NULL) {
+    if (target == nullptr && fallback == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "Neither the shard key %s nor its fallback exists",
                        dr_shard_key_print(&s->key[0], print, sizeof print));
     }
-    enum readiness ready = target == NULL ? NOT_READY : judge_key(c, target, is_write);
+    enum readiness ready = target == nullptr ? NOT_READY : judge_key(c, target, is_write);
     if (ready != NOT_READY) {
         out->one[out->count++] = target;
     }
     if (ready != READY) {
-        if (fallback == NULL) {
+        if (fallback == nullptr) {
             return dr_fail(err, DR_UNREACHABLE,
                            "the shard key %s is not ready, and its fallback does not exist",
                            dr_shard_key_print(&s->key[0], print, sizeof print));
@@ -241,7 +241,7 @@ static enum dr_code choose(const struct dr_collection_info *c, const struct dr_s
 {
     out->is_all = false;
     out->count = 0;
-    if (s == NULL || s->key_count == 0) {
+    if (s == nullptr || s->key_count == 0) {
         return choose_without_key(c, is_write, out, err);
     }
     if (s->key_count > DR_SELECTOR_KEYS_MAX) {
@@ -253,7 +253,7 @@ static enum dr_code choose(const struct dr_collection_info *c, const struct dr_s
     }
     for (uint32_t i = 0; i < s->key_count; i++) {
         const struct dr_key_ring *ring = dr_collection_ring(c, &s->key[i]);
-        if (ring == NULL) {
+        if (ring == nullptr) {
             return fail_unknown_key(&s->key[i], err);
         }
         bool is_new = true; /* a selector made in C may name a key twice */

@@ -15,7 +15,7 @@ static int compare_aliases(const void *a, const void *b)
 
 void dr_alias_table_unref(struct dr_alias_table *t)
 {
-    if (t != NULL && dr_refs_drop(&t->refs)) {
+    if (t != nullptr && dr_refs_drop(&t->refs)) {
         dr_arena_destroy(t->arena);
         dr_free(t);
     }
@@ -24,7 +24,7 @@ void dr_alias_table_unref(struct dr_alias_table *t)
 enum dr_code dr_alias_table_create(const struct dr_alias *alias, uint32_t count,
                                    struct dr_alias_table **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     enum dr_code rc = DR_OK;
     struct dr_alias_table *t = dr_calloc(1, sizeof *t);
     t->refs = 1;
@@ -62,7 +62,7 @@ static int compare_peers(const void *a, const void *b)
 
 void dr_peer_table_unref(struct dr_peer_table *t)
 {
-    if (t != NULL && dr_refs_drop(&t->refs)) {
+    if (t != nullptr && dr_refs_drop(&t->refs)) {
         dr_free(t);
     }
 }
@@ -70,7 +70,7 @@ void dr_peer_table_unref(struct dr_peer_table *t)
 enum dr_code dr_peer_table_create(const struct dr_peer *peer, uint32_t count,
                                   struct dr_peer_table **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_peer_table *t = dr_calloc(1, sizeof *t + count * sizeof t->peer[0]);
     t->refs = 1;
     t->count = count;
@@ -91,14 +91,14 @@ enum dr_code dr_peer_table_create(const struct dr_peer *peer, uint32_t count,
 enum dr_code dr_catalog_create(const struct dr_section *section, struct dr_catalog **out,
                                struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     DR_AUTO(catalog) struct dr_catalog *c = dr_calloc(1, sizeof *c);
     c->refs = 1;
     c->section = section;
-    DR_TRY(dr_alias_table_create(NULL, 0, &c->aliases, err));
-    DR_TRY(dr_peer_table_create(NULL, 0, &c->peers, err));
+    DR_TRY(dr_alias_table_create(nullptr, 0, &c->aliases, err));
+    DR_TRY(dr_peer_table_create(nullptr, 0, &c->peers, err));
     *out = c;
-    c = NULL;
+    c = nullptr;
     return DR_OK;
 }
 
@@ -111,7 +111,7 @@ struct dr_catalog *dr_catalog_ref(const struct dr_catalog *c)
 
 void dr_catalog_unref(struct dr_catalog *c)
 {
-    if (c == NULL || !dr_refs_drop(&c->refs)) {
+    if (c == nullptr || !dr_refs_drop(&c->refs)) {
         return;
     }
     for (uint32_t i = 0; i < c->count; i++) {
@@ -120,7 +120,7 @@ void dr_catalog_unref(struct dr_catalog *c)
     dr_free(c->collection);
     dr_alias_table_unref(c->aliases);
     dr_peer_table_unref(c->peers);
-    if (c->section_state != NULL) {
+    if (c->section_state != nullptr) {
         c->section->unref(c->section_state);
     }
     dr_free(c);
@@ -129,7 +129,7 @@ void dr_catalog_unref(struct dr_catalog *c)
 void dr_apply_clone(struct dr_apply *a)
 {
     const struct dr_catalog *c = a->before;
-    if (a->after != NULL) {
+    if (a->after != nullptr) {
         return;
     }
     struct dr_catalog *copy = dr_calloc(1, sizeof *copy);
@@ -147,7 +147,7 @@ void dr_apply_clone(struct dr_apply *a)
     copy->peers = c->peers;
     copy->section = c->section;
     copy->section_state = c->section_state;
-    if (c->section_state != NULL) {
+    if (c->section_state != nullptr) {
         c->section->ref(c->section_state);
     }
     a->after = copy;
@@ -221,16 +221,16 @@ uint32_t dr_catalog_collection_count(const struct dr_catalog *c)
 
 const struct dr_collection_info *dr_catalog_collection_at(const struct dr_catalog *c, uint32_t i)
 {
-    return i < c->count ? &c->collection[i]->info : NULL;
+    return i < c->count ? &c->collection[i]->info : nullptr;
 }
 
 const struct dr_collection_info *dr_catalog_find(const struct dr_catalog *c, const char *name)
 {
     uint32_t at = 0;
     const struct dr_alias *alias = dr_alias_table_find(c->aliases, name);
-    return dr_catalog_position(c, alias != NULL ? alias->collection : name, &at)
+    return dr_catalog_position(c, alias != nullptr ? alias->collection : name, &at)
                ? &c->collection[at]->info
-               : NULL;
+               : nullptr;
 }
 
 uint32_t dr_catalog_alias_count(const struct dr_catalog *c)
@@ -251,7 +251,7 @@ uint32_t dr_catalog_peer_count(const struct dr_catalog *c)
 
 const struct dr_peer *dr_catalog_peer_at(const struct dr_catalog *c, uint32_t i)
 {
-    return i < c->peers->count ? &c->peers->peer[i] : NULL;
+    return i < c->peers->count ? &c->peers->peer[i] : nullptr;
 }
 
 const struct dr_peer *dr_catalog_peer(const struct dr_catalog *c, uint64_t id)

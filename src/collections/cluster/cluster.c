@@ -28,14 +28,14 @@ static void note_failure(void *arg, const struct dr_err *why)
 
 static void copy_if(char **out, const char *text)
 {
-    *out = text == NULL ? NULL : dr_strdup(text);
+    *out = text == nullptr ? nullptr : dr_strdup(text);
 }
 
 /* "http://host/" and "http://host" are the same peer. */
 static void copy_uri(char **out, const char *text)
 {
     copy_if(out, text);
-    size_t len = *out == NULL ? 0 : strlen(*out);
+    size_t len = *out == nullptr ? 0 : strlen(*out);
     while (len > 0 && (*out)[len - 1] == '/') {
         (*out)[--len] = '\0';
     }
@@ -45,21 +45,21 @@ static enum dr_code copy_config(struct dr_cluster *c, const struct dr_cluster_co
                                 struct dr_err *err)
 {
     c->id = config->raft_id == 0 ? 1 : config->raft_id;
-    c->is_distributed = config->raft_listen != NULL;
+    c->is_distributed = config->raft_listen != nullptr;
     c->section = config->section;
     c->log = config->log;
     c->metrics = config->metrics;
-    if (config->join_uri != NULL && config->raft_listen == NULL) {
+    if (config->join_uri != nullptr && config->raft_listen == nullptr) {
         return dr_fail(err, DR_USAGE,
                        "joining a cluster needs a raft listener: give --raft-listen");
     }
-    if (config->peer_token != NULL) {
+    if (config->peer_token != nullptr) {
         c->authorization = dr_asprintf("Bearer %s", config->peer_token);
     }
     copy_if(&c->dir, config->dir);
     copy_if(&c->ca_file, config->ca_file);
     copy_if(&c->raft_listen, config->raft_listen);
-    copy_uri(&c->api_uri, config->api_uri == NULL ? "" : config->api_uri);
+    copy_uri(&c->api_uri, config->api_uri == nullptr ? "" : config->api_uri);
     copy_uri(&c->join_uri, config->join_uri);
     return DR_OK;
 }
@@ -67,22 +67,22 @@ static enum dr_code copy_config(struct dr_cluster *c, const struct dr_cluster_co
 static enum dr_code start_node(struct dr_cluster *c, const struct dr_cluster_config *given,
                                struct dr_err *err)
 {
-    struct dr_node_config config = {.id = c->id,
-                                    .listen = c->raft_listen,
-                                    .secret = given->raft_secret,
-                                    .is_tls = given->is_raft_tls,
-                                    .is_open = given->is_raft_open,
-                                    .dir = c->dir,
-                                    .is_bootstrap = (given->is_bootstrap && c->join_uri == NULL) ||
-                                                    !c->is_distributed,
-                                    .discovery_ms = c->tuning.discovery_ms,
-                                    .election_ms = c->tuning.election_ms,
-                                    .snapshot_threshold = c->tuning.snapshot_threshold,
-                                    .snapshot_trailing = c->tuning.snapshot_trailing,
-                                    .log = c->log,
-                                    .fsm = &c->machine,
-                                    .on_failed = note_failure,
-                                    .on_failed_arg = c};
+    struct dr_node_config config = {
+        .id = c->id,
+        .listen = c->raft_listen,
+        .secret = given->raft_secret,
+        .is_tls = given->is_raft_tls,
+        .is_open = given->is_raft_open,
+        .dir = c->dir,
+        .is_bootstrap = (given->is_bootstrap && c->join_uri == nullptr) || !c->is_distributed,
+        .discovery_ms = c->tuning.discovery_ms,
+        .election_ms = c->tuning.election_ms,
+        .snapshot_threshold = c->tuning.snapshot_threshold,
+        .snapshot_trailing = c->tuning.snapshot_trailing,
+        .log = c->log,
+        .fsm = &c->machine,
+        .on_failed = note_failure,
+        .on_failed_arg = c};
     DR_TRY(c->is_distributed ? dr_folder_open(c, &config.is_log_stale, err) : DR_OK);
     DR_TRY(dr_catalog_fsm_create(c->section, c->dir, c->log, note_change, c, &c->machine, err));
     DR_TRY(dr_node_create(&config, &c->node, err));
@@ -94,11 +94,11 @@ static enum dr_code start_keeper(struct dr_cluster *c, struct dr_err *err)
     /* A stand-alone peer has applied its whole log by now. */
     atomic_store(&c->is_caught_up, !c->is_distributed && c->is_announced);
     atomic_store(&c->is_compared, !c->is_distributed);
-    if (pthread_create(&c->keeper, NULL, dr_keeper_main, c) != 0) {
+    if (pthread_create(&c->keeper, nullptr, dr_keeper_main, c) != 0) {
         return dr_fail(err, DR_IO, "cannot start the cluster's background thread");
     }
     c->has_keeper = true;
-    if (c->is_distributed && pthread_create(&c->repairer, NULL, dr_repair_main, c) != 0) {
+    if (c->is_distributed && pthread_create(&c->repairer, nullptr, dr_repair_main, c) != 0) {
         return dr_fail(err, DR_IO, "cannot start the thread that compares replicas");
     }
     c->has_repairer = c->is_distributed;
@@ -109,7 +109,7 @@ static enum dr_code start_keeper(struct dr_cluster *c, struct dr_err *err)
  * cluster the keeper does it. */
 static void announce_alone(struct dr_cluster *c)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     uint64_t leader = 0;
     struct dr_node_status *s = dr_calloc(1, sizeof *s);
     dr_node_status(c->node, s);
@@ -131,11 +131,11 @@ static void announce_alone(struct dr_cluster *c)
 static void init_locks(struct dr_cluster *c)
 {
     dr_bell_init(&c->wake);
-    (void)pthread_mutex_init(&c->lock, NULL);
-    (void)pthread_mutex_init(&c->http_lock, NULL);
-    (void)pthread_mutex_init(&c->record_lock, NULL);
+    (void)pthread_mutex_init(&c->lock, nullptr);
+    (void)pthread_mutex_init(&c->http_lock, nullptr);
+    (void)pthread_mutex_init(&c->record_lock, nullptr);
     for (unsigned i = 0; i < ORDER_LOCKS; i++) {
-        (void)pthread_mutex_init(&c->order_lock[i], NULL);
+        (void)pthread_mutex_init(&c->order_lock[i], nullptr);
     }
 }
 
@@ -161,9 +161,9 @@ enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *config,
                                     const struct cluster_tuning *tuning, struct dr_cluster **out,
                                     struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_cluster *c = dr_calloc(1, sizeof *c);
-    if (tuning != NULL) {
+    if (tuning != nullptr) {
         c->tuning = *tuning;
     }
     init_locks(c);
@@ -174,8 +174,8 @@ enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *config,
         return rc;
     }
     dr_log(c->log, DR_LOG_INFO, "catalog peer started", "peer=%llu raft=%s api=%s points=%s",
-           (unsigned long long)c->id, c->raft_listen == NULL ? "none" : c->raft_listen, c->api_uri,
-           c->shards.store);
+           (unsigned long long)c->id, c->raft_listen == nullptr ? "none" : c->raft_listen,
+           c->api_uri, c->shards.store);
     *out = c;
     return DR_OK;
 }
@@ -189,7 +189,7 @@ enum dr_code dr_cluster_start(const struct dr_cluster_config *config, struct dr_
 
 void dr_cluster_stop(struct dr_cluster *c)
 {
-    if (c == NULL) {
+    if (c == nullptr) {
         return;
     }
     (void)pthread_mutex_lock(&c->lock);
@@ -197,10 +197,10 @@ void dr_cluster_stop(struct dr_cluster *c)
     dr_bell_close(&c->wake);
     (void)pthread_mutex_unlock(&c->lock);
     if (c->has_keeper) {
-        (void)pthread_join(c->keeper, NULL);
+        (void)pthread_join(c->keeper, nullptr);
     }
     if (c->has_repairer) {
-        (void)pthread_join(c->repairer, NULL);
+        (void)pthread_join(c->repairer, nullptr);
     }
     json_decref(c->folder_file);
     json_decref(c->noted_peers);
@@ -231,7 +231,7 @@ void dr_cluster_stop(struct dr_cluster *c)
 static json_t *shape_peers(const struct dr_catalog *cat)
 {
     json_t *peers = json_object();
-    for (uint32_t i = 0; peers != NULL && i < dr_catalog_peer_count(cat); i++) {
+    for (uint32_t i = 0; peers != nullptr && i < dr_catalog_peer_count(cat); i++) {
         const struct dr_peer *p = dr_catalog_peer_at(cat, i);
         char id[24];
         (void)snprintf(id, sizeof id, "%" PRIu64, p->id);

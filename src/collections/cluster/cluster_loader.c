@@ -8,14 +8,14 @@ static struct dr_module module = {.name = "daemon", .package = "drover"};
 enum dr_code dr_cluster_start(const struct dr_cluster_config *config, struct dr_cluster **out,
                               struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(dr_module_load(&module, err));
     return DR_MODULE_FUNCTION(&module, dr_cluster_start)(config, out, err);
 }
 
 void dr_cluster_stop(struct dr_cluster *c)
 {
-    if (c != NULL) {
+    if (c != nullptr) {
         DR_MODULE_FUNCTION(&module, dr_cluster_stop)(c);
     }
 }

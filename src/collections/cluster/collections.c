@@ -35,7 +35,7 @@ void dr_cluster_list_collections(struct dr_cluster *c, const struct dr_cluster_c
     }
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < dr_catalog_collection_count(cat); i++) {
+    for (uint32_t i = 0; list != nullptr && i < dr_catalog_collection_count(cat); i++) {
         json_t *one = json_pack("{s:s}", "name", dr_catalog_collection_at(cat, i)->name);
         dr_json_push(&list, one);
     }
@@ -50,7 +50,7 @@ void dr_cluster_collection_exists(struct dr_cluster *c, const struct dr_cluster_
         return;
     }
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
-    bool is_there = dr_catalog_find(cat, collection) != NULL;
+    bool is_there = dr_catalog_find(cat, collection) != nullptr;
     dr_reply_give(reply, json_pack("{s:b}", "exists", (int)is_there));
 }
 
@@ -77,8 +77,8 @@ void dr_cluster_create_collection(struct dr_cluster *c, const struct dr_cluster_
                                   const char *collection, const json_t *body,
                                   struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    char *entry = NULL;
+    struct dr_err err = {};
+    char *entry = nullptr;
     char uuid[DR_UUID_TEXT_BYTES];
     start_reply(reply);
     dr_uuid_from_bits(dr_random(), dr_random(), uuid);
@@ -97,7 +97,7 @@ void dr_cluster_get_collection(struct dr_cluster *c, const struct dr_cluster_cal
     }
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_reply_find(cat, collection, reply);
-    if (info != NULL) {
+    if (info != nullptr) {
         dr_reply_give(reply, dr_shape_collection(c, cat, info));
     }
 }
@@ -106,8 +106,8 @@ void dr_cluster_update_collection(struct dr_cluster *c, const struct dr_cluster_
                                   const char *collection, const json_t *body,
                                   struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    char *entry = NULL;
+    struct dr_err err = {};
+    char *entry = nullptr;
     start_reply(reply);
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     enum dr_code rc = dr_entry_update_collection(cat, collection, body, &entry, &err);
@@ -119,9 +119,9 @@ void dr_cluster_delete_collection(struct dr_cluster *c, const struct dr_cluster_
                                   const char *collection, const json_t *body,
                                   struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct proposal p;
-    char *entry = NULL;
+    char *entry = nullptr;
     start_reply(reply);
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     enum dr_code rc = dr_entry_delete_collection(cat, collection, &entry, &err);
@@ -131,7 +131,7 @@ void dr_cluster_delete_collection(struct dr_cluster *c, const struct dr_cluster_
     json_decref(p.result.value);
     if (p.result.changed) {
         dr_log(c->log, DR_LOG_INFO, "deleted a collection", "audit=yes collection=%s by=%s",
-               collection, who == NULL || who->who == NULL ? "unknown" : who->who);
+               collection, who == nullptr || who->who == nullptr ? "unknown" : who->who);
     }
     dr_reply_give(reply, json_boolean(p.result.changed));
 }
@@ -145,7 +145,7 @@ void dr_cluster_collection_cluster(struct dr_cluster *c, const struct dr_cluster
     }
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_reply_find(cat, collection, reply);
-    if (info != NULL) {
+    if (info != nullptr) {
         dr_reply_give(reply, dr_shape_collection_cluster(c, info));
     }
 }
@@ -161,13 +161,13 @@ void dr_cluster_list_keys(struct dr_cluster *c, const struct dr_cluster_caller *
     }
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_reply_find(cat, collection, reply);
-    if (info == NULL) {
+    if (info == nullptr) {
         return;
     }
     json_t *result = json_object(); /* auto: the field is absent */
     if (info->method == DR_SHARDING_CUSTOM) {
         json_t *keys = json_array();
-        for (uint32_t i = 0; keys != NULL && i < info->key_ring_count; i++) {
+        for (uint32_t i = 0; keys != nullptr && i < info->key_ring_count; i++) {
             json_t *key = dr_shard_key_to_json(&info->key_ring[i].key);
             dr_json_push(&keys, json_pack("{s:o}", "key", key));
         }
@@ -180,8 +180,8 @@ void dr_cluster_create_key(struct dr_cluster *c, const struct dr_cluster_caller 
                            const char *collection, const json_t *body,
                            struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    char *entry = NULL;
+    struct dr_err err = {};
+    char *entry = nullptr;
     start_reply(reply);
     if (!dr_reply_need_cluster(c, reply)) {
         return;
@@ -201,7 +201,7 @@ static json_t *translate_drop(const struct dr_catalog *cat, const char *collecti
     const json_t *given = json_object_get(body, "shard_key");
     const json_t *confirm = json_object_get(body, "confirm_drop_promoted");
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
-    if (info != NULL && info->has_default_key && info->key_ring_count > 1 &&
+    if (info != nullptr && info->has_default_key && info->key_ring_count > 1 &&
         !json_is_true(confirm) && dr_shard_key_from_json(given, "shard_key", &key, err) == DR_OK &&
         dr_shard_key_compare(&info->default_key, &key) == 0) {
         (void)dr_fail(
@@ -209,7 +209,7 @@ static json_t *translate_drop(const struct dr_catalog *cat, const char *collecti
             "%s is the key collection %s was promoted with: dropping it deletes all points that "
             "were there before; pass \"confirm_drop_promoted\": true if you want that",
             dr_shard_key_print(&key, print, sizeof print), info->name);
-        return NULL;
+        return nullptr;
     }
     return json_pack("{s:O*, s:O*}", "shard_key", given, "confirm", confirm);
 }
@@ -217,8 +217,8 @@ static json_t *translate_drop(const struct dr_catalog *cat, const char *collecti
 void dr_cluster_drop_key(struct dr_cluster *c, const struct dr_cluster_caller *who,
                          const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    char *entry = NULL;
+    struct dr_err err = {};
+    char *entry = nullptr;
     enum dr_code rc = DR_OK;
     start_reply(reply);
     if (!dr_reply_need_cluster(c, reply)) {
@@ -226,7 +226,7 @@ void dr_cluster_drop_key(struct dr_cluster *c, const struct dr_cluster_caller *w
     }
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     DR_AUTO(json) json_t *translated = translate_drop(cat, collection, body, &err);
-    if (translated == NULL) {
+    if (translated == nullptr) {
         rc = err.code;
     } else {
         dr_err_clear(&err);
@@ -235,7 +235,7 @@ void dr_cluster_drop_key(struct dr_cluster *c, const struct dr_cluster_caller *w
     finish_change(c, who, entry, rc, &err, false, reply);
     if (reply->class == DR_CLASS_OK) {
         dr_log(c->log, DR_LOG_INFO, "dropped a shard key", "audit=yes collection=%s by=%s",
-               collection, who == NULL || who->who == NULL ? "unknown" : who->who);
+               collection, who == nullptr || who->who == nullptr ? "unknown" : who->who);
     }
 }
 
@@ -247,22 +247,22 @@ static void activate_replica(struct dr_cluster *c, const struct dr_cluster_calle
                              struct dr_cluster_reply *reply)
 {
     const enum dr_replica_state dead = DR_REPLICA_DEAD;
-    struct dr_err err = {0};
-    char *entry = NULL;
+    struct dr_err err = {};
+    char *entry = nullptr;
     uint32_t shard_id = (uint32_t)dr_json_get_integer(body, "shard_id");
     uint64_t peer_id = dr_json_get_count(body, "peer_id");
     enum dr_code rc = dr_member_sync(c, &err);
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
-    const struct dr_shard *s = info == NULL ? NULL : dr_collection_shard(info, shard_id);
-    for (uint32_t i = 0; s != NULL && i < s->replica_count; i++) {
+    const struct dr_shard *s = info == nullptr ? nullptr : dr_collection_shard(info, shard_id);
+    for (uint32_t i = 0; s != nullptr && i < s->replica_count; i++) {
         if (dr_replica_is_readable(s->replica[i].state)) {
             rc = dr_fail(&err, DR_REFUSED,
                          "shard %u has an active replica, from which dead ones are filled",
                          shard_id);
         }
     }
-    if (dr_catalog_peer(cat, peer_id) == NULL) {
+    if (dr_catalog_peer(cat, peer_id) == nullptr) {
         rc = dr_fail(&err, DR_INPUT, "Peer %" PRIu64 " does not exist", peer_id);
     }
     if (rc == DR_OK) {
@@ -287,7 +287,7 @@ static bool run_own_verb(struct dr_cluster *c, const struct dr_cluster_caller *w
     };
     for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
         const json_t *op = json_object_get(body, own[i].name);
-        if (op != NULL && json_object_size(body) == 1) {
+        if (op != nullptr && json_object_size(body) == 1) {
             own[i].run(c, who, collection, op, reply);
             if (reply->class == DR_CLASS_OK) {
                 dr_reply_true(reply); /* what this call always answers */
@@ -302,8 +302,8 @@ void dr_cluster_cluster_op(struct dr_cluster *c, const struct dr_cluster_caller 
                            const char *collection, const json_t *body,
                            struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    char *entry = NULL;
+    struct dr_err err = {};
+    char *entry = nullptr;
     start_reply(reply);
     if (!dr_reply_need_cluster(c, reply) || run_own_verb(c, who, collection, body, reply)) {
         return;
@@ -318,8 +318,8 @@ void dr_cluster_cluster_op(struct dr_cluster *c, const struct dr_cluster_caller 
 void dr_cluster_aliases(struct dr_cluster *c, const struct dr_cluster_caller *who,
                         const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    char *entry = NULL;
+    struct dr_err err = {};
+    char *entry = nullptr;
     start_reply(reply);
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     enum dr_code rc = dr_entry_aliases(cat, body, &entry, &err);
@@ -330,22 +330,22 @@ void dr_cluster_list_aliases(struct dr_cluster *c, const struct dr_cluster_calle
                              const char *collection, const json_t *body,
                              struct dr_cluster_reply *reply)
 {
-    json_t *list = NULL;
-    const struct dr_collection_info *only = NULL;
+    json_t *list = nullptr;
+    const struct dr_collection_info *only = nullptr;
     if (!start_lookup(c, who, reply)) {
         return;
     }
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
-    if (collection != NULL) {
+    if (collection != nullptr) {
         only = dr_reply_find(cat, collection, reply);
-        if (only == NULL) {
+        if (only == nullptr) {
             return;
         }
     }
     list = json_array();
-    for (uint32_t i = 0; list != NULL && i < dr_catalog_alias_count(cat); i++) {
+    for (uint32_t i = 0; list != nullptr && i < dr_catalog_alias_count(cat); i++) {
         struct dr_alias a = dr_catalog_alias_at(cat, i);
-        if (only != NULL && strcmp(only->name, a.collection) != 0) {
+        if (only != nullptr && strcmp(only->name, a.collection) != 0) {
             continue;
         }
         json_t *one =

@@ -10,13 +10,13 @@ static void set_index(struct dr_cluster *c, const struct dr_cluster_caller *who,
                       struct dr_cluster_reply *reply)
 {
     const char *field = dr_json_get_text(body, "field_name");
-    if (field == NULL || field[0] == '\0') {
+    if (field == nullptr || field[0] == '\0') {
         dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "field_name: expected the name of a field");
         return;
     }
     DR_AUTO(json) json_t *update = json_pack("{s+:O}", PEER_INDEX_PREFIX, field, schema);
-    if (update == NULL) {
-        dr_reply_give(reply, NULL);
+    if (update == nullptr) {
+        dr_reply_give(reply, nullptr);
         return;
     }
     dr_cluster_update_collection(c, who, collection, update, reply);
@@ -31,7 +31,7 @@ void dr_cluster_create_index(struct dr_cluster *c, const struct dr_cluster_calle
 {
     const json_t *schema = json_object_get(body, "field_schema");
     memset(reply, 0, sizeof *reply);
-    if (dr_shape_index_type(schema) == NULL) {
+    if (dr_shape_index_type(schema) == nullptr) {
         dr_reply_fail(
             reply, DR_CLASS_BAD_INPUT,
             "field_schema: expected keyword, integer, float, geo, text, bool, datetime or uuid");

@@ -14,22 +14,23 @@ const char *dr_shape_index_type(const json_t *schema)
                                         "text",    "bool",    "datetime", "uuid"};
     const char *type =
         json_string_value(json_is_object(schema) ? json_object_get(schema, "type") : schema);
-    for (size_t i = 0; type != NULL && i < sizeof types / sizeof types[0]; i++) {
+    for (size_t i = 0; type != nullptr && i < sizeof types / sizeof types[0]; i++) {
         if (strcmp(type, types[i]) == 0) {
             return type;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 json_t *dr_shape_payload_schema(const struct dr_collection_info *info)
 {
     json_t *all = json_object();
     DR_JSON_MEMBERS (key, schema, info->metadata) {
-        if (dr_starts_with(key, prefix) && dr_shape_index_type(schema) != NULL) {
+        if (dr_starts_with(key, prefix) && dr_shape_index_type(schema) != nullptr) {
             dr_json_put(&all, key + strlen(prefix),
                         json_pack("{s:s, s:O*, s:i}", "data_type", dr_shape_index_type(schema),
-                                  "params", json_is_object(schema) ? schema : NULL, "points", 0));
+                                  "params", json_is_object(schema) ? schema : nullptr, "points",
+                                  0));
         }
     }
     return all;

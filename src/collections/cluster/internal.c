@@ -26,7 +26,7 @@ static void say_hello(struct dr_cluster *c, const json_t *body, struct dr_cluste
 /* "commit": wait until `index` is applied here; 0 only asks. */
 static void wait_commit(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     json_int_t index = dr_json_get_integer(body, "index");
     json_int_t timeout_ms = dr_json_get_integer(body, "timeout_ms");
     if (timeout_ms < 0 || timeout_ms > DR_CLUSTER_TIMEOUT_MS) {
@@ -49,7 +49,7 @@ static void wait_commit(struct dr_cluster *c, const json_t *body, struct dr_clus
 /* "state": the newest state here and its hash, for comparing peers. It costs a snapshot. */
 static void say_state(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     char text[24];
     uint64_t hash = 0;
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
@@ -103,12 +103,12 @@ static const struct {
 void dr_cluster_internal(struct dr_cluster *c, const char *name, const json_t *body,
                          struct dr_cluster_reply *reply)
 {
-    struct dr_cluster_reply inner = {0};
+    struct dr_cluster_reply inner = {};
     memset(reply, 0, sizeof *reply);
     for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++) {
         if (strcmp(calls[i].name, name) == 0) {
             calls[i].run(c, body, &inner);
-            json_t *result = inner.result == NULL ? json_null() : inner.result;
+            json_t *result = inner.result == nullptr ? json_null() : inner.result;
             dr_reply_give(reply, json_pack("{s:s, s:s, s:O}", "class", dr_class_name(inner.class),
                                            "message", inner.message, "result", result));
             dr_cluster_reply_fini(&inner);

@@ -23,8 +23,8 @@ static uint32_t tick_ms(const struct dr_cluster *c)
 static void try_join(struct dr_cluster *c)
 {
     const struct dr_backoff backoff = {.first_ms = JOIN_MS_FIRST, .max_ms = JOIN_MS_MAX};
-    struct dr_err err = {0};
-    if (c->is_joined || c->join_uri == NULL || dr_mono_now() < c->join_at) {
+    struct dr_err err = {};
+    if (c->is_joined || c->join_uri == nullptr || dr_mono_now() < c->join_at) {
         return;
     }
     if (dr_member_join(c, &err) == DR_OK) {
@@ -40,7 +40,7 @@ static void try_join(struct dr_cluster *c)
 
 static void try_announce(struct dr_cluster *c)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (c->is_announced) {
         return;
     }
@@ -54,7 +54,7 @@ static void try_announce(struct dr_cluster *c)
 
 static bool try_register(struct dr_cluster *c)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     enum dr_code rc = c->is_distributed ? dr_folder_register(c, &err) : DR_OK;
     if (rc != DR_OK && rc != DR_BUSY && rc != DR_STOPPED) {
         dr_log_err(c->log, DR_LOG_WARN, "registering the data folder failed, trying again", &err);
@@ -67,8 +67,8 @@ static bool try_register(struct dr_cluster *c)
  * so nothing is served, copied or deleted. */
 static bool try_catch_up(struct dr_cluster *c)
 {
-    struct dr_err err = {0};
-    if (c->seen == NULL) {
+    struct dr_err err = {};
+    if (c->seen == nullptr) {
         c->seen = dr_cluster_catalog(c);
     }
     if (dr_member_leader(c) == 0 || dr_member_sync(c, &err) != DR_OK) {
@@ -84,7 +84,7 @@ static bool try_catch_up(struct dr_cluster *c)
     }
     atomic_store(&c->is_caught_up, true);
     DR_AUTO(catalog) struct dr_catalog *now = dr_cluster_catalog(c);
-    (void)dr_transfer_tidy(c, NULL, now); /* what a resharding may have left behind */
+    (void)dr_transfer_tidy(c, nullptr, now); /* what a resharding may have left behind */
     return true;
 }
 
@@ -93,8 +93,8 @@ static bool try_catch_up(struct dr_cluster *c)
 static void resign_if_unlisted(struct dr_cluster *c, const struct dr_catalog *now)
 {
     struct dr_node_answer answer;
-    struct dr_err err = {0};
-    if (dr_catalog_peer(now, c->id) != NULL || dr_member_leader(c) != c->id) {
+    struct dr_err err = {};
+    if (dr_catalog_peer(now, c->id) != nullptr || dr_member_leader(c) != c->id) {
         c->unlisted_since = 0;
     } else if (c->unlisted_since == 0) {
         c->unlisted_since = dr_mono_now();
@@ -132,5 +132,5 @@ void *dr_keeper_main(void *cluster)
     do {
         do_round(c);
     } while (dr_bell_wait(&c->wake, atomic_load(&c->is_caught_up) ? tick_ms(c) : START_TICK_MS));
-    return NULL;
+    return nullptr;
 }

@@ -13,11 +13,12 @@ static json_t *shape_params(const struct dr_collection_info *info)
         json_pack("{s:I, s:I, s:I, s:b}", "shard_number", (json_int_t)info->shard_number,
                   "replication_factor", (json_int_t)info->replication_factor,
                   "write_consistency_factor", (json_int_t)info->write_consistency_factor,
-                  "on_disk_payload", on_disk == NULL || json_is_true(on_disk) ? 1 : 0);
-    json_t *vectors = info->vectors == NULL ? json_object() : json_incref((json_t *)info->vectors);
+                  "on_disk_payload", on_disk == nullptr || json_is_true(on_disk) ? 1 : 0);
+    json_t *vectors =
+        info->vectors == nullptr ? json_object() : json_incref((json_t *)info->vectors);
     dr_json_put(&params, "vectors", vectors);
     json_t *sparse = json_object_get(info->metadata, "sparse_vectors");
-    if (sparse != NULL) {
+    if (sparse != nullptr) {
         dr_json_put(&params, "sparse_vectors", json_incref(sparse));
     }
     if (info->is_method_given) {
@@ -37,7 +38,7 @@ static json_t *shape_hnsw(const struct dr_collection_info *info)
     const json_t *given = json_object_get(info->metadata, "hnsw_config");
     if (json_is_object(given) && json_object_update(hnsw, (json_t *)given) != 0) {
         json_decref(hnsw);
-        return NULL;
+        return nullptr;
     }
     return hnsw;
 }
@@ -77,7 +78,7 @@ static const char *status_of(const struct dr_collection_info *info)
 json_t *dr_shape_collection(struct dr_cluster *c, const struct dr_catalog *cat,
                             const struct dr_collection_info *info)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     uint64_t points = 0;
     /* The collection is shown even if its points cannot be counted. */
     bool is_counted = dr_points_count_all(c, cat, info, &points, &err);
@@ -99,12 +100,13 @@ json_t *dr_shape_collection(struct dr_cluster *c, const struct dr_catalog *cat,
 static uint64_t count_local(struct dr_cluster *c, const struct dr_collection_info *info,
                             const struct dr_shard *s)
 {
-    struct shard_rows *f = NULL;
+    struct shard_rows *f = nullptr;
     uint64_t count = 0;
-    if (dr_shards_take(&c->shards, info->uuid, s->id, false, &f, NULL) != DR_OK || f == NULL) {
+    if (dr_shards_take(&c->shards, info->uuid, s->id, false, &f, nullptr) != DR_OK ||
+        f == nullptr) {
         return 0;
     }
-    if (dr_shard_count(f, dr_points_read_ring(info, s), &count, NULL) != DR_OK) {
+    if (dr_shard_count(f, dr_points_read_ring(info, s), &count, nullptr) != DR_OK) {
         count = 0;
     }
     dr_shards_give(&c->shards, f);
@@ -130,7 +132,7 @@ static json_t *shape_replica(struct dr_cluster *c, const struct dr_collection_in
 static json_t *shape_transfers(const struct dr_collection_info *info)
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < info->transfer_count; i++) {
+    for (uint32_t i = 0; list != nullptr && i < info->transfer_count; i++) {
         const struct dr_transfer *t = &info->transfer[i];
         json_t *j = json_pack("{s:I, s:I, s:I, s:b, s:s}", "shard_id", (json_int_t)t->shard_id,
                               "from", (json_int_t)t->from, "to", (json_int_t)t->to, "sync",
@@ -168,7 +170,7 @@ json_t *dr_shape_collection_cluster(struct dr_cluster *c, const struct dr_collec
     dr_json_put(&j, "local_shards", local);
     dr_json_put(&j, "remote_shards", remote);
     dr_json_put(&j, "shard_transfers", shape_transfers(info));
-    if (info->resharding != NULL) {
+    if (info->resharding != nullptr) {
         dr_json_put(&j, "resharding_operations", shape_resharding(info->resharding));
     }
     return j;

@@ -22,8 +22,8 @@ struct other_peers {
 
 void dr_bootstrap_note(struct dr_cluster *c, json_t *peers)
 {
-    struct dr_err err = {0};
-    if (c->note_path == NULL || peers == NULL || json_equal(peers, c->noted_peers)) {
+    struct dr_err err = {};
+    if (c->note_path == nullptr || peers == nullptr || json_equal(peers, c->noted_peers)) {
         return;
     }
     json_decref(c->noted_peers);
@@ -33,9 +33,9 @@ void dr_bootstrap_note(struct dr_cluster *c, json_t *peers)
         return;
     }
     DR_AUTO(json) json_t *note = json_pack("{s:s, s:O}", "raft", c->raft_listen, "peers", peers);
-    DR_AUTO(free) char *text = note == NULL ? NULL : dr_json_text(note);
-    enum dr_code rc =
-        text == NULL ? dr_fail_text(&err) : dr_file_replace(c->note_path, text, strlen(text), &err);
+    DR_AUTO(free) char *text = note == nullptr ? nullptr : dr_json_text(note);
+    enum dr_code rc = text == nullptr ? dr_fail_text(&err)
+                                      : dr_file_replace(c->note_path, text, strlen(text), &err);
     if (rc != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN,
                    "cannot note the other peers: add --peers, or leave --bootstrap out from now on",
@@ -81,17 +81,18 @@ static enum dr_code read_option(const struct dr_cluster *c, const char *list,
 static enum dr_code read_note(const struct dr_cluster *c, struct other_peers *others,
                               struct dr_err *err)
 {
-    DR_AUTO(json) json_t *note = NULL;
-    if (c->note_path == NULL || access(c->note_path, F_OK) != 0) {
+    DR_AUTO(json) json_t *note = nullptr;
+    if (c->note_path == nullptr || access(c->note_path, F_OK) != 0) {
         return DR_OK;
     }
     DR_TRY(dr_json_load(c->note_path, &note, err));
     const char *raft = dr_json_get_text(note, "raft");
-    const json_t *peers =
-        raft != NULL && strcmp(raft, c->raft_listen) == 0 ? json_object_get(note, "peers") : NULL;
+    const json_t *peers = raft != nullptr && strcmp(raft, c->raft_listen) == 0
+                              ? json_object_get(note, "peers")
+                              : nullptr;
     for (size_t i = 0; i < json_array_size(peers); i++) {
         const char *uri = dr_json_get_text(json_array_get(peers, i), "uri");
-        if (uri == NULL || !add_peer(c, uri, strlen(uri), others)) {
+        if (uri == nullptr || !add_peer(c, uri, strlen(uri), others)) {
             return dr_fail(err, DR_INPUT, "%s: peers[%zu] has no valid URL", c->note_path, i);
         }
     }
@@ -118,13 +119,13 @@ static enum dr_code ask_others(struct dr_cluster *c, struct other_peers *others,
             rc = DR_OK; /* the silence of an earlier peer no longer matters */
             break;
         }
-        if (dr_peers_judge(call, NULL) != DR_OK) {
+        if (dr_peers_judge(call, nullptr) != DR_OK) {
             rc = dr_fail(
                 err, DR_CONFLICT,
                 "--bootstrap: the data folder is empty, and %s may have this peer's cluster but "
                 "does not answer (%s). Start the other peers first, or %s%s to begin a new cluster",
-                call->uri, call->detail, c->note_path == NULL ? "leave --peers out" : "remove ",
-                c->note_path == NULL ? "" : c->note_path);
+                call->uri, call->detail, c->note_path == nullptr ? "leave --peers out" : "remove ",
+                c->note_path == nullptr ? "" : c->note_path);
         }
     }
     dr_peers_call_fini(others->call, others->count);
@@ -137,7 +138,7 @@ static enum dr_code wait_for_others(struct dr_cluster *c, struct other_peers *ot
     dr_mono_ms until = dr_mono_now() + WAIT_MS;
     enum dr_code rc = ask_others(c, others, err);
     while (rc == DR_CONFLICT && dr_mono_now() < until) {
-        (void)dr_wait_ms(ASK_AGAIN_MS, NULL, NULL);
+        (void)dr_wait_ms(ASK_AGAIN_MS, nullptr, nullptr);
         rc = ask_others(c, others, err);
     }
     return rc;
@@ -146,12 +147,12 @@ static enum dr_code wait_for_others(struct dr_cluster *c, struct other_peers *ot
 /* A note that exists is kept current even without --bootstrap. */
 static void find_note(struct dr_cluster *c, const struct dr_cluster_config *config)
 {
-    char *real = realpath(config->data_dir, NULL);
-    c->note_path = dr_asprintf("%s.peers", real == NULL ? config->data_dir : real);
+    char *real = realpath(config->data_dir, nullptr);
+    c->note_path = dr_asprintf("%s.peers", real == nullptr ? config->data_dir : real);
     free(real); /* libc's */
     if (!config->is_bootstrap && access(c->note_path, F_OK) != 0) {
         dr_free(c->note_path);
-        c->note_path = NULL;
+        c->note_path = nullptr;
     }
 }
 
@@ -159,9 +160,9 @@ enum dr_code dr_bootstrap_check(struct dr_cluster *c, const struct dr_cluster_co
                                 struct dr_err *err)
 {
     DR_AUTO(free) struct other_peers *others = dr_calloc(1, sizeof *others);
-    if (config->peer_uris != NULL) {
+    if (config->peer_uris != nullptr) {
         DR_TRY(read_option(c, config->peer_uris, others, err));
-    } else if (config->data_dir != NULL) {
+    } else if (config->data_dir != nullptr) {
         find_note(c, config);
     }
     if (!config->is_bootstrap || dr_node_has_log(c->dir)) {

@@ -77,10 +77,10 @@ static enum dr_code elect(struct dr_cluster *c, const struct dr_cluster_caller *
     }
     DR_TRY(find_lost(c, e, err));
     dr_log(c->log, DR_LOG_WARN, "forcing an election", "audit=yes lost_folders=%u by=%s",
-           e->lost_count, who->who == NULL ? "unknown" : who->who);
+           e->lost_count, who->who == nullptr ? "unknown" : who->who);
     dr_node_waive_votes(c->node, e->lost, e->lost_count);
     enum dr_code rc = await_leader(c, err);
-    dr_node_waive_votes(c->node, NULL, 0);
+    dr_node_waive_votes(c->node, nullptr, 0);
     if (rc != DR_OK) {
         dr_wrap(err, "this peer was not elected; try another intact peer, whose log may be newer");
     }
@@ -90,7 +90,7 @@ static enum dr_code elect(struct dr_cluster *c, const struct dr_cluster_caller *
 void dr_cluster_force_election(struct dr_cluster *c, const struct dr_cluster_caller *who,
                                struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     memset(reply, 0, sizeof *reply);
     if (!dr_reply_need_cluster(c, reply)) {
         return;

@@ -57,8 +57,8 @@ void dr_folder_answer(struct dr_cluster *c, const json_t *body, struct dr_cluste
 {
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_peer *asker = dr_catalog_peer(cat, dr_json_get_count(body, "from"));
-    struct dr_folder record = {0};
-    if (asker != NULL) {
+    struct dr_folder record = {};
+    if (asker != nullptr) {
         record = asker->folder;
     }
     bool is_alone = atomic_load(&c->is_caught_up) && dr_catalog_peer_count(cat) == 1;
@@ -66,7 +66,7 @@ void dr_folder_answer(struct dr_cluster *c, const json_t *body, struct dr_cluste
     /* This peer was bootstrapped again while its cluster was out of reach. */
     if (is_alone && dr_json_get_count(body, "to") == c->id &&
         are_different(record.cluster_id, dr_json_get_count(body, "cluster"))) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         (void)fail_foreign(c, &err);
         dr_node_abort(c->node, &err);
         atomic_store(&c->is_foreign, true);
@@ -100,12 +100,12 @@ static enum dr_code ask_others(struct dr_cluster *c, bool *is_stale_out, struct 
 {
     const json_t *peers = json_object_get(c->folder_file, "peers");
     uint32_t listed = (uint32_t)json_array_size(peers);
-    uint32_t count = listed + (c->join_uri != NULL);
+    uint32_t count = listed + (c->join_uri != nullptr);
     struct peer_call *call = dr_calloc(count + 1, sizeof *call);
     for (uint32_t i = 0; i < count; i++) {
         const json_t *peer = json_array_get(peers, i);
         const char *uri = i < listed ? dr_json_get_text(peer, "uri") : c->join_uri;
-        dr_copy_text(call[i].uri, sizeof call[i].uri, uri == NULL ? "" : uri);
+        dr_copy_text(call[i].uri, sizeof call[i].uri, uri == nullptr ? "" : uri);
         call[i].name = "folder";
         call[i].body = dr_folder_question(c, dr_json_get_count(peer, "id"));
     }
@@ -129,14 +129,14 @@ static enum dr_code load(const struct dr_cluster *c, json_t **out, struct dr_err
 
 void dr_folder_address(struct dr_cluster *c, uint64_t peer_id, struct peer_call *call)
 {
-    DR_AUTO(json) json_t *file = NULL;
+    DR_AUTO(json) json_t *file = nullptr;
     struct dr_catalog *cat = dr_cluster_catalog(c);
     dr_peers_address(cat, peer_id, call);
     dr_catalog_unref(cat);
-    (void)load(c, &file, NULL);
+    (void)load(c, &file, nullptr);
     DR_JSON_EACH (peer, json_object_get(file, "peers")) {
         const char *uri = dr_json_get_text(peer, "uri");
-        if (dr_json_get_count(peer, "id") == peer_id && uri != NULL) {
+        if (dr_json_get_count(peer, "id") == peer_id && uri != nullptr) {
             dr_copy_text(call->uri, sizeof call->uri, uri);
         }
     }
@@ -179,8 +179,8 @@ static enum dr_code save(struct dr_cluster *c, const struct dr_catalog *cat, str
         return DR_OK;
     }
     DR_AUTO(free) char *path = dr_asprintf("%s/folder.json", c->dir);
-    DR_AUTO(free) char *text = file == NULL ? NULL : dr_json_text(file);
-    if (text == NULL) {
+    DR_AUTO(free) char *text = file == nullptr ? nullptr : dr_json_text(file);
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_file_replace(path, text, strlen(text), err));
@@ -194,7 +194,7 @@ static enum dr_code save(struct dr_cluster *c, const struct dr_catalog *cat, str
 static enum dr_code next_generation(struct dr_cluster *c, const struct dr_catalog *cat,
                                     const struct dr_folder *record, struct dr_err *err)
 {
-    char *entry = NULL;
+    char *entry = nullptr;
     uint64_t stamp = atomic_load(&c->write_stamp);
     bool is_replaced = record->id != 0 &&
                        (record->id != c->folder.id || record->generation > c->folder.generation);
@@ -234,7 +234,7 @@ enum dr_code dr_folder_register(struct dr_cluster *c, struct dr_err *err)
     if (are_different(c->folder.cluster_id, dr_catalog_cluster_id(cat))) {
         rc = fail_foreign(c, err);
         dr_node_abort(c->node, err);
-    } else if (self != NULL && is_due(c) &&
+    } else if (self != nullptr && is_due(c) &&
                dr_catalog_all_understand(cat, DR_CATALOG_FORMAT_FOLDERS)) {
         DR_TRY(next_generation(c, cat, &self->folder, err));
     }

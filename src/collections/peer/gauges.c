@@ -44,6 +44,6 @@ void dr_gauges_update(struct dr_cluster *c)
         value[TRANSFERS] += info->transfer_count;
     }
     for (unsigned i = 0; i < GAUGE_COUNT; i++) {
-        dr_metric_set(dr_metrics_get(c->metrics, &families[i], NULL), (double)value[i]);
+        dr_metric_set(dr_metrics_get(c->metrics, &families[i], nullptr), (double)value[i]);
     }
 }

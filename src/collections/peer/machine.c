@@ -26,7 +26,7 @@ static void show_state(struct catalog_machine *m, struct dr_catalog *next)
     DR_AUTO(catalog) struct dr_catalog *old = m->state;
     m->state = next;
     (void)pthread_mutex_unlock(&m->lock);
-    if (m->on_change != NULL && old != next) {
+    if (m->on_change != nullptr && old != next) {
         m->on_change(m->on_change_arg, next);
     }
 }
@@ -35,12 +35,12 @@ static enum dr_code apply_entry(void *arg, uint64_t index, const char *entry, si
                                 struct dr_apply_result *result, struct dr_err *err)
 {
     struct catalog_machine *m = arg;
-    struct dr_catalog *next = NULL;
+    struct dr_catalog *next = nullptr;
     DR_TRY(dr_catalog_apply(m->state, index, entry, bytes, &next, result, err));
     enum dr_code rc = dr_catalog_write_files(m->dir, m->state, next, err);
     if (rc != DR_OK) {
         json_decref(result->value);
-        result->value = NULL;
+        result->value = nullptr;
         dr_catalog_unref(next);
         return rc;
     }
@@ -77,23 +77,23 @@ static enum dr_code restore_snapshot(void *arg, uint64_t index, const char *text
                                      struct dr_err *err)
 {
     struct catalog_machine *m = arg;
-    DR_AUTO(catalog) struct dr_catalog *next = NULL;
+    DR_AUTO(catalog) struct dr_catalog *next = nullptr;
     DR_TRY(dr_catalog_decode(m->section, text, bytes, &next, err));
     if (dr_catalog_index(next) > index) {
         return dr_fail(err, DR_CORRUPT, "the snapshot of entry %llu holds a state of entry %llu",
                        (unsigned long long)index, (unsigned long long)dr_catalog_index(next));
     }
     DR_TRY(dr_catalog_check_compatible(m->state, next, err));
-    DR_TRY(dr_catalog_write_files(m->dir, NULL, next, err));
+    DR_TRY(dr_catalog_write_files(m->dir, nullptr, next, err));
     show_state(m, next);
-    next = NULL;
+    next = nullptr;
     return DR_OK;
 }
 
 static void destroy_machine(void *arg)
 {
     DR_AUTO(free) struct catalog_machine *m = arg;
-    if (m == NULL) {
+    if (m == nullptr) {
         return;
     }
     dr_catalog_unref(m->state);
@@ -105,9 +105,9 @@ enum dr_code dr_catalog_fsm_create(const struct dr_section *section, const char 
                                    struct dr_log *log, dr_catalog_change_fn on_change,
                                    void *on_change_arg, struct dr_fsm *out, struct dr_err *err)
 {
-    *out = (struct dr_fsm){0};
+    *out = (struct dr_fsm){};
     struct catalog_machine *m = dr_calloc(1, sizeof *m);
-    (void)pthread_mutex_init(&m->lock, NULL);
+    (void)pthread_mutex_init(&m->lock, nullptr);
     m->section = section;
     m->log = log;
     m->on_change = on_change;

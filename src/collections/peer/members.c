@@ -22,7 +22,7 @@ static void describe_self(const struct dr_cluster *c, struct dr_peer *p)
     p->id = c->id;
     p->format = format_of(c);
     dr_copy_text(p->uri, sizeof p->uri, c->api_uri);
-    dr_copy_text(p->raft, sizeof p->raft, c->raft_listen == NULL ? "" : c->raft_listen);
+    dr_copy_text(p->raft, sizeof p->raft, c->raft_listen == nullptr ? "" : c->raft_listen);
     dr_copy_text(p->version, sizeof p->version, DROVER_VERSION);
     if (strlen(c->shards.store) < sizeof p->store) { /* a truncated address would be wrong */
         dr_copy_text(p->store, sizeof p->store, c->shards.store);
@@ -35,7 +35,7 @@ enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err)
 {
     struct dr_peer self;
     struct proposal p;
-    DR_AUTO(free) char *entry = NULL;
+    DR_AUTO(free) char *entry = nullptr;
     describe_self(c, &self);
     DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
     dr_node_status(c->node, s);
@@ -43,11 +43,11 @@ enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err)
     bool is_voter = s->is_voter;
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_peer *listed = dr_catalog_peer(cat, c->id);
-    bool is_same = listed != NULL && listed->format == self.format &&
+    bool is_same = listed != nullptr && listed->format == self.format &&
                    strcmp(listed->uri, self.uri) == 0 && strcmp(listed->raft, self.raft) == 0 &&
                    strcmp(listed->version, self.version) == 0 &&
                    strcmp(listed->store, self.store) == 0;
-    bool is_listed = listed != NULL;
+    bool is_listed = listed != nullptr;
     if (is_same) {
         return DR_OK;
     }
@@ -55,8 +55,8 @@ enum dr_code dr_member_announce(struct dr_cluster *c, struct dr_err *err)
         return dr_fail(err, DR_BUSY, "not a member yet");
     }
     /* An admitted peer is listed by then; if it is not, it was removed. */
-    DR_TRY(is_listed || c->join_uri != NULL ? dr_entry_peer_news(&self, &entry, err)
-                                            : dr_entry_peer(&self, &entry, err));
+    DR_TRY(is_listed || c->join_uri != nullptr ? dr_entry_peer_news(&self, &entry, err)
+                                               : dr_entry_peer(&self, &entry, err));
     DR_TRY(dr_propose(c, entry, ANNOUNCE_MS, &p, err));
     json_decref(p.result.value);
     if (p.result.code == DR_NOT_FOUND) {
@@ -71,7 +71,7 @@ static bool is_member(struct dr_cluster *c)
     dr_node_status(c->node, s);
     bool is_in = s->is_voter;
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
-    is_in = is_in && dr_catalog_peer(cat, c->id) != NULL;
+    is_in = is_in && dr_catalog_peer(cat, c->id) != nullptr;
     return is_in;
 }
 
@@ -97,7 +97,7 @@ enum dr_code dr_member_join(struct dr_cluster *c, struct dr_err *err)
     call.body = json_pack("{s:I, s:s, s:s, s:I, s:s, s:I}", "id", (json_int_t)self.id, "uri",
                           self.uri, "raft", self.raft, "format", (json_int_t)self.format, "version",
                           self.version, "timeout_ms", (json_int_t)JOIN_MS);
-    if (call.body == NULL) {
+    if (call.body == nullptr) {
         return dr_fail_text(err);
     }
     dr_peers_ask(c, &call, 1, JOIN_MS + 1000);
@@ -163,11 +163,11 @@ static enum dr_code lead_join(struct dr_cluster *c, const json_t *body, uint64_t
                               struct dr_node_answer *answer, struct dr_err *err)
 {
     struct dr_peer p;
-    DR_AUTO(free) char *entry = NULL;
+    DR_AUTO(free) char *entry = nullptr;
     uint32_t wait_ms = (uint32_t)timeout_ms;
     DR_TRY(read_peer(body, &p, err));
-    DR_TRY(
-        dr_lead_barrier(c, NULL, timeout_ms, answer, err)); /* only a confirmed leader may decide */
+    DR_TRY(dr_lead_barrier(c, nullptr, timeout_ms, answer,
+                           err)); /* only a confirmed leader may decide */
     DR_TRY(check_newcomer(c, &p, err));
     DR_TRY(dr_node_add(c->node, p.id, p.raft, wait_ms, answer, err));
     DR_TRY(dr_entry_peer(&p, &entry, err));
@@ -184,7 +184,7 @@ static enum dr_code lead_join(struct dr_cluster *c, const json_t *body, uint64_t
 
 void dr_member_take_in(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     json_int_t timeout_ms = dr_json_get_integer(body, "timeout_ms");
     if (timeout_ms <= 0 || timeout_ms > JOIN_MS) {
         timeout_ms = JOIN_MS;
@@ -214,15 +214,15 @@ static bool is_raft_member(struct dr_cluster *c, uint64_t id)
 void dr_cluster_remove_peer(struct dr_cluster *c, const struct dr_cluster_caller *who, uint64_t id,
                             bool is_forced, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct proposal p;
-    char *entry = NULL;
+    char *entry = nullptr;
     memset(reply, 0, sizeof *reply);
     if (!dr_reply_need_cluster(c, reply)) {
         return;
     }
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
-    bool is_listed = dr_catalog_peer(cat, id) != NULL;
+    bool is_listed = dr_catalog_peer(cat, id) != nullptr;
     bool is_last = is_listed && dr_catalog_peer_count(cat) == 1;
     enum dr_code rc = DR_OK;
     if (is_last) {
@@ -231,7 +231,7 @@ void dr_cluster_remove_peer(struct dr_cluster *c, const struct dr_cluster_caller
     } else if (is_listed || !is_raft_member(c, id)) {
         rc = dr_entry_remove_peer(cat, id, is_forced, &entry, &err);
     }
-    if (rc != DR_OK || entry != NULL) {
+    if (rc != DR_OK || entry != nullptr) {
         if (!dr_propose_for(c, who, entry, rc, &err, &p, reply)) {
             return;
         }
@@ -245,13 +245,13 @@ void dr_cluster_remove_peer(struct dr_cluster *c, const struct dr_cluster_caller
     }
     dr_log(c->log, DR_LOG_INFO, "removed a peer", "audit=yes peer=%llu force=%d by=%s",
            (unsigned long long)id, (int)is_forced,
-           who == NULL || who->who == NULL ? "unknown" : who->who);
+           who == nullptr || who->who == nullptr ? "unknown" : who->who);
     dr_reply_true(reply);
 }
 
 void dr_cluster_transfer_leader(struct dr_cluster *c, uint64_t id, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     memset(reply, 0, sizeof *reply);
     if (!dr_reply_need_cluster(c, reply)) {
         return;
@@ -298,7 +298,7 @@ static enum dr_code find_commit(struct dr_cluster *c, uint64_t *index_out, struc
 uint64_t dr_member_leader(struct dr_cluster *c)
 {
     uint64_t id = 0;
-    return dr_node_wait_leader(c->node, 0, &id, NULL) == DR_OK ? id : 0;
+    return dr_node_wait_leader(c->node, 0, &id, nullptr) == DR_OK ? id : 0;
 }
 
 enum dr_code dr_member_sync(struct dr_cluster *c, struct dr_err *err)
@@ -312,7 +312,7 @@ enum dr_code dr_member_sync(struct dr_cluster *c, struct dr_err *err)
  */
 void dr_cluster_recover(struct dr_cluster *c, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     memset(reply, 0, sizeof *reply);
     if (!dr_reply_need_cluster(c, reply)) {
         return;

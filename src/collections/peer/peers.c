@@ -16,11 +16,11 @@ static struct http_spare *borrow_http(struct dr_cluster *c, struct dr_err *err)
 {
     (void)pthread_mutex_lock(&c->http_lock);
     struct http_spare *spare = c->http;
-    if (spare != NULL) {
+    if (spare != nullptr) {
         c->http = spare->next;
     }
     (void)pthread_mutex_unlock(&c->http_lock);
-    if (spare != NULL) {
+    if (spare != nullptr) {
         return spare;
     }
     spare = dr_calloc(1, sizeof *spare);
@@ -29,7 +29,7 @@ static struct http_spare *borrow_http(struct dr_cluster *c, struct dr_err *err)
     enum dr_code rc = dr_http_create(&config, &spare->http, err);
     if (rc != DR_OK) {
         dr_free(spare);
-        return NULL;
+        return nullptr;
     }
     return spare;
 }
@@ -50,7 +50,7 @@ static void return_http(struct dr_cluster *c, struct http_spare *spare)
 
 void dr_peers_fini(struct dr_cluster *c)
 {
-    while (c->http != NULL) {
+    while (c->http != nullptr) {
         DR_AUTO(free) struct http_spare *spare = c->http;
         c->http = spare->next;
         dr_http_destroy(spare->http);
@@ -71,29 +71,30 @@ static void read_frame(struct peer_call *call, const json_t *frame)
         fail_call(call, DR_HTTP_BROKEN, "the answer has no class: is this a drover peer?");
         return;
     }
-    dr_copy_text(call->reply.message, sizeof call->reply.message, message == NULL ? "" : message);
+    dr_copy_text(call->reply.message, sizeof call->reply.message,
+                 message == nullptr ? "" : message);
     call->reply.result = json_incref(json_object_get(frame, "result"));
     call->failure = DR_HTTP_NONE;
 }
 
 static void read_answer(struct peer_call *call, struct dr_http_answer *a)
 {
-    DR_AUTO(json) json_t *j = NULL;
-    struct dr_err err = {0};
+    DR_AUTO(json) json_t *j = nullptr;
+    struct dr_err err = {};
     if (a->failure != DR_HTTP_NONE) {
         fail_call(call, a->failure, a->detail);
     } else if (a->status != 200) {
         fail_call(call, DR_HTTP_BROKEN, "");
         (void)snprintf(call->detail, sizeof call->detail, "HTTP status %u: %.200s", a->status,
                        a->detail);
-    } else if (dr_json_parse_upto("answer", a->body == NULL ? "" : a->body, a->body_bytes,
+    } else if (dr_json_parse_upto("answer", a->body == nullptr ? "" : a->body, a->body_bytes,
                                   PEER_ANSWER_BYTES_MAX, &j, &err) != DR_OK) {
         fail_call(call, DR_HTTP_BROKEN, err.msg);
     } else {
         read_frame(call, json_object_get(j, "result"));
     }
     dr_free(a->body);
-    a->body = NULL;
+    a->body = nullptr;
 }
 
 static enum dr_code start_call(struct dr_cluster *c, struct dr_http *http, struct peer_call *call,
@@ -101,7 +102,7 @@ static enum dr_code start_call(struct dr_cluster *c, struct dr_http *http, struc
 {
     DR_AUTO(free) char *url = dr_asprintf("%s/internal/%s", call->uri, call->name);
     DR_AUTO(free) char *text = dr_json_text(call->body);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     const struct dr_http_request request = {.method = "POST",
@@ -120,16 +121,16 @@ static enum dr_code start_call(struct dr_cluster *c, struct dr_http *http, struc
 static void ask_http(struct dr_cluster *c, struct peer_call *call, uint32_t count,
                      uint64_t timeout_ms)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)timeout_ms;
     struct http_spare *spare = borrow_http(c, &err);
     for (uint32_t i = 0; i < count; i++) {
         fail_call(&call[i], DR_HTTP_TIMEOUT, "no answer in time");
-        if (spare == NULL || start_call(c, spare->http, &call[i], timeout_ms, &err) != DR_OK) {
+        if (spare == nullptr || start_call(c, spare->http, &call[i], timeout_ms, &err) != DR_OK) {
             fail_call(&call[i], DR_HTTP_CONNECT, err.msg);
         }
     }
-    while (spare != NULL && dr_http_open_count(spare->http) > 0) {
+    while (spare != nullptr && dr_http_open_count(spare->http) > 0) {
         struct dr_http_answer a;
         bool has = false;
         dr_mono_ms left = until - dr_mono_now();
@@ -143,7 +144,7 @@ static void ask_http(struct dr_cluster *c, struct peer_call *call, uint32_t coun
             read_answer(a.tag, &a);
         }
     }
-    if (spare != NULL) {
+    if (spare != nullptr) {
         return_http(c, spare);
     }
 }
@@ -153,7 +154,7 @@ void dr_peers_ask(struct dr_cluster *c, struct peer_call *call, uint32_t count, 
     if (count == 0) {
         return;
     }
-    if (c->tuning.ask != NULL) {
+    if (c->tuning.ask != nullptr) {
         c->tuning.ask(c->tuning.ask_arg, c, call, count, timeout_ms);
         return;
     }
@@ -164,7 +165,7 @@ void dr_peers_address(const struct dr_catalog *cat, uint64_t peer_id, struct pee
 {
     const struct dr_peer *p = dr_catalog_peer(cat, peer_id);
     call->peer_id = peer_id;
-    dr_copy_text(call->uri, sizeof call->uri, p == NULL ? "" : p->uri);
+    dr_copy_text(call->uri, sizeof call->uri, p == nullptr ? "" : p->uri);
 }
 
 enum dr_code dr_peers_judge(const struct peer_call *call, struct dr_err *err)
@@ -188,7 +189,7 @@ void dr_peers_call_fini(struct peer_call *call, uint32_t count)
 
 void dr_peers_free(struct peer_call *call, uint32_t count)
 {
-    if (call != NULL) {
+    if (call != nullptr) {
         dr_peers_call_fini(call, count);
         dr_free(call);
     }
@@ -224,7 +225,7 @@ uint32_t dr_peers_settle(struct dr_cluster *c, uint64_t index, uint64_t timeout_
         json_pack("{s:I, s:I}", "index", (json_int_t)index, "timeout_ms", (json_int_t)wait_ms);
     struct peer_call *call = dr_peers_ask_all(c, "commit", body, wait_ms + 500, &count);
     for (uint32_t i = 0; i < count; i++) {
-        if (dr_peers_judge(&call[i], NULL) != DR_OK) {
+        if (dr_peers_judge(&call[i], nullptr) != DR_OK) {
             behind++;
             dr_log(c->log, DR_LOG_WARN, "a peer has not applied a change yet",
                    "peer=%llu index=%llu why=%s", (unsigned long long)call[i].peer_id,
@@ -247,9 +248,9 @@ bool dr_cluster_ask_commit(struct dr_cluster *c, const struct dr_node_status *s,
     struct peer_call call = {.name = "commit", .body = json_pack("{s:i}", "index", 0)};
     dr_peers_address(cat, s->leader_id, &call);
     bool is_there = false;
-    if (call.body != NULL && call.uri[0] != '\0') {
+    if (call.body != nullptr && call.uri[0] != '\0') {
         dr_peers_ask(c, &call, 1, PEER_LOOK_MS);
-        is_there = dr_peers_judge(&call, NULL) == DR_OK;
+        is_there = dr_peers_judge(&call, nullptr) == DR_OK;
         *out = dr_json_get_count(call.reply.result, "commit");
     }
     dr_peers_call_fini(&call, 1);

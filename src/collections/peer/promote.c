@@ -26,7 +26,7 @@ static const struct dr_metric_family promotion_seconds = {
 /* A leader that a quorum confirms. */
 static bool check_quorum(struct dr_cluster *c, uint64_t timeout_ms, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     DR_AUTO(json) json_t *body = json_object();
     enum dr_code rc = dr_lead_or_ask(c, "barrier", body, timeout_ms, dr_lead_barrier, &err);
     if (rc != DR_OK) {
@@ -38,7 +38,7 @@ static bool check_quorum(struct dr_cluster *c, uint64_t timeout_ms, struct dr_cl
 
 static bool judge_hello(const struct peer_call *call, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (dr_peers_judge(call, &err) != DR_OK || !dr_json_get_flag(call->reply.result, "is_well")) {
         dr_reply_fail(reply, DR_CLASS_UNAVAILABLE,
                       "all peers have to be reachable for a promotion: %s",
@@ -90,11 +90,11 @@ static bool check_peers(struct dr_cluster *c, uint64_t timeout_ms, struct dr_clu
 
 static bool read_key(const json_t *body, struct dr_shard_key *key, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const json_t *given = json_object_get(body, "default_shard_key");
     memset(key, 0, sizeof *key);
     dr_copy_text(key->text, sizeof key->text, "default");
-    if (given == NULL || json_is_null(given)) {
+    if (given == nullptr || json_is_null(given)) {
         return true;
     }
     if (dr_shard_key_from_json(given, "default_shard_key", key, &err) != DR_OK) {
@@ -109,27 +109,27 @@ static bool read_key(const json_t *body, struct dr_shard_key *key, struct dr_clu
 static char *validate(struct dr_cluster *c, const char *collection, const json_t *body,
                       dr_mono_ms until, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    char *entry = NULL;
+    struct dr_err err = {};
+    char *entry = nullptr;
     struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_reply_find(cat, collection, reply);
-    bool is_auto = info != NULL && info->method == DR_SHARDING_AUTO;
-    bool is_found = info != NULL;
+    bool is_auto = info != nullptr && info->method == DR_SHARDING_AUTO;
+    bool is_found = info != nullptr;
     dr_catalog_unref(cat);
     if (!is_found) {
-        return NULL;
+        return nullptr;
     }
     dr_mono_ms left = until - dr_mono_now();
     uint64_t wait_ms = left < 1 ? 1 : (uint64_t)left;
     if (is_auto && (!check_peers(c, wait_ms, reply) || !check_quorum(c, wait_ms, reply))) {
-        return NULL;
+        return nullptr;
     }
     cat = dr_cluster_catalog(c);
     enum dr_code rc = dr_entry_promote(cat, collection, body, &entry, &err);
     dr_catalog_unref(cat);
     if (rc != DR_OK) {
         dr_reply_err(reply, &err);
-        return NULL;
+        return nullptr;
     }
     return entry;
 }
@@ -141,15 +141,15 @@ static void give_result(struct dr_cluster *c, const char *collection, bool is_pr
 {
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_reply_find(cat, collection, reply);
-    if (info != NULL && info->has_default_key) {
+    if (info != nullptr && info->has_default_key) {
         const struct dr_key_ring *ring = dr_collection_ring(info, &info->default_key);
         json_t *j =
             json_pack("{s:b, s:I, s:I, s:s}", "promoted", (int)is_promoted, "shards",
-                      (json_int_t)(ring == NULL ? 0 : ring->shard_count), "shard_number",
+                      (json_int_t)(ring == nullptr ? 0 : ring->shard_count), "shard_number",
                       (json_int_t)info->shard_number, "shard_number_means", "shards per key");
         dr_json_put(&j, "default_shard_key", dr_shard_key_to_json(&info->default_key));
         dr_reply_give(reply, j);
-    } else if (info != NULL) {
+    } else if (info != nullptr) {
         dr_reply_fail(reply, DR_CLASS_BAD_REQUEST,
                       "collection `%s` was promoted and has been changed again since", collection);
     }
@@ -168,7 +168,7 @@ static void audit(struct dr_cluster *c, const char *collection, const struct dr_
            "audit=yes collection=%s key=%s by=%s changed=%d index=%llu ms=%lld", collection,
            dr_shard_key_print(key, print, sizeof print), who, (int)is_promoted,
            (unsigned long long)index, (long long)(dr_mono_now() - begin));
-    dr_metric_see(dr_metrics_get(c->metrics, &promotion_seconds, NULL),
+    dr_metric_see(dr_metrics_get(c->metrics, &promotion_seconds, nullptr),
                   (double)(dr_mono_now() - begin) / 1000.0);
 }
 
@@ -178,26 +178,26 @@ static bool run_promotion(struct dr_cluster *c, const struct dr_cluster_caller *
                           struct proposal *out, struct dr_cluster_reply *reply)
 {
     struct dr_shard_key key;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)dr_caller_timeout(who);
     if (!read_key(body, &key, reply)) {
         return false;
     }
     dr_promotions_aim(c, number, &key);
     char *entry = validate(c, collection, body, until, reply);
-    if (entry == NULL) {
+    if (entry == nullptr) {
         return false;
     }
     dr_promotions_enter(c, number, PROMOTION_PROPOSING);
     dr_fault_point("cluster.promote.before_propose");
     dr_mono_ms left = until - dr_mono_now();
-    struct dr_cluster_caller rest = {.who = who == NULL ? NULL : who->who,
+    struct dr_cluster_caller rest = {.who = who == nullptr ? nullptr : who->who,
                                      .timeout_ms = left < 1 ? 1 : (uint64_t)left};
     if (!dr_propose_for(c, &rest, entry, DR_OK, &err, out, reply)) {
         return false;
     }
     json_decref(out->result.value);
-    out->result.value = NULL;
+    out->result.value = nullptr;
     dr_promotions_enter(c, number, PROMOTION_SETTLING);
     dr_fault_point("cluster.promote.before_settle");
     left = until - dr_mono_now();
@@ -208,10 +208,10 @@ static bool run_promotion(struct dr_cluster *c, const struct dr_cluster_caller *
 void dr_cluster_promote(struct dr_cluster *c, const struct dr_cluster_caller *who,
                         const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct proposal p = {0};
+    struct proposal p = {};
     struct dr_shard_key key;
     dr_mono_ms begin = dr_mono_now();
-    const char *name = who == NULL || who->who == NULL ? "unknown" : who->who;
+    const char *name = who == nullptr || who->who == nullptr ? "unknown" : who->who;
     memset(reply, 0, sizeof *reply);
     if (!dr_reply_need_cluster(c, reply)) {
         count_outcome(c, "refused");
@@ -235,7 +235,7 @@ void dr_cluster_promote(struct dr_cluster *c, const struct dr_cluster_caller *wh
     }
     dr_promotions_close(c, number, PROMOTION_DONE, p.result.changed, p.index, "");
     count_outcome(c, p.result.changed ? "promoted" : "unchanged");
-    struct dr_cluster_reply ignored = {0};
+    struct dr_cluster_reply ignored = {};
     if (read_key(body, &key, &ignored)) {
         audit(c, collection, &key, name, p.result.changed, p.index, begin);
     }

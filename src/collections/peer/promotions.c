@@ -43,19 +43,19 @@ static void show_running(struct dr_cluster *c)
         running += c->promotion[i].is_used && c->promotion[i].ended == 0;
     }
     (void)pthread_mutex_unlock(&c->lock);
-    dr_metric_set(dr_metrics_get(c->metrics, &promotions_running, NULL), running);
+    dr_metric_set(dr_metrics_get(c->metrics, &promotions_running, nullptr), running);
 }
 
 /* Reuses the slot of the oldest finished promotion. NULL: all are running. */
 static struct promotion *find_position(struct dr_cluster *c)
 {
-    struct promotion *position = NULL;
+    struct promotion *position = nullptr;
     for (unsigned i = 0; i < PROMOTIONS_KEPT; i++) {
         struct promotion *p = &c->promotion[i];
         if (!p->is_used) {
             return p;
         }
-        if (p->ended != 0 && (position == NULL || p->number < position->number)) {
+        if (p->ended != 0 && (position == nullptr || p->number < position->number)) {
             position = p;
         }
     }
@@ -75,10 +75,10 @@ static struct promotion *find_record(struct dr_cluster *c, uint64_t number)
 /* The newest one that is older than `number`, or NULL. */
 static const struct promotion *find_before(const struct dr_cluster *c, uint64_t number)
 {
-    const struct promotion *found = NULL;
+    const struct promotion *found = nullptr;
     for (unsigned i = 0; i < PROMOTIONS_KEPT; i++) {
         const struct promotion *p = &c->promotion[i];
-        if (p->is_used && p->number < number && (found == NULL || p->number > found->number)) {
+        if (p->is_used && p->number < number && (found == nullptr || p->number > found->number)) {
             found = p;
         }
     }
@@ -108,7 +108,7 @@ static char *render_all(struct dr_cluster *c)
     DR_AUTO(json) json_t *list = json_array();
     (void)pthread_mutex_lock(&c->lock);
     const struct promotion *p = find_before(c, UINT64_MAX);
-    for (; p != NULL; p = find_before(c, p->number)) {
+    for (; p != nullptr; p = find_before(c, p->number)) {
         dr_json_push(&list, render_one(p));
     }
     (void)pthread_mutex_unlock(&c->lock);
@@ -119,12 +119,12 @@ static char *render_all(struct dr_cluster *c)
 /* The lock keeps an older text from overwriting a newer one. */
 static void save(struct dr_cluster *c)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     (void)pthread_mutex_lock(&c->record_lock);
     DR_AUTO(free) char *path = make_path(c);
     DR_AUTO(free) char *text = render_all(c);
     enum dr_code rc =
-        text == NULL ? dr_fail_nomem(&err) : dr_file_replace(path, text, strlen(text), &err);
+        text == nullptr ? dr_fail_nomem(&err) : dr_file_replace(path, text, strlen(text), &err);
     (void)pthread_mutex_unlock(&c->record_lock);
     if (rc != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN, "the record of promotions was not written", &err);
@@ -150,7 +150,7 @@ static enum dr_code read_one(const json_t *j, struct promotion *p, struct dr_err
     const char *by = "";
     const char *phase = "";
     const char *error = "";
-    const json_t *key = NULL;
+    const json_t *key = nullptr;
     memset(p, 0, sizeof *p);
     dr_jr_init(&r, j, RECORD_NAME, err);
     (void)dr_jr_u64(&r, "id", true, 1, (uint64_t)INT64_MAX, &p->number);
@@ -189,10 +189,10 @@ static enum dr_code read_one(const json_t *j, struct promotion *p, struct dr_err
 static enum dr_code read_all(struct dr_cluster *c, const char *text, size_t bytes,
                              struct dr_err *err)
 {
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     struct dr_jr r;
     uint64_t format = 0;
-    const json_t *list = NULL;
+    const json_t *list = nullptr;
     DR_TRY(dr_json_parse(RECORD_NAME, text, bytes, &j, err));
     dr_jr_init(&r, j, RECORD_NAME, err);
     (void)dr_jr_u64(&r, "v", true, 1, RECORD_FORMAT, &format);
@@ -210,7 +210,7 @@ static enum dr_code read_all(struct dr_cluster *c, const char *text, size_t byte
 
 static enum dr_code load_record(struct dr_cluster *c, const char *path, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     size_t bytes = 0;
     DR_TRY(dr_file_load(path, RECORD_BYTES_MAX, &text, &bytes, err));
     return read_all(c, text, bytes, err);
@@ -218,7 +218,7 @@ static enum dr_code load_record(struct dr_cluster *c, const char *path, struct d
 
 void dr_promotions_load(struct dr_cluster *c)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     DR_AUTO(free) char *path = make_path(c);
     const bool is_missing = access(path, F_OK) != 0 && errno == ENOENT;
     if (!is_missing && load_record(c, path, &err) != DR_OK) {
@@ -238,13 +238,13 @@ uint64_t dr_promotions_open(struct dr_cluster *c, const char *collection, const 
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
     (void)pthread_mutex_lock(&c->lock);
     struct promotion *p = find_position(c);
-    if (p != NULL) {
+    if (p != nullptr) {
         memset(p, 0, sizeof *p);
         p->is_used = true;
         p->number = number = ++c->promotion_count;
         p->started = dr_wall_now();
         dr_copy_text(p->collection, sizeof p->collection, collection);
-        dr_copy_text(p->uuid, sizeof p->uuid, info == NULL ? "" : info->uuid);
+        dr_copy_text(p->uuid, sizeof p->uuid, info == nullptr ? "" : info->uuid);
         dr_copy_text(p->who, sizeof p->who, who);
         dr_copy_text(p->key.text, sizeof p->key.text, "default");
     }
@@ -307,10 +307,10 @@ static json_t *shape_record(const struct promotion *p)
 static json_t *shape_known(const struct dr_collection_info *info)
 {
     json_t *key = dr_shard_key_to_json(&info->default_key);
-    return key == NULL ? NULL
-                       : json_pack("{s:s, s:s, s:b, s:o, s:n, s:n, s:n}", "collection", info->name,
-                                   "phase", "done", "promoted", 1, "default_shard_key", key,
-                                   "started", "ended", "error");
+    return key == nullptr ? nullptr
+                          : json_pack("{s:s, s:s, s:b, s:o, s:n, s:n, s:n}", "collection",
+                                      info->name, "phase", "done", "promoted", 1,
+                                      "default_shard_key", key, "started", "ended", "error");
 }
 
 /* Whether the record is about that collection, under any name. A record without a uuid is about a
@@ -323,8 +323,8 @@ static bool is_about(const struct promotion *p, const struct dr_collection_info 
 static bool is_wanted(const struct promotion *p, const char *collection,
                       const struct dr_collection_info *info)
 {
-    return collection == NULL || strcmp(collection, p->collection) == 0 ||
-           (info != NULL && is_about(p, info));
+    return collection == nullptr || strcmp(collection, p->collection) == 0 ||
+           (info != nullptr && is_about(p, info));
 }
 
 static bool has_done(const struct dr_cluster *c, const struct dr_collection_info *info)
@@ -345,18 +345,18 @@ void dr_cluster_promotions(struct dr_cluster *c, const struct dr_cluster_caller 
     memset(reply, 0, sizeof *reply);
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info =
-        collection == NULL ? NULL : dr_catalog_find(cat, collection);
+        collection == nullptr ? nullptr : dr_catalog_find(cat, collection);
     json_t *list = json_array();
     (void)pthread_mutex_lock(&c->lock);
     const struct promotion *p = find_before(c, UINT64_MAX);
-    for (; p != NULL; p = find_before(c, p->number)) {
+    for (; p != nullptr; p = find_before(c, p->number)) {
         if (is_wanted(p, collection, info)) {
             dr_json_push(&list, shape_record(p));
         }
     }
     for (uint32_t i = 0; i < dr_catalog_collection_count(cat); i++) {
         const struct dr_collection_info *one = dr_catalog_collection_at(cat, i);
-        bool is_due = one->has_default_key && (collection == NULL || one == info);
+        bool is_due = one->has_default_key && (collection == nullptr || one == info);
         if (is_due && !has_done(c, one)) {
             dr_json_push(&list, shape_known(one));
         }

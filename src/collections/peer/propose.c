@@ -30,7 +30,7 @@ static enum dr_code read_forwarded(const json_t *j, struct proposal *out, uint64
         return dr_fail(err, DR_UNKNOWN, "the leader's answer cannot be read");
     }
     if (code != DR_OK) {
-        return dr_fail(err, code, "%s", message == NULL ? "" : message);
+        return dr_fail(err, code, "%s", message == nullptr ? "" : message);
     }
     if (!dr_code_parse(dr_json_get_text(j, "result_code"), &result)) {
         return dr_fail(err, DR_UNKNOWN, "the leader's answer cannot be read");
@@ -38,7 +38,8 @@ static enum dr_code read_forwarded(const json_t *j, struct proposal *out, uint64
     out->index = dr_json_get_count(j, "index");
     out->result.code = result;
     out->result.changed = dr_json_get_flag(j, "changed");
-    dr_copy_text(out->result.message, sizeof out->result.message, message == NULL ? "" : message);
+    dr_copy_text(out->result.message, sizeof out->result.message,
+                 message == nullptr ? "" : message);
     out->result.value = json_incref(json_object_get(j, "value"));
     return DR_OK;
 }
@@ -57,7 +58,7 @@ static enum dr_code forward(struct dr_cluster *c, uint64_t leader_id, const char
                        leader_id);
     }
     call.body = json_pack("{s:s, s:I}", "entry", entry, "timeout_ms", (json_int_t)timeout_ms);
-    if (call.body == NULL) {
+    if (call.body == nullptr) {
         return dr_fail_text(err);
     }
     dr_peers_ask(c, &call, 1, (uint64_t)timeout_ms + ANSWER_GRACE_MS);
@@ -98,7 +99,7 @@ static enum dr_code try_once(struct dr_cluster *c, const char *entry, dr_mono_ms
     enum dr_code waited = dr_node_wait_applied(c->node, out->index, time_left(until), err);
     if (waited != DR_OK) {
         json_decref(out->result.value);
-        out->result.value = NULL;
+        out->result.value = nullptr;
         return dr_fail(err, DR_UNKNOWN, "committed, but not applied here in time");
     }
     return DR_OK;
@@ -143,7 +144,7 @@ bool dr_propose_for(struct dr_cluster *c, const struct dr_cluster_caller *who, c
                     enum dr_code made, const struct dr_err *made_err, struct proposal *out,
                     struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     uint64_t timeout_ms = dr_caller_timeout(who);
     memset(out, 0, sizeof *out);
     if (made != DR_OK) {
@@ -169,7 +170,7 @@ bool dr_propose_for(struct dr_cluster *c, const struct dr_cluster_caller *who, c
         (void)dr_fail(&err, out->result.code, "%s", out->result.message);
         dr_reply_err(reply, &err);
         json_decref(out->result.value);
-        out->result.value = NULL;
+        out->result.value = nullptr;
         return false;
     }
     return true;
@@ -178,10 +179,10 @@ bool dr_propose_for(struct dr_cluster *c, const struct dr_cluster_caller *who, c
 void dr_propose_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
     struct dr_node_answer answer;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const char *entry = dr_json_get_text(body, "entry");
     json_int_t timeout_ms = dr_json_get_integer(body, "timeout_ms");
-    if (entry == NULL || timeout_ms <= 0 || timeout_ms > INT32_MAX) {
+    if (entry == nullptr || timeout_ms <= 0 || timeout_ms > INT32_MAX) {
         dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "propose: entry and timeout_ms are needed");
         return;
     }
@@ -225,7 +226,7 @@ void dr_lead_here(struct dr_cluster *c, const json_t *body, leader_fn *here,
                   struct dr_cluster_reply *reply)
 {
     struct dr_node_answer answer;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     memset(&answer, 0, sizeof answer);
     json_int_t timeout_ms = dr_json_get_integer(body, "timeout_ms");
     if (timeout_ms <= 0 || timeout_ms > INT32_MAX) {
@@ -250,7 +251,7 @@ static enum dr_code ask_leader(struct dr_cluster *c, uint64_t leader_id, const c
     }
     call.body = json_copy((json_t *)body);
     dr_json_put(&call.body, "timeout_ms", json_integer((json_int_t)timeout_ms));
-    if (call.body == NULL) {
+    if (call.body == nullptr) {
         return dr_fail_text(err);
     }
     dr_peers_ask(c, &call, 1, (uint64_t)timeout_ms + ANSWER_GRACE_MS);
@@ -264,7 +265,7 @@ static enum dr_code ask_leader(struct dr_cluster *c, uint64_t leader_id, const c
         const char *message = dr_json_get_text(call.reply.result, "message");
         enum dr_code code = DR_UNKNOWN;
         (void)dr_code_parse(dr_json_get_text(call.reply.result, "code"), &code);
-        rc = code == DR_OK ? DR_OK : dr_fail(err, code, "%s", message == NULL ? "" : message);
+        rc = code == DR_OK ? DR_OK : dr_fail(err, code, "%s", message == nullptr ? "" : message);
     }
     dr_peers_call_fini(&call, 1);
     json_decref(call.body);

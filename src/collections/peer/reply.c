@@ -29,7 +29,7 @@ const char *dr_class_name(enum dr_cluster_class cls)
 
 bool dr_class_parse(const char *name, enum dr_cluster_class *out)
 {
-    for (unsigned i = 0; name != NULL && i < CLASS_COUNT; i++) {
+    for (unsigned i = 0; name != nullptr && i < CLASS_COUNT; i++) {
         if (strcmp(classes[i].name, name) == 0) {
             *out = (enum dr_cluster_class)i;
             return true;
@@ -41,7 +41,7 @@ bool dr_class_parse(const char *name, enum dr_cluster_class *out)
 void dr_cluster_reply_fini(struct dr_cluster_reply *r)
 {
     json_decref(r->result);
-    r->result = NULL;
+    r->result = nullptr;
 }
 
 void dr_reply_fail(struct dr_cluster_reply *r, enum dr_cluster_class cls, const char *fmt, ...)
@@ -52,7 +52,7 @@ void dr_reply_fail(struct dr_cluster_reply *r, enum dr_cluster_class cls, const 
     (void)vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
     json_decref(r->result);
-    r->result = NULL;
+    r->result = nullptr;
     r->class = cls;
     (void)snprintf(r->message, sizeof r->message, "%s%s", classes[cls].prefix, text);
 }
@@ -107,7 +107,7 @@ void dr_reply_err(struct dr_cluster_reply *r, const struct dr_err *err)
 
 void dr_reply_give(struct dr_cluster_reply *r, json_t *result)
 {
-    if (result == NULL) {
+    if (result == nullptr) {
         dr_reply_fail(r, DR_CLASS_SERVICE, "%s", dr_code_text(DR_NOMEM));
         return;
     }
@@ -142,7 +142,7 @@ const struct dr_collection_info *dr_reply_find(const struct dr_catalog *cat, con
                                                struct dr_cluster_reply *r)
 {
     const struct dr_collection_info *info = dr_catalog_find(cat, name);
-    if (info == NULL) {
+    if (info == nullptr) {
         dr_reply_fail(r, DR_CLASS_NOT_FOUND, "Collection `%s` doesn't exist!", name);
     }
     return info;
@@ -150,5 +150,5 @@ const struct dr_collection_info *dr_reply_find(const struct dr_catalog *cat, con
 
 bool dr_shape_set(json_t *j, const char *name, json_t *value)
 {
-    return value != NULL && json_object_set_new(j, name, value) == 0;
+    return value != nullptr && json_object_set_new(j, name, value) == 0;
 }

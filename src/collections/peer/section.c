@@ -22,7 +22,7 @@ enum dr_code dr_cluster_read(struct dr_cluster *c, const struct dr_cluster_calle
                              struct dr_catalog **out, struct dr_err *err)
 {
     enum dr_code rc = catch_up(c, dr_caller_timeout(who), err);
-    *out = rc == DR_OK ? dr_cluster_catalog(c) : NULL;
+    *out = rc == DR_OK ? dr_cluster_catalog(c) : nullptr;
     return rc;
 }
 
@@ -40,7 +40,7 @@ static enum dr_code check_peers(struct dr_cluster *c, struct dr_err *err)
             const struct dr_peer *p = dr_catalog_peer_at(cat, i);
             old_id = p->format < c->section->format && p->id != c->id ? p->id : old_id;
         }
-        bool is_self_old = self == NULL || self->format < c->section->format;
+        bool is_self_old = self == nullptr || self->format < c->section->format;
         dr_catalog_unref(cat);
         if (is_good) {
             return DR_OK;
@@ -66,11 +66,11 @@ enum dr_code dr_cluster_change_section(struct dr_cluster *c, const json_t *entry
     if (!json_is_object(entry)) {
         return dr_fail(err, DR_INPUT, "a catalog entry is a JSON object");
     }
-    struct proposal made = {0};
+    struct proposal made = {};
     DR_AUTO(json) json_t *whole = json_pack("{s:i}", "v", (int)c->section->format);
     DR_AUTO(free)
-    char *text = json_object_update(whole, (json_t *)entry) == 0 ? dr_json_text(whole) : NULL;
-    if (text == NULL) {
+    char *text = json_object_update(whole, (json_t *)entry) == 0 ? dr_json_text(whole) : nullptr;
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(catch_up(c, DR_CLUSTER_TIMEOUT_MS, err));

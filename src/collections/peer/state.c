@@ -44,7 +44,7 @@ void dr_keeper_wake(struct dr_cluster *c)
 
 uint64_t dr_caller_timeout(const struct dr_cluster_caller *who)
 {
-    return who == NULL || who->timeout_ms == 0 ? DR_CLUSTER_TIMEOUT_MS : who->timeout_ms;
+    return who == nullptr || who->timeout_ms == 0 ? DR_CLUSTER_TIMEOUT_MS : who->timeout_ms;
 }
 
 /* --- versions of points: milliseconds and a counter, never backwards --- */

@@ -26,18 +26,18 @@ enum dr_code dr_change_make_doc(const json_t *vector, const json_t *payload, str
                                 struct dr_err *err)
 {
     DR_AUTO(json) json_t *doc = json_object();
-    if (payload != NULL && !json_is_null(payload) && !json_is_object(payload)) {
+    if (payload != nullptr && !json_is_null(payload) && !json_is_object(payload)) {
         return dr_fail(err, DR_INPUT, "payload: expected an object");
     }
-    if (vector != NULL && !json_is_null(vector)) {
+    if (vector != nullptr && !json_is_null(vector)) {
         (void)json_object_set(doc, "vector", (json_t *)vector);
     }
-    if (payload != NULL && !json_is_null(payload)) {
+    if (payload != nullptr && !json_is_null(payload)) {
         (void)json_object_set(doc, "payload", (json_t *)payload);
     }
     op->owned_doc = dr_json_text(doc);
     op->doc = op->owned_doc;
-    if (op->doc == NULL) {
+    if (op->doc == nullptr) {
         return dr_fail_text(err);
     }
     if (strlen(op->doc) > POINT_BYTES_MAX) {
@@ -52,7 +52,7 @@ static enum dr_code read_points(const struct dr_collection_info *info, const jso
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *p = json_array_get(list, i);
-        if (!json_is_object(p) || json_object_get(p, "id") == NULL) {
+        if (!json_is_object(p) || json_object_get(p, "id") == nullptr) {
             return dr_fail(err, DR_INPUT, "points[%zu]: expected an object with an id", i);
         }
         DR_TRY(read_id(json_object_get(p, "id"), "points: id", &op[i], err));
@@ -66,19 +66,19 @@ static enum dr_code read_points(const struct dr_collection_info *info, const jso
 /* Columns instead of rows. Named vectors come as an object of lists. */
 static enum dr_code batch_vector(const json_t *vectors, size_t i, json_t **out, struct dr_err *err)
 {
-    *out = NULL;
-    if (vectors == NULL || json_is_null(vectors)) {
+    *out = nullptr;
+    if (vectors == nullptr || json_is_null(vectors)) {
         return DR_OK;
     }
     if (json_is_array(vectors)) {
         *out = json_incref(json_array_get(vectors, i));
-        return *out == NULL ? dr_fail(err, DR_INPUT, "batch.vectors: shorter than ids") : DR_OK;
+        return *out == nullptr ? dr_fail(err, DR_INPUT, "batch.vectors: shorter than ids") : DR_OK;
     }
     DR_AUTO(json) json_t *named = json_object();
     json_t *from = (json_t *)vectors; /* jansson's iterator only reads through it */
-    for (void *at = json_object_iter(from); at != NULL; at = json_object_iter_next(from, at)) {
+    for (void *at = json_object_iter(from); at != nullptr; at = json_object_iter_next(from, at)) {
         json_t *one = json_array_get(json_object_iter_value(at), i);
-        if (one == NULL) {
+        if (one == nullptr) {
             return dr_fail(err, DR_INPUT, "batch.vectors.%.64s: shorter than ids",
                            json_object_iter_key(at));
         }
@@ -93,12 +93,12 @@ static enum dr_code read_batch(const struct dr_collection_info *info, const json
 {
     const json_t *ids = json_object_get(batch, "ids");
     const json_t *payloads = json_object_get(batch, "payloads");
-    if (payloads != NULL && !json_is_null(payloads) &&
+    if (payloads != nullptr && !json_is_null(payloads) &&
         json_array_size(payloads) != json_array_size(ids)) {
         return dr_fail(err, DR_INPUT, "batch.payloads: expected as many as ids");
     }
     for (size_t i = 0; i < json_array_size(ids); i++) {
-        DR_AUTO(json) json_t *vector = NULL;
+        DR_AUTO(json) json_t *vector = nullptr;
         DR_TRY(read_id(json_array_get(ids, i), "batch.ids", &op[i], err));
         DR_TRY(batch_vector(json_object_get(batch, "vectors"), i, &vector, err));
         DR_TRY(dr_vectors_check(info, vector, err));
@@ -115,10 +115,10 @@ static enum dr_code read_ids(const struct dr_collection_info *info, const json_t
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < change->count; i++) {
         trial.point = json_array_get(list, i);
-        bool is_record = change->edit != NULL && json_is_object(trial.point);
+        bool is_record = change->edit != nullptr && json_is_object(trial.point);
         rc = read_id(is_record ? json_object_get(trial.point, "id") : trial.point, "points",
                      &change->op[i], err);
-        if (rc == DR_OK && change->edit != NULL && (i == 0 || is_record)) {
+        if (rc == DR_OK && change->edit != nullptr && (i == 0 || is_record)) {
             rc = change->edit(&trial, err);
         }
     }
@@ -132,12 +132,12 @@ static enum dr_code refuse_conditions(const json_t *body, struct dr_err *err)
     const char *mode = dr_json_get_text(body, "update_mode");
     for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++) {
         const json_t *filter = json_object_get(body, filters[i]);
-        if (filter != NULL && !json_is_null(filter)) {
+        if (filter != nullptr && !json_is_null(filter)) {
             return dr_fail(err, DR_INPUT, "%s: filters are not supported; name points by their ids",
                            filters[i]);
         }
     }
-    if (mode != NULL && strcmp(mode, "upsert") != 0) {
+    if (mode != nullptr && strcmp(mode, "upsert") != 0) {
         return dr_fail(err, DR_INPUT, "update_mode: only `upsert` is supported");
     }
     return DR_OK;
@@ -152,23 +152,23 @@ enum dr_code dr_change_read(const struct dr_collection_info *info, const json_t 
     bool is_upsert = strcmp(name, "upsert") == 0;
     *out =
         (struct point_change){.body = json_object_get(operation, name), .edit = dr_edit_find(name)};
-    if (!is_upsert && out->edit == NULL && strcmp(name, "delete") != 0) {
+    if (!is_upsert && out->edit == nullptr && strcmp(name, "delete") != 0) {
         return dr_fail(err, DR_INPUT, "operations: each must name exactly one known operation");
     }
     if (refuse_conditions(out->body, err) != DR_OK) {
         return DR_INPUT;
     }
-    const json_t *batch = is_upsert ? json_object_get(out->body, "batch") : NULL;
+    const json_t *batch = is_upsert ? json_object_get(out->body, "batch") : nullptr;
     const json_t *list =
-        batch != NULL ? json_object_get(batch, "ids") : json_object_get(out->body, "points");
+        batch != nullptr ? json_object_get(batch, "ids") : json_object_get(out->body, "points");
     size_t count = json_array_size(list);
     if (count == 0 || count > POINTS_IDS_MAX) {
         return dr_fail(err, DR_INPUT, "%s: expected a list of 1 to %d",
-                       batch != NULL ? "batch.ids" : "points", POINTS_IDS_MAX);
+                       batch != nullptr ? "batch.ids" : "points", POINTS_IDS_MAX);
     }
     out->op = dr_calloc(count, sizeof *out->op);
     out->count = count;
-    if (batch != NULL) {
+    if (batch != nullptr) {
         return read_batch(info, batch, out->op, err);
     }
     return is_upsert ? read_points(info, list, out->op, err) : read_ids(info, list, out, err);

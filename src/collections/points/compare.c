@@ -45,7 +45,7 @@ static void bound_from_json(const json_t *j, struct point_key *out)
 {
     struct dr_point_id id;
     out->len = 0;
-    if (dr_point_id_from_json(j, "id", &id, NULL) == DR_OK) {
+    if (dr_point_id_from_json(j, "id", &id, nullptr) == DR_OK) {
         dr_point_key_make(&id, out);
     }
 }
@@ -59,7 +59,7 @@ static bool take_version(void *arg, const struct point_row *row)
         return false;
     }
     r->seen++;
-    if (r->ring == NULL || dr_ring_owner(r->ring, row->hash) == r->rows->shard_id) {
+    if (r->ring == nullptr || dr_ring_owner(r->ring, row->hash) == r->rows->shard_id) {
         const uint64_t pair[] = {row->hash, row->version};
         r->digest ^= dr_siphash(pair, sizeof pair) >> 1;
         dr_json_push(&r->versions,
@@ -72,18 +72,18 @@ static bool take_version(void *arg, const struct point_row *row)
 static enum dr_code open_range(struct dr_cluster *c, const struct comparison *m, struct range *r,
                                struct dr_err *err)
 {
-    if (m->info->resharding == NULL) {
+    if (m->info->resharding == nullptr) {
         r->ring = dr_points_read_ring(m->info, dr_collection_shard(m->info, m->shard_id));
     }
     r->versions = json_array();
     enum dr_code rc = dr_shards_take(&c->shards, m->info->uuid, m->shard_id, false, &r->rows, err);
-    if (rc == DR_OK && r->rows != NULL) {
+    if (rc == DR_OK && r->rows != nullptr) {
         rc = dr_shard_versions(r->rows, &m->after, r->seen_max, take_version, r, err);
     }
     if (r->seen == r->seen_max) {
         r->upto = r->last;
     }
-    return rc == DR_OK && r->versions == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && r->versions == nullptr ? dr_fail_text(err) : rc;
 }
 
 static void close_range(struct dr_cluster *c, struct range *r)
@@ -105,7 +105,7 @@ static json_t *make_question(const struct dr_cluster *c, const struct comparison
 static enum dr_code ask(struct dr_cluster *c, const struct comparison *m, struct peer_call *call,
                         struct dr_err *err)
 {
-    if (call->body == NULL) {
+    if (call->body == nullptr) {
         return dr_fail_nomem(err);
     }
     dr_peers_call_fini(call, 1);
@@ -117,12 +117,12 @@ static enum dr_code ask(struct dr_cluster *c, const struct comparison *m, struct
 static enum dr_code store_points(struct dr_cluster *c, const struct comparison *m, json_t *points,
                                  struct dr_err *err)
 {
-    struct dr_cluster_reply reply = {0};
+    struct dr_cluster_reply reply = {};
     DR_AUTO(json)
     json_t *body =
-        dr_points_write_body(m->info, dr_catalog_index(m->cat), m->shard_id, true, NULL, 0);
+        dr_points_write_body(m->info, dr_catalog_index(m->cat), m->shard_id, true, nullptr, 0);
     dr_json_put(&body, "points", json_incref(points));
-    if (body == NULL) {
+    if (body == nullptr) {
         return dr_fail_text(err);
     }
     dr_points_write_here(c, body, &reply);
@@ -132,7 +132,7 @@ static enum dr_code store_points(struct dr_cluster *c, const struct comparison *
         return dr_fail(err, DR_IO, "shard %u could not be repaired: %s", m->shard_id,
                        reply.class == DR_CLASS_OK ? "it has left this peer" : reply.message);
     }
-    dr_metric_add(dr_metrics_get(c->metrics, &repaired_total, NULL), json_array_size(points));
+    dr_metric_add(dr_metrics_get(c->metrics, &repaired_total, nullptr), json_array_size(points));
     return DR_OK;
 }
 
@@ -194,21 +194,21 @@ static struct dr_catalog *read_question(struct dr_cluster *c, const json_t *body
     const char *uuid = dr_json_get_text(body, "uuid");
     uint64_t index = dr_json_get_count(body, "index");
     if (!dr_cluster_catch_up(c, CATCH_UP_MS) ||
-        dr_node_wait_applied(c->node, index, CATCH_UP_MS, NULL) != DR_OK) {
+        dr_node_wait_applied(c->node, index, CATCH_UP_MS, nullptr) != DR_OK) {
         dr_reply_fail(reply, DR_CLASS_UNAVAILABLE, "this peer has not caught up yet");
-        return NULL;
+        return nullptr;
     }
     struct dr_catalog *cat = dr_cluster_catalog(c);
     m->cat = cat;
-    m->info = name == NULL ? NULL : dr_catalog_find(cat, name);
+    m->info = name == nullptr ? nullptr : dr_catalog_find(cat, name);
     m->shard_id = (uint32_t)dr_json_get_integer(body, "shard_id");
     m->peer_id = dr_json_get_count(body, "from");
     bound_from_json(json_object_get(body, "after"), &m->after);
-    if (m->info == NULL || uuid == NULL || strcmp(m->info->uuid, uuid) != 0 ||
-        dr_collection_shard(m->info, m->shard_id) == NULL) {
+    if (m->info == nullptr || uuid == nullptr || strcmp(m->info->uuid, uuid) != 0 ||
+        dr_collection_shard(m->info, m->shard_id) == nullptr) {
         dr_reply_fail(reply, DR_CLASS_NOT_FOUND, "the shard to compare does not exist");
         dr_catalog_unref(cat);
-        return NULL;
+        return nullptr;
     }
     return cat;
 }
@@ -221,10 +221,10 @@ struct newer_rows {
 static bool take_newer(void *arg, const struct point_row *row)
 {
     struct newer_rows *n = arg;
-    n->bytes += row->doc == NULL ? 0 : strlen(row->doc);
+    n->bytes += row->doc == nullptr ? 0 : strlen(row->doc);
     dr_json_push(&n->points, json_pack("[o, I, o]", dr_point_key_to_json(row->key, row->key_len),
                                        (json_int_t)row->version,
-                                       row->doc == NULL ? json_null() : json_string(row->doc)));
+                                       row->doc == nullptr ? json_null() : json_string(row->doc)));
     return false;
 }
 
@@ -265,10 +265,10 @@ static enum dr_code collect_newer(struct range *r, const json_t *theirs, struct 
 
 void dr_compare_answer(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct comparison m;
     DR_AUTO(catalog) struct dr_catalog *cat = read_question(c, body, &m, reply);
-    if (cat == NULL) {
+    if (cat == nullptr) {
         return;
     }
     const json_t *theirs = json_object_get(body, "versions");
@@ -278,7 +278,7 @@ void dr_compare_answer(struct dr_cluster *c, const json_t *body, struct dr_clust
     enum dr_code rc = dr_points_is_readable_on(dr_collection_shard(m.info, m.shard_id), c->id)
                           ? open_range(c, &m, &r, &err)
                           : dr_fail(&err, DR_CONFLICT, "shard %u is not active here", m.shard_id);
-    if (rc == DR_OK && theirs != NULL) {
+    if (rc == DR_OK && theirs != nullptr) {
         rc = collect_newer(&r, theirs, &newer, &err);
     }
     if (rc == DR_OK) {
@@ -295,10 +295,10 @@ void dr_compare_answer(struct dr_cluster *c, const json_t *body, struct dr_clust
 void dr_compare_verify_here(struct dr_cluster *c, const json_t *body,
                             struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct comparison m;
     DR_AUTO(catalog) struct dr_catalog *cat = read_question(c, body, &m, reply);
-    if (cat == NULL) {
+    if (cat == nullptr) {
         return;
     }
     if (dr_compare_step(c, &m, &err) == DR_OK) {

@@ -8,19 +8,20 @@
 
 static enum dr_code merge_payload(const struct point_edit *e, bool is_overwrite, struct dr_err *err)
 {
-    struct payload_path path = {0};
+    struct payload_path path = {};
     json_t *given = json_object_get(e->body, "payload");
     json_t *payload = json_object_get(e->doc, "payload");
     const json_t *key = json_object_get(e->body, "key");
     if (!json_is_object(given)) {
         return dr_fail(err, DR_INPUT, "payload: expected an object");
     }
-    if (key != NULL && !json_is_null(key) &&
+    if (key != nullptr && !json_is_null(key) &&
         dr_payload_path_parse(json_string_value(key), &path, err) != DR_OK) {
         return DR_INPUT;
     }
     size_t positions = dr_payload_count(payload, path.step);
-    if (positions > 1 && positions * json_dumpb(given, NULL, 0, JSON_COMPACT) > POINT_BYTES_MAX) {
+    if (positions > 1 &&
+        positions * json_dumpb(given, nullptr, 0, JSON_COMPACT) > POINT_BYTES_MAX) {
         return dr_fail(err, DR_INPUT,
                        "payload: setting it in %zu places exceeds the %d bytes of a point",
                        positions, POINT_BYTES_MAX);
@@ -79,8 +80,8 @@ static json_t *by_name(json_t *vector)
 
 static enum dr_code put_vectors(json_t *doc, json_t *named, struct dr_err *err)
 {
-    json_t *only = json_object_size(named) == 1 ? json_object_get(named, "") : NULL;
-    return dr_json_set(doc, "vector", json_incref(only != NULL ? only : named), err);
+    json_t *only = json_object_size(named) == 1 ? json_object_get(named, "") : nullptr;
+    return dr_json_set(doc, "vector", json_incref(only != nullptr ? only : named), err);
 }
 
 static enum dr_code update_vectors(const struct point_edit *e, struct dr_err *err)
@@ -103,7 +104,7 @@ static enum dr_code delete_vectors(const struct point_edit *e, struct dr_err *er
     DR_AUTO(json) json_t *named = by_name(json_object_get(e->doc, "vector"));
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        if (name == NULL) {
+        if (name == nullptr) {
             return dr_fail(err, DR_INPUT, "vector: expected a list of names");
         }
         DR_TRY(dr_vectors_check_name(e->info, name, err));
@@ -127,5 +128,5 @@ point_edit_fn *dr_edit_find(const char *name)
             return edits[i].edit;
         }
     }
-    return NULL;
+    return nullptr;
 }

@@ -49,9 +49,9 @@ static enum dr_code advance(struct read_plan *p, uint32_t target, uint64_t *peer
     }
     DR_AUTO(json) json_t *answer = dr_points_resolve(read->answers, needed);
     enum dr_code rc =
-        answer == NULL ? dr_fail_text(err) : p->take(p->arg, &p->r->target[target], answer, err);
+        answer == nullptr ? dr_fail_text(err) : p->take(p->arg, &p->r->target[target], answer, err);
     json_decref(read->answers);
-    read->answers = NULL;
+    read->answers = nullptr;
     return rc;
 }
 
@@ -78,7 +78,7 @@ static json_t *make_body(const struct read_plan *p, uint64_t peer_id, const uint
             continue;
         }
         dr_json_push(&shards, json_integer(t->shard_id));
-        if (p->ids != NULL) {
+        if (p->ids != nullptr) {
             dr_json_push(&ids, make_ids(p, t));
         }
     }
@@ -91,7 +91,7 @@ static enum dr_code take_answer(struct read_plan *p, const struct peer_call *cal
                                 const uint64_t *chosen, struct dr_err *err)
 {
     size_t at = 0;
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (call->failure == DR_HTTP_NONE &&
         (call->reply.class == DR_CLASS_BAD_REQUEST || call->reply.class == DR_CLASS_BAD_INPUT)) {
         return dr_fail(err, DR_REFUSED, "%s",
@@ -150,7 +150,7 @@ static enum dr_code ask_chosen(struct read_plan *p, const uint64_t *chosen, stru
             dr_peers_address(p->r->cat, chosen[i], &call[count]);
             call[count].name = "points/read";
             call[count].body = make_body(p, chosen[i], chosen);
-            rc = call[count].body == NULL ? dr_fail_text(err) : DR_OK;
+            rc = call[count].body == nullptr ? dr_fail_text(err) : DR_OK;
             count++;
         }
         remote = is_own == 0 ? count : remote;
@@ -184,7 +184,7 @@ enum dr_code dr_points_gather(struct read_plan *p, struct dr_err *err)
         is_over = true;
         for (uint32_t i = 0; rc == DR_OK && i < p->r->target_count; i++) {
             chosen[i] = 0;
-            if (p->shard[i].answers != NULL) {
+            if (p->shard[i].answers != nullptr) {
                 rc = advance(p, i, &chosen[i], err);
             }
             is_over = is_over && chosen[i] == 0;
@@ -200,6 +200,6 @@ enum dr_code dr_points_gather(struct read_plan *p, struct dr_err *err)
         json_decref(p->shard[i].answers);
     }
     dr_free(p->shard);
-    p->shard = NULL;
+    p->shard = nullptr;
     return rc;
 }

@@ -23,7 +23,7 @@ static uint32_t count_misses(const struct silent_peers *silent, uint64_t peer_id
 
 static void probe_if_due(struct dr_cluster *c)
 {
-    struct silent_peers now = {0};
+    struct silent_peers now = {};
     uint32_t count = 0;
     dr_mono_ms begun = dr_mono_now();
     if (begun < c->silent.probe_at) {
@@ -77,14 +77,14 @@ static bool is_in_transfer(const struct dr_collection_info *info, uint32_t shard
 static bool abort_if_source_is_down(struct dr_cluster *c, const struct dr_collection_info *info,
                                     const struct dr_transfer *t)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     enum dr_replica_state state = DR_REPLICA_ACTIVE;
     if (t->has_to_shard) {
         return false; /* see note_failure in transfer.c */
     }
     bool is_down =
         dr_points_replica_state(info, t->shard_id, t->from, &state) && state == DR_REPLICA_DEAD;
-    if (!is_down && t->is_sync && info->resharding == NULL) {
+    if (!is_down && t->is_sync && info->resharding == nullptr) {
         uint64_t other = choose_source(c, dr_collection_shard(info, t->shard_id));
         is_down = other != 0 && count_misses(&c->silent, other) == 0 &&
                   count_misses(&c->silent, t->from) >= MISSES_MAX;
@@ -97,8 +97,8 @@ static bool heal_shard(struct dr_cluster *c, const struct dr_catalog *cat,
                        const struct dr_collection_info *info, const struct dr_shard *s)
 {
     struct proposal p;
-    struct dr_err err = {0};
-    char *entry = NULL;
+    struct dr_err err = {};
+    char *entry = nullptr;
     uint64_t from = is_in_transfer(info, s->id) ? 0 : choose_source(c, s);
     if (from == 0) {
         return false;
@@ -136,7 +136,7 @@ bool dr_transfer_heal(struct dr_cluster *c, const struct dr_catalog *cat)
     }
     for (uint32_t i = 0; i < dr_catalog_collection_count(cat); i++) {
         const struct dr_collection_info *info = dr_catalog_collection_at(cat, i);
-        for (uint32_t k = 0; info->resharding == NULL && k < info->shard_count; k++) {
+        for (uint32_t k = 0; info->resharding == nullptr && k < info->shard_count; k++) {
             enum dr_replica_state state = DR_REPLICA_ACTIVE;
             if (!dr_points_replica_state(info, info->shard[k].id, c->id, &state) ||
                 state != DR_REPLICA_DEAD) {

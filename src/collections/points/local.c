@@ -39,7 +39,7 @@ static bool take_page_row(void *arg, const struct point_row *row)
     size_t count = json_array_size(t->points);
     if (count >= t->limit || (count > 0 && t->bytes >= t->bytes_max)) {
         t->next = dr_point_key_to_json(row->key, row->key_len);
-        t->has_failed = t->next == NULL;
+        t->has_failed = t->next == nullptr;
         return false;
     }
     t->bytes += strlen(row->doc) + 64;
@@ -56,7 +56,7 @@ struct get_taker {
 static bool take_got_row(void *arg, const struct point_row *row)
 {
     struct get_taker *t = arg;
-    if (row->doc != NULL) {
+    if (row->doc != nullptr) {
         t->bytes += strlen(row->doc) + 64;
         t->has_failed = !append_point(t->points, row);
     }
@@ -81,7 +81,7 @@ static enum dr_code scroll_here(struct read_here *h, json_t **out, struct dr_err
     struct point_key from;
     struct dr_point_id id;
     const json_t *offset = dr_json_get_present(h->body, "offset");
-    if (offset != NULL) {
+    if (offset != nullptr) {
         DR_TRY(dr_point_id_from_json(offset, "offset", &id, err));
         dr_point_key_make(&id, &from);
     }
@@ -91,8 +91,8 @@ static enum dr_code scroll_here(struct read_here *h, json_t **out, struct dr_err
                            .limit = dr_json_get_count(h->body, "limit"),
                            .bytes_max = h->bytes_max};
     enum dr_code rc = DR_OK;
-    if (h->file != NULL && t.ring != NULL) {
-        rc = dr_shard_walk(h->file, offset != NULL ? &from : NULL, take_page_row, &t, err);
+    if (h->file != nullptr && t.ring != nullptr) {
+        rc = dr_shard_walk(h->file, offset != nullptr ? &from : nullptr, take_page_row, &t, err);
     }
     if (rc == DR_OK && t.has_failed) {
         rc = dr_fail(err, DR_CORRUPT, "a stored point is damaged");
@@ -102,14 +102,14 @@ static enum dr_code scroll_here(struct read_here *h, json_t **out, struct dr_err
         json_decref(t.next);
         return rc;
     }
-    *out =
-        json_pack("{s:o, s:o}", "points", t.points, "next", t.next == NULL ? json_null() : t.next);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    *out = json_pack("{s:o, s:o}", "points", t.points, "next",
+                     t.next == nullptr ? json_null() : t.next);
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code get_each(struct read_here *h, const json_t *ids, struct dr_err *err)
 {
-    for (size_t i = 0; i < json_array_size(ids) && h->file != NULL; i++) {
+    for (size_t i = 0; i < json_array_size(ids) && h->file != nullptr; i++) {
         struct dr_point_id id;
         struct point_key key;
         DR_TRY(dr_point_id_from_json(json_array_get(ids, i), "ids", &id, err));
@@ -144,7 +144,7 @@ static enum dr_code get_here(struct read_here *h, json_t **out, struct dr_err *e
 static enum dr_code count_here(struct read_here *h, json_t **out, struct dr_err *err)
 {
     uint64_t count = 0;
-    if (h->file != NULL) {
+    if (h->file != nullptr) {
         DR_TRY(dr_shard_count(h->file, dr_points_read_ring(h->info, h->shard), &count, err));
     }
     *out = json_integer((json_int_t)count);
@@ -155,7 +155,7 @@ static enum dr_code read_shard(struct read_here *h, json_t **out, struct dr_err 
 {
     DR_TRY(dr_shards_take(&h->c->shards, h->info->uuid, h->shard->id, false, &h->file, err));
     enum dr_code rc = DR_OK;
-    if (h->file != NULL && atomic_load(&h->file->is_closing)) {
+    if (h->file != nullptr && atomic_load(&h->file->is_closing)) {
         rc = dr_fail(err, DR_STALE, "shard %u is moving away", h->shard->id);
     } else if (strcmp(h->op, "scroll") == 0) {
         rc = scroll_here(h, out, err);
@@ -167,7 +167,7 @@ static enum dr_code read_shard(struct read_here *h, json_t **out, struct dr_err 
         rc = dr_fail(err, DR_UNSUPPORTED, "points/read: unknown operation %.32s", h->op);
     }
     dr_shards_give(&h->c->shards, h->file);
-    h->file = NULL;
+    h->file = nullptr;
     return rc;
 }
 
@@ -176,12 +176,12 @@ static enum dr_code read_all(struct read_here *h, const char *uuid, json_t *out,
 {
     const json_t *shards = json_object_get(h->body, "shards");
     size_t count = json_array_size(shards);
-    if (h->info == NULL || strcmp(h->info->uuid, uuid) != 0) {
+    if (h->info == nullptr || strcmp(h->info->uuid, uuid) != 0) {
         return DR_STALE;
     }
     h->bytes_max = count == 0 ? PAGE_BYTES_MAX : PAGE_BYTES_MAX / count;
     for (size_t i = 0; i < count; i++) {
-        json_t *one = NULL;
+        json_t *one = nullptr;
         h->at = i;
         h->shard =
             dr_collection_shard(h->info, (uint32_t)json_integer_value(json_array_get(shards, i)));
@@ -200,13 +200,13 @@ static enum dr_code read_all(struct read_here *h, const char *uuid, json_t *out,
 
 void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const char *collection = dr_json_get_text(body, "collection");
     const char *uuid = dr_json_get_text(body, "uuid");
     const char *op = dr_json_get_text(body, "op");
     uint64_t index = dr_json_get_count(body, "index");
     DR_AUTO(json) json_t *out = json_array();
-    if (collection == NULL || uuid == NULL || op == NULL) {
+    if (collection == nullptr || uuid == nullptr || op == nullptr) {
         dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "points/read: collection, uuid, op are needed");
         return;
     }
@@ -215,7 +215,7 @@ void dr_points_read_here(struct dr_cluster *c, const json_t *body, struct dr_clu
     if (is_caught_up && dr_catalog_index(cat) < index) {
         dr_catalog_unref(cat);
         /* If it takes longer, the check below fails. */
-        enum dr_code waited = dr_node_wait_applied(c->node, index, CATCH_UP_MS, NULL);
+        enum dr_code waited = dr_node_wait_applied(c->node, index, CATCH_UP_MS, nullptr);
         (void)waited;
         cat = dr_cluster_catalog(c);
     }

@@ -10,22 +10,22 @@
 static json_t *shape_replica(const struct point_route *r, const struct dr_shard *s,
                              const struct dr_replica *replica)
 {
-    DR_AUTO(free) char *store = NULL;
-    DR_AUTO(free) char *table = NULL;
+    DR_AUTO(free) char *store = nullptr;
+    DR_AUTO(free) char *table = nullptr;
     const struct dr_peer *p = dr_catalog_peer(r->cat, replica->peer_id);
-    bool is_known = p != NULL && p->store[0] != '\0';
+    bool is_known = p != nullptr && p->store[0] != '\0';
     if (is_known) {
         dr_shards_locate(p->store, r->info->uuid, s->id, &store, &table);
     }
     return json_pack("{s:I, s:s, s:s?, s:s?, s:s?}", "peer_id", (json_int_t)replica->peer_id,
                      "state", dr_replica_state_name(replica->state), "uri",
-                     p == NULL ? NULL : p->uri, "store", store, "table", table);
+                     p == nullptr ? nullptr : p->uri, "store", store, "table", table);
 }
 
 static json_t *shape_replicas(const struct point_route *r, const struct dr_shard *s)
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < s->replica_count; i++) {
+    for (uint32_t i = 0; list != nullptr && i < s->replica_count; i++) {
         dr_json_push(&list, shape_replica(r, s, &s->replica[i]));
     }
     return list;
@@ -64,9 +64,9 @@ static enum dr_code route_one(struct point_route *r, const json_t *given, json_t
 void dr_cluster_route(struct dr_cluster *c, const struct dr_cluster_caller *who,
                       const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct point_route r;
-    json_t *list = NULL;
+    json_t *list = nullptr;
     enum dr_code rc = DR_OK;
     const json_t *ids = json_object_get(body, "ids");
     memset(reply, 0, sizeof *reply);

@@ -35,14 +35,14 @@ static enum dr_code edit_point(const struct partial *p, size_t at, json_t *store
     op->id = p->change->op[at].id;
     op->version = (uint64_t)json_integer_value(version) + 1 + dr_random() % VERSION_STEP_MAX;
     (void)json_integer_set(version, (json_int_t)op->version);
-    DR_AUTO(json) json_t *doc = NULL;
+    DR_AUTO(json) json_t *doc = nullptr;
     DR_TRY(dr_json_parse("point", json_string_value(text), json_string_length(text), &doc, err));
     e.doc = doc;
     DR_TRY(p->change->edit(&e, err));
     DR_TRY(dr_change_make_doc(json_object_get(e.doc, "vector"), json_object_get(e.doc, "payload"),
                               op, err));
     /* A nested key can make the document too deep to be read again. */
-    DR_AUTO(json) json_t *again = NULL;
+    DR_AUTO(json) json_t *again = nullptr;
     enum dr_code rc = dr_json_parse("point", op->doc, strlen(op->doc), &again, err);
     return dr_shape_set(stored, "doc", json_string(op->doc)) ? rc : dr_fail_text(err);
 }
@@ -71,11 +71,11 @@ static enum dr_code edit_found(const struct partial *p, const json_t *found,
 static void edit_under_key(const struct partial *p, const json_t *key,
                            struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    struct point_change edited = {0};
+    struct dr_err err = {};
+    struct point_change edited = {};
     DR_AUTO(json) json_t *body = json_pack("{s:O, s:O*}", "ids", p->ids, "shard_key", key);
-    if (body == NULL) {
-        dr_reply_give(reply, NULL);
+    if (body == nullptr) {
+        dr_reply_give(reply, nullptr);
         return;
     }
     dr_cluster_reply_fini(reply);
@@ -111,8 +111,8 @@ void dr_points_edit(struct dr_cluster *c, const struct dr_cluster_caller *who,
     for (size_t i = 0; i < change->count; i++) {
         dr_json_push(&p.ids, json_incref(change->op[i].owned_id));
     }
-    if (p.ids == NULL || p.is_found == NULL) {
-        dr_reply_give(reply, NULL);
+    if (p.ids == nullptr || p.is_found == nullptr) {
+        dr_reply_give(reply, nullptr);
         goto out;
     }
     if (json_array_size(keys) == 0 || json_array_size(keys) > DR_SELECTOR_KEYS_MAX) {

@@ -15,29 +15,29 @@ static const char *read_name(const char *text, struct path_step *out)
     out->length = strcspn(out->name, is_quoted ? "\"" : ".[]\"");
     const char *end = out->name + out->length;
     if (is_quoted) {
-        return *end == '"' ? end + 1 : NULL;
+        return *end == '"' ? end + 1 : nullptr;
     }
-    return out->length > 0 ? end : NULL;
+    return out->length > 0 ? end : nullptr;
 }
 
 static const char *read_index(const char *text, struct path_step *out)
 {
     size_t digits = strspn(text, "0123456789");
     *out = (struct path_step){.kind = digits == 0 ? PATH_ALL : PATH_INDEX,
-                              .index = strtoul(text, NULL, 10)};
-    return digits <= INDEX_DIGITS_MAX && text[digits] == ']' ? text + digits + 1 : NULL;
+                              .index = strtoul(text, nullptr, 10)};
+    return digits <= INDEX_DIGITS_MAX && text[digits] == ']' ? text + digits + 1 : nullptr;
 }
 
 enum dr_code dr_payload_path_parse(const char *text, struct payload_path *out, struct dr_err *err)
 {
     size_t count = 1;
-    const char *at = text == NULL ? NULL : read_name(text, &out->step[0]);
-    for (; at != NULL && (*at == '.' || *at == '[') && count < PATH_STEPS_MAX; count++) {
+    const char *at = text == nullptr ? nullptr : read_name(text, &out->step[0]);
+    for (; at != nullptr && (*at == '.' || *at == '[') && count < PATH_STEPS_MAX; count++) {
         at = *at == '.' ? read_name(at + 1, &out->step[count])
                         : read_index(at + 1, &out->step[count]);
     }
     out->step[count].kind = PATH_END;
-    if (at == NULL || *at != '\0') {
+    if (at == nullptr || *at != '\0') {
         return dr_fail(
             err, DR_INPUT,
             "a payload key is a path of up to %d steps, such as a.b, a[0].b, a[].b or \"a.b\"",
@@ -77,7 +77,7 @@ json_t *dr_payload_set(json_t *value, const struct path_step *step, json_t *fiel
     }
     if (failed != 0) {
         json_decref(value);
-        return NULL;
+        return nullptr;
     }
     return value;
 }
@@ -118,12 +118,12 @@ static json_t *keep(json_t *kept, json_t *value, const struct path_step *step)
     if (step->kind == PATH_END || (!json_is_object(value) && !json_is_array(value))) {
         return json_incref(value);
     }
-    if (json_incref(kept) == NULL) {
+    if (json_incref(kept) == nullptr) {
         kept = json_is_array(value) ? json_array() : json_object();
     }
     json_t *inner =
-        step->kind == PATH_NAME ? json_object_getn(value, step->name, step->length) : NULL;
-    if (inner != NULL) {
+        step->kind == PATH_NAME ? json_object_getn(value, step->name, step->length) : nullptr;
+    if (inner != nullptr) {
         failed = json_object_setn_new(
             kept, step->name, step->length,
             keep(json_object_getn(kept, step->name, step->length), inner, step + 1));
@@ -135,7 +135,7 @@ static json_t *keep(json_t *kept, json_t *value, const struct path_step *step)
     }
     if (failed != 0) {
         json_decref(kept);
-        return NULL;
+        return nullptr;
     }
     return kept;
 }
@@ -146,8 +146,8 @@ static json_t *keep(json_t *kept, json_t *value, const struct path_step *step)
 static bool read_selector(const json_t *payload, const json_t *key, struct payload_path *out)
 {
     const char *text = json_string_value(key);
-    if (text == NULL || json_object_get(payload, text) == NULL) {
-        return dr_payload_path_parse(text, out, NULL) == DR_OK;
+    if (text == nullptr || json_object_get(payload, text) == nullptr) {
+        return dr_payload_path_parse(text, out, nullptr) == DR_OK;
     }
     out->step[0] = (struct path_step){.kind = PATH_NAME, .name = text, .length = strlen(text)};
     out->step[1].kind = PATH_END;
@@ -156,9 +156,9 @@ static bool read_selector(const json_t *payload, const json_t *key, struct paylo
 
 json_t *dr_payload_select(json_t *payload, const json_t *include, const json_t *exclude)
 {
-    struct payload_path path = {0};
-    json_t *kept = include == NULL ? json_incref(payload) : json_object();
-    for (size_t i = 0; kept != NULL && i < json_array_size(include); i++) {
+    struct payload_path path = {};
+    json_t *kept = include == nullptr ? json_incref(payload) : json_object();
+    for (size_t i = 0; kept != nullptr && i < json_array_size(include); i++) {
         if (read_selector(payload, json_array_get(include, i), &path)) {
             json_t *more = keep(kept, payload, path.step);
             json_decref(kept);

@@ -46,7 +46,7 @@ static enum dr_code read_wanted(const json_t *body, struct wanted_fields *w, str
     } else if (json_is_object(payload)) {
         w->include = json_object_get(payload, "include");
         w->exclude = json_object_get(payload, "exclude");
-    } else if (payload != NULL && !json_is_null(payload)) {
+    } else if (payload != nullptr && !json_is_null(payload)) {
         return dr_fail(err, DR_INPUT, "with_payload: expected true, false, or names of fields");
     }
     if (json_is_boolean(vector)) {
@@ -54,7 +54,7 @@ static enum dr_code read_wanted(const json_t *body, struct wanted_fields *w, str
     } else if (json_is_array(vector)) {
         w->is_vector = true;
         w->vectors = vector;
-    } else if (vector != NULL && !json_is_null(vector)) {
+    } else if (vector != nullptr && !json_is_null(vector)) {
         return dr_fail(err, DR_INPUT, "with_vector: expected true, false, or names of vectors");
     }
     return DR_OK;
@@ -66,10 +66,10 @@ static json_t *pick_vectors(json_t *from, const json_t *include)
         return json_incref(from);
     }
     json_t *to = json_object();
-    for (void *at = json_object_iter(from); to != NULL && at != NULL;
+    for (void *at = json_object_iter(from); to != nullptr && at != nullptr;
          at = json_object_iter_next(from, at)) {
         const char *name = json_object_iter_key(at);
-        if (include == NULL || dr_json_lists(include, name)) {
+        if (include == nullptr || dr_json_lists(include, name)) {
             dr_json_put(&to, name, json_incref(json_object_iter_value(at)));
         }
     }
@@ -78,29 +78,31 @@ static json_t *pick_vectors(json_t *from, const json_t *include)
 
 static json_t *make_record(const struct read_verb *v, const json_t *item)
 {
-    struct dr_err err = {0};
-    DR_AUTO(json) json_t *doc = NULL;
+    struct dr_err err = {};
+    DR_AUTO(json) json_t *doc = nullptr;
     const char *text = dr_json_get_text(item, "doc");
     const struct dr_shard *s =
         dr_collection_shard(v->r->info, (uint32_t)dr_json_get_integer(item, "shard_id"));
     json_t *record = json_pack("{s:O}", "id", json_object_get(item, "id"));
-    if (record == NULL || dr_json_parse("point", text == NULL ? "{}" : text,
-                                        text == NULL ? 2 : strlen(text), &doc, &err) != DR_OK) {
+    if (record == nullptr ||
+        dr_json_parse("point", text == nullptr ? "{}" : text, text == nullptr ? 2 : strlen(text),
+                      &doc, &err) != DR_OK) {
         json_decref(record);
-        return NULL;
+        return nullptr;
     }
     if (v->want.is_payload) {
         json_t *payload = json_object_get(doc, "payload");
         dr_json_put(&record, "payload",
-                    payload == NULL ? json_object()
-                                    : dr_payload_select(payload, v->want.include, v->want.exclude));
+                    payload == nullptr
+                        ? json_object()
+                        : dr_payload_select(payload, v->want.include, v->want.exclude));
     }
     if (v->want.is_vector) {
         json_t *vector = json_object_get(doc, "vector");
         dr_json_put(&record, "vector",
-                    vector == NULL ? json_object() : pick_vectors(vector, v->want.vectors));
+                    vector == nullptr ? json_object() : pick_vectors(vector, v->want.vectors));
     }
-    if (s != NULL && s->has_key) {
+    if (s != nullptr && s->has_key) {
         dr_json_put(&record, "shard_key", dr_shard_key_to_json(&s->key));
     }
     return record;
@@ -110,8 +112,8 @@ static json_t *make_record(const struct read_verb *v, const json_t *item)
 static char *key_text(const json_t *id, struct point_key *key)
 {
     struct dr_point_id parsed;
-    if (dr_point_id_from_json(id, "id", &parsed, NULL) != DR_OK) {
-        return NULL;
+    if (dr_point_id_from_json(id, "id", &parsed, nullptr) != DR_OK) {
+        return nullptr;
     }
     dr_point_key_make(&parsed, key);
     char *text = dr_malloc(key->len * 2 + 1);
@@ -127,13 +129,13 @@ static enum dr_code note_points(struct read_verb *v, const json_t *points, uint3
     DR_JSON_EACH (one, points) {
         struct point_key key;
         DR_AUTO(free) char *name = key_text(json_array_get(one, 0), &key);
-        if (name == NULL) {
+        if (name == nullptr) {
             return dr_fail_text(err);
         }
         const json_t *known = json_object_get(v->found, name);
         json_int_t version = json_integer_value(json_array_get(one, 2));
-        bool is_new = known == NULL || (dr_json_get_integer(known, "shard_id") == shard_id &&
-                                        dr_json_get_integer(known, "version") < version);
+        bool is_new = known == nullptr || (dr_json_get_integer(known, "shard_id") == shard_id &&
+                                           dr_json_get_integer(known, "version") < version);
         if (is_new) {
             json_t *item =
                 json_pack("{s:I, s:O, s:O, s:I}", "version", version, "id", json_array_get(one, 0),
@@ -165,10 +167,10 @@ static enum dr_code take_page(void *arg, const struct point_target *t, const jso
     struct dr_point_id id;
     struct point_key key;
     json_t *next = json_object_get(part, "next");
-    if (next != NULL && !json_is_null(next)) {
+    if (next != nullptr && !json_is_null(next)) {
         DR_TRY(dr_point_id_from_json(next, "next", &id, err));
         dr_point_key_make(&id, &key);
-        if (v->bound_id == NULL || dr_point_key_compare(&key, &v->bound) < 0) {
+        if (v->bound_id == nullptr || dr_point_key_compare(&key, &v->bound) < 0) {
             json_decref(v->bound_id);
             v->bound_id = json_incref(next);
             v->bound = key;
@@ -182,13 +184,13 @@ static void reset_verb(struct read_verb *v)
     json_decref(v->found);
     json_decref(v->bound_id);
     v->found = json_object();
-    v->bound_id = NULL;
+    v->bound_id = nullptr;
     v->count = 0;
 }
 
 static enum dr_code aim_at_ids(struct read_plan *p, struct point_route *r, struct dr_err *err)
 {
-    if (p->ids == NULL) {
+    if (p->ids == nullptr) {
         DR_TRY(dr_points_aim_all(r, err));
     }
     for (size_t i = 0; i < json_array_size(p->ids); i++) {
@@ -207,7 +209,7 @@ static bool read_until_fresh(struct dr_cluster *c, const struct dr_cluster_calle
 {
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)dr_caller_timeout(who);
     for (;;) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         enum dr_code rc = DR_OK;
         reset_verb(v);
         if (!dr_points_begin(c, who, collection, json_object_get(v->body, "shard_key"), r, reply)) {
@@ -216,7 +218,7 @@ static bool read_until_fresh(struct dr_cluster *c, const struct dr_cluster_calle
         v->r = r;
         dr_mono_ms left = until - dr_mono_now();
         p->c = c;
-        if (who != NULL && !p->wants_newest) {
+        if (who != nullptr && !p->wants_newest) {
             p->consistency = who->consistency;
             p->factor = who->read_factor;
         }
@@ -254,7 +256,7 @@ static bool read_until_fresh(struct dr_cluster *c, const struct dr_cluster_calle
             return false;
         }
         enum dr_code waited = dr_node_wait_applied(
-            c->node, p->stale_index, left < CATCH_UP_MS ? (uint32_t)left : CATCH_UP_MS, NULL);
+            c->node, p->stale_index, left < CATCH_UP_MS ? (uint32_t)left : CATCH_UP_MS, nullptr);
         (void)waited; /* the next round tells */
         (void)dr_wait_ms(STALE_PAUSE_MS, dr_cluster_is_stopping, c);
     }
@@ -264,7 +266,7 @@ static void end_verb(struct read_verb *v, struct point_route *r)
 {
     json_decref(v->found);
     json_decref(v->bound_id);
-    if (r->arena != NULL || r->cat != NULL) {
+    if (r->arena != nullptr || r->cat != nullptr) {
         dr_points_end(r);
     }
 }
@@ -273,8 +275,8 @@ static void end_verb(struct read_verb *v, struct point_route *r)
 void dr_points_get(struct dr_cluster *c, const struct dr_cluster_caller *who,
                    const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    struct point_route r = {0};
+    struct dr_err err = {};
+    struct point_route r = {};
     struct read_verb v = {.c = c, .body = body};
     struct read_plan p = {
         .op = "get", .ids = json_object_get(body, "ids"), .take = take_got, .arg = &v};
@@ -290,15 +292,16 @@ void dr_points_get(struct dr_cluster *c, const struct dr_cluster_caller *who,
     }
     if (read_until_fresh(c, who, collection, &p, &v, &r, reply)) {
         json_t *list = json_array();
-        for (size_t i = 0; list != NULL && i < json_array_size(p.ids); i++) {
+        for (size_t i = 0; list != nullptr && i < json_array_size(p.ids); i++) {
             struct point_key key;
             DR_AUTO(free) char *name = key_text(json_array_get(p.ids, i), &key);
-            json_t *item = name == NULL ? NULL : json_object_get(v.found, name);
-            bool is_added = item == NULL || json_array_append_new(list, make_record(&v, item)) == 0;
-            if (name == NULL || !is_added) {
+            json_t *item = name == nullptr ? nullptr : json_object_get(v.found, name);
+            bool is_added =
+                item == nullptr || json_array_append_new(list, make_record(&v, item)) == 0;
+            if (name == nullptr || !is_added) {
                 json_decref(list);
-                list = NULL;
-            } else if (item != NULL) {
+                list = nullptr;
+            } else if (item != nullptr) {
                 (void)json_object_del(v.found, name); /* once, however often it was asked for */
             }
         }
@@ -310,7 +313,7 @@ void dr_points_get(struct dr_cluster *c, const struct dr_cluster_caller *who,
 void dr_points_newest(struct dr_cluster *c, const struct dr_cluster_caller *who,
                       const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct point_route r = {0};
+    struct point_route r = {};
     struct read_verb v = {.c = c, .body = body};
     struct read_plan p = {.op = "get",
                           .ids = json_object_get(body, "ids"),
@@ -323,8 +326,8 @@ void dr_points_newest(struct dr_cluster *c, const struct dr_cluster_caller *who,
         for (size_t i = 0; i < json_array_size(p.ids); i++) {
             struct point_key key;
             DR_AUTO(free) char *name = key_text(json_array_get(p.ids, i), &key);
-            dr_json_push(&list,
-                         name == NULL ? NULL : json_pack("O?", json_object_get(v.found, name)));
+            dr_json_push(&list, name == nullptr ? nullptr
+                                                : json_pack("O?", json_object_get(v.found, name)));
         }
         dr_reply_give(reply, list);
     }
@@ -334,7 +337,7 @@ void dr_points_newest(struct dr_cluster *c, const struct dr_cluster_caller *who,
 static bool refuse_filter(const json_t *body, const char *field, struct dr_cluster_reply *reply)
 {
     const json_t *given = json_object_get(body, field);
-    if (given == NULL || json_is_null(given) ||
+    if (given == nullptr || json_is_null(given) ||
         (json_is_object(given) && json_object_size(given) == 0)) {
         return false;
     }
@@ -346,7 +349,7 @@ static bool refuse_filter(const json_t *body, const char *field, struct dr_clust
 void dr_points_count(struct dr_cluster *c, const struct dr_cluster_caller *who,
                      const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct point_route r = {0};
+    struct point_route r = {};
     struct read_verb v = {.c = c, .body = body};
     struct read_plan p = {.op = "count", .take = take_count, .arg = &v};
     memset(reply, 0, sizeof *reply);
@@ -366,20 +369,20 @@ static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
     size_t used = 0;
     DR_AUTO(json) json_t *list = json_array();
     DR_AUTO(free) const char **name = dr_calloc(count + 1, sizeof *name);
-    for (void *at = json_object_iter(v->found); at != NULL;
+    for (void *at = json_object_iter(v->found); at != nullptr;
          at = json_object_iter_next(v->found, at)) {
         name[used++] = json_object_iter_key(at);
     }
     qsort(name, used, sizeof *name, dr_compare_texts);
-    *next_out = NULL;
+    *next_out = nullptr;
     for (size_t i = 0; i < used; i++) {
         struct point_key key;
         json_t *item = json_object_get(v->found, name[i]);
         DR_AUTO(free) char *text = key_text(json_object_get(item, "id"), &key);
-        if (text == NULL) {
-            return NULL;
+        if (text == nullptr) {
+            return nullptr;
         }
-        if (v->bound_id != NULL && dr_point_key_compare(&key, &v->bound) >= 0) {
+        if (v->bound_id != nullptr && dr_point_key_compare(&key, &v->bound) >= 0) {
             break;
         }
         if (json_array_size(list) == limit) {
@@ -387,10 +390,10 @@ static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
             break;
         }
         if (json_array_append_new(list, make_record(v, item)) != 0) {
-            return NULL;
+            return nullptr;
         }
     }
-    if (*next_out == NULL && v->bound_id != NULL) {
+    if (*next_out == nullptr && v->bound_id != nullptr) {
         *next_out = json_incref(v->bound_id);
     }
     return json_incref(list);
@@ -399,8 +402,8 @@ static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
 void dr_points_scroll(struct dr_cluster *c, const struct dr_cluster_caller *who,
                       const char *collection, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    struct point_route r = {0};
+    struct dr_err err = {};
+    struct point_route r = {};
     struct read_verb v = {.c = c, .body = body};
     const json_t *limit = json_object_get(body, "limit");
     struct read_plan p = {.op = "scroll",
@@ -412,7 +415,7 @@ void dr_points_scroll(struct dr_cluster *c, const struct dr_cluster_caller *who,
     if (refuse_filter(body, "filter", reply) || refuse_filter(body, "order_by", reply)) {
         return;
     }
-    if (limit != NULL && !json_is_null(limit)) {
+    if (limit != nullptr && !json_is_null(limit)) {
         json_int_t n = json_integer_value(limit);
         if (!json_is_integer(limit) || n < 1 || n > POINTS_PAGE_MAX) {
             dr_reply_fail(reply, DR_CLASS_BAD_INPUT, "limit: expected a number from 1 to %d",
@@ -422,19 +425,19 @@ void dr_points_scroll(struct dr_cluster *c, const struct dr_cluster_caller *who,
         p.limit = (uint64_t)n;
     }
     if (json_is_null(p.offset)) {
-        p.offset = NULL;
+        p.offset = nullptr;
     }
     if (read_wanted(body, &v.want, &err) != DR_OK) {
         dr_reply_err(reply, &err);
         return;
     }
     if (read_until_fresh(c, who, collection, &p, &v, &r, reply)) {
-        json_t *next = NULL;
+        json_t *next = nullptr;
         json_t *list = make_page(&v, p.limit, &next);
-        dr_reply_give(reply, list == NULL
-                                 ? NULL
+        dr_reply_give(reply, list == nullptr
+                                 ? nullptr
                                  : json_pack("{s:o, s:o}", "points", list, "next_page_offset",
-                                             next == NULL ? json_null() : next));
+                                             next == nullptr ? json_null() : next));
     }
     end_verb(&v, &r);
 }

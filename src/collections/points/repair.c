@@ -66,7 +66,7 @@ static enum dr_code compare_shared(struct repairer *r, const struct dr_catalog *
 static void visit_peer(struct repairer *r, const struct dr_catalog *cat, uint64_t peer_id,
                        struct checkpoint *last)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct peer_call call = {.name = "folder", .body = dr_folder_question(r->c, peer_id)};
     dr_peers_address(cat, peer_id, &call);
     dr_peers_ask(r->c, &call, 1, PEER_LOOK_MS);
@@ -74,7 +74,7 @@ static void visit_peer(struct repairer *r, const struct dr_catalog *cat, uint64_
                                    dr_catalog_index(cat), dr_mono_now()};
     dr_peers_call_fini(&call, 1);
     json_decref(call.body);
-    if (dr_peers_judge(&call, NULL) != DR_OK) {
+    if (dr_peers_judge(&call, nullptr) != DR_OK) {
         r->has_failed = r->has_failed || call.failure == DR_HTTP_TIMEOUT;
         return;
     }
@@ -108,7 +108,8 @@ static uint64_t read_pause_ms(struct dr_cluster *c)
 {
     uint64_t seconds = PAUSE_S;
     const char *text = getenv("DROVER_COMPARE_SECONDS");
-    if (text != NULL && (!dr_parse_u64(text, &seconds) || seconds == 0 || seconds > PAUSE_S_MAX)) {
+    if (text != nullptr &&
+        (!dr_parse_u64(text, &seconds) || seconds == 0 || seconds > PAUSE_S_MAX)) {
         dr_log(c->log, DR_LOG_WARN, "DROVER_COMPARE_SECONDS is out of range and ignored",
                "min=1 max=%d", PAUSE_S_MAX);
         seconds = PAUSE_S;
@@ -123,7 +124,7 @@ void *dr_repair_main(void *cluster)
     uint64_t pause_ms = read_pause_ms(c);
     while (!dr_cluster_catch_up(c, DR_CLUSTER_TIMEOUT_MS)) {
         if (dr_cluster_is_stopping(c) || atomic_load(&c->is_foreign)) {
-            return NULL;
+            return nullptr;
         }
     }
     for (unsigned i = 0; i < FIRST_PASS_TRIES && r.has_failed; i++) {
@@ -134,5 +135,5 @@ void *dr_repair_main(void *cluster)
            !dr_wait_ms(pause_ms + r.ranges * PAUSE_PER_RANGE_MS, dr_cluster_is_stopping, c)) {
         run_pass(&r);
     }
-    return NULL;
+    return nullptr;
 }

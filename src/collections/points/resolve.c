@@ -5,7 +5,7 @@
 
 static json_t *most_frequent(const json_t *counts)
 {
-    json_t *best = NULL;
+    json_t *best = nullptr;
     size_t best_votes = 0;
     for (size_t i = 0; i < json_array_size(counts); i++) {
         size_t votes = 0;
@@ -25,9 +25,9 @@ static json_t *most_frequent(const json_t *counts)
 static uint32_t vote(json_t *voters, const json_t *point, size_t replica)
 {
     json_t *pair = json_pack("[O, O]", json_array_get(point, 0), json_array_get(point, 1));
-    DR_AUTO(free) char *key = pair == NULL ? NULL : dr_json_text(pair);
+    DR_AUTO(free) char *key = pair == nullptr ? nullptr : dr_json_text(pair);
     uint64_t set = dr_json_get_count(voters, key) | UINT64_C(1) << replica;
-    bool is_noted = key != NULL && dr_shape_set(voters, key, json_integer((json_int_t)set));
+    bool is_noted = key != nullptr && dr_shape_set(voters, key, json_integer((json_int_t)set));
     json_decref(pair);
     return is_noted ? (uint32_t)__builtin_popcountll(set) : 0;
 }
@@ -42,7 +42,7 @@ static json_t *agreed_points(const json_t *answers, uint32_t agree)
         DR_JSON_EACH (point, points) {
             uint32_t votes = vote(voters, point, i);
             if (votes == 0 || votes >= agree) {
-                dr_json_push(&agreed, votes == 0 ? NULL : json_incref(point));
+                dr_json_push(&agreed, votes == 0 ? nullptr : json_incref(point));
             }
         }
     }
@@ -52,17 +52,17 @@ static json_t *agreed_points(const json_t *answers, uint32_t agree)
 /* A page is complete only up to where the shortest one ends. */
 static json_t *lowest_next(const json_t *pages)
 {
-    json_t *lowest = NULL;
-    struct point_key lowest_key = {0};
+    json_t *lowest = nullptr;
+    struct point_key lowest_key = {};
     for (size_t i = 0; i < json_array_size(pages); i++) {
         json_t *next = json_object_get(json_array_get(pages, i), "next");
         struct dr_point_id id;
         struct point_key key;
-        if (dr_point_id_from_json(next, "next", &id, NULL) != DR_OK) {
+        if (dr_point_id_from_json(next, "next", &id, nullptr) != DR_OK) {
             continue;
         }
         dr_point_key_make(&id, &key);
-        if (lowest == NULL || dr_point_key_compare(&key, &lowest_key) < 0) {
+        if (lowest == nullptr || dr_point_key_compare(&key, &lowest_key) < 0) {
             lowest = next;
             lowest_key = key;
         }

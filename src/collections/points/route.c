@@ -10,7 +10,7 @@ bool dr_points_begin(struct dr_cluster *c, const struct dr_cluster_caller *who,
                      const char *collection, const json_t *shard_key, struct point_route *r,
                      struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     memset(r, 0, sizeof *r);
     if (!dr_cluster_catch_up(c, dr_caller_timeout(who))) {
         dr_reply_fail(reply, DR_CLASS_UNAVAILABLE,
@@ -20,7 +20,7 @@ bool dr_points_begin(struct dr_cluster *c, const struct dr_cluster_caller *who,
     r->arena = dr_arena_create(4096);
     r->cat = dr_cluster_catalog(c);
     r->info = dr_reply_find(r->cat, collection, reply);
-    if (r->info == NULL) {
+    if (r->info == nullptr) {
         return false;
     }
     if (dr_selector_from_json(shard_key, r->arena, &r->selector, &err) != DR_OK) {
@@ -70,8 +70,8 @@ enum dr_code dr_points_aim(struct point_route *r, const struct dr_point_id *id, 
     const uint32_t max = r->info->key_ring_count * 2 + 2;
     uint32_t few[16];
     DR_AUTO(free)
-    uint32_t *many = max > sizeof few / sizeof few[0] ? dr_calloc(max, sizeof *many) : NULL;
-    uint32_t *shard = many != NULL ? many : few;
+    uint32_t *many = max > sizeof few / sizeof few[0] ? dr_calloc(max, sizeof *many) : nullptr;
+    uint32_t *shard = many != nullptr ? many : few;
     uint32_t count = 0;
     DR_TRY(dr_route_point(r->info, &r->selector, id, is_write, shard, max, &count, err));
     for (uint32_t i = 0; i < count; i++) {
@@ -97,17 +97,17 @@ enum dr_code dr_points_aim_all(struct point_route *r, struct dr_err *err)
 const struct dr_key_ring *dr_points_key_ring(const struct dr_collection_info *info,
                                              const struct dr_shard *s)
 {
-    return dr_collection_ring(info, s->has_key ? &s->key : NULL);
+    return dr_collection_ring(info, s->has_key ? &s->key : nullptr);
 }
 
 const struct dr_ring *dr_points_read_ring(const struct dr_collection_info *info,
                                           const struct dr_shard *s)
 {
     const struct dr_key_ring *ring = dr_points_key_ring(info, s);
-    if (ring == NULL) {
-        return NULL;
+    if (ring == nullptr) {
+        return nullptr;
     }
-    bool reads_next = ring->next != NULL && info->resharding != NULL &&
+    bool reads_next = ring->next != nullptr && info->resharding != nullptr &&
                       info->resharding->stage != DR_RESHARD_MIGRATING;
     return reads_next ? ring->next : ring->ring;
 }
@@ -131,7 +131,7 @@ uint32_t dr_points_readers(const struct dr_cluster *c, const struct dr_shard *s,
 
 bool dr_points_is_readable_on(const struct dr_shard *s, uint64_t peer_id)
 {
-    for (uint32_t i = 0; s != NULL && i < s->replica_count; i++) {
+    for (uint32_t i = 0; s != nullptr && i < s->replica_count; i++) {
         if (s->replica[i].peer_id == peer_id) {
             return dr_replica_is_readable(s->replica[i].state);
         }
@@ -143,7 +143,7 @@ bool dr_points_replica_state(const struct dr_collection_info *info, uint32_t sha
                              uint64_t peer_id, enum dr_replica_state *out)
 {
     const struct dr_shard *s = dr_collection_shard(info, shard_id);
-    for (uint32_t i = 0; s != NULL && i < s->replica_count; i++) {
+    for (uint32_t i = 0; s != nullptr && i < s->replica_count; i++) {
         if (s->replica[i].peer_id == peer_id) {
             *out = s->replica[i].state;
             return true;

@@ -9,14 +9,15 @@ static bool is_here(const struct dr_cluster *c, const struct dr_collection_info 
                     uint32_t shard_id)
 {
     enum dr_replica_state state = DR_REPLICA_DEAD;
-    return info != NULL && dr_points_replica_state(info, shard_id, c->id, &state);
+    return info != nullptr && dr_points_replica_state(info, shard_id, c->id, &state);
 }
 
 static const struct dr_collection_info *find_same(const struct dr_catalog *cat,
                                                   const struct dr_collection_info *info)
 {
-    const struct dr_collection_info *other = cat == NULL ? NULL : dr_catalog_find(cat, info->name);
-    return other != NULL && strcmp(other->uuid, info->uuid) == 0 ? other : NULL;
+    const struct dr_collection_info *other =
+        cat == nullptr ? nullptr : dr_catalog_find(cat, info->name);
+    return other != nullptr && strcmp(other->uuid, info->uuid) == 0 ? other : nullptr;
 }
 
 static bool remove_gone(struct dr_cluster *c, const struct dr_collection_info *old,
@@ -37,13 +38,13 @@ static void clean_shards(struct dr_cluster *c, const struct dr_collection_info *
     for (uint32_t i = 0; i < info->shard_count; i++) {
         const struct dr_shard *s = &info->shard[i];
         const struct dr_key_ring *ring = dr_points_key_ring(info, s);
-        struct shard_rows *f = NULL;
-        struct dr_err err = {0};
-        if (ring == NULL || ring->next != NULL || !is_here(c, info, s->id)) {
+        struct shard_rows *f = nullptr;
+        struct dr_err err = {};
+        if (ring == nullptr || ring->next != nullptr || !is_here(c, info, s->id)) {
             continue;
         }
         enum dr_code rc = dr_shards_take(&c->shards, info->uuid, s->id, false, &f, &err);
-        if (rc == DR_OK && f != NULL) {
+        if (rc == DR_OK && f != nullptr) {
             rc = dr_shard_clean(f, ring, &err);
         }
         dr_shards_give(&c->shards, f);
@@ -56,17 +57,17 @@ static void clean_shards(struct dr_cluster *c, const struct dr_collection_info *
 /* Misplaced rows are possible after a resharding, and at the start. */
 static bool is_unclean(const struct dr_collection_info *old, const struct dr_collection_info *new)
 {
-    return new->resharding == NULL && (old == NULL || old->resharding != NULL);
+    return new->resharding == nullptr && (old == nullptr || old->resharding != nullptr);
 }
 
 bool dr_transfer_tidy(struct dr_cluster *c, const struct dr_catalog *before,
                       const struct dr_catalog *now)
 {
     bool is_done = true;
-    for (uint32_t i = 0; before != NULL && i < dr_catalog_collection_count(before); i++) {
+    for (uint32_t i = 0; before != nullptr && i < dr_catalog_collection_count(before); i++) {
         const struct dr_collection_info *old = dr_catalog_collection_at(before, i);
         const struct dr_collection_info *new = find_same(now, old);
-        if (new == NULL || new->changed_at_index != old->changed_at_index) {
+        if (new == nullptr || new->changed_at_index != old->changed_at_index) {
             is_done = remove_gone(c, old, new) && is_done;
         }
     }

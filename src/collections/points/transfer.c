@@ -48,10 +48,10 @@ static struct shard_copy *find_copy(struct dr_cluster *c, const char *uuid,
                                     const struct dr_transfer *t)
 {
     struct shard_copy *copy = c->copy;
-    while (copy != NULL && (strcmp(copy->uuid, uuid) != 0 || !is_same(&copy->what, t))) {
+    while (copy != nullptr && (strcmp(copy->uuid, uuid) != 0 || !is_same(&copy->what, t))) {
         copy = copy->next;
     }
-    if (copy == NULL) {
+    if (copy == nullptr) {
         copy = dr_calloc(1, sizeof *copy);
         dr_copy_text(copy->uuid, sizeof copy->uuid, uuid);
         copy->what = *t;
@@ -65,7 +65,7 @@ static struct shard_copy *find_copy(struct dr_cluster *c, const char *uuid,
  * miss later writes to the destination. */
 static enum dr_code close_source(struct dr_cluster *c, struct shard_copy *copy, struct dr_err *err)
 {
-    if (copy->what.is_sync || copy->what.has_to_shard || copy->closing != NULL) {
+    if (copy->what.is_sync || copy->what.has_to_shard || copy->closing != nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_shards_take(&c->shards, copy->uuid, copy->what.shard_id, true, &copy->closing, err));
@@ -75,10 +75,10 @@ static enum dr_code close_source(struct dr_cluster *c, struct shard_copy *copy, 
 
 static void open_source(struct dr_cluster *c, struct shard_copy *copy)
 {
-    if (copy->closing != NULL) {
+    if (copy->closing != nullptr) {
         atomic_store(&copy->closing->is_closing, false);
         dr_shards_give(&c->shards, copy->closing);
-        copy->closing = NULL;
+        copy->closing = nullptr;
     }
 }
 
@@ -86,7 +86,7 @@ static void open_source(struct dr_cluster *c, struct shard_copy *copy)
 static void drop_copies(struct dr_cluster *c, bool is_all)
 {
     struct shard_copy **at = &c->copy;
-    while (*at != NULL) {
+    while (*at != nullptr) {
         struct shard_copy *copy = *at;
         if (copy->is_seen && !is_all) {
             copy->is_seen = false;
@@ -122,15 +122,15 @@ static bool take_row(void *arg, const struct point_row *row)
     struct copy_page *p = arg;
     p->last_seq = row->seq;
     p->looked_at++;
-    if (p->ring == NULL || dr_ring_owner(p->ring, row->hash) == p->shard_id) {
+    if (p->ring == nullptr || dr_ring_owner(p->ring, row->hash) == p->shard_id) {
         struct point_op *op = &p->op[p->count];
         memset(op, 0, sizeof *op);
         op->version = row->version;
         op->owned_id = dr_point_key_to_json(row->key, row->key_len);
         p->count++;
-        p->has_failed = op->owned_id == NULL ||
-                        dr_point_id_from_json(op->owned_id, "id", &op->id, NULL) != DR_OK;
-        if (row->doc != NULL) {
+        p->has_failed = op->owned_id == nullptr ||
+                        dr_point_id_from_json(op->owned_id, "id", &op->id, nullptr) != DR_OK;
+        if (row->doc != nullptr) {
             op->owned_doc = dr_strdup(row->doc);
             op->doc = op->owned_doc;
             p->bytes += strlen(row->doc);
@@ -158,7 +158,7 @@ static enum dr_code send_page(struct dr_cluster *c, const struct dr_catalog *cat
     call.body =
         dr_points_write_body(info, dr_catalog_index(cat),
                              t->has_to_shard ? t->to_shard_id : t->shard_id, true, p->op, p->count);
-    if (call.body == NULL) {
+    if (call.body == nullptr) {
         return dr_fail_text(err);
     }
     dr_peers_ask(c, &call, 1, COPY_MS);
@@ -178,17 +178,17 @@ static enum dr_code stream(struct dr_cluster *c, const struct dr_catalog *cat,
 {
     const struct dr_transfer *t = &copy->what;
     const struct dr_shard *s = dr_collection_shard(info, t->shard_id);
-    struct shard_rows *f = NULL;
+    struct shard_rows *f = nullptr;
     DR_AUTO(free) struct copy_page *p = dr_calloc(1, sizeof *p);
     *is_even_out = false;
     enum dr_code rc = dr_shards_take(&c->shards, info->uuid, t->shard_id, false, &f, err);
-    if (rc == DR_OK && t->has_to_shard && s != NULL) {
+    if (rc == DR_OK && t->has_to_shard && s != nullptr) {
         const struct dr_key_ring *ring = dr_points_key_ring(info, s);
-        p->ring = ring == NULL ? NULL : ring->next != NULL ? ring->next : ring->ring;
+        p->ring = ring == nullptr ? nullptr : ring->next != nullptr ? ring->next : ring->ring;
         p->shard_id = t->to_shard_id;
     }
-    *is_even_out = rc == DR_OK && f == NULL; /* nothing was ever written */
-    for (uint32_t i = 0; rc == DR_OK && f != NULL && i < pages_max && !*is_even_out; i++) {
+    *is_even_out = rc == DR_OK && f == nullptr; /* nothing was ever written */
+    for (uint32_t i = 0; rc == DR_OK && f != nullptr && i < pages_max && !*is_even_out; i++) {
         p->looked_at = 0;
         p->bytes = 0;
         rc = dr_shard_walk_after(f, copy->seq, take_row, p, err);
@@ -213,7 +213,7 @@ static enum dr_code stream(struct dr_cluster *c, const struct dr_catalog *cat,
 enum dr_code dr_transfer_end(struct dr_cluster *c, const struct dr_collection_info *info,
                              const char *op, const struct dr_transfer *t, struct dr_err *err)
 {
-    char *entry = NULL;
+    char *entry = nullptr;
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     json_t *fields =
         json_pack("{s:I, s:I, s:I}", "shard_id", (json_int_t)t->shard_id, "from_peer_id",
@@ -222,7 +222,7 @@ enum dr_code dr_transfer_end(struct dr_cluster *c, const struct dr_collection_in
         dr_json_put(&fields, "to_shard_id", json_integer(t->to_shard_id));
     }
     DR_AUTO(json) json_t *body = json_pack("{s:o}", op, fields);
-    if (body == NULL) {
+    if (body == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_entry_cluster(cat, info->name, body, dr_random(), &entry, err));
@@ -234,7 +234,7 @@ static enum dr_code propose_state(struct dr_cluster *c, const struct dr_collecti
                                   const struct dr_transfer *t, const enum dr_replica_state *from,
                                   enum dr_replica_state state, struct dr_err *err)
 {
-    char *entry = NULL;
+    char *entry = nullptr;
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     DR_TRY(dr_entry_replica_state(cat, info->name, t->shard_id, t->to, state, from, &entry, err));
     return dr_propose_entry(c, entry, err);
@@ -298,9 +298,9 @@ static enum dr_code finish(struct dr_cluster *c, const struct dr_catalog *cat,
         rc = stream(c, cat, info, copy, PAGES_PER_STEP, &is_even, err);
     }
     if (rc != DR_OK && !t->has_to_shard) {
-        struct dr_err why = {0};
+        struct dr_err why = {};
         dr_log_err(c->log, DR_LOG_WARN, "the last rows of a copy were not sent", err);
-        rc = propose_state(c, info, t, NULL, DR_REPLICA_DEAD, &why);
+        rc = propose_state(c, info, t, nullptr, DR_REPLICA_DEAD, &why);
         if (rc != DR_OK) {
             dr_log_err(c->log, DR_LOG_ERROR,
                        "a replica that lacks its last rows is still marked active", &why);
@@ -313,7 +313,7 @@ static void note_failure(struct dr_cluster *c, const struct dr_collection_info *
                          struct shard_copy *copy, const struct dr_err *err)
 {
     const struct dr_backoff backoff = {.first_ms = 100, .max_ms = 3000};
-    struct dr_err why = {0};
+    struct dr_err why = {};
     copy->failures++;
     copy->not_before =
         dr_mono_now() + (dr_mono_ms)dr_backoff_ms(&backoff, copy->failures, dr_random());
@@ -343,7 +343,7 @@ static enum dr_code empty_destination(struct dr_cluster *c, const struct dr_cata
     call.body =
         json_pack("{s:s, s:s, s:I, s:I}", "collection", info->name, "uuid", info->uuid, "shard_id",
                   (json_int_t)t->shard_id, "index", (json_int_t)dr_catalog_index(cat));
-    if (call.body == NULL) {
+    if (call.body == nullptr) {
         return dr_fail_text(err);
     }
     dr_peers_ask(c, &call, 1, COPY_MS);
@@ -360,18 +360,18 @@ static bool may_be_emptied(struct dr_cluster *c, const char *collection, const c
 {
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
-    return info != NULL && strcmp(info->uuid, uuid) == 0 && is_recovering(info, shard_id, c->id);
+    return info != nullptr && strcmp(info->uuid, uuid) == 0 && is_recovering(info, shard_id, c->id);
 }
 
 /* A late request has emptied a replica that was already being filled, so the copy must start over.
  */
 static void give_up_emptied(struct dr_cluster *c, const char *collection, uint32_t shard_id)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
     const struct dr_transfer t = {.shard_id = shard_id, .to = c->id};
-    if (info != NULL && propose_state(c, info, &t, NULL, DR_REPLICA_DEAD, &err) != DR_OK) {
+    if (info != nullptr && propose_state(c, info, &t, nullptr, DR_REPLICA_DEAD, &err) != DR_OK) {
         dr_log_err(c->log, DR_LOG_ERROR, "an emptied replica is still marked as filled", &err);
     }
 }
@@ -380,7 +380,7 @@ void dr_transfer_empty_here(struct dr_cluster *c, const json_t *body,
                             struct dr_cluster_reply *reply)
 {
     struct dr_jr r;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const char *collection = "";
     const char *uuid = "";
     uint64_t shard_id = 0;
@@ -443,7 +443,7 @@ static enum dr_code copy_step(struct dr_cluster *c, const struct dr_catalog *cat
 static bool run_transfer(struct dr_cluster *c, const struct dr_catalog *cat,
                          const struct dr_collection_info *info, const struct dr_transfer *t)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     bool is_even = false;
     struct shard_copy *copy = find_copy(c, info->uuid, t);
     copy->is_seen = true;

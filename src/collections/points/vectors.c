@@ -18,7 +18,7 @@ static bool declares_vectors(const struct dr_collection_info *info)
 static const json_t *find_dense(const struct dr_collection_info *info, const char *name)
 {
     if (json_is_integer(json_object_get(info->vectors, "size"))) {
-        return name[0] == '\0' ? info->vectors : NULL;
+        return name[0] == '\0' ? info->vectors : nullptr;
     }
     return json_object_get(info->vectors, name);
 }
@@ -59,8 +59,8 @@ static enum dr_code check_sparse(const json_t *vector, struct dr_err *err)
 enum dr_code dr_vectors_check_name(const struct dr_collection_info *info, const char *name,
                                    struct dr_err *err)
 {
-    if (declares_vectors(info) && find_dense(info, name) == NULL &&
-        json_object_get(sparse_vectors(info), name) == NULL) {
+    if (declares_vectors(info) && find_dense(info, name) == nullptr &&
+        json_object_get(sparse_vectors(info), name) == nullptr) {
         return dr_fail(err, DR_INPUT, "Not existing vector name error: %s", name);
     }
     return DR_OK;
@@ -71,7 +71,7 @@ static enum dr_code check_one(const struct dr_collection_info *info, const char 
 {
     const json_t *dense = find_dense(info, name);
     enum dr_code rc = dr_vectors_check_name(info, name, err);
-    if (dense == NULL) {
+    if (dense == nullptr) {
         return rc == DR_OK ? check_sparse(vector, err) : rc;
     }
     size_t size = (size_t)dr_json_get_integer(dense, "size");
@@ -91,7 +91,7 @@ enum dr_code dr_vectors_check(const struct dr_collection_info *info, const json_
     if (!declares_vectors(info)) {
         return DR_OK;
     }
-    if (vector == NULL || json_is_null(vector)) {
+    if (vector == nullptr || json_is_null(vector)) {
         return dr_fail(err, DR_INPUT, "missing field `vector`: send {} for a point without one");
     }
     if (!json_is_object(vector)) {

@@ -32,7 +32,7 @@ static enum dr_code read_changes(struct batch *b, struct dr_err *err)
     for (; rc == DR_OK && b->count < count; b->count++) {
         struct point_change *change = &b->change[b->count];
         rc = dr_change_read(b->route.info, json_array_get(b->operations, b->count), change, err);
-        b->has_edit = b->has_edit || change->edit != NULL;
+        b->has_edit = b->has_edit || change->edit != nullptr;
     }
     return rc;
 }
@@ -42,7 +42,7 @@ static void run_changes(const struct batch *b, struct dr_cluster_reply *reply)
     DR_AUTO(json) json_t *results = json_array();
     for (size_t i = 0; i < b->count; i++) {
         const struct point_change *change = &b->change[i];
-        if (change->edit != NULL) {
+        if (change->edit != nullptr) {
             dr_points_edit(b->c, b->who, b->route.info, change, reply);
         } else {
             dr_points_write(b->c, b->who, b->route.info->name,
@@ -79,7 +79,7 @@ static uint64_t find_leader(const struct batch *b, uint64_t below)
     for (uint32_t i = 0; i < info->shard_count; i++) {
         for (uint32_t k = 0; k < info->shard[i].replica_count; k++) {
             uint64_t id = info->shard[i].replica[k].peer_id;
-            if (id > leader && id < below && dr_catalog_peer(b->route.cat, id) != NULL) {
+            if (id > leader && id < below && dr_catalog_peer(b->route.cat, id) != nullptr) {
                 leader = id;
             }
         }
@@ -106,8 +106,8 @@ static void forward(const struct batch *b, uint64_t leader, struct dr_cluster_re
     call.body = json_pack("{s:s, s:O, s:I, s:I}", "collection", b->route.info->name, "operations",
                           b->operations, "timeout_ms", (json_int_t)timeout_ms, "index",
                           (json_int_t)dr_catalog_index(b->route.cat));
-    if (call.body == NULL) {
-        dr_reply_give(reply, NULL);
+    if (call.body == nullptr) {
+        dr_reply_give(reply, nullptr);
         return;
     }
     dr_peers_address(b->route.cat, leader, &call);
@@ -125,7 +125,7 @@ static void forward(const struct batch *b, uint64_t leader, struct dr_cluster_re
 
 static void run_in_order(const struct batch *b, struct dr_cluster_reply *reply)
 {
-    enum dr_ordering ordering = b->who == NULL ? DR_ORDERING_WEAK : b->who->ordering;
+    enum dr_ordering ordering = b->who == nullptr ? DR_ORDERING_WEAK : b->who->ordering;
     if (ordering == DR_ORDERING_WEAK && !b->has_edit) {
         run_changes(b, reply);
         return;
@@ -151,9 +151,9 @@ static void run_batch(struct batch *b, const char *collection,
                       void (*run)(const struct batch *, struct dr_cluster_reply *),
                       struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     memset(reply, 0, sizeof *reply);
-    if (dr_points_begin(b->c, b->who, collection, NULL, &b->route, reply)) {
+    if (dr_points_begin(b->c, b->who, collection, nullptr, &b->route, reply)) {
         if (read_changes(b, &err) == DR_OK) {
             run(b, reply);
         } else {
@@ -169,7 +169,7 @@ static void run_batch(struct batch *b, const char *collection,
 
 void dr_points_update_here(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const char *collection = dr_json_get_text(body, "collection");
     uint64_t index = dr_json_get_count(body, "index");
     const struct dr_cluster_caller who = {.timeout_ms =
@@ -179,7 +179,7 @@ void dr_points_update_here(struct dr_cluster *c, const json_t *body, struct dr_c
         dr_reply_class_err(reply, DR_CLASS_UNAVAILABLE, &err);
         return;
     }
-    run_batch(&b, collection == NULL ? "" : collection, run_as_leader, reply);
+    run_batch(&b, collection == nullptr ? "" : collection, run_as_leader, reply);
 }
 
 void dr_points_batch(struct dr_cluster *c, const struct dr_cluster_caller *who,
@@ -194,7 +194,7 @@ static void run_one(const char *name, struct dr_cluster *c, const struct dr_clus
 {
     DR_AUTO(json) json_t *batch = json_pack("{s:[{s:O?}]}", "operations", name, body);
     memset(reply, 0, sizeof *reply);
-    if (batch != NULL) {
+    if (batch != nullptr) {
         dr_points_batch(c, who, collection, batch, reply);
     }
     if (reply->class == DR_CLASS_OK) {

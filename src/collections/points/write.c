@@ -41,7 +41,7 @@ static enum dr_code choose_replicas(const struct point_route *r, struct shard_wr
 {
     for (uint32_t k = 0; k < w->shard->replica_count; k++) {
         const struct dr_replica *replica = &w->shard->replica[k];
-        bool is_member = dr_catalog_peer(r->cat, replica->peer_id) != NULL;
+        bool is_member = dr_catalog_peer(r->cat, replica->peer_id) != nullptr;
         w->needed += is_member && w->needed < r->info->write_consistency_factor;
         w->has_whole = w->has_whole || dr_replica_is_source(replica->state);
         w->outcome[k] = dr_replica_takes_writes(replica->state) ? WRITE_PENDING : WRITE_SKIPPED;
@@ -71,7 +71,7 @@ static enum dr_code plan_target(struct write_round *round, const struct point_ta
         while (w->part.count < room && w->bytes < POINTS_CHUNK_BYTES) {
             const struct point_op *next = &op[t->at[at++]];
             w->part.op[w->part.count++] = *next;
-            w->bytes += OP_BYTES + (next->doc == NULL ? 0 : strlen(next->doc));
+            w->bytes += OP_BYTES + (next->doc == nullptr ? 0 : strlen(next->doc));
         }
         DR_TRY(choose_replicas(round->r, w, err));
     }
@@ -129,8 +129,9 @@ static enum dr_code run_round(struct write_request *q, struct point_route *r, st
 {
     struct write_round round = {.c = q->c, .r = r, .winner = q->winner};
     enum dr_code rc = send_round(q, r, &round, err);
-    if (rc == DR_STALE && dr_node_wait_applied(q->c->node, round.stale_index,
-                                               time_left(q, 0, WRITE_CATCH_UP_MS), NULL) != DR_OK) {
+    if (rc == DR_STALE &&
+        dr_node_wait_applied(q->c->node, round.stale_index, time_left(q, 0, WRITE_CATCH_UP_MS),
+                             nullptr) != DR_OK) {
         (void)dr_wait_ms(STALE_PAUSE_MS, dr_cluster_is_stopping, q->c);
     }
     for (uint32_t i = 0; i < round.count; i++) {
@@ -146,7 +147,7 @@ static bool run_rounds(struct write_request *q, const struct dr_cluster_caller *
                        const char *collection, const json_t *shard_key,
                        struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     enum dr_code rc = DR_STALE;
     memset(q->is_done, false, q->count * sizeof *q->is_done);
     /* A first round that waited for a silent peer may have used up the time. */

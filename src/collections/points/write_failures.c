@@ -39,7 +39,7 @@ static bool has_active_missed(const struct shard_write *w, uint64_t peer_id)
 static enum dr_code propose_all_dead(struct write_round *round, uint64_t peer_id, json_t *ids,
                                      struct dr_err *err)
 {
-    char *entry = NULL;
+    char *entry = nullptr;
     DR_TRY(dr_entry_replicas_dead(round->r->cat, round->r->info->name, peer_id, ids, &entry, err));
     return propose_dead(round, entry, err);
 }
@@ -82,17 +82,17 @@ static const struct dr_transfer *find_filling(const struct dr_collection_info *i
             return t;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum dr_code record_replica(struct write_round *round, const struct shard_write *w,
                                    uint32_t replica, struct dr_err *err)
 {
-    char *entry = NULL;
+    char *entry = nullptr;
     const struct dr_collection_info *info = round->r->info;
     const struct dr_replica *r = &w->shard->replica[replica];
     const struct dr_transfer *filling = find_filling(info, w->shard->id, r->peer_id);
-    if (filling != NULL) { /* or it could become Active without this write */
+    if (filling != nullptr) { /* or it could become Active without this write */
         enum dr_code ended = dr_transfer_end(round->c, info, "abort_transfer", filling, err);
         return ended == DR_NOT_FOUND ? DR_STALE : ended;
     }

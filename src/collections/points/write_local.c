@@ -24,7 +24,7 @@ struct write_guard {
 static bool is_current(const struct dr_collection_info *info, const struct write_guard *g)
 {
     const struct dr_shard *s = dr_collection_shard(info, g->shard_id);
-    for (uint32_t i = 0; s != NULL && i < s->replica_count; i++) {
+    for (uint32_t i = 0; s != nullptr && i < s->replica_count; i++) {
         if (s->replica[i].peer_id == g->c->id) {
             uint64_t since =
                 s->stable_since_index != 0 ? s->stable_since_index : info->changed_at_index;
@@ -41,7 +41,8 @@ static enum dr_code guard_write(void *arg, struct dr_err *err)
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(g->c);
     const struct dr_collection_info *info = dr_catalog_find(cat, g->batch->collection);
     g->index_here = dr_catalog_index(cat);
-    bool is_valid = info != NULL && strcmp(info->uuid, g->batch->uuid) == 0 && is_current(info, g);
+    bool is_valid =
+        info != nullptr && strcmp(info->uuid, g->batch->uuid) == 0 && is_current(info, g);
     return is_valid ? DR_OK
                     : dr_fail(err, DR_STALE, "the shard has changed since the write was routed");
 }
@@ -54,7 +55,7 @@ static enum dr_code wait_for_catalog(struct dr_cluster *c, uint64_t index, struc
     struct dr_catalog *cat = dr_cluster_catalog(c);
     bool is_behind = dr_catalog_index(cat) < index;
     dr_catalog_unref(cat);
-    if (is_behind && dr_node_wait_applied(c->node, index, WRITE_CATCH_UP_MS, NULL) != DR_OK) {
+    if (is_behind && dr_node_wait_applied(c->node, index, WRITE_CATCH_UP_MS, nullptr) != DR_OK) {
         return dr_fail(err, DR_BUSY, "this peer has not caught up with entry %" PRIu64, index);
     }
     return DR_OK;
@@ -77,7 +78,7 @@ static enum dr_code stage_rows(struct write_guard *g, const struct write_part *p
 static json_t *stage_part(struct write_guard *g, const struct write_part *part,
                           struct staged_write *out)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     *out = (struct staged_write){.op = part->op, .count = part->count};
     g->shard_id = part->shard_id;
     enum dr_code rc = stage_rows(g, part, out, &err);
@@ -94,7 +95,7 @@ enum dr_code dr_write_locally(struct dr_cluster *c, const struct write_batch *b,
     struct staged_write staged[WRITE_PARTS_MAX];
     struct write_guard g = {.c = c, .batch = b};
     uint32_t count = 0;
-    *result_out = NULL;
+    *result_out = nullptr;
     DR_TRY(wait_for_catalog(c, b->index, err));
     uint64_t winner = 0;
     dr_mono_ms until = dr_mono_now() + BATCH_MS;
@@ -121,7 +122,7 @@ enum dr_code dr_write_locally(struct dr_cluster *c, const struct write_batch *b,
     }
     *result_out = json_pack("{s:I, s:I, s:o}", "index", (json_int_t)g.index_here, "winner",
                             (json_int_t)winner, "parts", outcomes);
-    return *result_out == NULL ? dr_fail_text(err) : DR_OK;
+    return *result_out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* --- the calls of other peers --- */
@@ -143,14 +144,14 @@ static enum dr_code read_part(const json_t *pair, struct write_part *out, struct
 static void answer(struct dr_cluster *c, const json_t *body, const json_t *parts,
                    struct dr_cluster_reply *reply)
 {
-    struct dr_err err = {0};
-    json_t *result = NULL;
+    struct dr_err err = {};
+    json_t *result = nullptr;
     struct write_batch b = {.collection = dr_json_get_text(body, "collection"),
                             .uuid = dr_json_get_text(body, "uuid"),
                             .index = dr_json_get_count(body, "index"),
                             .is_copy = dr_json_get_flag(body, "copy")};
     size_t count = json_array_size(parts);
-    if (b.collection == NULL || b.uuid == NULL || count == 0 || count > WRITE_PARTS_MAX) {
+    if (b.collection == nullptr || b.uuid == nullptr || count == 0 || count > WRITE_PARTS_MAX) {
         dr_reply_fail(reply, DR_CLASS_BAD_INPUT,
                       "points/write: expected collection, uuid and 1 to %d parts", WRITE_PARTS_MAX);
         return;
@@ -184,9 +185,9 @@ void dr_points_write_here(struct dr_cluster *c, const json_t *body, struct dr_cl
     json_t *outcome = json_incref(json_array_get(json_object_get(reply->result, "parts"), 0));
     if (json_is_string(outcome)) {
         dr_reply_fail(reply, DR_CLASS_SERVICE, "%s", json_string_value(outcome));
-    } else if (outcome != NULL &&
+    } else if (outcome != nullptr &&
                !dr_shape_set(reply->result, "stale", json_boolean(json_is_false(outcome)))) {
-        dr_reply_give(reply, NULL);
+        dr_reply_give(reply, nullptr);
     }
     json_decref(outcome);
 }

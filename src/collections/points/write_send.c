@@ -25,14 +25,14 @@ static enum write_outcome *outcome_at(struct shard_write *w, uint64_t peer_id)
             return &w->outcome[k];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool change_outcome(struct shard_write *w, uint64_t peer_id, enum write_outcome from,
                            enum write_outcome to)
 {
     enum write_outcome *outcome = outcome_at(w, peer_id);
-    if (outcome == NULL || *outcome != from) {
+    if (outcome == nullptr || *outcome != from) {
         return false;
     }
     *outcome = to;
@@ -53,7 +53,7 @@ static bool fill_packet(struct write_round *round, uint32_t from, uint64_t peer_
 {
     const struct dr_peer *peer = dr_catalog_peer(round->r->cat, peer_id);
     bool takes_many =
-        peer != NULL && peer->format >= DR_CATALOG_FORMAT_FOLDERS && dr_url_is_file(peer->store);
+        peer != nullptr && peer->format >= DR_CATALOG_FORMAT_FOLDERS && dr_url_is_file(peer->store);
     uint32_t count_max = takes_many ? WRITE_PARTS_MAX : 1;
     size_t bytes = 0;
     out->peer_id = peer_id;
@@ -84,14 +84,14 @@ static void take_result(struct write_round *round, const struct packet *p, const
     raise_to(&round->winner, json_object_get(result, "winner"));
     for (uint32_t i = 0; i < p->count; i++) {
         struct shard_write *w = p->write[i];
-        const json_t *outcome =
-            is_stale != NULL ? json_boolean(json_is_false(is_stale)) : json_array_get(outcomes, i);
+        const json_t *outcome = is_stale != nullptr ? json_boolean(json_is_false(is_stale))
+                                                    : json_array_get(outcomes, i);
         if (json_is_true(outcome)) {
             (void)change_outcome(w, p->peer_id, WRITE_SENT, WRITE_DONE);
         } else if (json_is_false(outcome)) {
             w->is_stale = true;
             raise_to(&round->stale_index, json_object_get(result, "index"));
-        } else if (outcome == NULL && json_array_size(outcomes) > 0) {
+        } else if (outcome == nullptr && json_array_size(outcomes) > 0) {
             (void)change_outcome(w, p->peer_id, WRITE_SENT, WRITE_PENDING);
         } else {
             note_failure(w, p->peer_id, WRITE_SENT,
@@ -108,8 +108,8 @@ static void write_own_parts(struct write_round *round)
                             .index = dr_catalog_index(round->r->cat)};
     for (uint32_t from = 0; fill_packet(round, from, round->c->id, &p);
          from = (uint32_t)(p.write[0] - round->write)) {
-        struct dr_err err = {0};
-        DR_AUTO(json) json_t *result = NULL;
+        struct dr_err err = {};
+        DR_AUTO(json) json_t *result = nullptr;
         for (b.count = 0; b.count < p.count; b.count++) {
             b.part[b.count] = p.write[b.count]->part;
         }
@@ -183,8 +183,8 @@ static bool fill_wave(struct write_round *round, struct wave *wave)
 static void judge_call(struct write_round *round, const struct packet *p,
                        const struct peer_call *call)
 {
-    struct dr_err err = {0};
-    take_result(round, p, dr_peers_judge(call, &err) == DR_OK ? call->reply.result : NULL, &err);
+    struct dr_err err = {};
+    take_result(round, p, dr_peers_judge(call, &err) == DR_OK ? call->reply.result : nullptr, &err);
     /* A silent peer is waited for only once. */
     for (uint32_t i = 0; call->failure == DR_HTTP_TIMEOUT && i < round->count; i++) {
         note_failure(&round->write[i], p->peer_id, WRITE_PENDING, err.msg);
@@ -197,7 +197,7 @@ static bool send_wave(struct write_round *round, struct wave *wave, uint64_t tim
     bool is_complete = true;
     for (uint32_t i = 0; i < wave->count; i++) {
         make_call(round->r, &wave->packet[i], &wave->call[i]);
-        is_complete = is_complete && wave->call[i].body != NULL;
+        is_complete = is_complete && wave->call[i].body != nullptr;
     }
     if (is_complete) {
         dr_peers_ask(round->c, wave->call, wave->count, timeout_ms);

@@ -63,12 +63,12 @@ int dr_point_key_compare(const struct point_key *a, const struct point_key *b)
 json_t *dr_point_ops_to_json(const struct point_op *op, size_t count)
 {
     json_t *list = json_array();
-    for (size_t i = 0; list != NULL && i < count; i++) {
+    for (size_t i = 0; list != nullptr && i < count; i++) {
         /* The document stays text, so that the message does not add to its depth. */
         json_t *one = json_array();
         dr_json_push(&one, dr_point_id_to_json(&op[i].id));
         dr_json_push(&one, json_integer((json_int_t)op[i].version));
-        dr_json_push(&one, op[i].doc == NULL ? json_null() : json_string(op[i].doc));
+        dr_json_push(&one, op[i].doc == nullptr ? json_null() : json_string(op[i].doc));
         dr_json_push(&list, one);
     }
     return list;

@@ -53,7 +53,7 @@ static enum dr_code prepare_file(struct journal *j, struct dr_err *err)
 
 static enum dr_code open_file(struct journal *j, struct dr_err *err)
 {
-    if (j->insert != NULL) {
+    if (j->insert != nullptr) {
         return DR_OK;
     }
     enum dr_code rc = prepare_file(j, err);
@@ -84,8 +84,8 @@ static enum dr_code insert_write(struct journal *j, const struct staged_write *w
                                  struct dr_err *err)
 {
     DR_AUTO(json) json_t *points = dr_point_ops_to_json(w->op, w->count);
-    DR_AUTO(free) char *text = points == NULL ? NULL : dr_json_text(points);
-    if (text == NULL || !note_unsynced(j, w->rows)) {
+    DR_AUTO(free) char *text = points == nullptr ? nullptr : dr_json_text(points);
+    if (text == nullptr || !note_unsynced(j, w->rows)) {
         return dr_fail_text(err);
     }
     j->bytes += strlen(text);
@@ -111,7 +111,7 @@ static enum dr_code insert_and_commit(struct journal *j, const struct staged_wri
 
 static bool insert_all(struct journal *j, const struct staged_write *write, uint32_t count)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (insert_and_commit(j, write, count, &err) == DR_OK) {
         return true;
     }
@@ -123,12 +123,12 @@ static bool insert_all(struct journal *j, const struct staged_write *write, uint
 bool dr_journal_append(struct journal *j, const struct staged_write *write, uint32_t count)
 {
     size_t bytes = 0;
-    if (j == NULL || count < SHARDS_MIN) {
+    if (j == nullptr || count < SHARDS_MIN) {
         return false;
     }
     for (uint32_t i = 0; i < count; i++) {
         for (size_t k = 0; k < write[i].count; k++) {
-            bytes += write[i].op[k].doc == NULL ? 0 : strlen(write[i].op[k].doc);
+            bytes += write[i].op[k].doc == nullptr ? 0 : strlen(write[i].op[k].doc);
         }
     }
     (void)pthread_mutex_lock(&j->lock);
@@ -165,9 +165,9 @@ static enum dr_code sync_shard(struct journal *j, const char *name, struct dr_er
 /* Drops the records up to `last`, and the shards that have got no record since. */
 static enum dr_code drop_flushed(struct journal *j, int64_t last, size_t bytes, struct dr_err *err)
 {
-    const char *name = NULL;
-    json_t *has_newer = NULL;
-    void *next = NULL;
+    const char *name = nullptr;
+    json_t *has_newer = nullptr;
+    void *next = nullptr;
     DR_TRY(dr_sqlite_execf(&j->sql, err, "DELETE FROM writes WHERE rowid<=%lld", (long long)last));
     json_object_foreach_safe(j->unsynced, next, name, has_newer)
     {
@@ -190,12 +190,12 @@ static enum dr_code flush(struct journal *j, struct dr_err *err)
         return err->code;
     }
     json_t *names = json_array();
-    for (void *at = json_object_iter(j->unsynced); at != NULL;
+    for (void *at = json_object_iter(j->unsynced); at != nullptr;
          at = json_object_iter_next(j->unsynced, at)) {
         dr_json_push(&names, json_string(json_object_iter_key(at)));
         (void)json_object_iter_set_new(j->unsynced, at, json_false());
     }
-    enum dr_code rc = names == NULL
+    enum dr_code rc = names == nullptr
                           ? dr_fail_text(err)
                           : dr_sqlite_int(&j->sql, "SELECT max(rowid) FROM writes", 0, &last, err);
     (void)pthread_mutex_unlock(&j->lock);
@@ -212,8 +212,8 @@ static enum dr_code flush_for(struct journal *j, const char *name, struct dr_err
 {
     (void)pthread_mutex_lock(&j->flush_lock);
     (void)pthread_mutex_lock(&j->lock);
-    bool has_records = name == NULL ? json_object_size(j->unsynced) > 0
-                                    : json_object_get(j->unsynced, name) != NULL;
+    bool has_records = name == nullptr ? json_object_size(j->unsynced) > 0
+                                       : json_object_get(j->unsynced, name) != nullptr;
     enum dr_code rc = has_records ? flush(j, err) : DR_OK;
     (void)pthread_mutex_unlock(&j->lock);
     (void)pthread_mutex_unlock(&j->flush_lock);
@@ -223,20 +223,20 @@ static enum dr_code flush_for(struct journal *j, const char *name, struct dr_err
 enum dr_code dr_journal_release(struct journal *j, const struct shard_rows *r, struct dr_err *err)
 {
     char name[NAME_BYTES];
-    return j == NULL ? DR_OK : flush_for(j, name_shard(r, name), err);
+    return j == nullptr ? DR_OK : flush_for(j, name_shard(r, name), err);
 }
 
 static void flush_or_warn(struct journal *j)
 {
-    struct dr_err err = {0};
-    if (flush_for(j, NULL, &err) != DR_OK) {
+    struct dr_err err = {};
+    if (flush_for(j, nullptr, &err) != DR_OK) {
         dr_log_err(j->set->log, DR_LOG_WARN, "the points journal could not be emptied", &err);
     }
 }
 
 void dr_journal_trim(struct journal *j)
 {
-    if (j == NULL) {
+    if (j == nullptr) {
         return;
     }
     (void)pthread_mutex_lock(&j->lock);
@@ -251,9 +251,9 @@ void dr_journal_trim(struct journal *j)
 
 static enum dr_code replay_record(struct journal *j, sqlite3_stmt *record, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *points = NULL;
-    DR_AUTO(free) struct point_op *op = NULL;
-    struct shard_rows *r = NULL;
+    DR_AUTO(json) json_t *points = nullptr;
+    DR_AUTO(free) struct point_op *op = nullptr;
+    struct shard_rows *r = nullptr;
     const char *text = dr_sqlite_text(record, 2);
     DR_TRY(dr_json_parse_upto("record", text, strlen(text), BYTES_MAX, &points, err));
     DR_TRY(dr_point_ops_from_json(points, &op, err));
@@ -283,7 +283,7 @@ static enum dr_code replay_records(struct journal *j, sqlite3_stmt **all, struct
 
 static enum dr_code replay(struct journal *j, struct dr_err *err)
 {
-    sqlite3_stmt *all = NULL;
+    sqlite3_stmt *all = nullptr;
     enum dr_code rc = replay_records(j, &all, err);
     (void)sqlite3_finalize(all);
     if (rc != DR_OK) {
@@ -295,23 +295,23 @@ static enum dr_code replay(struct journal *j, struct dr_err *err)
 
 enum dr_code dr_journal_open(struct shard_set *s, const char *dir, struct dr_err *err)
 {
-    if (s->pool != NULL) {
+    if (s->pool != nullptr) {
         return DR_OK;
     }
     struct journal *j = dr_calloc(1, sizeof *j);
-    (void)pthread_mutex_init(&j->flush_lock, NULL);
-    (void)pthread_mutex_init(&j->lock, NULL);
+    (void)pthread_mutex_init(&j->flush_lock, nullptr);
+    (void)pthread_mutex_init(&j->lock, nullptr);
     s->journal = j;
     j->set = s;
     j->path = dr_asprintf("%s/points-journal.db", dir);
     j->unsynced = json_object();
     DR_TRY(access(j->path, F_OK) == 0 ? replay(j, err) : DR_OK);
-    return flush_for(j, NULL, err);
+    return flush_for(j, nullptr, err);
 }
 
 void dr_journal_close(struct journal *j)
 {
-    if (j == NULL) {
+    if (j == nullptr) {
         return;
     }
     flush_or_warn(j);

@@ -111,7 +111,7 @@ static enum dr_code make_folder(const struct shard_set *s, const char *folder, s
 
 static enum dr_code open_rows(struct shard_rows *r, bool is_create, struct dr_err *err)
 {
-    struct file *f = NULL;
+    struct file *f = nullptr;
     DR_AUTO(free) char *folder = dr_asprintf("%s/%s", r->set->dir, r->uuid);
     DR_AUTO(free) char *path = dr_asprintf("%s/%s/%u.db", r->set->dir, r->uuid, r->shard_id);
     bool is_new = access(path, F_OK) != 0;
@@ -128,7 +128,7 @@ static enum dr_code open_rows(struct shard_rows *r, bool is_create, struct dr_er
 static void close_rows(struct shard_rows *r)
 {
     close_file(file_of(r));
-    r->own = NULL;
+    r->own = nullptr;
     r->is_open = false;
 }
 
@@ -176,8 +176,8 @@ static enum dr_code put_op(struct staged_write *w, const struct point_op *op, st
     failed |= sqlite3_bind_int64(f->put, 2, (sqlite3_int64)dr_point_hash(&op->id));
     failed |= sqlite3_bind_int64(f->put, 3, (sqlite3_int64)op->version);
     failed |= sqlite3_bind_int64(f->put, 4, f->last_seq + 1);
-    failed |= op->doc == NULL ? sqlite3_bind_null(f->put, 5)
-                              : sqlite3_bind_text(f->put, 5, op->doc, -1, SQLITE_STATIC);
+    failed |= op->doc == nullptr ? sqlite3_bind_null(f->put, 5)
+                                 : sqlite3_bind_text(f->put, 5, op->doc, -1, SQLITE_STATIC);
     if (failed != SQLITE_OK) {
         return dr_fail_nomem(err);
     }
@@ -227,10 +227,10 @@ static enum dr_code write_rows(struct staged_write *w, struct dr_err *err)
 static enum dr_code sync_rows(struct shard_rows *r, struct dr_err *err)
 {
     struct file *f = file_of(r);
-    sqlite3_file *wal = NULL;
+    sqlite3_file *wal = nullptr;
     (void)pthread_mutex_lock(&r->lock);
     int failure = sqlite3_file_control(f->sql.db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal);
-    if (failure == SQLITE_OK && wal->pMethods != NULL) { /* without a WAL, commits sync */
+    if (failure == SQLITE_OK && wal->pMethods != nullptr) { /* without a WAL, commits sync */
         failure = wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL);
     }
     enum dr_code rc =
@@ -263,7 +263,7 @@ static enum dr_code forget_rows(struct shard_rows *r, const struct point_key *ke
                                 struct dr_err *err)
 {
     struct file *f = file_of(r);
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     (void)pthread_mutex_lock(&r->lock);
     enum dr_code rc = dr_sqlite_prepare(&f->sql, "DELETE FROM points WHERE id=?1", &st, err);
     if (rc == DR_OK) {
@@ -290,7 +290,7 @@ static enum dr_code walk_rows(struct file *f, sqlite3_stmt *st, point_row_fn *fn
             .hash = (uint64_t)sqlite3_column_int64(st, 1),
             .version = (uint64_t)sqlite3_column_int64(st, 2),
             .seq = sqlite3_column_int64(st, 3),
-            .doc = sqlite3_column_type(st, 4) == SQLITE_NULL ? NULL : dr_sqlite_text(st, 4),
+            .doc = sqlite3_column_type(st, 4) == SQLITE_NULL ? nullptr : dr_sqlite_text(st, 4),
         };
         goes_on = fn(arg, &row);
     }
@@ -324,7 +324,7 @@ static enum dr_code read_rows(struct shard_rows *r, const struct shard_query *q,
                               void *arg, struct dr_err *err)
 {
     struct file *f = file_of(r);
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     (void)pthread_mutex_lock(&r->lock);
     enum dr_code rc =
         bind_query(f, q, &st) == SQLITE_OK ? walk_rows(f, st, fn, arg, err) : dr_fail_nomem(err);

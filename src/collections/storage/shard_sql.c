@@ -34,7 +34,7 @@ static struct dr_value int_of(int64_t i)
 
 static struct dr_value text_of(const char *text)
 {
-    if (text == NULL) {
+    if (text == nullptr) {
         return (struct dr_value){.type = DR_V_NULL};
     }
     return (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
@@ -51,7 +51,7 @@ static enum dr_code run_counting(struct dr_sqldb *db, const char *sql, const str
 static enum dr_code run(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
                         uint32_t count, struct dr_err *err)
 {
-    return run_counting(db, sql, param, count, NULL, err);
+    return run_counting(db, sql, param, count, nullptr, err);
 }
 
 /* A statement about the shard's own table: `format` has one %s for its name. */
@@ -86,8 +86,8 @@ static enum dr_code read_number(struct dr_sqldb *db, const char *sql, const char
                                 struct number *out, struct dr_err *err)
 {
     const struct dr_value param = text_of(name);
-    *out = (struct number){0};
-    return dr_sqldb_query(db, sql, &param, name == NULL ? 0 : 1, take_number, out, err);
+    *out = (struct number){};
+    return dr_sqldb_query(db, sql, &param, name == nullptr ? 0 : 1, take_number, out, err);
 }
 
 static enum dr_code fail_gone(const char *name, struct dr_err *err)
@@ -103,7 +103,7 @@ static enum dr_code fail_gone(const char *name, struct dr_err *err)
 static enum dr_code create_table(struct dr_sqldb *db, enum dr_dialect dialect, const char *name,
                                  struct dr_err *err)
 {
-    DR_AUTO(free) char *sql = NULL;
+    DR_AUTO(free) char *sql = nullptr;
     switch (dialect) {
     case DR_SQL_MARIADB:
         sql = dr_asprintf("CREATE TABLE IF NOT EXISTS %s(id VARBINARY(%d) PRIMARY KEY,"
@@ -121,13 +121,13 @@ static enum dr_code create_table(struct dr_sqldb *db, enum dr_dialect dialect, c
     case DR_SQL_SQLITE:
         return dr_fail(err, DR_INTERNAL, "an SQL shard needs a server");
     }
-    DR_TRY(run(db, sql, NULL, 0, err));
+    DR_TRY(run(db, sql, nullptr, 0, err));
     if (dialect != DR_SQL_POSTGRES) {
         return DR_OK;
     }
     DR_AUTO(free)
     char *index = dr_asprintf("CREATE INDEX IF NOT EXISTS %s_seq ON %s(seq)", name, name);
-    return run(db, index, NULL, 0, err);
+    return run(db, index, nullptr, 0, err);
 }
 
 /* The row is inserted last, so a row implies a table. A leftover table is reused, which is safe
@@ -135,10 +135,10 @@ static enum dr_code create_table(struct dr_sqldb *db, enum dr_dialect dialect, c
 static enum dr_code create_shard(struct shard_rows *r, struct dr_sqldb *db, const char *name,
                                  struct dr_err *err)
 {
-    struct number seq = {0};
+    struct number seq = {};
     DR_AUTO(free) char *sql = dr_asprintf("SELECT max(seq) FROM %s", name);
     DR_TRY(create_table(db, dr_sql_pool_dialect(r->set->pool), name, err));
-    DR_TRY(read_number(db, sql, NULL, &seq, err));
+    DR_TRY(read_number(db, sql, nullptr, &seq, err));
     const struct dr_value param[] = {text_of(name), text_of(r->uuid), int_of(r->shard_id),
                                      int_of(seq.value)};
     return run(db,
@@ -151,7 +151,7 @@ static enum dr_code find_or_create(struct shard_rows *r, struct dr_sqldb *db, bo
                                    struct dr_err *err)
 {
     char name[SHARD_TABLE_BYTES];
-    struct number n = {0};
+    struct number n = {};
     dr_shard_table_name(r->uuid, r->shard_id, name);
     DR_TRY(read_number(db, "SELECT seq FROM drover_points_shards WHERE name = ?", name, &n, err));
     enum dr_code rc = DR_OK;
@@ -161,14 +161,14 @@ static enum dr_code find_or_create(struct shard_rows *r, struct dr_sqldb *db, bo
         return rc;
     }
     DR_AUTO(free) char *sql = dr_asprintf("SELECT max(seq) FROM %s", name);
-    rc = read_number(db, sql, NULL, &n, err);
+    rc = read_number(db, sql, nullptr, &n, err);
     r->is_open = rc == DR_OK;
     return rc == DR_NOT_FOUND ? fail_gone(name, err) : rc;
 }
 
 static enum dr_code open_rows(struct shard_rows *r, bool is_create, struct dr_err *err)
 {
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     DR_TRY(dr_sql_pool_lend(r->set->pool, &db, err));
     enum dr_code rc = find_or_create(r, db, is_create, err);
     dr_sql_pool_take_back(r->set->pool, db);
@@ -184,14 +184,14 @@ static enum dr_code drop_shard(struct dr_sqldb *db, const char *name, struct dr_
 {
     const struct dr_value param = text_of(name);
     DR_TRY(run(db, "DELETE FROM drover_points_shards WHERE name = ?", &param, 1, err));
-    return run_on(db, name, "DROP TABLE IF EXISTS ", "", NULL, 0, err);
+    return run_on(db, name, "DROP TABLE IF EXISTS ", "", nullptr, 0, err);
 }
 
 /* The row is deleted first: a table without one is unused. */
 static enum dr_code remove_rows(struct shard_rows *r, struct dr_err *err)
 {
     char name[SHARD_TABLE_BYTES];
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     dr_shard_table_name(r->uuid, r->shard_id, name);
     r->is_open = false;
     DR_TRY(dr_sql_pool_lend(r->set->pool, &db, err));
@@ -223,7 +223,7 @@ static const struct point_op *find_op(const struct put *p, const void *key, size
             return p->op[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum dr_code take_version(void *arg, const struct dr_value *value, uint32_t count,
@@ -233,8 +233,8 @@ static enum dr_code take_version(void *arg, const struct dr_value *value, uint32
     const struct point_op *op =
         count == 2 && value[0].type == DR_V_BLOB && value[1].type == DR_V_INT
             ? find_op(p, value[0].data, value[0].len)
-            : NULL;
-    if (op == NULL) {
+            : nullptr;
+    if (op == nullptr) {
         return dr_fail(err, DR_CORRUPT, "a shard's table has a row that drover did not write");
     }
     dr_shard_note_stored(p->write, op, (uint64_t)value[1].i);
@@ -244,7 +244,7 @@ static enum dr_code take_version(void *arg, const struct dr_value *value, uint32
 static enum dr_code note_winners(struct put *p, struct dr_err *err)
 {
     struct dr_value param[PUT_ROWS];
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     dr_str_addf(&sql, "SELECT id, version FROM %s WHERE id IN (", p->name);
     for (uint32_t i = 0; i < p->count; i++) {
         param[i] = blob_of(&p->key[i]);
@@ -257,7 +257,7 @@ static enum dr_code note_winners(struct put *p, struct dr_err *err)
 
 static enum dr_code send_put(struct put *p, struct dr_err *err)
 {
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     uint64_t affected = 0;
     uint64_t affected_if_all_won = p->count;
     if (p->count == 0) {
@@ -296,11 +296,11 @@ static enum dr_code send_put(struct put *p, struct dr_err *err)
 static enum dr_code add_op(struct put *p, const struct point_op *op, struct dr_err *err)
 {
     struct point_key key;
-    size_t bytes = op->doc == NULL ? 0 : strlen(op->doc);
+    size_t bytes = op->doc == nullptr ? 0 : strlen(op->doc);
     dr_point_key_make(&op->id, &key);
     /* PostgreSQL refuses to touch a row twice in one statement. */
     if (p->count == PUT_ROWS || (p->count > 0 && p->bytes + bytes > PUT_BYTES) ||
-        find_op(p, key.data, key.len) != NULL) {
+        find_op(p, key.data, key.len) != nullptr) {
         DR_TRY(send_put(p, err));
     }
     struct dr_value *v = &p->param[(size_t)p->count * PUT_COLUMNS];
@@ -319,7 +319,7 @@ static enum dr_code add_op(struct put *p, const struct point_op *op, struct dr_e
 /* Between begin and commit. */
 static enum dr_code put_all(struct put *p, struct dr_err *err)
 {
-    struct number seq = {0};
+    struct number seq = {};
     DR_TRY(read_number(p->db, "SELECT seq FROM drover_points_shards WHERE name = ? FOR UPDATE",
                        p->name, &seq, err));
     if (!seq.is_there) {
@@ -378,7 +378,7 @@ static enum dr_code forget_some(struct dr_sqldb *db, const char *name, const str
                                 uint32_t count, struct dr_err *err)
 {
     struct dr_value param[FORGET_ROWS];
-    struct dr_str placeholders = {0};
+    struct dr_str placeholders = {};
     dr_str_add(&placeholders, " WHERE id IN (");
     for (uint32_t i = 0; i < count; i++) {
         param[i] = blob_of(&key[i]);
@@ -393,7 +393,7 @@ static enum dr_code forget_rows(struct shard_rows *r, const struct point_key *ke
                                 struct dr_err *err)
 {
     char name[SHARD_TABLE_BYTES];
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     dr_shard_table_name(r->uuid, r->shard_id, name);
     enum dr_code rc = dr_sql_pool_lend(r->set->pool, &db, err);
     for (uint32_t done = 0; rc == DR_OK && done < count; done += FORGET_ROWS) {
@@ -443,7 +443,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
         .hash = (uint64_t)value[1].i,
         .version = (uint64_t)value[2].i,
         .seq = value[3].i,
-        .doc = has_doc ? dr_str_text(&p->doc) : NULL,
+        .doc = has_doc ? dr_str_text(&p->doc) : nullptr,
     };
     p->goes_on = p->fn(p->arg, &row);
     return DR_OK;
@@ -454,7 +454,7 @@ static enum dr_code read_page(struct dr_sqldb *db, const char *name, const struc
                               bool is_first, uint32_t limit, struct page *p, struct dr_err *err)
 {
     struct dr_value param[2] = {blob_of(is_first ? &q->key : &p->last), int_of(limit)};
-    const char *where = NULL;
+    const char *where = nullptr;
     const char *doc = "doc";
     switch (q->ask) {
     case SHARD_ONE:
@@ -488,7 +488,7 @@ static enum dr_code read_rows(struct shard_rows *r, const struct shard_query *q,
                               void *arg, struct dr_err *err)
 {
     char name[SHARD_TABLE_BYTES];
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     struct page p = {.fn = fn, .arg = arg, .goes_on = true};
     bool is_one_page = q->ask == SHARD_ONE || q->ask == SHARD_HASHES || q->ask == SHARD_VERSIONS;
     bool is_more = true;
@@ -508,8 +508,8 @@ static enum dr_code read_rows(struct shard_rows *r, const struct shard_query *q,
 static enum dr_code get_ring(struct shard_rows *r, int64_t *out, struct dr_err *err)
 {
     char name[SHARD_TABLE_BYTES];
-    struct dr_sqldb *db = NULL;
-    struct number n = {0};
+    struct dr_sqldb *db = nullptr;
+    struct number n = {};
     dr_shard_table_name(r->uuid, r->shard_id, name);
     *out = -1;
     DR_TRY(dr_sql_pool_lend(r->set->pool, &db, err));
@@ -532,7 +532,7 @@ static enum dr_code store_ring(struct dr_sqldb *db, const char *name, int64_t ri
 static enum dr_code set_ring(struct shard_rows *r, int64_t ring, int64_t before, struct dr_err *err)
 {
     char name[SHARD_TABLE_BYTES];
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     dr_shard_table_name(r->uuid, r->shard_id, name);
     DR_TRY(dr_sql_pool_lend(r->set->pool, &db, err));
     enum dr_code rc = store_ring(db, name, ring, before, err);

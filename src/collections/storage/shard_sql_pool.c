@@ -50,8 +50,8 @@ static enum dr_code save_marker(const struct sql_pool *p, bool is_claimed, struc
     DR_AUTO(json)
     json_t *j = json_pack("{s:s, s:b, s:s}", "data_id", p->data_id, "is_claimed", (int)is_claimed,
                           "store", p->shown);
-    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
-    if (text == NULL) {
+    DR_AUTO(free) char *text = j == nullptr ? nullptr : dr_json_text(j);
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     return dr_file_replace(p->marker_path, text, strlen(text), err);
@@ -61,9 +61,9 @@ static enum dr_code read_marker(const char *path, char data_id[DATA_ID_BYTES], b
                                 struct dr_err *err)
 {
     struct dr_jr r;
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     size_t bytes = 0;
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     const char *id = "";
     const char *store = "";
     DR_TRY(dr_file_load(path, MARKER_BYTES_MAX, &text, &bytes, err));
@@ -88,7 +88,7 @@ bool dr_sql_pool_is_used(const char *dir)
     if (access(path, F_OK) != 0) {
         return false;
     }
-    enum dr_code rc = read_marker(path, data_id, &is_claimed, NULL);
+    enum dr_code rc = read_marker(path, data_id, &is_claimed, nullptr);
     return rc != DR_OK || is_claimed; /* when in doubt, yes */
 }
 
@@ -127,10 +127,10 @@ static enum dr_code take_owner(void *arg, const struct dr_value *value, uint32_t
 
 static enum dr_code read_owner(struct dr_sqldb *db, struct owner *o, struct dr_err *err)
 {
-    *o = (struct owner){0};
+    *o = (struct owner){};
     enum dr_code rc =
-        dr_sqldb_query(db, "SELECT peer_id, data_id FROM drover_points_owner WHERE one = 1", NULL,
-                       0, take_owner, o, err);
+        dr_sqldb_query(db, "SELECT peer_id, data_id FROM drover_points_owner WHERE one = 1",
+                       nullptr, 0, take_owner, o, err);
     return rc == DR_NOT_FOUND ? DR_OK : rc; /* no such table, so the database has no owner yet */
 }
 
@@ -148,12 +148,12 @@ static enum dr_code claim(struct sql_pool *p, struct dr_sqldb *db, struct dr_err
         {.type = DR_V_TEXT, .data = p->data_id, .len = strlen(p->data_id)},
     };
     for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
-        const enum dr_code made = dr_sqldb_exec(db, tables[i], NULL, 0, NULL, err);
+        const enum dr_code made = dr_sqldb_exec(db, tables[i], nullptr, 0, nullptr, err);
         DR_TRY(made == DR_EXISTS ? DR_OK : made); /* PostgreSQL, when two make it at once */
     }
     enum dr_code rc =
         dr_sqldb_exec(db, "INSERT INTO drover_points_owner(one, peer_id, data_id) VALUES(1, ?, ?)",
-                      param, 2, NULL, err);
+                      param, 2, nullptr, err);
     return rc == DR_EXISTS ? DR_OK : rc; /* another client was faster; the owner is read again */
 }
 
@@ -210,7 +210,7 @@ static enum dr_code prove_owner(struct sql_pool *p, struct dr_sqldb *db, struct 
 
 static enum dr_code connect_new(struct sql_pool *p, struct dr_sqldb **out, struct dr_err *err)
 {
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     DR_TRY(dr_sqldb_open(p->url, &db, err));
     enum dr_code rc = prove_owner(p, db, err);
     if (rc != DR_OK) {
@@ -233,7 +233,7 @@ static enum dr_code acquire_slot(struct sql_pool *p, struct dr_sqldb **spare, st
     bool has_slot = p->lent_count < CONNECTIONS_MAX;
     if (has_slot) {
         p->lent_count++;
-        *spare = p->spare_count > 0 ? p->spare[--p->spare_count] : NULL;
+        *spare = p->spare_count > 0 ? p->spare[--p->spare_count] : nullptr;
     }
     (void)pthread_mutex_unlock(&p->lock);
     return has_slot ? DR_OK
@@ -245,7 +245,7 @@ static void release_slot(struct sql_pool *p, struct dr_sqldb *spare)
 {
     (void)pthread_mutex_lock(&p->lock);
     p->lent_count--;
-    if (spare != NULL) {
+    if (spare != nullptr) {
         p->spare[p->spare_count++] = spare;
     }
     (void)pthread_cond_signal(&p->is_free);
@@ -256,7 +256,7 @@ static bool was_refused(struct sql_pool *p, struct dr_err *err)
 {
     (void)pthread_mutex_lock(&p->lock);
     bool is_refused = dr_mono_now() < p->refused_until;
-    if (is_refused && err != NULL) {
+    if (is_refused && err != nullptr) {
         *err = p->refused;
     }
     (void)pthread_mutex_unlock(&p->lock);
@@ -273,16 +273,16 @@ static void note_refusal(struct sql_pool *p, const struct dr_err *why)
 
 enum dr_code dr_sql_pool_lend(struct sql_pool *p, struct dr_sqldb **out, struct dr_err *err)
 {
-    struct dr_sqldb *db = NULL;
-    struct dr_err why = {0};
-    *out = NULL;
+    struct dr_sqldb *db = nullptr;
+    struct dr_err why = {};
+    *out = nullptr;
     DR_TRY(acquire_slot(p, &db, err));
-    if (db != NULL && !dr_sqldb_is_alive(db)) { /* connect here, where the owner is proved */
+    if (db != nullptr && !dr_sqldb_is_alive(db)) { /* connect here, where the owner is proved */
         dr_sqldb_close(db);
-        db = NULL;
+        db = nullptr;
     }
     enum dr_code rc = DR_OK;
-    if (db == NULL) {
+    if (db == nullptr) {
         if (was_refused(p, &why)) {
             rc = why.code;
         } else {
@@ -293,7 +293,7 @@ enum dr_code dr_sql_pool_lend(struct sql_pool *p, struct dr_sqldb **out, struct 
         }
     }
     if (rc != DR_OK) {
-        release_slot(p, NULL);
+        release_slot(p, nullptr);
         return dr_fail_from(err, rc, &why, "this peer's points: %s", why.msg);
     }
     *out = db;
@@ -302,7 +302,7 @@ enum dr_code dr_sql_pool_lend(struct sql_pool *p, struct dr_sqldb **out, struct 
 
 void dr_sql_pool_take_back(struct sql_pool *p, struct dr_sqldb *db)
 {
-    if (db == NULL) {
+    if (db == nullptr) {
         return;
     }
     dr_sqldb_rollback(db);
@@ -310,7 +310,7 @@ void dr_sql_pool_take_back(struct sql_pool *p, struct dr_sqldb *db)
     if (!is_good) {
         dr_sqldb_close(db);
     }
-    release_slot(p, is_good ? db : NULL);
+    release_slot(p, is_good ? db : nullptr);
 }
 
 /* --- making one --- */
@@ -318,26 +318,26 @@ void dr_sql_pool_take_back(struct sql_pool *p, struct dr_sqldb *db)
 static void add_limits(struct sql_pool *p, const char *url)
 {
     const char *options = strchr(url, '?');
-    int base = (int)(options == NULL ? strlen(url) : (size_t)(options - url));
+    int base = (int)(options == nullptr ? strlen(url) : (size_t)(options - url));
     /* The defaults come first, because a later option overrides them. */
     p->url = dr_asprintf("%.*s?%s%s%s", base, url, limits,
-                         options == NULL || options[1] == '\0' ? "" : "&",
-                         options == NULL ? "" : options + 1);
+                         options == nullptr || options[1] == '\0' ? "" : "&",
+                         options == nullptr ? "" : options + 1);
 }
 
 static char *show_url(const struct dr_sqldb_url *u)
 {
-    struct dr_str s = {0};
+    struct dr_str s = {};
     dr_str_add(&s, u->dialect == DR_SQL_POSTGRES ? "postgres://" : "mysql://");
-    if (u->host != NULL && strchr(u->host, ':') != NULL) {
+    if (u->host != nullptr && strchr(u->host, ':') != nullptr) {
         dr_str_addf(&s, "[%s]:%u", u->host, u->port);
-    } else if (u->host != NULL) {
+    } else if (u->host != nullptr) {
         dr_str_add_percent(&s, u->host);
         dr_str_addf(&s, ":%u", u->port);
     }
     dr_str_addc(&s, '/');
-    dr_str_add_percent(&s, u->database == NULL ? "" : u->database);
-    if (u->socket != NULL) {
+    dr_str_add_percent(&s, u->database == nullptr ? "" : u->database);
+    if (u->socket != nullptr) {
         dr_str_add(&s, u->dialect == DR_SQL_POSTGRES ? "?host=" : "?socket=");
         dr_str_add_percent(&s, u->socket);
     }
@@ -377,8 +377,8 @@ static bool is_passing(enum dr_code rc)
 
 static enum dr_code look_once(struct sql_pool *p, struct dr_log *log, struct dr_err *err)
 {
-    struct dr_sqldb *db = NULL;
-    struct dr_err why = {0};
+    struct dr_sqldb *db = nullptr;
+    struct dr_err why = {};
     enum dr_code rc = dr_sql_pool_lend(p, &db, &why);
     dr_sql_pool_take_back(p, db);
     if (is_passing(rc)) {
@@ -401,8 +401,8 @@ enum dr_code dr_sql_pool_create(const struct shard_location *location, struct sq
                                 struct dr_err *err)
 {
     struct sql_pool *p = dr_calloc(1, sizeof *p);
-    (void)pthread_mutex_init(&p->lock, NULL);
-    (void)pthread_mutex_init(&p->claim_lock, NULL);
+    (void)pthread_mutex_init(&p->lock, nullptr);
+    (void)pthread_mutex_init(&p->claim_lock, nullptr);
     dr_mono_cond_init(&p->is_free);
     enum dr_code rc = set_up(p, location, err);
     if (rc != DR_OK) {
@@ -415,13 +415,13 @@ enum dr_code dr_sql_pool_create(const struct shard_location *location, struct sq
 
 void dr_sql_pool_destroy(struct sql_pool *p)
 {
-    if (p == NULL) {
+    if (p == nullptr) {
         return;
     }
     for (uint32_t i = 0; i < p->spare_count; i++) {
         dr_sqldb_close(p->spare[i]);
     }
-    if (p->url != NULL) {
+    if (p->url != nullptr) {
         explicit_bzero(p->url, strlen(p->url)); /* it may hold the password */
     }
     (void)pthread_cond_destroy(&p->is_free);

@@ -38,7 +38,7 @@ void dr_shard_table_name(const char *uuid, uint32_t shard_id, char buf[SHARD_TAB
     char hex[33];
     size_t len = 0;
     for (const char *c = uuid; *c != '\0' && len < sizeof hex - 1; c++) {
-        if (strchr("0123456789abcdef", *c) != NULL) {
+        if (strchr("0123456789abcdef", *c) != nullptr) {
             hex[len++] = *c;
         }
     }
@@ -65,11 +65,11 @@ static bool has_files(const char *dir)
 {
     bool is_found = false;
     DIR *d = opendir(dir);
-    const struct dirent *e = NULL;
-    while (d != NULL && !is_found && (e = readdir(d)) != NULL) {
+    const struct dirent *e = nullptr;
+    while (d != nullptr && !is_found && (e = readdir(d)) != nullptr) {
         is_found = e->d_name[0] != '.';
     }
-    if (d != NULL) {
+    if (d != nullptr) {
         (void)closedir(d);
     }
     return is_found;
@@ -86,8 +86,8 @@ static enum dr_code choose_files(struct shard_set *s, const struct shard_locatio
     }
     s->ops = dr_shard_file_ops();
     DR_TRY(dr_dir_make(s->dir, err));
-    char *real = realpath(s->dir, NULL);
-    s->store = dr_asprintf("%s%s", DR_URL_FILE, real == NULL ? s->dir : real);
+    char *real = realpath(s->dir, nullptr);
+    s->store = dr_asprintf("%s%s", DR_URL_FILE, real == nullptr ? s->dir : real);
     free(real); /* libc's */
     return DR_OK;
 }
@@ -130,8 +130,8 @@ static uint32_t reserve_files(void)
 enum dr_code dr_shards_init(struct shard_set *s, const struct shard_location *location,
                             struct dr_err *err)
 {
-    bool is_files = location->store == NULL || strcmp(location->store, DR_URL_FILE) == 0;
-    (void)pthread_mutex_init(&s->lock, NULL);
+    bool is_files = location->store == nullptr || strcmp(location->store, DR_URL_FILE) == 0;
+    (void)pthread_mutex_init(&s->lock, nullptr);
     s->log = location->log;
     s->open_max = is_files ? reserve_files() : OPEN_MAX;
     s->dir = dr_asprintf("%s/shards", location->dir);
@@ -157,35 +157,35 @@ static void free_rows(struct shard_rows *r)
 void dr_shards_fini(struct shard_set *s)
 {
     for (unsigned i = 0; i < SHARD_BUCKETS; i++) {
-        while (s->bucket[i] != NULL) {
+        while (s->bucket[i] != nullptr) {
             struct shard_rows *r = s->bucket[i];
             s->bucket[i] = r->next;
             assert(r->refs == 0);
             free_rows(r);
         }
     }
-    if (s->dir != NULL) {
+    if (s->dir != nullptr) {
         (void)pthread_mutex_destroy(&s->lock);
     }
     dr_journal_close(s->journal);
     dr_sql_pool_destroy(s->pool);
     dr_free(s->store);
     dr_free(s->dir);
-    *s = (struct shard_set){0};
+    *s = (struct shard_set){};
 }
 
 /* Closes the least recently used shard if too many are open. Called with the lock. */
 static void close_idle(struct shard_set *s)
 {
-    struct shard_rows **oldest = NULL;
+    struct shard_rows **oldest = nullptr;
     for (unsigned i = 0; i < SHARD_BUCKETS; i++) {
-        for (struct shard_rows **at = &s->bucket[i]; *at != NULL; at = &(*at)->next) {
-            if ((*at)->refs == 0 && (oldest == NULL || (*at)->used_at < (*oldest)->used_at)) {
+        for (struct shard_rows **at = &s->bucket[i]; *at != nullptr; at = &(*at)->next) {
+            if ((*at)->refs == 0 && (oldest == nullptr || (*at)->used_at < (*oldest)->used_at)) {
                 oldest = at;
             }
         }
     }
-    if (oldest != NULL) {
+    if (oldest != nullptr) {
         struct shard_rows *r = *oldest;
         *oldest = r->next;
         s->count--;
@@ -200,15 +200,15 @@ static struct shard_rows *acquire(struct shard_set *s, const char *uuid, uint32_
     (void)pthread_mutex_lock(&s->lock);
     struct shard_rows **bucket = bucket_of(s, uuid, shard_id);
     struct shard_rows *r = *bucket;
-    while (r != NULL && (r->shard_id != shard_id || strcmp(r->uuid, uuid) != 0)) {
+    while (r != nullptr && (r->shard_id != shard_id || strcmp(r->uuid, uuid) != 0)) {
         r = r->next;
     }
-    if (r == NULL) {
+    if (r == nullptr) {
         if (s->count >= s->open_max) {
             close_idle(s);
         }
         r = dr_calloc(1, sizeof *r);
-        (void)pthread_mutex_init(&r->lock, NULL);
+        (void)pthread_mutex_init(&r->lock, nullptr);
         dr_copy_text(r->uuid, sizeof r->uuid, uuid);
         r->shard_id = shard_id;
         r->ops = s->ops;
@@ -225,7 +225,7 @@ static struct shard_rows *acquire(struct shard_set *s, const char *uuid, uint32_
 
 void dr_shards_give(struct shard_set *s, struct shard_rows *r)
 {
-    if (r == NULL) {
+    if (r == nullptr) {
         return;
     }
     (void)pthread_mutex_lock(&s->lock);
@@ -248,7 +248,7 @@ enum dr_code dr_shards_take(struct shard_set *s, const char *uuid, uint32_t shar
                             bool is_create, struct shard_rows **out, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    *out = NULL;
+    *out = nullptr;
     struct shard_rows *r = acquire(s, uuid, shard_id);
     (void)pthread_mutex_lock(&r->lock);
     if (!r->is_open) {
@@ -279,7 +279,7 @@ static void log_failure(struct shard_set *s, const struct dr_err *err)
 
 bool dr_shards_remove(struct shard_set *s, const char *uuid, uint32_t shard_id)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct shard_rows *r = acquire(s, uuid, shard_id);
     /* Counted under the shard's lock: whoever takes it later finds it closed. */
     (void)pthread_mutex_lock(&r->lock);
@@ -326,7 +326,7 @@ enum dr_code dr_shard_stage(struct staged_write *w, shard_guard_fn *guard, void 
 enum dr_code dr_shards_commit(struct shard_set *s, const struct staged_write *write, uint32_t count,
                               struct dr_err *err)
 {
-    if (s->ops->sync == NULL || dr_journal_append(s->journal, write, count)) {
+    if (s->ops->sync == nullptr || dr_journal_append(s->journal, write, count)) {
         return DR_OK;
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -339,7 +339,7 @@ enum dr_code dr_shard_walk(struct shard_rows *r, const struct point_key *from, p
                            void *arg, struct dr_err *err)
 {
     struct shard_query q = {.ask = SHARD_LIVE};
-    if (from != NULL) {
+    if (from != nullptr) {
         q.key = *from;
     }
     return r->ops->read(r, &q, fn, arg, err);
@@ -400,7 +400,7 @@ static bool take_hash(void *arg, const struct point_row *row)
     p->last.len = len;
     memcpy(p->last.data, row->key, len);
     p->rows++;
-    if (p->misplaced == NULL) {
+    if (p->misplaced == nullptr) {
         p->hash[p->hash_count++] = row->hash;
         if (p->hash_count == HASH_BATCH) {
             count_owned(p);
@@ -425,7 +425,7 @@ enum dr_code dr_shard_count(struct shard_rows *r, const struct dr_ring *ring, ui
     struct hash_page page = {.rows_max = WALK_ROWS, .shard_id = r->shard_id, .ring = ring};
     enum dr_code rc = DR_OK;
     *out = 0;
-    if (ring == NULL || dr_ring_shard_count(ring) == 0) {
+    if (ring == nullptr || dr_ring_shard_count(ring) == 0) {
         return DR_OK;
     }
     do {

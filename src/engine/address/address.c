@@ -20,11 +20,11 @@ enum dr_code dr_address_read_plan(struct dr_queue *q, int64_t op_id, struct dr_a
                                   struct dr_err *err)
 {
     struct dr_undo_facts facts;
-    struct dr_op op = {0};
+    struct dr_op op = {};
     enum dr_code rc = dr_queue_undo_facts(q, op_id, &facts, err);
     json_decref(facts.fit);
-    if (rc == DR_OK && (strstr(facts.store.database, DR_IDENTITY_SERVER) != NULL ||
-                        strstr(facts.store.database, DR_IDENTITY_BUCKET) != NULL)) {
+    if (rc == DR_OK && (strstr(facts.store.database, DR_IDENTITY_SERVER) != nullptr ||
+                        strstr(facts.store.database, DR_IDENTITY_BUCKET) != nullptr)) {
         rc = dr_queue_op(q, op_id, &op, err);
     }
     *out = (struct dr_address_plan){op_id, op.created_at, facts.store};
@@ -55,16 +55,16 @@ enum dr_code dr_address_compare(const struct dr_address_plan *plan,
 enum dr_code dr_address_confirm(const struct dr_address_plan *plan, struct dr_store *store,
                                 struct dr_err *err)
 {
-    struct dr_store_identity found = {0};
-    if (store != NULL && plan->identity.database[0] != '\0') {
-        DR_TRY(dr_store_identify(store, NULL, &found, err));
+    struct dr_store_identity found = {};
+    if (store != nullptr && plan->identity.database[0] != '\0') {
+        DR_TRY(dr_store_identify(store, nullptr, &found, err));
     }
     return dr_address_compare(plan, &found, err);
 }
 
 enum dr_code dr_address_confirm_sql(const void *plan, struct dr_sqldb *db, struct dr_err *err)
 {
-    struct dr_store_identity found = {0};
+    struct dr_store_identity found = {};
     DR_TRY(dr_identity_read_sql(db, &found, err));
     return dr_address_compare(plan, &found, err);
 }
@@ -83,7 +83,7 @@ static void join_words(const char *found, const char *planned, dr_wall_ms planne
 enum dr_code dr_address_identify(const char *url, const char *node, struct dr_store_identity *out,
                                  struct dr_err *err)
 {
-    struct dr_store *store = NULL;
+    struct dr_store *store = nullptr;
     DR_TRY(dr_store_open(url, &store, err));
     const enum dr_code rc = dr_store_identify(store, node, out, err);
     dr_store_close(store);
@@ -96,7 +96,7 @@ enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_iden
 {
     char shown[SHOWN_BYTES];
     char own[SHOWN_BYTES];
-    struct dr_store_identity found = {0};
+    struct dr_store_identity found = {};
     (void)dr_url_redact(op->store_url, own, sizeof own);
     if (strlen(url) >= DR_URL_BYTES) {
         return dr_fail(err, DR_INPUT, "url: is longer than %d bytes", DR_URL_BYTES - 1);
@@ -106,7 +106,7 @@ enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_iden
     if (!dr_url_is_same_engine(op->store_url, url) && !(is_sharded && is_trusted)) {
         return dr_fail(err, DR_INPUT, "url: must be of the same kind as the operation's, %s", own);
     }
-    const enum dr_code rc = dr_address_identify(url, NULL, &found, err);
+    const enum dr_code rc = dr_address_identify(url, nullptr, &found, err);
     join_words(is_trusted ? found.database : "", planned->database, op->created_at, words_out);
     DR_TRY(rc);
     if (is_trusted ||
@@ -140,7 +140,7 @@ enum dr_code dr_address_accept(struct dr_queue *q, int64_t op_id, const char *by
 enum dr_code dr_address_check_login(const struct dr_op *op, struct dr_err *err)
 {
     struct dr_store_identity found;
-    const enum dr_code rc = dr_address_identify(op->store_url, NULL, &found, err);
+    const enum dr_code rc = dr_address_identify(op->store_url, nullptr, &found, err);
     if (rc == DR_DENIED || rc == DR_INPUT || rc == DR_NOT_FOUND) {
         dr_wrap(err, "operation %" PRId64 " needs --url with today's address and password", op->id);
         return rc;
@@ -153,12 +153,12 @@ enum dr_code dr_address_check_name(const char *url, const struct dr_store_identi
                                    struct dr_err *err)
 {
     char name[DR_NAMED_NAME_BYTES];
-    DR_AUTO(free) char *today = NULL;
-    struct dr_store_identity found = {0};
+    DR_AUTO(free) char *today = nullptr;
+    struct dr_store_identity found = {};
     DR_TRY(dr_named_record(url, &today, err));
-    const bool has_moved = today != NULL && !dr_url_is_same_location(url, today);
+    const bool has_moved = today != nullptr && !dr_url_is_same_location(url, today);
     if (has_moved && dr_url_is_same_engine(url, today)) {
-        DR_TRY(dr_address_identify(today, NULL, &found, err));
+        DR_TRY(dr_address_identify(today, nullptr, &found, err));
     }
     if (!has_moved || dr_identity_shares_word(planned->database, found.database)) {
         return DR_OK;
@@ -178,7 +178,7 @@ static bool open_member(const struct dr_context *context, const struct dr_lease 
 {
     const struct dr_url_part hosts = dr_url_split(own, true).hosts;
     struct dr_store_identity found;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     if (host.len == 0 || hosts.len == 0 || dr_url_part_equals(host, hosts)) {
         return false;
     }
@@ -188,7 +188,7 @@ static bool open_member(const struct dr_context *context, const struct dr_lease 
         dr_session_open(context, dr_runner_find(own, l->query), url, out, &ignored) == DR_OK;
     dr_copy_text(url_out, DR_URL_BYTES, is_open ? url : "");
     dr_text_wipe(url);
-    if (is_open && (dr_store_identify(out->store, NULL, &found, &ignored) != DR_OK ||
+    if (is_open && (dr_store_identify(out->store, nullptr, &found, &ignored) != DR_OK ||
                     !dr_identity_shares_word(planned->database, found.database))) {
         dr_session_close(out);
         return false;
@@ -200,8 +200,8 @@ static bool open_member(const struct dr_context *context, const struct dr_lease 
 static bool is_answering(struct dr_store *store)
 {
     struct dr_store_identity found;
-    struct dr_err ignored = {0};
-    return dr_store_identify(store, NULL, &found, &ignored) != DR_UNREACHABLE;
+    struct dr_err ignored = {};
+    return dr_store_identify(store, nullptr, &found, &ignored) != DR_UNREACHABLE;
 }
 
 /* `url_out`, which may be NULL, gets the member's URL, unless that would reveal a password. */
@@ -210,17 +210,17 @@ static bool open_other(const struct dr_context *context, const struct dr_lease *
                        char *url_out)
 {
     char url[DR_URL_BYTES];
-    char *resolved = NULL;
+    char *resolved = nullptr;
     bool is_open = false;
-    if (dr_named_resolve(l->store_url, &resolved, NULL) != DR_OK) {
+    if (dr_named_resolve(l->store_url, &resolved, nullptr) != DR_OK) {
         return false;
     }
-    const char *own = resolved != NULL ? resolved : l->store_url;
+    const char *own = resolved != nullptr ? resolved : l->store_url;
     for (struct dr_url_part hosts = {planned->hosts, strlen(planned->hosts)};
-         !is_open && hosts.at != NULL;) {
+         !is_open && hosts.at != nullptr;) {
         is_open = open_member(context, l, own, planned, dr_url_next(&hosts, ' '), out, url);
     }
-    if (is_open && url_out != NULL && resolved == NULL) {
+    if (is_open && url_out != nullptr && resolved == nullptr) {
         dr_copy_text(url_out, DR_URL_BYTES, url);
     }
     dr_text_wipe(resolved);
@@ -231,10 +231,10 @@ static enum dr_code open_any(struct dr_queue *q, const struct dr_context *contex
                              const struct dr_lease *l, struct dr_session *out, char *url_out,
                              struct dr_err *err)
 {
-    struct dr_undo_facts facts = {0};
-    struct dr_session member = {0};
-    struct dr_err ignored = {0};
-    *out = (struct dr_session){0};
+    struct dr_undo_facts facts = {};
+    struct dr_session member = {};
+    struct dr_err ignored = {};
+    *out = (struct dr_session){};
     if (dr_queue_undo_facts(q, l->op_id, &facts, &ignored) == DR_OK) {
         json_decref(facts.fit);
     }
@@ -242,7 +242,7 @@ static enum dr_code open_any(struct dr_queue *q, const struct dr_context *contex
     enum dr_code rc =
         dr_session_open(context, dr_runner_find(l->store_url, l->query), l->store_url, out, err);
     const bool is_silent =
-        rc == DR_UNREACHABLE || (rc == DR_OK && out->store != NULL &&
+        rc == DR_UNREACHABLE || (rc == DR_OK && out->store != nullptr &&
                                  facts.store.hosts[0] != '\0' && !is_answering(out->store));
     if (!is_silent || !open_other(context, l, &facts.store, &member, url_out)) {
         return rc;
@@ -256,14 +256,14 @@ static enum dr_code open_any(struct dr_queue *q, const struct dr_context *contex
 enum dr_code dr_address_open(struct dr_queue *q, const struct dr_context *context,
                              const struct dr_lease *l, struct dr_session *out, struct dr_err *err)
 {
-    return open_any(q, context, l, out, NULL, err);
+    return open_any(q, context, l, out, nullptr, err);
 }
 
 enum dr_code dr_address_find(struct dr_queue *q, struct dr_op *op, struct dr_err *err)
 {
     const struct dr_lease l = {.op_id = op->id, .store_url = op->store_url};
     struct dr_session session;
-    enum dr_code rc = open_any(q, NULL, &l, &session, op->store_url, err);
+    enum dr_code rc = open_any(q, nullptr, &l, &session, op->store_url, err);
     dr_session_close(&session);
     return rc;
 }

@@ -44,7 +44,7 @@ static const char *label_of(const char *key, char word[WORD_BYTES])
         }
     }
     dr_copy_text(word, WORD_BYTES, key);
-    for (char *at = strchr(word, '_'); at != NULL; at = strchr(at, '_')) {
+    for (char *at = strchr(word, '_'); at != nullptr; at = strchr(at, '_')) {
         *at = ' ';
     }
     return word;
@@ -77,7 +77,7 @@ static void add_row(struct dr_str *out, json_t *row, bool is_head)
     char word[WORD_BYTES];
     dr_str_add(out, "<tr>");
     DR_JSON_MEMBERS (key, value, row) {
-        DR_AUTO(str) struct dr_str cell = {0};
+        DR_AUTO(str) struct dr_str cell = {};
         dr_html_add(out, is_head ? "th" : "td",
                     is_head ? label_of(key, word) : add_cell(&cell, value));
     }
@@ -119,7 +119,7 @@ static const char *meaning_of(const json_t *facts, const char *key)
         {"amended", "rows have been restored from the archive since"},
     };
     for (size_t i = 0; i < sizeof of_people / sizeof of_people[0]; i++) {
-        if (json_object_get(facts, "people") != NULL && strcmp(key, of_people[i][0]) == 0) {
+        if (json_object_get(facts, "people") != nullptr && strcmp(key, of_people[i][0]) == 0) {
             return of_people[i][1];
         }
     }
@@ -148,10 +148,10 @@ static void add_table(struct dr_str *out, const json_t *rows)
     dr_str_add(out, "<table><thead>\n");
     add_row(out, json_array_get(rows, 0), true);
     dr_str_add(out, "</thead>\n");
-    DR_AUTO(str) struct dr_str empty = {0};
+    DR_AUTO(str) struct dr_str empty = {};
     DR_JSON_EACH (row, rows) {
         const char *place = dr_json_get_text(row, "place");
-        if (place != NULL && dr_json_get_flag(row, "verified") && is_zero_row(row)) {
+        if (place != nullptr && dr_json_get_flag(row, "verified") && is_zero_row(row)) {
             dr_str_addf(&empty, "%s %s", empty.len > 0 ? "," : "Also searched:", place);
         } else {
             add_row(out, row, false);
@@ -218,10 +218,10 @@ enum dr_code dr_certificate_write(struct dr_queue *q, int64_t op_id, const json_
                                   struct dr_err *err)
 {
     char name[WORD_BYTES];
-    DR_AUTO(str) struct dr_str page = {0};
+    DR_AUTO(str) struct dr_str page = {};
     DR_AUTO(free) char *text = dr_json_text_in_order(facts);
     dr_certificate_page(facts, &page);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     if (!dr_queue_is_shared(q)) {
@@ -257,7 +257,7 @@ static bool add_restore(void *arg, json_t *facts)
     const json_t *operation = json_object_get(entry, "operation");
     int bad = json_object_set_new(facts, "amended", json_true());
     bad |= is_copy ? 0 : json_object_set_new(facts, "verified", json_false());
-    if (!is_copy && json_object_get(facts, "result") != NULL) {
+    if (!is_copy && json_object_get(facts, "result") != nullptr) {
         (void)json_object_del(facts, "stores_verified"); /* see engine/outside */
         (void)json_object_del(facts, "stores_result");
         (void)json_object_del(facts, "settled_by");
@@ -286,22 +286,22 @@ struct edit {
 static char *amend_text(void *arg, const char *text)
 {
     const struct edit *e = arg;
-    DR_AUTO(json) json_t *facts = json_loads(text, JSON_ALLOW_NUL, NULL);
-    return e->edit(e->arg, facts) ? dr_json_text_in_order(facts) : NULL;
+    DR_AUTO(json) json_t *facts = json_loads(text, JSON_ALLOW_NUL, nullptr);
+    return e->edit(e->arg, facts) ? dr_json_text_in_order(facts) : nullptr;
 }
 
 enum dr_code dr_certificate_edit(struct dr_queue *q, int64_t op_id, dr_certificate_editor edit,
                                  void *arg, struct dr_err *err)
 {
     char name[WORD_BYTES];
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     if (dr_queue_is_shared(q)) { /* another daemon may be amending it too */
         return dr_queue_amend_document(q, name_of(op_id, "json", name), amend_text,
                                        &(struct edit){edit, arg}, err);
     }
     const int lock = lock_folder(q);
     enum dr_code rc = dr_certificate_read(q, op_id, &facts, err);
-    if (rc == DR_OK && facts != NULL) {
+    if (rc == DR_OK && facts != nullptr) {
         rc = edit(arg, facts) ? dr_certificate_write(q, op_id, facts, err) : dr_fail_text(err);
     }
     (void)close(lock);
@@ -366,7 +366,7 @@ static void print_list(const char *name, json_t *list, struct dr_str *out)
         }
     }
     if (!dr_is_listed(name, "tables stores places")) {
-        dr_str_addf(out, "\n%s:", label_of(name, (char[WORD_BYTES]){0}));
+        dr_str_addf(out, "\n%s:", label_of(name, (char[WORD_BYTES]){}));
     }
     dr_print_columns(column, count, json_array_size(list), fill_row, list, out);
 }
@@ -378,17 +378,18 @@ json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id)
         "partly_searched", "refused",    "outside",         "stores_verified",
         "stores_result",   "unreviewed", "not_found_again", "open_links",
         "settled_by",      "settled_at", "settled_note",    "tier_files"};
-    struct dr_err ignored = {0};
-    json_t *facts = NULL, *verdict = NULL;
+    struct dr_err ignored = {};
+    json_t *facts = nullptr, *verdict = nullptr;
     if (dr_certificate_read(q, op_id, &facts, &ignored) == DR_OK &&
-        json_object_get(facts, "people") != NULL) {
+        json_object_get(facts, "people") != nullptr) {
         verdict = json_object();
     }
-    for (size_t i = 0; verdict != NULL && i < sizeof keys / sizeof keys[0]; i++) {
+    for (size_t i = 0; verdict != nullptr && i < sizeof keys / sizeof keys[0]; i++) {
         (void)json_object_set(verdict, keys[i], json_object_get(facts, keys[i]));
     }
     struct dr_erasure e;
-    if (verdict != NULL && dr_queue_erasure(q, op_id, &e, &ignored) == DR_OK && e.covered_by != 0) {
+    if (verdict != nullptr && dr_queue_erasure(q, op_id, &e, &ignored) == DR_OK &&
+        e.covered_by != 0) {
         dr_json_put(&verdict, "settled_by_operation", json_integer(e.covered_by));
     }
     json_decref(facts);
@@ -415,7 +416,7 @@ void dr_certificate_print_verdict(json_t *verdict, struct dr_str *out)
 /* The plan and the closing line of a verified purge with children say the same. */
 static bool is_routine(const json_t *facts, const char *key)
 {
-    return json_object_get(facts, "chosen") != NULL && dr_json_get_flag(facts, "verified") &&
+    return json_object_get(facts, "chosen") != nullptr && dr_json_get_flag(facts, "verified") &&
            dr_is_listed(key, "operation note database schema selection started ended "
                              "archived_for_rollback chosen deleted verified");
 }
@@ -423,9 +424,9 @@ static bool is_routine(const json_t *facts, const char *key)
 bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, struct dr_str *out)
 {
     char word[WORD_BYTES];
-    struct dr_err ignored = {0};
-    DR_AUTO(json) json_t *facts = NULL;
-    if (dr_certificate_read(q, op_id, &facts, &ignored) != DR_OK || facts == NULL) {
+    struct dr_err ignored = {};
+    DR_AUTO(json) json_t *facts = nullptr;
+    if (dr_certificate_read(q, op_id, &facts, &ignored) != DR_OK || facts == nullptr) {
         return false;
     }
     dr_str_addf(out, "%-*s", LABEL_WIDTH, "certificate");

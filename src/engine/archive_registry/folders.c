@@ -8,7 +8,7 @@
 bool dr_registry_has_folder(struct dr_queue *q, int64_t op_id)
 {
     bool has = false;
-    return dr_archive_has_folder(dr_queue_data_dir(q), op_id, &has, NULL) == DR_OK && has;
+    return dr_archive_has_folder(dr_queue_data_dir(q), op_id, &has, nullptr) == DR_OK && has;
 }
 
 /* The folders are listed first, so that none is newer than the list of operations. */
@@ -16,8 +16,8 @@ enum dr_code dr_registry_find_spare_folders(struct dr_queue *q, struct dr_id_set
                                             struct dr_err *err)
 {
     const struct dr_repository repository = dr_registry_repository(q);
-    struct dr_archive_objects folders = {0};
-    DR_AUTO(id_set) struct dr_id_set kept = {0};
+    struct dr_archive_objects folders = {};
+    DR_AUTO(id_set) struct dr_id_set kept = {};
     const enum dr_code rc = dr_archive_list_folders(&repository, &folders, err);
     DR_AUTO(free) struct dr_archive_object *folder = folders.at;
     DR_TRY(rc);

@@ -31,11 +31,11 @@ static void save_generation(struct visit *v)
 {
     for (int writes = 0; writes < WRITES_MAX; writes++) {
         const int64_t written = v->own_generation.generation;
-        if (dr_generation_save(&v->location, &v->own_generation, NULL) != DR_OK) {
+        if (dr_generation_save(&v->location, &v->own_generation, nullptr) != DR_OK) {
             return; /* the next check finds it outdated */
         }
         v->is_saved = true;
-        if (dr_queue_generation(v->queue, v->name, &v->own_generation, NULL) != DR_OK ||
+        if (dr_queue_generation(v->queue, v->name, &v->own_generation, nullptr) != DR_OK ||
             v->own_generation.generation <= written) {
             return;
         }
@@ -44,7 +44,7 @@ static void save_generation(struct visit *v)
 
 static enum dr_code compare(struct visit *v, struct dr_err *err)
 {
-    struct dr_generation own = {0};
+    struct dr_generation own = {};
     const int64_t found = v->own_generation.generation;
     DR_TRY(dr_queue_generation(v->queue, v->name, &own, err));
     const bool is_outdated = own.generation > v->own_generation.generation ||
@@ -71,7 +71,7 @@ static enum dr_code visit_folder(struct dr_queue *q, enum writing writing, struc
     if (dr_queue_is_shared(q)) {
         return dr_queue_notice_dump(q, writing != IF_RESTORED, err);
     }
-    if (dr_generation_load(&v.location, &v.own_generation, NULL) != DR_OK &&
+    if (dr_generation_load(&v.location, &v.own_generation, nullptr) != DR_OK &&
         writing == IF_RESTORED) {
         return DR_OK;
     }
@@ -80,7 +80,7 @@ static enum dr_code visit_folder(struct dr_queue *q, enum writing writing, struc
 
 static enum dr_code find_manifest(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
-    struct dr_manifest manifest = {0};
+    struct dr_manifest manifest = {};
     const struct dr_archive_location location = dr_registry_location(q, op);
     const enum dr_code rc = dr_manifest_load(&location, &manifest, err);
     dr_manifest_fini(&manifest);
@@ -155,7 +155,7 @@ static enum dr_code visit_bucket(struct dr_queue *q, const char *url, bool is_ne
 static enum dr_code visit_with_former(struct dr_queue *q, const char *url, bool is_needed,
                                       enum writing writing, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *marked = NULL;
+    DR_AUTO(json) json_t *marked = nullptr;
     DR_TRY(dr_queue_generation_buckets(q, &marked, err));
     const bool is_new = !dr_json_lists(marked, url);
     for (size_t i = 0; is_new && i < json_array_size(marked); i++) {
@@ -174,10 +174,10 @@ static enum dr_code visit_all(struct dr_queue *q, const char *needed_url, enum w
     if (needed_url[0] != '\0') {
         DR_TRY(visit_with_former(q, needed_url, true, writing, err));
     }
-    if (url == NULL && dr_queue_is_shared(q)) {
+    if (url == nullptr && dr_queue_is_shared(q)) {
         DR_TRY(dr_queue_legal_bucket(q, known, err));
     }
-    url = url != NULL ? url : known;
+    url = url != nullptr ? url : known;
     return url[0] == '\0' || strcmp(url, needed_url) == 0
                ? DR_OK
                : visit_with_former(q, url, false, writing, err);
@@ -186,7 +186,7 @@ static enum dr_code visit_all(struct dr_queue *q, const char *needed_url, enum w
 enum dr_code dr_registry_check_generation(struct dr_queue *q, const char *archive_url,
                                           struct dr_err *err)
 {
-    return visit_all(q, archive_url != NULL ? archive_url : "", IF_OUTDATED, err);
+    return visit_all(q, archive_url != nullptr ? archive_url : "", IF_OUTDATED, err);
 }
 
 enum dr_code dr_registry_check_bucket(struct dr_queue *q, const char *url, struct dr_err *err)
@@ -218,14 +218,14 @@ static enum dr_code refuse_copy(struct dr_queue *q, struct dr_err *err)
  * still is, the owner may have ended it later, and then the date in its manifest counts. */
 static bool is_due_for_owner(struct dr_queue *q, const struct dr_op *op)
 {
-    struct dr_manifest manifest = {0};
+    struct dr_manifest manifest = {};
     const struct dr_archive_location location = dr_registry_location(q, op);
     const dr_wall_ms now = dr_wall_now();
     if (op->archive_until > now) {
         return false;
     }
-    const bool is_read = dr_manifest_load(&location, &manifest, NULL) == DR_OK;
-    const json_t *facts = is_read ? manifest.facts : NULL;
+    const bool is_read = dr_manifest_load(&location, &manifest, nullptr) == DR_OK;
+    const json_t *facts = is_read ? manifest.facts : nullptr;
     const bool is_unchanged = op->status == DR_O_DONE && strcmp(dr_json_get_string(facts, "status"),
                                                                 dr_op_status_name(DR_O_DONE)) == 0;
     const bool is_due = dr_json_get_integer(facts, "ended_ms") != 0 &&
@@ -251,7 +251,7 @@ static enum dr_code check_owner(struct dr_queue *q, const struct dr_op *op, bool
     if (is_own || (is_removal && is_due_for_owner(q, op))) {
         return DR_OK;
     }
-    enum dr_code rc = dr_generation_load(&owner, &(struct dr_generation){0}, err);
+    enum dr_code rc = dr_generation_load(&owner, &(struct dr_generation){}, err);
     if (rc == DR_OK && (rc = find_manifest(q, op, err)) == DR_OK) {
         return dr_fail(
             err, DR_REFUSED,
@@ -281,14 +281,14 @@ enum dr_code dr_registry_check_removal(struct dr_queue *q, const struct dr_op *o
 
 void dr_registry_compare_generation(struct dr_queue *q, bool asks_bucket)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     (void)(asks_bucket ? visit_all(q, "", IF_RESTORED, &ignored)
                        : visit_folder(q, IF_RESTORED, &ignored));
 }
 
 void dr_registry_write_generation(struct dr_queue *q)
 {
-    (void)visit_all(q, "", ALWAYS, &(struct dr_err){0});
+    (void)visit_all(q, "", ALWAYS, &(struct dr_err){});
 }
 
 enum dr_code dr_registry_set_desired_state(struct dr_queue *q, int64_t op_id,

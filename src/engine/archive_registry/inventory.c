@@ -53,20 +53,20 @@ static json_int_t get_fact(const struct dr_inventory *v, const char *key)
 static bool was_done(const struct dr_inventory *v)
 {
     const char *status = dr_json_get_text(v->manifest.facts, "status");
-    return status != NULL && strcmp(status, dr_op_status_name(DR_O_DONE)) == 0;
+    return status != nullptr && strcmp(status, dr_op_status_name(DR_O_DONE)) == 0;
 }
 
 static bool is_own(const struct dr_inventory *v, int64_t step_id)
 {
     struct dr_archive_location location = v->location;
     location.step_id = step_id;
-    return dr_archive_check_owner(&location, NULL) != DR_CONFLICT;
+    return dr_archive_check_owner(&location, nullptr) != DR_CONFLICT;
 }
 
 static void take_step(struct dr_inventory *v, const struct dr_op *op,
                       const struct dr_queue_segment *step)
 {
-    const bool is_found = dr_archive_objects_find(&v->found, step->step_id) != NULL;
+    const bool is_found = dr_archive_objects_find(&v->found, step->step_id) != nullptr;
     const struct dr_archive_object *listed =
         dr_archive_objects_find(&v->manifest.objects, step->step_id);
     /* A step that has acknowledged nothing may write its segment anew when it runs again. */
@@ -74,7 +74,7 @@ static void take_step(struct dr_inventory *v, const struct dr_op *op,
                             (op->ended_at != 0 && op->ended_at == get_fact(v, "ended_ms"));
     struct dr_archive_object expected = {
         .id = step->step_id, .bytes = step->bytes, .frames = step->frames};
-    if (listed != NULL && is_binding && listed->bytes >= step->bytes) {
+    if (listed != nullptr && is_binding && listed->bytes >= step->bytes) {
         expected = *listed;
     }
     v->unknown_segments -= is_found;
@@ -156,7 +156,7 @@ enum dr_code dr_inventory_check(const struct dr_inventory *v,
 
 enum dr_code dr_registry_catch_up(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
-    DR_AUTO(inventory) struct dr_inventory v = {0};
+    DR_AUTO(inventory) struct dr_inventory v = {};
     if (op->archive_until == 0 || op->is_archive_expired ||
         op->count[DR_S_CREATED] + op->count[DR_S_CANCELLED] == 0) {
         return DR_OK;

@@ -41,7 +41,7 @@ static bool is_name(const char *key, const json_t *value)
                                        "dest_table", "dest_database", "sealed"};
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         if (strcmp(key, keys[i]) == 0) {
-            return json_is_string(value) && strstr(json_string_value(value), "://") == NULL;
+            return json_is_string(value) && strstr(json_string_value(value), "://") == nullptr;
         }
     }
     return false;
@@ -70,10 +70,10 @@ static bool hide_secrets(json_t *j) // NOLINT(misc-no-recursion)
 /* JSON's null for a text that is missing or cannot be parsed. NULL if a text is not UTF-8. */
 static json_t *parse_stored(const char *text)
 {
-    json_t *j = NULL;
-    enum dr_code rc = text == NULL
-                          ? DR_INPUT
-                          : dr_json_parse_upto("queue", text, strlen(text), strlen(text), &j, NULL);
+    json_t *j = nullptr;
+    enum dr_code rc = text == nullptr ? DR_INPUT
+                                      : dr_json_parse_upto("queue", text, strlen(text),
+                                                           strlen(text), &j, nullptr);
     return rc == DR_OK ? j : json_null();
 }
 
@@ -81,7 +81,7 @@ static json_t *parse_stored(const char *text)
 static json_t *name_json(const char *name)
 {
     json_t *j = json_string(name);
-    return j != NULL ? j : json_null();
+    return j != nullptr ? j : json_null();
 }
 
 static json_t *describe_op(const struct dr_op *op, const struct dr_store_identity *store)
@@ -104,10 +104,10 @@ static void add_texts(json_t **facts, const char *request, const char *summary, 
     json_t *job = parse_stored(request);
     json_t *plan = parse_stored(summary);
     json_t *note = json_object_get(job, "note");
-    if (json_object_get(job, "store") != NULL) {
+    if (json_object_get(job, "store") != nullptr) {
         dr_json_put(&job, "store", json_incref(json_object_get(*facts, "store")));
     }
-    dr_json_put(facts, "note", job != NULL && note != NULL ? json_incref(note) : json_null());
+    dr_json_put(facts, "note", job != nullptr && note != nullptr ? json_incref(note) : json_null());
     dr_json_put(facts, "job", job);
     if (!has_key) { /* a hash of the job; in a data folder, with its password */
         (void)json_object_del(plan, "asked_hash");
@@ -119,7 +119,7 @@ static void add_texts(json_t **facts, const char *request, const char *summary, 
 static enum dr_code add_steps(struct dr_queue *q, const struct dr_op *op, json_t **facts,
                               struct dr_err *err)
 {
-    json_t *commands = NULL;
+    json_t *commands = nullptr;
     json_t *ranges = json_null();
     enum dr_code rc = dr_queue_undo_steps(q, op, false, &commands, err);
     if (rc == DR_OK &&
@@ -128,42 +128,42 @@ static enum dr_code add_steps(struct dr_queue *q, const struct dr_op *op, json_t
     }
     dr_json_put(facts, "commands", commands);
     dr_json_put(facts, "ranges", ranges);
-    return rc == DR_OK && *facts == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && *facts == nullptr ? dr_fail_text(err) : rc;
 }
 
 /* So that it outlives the machine. */
 static enum dr_code add_certificate(struct dr_queue *q, const struct dr_op *op, json_t **facts,
                                     struct dr_err *err)
 {
-    json_t *certificate = NULL;
+    json_t *certificate = nullptr;
     enum dr_code rc = dr_certificate_read(q, op->id, &certificate, err);
-    if (certificate != NULL) {
+    if (certificate != nullptr) {
         dr_json_put(facts, "certificate", certificate);
     }
-    return rc == DR_OK && *facts == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && *facts == nullptr ? dr_fail_text(err) : rc;
 }
 
 static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, json_t **out,
                                  struct dr_err *err)
 {
-    struct dr_undo_facts undo = {0};
-    DR_AUTO(free) char *request = NULL;
-    DR_AUTO(free) char *summary = NULL;
-    DR_AUTO(json) json_t *key = NULL;
+    struct dr_undo_facts undo = {};
+    DR_AUTO(free) char *request = nullptr;
+    DR_AUTO(free) char *summary = nullptr;
+    DR_AUTO(json) json_t *key = nullptr;
     DR_TRY(dr_queue_undo_facts(q, op->id, &undo, err));
     json_decref(undo.fit);
     if (dr_queue_is_shared(q)) { /* a failover may lose it */
         DR_TRY(dr_queue_key_of(q, op->id, &key, err));
     }
-    DR_TRY(dr_queue_texts(q, op->id, &request, &summary, NULL, err));
+    DR_TRY(dr_queue_texts(q, op->id, &request, &summary, nullptr, err));
     *out = describe_op(op, &undo.store);
-    add_texts(out, request, summary, key != NULL);
+    add_texts(out, request, summary, key != nullptr);
     dr_json_put(out, "started_at", dr_json_time(op->started_at));
     dr_json_put(out, "items_conflict", json_integer((json_int_t)op->items_conflict));
-    if (*out == NULL || !hide_secrets(*out)) {
+    if (*out == nullptr || !hide_secrets(*out)) {
         return dr_fail_text(err);
     }
-    if (key != NULL) {
+    if (key != nullptr) {
         dr_json_put(out, "idempotency_key", json_incref(key));
     }
     DR_TRY(add_steps(q, op, out, err));
@@ -184,7 +184,7 @@ static enum dr_code describe_segments(struct dr_inventory *v, struct dr_err *err
         struct dr_archive_object *object = &v->expected.at[i];
         const struct dr_archive_object *found = dr_archive_objects_find(&v->found, object->id);
         location.step_id = object->id;
-        if (found != NULL && (found->bytes > object->bytes || !object->has_checksum)) {
+        if (found != nullptr && (found->bytes > object->bytes || !object->has_checksum)) {
             DR_TRY(dr_archive_describe(&location, object, err));
         }
     }
@@ -194,7 +194,7 @@ static enum dr_code describe_segments(struct dr_inventory *v, struct dr_err *err
 static enum dr_code write_manifest(struct dr_queue *q, const struct dr_op *op,
                                    struct dr_inventory *v, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     const enum dr_code found = v->manifest_error.code;
     if (found != DR_OK && found != DR_NOT_FOUND && found != DR_CORRUPT) {
         return dr_fail_as(err, found, &v->manifest_error);
@@ -218,20 +218,20 @@ static bool is_owners_to_write(struct dr_queue *q, const struct dr_op *op,
 {
     return op->origin.op_id != 0 && v->manifest_error.code == DR_OK &&
            (json_int_t)op->items_undone <= dr_json_get_integer(v->manifest.facts, "items_undone") &&
-           dr_registry_check_owner(q, op, NULL) != DR_OK;
+           dr_registry_check_owner(q, op, nullptr) != DR_OK;
 }
 
 static enum dr_code record(struct dr_queue *q, int64_t op_id, enum occasion occasion,
                            struct dr_err *err)
 {
     struct dr_op op;
-    DR_AUTO(inventory) struct dr_inventory v = {0};
+    DR_AUTO(inventory) struct dr_inventory v = {};
     DR_TRY(dr_queue_op(q, op_id, &op, err));
     if (op.is_archive_expired) {
         return DR_OK;
     }
     DR_TRY(dr_inventory_take(q, &op, &v, err));
-    const bool is_empty = v.found.count == 0 && v.manifest.facts == NULL;
+    const bool is_empty = v.found.count == 0 && v.manifest.facts == nullptr;
     const bool is_wanted =
         occasion == BEFORE_ARCHIVING ||
         (occasion == TO_REPAIR ? v.manifest_error.code != DR_OK
@@ -281,7 +281,7 @@ enum dr_code dr_registry_record(struct dr_queue *q, struct dr_err *err)
         const int64_t from = op_id + 1;
         op_id = 0;
         enum dr_code rc =
-            record_next(q, from, INT64_MAX, WHEN_DUE, &op_id, first == DR_OK ? err : NULL);
+            record_next(q, from, INT64_MAX, WHEN_DUE, &op_id, first == DR_OK ? err : nullptr);
         first = first == DR_OK ? rc : first;
     } while (op_id != 0 && first != DR_UNREACHABLE);
     return first;

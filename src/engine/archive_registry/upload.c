@@ -26,7 +26,7 @@ enum dr_code registry_leave_bucket(struct dr_queue *q, const struct dr_op *op, s
     }
     const struct dr_repository bucket = local.repository;
     local.repository = dr_registry_repository(q);
-    DR_TRY(dr_archive_remove(&local, NULL, err));
+    DR_TRY(dr_archive_remove(&local, nullptr, err));
     DR_TRY(dr_remote_remove_hidden(&bucket, err));
     return dr_queue_set_archive_url(q, op->id, "", err);
 }

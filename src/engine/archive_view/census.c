@@ -45,7 +45,7 @@ static int compare_id(const void *id, const void *entry)
 
 struct dr_census_entry *dr_census_find(const struct dr_census *c, int64_t op_id)
 {
-    return c->count == 0 ? NULL : bsearch(&op_id, c->at, c->count, sizeof *c->at, compare_id);
+    return c->count == 0 ? nullptr : bsearch(&op_id, c->at, c->count, sizeof *c->at, compare_id);
 }
 
 uint64_t dr_census_losses(const struct dr_census_entry *e)
@@ -88,7 +88,7 @@ static void add_segment(void *arg, const struct dr_kept_segment *s)
                                    .count = r->census->count - r->page_from};
     struct dr_census_entry *e = dr_census_find(&page, s->op_id);
     const struct dr_archive_object object = {.id = s->step_id, .bytes = s->bytes};
-    if (e != NULL) {
+    if (e != nullptr) {
         dr_archive_objects_add(&e->expected, &object);
         e->folder.objects += s->frames + OBJECTS_PER_SEGMENT;
         e->bytes += s->bytes;
@@ -127,7 +127,7 @@ static size_t choose(const struct dr_census *c, struct dr_remote_folder **folder
     for (size_t i = 0; i < json_array_size(damaged); i++) {
         struct dr_census_entry *e =
             dr_census_find(c, json_integer_value(json_array_get(damaged, i)));
-        if (e != NULL) {
+        if (e != nullptr) {
             e->folder.is_wanted = e->was_damaged = true;
         }
     }
@@ -143,7 +143,7 @@ static void judge(struct dr_census_entry *e)
     for (size_t i = e->expected.count; i-- > 0;) {
         const struct dr_archive_object *expected = &e->expected.at[i];
         const struct dr_archive_object *found = dr_archive_objects_find(&f->segments, expected->id);
-        if (found == NULL || found->bytes < expected->bytes) {
+        if (found == nullptr || found->bytes < expected->bytes) {
             e->lost_segments++;
             e->lost_step = expected->id;
         }
@@ -174,16 +174,16 @@ static void save_state(struct dr_queue *q, const struct dr_census *c, size_t nex
     DR_AUTO(json)
     json_t *state = json_pack("{s:I, s:o}", "next", (json_int_t)next, "damaged", damaged);
     DR_AUTO(free)
-    char *text = state == NULL || json_equal(state, before) ? NULL : dr_json_text(state);
+    char *text = state == nullptr || json_equal(state, before) ? nullptr : dr_json_text(state);
     const enum dr_code ignored =
-        text == NULL ? DR_OK : dr_queue_save_document(q, document, text, NULL);
+        text == nullptr ? DR_OK : dr_queue_save_document(q, document, text, nullptr);
     (void)ignored;
 }
 
 static enum dr_code list_folders(struct dr_queue *q, struct dr_census *c,
                                  struct dr_remote_folder **folder, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *state = NULL;
+    DR_AUTO(json) json_t *state = nullptr;
     DR_TRY(load_state(q, &state, err));
     for (size_t i = 0; i < c->count; i++) {
         folder[i] = &c->at[i].folder;
@@ -192,7 +192,7 @@ static enum dr_code list_folders(struct dr_queue *q, struct dr_census *c,
     const size_t next = choose(c, folder, state);
     for (size_t from = 0, i = 1; i <= c->count; i++) {
         if (i == c->count || strcmp(url_of(folder[i]), url_of(folder[from])) != 0) {
-            struct dr_err why = {0};
+            struct dr_err why = {};
             if (dr_registry_check_bucket(q, url_of(folder[from]), &why) != DR_OK ||
                 dr_remote_overview(folder + from, i - from, c->is_partial, &why) != DR_OK) {
                 dr_census_note_failure(c, url_of(folder[from]), &why);
@@ -211,9 +211,9 @@ static enum dr_code list_folders(struct dr_queue *q, struct dr_census *c,
 
 static void try_key(struct dr_census *c, struct dr_census_entry *e)
 {
-    struct dr_cipher_key key = {0};
-    struct dr_err why = {0};
-    if (json_object_get(c->unreachable, url_of(&e->folder)) == NULL) {
+    struct dr_cipher_key key = {};
+    struct dr_err why = {};
+    if (json_object_get(c->unreachable, url_of(&e->folder)) == nullptr) {
         e->is_locked = dr_data_key_load(&e->folder.location, &key, &why) == DR_REFUSED;
     }
     e->lacks_key |= why.code == DR_CORRUPT && e->expected.count > 0;
@@ -252,7 +252,7 @@ static void find_locked(struct dr_census *c, bool wants_private, struct dr_censu
 
 enum dr_code dr_census_find_damaged(struct dr_queue *q, struct dr_id_set *ids, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *state = NULL;
+    DR_AUTO(json) json_t *state = nullptr;
     DR_TRY(load_state(q, &state, err));
     DR_JSON_EACH (id, json_object_get(state, "damaged")) {
         if (json_integer_value(id) > 0) {
@@ -290,7 +290,7 @@ static enum dr_code read_queue(struct dr_queue *q, struct dr_id_set *ids, struct
 static enum dr_code is_among_many(struct dr_queue *q, const struct dr_census *c, bool *is_out,
                                   struct dr_err *err)
 {
-    DR_AUTO(id_set) struct dr_id_set kept = {0};
+    DR_AUTO(id_set) struct dr_id_set kept = {};
     const struct dr_op_range range = {DR_OPS_KEPT, INT64_MAX, (int64_t)c->count + OTHERS_MAX};
     DR_TRY(dr_queue_find_ops(q, range, &kept, err));
     *is_out = dr_id_set_size(&kept) == (uint64_t)range.max;
@@ -300,7 +300,7 @@ static enum dr_code is_among_many(struct dr_queue *q, const struct dr_census *c,
 enum dr_code dr_census_take(struct dr_queue *q, const struct dr_id_set *ids, struct dr_census *out,
                             struct dr_err *err)
 {
-    DR_AUTO(id_set) struct dr_id_set covered = {0};
+    DR_AUTO(id_set) struct dr_id_set covered = {};
     *out = (struct dr_census){.unreachable = json_object()};
     dr_id_set_add_all(&covered, ids);
     DR_TRY(dr_census_find_damaged(q, &covered, err));

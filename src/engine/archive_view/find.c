@@ -44,7 +44,7 @@ static void add_hit(struct search *s, const struct visit *v, const struct dr_arc
     json_t *hit = json_copy(v->about);
     if (json_object_update_new(hit, dr_archive_view_row_json(row, s->look->wants_cells)) != 0) {
         json_decref(hit);
-        hit = NULL;
+        hit = nullptr;
     }
     if (s->look->wants_cells) {
         DR_AUTO(json) json_t *table = dr_archive_view_table_json(row->table, 0);
@@ -59,7 +59,7 @@ static bool has_columns(const struct dr_sql_shape *shape, const json_t *filter)
 {
     size_t count = 0;
     for (uint32_t i = 0; i < shape->column_count; i++) {
-        count += json_object_get(filter, shape->column[i].name) != NULL;
+        count += json_object_get(filter, shape->column[i].name) != nullptr;
     }
     return count > 0 && count == json_object_size(filter);
 }
@@ -79,7 +79,7 @@ static enum dr_code search_table(struct search *s, struct visit *v,
                                         .key = s->look->key,
                                         .key_count = s->look->key_count,
                                         .value = s->look->value};
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     enum dr_code rc = dr_rows_select(v->rows, &query, err);
     if (rc == DR_INPUT) { /* another archive may know the table with other columns */
         v->misfit = v->misfit.code == DR_OK ? *err : v->misfit;
@@ -90,10 +90,10 @@ static enum dr_code search_table(struct search *s, struct visit *v,
         return DR_OK;
     }
     v->is_searched = true;
-    struct dr_archived_position last_hit = {0};
+    struct dr_archived_position last_hit = {};
     while (rc == DR_OK && !s->has_more) {
         DR_TRY(dr_rows_next(v->rows, &row, err));
-        if (row == NULL) {
+        if (row == nullptr) {
             break;
         }
         if (is_part_of(&row->position, &last_hit)) { /* a big key is one match */
@@ -111,9 +111,9 @@ static enum dr_code search_table(struct search *s, struct visit *v,
 static bool is_named(const struct dr_rows *rows, const struct dr_archived_table *table,
                      const char *name)
 {
-    const struct dr_archived_table *named = NULL;
-    struct dr_err ignored = {0};
-    if (name == NULL || strcmp(table->shape.table, name) == 0) { /* in any schema */
+    const struct dr_archived_table *named = nullptr;
+    struct dr_err ignored = {};
+    if (name == nullptr || strcmp(table->shape.table, name) == 0) { /* in any schema */
         return true;
     }
     return dr_rows_find_table(rows, name, &named, &ignored) == DR_OK && named == table;
@@ -123,8 +123,8 @@ static bool is_named(const struct dr_rows *rows, const struct dr_archived_table 
 static void add_gaps(struct search *s, const struct visit *v)
 {
     DR_AUTO(json) json_t *gaps = dr_archive_view_gaps(v->rows);
-    if (gaps == NULL) {
-        dr_json_push(&s->gaps, NULL);
+    if (gaps == nullptr) {
+        dr_json_push(&s->gaps, nullptr);
     }
     DR_JSON_EACH (gap, gaps) {
         const char *code = dr_json_get_text(gap, "code");
@@ -132,7 +132,7 @@ static void add_gaps(struct search *s, const struct visit *v)
             add_gap(s, v->about, code, dr_json_get_text(gap, "message"));
         }
     }
-    if (!v->is_searched && v->misfit.code != DR_OK && s->look->table != NULL) {
+    if (!v->is_searched && v->misfit.code != DR_OK && s->look->table != nullptr) {
         add_gap(s, v->about, "not_searched", v->misfit.msg);
     }
 }
@@ -142,7 +142,7 @@ static enum dr_code search_archive(struct search *s, struct visit *v,
                                    const struct dr_repository *repository, enum dr_code rc,
                                    struct dr_err *err)
 {
-    rc = v->about == NULL ? dr_fail_text(err) : rc;
+    rc = v->about == nullptr ? dr_fail_text(err) : rc;
     if (rc == DR_OK) {
         dr_rows_stop_when(v->rows, s->look->ask_stop);
     }
@@ -182,7 +182,7 @@ static enum dr_code add_author(struct dr_queue *q, const struct dr_op *op, json_
     DR_JSON_MEMBERS (key, hit, hits) {
         (void)json_object_set_new(
             hit, "started_by",
-            dr_show_text_json(count > 0 && op->origin.op_id == 0 ? first.by : NULL));
+            dr_show_text_json(count > 0 && op->origin.op_id == 0 ? first.by : nullptr));
     }
     return DR_OK;
 }
@@ -216,10 +216,10 @@ static enum dr_code begin_search(const struct dr_archive_view *look, struct sear
                          .found = json_array(),
                          .gaps = json_array(),
                          .limit = dr_archive_view_limit(look)};
-    if (look->key_count == 0 && look->filter == NULL && look->value == NULL) {
+    if (look->key_count == 0 && look->filter == nullptr && look->value == nullptr) {
         return dr_fail(err, DR_INPUT, "a search needs a key, a filter or a value");
     }
-    return look->filter == NULL
+    return look->filter == nullptr
                ? DR_OK
                : dr_json_parse("filter", look->filter, strlen(look->filter), &s->filter, err);
 }
@@ -245,7 +245,7 @@ static enum dr_code check_searched(const struct search *s, struct dr_err *err)
         *err = s->misfit;
         return err->code;
     }
-    if (s->look->table == NULL) {
+    if (s->look->table == nullptr) {
         return DR_OK;
     }
     return dr_fail(err, DR_NOT_FOUND,
@@ -273,7 +273,7 @@ static enum dr_code end_search(struct search *s, json_t **out, struct dr_err *er
                      "searched", (json_int_t)s->searched, "without_archive",
                      (json_int_t)s->without_archive, "pruned_items", (json_int_t)s->pruned_items,
                      "gaps", s->gaps);
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail_text(err);
     }
     return DR_OK;
@@ -297,11 +297,11 @@ static enum dr_code count_without_archive(struct search *s, struct dr_err *err)
 enum dr_code dr_archive_view_find(struct dr_queue *q, const struct dr_archive_view *look,
                                   json_t **out, struct dr_err *err)
 {
-    DR_AUTO(search) struct search s = {0};
-    *out = NULL;
+    DR_AUTO(search) struct search s = {};
+    *out = nullptr;
     DR_TRY(begin_search(look, &s, err));
     s.queue = q;
-    DR_TRY(dr_queue_restores(q, NULL, &s.restores, err));
+    DR_TRY(dr_queue_restores(q, nullptr, &s.restores, err));
     DR_TRY(dr_each_op_of(q, DR_OPS_KEPT, search_op, &s, err));
     DR_TRY(count_without_archive(&s, err));
     const struct dr_op_filter place = {.table = look->table};
@@ -313,8 +313,8 @@ enum dr_code dr_archive_view_find_bare(struct dr_queue *q, const struct dr_bare_
                                        const struct dr_archive_view *look, json_t **out,
                                        struct dr_err *err)
 {
-    DR_AUTO(search) struct search s = {0};
-    *out = NULL;
+    DR_AUTO(search) struct search s = {};
+    *out = nullptr;
     DR_TRY(begin_search(look, &s, err));
     for (size_t i = list->count; !s.has_more && i-- > 0;) {
         struct visit v = {.about = dr_archive_view_about_bare(&list->at[i])};

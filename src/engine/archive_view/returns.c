@@ -103,7 +103,7 @@ static enum dr_code choose_row(struct attempt *a, const struct dr_archived_row *
         needs_parent = needs_parent && !(read_end(a, link, "child", row) &&
                                          dr_set_has(&a->parents, a->text.data, a->text.len));
     }
-    DR_JSON_EACH (link, needs_parent ? NULL : links) {
+    DR_JSON_EACH (link, needs_parent ? nullptr : links) {
         if (read_end(a, link, "parent", row)) {
             DR_TRY(dr_set_try_add(&a->parents, a->text.data, a->text.len, err));
         }
@@ -115,13 +115,13 @@ static enum dr_code choose_row(struct attempt *a, const struct dr_archived_row *
 static enum dr_code choose_rows(struct attempt *a, const struct dr_rows_query *query,
                                 bool needs_parent, struct dr_err *err)
 {
-    const struct dr_archived_row *row = NULL;
-    struct dr_archived_position last = {0};
+    const struct dr_archived_row *row = nullptr;
+    struct dr_archived_position last = {};
     enum dr_code rc = dr_rows_select(a->rows, query, err);
-    while (rc == DR_OK && (rc = dr_rows_next(a->rows, &row, err)) == DR_OK && row != NULL) {
+    while (rc == DR_OK && (rc = dr_rows_next(a->rows, &row, err)) == DR_OK && row != nullptr) {
         if (row->position.step_id != last.step_id || row->position.frame != last.frame) {
             json_decref(a->schema);
-            a->schema = json_loads(dr_or_empty(row->schema), 0, NULL);
+            a->schema = json_loads(dr_or_empty(row->schema), 0, nullptr);
             last = row->position;
         }
         rc = choose_row(a, row, needs_parent, err);
@@ -135,11 +135,11 @@ static enum dr_code select_by_job(struct attempt *a, const json_t *job, struct d
     const char **keys = dr_arena_alloc(arena, (dr_json_get_length(job, "keys") + 1) * sizeof *keys);
     struct dr_rows_query query = {.filter = json_object_get(job, "filter"), .key = keys};
     DR_JSON_EACH (key, json_object_get(job, "keys")) {
-        DR_AUTO(free) char *text = json_is_string(key) ? NULL : dr_json_text_in_order(key);
+        DR_AUTO(free) char *text = json_is_string(key) ? nullptr : dr_json_text_in_order(key);
         keys[query.key_count++] =
-            dr_arena_strdup(arena, text != NULL ? text : dr_or_empty(json_string_value(key)));
+            dr_arena_strdup(arena, text != nullptr ? text : dr_or_empty(json_string_value(key)));
     }
-    if (dr_json_get_text(job, "table") != NULL) {
+    if (dr_json_get_text(job, "table") != nullptr) {
         DR_TRY(dr_rows_find_table(a->rows, dr_json_get_text(job, "table"), &query.table, err));
     }
     return choose_rows(a, &query, false, err);
@@ -147,13 +147,13 @@ static enum dr_code select_by_job(struct attempt *a, const json_t *job, struct d
 
 static enum dr_code read_choice(struct attempt *a, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     DR_TRY(dr_encryption_request(a->queue, a->op.id, &text, err));
-    DR_AUTO(json) json_t *job = json_loads(text, 0, NULL);
+    DR_AUTO(json) json_t *job = json_loads(text, 0, nullptr);
     DR_TRY(select_by_job(a, job, err));
     for (size_t known = 0; a->chosen.count < a->op.items_estimated && known < a->parents.count;) {
         known = a->parents.count;
-        DR_TRY(choose_rows(a, &(struct dr_rows_query){0}, true, err));
+        DR_TRY(choose_rows(a, &(struct dr_rows_query){}, true, err));
     }
     a->is_choice_sure = a->chosen.count == a->op.items_estimated;
     return DR_OK;
@@ -168,21 +168,21 @@ static void take_line(void *arg, const json_t *line)
     struct attempt *a = arg;
     json_t *key = dr_json_get_present(line, "key");
     const char *table = dr_json_get_string(line, "table");
-    if (key == NULL || a->listed_items >= DR_ROWS_KEYS_MAX) {
+    if (key == nullptr || a->listed_items >= DR_ROWS_KEYS_MAX) {
         return;
     }
     const enum dr_archived_kind kind = dr_rows_table_at(a->rows, 0)->kind;
     const json_t *only =
-        kind != DR_ARCHIVED_SQL_ROW ? json_object_iter_value(json_object_iter(key)) : NULL;
+        kind != DR_ARCHIVED_SQL_ROW ? json_object_iter_value(json_object_iter(key)) : nullptr;
     DR_AUTO(free)
     char *text = json_is_string(only) && kind != DR_ARCHIVED_DOCUMENT
                      ? dr_strdup(json_string_value(only))
-                     : dr_json_text_in_order(only != NULL ? only : key);
-    if (json_object_get(a->listed, table) == NULL) {
+                     : dr_json_text_in_order(only != nullptr ? only : key);
+    if (json_object_get(a->listed, table) == nullptr) {
         (void)json_object_set_new(a->listed, table, json_object());
     }
-    a->listed_items += text != NULL && json_object_set(json_object_get(a->listed, table), text,
-                                                       json_object_get(line, "reason")) == 0;
+    a->listed_items += text != nullptr && json_object_set(json_object_get(a->listed, table), text,
+                                                          json_object_get(line, "reason")) == 0;
 }
 
 /* Notes the hits among the rows that have one of the keys. */
@@ -190,14 +190,14 @@ static enum dr_code find_failed(struct attempt *a, const struct dr_rows_query *q
                                 json_t *reason, struct dr_err *err)
 {
     char key[DR_RETURNS_KEY_BYTES];
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     enum dr_code rc = dr_rows_select(a->rows, query, err);
-    while (rc == DR_OK && (rc = dr_rows_next(a->rows, &row, err)) == DR_OK && row != NULL) {
-        if (json_object_get(a->hits, dr_returns_key(row, key)) != NULL) {
+    while (rc == DR_OK && (rc = dr_rows_next(a->rows, &row, err)) == DR_OK && row != nullptr) {
+        if (json_object_get(a->hits, dr_returns_key(row, key)) != nullptr) {
             (void)json_object_set(a->failed, key, reason);
         }
     }
-    return rc == DR_OK && dr_rows_missing_key(a->rows) != NULL ? DR_NOT_FOUND : rc;
+    return rc == DR_OK && dr_rows_missing_key(a->rows) != nullptr ? DR_NOT_FOUND : rc;
 }
 
 /* One pass for each reason. */
@@ -205,7 +205,7 @@ static enum dr_code read_listed_table(struct attempt *a, const char *table, json
                                       struct dr_err *err)
 {
     DR_AUTO(free) const char **keys = dr_calloc(json_object_size(listed) + 1, sizeof *keys);
-    DR_AUTO(set) struct dr_set reasons = {0};
+    DR_AUTO(set) struct dr_set reasons = {};
     struct dr_rows_query query = {.key = keys};
     if (dr_rows_table_count(a->rows) > 1) {
         DR_TRY(dr_rows_find_table(a->rows, table, &query.table, err));
@@ -242,11 +242,11 @@ static enum state after_rollback(const struct attempt *a, const char *key)
 {
     struct dr_step step;
     uint32_t count = 0;
-    const int64_t step_id = strtoll(key, NULL, 10);
+    const int64_t step_id = strtoll(key, nullptr, 10);
     if (a->op.desired_state == DR_DESIRED_ROLLBACK && a->op.ended_at != 0) {
         return BACK;
     }
-    if (dr_queue_steps(a->queue, a->op.id, DR_S_COUNT, step_id - 1, &step, 1, &count, NULL) !=
+    if (dr_queue_steps(a->queue, a->op.id, DR_S_COUNT, step_id - 1, &step, 1, &count, nullptr) !=
             DR_OK ||
         count == 0) {
         return UNKNOWN;
@@ -279,8 +279,8 @@ static void judge(const struct attempt *a, bool is_copy)
     DR_JSON_MEMBERS (key, hit, a->hits) {
         json_t *reason = json_object_get(a->failed, key);
         enum state state = is_restore ? after_restore(a, key) : after_rollback(a, key);
-        if (state != NOT_TRIED && (reason != NULL || !a->is_list_sure)) {
-            state = reason != NULL ? FAILED : UNKNOWN;
+        if (state != NOT_TRIED && (reason != nullptr || !a->is_list_sure)) {
+            state = reason != nullptr ? FAILED : UNKNOWN;
         }
         state = !is_copy ? state : state == BACK ? COPIED : NOT_TRIED;
         if (state != NOT_TRIED && state >= state_of(hit)) {
@@ -297,7 +297,7 @@ static void judge(const struct attempt *a, bool is_copy)
 static enum dr_code add_attempt(struct dr_queue *q, int64_t op_id, struct dr_rows *rows,
                                 json_t *hits, struct dr_err *err)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     DR_AUTO(attempt)
     struct attempt a = {q, rows, hits, .listed = json_object(), .failed = json_object()};
     DR_TRY(dr_queue_op(q, op_id, &a.op, err));
@@ -312,7 +312,7 @@ static enum dr_code add_attempt(struct dr_queue *q, int64_t op_id, struct dr_row
 enum dr_code dr_returns_add(struct dr_queue *q, const struct dr_op *op, const json_t *restores,
                             json_t *hits, struct dr_err *err)
 {
-    struct dr_rows *rows = NULL;
+    struct dr_rows *rows = nullptr;
     DR_AUTO(json) json_t *attempts = json_array();
     DR_JSON_MEMBERS (key, hit, hits) {
         (void)json_object_set_new(hit, "returned", json_null());
@@ -337,23 +337,23 @@ char *dr_returns_warning(struct dr_queue *q, const struct dr_op *op)
 {
     char counts[DR_SHOW_COUNTS_BYTES];
     struct dr_op restore;
-    DR_AUTO(json) json_t *restores = NULL;
+    DR_AUTO(json) json_t *restores = nullptr;
     if (op->items_undone > 0) {
         return dr_asprintf("operation %" PRId64 " is exported although it was rolled back%s",
                            op->id, dr_show_undo_counts(op, counts));
     }
     const struct dr_id_list own = {.count = 1, .id = {op->id}};
-    if (dr_queue_restores(q, &own, &restores, NULL) != DR_OK) {
+    if (dr_queue_restores(q, &own, &restores, nullptr) != DR_OK) {
         return dr_asprintf("cannot tell whether rows of operation %" PRId64 " were put back",
                            op->id);
     }
     DR_JSON_EACH (id, dr_queue_member(restores, op->id)) {
-        if (dr_queue_op(q, json_integer_value(id), &restore, NULL) == DR_OK &&
+        if (dr_queue_op(q, json_integer_value(id), &restore, nullptr) == DR_OK &&
             restore.items_done > 0 && !dr_history_is_copy(q, &restore)) {
             return dr_asprintf("operation %" PRId64 " is exported although restore %" PRId64
                                " has put rows back; drover archive find tells which",
                                op->id, restore.id);
         }
     }
-    return NULL;
+    return nullptr;
 }

@@ -20,10 +20,10 @@ enum { VALUE_OVERHEAD_BYTES = 16 };
 static enum dr_code sift(struct dr_queue *q, const struct dr_op *op, struct dr_rows **rows,
                          struct dr_err *err)
 {
-    const enum dr_code rc = q == NULL ? DR_OK : dr_erasure_sift(q, op, *rows, err);
+    const enum dr_code rc = q == nullptr ? DR_OK : dr_erasure_sift(q, op, *rows, err);
     if (rc != DR_OK) {
         dr_rows_close(*rows);
-        *rows = NULL;
+        *rows = nullptr;
     }
     return rc;
 }
@@ -40,8 +40,8 @@ enum dr_code dr_archive_view_open_bare(struct dr_queue *q,
                                        const struct dr_archive_location *location,
                                        struct dr_rows **out, struct dr_err *err)
 {
-    DR_TRY(dr_rows_open(location, NULL, out, err));
-    return sift(q, NULL, out, err);
+    DR_TRY(dr_rows_open(location, nullptr, out, err));
+    return sift(q, nullptr, out, err);
 }
 
 json_t *dr_archive_view_about(struct dr_queue *q, const struct dr_op *op)
@@ -56,9 +56,9 @@ json_t *dr_archive_view_about(struct dr_queue *q, const struct dr_op *op)
 json_t *dr_archive_view_about_bare(const struct dr_archive_location *location)
 {
     static const char *const names[] = {"kind", "target", "status", "note", "ended_at"};
-    struct dr_manifest m = {0};
-    struct dr_err ignored = {0}; /* the reader reports a missing manifest */
-    const json_t *facts = dr_manifest_load(location, &m, &ignored) == DR_OK ? m.facts : NULL;
+    struct dr_manifest m = {};
+    struct dr_err ignored = {}; /* the reader reports a missing manifest */
+    const json_t *facts = dr_manifest_load(location, &m, &ignored) == DR_OK ? m.facts : nullptr;
     json_t *about = json_pack("{s:I}", "operation", (json_int_t)location->op_id);
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         json_t *value = json_object_get(facts, names[i]);
@@ -80,14 +80,14 @@ static enum dr_code parse_position(const char *text, struct dr_archived_position
                                    struct dr_err *err)
 {
     char copy[POSITION_BYTES];
-    uint64_t number[4] = {0};
+    uint64_t number[4] = {};
     char *rest = copy;
     bool is_valid = strlen(text) < sizeof copy;
     dr_copy_text(copy, sizeof copy, text);
     for (size_t i = 0; is_valid && i < 4; i++) {
-        is_valid = rest != NULL && dr_parse_u64(strsep(&rest, "."), &number[i]);
+        is_valid = rest != nullptr && dr_parse_u64(strsep(&rest, "."), &number[i]);
     }
-    if (!is_valid || rest != NULL || number[0] > INT64_MAX) {
+    if (!is_valid || rest != nullptr || number[0] > INT64_MAX) {
         return dr_fail(err, DR_INPUT, "\"after\" must be the \"next\" of an earlier answer");
     }
     *out = (struct dr_archived_position){(int64_t)number[0], number[1], number[2], number[3]};
@@ -97,16 +97,16 @@ static enum dr_code parse_position(const char *text, struct dr_archived_position
 enum dr_code dr_archive_view_query(const struct dr_rows *rows, const struct dr_archive_view *look,
                                    struct dr_rows_query *out, struct dr_err *err)
 {
-    json_t *filter = NULL;
+    json_t *filter = nullptr;
     *out = (struct dr_rows_query){
         .key = look->key, .key_count = look->key_count, .from = look->from, .upto = look->upto};
-    if (look->table != NULL) {
+    if (look->table != nullptr) {
         DR_TRY(dr_rows_choose_table(rows, look->table, out, err));
     }
-    if (look->after != NULL) {
+    if (look->after != nullptr) {
         DR_TRY(parse_position(look->after, &out->after, err));
     }
-    if (look->filter != NULL) {
+    if (look->filter != nullptr) {
         DR_TRY(dr_json_parse("filter", look->filter, strlen(look->filter), &filter, err));
         out->filter = filter;
     }
@@ -116,7 +116,7 @@ enum dr_code dr_archive_view_query(const struct dr_rows *rows, const struct dr_a
 void dr_archive_view_query_fini(struct dr_rows_query *query)
 {
     json_decref((json_t *)query->filter);
-    query->filter = NULL;
+    query->filter = nullptr;
 }
 
 /* --- tables ----------------------------------------------------------------------------------- */
@@ -144,7 +144,7 @@ json_t *dr_archive_view_table_json(const struct dr_archived_table *table, uint64
         json_pack("{s:o, s:o, s:b, s:o, s:o, s:I, s:s}", "table", dr_show_text_json(table->shown),
                   "engine", dr_show_text_json(table->engine), "root", table->is_root, "key", key,
                   "columns", columns, "rows", (json_int_t)rows, "action", dr_rows_action(table));
-    if (table->first_part != NULL) {
+    if (table->first_part != nullptr) {
         dr_json_put(&j, "first_part", json_string(table->first_part));
         dr_json_put(&j, "part_count", json_integer(table->part_count));
     }
@@ -154,7 +154,7 @@ json_t *dr_archive_view_table_json(const struct dr_archived_table *table, uint64
 enum dr_code dr_archive_view_tables(struct dr_rows *rows, json_t **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *list = json_array();
-    *out = NULL;
+    *out = nullptr;
     for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
         uint64_t count = 0;
@@ -162,7 +162,7 @@ enum dr_code dr_archive_view_tables(struct dr_rows *rows, json_t **out, struct d
         dr_json_push(&list, dr_archive_view_table_json(table, count));
     }
     *out = json_incref(list);
-    return list == NULL ? dr_fail_text(err) : DR_OK;
+    return list == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* --- rows ------------------------------------------------------------------------------------- */
@@ -212,12 +212,12 @@ static json_t *row_text_json(const struct dr_archived_row *row, struct dr_str *t
 
 static json_t *row_json(const struct dr_archived_row *row, bool wants_cells, bool wants_text)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     json_t *j = json_pack("{s:o, s:o, s:o, s:b}", "table", dr_show_text_json(row->table->shown),
                           "key", key_json(row, &text), "deleted_at", dr_json_time(row->archived_at),
                           "uncertain", row->is_uncertain);
     dr_json_put(&j, "action", json_string(dr_rows_action(row->table)));
-    if (row->part != NULL && row->part->title != NULL) {
+    if (row->part != nullptr && row->part->title != nullptr) {
         dr_json_put(&j, "part", json_string(row->part->title));
     }
     dr_json_put(&j, wants_cells ? "cells" : "row",
@@ -254,32 +254,32 @@ static enum dr_code read_page(struct dr_rows *rows, const struct dr_archive_view
                               json_t **list, json_t **next_out, struct dr_err *err)
 {
     const uint64_t limit = dr_archive_view_limit(look);
-    struct dr_archived_position last = {0};
-    const struct dr_archived_row *row = NULL;
+    struct dr_archived_position last = {};
+    const struct dr_archived_row *row = nullptr;
     size_t bytes = 0;
     DR_TRY(dr_rows_next(rows, &row, err));
-    for (uint64_t n = 0; row != NULL && n < limit && bytes < DR_LOOK_PAGE_BYTES; n++) {
+    for (uint64_t n = 0; row != nullptr && n < limit && bytes < DR_LOOK_PAGE_BYTES; n++) {
         dr_json_push(list, row_json(row, look->wants_cells, look->wants_text));
         bytes += dr_archive_view_row_bytes(row, look->wants_cells);
         last = row->position;
         DR_TRY(dr_rows_next(rows, &row, err));
     }
-    *next_out = row != NULL ? position_json(&last) : json_null();
+    *next_out = row != nullptr ? position_json(&last) : json_null();
     return DR_OK;
 }
 
 enum dr_code dr_archive_view_rows(struct dr_rows *rows, const struct dr_archive_view *look,
                                   json_t **out, struct dr_err *err)
 {
-    DR_AUTO(look_query) struct dr_rows_query query = {0};
+    DR_AUTO(look_query) struct dr_rows_query query = {};
     DR_AUTO(json) json_t *list = json_array();
-    json_t *next = NULL;
-    *out = NULL;
+    json_t *next = nullptr;
+    *out = nullptr;
     DR_TRY(dr_archive_view_query(rows, look, &query, err));
     DR_TRY(dr_rows_select(rows, &query, err));
     DR_TRY(read_page(rows, look, &list, &next, err));
     *out = json_pack("{s:O, s:o}", "rows", list, "next", next);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* --- gaps ------------------------------------------------------------------------------------- */

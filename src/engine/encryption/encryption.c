@@ -31,7 +31,7 @@ static bool has_sealed_command(enum dr_step_kind kind, bool is_private)
 static enum dr_code seal_step(const struct dr_cipher_key *key, bool is_private,
                               struct dr_arena *arena, struct dr_plan_step *step, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *command = NULL;
+    DR_AUTO(json) json_t *command = nullptr;
     if (!key->is_set || !has_sealed_command(step->kind, is_private)) {
         return DR_OK;
     }
@@ -39,8 +39,8 @@ static enum dr_code seal_step(const struct dr_cipher_key *key, bool is_private,
     command = dr_json_parse_stored(step->query, bytes);
     const json_t *range = json_object_get(command, "range");
     const char *collection = dr_json_get_text(range, "collection");
-    const bool has_bounds = collection != NULL && (json_object_get(range, "from") != NULL ||
-                                                   json_object_get(range, "upto") != NULL);
+    const bool has_bounds = collection != nullptr && (json_object_get(range, "from") != nullptr ||
+                                                      json_object_get(range, "upto") != nullptr);
     if (has_bounds) {
         step->title = dr_arena_printf(arena, "%s %s chunk on %s", dr_step_kind_word(step->kind),
                                       collection, step->node);
@@ -49,9 +49,10 @@ static enum dr_code seal_step(const struct dr_cipher_key *key, bool is_private,
     DR_AUTO(json)
     json_t *stored =
         json_pack("{s:{s:s*}, s:s}", "range", "collection", collection, "sealed", sealed);
-    DR_AUTO(free) char *text = stored == NULL ? NULL : dr_json_text(stored);
-    step->query = text == NULL ? NULL : dr_arena_strdup(arena, text);
-    return step->query == NULL || (has_bounds && step->title == NULL) ? dr_fail_text(err) : DR_OK;
+    DR_AUTO(free) char *text = stored == nullptr ? nullptr : dr_json_text(stored);
+    step->query = text == nullptr ? nullptr : dr_arena_strdup(arena, text);
+    return step->query == nullptr || (has_bounds && step->title == nullptr) ? dr_fail_text(err)
+                                                                            : DR_OK;
 }
 
 enum dr_code dr_encryption_seal_step(const struct dr_cipher_key *key, struct dr_arena *arena,
@@ -90,8 +91,8 @@ static enum dr_code seal_slices(const struct dr_cipher_key *key, uint64_t first,
 {
     for (uint64_t n = 0; n < dr_spool_count(from); n++) {
         char label[LABEL_BYTES];
-        DR_AUTO(free) char *text = NULL;
-        DR_AUTO(free) char *sealed = NULL;
+        DR_AUTO(free) char *text = nullptr;
+        DR_AUTO(free) char *sealed = nullptr;
         DR_TRY(dr_spool_read(from, n, &text, err));
         sealed = dr_cipher_seal_text(key, make_label("slice", first + n, label), text);
         DR_TRY(dr_spool_add(to, sealed, err));
@@ -103,10 +104,10 @@ static enum dr_code seal_slices(const struct dr_cipher_key *key, uint64_t first,
 static enum dr_code put_with_key(struct dr_queue *q, struct dr_put put, struct sealing_feed *feed,
                                  int64_t *op_id_out, struct dr_err *err)
 {
-    struct dr_op op = {0};
+    struct dr_op op = {};
     dr_copy_text(op.uid, sizeof op.uid, put.uid);
     dr_copy_text(op.origin.archive_url, sizeof op.origin.archive_url,
-                 put.archive_url != NULL ? put.archive_url : "");
+                 put.archive_url != nullptr ? put.archive_url : "");
     enum dr_code rc = dr_queue_reserve_number(q, false, &op.id, err);
     const struct dr_archive_location location = dr_registry_location(q, &op);
     DR_TRY(rc);
@@ -115,7 +116,7 @@ static enum dr_code put_with_key(struct dr_queue *q, struct dr_put put, struct s
     put.op_id = op.id;
     rc = dr_queue_put(q, &put, next_sealed, feed, op_id_out, err);
     if (rc == DR_REFUSED || (rc == DR_OK && *op_id_out != op.id)) { /* certainly not stored */
-        const enum dr_code ignored = dr_data_key_destroy(&location, NULL);
+        const enum dr_code ignored = dr_data_key_destroy(&location, nullptr);
         (void)ignored;
     }
     return rc;
@@ -125,13 +126,13 @@ static enum dr_code put_with_key(struct dr_queue *q, struct dr_put put, struct s
 static enum dr_code seal_and_put(struct dr_queue *q, struct dr_put sealed, struct dr_spool *slices,
                                  struct sealing_feed *feed, int64_t *op_id_out, struct dr_err *err)
 {
-    DR_AUTO(free) char *request = NULL;
-    DR_AUTO(free) char *summary = NULL;
+    DR_AUTO(free) char *request = nullptr;
+    DR_AUTO(free) char *summary = nullptr;
     DR_TRY(seal_slices(&feed->key, 0, sealed.slices, slices, err));
     DR_TRY(feed->is_private
                ? encryption_seal_private(q, &feed->key, sealed.request_json, &request, err)
                : encryption_seal_request(&feed->key, sealed.request_json, &request, err));
-    if (feed->is_private && sealed.summary_json != NULL) {
+    if (feed->is_private && sealed.summary_json != nullptr) {
         DR_TRY(encryption_seal_private(q, &feed->key, sealed.summary_json, &summary, err));
         sealed.summary_json = summary;
     }
@@ -166,9 +167,9 @@ static enum dr_code put_erasure(struct dr_queue *q, const struct dr_erasure_reco
                                 struct dr_err *err)
 {
     char key[DR_ENCRYPTION_HASH_BYTES];
-    DR_AUTO(erasure_draft) struct dr_erasure_draft draft = {0};
+    DR_AUTO(erasure_draft) struct dr_erasure_draft draft = {};
     DR_TRY(dr_erasure_draft(q, erasure, &draft, err));
-    if (put.idempotency_key != NULL) {
+    if (put.idempotency_key != nullptr) {
         DR_TRY(dr_encryption_hash(q, put.idempotency_key, key, err));
         put.idempotency_key = key;
     }
@@ -182,14 +183,14 @@ enum dr_code dr_encryption_put(struct dr_queue *q, const struct dr_plan *plan,
                                int64_t *op_id_out, struct dr_err *err)
 {
     struct sealing_feed feed = {.next = next, .arg = arg, .is_child = put->parent_id != 0};
-    struct dr_op parent = {0};
+    struct dr_op parent = {};
     bool is_encrypted = false;
     *op_id_out = 0;
     DR_TRY(dr_encryption_decide(q, plan, &is_encrypted, err));
     if (feed.is_child) {
         DR_TRY(dr_queue_op(q, put->parent_id, &parent, err));
     }
-    if (plan->request->erasure != NULL) {
+    if (plan->request->erasure != nullptr) {
         return put_erasure(q, plan->request->erasure, *put, feed, op_id_out, err);
     }
     feed.is_private = dr_uid_is_private(parent.uid);
@@ -219,8 +220,8 @@ static enum dr_code open_command(const struct dr_cipher_key *key, const char *st
 enum dr_code dr_encryption_last_command(struct dr_queue *q, int64_t op_id, json_t **out,
                                         struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str stored = {0};
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(str) struct dr_str stored = {};
+    DR_AUTO(free) char *text = nullptr;
     struct dr_cipher_key key;
     DR_TRY(dr_queue_last_command(q, op_id, &stored, err));
     DR_TRY(dr_encryption_key(q, op_id, &key, err));
@@ -256,14 +257,14 @@ static enum dr_code open_cursor(const struct dr_cipher_key *key, struct dr_lease
 static enum dr_code open_with_key(const struct dr_cipher_key *key, struct dr_lease *l,
                                   struct dr_err *err)
 {
-    DR_AUTO(free) char *command = NULL;
+    DR_AUTO(free) char *command = nullptr;
     if (key->is_set && has_sealed_command(l->kind, dr_uid_is_private(l->op_uid))) {
         DR_TRY(open_command(key, l->query, &command, err));
     }
     if (key->is_set && l->checkpoint.cursor_len > 0) {
         DR_TRY(open_cursor(key, l, err));
     }
-    if (command != NULL) {
+    if (command != nullptr) {
         char *stored = l->query;
         l->query = command;
         command = stored;
@@ -329,10 +330,10 @@ static enum dr_code hand_over(struct dr_queue *q, struct dr_lease *l, uint32_t l
     struct dr_checkpoint *m = &l->checkpoint;
     void *cursor = m->cursor;
     const size_t bytes = m->cursor_len;
-    DR_AUTO(free) uint8_t *sealed = NULL;
+    DR_AUTO(free) uint8_t *sealed = nullptr;
     if (l->key.is_set && bytes > 0) {
         sealed = dr_try_malloc(bytes + DR_CIPHER_OVERHEAD_BYTES);
-        if (sealed == NULL) {
+        if (sealed == nullptr) {
             return dr_fail_nomem(err);
         }
         memcpy(sealed + DR_CIPHER_NONCE_BYTES, cursor, bytes);
@@ -340,8 +341,8 @@ static enum dr_code hand_over(struct dr_queue *q, struct dr_lease *l, uint32_t l
         m->cursor = sealed;
         m->cursor_len += DR_CIPHER_OVERHEAD_BYTES;
     }
-    const enum dr_code rc = f != NULL ? dr_queue_finish(q, l, f, is_durable, err)
-                                      : dr_queue_save(q, l, lease_ms, is_durable, err);
+    const enum dr_code rc = f != nullptr ? dr_queue_finish(q, l, f, is_durable, err)
+                                         : dr_queue_save(q, l, lease_ms, is_durable, err);
     m->cursor = cursor;
     m->cursor_len = bytes;
     return rc;
@@ -350,7 +351,7 @@ static enum dr_code hand_over(struct dr_queue *q, struct dr_lease *l, uint32_t l
 enum dr_code dr_encryption_save(struct dr_queue *q, struct dr_lease *l, uint32_t lease_ms,
                                 bool is_durable, struct dr_err *err)
 {
-    return hand_over(q, l, lease_ms, NULL, is_durable, err);
+    return hand_over(q, l, lease_ms, nullptr, is_durable, err);
 }
 
 enum dr_code dr_encryption_finish(struct dr_queue *q, struct dr_lease *l, const struct dr_finish *f,

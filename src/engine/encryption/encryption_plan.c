@@ -7,7 +7,8 @@
 
 static enum dr_code handles_rows(const struct dr_plan *plan, bool *is_out, struct dr_err *err)
 {
-    *is_out = plan->holds_rows || plan->request->source_op != 0 || plan->request->erasure != NULL;
+    *is_out =
+        plan->holds_rows || plan->request->source_op != 0 || plan->request->erasure != nullptr;
     return *is_out ? DR_OK : dr_plan_has_erase_step(plan, is_out, err);
 }
 
@@ -60,17 +61,17 @@ enum dr_code dr_encryption_decide(struct dr_queue *q, const struct dr_plan *plan
                                   bool *is_encrypted_out, struct dr_err *err)
 {
     const struct dr_key_settings settings = dr_keyring_settings();
-    struct dr_op last = {0};
+    struct dr_op last = {};
     bool has_rows = false;
     *is_encrypted_out = false;
     DR_TRY(settings.is_off ? DR_OK : handles_rows(plan, &has_rows, err));
-    if (has_rows && q != NULL) {
+    if (has_rows && q != nullptr) {
         DR_TRY(find_encrypted(q, &last, err));
     }
     if (!has_rows) {
         return DR_OK;
     }
-    if (settings.key_file != NULL || json_array_size(settings.recipients) > 0) {
+    if (settings.key_file != nullptr || json_array_size(settings.recipients) > 0) {
         *is_encrypted_out = true;
         return check_key(q, &last, err);
     }
@@ -85,7 +86,7 @@ enum dr_code dr_encryption_decide(struct dr_queue *q, const struct dr_plan *plan
 enum dr_code dr_encryption_plan(struct dr_queue *q, struct dr_plan *plan, struct dr_err *err)
 {
     struct dr_public_keys recipients;
-    struct dr_str ids = {0};
+    struct dr_str ids = {};
     bool is_encrypted = false;
     DR_TRY(dr_encryption_decide(q, plan, &is_encrypted, err));
     if (!is_encrypted || dr_plan_is_irreversible(plan)) {

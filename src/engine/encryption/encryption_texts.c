@@ -23,7 +23,7 @@ enum dr_code dr_encryption_key(struct dr_queue *q, int64_t op_id, struct dr_ciph
                                struct dr_err *err)
 {
     struct dr_op op;
-    *out = (struct dr_cipher_key){0};
+    *out = (struct dr_cipher_key){};
     DR_TRY(dr_queue_op(q, op_id, &op, err));
     const struct dr_archive_location location = dr_registry_location(q, &op);
     return dr_data_key_load(&location, out, err);
@@ -40,25 +40,26 @@ static enum dr_code parse_request(const char *text, json_t **out, struct dr_err 
 enum dr_code encryption_seal_request(const struct dr_cipher_key *key, const char *request,
                                      char **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     DR_AUTO(json) json_t *hidden = json_object();
     const enum dr_code rc = parse_request(request, &job, err);
     for (size_t i = 0; i < sizeof surveyed / sizeof surveyed[0]; i++) {
         json_t *value = json_object_get(job, surveyed[i]);
-        if (value != NULL) {
+        if (value != nullptr) {
             dr_json_put(&hidden, surveyed[i], json_incref(value));
             (void)json_object_del(job, surveyed[i]);
         }
     }
-    if (hidden != NULL && json_object_size(hidden) == 0) {
+    if (hidden != nullptr && json_object_size(hidden) == 0) {
         *out = dr_strdup(request);
     } else {
-        DR_AUTO(free) char *text = hidden == NULL ? NULL : dr_json_text_in_order(hidden);
-        DR_AUTO(free) char *sealed = text == NULL ? NULL : dr_cipher_seal_text(key, "moment", text);
+        DR_AUTO(free) char *text = hidden == nullptr ? nullptr : dr_json_text_in_order(hidden);
+        DR_AUTO(free)
+        char *sealed = text == nullptr ? nullptr : dr_cipher_seal_text(key, "moment", text);
         dr_json_put(&job, "moment", json_pack("{s:s}", "sealed", sealed));
-        *out = job == NULL ? NULL : dr_json_text_in_order(job);
+        *out = job == nullptr ? nullptr : dr_json_text_in_order(job);
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && *out == nullptr ? dr_fail_text(err) : rc;
 }
 
 /* What stays readable of a private operation's job and summary, for those without the key. */
@@ -86,23 +87,23 @@ enum dr_code encryption_seal_private(struct dr_queue *q, const struct dr_cipher_
                                      const char *text, char **out, struct dr_err *err)
 {
     char hash[DR_ENCRYPTION_HASH_BYTES];
-    DR_AUTO(json) json_t *whole = NULL;
+    DR_AUTO(json) json_t *whole = nullptr;
     DR_AUTO(json) json_t *stored = json_object();
     enum dr_code rc = parse_request(text, &whole, err);
     const char *asked = dr_json_get_text(whole, DR_ASKED_KEY);
     for (size_t i = 0; i < sizeof public_keys / sizeof public_keys[0]; i++) {
         json_t *value = json_object_get(whole, public_keys[i]);
-        if (value != NULL) {
+        if (value != nullptr) {
             dr_json_put(&stored, public_keys[i], json_incref(value));
         }
     }
-    if (asked != NULL && (rc = dr_encryption_hash(q, asked, hash, err)) == DR_OK) {
+    if (asked != nullptr && (rc = dr_encryption_hash(q, asked, hash, err)) == DR_OK) {
         dr_json_put(&stored, DR_ASKED_KEY, json_string(hash));
     }
     DR_AUTO(free) char *sealed = dr_cipher_seal_text(key, "private", text);
     dr_json_put(&stored, "private", json_pack("{s:s}", "sealed", sealed));
-    *out = stored == NULL ? NULL : dr_json_text_in_order(stored);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    *out = stored == nullptr ? nullptr : dr_json_text_in_order(stored);
+    return rc == DR_OK && *out == nullptr ? dr_fail_text(err) : rc;
 }
 
 static const char *sealed_in(const json_t *job, const char *member)
@@ -113,8 +114,8 @@ static const char *sealed_in(const json_t *job, const char *member)
 /* The readable members win, because a rollback may have given the job a new URL. */
 static enum dr_code open_private(const struct dr_cipher_key *key, json_t **job, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
-    DR_AUTO(json) json_t *whole = NULL;
+    DR_AUTO(free) char *text = nullptr;
+    DR_AUTO(json) json_t *whole = nullptr;
     DR_TRY(dr_cipher_open_text(key, "private", sealed_in(*job, "private"), &text, err));
     DR_TRY(parse_request(text, &whole, err));
     (void)json_object_del(*job, "private");
@@ -129,10 +130,10 @@ static enum dr_code open_private(const struct dr_cipher_key *key, json_t **job, 
 enum dr_code encryption_open_job(const struct dr_archive_location *location, json_t *stored,
                                  json_t **out, struct dr_err *err)
 {
-    struct dr_cipher_key key = {0};
+    struct dr_cipher_key key = {};
     *out = json_copy(stored);
-    enum dr_code rc = *out == NULL ? dr_fail_text(err) : DR_OK;
-    if (sealed_in(*out, "private") != NULL) {
+    enum dr_code rc = *out == nullptr ? dr_fail_text(err) : DR_OK;
+    if (sealed_in(*out, "private") != nullptr) {
         rc = dr_data_key_load(location, &key, err);
     }
     if (key.is_set) {
@@ -145,8 +146,8 @@ enum dr_code encryption_open_job(const struct dr_archive_location *location, jso
 static enum dr_code open_moment(const struct dr_cipher_key *key, const char *sealed, json_t *job,
                                 struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
-    DR_AUTO(json) json_t *hidden = NULL;
+    DR_AUTO(free) char *text = nullptr;
+    DR_AUTO(json) json_t *hidden = nullptr;
     DR_TRY(dr_cipher_open_text(key, "moment", sealed, &text, err));
     DR_TRY(parse_request(text, &hidden, err));
     (void)json_object_del(job, "moment");
@@ -159,20 +160,21 @@ static enum dr_code open_moment(const struct dr_cipher_key *key, const char *sea
 static enum dr_code open_request(struct dr_queue *q, int64_t op_id, char **request,
                                  struct dr_err *err)
 {
-    struct dr_cipher_key key = {0};
-    DR_AUTO(json) json_t *job = NULL;
+    struct dr_cipher_key key = {};
+    DR_AUTO(json) json_t *job = nullptr;
     enum dr_code rc = parse_request(*request, &job, err);
     const char *sealed = sealed_in(job, "moment");
-    if (sealed != NULL || sealed_in(job, "private") != NULL) {
+    if (sealed != nullptr || sealed_in(job, "private") != nullptr) {
         rc = dr_encryption_key(q, op_id, &key, err);
     }
     if (key.is_set) {
-        rc = sealed != NULL ? open_moment(&key, sealed, job, err) : open_private(&key, &job, err);
+        rc =
+            sealed != nullptr ? open_moment(&key, sealed, job, err) : open_private(&key, &job, err);
     }
     if (key.is_set && rc == DR_OK) {
         dr_free(*request);
         *request = dr_json_text_in_order(job);
-        rc = *request == NULL ? dr_fail_text(err) : DR_OK;
+        rc = *request == nullptr ? dr_fail_text(err) : DR_OK;
     }
     dr_cipher_key_wipe(&key);
     return rc;
@@ -181,13 +183,13 @@ static enum dr_code open_request(struct dr_queue *q, int64_t op_id, char **reque
 enum dr_code dr_encryption_request(struct dr_queue *q, int64_t op_id, char **out,
                                    struct dr_err *err)
 {
-    enum dr_code rc = dr_queue_texts(q, op_id, out, NULL, NULL, err);
-    if (rc == DR_OK && *out != NULL && strstr(*out, "\"sealed\"") != NULL) {
+    enum dr_code rc = dr_queue_texts(q, op_id, out, nullptr, nullptr, err);
+    if (rc == DR_OK && *out != nullptr && strstr(*out, "\"sealed\"") != nullptr) {
         rc = open_request(q, op_id, out, err);
     }
     if (rc != DR_OK) {
         dr_free(*out);
-        *out = NULL;
+        *out = nullptr;
     }
     return rc;
 }
@@ -195,10 +197,10 @@ enum dr_code dr_encryption_request(struct dr_queue *q, int64_t op_id, char **out
 enum dr_code dr_encryption_complete(struct dr_queue *q, int64_t op_id, char **text,
                                     bool *is_whole_out, struct dr_err *err)
 {
-    struct dr_err why = {0};
-    const bool is_sealed = *text != NULL && strstr(*text, "\"private\":{\"sealed\"") != NULL;
+    struct dr_err why = {};
+    const bool is_sealed = *text != nullptr && strstr(*text, "\"private\":{\"sealed\"") != nullptr;
     const enum dr_code rc = is_sealed ? open_request(q, op_id, text, &why) : DR_OK;
-    if (is_whole_out != NULL) {
+    if (is_whole_out != nullptr) {
         *is_whole_out = rc == DR_OK;
     }
     return rc == DR_OK || rc == DR_REFUSED || rc == DR_CORRUPT ? DR_OK : dr_fail_as(err, rc, &why);
@@ -230,7 +232,7 @@ const char *encryption_seal_error(const struct dr_lease *l, const struct dr_fini
     const struct dr_cipher_key *key = &l->key;
     const bool is_public =
         dr_uid_is_private(l->op_uid) ? f->error_code == DR_BRAKED : is_about_server(f->error_code);
-    if (!key->is_set || f->error == NULL || is_public) {
+    if (!key->is_set || f->error == nullptr || is_public) {
         return f->error;
     }
     size_t bytes = strnlen(f->error, ERROR_BYTES);
@@ -245,7 +247,7 @@ const char *encryption_seal_error(const struct dr_lease *l, const struct dr_fini
 
 static bool is_sealed(const char *error)
 {
-    return dr_starts_with(error, error_prefix) && strchr(error, ' ') == NULL;
+    return dr_starts_with(error, error_prefix) && strchr(error, ' ') == nullptr;
 }
 
 const char *dr_encryption_conceal(const char *error)
@@ -257,13 +259,13 @@ const char *dr_encryption_conceal(const char *error)
 void dr_encryption_reveal(struct dr_queue *q, int64_t op_id, char error[DR_REASON_BYTES])
 {
     struct dr_cipher_key key;
-    DR_AUTO(free) char *plain = NULL;
+    DR_AUTO(free) char *plain = nullptr;
     if (!is_sealed(error)) {
         return;
     }
     const bool is_open =
-        dr_encryption_key(q, op_id, &key, NULL) == DR_OK &&
-        dr_cipher_open_text(&key, "error", error + strlen(error_prefix), &plain, NULL) == DR_OK;
+        dr_encryption_key(q, op_id, &key, nullptr) == DR_OK &&
+        dr_cipher_open_text(&key, "error", error + strlen(error_prefix), &plain, nullptr) == DR_OK;
     dr_copy_text(error, DR_REASON_BYTES, is_open ? plain : dr_encryption_conceal(error));
     dr_cipher_key_wipe(&key);
 }

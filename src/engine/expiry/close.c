@@ -30,7 +30,7 @@ typedef enum dr_code (*family_visit)(struct dr_queue *q, const struct dr_op *op,
 static enum dr_code each_of_family(struct dr_queue *q, int64_t op_id, family_visit visit, void *arg,
                                    struct dr_err *err)
 {
-    struct dr_op op = {0};
+    struct dr_op op = {};
     for (int64_t id = 0;;) {
         DR_TRY(dr_queue_next_of_family(q, op_id, id, &id, err));
         if (id == 0) {
@@ -55,8 +55,8 @@ struct evidence {
 /* An archive that cannot be opened may have one. */
 static bool has_erased_table(const struct evidence *v, const struct dr_op *op)
 {
-    struct dr_err ignored = {0};
-    struct dr_rows *rows = NULL;
+    struct dr_err ignored = {};
+    struct dr_rows *rows = nullptr;
     bool has = dr_archive_view_open_whole(v->queue, op, &rows, &ignored) != DR_OK;
     for (uint32_t i = 0; !has && i < dr_rows_table_count(rows); i++) {
         DR_EACH_PLACE (place, v->tombstones->nearby) {
@@ -70,7 +70,7 @@ static bool has_erased_table(const struct evidence *v, const struct dr_op *op)
 static enum dr_code guard_older(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     const struct evidence *v = arg;
-    struct dr_err why = {0};
+    struct dr_err why = {};
     bool is_concerned = false;
     if (erasure_may_have_items(op)) {
         DR_TRY(tombstones_select_for(v->tombstones, v->queue, op, &is_concerned, err));
@@ -87,7 +87,7 @@ static enum dr_code guard_older(void *arg, const struct dr_op *op, struct dr_err
 static enum dr_code guard_evidence(struct dr_queue *q, const struct dr_erasure *e,
                                    struct dr_err *err)
 {
-    DR_AUTO(tombstones) struct tombstones *tombstones = NULL;
+    DR_AUTO(tombstones) struct tombstones *tombstones = nullptr;
     uint64_t held = 0;
     if (e->state == DR_ERASURE_DONE && !e->is_closing) {
         DR_TRY(dr_queue_held(q, e->op_id, &held, err));
@@ -104,7 +104,7 @@ enum dr_code erasure_check_holds(struct dr_queue *q, const struct dr_erasure *e,
 {
     DR_TRY(each_of_family(q, e->op_id, guard_archive, ignored, err));
     DR_TRY(guard_evidence(q, e, err));
-    DR_AUTO(json) json_t *rest = NULL; /* a person may accept a doubt, but not held items */
+    DR_AUTO(json) json_t *rest = nullptr; /* a person may accept a doubt, but not held items */
     DR_TRY(e->is_closing ? DR_OK : dr_erasure_read_rest(q, e, &rest, err));
     return dr_json_get_integer(rest, "held") > 0 ? dr_erasure_check_work(q, e, err)
                                                  : erasure_guard_parties(q, e, err);
@@ -118,7 +118,7 @@ enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure 
         return DR_OK;
     }
     if (e->state != DR_ERASURE_OPEN) {
-        return erasure_check_holds(q, e, NULL, err);
+        return erasure_check_holds(q, e, nullptr, err);
     }
     DR_TRY(dr_queue_op(q, e->op_id, &op, err));
     return dr_fail(err, DR_REFUSED,
@@ -165,12 +165,12 @@ static enum dr_code remove_archive(struct dr_queue *q, const struct dr_op *op, v
 static enum dr_code date_certificate(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     char when[WHEN_BYTES];
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     enum dr_code rc = dr_certificate_read(q, op_id, &facts, err);
-    if (json_object_get(facts, "final_on") != NULL) {
+    if (json_object_get(facts, "final_on") != nullptr) {
         (void)dr_wall_text(dr_queue_now(q), when, sizeof when);
         dr_json_put(&facts, "final_on", json_stringn(when, strcspn(when, "T")));
-        rc = facts == NULL ? dr_fail_text(err) : dr_certificate_write(q, op_id, facts, err);
+        rc = facts == nullptr ? dr_fail_text(err) : dr_certificate_write(q, op_id, facts, err);
     }
     return rc;
 }
@@ -178,7 +178,7 @@ static enum dr_code date_certificate(struct dr_queue *q, int64_t op_id, struct d
 static enum dr_code destroy_family(struct dr_queue *q, const struct dr_erasure *e,
                                    struct removal *r, struct dr_err *err)
 {
-    DR_TRY(each_of_family(q, e->op_id, guard_expiry, NULL, err));
+    DR_TRY(each_of_family(q, e->op_id, guard_expiry, nullptr, err));
     if (!e->is_closing) {
         DR_TRY(erasure_trace_now(q, err)); /* needs the erasure's own archives */
         dr_history_summarize(q, e->op_id);
@@ -187,7 +187,7 @@ static enum dr_code destroy_family(struct dr_queue *q, const struct dr_erasure *
         DR_TRY(rc);
     }
     dr_fault_point("erasure.closing");
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     const enum dr_code called = dr_erasure_call_parties(q, e->op_id, r->sweep_at, &failure);
     r->kept_op = dr_outside_is_pending(q, e) ? e->op_id : 0;
     enum dr_code rc = each_of_family(q, e->op_id, destroy_key, r, err);
@@ -229,7 +229,7 @@ int64_t erasure_count_common(const struct tombstones *m, const struct tombstones
 {
     int64_t count = 0;
     DR_EACH_SET (set, &other->sets) {
-        DR_EACH_MEMBER (hash, strchr(set->name, '.') == NULL ? set : NULL) {
+        DR_EACH_MEMBER (hash, strchr(set->name, '.') == nullptr ? set : nullptr) {
             count++;
             if (!erasure_sets_have(&m->sets, set->name, hash.text)) {
                 return -1;
@@ -242,15 +242,15 @@ int64_t erasure_count_common(const struct tombstones *m, const struct tombstones
 static bool is_half_removed(struct dr_queue *q, int64_t op_id)
 {
     struct dr_erasure e;
-    return dr_queue_erasure(q, op_id, &e, NULL) != DR_OK || (e.is_closing && !e.is_closed);
+    return dr_queue_erasure(q, op_id, &e, nullptr) != DR_OK || (e.is_closing && !e.is_closed);
 }
 
 /* An earlier attempt for the same people has them in its archives. */
 static enum dr_code give_up_attempt(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     const struct succession *s = arg;
-    DR_AUTO(tombstones) struct tombstones *other = NULL;
-    struct dr_err why = {0};
+    DR_AUTO(tombstones) struct tombstones *other = nullptr;
+    struct dr_err why = {};
     uint64_t bytes = 0;
     if (e->id >= s->tombstones->stored.record.id || erasure_is_done(e) || e->is_closed) {
         return DR_OK;
@@ -267,7 +267,7 @@ static enum dr_code give_up_attempt(void *arg, const struct dr_erasure *e, struc
 static enum dr_code destroy_all(struct dr_queue *q, const struct dr_erasure *e, struct removal *r,
                                 struct dr_err *err)
 {
-    DR_AUTO(tombstones) struct tombstones *tombstones = NULL;
+    DR_AUTO(tombstones) struct tombstones *tombstones = nullptr;
     DR_TRY(dr_erasure_check_final(q, e, err));
     DR_TRY(erasure_is_done(e) && !e->is_closing ? dr_tier_guard_erasure(q, e, err) : DR_OK);
     DR_TRY(erasure_is_done(e) ? dr_outside_recover(q, e->op_id, err) : DR_OK);
@@ -309,7 +309,7 @@ enum dr_code dr_erasure_keeps(struct dr_queue *q, const struct dr_op *op, int64_
                               struct dr_err *err)
 {
     struct dr_erasure e;
-    struct dr_err why = {0};
+    struct dr_err why = {};
     *erasure_out = 0;
     if (!dr_uid_is_private(op->uid) || (op->is_archive_expired && op->parent_id != 0)) {
         return DR_OK;
@@ -332,7 +332,7 @@ static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct 
     const struct sweep *s = arg;
     const struct dr_expiry *x = s->expiry;
     struct removal r = {.by = x->by, .sweep_at = x->is_automatic ? x->now : 0};
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     struct dr_op op;
     const bool is_due = e->state != DR_ERASURE_OPEN && e->final_at <= x->now &&
                         e->op_id != x->spared_op &&
@@ -351,7 +351,7 @@ static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct 
         }
         return x->tell(x->arg, &op, 0, &failure, err);
     }
-    if (dr_erasure_check_final(s->queue, e, NULL) == DR_REFUSED ||
+    if (dr_erasure_check_final(s->queue, e, nullptr) == DR_REFUSED ||
         (!e->is_closing && dr_erasure_is_open(s->queue, e))) {
         expiry_tell_kept(x, &op, "erasure",
                          "the erasure cannot become final yet; drover subject list says why");
@@ -361,7 +361,7 @@ static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct 
     if (rc == DR_OK && r.kept_op != 0) {
         return DR_OK;
     }
-    return x->tell(x->arg, &op, r.bytes, rc == DR_OK ? NULL : &failure, err);
+    return x->tell(x->arg, &op, r.bytes, rc == DR_OK ? nullptr : &failure, err);
 }
 
 enum dr_code dr_erasure_close_due(struct dr_queue *q, const struct dr_expiry *expiry,

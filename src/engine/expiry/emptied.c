@@ -34,8 +34,8 @@ static enum dr_code judge_row(const struct tombstones *m, struct erasure_item it
         if (erasure_item_fits(&item, m, place)) {
             is_theirs = is_theirs || place->action == ERASURE_DELETE;
             is_shared = is_shared || erasure_item_names_other(&item, m, place);
-        } else if (place->table != NULL && place->action != ERASURE_CLEAR &&
-                   erasure_place_has_table(place, item.row->table) && first != NULL &&
+        } else if (place->table != nullptr && place->action != ERASURE_CLEAR &&
+                   erasure_place_has_table(place, item.row->table) && first != nullptr &&
                    erasure_item_has(&item, first->path)) {
             is_shared = true;
         }
@@ -46,20 +46,20 @@ static enum dr_code judge_row(const struct tombstones *m, struct erasure_item it
 
 static bool has_only_theirs(const struct search *s, const struct dr_op *op)
 {
-    struct dr_err ignored = {0};
-    const struct dr_archived_row *row = NULL;
-    struct dr_rows *rows = NULL;
+    struct dr_err ignored = {};
+    const struct dr_archived_row *row = nullptr;
+    struct dr_rows *rows = nullptr;
     uint64_t count = 0;
     bool is_theirs = true;
     enum dr_code rc = dr_archive_view_open_whole(s->queue, op, &rows, &ignored);
     while (rc == DR_OK && is_theirs && (rc = dr_rows_next(rows, &row, &ignored)) == DR_OK &&
-           row != NULL) {
+           row != nullptr) {
         const struct erasure_item item = {
             .row = row, .at = row->archived_at != 0 ? row->archived_at : op->created_at};
         rc = judge_row(s->tombstones, item, &is_theirs, &ignored);
         count += row->position.part <= 1;
     }
-    const struct dr_rows_gaps gaps = rc == DR_OK ? dr_rows_gaps(rows) : (struct dr_rows_gaps){0};
+    const struct dr_rows_gaps gaps = rc == DR_OK ? dr_rows_gaps(rows) : (struct dr_rows_gaps){};
     dr_rows_close(rows);
     return rc == DR_OK && is_theirs && count == op->items_done &&
            gaps.damaged_frames + gaps.damaged_items == 0;
@@ -68,7 +68,7 @@ static bool has_only_theirs(const struct search *s, const struct dr_op *op)
 static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     const struct search *s = arg;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     bool is_candidate = false;
     uint64_t bytes = 0;
     if (!erasure_may_have_items(op) || op->items_done == 0 || op->parent_id != 0 || op->is_atomic ||

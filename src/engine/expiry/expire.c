@@ -59,7 +59,7 @@ static enum dr_code remove_own_steps(const struct dr_inventory *v, uint64_t *byt
         if (rc != DR_OK && rc != DR_CONFLICT) {
             return rc;
         }
-        *bytes_out += rc == DR_OK && found != NULL ? found->bytes : 0;
+        *bytes_out += rc == DR_OK && found != nullptr ? found->bytes : 0;
     }
     dr_err_clear(err);
     return DR_OK;
@@ -69,7 +69,7 @@ static enum dr_code remove_own_steps(const struct dr_inventory *v, uint64_t *byt
 static enum dr_code release_from_tier(struct dr_queue *q, const struct dr_op *op,
                                       struct dr_err *err)
 {
-    const struct dr_tier_caller caller = {0};
+    const struct dr_tier_caller caller = {};
     const enum dr_code rc =
         dr_registry_has_ended(op) ? dr_tier_sync(q, op->id, &caller, err) : DR_OK;
     if (rc != DR_OK && rc != DR_CORRUPT) {
@@ -143,7 +143,7 @@ static enum dr_code expire_with_parts(struct dr_queue *q, const struct dr_op *op
 enum dr_code dr_registry_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
                                 uint64_t *bytes_out, struct dr_err *err)
 {
-    DR_AUTO(inventory) struct dr_inventory v = {0};
+    DR_AUTO(inventory) struct dr_inventory v = {};
     int64_t erasure = 0;
     *bytes_out = 0;
     DR_TRY(dr_erasure_keeps(q, op, &erasure, err));
@@ -175,7 +175,7 @@ struct sweep {
 void expiry_tell_kept(const struct dr_expiry *x, const struct dr_op *op, const char *cause,
                       const char *why)
 {
-    if (x->tell_kept != NULL && !op->is_archive_expired && op->archive_until > 0 &&
+    if (x->tell_kept != nullptr && !op->is_archive_expired && op->archive_until > 0 &&
         op->archive_until <= x->now) {
         x->tell_kept(x->arg, op, cause, why);
     }
@@ -208,7 +208,7 @@ static bool is_left_for_later(const struct sweep *s, const struct dr_op *op)
 {
     const bool may_clock_be_wrong = s->expiry->now - op->archive_until > DR_REGISTRY_OVERDUE_MS_MAX;
     const bool is_half_done = op->is_atomic && op->status == DR_O_STOPPED;
-    return may_clock_be_wrong || is_half_done || dr_queue_is_neighbours(s->queue, op->id, NULL);
+    return may_clock_be_wrong || is_half_done || dr_queue_is_neighbours(s->queue, op->id, nullptr);
 }
 
 static bool is_chosen(const struct sweep *s, const struct dr_op *op)
@@ -225,7 +225,7 @@ static bool is_chosen(const struct sweep *s, const struct dr_op *op)
 
 static bool is_held(const struct sweep *s, const struct dr_op *op)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (dr_legal_hold_guard_archive(s->queue, op, &why) == DR_REFUSED) {
         return keep(s, op, "legal_hold", why.msg);
     }
@@ -247,7 +247,7 @@ static bool has_spent_key(const struct sweep *s, const struct dr_op *op)
         op->origin.archive_url[0] != '\0' ||
         (dr_uid_is_encrypted(op->uid) && dr_registry_has_folder(s->queue, op->id));
     return has_remains && op->archive_until == 0 && !op->is_archive_expired &&
-           op->status == DR_O_DONE && !dr_queue_is_neighbours(s->queue, op->id, NULL);
+           op->status == DR_O_DONE && !dr_queue_is_neighbours(s->queue, op->id, nullptr);
 }
 
 static enum dr_code remove_key_and_folder(struct dr_queue *q, const struct dr_op *op,
@@ -256,13 +256,13 @@ static enum dr_code remove_key_and_folder(struct dr_queue *q, const struct dr_op
     const struct dr_archive_location location = dr_registry_location(q, op);
     DR_TRY(dr_registry_check_removal(q, op, err));
     DR_TRY(dr_data_key_destroy(&location, err));
-    DR_TRY(dr_archive_remove(&location, NULL, err));
+    DR_TRY(dr_archive_remove(&location, nullptr, err));
     return registry_leave_bucket(q, op, err);
 }
 
 static enum dr_code remove_spent_key(struct sweep *s, const struct dr_op *op, struct dr_err *err)
 {
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     const enum dr_code rc = remove_key_and_folder(s->queue, op, &failure);
     s->is_bucket_away |= rc == DR_UNREACHABLE;
     return rc == DR_OK ? DR_OK : s->expiry->tell(s->expiry->arg, op, 0, &failure, err);
@@ -272,8 +272,8 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
 {
     struct sweep *s = arg;
     const struct dr_expiry *x = s->expiry;
-    DR_AUTO(inventory) struct dr_inventory v = {0};
-    struct dr_err failure = {0};
+    DR_AUTO(inventory) struct dr_inventory v = {};
+    struct dr_err failure = {};
     struct dr_op op;
     uint64_t bytes = 0;
     int64_t erasure = 0;
@@ -282,14 +282,14 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
         return DR_OK;
     }
     /* dr_erasure_close_due removes those of an erasure, or tells why they stay. */
-    if (dr_erasure_keeps(s->queue, listed, &erasure, NULL) != DR_OK || erasure != 0) {
+    if (dr_erasure_keeps(s->queue, listed, &erasure, nullptr) != DR_OK || erasure != 0) {
         return DR_OK;
     }
     if (!x->is_dry_run && has_spent_key(s, listed)) {
         return remove_spent_key(s, listed, err);
     }
     /* Read again: removing the archives before it may have taken long. */
-    if (!is_chosen(s, listed) || dr_queue_op(s->queue, listed->id, &op, NULL) != DR_OK ||
+    if (!is_chosen(s, listed) || dr_queue_op(s->queue, listed->id, &op, nullptr) != DR_OK ||
         !is_chosen(s, &op) || is_held(s, &op)) {
         return DR_OK;
     }
@@ -307,7 +307,7 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
     if (rc == DR_OK && (is_kept || !is_news)) {
         return DR_OK;
     }
-    return x->tell(x->arg, &op, bytes, rc == DR_OK ? NULL : &failure, err);
+    return x->tell(x->arg, &op, bytes, rc == DR_OK ? nullptr : &failure, err);
 }
 
 static enum dr_code sweep_child(void *arg, const struct dr_op *listed, struct dr_err *err)
@@ -322,7 +322,7 @@ static enum dr_code is_listing_due(const struct sweep *s, bool *is_out, struct d
     static const char fact[] = "folders_listed_on";
     const struct dr_op_range many = {DR_OPS_KEPT, INT64_MAX, LISTED_FOLDERS_MAX};
     char listed_on[DR_ERR_BYTES];
-    DR_AUTO(id_set) struct dr_id_set kept = {0};
+    DR_AUTO(id_set) struct dr_id_set kept = {};
     *is_out = true;
     if (!s->expiry->is_automatic || dr_queue_is_shared(s->queue)) {
         return DR_OK;
@@ -334,7 +334,7 @@ static enum dr_code is_listing_due(const struct sweep *s, bool *is_out, struct d
     DR_AUTO(free) char *today = dr_asprintf("%" PRId64, s->expiry->now / DR_DAY_MS);
     DR_TRY(dr_queue_policy_fact(s->queue, fact, listed_on, err));
     *is_out = strcmp(listed_on, today) != 0;
-    const enum dr_code ignored = dr_queue_set_policy_fact(s->queue, fact, today, NULL);
+    const enum dr_code ignored = dr_queue_set_policy_fact(s->queue, fact, today, nullptr);
     (void)ignored; /* the next sweep lists them again */
     return DR_OK;
 }
@@ -355,8 +355,8 @@ static enum dr_code find_remains(const struct sweep *s, struct dr_id_set *ids, s
 
 static enum dr_code sweep_all(struct sweep *s, struct dr_err *err)
 {
-    DR_AUTO(id_set) struct dr_id_set ids = {0};
-    DR_AUTO(id_set) struct dr_id_set children = {0};
+    DR_AUTO(id_set) struct dr_id_set ids = {};
+    DR_AUTO(id_set) struct dr_id_set children = {};
     DR_TRY(find_remains(s, &ids, err));
     DR_TRY(dr_queue_find_expiring(s->queue, s->expiry->now, &ids, err));
     DR_TRY(dr_each_op_in(s->queue, &ids, sweep_op, s, err));
@@ -401,7 +401,7 @@ bool dr_registry_trusts_clock(struct dr_clock_watch *watch, dr_wall_ms wall, dr_
 static enum dr_code log_expiry(void *arg, const struct dr_op *op, uint64_t bytes,
                                const struct dr_err *failure, struct dr_err *err)
 {
-    if (failure != NULL) {
+    if (failure != nullptr) {
         dr_log(arg, DR_LOG_WARN, "an expired archive could not be removed", "op=%" PRId64 " why=%s",
                op->id, failure->msg);
     } else {
@@ -418,14 +418,14 @@ static void log_tier(void *log, const struct dr_err *failure)
 /* A rollback reads the archives of later operations, and the next rollback may follow it. */
 static enum dr_code refuse_beside_rollback(void *q, const struct dr_op *op, struct dr_err *err)
 {
-    return op->desired_state == DR_DESIRED_ROLLBACK && dr_queue_is_neighbours(q, op->id, NULL)
+    return op->desired_state == DR_DESIRED_ROLLBACK && dr_queue_is_neighbours(q, op->id, nullptr)
                ? DR_BUSY
                : DR_OK;
 }
 
 void dr_registry_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr_log *log)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const struct dr_expiry expiry = {.now = dr_wall_now(),
                                      .by = DR_BY_GUARD,
                                      .is_automatic = true,
@@ -440,7 +440,7 @@ void dr_registry_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr
     }
     /* Cron starts several commands in the same minute, and not all of them join the folder. */
     DR_AUTO(free) char *lock_path = dr_asprintf("%s/expiry.lock", dr_queue_data_dir(q));
-    if (dr_file_lock(lock_path, "", &lock_fd, NULL, 0, NULL) == DR_BUSY) {
+    if (dr_file_lock(lock_path, "", &lock_fd, nullptr, 0, nullptr) == DR_BUSY) {
         return;
     }
     if (dr_registry_expire_due(q, &expiry, &err) != DR_OK) {

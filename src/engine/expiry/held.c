@@ -9,18 +9,19 @@
 enum dr_code dr_erasure_read_rest(struct dr_queue *q, const struct dr_erasure *e, json_t **out,
                                   struct dr_err *err)
 {
-    DR_AUTO(json) json_t *own = NULL, *last = NULL;
-    struct dr_erasure attempt = {0};
+    DR_AUTO(json) json_t *own = nullptr, *last = nullptr;
+    struct dr_erasure attempt = {};
     uint64_t held = 0;
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(erasure_is_done(e) && e->op_id != 0 ? dr_queue_held(q, e->op_id, &held, err) : DR_OK);
     DR_TRY(held > 0 ? dr_certificate_read(q, e->op_id, &own, err) : DR_OK);
     const int64_t by = dr_json_get_integer(own, "finished_by");
-    if (by != 0 && dr_queue_erasure(q, by, &attempt, NULL) == DR_OK && erasure_is_done(&attempt)) {
+    if (by != 0 && dr_queue_erasure(q, by, &attempt, nullptr) == DR_OK &&
+        erasure_is_done(&attempt)) {
         DR_TRY(dr_certificate_read(q, attempt.op_id, &last, err));
     }
-    json_t *rest = last != NULL ? last : own;
-    if (json_object_get(own, "finishes") == NULL &&
+    json_t *rest = last != nullptr ? last : own;
+    if (json_object_get(own, "finishes") == nullptr &&
         (dr_json_get_integer(rest, "held") > 0 ||
          (!e->is_closing && dr_json_get_integer(rest, "doubted") > 0))) {
         *out = json_incref(rest);
@@ -31,7 +32,7 @@ enum dr_code dr_erasure_read_rest(struct dr_queue *q, const struct dr_erasure *e
 enum dr_code dr_erasure_check_work(struct dr_queue *q, const struct dr_erasure *e,
                                    struct dr_err *err)
 {
-    DR_AUTO(json) json_t *rest = NULL;
+    DR_AUTO(json) json_t *rest = nullptr;
     DR_TRY(e->is_closing ? DR_OK : dr_erasure_read_rest(q, e, &rest, err));
     const long long op_id = e->op_id;
     if (dr_json_get_integer(rest, "held") > 0) {
@@ -40,7 +41,7 @@ enum dr_code dr_erasure_check_work(struct dr_queue *q, const struct dr_erasure *
                        "drover subject replay --finish %lld erases them",
                        op_id, op_id);
     }
-    if (rest != NULL) {
+    if (rest != nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "erasure %lld could not find all held items again, or they may belong to "
                        "somebody else now; check them, then run drover subject finalize %lld",
@@ -79,10 +80,11 @@ bool erasure_has_accounts_of(const struct tombstones *m, const struct tombstones
 {
     bool has_all = true;
     DR_EACH_PLACE (place, other->places) {
-        const char *name =
-            place->is_person && place->key != NULL ? erasure_text(place->gives, place->key) : NULL;
+        const char *name = place->is_person && place->key != nullptr
+                               ? erasure_text(place->gives, place->key)
+                               : nullptr;
         const struct erasure_set *keys =
-            name != NULL ? erasure_sets_find(&other->sets, name) : NULL;
+            name != nullptr ? erasure_sets_find(&other->sets, name) : nullptr;
         DR_EACH_MEMBER (hash, keys) {
             has_all &= erasure_sets_have(&m->sets, name, hash.text);
         }
@@ -94,8 +96,8 @@ bool erasure_has_accounts_of(const struct tombstones *m, const struct tombstones
 static enum dr_code note_repeat(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     const struct attempt *a = arg;
-    DR_AUTO(json) json_t *rest = NULL;
-    DR_AUTO(tombstones) struct tombstones *own = NULL, *earlier = NULL;
+    DR_AUTO(json) json_t *rest = nullptr;
+    DR_AUTO(tombstones) struct tombstones *own = nullptr, *earlier = nullptr;
     DR_TRY(dr_erasure_read_rest(a->queue, e, &rest, err));
     bool has_all = dr_json_get_integer(rest, "held") > 0;
     for (size_t i = 0; has_all && i < dr_json_get_length(rest, "places"); i++) {

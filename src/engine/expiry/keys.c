@@ -28,7 +28,7 @@ static enum dr_code count_op(void *arg, const struct dr_op *op, struct dr_err *e
 {
     struct visit *v = arg;
     const struct dr_archive_location location = dr_registry_location(v->queue, op);
-    DR_AUTO(json) json_t *ids = NULL;
+    DR_AUTO(json) json_t *ids = nullptr;
     const enum dr_code rc = may_have_key(op) ? dr_data_key_recipients(&location, &ids, err) : DR_OK;
     for (size_t i = 0; i < json_array_size(ids); i++) {
         const char *id = json_string_value(json_array_get(ids, i));
@@ -45,9 +45,9 @@ enum dr_code dr_registry_count_keys(struct dr_queue *q, json_t **out, struct dr_
 {
     struct visit v = {.queue = q, .counts = json_object()};
     const enum dr_code rc = dr_each_op(q, count_op, &v, err);
-    *out = rc == DR_OK ? json_incref(v.counts) : NULL;
+    *out = rc == DR_OK ? json_incref(v.counts) : nullptr;
     json_decref(v.counts);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && *out == nullptr ? dr_fail_text(err) : rc;
 }
 
 /* ---- old versions in a bucket ---- */
@@ -64,8 +64,8 @@ static enum dr_code save_old_keys(struct dr_queue *q, json_t *ids, struct dr_err
     }
     DR_AUTO(json)
     json_t *note = json_pack("{s:I, s:O}", "at", (json_int_t)dr_wall_now(), "operations", ids);
-    DR_AUTO(free) char *text = note == NULL ? NULL : dr_json_text(note);
-    if (text == NULL) {
+    DR_AUTO(free) char *text = note == nullptr ? nullptr : dr_json_text(note);
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     return dr_queue_save_document(q, DR_DOCUMENT_OLD_KEYS, text, err);
@@ -93,7 +93,7 @@ static enum dr_code remove_old_key(struct dr_queue *q, int64_t op_id, struct dr_
 static void remove_old_keys(struct dr_queue *q, json_t *ids, struct dr_err *failure_out)
 {
     for (size_t i = json_array_size(ids); i-- > 0 && failure_out->code != DR_UNREACHABLE;) {
-        struct dr_err why = {0};
+        struct dr_err why = {};
         if (remove_old_key(q, json_integer_value(json_array_get(ids, i)), &why) == DR_OK) {
             (void)json_array_remove(ids, i);
         } else {
@@ -107,12 +107,12 @@ static void remove_old_keys(struct dr_queue *q, json_t *ids, struct dr_err *fail
 enum dr_code dr_registry_remove_old_keys(struct dr_queue *q, const struct dr_expiry *expiry,
                                          struct dr_err *err)
 {
-    DR_AUTO(json) json_t *note = NULL;
-    DR_AUTO(json) json_t *newest = NULL;
-    struct dr_err failure = {0};
+    DR_AUTO(json) json_t *note = nullptr;
+    DR_AUTO(json) json_t *newest = nullptr;
+    struct dr_err failure = {};
     DR_TRY(dr_queue_load_document(q, DR_DOCUMENT_OLD_KEYS, &note, err));
     const dr_wall_ms age_ms = dr_wall_now() - dr_json_get_integer(note, "at");
-    if (note == NULL || (expiry->is_automatic && age_ms >= 0 && age_ms < RETRY_MS)) {
+    if (note == nullptr || (expiry->is_automatic && age_ms >= 0 && age_ms < RETRY_MS)) {
         return DR_OK;
     }
     json_t *ids = json_object_get(note, "operations");
@@ -155,7 +155,7 @@ static enum dr_code reseal_op(void *arg, const struct dr_op *op, struct dr_err *
     const struct visit *v = arg;
     struct dr_resealing *r = v->resealing;
     const struct dr_archive_location location = dr_registry_location(v->queue, op);
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     bool is_changed = false;
     if (!may_have_key(op)) {
         return DR_OK;
@@ -199,7 +199,7 @@ static enum dr_code note_outcome(struct dr_queue *q, struct dr_resealing *r, str
 enum dr_code dr_registry_reseal(struct dr_queue *q, struct dr_resealing *r, struct dr_err *err)
 {
     struct visit v = {.queue = q, .resealing = r};
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     DR_AUTO(json) json_t *ids = json_array();
     dr_registry_write_generation(q);
     DR_TRY(dr_each_op(q, list_op, ids, err));

@@ -23,7 +23,7 @@ static const char *state_name(enum dr_erasure_state state)
 
 bool dr_erasure_is_open(struct dr_queue *q, const struct dr_erasure *e)
 {
-    return e->state == DR_ERASURE_OPEN || dr_erasure_check_work(q, e, NULL) != DR_OK;
+    return e->state == DR_ERASURE_OPEN || dr_erasure_check_work(q, e, nullptr) != DR_OK;
 }
 
 bool dr_erasure_is_overdue(struct dr_queue *q, const struct dr_erasure *e)
@@ -38,18 +38,18 @@ static json_t *caveat_of(const struct dr_erasure *e, const struct dr_op *op, con
 {
     char items[DR_SHOW_ITEMS_BYTES];
     const bool is_verified = dr_json_get_flag(facts, "verified");
-    if (op != NULL && e->state == DR_ERASURE_ROLLED_BACK && dr_show_not_restored(op) > 0) {
+    if (op != nullptr && e->state == DR_ERASURE_ROLLED_BACK && dr_show_not_restored(op) > 0) {
         return json_sprintf("%s did not come back%s",
                             dr_show_items(op, dr_show_not_restored(op), items),
                             e->is_closed ? ", and the archives are gone" : "");
     }
-    if (is_done && json_object_get(facts, "finished_by") != NULL) {
+    if (is_done && json_object_get(facts, "finished_by") != nullptr) {
         return json_sprintf("%sfor its held items, see operation %lld",
                             is_verified ? "" : "its own certificate is not verified; ",
                             dr_json_get_integer(facts, "finished_by"));
     }
     if (is_verified && dr_json_get_integer(facts, "held") == 0) {
-        return NULL;
+        return nullptr;
     }
     if (json_is_false(json_object_get(facts, "stores_verified"))) { /* more urgent than a party */
         return json_incref(json_object_get(facts, "stores_result"));
@@ -61,7 +61,7 @@ static void add_settlement(struct dr_queue *q, const struct dr_erasure *e, const
                            json_t **j)
 {
     static const char *const keys[] = {"settled_by", "settled_at", "settled_note"};
-    const json_t *settlement = e->verdict == DR_ERASURE_SETTLED ? facts : NULL;
+    const json_t *settlement = e->verdict == DR_ERASURE_SETTLED ? facts : nullptr;
     const bool is_covered = erasure_is_done(e) && e->covered_by != 0;
     dr_json_put(j, "needs_settling", json_boolean(dr_erasure_is_unsettled(q, e)));
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
@@ -73,8 +73,8 @@ static void add_settlement(struct dr_queue *q, const struct dr_erasure *e, const
 json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
 {
     struct dr_op op;
-    struct dr_err why = {0};
-    const bool has_op = e->op_id != 0 && dr_queue_op(q, e->op_id, &op, NULL) == DR_OK;
+    struct dr_err why = {};
+    const bool has_op = e->op_id != 0 && dr_queue_op(q, e->op_id, &op, nullptr) == DR_OK;
     const bool has_work = dr_erasure_check_work(q, e, &why) != DR_OK;
     const bool is_done = erasure_is_done(e) && !has_work;
     bool is_waiting =
@@ -100,13 +100,13 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
                       "finalize %" PRId64 " removes them, or says why not",
                       e->op_id, e->op_id);
     }
-    DR_AUTO(json) json_t *facts = NULL;
-    struct dr_err ignored = {0};
+    DR_AUTO(json) json_t *facts = nullptr;
+    struct dr_err ignored = {};
     /* The certificate outlasts the operation, and then matters only if it has left a doubt. */
     const bool has_doubt = e->verdict == DR_ERASURE_UNVERIFIED || e->verdict == DR_ERASURE_SETTLED;
     (void)((has_op || has_doubt) && dr_certificate_read(q, e->op_id, &facts, &ignored) == DR_OK);
     const json_int_t held = dr_json_get_integer(facts, "held");
-    json_t *caveat = caveat_of(e, has_op ? &op : NULL, facts, is_done);
+    json_t *caveat = caveat_of(e, has_op ? &op : nullptr, facts, is_done);
     json_t *j = json_object();
     dr_json_put(&j, "operation", e->op_id != 0 ? json_integer(e->op_id) : json_null());
     dr_json_put(&j, "state", json_string(state_name(has_work ? DR_ERASURE_OPEN : e->state)));
@@ -121,7 +121,7 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     dr_json_put(&j, "tasks", tasks);
     dr_json_put(&j, "waiting_tasks", waiting_tasks);
     dr_json_put(&j, "held", json_integer(held));
-    dr_json_put(&j, "caveat", caveat != NULL ? caveat : json_null());
+    dr_json_put(&j, "caveat", caveat != nullptr ? caveat : json_null());
     add_settlement(q, e, facts, &j);
     return j;
 }
@@ -140,7 +140,7 @@ struct comparison {
 
 static json_t *member_of(json_t *object, const void *key, size_t bytes, json_t *(*create)(void))
 {
-    if (json_object_getn(object, key, bytes) == NULL) {
+    if (json_object_getn(object, key, bytes) == nullptr) {
         (void)json_object_setn_new_nocheck(object, key, bytes, create());
     }
     return json_object_getn(object, key, bytes);
@@ -149,7 +149,7 @@ static json_t *member_of(json_t *object, const void *key, size_t bytes, json_t *
 static bool take_hash(void *arg, const char *value, size_t bytes)
 {
     struct comparison *c = arg;
-    return erasure_hash(c->key, value, bytes, c->hash) != NULL;
+    return erasure_hash(c->key, value, bytes, c->hash) != nullptr;
 }
 
 static void index_people(struct comparison *c, const char *key)
@@ -170,9 +170,9 @@ static void index_people(struct comparison *c, const char *key)
 static void compare_people(void *arg, int64_t id, const char *key, const char *hashes)
 {
     struct comparison *c = arg;
-    const char *name = NULL;
-    json_t *set = NULL, *packed = json_loads(hashes, 0, NULL);
-    c->has_failed |= packed == NULL;
+    const char *name = nullptr;
+    json_t *set = nullptr, *packed = json_loads(hashes, 0, nullptr);
+    c->has_failed |= packed == nullptr;
     if (strcmp(c->key, key) != 0) {
         index_people(c, key);
     }
@@ -182,7 +182,7 @@ static void compare_people(void *arg, int64_t id, const char *key, const char *h
         for (size_t at = 0; at + DIGITS <= json_string_length(all); at += DIGITS) {
             json_t *people = json_object_getn(set, json_string_value(all) + at, DIGITS);
             c->has_failed |=
-                people != NULL &&
+                people != nullptr &&
                 json_array_extend(member_of(c->matches, &id, sizeof id, json_array), people) != 0;
         }
     }
@@ -231,7 +231,7 @@ static enum dr_code list_erasure(void *arg, const struct dr_erasure *e, struct d
         dr_json_push(&l->list, dr_erasure_json(l->queue, e));
     }
     l->last_id = e->id;
-    return l->list == NULL ? dr_fail_text(err) : DR_OK;
+    return l->list == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code list_match(void *arg, size_t person, const struct dr_erasure *e,
@@ -245,10 +245,10 @@ enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t 
 {
     struct listing l = {.queue = q, .list = json_array()};
     DR_AUTO(json) json_t *people = json_pack("[O?]", identity);
-    const enum dr_code rc = identity == NULL
+    const enum dr_code rc = identity == nullptr
                                 ? dr_queue_each_erasure(q, 0, list_erasure, &l, err)
                                 : dr_erasure_each_of_people(q, people, list_match, &l, err);
-    *out = rc == DR_OK ? json_incref(l.list) : NULL;
+    *out = rc == DR_OK ? json_incref(l.list) : nullptr;
     json_decref(l.list);
     return rc;
 }
@@ -256,7 +256,7 @@ enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t 
 static enum dr_code remind(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     struct listing *l = arg;
-    DR_AUTO(json) json_t *rest = NULL;
+    DR_AUTO(json) json_t *rest = nullptr;
     DR_TRY(dr_erasure_read_rest(l->queue, e, &rest, err));
     if (dr_json_get_integer(rest, "held") > 0) {
         dr_json_push(&l->list,
@@ -270,7 +270,7 @@ static enum dr_code remind(void *arg, const struct dr_erasure *e, struct dr_err 
 /* The hold is released by now, so a failure is only a warning too. */
 void dr_erasure_remind(struct dr_queue *q, json_t *hold)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     struct listing r = {q, .list = json_array()};
     if (dr_queue_each_unsettled_erasure(q, remind, &r, &why) != DR_OK) {
         dr_json_push(&r.list, json_string("erasures could not be checked for held items; see "
@@ -284,7 +284,7 @@ void dr_erasure_remind(struct dr_queue *q, json_t *hold)
 static enum dr_code export_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     struct listing *l = arg;
-    DR_AUTO(erasure_draft) struct dr_erasure_draft d = {0};
+    DR_AUTO(erasure_draft) struct dr_erasure_draft d = {};
     if (!erasure_is_done(e)) {
         return DR_OK;
     }
@@ -294,35 +294,36 @@ static enum dr_code export_erasure(void *arg, const struct dr_erasure *e, struct
                            (json_int_t)e->people, "received_ms", (json_int_t)e->received_at,
                            "due_ms", (json_int_t)e->due_at, "done_ms", (json_int_t)e->done_at,
                            "final_ms", (json_int_t)e->final_at, "key", d.key, "places",
-                           json_loads(d.places, 0, NULL), "hashes", json_loads(d.hashes, 0, NULL)));
+                           json_loads(d.places, 0, nullptr), "hashes",
+                           json_loads(d.hashes, 0, nullptr)));
     return DR_OK;
 }
 
 enum dr_code dr_erasure_export(struct dr_queue *q, json_t **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(dr_erasure_trace(q, err));
     struct listing l = {.queue = q, .list = json_array()};
     const enum dr_code rc = dr_queue_each_erasure(q, 0, export_erasure, &l, err);
-    *out =
-        rc == DR_OK ? json_pack("{s:i, s:O}", "format", DROVER_FORMAT, "erasures", l.list) : NULL;
+    *out = rc == DR_OK ? json_pack("{s:i, s:O}", "format", DROVER_FORMAT, "erasures", l.list)
+                       : nullptr;
     json_decref(l.list);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && *out == nullptr ? dr_fail_text(err) : rc;
 }
 
 static bool is_hexadecimal(const char *text, size_t unit)
 {
-    return text != NULL && text[strspn(text, "0123456789abcdef")] == '\0' &&
+    return text != nullptr && text[strspn(text, "0123456789abcdef")] == '\0' &&
            strlen(text) % unit == 0;
 }
 
 /* With `out` NULL it only checks. */
 static bool read_entry(json_t *entry, struct dr_erasure_draft *out)
 {
-    json_int_t n[5] = {0};
-    const char *key = NULL;
-    json_t *places = NULL;
-    json_t *hashes = NULL;
+    json_int_t n[5] = {};
+    const char *key = nullptr;
+    json_t *places = nullptr;
+    json_t *hashes = nullptr;
     bool is_valid = json_unpack(entry, "{s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:o}", "people", &n[0],
                                 "received_ms", &n[1], "due_ms", &n[2], "done_ms", &n[3], "final_ms",
                                 &n[4], "key", &key, "places", &places, "hashes", &hashes) == 0 &&
@@ -333,7 +334,7 @@ static bool read_entry(json_t *entry, struct dr_erasure_draft *out)
                                     ? json_is_object(all)
                                     : is_hexadecimal(json_string_value(all), DIGITS));
     }
-    if (is_valid && out != NULL) {
+    if (is_valid && out != nullptr) {
         out->record = (struct dr_erasure){.people = (uint64_t)n[0],
                                           .received_at = n[1],
                                           .due_at = n[2],
@@ -358,19 +359,20 @@ enum dr_code dr_erasure_import(struct dr_queue *q, const json_t *exported, uint6
         return dr_fail(err, DR_INPUT, "a newer drover wrote this backup; import it with that one");
     }
     for (size_t i = 0; is_valid && i < json_array_size(list); i++) {
-        is_valid = read_entry(json_array_get(list, i), NULL);
+        is_valid = read_entry(json_array_get(list, i), nullptr);
     }
     if (!is_valid) {
         return dr_fail(err, DR_INPUT, "this is not a file that drover subject backup has written");
     }
     for (size_t i = json_array_size(list); i-- > 0;) {
-        DR_AUTO(erasure_draft) struct dr_erasure_draft d = {0};
+        DR_AUTO(erasure_draft) struct dr_erasure_draft d = {};
         struct dr_erasure *e = &d.record;
         bool is_new = false;
         (void)read_entry(json_array_get(list, i), &d);
         e->final_at = e->final_at > now && now > e->done_at ? now : e->final_at;
-        DR_TRY(d.places == NULL || d.hashes == NULL ? dr_fail_text(err)
-                                                    : dr_queue_import_erasure(q, &d, &is_new, err));
+        DR_TRY(d.places == nullptr || d.hashes == nullptr
+                   ? dr_fail_text(err)
+                   : dr_queue_import_erasure(q, &d, &is_new, err));
         *added_out += is_new;
     }
     return dr_queue_note_found_erasures(q, *added_out, err);

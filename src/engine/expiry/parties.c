@@ -25,7 +25,7 @@ static void dr_auto_held_people(struct held_people *h)
 static void take_people(void *arg, const struct dr_legal_row *row)
 {
     struct held_people *h = arg;
-    DR_AUTO(json) json_t *selection = json_loads(row->selection, 0, NULL);
+    DR_AUTO(json) json_t *selection = json_loads(row->selection, 0, nullptr);
     DR_JSON_EACH (person, json_object_get(selection, "people")) {
         (void)json_array_append(h->people, person);
         (void)json_array_append_new(h->hold_names, json_string(row->name));
@@ -52,7 +52,7 @@ static enum dr_code refuse_held(void *arg, size_t person, const struct dr_erasur
 enum dr_code erasure_guard_parties(struct dr_queue *q, const struct dr_erasure *e,
                                    struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     if (!dr_outside_is_pending(q, e)) {
         return DR_OK;
     }
@@ -76,7 +76,7 @@ static bool can_compare(const struct tombstones *record, json_t *person)
     bool can = false;
     DR_JSON_MEMBERS (name, value, person) {
         const struct erasure_set *set = erasure_sets_find(&record->sets, name);
-        can |= set != NULL && set->count >= record->stored.record.people;
+        can |= set != nullptr && set->count >= record->stored.record.people;
     }
     return can;
 }
@@ -87,12 +87,12 @@ static bool can_compare(const struct tombstones *record, json_t *person)
 static enum dr_code check_telling(struct dr_queue *q, const struct dr_erasure *e,
                                   struct dr_err *err)
 {
-    DR_AUTO(held_people) struct held_people h = {json_array(), json_array(), NULL};
-    DR_AUTO(tombstones) struct tombstones *record = NULL;
+    DR_AUTO(held_people) struct held_people h = {json_array(), json_array(), nullptr};
+    DR_AUTO(tombstones) struct tombstones *record = nullptr;
     DR_AUTO(json) json_t *ignored = json_object();
     DR_TRY(dr_queue_legal_holds(q, false, take_people, &h, err));
     if (json_array_size(h.people) == 0) {
-        return erasure_check_holds(q, e, NULL, err);
+        return erasure_check_holds(q, e, nullptr, err);
     }
     DR_TRY(tombstones_add(q, e, false, &record, err));
     for (size_t i = 0; i < json_array_size(h.people); i++) {
@@ -121,8 +121,8 @@ static void add_waiting(json_t *waiting, const json_t *rows, bool with_early,
 static enum dr_code add_put_off(struct dr_queue *q, const struct dr_erasure *e, json_t *waiting,
                                 struct dr_err *err)
 {
-    DR_AUTO(json) json_t *rows = NULL;
-    struct dr_err why = {0};
+    DR_AUTO(json) json_t *rows = nullptr;
+    struct dr_err why = {};
     struct dr_erasure closing = *e;
     if (e->is_closing || e->final_at > dr_queue_now(q)) {
         return DR_OK;
@@ -142,8 +142,8 @@ static enum dr_code add_put_off(struct dr_queue *q, const struct dr_erasure *e, 
 static enum dr_code sort_tasks(struct dr_queue *q, const struct dr_erasure *e,
                                bool with_identifiers, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *due = NULL, *waiting = json_array();
-    struct dr_err why = {0};
+    DR_AUTO(json) json_t *due = nullptr, *waiting = json_array();
+    struct dr_err why = {};
     DR_TRY(dr_outside_due(q, e, with_identifiers, &due, err));
     if (json_array_size(due) > 0 && check_telling(q, e, &why) != DR_OK) {
         add_waiting(waiting, due, true, &why);
@@ -158,16 +158,16 @@ enum dr_code dr_erasure_tasks(struct dr_queue *q, int64_t op_id, bool with_ident
                               json_t **out, struct dr_err *err)
 {
     struct dr_erasure e;
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(dr_queue_erasure(q, op_id, &e, err));
     return sort_tasks(q, &e, with_identifiers, out, err);
 }
 
 json_t *erasure_task_lists(struct dr_queue *q, const struct dr_erasure *e)
 {
-    json_t *lists = NULL;
+    json_t *lists = nullptr;
     if (e->state != DR_ERASURE_DONE ||
-        sort_tasks(q, e, false, &lists, &(struct dr_err){0}) != DR_OK) {
+        sort_tasks(q, e, false, &lists, &(struct dr_err){}) != DR_OK) {
         return json_pack("{s:[], s:[]}", "tasks", "waiting_tasks");
     }
     return lists;

@@ -13,9 +13,9 @@ enum { NOTE_BYTES_MAX = 400, TELLING_BYTES_MIN = 6 };
 
 static bool has_unverified_certificate(struct dr_queue *q, const struct dr_erasure *e)
 {
-    DR_AUTO(json) json_t *facts = NULL;
-    return dr_certificate_read(q, e->op_id, &facts, &(struct dr_err){0}) == DR_OK &&
-           facts != NULL && !dr_certificate_is_verified_in_stores(facts);
+    DR_AUTO(json) json_t *facts = nullptr;
+    return dr_certificate_read(q, e->op_id, &facts, &(struct dr_err){}) == DR_OK &&
+           facts != nullptr && !dr_certificate_is_verified_in_stores(facts);
 }
 
 bool dr_erasure_is_unsettled(struct dr_queue *q, const struct dr_erasure *e)
@@ -46,7 +46,7 @@ static enum dr_code check_note(struct dr_queue *q, const struct dr_erasure *e, c
                                struct dr_err *err)
 {
     static const char separators[] = " \t\r\n,;:=!?<>()[]\"";
-    DR_AUTO(tombstones) struct tombstones *record = NULL;
+    DR_AUTO(tombstones) struct tombstones *record = nullptr;
     if (note[strspn(note, separators)] == '\0' || strlen(note) > NOTE_BYTES_MAX) {
         return dr_fail(err, DR_INPUT,
                        "the note must say why the erasure is settled, in at most %d bytes",
@@ -95,7 +95,7 @@ enum dr_code dr_erasure_settle(struct dr_queue *q, int64_t op_id, const char *no
     DR_AUTO(json)
     json_t *settlement = json_pack("{s:s, s:o, s:s}", "settled_by", by, "settled_at",
                                    dr_json_time(dr_queue_now(q)), "settled_note", note);
-    if (settlement == NULL) {
+    if (settlement == nullptr) {
         return dr_fail_text(err);
     }
     /* The certificate comes first, so that a crash leaves the alert raised. */
@@ -131,7 +131,7 @@ static bool take_value(void *arg, const char *value, size_t bytes)
 static bool has_addresses(const struct erasure_set *values)
 {
     DR_EACH_MEMBER (value, values) {
-        if (memchr(value.text, '@', value.bytes) != NULL) {
+        if (memchr(value.text, '@', value.bytes) != nullptr) {
             return true;
         }
     }
@@ -151,7 +151,7 @@ static bool has_people_of(const struct covering *c, const struct tombstones *lat
         return true;
     }
     DR_EACH_SET (set, &earlier->sets) {
-        bool has_all = strchr(set->name, '.') == NULL && set->count >= e->people;
+        bool has_all = strchr(set->name, '.') == nullptr && set->count >= e->people;
         DR_EACH_MEMBER (hash, set) {
             has_all &= erasure_sets_have(&later->sets, set->name, hash.text);
         }
@@ -218,8 +218,8 @@ static bool covers(const struct covering *c, const struct tombstones *later,
 static enum dr_code note_covered(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     struct covering *c = arg;
-    DR_AUTO(tombstones) struct tombstones *earlier = NULL;
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(tombstones) struct tombstones *earlier = nullptr;
+    DR_AUTO(json) json_t *facts = nullptr;
     if (!dr_erasure_is_unsettled(c->queue, e)) {
         return DR_OK;
     }
@@ -228,7 +228,7 @@ static enum dr_code note_covered(void *arg, const struct dr_erasure *e, struct d
     DR_AUTO(sets) struct erasure_sets hashes = erasure_hash_values(&c->values, earlier->stored.key);
     const struct tombstones later = {.places = c->request->places, .sets = hashes};
     /* A damaged certificate must not stop the erasure of somebody else. */
-    if (dr_certificate_read(c->queue, e->op_id, &facts, &(struct dr_err){0}) == DR_OK &&
+    if (dr_certificate_read(c->queue, e->op_id, &facts, &(struct dr_err){}) == DR_OK &&
         covers(c, &later, earlier, facts)) {
         dr_json_push(&c->covers, json_integer(e->op_id));
     }

@@ -16,7 +16,7 @@ void dr_audit_filter_fini(struct dr_audit_filter *f)
 
 static bool has_part(const char *text, const char *part)
 {
-    return part == NULL || strcasestr(text, part) != NULL;
+    return part == nullptr || strcasestr(text, part) != nullptr;
 }
 
 /* Reads the operation into f->op, unless the filter cannot match it, and sets f->is_in_place. */
@@ -62,12 +62,12 @@ json_t *dr_history_audit_json(const struct dr_audit *line, const struct dr_op *o
     char at[TIME_BYTES];
     char url[URL_BYTES];
     const bool is_known = op->id != 0;
-    const char *store = is_known ? dr_url_redact(op->store_url, url, sizeof url) : NULL;
+    const char *store = is_known ? dr_url_redact(op->store_url, url, sizeof url) : nullptr;
     return json_pack("{s:I, s:I, s:s, s:o, s:o, s:s?, s:o, s:o, s:o}", "id", (json_int_t)line->id,
                      "operation", (json_int_t)line->op_id, "at",
                      dr_wall_text(line->at, at, sizeof at), "by", dr_show_text_json(line->by),
-                     "what", dr_show_text_json(line->what), "kind", is_known ? op->kind : NULL,
-                     "target", dr_show_text_json(is_known ? op->target : NULL), "store",
+                     "what", dr_show_text_json(line->what), "kind", is_known ? op->kind : nullptr,
+                     "target", dr_show_text_json(is_known ? op->target : nullptr), "store",
                      dr_show_text_json(store), "items",
                      is_known ? json_integer((json_int_t)op->items_done) : json_null());
 }

@@ -13,7 +13,7 @@ static void add_tally(void *by_date, const struct dr_table_tally *tally)
     char date[TIME_BYTES];
     (void)dr_wall_text(tally->last_at, date, sizeof date);
     date[DATE_LENGTH] = '\0';
-    if (json_object_get(by_date, date) == NULL) {
+    if (json_object_get(by_date, date) == nullptr) {
         (void)json_object_set_new(by_date, date, dr_history_new_actions());
     }
     dr_history_add_to_action(json_object_get(by_date, date), tally->key.action, tally->items,

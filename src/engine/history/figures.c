@@ -59,7 +59,7 @@ static void count_items(const struct dr_op *op, struct dr_history_figures *f)
 enum dr_code history_figures_of(struct dr_history_page *page, const struct dr_op *op, json_t **out,
                                 struct dr_err *err)
 {
-    struct dr_history_figures f = {0};
+    struct dr_history_figures f = {};
     *out = json_object();
     f.ops[op->status] = 1;
     for (int i = 0; i < DR_S_COUNT; i++) {
@@ -69,7 +69,7 @@ enum dr_code history_figures_of(struct dr_history_page *page, const struct dr_op
         count_items(op, &f);
     }
     if (op->archive_until != 0 && !op->is_archive_expired) {
-        const json_t *facts = NULL;
+        const json_t *facts = nullptr;
         DR_TRY(history_read(page, HISTORY_FACTS, op->id, &facts, err));
         f.archive_bytes = dr_json_get_count(facts, "archive_bytes");
         f.archives = f.archive_bytes > 0;
@@ -81,7 +81,7 @@ enum dr_code history_figures_of(struct dr_history_page *page, const struct dr_op
 static enum dr_code add_op(void *sums, struct dr_history_page *page, const struct dr_op *op,
                            struct dr_err *err)
 {
-    DR_AUTO(json) json_t *figures = NULL;
+    DR_AUTO(json) json_t *figures = nullptr;
     DR_TRY(history_figures_of(page, op, &figures, err));
     dr_figures_add(sums, figures, 1);
     return DR_OK;
@@ -91,7 +91,7 @@ enum dr_code dr_history_figures(struct dr_queue *q, struct dr_history_figures *o
                                 struct dr_err *err)
 {
     DR_AUTO(json) json_t *sums = json_object();
-    DR_AUTO(id_set) struct dr_id_set unsummarized = {0};
+    DR_AUTO(id_set) struct dr_id_set unsummarized = {};
     DR_TRY(dr_queue_figures(q, sums, &unsummarized, err));
     DR_TRY(history_visit_set(q, &unsummarized, add_op, sums, err));
     each_figure(out, sums, read_figure);

@@ -58,7 +58,7 @@ static const char *find_status(const char *text)
     static const char *const others[] = {"open", DR_SHOW_INTERRUPTED};
     char spaced[STATUS_BYTES];
     dr_copy_text(spaced, sizeof spaced, text);
-    for (char *at = spaced; (at = strpbrk(at, "_-")) != NULL;) {
+    for (char *at = spaced; (at = strpbrk(at, "_-")) != nullptr;) {
         *at = ' ';
     }
     for (size_t i = 0; i < DR_O_COUNT + sizeof others / sizeof others[0]; i++) {
@@ -68,7 +68,7 @@ static const char *find_status(const char *text)
             return name;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum dr_code dr_history_read_filter(const char *(*get)(const void *arg, const char *name),
@@ -80,11 +80,11 @@ enum dr_code dr_history_read_filter(const char *(*get)(const void *arg, const ch
     *out = (struct dr_op_filter){.store = get(arg, "store"),
                                  .table = get(arg, "table"),
                                  .policy = get(arg, "policy"),
-                                 .status = status != NULL ? find_status(status) : NULL,
+                                 .status = status != nullptr ? find_status(status) : nullptr,
                                  .search = get(arg, "search")};
     for (size_t i = 0; i < 2; i++) {
         const char *text = get(arg, bounds[i]);
-        if (text != NULL && !parse_bound(text, now, i == 1, i == 1 ? &out->upto : &out->from)) {
+        if (text != nullptr && !parse_bound(text, now, i == 1, i == 1 ? &out->upto : &out->from)) {
             return dr_fail(
                 err, DR_INPUT,
                 "%s%s must be an age such as 30min, 12h, 7d or 3mo, a date such as "
@@ -95,7 +95,7 @@ enum dr_code dr_history_read_filter(const char *(*get)(const void *arg, const ch
     if (out->upto != 0 && out->from >= out->upto) {
         return dr_fail(err, DR_INPUT, "%ssince must be earlier than %suntil", prefix, prefix);
     }
-    if (status != NULL && out->status == NULL) {
+    if (status != nullptr && out->status == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "%sstatus must be open, planned, queued, running, interrupted, paused, "
                        "blocked, stopped, done, rolling-back or rolled-back, not \"%.40s\"",
@@ -117,8 +117,8 @@ enum dr_code dr_history_read_json_filter(const json_t *object, const char *prefi
 
 bool dr_history_is_filtered(const struct dr_op_filter *f)
 {
-    return f->from != 0 || f->upto != 0 || f->store != NULL || f->table != NULL ||
-           f->policy != NULL || f->status != NULL || f->search != NULL;
+    return f->from != 0 || f->upto != 0 || f->store != nullptr || f->table != nullptr ||
+           f->policy != nullptr || f->status != nullptr || f->search != nullptr;
 }
 
 /* ---- matching ---- */
@@ -152,7 +152,7 @@ static bool is_in_period(const struct dr_op_filter *f, const struct dr_op *op)
 static bool has_status(struct dr_queue *q, const char *status, const struct dr_op *op)
 {
     return strcmp(status, "open") == 0 ? op->ended_at == 0
-                                       : strstr(dr_show_status(q, op), status) != NULL;
+                                       : strstr(dr_show_status(q, op), status) != nullptr;
 }
 
 static bool ends_with_name(struct dr_url_part path, const char *name)
@@ -165,35 +165,35 @@ static bool ends_with_name(struct dr_url_part path, const char *name)
 bool history_names_store(const char *given, const char *stored)
 {
     char name[DR_NAMED_NAME_BYTES];
-    DR_AUTO(free) char *record = NULL;
-    if (dr_named_name_of(stored, name) != NULL && strcmp(name, given) == 0) {
+    DR_AUTO(free) char *record = nullptr;
+    if (dr_named_name_of(stored, name) != nullptr && strcmp(name, given) == 0) {
         return true;
     }
-    if (dr_named_record(given, &record, NULL) == DR_OK && record != NULL) {
+    if (dr_named_record(given, &record, nullptr) == DR_OK && record != nullptr) {
         return dr_url_is_same_location(record, stored);
     }
     DR_AUTO(free) char *address = dr_strndup(stored, dr_named_url_bytes(stored));
     struct dr_url url = dr_url_split(address, !dr_url_is_file(address));
-    if (dr_url_engine(given) != NULL && !dr_url_is_file(given)) {
+    if (dr_url_engine(given) != nullptr && !dr_url_is_file(given)) {
         return dr_url_is_same_location(given, stored);
     }
     given = dr_url_is_file(given) ? dr_url_file(given) : given;
     given += dr_starts_with(given, "./") ? 2 : 0;
     return strcmp(given, address) == 0 || ends_with_name(url.path, given) ||
            dr_url_part_is(url.hosts, given) ||
-           (url.hosts.at != NULL && dr_url_part_is(dr_url_next(&url.hosts, ':'), given));
+           (url.hosts.at != nullptr && dr_url_part_is(dr_url_next(&url.hosts, ':'), given));
 }
 
 const char *history_without_schema(const char *table)
 {
     const char *dot = strchr(table, '.');
-    return dot != NULL ? dot + 1 : NULL;
+    return dot != nullptr ? dot + 1 : nullptr;
 }
 
 static bool is_without_schema(const char *name, const char *qualified)
 {
     const char *bare = history_without_schema(qualified);
-    return bare != NULL && strcasecmp(bare, name) == 0;
+    return bare != nullptr && strcasecmp(bare, name) == 0;
 }
 
 bool dr_history_names_table(const char *given, const char *table)
@@ -205,9 +205,9 @@ bool dr_history_names_table(const char *given, const char *table)
 static enum dr_code has_table(struct dr_history_page *page, const char *given,
                               const struct dr_op *op, bool *has_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *tables = NULL;
+    DR_AUTO(json) json_t *tables = nullptr;
     *has_out = dr_history_names_table(given, op->target);
-    if (!*has_out && page->queue != NULL) {
+    if (!*has_out && page->queue != nullptr) {
         DR_TRY(dr_history_tables(page, op, &tables, err));
     }
     DR_JSON_MEMBERS (name, counts, tables) {
@@ -231,10 +231,10 @@ static enum dr_code check_place(struct place_search *s, struct dr_history_page *
     if (op->has_children) {
         return dr_each_child(s->queue, op->id, check_part, s, err);
     }
-    if (s->is_found || (f->store != NULL && !history_names_store(f->store, op->store_url))) {
+    if (s->is_found || (f->store != nullptr && !history_names_store(f->store, op->store_url))) {
         return DR_OK;
     }
-    s->is_found = f->table == NULL;
+    s->is_found = f->table == nullptr;
     return s->is_found ? DR_OK : has_table(page, f->table, op, &s->is_found, err);
 }
 
@@ -249,22 +249,22 @@ static enum dr_code check_part(void *arg, const struct dr_op *part, struct dr_er
  * erasure is not opened, although its key may still be cached. */
 json_t *dr_history_erasure_note(struct dr_queue *q, const struct dr_erasure *e)
 {
-    struct dr_err ignored = {0};
-    DR_AUTO(json) json_t *source = NULL;
-    DR_AUTO(free) char *job = NULL;
-    if (dr_certificate_read(q, e->op_id, &source, &ignored) == DR_OK && source == NULL &&
+    struct dr_err ignored = {};
+    DR_AUTO(json) json_t *source = nullptr;
+    DR_AUTO(free) char *job = nullptr;
+    if (dr_certificate_read(q, e->op_id, &source, &ignored) == DR_OK && source == nullptr &&
         e->state != DR_ERASURE_FINAL &&
-        dr_queue_texts(q, e->op_id, &job, NULL, NULL, &ignored) == DR_OK && job != NULL &&
-        dr_encryption_complete(q, e->op_id, &job, NULL, &ignored) == DR_OK) {
-        source = json_loads(job, 0, NULL);
+        dr_queue_texts(q, e->op_id, &job, nullptr, nullptr, &ignored) == DR_OK && job != nullptr &&
+        dr_encryption_complete(q, e->op_id, &job, nullptr, &ignored) == DR_OK) {
+        source = json_loads(job, 0, nullptr);
     }
-    DR_AUTO(json) json_t *shown = dr_selection_of_job(NULL, source);
+    DR_AUTO(json) json_t *shown = dr_selection_of_job(nullptr, source);
     return dr_json_share(shown, "note");
 }
 
 json_t *dr_history_note(struct dr_queue *q, const struct dr_op *op)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     struct dr_erasure erasure;
     if (dr_uid_is_private(op->uid) && dr_queue_erasure(q, op->id, &erasure, &ignored) == DR_OK) {
         return dr_history_erasure_note(q, &erasure);
@@ -297,16 +297,16 @@ void history_add_selection(const json_t *selection, struct dr_str *out)
 
 static bool has_details(struct dr_history_page *page, const char *text, const struct dr_op *op)
 {
-    DR_AUTO(json) json_t *tables = NULL;
+    DR_AUTO(json) json_t *tables = nullptr;
     DR_AUTO(json) json_t *shown = dr_selection_json(page->queue, op);
-    DR_AUTO(str) struct dr_str details = {0};
+    DR_AUTO(str) struct dr_str details = {};
     history_add_selection(json_object_get(shown, "selection"), &details);
-    if (dr_history_tables(page, op, &tables, NULL) == DR_OK) {
+    if (dr_history_tables(page, op, &tables, nullptr) == DR_OK) {
         DR_JSON_MEMBERS (name, counts, tables) {
             dr_str_addf(&details, "\n%s", name);
         }
     }
-    return strcasestr(dr_str_text(&details), text) != NULL;
+    return strcasestr(dr_str_text(&details), text) != nullptr;
 }
 
 /* terms.c must put each text that this looks at into the operation's term. */
@@ -315,21 +315,22 @@ static bool has_text(struct dr_history_page *page, const char *text, const struc
     struct dr_queue *q = page->queue;
     const char *policy = "";
     DR_AUTO(free) char *title = dr_asprintf("#%" PRId64 " %s %s", op->id, op->kind, op->target);
-    if (strcasestr(title, text) != NULL || strcasestr(op->request_reason, text) != NULL) {
+    if (strcasestr(title, text) != nullptr || strcasestr(op->request_reason, text) != nullptr) {
         return true;
     }
-    if (history_policy(page, op->id, &policy, NULL) == DR_OK && strcasestr(policy, text) != NULL) {
+    if (history_policy(page, op->id, &policy, nullptr) == DR_OK &&
+        strcasestr(policy, text) != nullptr) {
         return true;
     }
     struct dr_op parent;
-    if (op->parent_id != 0 && dr_queue_op(q, op->parent_id, &parent, NULL) == DR_OK) {
+    if (op->parent_id != 0 && dr_queue_op(q, op->parent_id, &parent, nullptr) == DR_OK) {
         DR_AUTO(history_page) struct dr_history_page own = history_page_of(q, parent.id);
         if (has_text(&own, text, &parent)) {
             return true;
         }
     }
     DR_AUTO(json) json_t *note = dr_history_note(q, op);
-    return (json_is_string(note) && strcasestr(json_string_value(note), text) != NULL) ||
+    return (json_is_string(note) && strcasestr(json_string_value(note), text) != nullptr) ||
            has_details(page, text, op);
 }
 
@@ -337,20 +338,20 @@ enum dr_code history_matches(struct dr_history_page *page, const struct dr_op_fi
                              const struct dr_op *op, bool *is_out, struct dr_err *err)
 {
     struct dr_queue *q = page->queue;
-    struct place_search place = {q, f, .is_found = f->store == NULL && f->table == NULL};
+    struct place_search place = {q, f, .is_found = f->store == nullptr && f->table == nullptr};
     const char *policy = "";
     *is_out = false;
-    if (!is_in_period(f, op) || (f->status != NULL && !has_status(q, f->status, op))) {
+    if (!is_in_period(f, op) || (f->status != nullptr && !has_status(q, f->status, op))) {
         return DR_OK;
     }
-    if (f->policy != NULL && q != NULL) {
+    if (f->policy != nullptr && q != nullptr) {
         DR_TRY(history_policy(page, op->id, &policy, err));
     }
-    if (f->policy != NULL && strcmp(f->policy, policy) != 0) {
+    if (f->policy != nullptr && strcmp(f->policy, policy) != 0) {
         return DR_OK;
     }
     DR_TRY(place.is_found ? DR_OK : check_place(&place, page, op, err));
-    *is_out = place.is_found && (f->search == NULL || has_text(page, f->search, op));
+    *is_out = place.is_found && (f->search == nullptr || has_text(page, f->search, op));
     return DR_OK;
 }
 

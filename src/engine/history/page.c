@@ -25,8 +25,8 @@ struct dr_history_page history_page_of(struct dr_queue *q, int64_t op_id)
 static enum dr_code read_once(struct dr_history_page *page, page_reader reader, json_t **by_id,
                               struct dr_err *err)
 {
-    DR_AUTO(json) json_t *answer = NULL;
-    if (*by_id == NULL) {
+    DR_AUTO(json) json_t *answer = nullptr;
+    if (*by_id == nullptr) {
         DR_TRY(reader(page->queue, &page->ids, &answer, err));
         *by_id = json_incref(answer);
     }
@@ -61,7 +61,7 @@ enum dr_code history_read(struct dr_history_page *page, enum history_fact fact, 
 enum dr_code history_policy(struct dr_history_page *page, int64_t op_id, const char **out,
                             struct dr_err *err)
 {
-    const json_t *facts = NULL;
+    const json_t *facts = nullptr;
     DR_TRY(history_read(page, HISTORY_FACTS, op_id, &facts, err));
     *out = dr_json_get_string(facts, "policy");
     return DR_OK;

@@ -30,7 +30,7 @@ static bool may_still_change(const struct dr_op *op)
 static enum dr_code make_summary(struct dr_history_page *page, const struct dr_op *op,
                                  struct dr_arena *arena, struct dr_summary *out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *figures = NULL;
+    DR_AUTO(json) json_t *figures = nullptr;
     *out = (struct dr_summary){.op_id = op->id,
                                .stamp = op->stamp,
                                .started_at = history_first_at(op),
@@ -80,7 +80,7 @@ static enum dr_code summarize_set(struct dr_queue *q, struct dr_id_set *ids,
         DR_TRY(summarize_page(&page, err));
         before = page.ids.id[page.ids.count - 1];
         done += page.ids.count;
-        if (c->progress != NULL) {
+        if (c->progress != nullptr) {
             c->progress(c->arg, done, total);
         }
     }
@@ -90,7 +90,7 @@ static enum dr_code summarize_set(struct dr_queue *q, struct dr_id_set *ids,
 enum dr_code dr_history_catch_up(struct dr_queue *q, struct dr_catch_up *c, struct dr_err *err)
 {
     const struct dr_op_range range = {DR_OPS_TO_SUMMARIZE, INT64_MAX, c->max};
-    DR_AUTO(id_set) struct dr_id_set ids = {0};
+    DR_AUTO(id_set) struct dr_id_set ids = {};
     DR_TRY(dr_queue_find_ops(q, range, &ids, err));
     c->has_more = dr_id_set_size(&ids) == (uint64_t)c->max;
     return summarize_set(q, &ids, c, err);
@@ -99,11 +99,11 @@ enum dr_code dr_history_catch_up(struct dr_queue *q, struct dr_catch_up *c, stru
 void dr_history_summarize(struct dr_queue *q, int64_t op_id)
 {
     const struct dr_id_list own = {.count = 1, .id = {op_id}};
-    struct dr_err ignored = {0};
-    DR_AUTO(id_set) struct dr_id_set family = {0};
+    struct dr_err ignored = {};
+    DR_AUTO(id_set) struct dr_id_set family = {};
     dr_id_set_add(&family, op_id);
     if (dr_queue_find_children(q, &own, &family, &ignored) == DR_OK) {
-        (void)summarize_set(q, &family, &(struct dr_catch_up){0}, &ignored);
+        (void)summarize_set(q, &family, &(struct dr_catch_up){}, &ignored);
     }
 }
 

@@ -23,19 +23,19 @@
 static json_t *counts_of(json_t *tables, const char *name)
 {
     json_t *found = json_object_get(tables, name);
-    DR_JSON_MEMBERS (table, counts, found == NULL ? tables : NULL) {
-        found = found == NULL && dr_history_names_table(name, table) ? counts : found;
+    DR_JSON_MEMBERS (table, counts, found == nullptr ? tables : nullptr) {
+        found = found == nullptr && dr_history_names_table(name, table) ? counts : found;
     }
     return found;
 }
 
 static void add_table(json_t *tables, const struct dr_op *op, const char *name, json_int_t items)
 {
-    const bool lacks_schema = strchr(name, '.') == NULL && strchr(op->target, '.') != NULL;
+    const bool lacks_schema = strchr(name, '.') == nullptr && strchr(op->target, '.') != nullptr;
     DR_AUTO(free)
     char *whole = dr_asprintf("%.*s%s", lacks_schema ? (int)strcspn(op->target, ".") + 1 : 0,
                               op->target, name);
-    if (items > 0 && json_object_get(tables, whole) == NULL) {
+    if (items > 0 && json_object_get(tables, whole) == nullptr) {
         (void)json_object_set_new(tables, whole,
                                   json_pack("{s:i, s:i}", "items", 0, "put_back", 0));
     }
@@ -63,11 +63,11 @@ static void divide_as_planned(const struct dr_op *op, const json_t *tree, json_t
     DR_JSON_EACH (branch, tree) {
         planned += planned_rows(branch);
     }
-    DR_JSON_EACH (branch, planned > 0 ? tree : NULL) {
+    DR_JSON_EACH (branch, planned > 0 ? tree : nullptr) {
         add_table(tables, op, dr_json_get_string(branch, "table"),
                   llround(planned_rows(branch) * (double)op->items_done / planned));
     }
-    DR_JSON_MEMBERS (name, counts, (uint64_t)planned != op->items_done ? tables : NULL) {
+    DR_JSON_MEMBERS (name, counts, (uint64_t)planned != op->items_done ? tables : nullptr) {
         (void)json_object_set_new(counts, "estimated", json_true());
     }
 }
@@ -100,14 +100,14 @@ static void divide(struct dr_queue *q, const struct dr_op *op, const json_t *tre
     DR_JSON_EACH (t, json_object_get(certificate, "tables")) {
         add_table(tables, op, dr_json_get_string(t, "table"), dr_json_get_integer(t, "deleted"));
     }
-    if (certificate == NULL) {
+    if (certificate == nullptr) {
         divide_as_planned(op, tree, tables);
     }
     if (op->desired_state == DR_DESIRED_ROLLBACK && op->ended_at != 0) {
         DR_JSON_MEMBERS (name, counts, tables) {
             dr_json_increase(counts, "put_back", dr_json_get_integer(counts, "items"));
         }
-        const enum dr_code ignored = dr_conflicts_each(q, op->id, subtract_line, tables, NULL);
+        const enum dr_code ignored = dr_conflicts_each(q, op->id, subtract_line, tables, nullptr);
         (void)ignored; /* without the key */
         subtract_left_out(op, tables);
     }
@@ -115,11 +115,11 @@ static void divide(struct dr_queue *q, const struct dr_op *op, const json_t *tre
 
 bool dr_history_is_copy(struct dr_queue *q, const struct dr_op *restore)
 {
-    DR_AUTO(str) struct dr_str stored = {0};
-    DR_AUTO(json) json_t *command = NULL;
-    if (dr_encryption_last_command(q, restore->id, &command, NULL) != DR_OK &&
-        dr_queue_last_command(q, restore->id, &stored, NULL) == DR_OK) { /* it is not sealed */
-        command = json_loads(dr_str_text(&stored), 0, NULL);
+    DR_AUTO(str) struct dr_str stored = {};
+    DR_AUTO(json) json_t *command = nullptr;
+    if (dr_encryption_last_command(q, restore->id, &command, nullptr) != DR_OK &&
+        dr_queue_last_command(q, restore->id, &stored, nullptr) == DR_OK) { /* it is not sealed */
+        command = json_loads(dr_str_text(&stored), 0, nullptr);
     }
     return dr_json_get_flag(json_object_get(command, "archive_restore"), "copy");
 }
@@ -129,11 +129,11 @@ static enum dr_code add_restore(struct dr_queue *q, int64_t id, struct dr_set *s
                                 struct dr_err *err)
 {
     struct dr_op restore;
-    DR_AUTO(json) json_t *plan = NULL;
+    DR_AUTO(json) json_t *plan = nullptr;
     DR_TRY(dr_queue_op(q, id, &restore, err));
     if (restore.items_done == 0 || dr_history_is_copy(q, &restore) ||
         !dr_set_add(seen, &restore.plan_hash, sizeof restore.plan_hash) ||
-        dr_job_read_summary(q, id, &plan, NULL) != DR_OK) {
+        dr_job_read_summary(q, id, &plan, nullptr) != DR_OK) {
         return DR_OK;
     }
     const double share = (double)restore.items_done / ((double)restore.items_estimated + 1e-9);
@@ -167,17 +167,17 @@ static enum dr_code count_tables(struct dr_history_page *page, const struct dr_o
 {
     struct dr_queue *q = page->queue;
     const struct dr_kind *kind = dr_kinds_find(op->kind);
-    const json_t *tree = NULL;
-    const json_t *erased = NULL;
-    DR_AUTO(json) json_t *plan = NULL;
-    DR_AUTO(json) json_t *certificate = NULL;
-    if (kind != NULL && kind->runner != NULL) {
-        if (dr_job_read_summary(q, op->id, &plan, NULL) == DR_OK) {
+    const json_t *tree = nullptr;
+    const json_t *erased = nullptr;
+    DR_AUTO(json) json_t *plan = nullptr;
+    DR_AUTO(json) json_t *certificate = nullptr;
+    if (kind != nullptr && kind->runner != nullptr) {
+        if (dr_job_read_summary(q, op->id, &plan, nullptr) == DR_OK) {
             tree = json_object_get(json_object_get(plan, "layout"), "tree");
         }
         DR_TRY(read_certificate(q, op->id, &certificate, err));
     }
-    if (tree != NULL || json_object_get(certificate, "tables") != NULL) {
+    if (tree != nullptr || json_object_get(certificate, "tables") != nullptr) {
         divide(q, op, tree, certificate, tables);
         return DR_OK;
     }
@@ -189,8 +189,8 @@ static enum dr_code count_tables(struct dr_history_page *page, const struct dr_o
 static enum dr_code count_restores(struct dr_history_page *page, const struct dr_op *op,
                                    json_t *tables, struct dr_err *err)
 {
-    const json_t *restores = NULL;
-    DR_AUTO(set) struct dr_set seen = {0};
+    const json_t *restores = nullptr;
+    DR_AUTO(set) struct dr_set seen = {};
     if (op->desired_state == DR_DESIRED_ROLLBACK) { /* it also counts what was there already */
         return DR_OK;
     }
@@ -227,7 +227,7 @@ static void take_stored_items(const json_t *stored, json_t *tables)
 enum dr_code dr_history_tables(struct dr_history_page *page, const struct dr_op *op, json_t **out,
                                struct dr_err *err)
 {
-    const json_t *stored = NULL;
+    const json_t *stored = nullptr;
     *out = json_object();
     if (op->source_op != 0 || op->has_children || op->items_done == 0) {
         return DR_OK;
@@ -236,11 +236,11 @@ enum dr_code dr_history_tables(struct dr_history_page *page, const struct dr_op 
     if ((op->is_summarized || op->is_archive_expired || op->undo_round > 0) && !is_imported) {
         DR_TRY(history_read(page, HISTORY_STORED, op->id, &stored, err));
     }
-    if (stored != NULL && op->is_summarized) {
+    if (stored != nullptr && op->is_summarized) {
         (void)json_object_update_new(*out, json_deep_copy(stored));
         return DR_OK;
     }
-    if (stored != NULL && op->is_archive_expired) {
+    if (stored != nullptr && op->is_archive_expired) {
         take_stored_items(stored, *out);
     } else {
         DR_TRY(count_tables(page, op, *out, err));
@@ -272,7 +272,7 @@ enum dr_code history_add_tallies(struct dr_history_page *page, const struct dr_o
                                  struct dr_err *err)
 {
     const char *policy = "";
-    DR_AUTO(json) json_t *tables = NULL;
+    DR_AUTO(json) json_t *tables = nullptr;
     DR_TRY(dr_history_tables(page, op, &tables, err));
     if (json_object_size(tables) == 0) {
         return DR_OK;
@@ -286,7 +286,7 @@ enum dr_code history_add_tallies(struct dr_history_page *page, const struct dr_o
                                .noun = dr_show_noun(op),
                                .policy = dr_arena_strdup(arena, policy),
                                .status = dr_show_status(page->queue, op)};
-    if (counts_of(tables, op->target) == NULL) {
+    if (counts_of(tables, op->target) == nullptr) {
         key.target = history_valid_text(op->target, arena);
     }
     DR_JSON_MEMBERS (name, counts, tables) {

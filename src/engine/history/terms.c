@@ -65,7 +65,7 @@ static void add_table(struct terms *t, const char *name)
     const char *whole = dr_arena_lower(t->arena, name);
     const char *bare = history_without_schema(whole);
     add_term(t, DR_TERM_TABLE, whole);
-    if (bare != NULL) {
+    if (bare != nullptr) {
         add_term(t, DR_TERM_TABLE, bare);
     }
 }
@@ -75,7 +75,7 @@ static enum dr_code add_places_of_part(void *arg, const struct dr_op *part, stru
 static enum dr_code add_places(struct terms *t, struct dr_history_page *page,
                                const struct dr_op *op, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *tables = NULL;
+    DR_AUTO(json) json_t *tables = nullptr;
     if (op->has_children) {
         return dr_each_child(t->queue, op->id, add_places_of_part, t, err);
     }
@@ -105,9 +105,9 @@ static bool has_sealed_text(const struct dr_op *op)
 static enum dr_code add_text(struct terms *t, struct dr_history_page *page, const struct dr_op *op,
                              struct dr_err *err)
 {
-    const json_t *details = NULL;
+    const json_t *details = nullptr;
     const char *policy = "";
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     if (has_sealed_text(op)) {
         add_term(t, DR_TERM_TEXT, DR_TERM_ANY);
         return DR_OK;
@@ -142,7 +142,7 @@ enum dr_code history_add_terms(struct dr_history_page *page, const struct dr_op 
                                struct dr_err *err)
 {
     struct terms t = {page->queue, arena, summary};
-    const json_t *facts = NULL;
+    const json_t *facts = nullptr;
     DR_TRY(history_read(page, HISTORY_FACTS, op->id, &facts, err));
     const char *policy = dr_json_get_string(facts, "policy");
     const char *job_hash = dr_json_get_string(facts, "job_hash");
@@ -238,7 +238,7 @@ static enum dr_code find_table(const struct lookup *l, struct dr_id_set *ids, st
     const char *whole = as_term(l, l->filter->table);
     const char *bare = history_without_schema(whole);
     DR_TRY(find_equal(l, DR_TERM_TABLE, whole, ids, err));
-    return bare != NULL ? find_equal(l, DR_TERM_TABLE, bare, ids, err) : DR_OK;
+    return bare != nullptr ? find_equal(l, DR_TERM_TABLE, bare, ids, err) : DR_OK;
 }
 
 static enum dr_code find_policy(const struct lookup *l, struct dr_id_set *ids, struct dr_err *err)
@@ -300,7 +300,7 @@ static void add_numbers(const struct number_part *n, int64_t last, struct dr_id_
 static enum dr_code find_numbers(struct dr_queue *q, const struct number_part *n,
                                  struct dr_id_set *ids, struct dr_err *err)
 {
-    DR_AUTO(id_set) struct dr_id_set numbers = {0};
+    DR_AUTO(id_set) struct dr_id_set numbers = {};
     struct dr_id_list page;
     DR_TRY(dr_queue_find_page(q, (struct dr_op_range){DR_OPS_ALL, INT64_MAX, 1}, &page, err));
     if (page.count > 0) {
@@ -326,7 +326,7 @@ static enum dr_code find_text(const struct lookup *l, struct dr_id_set *ids, str
 
 static bool is_narrow_search(const char *text)
 {
-    if (text == NULL) {
+    if (text == nullptr) {
         return false;
     }
     const struct number_part number = read_number_part(text);
@@ -343,17 +343,14 @@ enum dr_code history_find_by_terms(struct dr_queue *q, const struct history_sear
         bool is_asked;
         enum dr_code (*find)(const struct lookup *l, struct dr_id_set *ids, struct dr_err *err);
     } parts[] = {
-        {f->from != 0 || f->upto != 0, find_period},
-        {f->store != NULL, find_store},
-        {f->table != NULL, find_table},
-        {f->policy != NULL, find_policy},
-        {f->status != NULL, find_status},
-        {is_narrow_search(f->search), find_text},
+        {f->from != 0 || f->upto != 0, find_period}, {f->store != nullptr, find_store},
+        {f->table != nullptr, find_table},           {f->policy != nullptr, find_policy},
+        {f->status != nullptr, find_status},         {is_narrow_search(f->search), find_text},
         {search->needs_archive, find_archive},
     };
     *is_narrowed_out = false;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        DR_AUTO(id_set) struct dr_id_set found = {0};
+        DR_AUTO(id_set) struct dr_id_set found = {};
         if (!parts[i].is_asked) {
             continue;
         }

@@ -21,22 +21,23 @@ enum { BLOCK_BYTES = 4096, URL_BYTES = 512 };
 /* The target may be an alias, a pattern or a parent table, which stands for all of its tables. */
 static bool is_of_table(const struct dr_op_filter *f, const struct dr_tally_key *k)
 {
-    return f->table == NULL || dr_history_names_table(f->table, k->table) ||
+    return f->table == nullptr || dr_history_names_table(f->table, k->table) ||
            (k->target[0] != '\0' && dr_history_names_table(f->table, k->target));
 }
 
 static bool key_matches(const struct dr_op_filter *f, const struct dr_tally_key *k)
 {
-    return is_of_table(f, k) && (f->store == NULL || history_names_store(f->store, k->store_url)) &&
-           (f->policy == NULL || strcmp(f->policy, k->policy) == 0) &&
-           (f->status == NULL || strstr(k->status, f->status) != NULL);
+    return is_of_table(f, k) &&
+           (f->store == nullptr || history_names_store(f->store, k->store_url)) &&
+           (f->policy == nullptr || strcmp(f->policy, k->policy) == 0) &&
+           (f->status == nullptr || strstr(k->status, f->status) != nullptr);
 }
 
 /* Of a pruned operation, a search can find only these. */
 static bool key_has_text(const struct dr_tally_key *k, const char *text)
 {
-    return strcasestr(k->table, text) != NULL || strcasestr(k->target, text) != NULL ||
-           strcasestr(k->policy, text) != NULL;
+    return strcasestr(k->table, text) != nullptr || strcasestr(k->target, text) != nullptr ||
+           strcasestr(k->policy, text) != nullptr;
 }
 
 static void visit_stored(void *walk, const struct dr_table_tally *tally)
@@ -44,7 +45,7 @@ static void visit_stored(void *walk, const struct dr_table_tally *tally)
     const struct dr_tally_walk *w = walk;
     const char *search = w->filter->search;
     const bool is_found =
-        search == NULL || (tally->pruned > 0 && key_has_text(&tally->key, search));
+        search == nullptr || (tally->pruned > 0 && key_has_text(&tally->key, search));
     if (is_found && key_matches(w->filter, &tally->key)) {
         w->visit(w->arg, tally);
     }
@@ -53,7 +54,7 @@ static void visit_stored(void *walk, const struct dr_table_tally *tally)
 static enum dr_code visit_op(const struct dr_tally_walk *w, struct dr_history_page *page,
                              const struct dr_op *op, struct dr_err *err)
 {
-    struct dr_summary summary = {0};
+    struct dr_summary summary = {};
     if (op->desired_state == DR_DESIRED_ROLLBACK && op->started_at < w->filter->from) {
         return DR_OK; /* the period has only its rollback */
     }
@@ -109,10 +110,10 @@ enum dr_code dr_history_each_tally(struct dr_queue *q, const struct dr_tally_wal
     const struct dr_totals_query stored = {f->from, f->upto, visit_stored, (void *)w, w->is_by_day};
     DR_AUTO(rest) struct rest rest = {.walk = w};
     DR_TRY(dr_queue_totals(q, &stored, &rest.unsummarized, err));
-    if (f->search != NULL && w->search_from == INT64_MAX) {
+    if (f->search != nullptr && w->search_from == INT64_MAX) {
         return DR_OK;
     }
-    if (f->search != NULL) {
+    if (f->search != nullptr) {
         struct dr_history_walk matches = {.filter = f, .each = visit_match, .arg = (void *)w};
         return dr_history_each(q, &matches, err);
     }
@@ -134,9 +135,9 @@ static json_t *find_sum(json_t *sums, const struct dr_tally_key *k)
     char buffer[DR_NAMED_NAME_BYTES];
     const char *name = dr_named_name_of(k->store_url, buffer);
     (void)dr_url_redact(k->store_url, url, sizeof url);
-    const char *store = name != NULL ? name : url;
+    const char *store = name != nullptr ? name : url;
     DR_AUTO(free) char *key = dr_asprintf("%s\n%s\n%s", store, k->table, k->action);
-    if (json_object_get(sums, key) == NULL) {
+    if (json_object_get(sums, key) == nullptr) {
         (void)json_object_set_new_nocheck(
             sums, key,
             json_pack("{s:o, s:s?, s:s, s:s, s:s, s:i, s:i, s:i, s:i, s:i, s:i}", "store",
@@ -205,7 +206,7 @@ static json_t *list_sums(const json_t *sums)
 
 void dr_history_add_to_action(json_t *actions, const char *action, int64_t items, int64_t put_back)
 {
-    if (json_object_get(actions, action) == NULL) {
+    if (json_object_get(actions, action) == nullptr) {
         (void)json_object_set_new(actions, action,
                                   json_pack("{s:i, s:i}", "items", 0, "put_back", 0));
     }
@@ -240,7 +241,7 @@ enum dr_code dr_history_totals(struct dr_queue *q, const struct dr_op_filter *f,
     DR_AUTO(json) json_t *sums = json_object();
     const struct dr_tally_walk w = {
         .filter = f, .search_from = search_from, .visit = add_tally, .arg = sums};
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(dr_history_each_tally(q, &w, err));
     DR_TRY(dr_queue_totals_complete_from(q, &complete_from, err));
     if (complete_from <= f->from) {
@@ -250,7 +251,7 @@ enum dr_code dr_history_totals(struct dr_queue *q, const struct dr_op_filter *f,
     *out = json_pack("{s:o, s:o, s:o, s:o, s:O}", "from", dr_json_time(f->from), "upto",
                      dr_json_time(f->upto), "complete_from", dr_json_time(complete_from), "actions",
                      sum_by_action(tables), "tables", tables);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static void add_pruned_items(void *items, const struct dr_table_tally *tally)
@@ -284,14 +285,14 @@ static void note_tally(void *is_found, const struct dr_table_tally *tally)
 
 static const char *name_in(const struct dr_op_filter *f)
 {
-    const int count = (f->store != NULL) + (f->table != NULL) + (f->policy != NULL);
+    const int count = (f->store != nullptr) + (f->table != nullptr) + (f->policy != nullptr);
     if (count > 1) {
         return "those names together";
     }
-    if (f->policy != NULL) {
+    if (f->policy != nullptr) {
         return "that policy";
     }
-    return f->store != NULL ? "that store" : "that table";
+    return f->store != nullptr ? "that store" : "that table";
 }
 
 enum dr_code dr_history_check_names(struct dr_queue *q, const struct dr_op_filter *f,

@@ -20,7 +20,7 @@ static void dr_auto_candidates(struct candidates *c)
 static enum dr_code find_candidates(struct dr_queue *q, const struct history_search *search,
                                     struct candidates *out, struct dr_err *err)
 {
-    DR_AUTO(id_set) struct dr_id_set unsummarized = {0};
+    DR_AUTO(id_set) struct dr_id_set unsummarized = {};
     if (!search->needs_archive && !dr_history_is_filtered(search->filter)) {
         return DR_OK;
     }
@@ -33,7 +33,7 @@ static enum dr_code find_candidates(struct dr_queue *q, const struct history_sea
 enum dr_code dr_history_candidates(struct dr_queue *q, const struct dr_op_filter *f,
                                    struct dr_id_set *out, struct dr_err *err)
 {
-    DR_AUTO(candidates) struct candidates c = {0};
+    DR_AUTO(candidates) struct candidates c = {};
     DR_TRY(find_candidates(q, &(struct history_search){.filter = f}, &c, err));
     dr_id_set_add_all(out, &c.ids);
     return c.is_narrowed ? DR_OK : dr_queue_find_ops(q, DR_WHOLE_CLASS(DR_OPS_ALL), out, err);
@@ -54,7 +54,7 @@ static enum dr_code visit_if_matching(void *walk, struct dr_history_page *page,
     }
     w->page = page;
     const enum dr_code rc = w->each(w, op, err);
-    w->page = NULL;
+    w->page = nullptr;
     return rc;
 }
 
@@ -72,7 +72,7 @@ static enum dr_code walk_range(struct dr_queue *q, struct dr_history_walk *w, in
 {
     const struct history_search search = {w->filter, w->needs_archive, from_id};
     struct dr_op_range range = {DR_OPS_ALL, before, FIRST_PAGE_OPS};
-    DR_AUTO(candidates) struct candidates c = {0};
+    DR_AUTO(candidates) struct candidates c = {};
     DR_TRY(find_candidates(q, &search, &c, err));
     while (!w->is_over) {
         DR_AUTO(history_page) struct dr_history_page page = {.queue = q};

@@ -21,7 +21,7 @@ struct adoption {
 
 static enum dr_code adopt_folder(struct adoption *a, const char *path, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *answer = NULL;
+    DR_AUTO(json) json_t *answer = nullptr;
     const struct dr_import request = {.path = path, .by = DR_BY_GUARD};
     enum dr_code rc = dr_registry_import(a->queue, &request, &answer, err);
     const json_t *result = json_array_get(json_object_get(answer, "archives"), 0);
@@ -120,7 +120,7 @@ enum dr_code dr_registry_each_lost(struct dr_queue *q, const json_t *unreachable
     char complete_after[DR_ERR_BYTES];
     char is_copy[DR_ERR_BYTES];
     struct losses l = {.visit = visit, .arg = arg};
-    DR_AUTO(json) json_t *urls = NULL;
+    DR_AUTO(json) json_t *urls = nullptr;
     bool has_failed = false;
     DR_TRY(dr_queue_policy_fact(q, DR_FACT_RESTORED_AT, restored_at, err));
     if (restored_at[0] == '\0') {
@@ -137,13 +137,13 @@ enum dr_code dr_registry_each_lost(struct dr_queue *q, const json_t *unreachable
     DR_TRY(dr_queue_generation_buckets(q, &urls, err));
     for (size_t i = 0; i < json_array_size(urls); i++) {
         const char *url = json_string_value(json_array_get(urls, i));
-        struct dr_err why = {0};
-        has_failed |= json_object_get(unreachable, url) != NULL ||
+        struct dr_err why = {};
+        has_failed |= json_object_get(unreachable, url) != nullptr ||
                       dr_registry_check_bucket(q, url, &why) != DR_OK ||
                       each_unknown_folder(&(struct search){q, tell_loss, &l}, url, &why) != DR_OK;
     }
     if (!has_failed && l.count == 0) {
-        const enum dr_code ignored = dr_queue_set_policy_fact(q, fact, restored_at, NULL);
+        const enum dr_code ignored = dr_queue_set_policy_fact(q, fact, restored_at, nullptr);
         (void)ignored; /* the next check searches again */
     }
     return DR_OK;

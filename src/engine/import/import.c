@@ -78,7 +78,7 @@ static enum dr_code copy_in(const struct import *x, struct candidate *c, struct 
 
 static const char *full_path(const struct candidate *c, char path[PATH_MAX])
 {
-    return realpath(c->path, path) != NULL ? path : c->path;
+    return realpath(c->path, path) != nullptr ? path : c->path;
 }
 
 /* ---- what is here already ---- */
@@ -104,8 +104,8 @@ static enum dr_code compare_sizes(const struct candidate *c,
                                   const struct dr_archive_location *other, bool *is_covered_out,
                                   struct dr_err *err)
 {
-    struct dr_archive_objects theirs = {0};
-    struct dr_archive_objects ours = {0};
+    struct dr_archive_objects theirs = {};
+    struct dr_archive_objects ours = {};
     struct dr_archive_location segment = *c->source;
     enum dr_code rc = dr_archive_list_segments(c->source, &theirs, err);
     if (rc == DR_OK) {
@@ -115,8 +115,8 @@ static enum dr_code compare_sizes(const struct candidate *c,
     for (size_t i = 0; rc == DR_OK && i < theirs.count; i++) {
         segment.step_id = theirs.at[i].id;
         const struct dr_archive_object *own = dr_archive_objects_find(&ours, segment.step_id);
-        if ((own == NULL || own->bytes < theirs.at[i].bytes) &&
-            dr_archive_check_owner(&segment, NULL) != DR_CONFLICT) {
+        if ((own == nullptr || own->bytes < theirs.at[i].bytes) &&
+            dr_archive_check_owner(&segment, nullptr) != DR_CONFLICT) {
             *is_covered_out = false;
         }
     }
@@ -145,7 +145,7 @@ static enum dr_code follow_bucket(const struct import *x, struct candidate *c,
                                   const struct dr_op *op, struct dr_err *err)
 {
     char what[DR_REASON_BYTES];
-    struct dr_manifest manifest = {0};
+    struct dr_manifest manifest = {};
     const char *url = c->source->repository.location;
     const struct dr_archive_location here = dr_registry_location(x->queue, op);
     enum dr_code rc =
@@ -245,15 +245,15 @@ static enum dr_code bring_certificate(const struct import *x, const struct candi
     DR_AUTO(json)
     json_t *facts = json_deep_copy(json_object_get(c->past.manifest.facts, "certificate"));
     (void)snprintf(source_dir, sizeof source_dir, "%s/../..", c->path);
-    enum dr_code rc = c->past.op.status != DR_O_DONE || facts != NULL || is_remote(c)
+    enum dr_code rc = c->past.op.status != DR_O_DONE || facts != nullptr || is_remote(c)
                           ? DR_OK
-                          : dr_certificate_load(source_dir, c->source->op_id, &facts, NULL);
+                          : dr_certificate_load(source_dir, c->source->op_id, &facts, nullptr);
     const char *ended = dr_json_get_string(facts, "ended");
     const json_t *manifest = c->past.manifest.facts;
     if (rc == DR_OK && strcmp(ended, dr_json_get_string(manifest, "created_at")) >= 0 &&
-        strcmp(ended, dr_json_get_string(manifest, "ended_at")) <= 0 && facts != NULL) {
+        strcmp(ended, dr_json_get_string(manifest, "ended_at")) <= 0 && facts != nullptr) {
         dr_json_put(&facts, "operation", json_integer(c->op_id));
-        if (facts == NULL) {
+        if (facts == nullptr) {
             return dr_fail_text(err);
         }
         DR_TRY(dr_certificate_write(x->queue, c->op_id, facts, err));
@@ -281,7 +281,7 @@ static enum dr_code bring_key(const struct import *x, const struct candidate *c,
         return DR_OK;
     }
     enum dr_code rc = dr_queue_find_key(x->queue, key, &holder, err);
-    put->idempotency_key = holder == 0 ? key : NULL;
+    put->idempotency_key = holder == 0 ? key : nullptr;
     return rc;
 }
 
@@ -316,7 +316,7 @@ static enum dr_code take_new(const struct import *x, struct candidate *c, struct
         DR_TRY(may_be_twin(c, &x->own.at[i]) ? try_twin(x, c, &x->own.at[i], err) : DR_OK);
     }
     const bool is_in_place = c->op_id != 0;
-    bool is_free = x->queue == NULL;
+    bool is_free = x->queue == nullptr;
     if (!is_in_place && !is_free && !look_at_folder(x, c->source->op_id, &folder)) {
         DR_TRY(dr_queue_is_number_free(x->queue, c->source->op_id, false, &is_free, err));
     }
@@ -335,7 +335,7 @@ static enum dr_code take_new(const struct import *x, struct candidate *c, struct
 static enum dr_code share(const struct import *x, const struct candidate *c, struct dr_err *err)
 {
     struct dr_op op;
-    if (x->request->is_dry_run || x->request->archive_url == NULL ||
+    if (x->request->is_dry_run || x->request->archive_url == nullptr ||
         !dr_queue_is_shared(x->queue)) {
         return DR_OK;
     }
@@ -353,7 +353,8 @@ static json_t *number_json(int64_t number)
 static json_t *url_json(const char *url)
 {
     char shown[DR_URL_BYTES];
-    return url == NULL ? json_null() : dr_show_text_json(dr_url_redact(url, shown, sizeof shown));
+    return url == nullptr ? json_null()
+                          : dr_show_text_json(dr_url_redact(url, shown, sizeof shown));
 }
 
 /* From the queue, or in a dry run from the archive. */
@@ -362,7 +363,8 @@ static void add_state(const struct import *x, const struct candidate *c, json_t 
     char when[WHEN_BYTES];
     struct dr_op op;
     const bool is_failed = c->result == FAILED;
-    if (is_failed || x->queue == NULL || dr_queue_op(x->queue, c->op_id, &op, NULL) != DR_OK) {
+    if (is_failed || x->queue == nullptr ||
+        dr_queue_op(x->queue, c->op_id, &op, nullptr) != DR_OK) {
         op = (struct dr_op){.status = c->past.op.status,
                             .archive_until = c->past.op.archive_until,
                             .items_done = c->past.items};
@@ -398,7 +400,7 @@ static json_t *result_json(const struct import *x, const struct candidate *c,
 static enum dr_code take_candidate(struct import *x, struct candidate *c, struct dr_err *err)
 {
     DR_TRY(import_past_init(&c->past, c->source, c->path, err));
-    if (x->queue != NULL) {
+    if (x->queue != nullptr) {
         DR_TRY(meet_known(x, c, err));
     }
     if (c->result == WAITING) {
@@ -411,7 +413,7 @@ static enum dr_code take_candidate(struct import *x, struct candidate *c, struct
 static enum dr_code import_one(struct import *x, const struct dr_archive_location *source,
                                json_t *list, size_t i, struct dr_err *err)
 {
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     struct candidate c = {.source = source};
     (void)dr_archive_folder_path(source, c.path, sizeof c.path);
     const enum dr_code rc = take_candidate(x, &c, &failure);
@@ -443,7 +445,7 @@ static enum dr_code import_all(struct import *x, const struct dr_bare_archives *
     *out = json_pack("{s:b, s:I, s:I, s:I, s:I, s:O}", "dry_run", x->request->is_dry_run,
                      "imported", x->count[IMPORTED], "known", x->count[KNOWN], "failed",
                      x->count[FAILED], "damaged", x->damaged, "archives", list);
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail_text(err);
     }
     return DR_OK;
@@ -470,7 +472,7 @@ static enum dr_code find_own(struct import *x, struct dr_err *err)
     x->repository = dr_registry_repository(x->queue);
     enum dr_code rc = dr_bare_archives_find(
         x->repository.ops->locate(&x->repository, "", path, sizeof path), &x->own, err);
-    if (rc == DR_NOT_FOUND && x->request->path != NULL) {
+    if (rc == DR_NOT_FOUND && x->request->path != nullptr) {
         dr_err_clear(err);
         return DR_OK;
     }
@@ -496,7 +498,7 @@ static enum dr_code find_given(const struct import *x, struct dr_bare_archives *
         rc =
             dr_legal_hold_adopt(x->queue, out->at->repository.location, out->at->installation, err);
     }
-    const enum dr_code ignored = dr_legal_hold_version(x->queue, &(int64_t){0}, NULL);
+    const enum dr_code ignored = dr_legal_hold_version(x->queue, &(int64_t){}, nullptr);
     (void)ignored; /* it only writes this installation's own copies early */
     return rc;
 }
@@ -505,10 +507,10 @@ static enum dr_code find_given(const struct import *x, struct dr_bare_archives *
 static enum dr_code find_and_import(struct import *x, struct dr_bare_archives *given, json_t **out,
                                     struct dr_err *err)
 {
-    if (x->queue != NULL) {
+    if (x->queue != nullptr) {
         DR_TRY(find_own(x, err));
     }
-    if (x->request->path == NULL) {
+    if (x->request->path == nullptr) {
         return import_all(x, &x->own, out, err);
     }
     DR_TRY(find_given(x, given, err));
@@ -519,16 +521,16 @@ enum dr_code dr_registry_import(struct dr_queue *q, const struct dr_import *requ
                                 struct dr_err *err)
 {
     struct import x = {.queue = q, .request = request};
-    struct dr_bare_archives given = {0};
+    struct dr_bare_archives given = {};
     int lock_fd = -1;
-    *out = NULL;
+    *out = nullptr;
     if (!request->is_dry_run) {
         DR_TRY(take_lock(q, &lock_fd, err));
         dr_registry_compare_generation(q, true); /* before it gives out numbers */
     }
     const enum dr_code rc = find_and_import(&x, &given, out, err);
     if (lock_fd >= 0) {
-        enum dr_code dropped = dr_archive_copy_drop(&x.repository, NULL);
+        enum dr_code dropped = dr_archive_copy_drop(&x.repository, nullptr);
         (void)dropped; /* the next import tries again */
         (void)close(lock_fd);
     }

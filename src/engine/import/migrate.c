@@ -32,7 +32,7 @@ static bool add_replacement(struct stock *s, const json_t *url, const json_t *hi
     char *from = json_dumps(url, JSON_ENCODE_ANY);
     char *to = json_dumps(hidden, JSON_ENCODE_ANY);
     const bool is_added =
-        from != NULL && to != NULL &&
+        from != nullptr && to != nullptr &&
         json_object_set(s->replacements, json_string_value(url), (json_t *)hidden) == 0 &&
         json_object_setn_new(s->replacements, from + 1, strlen(from) - 2,
                              json_stringn(to + 1, strlen(to) - 2)) == 0;
@@ -49,7 +49,7 @@ static bool compare(struct stock *s, const json_t *given, const json_t *hidden, 
     }
     if (json_is_string(given)) {
         const char *url = json_string_value(hidden);
-        if (is_needed && url != NULL && dr_named_check(url, NULL) != DR_OK) {
+        if (is_needed && url != nullptr && dr_named_check(url, nullptr) != DR_OK) {
             (void)dr_set_add_text(s->needs_login, url);
         }
         return add_replacement(s, given, hidden);
@@ -68,7 +68,7 @@ static enum dr_code find_passwords(struct stock *s, const json_t *job, bool is_n
                                    struct dr_err *err)
 {
     DR_AUTO(json) json_t *hidden = json_copy((json_t *)job);
-    if (hidden == NULL) {
+    if (hidden == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_logins_hide(hidden, false, err));
@@ -86,7 +86,7 @@ static bool has_archive(const struct dr_op *op)
 static enum dr_code take_stock(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct stock *s = arg;
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     DR_AUTO(json) json_t *store = json_pack("{s:o}", "store", json_string_nocheck(op->store_url));
     const bool is_needed = op->ended_at == 0 || has_archive(op);
     s->operations++;
@@ -125,7 +125,7 @@ static json_t *result_json(const struct stock *s, const struct dr_queue_migratio
 {
     json_t *stores = json_array();
     for (size_t i = 0; i < s->needs_login->count; i++) {
-        dr_json_push(&stores, json_string(dr_set_key(s->needs_login, i, NULL)));
+        dr_json_push(&stores, json_string(dr_set_key(s->needs_login, i, nullptr)));
     }
     return json_pack("{s:I, s:I, s:I, s:I, s:b, s:b, s:o}", "operations", s->operations,
                      "unfinished", s->unfinished, "archives", s->archives, "number_shift",
@@ -140,7 +140,7 @@ static enum dr_code run_stages(struct stock *s, struct dr_queue_migration *moved
     DR_TRY(m->is_dry_run                 ? DR_OK
            : dr_queue_is_closed(m->from) ? dr_queue_lock_folder(m->from, err)
                                          : dr_queue_own(m->from, err));
-    if (m->to != NULL) { /* refuses before anything is uploaded */
+    if (m->to != nullptr) { /* refuses before anything is uploaded */
         DR_TRY(dr_queue_migrate(m->from, m->to, moved, err));
     }
     DR_TRY(dr_remote_check(m->archive_url, err));
@@ -159,12 +159,12 @@ static enum dr_code run_stages(struct stock *s, struct dr_queue_migration *moved
 enum dr_code dr_migrate(const struct dr_migration *m, json_t **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *replacements = json_object();
-    DR_AUTO(set) struct dr_set needs_login = {0};
+    DR_AUTO(set) struct dr_set needs_login = {};
     struct stock s = {.migration = m, .replacements = replacements, .needs_login = &needs_login};
     struct dr_queue_migration moved = {
         .by = m->by, .replacements = s.replacements, .is_dry_run = true};
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(run_stages(&s, &moved, err));
     *out = result_json(&s, &moved);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }

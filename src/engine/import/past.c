@@ -52,7 +52,7 @@ void import_past_fini(struct import_past *p)
     dr_arena_destroy(p->arena);
     json_decref(p->warnings);
     dr_free(p->step);
-    *p = (struct import_past){0};
+    *p = (struct import_past){};
 }
 
 /* ---- the job ---- */
@@ -61,7 +61,7 @@ void import_past_fini(struct import_past *p)
 static json_t *strip_passwords(const char *url)
 {
     const struct dr_url u = dr_url_split(url, true);
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     const char *rest = url;
     if (dr_url_part_is(u.user, stars) || dr_url_part_is(u.password, stars)) {
         const bool has_user = u.user.len > 0 && !dr_url_part_is(u.user, stars);
@@ -70,11 +70,11 @@ static json_t *strip_passwords(const char *url)
         rest = strstr(url, "***@") + strlen("***@");
     }
     dr_str_addn(&out, rest,
-                u.options.at == NULL ? strlen(rest) : (size_t)(u.options.at - 1 - rest));
+                u.options.at == nullptr ? strlen(rest) : (size_t)(u.options.at - 1 - rest));
     char separator = '?';
-    for (struct dr_url_part options = u.options; options.at != NULL;) {
+    for (struct dr_url_part options = u.options; options.at != nullptr;) {
         const struct dr_url_part option = dr_url_next(&options, '&');
-        if (memmem(option.at, option.len, stars, strlen(stars)) == NULL) {
+        if (memmem(option.at, option.len, stars, strlen(stars)) == nullptr) {
             dr_str_addf(&out, "%c%.*s", separator, (int)option.len, option.at);
             separator = '&';
         }
@@ -86,8 +86,8 @@ static bool take_url(struct import_past *p, json_t *job, const char *key, const 
 {
     const char *url = dr_json_get_string(job, key);
     char name[DR_NAMED_NAME_BYTES];
-    if (strstr(url, stars) == NULL || strstr(url, "://") == NULL ||
-        dr_named_name_of(url, name) != NULL) {
+    if (strstr(url, stars) == nullptr || strstr(url, "://") == nullptr ||
+        dr_named_name_of(url, name) != nullptr) {
         return true;
     }
     import_past_warn(
@@ -110,7 +110,7 @@ static bool replace_hidden(json_t *object, const char *key)
 static enum dr_code replace_hidden_in_moment(json_t *job, struct dr_err *err)
 {
     struct dr_stored_moment moment = dr_stored_moment_of(job);
-    if (moment.where == NULL || strstr(moment.where, stars) == NULL) {
+    if (moment.where == nullptr || strstr(moment.where, stars) == nullptr) {
         return DR_OK;
     }
     moment.where = hidden_where;
@@ -120,8 +120,8 @@ static enum dr_code replace_hidden_in_moment(json_t *job, struct dr_err *err)
 /* Returns a copy in the arena, or NULL if a text is not UTF-8. */
 static const char *keep_text(struct import_past *p, const json_t *j)
 {
-    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
-    return text == NULL ? NULL : dr_arena_strdup(p->arena, text);
+    DR_AUTO(free) char *text = j == nullptr ? nullptr : dr_json_text(j);
+    return text == nullptr ? nullptr : dr_arena_strdup(p->arena, text);
 }
 
 /* The record of its files was in the lost state. An erasure must still know that they exist. */
@@ -144,7 +144,7 @@ static enum dr_code take_request(struct import_past *p, struct dr_request *r, st
 {
     const json_t *plan = json_object_get(p->manifest.facts, "plan");
     struct dr_put *put = &p->op.put;
-    if (r->kind->fixed_store != NULL || r->irreversible || r->archive_days == 0 ||
+    if (r->kind->fixed_store != nullptr || r->irreversible || r->archive_days == 0 ||
         strlen(r->store_url) >= DR_URL_BYTES) {
         return import_past_refuse(p, "job", err);
     }
@@ -154,16 +154,16 @@ static enum dr_code take_request(struct import_past *p, struct dr_request *r, st
         r->tuning.per_node = 1;
     }
     DR_AUTO(json) json_t *tuning = dr_tuning_to_json(&r->tuning);
-    if (r->tier != NULL) {
+    if (r->tier != nullptr) {
         take_tier(p, r);
     }
     put->kind = r->kind->name;
     put->priority = r->tuning.priority;
     put->archive_days = r->archive_days;
-    put->plan_hash = strtoull(dr_json_get_string(plan, "hash"), NULL, 16);
+    put->plan_hash = strtoull(dr_json_get_string(plan, "hash"), nullptr, 16);
     put->tuning_json = keep_text(p, tuning);
     put->summary_json = json_is_object(plan) ? keep_text(p, plan) : "{}";
-    return put->tuning_json == NULL || put->summary_json == NULL ? dr_fail_text(err) : DR_OK;
+    return put->tuning_json == nullptr || put->summary_json == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code parse_job(struct import_past *p, json_t *job, json_t **whole_out,
@@ -176,7 +176,7 @@ static enum dr_code parse_job(struct import_past *p, json_t *job, json_t **whole
 static enum dr_code take_job(struct import_past *p, struct dr_err *err)
 {
     json_t *job = json_object_get(p->manifest.facts, "job");
-    struct dr_request *request = NULL;
+    struct dr_request *request = nullptr;
     if (!json_is_object(job)) {
         return import_past_refuse(p, "job", err);
     }
@@ -189,7 +189,7 @@ static enum dr_code take_job(struct import_past *p, struct dr_err *err)
         return dr_fail_text(err);
     }
     DR_TRY(replace_hidden_in_moment(job, err));
-    DR_AUTO(json) json_t *whole = NULL;
+    DR_AUTO(json) json_t *whole = nullptr;
     enum dr_code rc = parse_job(p, job, &whole, &request, err);
     if (rc == DR_OK) {
         rc = take_request(p, request, err);
@@ -199,7 +199,7 @@ static enum dr_code take_job(struct import_past *p, struct dr_err *err)
     dr_request_destroy(request);
     p->op.put.store_url = dr_json_get_string(job, "store");
     p->op.put.request_json = keep_text(p, job);
-    return rc == DR_OK && p->op.put.request_json == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && p->op.put.request_json == nullptr ? dr_fail_text(err) : rc;
 }
 
 /* ---- times and status ---- */
@@ -213,8 +213,8 @@ static dr_wall_ms read_time(const json_t *facts, const char *key)
     if (!dr_parse_date(text, &date) || date.seconds <= 0 || date.is_unix) {
         return 0;
     }
-    const bool has_ms = fraction != NULL && strspn(fraction + 1, "0123456789") == 3;
-    return date.seconds * 1000 + (has_ms ? strtol(fraction + 1, NULL, 10) : 0);
+    const bool has_ms = fraction != nullptr && strspn(fraction + 1, "0123456789") == 3;
+    return date.seconds * 1000 + (has_ms ? strtol(fraction + 1, nullptr, 10) : 0);
 }
 
 static void take_status(struct import_past *p)

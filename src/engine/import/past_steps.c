@@ -78,7 +78,7 @@ static enum dr_code take_listed(struct import_past *p, const char *member, struc
             s.plan.node[0] == '\0' || strlen(s.plan.node) >= DR_NAME_BYTES) {
             return import_past_refuse(p, member, err);
         }
-        if (kind[0] == '\0' && strstr(s.plan.rollback_query, "***") != NULL) {
+        if (kind[0] == '\0' && strstr(s.plan.rollback_query, "***") != nullptr) {
             import_past_warn(
                 p, "hidden_command",
                 "the manifest hides a part of the command that undoes \"%.200s\" as if "
@@ -98,8 +98,8 @@ static enum dr_code take_listed(struct import_past *p, const char *member, struc
 /* Takes the reference to `j`. NULL if a text is not UTF-8. */
 static const char *keep_json(struct import_past *p, json_t *j)
 {
-    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text_in_order(j);
-    const char *kept = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
+    DR_AUTO(free) char *text = j == nullptr ? nullptr : dr_json_text_in_order(j);
+    const char *kept = text == nullptr ? nullptr : dr_arena_strdup(p->arena, text);
     json_decref(j);
     return kept;
 }
@@ -108,12 +108,12 @@ static const char *keep_json(struct import_past *p, json_t *j)
 static json_t *guess_command(const struct import_past *p, const json_t *context)
 {
     const json_t *job = json_object_get(p->manifest.facts, "job");
-    const bool has_spec =
-        json_object_get(job, "where") != NULL || dr_stored_moment_of(job).written_where != NULL;
+    const bool has_spec = json_object_get(job, "where") != nullptr ||
+                          dr_stored_moment_of(job).written_where != nullptr;
     return json_pack("{s:{s:s, s:s, s:s, s:i, s:s*}}", "range", "access", "scan", "collection",
                      dr_json_get_string(context, "collection"), "node",
                      dr_json_get_string(context, "node"), "epoch", 0, "spec",
-                     has_spec ? "request" : NULL);
+                     has_spec ? "request" : nullptr);
 }
 
 /* The forms of a context are in docs/reference/archive-format.md. False if a text is not UTF-8. */
@@ -125,7 +125,7 @@ static bool describe_step(struct import_past *p, json_t *context, struct dr_plan
         s->query = keep_json(p, json_incref(context));
         s->rollback_query = json_object_set_new(context, "family", json_string("restore")) == 0
                                 ? keep_json(p, json_incref(context))
-                                : NULL;
+                                : nullptr;
         s->title = "delete, children before parents";
     } else if (collection[0] != '\0' && dr_json_get_string(context, "node")[0] != '\0') {
         s->node = dr_arena_strdup(p->arena, dr_json_get_string(context, "node"));
@@ -135,7 +135,8 @@ static bool describe_step(struct import_past *p, json_t *context, struct dr_plan
         s->title = dr_arena_printf(p->arena, "delete %s on %s", collection,
                                    dr_json_get_string(context, "node"));
     }
-    return s->node != NULL && s->query != NULL && s->rollback_query != NULL && s->title != NULL;
+    return s->node != nullptr && s->query != nullptr && s->rollback_query != nullptr &&
+           s->title != nullptr;
 }
 
 static enum dr_code read_step(struct import_past *p, const char *context_text,
@@ -151,7 +152,7 @@ static enum dr_code read_step(struct import_past *p, const char *context_text,
 static enum dr_code count_doubtful(struct dr_archive_reader *r, uint64_t n, uint64_t *sum,
                                    struct dr_err *err)
 {
-    const struct dr_archive_item *item = NULL;
+    const struct dr_archive_item *item = nullptr;
     uint64_t count = 0;
     enum dr_code rc = dr_archive_read(r, n, &item, &count, err);
     const char *schema = dr_archive_schema(r);
@@ -160,7 +161,7 @@ static enum dr_code count_doubtful(struct dr_archive_reader *r, uint64_t n, uint
         dr_err_clear(err);
         return DR_OK;
     }
-    if (schema == NULL || strcmp(schema, "{\"encoding\":\"part\"}") != 0) {
+    if (schema == nullptr || strcmp(schema, "{\"encoding\":\"part\"}") != 0) {
         for (uint64_t i = 0; i < count; i++) {
             *sum += item[i].guess != DR_ARCHIVE_STAYED;
         }
@@ -203,19 +204,19 @@ struct survey {
 static struct dr_past_step *find_step(const struct import_past *p, size_t count, int64_t number)
 {
     const struct dr_past_step key = {.plan.number = number};
-    return count == 0 ? NULL : bsearch(&key, p->step, count, sizeof key, compare_steps);
+    return count == 0 ? nullptr : bsearch(&key, p->step, count, sizeof key, compare_steps);
 }
 
 static enum dr_code read_segment(struct survey *v, const struct dr_archive_object *known,
                                  bool is_listed, struct dr_past_step *s, struct dr_err *err)
 {
-    struct dr_archive_reader *r = NULL;
+    struct dr_archive_reader *r = nullptr;
     struct dr_archive_location location = v->past->location;
     location.step_id = known->id;
     enum dr_code rc = dr_archive_read_open(
         &location, &(struct dr_archive_known){.frames = known->frames, .bytes = known->bytes}, &r,
         err);
-    if (r == NULL) {
+    if (r == nullptr) {
         return rc;
     }
     s->bytes = dr_archive_summary(r).bytes;
@@ -235,8 +236,8 @@ static void note_damage(struct survey *v, const struct dr_past_step *s, const st
     struct import_past *p = v->past;
     const char *name = strstr(why->msg, "/step-");
     if (!p->is_damaged) { /* the message may name the copy */
-        import_past_warn(p, "damaged", "%s%s", name != NULL ? p->shown : "",
-                         name != NULL ? name : why->msg);
+        import_past_warn(p, "damaged", "%s%s", name != nullptr ? p->shown : "",
+                         name != nullptr ? name : why->msg);
     }
     p->is_damaged = true;
     if (v->first_damaged == 0 && s->plan.kind == DR_STEP_ERASE) {
@@ -252,7 +253,7 @@ static enum dr_code take_segment(struct survey *v, const struct dr_archive_objec
     struct dr_archive_portion all = {
         .bytes = dr_remote_is_repository(&p->location.repository) ? 0 : UINT64_MAX};
     struct dr_archive_summary found;
-    struct dr_err why = {0};
+    struct dr_err why = {};
     struct dr_past_step other = {.plan = {.number = known->id,
                                           .kind = DR_STEP_ERASE,
                                           .stage = DR_STAGE_ERASE,
@@ -261,7 +262,7 @@ static enum dr_code take_segment(struct survey *v, const struct dr_archive_objec
                                           .rollback_query = undo_lost,
                                           .title = "delete; the segment's header is lost"}};
     struct dr_past_step *listed = find_step(p, v->listed_count, known->id);
-    struct dr_past_step *s = listed != NULL ? listed : &other;
+    struct dr_past_step *s = listed != nullptr ? listed : &other;
     const enum dr_code checked = dr_inventory_check(&v->inventory, known, &all, &found, &why);
     if (checked != DR_OK && checked != DR_CORRUPT && checked != DR_CONFLICT) {
         return dr_fail_as(err, checked, &why);
@@ -274,15 +275,15 @@ static enum dr_code take_segment(struct survey *v, const struct dr_archive_objec
     s->has_begun = true;
     s->bytes = known->bytes;
     if (checked != DR_CONFLICT) {
-        rc = read_segment(v, known, listed != NULL, s, err);
+        rc = read_segment(v, known, listed != nullptr, s, err);
     }
     if (checked != DR_OK) {
         note_damage(v, s, &why);
     }
     p->bytes += found.is_missing ? 0 : found.bytes;
-    s->plan.estimated = listed != NULL ? s->plan.estimated : s->done;
+    s->plan.estimated = listed != nullptr ? s->plan.estimated : s->done;
     DR_TRY(rc);
-    if (listed == NULL) { /* the manifest's commands are sealed already */
+    if (listed == nullptr) { /* the manifest's commands are sealed already */
         DR_TRY(dr_encryption_seal_step(&v->key, p->arena, &s->plan, err));
         add_step(p, s);
     }
@@ -297,7 +298,7 @@ static enum dr_code take_segments(struct survey *v, struct dr_err *err)
         const struct dr_archive_object *o = &listed->at[i];
         const struct dr_archive_object *file = dr_archive_objects_find(found, o->id);
         if (o->id <= (i == 0 ? 0 : o[-1].id) || o->bytes > INT64_MAX / 2 ||
-            o->frames > LOST_FRAMES_MAX + (file == NULL ? 0 : file->bytes / FRAME_BYTES_MIN)) {
+            o->frames > LOST_FRAMES_MAX + (file == nullptr ? 0 : file->bytes / FRAME_BYTES_MIN)) {
             return import_past_refuse(v->past, "objects", err);
         }
     }
@@ -305,7 +306,7 @@ static enum dr_code take_segments(struct survey *v, struct dr_err *err)
         DR_TRY(take_segment(v, &listed->at[i], err));
     }
     for (size_t i = 0; i < found->count; i++) {
-        if (dr_archive_objects_find(listed, found->at[i].id) == NULL) {
+        if (dr_archive_objects_find(listed, found->at[i].id) == nullptr) {
             DR_TRY(take_segment(v, &(struct dr_archive_object){.id = found->at[i].id}, err));
         }
     }
@@ -323,7 +324,8 @@ static void settle_counts(const struct survey *v)
     for (size_t i = 0; i < p->op.step_count; i++) {
         p->items += p->step[i].done;
     }
-    if (damaged != NULL && !v->has_ranges && done > p->items && (undone == 0 || is_rolled_back)) {
+    if (damaged != nullptr && !v->has_ranges && done > p->items &&
+        (undone == 0 || is_rolled_back)) {
         damaged->done += done - p->items;
         p->items = done;
     }

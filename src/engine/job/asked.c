@@ -40,7 +40,7 @@ static enum dr_code list_earlier(struct dr_queue *q, const struct dr_prepared *p
 {
     char plain[2][JOB_HASH_BYTES], keyed[2][DR_ENCRYPTION_HASH_BYTES];
     const char *hash[DR_EARLIER_HASHES];
-    DR_AUTO(json) json_t *job = json_copy(p->stored_as != NULL ? p->stored_as : p->job);
+    DR_AUTO(json) json_t *job = json_copy(p->stored_as != nullptr ? p->stored_as : p->job);
     for (size_t i = 0; i < 2; i++) {
         DR_TRY(job_hash_asked(q, job, plain[i], err));
         DR_TRY(dr_encryption_hash(q, plain[i], keyed[i], err));
@@ -82,12 +82,12 @@ enum dr_code job_check_same(struct dr_queue *q, int64_t op_id, const char *key, 
                             struct dr_err *err)
 {
     char hashed[DR_ENCRYPTION_HASH_BYTES] = "";
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     DR_TRY(dr_job_read_summary(q, op_id, &summary, err));
     DR_TRY(dr_encryption_hash(q, asked, hashed, err));
     const char *before = dr_json_get_text(summary, DR_ASKED_KEY);
     const bool is_same =
-        before != NULL && (strcmp(before, asked) == 0 || strcmp(before, hashed) == 0);
+        before != nullptr && (strcmp(before, asked) == 0 || strcmp(before, hashed) == 0);
     if (!is_same) {
         return dr_fail(
             err, DR_EXISTS,

@@ -46,7 +46,7 @@ int64_t dr_plan_add_child(struct dr_plan *p, const struct dr_child *child)
     const struct dr_plan_step step = {.kind = DR_STEP_COPY,
                                       .node = child->node,
                                       .query = dr_plan_json_text(p, command),
-                                      .rollback_query = has_undo ? UNDO_COMMAND : NULL,
+                                      .rollback_query = has_undo ? UNDO_COMMAND : nullptr,
                                       .stage = child->stage,
                                       .wait_for = child->wait_for,
                                       .estimated = child->estimated,
@@ -62,24 +62,24 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
                             const json_t *tuning, int64_t parent_id, enum purpose purpose,
                             struct dr_prepared *out, struct dr_err *err)
 {
-    struct dr_job_rules rules = {0};
+    struct dr_job_rules rules = {};
     enum dr_error_source error_source = DR_AT_NOTHING;
     const bool is_erasing = out->is_erasing;
     const bool assumes_consent = out->assumes_consent;
     const bool is_dry_run = out->is_dry_run;
     json_t *stored_as = out->stored_as;
-    if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue) &&
+    if (context != nullptr && context->queue != nullptr && dr_queue_is_shared(context->queue) &&
         dr_logins_have_password(job)) {
         return dr_fail(err, DR_REFUSED,
                        "this job would bring a password into the shared state; name its stores "
                        "under \"stores\" in the configuration");
     }
-    if (context != NULL && dr_job_rules_now(context->rules) != NULL) {
+    if (context != nullptr && dr_job_rules_now(context->rules) != nullptr) {
         rules = *dr_job_rules_now(context->rules);
     }
-    rules.defaults = tuning != NULL ? tuning : rules.defaults;
+    rules.defaults = tuning != nullptr ? tuning : rules.defaults;
     json_t *copy = json_deep_copy(job);
-    if (copy == NULL) {
+    if (copy == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_job_parse(&rules, copy, "job", out, err));
@@ -106,7 +106,7 @@ void dr_child_note_untested(const struct dr_request *parent, const char *reason)
 
 void dr_child_note_rehearsal(const struct dr_request *parent, const struct dr_plan *child)
 {
-    DR_AUTO(str) struct dr_str reason = {0};
+    DR_AUTO(str) struct dr_str reason = {};
     ((struct dr_request *)parent)->children.is_rehearsed |= dr_plan_is_rehearsed(child);
     dr_str_addf(&reason, "%s: ", child->target);
     if (dr_plan_explain_untested(child, &reason)) {
@@ -117,7 +117,7 @@ void dr_child_note_rehearsal(const struct dr_request *parent, const struct dr_pl
 enum dr_code dr_child_preview(const struct dr_context *context, const json_t *job,
                               struct dr_prepared *out, struct dr_err *err)
 {
-    return prepare(context, job, NULL, 0, TO_PREVIEW, out, err);
+    return prepare(context, job, nullptr, 0, TO_PREVIEW, out, err);
 }
 
 bool dr_child_is_step(const struct dr_lease *lease)
@@ -127,9 +127,9 @@ bool dr_child_is_step(const struct dr_lease *lease)
 
 json_t *dr_child_repeated_job(const struct dr_lease *lease)
 {
-    DR_AUTO(json) json_t *command = json_loads(lease->query, 0, NULL);
+    DR_AUTO(json) json_t *command = json_loads(lease->query, 0, nullptr);
     return dr_json_get_flag(command, REPEAT_KEY) ? json_incref(json_object_get(command, JOB_KEY))
-                                                 : NULL;
+                                                 : nullptr;
 }
 
 /* ---- what a step's children have done ---- */
@@ -150,7 +150,7 @@ static enum dr_code add_up(struct call *c, struct dr_err *err)
 {
     struct dr_lease *l = c->lease;
     struct dr_checkpoint sum = l->checkpoint;
-    struct dr_op child = {0};
+    struct dr_op child = {};
     sum.done = sum.undone = sum.conflicts = sum.misfits = sum.damaged = 0;
     for (;;) {
         enum dr_code rc =
@@ -185,7 +185,7 @@ static enum dr_code wait_for(const struct call *c, const struct dr_op *child, st
         return dr_fail(err, DR_BRAKED, "operation %" PRId64 "%s%s", child->id,
                        c->lease->is_child_waiting ? ": " : " is at work", child->waiting);
     }
-    struct dr_step failed = {0};
+    struct dr_step failed = {};
     uint32_t count = 0;
     DR_TRY(dr_queue_steps(c->queue, child->id, c->lease->is_undo ? DR_S_UNDO_FAILED : DR_S_FAILED,
                           0, &failed, 1, &count, err));
@@ -215,7 +215,7 @@ static enum dr_code store_child(const struct call *c, const struct dr_prepared *
                                    .parent_step = c->lease->step_id};
     (void)snprintf(by, sizeof by, "operation %" PRId64, c->lease->op_id);
     dr_fault_point("child.planned");
-    DR_TRY(dr_job_store(c->queue, p, &put, &child.id, NULL, &error_source, err));
+    DR_TRY(dr_job_store(c->queue, p, &put, &child.id, nullptr, &error_source, err));
     dr_fault_point("child.stored");
     c->lease->checkpoint.pass++;
     return wait_for(c, &child, err);
@@ -238,20 +238,20 @@ static enum dr_code start_child(const struct call *c, const json_t *job, enum pu
                                 json_t **summary_out, struct dr_err *err)
 {
     DR_AUTO(prepared) struct dr_prepared p = {.is_erasing = dr_uid_is_private(c->lease->op_uid)};
-    DR_AUTO(json) json_t *tuning = NULL;
-    DR_AUTO(free) char *text = NULL;
-    DR_TRY(dr_queue_texts(c->queue, c->lease->op_id, NULL, NULL, &text, err));
+    DR_AUTO(json) json_t *tuning = nullptr;
+    DR_AUTO(free) char *text = nullptr;
+    DR_TRY(dr_queue_texts(c->queue, c->lease->op_id, nullptr, nullptr, &text, err));
     DR_TRY(text && *text ? dr_json_parse("tuning", text, strlen(text), &tuning, err) : DR_OK);
     const uint64_t limit = dr_json_get_count(tuning, "max_items");
     (void)json_object_del(tuning, "max_items");
     DR_TRY(prepare(c->context, job, tuning, c->lease->op_id, purpose, &p, err));
-    if (json_is_integer(json_object_get(job, "max_items")) && p.request != NULL &&
+    if (json_is_integer(json_object_get(job, "max_items")) && p.request != nullptr &&
         p.request->max_items == 0) {
         p.request->tuning.max_items = limit; /* jobs with "max_items": 0 share their parent's */
     }
     DR_TRY(confirm_store(c, job, &p, err));
     if (dr_job_is_nothing_due(&p)) {
-        return summary_out == NULL ? DR_OK : dr_plan_to_json(p.plan, false, summary_out, err);
+        return summary_out == nullptr ? DR_OK : dr_plan_to_json(p.plan, false, summary_out, err);
     }
     if (c->lease->checkpoint.pass >= DR_CHILD_ROUNDS_MAX) {
         c->lease->checkpoint.pass = 0;
@@ -288,7 +288,7 @@ static enum dr_code note_emptied(const struct call *c, struct dr_err *err)
 static enum dr_code run_forward(const struct call *c, json_t **summary_out, struct dr_err *err)
 {
     const char *text = c->lease->query;
-    DR_AUTO(json) json_t *command = NULL;
+    DR_AUTO(json) json_t *command = nullptr;
     uint64_t late = 0;
     const bool is_partly_restored = c->newest.source_op != 0 && dr_op_is_incomplete(&c->newest);
     if (c->newest.id != 0 && c->newest.status != DR_O_DONE && !is_partly_restored) {
@@ -327,10 +327,10 @@ enum dr_code dr_child_batch(const struct dr_context *context, const struct dr_st
                             struct dr_lease *lease, struct dr_step_report *report,
                             json_t **summary_out, struct dr_err *err)
 {
-    struct dr_context own = context != NULL ? *context : (struct dr_context){0};
+    struct dr_context own = context != nullptr ? *context : (struct dr_context){};
     DR_AUTO(free) struct call *c = dr_calloc(1, sizeof *c);
-    if (summary_out != NULL) {
-        *summary_out = NULL;
+    if (summary_out != nullptr) {
+        *summary_out = nullptr;
     }
     own.queue = env->queue;
     c->context = &own;
@@ -351,6 +351,6 @@ enum dr_code dr_child_batch(const struct dr_context *context, const struct dr_st
 enum dr_code dr_child_open(const struct dr_context *context, struct dr_store *store,
                            void **impl_out, struct dr_err *err)
 {
-    *impl_out = dr_memdup(context != NULL ? context : &(struct dr_context){0}, sizeof *context);
+    *impl_out = dr_memdup(context != nullptr ? context : &(struct dr_context){}, sizeof *context);
     return DR_OK;
 }

@@ -23,7 +23,7 @@ static enum dr_code clean_up_tier(struct dr_queue *q, int64_t op_id, struct dr_e
                              "cold tier, until drover run continues it",
                              err));
     }
-    return dr_tier_sync(q, op_id, &(struct dr_tier_caller){0}, err);
+    return dr_tier_sync(q, op_id, &(struct dr_tier_caller){}, err);
 }
 
 enum dr_code dr_job_clean_up(struct dr_queue *q, const struct dr_context *context,

@@ -45,8 +45,8 @@ static json_t *with_defaults(const struct dr_job_rules *rules, json_t *job)
 {
     json_t *merged = json_copy(job);
     json_t *own = json_object_get(job, "tuning");
-    const bool has_right_types = json_is_object(job) && (own == NULL || json_is_object(own));
-    if (rules->defaults == NULL || !has_right_types) {
+    const bool has_right_types = json_is_object(job) && (own == nullptr || json_is_object(own));
+    if (rules->defaults == nullptr || !has_right_types) {
         return merged;
     }
     json_t *tuning = json_copy((json_t *)rules->defaults);
@@ -61,7 +61,7 @@ enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const c
     memset(out, 0, sizeof *out);
     out->job = job;
     DR_AUTO(json) json_t *effective = with_defaults(rules, job);
-    if (effective == NULL) {
+    if (effective == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_job_resolve_paths(effective, err));
@@ -80,17 +80,17 @@ enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const c
 
 static struct dr_queue *queue_of(const struct dr_context *context)
 {
-    return context != NULL ? context->queue : NULL;
+    return context != nullptr ? context->queue : nullptr;
 }
 
 static bool is_on_sql_server(const struct dr_request *r)
 {
-    return dr_sql_traits_of(r->store_url) != NULL && !dr_url_rules(r->store_url)->is_file;
+    return dr_sql_traits_of(r->store_url) != nullptr && !dr_url_rules(r->store_url)->is_file;
 }
 
 static bool is_on_sql_table(const struct dr_request *r)
 {
-    return r->kind->needs_spec && r->kind->runner == NULL && is_on_sql_server(r);
+    return r->kind->needs_spec && r->kind->runner == nullptr && is_on_sql_server(r);
 }
 
 /* Opens p->session, and makes its store obey the legal holds. Sets the request's `lender`,
@@ -100,13 +100,13 @@ static enum dr_code open_session(const struct dr_context *context, struct dr_pre
 {
     struct dr_request *r = p->request;
     DR_TRY(dr_session_open(context, r->kind->runner, r->store_url, &p->session, err));
-    if (r->kind->policy.table_key != NULL && r->kind->has_own_database) {
+    if (r->kind->policy.table_key != nullptr && r->kind->has_own_database) {
         r->lender = dr_store_connection(p->session.store);
     }
-    if (context != NULL) {
+    if (context != nullptr) {
         DR_TRY(dr_legal_hold_compare(context->queue, err));
     }
-    if (context != NULL && p->session.store != NULL) {
+    if (context != nullptr && p->session.store != nullptr) {
         DR_TRY(dr_legal_hold_apply_for(context->queue, r->store_url, p->is_erasing,
                                        p->session.store, err));
     }
@@ -132,13 +132,13 @@ static void end_phase(const struct dr_prepared *p)
  * their one node is "main". A reading that is unsure expires soon; this then waits for another. */
 static bool has_clients(void *store)
 {
-    if (store == NULL) {
+    if (store == nullptr) {
         return false;
     }
     struct dr_health h = {.is_ok = true};
     for (int i = 0; i < READINGS_MAX && h.valid_ms < UNSURE_MS_MAX; i++) {
-        struct dr_err ignored = {0};
-        (void)dr_wait_ms(h.valid_ms, NULL, NULL);
+        struct dr_err ignored = {};
+        (void)dr_wait_ms(h.valid_ms, nullptr, nullptr);
         const enum dr_code rc = dr_store_health(store, "main", &h, &ignored);
         if (rc != DR_OK || !h.is_ok) {
             return false;
@@ -164,11 +164,11 @@ static enum dr_code check_promise(struct dr_prepared *p, struct dr_err *err)
 static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
 {
     const struct dr_session *s = &p->session;
-    if (s->store != NULL) {
+    if (s->store != nullptr) {
         return dr_request_survey(p->request, s->store, &p->survey, err);
     }
     DR_AUTO(free) char *spec = dr_request_json_text(p->request);
-    if (spec == NULL) {
+    if (spec == nullptr) {
         return dr_fail_text(err);
     }
     return s->runner->survey(s->impl, spec, &p->survey, err);
@@ -182,13 +182,13 @@ static enum dr_code survey_and_resolve(struct dr_prepared *p,
     char shown[URL_BYTES];
     const enum dr_code rc = survey(p, err);
     const char *colon = strchr(p->request->store_url, ':');
-    const bool has_address = colon == NULL || colon[1] != '\0';
-    if (rc != DR_OK && rc != DR_INPUT && p->request->kind->locate == NULL && has_address) {
+    const bool has_address = colon == nullptr || colon[1] != '\0';
+    if (rc != DR_OK && rc != DR_INPUT && p->request->kind->locate == nullptr && has_address) {
         dr_wrap(err, "%s", dr_named_show(p->request->store_url, shown, sizeof shown));
     }
     DR_TRY(rc);
-    if (p->session.store != NULL) {
-        DR_TRY(dr_store_identify(p->session.store, NULL, &p->identity, err));
+    if (p->session.store != nullptr) {
+        DR_TRY(dr_store_identify(p->session.store, nullptr, &p->identity, err));
     }
     *error_source_out = DR_AT_NOTHING;
     return dr_request_resolve(p->request, p->survey, err);
@@ -198,7 +198,8 @@ static enum dr_code survey_and_resolve(struct dr_prepared *p,
 static enum dr_code check_command(const struct dr_session *s, const struct dr_plan_step *step,
                                   const char *text, const char *what, struct dr_err *err)
 {
-    if (text == NULL || dr_json_scan_has_key(text, "do")) { /* the engine's own rollback command */
+    if (text == nullptr ||
+        dr_json_scan_has_key(text, "do")) { /* the engine's own rollback command */
         return DR_OK;
     }
     enum dr_code rc = dr_session_check(s, step->node, text, false, err);
@@ -228,7 +229,7 @@ static enum dr_code check_steps(const struct dr_session *s, struct dr_plan_iter 
  * is needed. */
 static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
 {
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     if (!dr_plan_is_atomic(p->plan)) {
         return DR_OK;
     }
@@ -241,15 +242,15 @@ static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
 /* Under shared state, only the machine that has the files runs such a job (worker/ability.c). */
 static void warn_of_files(struct dr_request *r)
 {
-    if ((r->kind->runner != NULL && r->kind->runner->needs_folder) ||
+    if ((r->kind->runner != nullptr && r->kind->runner->needs_folder) ||
         strcmp(r->store_url, DR_SHARDED_URL) == 0) {
         dr_warn(r->warnings, DR_WARN_ONLY_THIS_HOST,
                 "this job keeps records in the data folder, which is not shared; "
                 "only a drover with this folder can run it or roll it back");
         return;
     }
-    if (dr_url_is_file(r->store_url) || json_object_get(r->json, "log_deleted") != NULL ||
-        (r->tier != NULL && r->tier->place[0] == '/')) {
+    if (dr_url_is_file(r->store_url) || json_object_get(r->json, "log_deleted") != nullptr ||
+        (r->tier != nullptr && r->tier->place[0] == '/')) {
         dr_warn(r->warnings, DR_WARN_ONLY_THIS_HOST,
                 "this job uses files of this host; daemons on other hosts will "
                 "not run it or roll it back");
@@ -265,13 +266,13 @@ static enum dr_code check_not_retired(const struct dr_context *context, const st
                                       enum presence presence, struct dr_err *err)
 {
     const struct dr_request *r = p->request;
-    if (context == NULL || r->is_preview) {
+    if (context == nullptr || r->is_preview) {
         return DR_OK;
     }
     for (uint32_t i = 0; i < r->collections.count; i++) {
         const char *name = r->collections.name[i];
         const char *dot = strchr(name, '.');
-        if (r->source_op != 0 && dot != NULL) { /* a restore into SCHEMA.TABLE */
+        if (r->source_op != 0 && dot != nullptr) { /* a restore into SCHEMA.TABLE */
             name = dot + 1;
         }
         struct dr_retired asked = {context->queue, r->store_url, name, p->parent_id,
@@ -287,14 +288,14 @@ static enum dr_code locate(const struct dr_job_rules *rules, const struct dr_con
                            struct dr_prepared *p, struct dr_err *err)
 {
     struct dr_request *given = p->request;
-    if (given->kind->locate == NULL) {
+    if (given->kind->locate == nullptr) {
         return DR_OK;
     }
     DR_TRY(given->kind->locate(given, context, err));
     if (dr_json_has_text(given->json, "kind", given->kind->name)) {
         return DR_OK;
     }
-    struct dr_request *made = NULL;
+    struct dr_request *made = nullptr;
     DR_TRY(dr_request_parse(given->json, "job", &made, err));
     made->planned_at = given->planned_at;
     made->guards = given->guards;
@@ -315,11 +316,11 @@ static enum dr_code connect_to_store(const struct dr_job_rules *rules,
     struct dr_queue *q = queue_of(context);
     const struct dr_request *given = p->request;
     const bool is_meant_to_run = p->parent_id == 0 && !given->is_preview && !given->is_dry_run;
-    if (q != NULL && is_meant_to_run && given->store_url != NULL) {
+    if (q != nullptr && is_meant_to_run && given->store_url != nullptr) {
         DR_TRY(dr_legal_hold_extend(q, given->store_url, given->warnings, err));
     }
     DR_TRY(locate(rules, context, p, err));
-    if (q != NULL && dr_queue_is_shared(q)) {
+    if (q != nullptr && dr_queue_is_shared(q)) {
         warn_of_files(p->request);
     }
     return open_session(context, p, err);
@@ -331,9 +332,9 @@ static void add_context(const struct dr_context *context, struct dr_prepared *p,
 {
     struct dr_queue *q = queue_of(context);
     p->request->is_erasing = p->is_erasing;
-    p->request->early_slices = context == NULL ? NULL : context->early_slices;
-    const bool may_have_run = !p->request->is_preview || p->stored_as != NULL;
-    if (q == NULL || p->session.store == NULL || !may_have_run) {
+    p->request->early_slices = context == nullptr ? nullptr : context->early_slices;
+    const bool may_have_run = !p->request->is_preview || p->stored_as != nullptr;
+    if (q == nullptr || p->session.store == nullptr || !may_have_run) {
         return;
     }
     const enum dr_code rc = job_find_earlier(q, p, err);
@@ -360,7 +361,7 @@ static void note_yielding(struct dr_prepared *p)
     const struct dr_request *r = p->request;
     const bool may_ask =
         !r->is_preview && (is_on_sql_server(r) || dr_is_same_text(r->store_url, DR_SHARDED_URL));
-    dr_plan_tell_yielding(p->plan, has_clients, may_ask ? p->session.store : NULL);
+    dr_plan_tell_yielding(p->plan, has_clients, may_ask ? p->session.store : nullptr);
 }
 
 /* Sets p->plan and p->archive_url from the survey, and checks that the plan can be carried out. */
@@ -368,10 +369,10 @@ static enum dr_code make_plan(const struct dr_job_rules *rules, const struct dr_
                               struct dr_prepared *p, enum dr_error_source *error_source_out,
                               struct dr_err *err)
 {
-    uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
+    uint32_t can = p->session.store == nullptr ? 0 : dr_store_can(p->session.store);
     DR_TRY(dr_plan_make(p->request, p->survey, can, &p->plan, err));
     DR_TRY(dr_legal_hold_plan(p->plan, p->session.store, err));
-    if (context != NULL && context->archive_url != NULL) {
+    if (context != nullptr && context->archive_url != nullptr) {
         *error_source_out = DR_AT_STORE;
         DR_TRY(
             dr_promise_bucket(context->queue, p->plan, context->archive_url, &p->archive_url, err));
@@ -413,12 +414,12 @@ enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_conte
                          struct dr_prepared *p, enum dr_error_source *error_source_out,
                          struct dr_err *err)
 {
-    p->request->guards = context != NULL ? context->guards : NULL;
+    p->request->guards = context != nullptr ? context->guards : nullptr;
     enum dr_code rc = survey_and_plan(rules, context, p, error_source_out, err);
-    p->request->lender = NULL;
-    p->request->guards = NULL;
-    if (rc == DR_NOT_FOUND && p->session.store != NULL) { /* drover may know where it went */
-        struct dr_err why = {0};
+    p->request->lender = nullptr;
+    p->request->guards = nullptr;
+    if (rc == DR_NOT_FOUND && p->session.store != nullptr) { /* drover may know where it went */
+        struct dr_err why = {};
         const enum dr_code retired = check_not_retired(context, p, IS_GONE, &why);
         if (retired == DR_REFUSED) {
             dr_wrap(err, "%s", why.msg);
@@ -487,16 +488,16 @@ static json_t *empty_op_json(const struct dr_prepared *p)
                              .created_at = now,
                              .started_at = now,
                              .ended_at = now};
-    return dr_show_op_brief_json(NULL, &op);
+    return dr_show_op_brief_json(nullptr, &op);
 }
 
 json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
 {
-    json_t *summary = NULL;
-    struct dr_err ignored = {0};
+    json_t *summary = nullptr;
+    struct dr_err ignored = {};
     const enum dr_code rc = dr_plan_to_json(p->plan, false, &summary, &ignored);
     if (rc != DR_OK) {
-        return NULL;
+        return nullptr;
     }
     (void)json_object_del(summary, "steps"); /* a number in a plan, an object in an operation */
     (void)json_object_set(summary, DR_PLAN_WARNINGS_KEY, json_object_get(summary, "warnings"));
@@ -510,7 +511,7 @@ json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
         json_object_update_new(result, json_pack("{s:n, s:n, s:n}", "id", "operation", "verdict"));
     if (bad != 0) {
         json_decref(result);
-        return NULL;
+        return nullptr;
     }
     return result;
 }

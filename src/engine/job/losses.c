@@ -55,7 +55,7 @@ static void dr_auto_search(struct search *s)
 static enum dr_code list_columns(struct dr_queue *q, const struct dr_op *child, json_t *columns,
                                  struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     DR_TRY(dr_encryption_request(q, child->id, &text, err));
     DR_AUTO(json) json_t *job = dr_json_parse_stored(text, strlen(text));
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
@@ -104,16 +104,16 @@ static enum dr_code list_step(void *ids, const struct dr_step *step, bool *more,
 static enum dr_code ask_step(const struct search *s, const struct dr_op *child, int64_t step_id,
                              struct dr_step_fate *out, struct dr_err *err)
 {
-    DR_AUTO(peek) struct dr_peek p = {0};
+    DR_AUTO(peek) struct dr_peek p = {};
     const bool may_count = child->ended_at != 0 && !s->has_later_update;
-    *out = (struct dr_step_fate){0};
+    *out = (struct dr_step_fate){};
     DR_TRY(dr_peek_open(s->queue, child, step_id, &p, err));
     if (p.lease.step_id != step_id) { /* it has not begun */
         return DR_OK;
     }
     const enum dr_code rc = dr_step_find_fate(&p.env, &p.lease, may_count, out, err);
     if (rc == DR_NOT_FOUND || rc == DR_CORRUPT || rc == DR_UNSUPPORTED || rc == DR_CONFLICT) {
-        *out = (struct dr_step_fate){0};
+        *out = (struct dr_step_fate){};
         dr_err_clear(err);
         return DR_OK;
     }
@@ -185,7 +185,7 @@ static enum dr_code ask_person(const struct search *s, int64_t parent_id, const 
 {
     char title[DR_PART_TITLE_BYTES];
     DR_AUTO(free) struct dr_op *child = dr_calloc(1, sizeof *child);
-    DR_AUTO(str) struct dr_str advice = {0};
+    DR_AUTO(str) struct dr_str advice = {};
     enum dr_commit answer = DR_COMMIT_UNKNOWN;
     const uint64_t question = dr_fnv1a((uint64_t)s->lost_step, history, strlen(history)) >> 1;
     DR_TRY(dr_queue_ask_outcome(s->queue, s->lease, question, &answer, err));

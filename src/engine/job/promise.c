@@ -52,7 +52,7 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
                                   .has_consent = !p->request->assumes_consent,
                                   .may_rehearse =
                                       !p->request->is_rehearsed && r->asked < REHEARSED_PARTS_MAX};
-    if (p->request->no_rehearsal != NULL) {
+    if (p->request->no_rehearsal != nullptr) {
         check.may_rehearse = false;
         dr_copy_text(check.obstacle, sizeof check.obstacle, p->request->no_rehearsal);
     }
@@ -62,7 +62,7 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
         dr_warn(p->warnings, DR_WARN_INCOMPLETE_UNDO,
                 "rows of %s will be rejected in a rollback: %s", part->collection, check.misfit);
     }
-    if (check.rehearsed == 0 && check.obstacle[0] != '\0' && r->obstacle == NULL) {
+    if (check.rehearsed == 0 && check.obstacle[0] != '\0' && r->obstacle == nullptr) {
         r->obstacle = dr_plan_text(p, "%s: %s", part->collection, check.obstacle);
     }
     if (check.rehearsed == 0 || check.obstacle[0] != '\0') {
@@ -81,13 +81,13 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
 static void tell_rehearsals(struct dr_plan *p, const struct rehearsals *r)
 {
     if (r->done == 0) {
-        if (r->obstacle != NULL) {
+        if (r->obstacle != nullptr) {
             dr_plan_add_scope(p, "rehearsal", "none (%s)", r->obstacle);
         }
         return;
     }
     const struct dr_store_description *store = dr_store_describe(p->request->store_url);
-    if (store != NULL && store->purge != NULL && store->purge->rehearsal != NULL) {
+    if (store != nullptr && store->purge != nullptr && store->purge->rehearsal != nullptr) {
         dr_plan_add_scope(p, "rehearsal", "%s", store->purge->rehearsal);
         return;
     }
@@ -98,17 +98,17 @@ static void tell_rehearsals(struct dr_plan *p, const struct rehearsals *r)
                       "tried on %" PRIu64 " row%s%s: %s, restored and compared in a "
                       "transaction that was rolled back%s%s",
                       r->items, r->items == 1 ? "" : "s", share,
-                      p->request->mask != NULL ? p->request->kind->say.done : "deleted",
-                      r->obstacle == NULL ? "" : "; not on ",
-                      r->obstacle == NULL ? "" : r->obstacle);
+                      p->request->mask != nullptr ? p->request->kind->say.done : "deleted",
+                      r->obstacle == nullptr ? "" : "; not on ",
+                      r->obstacle == nullptr ? "" : r->obstacle);
 }
 
 /* A runner that erases keeps its journal in the archive, even if it keeps no rows there. */
 static enum dr_code needs_archive(const struct dr_plan *p, bool *is_out, struct dr_err *err)
 {
     *is_out = (!dr_plan_is_irreversible(p) && p->request->archive_days > 0) ||
-              p->request->erasure != NULL;
-    if (*is_out || p->request->kind->runner == NULL) {
+              p->request->erasure != nullptr;
+    if (*is_out || p->request->kind->runner == nullptr) {
         return DR_OK;
     }
     return dr_plan_has_erase_step(p, is_out, err);
@@ -132,19 +132,19 @@ enum dr_code dr_promise_bucket(struct dr_queue *q, struct dr_plan *p, const char
 
 enum dr_code dr_promise_check(struct dr_plan *p, struct dr_store *store, struct dr_err *err)
 {
-    struct rehearsals r = {0};
-    if (store == NULL || p->request->irreversible) {
+    struct rehearsals r = {};
+    if (store == nullptr || p->request->irreversible) {
         return DR_OK;
     }
-    DR_AUTO(free) char *request = NULL;
+    DR_AUTO(free) char *request = nullptr;
     enum dr_code rc =
         p->request->kind->needs_spec ? dr_slices_spec(p->request, 0, &request, err) : DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < p->part_count; i++) {
-        if (p->part[i]->first_range != NULL) {
+        if (p->part[i]->first_range != nullptr) {
             rc = check_part(p, store, request, p->part[i], &r, err);
         } else if (p->part[i]->steps > 0) {
             const char *why = p->part[i]->untested;
-            note_untested(p, p->part[i], why != NULL ? why : "these steps cannot be tried");
+            note_untested(p, p->part[i], why != nullptr ? why : "these steps cannot be tried");
         }
     }
     tell_rehearsals(p, &r);

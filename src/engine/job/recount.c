@@ -10,7 +10,7 @@
 static enum dr_code recount_step(struct dr_queue *q, const struct dr_op *op, int64_t step_id,
                                  struct dr_err *err)
 {
-    DR_AUTO(peek) struct dr_peek p = {0};
+    DR_AUTO(peek) struct dr_peek p = {};
     DR_TRY(dr_peek_open(q, op, step_id, &p, err));
     DR_TRY(dr_step_recount(&p.env, &p.lease, err));
     return dr_queue_note_recount(q, &p.lease, err);
@@ -44,7 +44,7 @@ static enum dr_code recount_child(void *q, const struct dr_op *child, struct dr_
 
 void dr_recount_op(struct dr_queue *q, int64_t op_id)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     if (dr_queue_op(q, op_id, op, &err) != DR_OK) {
         return;
@@ -57,7 +57,7 @@ void dr_recount_op(struct dr_queue *q, int64_t op_id)
 void dr_recount_before(struct dr_queue *q, const struct dr_op *op)
 {
     int64_t id = 0;
-    while (dr_queue_next_interrupted(q, op, id, &id, NULL) == DR_OK && id != 0) {
+    while (dr_queue_next_interrupted(q, op, id, &id, nullptr) == DR_OK && id != 0) {
         dr_recount_op(q, id);
     }
 }

@@ -60,7 +60,7 @@ static void dr_auto_search(struct search *s)
 
 static const char *key_of(unsigned consent)
 {
-    return consent < DR_CONSENT_COUNT ? consents[consent].key : NULL;
+    return consent < DR_CONSENT_COUNT ? consents[consent].key : nullptr;
 }
 
 /* Returns the job with the key that lifts the cause. NULL if it has that key, or cannot take it. */
@@ -69,18 +69,20 @@ static json_t *with_consent(const struct search *s, const struct dr_refusal_caus
     const struct dr_kind *kind = dr_kinds_find(dr_json_get_string(s->job, "kind"));
     const char *key = key_of(cause->consent);
     /* A job without a store passes on the refusals of its parts, which its own keys do not lift. */
-    if (key == NULL || dr_json_get_flag(s->job, key) || s->refused->kind->fixed_store != NULL) {
-        return NULL;
+    if (key == nullptr || dr_json_get_flag(s->job, key) ||
+        s->refused->kind->fixed_store != nullptr) {
+        return nullptr;
     }
-    DR_AUTO(prepared) struct dr_prepared parsed = {0};
+    DR_AUTO(prepared) struct dr_prepared parsed = {};
     DR_AUTO(json) json_t *job = json_copy(s->job);
     (void)json_object_set_new(job, key, json_true());
-    if (cause->consent == DR_CONSENT_CHILDREN && kind != NULL && kind->with_children != NULL) {
+    if (cause->consent == DR_CONSENT_CHILDREN && kind != nullptr &&
+        kind->with_children != nullptr) {
         (void)json_object_set_new(job, "kind", json_string(kind->with_children));
     }
     const enum dr_code rc =
-        dr_job_parse(s->rules, json_deep_copy(job), "job", &parsed, &(struct dr_err){0});
-    return rc == DR_OK ? json_incref(job) : NULL;
+        dr_job_parse(s->rules, json_deep_copy(job), "job", &parsed, &(struct dr_err){});
+    return rc == DR_OK ? json_incref(job) : nullptr;
 }
 
 /* Sets the "others" of a refusal to the causes that its key lifts, or without a key to all causes.
@@ -90,11 +92,11 @@ static void set_others(const struct search *s, json_t *refusal, const struct dr_
     const char *key = dr_json_get_text(refusal, "key");
     const json_t *head = json_object_get(s->heads, dr_or_empty(key));
     DR_AUTO(json) json_t *others = json_array();
-    for (const struct dr_refusal_cause *c = dr_causes_first(causes); c != NULL; c = c->next) {
+    for (const struct dr_refusal_cause *c = dr_causes_first(causes); c != nullptr; c = c->next) {
         DR_AUTO(json) json_t *message = dr_show_text_json(c->message);
-        if ((key == NULL || dr_is_same_text(key, key_of(c->consent))) &&
+        if ((key == nullptr || dr_is_same_text(key, key_of(c->consent))) &&
             !json_equal(message, head)) {
-            dr_json_push(&others, dr_show_text_json(key == NULL ? c->message : c->brief));
+            dr_json_push(&others, dr_show_text_json(key == nullptr ? c->message : c->brief));
         }
     }
     if (json_array_size(others) > json_array_size(json_object_get(refusal, "others"))) {
@@ -106,7 +108,7 @@ static void set_others(const struct search *s, json_t *refusal, const struct dr_
 static json_t *add_refusal(struct search *s, const struct dr_refusal_cause *cause,
                            const char *message, unsigned consent)
 {
-    const char *kind = consent == DR_CONSENT_CHILDREN ? s->refused->kind->with_children : NULL;
+    const char *kind = consent == DR_CONSENT_CHILDREN ? s->refused->kind->with_children : nullptr;
     json_t *refusal = json_pack("{s:s, s:o, s:s?, s:s?, s:s*}", "code", dr_code_name(cause->code),
                                 "message", dr_show_text_json(message), "key", consents[consent].key,
                                 "consequence", consents[consent].consequence, "kind", kind);
@@ -119,7 +121,7 @@ static json_t *add_refusal(struct search *s, const struct dr_refusal_cause *caus
  */
 static bool needs_children(const struct dr_prepared *p, struct dr_err *why)
 {
-    if (p->request->kind->with_children == NULL || p->request->earlier_items > 0 ||
+    if (p->request->kind->with_children == nullptr || p->request->earlier_items > 0 ||
         dr_plan_estimated(p->plan) == 0 || dr_plan_going(p->plan) > 0) {
         return false;
     }
@@ -131,13 +133,13 @@ static bool needs_children(const struct dr_prepared *p, struct dr_err *why)
 json_t *dr_refusals_list(const struct dr_warnings *warnings)
 {
     json_t *list = json_array();
-    for (const struct dr_warning *w = dr_warnings_first(warnings); w != NULL; w = w->next) {
-        const char *name = dr_or_empty(w->accept)[0] == '\0' ? NULL : w->accept;
+    for (const struct dr_warning *w = dr_warnings_first(warnings); w != nullptr; w = w->next) {
+        const char *name = dr_or_empty(w->accept)[0] == '\0' ? nullptr : w->accept;
         if (!w->is_hint) {
             dr_json_push(&list,
                          json_pack("{s:s, s:s, s:n, s:n, s:s?, s:b}", "code",
                                    dr_code_name(DR_REFUSED), "message", w->text, "key",
-                                   "consequence", "accept", name, "warning", w->accept == NULL));
+                                   "consequence", "accept", name, "warning", w->accept == nullptr));
         }
     }
     return list;
@@ -145,7 +147,7 @@ json_t *dr_refusals_list(const struct dr_warnings *warnings)
 
 bool dr_refusals_are_listed(const json_t *refusals)
 {
-    return json_object_get(json_array_get(refusals, 0), "accept") != NULL;
+    return json_object_get(json_array_get(refusals, 0), "accept") != nullptr;
 }
 
 /* Plans a copy of `job` as a dry run. If that is refused, out->request->causes says why. */
@@ -162,12 +164,12 @@ static bool is_refused(struct search *s, const json_t *job, struct dr_prepared *
     out->request->is_policy = s->refused->is_policy;
     const enum dr_code rc = dr_job_plan(s->rules, s->context, out, &error_source, why);
     const struct dr_request *r = out->request;
-    s->has_many_tables |= r->kind->runner != NULL || r->collections.count != 1;
+    s->has_many_tables |= r->kind->runner != nullptr || r->collections.count != 1;
     if (rc == DR_OK && !needs_children(out, why)) {
         return false;
     }
-    if (dr_causes_first(r->causes) == NULL) {
-        dr_causes_add(r->causes, why, NULL);
+    if (dr_causes_first(r->causes) == nullptr) {
+        dr_causes_add(r->causes, why, nullptr);
     }
     return true;
 }
@@ -176,7 +178,7 @@ static bool is_refused(struct search *s, const json_t *job, struct dr_prepared *
 static bool would_scan(const struct dr_refusal_cause *cause)
 {
     const char *key = key_of(cause->consent);
-    for (; cause != NULL; cause = cause->next) {
+    for (; cause != nullptr; cause = cause->next) {
         if (cause->consent == DR_CONSENT_REPEATED_SCAN &&
             dr_is_same_text(key, key_of(cause->consent))) {
             return true;
@@ -189,9 +191,9 @@ static bool would_scan(const struct dr_refusal_cause *cause)
  * withheld text, so the earliest stays. */
 static void adopt_causes(struct search *s, const struct dr_refusal_cause *first)
 {
-    for (const struct dr_refusal_cause *c = first; c != NULL; c = c->next) {
+    for (const struct dr_refusal_cause *c = first; c != nullptr; c = c->next) {
         dr_cited_add_all(&s->first_error->cited, &c->cited);
-        if (c->withheld != NULL && s->first_error->withheld.text[0] == '\0') {
+        if (c->withheld != nullptr && s->first_error->withheld.text[0] == '\0') {
             s->first_error->withheld = *c->withheld;
         }
     }
@@ -202,12 +204,12 @@ static void adopt_causes(struct search *s, const struct dr_refusal_cause *first)
 static bool lift_one(struct search *s, const struct dr_causes *causes, const struct dr_err *why)
 {
     const struct dr_refusal_cause *first = dr_causes_first(causes);
-    assert(first != NULL);
+    assert(first != nullptr);
     adopt_causes(s, first);
     dr_cited_add_all(&s->first_error->cited, &why->cited);
-    for (const struct dr_refusal_cause *c = first; c != NULL; c = c->next) {
+    for (const struct dr_refusal_cause *c = first; c != nullptr; c = c->next) {
         DR_AUTO(json) json_t *job = with_consent(s, c);
-        if (job == NULL) {
+        if (job == nullptr) {
             continue;
         }
         if (c != first && json_array_size(s->refusals) == 0) { /* the list starts with the error */
@@ -222,7 +224,7 @@ static bool lift_one(struct search *s, const struct dr_causes *causes, const str
         return true;
     }
     json_t *unlifted = json_array_get(s->refusals, 0);
-    if (unlifted == NULL || dr_json_get_text(unlifted, "key") != NULL) {
+    if (unlifted == nullptr || dr_json_get_text(unlifted, "key") != nullptr) {
         unlifted = add_refusal(s, first, why->msg, DR_CONSENT_NONE);
     }
     set_others(s, unlifted, causes);
@@ -232,29 +234,29 @@ static bool lift_one(struct search *s, const struct dr_causes *causes, const str
 /* The last key was refused with all the others in place, and the children are found first. */
 static void review_keys(struct search *s)
 {
-    json_t *earlier = NULL;
+    json_t *earlier = nullptr;
     DR_JSON_EACH (refusal, s->refusals) {
         const char *key = dr_json_get_text(refusal, "key");
-        if (key == NULL || !dr_json_get_flag(s->job, key)) {
+        if (key == nullptr || !dr_json_get_flag(s->job, key)) {
             continue;
         }
-        if (earlier != NULL) {
-            DR_AUTO(prepared) struct dr_prepared without = {0};
+        if (earlier != nullptr) {
+            DR_AUTO(prepared) struct dr_prepared without = {};
             DR_AUTO(json) json_t *job = json_copy(s->job);
             (void)json_object_del(job, dr_json_get_text(earlier, "key"));
-            if (is_refused(s, job, &without, &(struct dr_err){0})) {
+            if (is_refused(s, job, &without, &(struct dr_err){})) {
                 set_others(s, earlier, without.request->causes);
             }
         }
-        earlier = dr_is_same_text(key, key_of(DR_CONSENT_CHILDREN)) ? NULL : refusal;
+        earlier = dr_is_same_text(key, key_of(DR_CONSENT_CHILDREN)) ? nullptr : refusal;
     }
 }
 
 json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_context *context,
                             struct dr_prepared *p, struct dr_err *first)
 {
-    if (first == NULL) {
-        return NULL;
+    if (first == nullptr) {
+        return nullptr;
     }
     if (first->consent == DR_CONSENT_LISTED) {
         return dr_refusals_list(p->request->warnings);
@@ -267,16 +269,16 @@ json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_co
                        .refusals = json_array(),
                        .heads = json_object(),
                        .first_error = first};
-    if (dr_causes_first(p->request->causes) == NULL) {
-        dr_causes_add(p->request->causes, first, NULL);
+    if (dr_causes_first(p->request->causes) == nullptr) {
+        dr_causes_add(p->request->causes, first, nullptr);
     }
     bool is_lifted = lift_one(&s, p->request->causes, first);
-    if (is_lifted && p->plan == NULL) { /* the login may have few connections */
+    if (is_lifted && p->plan == nullptr) { /* the login may have few connections */
         dr_session_close(&p->session);
     }
     while (is_lifted) {
-        DR_AUTO(prepared) struct dr_prepared next = {0};
-        struct dr_err why = {0};
+        DR_AUTO(prepared) struct dr_prepared next = {};
+        struct dr_err why = {};
         is_lifted = is_refused(&s, s.job, &next, &why) && lift_one(&s, next.request->causes, &why);
     }
     if (s.has_many_tables) {
@@ -284,9 +286,9 @@ json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_co
     }
     const json_t *head = json_array_get(s.refusals, 0);
     const bool has_more = json_array_size(s.refusals) > 1 ||
-                          dr_json_get_text(head, "key") != NULL ||
-                          json_object_get(head, "others") != NULL;
-    return has_more ? json_incref(s.refusals) : NULL;
+                          dr_json_get_text(head, "key") != nullptr ||
+                          json_object_get(head, "others") != nullptr;
+    return has_more ? json_incref(s.refusals) : nullptr;
 }
 
 /* Appends the texts, each after the separator, and counts those that do not fit. */
@@ -320,7 +322,7 @@ static void print_keyed(const json_t *refusals, size_t bytes_max, struct dr_str 
     for (size_t i = 0; i < json_array_size(refusals); i++) {
         const json_t *refusal = json_array_get(refusals, i);
         const char *key = dr_json_get_text(refusal, "key");
-        if (i > 0 && key == NULL) {
+        if (i > 0 && key == nullptr) {
             dr_str_addf(out, ". It then fails: %s", dr_json_get_string(refusal, "message"));
         } else if (i > 0) {
             dr_str_addf(out, "%s \"%s\": true (%s)", i == 1 ? ". It then also needs" : " and", key,
@@ -349,8 +351,8 @@ static void cite_keys(const json_t *refusals, struct dr_cited_keys *cited)
 
 void dr_refusals_append(const json_t *refusals, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
-    if (refusals == NULL) {
+    DR_AUTO(str) struct dr_str text = {};
+    if (refusals == nullptr) {
         return;
     }
     dr_str_add(&text, err->msg);
@@ -366,7 +368,7 @@ void dr_refusals_append(const json_t *refusals, struct dr_err *err)
 void dr_refusals_predict(const struct dr_job_rules *rules, const struct dr_context *context,
                          struct dr_prepared *p)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (!needs_children(p, &why)) {
         return;
     }

@@ -37,7 +37,7 @@ static enum dr_code pick_work(const json_t *job, const json_t *known, json_t **o
 {
     *out = json_object();
     DR_JSON_MEMBERS (key, value, job) {
-        if (defines_work(key) && (known == NULL || json_object_get(known, key) != NULL)) {
+        if (defines_work(key) && (known == nullptr || json_object_get(known, key) != nullptr)) {
             DR_TRY(dr_json_set(*out, key, json_incref(value), err));
         }
     }
@@ -47,8 +47,8 @@ static enum dr_code pick_work(const json_t *job, const json_t *known, json_t **o
 enum dr_code dr_work_hash(const struct dr_prepared *p, char out[DR_WORK_HASH_BYTES],
                           struct dr_err *err)
 {
-    DR_AUTO(json) json_t *work = NULL;
-    DR_TRY(pick_work(p->job, NULL, &work, err));
+    DR_AUTO(json) json_t *work = nullptr;
+    DR_TRY(pick_work(p->job, nullptr, &work, err));
     uint64_t hash = 0;
     if (!dr_json_hash(work, &hash)) {
         return dr_fail_text(err);
@@ -70,29 +70,30 @@ enum dr_code dr_work_of_plan(const struct dr_prepared *p, struct dr_work *out, s
 /* NULL if there is no text, or it is damaged. */
 static json_t *parse_stored(const char *text)
 {
-    json_t *value = NULL;
+    json_t *value = nullptr;
     const size_t bytes = strlen(dr_or_empty(text));
     const enum dr_code rc =
-        dr_json_parse_upto("stored", dr_or_empty(text), bytes, bytes, &value, &(struct dr_err){0});
-    return rc == DR_OK ? value : NULL;
+        dr_json_parse_upto("stored", dr_or_empty(text), bytes, bytes, &value, &(struct dr_err){});
+    return rc == DR_OK ? value : nullptr;
 }
 
 enum dr_code dr_work_of_op(struct dr_queue *q, const struct dr_op *op, struct dr_work *out,
                            struct dr_err *err)
 {
-    DR_AUTO(free) char *job_text = NULL;
-    DR_AUTO(free) char *summary_text = NULL;
+    DR_AUTO(free) char *job_text = nullptr;
+    DR_AUTO(free) char *summary_text = nullptr;
     if (dr_uid_is_private(op->uid)) { /* the stored job of an erasure does not name its people */
         return DR_OK;
     }
     /* What is sealed in them is not compared, so no key is needed. */
-    DR_TRY(dr_queue_texts(q, op->id, &job_text, &summary_text, NULL, err));
+    DR_TRY(dr_queue_texts(q, op->id, &job_text, &summary_text, nullptr, err));
     DR_AUTO(json) json_t *summary = parse_stored(summary_text);
-    if (dr_json_get_text(summary, DR_ASKED_KEY) == NULL) { /* it was not planned from a job here */
+    if (dr_json_get_text(summary, DR_ASKED_KEY) ==
+        nullptr) { /* it was not planned from a job here */
         return DR_OK;
     }
     out->job = parse_stored(job_text);
-    out->kind = out->job != NULL ? dr_kinds_find(op->kind) : NULL;
+    out->kind = out->job != nullptr ? dr_kinds_find(op->kind) : nullptr;
     out->source_op = op->source_op;
     dr_copy_text(out->store_url, sizeof out->store_url, op->store_url);
     dr_copy_text(out->hash, sizeof out->hash, dr_json_get_string(summary, DR_WORK_KEY));
@@ -105,14 +106,14 @@ void dr_work_fini(struct dr_work *w)
 {
     json_decref(w->job);
     json_decref(w->schema);
-    *w = (struct dr_work){0};
+    *w = (struct dr_work){};
 }
 
 /* ---- comparing ---- */
 
 static bool is_same_known(const char *a, const char *b)
 {
-    return a != NULL && b != NULL && a[0] != '\0' && strcmp(a, b) == 0;
+    return a != nullptr && b != nullptr && a[0] != '\0' && strcmp(a, b) == 0;
 }
 
 /* Not by identity, which a copy of a database shares with its original. */
@@ -123,8 +124,8 @@ static bool is_same_store(const char *a, const char *b)
 
 static bool has_same_list(const json_t *a, const json_t *b)
 {
-    const bool has_list =
-        json_object_get(a, "listed_keys") != NULL || json_object_get(b, "listed_keys") != NULL;
+    const bool has_list = json_object_get(a, "listed_keys") != nullptr ||
+                          json_object_get(b, "listed_keys") != nullptr;
     return !has_list ||
            is_same_known(dr_json_get_text(a, "list_hash"), dr_json_get_text(b, "list_hash"));
 }
@@ -133,7 +134,7 @@ static bool has_same_list(const json_t *a, const json_t *b)
 static bool has_same_query(const json_t *a, const json_t *b)
 {
     const json_t *one = json_object_get(a, "kept"), *other = json_object_get(b, "kept");
-    return (one == NULL && other == NULL) || json_equal(one, other) != 0;
+    return (one == nullptr && other == nullptr) || json_equal(one, other) != 0;
 }
 
 /* The keys that people may write in a job of this kind, as members. */
@@ -145,15 +146,15 @@ static const json_t *keys_of_kind(const json_t *schema, const struct dr_kind *ki
             return json_object_get(json_object_get(branch, "then"), "properties");
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum dr_code compare_stored(struct dr_work *a, const struct dr_work *b, bool *is_same_out,
                                    struct dr_err *err)
 {
-    DR_AUTO(json) json_t *a_work = NULL;
-    DR_AUTO(json) json_t *b_work = NULL;
-    if (a->schema == NULL) {
+    DR_AUTO(json) json_t *a_work = nullptr;
+    DR_AUTO(json) json_t *b_work = nullptr;
+    if (a->schema == nullptr) {
         DR_TRY(dr_schema_create(DR_SCHEMA_JOB, &a->schema, err));
     }
     const json_t *known = keys_of_kind(a->schema, a->kind);
@@ -168,7 +169,7 @@ enum dr_code dr_work_is_same(struct dr_work *a, const struct dr_work *b, bool *i
                              struct dr_err *err)
 {
     *is_same_out = false;
-    if (a->kind == NULL || a->kind != b->kind || a->source_op != b->source_op ||
+    if (a->kind == nullptr || a->kind != b->kind || a->source_op != b->source_op ||
         !is_same_store(a->store_url, b->store_url)) {
         return DR_OK;
     }

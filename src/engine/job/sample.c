@@ -32,7 +32,7 @@ uint64_t dr_sample_begin_table(struct dr_sample *s, uint32_t table_count)
 {
     const uint64_t share = table_count > 1 ? (s->count + table_count - 1) / table_count : 1;
     const uint64_t missing = s->taken < s->count ? s->count - s->taken : 0;
-    s->rows = NULL;
+    s->rows = nullptr;
     s->wanted = missing > share ? missing : share;
     if (json_array_size(s->groups) >= s->count || s->bytes >= SAMPLE_BYTES_MAX) {
         s->wanted = 0;
@@ -43,7 +43,7 @@ uint64_t dr_sample_begin_table(struct dr_sample *s, uint32_t table_count)
 static enum dr_code add_row(struct dr_sample *s, const struct dr_archived_row *row,
                             struct dr_err *err)
 {
-    if (s->rows == NULL) {
+    if (s->rows == nullptr) {
         json_t *group =
             json_pack("{s:o, s:[]}", "table", dr_archive_view_table_json(row->table, 0), "rows");
         DR_TRY(dr_json_add(s->groups, group, err));
@@ -61,9 +61,9 @@ static enum dr_code add_row(struct dr_sample *s, const struct dr_archived_row *r
 enum dr_code dr_sample_add_rows(struct dr_sample *s, struct dr_rows *rows, struct dr_err *err)
 {
     while (s->wanted > 0) {
-        const struct dr_archived_row *row = NULL;
+        const struct dr_archived_row *row = nullptr;
         DR_TRY(dr_rows_next(rows, &row, err));
-        if (row == NULL) {
+        if (row == nullptr) {
             break;
         }
         DR_TRY(row->position.part <= 1 ? add_row(s, row, err) : DR_OK);
@@ -74,12 +74,12 @@ enum dr_code dr_sample_add_rows(struct dr_sample *s, struct dr_rows *rows, struc
 enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_batch *batch,
                                  struct dr_err *err)
 {
-    struct dr_rows *rows = NULL;
+    struct dr_rows *rows = nullptr;
     if (batch->count == 0) {
         return DR_OK;
     }
     if (s->skips_values) {
-        return s->visit(s->arg, batch, NULL, err);
+        return s->visit(s->arg, batch, nullptr, err);
     }
     DR_AUTO(free) struct dr_archive_item *item = dr_calloc(batch->count, sizeof *item);
     for (uint64_t i = 0; i < batch->count; i++) {
@@ -89,7 +89,7 @@ enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_batch *bat
     }
     DR_TRY(dr_rows_open_items(batch->schema, item, batch->count, &rows, err));
     const enum dr_code rc =
-        s->visit != NULL ? s->visit(s->arg, batch, rows, err) : dr_sample_add_rows(s, rows, err);
+        s->visit != nullptr ? s->visit(s->arg, batch, rows, err) : dr_sample_add_rows(s, rows, err);
     dr_rows_close(rows);
     return rc;
 }
@@ -116,8 +116,8 @@ static enum dr_code add_range(struct dr_sample *s, struct dr_store *store, struc
 {
     uint64_t part_count = 0;
     const struct dr_parts parts = {.put = discard_part, .arg = &part_count};
-    struct dr_cursor cursor = {0};
-    DR_AUTO(batch) struct dr_batch *batch = NULL;
+    struct dr_cursor cursor = {};
+    DR_AUTO(batch) struct dr_batch *batch = nullptr;
     range.parts = &parts;
     DR_TRY(dr_batch_create(&batch, err));
     while (!batch->is_end && may_go_on(s)) {
@@ -147,7 +147,7 @@ static enum dr_code add_slices(struct walk *w, struct dr_range range, struct dr_
     const struct dr_request *r = w->prepared->request;
     uint64_t n = 0;
     do {
-        DR_AUTO(free) char *spec = NULL;
+        DR_AUTO(free) char *spec = nullptr;
         DR_TRY(dr_slices_spec(r, n, &spec, err));
         range.spec = spec;
         DR_TRY(add_range(w->sample, w->prepared->session.store, range, err));
@@ -166,7 +166,7 @@ static enum dr_code add_step(struct walk *w, const struct dr_plan_step *step, st
     }
     if (w->has_temporary && range.access == DR_BY_INDEX) { /* the index may not exist yet */
         range.access = DR_BY_SCAN;
-        range.index = NULL;
+        range.index = nullptr;
     }
     return range.is_spec_of_request ? add_slices(w, range, err)
                                     : add_range(w->sample, w->prepared->session.store, range, err);
@@ -174,7 +174,7 @@ static enum dr_code add_step(struct walk *w, const struct dr_plan_step *step, st
 
 static enum dr_code add_steps(struct walk *w, struct dr_err *err)
 {
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step step;
     bool has_step = true;
     dr_plan_begin(w->prepared->plan, &it);
@@ -182,8 +182,8 @@ static enum dr_code add_steps(struct walk *w, struct dr_err *err)
     while (rc == DR_OK && has_step && !w->sample->is_timed_out) {
         rc = dr_plan_next(it, &step, &has_step, err);
         if (rc == DR_OK && has_step) {
-            w->has_temporary = w->has_temporary || step.cleanup != NULL;
-            rc = step.kind == DR_STEP_ERASE && dr_runner_find("", step.query) == NULL
+            w->has_temporary = w->has_temporary || step.cleanup != nullptr;
+            rc = step.kind == DR_STEP_ERASE && dr_runner_find("", step.query) == nullptr
                      ? add_step(w, &step, err)
                      : DR_OK;
         }
@@ -200,7 +200,7 @@ static enum dr_code add_whole_tables(struct walk *w, struct dr_err *err)
     for (uint32_t i = 0; rc == DR_OK && i < dr_plan_part_count(plan); i++) {
         const struct dr_plan_part *part = dr_plan_part_at(plan, i);
         const struct dr_collection *c = part->surveyed;
-        if (part->steps > 0 && c != NULL && c->chunk_count == 1 && !c->is_view &&
+        if (part->steps > 0 && c != nullptr && c->chunk_count == 1 && !c->is_view &&
             !dr_set_has_text(w->walked, part->collection)) {
             const struct dr_range range = {.node = c->chunk[0].node,
                                            .collection = c->name,
@@ -220,7 +220,7 @@ static enum dr_code add_whole_tables(struct walk *w, struct dr_err *err)
 static enum dr_code add_plan(const struct dr_prepared *p, struct dr_sample *s, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
-    DR_AUTO(set) struct dr_set walked = {0};
+    DR_AUTO(set) struct dr_set walked = {};
     struct walk w = {.sample = s, .prepared = p, .arena = arena, .walked = &walked};
     DR_TRY(add_steps(&w, err));
     return s->is_timed_out ? DR_OK : add_whole_tables(&w, err);
@@ -242,7 +242,7 @@ enum dr_code dr_sample_each(const struct dr_prepared *p, bool with_values, dr_sa
 
 static void cut_biggest_group(const json_t *groups)
 {
-    json_t *biggest = NULL;
+    json_t *biggest = nullptr;
     for (size_t i = 0; i < json_array_size(groups); i++) {
         json_t *rows = json_object_get(json_array_get(groups, i), "rows");
         biggest = json_array_size(rows) >= json_array_size(biggest) ? rows : biggest;
@@ -274,11 +274,11 @@ enum dr_code dr_sample_take(const struct dr_prepared *p, uint64_t count, bool wa
                             json_t **out, struct dr_err *err)
 {
     const struct dr_kind *kind = p->request->kind;
-    *out = NULL;
+    *out = nullptr;
     if (count == 0 || count > DR_SAMPLE_ROWS_MAX) {
         return dr_fail(err, DR_INPUT, "a sample has 1 to %d items", DR_SAMPLE_ROWS_MAX);
     }
-    if (kind->sample == NULL && (kind->runner != NULL || p->session.store == NULL)) {
+    if (kind->sample == nullptr && (kind->runner != nullptr || p->session.store == nullptr)) {
         return dr_fail(err, DR_INPUT, "a job of the kind %s has no items to sample", kind->name);
     }
     struct dr_sample s = {.count = count,
@@ -287,11 +287,11 @@ enum dr_code dr_sample_take(const struct dr_prepared *p, uint64_t count, bool wa
                           .groups = json_array()};
     enum dr_code rc = DR_OK;
     if (!dr_job_is_nothing_due(p)) {
-        rc = kind->sample != NULL ? kind->sample(p, &s, err) : add_plan(p, &s, err);
+        rc = kind->sample != nullptr ? kind->sample(p, &s, err) : add_plan(p, &s, err);
     }
     if (rc == DR_OK) {
         *out = sample_json(&s);
-        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
+        rc = *out == nullptr ? dr_fail_text(err) : DR_OK;
     }
     json_decref(s.groups);
     return rc;

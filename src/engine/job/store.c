@@ -39,7 +39,7 @@ static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, s
                                struct dr_err *err)
 {
     char work[DR_WORK_HASH_BYTES];
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     DR_TRY(dr_work_hash(p, work, err));
     DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
     dr_json_put(&summary, DR_ASKED_KEY, json_string(asked));
@@ -54,7 +54,7 @@ static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, s
     t->request = dr_request_json_text(p->request);
     t->summary = dr_json_text(summary);
     t->tuning = dr_json_text(tuning);
-    if (t->request == NULL || t->summary == NULL || t->tuning == NULL) {
+    if (t->request == nullptr || t->summary == nullptr || t->tuning == nullptr) {
         return dr_fail_text(err);
     }
     return DR_OK;
@@ -70,7 +70,7 @@ static enum dr_code lend_passwords(const struct dr_request *r, struct texts *t, 
     DR_TRY(dr_logins_hide(job, true, err));
     dr_free(t->request);
     t->request = dr_request_json_text(&hidden);
-    if (t->request == NULL) {
+    if (t->request == nullptr) {
         return dr_fail_text(err);
     }
     return dr_named_lend(r->store_url, &t->store_url, err);
@@ -98,7 +98,7 @@ static enum dr_code next_step(void *arg, struct dr_plan_step *step, bool *has_ou
     struct feed *f = arg;
     f->is_asked = true;
     DR_TRY(dr_plan_next(f->steps, step, has_out, err));
-    if (*has_out && f->secret_job != NULL && has_password(step, f->secret_job)) {
+    if (*has_out && f->secret_job != nullptr && has_password(step, f->secret_job)) {
         return dr_fail(err, DR_REFUSED,
                        "the steps of this job would bring a password into the shared state; name "
                        "its stores under \"stores\" in the configuration");
@@ -120,19 +120,19 @@ static bool overlaps(const struct dr_prepared *job, const struct dr_op *op,
 {
     json_t *job_changes = json_object_get(job->plan->facts, "changes");
     const json_t *op_changes = json_object_get(json_object_get(op_summary, "layout"), "changes");
-    if (job_changes == NULL) {
+    if (job_changes == nullptr) {
         const char *target = dr_request_target(job->request);
-        if (json_object_get(op_changes, target) != NULL) {
+        if (json_object_get(op_changes, target) != nullptr) {
             return true;
         }
         return strcmp(op->kind, job->request->kind->name) == 0 && strcmp(op->target, target) == 0;
     }
-    if (dr_kinds_is_update(op->kind) && json_object_get(job_changes, op->target) != NULL) {
+    if (dr_kinds_is_update(op->kind) && json_object_get(job_changes, op->target) != nullptr) {
         return true;
     }
-    for (void *at = json_object_iter(job_changes); at != NULL;
+    for (void *at = json_object_iter(job_changes); at != nullptr;
          at = json_object_iter_next(job_changes, at)) {
-        if (json_object_get(op_changes, json_object_iter_key(at)) != NULL) {
+        if (json_object_get(op_changes, json_object_iter_key(at)) != nullptr) {
             return true;
         }
     }
@@ -145,7 +145,7 @@ static enum dr_code refuse_unfinished(void *arg, const struct dr_op *op, struct 
 {
     const struct candidate *a = arg;
     const struct dr_request *r = a->job->request;
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     const bool is_under_way = op->ended_at == 0 && op->status != DR_O_PLANNED;
     if (!is_under_way || op->parent_id != 0 ||
         !dr_url_is_same_location(op->store_url, r->store_url)) {
@@ -172,7 +172,7 @@ static struct dr_put describe_operation(const struct dr_prepared *p, const struc
     return (struct dr_put){
         .kind = r->kind->name,
         .target = dr_request_target(r),
-        .store_url = t->store_url != NULL ? t->store_url : r->store_url,
+        .store_url = t->store_url != nullptr ? t->store_url : r->store_url,
         .store = &p->identity,
         .request_json = t->request,
         .summary_json = t->summary,
@@ -186,7 +186,7 @@ static struct dr_put describe_operation(const struct dr_prepared *p, const struc
         .give_up_s = dr_plan_give_up_s(p->plan),
         .no_return_from = is_irreversible ? 0 : dr_plan_no_return(p->plan),
         .source_op = r->source_op,
-        .tier = tier->step_number != 0 ? tier : NULL,
+        .tier = tier->step_number != 0 ? tier : nullptr,
         .spares_policy = r->spares_policy,
         .by = put->by,
         .idempotency_key = put->key,
@@ -219,12 +219,12 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
                           enum dr_error_source *error_source_out, struct dr_err *err)
 {
     const struct dr_request *r = p->request;
-    DR_AUTO(texts) struct texts t = {0};
-    struct feed feed = {0};
+    DR_AUTO(texts) struct texts t = {};
+    struct feed feed = {};
     char asked[JOB_HASH_BYTES];
     *error_source_out = DR_AT_NOTHING;
-    DR_TRY(job_hash_asked(q, put->asked != NULL ? put->asked : p->job, asked, err));
-    if (r->why_alone != NULL && put->parent_id == 0) {
+    DR_TRY(job_hash_asked(q, put->asked != nullptr ? put->asked : p->job, asked, err));
+    if (r->why_alone != nullptr && put->parent_id == 0) {
         struct candidate candidate = {.queue = q, .job = p};
         DR_TRY(dr_each_unsettled_op(q, refuse_unfinished, &candidate, err));
     }
@@ -241,7 +241,7 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
     dr_plan_begin(p->plan, &feed.steps);
     const enum dr_code rc = insert_operation(q, p->plan, &fields, &feed, op_id_out, err);
     dr_plan_end(feed.steps);
-    if (is_repeated_out != NULL) {
+    if (is_repeated_out != nullptr) {
         *is_repeated_out = !feed.is_asked;
     }
     DR_TRY(rc);

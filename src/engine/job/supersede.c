@@ -30,9 +30,9 @@ static const char still_running[] = "seemed to be still running";
 /* What is left after a grace period is to drop the operation's own copy, which no repeat does. */
 static bool keeps_a_copy(const struct dr_op *op, const struct dr_work *work)
 {
-    struct dr_request *r = NULL;
-    bool has_grace_period = json_object_get(work->job, "hold_until") != NULL;
-    if (dr_request_parse(work->job, "job", &r, &(struct dr_err){0}) == DR_OK) {
+    struct dr_request *r = nullptr;
+    bool has_grace_period = json_object_get(work->job, "hold_until") != nullptr;
+    if (dr_request_parse(work->job, "job", &r, &(struct dr_err){}) == DR_OK) {
         has_grace_period |= r->has_grace_period;
     }
     dr_request_destroy(r);
@@ -42,7 +42,7 @@ static bool keeps_a_copy(const struct dr_op *op, const struct dr_work *work)
 /* An atomic operation locks its table until it is done or rolled back, so it has no repeat. */
 static bool may_be_superseded(const struct dr_op *op, const struct dr_work *work)
 {
-    return work->kind != NULL && !op->is_atomic && !keeps_a_copy(op, work);
+    return work->kind != nullptr && !op->is_atomic && !keeps_a_copy(op, work);
 }
 
 /* The warning for whoever has repeated the job. */
@@ -51,7 +51,7 @@ static void describe(struct dr_queue *q, const struct dr_op *op, const char *fat
 {
     const long long id = op->id;
     dr_str_addf(out, "operation %lld has the same job, and %s", id, fate);
-    if (op->started_at != 0 && dr_queue_check_rollback(q, op->id, &(struct dr_err){0}) == DR_OK) {
+    if (op->started_at != 0 && dr_queue_check_rollback(q, op->id, &(struct dr_err){}) == DR_OK) {
         dr_str_addf(out, ". What it has %s has an undo of its own: drover rollback %lld",
                     dr_kinds_words(op->kind)->done, id);
     }
@@ -83,7 +83,7 @@ static enum dr_code stop(struct dr_queue *q, const struct dr_op *op, int64_t by_
         return DR_OK;
     }
     /* In a stopped operation, this only empties the quarantine. */
-    return dr_queue_retry(q, op->id, 0, NULL, DR_BY_GUARD, &(uint64_t){0}, err);
+    return dr_queue_retry(q, op->id, 0, nullptr, DR_BY_GUARD, &(uint64_t){}, err);
 }
 
 /* ---- when a repeat ends ---- */
@@ -98,7 +98,7 @@ static bool is_attended(struct dr_queue *q, const struct dr_op *op)
 static bool seems_running(struct dr_queue *q, const struct dr_op *op)
 {
     char owner[DR_NAME_BYTES];
-    if (dr_queue_is_neighbours(q, op->id, NULL)) {
+    if (dr_queue_is_neighbours(q, op->id, nullptr)) {
         return true;
     }
     const bool is_set_aside =
@@ -108,7 +108,7 @@ static bool seems_running(struct dr_queue *q, const struct dr_op *op)
         return false;
     }
     if (dr_queue_is_shared(q)) {
-        return dr_queue_owner_of(q, op->id, owner, NULL) != DR_OK || owner[0] != '\0';
+        return dr_queue_owner_of(q, op->id, owner, nullptr) != DR_OK || owner[0] != '\0';
     }
     return !dr_show_is_interrupted(q, op);
 }
@@ -125,7 +125,7 @@ static enum dr_code is_successor(struct dr_queue *q, const struct dr_op *op, int
 static enum dr_code is_replaced_by(struct dr_queue *q, const struct dr_op *op,
                                    struct dr_work *repeat, bool *is_out, struct dr_err *err)
 {
-    DR_AUTO(work) struct dr_work own = {0};
+    DR_AUTO(work) struct dr_work own = {};
     DR_TRY(dr_work_of_op(q, op, &own, err));
     DR_TRY(dr_work_is_same(repeat, &own, is_out, err));
     *is_out = *is_out && may_be_superseded(op, &own);
@@ -138,7 +138,7 @@ static enum dr_code supersede_one(struct dr_queue *q, const struct dr_op *op,
                                   const struct dr_op *done, struct dr_work *repeat,
                                   struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str warning = {0};
+    DR_AUTO(str) struct dr_str warning = {};
     bool is_due = false;
     if (op->id > done->id && is_attended(q, op)) {
         return DR_OK;
@@ -147,7 +147,7 @@ static enum dr_code supersede_one(struct dr_queue *q, const struct dr_op *op,
     if (!is_due) {
         return DR_OK;
     }
-    if (repeat->job == NULL) {
+    if (repeat->job == nullptr) {
         DR_TRY(dr_work_of_op(q, done, repeat, err));
     }
     DR_TRY(is_replaced_by(q, op, repeat, &is_due, err));
@@ -171,7 +171,7 @@ static enum dr_code read_next(struct dr_queue *q, const char *kind, const char *
 
 enum dr_code dr_supersede_by_op(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
-    DR_AUTO(work) struct dr_work repeat = {0};
+    DR_AUTO(work) struct dr_work repeat = {};
     DR_AUTO(free) struct dr_op *other = dr_calloc(1, sizeof *other);
     if (op->ended_at == 0) {
         return DR_OK;
@@ -214,7 +214,7 @@ static void add_warning(json_t *result, const struct dr_op *op, const char *text
 static enum dr_code end_needless(struct dr_queue *q, const struct dr_op *op, json_t *result,
                                  struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str warning = {0};
+    DR_AUTO(str) struct dr_str warning = {};
     if (seems_running(q, op)) {
         DR_TRY(dr_queue_mark_needless(q, op->id, err));
         describe(q, op, still_running, &warning);
@@ -230,7 +230,7 @@ static enum dr_code end_needless(struct dr_queue *q, const struct dr_op *op, jso
 enum dr_code dr_supersede_by_plan(struct dr_queue *q, const struct dr_prepared *p, json_t *result,
                                   struct dr_err *err)
 {
-    DR_AUTO(work) struct dr_work repeat = {0};
+    DR_AUTO(work) struct dr_work repeat = {};
     DR_AUTO(free) struct dr_op *other = dr_calloc(1, sizeof *other);
     DR_TRY(dr_work_of_plan(p, &repeat, err));
     for (;;) {
@@ -262,7 +262,7 @@ static enum dr_code find_repeat(struct dr_queue *q, const struct dr_op *op, stru
     int64_t id = op->started_at < working_since ? 0 : op->id;
     *by_op_out = 0;
     for (unsigned i = 0; i < SUCCESSORS_MAX; i++) {
-        DR_AUTO(work) struct dr_work theirs = {0};
+        DR_AUTO(work) struct dr_work theirs = {};
         bool is_same = false;
         DR_TRY(dr_queue_next_successor(q, op, id, &id, err));
         if (id == 0) {
@@ -272,7 +272,7 @@ static enum dr_code find_repeat(struct dr_queue *q, const struct dr_op *op, stru
         if (!is_overtaken(op, other, working_since)) {
             continue;
         }
-        DR_TRY(own->job == NULL ? dr_work_of_op(q, op, own, err) : DR_OK);
+        DR_TRY(own->job == nullptr ? dr_work_of_op(q, op, own, err) : DR_OK);
         DR_TRY(dr_work_of_op(q, other, &theirs, err));
         DR_TRY(dr_work_is_same(own, &theirs, &is_same, err));
         if (is_same) {
@@ -286,8 +286,8 @@ static enum dr_code find_repeat(struct dr_queue *q, const struct dr_op *op, stru
 enum dr_code dr_supersede_check(struct dr_queue *q, const struct dr_op *op,
                                 dr_wall_ms working_since, struct dr_err *err)
 {
-    DR_AUTO(work) struct dr_work own = {0};
-    DR_AUTO(str) struct dr_str warning = {0};
+    DR_AUTO(work) struct dr_work own = {};
+    DR_AUTO(str) struct dr_str warning = {};
     int64_t by_op = 0;
     bool is_superseded = false;
     if (op->is_atomic) {

@@ -43,7 +43,7 @@ struct copy_location {
 
 static struct dr_repository bucket_repository(const char *url)
 {
-    struct dr_repository r = dr_remote_repository(url, &(struct dr_archive_location){0});
+    struct dr_repository r = dr_remote_repository(url, &(struct dr_archive_location){});
     (void)snprintf(r.folder, sizeof r.folder, "legal-holds");
     return r;
 }
@@ -72,7 +72,7 @@ static bool is_safe_unwrapped(const struct dr_legal_row *row)
     if (legal_is_person(row)) {
         return false;
     }
-    DR_AUTO(json) json_t *selection = json_loads(row->selection, 0, NULL);
+    DR_AUTO(json) json_t *selection = json_loads(row->selection, 0, nullptr);
     DR_JSON_MEMBERS (key, value, selection) {
         if (!dr_is_listed(key, understood)) {
             return false;
@@ -85,7 +85,7 @@ static bool is_safe_unwrapped(const struct dr_legal_row *row)
 static json_t *unwrap(json_t *copy)
 {
     json_t *wrapped = json_object_get(copy, "hold");
-    return wrapped != NULL ? wrapped : copy;
+    return wrapped != nullptr ? wrapped : copy;
 }
 
 static void take_row(void *arg, const struct dr_legal_row *row)
@@ -109,13 +109,13 @@ static enum dr_code put_back(struct dr_queue *q, const struct copy_location *s, 
     char path[DR_REPOSITORY_NAME_BYTES];
     char shown[DR_REPOSITORY_PATH_BYTES];
     const struct dr_repository *r = &s->repository;
-    struct dr_legal_row row = {0};
+    struct dr_legal_row row = {};
     size_t bytes = (size_t)dr_set_get(&s->sizes, name, strlen(name));
-    DR_AUTO(free) char *text = bytes > COPY_BYTES_MAX ? NULL : dr_try_malloc(bytes + 1);
+    DR_AUTO(free) char *text = bytes > COPY_BYTES_MAX ? nullptr : dr_try_malloc(bytes + 1);
     (void)snprintf(path, sizeof path, FOLDER "%s", name);
-    DR_TRY(text == NULL ? dr_fail_nomem(err)
-                        : r->ops->get(r, path, 0, text, bytes + 1, &bytes, err));
-    DR_AUTO(json) json_t *copy = json_loadb(text, bytes, 0, NULL);
+    DR_TRY(text == nullptr ? dr_fail_nomem(err)
+                           : r->ops->get(r, path, 0, text, bytes + 1, &bytes, err));
+    DR_AUTO(json) json_t *copy = json_loadb(text, bytes, 0, nullptr);
     if (dr_json_get_integer(copy, "format") > DROVER_FORMAT) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: needs a newer drover",
                        r->ops->locate(r, path, shown, sizeof shown));
@@ -133,7 +133,8 @@ static bool is_lost(const struct dr_queue *q, const struct copy_location *s, con
 {
     char release[DR_REPOSITORY_NAME_BYTES];
     const char *dot = strrchr(name + ID_AT, '.');
-    if (dot == NULL || strcmp(dot, ending) != 0 || json_object_get(s->rows, name + ID_AT) != NULL) {
+    if (dot == nullptr || strcmp(dot, ending) != 0 ||
+        json_object_get(s->rows, name + ID_AT) != nullptr) {
         return false;
     }
     if (!dr_starts_with(name, s->installation)) {
@@ -143,7 +144,7 @@ static bool is_lost(const struct dr_queue *q, const struct copy_location *s, con
     return strcmp(name, release) == 0
                ? s->is_own_folder || strncmp(name, dr_queue_installation(q), ID_AT - 1) == 0
                : !dr_set_has_text(&s->sizes, release) &&
-                     json_object_get(s->rows, release + ID_AT) == NULL;
+                     json_object_get(s->rows, release + ID_AT) == nullptr;
 }
 
 static enum dr_code read_rows(struct dr_queue *q, struct copy_location *s, struct dr_err *err)
@@ -151,7 +152,7 @@ static enum dr_code read_rows(struct dr_queue *q, struct copy_location *s, struc
     json_decref(s->rows);
     s->rows = json_object();
     DR_TRY(dr_queue_legal_holds(q, true, take_row, &s->rows, err));
-    return s->rows == NULL ? dr_fail_text(err) : DR_OK;
+    return s->rows == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* Releases come first, because they free names. */
@@ -166,7 +167,7 @@ static enum dr_code read_copy_location(struct dr_queue *q, struct copy_location 
     DR_TRY(read_rows(q, s, err));
     for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
         for (size_t k = 0; k < s->sizes.count; k++) {
-            const char *name = dr_set_key(&s->sizes, k, NULL);
+            const char *name = dr_set_key(&s->sizes, k, nullptr);
             if (is_lost(q, s, name, endings[i])) {
                 DR_TRY(put_back(q, s, name, err));
                 has_restored = true;
@@ -186,7 +187,7 @@ static enum dr_code write_copy(const struct copy_location *s, const char *name, 
         return DR_OK;
     }
     DR_AUTO(free) char *text = dr_json_text_in_order(copy);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     if (dr_set_get(&s->sizes, name, strlen(name)) == strlen(text)) {
@@ -201,10 +202,10 @@ static enum dr_code write_copy(const struct copy_location *s, const char *name, 
 static void wrap_former_copies(const struct dr_queue *q, const struct copy_location *s)
 {
     for (size_t k = 0; k < s->sizes.count; k++) {
-        const char *name = dr_set_key(&s->sizes, k, NULL);
+        const char *name = dr_set_key(&s->sizes, k, nullptr);
         json_t *copy = json_object_get(s->rows, name + ID_AT);
-        if (copy != NULL && !dr_starts_with(name, dr_queue_installation(q))) {
-            const enum dr_code ignored = write_copy(s, name, copy, NULL);
+        if (copy != nullptr && !dr_starts_with(name, dr_queue_installation(q))) {
+            const enum dr_code ignored = write_copy(s, name, copy, nullptr);
             (void)ignored; /* the next comparison tries again */
         }
     }
@@ -217,7 +218,7 @@ static void forget_person(const struct dr_queue *q, const struct copy_location *
     (void)snprintf(path, sizeof path, FOLDER "%s.%.*s.added", dr_queue_installation(q),
                    (int)(strrchr(id, '.') - id), id);
     if (dr_set_has_text(&s->sizes, path + strlen(FOLDER))) {
-        (void)s->repository.ops->remove(&s->repository, path, NULL);
+        (void)s->repository.ops->remove(&s->repository, path, nullptr);
     }
 }
 
@@ -226,14 +227,14 @@ static enum dr_code fill_copy_location(const struct dr_queue *q, const struct co
                                        struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
-    bool is_confirmed = s->confirmed == NULL;
+    bool is_confirmed = s->confirmed == nullptr;
     DR_JSON_MEMBERS (id, copy, s->rows) {
         const json_t *hold = unwrap(copy);
         const bool is_active = dr_json_get_integer(hold, "released_ms") == 0;
         (void)snprintf(name, sizeof name, "%s.%s", dr_queue_installation(q), id);
-        const enum dr_code rc = write_copy(s, name, copy, s->confirmed == NULL ? NULL : err);
+        const enum dr_code rc = write_copy(s, name, copy, s->confirmed == nullptr ? nullptr : err);
         if (rc != DR_OK) {
-            return s->confirmed == NULL ? DR_OK : rc;
+            return s->confirmed == nullptr ? DR_OK : rc;
         }
         if (!is_active && dr_json_has_text(hold, "store", DR_LEGAL_PERSON)) {
             forget_person(q, s, id);
@@ -281,13 +282,13 @@ static enum dr_code compare_bucket(struct dr_queue *q, const struct dr_legal_ver
     char known[DR_ERR_BYTES];
     char before[DR_ERR_BYTES];
     char now[DR_ERR_BYTES];
-    struct dr_policy_versions state = {0};
+    struct dr_policy_versions state = {};
     const char *url = dr_queue_legal_watch(q)->archive_url;
-    if (url == NULL && !dr_queue_is_shared(q)) {
+    if (url == nullptr && !dr_queue_is_shared(q)) {
         return DR_OK;
     }
     DR_TRY(dr_queue_legal_bucket(q, known, err));
-    url = url != NULL ? url : known;
+    url = url != nullptr ? url : known;
     if (url[0] == '\0') {
         return DR_OK;
     }
@@ -305,8 +306,8 @@ static enum dr_code compare_bucket(struct dr_queue *q, const struct dr_legal_ver
     if (known[0] != '\0' && strcmp(known, url) != 0) {
         DR_TRY(read_former_bucket(q, known, err));
     }
-    if (dr_queue_set_policy_fact(q, "legal_bucket", url, NULL) == DR_OK) {
-        const enum dr_code ignored = dr_queue_set_policy_fact(q, "legal_compared", now, NULL);
+    if (dr_queue_set_policy_fact(q, "legal_bucket", url, nullptr) == DR_OK) {
+        const enum dr_code ignored = dr_queue_set_policy_fact(q, "legal_compared", now, nullptr);
         (void)ignored; /* a plan may have only the right to read */
     }
     return DR_OK;
@@ -316,8 +317,8 @@ enum dr_code legal_compare(struct dr_queue *q, bool is_forced, const char *confi
                            int64_t *version_out, struct dr_err *err)
 {
     struct dr_legal_watch *watch = dr_queue_legal_watch(q);
-    struct dr_legal_versions before = {0};
-    struct dr_legal_versions after = {0};
+    struct dr_legal_versions before = {};
+    struct dr_legal_versions after = {};
     struct copy_location s = {dr_repository_folder(dr_queue_data_dir(q)), "", true,
                               .confirmed = confirmed};
     enum dr_code rc = dr_queue_legal_versions(q, &before, err);
@@ -343,7 +344,7 @@ enum dr_code legal_compare(struct dr_queue *q, bool is_forced, const char *confi
 /* `path` is what the repository borrows. */
 static struct dr_repository repository_at(const char *location, char path[DR_REPOSITORY_PATH_BYTES])
 {
-    if (dr_remote_parse_url(location, path, NULL) == DR_OK) {
+    if (dr_remote_parse_url(location, path, nullptr) == DR_OK) {
         return bucket_repository(path);
     }
     (void)snprintf(path, DR_REPOSITORY_PATH_BYTES, "%s/archive/legal-holds", location);
@@ -365,8 +366,9 @@ bool dr_legal_hold_has_copies(const char *location)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
     struct copy_location s = {repository_at(location, path), .installation = ""};
-    const bool has = s.repository.ops->list(&s.repository, FOLDER, take_entry, &s, NULL) == DR_OK &&
-                     s.sizes.count > 0;
+    const bool has =
+        s.repository.ops->list(&s.repository, FOLDER, take_entry, &s, nullptr) == DR_OK &&
+        s.sizes.count > 0;
     dr_set_fini(&s.sizes);
     return has;
 }

@@ -30,13 +30,13 @@ static enum dr_code list_active(struct dr_queue *q, json_t **out, struct dr_err 
 {
     *out = json_array();
     DR_TRY(legal_each_part(q, take_active, out, err));
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static const struct dr_legal_hold *find_hold(struct dr_store *store, const json_t *active)
 {
     const struct dr_legal_hold *hold = dr_store_legal_holds(store)->first;
-    while (hold != NULL && !dr_json_has_text(active, "name", hold->name)) {
+    while (hold != nullptr && !dr_json_has_text(active, "name", hold->name)) {
         hold = hold->next;
     }
     return hold;
@@ -138,20 +138,20 @@ static enum dr_code check_hold(struct check *c, const struct dr_legal_hold *hold
 /* A hold that was released meanwhile is no longer listed. */
 static enum dr_code check_holds(struct check *c, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *active = NULL;
+    DR_AUTO(json) json_t *active = nullptr;
     DR_TRY(list_active(c->queue, &active, err));
     DR_JSON_EACH (one, active) {
         const struct dr_legal_hold *hold = find_hold(c->store, one);
         c->name = dr_json_get_text(one, "name");
         c->tag = dr_json_get_text(one, "mark");
-        DR_TRY(hold == NULL ? DR_OK : check_hold(c, hold, err));
+        DR_TRY(hold == nullptr ? DR_OK : check_hold(c, hold, err));
     }
     return DR_OK;
 }
 
 static bool is_checked(const struct dr_lease *l, struct dr_store *store)
 {
-    return !l->is_undo && store != NULL && dr_legal_has_holds(dr_store_legal_holds(store));
+    return !l->is_undo && store != nullptr && dr_legal_has_holds(dr_store_legal_holds(store));
 }
 
 enum dr_code dr_legal_count_before(struct dr_queue *q, const struct dr_lease *l,
@@ -199,7 +199,7 @@ struct connection {
 static enum dr_code connect_to(struct dr_queue *q, const char *url, struct connection *c,
                                struct dr_err *err)
 {
-    if (c->url == NULL || strcmp(c->url, url) != 0) {
+    if (c->url == nullptr || strcmp(c->url, url) != 0) {
         dr_store_close(c->store);
         *c = (struct connection){.url = url};
         if (dr_named_check(url, &c->failure) == DR_OK &&
@@ -234,32 +234,32 @@ static uint64_t rebase(const struct dr_legal_hold *hold, const struct dr_legal_c
 
 static void recount(struct dr_queue *q, struct connection *c, const json_t *active, json_t **state)
 {
-    struct dr_err why = {0};
-    struct dr_legal_count count = {0};
+    struct dr_err why = {};
+    struct dr_legal_count count = {};
     char when[WHEN_BYTES];
     const dr_wall_ms age_ms = dr_queue_now(q) - dr_json_get_integer(*state, "tried_ms");
     if (age_ms >= 0 && age_ms < dr_json_get_integer(*state, "rest_ms")) {
         return;
     }
     enum dr_code rc = connect_to(q, dr_json_get_text(active, "store"), c, &why);
-    const struct dr_legal_hold *hold = rc == DR_OK ? find_hold(c->store, active) : NULL;
+    const struct dr_legal_hold *hold = rc == DR_OK ? find_hold(c->store, active) : nullptr;
     /* Version 0.3 counted in other ways, so the first recount sets the size of its holds. */
-    const bool is_comparable = hold != NULL && hold->is_exact;
+    const bool is_comparable = hold != nullptr && hold->is_exact;
     uint64_t most = dr_json_get_count(*state, "most");
-    if (most == 0 && is_comparable && json_object_get(*state, "gap_id") == NULL) {
+    if (most == 0 && is_comparable && json_object_get(*state, "gap_id") == nullptr) {
         most = dr_json_get_count(active, "items");
     }
     const dr_mono_ms begin = dr_mono_now();
     if (rc == DR_OK) {
-        rc = hold == NULL ? dr_fail(&why, DR_STALE, "the holds have just changed")
-                          : count_hold(c->store, hold, most, &count, &why);
+        rc = hold == nullptr ? dr_fail(&why, DR_STALE, "the holds have just changed")
+                             : count_hold(c->store, hold, most, &count, &why);
     }
     const json_int_t took_ms = (json_int_t)(dr_mono_now() - begin);
     dr_json_put(state, "tried_ms", json_integer(dr_queue_now(q)));
     dr_json_put(state, "rest_ms", json_integer(took_ms < SLOW_MS ? 0 : took_ms * REST_FACTOR));
     if (rc != DR_OK) {
         json_t *reason = json_string(why.msg);
-        dr_json_put(state, "reason", reason != NULL ? reason : json_string(dr_code_text(rc)));
+        dr_json_put(state, "reason", reason != nullptr ? reason : json_string(dr_code_text(rc)));
         return;
     }
     (void)json_object_del(*state, "reason");
@@ -272,9 +272,9 @@ static void recount(struct dr_queue *q, struct connection *c, const json_t *acti
 enum dr_code dr_legal_recount(struct dr_queue *q, bool asks_stores, json_t **out,
                               struct dr_err *err)
 {
-    struct connection c = {0};
-    DR_AUTO(json) json_t *active = NULL;
-    DR_AUTO(json) json_t *saved = NULL;
+    struct connection c = {};
+    DR_AUTO(json) json_t *active = nullptr;
+    DR_AUTO(json) json_t *saved = nullptr;
     *out = json_object();
     DR_TRY(list_active(q, &active, err));
     if (json_array_size(active) > 0) {
@@ -292,10 +292,10 @@ enum dr_code dr_legal_recount(struct dr_queue *q, bool asks_stores, json_t **out
         dr_json_put(out, dr_json_get_text(one, "mark"), state);
     }
     DR_AUTO(free)
-    char *text = asks_stores && json_object_size(*out) > 0 ? dr_json_text(*out) : NULL;
-    if (text != NULL && dr_queue_save_document(q, DR_DOCUMENT_LEGAL_HOLDS, text, err) != DR_OK) {
+    char *text = asks_stores && json_object_size(*out) > 0 ? dr_json_text(*out) : nullptr;
+    if (text != nullptr && dr_queue_save_document(q, DR_DOCUMENT_LEGAL_HOLDS, text, err) != DR_OK) {
         dr_err_clear(err); /* a full disk must not hide the report */
     }
     dr_store_close(c.store);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }

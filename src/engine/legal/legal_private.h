@@ -28,7 +28,7 @@ DR_MUST enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const c
 
 static inline void dr_auto_holds(struct dr_legal_holds *holds)
 {
-    dr_legal_holds_read(holds, NULL);
+    dr_legal_holds_read(holds, nullptr);
 }
 
 /* Compares the state with the copies of its holds, unless this process has done so for the state as

@@ -17,11 +17,11 @@
 
 enum dr_code dr_legal_hold_guard_session(const struct dr_session *s, struct dr_err *err)
 {
-    if (s->store == NULL || (s->runner != NULL && s->runner->obeys_legal_holds)) {
+    if (s->store == nullptr || (s->runner != nullptr && s->runner->obeys_legal_holds)) {
         return DR_OK;
     }
     const struct dr_legal_hold *first = dr_store_legal_holds(s->store)->first;
-    if (s->runner != NULL && first != NULL) {
+    if (s->runner != nullptr && first != nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "legal hold %s is on this store, and this kind of operation cannot leave "
                        "held items out",
@@ -33,7 +33,7 @@ enum dr_code dr_legal_hold_guard_session(const struct dr_session *s, struct dr_e
 static enum dr_code guard_commands(const struct dr_plan *p, struct dr_store *store,
                                    struct dr_err *err)
 {
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step step;
     bool has_step = true;
     dr_plan_begin(p, &it);
@@ -42,7 +42,7 @@ static enum dr_code guard_commands(const struct dr_plan *p, struct dr_store *sto
         rc = dr_plan_next(it, &step, &has_step, err);
         if (rc == DR_OK && has_step && step.kind == DR_STEP_COMMAND &&
             !dr_plan_is_reclaim_command(step.query) && !dr_plan_is_tier_command(step.query) &&
-            dr_runner_find(p->request->store_url, step.query) == NULL) {
+            dr_runner_find(p->request->store_url, step.query) == nullptr) {
             rc = dr_store_guard_legal_commands(store, step.query, err);
         }
     }
@@ -52,22 +52,23 @@ static enum dr_code guard_commands(const struct dr_plan *p, struct dr_store *sto
 
 enum dr_code dr_legal_hold_plan(struct dr_plan *p, struct dr_store *store, struct dr_err *err)
 {
-    const struct dr_legal_hold *first = store == NULL ? NULL : dr_store_legal_holds(store)->first;
-    struct dr_str names = {0};
-    if (first == NULL) {
+    const struct dr_legal_hold *first =
+        store == nullptr ? nullptr : dr_store_legal_holds(store)->first;
+    struct dr_str names = {};
+    if (first == nullptr) {
         return DR_OK;
     }
     p->legal_holds = json_array();
-    for (const struct dr_legal_hold *hold = first; hold != NULL; hold = hold->next) {
+    for (const struct dr_legal_hold *hold = first; hold != nullptr; hold = hold->next) {
         const size_t bytes = strcspn(hold->name, "/");
-        if (hold->next == NULL || strncmp(hold->name, hold->next->name, bytes + 1) != 0) {
+        if (hold->next == nullptr || strncmp(hold->name, hold->next->name, bytes + 1) != 0) {
             dr_str_addf(&names, "%s%.*s", names.len > 0 ? ", " : "", (int)bytes, hold->name);
         }
         dr_json_push(&p->legal_holds,
                      json_pack("{s:s, s:s}", "name", hold->name, "added_at", hold->added_at));
     }
     for (uint32_t i = 0; i < p->part_count; i++) {
-        p->held += p->part[i]->surveyed != NULL ? p->part[i]->surveyed->rows_held : 0;
+        p->held += p->part[i]->surveyed != nullptr ? p->part[i]->surveyed->rows_held : 0;
     }
     const char *text = dr_plan_take_text(p, &names);
     if (p->held > 0) {
@@ -78,15 +79,15 @@ enum dr_code dr_legal_hold_plan(struct dr_plan *p, struct dr_store *store, struc
     } else {
         dr_plan_add_scope(p, "legal holds", "%s; what they hold stays", text);
     }
-    return p->has_failed || p->legal_holds == NULL ? dr_fail_text(err)
-                                                   : guard_commands(p, store, err);
+    return p->has_failed || p->legal_holds == nullptr ? dr_fail_text(err)
+                                                      : guard_commands(p, store, err);
 }
 
 enum dr_code dr_legal_hold_count_left(struct dr_queue *q, int64_t op_id, uint64_t *out,
                                       struct dr_err *err)
 {
-    struct dr_op op = {0};
-    DR_AUTO(json) json_t *summary = NULL;
+    struct dr_op op = {};
+    DR_AUTO(json) json_t *summary = nullptr;
     DR_TRY(dr_queue_held(q, op_id, out, err));
     DR_TRY(dr_queue_op(q, op_id, &op, err));
     if (op.status == DR_O_DONE) {
@@ -135,7 +136,7 @@ static bool has_table(const json_t *entries, const char *key, const struct dr_le
     bool is_found = false;
     for (size_t i = 0; !is_found && i < json_array_size(entries); i++) {
         const char *shown = dr_json_get_text(json_array_get(entries, i), key);
-        is_found = shown == NULL || is_named(shown, hold->table) || is_among(shown, hold->kin) ||
+        is_found = shown == nullptr || is_named(shown, hold->table) || is_among(shown, hold->kin) ||
                    is_among(shown, hold->archive_names);
     }
     return is_found;
@@ -143,11 +144,11 @@ static bool has_table(const json_t *entries, const char *key, const struct dr_le
 
 static bool has_database(const json_t *parts, const char *database)
 {
-    bool is_found = database == NULL || json_array_size(parts) == 0;
+    bool is_found = database == nullptr || json_array_size(parts) == 0;
     for (size_t i = 0; !is_found && i < json_array_size(parts); i++) {
         const char *shown = dr_json_get_text(json_array_get(parts, i), "collection");
-        is_found = shown == NULL || (strncasecmp(shown, database, strlen(database)) == 0 &&
-                                     shown[strlen(database)] == '.');
+        is_found = shown == nullptr || (strncasecmp(shown, database, strlen(database)) == 0 &&
+                                        shown[strlen(database)] == '.');
     }
     return is_found;
 }
@@ -160,7 +161,7 @@ static bool may_contain(const json_t *summary, const struct dr_legal_hold *hold)
     if (was_obeyed(hold, summary)) {
         return false;
     }
-    if (hold->table == NULL) {
+    if (hold->table == nullptr) {
         return has_database(parts, hold->database);
     }
     return json_array_size(parts) + json_array_size(tree) == 0 ||
@@ -183,9 +184,9 @@ static void note_tables(const json_t *entries, const char *key, struct dr_set *t
 static enum dr_code note_archive(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct archives *a = arg;
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     if (!legal_is_same_kind(a->url, op->store_url) ||
-        dr_job_read_summary(a->queue, op->id, &summary, NULL) != DR_OK) {
+        dr_job_read_summary(a->queue, op->id, &summary, nullptr) != DR_OK) {
         return DR_OK;
     }
     note_tables(json_object_get(summary, "parts"), "collection", a->tables);
@@ -202,10 +203,10 @@ enum dr_code legal_list_archived(struct dr_queue *q, const char *url, struct dr_
 enum dr_code dr_legal_hold_guard_archive_except(struct dr_queue *q, const struct dr_op *op,
                                                 const json_t *ignored, struct dr_err *err)
 {
-    struct dr_undo_facts facts = {0};
-    DR_AUTO(holds) struct dr_legal_holds holds = {0};
-    DR_AUTO(json) json_t *summary = NULL;
-    DR_AUTO(json) json_t *awaited = NULL; /* the holds that have kept items from its rollback */
+    struct dr_undo_facts facts = {};
+    DR_AUTO(holds) struct dr_legal_holds holds = {};
+    DR_AUTO(json) json_t *summary = nullptr;
+    DR_AUTO(json) json_t *awaited = nullptr; /* the holds that have kept items from its rollback */
     int64_t version = 0;
     if (op->is_archive_expired || op->is_irreversible || op->source_op != 0) {
         return DR_OK;
@@ -217,16 +218,16 @@ enum dr_code dr_legal_hold_guard_archive_except(struct dr_queue *q, const struct
     DR_TRY(dr_queue_undo_facts(q, op->id, &facts, err));
     json_decref(facts.fit);
     DR_TRY(legal_holds_on(q, op->store_url, facts.store.database, &holds, err));
-    if (holds.first != NULL && dr_job_read_summary(q, op->id, &summary, NULL) != DR_OK) {
-        summary = NULL;
+    if (holds.first != nullptr && dr_job_read_summary(q, op->id, &summary, nullptr) != DR_OK) {
+        summary = nullptr;
     }
-    DR_TRY(holds.first == NULL ? DR_OK : dr_conflicts_read_held(q, op, &awaited, err));
-    for (const struct dr_legal_hold *hold = holds.first; hold != NULL; hold = hold->next) {
+    DR_TRY(holds.first == nullptr ? DR_OK : dr_conflicts_read_held(q, op, &awaited, err));
+    for (const struct dr_legal_hold *hold = holds.first; hold != nullptr; hold = hold->next) {
         const size_t name_bytes = strcspn(hold->name, "/");
-        if (json_object_getn(ignored, hold->name, name_bytes) != NULL) {
+        if (json_object_getn(ignored, hold->name, name_bytes) != nullptr) {
             continue;
         }
-        const bool is_awaited = json_object_getn(awaited, hold->name, name_bytes) != NULL;
+        const bool is_awaited = json_object_getn(awaited, hold->name, name_bytes) != nullptr;
         if (is_awaited || may_contain(summary, hold)) {
             return dr_fail(
                 err, DR_REFUSED,
@@ -241,20 +242,20 @@ enum dr_code dr_legal_hold_guard_archive_except(struct dr_queue *q, const struct
 enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op *op,
                                          struct dr_err *err)
 {
-    return dr_legal_hold_guard_archive_except(q, op, NULL, err);
+    return dr_legal_hold_guard_archive_except(q, op, nullptr, err);
 }
 
 enum dr_code dr_legal_hold_guard_copy(struct dr_queue *q, const struct dr_legal_copy *copy,
                                       struct dr_err *err)
 {
-    DR_AUTO(holds) struct dr_legal_holds holds = {0};
+    DR_AUTO(holds) struct dr_legal_holds holds = {};
     DR_AUTO(json)
     json_t *summary =
         json_pack("{s:[{s:o}], s:O*}", "parts", "collection",
                   json_sprintf("%s.%s", copy->schema, copy->table), "legal_holds", copy->obeyed);
     DR_TRY(dr_legal_hold_compare(q, err));
     DR_TRY(legal_holds_on(q, copy->url, copy->database, &holds, err));
-    for (const struct dr_legal_hold *hold = holds.first; hold != NULL; hold = hold->next) {
+    for (const struct dr_legal_hold *hold = holds.first; hold != nullptr; hold = hold->next) {
         if (may_contain(summary, hold)) {
             return dr_fail(err, DR_REFUSED, "the rows of %s may be under legal hold %s",
                            copy->table, hold->name);

@@ -44,7 +44,7 @@ static json_t *written_part(const json_t *selection)
     json_t *part = json_object();
     for (size_t i = 0; i < SELECTING_COUNT; i++) {
         json_t *value = json_object_get(selection, selecting[i].name);
-        if (value != NULL) {
+        if (value != nullptr) {
             dr_json_put(&part, selecting[i].name, json_incref(value));
         }
     }
@@ -56,22 +56,23 @@ static json_t *describe(const json_t *selection)
     enum { KEYS_SHOWN_MAX = 5 };
     const char *database = dr_json_get_text(selection, "database");
     const char *table = dr_json_get_text(selection, "table");
-    DR_AUTO(str) struct dr_str text = {0};
-    dr_str_addf(&text, "%s%s%s", database != NULL ? database : "",
-                database != NULL && table != NULL ? "." : "", table != NULL ? table : "");
+    DR_AUTO(str) struct dr_str text = {};
+    dr_str_addf(&text, "%s%s%s", database != nullptr ? database : "",
+                database != nullptr && table != nullptr ? "." : "", table != nullptr ? table : "");
     const size_t location_bytes = text.len;
     for (size_t i = 2; i < SELECTING_COUNT; i++) {
         const json_t *value = json_object_get(selection, selecting[i].name);
         DR_AUTO(free)
-        char *json = value == NULL || json_is_string(value) ? NULL : dr_json_text_in_order(value);
+        char *json =
+            value == nullptr || json_is_string(value) ? nullptr : dr_json_text_in_order(value);
         if (json_is_true(value)) {
             dr_str_add(&text, ", with children");
         } else if (json_array_size(value) > KEYS_SHOWN_MAX) {
             dr_str_addf(&text, " %s: %zu", selecting[i].name, json_array_size(value));
-        } else if (value != NULL) {
+        } else if (value != nullptr) {
             dr_str_addf(&text, " %s %s", selecting[i].name,
                         json_is_string(value) ? json_string_value(value)
-                        : json != NULL        ? json
+                        : json != nullptr     ? json
                                               : "?");
         }
     }
@@ -85,7 +86,8 @@ static void take_record(void *arg, const struct dr_legal_row *row)
     char released[WHEN_BYTES];
     const bool is_active = row->released_at == 0;
     const json_t *list = *(json_t **)arg;
-    const char *end = is_active ? NULL : dr_wall_text(row->released_at, released, sizeof released);
+    const char *end =
+        is_active ? nullptr : dr_wall_text(row->released_at, released, sizeof released);
     for (size_t i = 0; legal_is_person(row) && i < json_array_size(list); i++) {
         const json_t *first = json_array_get(list, i); /* a later row only extends it */
         if (dr_json_has_text(first, "name", row->name) &&
@@ -95,24 +97,24 @@ static void take_record(void *arg, const struct dr_legal_row *row)
             return;
         }
     }
-    DR_AUTO(json) json_t *selection = json_loads(row->selection, 0, NULL);
+    DR_AUTO(json) json_t *selection = json_loads(row->selection, 0, nullptr);
     dr_json_push(
         arg, json_pack("{s:s, s:b, s:s, s:o, s:o, s:s, s:I, s:s, s:s, s:s?, s:s?, s:s?}", "name",
                        row->name, "active", is_active, "store", row->store_url, "selection",
                        written_part(selection), "selection_text",
-                       selection == NULL      ? json_string("(damaged)")
+                       selection == nullptr   ? json_string("(damaged)")
                        : legal_is_person(row) ? json_string(person_text)
                                               : describe(selection),
                        "reason", row->reason, "items", (json_int_t)row->items, "added_by",
                        row->added_by, "added_at", dr_wall_text(row->added_at, added, sizeof added),
-                       "released_by", is_active ? NULL : row->released_by, "released_at", end,
-                       "release_reason", row->release_reason[0] ? row->release_reason : NULL));
+                       "released_by", is_active ? nullptr : row->released_by, "released_at", end,
+                       "release_reason", row->release_reason[0] ? row->release_reason : nullptr));
 }
 
 /* Holds can be listed, stored and released while their copies are out of reach. */
 static void try_compare(struct dr_queue *q)
 {
-    const enum dr_code ignored = dr_legal_hold_version(q, &(int64_t){0}, NULL);
+    const enum dr_code ignored = dr_legal_hold_version(q, &(int64_t){}, nullptr);
     (void)ignored;
 }
 
@@ -124,29 +126,29 @@ enum dr_code dr_legal_hold_list(struct dr_queue *q, bool with_released, json_t *
     enum dr_code rc = dr_queue_legal_holds(q, with_released, take_record, out, err);
     if (rc != DR_OK) {
         json_decref(*out);
-        *out = NULL;
+        *out = nullptr;
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && *out == nullptr ? dr_fail_text(err) : rc;
 }
 
 /* The newest record of that name. */
 static enum dr_code find_record(struct dr_queue *q, const char *name, json_t **out,
                                 struct dr_err *err)
 {
-    DR_AUTO(json) json_t *list = NULL;
-    *out = NULL;
+    DR_AUTO(json) json_t *list = nullptr;
+    *out = nullptr;
     DR_TRY(dr_legal_hold_list(q, true, &list, err));
-    for (size_t i = json_array_size(list); *out == NULL && i-- > 0;) {
+    for (size_t i = json_array_size(list); *out == nullptr && i-- > 0;) {
         json_t *record = json_array_get(list, i);
-        *out = strcmp(dr_json_get_text(record, "name"), name) == 0 ? json_incref(record) : NULL;
+        *out = strcmp(dr_json_get_text(record, "name"), name) == 0 ? json_incref(record) : nullptr;
     }
-    return *out == NULL ? dr_fail(err, DR_NOT_FOUND, "no legal hold %s", name) : DR_OK;
+    return *out == nullptr ? dr_fail(err, DR_NOT_FOUND, "no legal hold %s", name) : DR_OK;
 }
 
 static enum dr_code check_reason(const char *reason, struct dr_err *err)
 {
     DR_AUTO(json) json_t *text = json_string(reason);
-    const bool is_good = text != NULL && reason[strspn(reason, " \t\r\n")] != '\0' &&
+    const bool is_good = text != nullptr && reason[strspn(reason, " \t\r\n")] != '\0' &&
                          strlen(reason) <= REASON_BYTES_MAX;
     return is_good ? DR_OK
                    : dr_fail(err, DR_INPUT, "reason: expected a text of 1 to %d bytes in UTF-8",
@@ -157,12 +159,12 @@ enum dr_code dr_legal_hold_release(struct dr_queue *q, const char *name, const c
                                    const char *by, json_t **out, struct dr_err *err)
 {
     const struct dr_legal_row row = {
-        .name = name, .released_by = by, .release_reason = reason != NULL ? reason : ""};
+        .name = name, .released_by = by, .release_reason = reason != nullptr ? reason : ""};
     DR_AUTO(free)
-    char *line = dr_asprintf("released legal hold %s%s%s", name, reason != NULL ? ": " : "",
+    char *line = dr_asprintf("released legal hold %s%s%s", name, reason != nullptr ? ": " : "",
                              row.release_reason);
-    *out = NULL;
-    if (reason != NULL) {
+    *out = nullptr;
+    if (reason != nullptr) {
         DR_TRY(check_reason(reason, err));
     }
     try_compare(q);
@@ -190,13 +192,13 @@ static json_t *sorted_names(const json_t *value)
 {
     const size_t count = json_is_string(value) ? 1 : json_array_size(value);
     if (count == 0 || count > NAMES_MAX) {
-        return NULL;
+        return nullptr;
     }
     DR_AUTO(free) const char **name = dr_calloc(count, sizeof *name);
     for (size_t i = 0; i < count; i++) {
         name[i] = json_string_value(json_is_string(value) ? value : json_array_get(value, i));
-        if (name[i] == NULL || name[i][0] == '\0') {
-            return NULL;
+        if (name[i] == nullptr || name[i][0] == '\0') {
+            return nullptr;
         }
     }
     json_t *list = json_array();
@@ -210,14 +212,14 @@ static json_t *sorted_names(const json_t *value)
 static enum dr_code read_selection(struct dr_jr *jr, json_t *selection, struct dr_err *err)
 {
     for (size_t i = 0; i < SELECTING_COUNT; i++) {
-        const json_t *value = NULL;
+        const json_t *value = nullptr;
         if (!dr_jr_any(jr, selecting[i].name, false, &value) ||
             (selecting[i].type == JSON_TRUE && json_is_false(value))) {
             continue;
         }
         const json_type type = selecting[i].type;
         json_t *own = type == JSON_ARRAY ? sorted_names(value) : json_deep_copy(value);
-        if (own == NULL || json_typeof(own) != type ||
+        if (own == nullptr || json_typeof(own) != type ||
             (type == JSON_STRING && json_string_length(own) == 0)) {
             json_decref(own);
             return type == JSON_ARRAY
@@ -238,10 +240,10 @@ static enum dr_code rename_key(json_t *request, const char *other, const char *k
                                struct dr_err *err)
 {
     json_t *value = json_object_get(request, other);
-    if (value == NULL) {
+    if (value == nullptr) {
         return DR_OK;
     }
-    if (json_object_get(request, key) != NULL) {
+    if (json_object_get(request, key) != nullptr) {
         return dr_fail(err, DR_INPUT, "‹%s› and ‹%s› are the same; give one of them", other, key);
     }
     DR_TRY(dr_json_set(request, key, json_incref(value), err));
@@ -253,8 +255,8 @@ static enum dr_code read_query(json_t *request, struct dr_err *err)
 {
     const json_t *given = json_object_get(request, "filter");
     const struct dr_store_holds *rules = legal_rules(dr_json_get_text(request, "store"));
-    json_t *query = NULL;
-    if (given == NULL || rules->read_filter == NULL) {
+    json_t *query = nullptr;
+    if (given == nullptr || rules->read_filter == nullptr) {
         return DR_OK;
     }
     DR_TRY(rules->read_filter(given, dr_json_get_text(request, "table"), &query, err));
@@ -283,32 +285,32 @@ static enum dr_code read_request(struct addition *a, struct dr_err *err)
     }
     const size_t bytes = strspn(a->row.name, letters);
     if (bytes == 0 || bytes > NAME_BYTES_MAX || a->row.name[bytes] != '\0' ||
-        strchr("-.", a->row.name[0]) != NULL) {
+        strchr("-.", a->row.name[0]) != nullptr) {
         return dr_fail(err, DR_INPUT,
                        "name: expected 1 to %d letters, digits, \"-\", \"_\" or \".\", such as "
                        "case-2024-17",
                        NAME_BYTES_MAX);
     }
     DR_TRY(check_reason(a->row.reason, err));
-    return a->person != NULL ? dr_jr_finish(&jr) : read_selection(&jr, a->selection, err);
+    return a->person != nullptr ? dr_jr_finish(&jr) : read_selection(&jr, a->selection, err);
 }
 
 static enum dr_code examine_store(struct dr_queue *q, struct dr_store *store, struct addition *a,
                                   struct dr_err *err)
 {
-    DR_AUTO(set) struct dr_set archived = {0};
-    if (json_object_get(a->selection, "table") != NULL) {
+    DR_AUTO(set) struct dr_set archived = {};
+    if (json_object_get(a->selection, "table") != nullptr) {
         DR_TRY(legal_list_archived(q, a->url, &archived, err));
     }
     DR_TRY(dr_store_examine_legal(store, a->selection, &archived, &a->count, err));
-    DR_TRY(dr_store_identify(store, NULL, &a->identity, err));
+    DR_TRY(dr_store_identify(store, nullptr, &a->identity, err));
     dr_identity_drop_changing(a->identity.database); /* an older release would take it for an id */
     return DR_OK;
 }
 
 static enum dr_code examine(struct dr_queue *q, struct addition *a, struct dr_err *err)
 {
-    struct dr_store *store = NULL;
+    struct dr_store *store = nullptr;
     DR_TRY(dr_store_open(a->url, &store, err));
     const enum dr_code rc = examine_store(q, store, a, err);
     dr_store_close(store);
@@ -322,7 +324,7 @@ static void take_earlier(void *arg, const struct dr_legal_row *row)
 {
     struct addition *a = arg;
     if (strcmp(row->name, a->row.name) == 0) {
-        dr_json_push(&a->earlier, json_loads(row->selection, 0, NULL));
+        dr_json_push(&a->earlier, json_loads(row->selection, 0, nullptr));
     }
 }
 
@@ -334,7 +336,7 @@ static enum dr_code add_part(struct dr_queue *q, struct addition *a, const char 
     json_int_t number = (json_int_t)json_array_size(parts) + 1;
     struct addition p = {.url = url};
     (void)dr_url_redact(url, p.shown_url, sizeof p.shown_url);
-    if (json_object_get(asked, "keys") != NULL) {
+    if (json_object_get(asked, "keys") != nullptr) {
         DR_TRY(dr_json_set(asked, "keys", sorted_names(json_object_get(asked, "keys")), err));
     }
     for (size_t i = 0; i < json_array_size(a->earlier); i++) {
@@ -350,7 +352,7 @@ static enum dr_code add_part(struct dr_queue *q, struct addition *a, const char 
     }
     DR_AUTO(json) json_t *selection = json_copy(asked), *ignored = json_array();
     p.selection = selection;
-    p.count.warnings = json_object_get(asked, "own") != NULL ? ignored : a->count.warnings;
+    p.count.warnings = json_object_get(asked, "own") != nullptr ? ignored : a->count.warnings;
     DR_TRY(examine(q, &p, err));
     a->count.items += p.count.items;
     DR_AUTO(free) char *text = dr_json_text_in_order(selection);
@@ -382,10 +384,10 @@ static enum dr_code add_place(struct dr_queue *q, struct addition *a, json_t *pl
 /* All parts go into one row, so they are stored, copied and released together. */
 static enum dr_code examine_person(struct dr_queue *q, struct addition *a, struct dr_err *err)
 {
-    DR_AUTO(subject_map) struct dr_subject_map *map = NULL;
-    DR_AUTO(json) json_t *people = NULL, *found = NULL;
+    DR_AUTO(subject_map) struct dr_subject_map *map = nullptr;
+    DR_AUTO(json) json_t *people = nullptr, *found = nullptr;
     DR_TRY(dr_subject_map_load(a->map, &map, err));
-    DR_TRY(dr_subject_people_read(map, a->person, NULL, &people, err));
+    DR_TRY(dr_subject_people_read(map, a->person, nullptr, &people, err));
     if (json_array_size(people) != 1) {
         return dr_fail(err, DR_INPUT, "a hold names one person; give each identity once");
     }
@@ -404,7 +406,7 @@ static enum dr_code examine_person(struct dr_queue *q, struct addition *a, struc
     a->row.identity = "";
     (void)json_array_extend(a->count.warnings, json_object_get(found, "warnings"));
     /* A link stays, since it may lead to another release of the application later. */
-    DR_AUTO(free) char *path = a->map != NULL ? dr_path_absolute(a->map) : NULL;
+    DR_AUTO(free) char *path = a->map != nullptr ? dr_path_absolute(a->map) : nullptr;
     (void)json_object_update_new(a->selection,
                                  json_pack("{s:O, s:o*, s:[], s:[]}", "people", people, "map",
                                            json_string(path), "parts", "indirect"));
@@ -418,11 +420,11 @@ static enum dr_code examine_person(struct dr_queue *q, struct addition *a, struc
 /* After DR_EXISTS: DR_OK if the active hold is this very one. */
 static enum dr_code check_repeat(struct dr_queue *q, const struct addition *a, struct dr_err *err)
 {
-    DR_AUTO(holds) struct dr_legal_holds holds = {0};
+    DR_AUTO(holds) struct dr_legal_holds holds = {};
     DR_AUTO(json) json_t *own = written_part(a->selection);
     bool is_same = false;
     enum dr_code rc = legal_holds_on(q, a->url, a->row.identity, &holds, err);
-    for (const struct dr_legal_hold *hold = holds.first; !is_same && hold != NULL;
+    for (const struct dr_legal_hold *hold = holds.first; !is_same && hold != nullptr;
          hold = hold->next) {
         DR_AUTO(json) json_t *stored = dr_legal_hold_json(hold);
         DR_AUTO(json) json_t *other = written_part(stored);
@@ -441,16 +443,17 @@ static enum dr_code keep(struct dr_queue *q, struct addition *a, struct dr_err *
 {
     DR_AUTO(free) char *selection = dr_json_text_in_order(a->selection);
     DR_AUTO(json)
-    json_t *shown = a->person != NULL ? json_string(person_text) : describe(a->selection);
+    json_t *shown = a->person != nullptr ? json_string(person_text) : describe(a->selection);
     DR_AUTO(free)
-    char *line = shown == NULL ? NULL
-                               : dr_asprintf("added legal hold %s on %.*s: %s", a->row.name,
-                                             LINE_BYTES, json_string_value(shown), a->row.reason);
+    char *line = shown == nullptr
+                     ? nullptr
+                     : dr_asprintf("added legal hold %s on %.*s: %s", a->row.name, LINE_BYTES,
+                                   json_string_value(shown), a->row.reason);
     a->row.selection = selection;
-    enum dr_code rc = selection == NULL || line == NULL
+    enum dr_code rc = selection == nullptr || line == nullptr
                           ? dr_fail_text(err)
                           : dr_queue_add_legal_hold(q, &a->row, line, err);
-    return rc == DR_EXISTS && a->person == NULL ? check_repeat(q, a, err) : rc;
+    return rc == DR_EXISTS && a->person == nullptr ? check_repeat(q, a, err) : rc;
 }
 
 /* A step reads the holds after it was leased, and is given back before its next batch if they have
@@ -460,7 +463,7 @@ static enum dr_code await_batches(struct dr_queue *q, const struct addition *a, 
 {
     const dr_mono_ms until = dr_mono_now() + WAIT_MS_MAX;
     char holder[DR_NAME_BYTES];
-    DR_AUTO(json) json_t *steps = NULL;
+    DR_AUTO(json) json_t *steps = nullptr;
     if (!dr_queue_is_shared(q) && !dr_queue_is_owned(q, holder, sizeof holder)) {
         return DR_OK; /* any leases are those of a process that has died */
     }
@@ -469,13 +472,14 @@ static enum dr_code await_batches(struct dr_queue *q, const struct addition *a, 
         const json_t *step = json_array_get(steps, i);
         const char *url = dr_json_get_text(step, "store");
         bool is_busy = false;
-        if (a->person != NULL || dr_url_engine(url) == NULL || legal_is_same_kind(a->url, url)) {
+        if (a->person != nullptr || dr_url_engine(url) == nullptr ||
+            legal_is_same_kind(a->url, url)) {
             rc = dr_queue_is_still_deleting(q, step, &is_busy, err);
         }
         if (!is_busy) {
             i++;
         } else if (dr_mono_now() < until) {
-            (void)dr_wait_ms(POLL_MS, NULL, NULL);
+            (void)dr_wait_ms(POLL_MS, nullptr, nullptr);
         } else {
             rc = dr_fail(err, DR_BUSY, "operation %lld is still in a batch that began without it",
                          dr_json_get_integer(step, "operation"));
@@ -514,9 +518,9 @@ static void dr_auto_addition(struct addition *a)
 static enum dr_code copy_and_confirm(struct dr_queue *q, const struct addition *a, json_t **out,
                                      struct dr_err *err)
 {
-    struct dr_err why = {0};
-    DR_AUTO(json) json_t *record = NULL;
-    const enum dr_code copied = legal_compare(q, true, a->row.name, &(int64_t){0}, &why);
+    struct dr_err why = {};
+    DR_AUTO(json) json_t *record = nullptr;
+    const enum dr_code copied = legal_compare(q, true, a->row.name, &(int64_t){}, &why);
     const bool has_copy = copied == DR_OK;
     if (copied == DR_CORRUPT || copied == DR_UNSUPPORTED) { /* no later attempt would succeed */
         return dr_fail_from(err, copied, &why, "legal hold %s is stored, but has no copy: %s",
@@ -542,7 +546,7 @@ static enum dr_code copy_and_confirm(struct dr_queue *q, const struct addition *
     *out = json_incref(record);
     dr_json_put(out, "warnings", warnings);
     dr_json_put(out, "has_copy", json_boolean(has_copy));
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const char *by,
@@ -554,10 +558,10 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
                          .earlier = json_array(),
                          .count.warnings = json_array(),
                          .row.added_by = by};
-    *out = NULL;
-    DR_TRY(a.request == NULL ? dr_fail_text(err) : read_request(&a, err));
+    *out = nullptr;
+    DR_TRY(a.request == nullptr ? dr_fail_text(err) : read_request(&a, err));
     try_compare(q);
-    DR_TRY((a.person != NULL ? examine_person : examine)(q, &a, err));
+    DR_TRY((a.person != nullptr ? examine_person : examine)(q, &a, err));
     DR_TRY(keep(q, &a, err));
     DR_TRY(await_batches(q, &a, err));
     return copy_and_confirm(q, &a, out, err);
@@ -569,7 +573,7 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
 static void take_person(void *by_name, const struct dr_legal_row *row)
 {
     if (legal_is_person(row)) {
-        json_t *selection = json_loads(row->selection, 0, NULL);
+        json_t *selection = json_loads(row->selection, 0, nullptr);
         dr_json_put(&selection, "reason", json_string(row->reason));
         (void)json_object_set_new(by_name, row->name, selection);
     }
@@ -619,7 +623,7 @@ enum dr_code dr_legal_hold_extend(struct dr_queue *q, const char *url, struct dr
     DR_AUTO(json) json_t *by_name = json_object();
     DR_TRY(dr_queue_legal_holds(q, false, take_person, by_name, err));
     DR_JSON_MEMBERS (name, selection, by_name) {
-        struct dr_err why = {0}; /* its text may name the person */
+        struct dr_err why = {}; /* its text may name the person */
         const enum dr_code rc =
             is_indirect_in(selection, url) ? extend(q, name, selection, warnings, &why) : DR_OK;
         if (rc != DR_OK && rc != DR_EXISTS) { /* another job may have extended it just now */

@@ -26,7 +26,7 @@ static enum dr_code find_wait(struct dr_queue *q, const struct dr_op *op, enum d
     if (*cause_out != DR_CAUSE_RETRY && (*cause_out != DR_CAUSE_NONE || !is_postponed)) {
         return DR_OK;
     }
-    struct dr_step step = {0};
+    struct dr_step step = {};
     enum dr_code rc = find_step(q, op, DR_S_WAITING, DR_S_UNKNOWN, &step, err);
     *code_out = step.last_error_code;
     if (*code_out == DR_BRAKED) { /* a command that asked to wait has not failed */
@@ -73,7 +73,7 @@ enum dr_code dr_cause_add_json(struct dr_queue *q, const struct dr_op *op, json_
 {
     enum dr_cause cause = DR_CAUSE_NONE;
     enum dr_code code = DR_OK;
-    struct dr_step failed = {0};
+    struct dr_step failed = {};
     DR_TRY(find_cause(q, op, &cause, &code, &failed, err));
     /* Notifications and stored reports get it too. */
     const char *error =
@@ -82,6 +82,6 @@ enum dr_code dr_cause_add_json(struct dr_queue *q, const struct dr_op *op, json_
     bad |= set_name(object, "brake", cause == DR_CAUSE_BRAKE ? op->waiting_brake : "");
     bad |= set_name(object, "error_code", code == DR_OK ? "" : dr_code_name(code));
     bad |= json_object_set_new(object, "last_error",
-                               dr_show_text_json(failed.last_error[0] != '\0' ? error : NULL));
+                               dr_show_text_json(failed.last_error[0] != '\0' ? error : nullptr));
     return bad == 0 ? DR_OK : dr_fail_text(err);
 }

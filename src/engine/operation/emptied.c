@@ -16,7 +16,7 @@ struct search {
 static enum dr_code add_emptied(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     const struct search *s = arg;
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     uint64_t late = 0, held = 0;
     if (op->status != DR_O_DONE || op->items_done == 0) {
         return DR_OK;
@@ -26,7 +26,7 @@ static enum dr_code add_emptied(void *arg, const struct dr_op *op, struct dr_err
     }
     DR_TRY(dr_job_read_summary(s->queue, op->id, &summary, err));
     json_t *planned = json_object_get(summary, DR_PLAN_EMPTIED_KEY);
-    if (planned == NULL) {
+    if (planned == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_queue_late(s->queue, op->id, &late, err));
@@ -40,7 +40,7 @@ static enum dr_code add_emptied(void *arg, const struct dr_op *op, struct dr_err
 json_t *dr_emptied_json(struct dr_queue *q, const struct dr_op *op)
 {
     struct search s = {q, json_array()};
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     (void)add_emptied(&s, op, &ignored); /* the plan's warning still says it */
     return s.names;
 }

@@ -141,7 +141,7 @@ static void tell_state(struct telling *t)
 static void tell_daemon(struct telling *t, bool is_resting)
 {
     char name[DR_NAME_BYTES];
-    if (is_resting || dr_queue_owner_of(t->q, t->op->id, name, NULL) != DR_OK) {
+    if (is_resting || dr_queue_owner_of(t->q, t->op->id, name, nullptr) != DR_OK) {
         return;
     }
     if (name[0] != '\0') {
@@ -196,7 +196,7 @@ static void tell_limits(struct telling *t)
     char bytes[TEXT_BYTES];
     if (t->op->waiting[0] != '\0') {
         dr_str_addf(t->out, "It waits: %s\n", t->op->waiting);
-    } else if (dr_show_yielding(t->q, t->op) != NULL) {
+    } else if (dr_show_yielding(t->q, t->op) != nullptr) {
         dr_str_addf(t->out, "It is " DR_SHOW_YIELDING "\n", (long long)t->op->id,
                     t->op->waiting_brake);
     }
@@ -234,13 +234,13 @@ static void tell_limits(struct telling *t)
 /* An unattended run has not shown these hints. A summary that cannot be read has none. */
 static void tell_missing_indexes(struct telling *t)
 {
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
-    if (dr_job_read_summary(t->q, t->op->id, &summary, &(struct dr_err){0}) != DR_OK) {
+    if (dr_job_read_summary(t->q, t->op->id, &summary, &(struct dr_err){}) != DR_OK) {
         return;
     }
     const struct dr_warnings *warnings = dr_plan_stored_warnings(summary, arena);
-    for (const struct dr_warning *w = dr_warnings_first(warnings); w != NULL; w = w->next) {
+    for (const struct dr_warning *w = dr_warnings_first(warnings); w != nullptr; w = w->next) {
         if (w->code == DR_WARN_NEEDS_INDEX || w->code == DR_WARN_CHILD_NEEDS_INDEX) {
             dr_str_addf(t->out, "The plan found a missing index: %s\n", w->text);
         }
@@ -249,9 +249,9 @@ static void tell_missing_indexes(struct telling *t)
 
 static enum dr_code tell_overhead(struct telling *t, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *overhead = NULL;
+    DR_AUTO(json) json_t *overhead = nullptr;
     DR_TRY(dr_queue_batch_overhead(t->q, t->op->id, &overhead, err));
-    if (overhead != NULL) {
+    if (overhead != nullptr) {
         dr_str_addf(t->out, "%s\n", dr_json_get_text(overhead, "message"));
     }
     return DR_OK;
@@ -262,7 +262,7 @@ static void tell_disk(struct telling *t)
 {
     uint64_t bytes = 0;
     char text[TEXT_BYTES];
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     if (dr_disk_free(dr_queue_data_dir(t->q), &bytes, &ignored) == DR_OK &&
         bytes < DISK_LOW_BYTES) {
         dr_str_addf(t->out, "Only %s is free on the disk of %s; free some space there.\n",
@@ -404,13 +404,13 @@ static json_t *explanation_json(struct dr_queue *q, const struct dr_op *op,
 enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json_t **out,
                                 struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
-    *out = NULL;
+    DR_AUTO(str) struct dr_str text = {};
+    *out = nullptr;
     DR_TRY(dr_explain_op(q, op, &text, err));
-    DR_AUTO(json) json_t *overhead = NULL;
+    DR_AUTO(json) json_t *overhead = nullptr;
     DR_TRY(dr_queue_batch_overhead(q, op->id, &overhead, err));
     DR_AUTO(json) json_t *explanation = explanation_json(q, op, &text, overhead);
-    DR_TRY(explanation == NULL ? dr_fail_text(err) : dr_cause_add_json(q, op, explanation, err));
+    DR_TRY(explanation == nullptr ? dr_fail_text(err) : dr_cause_add_json(q, op, explanation, err));
     *out = json_incref(explanation);
     return DR_OK;
 }

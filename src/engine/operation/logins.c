@@ -23,11 +23,13 @@ struct visitor {
 static bool is_url_key(const json_t *job, const char *key, bool *takes_names_out)
 {
     const char *name = dr_json_get_text(job, "kind");
-    const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
-    const struct dr_option *o = kind == NULL || kind->form == NULL ? NULL : kind->form->options;
-    for (; o != NULL && o->name != NULL; o++) {
-        if (o->is_url && o->key != NULL && strcmp(o->key, key) == 0) {
-            *takes_names_out = strstr(o->value, "URL") != NULL || strstr(o->value, "URI") != NULL;
+    const struct dr_kind *kind = name != nullptr ? dr_kinds_find(name) : nullptr;
+    const struct dr_option *o =
+        kind == nullptr || kind->form == nullptr ? nullptr : kind->form->options;
+    for (; o != nullptr && o->name != nullptr; o++) {
+        if (o->is_url && o->key != nullptr && strcmp(o->key, key) == 0) {
+            *takes_names_out =
+                strstr(o->value, "URL") != nullptr || strstr(o->value, "URI") != nullptr;
             return true;
         }
     }
@@ -40,15 +42,15 @@ static bool is_url_key(const json_t *job, const char *key, bool *takes_names_out
 static enum dr_code visit_one(json_t *value, struct visitor *v, struct dr_err *err)
 {
     json_t *url = json_is_object(value) ? json_object_get(value, "url") : value;
-    DR_AUTO(free) char *other = NULL;
+    DR_AUTO(free) char *other = nullptr;
     enum dr_code rc =
         json_is_string(url) ? v->visit(v, json_string_value(url), &other, err) : DR_OK;
-    if (other != NULL && url != value && json_object_get(value, "name") == NULL &&
+    if (other != nullptr && url != value && json_object_get(value, "name") == nullptr &&
         dr_named_is_name(json_string_value(url)) &&
         json_object_set_new(value, "name", json_copy(url)) != 0) {
         rc = dr_fail_text(err);
     }
-    if (other != NULL && json_string_set(url, other) != 0) {
+    if (other != nullptr && json_string_set(url, other) != 0) {
         return dr_fail(err, DR_INPUT, "a store's URL is not valid UTF-8");
     }
     return rc;
@@ -64,14 +66,14 @@ static enum dr_code each_url(const json_t *job, json_t *changed, struct visitor 
         }
         DR_AUTO(json) json_t *value = json_deep_copy(given);
         v->is_node = json_is_array(value);
-        if (value == NULL) {
+        if (value == nullptr) {
             return dr_fail_text(err);
         }
         DR_TRY(visit_one(value, v, err));
         for (size_t i = 0; i < json_array_size(value); i++) {
             DR_TRY(visit_one(json_array_get(value, i), v, err));
         }
-        if (changed != NULL) {
+        if (changed != nullptr) {
             DR_TRY(dr_json_set(changed, key, json_incref(value), err));
         }
     }
@@ -82,7 +84,7 @@ static enum dr_code record_name(const struct visitor *v, const char *url, char *
                                 struct dr_err *err)
 {
     enum dr_code rc = v->takes_names ? dr_named_record(url, out, err) : DR_OK;
-    if (*out != NULL && v->is_node && dr_url_rules(*out)->is_file) {
+    if (*out != nullptr && v->is_node && dr_url_rules(*out)->is_file) {
         (*out)[dr_named_url_bytes(*out)] = '\0'; /* the catalog knows a file by its path */
     }
     return rc;
@@ -105,7 +107,7 @@ static enum dr_code find_password(const struct visitor *v, const char *url, char
                                   struct dr_err *err)
 {
     char hidden[URL_BYTES];
-    return has_password(url, hidden) && (v->text == NULL || strstr(v->text, url) != NULL)
+    return has_password(url, hidden) && (v->text == nullptr || strstr(v->text, url) != nullptr)
                ? DR_EXISTS
                : DR_OK;
 }
@@ -113,13 +115,14 @@ static enum dr_code find_password(const struct visitor *v, const char *url, char
 bool dr_logins_have_password(const json_t *job)
 {
     struct visitor v = {.visit = find_password};
-    return each_url(job, NULL, &v, NULL) != DR_OK;
+    return each_url(job, nullptr, &v, nullptr) != DR_OK;
 }
 
 bool dr_logins_are_in(const json_t *job, const char *text)
 {
     struct visitor v = {.visit = find_password, .text = text};
-    return text != NULL && strstr(text, "://") != NULL && each_url(job, NULL, &v, NULL) != DR_OK;
+    return text != nullptr && strstr(text, "://") != nullptr &&
+           each_url(job, nullptr, &v, nullptr) != DR_OK;
 }
 
 static enum dr_code lend(const struct visitor *v, const char *url, char **out, struct dr_err *err)
@@ -151,5 +154,5 @@ static enum dr_code check(const struct visitor *v, const char *url, char **out, 
 enum dr_code dr_logins_check(const json_t *job, struct dr_err *err)
 {
     struct visitor v = {.visit = check};
-    return each_url(job, NULL, &v, err);
+    return each_url(job, nullptr, &v, err);
 }

@@ -13,7 +13,7 @@ enum { SECRET_BYTES_MIN = 16, SECRET_BYTES_MAX = 4096 };
 
 static enum dr_code read_key_file(const char *path, struct dr_mask_keys *keys, struct dr_err *err)
 {
-    DR_AUTO(free) char *secret = NULL;
+    DR_AUTO(free) char *secret = nullptr;
     size_t bytes = 0;
     enum dr_code rc = dr_file_load(path, SECRET_BYTES_MAX, &secret, &bytes, err);
     while (rc == DR_OK && bytes > 0 && isspace((unsigned char)secret[bytes - 1])) {
@@ -34,14 +34,14 @@ static enum dr_code read_key_file(const char *path, struct dr_mask_keys *keys, s
 static const char *key_file(void)
 {
     const char *path = getenv("DROVER_MASK_KEY_FILE");
-    return path != NULL && path[0] != '\0' ? path : NULL;
+    return path != nullptr && path[0] != '\0' ? path : nullptr;
 }
 
 enum dr_code dr_mask_key_load(struct dr_queue *q, bool may_make, struct dr_mask_keys *keys,
                               struct dr_err *err)
 {
     char secret[DR_HASH_KEY_BYTES];
-    if (key_file() != NULL) {
+    if (key_file() != nullptr) {
         return read_key_file(key_file(), keys, err);
     }
     enum dr_code rc = dr_queue_hash_key(q, may_make, secret, err);
@@ -54,8 +54,8 @@ enum dr_code dr_mask_key_load(struct dr_queue *q, bool may_make, struct dr_mask_
 
 enum dr_code dr_mask_key_check(struct dr_err *err)
 {
-    struct dr_mask_keys keys = {0};
-    const enum dr_code rc = key_file() == NULL ? DR_OK : read_key_file(key_file(), &keys, err);
+    struct dr_mask_keys keys = {};
+    const enum dr_code rc = key_file() == nullptr ? DR_OK : read_key_file(key_file(), &keys, err);
     dr_cipher_key_wipe(&keys.key);
     return rc;
 }

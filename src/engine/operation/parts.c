@@ -20,7 +20,7 @@ const char *dr_part_title(struct dr_queue *q, const struct dr_op *child,
     DR_AUTO(free) struct dr_step *step = dr_calloc(1, sizeof *step);
     uint32_t count = 0;
     const enum dr_code rc = dr_queue_steps(q, child->parent_id, DR_S_COUNT, child->parent_step - 1,
-                                           step, 1, &count, NULL);
+                                           step, 1, &count, nullptr);
     if (rc == DR_OK && count == 1 && step->title[0] != '\0') {
         dr_copy_text(buf, DR_PART_TITLE_BYTES, step->title);
     } else {
@@ -50,7 +50,7 @@ enum dr_code dr_parts_count_left(struct dr_queue *q, const struct dr_op *op,
     if (dr_parts_are_one(op)) {
         return dr_queue_left_by_children(q, op->id, out, err);
     }
-    *out = (struct dr_items_left){0};
+    *out = (struct dr_items_left){};
     DR_TRY(dr_queue_late(q, op->id, &out->late, err));
     return dr_queue_held(q, op->id, &out->held, err);
 }
@@ -83,8 +83,8 @@ json_t *dr_parts_json(struct dr_queue *q, const struct dr_op *op)
 {
     DR_AUTO(json) json_t *list = json_array();
     struct listing l = {.queue = q, .list = list};
-    struct dr_err ignored = {0};
-    return dr_each_child(q, op->id, add_entry, &l, &ignored) == DR_OK ? json_incref(list) : NULL;
+    struct dr_err ignored = {};
+    return dr_each_child(q, op->id, add_entry, &l, &ignored) == DR_OK ? json_incref(list) : nullptr;
 }
 
 static void add_count(uint64_t count, const char *words, struct dr_str *out)
@@ -126,7 +126,7 @@ void dr_parts_print(struct dr_queue *q, const struct dr_op *op, const char *pref
 {
     char count[COUNT_BYTES];
     struct listing l = {.queue = q, .prefix = prefix, .out = out};
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (dr_each_child(q, op->id, add_line, &l, &err) != DR_OK) {
         dr_str_addf(out, "%snot known: %s\n", prefix, err.msg);
     } else if (l.hidden > 0) {

@@ -26,7 +26,7 @@ json_t *dr_question_about(const char *text, const struct dr_op *op)
     json_t *question = dr_question_create(text, op->target);
     const char *dot = strchr(op->target, '.');
     /* The name of a bucket or a host has dots too. */
-    if (dot != NULL && dot[1] != '\0' && dr_is_listed(dr_show_noun(op), "rows documents")) {
+    if (dot != nullptr && dot[1] != '\0' && dr_is_listed(dr_show_noun(op), "rows documents")) {
         dr_json_put(&question, "table", dr_show_text_json(dot + 1));
     }
     if (strcmp(dr_kinds_words(op->kind)->verb, "erase") == 0) { /* its target is "1 person" */
@@ -48,11 +48,12 @@ static const char *name_items(const struct dr_op *op, const json_t *summary, uin
     const json_t *layout = json_object_get(summary, "layout");
     const json_t *lines = json_object_get(layout, op->source_op != 0 ? "tables" : "tree");
     DR_AUTO(json)
-    json_t *sums = dr_plan_sum_by_table(lines != NULL ? lines : json_object_get(summary, "parts"));
+    json_t *sums =
+        dr_plan_sum_by_table(lines != nullptr ? lines : json_object_get(summary, "parts"));
     const char *dot = strchr(op->target, '.');
     const char *noun = dr_nouns_of(op->store_url)->collection;
-    const uint64_t own =
-        dr_json_get_count(sums, op->target) + (dot != NULL ? dr_json_get_count(sums, dot + 1) : 0);
+    const uint64_t own = dr_json_get_count(sums, op->target) +
+                         (dot != nullptr ? dr_json_get_count(sums, dot + 1) : 0);
     const size_t tables = json_object_size(sums);
     (void)dr_show_items(op, items, count);
     if (tables < 2) {
@@ -116,12 +117,12 @@ static void describe(const struct dr_op *op, const json_t *job, const json_t *su
     char count[ITEMS_BYTES];
     const struct dr_kind *kind = dr_kinds_find(op->kind);
     const struct dr_kind_words *say = dr_kinds_words(op->kind);
-    if (kind != NULL && kind->fixed_store != NULL) {
+    if (kind != nullptr && kind->fixed_store != nullptr) {
         (void)snprintf(buf, buf_bytes, "This is %s of %s in %s steps.%s", dr_kinds_shown(op->kind),
                        op->target, dr_human_count(op->steps, count, sizeof count),
                        op->is_irreversible ? " It cannot be undone." : "");
     } else {
-        DR_AUTO(str) struct dr_str items = {0};
+        DR_AUTO(str) struct dr_str items = {};
         add_planned_items(op, summary, &items);
         (void)snprintf(
             buf, buf_bytes, "This %s %s%s.%s", say->does, items.data, describe_permanence(op, job),
@@ -165,7 +166,7 @@ json_t *dr_question_of_rollback(const struct dr_op *op, const json_t *summary, i
                        name_items(op, summary, op->items_done, count));
     }
     json_t *question = dr_question_about(what, op);
-    if (kind != NULL && kind->rollback_warning != NULL) {
+    if (kind != nullptr && kind->rollback_warning != nullptr) {
         dr_json_put(&question, "warning", json_string(kind->rollback_warning));
     }
     return question;
@@ -182,18 +183,19 @@ json_t *dr_question_show(const json_t *question, const char *typed)
 {
     const char *target = dr_json_get_string(question, "target");
     const char *table = dr_json_get_text(question, "table");
-    const char *name = table != NULL && strcmp(typed, target) != 0 ? table : target;
+    const char *name = table != nullptr && strcmp(typed, target) != 0 ? table : target;
     return json_pack("{s:s, s:s?, s:s?, s:[s, s*]}", "text", dr_json_get_string(question, "text"),
                      "warning", dr_json_get_text(question, "warning"), "name",
-                     dr_json_get_flag(question, "yes_no") ? NULL : name, "answers", target, table);
+                     dr_json_get_flag(question, "yes_no") ? nullptr : name, "answers", target,
+                     table);
 }
 
 bool dr_question_needs_acceptance(const json_t *summary)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
     const struct dr_warning *w = dr_warnings_first(dr_plan_stored_warnings(summary, arena));
-    while (w != NULL && w->accept == NULL) {
+    while (w != nullptr && w->accept == nullptr) {
         w = w->next;
     }
-    return w != NULL;
+    return w != nullptr;
 }

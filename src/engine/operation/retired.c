@@ -9,10 +9,11 @@
 enum dr_code dr_retired_check(struct dr_retired *r, struct dr_err *err)
 {
     const struct dr_kind *kind;
-    DR_AUTO(json) json_t *plan = NULL;
+    DR_AUTO(json) json_t *plan = nullptr;
     struct dr_op op;
-    for (size_t i = 0; r->queue != NULL && r->by == 0 && (kind = dr_kinds_at(i)) != NULL; i++) {
-        DR_TRY(kind->find_live == NULL ? DR_OK : kind->find_live(r, err));
+    for (size_t i = 0; r->queue != nullptr && r->by == 0 && (kind = dr_kinds_at(i)) != nullptr;
+         i++) {
+        DR_TRY(kind->find_live == nullptr ? DR_OK : kind->find_live(r, err));
     }
     if (r->by != 0 && r->op_id != 0) {
         DR_TRY(dr_queue_op(r->queue, r->op_id, &op, err));
@@ -35,9 +36,9 @@ enum dr_code dr_retired_check_undo(struct dr_retired *r, const char *collection,
     const struct dr_fit_location location = {
         .fit = fit, .schema = schema, .table = collection + bytes + (collection[bytes] == '.')};
     const char *renamed = dr_fit_table_name(&location);
-    const char *dot = renamed == NULL ? NULL : strchr(renamed, '.');
-    r->name = dot != NULL ? dot + 1 : renamed != NULL ? renamed : location.table;
-    r->is_implied = renamed == NULL;
+    const char *dot = renamed == nullptr ? nullptr : strchr(renamed, '.');
+    r->name = dot != nullptr ? dot + 1 : renamed != nullptr ? renamed : location.table;
+    r->is_implied = renamed == nullptr;
     const enum dr_code rc = dr_retired_check(r, err);
     if (rc == DR_REFUSED && r->other[0] != '\0') {
         dr_wrap(err, "this needs --rename-table %s=%s", location.table, r->live);

@@ -32,7 +32,7 @@ static json_t *hide(const char *key, json_t *value)
     if (json_is_string(value)) {
         return hide_text(key, value);
     }
-    if (json_object_size(value) == 1 && dr_json_get_text(value, "as_typed") != NULL) {
+    if (json_object_size(value) == 1 && dr_json_get_text(value, "as_typed") != nullptr) {
         return hide_text(key, json_object_get(value, "as_typed"));
     }
     if (!json_is_object(value) && !json_is_array(value)) {
@@ -50,7 +50,7 @@ static json_t *hide(const char *key, json_t *value)
 
 static json_t *select_keys(const struct dr_kind *kind, const json_t *job)
 {
-    if (job == NULL || kind == NULL) {
+    if (job == nullptr || kind == nullptr) {
         return json_null();
     }
     DR_AUTO(json) json_t *shown = dr_kind_key_pick_shown(kind, job);
@@ -68,10 +68,10 @@ json_t *dr_selection_of_job(const struct dr_kind *kind, const json_t *job)
 
 json_t *dr_selection_json(struct dr_queue *q, const struct dr_op *op)
 {
-    struct dr_err err = {0};
-    DR_AUTO(json) json_t *job = NULL;
+    struct dr_err err = {};
+    DR_AUTO(json) json_t *job = nullptr;
     const enum dr_code rc = dr_job_read_stored(q, op->id, &job, &err);
-    return rc == DR_NOMEM ? NULL : dr_selection_of_job(dr_kinds_find(op->kind), job);
+    return rc == DR_NOMEM ? nullptr : dr_selection_of_job(dr_kinds_find(op->kind), job);
 }
 
 static void print_value(const json_t *value, struct dr_str *out)
@@ -80,9 +80,9 @@ static void print_value(const json_t *value, struct dr_str *out)
         dr_str_addf(out, "%zu entries; --json lists them\n", json_array_size(value));
         return;
     }
-    DR_AUTO(free) char *text = json_is_string(value) ? NULL : dr_json_text_in_order(value);
-    const char *shown = text != NULL ? text : json_string_value(value);
-    dr_print_lines(out, shown != NULL ? shown : "");
+    DR_AUTO(free) char *text = json_is_string(value) ? nullptr : dr_json_text_in_order(value);
+    const char *shown = text != nullptr ? text : json_string_value(value);
+    dr_print_lines(out, shown != nullptr ? shown : "");
     dr_str_addc(out, '\n');
 }
 

@@ -42,11 +42,11 @@ char *dr_show_when(dr_wall_ms at, char *buf, size_t buf_bytes)
 json_t *dr_show_text_json(const char *text)
 {
     char plain[PLAIN_BYTES];
-    if (text == NULL) {
+    if (text == nullptr) {
         return json_null();
     }
     json_t *j = json_string(text);
-    if (j != NULL) {
+    if (j != nullptr) {
         return j;
     }
     /* A text that was cut to fit may end in up to three bytes of a character. */
@@ -54,7 +54,7 @@ json_t *dr_show_text_json(const char *text)
         if ((text[bytes - cut] & 0x80) == 0) {
             break;
         }
-        if ((j = json_stringn(text, bytes - cut)) != NULL) {
+        if ((j = json_stringn(text, bytes - cut)) != nullptr) {
             return j;
         }
     }
@@ -82,7 +82,7 @@ bool dr_show_has_count(const struct dr_op *op)
 
 bool dr_show_is_undo_still_open(struct dr_queue *q, const struct dr_op *op)
 {
-    struct dr_err refusal = {0};
+    struct dr_err refusal = {};
     return op->is_irreversible && !dr_show_has_count(op) && op->count[DR_S_PROCESSED] > 0 &&
            op->status != DR_O_DONE && dr_queue_check_rollback(q, op->id, &refusal) == DR_OK;
 }
@@ -133,7 +133,7 @@ const char *dr_show_yielding(struct dr_queue *q, const struct dr_op *op)
 {
     const bool is_on = op->status == DR_O_RUNNING || op->status == DR_O_QUEUED; /* as a parent is */
     const bool yields = is_on && op->waiting_brake[0] == '-';
-    return yields && (q == NULL || !dr_show_is_interrupted(q, op)) ? op->waiting_brake : NULL;
+    return yields && (q == nullptr || !dr_show_is_interrupted(q, op)) ? op->waiting_brake : nullptr;
 }
 
 const char *dr_show_status(struct dr_queue *q, const struct dr_op *op)
@@ -171,7 +171,7 @@ uint64_t dr_show_took_ms(struct dr_queue *q, const struct dr_op *op)
     struct dr_rollback_run run;
     uint32_t count = 0;
     const bool is_undo = op->desired_state == DR_DESIRED_ROLLBACK &&
-                         dr_queue_rollbacks(q, op->id, 0, &run, 1, &count, NULL) == DR_OK &&
+                         dr_queue_rollbacks(q, op->id, 0, &run, 1, &count, nullptr) == DR_OK &&
                          count > 0;
     const dr_wall_ms from = is_undo ? run.started_at : op->started_at;
     const dr_wall_ms upto = op->ended_at != 0 ? op->ended_at : dr_wall_now();
@@ -264,8 +264,8 @@ static json_t *items_json(struct dr_queue *q, const struct dr_op *op, const json
 {
     struct dr_items_left left = {dr_json_get_count(details, "late"),
                                  dr_json_get_count(details, "held")};
-    struct dr_err ignored = {0};
-    const bool is_given = op->id == 0 || (details != NULL && !dr_parts_are_one(op));
+    struct dr_err ignored = {};
+    const bool is_given = op->id == 0 || (details != nullptr && !dr_parts_are_one(op));
     const bool is_known = is_given || dr_parts_count_left(q, op, &left, &ignored) == DR_OK;
     return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "estimated",
                      (json_int_t)op->items_estimated, "done", (json_int_t)op->items_done, "undone",
@@ -301,8 +301,8 @@ static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json
                   dr_show_text_json(op->request_reason), "priority", (int)op->priority,
                   "irreversible", op->is_irreversible ? 1 : 0, "stage", (json_int_t)op->stage);
     char name[DR_NAMED_NAME_BYTES];
-    const bool is_named = dr_named_name_of(op->store_url, name) != NULL;
-    struct dr_err ignored = {0};
+    const bool is_named = dr_named_name_of(op->store_url, name) != nullptr;
+    struct dr_err ignored = {};
     json_t *children = json_array();
     dr_json_put(&j, "interrupted", json_boolean(dr_show_is_interrupted(q, op)));
     dr_json_put(&j, "store_name", is_named ? json_string(name) : json_null());
@@ -331,14 +331,14 @@ static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json
     dr_json_put(&j, "children", children);
     if (has_failed || dr_cause_add_json(q, op, j, &ignored) != DR_OK) {
         json_decref(j);
-        return NULL;
+        return nullptr;
     }
     return j;
 }
 
 json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op)
 {
-    return brief_json(q, op, NULL);
+    return brief_json(q, op, nullptr);
 }
 
 json_t *dr_show_listed_op_json(struct dr_queue *q, const struct dr_op *op, const json_t *details)
@@ -346,21 +346,21 @@ json_t *dr_show_listed_op_json(struct dr_queue *q, const struct dr_op *op, const
     const json_t *job = json_object_get(details, "job");
     json_t *j = brief_json(q, op, details);
     const bool may_have_emptied =
-        details == NULL || op->has_children || dr_json_get_flag(details, "empties");
+        details == nullptr || op->has_children || dr_json_get_flag(details, "empties");
     dr_json_put(&j, "emptied", may_have_emptied ? dr_emptied_json(q, op) : json_array());
-    json_t *verdict = dr_uid_is_private(op->uid) ? dr_certificate_verdict(q, op->id) : NULL;
-    if (json_object_set_new(j, "verdict", verdict != NULL ? verdict : json_null()) != 0 ||
-        json_object_update_new(j, job != NULL ? dr_selection_of_job(dr_kinds_find(op->kind), job)
-                                              : dr_selection_json(q, op)) != 0) {
+    json_t *verdict = dr_uid_is_private(op->uid) ? dr_certificate_verdict(q, op->id) : nullptr;
+    if (json_object_set_new(j, "verdict", verdict != nullptr ? verdict : json_null()) != 0 ||
+        json_object_update_new(j, job != nullptr ? dr_selection_of_job(dr_kinds_find(op->kind), job)
+                                                 : dr_selection_json(q, op)) != 0) {
         json_decref(j);
-        return NULL;
+        return nullptr;
     }
     return j;
 }
 
 json_t *dr_show_op_json(struct dr_queue *q, const struct dr_op *op)
 {
-    json_t *j = dr_show_listed_op_json(q, op, NULL);
+    json_t *j = dr_show_listed_op_json(q, op, nullptr);
     if (op->parent_id != 0 && !dr_uid_is_private(op->uid)) {
         char title[DR_PART_TITLE_BYTES];
         dr_json_put(&j, "part", dr_show_text_json(dr_part_title(q, op, title)));
@@ -426,7 +426,7 @@ static enum dr_code add_child_line(void *arg, const struct dr_op *child, struct 
 
 void dr_show_family(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (op->parent_id != 0) {
         dr_str_addf(out, "part of:   operation %lld\n", (long long)op->parent_id);
     }
@@ -462,7 +462,7 @@ void dr_show_identity(struct dr_queue *q, const struct dr_op *op, struct dr_str 
     const struct dr_kind *kind = dr_kinds_find(op->kind);
     dr_str_addf(out, "operation: %lld (%s)\nkind:      %s\ntarget:    %s\n", (long long)op->id,
                 op->group, dr_kinds_shown(op->kind), op->target);
-    if (kind == NULL || kind->fixed_store == NULL) {
+    if (kind == nullptr || kind->fixed_store == nullptr) {
         dr_str_addf(out, "store:     %s\n", dr_named_show(op->store_url, url, sizeof url));
     }
     dr_selection_print(q, op, out);
@@ -477,7 +477,7 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
     dr_str_addf(out, "status:    %s", dr_show_status(q, op));
     if (op->waiting[0] != '\0') {
         dr_str_addf(out, ", waiting: %s", op->waiting);
-    } else if (dr_show_yielding(q, op) != NULL) {
+    } else if (dr_show_yielding(q, op) != nullptr) {
         dr_str_addf(out, ", " DR_SHOW_YIELDING, (long long)op->id, op->waiting_brake);
     }
     dr_str_addf(out, "\n%-10s %s%s%s\n",

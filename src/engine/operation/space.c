@@ -23,14 +23,14 @@ static enum dr_code measure_table(struct dr_plan *p, const struct dr_plan_table 
         .schema = t->schema, .table = t->table, .asks_analyze = p->request->analyze};
     DR_TRY(dr_store_measure(store, &size, err));
     if (size.asks_analyze && !size.may_analyze) {
-        return size.remedy == NULL
+        return size.remedy == nullptr
                    ? dr_fail(err, DR_INPUT, "%s: ‹analyze› needs one SQL database", p->target)
                    : dr_fail(err, DR_REFUSED,
                              "%s: this login may not analyze it; that takes its owner in "
                              "PostgreSQL, and INSERT in MariaDB and MySQL",
                              t->table);
     }
-    if (dr_plan_reclaims(p) && size.remedy == NULL) {
+    if (dr_plan_reclaims(p) && size.remedy == nullptr) {
         return dr_fail(err, DR_INPUT, "%s: ‹reclaim› needs one SQL database", p->target);
     }
     /* Statistics can be missing or old, but the plan has counted at least the selected rows. */
@@ -51,14 +51,14 @@ static enum dr_code judge_reclaim(struct dr_plan *p, const char *name,
                                   struct dr_err *err)
 {
     char room[SIZE_TEXT_BYTES];
-    if (c->tool != NULL || (c->privilege != NULL && !p->request->is_dry_run)) {
+    if (c->tool != nullptr || (c->privilege != nullptr && !p->request->is_dry_run)) {
         return dr_fail(err, DR_REFUSED, "%s: --reclaim needs %s", name,
-                       c->tool != NULL ? c->tool : c->privilege);
+                       c->tool != nullptr ? c->tool : c->privilege);
     }
-    if (c->privilege != NULL) {
+    if (c->privilege != nullptr) {
         dr_warn(p->warnings, DR_WARN_MISSING_PRIVILEGE, "--reclaim needs %s", c->privilege);
     }
-    if (c->obstacle != NULL) {
+    if (c->obstacle != nullptr) {
         dr_warn(p->warnings, DR_WARN_SKIPPED, "--reclaim skips %s: %s", name, c->obstacle);
     } else if (needed_bytes > c->room_bytes) {
         dr_warn(p->warnings, DR_WARN_SKIPPED, "--reclaim skips %s while its disk has only %s free",
@@ -71,9 +71,9 @@ static enum dr_code check_reclaim(struct dr_plan *p, struct dr_sqldb *db,
                                   const uint64_t *free_bytes, struct dr_err *err)
 {
     char needed[SIZE_TEXT_BYTES], room[SIZE_TEXT_BYTES];
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     const bool is_file = x.dialect == DR_SQL_SQLITE;
-    struct dr_reclaim_check c = {0};
+    struct dr_reclaim_check c = {};
     uint64_t most = 0;
     unsigned skipped = 0;
     const size_t count = is_file ? 1 : p->table_count;
@@ -84,7 +84,7 @@ static enum dr_code check_reclaim(struct dr_plan *p, struct dr_sqldb *db,
         const uint64_t bytes = c.copies * (c.bytes > gain ? c.bytes - gain : 0);
         DR_TRY(judge_reclaim(p, is_file ? "the file" : r.table, &c, bytes, err));
         most = bytes > most ? bytes : most;
-        skipped += c.obstacle != NULL || bytes > c.room_bytes;
+        skipped += c.obstacle != nullptr || bytes > c.room_bytes;
     }
     dr_plan_add_scope(
         p, "reclaim", "%s; needs about %s of disk (free: %s)%s", c.method,
@@ -96,8 +96,8 @@ static enum dr_code check_reclaim(struct dr_plan *p, struct dr_sqldb *db,
 
 enum dr_code dr_space_measure(struct dr_plan *p, struct dr_store *store, struct dr_err *err)
 {
-    struct dr_sqldb *db = NULL;
-    if (store == NULL || p->table_count == 0) {
+    struct dr_sqldb *db = nullptr;
+    if (store == nullptr || p->table_count == 0) {
         return DR_OK;
     }
     uint64_t *free_bytes = dr_plan_alloc(p, p->table_count * sizeof *free_bytes);
@@ -118,7 +118,7 @@ json_t *dr_space_json(const json_t *summary, const struct dr_op *op)
     const json_t *space = json_object_get(summary, "space");
     if (!json_is_object(space) || op->items_estimated == 0 || op->items_done <= op->items_undone ||
         op->status == DR_O_ROLLED_BACK) {
-        return NULL;
+        return nullptr;
     }
     const double share = (double)(op->items_done - op->items_undone) / (double)op->items_estimated;
     const double planned = (double)dr_json_get_integer(space, "free_bytes");
@@ -130,7 +130,7 @@ static void print_reclaimed(const json_t *results, bool is_file, const char *lab
                             struct dr_str *out)
 {
     char before[SIZE_TEXT_BYTES], after[SIZE_TEXT_BYTES];
-    DR_AUTO(str) struct dr_str skipped = {0};
+    DR_AUTO(str) struct dr_str skipped = {};
     DR_JSON_EACH (one, results) {
         const char *name = is_file ? "the file" : dr_json_get_string(one, "table");
         (void)dr_human_bytes(dr_json_get_count(one, "before_bytes"), before, sizeof before);

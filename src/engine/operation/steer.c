@@ -19,11 +19,11 @@ bool dr_op_is_approved(const struct dr_op *op)
 enum dr_code dr_steer_read_tuning(struct dr_queue *q, int64_t op_id, struct dr_tuning *out,
                                   struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(free) char *text = nullptr;
+    DR_AUTO(json) json_t *j = nullptr;
     dr_tuning_default(out);
-    DR_TRY(dr_queue_texts(q, op_id, NULL, NULL, &text, err));
-    if (text == NULL || text[0] == '\0') {
+    DR_TRY(dr_queue_texts(q, op_id, nullptr, nullptr, &text, err));
+    if (text == nullptr || text[0] == '\0') {
         return DR_OK;
     }
     DR_TRY(dr_json_parse("stored tuning", text, strlen(text), &j, err));
@@ -45,7 +45,7 @@ static void adapt_to_rollback(const struct dr_op *op, const json_t *changes,
     tuning->throttle_rollback =
         op->desired_state == DR_DESIRED_ROLLBACK || op->count[DR_S_UNDOING] > 0;
     if (tuning->throttle_rollback && op->rollback_to == 0 &&
-        json_object_get(changes, "throttle_rollback") == NULL) {
+        json_object_get(changes, "throttle_rollback") == nullptr) {
         dr_tuning_lift_throttle(tuning);
     }
 }
@@ -64,25 +64,26 @@ enum dr_code dr_steer_tune(struct dr_queue *q, int64_t op_id, const json_t *chan
 {
     struct dr_op op;
     struct dr_tuning tuning;
-    *whole_out = NULL;
+    *whole_out = nullptr;
     DR_TRY(dr_steer_read_tuning(q, op_id, &tuning, err));
     DR_TRY(dr_queue_op(q, op_id, &op, err));
     adapt_to_rollback(&op, changes, &tuning);
-    DR_TRY(changes == NULL ? DR_OK : dr_tuning_parse(changes, path, &tuning, err));
+    DR_TRY(changes == nullptr ? DR_OK : dr_tuning_parse(changes, path, &tuning, err));
     if (json_string_length(json_object_get(changes, "throttle_query")) > 0) {
         const struct dr_lease l = {.op_id = op_id, .store_url = op.store_url};
-        struct dr_session s = {0};
-        DR_TRY(dr_runner_find(op.store_url, NULL) ? DR_OK : dr_address_open(q, NULL, &l, &s, err));
+        struct dr_session s = {};
+        DR_TRY(dr_runner_find(op.store_url, nullptr) ? DR_OK
+                                                     : dr_address_open(q, nullptr, &l, &s, err));
         const enum dr_code rc =
-            dr_steer_ask(s.store, op.target, tuning.throttle_query, &(double){0}, err);
+            dr_steer_ask(s.store, op.target, tuning.throttle_query, &(double){}, err);
         dr_session_close(&s);
         DR_TRY(rc);
     }
     DR_AUTO(json) json_t *whole = dr_tuning_to_json(&tuning);
-    DR_AUTO(free) char *text = whole != NULL ? dr_json_text(whole) : NULL;
-    if (text == NULL) {
+    DR_AUTO(free) char *text = whole != nullptr ? dr_json_text(whole) : nullptr;
+    if (text == nullptr) {
         return dr_fail_text(err);
-    } else if (changes != NULL) {
+    } else if (changes != nullptr) {
         DR_TRY(dr_queue_tune(q, op_id, text, tuning.priority, by, err));
     }
     *whole_out = json_incref(whole);
@@ -161,8 +162,8 @@ enum dr_code dr_child_ids(struct dr_queue *q, int64_t parent_id, json_t *ids, st
 
 enum dr_code dr_op_refuse_parts(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str list = {0};
-    for (struct dr_op p = {0}; dr_queue_next_child(q, op->id, 0, p.id, &p, err) == DR_OK && p.id;) {
+    DR_AUTO(str) struct dr_str list = {};
+    for (struct dr_op p = {}; dr_queue_next_child(q, op->id, 0, p.id, &p, err) == DR_OK && p.id;) {
         dr_str_addf(&list, "; %s: drover archive show %lld", p.target, (long long)p.id);
     }
     return dr_fail(err, DR_REFUSED, "show, export or restore each part%s", dr_str_text(&list));

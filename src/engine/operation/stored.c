@@ -14,27 +14,27 @@
 static enum dr_code parse_stored(const char *name, const char *text, json_t **out,
                                  struct dr_err *err)
 {
-    const size_t bytes = text == NULL ? 0 : strlen(text);
+    const size_t bytes = text == nullptr ? 0 : strlen(text);
     return bytes == 0 ? DR_OK : dr_json_parse_upto(name, text, bytes, bytes, out, err);
 }
 
 enum dr_code dr_job_read_stored(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
-    *out = NULL;
-    DR_TRY(dr_queue_texts(q, op_id, &text, NULL, NULL, err));
+    DR_AUTO(free) char *text = nullptr;
+    *out = nullptr;
+    DR_TRY(dr_queue_texts(q, op_id, &text, nullptr, nullptr, err));
     DR_TRY(parse_stored("stored job", text, out, err));
-    return *out != NULL ? DR_OK
-                        : dr_fail(err, DR_NOT_FOUND, "operation %" PRId64 " has no job", op_id);
+    return *out != nullptr ? DR_OK
+                           : dr_fail(err, DR_NOT_FOUND, "operation %" PRId64 " has no job", op_id);
 }
 
 enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out,
                                  struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
-    *out = NULL;
-    DR_TRY(dr_queue_texts(q, op_id, NULL, &text, NULL, err));
-    DR_TRY(dr_encryption_complete(q, op_id, &text, NULL, err));
+    DR_AUTO(free) char *text = nullptr;
+    *out = nullptr;
+    DR_TRY(dr_queue_texts(q, op_id, nullptr, &text, nullptr, err));
+    DR_TRY(dr_encryption_complete(q, op_id, &text, nullptr, err));
     return parse_stored("stored summary", text, out, err);
 }
 
@@ -54,8 +54,8 @@ static enum dr_code check_kept(const struct dr_op *op, struct dr_err *err)
 enum dr_code dr_archive_view_open_whole(struct dr_queue *q, const struct dr_op *op,
                                         struct dr_rows **out, struct dr_err *err)
 {
-    DR_AUTO(inventory) struct dr_inventory v = {0};
-    *out = NULL;
+    DR_AUTO(inventory) struct dr_inventory v = {};
+    *out = nullptr;
     DR_TRY(check_kept(op, err));
     DR_TRY(op->has_children ? dr_op_refuse_parts(q, op, err) : DR_OK);
     DR_TRY(dr_inventory_take(q, op, &v, err));
@@ -74,7 +74,7 @@ static enum dr_code add_part(void *arg, const struct dr_op *child, struct dr_err
 {
     const struct opening *o = arg;
     char title[DR_PART_TITLE_BYTES];
-    DR_AUTO(inventory) struct dr_inventory v = {0};
+    DR_AUTO(inventory) struct dr_inventory v = {};
     if (child->status == DR_O_DONE && child->items_done == 0) {
         return DR_OK;
     }
@@ -96,7 +96,7 @@ enum dr_code dr_archive_view_open_parts(struct dr_queue *q, const struct dr_op *
                                         struct dr_rows **out, struct dr_err *err)
 {
     const struct dr_archive_location whole = dr_registry_location(q, op);
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(check_kept(op, err));
-    return dr_rows_open_parts(&whole, add_parts, &(struct opening){q, op->id, NULL}, out, err);
+    return dr_rows_open_parts(&whole, add_parts, &(struct opening){q, op->id, nullptr}, out, err);
 }

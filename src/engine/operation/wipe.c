@@ -17,16 +17,16 @@ static bool needs_store(const struct dr_op *op)
 static enum dr_code wipe(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
     char url[DR_URL_BYTES];
-    DR_AUTO(secret) char *stored = NULL;
-    DR_AUTO(json) json_t *job = NULL;
-    DR_TRY(dr_queue_texts(q, op->id, &stored, NULL, NULL, err));
+    DR_AUTO(secret) char *stored = nullptr;
+    DR_AUTO(json) json_t *job = nullptr;
+    DR_TRY(dr_queue_texts(q, op->id, &stored, nullptr, nullptr, err));
     DR_TRY(dr_json_parse_upto("stored job", stored, strlen(stored), strlen(stored), &job, err));
     if (!dr_logins_have_password(job)) {
         return dr_queue_wipe_password(q, op->id, op->store_url, stored, err);
     }
     DR_TRY(dr_logins_hide(job, false, err));
     DR_AUTO(free) char *hidden = dr_json_text_in_order(job);
-    if (hidden == NULL) {
+    if (hidden == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_queue_wipe_password(q, op->id, dr_secret_hide_url(op->store_url, url, sizeof url),
@@ -37,14 +37,14 @@ static enum dr_code wipe(struct dr_queue *q, const struct dr_op *op, struct dr_e
 
 void dr_logins_wipe_unneeded(struct dr_queue *q)
 {
-    struct dr_op op = {0};
+    struct dr_op op = {};
     int64_t id = 0;
     if (dr_queue_is_shared(q)) {
         return;
     }
-    while (dr_queue_find_password(q, id, &id, NULL) == DR_OK && id != 0) {
-        if (dr_queue_op(q, id, &op, NULL) == DR_OK && !needs_store(&op)) {
-            (void)wipe(q, &op, NULL); /* the next call tries again */
+    while (dr_queue_find_password(q, id, &id, nullptr) == DR_OK && id != 0) {
+        if (dr_queue_op(q, id, &op, nullptr) == DR_OK && !needs_store(&op)) {
+            (void)wipe(q, &op, nullptr); /* the next call tries again */
         }
     }
 }

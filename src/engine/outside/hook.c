@@ -27,8 +27,8 @@ enum {
 
 bool dr_hook_is_secret(const json_t *secret)
 {
-    const char *text = NULL;
-    const char *key = json_object_get(secret, "file") != NULL ? "file" : "env";
+    const char *text = nullptr;
+    const char *key = json_object_get(secret, "file") != nullptr ? "file" : "env";
     return json_is_string(secret) ||
            json_unpack((json_t *)secret, "{ss s?s !}", key, &text, "prefix", &text) == 0;
 }
@@ -36,7 +36,7 @@ bool dr_hook_is_secret(const json_t *secret)
 enum dr_code dr_hook_resolve_secret(json_t *secret, const char *config_path, struct dr_err *err)
 {
     const char *file = dr_json_get_text(secret, "file");
-    if (file == NULL) {
+    if (file == nullptr) {
         return DR_OK;
     }
     DR_AUTO(free) char *path = dr_path_beside(config_path, file);
@@ -46,17 +46,17 @@ enum dr_code dr_hook_resolve_secret(json_t *secret, const char *config_path, str
 enum dr_code dr_hook_read_secret(const json_t *secret, const char *name, char **out,
                                  struct dr_err *err)
 {
-    DR_AUTO(secret) char *loaded = NULL;
+    DR_AUTO(secret) char *loaded = nullptr;
     const char *file = dr_json_get_text(secret, "file");
     const char *variable = dr_json_get_text(secret, "env");
-    const char *value = variable != NULL ? getenv(variable) : json_string_value(secret);
-    if (file != NULL) {
+    const char *value = variable != nullptr ? getenv(variable) : json_string_value(secret);
+    if (file != nullptr) {
         DR_TRY(dr_text_load(file, SECRET_BYTES_MAX, &loaded, err));
         dr_text_keep_first_line(loaded);
         value = loaded;
     }
     *out = dr_asprintf("%s%s", dr_json_get_string(secret, "prefix"), dr_or_empty(value));
-    if (value == NULL || value[0] == '\0' || strpbrk(*out, "\r\n") != NULL) {
+    if (value == nullptr || value[0] == '\0' || strpbrk(*out, "\r\n") != nullptr) {
         return dr_fail(err, DR_INPUT, "%s has no value, or several lines", name);
     }
     return DR_OK;
@@ -75,7 +75,7 @@ static void hide(char *shown, const char *text, const char *secret, size_t secre
         return;
     }
     for (size_t at = 0; at + piece <= text_bytes; at++) {
-        if (memmem(secret, secret_bytes, text + at, piece) != NULL) {
+        if (memmem(secret, secret_bytes, text + at, piece) != nullptr) {
             memset(shown + at, '*', piece);
         }
     }
@@ -95,7 +95,7 @@ static void hide_secrets(const struct dr_hook *hook, const char *const *headers,
     hide(shown_out, cut, url.path.at, url.path.len);
     hide(shown_out, cut, url.options.at, url.options.len);
     hide(shown_out, cut, body_secret, strlen(body_secret));
-    for (const char *const *line = headers; *line != NULL; line++) {
+    for (const char *const *line = headers; *line != nullptr; line++) {
         const char *value = strchr(*line, ' ') + 1;
         const char *last_word = strrchr(*line, ' ') + 1; /* after "Bearer" */
         hide(shown_out, cut, value, strlen(value));
@@ -109,7 +109,7 @@ static enum dr_code make_headers(const json_t *headers, struct dr_arena *a, cons
                                  struct dr_err *err)
 {
     DR_JSON_MEMBERS (name, secret, headers) {
-        DR_AUTO(secret) char *value = NULL;
+        DR_AUTO(secret) char *value = nullptr;
         const char *what = dr_arena_printf(a, "the header %s", name);
         DR_TRY(dr_hook_read_secret(secret, what, &value, err));
         *line++ = dr_arena_printf(a, "%s: %s", name, value);
@@ -142,10 +142,10 @@ static enum dr_code post(const struct dr_hook *hook, const char *text,
                          struct dr_hook_reply *reply_out, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(SECRET_BYTES_MAX);
-    const char *headers[DR_HOOK_HEADERS_MAX + 1] = {0};
+    const char *headers[DR_HOOK_HEADERS_MAX + 1] = {};
     DR_TRY(make_headers(hook->headers, arena, headers, err));
-    struct dr_http *h = NULL;
-    struct dr_http_answer answer = {0};
+    struct dr_http *h = nullptr;
+    struct dr_http_answer answer = {};
     bool has = false;
     const struct dr_http_config config = {.connect_timeout_ms = DR_HOOK_MS / 2,
                                           .uses_proxy_variables = hook->uses_proxy_variables};
@@ -199,25 +199,25 @@ static json_t *split_words(const char *text)
 enum dr_code dr_hook_send(const struct dr_hook *hook, const char *text,
                           struct dr_hook_reply *reply_out, struct dr_err *err)
 {
-    struct dr_hook_reply unused = {0};
-    if (reply_out == NULL) {
+    struct dr_hook_reply unused = {};
+    if (reply_out == nullptr) {
         reply_out = &unused;
     }
-    if (hook->webhook != NULL) {
+    if (hook->webhook != nullptr) {
         return post(hook, text, reply_out, err);
     }
     DR_AUTO(json) json_t *split = split_words(dr_or_empty(hook->command));
-    return dr_program_run(hook->words != NULL ? hook->words : split, text, hook->timeout_ms, NULL,
-                          err);
+    return dr_program_run(hook->words != nullptr ? hook->words : split, text, hook->timeout_ms,
+                          nullptr, err);
 }
 
 enum dr_code dr_hook_check(const char *section, const char *webhook, const char *command,
                            struct dr_err *err)
 {
-    if (command != NULL && command[strspn(command, " \t")] == '\0') {
+    if (command != nullptr && command[strspn(command, " \t")] == '\0') {
         return dr_fail(err, DR_INPUT, "%s.command: names no program", section);
     }
-    if (webhook == NULL) {
+    if (webhook == nullptr) {
         return DR_OK;
     }
 #ifdef DROVER_HTTP
@@ -235,7 +235,7 @@ enum dr_code dr_hook_check_headers(const char *section, const char *config_path,
                                    struct dr_err *err)
 {
     DR_JSON_MEMBERS (name, j, headers) {
-        if (json_object_size(headers) > DR_HOOK_HEADERS_MAX || strpbrk(name, ": ") != NULL ||
+        if (json_object_size(headers) > DR_HOOK_HEADERS_MAX || strpbrk(name, ": ") != nullptr ||
             !dr_hook_is_secret(j)) {
             return dr_fail(
                 err, DR_INPUT,

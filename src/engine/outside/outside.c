@@ -26,15 +26,15 @@ static enum dr_code read_party(const json_t *party, const char *where, struct dr
     uint64_t seconds = TIMEOUT_S;
     *out = (struct dr_hook){.hides_reply = true};
     dr_jr_init(&r, party, where, err);
-    int ways = dr_jr_string(&r, "task", false, &(const char *){NULL});
+    int ways = dr_jr_string(&r, "task", false, &(const char *){nullptr});
     ways += dr_jr_string(&r, "webhook", false, &out->webhook);
     ways += dr_jr_array(&r, "command", false, DR_PROGRAM_WORDS_MAX, &out->words);
     (void)dr_jr_object(&r, "headers", false, &out->headers);
     (void)dr_jr_span(&r, "timeout", false, DR_SECOND_MS, 1, TIMEOUT_S_MAX, &seconds);
     out->timeout_ms = seconds * DR_SECOND_MS;
     DR_TRY(dr_jr_finish(&r));
-    return ways == 1 && (out->words == NULL || dr_program_is_valid(out->words))
-               ? dr_hook_check(where, out->webhook, NULL, err)
+    return ways == 1 && (out->words == nullptr || dr_program_is_valid(out->words))
+               ? dr_hook_check(where, out->webhook, nullptr, err)
                : dr_fail(err, DR_INPUT,
                          "%s: needs one of webhook, task, and command as a list of texts", where);
 }
@@ -48,7 +48,7 @@ enum dr_code dr_outside_check_section(json_t *section, const char *path, struct 
 {
     DR_JSON_MEMBERS (name, party, section) {
         DR_AUTO(free) char *where = dr_asprintf("%s.outside.%s", path, name);
-        DR_TRY(read_party(party, where, &(struct dr_hook){0}, err));
+        DR_TRY(read_party(party, where, &(struct dr_hook){}, err));
         DR_TRY(dr_hook_check_headers(where, path, json_object_get(party, "headers"), err));
         dr_program_resolve(json_object_get(party, "command"), path);
     }
@@ -57,7 +57,7 @@ enum dr_code dr_outside_check_section(json_t *section, const char *path, struct 
 
 bool dr_outside_has_party(const char *name)
 {
-    return json_object_get(parties, name) != NULL;
+    return json_object_get(parties, name) != nullptr;
 }
 
 static json_t *find_row(const json_t *rows, const char *key, const char *text)
@@ -83,7 +83,7 @@ void dr_outside_certify(json_t *facts, const json_t *command)
                             "unknown, or that somebody else has too."));
         }
     }
-    if (find_row(rows, "status", "pending") != NULL) {
+    if (find_row(rows, "status", "pending") != nullptr) {
         (void)json_object_set(facts, "stores_verified", json_object_get(facts, "verified"));
         (void)json_object_set(facts, "stores_result", json_object_get(facts, "result"));
         (void)json_object_set(facts, "verified", json_false());
@@ -94,11 +94,11 @@ void dr_outside_certify(json_t *facts, const json_t *command)
 
 enum dr_code dr_outside_recover(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL, *command = NULL;
+    DR_AUTO(json) json_t *facts = nullptr, *command = nullptr;
     DR_TRY(dr_certificate_read(q, op_id, &facts, err));
-    if (facts != NULL ||
-        dr_encryption_last_command(q, op_id, &command, &(struct dr_err){0}) != DR_OK ||
-        json_object_get(command, "outside") == NULL) {
+    if (facts != nullptr ||
+        dr_encryption_last_command(q, op_id, &command, &(struct dr_err){}) != DR_OK ||
+        json_object_get(command, "outside") == nullptr) {
         return DR_OK;
     }
     facts = json_pack("{ss sI sb sO}", "result", "NOT VERIFIED. The first certificate was lost.",
@@ -109,16 +109,16 @@ enum dr_code dr_outside_recover(struct dr_queue *q, int64_t op_id, struct dr_err
 
 bool dr_outside_is_pending(struct dr_queue *q, const struct dr_erasure *e)
 {
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     return e->state == DR_ERASURE_DONE &&
-           (dr_certificate_read(q, e->op_id, &facts, &(struct dr_err){0}) != DR_OK ||
-            find_row(json_object_get(facts, "outside"), "status", "pending") != NULL);
+           (dr_certificate_read(q, e->op_id, &facts, &(struct dr_err){}) != DR_OK ||
+            find_row(json_object_get(facts, "outside"), "status", "pending") != nullptr);
 }
 
 static bool may_be_undone(struct dr_queue *q, int64_t op_id)
 {
-    DR_AUTO(json) json_t *facts = NULL;
-    return dr_certificate_read(q, op_id, &facts, &(struct dr_err){0}) != DR_OK || facts == NULL ||
+    DR_AUTO(json) json_t *facts = nullptr;
+    return dr_certificate_read(q, op_id, &facts, &(struct dr_err){}) != DR_OK || facts == nullptr ||
            dr_json_get_flag(facts, "amended");
 }
 
@@ -126,7 +126,7 @@ static bool may_be_undone(struct dr_queue *q, int64_t op_id)
 static bool may_be_back(struct dr_queue *q, const json_t *facts)
 {
     const int64_t finish = dr_json_get_integer(facts, "finished_by");
-    bool may = json_object_get(facts, "stores_verified") == NULL ||
+    bool may = json_object_get(facts, "stores_verified") == nullptr ||
                (finish != 0 && may_be_undone(q, finish));
     DR_JSON_EACH (row, json_object_get(facts, "repeats")) {
         may |= may_be_undone(q, dr_json_get_integer(row, "operation"));
@@ -136,7 +136,7 @@ static bool may_be_back(struct dr_queue *q, const json_t *facts)
 
 static void warn_of_tasks(int64_t op_id, const json_t *facts, struct dr_warnings *list)
 {
-    if (find_row(json_object_get(facts, "outside"), "status", "pending") != NULL) {
+    if (find_row(json_object_get(facts, "outside"), "status", "pending") != nullptr) {
         (void)dr_warn(list, DR_WARN_OUTSIDE_PARTIES,
                       "the pending outside systems of erasure %" PRId64
                       " will not be called; they become tasks for a person",
@@ -147,7 +147,7 @@ static void warn_of_tasks(int64_t op_id, const json_t *facts, struct dr_warnings
 enum dr_code dr_outside_warn_of_own(struct dr_queue *q, int64_t op_id, bool is_restore,
                                     struct dr_warnings *list, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     DR_TRY(dr_certificate_read(q, op_id, &facts, err));
     if (is_restore) {
         warn_of_tasks(op_id, facts, list);
@@ -172,7 +172,7 @@ struct undone_erasure {
 static enum dr_code warn_if_reliant(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     const struct undone_erasure *undone = arg;
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     if (e->state != DR_ERASURE_DONE) {
         return DR_OK;
     }
@@ -201,19 +201,19 @@ static bool edit_row(void *change, json_t *facts)
     if (dr_json_has_text(row, "status", "pending")) {
         (void)json_object_update(row, change);
     }
-    if (find_row(rows, "status", "pending") == NULL) {
+    if (find_row(rows, "status", "pending") == nullptr) {
         (void)json_object_set(facts, "verified", json_object_get(facts, "stores_verified"));
         (void)json_object_set(facts, "result", json_object_get(facts, "stores_result"));
         (void)json_object_del(facts, "stores_verified");
         (void)json_object_del(facts, "stores_result");
     }
-    return change != NULL;
+    return change != nullptr;
 }
 
 enum dr_code dr_outside_due(struct dr_queue *q, const struct dr_erasure *e, bool with_identifiers,
                             json_t **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL, *command = NULL;
+    DR_AUTO(json) json_t *facts = nullptr, *command = nullptr;
     *out = json_array();
     DR_TRY(e->state == DR_ERASURE_DONE ? dr_certificate_read(q, e->op_id, &facts, err) : DR_OK);
     for (size_t i = 0; i < dr_json_get_length(facts, "outside"); i++) {
@@ -222,7 +222,7 @@ enum dr_code dr_outside_due(struct dr_queue *q, const struct dr_erasure *e, bool
             !(e->is_closing || dr_json_get_flag(row, "early"))) {
             continue;
         }
-        if (with_identifiers && command == NULL) {
+        if (with_identifiers && command == nullptr) {
             DR_TRY(dr_encryption_last_command(q, e->op_id, &command, err));
         }
         const json_t *party = json_object_get(parties, dr_json_get_string(row, "party"));
@@ -242,10 +242,10 @@ enum dr_code dr_outside_due(struct dr_queue *q, const struct dr_erasure *e, bool
 enum dr_code dr_outside_confirm(struct dr_queue *q, const struct dr_erasure *e, const char *place,
                                 const char *by, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *due = NULL, *facts = NULL;
+    DR_AUTO(json) json_t *due = nullptr, *facts = nullptr;
     DR_TRY(dr_outside_due(q, e, false, &due, err));
     DR_TRY(dr_certificate_read(q, e->op_id, &facts, err));
-    if (find_row(due, "place", place) == NULL) {
+    if (find_row(due, "place", place) == nullptr) {
         const json_t *row = find_row(json_object_get(facts, "outside"), "place", place);
         return dr_json_has_text(row, "status", "confirmed")
                    ? DR_OK
@@ -264,7 +264,7 @@ enum dr_code dr_outside_confirm(struct dr_queue *q, const struct dr_erasure *e, 
 static enum dr_code check_unused(struct dr_queue *q, int64_t op_id, const char *place,
                                  struct dr_err *err)
 {
-    DR_AUTO(json) json_t *command = NULL;
+    DR_AUTO(json) json_t *command = nullptr;
     DR_TRY(dr_encryption_last_command(q, op_id, &command, err));
     DR_JSON_EACH (selection, json_object_get(json_object_get(command, "vacated"), place)) {
         if (!dr_subject_service()->is_empty(selection)) {
@@ -281,7 +281,7 @@ static enum dr_code check_unused(struct dr_queue *q, int64_t op_id, const char *
 static enum dr_code send_row(struct dr_queue *q, const struct dr_erasure *e, const char *place,
                              const char *party, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *due = NULL;
+    DR_AUTO(json) json_t *due = nullptr;
     struct dr_hook hook;
     struct dr_op op;
     if (!dr_outside_has_party(party)) {
@@ -291,7 +291,7 @@ static enum dr_code send_row(struct dr_queue *q, const struct dr_erasure *e, con
     DR_TRY(check_unused(q, e->op_id, place, err));
     DR_TRY(dr_outside_due(q, e, true, &due, err));
     DR_TRY(dr_queue_op(q, e->op_id, &op, err));
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     dr_str_addf(&key, "%s-", op.uid);
     dr_str_add_percent(&key, place);
     hook.idempotency_key = key.data;
@@ -299,17 +299,17 @@ static enum dr_code send_row(struct dr_queue *q, const struct dr_erasure *e, con
     json_t *body = json_pack("{sI ss ss sO}", "operation", (json_int_t)op.id, "place", place,
                              "idempotency_key", key.data, "identifiers",
                              json_object_get(find_row(due, "place", place), "identifiers"));
-    if (body == NULL || op.desired_state == DR_DESIRED_ROLLBACK) {
+    if (body == nullptr || op.desired_state == DR_DESIRED_ROLLBACK) {
         return dr_fail(err, DR_REFUSED, "it is no longer due");
     }
     DR_AUTO(secret) char *text = dr_json_text(body);
-    return dr_hook_send(&hook, text, NULL, err);
+    return dr_hook_send(&hook, text, nullptr, err);
 }
 
 /* A clock that was set back causes no wait. */
 static bool must_wait(const json_t *row, dr_wall_ms sweep_at, dr_wall_ms now)
 {
-    struct dr_date last = {0};
+    struct dr_date last = {};
     const uint64_t attempts = dr_json_get_count(row, "attempts");
     const uint64_t pause = (uint64_t)RETRY_MS
                            << (attempts < DOUBLINGS_MAX ? attempts : DOUBLINGS_MAX);
@@ -324,8 +324,8 @@ enum dr_code dr_outside_call(struct dr_queue *q, const struct dr_erasure *e, con
     DR_JSON_EACH (row, due) {
         const char *place = dr_json_get_string(row, "place"),
                    *party = dr_json_get_string(row, "party");
-        struct dr_err why = {0};
-        if (dr_json_get_text(row, "task") != NULL ||
+        struct dr_err why = {};
+        if (dr_json_get_text(row, "task") != nullptr ||
             (sweep_at != 0 && must_wait(row, sweep_at, dr_wall_now()))) {
             continue;
         }

@@ -15,7 +15,7 @@ static const char *rule_text(struct dr_plan *p, struct dr_age_span span)
 
 static void tell_group(struct dr_plan *p, const struct dr_age_group *group)
 {
-    struct dr_str names = {0};
+    struct dr_str names = {};
     for (size_t i = 0; i < group->count && i < TENANTS_SHOWN; i++) {
         dr_str_addf(&names, "%s%.60s", i > 0 ? ", " : "", group->tenant[i]);
     }
@@ -32,8 +32,8 @@ static void tell_limit(struct dr_plan *p, const struct dr_age *age)
     const dr_wall_ms behind_ms = p->request->planned_at - age->now;
     dr_plan_add_scope(p, "older than", "%s%s%s%s", rule_text(p, age->span),
                       age->span.is_forever ? "" : dr_plan_text(p, " (%s)", age->text),
-                      age->column == NULL ? "" : dr_plan_text(p, ", by %s", age->column),
-                      age->reading == NULL ? "" : dr_plan_text(p, ": %s", age->reading));
+                      age->column == nullptr ? "" : dr_plan_text(p, ", by %s", age->column),
+                      age->reading == nullptr ? "" : dr_plan_text(p, ": %s", age->reading));
     if (age->undated > 0) {
         dr_plan_add_scope(p, "never due", "%s%s without a time in %s",
                           dr_plan_count_text(p, (uint64_t)age->undated),
@@ -56,11 +56,11 @@ static void tell_limit(struct dr_plan *p, const struct dr_age *age)
 void dr_plan_tell_age(struct dr_plan *p)
 {
     const struct dr_age *age = p->request->age;
-    struct dr_str per = {0};
-    if (age != NULL && age->has_limit) {
+    struct dr_str per = {};
+    if (age != nullptr && age->has_limit) {
         tell_limit(p, age);
     }
-    if (age == NULL || age->newest.count == 0) {
+    if (age == nullptr || age->newest.count == 0) {
         return;
     }
     for (uint32_t i = 0; i < age->newest.per_count; i++) {
@@ -79,7 +79,7 @@ static json_t *time_json(bool is_known, dr_wall_ms at)
 bool dr_plan_add_age(const struct dr_plan *p, json_t *summary)
 {
     static const struct dr_age none = {.cutoff = -1};
-    const struct dr_age *age = p->request->age != NULL ? p->request->age : &none;
+    const struct dr_age *age = p->request->age != nullptr ? p->request->age : &none;
     const bool is_overdue = p->step_count > 0 && age->oldest_overdue > 0;
     /* With "keep_newest", an old item may have become due only now. */
     json_t *overdue_s =

@@ -25,10 +25,10 @@ const char *dr_plan_text(struct dr_plan *p, const char *fmt, ...)
 /* Moves a text from the heap to the plan. NULL fails the plan. */
 static const char *keep_text(struct dr_plan *p, char *text)
 {
-    const char *copy = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
+    const char *copy = text == nullptr ? nullptr : dr_arena_strdup(p->arena, text);
     dr_free(text);
-    p->has_failed = p->has_failed || copy == NULL;
-    return copy == NULL ? "" : copy;
+    p->has_failed = p->has_failed || copy == nullptr;
+    return copy == nullptr ? "" : copy;
 }
 
 const char *dr_plan_take_text(struct dr_plan *p, struct dr_str *text)
@@ -40,14 +40,14 @@ const char *dr_plan_take_text(struct dr_plan *p, struct dr_str *text)
 
 const char *dr_plan_json_text(struct dr_plan *p, json_t *j)
 {
-    char *text = j == NULL ? NULL : dr_json_text_in_order(j);
+    char *text = j == nullptr ? nullptr : dr_json_text_in_order(j);
     json_decref(j);
     return keep_text(p, text);
 }
 
 const char *dr_plan_command_text(struct dr_plan *p, const struct dr_store_command *command)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     dr_store_command_encode(command, &text);
     return dr_plan_take_text(p, &text);
 }
@@ -78,7 +78,7 @@ int64_t dr_plan_add_steps(struct dr_plan *p, const struct dr_step_source *source
     *added = *source;
     added->step.number = (int64_t)p->step_count + 1;
     p->step_count += source->count;
-    if (source->part != NULL) {
+    if (source->part != nullptr) {
         source->part->steps += source->count;
     }
     return added->step.number;
@@ -86,7 +86,7 @@ int64_t dr_plan_add_steps(struct dr_plan *p, const struct dr_step_source *source
 
 int64_t dr_plan_add_step(struct dr_plan *p, const struct dr_plan_step *step)
 {
-    if (step->node == NULL || step->query == NULL || step->title == NULL) {
+    if (step->node == nullptr || step->query == nullptr || step->title == nullptr) {
         p->has_failed = true;
         return 0;
     }
@@ -118,12 +118,12 @@ void dr_plan_add_part(struct dr_plan *p, const struct dr_collection *c, struct d
 
 void dr_plan_add_table(struct dr_plan *p, struct dr_plan_table table)
 {
-    table.schema = table.schema != NULL ? table.schema : p->request->database;
-    if (table.table != NULL) {
+    table.schema = table.schema != nullptr ? table.schema : p->request->database;
+    if (table.table != nullptr) {
         p->reached = dr_plan_grow(p, p->reached, p->reached_count, sizeof table);
         p->reached[p->reached_count++] = table;
     }
-    if (table.table != NULL && table.rows > 0) {
+    if (table.table != nullptr && table.rows > 0) {
         p->table = dr_plan_grow(p, p->table, p->table_count, sizeof table);
         p->table[p->table_count++] = table;
     }
@@ -134,7 +134,7 @@ void dr_plan_hash_keys(struct dr_plan *p)
     DR_AUTO(json) json_t *chosen = json_object();
     DR_JSON_MEMBERS (key, value, p->request->json) {
         const struct dr_option *o = dr_kind_key_find(p->request->kind, key);
-        if (o != NULL && (o->traits & DR_KEY_HASHED) != 0) {
+        if (o != nullptr && (o->traits & DR_KEY_HASHED) != 0) {
             p->has_failed |= json_object_set(chosen, key, value) != 0;
         }
     }

@@ -85,9 +85,10 @@ struct reader {
 
 static struct reader start_reading(const struct dr_request *r)
 {
-    const struct dr_sql_traits *sql = r->store_url == NULL ? NULL : dr_sql_traits_of(r->store_url);
+    const struct dr_sql_traits *sql =
+        r->store_url == nullptr ? nullptr : dr_sql_traits_of(r->store_url);
     const char *where = dr_json_get_string(r->json, "where");
-    return (struct reader){.dialect = sql != NULL ? sql->dialect : DR_SQL_MARIADB,
+    return (struct reader){.dialect = sql != nullptr ? sql->dialect : DR_SQL_MARIADB,
                            .where = where,
                            .now = r->planned_at,
                            .token = {where, 0}};
@@ -175,7 +176,7 @@ static void read_literal(const struct reader *x, struct piece *p)
 static bool continues_operator(const struct reader *x)
 {
     return x->before.len == 1 && x->before.at + 1 == x->token.at &&
-           strchr("<>=-", x->before.at[0]) != NULL;
+           strchr("<>=-", x->before.at[0]) != nullptr;
 }
 
 static void read_operator(const struct reader *x, struct piece *p)
@@ -216,7 +217,7 @@ static void read_token(struct reader *x, struct piece *p)
     } else if (t.at[0] == '\'') {
         read_literal(x, p);
     } else if (isdigit((unsigned char)t.at[0])) {
-        p->has_epoch |= is_past_epoch(strtod(t.at, NULL), x->now);
+        p->has_epoch |= is_past_epoch(strtod(t.at, nullptr), x->now);
         note_amount(p);
     } else if (dr_sql_token_is(t, "< > =")) {
         read_operator(x, p);
@@ -233,7 +234,7 @@ static void read_token(struct reader *x, struct piece *p)
     } else if (dr_sql_token_is(t, "|")) { /* it joins texts, but is also MariaDB's OR */
         p->has_other_test |= x->dialect == DR_SQL_MARIADB;
     } else {
-        const size_t quotes = t.len > 1 && strchr("\"`", t.at[0]) != NULL;
+        const size_t quotes = t.len > 1 && strchr("\"`", t.at[0]) != nullptr;
         p->has_id |= is_id_name(t.at, t.len - quotes);
         p->has_other_test |=
             dr_sql_token_is(t, "select table case if iif in like ilike not xor regexp rlike ! & ~");
@@ -250,7 +251,7 @@ static bool is_about_time(struct piece *p)
 static bool is_sql_about_time(const struct dr_request *r)
 {
     struct reader x = start_reading(r);
-    struct piece p = {0};
+    struct piece p = {};
     while (advance(&x)) {
         if (!dr_sql_token_is(x.token, "and or")) {
             read_token(&x, &p);
@@ -258,7 +259,7 @@ static bool is_sql_about_time(const struct dr_request *r)
             p.awaits_and = false;
             end_side(&p);
         } else if (is_about_time(&p)) {
-            p = (struct piece){0};
+            p = (struct piece){};
         } else {
             return false;
         }
@@ -272,15 +273,15 @@ static bool is_past_value(const json_t *value, dr_wall_ms now)
 {
     const json_t *date = json_object_get(value, "$date");
     const char *text = json_string_value(value);
-    if (date != NULL) {
+    if (date != nullptr) {
         const char *ms = dr_json_get_text(date, "$numberLong");
-        return ms != NULL ? strtoll(ms, NULL, 10) <= now : is_past_value(date, now);
+        return ms != nullptr ? strtoll(ms, nullptr, 10) <= now : is_past_value(date, now);
     }
-    if (text == NULL) {
+    if (text == nullptr) {
         return is_past_epoch(json_number_value(value), now);
     }
     const bool is_date_math = strncmp(text, "now", strlen("now")) == 0; /* "now-30d" */
-    return is_date_math ? strchr(text, '+') == NULL : tense_of_date(text, now) == PAST;
+    return is_date_math ? strchr(text, '+') == nullptr : tense_of_date(text, now) == PAST;
 }
 
 struct leaves {
@@ -305,7 +306,7 @@ static void count_leaves(const json_t *filter, const char *field, struct leaves 
         } else if (is_nested && !dr_is_listed(name, "not nor must_not")) {
             count_leaves(value, key, l);
         } else {
-            const bool is_of_range = json_object_get(filter, "range") != NULL ||
+            const bool is_of_range = json_object_get(filter, "range") != nullptr ||
                                      (field[0] != '\0' && dr_is_listed(name, "format time_zone"));
             l->others += !is_of_range;
         }
@@ -321,7 +322,7 @@ static bool has_other_selection(const json_t *job)
                                        "types", "no_ttl",      "larger_than"};
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         const json_t *value = json_object_get(job, keys[i]);
-        if (value != NULL && !json_is_false(value) && !json_is_null(value)) {
+        if (value != nullptr && !json_is_false(value) && !json_is_null(value)) {
             return true;
         }
     }
@@ -331,11 +332,11 @@ static bool has_other_selection(const json_t *job)
 bool dr_plan_selects_only_by_time(const struct dr_request *r)
 {
     const json_t *filter = json_object_get(r->json, "filter");
-    const bool has_where = dr_json_get_text(r->json, "where") != NULL;
+    const bool has_where = dr_json_get_text(r->json, "where") != nullptr;
     const bool has_age =
-        (r->age != NULL && r->age->has_limit) || json_object_get(r->json, "idle") != NULL;
+        (r->age != nullptr && r->age->has_limit) || json_object_get(r->json, "idle") != nullptr;
     struct leaves leaves = {.now = r->planned_at};
-    if (filter != NULL) {
+    if (filter != nullptr) {
         count_leaves(filter, "", &leaves);
     }
     if (has_other_selection(r->json) || leaves.others > 0 || (has_where && !is_sql_about_time(r))) {

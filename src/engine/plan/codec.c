@@ -10,10 +10,10 @@ enum dr_code dr_erase_spec_parse(const char *query, struct dr_arena *a, struct d
                                  struct dr_err *err)
 {
     memset(out, 0, sizeof *out);
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     DR_TRY(dr_json_parse("step", query, strlen(query), &j, err));
     struct dr_jr r;
-    const json_t *range = NULL;
+    const json_t *range = nullptr;
     out->with_archive = true;
     dr_jr_init(&r, j, "step", err);
     (void)dr_jr_object(&r, "range", true, &range);
@@ -31,7 +31,7 @@ static char *write_text(const struct dr_range *range, const bool *with_archive)
 {
     DR_AUTO(json)
     json_t *j = json_pack("{s:o, s:o*}", "range", dr_range_to_json(range), "archive",
-                          with_archive != NULL ? json_boolean(*with_archive) : NULL);
+                          with_archive != nullptr ? json_boolean(*with_archive) : nullptr);
     return dr_json_text(j);
 }
 
@@ -43,9 +43,9 @@ char *dr_erase_spec_text(const struct dr_erase_spec *spec)
 void dr_walk_print_query(const struct dr_plan_step *step, const struct dr_range *range,
                          struct dr_step_texts *texts)
 {
-    const bool with_archive = step->rollback_query != NULL;
+    const bool with_archive = step->rollback_query != nullptr;
     DR_AUTO(free)
-    char *text = write_text(range, step->kind == DR_STEP_ERASE ? &with_archive : NULL);
-    dr_str_add(&texts->query, text != NULL ? text : "");
-    texts->has_failed |= text == NULL;
+    char *text = write_text(range, step->kind == DR_STEP_ERASE ? &with_archive : nullptr);
+    dr_str_add(&texts->query, text != nullptr ? text : "");
+    texts->has_failed |= text == nullptr;
 }

@@ -78,7 +78,7 @@ static size_t width_of_last_line(const struct dr_str *out)
 {
     const char *text = dr_str_text(out);
     const char *line_end = memrchr(text, '\n', out->len);
-    return dr_print_width(line_end == NULL ? text : line_end + 1);
+    return dr_print_width(line_end == nullptr ? text : line_end + 1);
 }
 
 void dr_print_lines(struct dr_str *out, const char *text)
@@ -148,7 +148,7 @@ static bool fill_row(dr_print_row_fn *fill, void *arg, uint64_t row, struct dr_s
 bool dr_print_columns(const struct dr_column *column, size_t count, uint64_t rows,
                       dr_print_row_fn *fill, void *arg, struct dr_str *out)
 {
-    struct dr_str cell[DR_COLUMNS_MAX + 1] = {0};
+    struct dr_str cell[DR_COLUMNS_MAX + 1] = {};
     const char *text[DR_COLUMNS_MAX + 1];
     struct dr_layout layout;
     bool is_good = true;

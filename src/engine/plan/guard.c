@@ -27,7 +27,7 @@ const struct dr_collection *dr_plan_find(const struct dr_plan *p, const char *na
             return &p->survey->collection[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool dr_plan_is_wanted(const struct dr_plan *p, const struct dr_collection *c)
@@ -45,7 +45,7 @@ enum dr_code dr_plan_guard_names(const struct dr_plan *p, struct dr_err *err)
 {
     const struct dr_names *named = &p->request->collections;
     for (uint32_t i = 0; i < named->count; i++) {
-        if (dr_plan_find(p, named->name[i]) == NULL) {
+        if (dr_plan_find(p, named->name[i]) == nullptr) {
             struct dr_candidates names = {.wanted = named->name[i]};
             for (uint32_t k = 0; k < p->survey->collection_count; k++) {
                 dr_candidates_add(&names, dr_plan_short_name(p, &p->survey->collection[k]));
@@ -66,13 +66,13 @@ static const json_t *at_least(const struct dr_plan *p, const struct dr_collectio
 
 bool dr_plan_is_estimate(const struct dr_plan *p, const struct dr_collection *c)
 {
-    return at_least(p, c) != NULL;
+    return at_least(p, c) != nullptr;
 }
 
 enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_collection *c,
                                   const char *item, struct dr_err *err)
 {
-    if (c->filter_error != NULL) {
+    if (c->filter_error != nullptr) {
         return dr_fail(err, DR_INPUT, "%s: %s", c->name, c->filter_error);
     }
     const bool selects_none = c->selected == DR_EXTENT_COUNTED && c->rows_matched == 0;
@@ -126,7 +126,7 @@ static enum dr_code refuse_hidden(const struct dr_plan *p, struct dr_err *err)
 
 enum dr_code dr_plan_guard_sight(struct dr_plan *p, bool takes_all, struct dr_err *err)
 {
-    const struct dr_collection *first = NULL;
+    const struct dr_collection *first = nullptr;
     uint32_t count = 0;
     bool is_believed = p->request->allow_row_security;
     for (uint32_t i = 0; i < p->survey->collection_count; i++) {
@@ -140,7 +140,7 @@ enum dr_code dr_plan_guard_sight(struct dr_plan *p, bool takes_all, struct dr_er
             c->sight == DR_SEES_OWN && (takes_all || dr_plan_may_find_none(p));
         is_believed = is_believed || c->rows_total > 0 || may_be_emptied;
     }
-    if (first == NULL) {
+    if (first == nullptr) {
         return DR_OK;
     }
     if (!is_believed) {
@@ -183,12 +183,12 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
         return dr_fail(err, DR_REFUSED, "%s belongs to the database system and is never deleted",
                        c->name);
     }
-    if (c->refusal != NULL) {
+    if (c->refusal != nullptr) {
         (void)dr_fail(err, DR_REFUSED, "%s: %s", c->name, c->refusal);
         return dr_withhold_from(err, c->withheld, DR_REFUSED);
     }
     const struct dr_sql_intent intent = {
-        .events = p->request->mask != NULL
+        .events = p->request->mask != nullptr
                       ? DR_SQL_ON_UPDATE
                       : DR_SQL_ON_DELETE | (p->request->irreversible ? 0 : DR_SQL_ON_INSERT),
         .children = c->keeps_parents ? DR_CHILDREN_KEEP_PARENTS : DR_CHILDREN_IGNORED,
@@ -218,8 +218,8 @@ static uint64_t count_doubtful(const struct dr_plan *p)
     uint64_t doubtful = 0;
     for (uint32_t i = 0; i < p->part_count; i++) {
         const struct dr_plan_part *part = p->part[i];
-        const json_t *least = part->surveyed == NULL ? NULL : at_least(p, part->surveyed);
-        if (least != NULL && part->estimated > (uint64_t)json_integer_value(least)) {
+        const json_t *least = part->surveyed == nullptr ? nullptr : at_least(p, part->surveyed);
+        if (least != nullptr && part->estimated > (uint64_t)json_integer_value(least)) {
             doubtful += part->estimated - (uint64_t)json_integer_value(least);
         }
     }

@@ -28,7 +28,7 @@ static bool make_step(const struct dr_step_source *s, uint64_t k, struct dr_step
     dr_str_clear(&t->undo);
     dr_str_clear(&t->title);
     t->has_failed = false;
-    if (s->make != NULL) {
+    if (s->make != nullptr) {
         s->make(s->arg, k, step, t);
     }
     step->query = text_or(&t->query, step->query);
@@ -77,7 +77,7 @@ void dr_plan_rewind(struct dr_plan_iter *it)
 
 void dr_plan_end(struct dr_plan_iter *it)
 {
-    if (it != NULL) {
+    if (it != nullptr) {
         free_texts(&it->texts);
         dr_free(it);
     }
@@ -85,7 +85,7 @@ void dr_plan_end(struct dr_plan_iter *it)
 
 enum dr_code dr_plan_has_erase_step(const struct dr_plan *plan, bool *is_out, struct dr_err *err)
 {
-    struct dr_plan_iter *steps = NULL;
+    struct dr_plan_iter *steps = nullptr;
     struct dr_plan_step step;
     bool has_step = true;
     *is_out = false;
@@ -101,8 +101,8 @@ enum dr_code dr_plan_has_erase_step(const struct dr_plan *plan, bool *is_out, st
 
 static uint64_t mix_text(uint64_t hash, const char *text)
 {
-    return text == NULL ? XXH3_64bits_withSeed("", 0, ~hash)
-                        : XXH3_64bits_withSeed(text, strlen(text) + 1, hash);
+    return text == nullptr ? XXH3_64bits_withSeed("", 0, ~hash)
+                           : XXH3_64bits_withSeed(text, strlen(text) + 1, hash);
 }
 
 /* Estimates stay out of the hash: counts drift between planning and running. */
@@ -121,7 +121,7 @@ static bool seal_step(struct dr_plan *p, const struct dr_step_source *s, uint64_
                       struct dr_step_texts *t)
 {
     struct dr_plan_step step;
-    if (k > 0 && s->identify != NULL) {
+    if (k > 0 && s->identify != nullptr) {
         dr_str_clear(&t->query);
         p->hash = mix_text(p->hash, s->identify(s->arg, k, &t->query));
         p->hash = XXH3_64bits_withSeed(dr_str_text(&t->query), t->query.len, p->hash);
@@ -131,7 +131,7 @@ static bool seal_step(struct dr_plan *p, const struct dr_step_source *s, uint64_
         return false;
     }
     p->hash = mix_step(p->hash, &step);
-    if (step.rollback_query == NULL && p->no_return == 0) {
+    if (step.rollback_query == nullptr && p->no_return == 0) {
         p->no_return = step.number;
         p->no_return_kind = step.kind;
     }
@@ -140,9 +140,9 @@ static bool seal_step(struct dr_plan *p, const struct dr_step_source *s, uint64_
 
 enum dr_code dr_plan_seal(struct dr_plan *p, struct dr_err *err)
 {
-    struct dr_step_texts texts = {0};
+    struct dr_step_texts texts = {};
     bool is_good = true;
-    p->hash = p->selection == NULL ? 0 : mix_text(0, p->selection);
+    p->hash = p->selection == nullptr ? 0 : mix_text(0, p->selection);
     for (size_t i = 0; i < p->source_count; i++) {
         for (uint64_t k = 0; is_good && k < p->source[i].count; k++) {
             is_good = seal_step(p, &p->source[i], k, &texts);

@@ -40,7 +40,7 @@ size_t dr_layout_line_width(void)
 
 static size_t head_width(const struct dr_column *column)
 {
-    return column->head != NULL ? dr_print_width(column->head) : 0;
+    return column->head != nullptr ? dr_print_width(column->head) : 0;
 }
 
 void dr_layout_init(struct dr_layout *l, const struct dr_column *column, size_t count)
@@ -197,7 +197,7 @@ static void add_cell(const struct dr_layout *l, size_t i, size_t from, const cha
                      struct pen *pen)
 {
     const struct dr_column *column = &l->column[i];
-    DR_AUTO(str) struct dr_str piece = {0};
+    DR_AUTO(str) struct dr_str piece = {};
     if (column->is_prose && line_width > 0) {
         take_words(text, l->width[i], &piece);
     } else {
@@ -216,7 +216,7 @@ static void add_cell(const struct dr_layout *l, size_t i, size_t from, const cha
 
 void dr_layout_add_row(const struct dr_layout *l, const char *const *cell, struct dr_str *out)
 {
-    const char *rest[DR_COLUMNS_MAX] = {0};
+    const char *rest[DR_COLUMNS_MAX] = {};
     struct pen pen = {.out = out};
     memcpy((void *)rest, (const void *)cell, l->count * sizeof *rest);
     for (bool has_rest = true; has_rest;) {
@@ -238,8 +238,8 @@ void dr_layout_add_row(const struct dr_layout *l, const char *const *cell, struc
 
 void dr_layout_add_heads(const struct dr_layout *l, struct dr_str *out)
 {
-    const char *head[DR_COLUMNS_MAX] = {0};
-    if (l->count == 0 || l->column[0].head == NULL) {
+    const char *head[DR_COLUMNS_MAX] = {};
+    if (l->count == 0 || l->column[0].head == nullptr) {
         return;
     }
     for (size_t i = 0; i < l->count; i++) {
@@ -250,7 +250,7 @@ void dr_layout_add_heads(const struct dr_layout *l, struct dr_str *out)
 
 void dr_layout_add_footer(const struct dr_layout *l, struct dr_str *out)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (size_t i = 0; i < l->count; i++) {
         if (l->is_dropped[i]) {
             dr_str_add(&text, text.len == 0 ? "(a wider terminal also shows " : ", ");

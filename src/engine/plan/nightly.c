@@ -10,7 +10,7 @@
 const char *dr_plan_evaluated_where(const json_t *job)
 {
     const struct dr_stored_moment moment = dr_stored_moment_of(job);
-    return moment.fixed_where != NULL ? moment.fixed_where : dr_or_empty(moment.where);
+    return moment.fixed_where != nullptr ? moment.fixed_where : dr_or_empty(moment.where);
 }
 
 static bool has_word(const char *where, const char *words)
@@ -37,13 +37,13 @@ bool dr_plan_reads_other_rows(const struct dr_request *r)
 {
     const char *where = dr_plan_evaluated_where(r->json);
     return has_word(where, "select table") || names_table_after_in(where) ||
-           json_object_get(r->json, "slices") != NULL;
+           json_object_get(r->json, "slices") != nullptr;
 }
 
 bool dr_plan_is_nightly(const struct dr_plan *p)
 {
     const struct dr_request *r = p->request;
-    return r->age != NULL || dr_request_is_routine(r) || dr_plan_reads_clock(r);
+    return r->age != nullptr || dr_request_is_routine(r) || dr_plan_reads_clock(r);
 }
 
 void dr_plan_advise_index(struct dr_plan *p, const char *statement)

@@ -93,7 +93,7 @@ static bool has_erase_step(const struct dr_plan *p)
 /* As the clean-up of an erase step it also runs when the operation is stopped half way. */
 static void add_analyze(struct dr_plan *p)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (const struct dr_plan_table *t = p->table; t < p->table + p->table_count; t++) {
         dr_store_command_encode(&(struct dr_store_command){.action = DR_DO_ANALYZE,
                                                            .schema = t->schema,
@@ -102,7 +102,7 @@ static void add_analyze(struct dr_plan *p)
     }
     const char *commands = dr_plan_take_text(p, &text);
     for (struct dr_step_source *s = p->source; s < p->source + p->source_count; s++) {
-        if (s->step.kind == DR_STEP_ERASE && s->step.cleanup == NULL) {
+        if (s->step.kind == DR_STEP_ERASE && s->step.cleanup == nullptr) {
             s->step.cleanup = commands;
             dr_plan_add_scope(p, "analyze", "the statistics are refreshed when the operation ends");
             return;
@@ -119,7 +119,8 @@ static enum dr_code add_steps(struct dr_plan *p, struct dr_err *err)
     p->shares = json_object();
     p->emptied = json_array();
     p->warnings = dr_warnings_create(p->arena);
-    DR_TRY(extra == NULL ? DR_OK : dr_json_parse("survey", extra, strlen(extra), &p->extra, err));
+    DR_TRY(extra == nullptr ? DR_OK
+                            : dr_json_parse("survey", extra, strlen(extra), &p->extra, err));
     dr_plan_tell_age(p);
     DR_TRY(dr_causes_defer(p->request->causes, p->request->kind->plan(p, err), err));
     DR_TRY(dr_causes_raise(p->request->causes, err));
@@ -131,7 +132,7 @@ static enum dr_code add_steps(struct dr_plan *p, struct dr_err *err)
     if (p->request->analyze && p->table_count > 0) {
         add_analyze(p);
     }
-    if (p->request->tier != NULL) {
+    if (p->request->tier != nullptr) {
         dr_plan_add_tier_step(p, p->request->tier->place);
     }
     if (dr_plan_reclaims(p)) {
@@ -157,7 +158,7 @@ static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
 enum dr_code dr_plan_make(const struct dr_request *request, const struct dr_survey *survey,
                           uint32_t store_can, struct dr_plan **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_plan *p = dr_calloc(1, sizeof *p);
     p->request = request;
     p->survey = survey;
@@ -173,7 +174,7 @@ enum dr_code dr_plan_make(const struct dr_request *request, const struct dr_surv
 
 void dr_plan_destroy(struct dr_plan *p)
 {
-    if (p == NULL) {
+    if (p == nullptr) {
         return;
     }
     json_decref(p->extra);

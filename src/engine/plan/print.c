@@ -52,11 +52,11 @@ static void add_head(const struct dr_plan *p, bool is_dry_run, struct dr_str *ou
     dr_str_add(out, is_dry_run ? "DRY RUN - nothing is touched\n" : "PLAN\n");
     dr_str_addf(out, "%s of ", dr_kinds_shown(r->kind_name));
     dr_print_cell(out, p->target, 0, false);
-    bool has_store = r->store_url != NULL && r->kind->fixed_store == NULL;
+    bool has_store = r->store_url != nullptr && r->kind->fixed_store == nullptr;
     plan_print_line(out, has_store ? " on " : "",
                     has_store ? dr_named_show(r->store_url, url, sizeof url) : "");
-    dr_plan_print_scope(p->scope, NULL, out);
-    if (r->note != NULL) {
+    dr_plan_print_scope(p->scope, nullptr, out);
+    if (r->note != nullptr) {
         plan_print_line(out, "note: ", r->note);
     }
 }
@@ -96,7 +96,7 @@ static bool fill_brief_row(void *arg, uint64_t row, struct dr_str *cell)
 void plan_print_parts(const struct dr_plan *p, bool with_strategy, struct dr_str *out)
 {
     const char *heading = dr_nouns_of(p->request->store_url)->heading;
-    const char *items = p->request->mask == NULL              ? "TO DELETE"
+    const char *items = p->request->mask == nullptr           ? "TO DELETE"
                         : dr_mask_is_update(p->request->mask) ? "TO UPDATE"
                                                               : "TO MASK";
     const struct dr_column full[] = {{.head = heading},
@@ -117,7 +117,7 @@ void plan_print_parts(const struct dr_plan *p, bool with_strategy, struct dr_str
 
 static const char *show_undo(const struct dr_plan_step *s)
 {
-    if (s->rollback_query == NULL) {
+    if (s->rollback_query == nullptr) {
         return "NONE";
     }
     if (strcmp(s->rollback_query, DR_PLAN_UNDO_NOTHING) == 0) {
@@ -130,7 +130,7 @@ static bool fill_step_row(void *arg, uint64_t row, struct dr_str *cell)
 {
     const struct listing *l = arg;
     struct dr_plan_step s;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     bool has_step = false;
     if (row == 0) {
         dr_plan_rewind(l->steps);
@@ -168,7 +168,7 @@ static enum dr_code add_steps(const struct dr_plan *p, uint64_t steps_max, struc
         rc = dr_fail_text(err);
     }
     if (shown < p->step_count) {
-        int indent = snprintf(NULL, 0, "%" PRIu64, shown);
+        int indent = snprintf(nullptr, 0, "%" PRIu64, shown);
         dr_str_addf(out, "%*s  ... and %s more\n", indent, "",
                     dr_human_count(p->step_count - shown, more, sizeof more));
     }
@@ -265,13 +265,13 @@ enum dr_code dr_plan_print(const struct dr_plan *p, bool is_dry_run, uint64_t st
                            struct dr_str *out, struct dr_err *err)
 {
     add_head(p, is_dry_run, out);
-    if (p->about != NULL) {
+    if (p->about != nullptr) {
         dr_str_add(out, p->about);
     }
     if (p->part_count > 0) {
         plan_print_parts(p, true, out);
     }
-    if (p->print_details != NULL) {
+    if (p->print_details != nullptr) {
         p->print_details(p, steps_max, out);
     }
     (void)plan_print_warnings(p, SIZE_MAX, out);
@@ -283,7 +283,7 @@ enum dr_code dr_plan_print(const struct dr_plan *p, bool is_dry_run, uint64_t st
 const char *plan_about_total(const struct dr_plan *p)
 {
     for (uint32_t i = 0; i < p->part_count; i++) {
-        if (p->part[i]->surveyed != NULL && p->part[i]->surveyed->is_total_estimated) {
+        if (p->part[i]->surveyed != nullptr && p->part[i]->surveyed->is_total_estimated) {
             return "about ";
         }
     }

@@ -43,7 +43,7 @@ static void add_scope(const struct dr_plan *p, struct dr_str *out)
             (void)json_array_append(lines, line);
         }
     }
-    dr_plan_print_scope(lines, NULL, out);
+    dr_plan_print_scope(lines, nullptr, out);
 }
 
 static void add_what(const struct dr_plan *p, struct dr_str *out)
@@ -97,7 +97,7 @@ static uint64_t speed_of(const struct dr_tuning *t, double idle_items_s, bool yi
 
 static bool has_child_without_index(const struct dr_plan *p)
 {
-    for (const struct dr_warning *w = dr_warnings_first(p->warnings); w != NULL; w = w->next) {
+    for (const struct dr_warning *w = dr_warnings_first(p->warnings); w != nullptr; w = w->next) {
         if (w->code == DR_WARN_CHILD_NEEDS_INDEX) {
             return true;
         }
@@ -128,7 +128,7 @@ static void add_time(const struct dr_plan *p, bool yields, struct dr_str *out)
 
 void dr_plan_tell_yielding(struct dr_plan *p, bool (*has_clients)(void *arg), void *arg)
 {
-    DR_AUTO(str) struct dr_str time = {0};
+    DR_AUTO(str) struct dr_str time = {};
     const struct dr_tuning *t = &p->request->tuning;
     if (p->estimated > FEW_ITEMS && p->request->source_op == 0 && !p->is_atomic &&
         dr_tuning_yields(t, true) &&
@@ -162,37 +162,39 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
 bool dr_plan_has_brief(const struct dr_plan *p)
 {
     const struct dr_request *r = p->request;
-    if (r->erasure != NULL || p->is_described_by_scope) { /* an erasure's details are its places */
+    if (r->erasure != nullptr ||
+        p->is_described_by_scope) { /* an erasure's details are its places */
         return p->step_count > 0;
     }
-    return p->part_count > 0 && !p->is_atomic && !r->has_grace_period && p->print_details == NULL;
+    return p->part_count > 0 && !p->is_atomic && !r->has_grace_period &&
+           p->print_details == nullptr;
 }
 
 static void add_head(const struct dr_plan *p, bool is_dry_run, struct dr_str *out)
 {
     dr_str_add(out, is_dry_run ? "DRY RUN - nothing is touched\n" : "PLAN\n");
-    if (p->request->erasure != NULL) {
+    if (p->request->erasure != nullptr) {
         dr_str_addf(out, "%s %s\n", p->request->kind->say.verb, p->target);
     } else {
         add_what(p, out);
     }
     add_scope(p, out);
-    if (p->request->note != NULL) {
+    if (p->request->note != nullptr) {
         plan_print_line(out, "note: ", p->request->note);
     }
 }
 
 static void add_table(const struct dr_plan *p, struct dr_str *out)
 {
-    if (p->about != NULL) {
+    if (p->about != nullptr) {
         dr_str_add(out, p->about);
     }
-    if (p->print_details != NULL) {
+    if (p->print_details != nullptr) {
         p->print_details(p, 0, out);
     } else if (p->part_count > 1) {
         plan_print_parts(p, false, out);
     }
-    if (p->print_details != NULL || p->is_described_by_scope || p->part_count > 1) {
+    if (p->print_details != nullptr || p->is_described_by_scope || p->part_count > 1) {
         dr_str_addc(out, '\n');
     }
 }
@@ -214,8 +216,8 @@ static void add_foot(const struct dr_plan *p, struct dr_str *out)
 
 void dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struct dr_str *out)
 {
-    DR_AUTO(str) struct dr_str head = {0};
-    DR_AUTO(str) struct dr_str foot = {0};
+    DR_AUTO(str) struct dr_str head = {};
+    DR_AUTO(str) struct dr_str foot = {};
     add_head(p, is_dry_run, &head);
     add_foot(p, &foot);
     const size_t limit = p->part_count == 1 ? WORDS_MAX : WORDS_BESIDE_TABLE_MAX;

@@ -21,7 +21,7 @@ enum { BLOCK_BYTES = 4096 };
 static json_t *text_to_json(char *text)
 {
     json_t *value = json_string(text);
-    if (value != NULL) {
+    if (value != nullptr) {
         return value;
     }
     bool is_changed = false;
@@ -31,7 +31,7 @@ static json_t *text_to_json(char *text)
             is_changed = true;
         }
     }
-    return is_changed ? json_string(text) : NULL;
+    return is_changed ? json_string(text) : nullptr;
 }
 
 void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ...)
@@ -138,12 +138,12 @@ enum dr_code dr_plan_scope_of_request(const struct dr_request *r, json_t **out, 
     DR_AUTO(json) json_t *scope = json_array();
     struct dr_plan p = {
         .request = r, .scope = scope, .warnings = dr_warnings_create(arena), .step_count = 1};
-    *out = NULL;
+    *out = nullptr;
     DR_AUTO(json) json_t *shown = dr_kind_key_pick_shown(r->kind, r->json);
     DR_JSON_MEMBERS (key, value, shown) {
         if ((dr_kind_key_find(r->kind, key)->traits & DR_KEY_IN_TARGET) == 0) {
             DR_AUTO(free) char *text = dr_json_text(value);
-            p.has_failed |= text == NULL;
+            p.has_failed |= text == nullptr;
             dr_plan_add_scope(&p, key, "%s", dr_or_empty(text));
         }
     }
@@ -181,7 +181,8 @@ void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_
 {
     DR_JSON_EACH (line, scope) {
         const char *label = dr_json_get_string(line, "label");
-        if (only_label == NULL ? strcmp(label, "warning") != 0 : strcmp(label, only_label) == 0) {
+        if (only_label == nullptr ? strcmp(label, "warning") != 0
+                                  : strcmp(label, only_label) == 0) {
             print_after("", shown_label(label), out);
             const char *text = dr_json_get_string(line, "text");
             const char *lead = strcmp(label, "where") == 0 ? " " : ": ";
@@ -197,10 +198,10 @@ void dr_plan_print_nothing_due(const json_t *summary, struct dr_str *out)
     const json_t *scope = json_object_get(summary, "scope");
     print_after("nothing due: ", dr_kinds_shown(dr_json_get_string(summary, "kind")), out);
     print_after(" of ", dr_json_get_string(summary, "target"), out);
-    while (w != NULL && w->code != DR_WARN_SKIPPED) {
+    while (w != nullptr && w->code != DR_WARN_SKIPPED) {
         w = w->next;
     }
-    print_after("; ", w == NULL ? "" : w->text, out);
+    print_after("; ", w == nullptr ? "" : w->text, out);
     DR_JSON_EACH (line, scope) {
         if (strcmp(dr_json_get_string(line, "label"), "held") == 0) {
             print_after("; ", dr_json_get_string(line, "text"), out);

@@ -19,8 +19,8 @@ enum { URL_BYTES = 1024, HASH_BYTES = 17, COMMAND_TEXT_BYTES = 8192, BLOCK_BYTES
 static json_t *hide_in_text(const char *text)
 {
     char shown[COMMAND_TEXT_BYTES];
-    const bool has_url = strstr(text, "://") != NULL;
-    if (has_url && dr_url_engine(text) != NULL) {
+    const bool has_url = strstr(text, "://") != nullptr;
+    if (has_url && dr_url_engine(text) != nullptr) {
         return json_string(dr_secret_hide_url(text, shown, sizeof shown));
     }
     return json_string(has_url && dr_secret_is_in(text)
@@ -44,7 +44,7 @@ static json_t *hide_in_json(json_t *j)
     }
     if (bad != 0) {
         json_decref(copy);
-        return NULL;
+        return nullptr;
     }
     return copy;
 }
@@ -52,11 +52,11 @@ static json_t *hide_in_json(json_t *j)
 /* Commands may hold the URLs of nodes, so passwords are hidden. */
 static json_t *command_json(const char *text)
 {
-    DR_AUTO(json) json_t *command = NULL;
-    if (text == NULL || strstr(text, "://") == NULL) {
-        return text == NULL ? json_null() : json_string(text);
+    DR_AUTO(json) json_t *command = nullptr;
+    if (text == nullptr || strstr(text, "://") == nullptr) {
+        return text == nullptr ? json_null() : json_string(text);
     }
-    if (dr_json_parse("command", text, strlen(text), &command, NULL) != DR_OK) {
+    if (dr_json_parse("command", text, strlen(text), &command, nullptr) != DR_OK) {
         return hide_in_text(text);
     }
     DR_AUTO(json) json_t *clean = hide_in_json(command);
@@ -91,11 +91,11 @@ json_t *dr_plan_sum_by_table(const json_t *lines)
 {
     json_t *sums = json_object();
     DR_JSON_EACH (line, lines) {
-        const bool is_part = json_object_get(line, "collection") != NULL;
+        const bool is_part = json_object_get(line, "collection") != nullptr;
         const char *table = dr_json_get_string(line, is_part ? "collection" : "table");
         const char *action = dr_json_get_text(line, "action");
         const uint64_t items = dr_json_get_count(line, is_part ? "estimated" : "rows");
-        if (items > 0 && (action == NULL || strcmp(action, "delete") == 0)) {
+        if (items > 0 && (action == nullptr || strcmp(action, "delete") == 0)) {
             dr_json_put(&sums, table, json_integer(clamp(dr_json_get_count(sums, table) + items)));
         }
     }
@@ -116,15 +116,16 @@ static json_t *step_json(const struct dr_plan_step *s)
 
 static enum dr_code fill_step_list(const struct dr_plan *p, json_t *list, struct dr_err *err)
 {
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step step;
     bool has_step = true;
     dr_plan_begin(p, &it);
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && has_step) {
         rc = dr_plan_next(it, &step, &has_step, err);
-        if (p->request->erasure != NULL) { /* they quote rows, which a plan's reader may not see */
-            step.query = step.rollback_query = NULL;
+        if (p->request->erasure !=
+            nullptr) { /* they quote rows, which a plan's reader may not see */
+            step.query = step.rollback_query = nullptr;
         }
         if (rc == DR_OK && has_step) {
             rc = dr_json_add(list, step_json(&step), err);
@@ -139,7 +140,8 @@ static json_t *summary_json(const struct dr_plan *p)
     char url[URL_BYTES];
     char hash[HASH_BYTES];
     const struct dr_request *r = p->request;
-    const char *store = r->store_url == NULL ? NULL : dr_url_redact(r->store_url, url, sizeof url);
+    const char *store =
+        r->store_url == nullptr ? nullptr : dr_url_redact(r->store_url, url, sizeof url);
     (void)snprintf(hash, sizeof hash, "%016" PRIx64, p->hash);
     json_t *o = json_pack("{s:s, s:s?, s:s?, s:b, s:I, s:s, s:I, s:I, s:b, s:I, s:I, s:I}", "kind",
                           r->kind_name, "target", p->target, "store", store, "irreversible",
@@ -148,10 +150,10 @@ static json_t *summary_json(const struct dr_plan *p)
                           "estimate_known", p->is_estimate_known, "total", clamp(p->total),
                           "archive_days", (json_int_t)r->archive_days, "held", clamp(p->held));
     dr_json_put(&o, "legal_holds",
-                p->legal_holds != NULL ? json_incref(p->legal_holds) : json_array());
+                p->legal_holds != nullptr ? json_incref(p->legal_holds) : json_array());
     dr_json_put(&o, "nothing_due", json_boolean(p->step_count == 0));
     dr_json_put(&o, "rehearsed", json_boolean(dr_plan_is_rehearsed(p)));
-    DR_AUTO(str) struct dr_str untested = {0};
+    DR_AUTO(str) struct dr_str untested = {};
     if (dr_plan_explain_untested(p, &untested)) {
         dr_json_put(&o, "undo_untested", json_string(untested.data));
     }
@@ -161,7 +163,7 @@ static json_t *summary_json(const struct dr_plan *p)
         dr_json_put(&o, "atomic", json_true());
     }
     dr_json_put(&o, "space",
-                p->space_remedy == NULL
+                p->space_remedy == nullptr
                     ? json_null()
                     : json_pack("{s:I, s:s}", "free_bytes", (json_int_t)p->free_bytes, "remedy",
                                 p->space_remedy));
@@ -172,10 +174,10 @@ enum dr_code dr_plan_to_json(const struct dr_plan *p, bool with_steps, json_t **
                              struct dr_err *err)
 {
     DR_AUTO(json) json_t *o = summary_json(p);
-    *out = NULL;
-    if (o == NULL || !dr_plan_add_age(p, o) ||
-        (p->facts != NULL && json_object_set(o, "layout", p->facts) != 0) ||
-        (p->add_details != NULL && !p->add_details(p, with_steps, o))) {
+    *out = nullptr;
+    if (o == nullptr || !dr_plan_add_age(p, o) ||
+        (p->facts != nullptr && json_object_set(o, "layout", p->facts) != 0) ||
+        (p->add_details != nullptr && !p->add_details(p, with_steps, o))) {
         return dr_fail_text(err);
     }
     const uint64_t staying = dr_plan_estimated(p) - dr_plan_going(p);

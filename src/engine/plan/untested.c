@@ -35,15 +35,15 @@ static bool promises_archive(const struct dr_plan *p)
 bool dr_plan_explain_untested(const struct dr_plan *p, struct dr_str *out)
 {
     const struct dr_child_rehearsals *children = &p->request->children;
-    const char *reason = p->untested != NULL ? p->untested : children->untested;
+    const char *reason = p->untested != nullptr ? p->untested : children->untested;
     const size_t count = p->untested_count + children->untested_count;
     if (!promises_archive(p) || p->request->is_rehearsed) {
         return false;
     }
-    if (reason == NULL && dr_plan_is_rehearsed(p)) {
+    if (reason == nullptr && dr_plan_is_rehearsed(p)) {
         return false;
     }
-    dr_str_add(out, reason != NULL ? reason : "nothing could be tried");
+    dr_str_add(out, reason != nullptr ? reason : "nothing could be tried");
     if (count > 1) {
         dr_str_addf(out, " (and %zu more)", count - 1);
     }
@@ -52,7 +52,7 @@ bool dr_plan_explain_untested(const struct dr_plan *p, struct dr_str *out)
 
 void plan_end_undo_line(const struct dr_plan *p, struct dr_str *out)
 {
-    DR_AUTO(str) struct dr_str reason = {0};
+    DR_AUTO(str) struct dr_str reason = {};
     if (dr_plan_explain_untested(p, &reason)) {
         plan_print_line(out, "; untested: ", reason.data);
     } else {

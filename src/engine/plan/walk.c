@@ -53,7 +53,7 @@ static uint32_t find_node(const struct dr_chunk *node, uint32_t upto, const char
 uint32_t dr_walk_nodes(struct dr_plan *p, const struct dr_collection *c,
                        const struct dr_chunk **out)
 {
-    struct dr_chunk *node = NULL;
+    struct dr_chunk *node = nullptr;
     uint32_t count = 0;
     for (uint64_t i = 0; i < c->chunk_count; i++) {
         const struct dr_chunk *chunk = &c->chunk[i];
@@ -102,7 +102,7 @@ enum dr_code dr_walk_check_chunks(struct dr_plan *p, struct dr_walk *w, struct d
 const struct dr_chunk *dr_walk_chunk(const struct dr_walk *w, uint64_t k)
 {
     assert(k < w->count);
-    return &w->chunk[w->chosen == NULL ? k : w->chosen[k]];
+    return &w->chunk[w->chosen == nullptr ? k : w->chosen[k]];
 }
 
 void dr_walk_choose(struct dr_plan *p, struct dr_walk *w, enum dr_strategy strategy,
@@ -148,7 +148,7 @@ void dr_walk_skip(struct dr_plan *p, struct dr_walk *w, const char *why)
 
 static const char *explain_whole(struct dr_plan *p, const struct dr_collection *c)
 {
-    const struct dr_chunk *node = NULL;
+    const struct dr_chunk *node = nullptr;
     if (c->sharding == DR_UNSHARDED) {
         return dr_plan_text(p, "unsharded: scans the primary key on %s", c->chunk[0].node);
     }
@@ -196,10 +196,10 @@ enum dr_code dr_walk_drop(const struct dr_plan *p, struct dr_walk *w, struct dr_
                        "%s: this store cannot drop collections; leave out ‹drop_when_empty›",
                        c->name);
     }
-    if (c->drop_refusal != NULL) {
+    if (c->drop_refusal != nullptr) {
         return dr_fail(err, DR_REFUSED, "%s cannot be dropped: %s", c->name, c->drop_refusal);
     }
-    for (const struct dr_sql_obstacle *o = c->obstacles; o != NULL; o = o->next) {
+    for (const struct dr_sql_obstacle *o = c->obstacles; o != nullptr; o = o->next) {
         if (o->kind == DR_OBSTACLE_TRIGGER && !p->request->irreversible) {
             return dr_fail(err, DR_REFUSED,
                            "%s: a rollback would not create its trigger %s again; leave out "
@@ -207,12 +207,12 @@ enum dr_code dr_walk_drop(const struct dr_plan *p, struct dr_walk *w, struct dr_
                            c->name, o->text);
         }
     }
-    if (c->drop_text == NULL || (c->create_text == NULL && !p->request->irreversible)) {
+    if (c->drop_text == nullptr || (c->create_text == nullptr && !p->request->irreversible)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the store does not say how to %s it, so dropping it could not be %s; "
                        "leave out ‹drop_when_empty›",
-                       c->name, c->drop_text == NULL ? "drop" : "create",
-                       c->drop_text == NULL ? "planned" : "undone");
+                       c->name, c->drop_text == nullptr ? "drop" : "create",
+                       c->drop_text == nullptr ? "planned" : "undone");
     }
     w->is_dropped = true;
     w->range.is_live = false; /* a drop may only follow ranges that are empty */

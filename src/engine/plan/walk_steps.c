@@ -8,7 +8,7 @@
 
 struct dr_plan_step dr_walk_step(const struct dr_plan *p, enum dr_step_kind kind, uint32_t stage)
 {
-    const char *restore = p->request->irreversible ? NULL : "{\"do\":\"restore\"}";
+    const char *restore = p->request->irreversible ? nullptr : "{\"do\":\"restore\"}";
     return (struct dr_plan_step){.kind = kind,
                                  .stage = stage,
                                  .rollback_query =
@@ -32,7 +32,7 @@ static void print_range(const struct dr_range *r, struct dr_str *out)
         return;
     case DR_BY_KEYS:
     case DR_BY_SCAN:
-        if (r->filter != NULL) {
+        if (r->filter != nullptr) {
             dr_str_add(out, " by reading all");
         }
         return;
@@ -67,7 +67,7 @@ static void make_range_step(const void *arg, uint64_t k, struct dr_plan_step *st
     }
     dr_walk_print_query(step, &range, texts);
     dr_str_addf(&texts->title, "%s %s",
-                step->kind == DR_STEP_ERASE && range.mask != NULL
+                step->kind == DR_STEP_ERASE && range.mask != nullptr
                     ? (dr_mask_is_update(range.mask) ? "update" : "mask")
                     : dr_step_kind_word(step->kind),
                 range.collection);
@@ -151,7 +151,7 @@ static void add_drop(struct dr_plan *p, struct dr_walk *w, uint32_t stage)
 {
     const struct dr_collection *c = w->part.surveyed;
     struct dr_step_source source = commands(p, w, stage, c->drop_text, "drop empty");
-    source.step.rollback_query = p->request->irreversible ? NULL : c->create_text;
+    source.step.rollback_query = p->request->irreversible ? nullptr : c->create_text;
     if (!w->is_routed && c->sharding != DR_UNSHARDED) {
         /* A sharded collection may also exist on nodes that hold none of its chunks. */
         source.count = p->survey->node_count;
@@ -201,7 +201,7 @@ static void add_stage(struct dr_plan *p, struct dr_walk *w, uint32_t stage)
 /* Lists the collections unless the target already names them. */
 static void add_scope(struct dr_plan *p, const struct dr_walk *walks, uint32_t count)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (const struct dr_walk *w = walks; w < walks + count; w++) {
         if (w->count > 0 && strcmp(w->part.collection, p->target) != 0) {
             dr_str_addf(&text, "%s%s%s", text.len > 0 ? ", " : "", w->part.collection,
@@ -228,7 +228,7 @@ void dr_walk_add_steps(struct dr_plan *p, struct dr_walk *walks, uint32_t count)
 
 void dr_walk_add_pairs(struct dr_plan *p, struct dr_step_source source)
 {
-    const uint32_t first_stage = source.part != NULL ? source.part->first_stage : 0;
+    const uint32_t first_stage = source.part != nullptr ? source.part->first_stage : 0;
     source.step = dr_walk_step(p, DR_STEP_ERASE, first_stage + DR_STAGE_ERASE);
     const int64_t first_erase = dr_plan_add_steps(p, &source);
     source.step = dr_walk_step(p, DR_STEP_VERIFY, first_stage + DR_STAGE_VERIFY);

@@ -15,7 +15,7 @@ enum { BLOCK_BYTES = 4096, COLLECTIONS_NAMED_MAX = 8 };
 static void add_valid(struct dr_warnings *list, const struct dr_warnings *from,
                       const char *collection, bool has_steps)
 {
-    for (const struct dr_warning *w = dr_warnings_first(from); w != NULL; w = w->next) {
+    for (const struct dr_warning *w = dr_warnings_first(from); w != nullptr; w = w->next) {
         struct dr_warning named = *w;
         named.collection = collection;
         if (has_steps || dr_warning_type(w->code)->lifetime < DR_LASTS_RUN) {
@@ -35,13 +35,13 @@ struct dr_warnings *dr_plan_part_warnings(const struct dr_plan_part *part, struc
 struct dr_warnings *dr_plan_warnings(const struct dr_plan *p, struct dr_arena *a)
 {
     struct dr_warnings *list = dr_warnings_create(a);
-    add_valid(list, p->warnings, NULL, p->step_count > 0);
-    add_valid(list, p->request->warnings, NULL, p->step_count > 0);
+    add_valid(list, p->warnings, nullptr, p->step_count > 0);
+    add_valid(list, p->request->warnings, nullptr, p->step_count > 0);
     for (uint32_t i = 0; i < p->part_count; i++) {
         add_valid(list, p->part[i]->warnings, p->part[i]->collection, p->part[i]->steps > 0);
     }
     /* It has no remedy, so it is said once and not every night. */
-    for (struct dr_warning *w = dr_warnings_first(list); w != NULL; w = w->next) {
+    for (struct dr_warning *w = dr_warnings_first(list); w != nullptr; w = w->next) {
         w->is_hint |= w->code == DR_WARN_NOT_CHECKED_AGAIN && p->request->earlier_items > 0;
     }
     dr_warnings_sort(list);
@@ -55,8 +55,8 @@ void plan_put_scope(const struct dr_plan *p, json_t **summary)
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
     const struct dr_warnings *list = dr_plan_warnings(p, arena);
     json_t *scope = json_deep_copy(p->scope);
-    for (const struct dr_warning *w = dr_warnings_first(list); w != NULL; w = w->next) {
-        if (w->collection == NULL) { /* where clients of earlier releases look for it */
+    for (const struct dr_warning *w = dr_warnings_first(list); w != nullptr; w = w->next) {
+        if (w->collection == nullptr) { /* where clients of earlier releases look for it */
             dr_json_push(&scope, json_pack("{s:s, s:s, s:s*}", "label", "warning", "text", w->text,
                                            "accept", w->accept));
         }
@@ -76,7 +76,7 @@ static void add_uncoded(struct dr_warnings *list, const json_t *lines)
                                          dr_json_get_text(line, is_labelled ? "text" : "warning"),
                                      .collection = dr_json_get_text(line, "collection"),
                                      .accept = dr_json_get_text(line, "accept")};
-        if (w.text != NULL) {
+        if (w.text != nullptr) {
             dr_warnings_add(list, &w);
         }
     }
@@ -86,9 +86,9 @@ struct dr_warnings *dr_plan_stored_warnings(const json_t *summary, struct dr_are
 {
     struct dr_warnings *list = dr_warnings_create(a);
     const json_t *records = json_object_get(summary, DR_PLAN_WARNINGS_KEY);
-    records = records != NULL ? records : json_object_get(summary, "warnings");
+    records = records != nullptr ? records : json_object_get(summary, "warnings");
     dr_warnings_add_json(list, records);
-    if (records == NULL) {
+    if (records == nullptr) {
         add_uncoded(list, json_object_get(summary, "parts"));
         add_uncoded(list, json_object_get(summary, "scope"));
     }
@@ -122,12 +122,12 @@ static const struct dr_warning *print_line(const struct dr_warning *first, bool 
                     : dr_warning_type(w->code)->risk == DR_RISK_NONE ? "note: "
                                                                      : "hint: ");
     do {
-        if (names_collections && w->collection != NULL && count++ < COLLECTIONS_NAMED_MAX) {
+        if (names_collections && w->collection != nullptr && count++ < COLLECTIONS_NAMED_MAX) {
             dr_str_add(out, count > 1 ? ", " : "");
             dr_print_cell(out, w->collection, 0, false);
         }
         w = w->next;
-    } while (w != NULL && strcmp(w->text, first->text) == 0);
+    } while (w != nullptr && strcmp(w->text, first->text) == 0);
     if (count > COLLECTIONS_NAMED_MAX) {
         dr_str_addf(out, " and %zu more", count - COLLECTIONS_NAMED_MAX);
     }
@@ -138,9 +138,10 @@ static const struct dr_warning *print_line(const struct dr_warning *first, bool 
 size_t plan_print_warnings(const struct dr_plan *p, size_t words_max, struct dr_str *out)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
-    DR_AUTO(str) struct dr_str line = {0};
+    DR_AUTO(str) struct dr_str line = {};
     size_t words = 0, left_out = 0;
-    for (const struct dr_warning *w = dr_warnings_first(dr_plan_warnings(p, arena)); w != NULL;) {
+    for (const struct dr_warning *w = dr_warnings_first(dr_plan_warnings(p, arena));
+         w != nullptr;) {
         const bool is_optional = is_advice(w) && words > 0 && w->code != DR_WARN_NEEDS_INDEX;
         dr_str_clear(&line);
         w = print_line(w, p->part_count > 1, &line);
@@ -168,7 +169,7 @@ void dr_plan_print_warnings(const json_t *summary, enum dr_warning_choice choice
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
     const struct dr_warning *w = dr_warnings_first(dr_plan_stored_warnings(summary, arena));
     const bool is_idle = dr_json_get_flag(summary, "nothing_due");
-    while (w != NULL) {
+    while (w != nullptr) {
         if (is_chosen(w, choice) && !(is_idle && w->code == DR_WARN_SKIPPED)) {
             dr_str_add(out, prefix);
             w = print_line(w, true, out);

@@ -59,7 +59,7 @@ static struct share read_share(const json_t *summary, const struct dr_collection
 {
     const char *name = c->name;
     const json_t *share = json_object_get(json_object_get(summary, DR_PLAN_SHARES_KEY), name);
-    if (share != NULL) {
+    if (share != nullptr) {
         return (struct share){dr_json_get_count(share, "items"), dr_json_get_count(share, "total")};
     }
     DR_JSON_EACH (part, json_object_get(summary, "parts")) {
@@ -128,7 +128,7 @@ const char *dr_plan_earlier_shares_text(const struct dr_plan *p, const struct dr
 
 static bool has_age(const struct dr_request *r)
 {
-    return r->age != NULL && r->age->has_limit;
+    return r->age != nullptr && r->age->has_limit;
 }
 
 /* A mistake in a written time would have shown in an earlier run. */
@@ -146,11 +146,11 @@ static bool is_plausibly_due(const struct dr_request *r, const struct dr_collect
 /* Of the selected items, those that stay because others refer to them. */
 static uint64_t count_referenced(const struct dr_plan *p, const struct dr_collection *c)
 {
-    const bool deletes_children = p->request->kind->runner != NULL;
-    if (deletes_children || p->request->mask != NULL || c->referenced != DR_EXTENT_COUNTED) {
+    const bool deletes_children = p->request->kind->runner != nullptr;
+    if (deletes_children || p->request->mask != nullptr || c->referenced != DR_EXTENT_COUNTED) {
         return 0;
     }
-    return p->survey->sql != NULL ? p->survey->sql->references.rows : c->rows_referenced;
+    return p->survey->sql != nullptr ? p->survey->sql->references.rows : c->rows_referenced;
 }
 
 /* A nightly job may have left only the items that it cannot take. */
@@ -197,8 +197,9 @@ static void warn_of_all(const struct dr_plan *p, const struct dr_collection *c, 
 {
     const struct dr_request *r = p->request;
     const bool is_sure = c->selected != DR_EXTENT_UNKNOWN && !dr_plan_is_estimate(p, c);
-    const bool keeps_items = r->mask != NULL || json_object_get(r->json, "elements") != NULL ||
-                             json_object_get(r->json, "expire") != NULL;
+    const bool keeps_items = r->mask != nullptr ||
+                             json_object_get(r->json, "elements") != nullptr ||
+                             json_object_get(r->json, "expire") != nullptr;
     const bool do_some_stay =
         c->rows_held > 0 || count_referenced(p, c) > 0 || c->sight != DR_SEES_ALL;
     const bool is_emptied_queue =

@@ -10,7 +10,7 @@
 void dr_id_set_fini(struct dr_id_set *s)
 {
     dr_free(s->block);
-    *s = (struct dr_id_set){0};
+    *s = (struct dr_id_set){};
 }
 
 static struct dr_id_block block_of(int64_t id)
@@ -70,7 +70,7 @@ static uint64_t bits_of(struct dr_id_set *s, int64_t number)
     }
     const struct dr_id_block *found =
         bsearch(&wanted, s->block, s->count, sizeof *s->block, compare_blocks);
-    return found == NULL ? 0 : found->bits;
+    return found == nullptr ? 0 : found->bits;
 }
 
 bool dr_id_set_has(struct dr_id_set *s, int64_t id)
@@ -131,7 +131,7 @@ void dr_id_set_page(struct dr_id_set *s, int64_t before, struct dr_id_list *out)
 
 char *dr_id_list_json(const struct dr_id_list *ids)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     dr_str_addc(&text, '[');
     for (uint32_t i = 0; i < ids->count; i++) {
         if (i > 0) {

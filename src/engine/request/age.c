@@ -20,22 +20,22 @@ enum dr_code dr_age_need_filter(struct dr_draft *d, struct dr_err *err)
 {
     const struct dr_option *o =
         dr_kind_key_find(dr_kinds_find(dr_json_get_text(d->job, "kind")), "filter");
-    return json_object_get(d->job, "filter") != NULL ||
-                   json_object_get(d->job, "older_than") != NULL
+    return json_object_get(d->job, "filter") != nullptr ||
+                   json_object_get(d->job, "older_than") != nullptr
                ? DR_OK
                : dr_fail(err, DR_USAGE, "this command needs --%s or --older-than",
-                         o != NULL && o->shown_as != NULL ? o->shown_as : "filter");
+                         o != nullptr && o->shown_as != nullptr ? o->shown_as : "filter");
 }
 
-const char *const dr_age_keys[] = {"older_than", "keep_newest", "field", "field_type", NULL};
+const char *const dr_age_keys[] = {"older_than", "keep_newest", "field", "field_type", nullptr};
 
 bool dr_age_is_key(const char *name)
 {
     const char *const *key = dr_age_keys;
-    while (*key != NULL && strcmp(*key, name) != 0) {
+    while (*key != nullptr && strcmp(*key, name) != 0) {
         key++;
     }
-    return *key != NULL;
+    return *key != nullptr;
 }
 
 static uint64_t length_ms(struct dr_age_span span, uint64_t year_days, uint64_t month_days)
@@ -70,13 +70,13 @@ static bool has_shorter_tenant(const struct dr_age *listing, const struct dr_age
                                bool is_listing_after)
 {
     DR_AUTO(json) json_t *index = index_tenants(other);
-    bool is_shorter = index == NULL;
+    bool is_shorter = index == nullptr;
     for (size_t g = 0; !is_shorter && g < listing->group_count; g++) {
         const struct dr_age_group *group = &listing->group[g];
         for (size_t i = 0; !is_shorter && i < group->count; i++) {
             const json_t *found = json_object_get(index, group->tenant[i]);
             const struct dr_age_span span =
-                found == NULL ? other->span : other->group[json_integer_value(found)].span;
+                found == nullptr ? other->span : other->group[json_integer_value(found)].span;
             is_shorter = is_listing_after ? can_be_shorter(group->span, span)
                                           : can_be_shorter(span, group->span);
         }
@@ -91,7 +91,7 @@ static bool is_limit_wider(const struct dr_age *before, const struct dr_age *aft
     }
     return !dr_is_same_text(before->column, after->column) || before->type != after->type ||
            !dr_is_same_text(before->zone, after->zone) ||
-           (before->tenant != NULL && after->tenant != NULL &&
+           (before->tenant != nullptr && after->tenant != nullptr &&
             !dr_is_same_text(before->tenant, after->tenant)) ||
            can_be_shorter(after->span, before->span) || has_shorter_tenant(after, before, true) ||
            has_shorter_tenant(before, after, false);
@@ -112,12 +112,12 @@ static bool is_newest_wider(const struct dr_newest *before, const struct dr_newe
 
 bool dr_age_can_select_more(const json_t *before, const json_t *after)
 {
-    struct dr_err ignored = {0};
-    struct dr_age *old = NULL;
-    struct dr_age *new = NULL;
+    struct dr_err ignored = {};
+    struct dr_age *old = nullptr;
+    struct dr_age *new = nullptr;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     return dr_age_of_job(before, a, &old, &ignored) != DR_OK ||
            dr_age_of_job(after, a, &new, &ignored) != DR_OK ||
-           (old != NULL && (new == NULL || is_limit_wider(old, new) ||
-                            is_newest_wider(&old->newest, &new->newest)));
+           (old != nullptr && (new == nullptr || is_limit_wider(old, new) ||
+                               is_newest_wider(&old->newest, &new->newest)));
 }

@@ -13,8 +13,8 @@ enum dr_code dr_request_read_collections(struct dr_jr *jr, struct dr_arena *a,
                                          const char ***name_out, uint32_t *count_out,
                                          struct dr_err *err)
 {
-    const json_t *array = NULL;
-    *name_out = NULL;
+    const json_t *array = nullptr;
+    *name_out = nullptr;
     *count_out = 0;
     if (!dr_jr_array(jr, "collections", false, DR_COLLECTIONS_MAX, &array)) {
         return jr->rc;
@@ -26,17 +26,17 @@ enum dr_code dr_request_read_collections(struct dr_jr *jr, struct dr_arena *a,
                        "to mean all of the database",
                        jr->path);
     }
-    DR_AUTO(set) struct dr_set seen = {0};
+    DR_AUTO(set) struct dr_set seen = {};
     *name_out = dr_arena_alloc(a, count * sizeof **name_out);
     for (size_t i = 0; i < count; i++) {
         char where[WHERE_BYTES];
         (void)snprintf(where, sizeof where, "%.460s.collections[%zu]", jr->path, i);
         const char *name = json_string_value(json_array_get(array, i));
-        if (name == NULL) {
+        if (name == nullptr) {
             return dr_fail(err, DR_INPUT, "%s: expected a string, the name of a collection", where);
         }
         DR_TRY(dr_request_check_name(where, name, err));
-        DR_TRY(check != NULL ? check(where, name, err) : DR_OK);
+        DR_TRY(check != nullptr ? check(where, name, err) : DR_OK);
         if (!dr_set_add_text(&seen, name)) {
             return dr_fail(err, DR_INPUT, "%s: \"%s\" is named twice; name it once", where, name);
         }

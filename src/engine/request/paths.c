@@ -19,25 +19,25 @@
 static const char *relative_path(const char *text, const char *prefix)
 {
     size_t skip = strlen(prefix);
-    if (text == NULL || strncmp(text, prefix, skip) != 0) {
-        return NULL;
+    if (text == nullptr || strncmp(text, prefix, skip) != 0) {
+        return nullptr;
     }
-    return text[skip] == '/' || text[skip] == '\0' ? NULL : text + skip;
+    return text[skip] == '/' || text[skip] == '\0' ? nullptr : text + skip;
 }
 
 bool dr_url_is_relative(const char *url)
 {
-    return relative_path(url, DR_URL_FILE) != NULL;
+    return relative_path(url, DR_URL_FILE) != nullptr;
 }
 
 static enum dr_code resolve(json_t *object, const char *key, const char *prefix, struct dr_err *err)
 {
     char directory[PATH_MAX];
     const char *path = relative_path(dr_json_get_text(object, key), prefix);
-    if (path == NULL) {
+    if (path == nullptr) {
         return DR_OK;
     }
-    if (getcwd(directory, sizeof directory) == NULL) {
+    if (getcwd(directory, sizeof directory) == nullptr) {
         return dr_fail_errno(err, errno, "find the working directory for", path);
     }
     const char *parent = strcmp(directory, "/") == 0 ? "" : directory;
@@ -51,13 +51,14 @@ static enum dr_code resolve_url(json_t *object, const char *key, struct dr_err *
 {
     char name[DR_NAMED_NAME_BYTES];
     const char *url = dr_json_get_text(object, key);
-    if (url == NULL || dr_named_is_name(url) || dr_named_name_of(url, name) != NULL) {
+    if (url == nullptr || dr_named_is_name(url) || dr_named_name_of(url, name) != nullptr) {
         return DR_OK;
     }
     const char *file = dr_sqldb_url_foreign_file(url);
-    DR_AUTO(secret) char *whole = file == NULL ? NULL : dr_asprintf("%s%s", DR_URL_FILE, file);
-    enum dr_code rc = file == NULL ? dr_sqldb_complete_url(url, &whole, err) : DR_OK;
-    if (file != NULL || whole != NULL) {
+    DR_AUTO(secret)
+    char *whole = file == nullptr ? nullptr : dr_asprintf("%s%s", DR_URL_FILE, file);
+    enum dr_code rc = file == nullptr ? dr_sqldb_complete_url(url, &whole, err) : DR_OK;
+    if (file != nullptr || whole != nullptr) {
         DR_TRY(dr_json_set(object, key, json_string(whole), err));
     }
     return rc == DR_OK ? resolve(object, key, DR_URL_FILE, err) : rc;
@@ -73,7 +74,7 @@ static enum dr_code resolve_files(json_t *job, const char *key, struct dr_err *e
     DR_AUTO(json) json_t *list = json_array();
     for (size_t i = 0; i < json_array_size(given); i++) {
         DR_AUTO(json) json_t *one = json_pack("{s:O}", key, json_array_get(given, i));
-        if (one == NULL) {
+        if (one == nullptr) {
             return dr_fail_text(err);
         }
         DR_TRY(resolve(one, key, "", err));
@@ -85,24 +86,25 @@ static enum dr_code resolve_files(json_t *job, const char *key, struct dr_err *e
 static const struct dr_kind *kind_of(const json_t *job)
 {
     const char *name = dr_json_get_text(job, "kind");
-    return name != NULL ? dr_kinds_find(name) : NULL;
+    return name != nullptr ? dr_kinds_find(name) : nullptr;
 }
 
 static bool takes_store_as_url(const struct dr_kind *kind)
 {
-    const struct dr_option *o = kind == NULL || kind->form == NULL ? NULL : kind->form->options;
-    while (o != NULL && o->name != NULL && strcmp(o->name, "url") != 0) {
+    const struct dr_option *o =
+        kind == nullptr || kind->form == nullptr ? nullptr : kind->form->options;
+    while (o != nullptr && o->name != nullptr && strcmp(o->name, "url") != 0) {
         o++;
     }
-    return o != NULL && o->key != NULL && strcmp(o->key, "store") == 0;
+    return o != nullptr && o->key != nullptr && strcmp(o->key, "store") == 0;
 }
 
 enum dr_code dr_job_resolve_paths(json_t *job, struct dr_err *err)
 {
     const struct dr_kind *kind = kind_of(job);
-    bool has_file = kind != NULL && kind->file_key != NULL;
+    bool has_file = kind != nullptr && kind->file_key != nullptr;
     json_t *url = json_object_get(job, "url"); /* "store" under the name of its option */
-    if (url != NULL && takes_store_as_url(kind) && json_object_get(job, "store") == NULL &&
+    if (url != nullptr && takes_store_as_url(kind) && json_object_get(job, "store") == nullptr &&
         (json_object_set(job, "store", url) != 0 || json_object_del(job, "url") != 0)) {
         return dr_fail_text(err);
     }
@@ -119,7 +121,7 @@ static enum dr_code resolve_nodes(json_t *nodes, struct dr_err *err)
     DR_JSON_EACH (node, nodes) {
         const char *url = dr_json_get_text(node, "url");
         const char *path = relative_path(url, DR_URL_FILE);
-        if (path != NULL && json_object_get(node, "name") == NULL) {
+        if (path != nullptr && json_object_get(node, "name") == nullptr) {
             DR_TRY(dr_json_set(node, "name", json_string(path), err));
         }
         DR_TRY(resolve(node, "url", DR_URL_FILE, err));
@@ -130,11 +132,11 @@ static enum dr_code resolve_nodes(json_t *nodes, struct dr_err *err)
 enum dr_code dr_job_resolve_node_paths(json_t *job, struct dr_err *err)
 {
     const struct dr_kind *kind = kind_of(job);
-    if (kind == NULL || kind->form == NULL) {
+    if (kind == nullptr || kind->form == nullptr) {
         return DR_OK;
     }
-    for (const struct dr_option *o = kind->form->options; o->name != NULL; o++) {
-        if (o->is_url && o->is_many && o->key != NULL) {
+    for (const struct dr_option *o = kind->form->options; o->name != nullptr; o++) {
+        if (o->is_url && o->is_many && o->key != nullptr) {
             DR_TRY(resolve_nodes(json_object_get(job, o->key), err));
         }
     }

@@ -46,8 +46,8 @@ static void add_trimmed(json_t *patterns, const char *text, size_t len)
 json_t *dr_protect_patterns(const struct dr_protect *protect)
 {
     json_t *patterns = json_array();
-    assert(protect == NULL || protect->count <= DR_PROTECT_MAX);
-    for (uint32_t i = 0; protect != NULL && i < protect->count; i++) {
+    assert(protect == nullptr || protect->count <= DR_PROTECT_MAX);
+    for (uint32_t i = 0; protect != nullptr && i < protect->count; i++) {
         for (const char *at = protect->pattern[i]; *at != '\0'; at += strspn(at, ",")) {
             add_trimmed(patterns, at, strcspn(at, ","));
             at += strcspn(at, ",");
@@ -72,7 +72,7 @@ bool dr_protect_matches(const char *pattern, const char *name)
 static void add_name(json_t *names, const char *catalog, const char *name)
 {
     (void)json_array_append_new(names, json_string_nocheck(name));
-    if (catalog != NULL) {
+    if (catalog != nullptr) {
         (void)json_array_append_new(names, json_sprintf("%s.%s", catalog, name));
     }
 }
@@ -80,11 +80,11 @@ static void add_name(json_t *names, const char *catalog, const char *name)
 void dr_protect_add_names(json_t *names, const char *catalog, const char *database,
                           const char *table)
 {
-    if (catalog != NULL) {
-        add_name(names, NULL, catalog);
+    if (catalog != nullptr) {
+        add_name(names, nullptr, catalog);
     }
     add_name(names, catalog, database);
-    if (table != NULL) {
+    if (table != nullptr) {
         DR_AUTO(free) char *full = dr_asprintf("%s.%s", database, table);
         add_name(names, catalog, table);
         add_name(names, catalog, full);
@@ -94,8 +94,8 @@ void dr_protect_add_names(json_t *names, const char *catalog, const char *databa
 json_t *dr_protect_names(const struct dr_request *r, const char *catalog)
 {
     json_t *names = json_array();
-    catalog = r->source_op > 0 ? NULL : catalog; /* rows may return to a protected database */
-    dr_protect_add_names(names, catalog, r->database, NULL);
+    catalog = r->source_op > 0 ? nullptr : catalog; /* rows may return to a protected database */
+    dr_protect_add_names(names, catalog, r->database, nullptr);
     for (uint32_t i = 0; i < r->collections.count; i++) {
         dr_protect_add_names(names, catalog, r->database, r->collections.name[i]);
     }
@@ -109,8 +109,8 @@ enum dr_code dr_protect_guard(const struct dr_protect *protect, const json_t *na
                               struct dr_err *err)
 {
     DR_AUTO(json) json_t *patterns = dr_protect_patterns(protect);
-    for (uint32_t i = 0; protect != NULL && i < protect->count; i++) {
-        add_name(patterns, NULL, protect->pattern[i]); /* a name may have a comma */
+    for (uint32_t i = 0; protect != nullptr && i < protect->count; i++) {
+        add_name(patterns, nullptr, protect->pattern[i]); /* a name may have a comma */
     }
     for (size_t k = 0; k < json_array_size(names); k++) {
         const char *name = json_string_value(json_array_get(names, k));
@@ -148,20 +148,20 @@ enum dr_code dr_request_guard(const struct dr_request *r, const struct dr_protec
     for (uint32_t i = 0; i < r->collections.count; i++) {
         DR_TRY(guard_built_in(r->collections.name[i], err));
     }
-    struct dr_sqldb_url url = {0};
-    const bool has_catalog = r->store_url != NULL && /* a restore learns it from its archive */
-                             dr_sqldb_url_read(r->store_url, &url, NULL) == DR_OK &&
+    struct dr_sqldb_url url = {};
+    const bool has_catalog = r->store_url != nullptr && /* a restore learns it from its archive */
+                             dr_sqldb_url_read(r->store_url, &url, nullptr) == DR_OK &&
                              url.dialect == DR_SQL_POSTGRES;
-    DR_AUTO(json) json_t *names = dr_protect_names(r, has_catalog ? url.database : NULL);
+    DR_AUTO(json) json_t *names = dr_protect_names(r, has_catalog ? url.database : nullptr);
     dr_sqldb_url_fini(&url);
     DR_TRY(dr_protect_guard(protect, names, err));
-    return r->kind->guard != NULL ? r->kind->guard(r, err) : DR_OK;
+    return r->kind->guard != nullptr ? r->kind->guard(r, err) : DR_OK;
 }
 
 bool dr_protect_covers(const struct dr_protect *protect, const char *database, const char *table)
 {
     DR_AUTO(json) json_t *names = json_array();
-    dr_protect_add_names(names, NULL, database, table);
-    return guard_built_in(database, NULL) != DR_OK || guard_built_in(table, NULL) != DR_OK ||
-           dr_protect_guard(protect, names, NULL) != DR_OK;
+    dr_protect_add_names(names, nullptr, database, table);
+    return guard_built_in(database, nullptr) != DR_OK || guard_built_in(table, nullptr) != DR_OK ||
+           dr_protect_guard(protect, names, nullptr) != DR_OK;
 }

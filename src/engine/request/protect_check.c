@@ -57,25 +57,25 @@ static enum dr_code take_name(void *search, const struct dr_value *v, uint32_t c
 static enum dr_code search_store(struct dr_sqldb *lender, const char *store, const char *database,
                                  json_t *patterns)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     struct search s = {.patterns = patterns};
-    if (dr_sql_traits_of(store) != NULL) {
-        struct dr_sqldb *db = NULL;
+    if (dr_sql_traits_of(store) != nullptr) {
+        struct dr_sqldb *db = nullptr;
         DR_TRY(dr_sqldb_borrow(lender, store, &db, &ignored));
         const struct dr_sqldb_info *info = dr_sqldb_info(db);
-        s.catalog = dr_sql_has_schemas(dr_sql_traits_of(store)) ? info->database : NULL;
+        s.catalog = dr_sql_has_schemas(dr_sql_traits_of(store)) ? info->database : nullptr;
         const enum dr_code rc =
-            dr_sqldb_query(db, name_lists[info->dialect], NULL, 0, take_name, &s, &ignored);
+            dr_sqldb_query(db, name_lists[info->dialect], nullptr, 0, take_name, &s, &ignored);
         dr_sqldb_close(db);
         return rc;
     }
     if (dr_url_rules(store)->host_is_database) {
-        DR_AUTO(free) char *bucket = NULL;
+        DR_AUTO(free) char *bucket = nullptr;
         DR_TRY(dr_url_decode(dr_url_split(store, true).hosts, &bucket, &ignored));
-        remove_matching(&s, dr_or_empty(bucket), NULL);
+        remove_matching(&s, dr_or_empty(bucket), nullptr);
     }
-    DR_AUTO(json) json_t *outline = NULL;
-    const enum dr_code rc = dr_outline_read(store, database, NULL, false, &outline, &ignored);
+    DR_AUTO(json) json_t *outline = nullptr;
+    const enum dr_code rc = dr_outline_read(store, database, nullptr, false, &outline, &ignored);
     DR_JSON_EACH (table, json_object_get(outline, "tables")) {
         remove_matching(&s, dr_json_get_text(table, "database"), dr_json_get_text(table, "name"));
     }
@@ -89,11 +89,11 @@ static bool search_named_stores(json_t *patterns)
     const json_t *stores = json_object_get(named, "stores");
     bool is_listed = false;
     for (size_t i = 0; i < json_array_size(stores) && json_array_size(patterns) > 0; i++) {
-        DR_AUTO(free) char *record = NULL;
+        DR_AUTO(free) char *record = nullptr;
         const char *name = dr_json_get_text(json_array_get(stores, i), "name");
-        const bool is_known = i < STORES_MAX && dr_named_record(name, &record, NULL) == DR_OK;
+        const bool is_known = i < STORES_MAX && dr_named_record(name, &record, nullptr) == DR_OK;
         const enum dr_code rc =
-            is_known ? search_store(NULL, record, NULL, patterns) : DR_UNREACHABLE;
+            is_known ? search_store(nullptr, record, nullptr, patterns) : DR_UNREACHABLE;
         if (rc != DR_OK && rc != DR_UNSUPPORTED) {
             (void)json_array_clear(patterns);
         }
@@ -121,12 +121,12 @@ static const char *find_meant(const json_t *pattern, const json_t *names)
         const char *dot = strrchr(name, '.');
         const unsigned mistakes = dr_suggest_distance(text, name);
         if (mistakes <= MISTAKES_MAX &&
-            mistakes <= strlen(dot != NULL ? dot + 1 : name) / BYTES_PER_MISTAKE &&
+            mistakes <= strlen(dot != nullptr ? dot + 1 : name) / BYTES_PER_MISTAKE &&
             strcmp(text + strcspn(text, "0123456789"), name + strcspn(name, "0123456789")) == 0) {
             return name;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A pattern may be meant for another store, so a run looks only at those that nearly match. */
@@ -135,7 +135,7 @@ static void warn_of_unmatched(struct dr_request *r, const struct dr_protect *pro
 {
     DR_AUTO(json) json_t *patterns = dr_protect_patterns(protect);
     for (size_t i = json_array_size(patterns); !r->is_dry_run && i-- > 0;) {
-        if (find_meant(json_array_get(patterns, i), names) == NULL) {
+        if (find_meant(json_array_get(patterns, i), names) == nullptr) {
             (void)json_array_remove(patterns, i);
         }
     }
@@ -143,14 +143,14 @@ static void warn_of_unmatched(struct dr_request *r, const struct dr_protect *pro
                            search_store(r->lender, r->store_url, r->database, patterns) == DR_OK;
     DR_JSON_EACH (pattern, patterns) {
         const char *meant = find_meant(pattern, names);
-        DR_AUTO(json) json_t *misspelt = meant == NULL ? NULL : json_pack("[O]", pattern);
+        DR_AUTO(json) json_t *misspelt = meant == nullptr ? nullptr : json_pack("[O]", pattern);
         (void)search_named_stores(misspelt);
         if (json_array_size(misspelt) > 0 && (is_listed || r->is_dry_run)) {
             dr_warn(r->warnings, DR_WARN_IDLE_GUARD,
                     "\"%s\" under \"protect\" matches nothing here; if it means %s, correct the "
                     "configuration",
                     json_string_value(pattern), meant);
-        } else if (is_listed && meant == NULL) {
+        } else if (is_listed && meant == nullptr) {
             dr_warn(r->warnings, DR_WARN_UNUSED_GUARD,
                     "\"%s\" under \"protect\" matches nothing in this store",
                     json_string_value(pattern));
@@ -161,7 +161,7 @@ static void warn_of_unmatched(struct dr_request *r, const struct dr_protect *pro
 enum dr_code dr_protect_check_job(struct dr_request *r, const struct dr_protect *protect,
                                   struct dr_err *err)
 {
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     if (protect->count == 0) {
         return DR_OK;
     }
@@ -169,7 +169,7 @@ enum dr_code dr_protect_check_job(struct dr_request *r, const struct dr_protect 
         DR_TRY(dr_request_connect(r, &db, err));
     }
     DR_AUTO(json)
-    json_t *names = dr_protect_names(r, db == NULL ? NULL : dr_sqldb_info(db)->database);
+    json_t *names = dr_protect_names(r, db == nullptr ? nullptr : dr_sqldb_info(db)->database);
     dr_sqldb_close(db);
     DR_TRY(dr_protect_guard(protect, names, err));
     warn_of_unmatched(r, protect, names);

@@ -46,7 +46,7 @@ static bool read_time(const char **at, unsigned *minutes_out)
 
 static bool read_day(const char **at, unsigned *day_out)
 {
-    char name[4] = {0};
+    char name[4] = {};
     for (size_t i = 0; i < 3; i++) {
         if ((*at)[i] == '\0') {
             return false;
@@ -155,7 +155,7 @@ static int64_t instant_of(const struct dr_tuning *t, const struct tm *today, int
 static bool show_day(const struct dr_tuning *t, int64_t at_s, struct tm *out)
 {
     const time_t shown = (time_t)(at_s + dr_zone_offset_s(&t->zone, at_s));
-    return gmtime_r(&shown, out) != NULL;
+    return gmtime_r(&shown, out) != nullptr;
 }
 
 /* The latest end of all windows that cover `at_ms`; `at_ms` when none does. */

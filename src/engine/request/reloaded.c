@@ -13,5 +13,5 @@ void dr_job_rules_replace(const struct dr_job_rules *rules)
 
 const struct dr_job_rules *dr_job_rules_now(const struct dr_job_rules *at_start)
 {
-    return latest != NULL ? latest : at_start;
+    return latest != nullptr ? latest : at_start;
 }

@@ -50,7 +50,7 @@ enum dr_code dr_request_check_name(const char *where, const char *name, struct d
                        "%s: expected a name without control characters (line ends, tabs ...)",
                        where);
     }
-    if (strstr(name, "://") != NULL && dr_secret_is_in(name)) { /* plans and logs show names */
+    if (strstr(name, "://") != nullptr && dr_secret_is_in(name)) { /* plans and logs show names */
         return dr_fail(err, DR_INPUT, "%s: expected a name, found a URL with a password", where);
     }
     return DR_OK;
@@ -58,7 +58,7 @@ enum dr_code dr_request_check_name(const char *where, const char *name, struct d
 
 void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a, const char **out)
 {
-    const char *name = NULL;
+    const char *name = nullptr;
     if (!dr_jr_string(jr, key, true, &name)) {
         return;
     }
@@ -73,7 +73,7 @@ void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a,
 static void read_row(struct dr_jr *jr, struct dr_request *r, const struct dr_option *o)
 {
     void *field = (char *)r->details + o->at;
-    const char *text = NULL;
+    const char *text = nullptr;
     assert((o->traits & DR_KEY_READ) != 0 && o->at < r->kind->details_bytes && !o->is_many);
     if (o->type == DR_OPT_FLAG) {
         (void)dr_jr_bool(jr, o->key, false, field);
@@ -90,7 +90,7 @@ static void read_row(struct dr_jr *jr, struct dr_request *r, const struct dr_opt
 void dr_request_read_keys(struct dr_jr *jr, struct dr_request *r, const char *names)
 {
     DR_AUTO(free) char *list = dr_strdup(names);
-    for (char *rest = list; rest != NULL;) {
+    for (char *rest = list; rest != nullptr;) {
         read_row(jr, r, dr_kind_key_find(r->kind, strsep(&rest, " ")));
     }
 }
@@ -98,7 +98,7 @@ void dr_request_read_keys(struct dr_jr *jr, struct dr_request *r, const char *na
 void dr_request_read_other_keys(struct dr_jr *jr, struct dr_request *r)
 {
     const struct dr_option *o;
-    for (size_t i = 0; (o = dr_kind_key_at(r->kind, i)) != NULL; i++) {
+    for (size_t i = 0; (o = dr_kind_key_at(r->kind, i)) != nullptr; i++) {
         bool is_due = (o->traits & DR_KEY_READ) != 0;
         for (unsigned k = 0; is_due && k < jr->known_count; k++) {
             is_due = strcmp(jr->known[k], o->key) != 0;
@@ -123,8 +123,8 @@ static bool is_store_url(const char *url)
 
 static void read_store(struct dr_jr *jr, struct dr_request *r)
 {
-    const char *url = NULL;
-    if (!dr_jr_string(jr, "store", r->kind->locate == NULL, &url)) {
+    const char *url = nullptr;
+    if (!dr_jr_string(jr, "store", r->kind->locate == nullptr, &url)) {
         return;
     }
     if (!is_store_url(url)) { /* not shown: what was meant to be a URL may hold a password */
@@ -139,7 +139,7 @@ static void read_store(struct dr_jr *jr, struct dr_request *r)
 
 static void read_note(struct dr_jr *jr, struct dr_request *r)
 {
-    const char *note = NULL;
+    const char *note = nullptr;
     if (!dr_jr_string(jr, "note", false, &note)) {
         return;
     }
@@ -158,7 +158,7 @@ static void read_tuning(struct dr_jr *jr, struct dr_request *r)
     dr_tuning_default(&r->tuning);
     r->tuning.per_node = r->kind->per_node > 0 ? r->kind->per_node : r->tuning.per_node;
     (void)dr_zone_load("local", &r->tuning.zone);
-    const json_t *tuning = NULL;
+    const json_t *tuning = nullptr;
     if (dr_jr_object(jr, "tuning", false, &tuning)) {
         jr->rc = dr_tuning_parse(tuning, "tuning", &r->tuning, jr->err);
         if (jr->rc != DR_OK) {
@@ -177,8 +177,8 @@ static void read_tuning(struct dr_jr *jr, struct dr_request *r)
 
 static void read_common(struct dr_jr *jr, struct dr_request *r)
 {
-    assert(r->kind != NULL);
-    if (r->kind->fixed_store == NULL) {
+    assert(r->kind != nullptr);
+    if (r->kind->fixed_store == nullptr) {
         read_store(jr, r);
     } else {
         r->store_url = r->kind->fixed_store;
@@ -214,12 +214,12 @@ static const char *show_text(const char *text, char *buf, size_t buf_bytes)
 
 static void read_kind(struct dr_jr *jr, struct dr_request *r)
 {
-    const char *name = NULL;
+    const char *name = nullptr;
     if (!dr_jr_string(jr, "kind", true, &name)) {
         return;
     }
     r->kind = dr_kinds_find(name);
-    if (r->kind != NULL) {
+    if (r->kind != nullptr) {
         r->kind_name = r->kind->name;
         return;
     }
@@ -242,7 +242,7 @@ static void forget_stored_keys(struct dr_jr *jr)
     unsigned count = 0;
     for (unsigned i = 0; i < jr->known_count; i++) {
         const char *key = jr->known[i];
-        if (!dr_is_listed(key, stored) || json_object_get(jr->object, key) != NULL) {
+        if (!dr_is_listed(key, stored) || json_object_get(jr->object, key) != nullptr) {
             jr->known[count++] = key;
         }
     }
@@ -255,14 +255,14 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
     struct dr_jr jr;
     dr_jr_init(&jr, job, name, err);
     read_kind(&jr, r);
-    if (r->kind == NULL) { /* the valid keys depend on the kind */
+    if (r->kind == nullptr) { /* the valid keys depend on the kind */
         return jr.rc;
     }
     r->details = dr_arena_alloc(r->arena, r->kind->details_bytes);
     memset(r->details, 0, r->kind->details_bytes);
     read_common(&jr, r);
     DR_TRY(jr.rc == DR_OK ? r->kind->parse(&jr, r, err) : jr.rc);
-    if (r->mask == NULL && json_object_get(job, "mask") != NULL) {
+    if (r->mask == nullptr && json_object_get(job, "mask") != nullptr) {
         return dr_fail(
             err, DR_INPUT,
             "%s.mask: the kind %s cannot mask; there are kinds that do for SQL tables and "
@@ -273,7 +273,7 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
     DR_TRY(dr_tuning_refuse_loose(&jr, err));
     forget_stored_keys(&jr);
     DR_TRY(dr_jr_finish(&jr));
-    if (r->json == NULL) {
+    if (r->json == nullptr) {
         r->json = json_deep_copy(job);
     }
     dr_request_check_spelling(r);
@@ -283,7 +283,7 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
 enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_request **out,
                               struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_arena *arena = dr_arena_create(ARENA_BLOCK_BYTES);
     struct dr_request *r = dr_arena_alloc(arena, sizeof *r);
     *r = (struct dr_request){.arena = arena,
@@ -301,14 +301,14 @@ enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_req
 
 void dr_request_destroy(struct dr_request *r)
 {
-    if (r == NULL) {
+    if (r == nullptr) {
         return;
     }
     json_decref(r->json);
     for (size_t i = 0; i < r->earlier_run_count; i++) {
         json_decref(r->earlier_run[i].summary);
     }
-    if (r->details != NULL && r->kind->release != NULL) {
+    if (r->details != nullptr && r->kind->release != nullptr) {
         r->kind->release(r->details);
     }
     dr_spool_destroy(r->slices);
@@ -317,22 +317,22 @@ void dr_request_destroy(struct dr_request *r)
 
 const char *dr_request_target(const struct dr_request *r)
 {
-    return r->target != NULL ? r->target : r->database;
+    return r->target != nullptr ? r->target : r->database;
 }
 
 enum dr_code dr_request_read_query(struct dr_jr *jr, struct dr_request *r, const json_t **query_out,
                                    struct dr_err *err)
 {
     char where[PATH_BYTES];
-    const json_t *given = NULL;
-    json_t *query = NULL;
-    *query_out = NULL;
+    const json_t *given = nullptr;
+    json_t *query = nullptr;
+    *query_out = nullptr;
     if (!dr_jr_any(jr, "filter", false, &given)) {
         return jr->rc;
     }
     (void)snprintf(where, sizeof where, "%.460s.filter", jr->path);
     DR_TRY(dr_mongosh_read(where, given, dr_wall_now(), &query, err));
-    if (r->json == NULL) {
+    if (r->json == nullptr) {
         r->json = json_deep_copy(jr->object);
     }
     DR_TRY(dr_json_set(r->json, "filter", query, err));
@@ -364,7 +364,7 @@ enum dr_code dr_request_survey_by_spec(const struct dr_request *r, struct dr_sto
 {
     const struct dr_survey_options options = dr_request_survey_options(r);
     DR_AUTO(free) char *spec = dr_request_json_text(r);
-    if (spec == NULL) {
+    if (spec == nullptr) {
         return dr_fail_text(err);
     }
     return dr_store_survey_with(store, spec, &options, out, err);
@@ -373,12 +373,12 @@ enum dr_code dr_request_survey_by_spec(const struct dr_request *r, struct dr_sto
 enum dr_code dr_request_survey(const struct dr_request *r, struct dr_store *store,
                                struct dr_survey **out, struct dr_err *err)
 {
-    if (r->kind->survey != NULL) {
+    if (r->kind->survey != nullptr) {
         return r->kind->survey(r, store, out, err);
     }
     if (!r->kind->needs_spec) {
-        bool is_one = r->filter != NULL && r->collections.count == 1;
-        return dr_store_survey_of(store, r->database, is_one ? r->collections.name[0] : NULL,
+        bool is_one = r->filter != nullptr && r->collections.count == 1;
+        return dr_store_survey_of(store, r->database, is_one ? r->collections.name[0] : nullptr,
                                   r->filter, out, err);
     }
     return dr_request_survey_by_spec(r, store, out, err);
@@ -391,7 +391,7 @@ char *dr_request_json_text(const struct dr_request *r)
 
 enum dr_code dr_request_resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
-    return r->kind->resolve == NULL ? DR_OK : r->kind->resolve(r, s, err);
+    return r->kind->resolve == nullptr ? DR_OK : r->kind->resolve(r, s, err);
 }
 
 void dr_request_read_sql_consent(struct dr_jr *jr, struct dr_request *r)
@@ -414,7 +414,7 @@ void dr_request_copy_without_keys(const struct dr_jr *jr, struct dr_request *r)
 enum dr_code dr_request_connect(const struct dr_request *r, struct dr_sqldb **out,
                                 struct dr_err *err)
 {
-    if (r->lender != NULL) {
+    if (r->lender != nullptr) {
         return dr_sqldb_borrow(r->lender, r->store_url, out, err);
     }
     return dr_sqldb_open_guarded(r->store_url, r->guards, out, err);

@@ -10,7 +10,7 @@
 
 enum dr_code dr_slices_count(const char *request, uint64_t *out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     enum dr_code rc = dr_json_scan_has_key(request, "slices")
                           ? dr_json_parse("request", request, strlen(request), &job, err)
                           : DR_OK;
@@ -21,14 +21,14 @@ enum dr_code dr_slices_count(const char *request, uint64_t *out, struct dr_err *
 /* The slice is long, and the library writes a text many times slower than this does. */
 enum dr_code dr_slices_join(const char *request, const char *slice, char **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
-    DR_AUTO(str) struct dr_str text = {0};
-    *out = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
+    DR_AUTO(str) struct dr_str text = {};
+    *out = nullptr;
     DR_TRY(dr_json_parse("request", request, strlen(request), &job, err));
     (void)json_object_del(job, "slice");
     dr_json_put(&job, "slice", json_string(""));
-    DR_AUTO(free) char *empty = job == NULL ? NULL : dr_json_text_in_order(job);
-    if (empty == NULL) {
+    DR_AUTO(free) char *empty = job == nullptr ? nullptr : dr_json_text_in_order(job);
+    if (empty == nullptr) {
         return dr_fail_text(err);
     }
     dr_str_addn(&text, empty, strlen(empty) - strlen("\"}"));
@@ -51,10 +51,10 @@ enum dr_code dr_slices_join(const char *request, const char *slice, char **out, 
 
 enum dr_code dr_slices_spec(const struct dr_request *r, uint64_t n, char **out, struct dr_err *err)
 {
-    DR_AUTO(free) char *slice = NULL;
+    DR_AUTO(free) char *slice = nullptr;
     DR_AUTO(free) char *request = dr_request_json_text(r);
-    *out = NULL;
-    if (request == NULL) {
+    *out = nullptr;
+    if (request == nullptr) {
         return dr_fail_text(err);
     }
     if (dr_spool_count(r->slices) == 0) {

@@ -19,23 +19,24 @@ static const char *anomaly_of_text(const char *text, bool is_name)
     if (is_name && length > 0 && (text[0] == ' ' || text[length - 1] == ' ')) {
         return "a space at the start or end of a name";
     }
-    if (strstr(text, "\u00a0") != NULL || strstr(text, "\u200b") != NULL) {
+    if (strstr(text, "\u00a0") != nullptr || strstr(text, "\u200b") != nullptr) {
         return "a no-break or zero-width space";
     }
-    return NULL;
+    return nullptr;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): at most DR_JSON_DEPTH_MAX deep */
 static const char *anomaly_of(json_t *j, bool is_name)
 {
-    const char *found = json_is_string(j) ? anomaly_of_text(json_string_value(j), is_name) : NULL;
-    for (size_t i = 0; found == NULL && i < json_array_size(j); i++) {
+    const char *found =
+        json_is_string(j) ? anomaly_of_text(json_string_value(j), is_name) : nullptr;
+    for (size_t i = 0; found == nullptr && i < json_array_size(j); i++) {
         found = anomaly_of(json_array_get(j, i), is_name);
     }
-    for (void *at = json_object_iter(j); found == NULL && at != NULL;
+    for (void *at = json_object_iter(j); found == nullptr && at != nullptr;
          at = json_object_iter_next(j, at)) {
         found = anomaly_of_text(json_object_iter_key(at), true);
-        if (found == NULL) {
+        if (found == nullptr) {
             found = anomaly_of(json_object_iter_value(at), is_name);
         }
     }
@@ -48,7 +49,7 @@ void dr_request_check_spelling(struct dr_request *r)
     DR_JSON_MEMBERS (key, value, shown) {
         const char *found =
             anomaly_of(value, (dr_kind_key_find(r->kind, key)->traits & DR_KEY_NAMES) != 0);
-        if (found == NULL) {
+        if (found == nullptr) {
             continue;
         }
         const struct dr_warning *w =
@@ -56,7 +57,7 @@ void dr_request_check_spelling(struct dr_request *r)
                     "the text given with ‹%s› has %s and is used exactly so; retype it "
                     "unless it is stored that way",
                     key, found);
-        if (r->spelling_hint == NULL) {
+        if (r->spelling_hint == nullptr) {
             r->spelling_hint = w;
         }
     }
@@ -64,7 +65,7 @@ void dr_request_check_spelling(struct dr_request *r)
 
 void dr_request_explain(const struct dr_request *r, enum dr_code rc, struct dr_err *err)
 {
-    if ((rc == DR_NOT_FOUND || rc == DR_INPUT) && r->spelling_hint != NULL && err != NULL) {
+    if ((rc == DR_NOT_FOUND || rc == DR_INPUT) && r->spelling_hint != nullptr && err != nullptr) {
         (void)dr_fail_from(err, rc, err, "%s; %s", err->msg, r->spelling_hint->text);
         dr_cited_add_all(&err->cited, &r->spelling_hint->cited);
     }

@@ -13,23 +13,23 @@ static const char *find_obstacle(const struct dr_request *r, const json_t *job)
 {
     const char *mode = dr_json_get_text(job, "mode");
     const struct dr_store_description *store = dr_store_describe(r->store_url);
-    if (store == NULL || store->sql == NULL || store->is_internal) {
+    if (store == nullptr || store->sql == nullptr || store->is_internal) {
         return "a table that drover has sharded cannot have a cold tier; gather it first";
     }
-    if (r->irreversible || (mode != NULL && strcmp(mode, "rows") != 0)) {
+    if (r->irreversible || (mode != nullptr && strcmp(mode, "rows") != 0)) {
         return "the files are written from the archive, so leave out ‹irreversible› and ‹mode›";
     }
-    if (json_object_get(job, "dest") != NULL || json_object_get(job, "dest_table") != NULL) {
+    if (json_object_get(job, "dest") != nullptr || json_object_get(job, "dest_table") != nullptr) {
         return "rows go either to a history table or to a cold tier; leave out ‹dest›";
     }
-    return NULL;
+    return nullptr;
 }
 
 enum dr_code dr_request_read_tier(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    struct dr_tier_settings *settings = NULL;
+    struct dr_tier_settings *settings = nullptr;
     if (!r->kind->can_tier) {
-        return json_object_get(jr->object, "tier_to") == NULL
+        return json_object_get(jr->object, "tier_to") == nullptr
                    ? DR_OK
                    : dr_fail(err, DR_INPUT,
                              "%s.tier_to: the kind %s cannot write a cold tier; only purges of "
@@ -38,15 +38,15 @@ enum dr_code dr_request_read_tier(struct dr_jr *jr, struct dr_request *r, struct
     }
     (void)dr_jr_bool(jr, "allow_unencrypted_tier", false, &r->allow_unencrypted_tier);
     DR_TRY(dr_tier_read_settings(jr, r->arena, &settings, err));
-    if (settings == NULL) {
+    if (settings == nullptr) {
         return DR_OK;
     }
     const char *obstacle = find_obstacle(r, jr->object);
-    if (obstacle != NULL) {
+    if (obstacle != nullptr) {
         return dr_fail(err, DR_INPUT, "%s.tier_to: %s", jr->path, obstacle);
     }
     r->tier = settings;
-    if (json_object_get(jr->object, "archive_days") == NULL) {
+    if (json_object_get(jr->object, "archive_days") == nullptr) {
         r->archive_days = DR_ARCHIVE_DAYS_WITH_TIER;
     }
     return DR_OK;
@@ -78,5 +78,6 @@ enum dr_code dr_request_convert_tier_masks(json_t *job, struct dr_err *err)
 
 bool dr_request_is_relative_tier(const char *place)
 {
-    return place != NULL && place[0] != '\0' && place[0] != '/' && strstr(place, ":/") == NULL;
+    return place != nullptr && place[0] != '\0' && place[0] != '/' &&
+           strstr(place, ":/") == nullptr;
 }

@@ -22,7 +22,7 @@ enum { DR_ARCHIVE_DAYS_WITH_TIER = 36500 };
      .key = "tier_omit", .is_many = true, .traits = DR_KEY_PLAIN | DR_KEY_METHOD | DR_KEY_NAMES}, \
     {"tier-mask", "COL=MASK", "in the files, write null, text:TEXT, hash or random instead", \
      DR_OPT_TEXT, .key = "tier_mask", .is_many = true, .traits = DR_KEY_PLAIN | DR_KEY_METHOD}, \
-    {"allow-unencrypted-tier", NULL, "write those files although the archives are encrypted", \
+    {"allow-unencrypted-tier", nullptr, "write those files although the archives are encrypted", \
      DR_OPT_FLAG, .key = "allow_unencrypted_tier", .traits = DR_KEY_PLAIN | DR_KEY_METHOD, \
      .safe_edit = DR_EDIT_TURN_OFF}
 /* clang-format on */

@@ -65,7 +65,7 @@ static const char *show_text(const char *text, char *buf, size_t buf_bytes)
 
 static void read_quiet(struct dr_jr *jr, struct dr_tuning *t)
 {
-    const json_t *array = NULL;
+    const json_t *array = nullptr;
     if (!dr_jr_array(jr, "quiet", false, DR_QUIET_MAX, &array)) {
         return;
     }
@@ -73,23 +73,23 @@ static void read_quiet(struct dr_jr *jr, struct dr_tuning *t)
     for (size_t i = 0; i < json_array_size(array); i++) {
         const json_t *window = json_array_get(array, i);
         const char *text = json_string_value(window);
-        if (text != NULL && dr_tuning_read_quiet(text, &t->quiet[t->quiet_count])) {
+        if (text != nullptr && dr_tuning_read_quiet(text, &t->quiet[t->quiet_count])) {
             t->quiet_count++;
             continue;
         }
         char shown[SHOWN_BYTES];
-        jr->rc =
-            dr_fail(jr->err, DR_INPUT,
-                    "%s.quiet[%zu]: expected when not to work, such as \"Mon-Fri "
-                    "08:00-20:00\", \"Sat,Sun 00:00-24:00\" or \"22:00-06:00\", found \"%s\"",
-                    jr->path, i, show_text(text == NULL ? "no string" : text, shown, sizeof shown));
+        jr->rc = dr_fail(jr->err, DR_INPUT,
+                         "%s.quiet[%zu]: expected when not to work, such as \"Mon-Fri "
+                         "08:00-20:00\", \"Sat,Sun 00:00-24:00\" or \"22:00-06:00\", found \"%s\"",
+                         jr->path, i,
+                         show_text(text == nullptr ? "no string" : text, shown, sizeof shown));
         return;
     }
 }
 
 static void read_timezone(struct dr_jr *jr, struct dr_tuning *t)
 {
-    const char *text = NULL;
+    const char *text = nullptr;
     if (dr_jr_string(jr, "timezone", false, &text) && !dr_zone_load(text, &t->zone)) {
         char shown[SHOWN_BYTES];
         jr->rc = dr_fail(jr->err, DR_INPUT,
@@ -125,7 +125,7 @@ static void read_numbers(struct dr_jr *jr, struct dr_tuning *t)
 
 static void read_keys(struct dr_jr *jr, struct dr_tuning *t)
 {
-    const char *query = NULL;
+    const char *query = nullptr;
     if (dr_jr_string(jr, "throttle_query", false, &query) &&
         snprintf(t->throttle_query, DR_THROTTLE_QUERY_BYTES, "%s", query) >=
             DR_THROTTLE_QUERY_BYTES) {
@@ -143,9 +143,9 @@ enum dr_code dr_tuning_refuse_loose(const struct dr_jr *job, struct dr_err *err)
     struct dr_jr jr;
     DR_TRY(job->rc);
     dr_jr_init(&jr, empty, "", err);
-    read_keys(&jr, &(struct dr_tuning){0});
+    read_keys(&jr, &(struct dr_tuning){});
     for (unsigned i = 0; i < jr.known_count; i++) {
-        if (json_object_get(job->object, jr.known[i]) != NULL &&
+        if (json_object_get(job->object, jr.known[i]) != nullptr &&
             !dr_jr_is_known(job, jr.known[i])) {
             return dr_at_member(err, jr.known[i],
                                 dr_fail(err, DR_INPUT,
@@ -153,7 +153,7 @@ enum dr_code dr_tuning_refuse_loose(const struct dr_jr *job, struct dr_err *err)
                                         job->path, jr.known[i]));
         }
     }
-    return json_object_get(job->object, "max_delay") == NULL
+    return json_object_get(job->object, "max_delay") == nullptr
                ? DR_OK
                : dr_fail(err, DR_INPUT, "%s: write \"max_delay_ms\" under \"tuning\"", job->path);
 }
@@ -179,7 +179,7 @@ enum dr_code dr_tuning_parse(const json_t *j, const char *path, struct dr_tuning
 static json_t *quiet_to_json(const struct dr_tuning *t)
 {
     json_t *array = json_array();
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (uint32_t i = 0; i < t->quiet_count; i++) {
         dr_str_clear(&text);
         dr_tuning_print_quiet(&t->quiet[i], &text);

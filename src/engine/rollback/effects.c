@@ -16,7 +16,7 @@ enum { BLOCK_BYTES = 4096 };
 static enum dr_code warn_of_policy(struct dr_queue *q, int64_t op_id, struct dr_warnings *list,
                                    struct dr_err *err)
 {
-    struct dr_policy_rows rows = {0};
+    struct dr_policy_rows rows = {};
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
     DR_TRY(dr_queue_policy_of_op(q, op_id, arena, &rows, err));
     if (rows.count == 0 || rows.at->is_removed) {
@@ -35,9 +35,9 @@ static enum dr_code warn_of_policy(struct dr_queue *q, int64_t op_id, struct dr_
 static enum dr_code warn_of_certificate(struct dr_queue *q, int64_t op_id, struct dr_return how,
                                         struct dr_warnings *list, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     DR_TRY(dr_certificate_read(q, op_id, &facts, err));
-    if (facts == NULL) {
+    if (facts == nullptr) {
         return DR_OK;
     }
     const char *change = "is withdrawn";
@@ -53,7 +53,7 @@ static enum dr_code warn_of_certificate(struct dr_queue *q, int64_t op_id, struc
 static enum dr_code warn_of_tier(struct dr_queue *q, int64_t op_id, struct dr_warnings *list,
                                  struct dr_err *err)
 {
-    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+    DR_AUTO(tier_op) struct dr_tier_op tier = {};
     DR_TRY(dr_queue_tier_op(q, op_id, &tier, err));
     if (tier.is_imported) {
         (void)dr_warn(list, DR_WARN_INCOMPLETE_UNDO,
@@ -99,10 +99,10 @@ enum dr_code dr_rollback_warn_of_effects(struct dr_queue *q, const struct dr_op 
 
 json_t *dr_rollback_effects(struct dr_queue *q, const struct dr_op *op)
 {
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
     struct dr_warnings *list = dr_warnings_create(arena);
-    if (dr_rollback_warn_of_effects(q, op, (struct dr_return){0}, list, &failure) != DR_OK) {
+    if (dr_rollback_warn_of_effects(q, op, (struct dr_return){}, list, &failure) != DR_OK) {
         (void)dr_warn(list, DR_WARN_NOT_CHECKED, "cannot tell what else the rollback changes: %s",
                       failure.msg);
     }

@@ -41,11 +41,12 @@ static enum dr_code give_request(void *arg, const char **text_out, struct dr_err
 {
     struct preview *p = arg;
     const struct dr_rollback *r = p->rollback;
-    if (p->request == NULL && r->job != NULL && (p->request = dr_json_text(r->job)) == NULL) {
+    if (p->request == nullptr && r->job != nullptr &&
+        (p->request = dr_json_text(r->job)) == nullptr) {
         return dr_fail_text(err);
     }
     enum dr_code rc =
-        p->request != NULL ? DR_OK : dr_encryption_request(r->queue, r->op.id, &p->request, err);
+        p->request != nullptr ? DR_OK : dr_encryption_request(r->queue, r->op.id, &p->request, err);
     *text_out = p->request;
     return rc;
 }
@@ -66,7 +67,7 @@ static void take_lines(void *arg, const struct dr_str *lines)
             dr_json_get_integer(line, "items") + dr_json_get_integer(p->causes, cause);
         dr_json_put(&p->causes, cause, json_integer(items));
         dr_conflicts_count_held(p->holds, line);
-        if (p->lost != NULL) {
+        if (p->lost != nullptr) {
             dr_lost_add(p->lost, &p->rollback->op, line);
         }
         if (json_array_size(p->lines) < LINES_MAX) {
@@ -91,7 +92,7 @@ static enum dr_code count_step(void *arg, const struct dr_step *step, bool *more
 /* A dry run loads the store as a rollback does, so the same brakes apply. */
 static enum dr_code await_health(struct preview *p, const char *node, struct dr_err *err)
 {
-    struct dr_health health = {0};
+    struct dr_health health = {};
     if (p->undo.restore.mode == DR_RESTORE_COMPARE || dr_mono_now() < p->healthy_until) {
         return DR_OK;
     }
@@ -101,7 +102,7 @@ static enum dr_code await_health(struct preview *p, const char *node, struct dr_
             p->healthy_until = dr_mono_now() + health.valid_ms;
             return rc;
         }
-        (void)dr_wait_ms(HEALTH_WAIT_MS, NULL, NULL);
+        (void)dr_wait_ms(HEALTH_WAIT_MS, nullptr, nullptr);
     }
     return dr_fail(err, DR_BUSY, "the dry run has waited a minute for %s: %s", node, health.reason);
 }
@@ -110,7 +111,7 @@ static enum dr_code await_health(struct preview *p, const char *node, struct dr_
  * p->compared if the step has any. */
 static bool is_compared(struct preview *p, const struct dr_lease *l)
 {
-    DR_AUTO(json) json_t *query = json_loads(l->query, 0, NULL);
+    DR_AUTO(json) json_t *query = json_loads(l->query, 0, nullptr);
     const char *name = dr_json_get_text(json_object_get(query, "range"), "collection");
     bool is_known = dr_set_has_text(&p->compared, name);
     if (l->checkpoint.archive_frames > 0) {
@@ -124,7 +125,7 @@ static enum dr_code open_store(struct preview *p, struct dr_lease *l, struct dr_
     const struct dr_rollback *r = p->rollback;
     struct dr_address_plan plan;
     DR_TRY(dr_address_open(r->queue, r->context, l, &p->env.session, err));
-    if (r->has_new_url || r->choice != NULL) { /* those were checked */
+    if (r->has_new_url || r->choice != nullptr) { /* those were checked */
         return DR_OK;
     }
     DR_TRY(dr_address_read_plan(r->queue, r->op.id, &plan, err));
@@ -134,7 +135,7 @@ static enum dr_code open_store(struct preview *p, struct dr_lease *l, struct dr_
 static enum dr_code try_batches(struct preview *p, struct dr_step_run *run, const char *node,
                                 struct dr_err *err)
 {
-    struct dr_step_report report = {0};
+    struct dr_step_report report = {};
     while (!report.is_done) {
         DR_TRY(await_health(p, node, err));
         DR_TRY(dr_step_batch(run, &p->budget, &report, err));
@@ -145,11 +146,11 @@ static enum dr_code try_batches(struct preview *p, struct dr_step_run *run, cons
 static enum dr_code try_step(struct preview *p, struct dr_lease *l, struct dr_err *err)
 {
     const struct dr_rollback *r = p->rollback;
-    struct dr_step_run *run = NULL;
+    struct dr_step_run *run = nullptr;
     const char *node =
-        r->choice != NULL && r->choice->aim.node != NULL ? r->choice->aim.node : l->node;
-    l->has_new_url = l->has_new_url || r->choice != NULL;
-    if (p->env.session.store == NULL) {
+        r->choice != nullptr && r->choice->aim.node != nullptr ? r->choice->aim.node : l->node;
+    l->has_new_url = l->has_new_url || r->choice != nullptr;
+    if (p->env.session.store == nullptr) {
         DR_TRY(open_store(p, l, err));
     }
     p->env.archive = dr_registry_step_location(r->queue, l);
@@ -160,7 +161,8 @@ static enum dr_code try_step(struct preview *p, struct dr_lease *l, struct dr_er
     const enum dr_code rc = try_batches(p, run, node, err);
     dr_step_end(run);
     DR_TRY(rc);
-    if (p->undo.restore.mode == DR_RESTORE_COMPARE && r->choice == NULL && r->op.parent_id != 0) {
+    if (p->undo.restore.mode == DR_RESTORE_COMPARE && r->choice == nullptr &&
+        r->op.parent_id != 0) {
         DR_TRY(dr_erasure_warn(&p->env, l, err)); /* a purge's archive may be too big for that */
     }
     p->sum.done += l->checkpoint.done;
@@ -178,7 +180,7 @@ static enum dr_code try_steps(struct preview *p, struct dr_err *err)
     enum dr_code rc = DR_OK;
     int64_t after = r->to_step;
     p->undo.restore.is_repeat = r->op.desired_state == DR_DESIRED_ROLLBACK;
-    if (!is_comparing && r->choice == NULL) {
+    if (!is_comparing && r->choice == nullptr) {
         p->undo.restore.versions = &p->versions;
         DR_TRY(dr_statements_aim(r->queue, &p->undo, err));
     }
@@ -186,8 +188,8 @@ static enum dr_code try_steps(struct preview *p, struct dr_err *err)
         struct dr_lease lease;
         rc = dr_encryption_peek_undo(r->queue, &r->op, after, &lease, err);
         after = lease.step_id;
-        if (rc == DR_OK && after != 0 && lease.rollback_query != NULL &&
-            (r->choice == NULL || dr_choice_has_step(r->choice, after)) &&
+        if (rc == DR_OK && after != 0 && lease.rollback_query != nullptr &&
+            (r->choice == nullptr || dr_choice_has_step(r->choice, after)) &&
             !(is_comparing && is_compared(p, &lease))) {
             rc = try_step(p, &lease, err);
         }
@@ -200,7 +202,7 @@ static enum dr_code prepare(struct preview *p, struct dr_err *err)
 {
     const struct dr_rollback *r = p->rollback;
     struct dr_tuning tuning;
-    if (r->choice == NULL) {
+    if (r->choice == nullptr) {
         DR_TRY(dr_queue_check_rollback(r->queue, r->op.id, err));
     }
     DR_TRY(dr_steer_read_tuning(r->queue, r->op.id, &tuning, err));
@@ -208,7 +210,7 @@ static enum dr_code prepare(struct preview *p, struct dr_err *err)
                                    .bytes_max = tuning.batch_bytes_max,
                                    .ms_max = tuning.batch_target_ms};
     DR_TRY(dr_each_step(r->queue, r->op.id, DR_S_COUNT, count_step, p, err));
-    if (r->choice != NULL) {
+    if (r->choice != nullptr) {
         p->undo.creates_tables = r->choice->creates_tables;
     }
     dr_layout_create(&p->env.layout);
@@ -235,7 +237,7 @@ static json_t *result_of(const struct preview *p)
     const uint64_t missing = p->undo.written < m->undone ? p->undo.written : m->undone;
     if (p->undo.creates_tables) {
         forget_missing_tables(p->undo.restore.differences,
-                              p->undo.choice != NULL && p->undo.choice->aim.is_copy);
+                              p->undo.choice != nullptr && p->undo.choice->aim.is_copy);
     }
     return json_pack(
         "{s:I, s:b, s:b, s:I, s:{s:I, s:I, s:I, s:I, s:I, s:I, s:I}, s:O, s:O, s:O, s:O*}",
@@ -245,7 +247,7 @@ static json_t *result_of(const struct preview *p)
         "conflicts", (json_int_t)m->conflicts, "misfits", (json_int_t)m->misfits, "damaged",
         (json_int_t)m->damaged, "left_out", (json_int_t)p->undo.left_out, "differences",
         p->undo.restore.differences, "causes", p->causes, "not_restored", p->lines, "legal_holds",
-        json_object_size(p->holds) > 0 ? p->holds : NULL);
+        json_object_size(p->holds) > 0 ? p->holds : nullptr);
 }
 
 static void fini(struct preview *p)
@@ -273,7 +275,7 @@ static void take_options(const struct dr_rollback *parent, struct dr_rollback *c
         dr_copy_text(child->op.store_url, sizeof child->op.store_url, parent->op.store_url);
         child->has_new_url = true;
     }
-    if (*fit == NULL || parent->resets_fit) {
+    if (*fit == nullptr || parent->resets_fit) {
         json_decref(*fit);
         *fit = json_object();
     }
@@ -284,7 +286,7 @@ static enum dr_code try_child(struct preview *p, const struct dr_op *child, stru
 {
     const struct dr_rollback *parent = p->rollback;
     struct dr_rollback r = {.queue = parent->queue, .context = parent->context, .op = *child};
-    struct dr_undo_facts facts = {0};
+    struct dr_undo_facts facts = {};
     if (child->is_irreversible) {
         return DR_OK;
     }
@@ -294,8 +296,8 @@ static enum dr_code try_child(struct preview *p, const struct dr_op *child, stru
     dr_layout_destroy(p->env.layout);
     dr_free(p->request);
     dr_set_fini(&p->compared);
-    p->env.layout = NULL;
-    p->request = NULL;
+    p->env.layout = nullptr;
+    p->request = nullptr;
     p->rollback = &r;
     p->undo.op_id = child->id;
     p->undo.restore.fit = facts.fit;
@@ -310,7 +312,7 @@ static enum dr_code try_child(struct preview *p, const struct dr_op *child, stru
         dr_wrap(err, "operation %lld", (long long)child->id);
     }
     p->rollback = parent;
-    p->undo.restore.fit = NULL;
+    p->undo.restore.fit = nullptr;
     json_decref(facts.fit);
     return rc;
 }
@@ -338,19 +340,19 @@ static enum dr_code try_all(struct preview *p, json_t **out, enum dr_error_sourc
                             struct dr_err *err)
 {
     const struct dr_rollback *r = p->rollback;
-    *out = NULL;
+    *out = nullptr;
     *error_source_out = DR_AT_DATA;
     DR_TRY(prepare(p, err));
-    if (r->choice == NULL && p->undo.restore.mode == DR_RESTORE_DRY_RUN) {
+    if (r->choice == nullptr && p->undo.restore.mode == DR_RESTORE_DRY_RUN) {
         DR_TRY(dr_lost_find(r->queue, &p->undo, err));
     }
     *error_source_out = DR_AT_STORE;
     DR_TRY(r->op.has_children ? try_children(p, err) : try_steps(p, err));
     *out = result_of(p);
-    if (r->choice == NULL) { /* a restore has them in its plan */
+    if (r->choice == nullptr) { /* a restore has them in its plan */
         dr_json_put(out, "warnings", dr_rollback_effects(r->queue, &r->op));
     }
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mode mode,
@@ -362,7 +364,7 @@ enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mo
     p.undo = (struct dr_undo){.restore = {.mode = mode, .fit = r->fit, .differences = json_array()},
                               .choice = r->choice,
                               .data_dir = dr_queue_data_dir(r->queue),
-                              .shared = dr_queue_is_shared(r->queue) ? r->queue : NULL,
+                              .shared = dr_queue_is_shared(r->queue) ? r->queue : nullptr,
                               .op_id = r->op.id,
                               .show = take_lines,
                               .arg = &p};

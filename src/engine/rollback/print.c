@@ -14,10 +14,10 @@ enum { ROWS_SHOWN = 20, COUNT_BYTES = 32 };
 static void add_option(struct dr_str *line, const json_t *d, const char *option, const char *value)
 {
     const char *column = dr_json_get_string(d, "column");
-    DR_AUTO(str) struct dr_str word = {0};
+    DR_AUTO(str) struct dr_str word = {};
     dr_str_addf(&word, "%s%s%s", dr_json_get_string(d, "table"), column[0] == '\0' ? "" : ".",
                 column);
-    if (value != NULL) {
+    if (value != nullptr) {
         dr_str_addf(&word, "=%s", value);
     }
     dr_str_addf(line, "%s ", option);
@@ -32,7 +32,7 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
     } else if (strcmp(kind, "column_retyped") == 0) {
         dr_str_addf(line, "was %s and is %s now; a value that a plain ALTER TABLE changes needs ",
                     dr_json_get_string(d, "from"), dr_json_get_string(d, "to"));
-        add_option(line, d, "--convert-column", NULL);
+        add_option(line, d, "--convert-column", nullptr);
     } else if (strcmp(kind, "column_added") == 0 && json_is_string(json_object_get(d, "from"))) {
         const char *quote = strcmp(dr_json_get_string(d, "from"), "NULL") == 0 ? "" : "'";
         dr_str_addf(line, "is new, and gets %s%s%s like the rows that were there when it was added",
@@ -54,7 +54,7 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
                     to);
         add_option(line, d, "--rename-column", is_replaced || to[0] == '\0' ? "NEW" : to);
         dr_str_add(line, " or ");
-        add_option(line, d, "--drop-column", NULL);
+        add_option(line, d, "--drop-column", nullptr);
     }
 }
 
@@ -82,10 +82,10 @@ static void describe(const json_t *d, bool is_settled, struct dr_str *line)
 void dr_rollback_print_differences(const json_t *preview, bool with_settled, struct dr_str *out)
 {
     const json_t *list = json_object_get(preview, "differences");
-    DR_AUTO(str) struct dr_str line = {0};
+    DR_AUTO(str) struct dr_str line = {};
     DR_JSON_EACH (d, list) {
         bool is_settled = dr_json_get_flag(d, "settled");
-        if (json_object_get(d, "warning") != NULL) {
+        if (json_object_get(d, "warning") != nullptr) {
             dr_str_add(out, "warning: ");
             dr_print_cell(out, dr_json_get_string(d, "warning"), 0, false);
             dr_str_addc(out, '\n');

@@ -41,7 +41,7 @@ static bool has_member(const json_t *list, const json_t *wanted)
 static enum dr_code add_option(json_t *fit, const char *key, json_t *value, struct dr_err *err)
 {
     json_t *stored = json_object_get(fit, key);
-    if (stored == NULL || json_is_boolean(value)) {
+    if (stored == nullptr || json_is_boolean(value)) {
         return dr_json_set(fit, key, json_incref(value), err);
     }
     if (json_is_object(stored)) {
@@ -60,7 +60,7 @@ static enum dr_code add_option(json_t *fit, const char *key, json_t *value, stru
 
 static bool changes_options(const struct dr_rollback_request *request)
 {
-    return request->resets_fit || request->keeps_dest || request->dest_url != NULL ||
+    return request->resets_fit || request->keeps_dest || request->dest_url != nullptr ||
            request->undoes_later || json_object_size(request->fit) > 0;
 }
 
@@ -73,11 +73,12 @@ static enum dr_code merge_options(struct dr_rollback *r, const struct dr_rollbac
     if (!r->has_new_fit) {
         return DR_OK;
     }
-    if (r->fit == NULL || request->resets_fit) {
+    if (r->fit == nullptr || request->resets_fit) {
         json_decref(r->fit);
         r->fit = json_object();
     }
-    const size_t bytes = json_dumpb(request->fit, NULL, 0, 0) + json_dumpb(r->fit, NULL, 0, 0);
+    const size_t bytes =
+        json_dumpb(request->fit, nullptr, 0, 0) + json_dumpb(r->fit, nullptr, 0, 0);
     if (bytes > FIT_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "the options of a rollback may have at most %d KiB",
                        FIT_BYTES_MAX / 1024);
@@ -85,7 +86,7 @@ static enum dr_code merge_options(struct dr_rollback *r, const struct dr_rollbac
     DR_TRY(dr_fit_check(request->fit, err));
     if (request->keeps_dest) {
         DR_TRY(dr_json_set(r->fit, "keep_dest", json_true(), err));
-    } else if (request->dest_url != NULL) {
+    } else if (request->dest_url != nullptr) {
         (void)json_object_del(r->fit, "keep_dest");
     }
     if (request->undoes_later) {
@@ -142,16 +143,16 @@ static enum dr_code choose_store_url(struct dr_rollback *r,
                                      const struct dr_store_identity *planned,
                                      enum dr_error_source *error_source_out, struct dr_err *err)
 {
-    if (request->url == NULL && request->is_same_database) {
+    if (request->url == nullptr && request->is_same_database) {
         return dr_fail(err, DR_INPUT, "same_database: needs a url");
     }
-    if (request->url == NULL) {
+    if (request->url == nullptr) {
         return check_own_url(r, planned, error_source_out, err);
     }
     if (is_erasure_with_parts(&r->op)) {
         return refuse_options(&r->op, err);
     }
-    if (dr_runner_find(r->op.store_url, NULL) != NULL) {
+    if (dr_runner_find(r->op.store_url, nullptr) != nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "operation %" PRId64 " takes its nodes from the catalog, not from a URL",
                        r->op.id);
@@ -172,11 +173,11 @@ static enum dr_code choose_store_url(struct dr_rollback *r,
 static enum dr_code check_dest(const struct dr_rollback *r, struct dr_err *err)
 {
     DR_AUTO(free) char *text = dr_json_text(r->job);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
-    struct dr_dest *dest = NULL;
-    enum dr_code rc = dr_dest_create(text, r->op.uid, NULL, &dest, err);
+    struct dr_dest *dest = nullptr;
+    enum dr_code rc = dr_dest_create(text, r->op.uid, nullptr, &dest, err);
     if (rc == DR_OK && r->op.items_done > 0) {
         rc = dr_dest_recognise(dest, err);
     }
@@ -187,9 +188,9 @@ static enum dr_code check_dest(const struct dr_rollback *r, struct dr_err *err)
 /* Leaves *job_out alone if the operation has no stored job. */
 static enum dr_code read_job(const struct dr_rollback *r, json_t **job_out, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     DR_TRY(dr_encryption_request(r->queue, r->op.id, &text, err));
-    if (text == NULL) {
+    if (text == nullptr) {
         return DR_OK;
     }
     return dr_json_parse_upto("stored job", text, strlen(text), strlen(text), job_out, err);
@@ -202,22 +203,22 @@ static enum dr_code choose_dest_url(struct dr_rollback *r,
                                     enum dr_error_source *error_source_out, struct dr_err *err)
 {
     const char *url = request->dest_url;
-    if (url == NULL && !request->keeps_dest) {
+    if (url == nullptr && !request->keeps_dest) {
         return DR_OK;
     }
-    if (url != NULL && request->keeps_dest) {
+    if (url != nullptr && request->keeps_dest) {
         return dr_fail(err, DR_INPUT, "dest: cannot be used with keep_dest");
     }
-    if (url != NULL && dr_url_is_relative(url)) {
+    if (url != nullptr && dr_url_is_relative(url)) {
         return dr_fail(err, DR_INPUT, "dest: an SQLite file needs its full path");
     }
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     DR_TRY(read_job(r, &job, err));
-    if (json_object_get(job, "dest") == NULL) {
+    if (json_object_get(job, "dest") == nullptr) {
         return dr_fail(err, DR_INPUT, "%s: operation %" PRId64 " has no history table",
-                       url != NULL ? "dest" : "keep_dest", r->op.id);
+                       url != nullptr ? "dest" : "keep_dest", r->op.id);
     }
-    if (url == NULL) {
+    if (url == nullptr) {
         return DR_OK;
     }
     r->job = json_incref(job);
@@ -230,12 +231,12 @@ static enum dr_code choose_dest_url(struct dr_rollback *r,
 static enum dr_code run_kind_guard(const struct dr_rollback *r, struct dr_err *err)
 {
     const struct dr_kind *kind = dr_kinds_find(r->op.kind);
-    const bool has_guard = kind != NULL && kind->guard_rollback != NULL;
+    const bool has_guard = kind != nullptr && kind->guard_rollback != nullptr;
     const bool is_in_effect = r->op.started_at != 0 && r->op.status != DR_O_ROLLED_BACK;
     if (!has_guard || !is_in_effect) {
         return DR_OK;
     }
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     DR_TRY(dr_job_read_summary(r->queue, r->op.id, &summary, err));
     return kind->guard_rollback(json_object_get(summary, "layout"), r->op.uid, err);
 }
@@ -293,7 +294,7 @@ static enum dr_code use_stored_urls(struct dr_queue *q, struct dr_rollback_reque
 {
     json_t *urls = json_pack("{s:s*, s:s*}", "store", request->url, "dest", request->dest_url);
     *urls_out = urls;
-    if (urls == NULL) {
+    if (urls == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_logins_record_names(urls, err));
@@ -311,8 +312,8 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                               enum dr_error_source *error_source_out, struct dr_err *err)
 {
     struct dr_rollback_request stored = *request;
-    DR_AUTO(json) json_t *moved_shard = NULL;
-    DR_AUTO(json) json_t *urls = NULL;
+    DR_AUTO(json) json_t *moved_shard = nullptr;
+    DR_AUTO(json) json_t *urls = nullptr;
     *r = (struct dr_rollback){.queue = q,
                               .context = context,
                               .op = *op,
@@ -321,7 +322,7 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                               .is_stop = request->is_stop};
     *error_source_out = DR_AT_STORE;
     DR_TRY(dr_undo_follow_shard(q, op, request->url, request->fit, &moved_shard, err));
-    if (moved_shard != NULL) {
+    if (moved_shard != nullptr) {
         stored.url = dr_json_get_text(moved_shard, "url");
         stored.fit = json_object_get(moved_shard, "options");
         stored.is_same_database |= !dr_url_is_same_location(stored.url, op->store_url);
@@ -335,13 +336,13 @@ void dr_rollback_fini(struct dr_rollback *r)
 {
     json_decref(r->fit);
     json_decref(r->job);
-    r->fit = NULL;
-    r->job = NULL;
+    r->fit = nullptr;
+    r->job = nullptr;
 }
 
 static bool has_options_besides_undo_later(const json_t *fit)
 {
-    const size_t allowed = json_object_get(fit, DR_LATER_OPTION) != NULL ? 1 : 0;
+    const size_t allowed = json_object_get(fit, DR_LATER_OPTION) != nullptr ? 1 : 0;
     return json_object_size(fit) > allowed;
 }
 
@@ -364,10 +365,10 @@ static enum dr_code catch_up_with_archives(const struct dr_rollback *r, struct d
 static enum dr_code store_order(const struct dr_rollback *r, const char *by, const char *reason,
                                 struct dr_err *err)
 {
-    DR_AUTO(free) char *fit = NULL;
+    DR_AUTO(free) char *fit = nullptr;
     if (r->has_new_fit) {
         fit = dr_json_text(r->fit);
-        if (fit == NULL) {
+        if (fit == nullptr) {
             return dr_fail_text(err);
         }
     }
@@ -375,7 +376,7 @@ static enum dr_code store_order(const struct dr_rollback *r, const char *by, con
         .to_step = r->to_step,
         .fit_json = fit,
         .resets_fit = r->resets_fit,
-        .store_url = r->has_new_url ? r->op.store_url : NULL,
+        .store_url = r->has_new_url ? r->op.store_url : nullptr,
         .identity = r->words,
         .dest_url = dr_json_get_text(r->job, "dest"),
         .by = by,

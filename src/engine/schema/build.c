@@ -20,12 +20,12 @@ static const char *const option_types[] = {
 /* All parts are one document, so that each can use the anchors of the first ones. */
 static enum dr_code read_parts(struct dr_yaml **out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     const struct dr_kind *kind;
-    const char *last = NULL;
+    const char *last = nullptr;
     dr_str_addf(&text, "%s%s", shared_yaml, files_yaml);
-    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
-        if (kind->schema != NULL && (last == NULL || strcmp(kind->schema, last) != 0)) {
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != nullptr; i++) {
+        if (kind->schema != nullptr && (last == nullptr || strcmp(kind->schema, last) != 0)) {
             dr_str_add(&text, kind->schema);
             last = kind->schema;
         }
@@ -41,18 +41,18 @@ static json_t *option_schema(const json_t *parts, const struct dr_option *o)
     const char *repeat = strstr(o->help, "; may be repeated");
     dr_json_put(
         &schema, "description",
-        json_stringn(o->help, repeat != NULL ? (size_t)(repeat - o->help) : strlen(o->help)));
+        json_stringn(o->help, repeat != nullptr ? (size_t)(repeat - o->help) : strlen(o->help)));
     return schema;
 }
 
 static void add_options(const json_t *parts, const struct dr_form *form, json_t **keys)
 {
-    if (form->name_key != NULL) {
+    if (form->name_key != nullptr) {
         dr_json_put(keys, form->name_key, json_pack("{s:s}", "type", "string"));
     }
-    for (const struct dr_option *o = form->options; o->name != NULL; o++) {
-        if (o->key != NULL && strchr(o->key, '.') == NULL &&
-            json_object_get(*keys, o->key) == NULL) {
+    for (const struct dr_option *o = form->options; o->name != nullptr; o++) {
+        if (o->key != nullptr && strchr(o->key, '.') == nullptr &&
+            json_object_get(*keys, o->key) == nullptr) {
             dr_json_put(keys, o->key, option_schema(parts, o));
         }
     }
@@ -64,15 +64,16 @@ static json_t *keys_of(const json_t *parts, const struct dr_kind *kind)
     const json_t *own = json_object_get(parts, kind->name);
     const json_t *without = json_object_get(own, "without");
     const char *like = dr_json_get_text(own, "like");
-    const struct dr_kind *model = like != NULL ? dr_kinds_find(like) : NULL;
-    json_t *keys = model != NULL ? keys_of(parts, model) : json_copy(json_object_get(parts, "job"));
-    if (kind->fixed_store != NULL) {
+    const struct dr_kind *model = like != nullptr ? dr_kinds_find(like) : nullptr;
+    json_t *keys =
+        model != nullptr ? keys_of(parts, model) : json_copy(json_object_get(parts, "job"));
+    if (kind->fixed_store != nullptr) {
         (void)json_object_del(keys, "store");
     }
-    if (kind->has_own_database && model == NULL) {
+    if (kind->has_own_database && model == nullptr) {
         (void)json_object_del(keys, "database");
     }
-    if (kind->form != NULL) {
+    if (kind->form != nullptr) {
         add_options(parts, kind->form, &keys);
     }
     (void)json_object_update(keys, json_object_get(own, "properties"));
@@ -98,8 +99,8 @@ static void allow_extras(json_t **schema, const char *pattern)
 static json_t *kind_branch(const json_t *parts, const struct dr_kind *kind)
 {
     const json_t *listed = json_object_get(json_object_get(parts, kind->name), "required");
-    json_t *required = listed != NULL ? json_deep_copy(listed) : json_array();
-    if (kind->fixed_store == NULL && kind->locate == NULL) {
+    json_t *required = listed != nullptr ? json_deep_copy(listed) : json_array();
+    if (kind->fixed_store == nullptr && kind->locate == nullptr) {
         dr_json_push(&required, json_string("store"));
     }
     json_t *keys = keys_of(parts, kind);
@@ -116,7 +117,7 @@ static json_t *job_schema(const json_t *parts)
     const struct dr_kind *kind;
     json_t *names = json_array();
     json_t *branches = json_array();
-    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != nullptr; i++) {
         dr_json_push(&names, json_string(kind->name));
         dr_json_push(&branches, kind_branch(parts, kind));
     }
@@ -130,11 +131,11 @@ static json_t *config_schema(const json_t *parts)
     const struct dr_kind *kind;
     json_t *schema = json_copy(json_object_get(parts, "config"));
     json_t *sections = json_copy(json_object_get(schema, "properties"));
-    for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
+    for (size_t i = 0; (kind = dr_kinds_at(i)) != nullptr; i++) {
         const struct dr_form_route *route = dr_kind_route(kind);
-        if (route != NULL) {
+        if (route != nullptr) {
             json_t *keys = keys_of(parts, kind);
-            for (const char *const *key = route->sender_keys; *key != NULL; key++) {
+            for (const char *const *key = route->sender_keys; *key != nullptr; key++) {
                 (void)json_object_del(keys, *key);
             }
             json_t *section = closed_object(keys);
@@ -158,10 +159,10 @@ static void add_alternative(json_t **keys, const char *key, json_t *schema)
     for (size_t i = 0; i < json_array_size(listed); i++) {
         is_new = is_new && !json_equal(json_array_get(listed, i), schema);
     }
-    if (known == NULL) {
+    if (known == nullptr) {
         dr_json_put(keys, key, json_incref(schema));
     } else if (is_new) {
-        json_t *list = listed != NULL ? json_copy((json_t *)listed) : json_pack("[O]", known);
+        json_t *list = listed != nullptr ? json_copy((json_t *)listed) : json_pack("[O]", known);
         dr_json_push(&list, json_incref(schema));
         dr_json_put(keys, key, json_pack("{s:o}", "anyOf", list));
     }
@@ -173,12 +174,12 @@ static json_t *policies_schema(const json_t *parts)
     const struct dr_kind *kind;
     json_t *names = json_array();
     json_t *keys = json_copy(json_object_get(json_object_get(parts, "policy"), "properties"));
-    for (size_t i = 0; keys != NULL && (kind = dr_kinds_at(i)) != NULL; i++) {
-        if (kind->policy.engines == NULL) {
+    for (size_t i = 0; keys != nullptr && (kind = dr_kinds_at(i)) != nullptr; i++) {
+        if (kind->policy.engines == nullptr) {
             continue;
         }
         DR_AUTO(json) json_t *own = keys_of(parts, kind);
-        dr_json_push(&names, own == NULL ? NULL : json_string(kind->name));
+        dr_json_push(&names, own == nullptr ? nullptr : json_string(kind->name));
         DR_JSON_MEMBERS (key, value, own) {
             add_alternative(&keys, key, value);
         }
@@ -205,8 +206,8 @@ enum dr_code dr_schema_create(enum dr_schema schema, json_t **out, struct dr_err
         [DR_SCHEMA_POLICIES] = policies_schema,
         [DR_SCHEMA_MAP] = map_schema,
     };
-    struct dr_yaml *parts = NULL;
-    *out = NULL;
+    struct dr_yaml *parts = nullptr;
+    *out = nullptr;
     DR_TRY(read_parts(&parts, err));
     *out = build[schema](dr_yaml_root(parts));
     if (schema == DR_SCHEMA_MAP || schema == DR_SCHEMA_JOB) { /* a job may hold a map */
@@ -215,5 +216,5 @@ enum dr_code dr_schema_create(enum dr_schema schema, json_t **out, struct dr_err
     }
     dr_json_put(out, "$schema", json_string("http://json-schema.org/draft-07/schema#"));
     dr_yaml_destroy(parts);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }

@@ -21,9 +21,9 @@ static void remove_extras(json_t *root)
 
 static enum dr_code give_types(enum dr_schema which, struct dr_yaml *d, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *schema = NULL;
+    DR_AUTO(json) json_t *schema = nullptr;
     if (json_is_null(dr_yaml_root(d)) && which != DR_SCHEMA_CONFIG) {
-        return dr_yaml_fail(d, NULL, NULL, err, "the text is empty or holds only comments");
+        return dr_yaml_fail(d, nullptr, nullptr, err, "the text is empty or holds only comments");
     }
     DR_TRY(dr_schema_create(which, &schema, err));
     return dr_yaml_apply_types(d, schema, err);
@@ -35,7 +35,7 @@ static enum dr_code finish(enum dr_schema schema, struct dr_yaml **d, struct dr_
     const enum dr_code rc = dr_yaml_is_json(*d) ? DR_OK : give_types(schema, *d, err);
     if (rc != DR_OK) {
         dr_yaml_destroy(*d);
-        *d = NULL;
+        *d = nullptr;
     }
     return rc;
 }

@@ -50,15 +50,15 @@ static void discard(struct dr_step_run *run)
 
 void dr_ahead_join(struct dr_step_run *run)
 {
-    if (run->early != NULL && run->early->has_thread) {
-        (void)pthread_join(run->early->thread, NULL);
+    if (run->early != nullptr && run->early->has_thread) {
+        (void)pthread_join(run->early->thread, nullptr);
         run->early->has_thread = false;
     }
 }
 
 void dr_ahead_end(struct dr_step_run *run)
 {
-    if (run->early == NULL) {
+    if (run->early == nullptr) {
         return;
     }
     dr_ahead_join(run);
@@ -68,14 +68,14 @@ void dr_ahead_end(struct dr_step_run *run)
     }
     dr_store_close(run->early->store);
     dr_free(run->early);
-    run->early = NULL;
+    run->early = nullptr;
 }
 
 bool dr_ahead_take(struct dr_step_run *run, const struct dr_budget *budget,
                    struct dr_step_report *report)
 {
     struct ahead *a = run->early;
-    if (a == NULL || a->from == a->upto) {
+    if (a == nullptr || a->from == a->upto) {
         return false;
     }
     struct early_batch *e = at(a, a->from);
@@ -109,21 +109,21 @@ static void *read_on(void *arg)
 {
     struct dr_step_run *run = arg;
     struct ahead *a = run->early;
-    struct dr_store *store = a->store != NULL ? a->store : run->env->session.store;
+    struct dr_store *store = a->store != nullptr ? a->store : run->env->session.store;
     const struct open_frame current = run->frame;
     const uint64_t most = a->upto + (a->budget.is_unbraked ? DEPTH_MAX : BRAKED_READS_MAX);
     for (; a->upto - a->from < a->depth && a->upto < most; a->upto++) {
         const struct dr_batch *last =
             a->from == a->upto ? run->env->batch : at(a, a->upto - 1)->batch;
         struct early_batch *e = at(a, a->upto);
-        struct dr_err ignored = {0};
+        struct dr_err ignored = {};
         uint64_t pending = run->env->batch->count;
         for (uint64_t i = a->from; i < a->upto; i++) {
             pending += at(a, i)->batch->count;
         }
         a->budget.is_last = dr_relay_is_last(run, &a->budget, pending);
         if (!last->may_read_on || last->is_layered || last->is_end ||
-            (e->batch == NULL && dr_batch_create(&e->batch, &ignored) != DR_OK) ||
+            (e->batch == nullptr && dr_batch_create(&e->batch, &ignored) != DR_OK) ||
             dr_store_scan(store, &run->spec.range, &a->budget, &last->after, e->batch, &ignored) !=
                 DR_OK ||
             (e->batch->count > 0 && send_batch(run, e->batch, &ignored) != DR_OK)) {
@@ -135,7 +135,7 @@ static void *read_on(void *arg)
             e->batch->count >= a->budget.items_max || e->batch->looked >= a->budget.items_max;
     }
     run->frame = current;
-    return NULL;
+    return nullptr;
 }
 
 /* Short steps do without, and so do logins that get no second connection. In SQLite a reader can
@@ -143,8 +143,8 @@ static void *read_on(void *arg)
 static void open_second_store(struct dr_step_run *run)
 {
     struct ahead *a = run->early;
-    struct dr_err ignored = {0};
-    if (a->store == NULL && !a->has_tried_store && a->from >= BATCHES_ALONE &&
+    struct dr_err ignored = {};
+    if (a->store == nullptr && !a->has_tried_store && a->from >= BATCHES_ALONE &&
         !dr_url_is_file(run->lease->store_url)) {
         a->has_tried_store = true;
         a->guards = dr_sqldb_guards_without_trips(dr_step_guards(run->env));
@@ -160,7 +160,7 @@ static void open_second_store(struct dr_step_run *run)
 enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *budget, bool is_sent,
                              struct dr_err *err)
 {
-    if (run->early == NULL) {
+    if (run->early == nullptr) {
         run->early = dr_calloc(1, sizeof *run->early);
     }
     struct ahead *a = run->early;
@@ -175,7 +175,7 @@ enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *bu
     a->budget = *budget;
     a->depth += a->depth == 0;
     open_second_store(run);
-    const bool is_beside = is_worthwhile && is_sent && a->store != NULL;
+    const bool is_beside = is_worthwhile && is_sent && a->store != nullptr;
     if (!is_sent) {
         DR_TRY(send_batch(run, run->env->batch, err));
     }
@@ -185,6 +185,7 @@ enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *bu
     const int64_t begin_us = dr_mono_us();
     const enum dr_code rc = dr_remote_await(run->writer, run->frame.upto, err);
     a->depth += a->depth < DEPTH_MAX && dr_mono_us() - begin_us > LONG_WAIT_US;
-    a->has_thread = rc == DR_OK && is_beside && pthread_create(&a->thread, NULL, read_on, run) == 0;
+    a->has_thread =
+        rc == DR_OK && is_beside && pthread_create(&a->thread, nullptr, read_on, run) == 0;
     return rc;
 }

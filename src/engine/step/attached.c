@@ -37,10 +37,10 @@ struct dr_range dr_step_frame_range(const struct dr_step_run *run)
     struct dr_range range = run->spec.range;
     const char *name = dr_document_is_attached(b->schema)
                            ? dr_document_attached_name(range.collection, b->arena)
-                           : NULL;
-    if (name != NULL) {
+                           : nullptr;
+    if (name != nullptr) {
         range.collection = name;
-        range.spec = NULL;
+        range.spec = nullptr;
     }
     return range;
 }
@@ -54,7 +54,7 @@ static const char *mark_as_owners(const char *schema, struct dr_arena *a)
 
 bool dr_step_has_owners(const struct dr_batch *frame)
 {
-    if (frame->schema == NULL) {
+    if (frame->schema == nullptr) {
         return false;
     }
     const struct dr_json_span schema = {frame->schema, strlen(frame->schema)};
@@ -64,7 +64,7 @@ bool dr_step_has_owners(const struct dr_batch *frame)
 static enum dr_code add_keys(struct dr_batch *to, const struct dr_batch *from, struct dr_err *err)
 {
     for (uint64_t i = 0; i < from->count; i++) {
-        DR_TRY(dr_batch_add(to, from->item[i].key, from->item[i].key_len, NULL, 0, err));
+        DR_TRY(dr_batch_add(to, from->item[i].key, from->item[i].key_len, nullptr, 0, err));
     }
     return DR_OK;
 }
@@ -77,13 +77,13 @@ static enum dr_code erase_orphans(struct dr_store *store, const struct dr_range 
 {
     struct dr_range range;
     DR_TRY(dr_store_attached(store, owners, batch, true, &range, err));
-    return range.collection != NULL ? dr_store_erase(store, &range, keys, tally, err) : DR_OK;
+    return range.collection != nullptr ? dr_store_erase(store, &range, keys, tally, err) : DR_OK;
 }
 
 enum dr_code dr_step_erase_orphans(struct dr_store *store, const struct dr_range *owners,
                                    const struct dr_batch *frame, struct dr_err *err)
 {
-    DR_AUTO(batch) struct dr_batch *keys = NULL;
+    DR_AUTO(batch) struct dr_batch *keys = nullptr;
     struct dr_tally ignored;
     if (!dr_document_is_attached(frame->schema)) {
         return DR_OK;
@@ -137,9 +137,9 @@ static enum dr_code clean_frame(struct dr_queue *q, struct dr_store *store,
         return DR_OK;
     }
     range.collection = dr_document_attached_name(range.collection, frame->arena);
-    DR_TRY(range.collection == NULL
+    DR_TRY(range.collection == nullptr
                ? dr_fail(err, DR_CORRUPT, "attached items belong to a collection that has none")
-               : dr_store_restore(store, &range, frame, &(struct dr_tally){0}, err));
+               : dr_store_restore(store, &range, frame, &(struct dr_tally){}, err));
     return dr_fail(err, DR_BUSY, "%s", awaits_undo);
 }
 
@@ -148,13 +148,13 @@ enum dr_code dr_step_clean_up_orphans(struct dr_queue *q, const struct dr_op *op
                                       struct dr_err *err)
 {
     struct dr_archive_location location = dr_registry_location(q, op);
-    struct dr_archive_reader *reader = NULL;
-    DR_AUTO(batch) struct dr_batch *frame = NULL;
+    struct dr_archive_reader *reader = nullptr;
+    DR_AUTO(batch) struct dr_batch *frame = nullptr;
     location.step_id = c->record->step_id;
     enum dr_code rc = is_coming_back(op) ? dr_fail(err, DR_BUSY, "%s", awaits_undo)
                                          : dr_legal_hold_apply(q, c->record->store_url, store, err);
     if (rc == DR_OK && (rc = dr_batch_create(&frame, err)) == DR_OK) {
-        rc = dr_archive_read_open(&location, &(struct dr_archive_known){0}, &reader, err);
+        rc = dr_archive_read_open(&location, &(struct dr_archive_known){}, &reader, err);
     }
     for (uint64_t n = rc == DR_OK ? dr_archive_frame_count(reader) : 0; rc == DR_OK && n > 0; n--) {
         rc = dr_step_load_frame(reader, n - 1, frame, err);
@@ -169,7 +169,7 @@ enum dr_code dr_step_clean_up_orphans(struct dr_queue *q, const struct dr_op *op
 
 static enum dr_code record_cleanup(struct dr_step_run *run, struct dr_err *err)
 {
-    if (run->has_cleanup || !run->spec.with_archive || run->env->queue == NULL) {
+    if (run->has_cleanup || !run->spec.with_archive || run->env->queue == nullptr) {
         return DR_OK;
     }
     const char *command = encode_orphans_cleanup(run->spec.range.collection, run->arena);
@@ -188,7 +188,7 @@ static enum dr_code fit_budget(struct group *g, const struct dr_budget *budget, 
     struct dr_budget fewer = *budget;
     while (true) {
         DR_TRY(dr_store_attached(g->store, &run->spec.range, b, false, &g->range, err));
-        if (g->range.collection == NULL) {
+        if (g->range.collection == nullptr) {
             return DR_OK;
         }
         DR_TRY(dr_store_count(g->store, &g->range, &g->counted, err));
@@ -223,11 +223,11 @@ static enum dr_code keep_read(struct group *g, struct dr_err *err)
 static enum dr_code secure(struct group *g, struct dr_budget budget, struct dr_step_report *report,
                            struct dr_err *err)
 {
-    struct dr_cursor from = {0};
+    struct dr_cursor from = {};
     budget.items_max = g->counted + 1;
     budget.looked_max = 0;
     struct dr_batch owners = *g->run->env->batch;
-    if (owners.schema != NULL) {
+    if (owners.schema != nullptr) {
         owners.schema = mark_as_owners(owners.schema, owners.arena);
     }
     DR_TRY(secure_frame(g, &owners, err));
@@ -266,13 +266,13 @@ static void finish_orphans(const struct group *g, enum dr_code rc)
 {
     struct dr_step_run *run = g->run;
     const dr_mono_ms until = dr_mono_now() + FINISH_MS;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     while (rc != DR_OK && dr_code_retry(rc) != DR_RETRY_NEVER && dr_mono_now() < until &&
-           !dr_wait_ms(FINISH_REST_MS, NULL, NULL) &&
+           !dr_wait_ms(FINISH_REST_MS, nullptr, nullptr) &&
            run->env->still_mine(run->env->arg, &ignored) == DR_OK) {
         rc = run->spec.with_archive ? dr_step_resolve_open_frames(run, &ignored)
                                     : erase_orphans(g->store, &run->spec.range, run->env->batch,
-                                                    g->keys, &(struct dr_tally){0}, &ignored);
+                                                    g->keys, &(struct dr_tally){}, &ignored);
     }
 }
 
@@ -292,7 +292,7 @@ static enum dr_code erase_attached(struct group *g, const struct dr_tally *owner
 static enum dr_code erase(struct group *g, struct dr_step_report *report, struct dr_err *err)
 {
     struct dr_step_run *run = g->run;
-    struct dr_tally owners = {0}, attached = {0};
+    struct dr_tally owners = {}, attached = {};
     enum dr_code rc = dr_store_erase(g->store, &run->spec.range, run->env->batch, &owners, err);
     if (rc == DR_OK) {
         rc = erase_attached(g, &owners, &attached, err);
@@ -326,14 +326,14 @@ enum dr_code dr_step_erase_groups(struct dr_step_run *run, const struct dr_budge
     const struct dr_step_env *env = run->env;
     DR_AUTO(group) struct group g = {.run = run, .store = env->session.store};
     const enum dr_code rc = fit_budget(&g, budget, err);
-    *is_erased_out = g.range.collection != NULL;
+    *is_erased_out = g.range.collection != nullptr;
     DR_TRY(rc);
     if (!*is_erased_out) {
         return DR_OK;
     }
     report->read = env->batch->count + g.counted;
     report->is_full = report->read + env->batch->count + run->group_items > budget->items_max;
-    if (env->may_erase != NULL && !env->may_erase(env->arg, report->read)) {
+    if (env->may_erase != nullptr && !env->may_erase(env->arg, report->read)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the next %" PRIu64
                        " items can only go together; raise ‹max_items› and retry",

@@ -11,9 +11,9 @@ enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *co
                                  const struct dr_cleanup *c, struct dr_err *err)
 {
     struct dr_address_plan plan;
-    struct dr_session s = {0};
-    struct dr_op op = {0};
-    struct dr_orphans_cleanup orphans = {0};
+    struct dr_session s = {};
+    struct dr_op op = {};
+    struct dr_orphans_cleanup orphans = {};
     const bool is_for_orphans = dr_step_decode_orphans_cleanup(c, &orphans);
     DR_TRY(is_for_orphans ? dr_queue_op(q, c->op_id, &op, err) : DR_OK);
     if (is_for_orphans && op.status != DR_O_STOPPED) {

@@ -9,7 +9,7 @@
 static enum dr_code begin_copy(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_checkpoint *m = &run->lease->checkpoint;
-    if (run->env->session.runner == NULL) {
+    if (run->env->session.runner == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "step %" PRId64 " has no runner in this drover",
                        run->lease->step_id);
     }
@@ -34,7 +34,7 @@ static enum dr_code batch_copy(struct dr_step_run *run, const struct dr_budget *
     const enum dr_code rc =
         s->runner->batch(s->impl, run->env, l, budget, &run->cursor, report, err);
     if (rc != DR_OK) {
-        *report = (struct dr_step_report){0}; /* a batch that failed does not count */
+        *report = (struct dr_step_report){}; /* a batch that failed does not count */
         return rc;
     }
     *(l->is_undo ? &l->checkpoint.undone : &l->checkpoint.done) += report->items;

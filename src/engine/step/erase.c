@@ -43,7 +43,7 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_lease *l = run->lease;
     DR_TRY(dr_step_parse(run, err));
-    if (run->spec.range.partition != NULL) {
+    if (run->spec.range.partition != nullptr) {
         run->ops = &dr_step_ops_partition;
         return run->ops->begin(run, err);
     }
@@ -63,7 +63,7 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
     l->needs_probe = false;
     if (run->is_update) {
         run->ops = &dr_step_ops_update;
-        if (run->writer == NULL) {
+        if (run->writer == nullptr) {
             return dr_fail(err, DR_REFUSED, "an update needs an archive");
         }
         return DR_OK;
@@ -77,7 +77,7 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
 static uint64_t count_absent(struct dr_step_run *run)
 {
     struct dr_err err;
-    struct dr_tally seen = {0};
+    struct dr_tally seen = {};
     enum dr_code rc =
         dr_store_probe(run->env->session.store, &run->spec.range, run->env->batch, &seen, &err);
     return rc == DR_OK ? seen.absent : 0;
@@ -90,9 +90,9 @@ static void await_outcome(void *arg)
     const struct dr_step_run *run = arg;
     const struct dr_step_env *env = run->env;
     const dr_mono_ms until = dr_mono_now() + OUTCOME_WAIT_MS_MAX;
-    bool is_waiting = env->wait != NULL;
+    bool is_waiting = env->wait != nullptr;
     while (is_waiting) {
-        struct dr_err why = {0};
+        struct dr_err why = {};
         const enum dr_code rc = dr_store_confirm(env->session.store, &why);
         if (rc == DR_OK || dr_code_retry(rc) == DR_RETRY_NEVER || dr_mono_now() >= until) {
             return;
@@ -117,7 +117,7 @@ static bool has_generated_keys(const struct dr_step_run *run)
  * checkpoint. Ignores a failure. */
 static void probe_open_frames(struct dr_step_run *run)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     dr_ahead_end(run);
     dr_step_keep_notes(run, DR_REMOTE_BRIEFLY);
     const enum dr_code rc = dr_step_resolve_open_frames(run, &ignored);
@@ -224,8 +224,8 @@ static enum dr_code erase_secured(struct dr_step_run *run, struct dr_tally *tall
     struct dr_range range = run->spec.range;
     const struct dr_commit_hooks hooks = {.before_partial_commit = before_partial_commit,
                                           .arg = run};
-    const bool needs_hooks = run->spec.with_archive && range.mask == NULL;
-    range.hooks = needs_hooks ? &hooks : NULL;
+    const bool needs_hooks = run->spec.with_archive && range.mask == nullptr;
+    range.hooks = needs_hooks ? &hooks : nullptr;
     run->is_commit_put_off = false;
     enum dr_code rc = dr_store_erase(store, &range, run->env->batch, tally, err);
     if (!run->is_commit_put_off) {
@@ -242,7 +242,7 @@ static enum dr_code erase_secured(struct dr_step_run *run, struct dr_tally *tall
 static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *report,
                                 struct dr_err *err)
 {
-    struct dr_tally tally = {0};
+    struct dr_tally tally = {};
     enum dr_code rc = secure_batch(run, err);
     const bool is_secured = rc == DR_OK;
     if (is_secured) {
@@ -261,7 +261,7 @@ static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *
 static enum dr_code move_items(struct dr_step_run *run, struct dr_step_report *report,
                                struct dr_err *err)
 {
-    struct dr_tally tally = {0};
+    struct dr_tally tally = {};
     DR_TRY(dr_move_batch(run, &tally, err));
     note_erased(run, &tally, report);
     return DR_OK;
@@ -313,7 +313,7 @@ static enum dr_code take_items(struct dr_step_run *run, const struct dr_budget *
                            .batch = b};
     run->take = &take;
     enum dr_code rc = dr_relay_take(run, &take, err);
-    run->take = NULL;
+    run->take = nullptr;
     if (rc == DR_UNKNOWN && !run->spec.with_archive) {
         const uint64_t absent = count_absent(run);
         if (absent == b->count) { /* the commit went through */
@@ -355,7 +355,7 @@ static enum dr_code advance(struct dr_step_run *run, struct dr_step_report *repo
     const bool is_idle = run->passes.erased == 0 && run->passes.is_whole;
     enum dr_code rc =
         dr_passes_advance(&run->passes, range, b->is_end, &run->lease->checkpoint, report, err);
-    if (run->move != NULL && (b->is_end || report->is_done)) {
+    if (run->move != nullptr && (b->is_end || report->is_done)) {
         rc = dr_move_judge_pass(run, rc, is_idle || report->is_done, err);
         if (rc != DR_OK) {
             report->is_done = false;
@@ -382,7 +382,7 @@ static enum dr_code erase_scanned(struct dr_step_run *run, const struct dr_budge
     if (is_taken || b->count == 0) {
         return DR_OK;
     }
-    if (run->move != NULL) {
+    if (run->move != nullptr) {
         return move_items(run, report, err);
     }
     if (archives_to_bucket(run)) {
@@ -428,7 +428,7 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     const bool only_looks = budget->items_max == 0;
     struct dr_budget own = *budget;
     own.items_max = only_looks ? 1 : budget->items_max;
-    own.with_values = run->spec.with_archive || run->spec.range.mask != NULL;
+    own.with_values = run->spec.with_archive || run->spec.range.mask != nullptr;
     if (run->has_open_frame) {
         DR_TRY(dr_step_resolve_open_frames(run, err));
     }
@@ -436,7 +436,7 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     DR_TRY(dr_step_enter_slice(run, err));
 
     /* A take would hold its locks while the history table or the bucket is written. */
-    if (!only_looks && run->move == NULL && !archives_to_bucket(run)) {
+    if (!only_looks && run->move == nullptr && !archives_to_bucket(run)) {
         bool is_taken = false;
         DR_TRY(take_items(run, &own, report, &is_taken, err));
         if (is_taken) {

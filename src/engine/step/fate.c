@@ -24,7 +24,7 @@ static enum dr_code judge_frame(const struct dr_step_doubt *d, uint64_t n, enum 
                                 struct dr_err *err)
 {
     const struct dr_archive_frame f = dr_archive_frame_at(d->reader, n);
-    struct dr_tally tally = {0};
+    struct dr_tally tally = {};
     *out = DR_FATE_UNKNOWN;
     if (f.stayed == f.count) {
         return DR_OK;
@@ -74,7 +74,7 @@ static enum dr_code find_update_repair(const struct dr_step_run *run, enum dr_re
                                        struct dr_err *err)
 {
     struct dr_batch *batch = run->env->batch;
-    struct dr_tally tally = {0};
+    struct dr_tally tally = {};
     batch->counts_rows = false;
     batch->is_proven = true;
     const enum dr_code rc =
@@ -107,10 +107,10 @@ enum dr_code dr_step_find_range_fate(struct dr_step_run *run, bool may_count,
         return may_count ? judge_by_count(run, &out->fate, err) : DR_OK;
     }
     DR_TRY(dr_step_open_reader(run, &run->reader, err));
-    const struct dr_step_doubt frames = {run->env,   run->lease, run->reader,   NULL,
+    const struct dr_step_doubt frames = {run->env,   run->lease, run->reader,   nullptr,
                                          probe_rows, run,        run->is_update};
     DR_TRY(dr_step_judge_fate(&frames, &out->fate, err));
-    if (out->fate != DR_FATE_LOST || run->spec.range.partition != NULL) {
+    if (out->fate != DR_FATE_LOST || run->spec.range.partition != nullptr) {
         return DR_OK;
     }
     out->repair = DR_REPAIR_FROM_START;

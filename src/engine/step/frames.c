@@ -21,7 +21,7 @@ enum { URL_BYTES = 1024, COMMAND_BYTES_MAX = 16 * 1024 };
 static bool deletes_in_transactions(const struct dr_step_run *run)
 {
     return (dr_store_can(run->env->session.store) & DR_CAN_WITNESS) != 0 &&
-           run->spec.range.mask == NULL && run->spec.range.partition == NULL;
+           run->spec.range.mask == nullptr && run->spec.range.partition == nullptr;
 }
 
 /* Where the items come from; dr_free it. For an operation without a uid, this is exactly the text
@@ -32,7 +32,7 @@ static char *make_context(const struct dr_step_run *run)
     const struct dr_lease *l = run->lease;
     DR_AUTO(json)
     json_t *j = json_pack("{s:s*, s:s, s:s, s:i}", "store",
-                          l->has_new_url ? NULL : dr_url_redact(l->store_url, url, sizeof url),
+                          l->has_new_url ? nullptr : dr_url_redact(l->store_url, url, sizeof url),
                           "collection", run->spec.range.collection, "node", run->spec.range.node,
                           "codec", 1);
     if (l->op_uid[0] != '\0' && strlen(l->query) <= COMMAND_BYTES_MAX) {
@@ -56,7 +56,7 @@ enum dr_code dr_step_open_reader(const struct dr_step_run *run, struct dr_archiv
 {
     DR_AUTO(free) char *context = make_context(run);
     const struct dr_archive_known known = known_of(run, context);
-    if (context == NULL) {
+    if (context == nullptr) {
         return dr_fail_text(err);
     }
     return dr_archive_read_open(&run->env->archive, &known, out, err);
@@ -66,19 +66,19 @@ enum dr_code dr_step_load_items(struct dr_archive_reader *reader, uint64_t n,
                                 const struct dr_chosen_frame *chosen, struct dr_batch *batch,
                                 struct dr_err *err)
 {
-    const struct dr_archive_item *item = NULL;
+    const struct dr_archive_item *item = nullptr;
     uint64_t count = 0;
     dr_batch_reset(batch);
     DR_TRY(dr_archive_read(reader, n, &item, &count, err));
     for (uint64_t i = 0; i < count; i++) {
         if (item[i].outcome != DR_ARCHIVE_STAYED && !dr_step_is_part(reader) &&
-            (chosen == NULL || dr_choice_has_item(chosen, i))) {
+            (chosen == nullptr || dr_choice_has_item(chosen, i))) {
             DR_TRY(dr_batch_add(batch, item[i].key, item[i].key_len, item[i].value,
                                 item[i].value_len, err));
             batch->item[batch->count - 1].number = (uint32_t)i;
         }
     }
-    if (dr_archive_schema(reader) != NULL) {
+    if (dr_archive_schema(reader) != nullptr) {
         batch->schema = dr_arena_strdup(batch->arena, dr_archive_schema(reader));
     }
     return DR_OK;
@@ -87,7 +87,7 @@ enum dr_code dr_step_load_items(struct dr_archive_reader *reader, uint64_t n,
 enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
                                 struct dr_batch *batch, struct dr_err *err)
 {
-    return dr_step_load_items(reader, n, NULL, batch, err);
+    return dr_step_load_items(reader, n, nullptr, batch, err);
 }
 
 /* Fills run->items. An item's outcome is what has_stayed says. */
@@ -134,7 +134,7 @@ static enum dr_code probe_frame(void *arg, uint64_t n, struct dr_tally *tally, s
     const struct probing *p = arg;
     const struct dr_step_env *env = p->run->env;
     DR_TRY(dr_step_load_frame(p->reader, n, env->batch, err));
-    if (p->run->writer != NULL) {
+    if (p->run->writer != nullptr) {
         DR_TRY(dr_step_erase_orphans(env->session.store, &p->run->spec.range, env->batch, err));
     }
     const struct dr_range range = dr_step_frame_range(p->run);
@@ -146,7 +146,7 @@ static enum dr_code probe_frame(void *arg, uint64_t n, struct dr_tally *tally, s
 enum dr_code dr_step_judge_range(struct dr_step_run *run, struct dr_archive_reader *reader,
                                  struct dr_err *err)
 {
-    DR_AUTO(json) json_t *context = json_loads(dr_archive_context(reader), 0, NULL);
+    DR_AUTO(json) json_t *context = json_loads(dr_archive_context(reader), 0, nullptr);
     const bool has_verdicts = dr_json_get_flag(context, "verdicts");
     struct probing p = {run, reader};
     const struct dr_step_doubt doubt = {run->env,    run->lease, reader,        run->writer,
@@ -176,10 +176,10 @@ enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_re
 {
     struct dr_checkpoint *m = &run->lease->checkpoint;
     struct dr_batch *batch = run->env->batch;
-    struct dr_tally tally = {0};
+    struct dr_tally tally = {};
     const struct dr_archive_frame frame = dr_archive_frame_at(reader, n);
     enum dr_code rc = probe_frame(&(struct probing){run, reader}, n, &tally, err);
-    if (rc == DR_OK && run->move != NULL) {
+    if (rc == DR_OK && run->move != nullptr) {
         rc = dr_move_settle(run, reader, n, &tally, err);
     }
     if (rc != DR_OK) {
@@ -187,10 +187,10 @@ enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_re
                 run->lease->step_id);
         return rc;
     }
-    if (run->writer != NULL && frame.deleted + frame.stayed == 0) {
+    if (run->writer != nullptr && frame.deleted + frame.stayed == 0) {
         DR_TRY(tally.same > 0 ? dr_survivors_keep(run, err) : DR_OK);
         dr_step_note_frame(run, run->env->batch, n, DR_ARCHIVE_PROBABLE, tally.absent);
-    } else if (run->writer != NULL && 2 * tally.absent < batch->count) {
+    } else if (run->writer != nullptr && 2 * tally.absent < batch->count) {
         /* Most items are back, so readers must expect them again. The outcomes stay as they are. */
         dr_archive_note_all(run->writer, n, DR_ARCHIVE_PROBABLE, DR_ARCHIVE_STAYED);
     }
@@ -205,15 +205,15 @@ enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_re
 enum dr_code dr_step_resolve_open_frames(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_checkpoint *m = &run->lease->checkpoint;
-    struct dr_archive_reader *reader = NULL;
+    struct dr_archive_reader *reader = nullptr;
     enum dr_code rc =
         m->archive_frames < dr_archive_frames(run->writer) || dr_archive_ended_in_doubt(run->writer)
             ? dr_step_open_reader(run, &reader, err)
             : DR_OK;
-    if (rc == DR_OK && reader != NULL) {
+    if (rc == DR_OK && reader != nullptr) {
         rc = dr_step_judge_range(run, reader, err);
     }
-    while (rc == DR_OK && reader != NULL && m->archive_frames < dr_archive_frame_count(reader)) {
+    while (rc == DR_OK && reader != nullptr && m->archive_frames < dr_archive_frame_count(reader)) {
         rc = dr_step_resolve_frame(run, reader, m->archive_frames, err);
     }
     dr_archive_read_close(reader);
@@ -226,12 +226,12 @@ enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err)
 {
     DR_AUTO(free) char *context = make_context(run);
     const struct dr_archive_known known = known_of(run, context);
-    if (context == NULL) {
+    if (context == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(
         dr_archive_open(&run->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &run->writer, err));
-    if (run->partition != NULL) {
+    if (run->partition != nullptr) {
         return DR_OK;
     }
     /* Even a first holder may find frames, if the queue has come back from a backup. */
@@ -261,7 +261,7 @@ enum dr_code dr_step_archive_batch(struct dr_step_run *run, const struct dr_batc
 void dr_step_keep_notes(struct dr_step_run *run, enum dr_remote_wait wait)
 {
     dr_remote_set_wait(run->writer, wait);
-    const enum dr_code ignored = dr_remote_flush(run->writer, NULL); /* the next put fails too */
+    const enum dr_code ignored = dr_remote_flush(run->writer, nullptr); /* the next put fails too */
     (void)ignored;
     dr_remote_set_wait(run->writer, DR_REMOTE_PATIENTLY);
 }
@@ -296,7 +296,8 @@ void dr_step_seal(struct dr_step_run *run)
     dr_archive_seal(run->writer);
     const uint64_t bytes =
         dr_archive_length(run->writer); /* it counts frames that were sent ahead */
-    if (dr_archive_frames(run->writer) > 0 && dr_remote_await(run->writer, bytes, NULL) == DR_OK) {
+    if (dr_archive_frames(run->writer) > 0 &&
+        dr_remote_await(run->writer, bytes, nullptr) == DR_OK) {
         run->lease->checkpoint.archive_bytes = bytes;
     }
 }

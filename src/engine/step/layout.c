@@ -24,7 +24,7 @@ void dr_layout_create(struct dr_layout **out)
 
 void dr_layout_destroy(struct dr_layout *l)
 {
-    if (l != NULL) {
+    if (l != nullptr) {
         dr_survey_destroy(l->survey);
         dr_free(l);
     }
@@ -32,12 +32,12 @@ void dr_layout_destroy(struct dr_layout *l)
 
 static const struct dr_collection *find_collection(const struct dr_layout *l, const char *name)
 {
-    for (uint32_t i = 0; l->survey != NULL && i < l->survey->collection_count; i++) {
+    for (uint32_t i = 0; l->survey != nullptr && i < l->survey->collection_count; i++) {
         if (strcmp(l->survey->collection[i].name, name) == 0) {
             return &l->survey->collection[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The collection as it is laid out at `epoch`; surveys when what is known is older. */
@@ -47,19 +47,19 @@ static enum dr_code look(struct dr_layout *l, struct dr_store *store, const char
     char database[DR_NAME_BYTES];
     dr_copy_text(database, sizeof database, name);
     char *dot = strchr(database, '.');
-    if (dot != NULL) {
+    if (dot != nullptr) {
         *dot = '\0';
     }
-    *out = strcmp(l->database, database) == 0 ? find_collection(l, name) : NULL;
-    if (*out != NULL && (*out)->epoch == epoch) {
+    *out = strcmp(l->database, database) == 0 ? find_collection(l, name) : nullptr;
+    if (*out != nullptr && (*out)->epoch == epoch) {
         return DR_OK;
     }
     dr_survey_destroy(l->survey);
-    l->survey = NULL;
-    DR_TRY(dr_store_survey(store, database, NULL, &l->survey, err));
+    l->survey = nullptr;
+    DR_TRY(dr_store_survey(store, database, nullptr, &l->survey, err));
     dr_copy_text(l->database, sizeof l->database, database);
     *out = find_collection(l, name);
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "%s is no longer there", name);
     }
     return (*out)->epoch == epoch ? DR_OK
@@ -130,7 +130,7 @@ static bool is_still_there(const struct dr_collection *c, const struct dr_range 
 enum dr_code dr_layout_check(struct dr_layout *l, struct dr_store *store, struct dr_range *range,
                              bool is_undo, struct dr_err *err)
 {
-    const struct dr_collection *c = NULL;
+    const struct dr_collection *c = nullptr;
     uint64_t epoch = 0;
     DR_TRY(dr_store_epoch(store, range->collection, &epoch, err));
     if (epoch == range->epoch) {

@@ -11,7 +11,7 @@
 
 static bool is_preview(const struct dr_step_run *run)
 {
-    return run->lease->is_undo && run->env->undo != NULL &&
+    return run->lease->is_undo && run->env->undo != nullptr &&
            run->env->undo->restore.mode != DR_RESTORE_WRITE;
 }
 
@@ -19,7 +19,7 @@ static bool is_preview(const struct dr_step_run *run)
 static bool is_leased(const struct dr_step_run *run)
 {
     const struct dr_undo *undo = run->env->undo;
-    return !is_preview(run) && !(run->lease->is_undo && undo != NULL && undo->choice != NULL);
+    return !is_preview(run) && !(run->lease->is_undo && undo != nullptr && undo->choice != nullptr);
 }
 
 /* A hold may have come between the lease and its reading of the holds. The step then obeys it, but
@@ -39,7 +39,7 @@ enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_session *s = &run->env->session;
     struct dr_queue *q = run->env->queue;
-    if (s->store == NULL) {
+    if (s->store == nullptr) {
         DR_TRY(dr_legal_hold_version(q, &run->legal_version, err));
         return yield_to_add(run, err);
     }
@@ -69,8 +69,8 @@ enum dr_code dr_step_check_legal(const struct dr_step_run *run, struct dr_err *e
 enum dr_code dr_step_await_release(const struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_session *s = &run->env->session;
-    struct dr_err why = {0};
-    enum dr_code rc = s->store == NULL || s->runner != NULL
+    struct dr_err why = {};
+    enum dr_code rc = s->store == nullptr || s->runner != nullptr
                           ? DR_OK
                           : dr_store_guard_legal_commands(s->store, run->lease->query, &why);
     return rc == DR_OK ? rc : dr_fail_as(err, rc == DR_REFUSED ? DR_BRAKED : rc, &why);
@@ -87,8 +87,8 @@ enum dr_code dr_step_guard_table(const struct dr_step_run *run, struct dr_err *e
 
 enum dr_code dr_step_guard_history(struct dr_step_run *run, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = json_loads(run->spec.range.spec, 0, NULL);
-    if (job == NULL) {
+    DR_AUTO(json) json_t *job = json_loads(run->spec.range.spec, 0, nullptr);
+    if (job == nullptr) {
         return dr_fail_text(err);
     }
     return dr_legal_hold_guard_sql_table(

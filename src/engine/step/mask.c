@@ -10,16 +10,16 @@ enum dr_code dr_step_prepare_mask(struct dr_step_run *run, struct dr_err *err)
     const struct dr_undo *undo = run->env->undo;
     struct dr_range *range = &run->spec.range;
     struct dr_masks masks;
-    if (undo != NULL && undo->choice != NULL && undo->choice->aim.is_copy) {
-        range->mask = NULL; /* a copy gets the whole items */
+    if (undo != nullptr && undo->choice != nullptr && undo->choice->aim.is_copy) {
+        range->mask = nullptr; /* a copy gets the whole items */
     }
     run->is_update = dr_mask_is_update(range->mask);
-    if (range->mask == NULL || run->is_update) {
+    if (range->mask == nullptr || run->is_update) {
         return DR_OK;
     }
     struct dr_mask_keys *keys = dr_arena_alloc(run->arena, sizeof *keys);
     range->mask_keys = keys;
-    struct dr_op op = {0};
+    struct dr_op op = {};
     DR_TRY(dr_masks_read(range->mask, run->arena, &masks, err));
     if (dr_masks_have(&masks, DR_MASK_NOW)) {
         DR_TRY(dr_queue_op(run->env->queue, run->lease->op_id, &op, err));

@@ -40,7 +40,7 @@ enum dr_code dr_move_begin(struct dr_step_run *run, struct dr_err *err)
 {
     run->move = dr_calloc(1, sizeof *run->move);
     DR_TRY(dr_batch_create(&run->move->frame, err));
-    if (!run->spec.with_archive || run->spec.range.spec == NULL) {
+    if (!run->spec.with_archive || run->spec.range.spec == nullptr) {
         return dr_fail(err, DR_INPUT, "a step that moves items needs an archive and a job");
     }
     run->move->guards = dr_sqldb_guards_without_trips(dr_step_guards(run->env));
@@ -50,7 +50,7 @@ enum dr_code dr_move_begin(struct dr_step_run *run, struct dr_err *err)
 
 void dr_move_end(struct move *m)
 {
-    if (m != NULL) {
+    if (m != nullptr) {
         dr_dest_destroy(m->dest);
         dr_batch_destroy(m->frame);
         dr_free(m->part.item);
@@ -88,7 +88,7 @@ static void *copy_batch(void *arg)
     struct copying *c = arg;
     c->rc = dr_dest_put(c->run->move->dest, c->frame, c->run->env->batch, &c->err);
     dr_bell_close(&c->ended);
-    return NULL;
+    return nullptr;
 }
 
 /* The store holds the batch's locks during this call. */
@@ -96,10 +96,10 @@ static bool is_copied(void *arg)
 {
     struct copying *c = arg;
     const struct dr_step_env *env = c->run->env;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     bool is_whole = !dr_bell_wait(&c->ended, LOCKED_WAIT_MS_MAX) && c->rc == DR_OK;
     for (uint64_t i = 0; is_whole && i < env->batch->count; i++) {
-        is_whole = env->batch->item[i].reject == NULL;
+        is_whole = env->batch->item[i].reject == nullptr;
     }
     if (is_whole) {
         dr_fault_point("erase.before");
@@ -117,14 +117,14 @@ static enum dr_code copy_and_try(struct copying *c, struct dr_tally *tally, stru
     pthread_t thread;
     memcpy(m->part.item, b->item, (size_t)b->count * sizeof *b->item);
     m->part.count = b->count;
-    if (m->tries_skipped > 0 || pthread_create(&thread, NULL, copy_batch, c) != 0) {
+    if (m->tries_skipped > 0 || pthread_create(&thread, nullptr, copy_batch, c) != 0) {
         m->tries_skipped -= m->tries_skipped > 0;
         (void)copy_batch(c);
         return DR_OK;
     }
     range.hooks = &(struct dr_commit_hooks){.may_commit = is_copied, .arg = c};
     enum dr_code rc = dr_store_erase(c->run->env->session.store, &range, &m->part, tally, err);
-    (void)pthread_join(thread, NULL);
+    (void)pthread_join(thread, nullptr);
     m->back_off = tally->erased > 0                    ? 0
                   : m->back_off < BACK_OFF_BATCHES_MAX ? 2 * m->back_off + 1
                                                        : m->back_off;
@@ -139,7 +139,7 @@ static uint64_t mark_undeleted(const struct dr_step_run *run)
     const struct dr_item *sent = run->move->part.item;
     uint64_t count = 0;
     for (uint64_t i = 0; i < b->count; i++) {
-        b->item[i].has_stayed = b->item[i].reject != NULL || (sent++)->has_stayed;
+        b->item[i].has_stayed = b->item[i].reject != nullptr || (sent++)->has_stayed;
         count += b->item[i].has_stayed;
     }
     return count;
@@ -180,7 +180,7 @@ static enum dr_code erase_copied(struct dr_step_run *run, struct dr_tally *tally
     DR_TRY(dr_fault_pass("erase.before", err));
     m->part.count = 0;
     for (uint64_t i = 0; i < b->count; i++) {
-        if (b->item[i].reject != NULL) {
+        if (b->item[i].reject != nullptr) {
             count_refused(m, b->item[i].reject);
         } else {
             m->part.item[m->part.count] = b->item[i];
@@ -234,7 +234,7 @@ enum dr_code dr_move_batch(struct dr_step_run *run, struct dr_tally *tally, stru
     dr_step_note_undone(run, tally);
     if (dr_code_retry(rc) == DR_RETRY_NEVER && rc != DR_LOST && rc != DR_STOPPED) {
         /* No next try may come to take the batch out of the history table. */
-        struct dr_err ignored = {0};
+        struct dr_err ignored = {};
         DR_UNUSED enum dr_code settled = dr_step_resolve_open_frames(run, &ignored);
     }
     return rc;
@@ -280,7 +280,7 @@ static enum dr_code find_new_rows(struct dr_step_run *run, const struct dr_archi
 {
     struct move *m = run->move;
     const struct dr_batch *b = run->env->batch;
-    struct dr_tally found = {0};
+    struct dr_tally found = {};
     uint64_t gone = 0;
     begin_part(m, b);
     for (uint64_t i = 0; i < b->count; i++) {
@@ -307,7 +307,7 @@ enum dr_code dr_move_settle(struct dr_step_run *run, struct dr_archive_reader *r
     struct move *m = run->move;
     const struct dr_batch *b = run->env->batch;
     const struct dr_archive_frame frame = dr_archive_frame_at(reader, n);
-    const struct dr_archive_item *item = NULL;
+    const struct dr_archive_item *item = nullptr;
     const bool is_certain = frame.deleted + frame.stayed > 0;
     const bool is_last = n + 1 == dr_archive_frame_count(reader);
     uint64_t missing = 0;
@@ -323,7 +323,7 @@ enum dr_code dr_move_settle(struct dr_step_run *run, struct dr_archive_reader *r
         }
         m->frame->item[i].has_stayed = b->item[i].has_stayed;
     }
-    bool is_writing = run->writer != NULL || run->env->undo->restore.mode == DR_RESTORE_WRITE;
+    bool is_writing = run->writer != nullptr || run->env->undo->restore.mode == DR_RESTORE_WRITE;
     return is_last && is_writing && tally->absent < m->frame->count
                ? dr_dest_take_out(m->dest, n, m->frame, &missing, err)
                : DR_OK;
@@ -344,7 +344,7 @@ enum dr_code dr_move_begin_undo(struct dr_step_run *run, struct dr_err *err)
     if (is_reached) {
         rc = dr_step_guard_history(run, err);
     }
-    if (rc != DR_OK && rc != DR_NOMEM && err != NULL) {
+    if (rc != DR_OK && rc != DR_NOMEM && err != nullptr) {
         const struct dr_err cause = *err;
         rc = dr_fail_from(
             err, rc, &cause, "%s; roll back %swith --keep-dest to leave it as it is", cause.msg,
@@ -360,15 +360,15 @@ enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
     const struct dr_item *restored = run->env->batch->item;
     const struct dr_chosen_frame *left_out =
         dr_choice_frame(&run->left_out, run->lease->step_id, n);
-    const struct dr_archive_item *item = NULL;
+    const struct dr_archive_item *item = nullptr;
     uint64_t missing = 0;
     DR_TRY(load_whole(m, run->reader, n, &item, err));
     for (uint64_t i = 0; i < m->frame->count; i++) {
         if (item[i].outcome != DR_ARCHIVE_STAYED && !dr_choice_has_item(left_out, i) &&
-            dr_undo_withheld(run->env->undo, n, i) == NULL) {
+            dr_undo_withheld(run->env->undo, n, i) == nullptr) {
             const struct dr_reject *reject = (restored++)->reject;
             m->frame->item[i].has_stayed =
-                reject == NULL ||
+                reject == nullptr ||
                 (item[i].outcome == DR_ARCHIVE_UNKNOWN && item[i].guess == DR_ARCHIVE_STAYED &&
                  dr_reject_disposition(reject->cause) == DR_DISPOSITION_CONFLICT);
         }

@@ -41,8 +41,8 @@ static enum dr_code consider(void *arg, const struct dr_op *op, struct dr_err *e
 
 static enum dr_code find_operations(struct search *s, const char *name, struct dr_err *err)
 {
-    DR_AUTO(sql_table) struct dr_sql_table *child = NULL;
-    struct dr_sqldb *db = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *child = nullptr;
+    struct dr_sqldb *db = nullptr;
     const int bytes = (int)strcspn(name, ".");
     DR_TRY(dr_sqldb_open_guarded(s->run->lease->store_url, dr_step_guards(s->run->env), &db, err));
     const enum dr_code rc =
@@ -57,16 +57,16 @@ static enum dr_code find_operations(struct search *s, const char *name, struct d
 const char *dr_step_trace_parents(struct dr_step_run *run)
 {
     struct search s = {.run = run};
-    struct dr_err ignored = {0};
-    if (run->parents_advice != NULL) {
+    struct dr_err ignored = {};
+    if (run->parents_advice != nullptr) {
         return run->parents_advice;
     }
     run->parents_advice = "";
-    if (run->env->queue == NULL || dr_sql_traits_of(run->lease->store_url) == NULL ||
+    if (run->env->queue == nullptr || dr_sql_traits_of(run->lease->store_url) == nullptr ||
         find_operations(&s, run->spec.range.collection, &ignored) != DR_OK || s.op_id[0] == 0) {
         return "";
     }
-    DR_AUTO(str) struct dr_str ids = {0};
+    DR_AUTO(str) struct dr_str ids = {};
     for (size_t i = 0; i < NAMED_MAX && s.op_id[i] != 0; i++) {
         dr_str_addf(&ids, "%s%" PRId64, i > 0 ? " or " : "", s.op_id[i]);
     }

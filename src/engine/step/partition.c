@@ -39,8 +39,8 @@ static void seal(struct dr_step_run *run)
 /* First seals and flushes the segment, and moves the checkpoint to its end. */
 static enum dr_code sum_frames(struct dr_step_run *run, struct frame_sums *out, struct dr_err *err)
 {
-    struct dr_archive_reader *reader = NULL;
-    *out = (struct frame_sums){0};
+    struct dr_archive_reader *reader = nullptr;
+    *out = (struct frame_sums){};
     seal(run);
     DR_TRY(dr_remote_flush(run->writer, err));
     DR_TRY(dr_step_open_reader(run, &reader, err));
@@ -59,7 +59,7 @@ static enum dr_code sum_frames(struct dr_step_run *run, struct frame_sums *out, 
 static enum dr_code note_frames(struct dr_step_run *run, uint64_t first,
                                 enum dr_archive_outcome outcome, struct dr_err *err)
 {
-    struct dr_archive_reader *reader = NULL;
+    struct dr_archive_reader *reader = nullptr;
     seal(run);
     enum dr_code rc = dr_step_open_reader(run, &reader, err);
     for (uint64_t n = first; rc == DR_OK && n < dr_archive_frame_count(reader); n++) {
@@ -84,11 +84,11 @@ static void *read_ahead(void *arg)
 {
     const struct read_ahead *r = arg;
     struct dr_step_run *run = r->run;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     if (run->partition_ops->read(run->partition, r->budget, r->from, r->into, &ignored) == DR_OK) {
         run->ahead = r->into;
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Archives the batch as "probably stayed", and moves the checkpoint past it. A second thread has
@@ -97,14 +97,14 @@ static enum dr_code put_frame(struct dr_step_run *run, const struct dr_budget *b
                               const struct dr_batch *b, struct dr_err *err)
 {
     struct dr_checkpoint *m = &run->lease->checkpoint;
-    DR_TRY(run->spare == NULL ? dr_batch_create(&run->spare, err) : DR_OK);
+    DR_TRY(run->spare == nullptr ? dr_batch_create(&run->spare, err) : DR_OK);
     struct read_ahead next = {run, budget, &b->after,
                               b == run->spare ? run->env->batch : run->spare};
     pthread_t thread;
-    const bool has_thread = pthread_create(&thread, NULL, read_ahead, &next) == 0;
+    const bool has_thread = pthread_create(&thread, nullptr, read_ahead, &next) == 0;
     enum dr_code rc = dr_step_archive_batch(run, b, err);
     if (has_thread) {
-        (void)pthread_join(thread, NULL);
+        (void)pthread_join(thread, nullptr);
     }
     DR_TRY(rc);
     m->archive_frames = dr_archive_frames(run->writer);
@@ -118,11 +118,11 @@ static enum dr_code put_frame(struct dr_step_run *run, const struct dr_budget *b
 static enum dr_code archive_some(struct dr_step_run *run, const struct dr_budget *budget,
                                  struct dr_step_report *report, struct dr_err *err)
 {
-    struct dr_batch *b = run->ahead != NULL ? run->ahead : run->env->batch;
-    enum dr_code rc = run->ahead != NULL
+    struct dr_batch *b = run->ahead != nullptr ? run->ahead : run->env->batch;
+    enum dr_code rc = run->ahead != nullptr
                           ? DR_OK
                           : run->partition_ops->read(run->partition, budget, &run->cursor, b, err);
-    run->ahead = NULL;
+    run->ahead = nullptr;
     DR_TRY(rc);
     if (b->count > 0) {
         DR_TRY(put_frame(run, budget, b, err));
@@ -155,8 +155,8 @@ static enum dr_code archive_again(struct dr_step_run *run, struct dr_err *err)
 static enum dr_code secure_detached(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_partition_ops *ops = run->partition_ops;
-    struct frame_sums before = {0};
-    struct frame_sums after = {0};
+    struct frame_sums before = {};
+    struct frame_sums after = {};
     bool is_same = false;
     for (int copies = 1;; copies++) {
         DR_TRY(sum_frames(run, &before, err));
@@ -164,7 +164,7 @@ static enum dr_code secure_detached(struct dr_step_run *run, struct dr_err *err)
         if (is_same || copies == COPIES_MAX) {
             break;
         }
-        DR_TRY(run->lease->is_undo ? DR_OK : ops->inspect(run->partition, NULL, err));
+        DR_TRY(run->lease->is_undo ? DR_OK : ops->inspect(run->partition, nullptr, err));
         DR_TRY(archive_again(run, err));
     }
     if (is_same) {
@@ -205,10 +205,10 @@ static enum dr_code insist(struct dr_step_run *run,
     const int tries_max = run->partition_state == DR_PARTITION_DETACHED ? LOCK_TRIES_MAX : 1;
     enum dr_code rc = change(run->partition, err);
     for (int tries = 1; rc == DR_BUSY && tries < tries_max; tries++) {
-        if (run->env->wait == NULL || !run->env->wait(run->env->arg, err->msg)) {
-            (void)dr_wait_ms(LOCK_PAUSE_MS, NULL, NULL);
+        if (run->env->wait == nullptr || !run->env->wait(run->env->arg, err->msg)) {
+            (void)dr_wait_ms(LOCK_PAUSE_MS, nullptr, nullptr);
         }
-        if (run->env->still_mine(run->env->arg, NULL) == DR_LOST) {
+        if (run->env->still_mine(run->env->arg, nullptr) == DR_LOST) {
             break;
         }
         dr_err_clear(err);
@@ -232,7 +232,7 @@ static enum dr_code prepare_drop(struct dr_step_run *run, struct dr_err *err)
 static enum dr_code finish(struct dr_step_run *run, struct dr_err *err)
 {
     const bool with_archive = run->spec.with_archive;
-    struct frame_sums sums = {0};
+    struct frame_sums sums = {};
     if (run->partition_state == DR_PARTITION_DETACHED) {
         DR_TRY(prepare_drop(run, err));
     }
@@ -242,7 +242,7 @@ static enum dr_code finish(struct dr_step_run *run, struct dr_err *err)
     if (sums.deleted == 0 && sums.live > 0) {
         DR_TRY(note_frames(run, 0, DR_ARCHIVE_STAYED, err));
     }
-    if (run->env->still_mine(run->env->arg, NULL) == DR_LOST) {
+    if (run->env->still_mine(run->env->arg, nullptr) == DR_LOST) {
         DR_TRY(
             run->env->still_mine(run->env->arg, err)); /* the next holder may not see the notes */
     }
@@ -275,7 +275,8 @@ static enum dr_code open_partition(struct dr_step_run *run, struct dr_err *err)
     }
     DR_TRY(dr_store_open_partition(run->env->session.store, &run->spec.range, run->lease->op_uid,
                                    &run->partition_ops, &run->partition, err));
-    if (may_have_been_interrupted(run->lease) && run->partition_ops->recall_interrupted != NULL) {
+    if (may_have_been_interrupted(run->lease) &&
+        run->partition_ops->recall_interrupted != nullptr) {
         run->partition_ops->recall_interrupted(run->partition);
     }
     return find(run, err);
@@ -286,14 +287,14 @@ static enum dr_code open_partition(struct dr_step_run *run, struct dr_err *err)
 static enum dr_code open_segment(struct dr_step_run *run, struct dr_err *err)
 {
     const uint64_t saved_frames = run->cursor.len == 0 ? 0 : run->lease->checkpoint.archive_frames;
-    struct frame_sums sums = {0};
+    struct frame_sums sums = {};
     DR_TRY(dr_step_open_writer(run, err));
     DR_TRY(sum_frames(run, &sums, err));
     if (sums.deleted == 0) {
         return note_frames(run, saved_frames, DR_ARCHIVE_STAYED, err);
     }
     run->is_partition_archived = true;
-    if (run->partition_ops->recall_detached == NULL) {
+    if (run->partition_ops->recall_detached == nullptr) {
         return DR_OK;
     }
     run->partition_ops->recall_detached(run->partition);
@@ -333,7 +334,7 @@ static enum dr_code check_limit(struct dr_step_run *run, struct dr_err *err)
 {
     struct frame_sums sums = {.live = run->spec.with_archive ? 0 : counted_rows(run)};
     DR_TRY(run->spec.with_archive ? sum_frames(run, &sums, err) : DR_OK);
-    if (run->env->may_erase != NULL && !run->env->may_erase(run->env->arg, sums.live)) {
+    if (run->env->may_erase != nullptr && !run->env->may_erase(run->env->arg, sums.live)) {
         return dr_fail(err, DR_REFUSED, "max_items does not allow its %" PRIu64 " rows", sums.live);
     }
     return DR_OK;
@@ -346,8 +347,8 @@ static enum dr_code check_pace(struct dr_step_run *run, struct dr_err *err)
     const uint64_t frames = dr_archive_frames(run->writer);
     const bool is_due = frames % (frames / 16 + 1) == 0; /* summing up looks at every frame */
     const uint64_t run_time_ms = is_due ? run->env->run_time_ms : 0;
-    struct frame_sums sums = {0};
-    struct dr_op op = {0};
+    struct frame_sums sums = {};
+    struct dr_op op = {};
     if (run_time_ms == 0) {
         return DR_OK;
     }
@@ -368,7 +369,7 @@ static enum dr_code detach(struct dr_step_run *run, struct dr_err *err)
 {
     DR_TRY(dr_fault_pass("partition.archived", err));
     DR_TRY(check_limit(run, err));
-    DR_TRY(run->partition_ops->inspect(run->partition, NULL, err));
+    DR_TRY(run->partition_ops->inspect(run->partition, nullptr, err));
     dr_fault_point("partition.inspected");
     DR_TRY(run->env->still_mine(run->env->arg, err));
     DR_TRY(run->partition_ops->detach(run->partition, err));
@@ -400,7 +401,7 @@ static enum dr_code advance(struct dr_step_run *run, const struct dr_budget *bud
 static bool is_tentative(const struct dr_step_run *run)
 {
     const struct dr_partition_ops *ops = run->partition_ops;
-    return ops->is_tentative != NULL && ops->is_tentative(run->partition);
+    return ops->is_tentative != nullptr && ops->is_tentative(run->partition);
 }
 
 static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_budget *budget,
@@ -421,7 +422,8 @@ static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_bud
         dr_err_clear(err);
         rc = find(run, err);
         if (run->partition_state == DR_PARTITION_DETACHED && !run->spec.range.keeps_partition) {
-            report->note = NULL; /* of an emptied one, only some sub-partitions may be detached */
+            report->note =
+                nullptr; /* of an emptied one, only some sub-partitions may be detached */
         }
         is_over = true;
     }
@@ -449,7 +451,7 @@ static enum dr_code settle(struct dr_step_run *run, struct dr_err *err)
         rc = finish(run, err);
     }
     dr_archive_close(run->writer);
-    run->writer = NULL;
+    run->writer = nullptr;
     return rc == DR_OK ? find(run, err) : rc;
 }
 
@@ -468,17 +470,17 @@ enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *er
     const struct dr_undo *undo = run->env->undo;
     const struct dr_checkpoint *m = &run->lease->checkpoint;
     const bool is_writing = undo->restore.mode == DR_RESTORE_WRITE;
-    struct dr_err difference = {0};
+    struct dr_err difference = {};
     if (undo->restore.mode == DR_RESTORE_COMPARE ||
-        (undo->choice != NULL && !needs_partition(undo->choice, run->lease->step_id))) {
+        (undo->choice != nullptr && !needs_partition(undo->choice, run->lease->step_id))) {
         return DR_OK;
     }
     DR_TRY(open_partition(run, err));
-    if (is_writing && undo->choice == NULL && m->undo_position == 0 &&
+    if (is_writing && undo->choice == nullptr && m->undo_position == 0 &&
         (m->done == 0 || run->partition_state == DR_PARTITION_DETACHED)) {
         DR_TRY(settle(run, err));
     }
-    if (undo->restore.fit != NULL) {
+    if (undo->restore.fit != nullptr) {
         DR_TRY(run->partition_ops->follow(run->partition, undo->restore.fit, err));
         DR_TRY(find(run, err));
     }
@@ -487,7 +489,7 @@ enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *er
         dr_fault_point("partition.remade");
         DR_TRY(rc);
     }
-    if (difference.code != DR_OK && run->env->queue != NULL) { /* no later try will see it */
+    if (difference.code != DR_OK && run->env->queue != nullptr) { /* no later try will see it */
         const char *text =
             dr_arena_printf(run->arena, "partition %s is not back as it was: %.300s",
                             run->partition_ops->name(run->partition), difference.msg);
@@ -500,8 +502,10 @@ enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *er
 enum dr_code dr_step_complete_partition(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_undo *undo = run->env->undo;
-    const bool is_whole_rollback = undo->restore.mode == DR_RESTORE_WRITE && undo->choice == NULL;
-    if (run->partition == NULL || run->partition_ops->complete == NULL || !is_whole_rollback) {
+    const bool is_whole_rollback =
+        undo->restore.mode == DR_RESTORE_WRITE && undo->choice == nullptr;
+    if (run->partition == nullptr || run->partition_ops->complete == nullptr ||
+        !is_whole_rollback) {
         return DR_OK;
     }
     return run->partition_ops->complete(run->partition, run->lease->checkpoint.done, err);

@@ -13,7 +13,7 @@ static const char part_schema[] = "{\"encoding\":\"part\"}";
 bool dr_step_is_part(const struct dr_archive_reader *reader)
 {
     const char *schema = dr_archive_schema(reader);
-    return schema != NULL && strcmp(schema, part_schema) == 0;
+    return schema != nullptr && strcmp(schema, part_schema) == 0;
 }
 
 /* The frame erases nothing by itself, and the note keeps it out of every count. */
@@ -35,7 +35,7 @@ static enum dr_code get_part(void *arg, uint64_t number, const void **data_out, 
                              struct dr_err *err)
 {
     const struct dr_step_run *run = arg;
-    const struct dr_archive_item *item = NULL;
+    const struct dr_archive_item *item = nullptr;
     uint64_t count = 0;
     DR_TRY(run->env->still_mine(run->env->arg, err));
     if (number < dr_archive_frame_count(run->reader)) {
@@ -51,8 +51,8 @@ static enum dr_code get_part(void *arg, uint64_t number, const void **data_out, 
 
 void dr_step_offer_parts(struct dr_step_run *run)
 {
-    run->parts = (struct dr_parts){.put = run->writer != NULL ? put_part : NULL,
-                                   .get = run->reader != NULL ? get_part : NULL,
+    run->parts = (struct dr_parts){.put = run->writer != nullptr ? put_part : nullptr,
+                                   .get = run->reader != nullptr ? get_part : nullptr,
                                    .arg = run};
     run->spec.range.parts = &run->parts;
 }

@@ -33,7 +33,7 @@ static bool has_key(const struct key_set *set, uint64_t hash)
 {
     return set->is_everything ||
            (set->count > 0 &&
-            bsearch(&hash, set->hash, set->count, sizeof hash, dr_compare_uint64) != NULL);
+            bsearch(&hash, set->hash, set->count, sizeof hash, dr_compare_uint64) != nullptr);
 }
 
 static bool is_empty(const struct key_set *set)
@@ -46,8 +46,9 @@ static void add_key(struct key_set *set, uint64_t hash)
 {
     if (set->count == set->room) {
         size_t room = set->room == 0 ? KEYS_FIRST : set->room * 2;
-        uint64_t *grown = room > KEYS_MAX ? NULL : dr_try_realloc(set->hash, room * sizeof *grown);
-        if (grown == NULL) {
+        uint64_t *grown =
+            room > KEYS_MAX ? nullptr : dr_try_realloc(set->hash, room * sizeof *grown);
+        if (grown == nullptr) {
             set->is_everything = true;
             return;
         }

@@ -49,7 +49,7 @@ static enum dr_code read_history(const struct dr_step_run *run, struct server_hi
 static bool is_provable(const struct dr_step_run *run)
 {
     const struct dr_range *range = &run->spec.range;
-    return run->slices.count > 1 && range->is_live && range->mask == NULL &&
+    return run->slices.count > 1 && range->is_live && range->mask == nullptr &&
            !range->allows_triggers;
 }
 
@@ -76,7 +76,7 @@ enum dr_code dr_proof_check(struct dr_step_run *run, struct dr_err *err)
     if (!is_provable(run)) {
         return DR_OK;
     }
-    const struct proof proof = exchange_proof(l->op_id, (struct proof){0});
+    const struct proof proof = exchange_proof(l->op_id, (struct proof){});
     if (!proof.history.is_known || strcmp(proof.op_uid, l->op_uid) != 0 ||
         dr_mono_now() - proof.made_at >= PROOF_MS_MAX) {
         return DR_OK;

@@ -27,27 +27,28 @@ static enum dr_code connect_and_run(const struct dr_reclaim *r,
                                     const struct dr_sqldb_guards *guards,
                                     struct dr_reclaim_result *out, struct dr_err *err)
 {
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     DR_TRY(dr_sqldb_open_guarded(r->url, guards, &db, err));
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
-    const enum dr_code rc = out != NULL ? dr_reclaim_run(&x, r, out) : dr_reclaim_clean_up(&x, r);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
+    const enum dr_code rc =
+        out != nullptr ? dr_reclaim_run(&x, r, out) : dr_reclaim_clean_up(&x, r);
     dr_sqldb_close(db);
     return rc;
 }
 
 enum dr_code dr_step_clean_up_reclaim(const char *url, const char *command, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *parsed = json_loads(command, 0, NULL);
+    DR_AUTO(json) json_t *parsed = json_loads(command, 0, nullptr);
     const struct dr_reclaim r = read_command(url, parsed);
-    return connect_and_run(&r, NULL, NULL, err);
+    return connect_and_run(&r, nullptr, nullptr, err);
 }
 
 /* A new legal hold waits for the lease to end. */
 static bool wait_for_server(void *arg)
 {
     const struct dr_step_run *run = arg;
-    return run->env->wait != NULL && run->env->wait(run->env->arg, "a table is being rebuilt") &&
-           dr_step_check_legal(run, &(struct dr_err){0}) == DR_OK;
+    return run->env->wait != nullptr && run->env->wait(run->env->arg, "a table is being rebuilt") &&
+           dr_step_check_legal(run, &(struct dr_err){}) == DR_OK;
 }
 
 /* VACUUM renumbers the rows of a table without a key, and a purge of one keeps its place by them.
@@ -69,7 +70,7 @@ static enum dr_code rebuild(struct dr_step_run *run, struct dr_reclaim *r,
 {
     struct dr_queue *q = run->env->queue;
     struct dr_op op;
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     DR_TRY(dr_queue_op(q, run->lease->op_id, &op, err));
     DR_TRY(dr_job_read_summary(q, op.id, &summary, err));
     DR_TRY(dr_url_is_file(r->url) ? dr_each_unsettled_op(q, refuse_beside_others, run, err)
@@ -87,12 +88,13 @@ static enum dr_code rebuild(struct dr_step_run *run, struct dr_reclaim *r,
 enum dr_code dr_step_reclaim(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_lease *l = run->lease;
-    struct dr_reclaim_result result = {0};
-    struct dr_err why = {0};
-    DR_AUTO(json) json_t *command = json_loads(l->is_undo ? l->rollback_query : l->query, 0, NULL);
+    struct dr_reclaim_result result = {};
+    struct dr_err why = {};
+    DR_AUTO(json)
+    json_t *command = json_loads(l->is_undo ? l->rollback_query : l->query, 0, nullptr);
     struct dr_reclaim r = read_command(l->store_url, command);
     if (l->is_undo) { /* the rows must not wait; the clean-up at the end tries again */
-        (void)connect_and_run(&r, dr_step_guards(run->env), NULL, &why);
+        (void)connect_and_run(&r, dr_step_guards(run->env), nullptr, &why);
         return DR_OK;
     }
     const enum dr_code rc = rebuild(run, &r, &result, &why);

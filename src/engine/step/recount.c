@@ -19,7 +19,7 @@ enum dr_code dr_step_recount_frames(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_checkpoint *m = &run->lease->checkpoint;
     DR_TRY(dr_step_parse(run, err));
-    if (!run->spec.with_archive || run->spec.range.partition != NULL) {
+    if (!run->spec.with_archive || run->spec.range.partition != nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "the step has no frames that could be probed");
     }
     DR_TRY(dr_step_open_reader(run, &run->reader, err));

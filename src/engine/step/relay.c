@@ -98,14 +98,14 @@ static void *run_leg(void *arg)
     struct leg *l = arg;
     dr_sqldb_expect_guards(true);
     l->rc = DR_OK;
-    if (l->store == NULL) {
+    if (l->store == nullptr) {
         l->rc = dr_store_open_guarded(l->relay->url, &l->relay->guards, &l->store, &l->err);
     }
     if (l->rc == DR_OK) {
         l->rc = dr_store_take(l->store, &l->range, &l->take, &l->err);
     }
     set_state(l, LEG_OVER);
-    return NULL;
+    return nullptr;
 }
 
 /* ---- the step's thread ---- */
@@ -148,7 +148,7 @@ static void finish(struct leg *l, enum dr_code verdict)
         l->verdict = verdict;
         set_state(l, LEG_DECIDED);
     }
-    (void)pthread_join(l->thread, NULL);
+    (void)pthread_join(l->thread, nullptr);
     l->state = LEG_IDLE;
     l->is_connecting = false;
 }
@@ -164,7 +164,7 @@ static bool start(struct leg *l, const struct dr_step_run *run, const struct dr_
                   uint64_t pending)
 {
     l->range = run->spec.range;
-    l->range.spec = l->spec != NULL ? l->spec : l->range.spec;
+    l->range.spec = l->spec != nullptr ? l->spec : l->range.spec;
     l->budget = *budget;
     l->budget.is_last = dr_relay_is_last(run, budget, pending);
     l->take = (struct dr_take){.budget = &l->budget,
@@ -175,7 +175,7 @@ static bool start(struct leg *l, const struct dr_step_run *run, const struct dr_
                                .batch = l->take.batch};
     dr_err_clear(&l->err);
     l->state = LEG_TAKING;
-    if (pthread_create(&l->thread, NULL, run_leg, l) != 0) {
+    if (pthread_create(&l->thread, nullptr, run_leg, l) != 0) {
         l->state = LEG_IDLE;
         return false;
     }
@@ -186,17 +186,17 @@ static bool start(struct leg *l, const struct dr_step_run *run, const struct dr_
 static void create_relay(struct dr_step_run *run)
 {
     struct relay *r = run->relay = dr_calloc(1, sizeof *r);
-    (void)pthread_mutex_init(&r->mutex, NULL);
+    (void)pthread_mutex_init(&r->mutex, nullptr);
     dr_mono_cond_init(&r->changed);
     r->url = run->lease->store_url;
     r->guards = dr_sqldb_guards_without_trips(dr_step_guards(run->env));
     for (struct leg *l = r->leg; l < r->leg + 2; l++) {
         l->relay = r;
-        l->spec = run->slices.spec == NULL ? NULL : dr_strdup(run->slices.spec);
-        l->is_connecting = dr_batch_create(&l->take.batch, NULL) == DR_OK &&
-                           start(l, run, &(struct dr_budget){0}, 0);
+        l->spec = run->slices.spec == nullptr ? nullptr : dr_strdup(run->slices.spec);
+        l->is_connecting = dr_batch_create(&l->take.batch, nullptr) == DR_OK &&
+                           start(l, run, &(struct dr_budget){}, 0);
     }
-    if (dr_fault_pass("relay.connecting", NULL) != DR_OK) { /* a test needs them from now on */
+    if (dr_fault_pass("relay.connecting", nullptr) != DR_OK) { /* a test needs them from now on */
         finish(&r->leg[0], DR_STOPPED);
         finish(&r->leg[1], DR_STOPPED);
     }
@@ -209,11 +209,11 @@ static struct leg *find_free(struct relay *r)
         if (l->is_connecting && state_of(l) == LEG_OVER) {
             finish(l, DR_STOPPED);
         }
-        if (state_of(l) == LEG_IDLE && l->store != NULL) {
+        if (state_of(l) == LEG_IDLE && l->store != nullptr) {
             return l;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* `after` NULL: at the start of the next slice. */
@@ -222,19 +222,19 @@ static void begin_next(struct dr_step_run *run, const struct dr_budget *budget,
 {
     const struct slices *slices = &run->slices;
     const bool is_wanted =
-        run->relay->next == NULL && (after != NULL || slices->at + 1 < slices->count);
-    struct leg *l = is_wanted ? find_free(run->relay) : NULL;
-    if (l == NULL) {
+        run->relay->next == nullptr && (after != nullptr || slices->at + 1 < slices->count);
+    struct leg *l = is_wanted ? find_free(run->relay) : nullptr;
+    if (l == nullptr) {
         return;
     }
     dr_free(l->spec);
-    l->spec = NULL;
-    l->slice = slices->at + (after == NULL);
+    l->spec = nullptr;
+    l->slice = slices->at + (after == nullptr);
     l->from.len = 0;
-    if (after != NULL) {
+    if (after != nullptr) {
         l->from = *after;
     }
-    if ((slices->count == 0 || dr_step_slice_spec(run, l->slice, &l->spec, NULL) == DR_OK) &&
+    if ((slices->count == 0 || dr_step_slice_spec(run, l->slice, &l->spec, nullptr) == DR_OK) &&
         start(l, run, budget, pending)) {
         run->relay->next = l;
     }
@@ -248,9 +248,9 @@ void dr_relay_pass_on(struct dr_step_run *run)
         dr_legal_has_holds(dr_store_legal_holds(run->env->session.store))) {
         return;
     }
-    if (run->relay != NULL) {
+    if (run->relay != nullptr) {
         run->relay->takes_slices_whole = take->from->len == 0 && b->is_end;
-        begin_next(run, take->budget, b->is_end ? NULL : &b->after, take->count);
+        begin_next(run, take->budget, b->is_end ? nullptr : &b->after, take->count);
     } else if (run->lease->estimated >=
                run->lease->checkpoint.done + take->count + ITEMS_LEFT_MIN) {
         create_relay(run);
@@ -279,23 +279,23 @@ static enum dr_code give_turn(struct leg *l, struct dr_take *take, struct dr_err
 
 enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct dr_err *err)
 {
-    struct leg *l = run->relay == NULL ? NULL : run->relay->next;
-    if (l != NULL) {
-        run->relay->next = NULL;
+    struct leg *l = run->relay == nullptr ? nullptr : run->relay->next;
+    if (l != nullptr) {
+        run->relay->next = nullptr;
         if (run->relay->takes_slices_whole && take->budget->is_unbraked) {
-            begin_next(run, take->budget, NULL, 0);
+            begin_next(run, take->budget, nullptr, 0);
         } else if (take->budget->is_unbraked && await_state(l, LEG_CHANGING) == LEG_CHANGING) {
             const struct dr_batch *b = l->take.batch;
-            begin_next(run, take->budget, b->is_end ? NULL : &b->after, l->read_count);
+            begin_next(run, take->budget, b->is_end ? nullptr : &b->after, l->read_count);
         }
         if (claim(l) && fits_turn(l, run, take)) {
             return give_turn(l, take, err);
         }
         finish(l, DR_STOPPED);
     }
-    if (l != NULL && run->relay->next != NULL) { /* the step's own connection goes on alone */
+    if (l != nullptr && run->relay->next != nullptr) { /* the step's own connection goes on alone */
         finish(run->relay->next, DR_STOPPED);
-        run->relay->next = NULL;
+        run->relay->next = nullptr;
     }
     return dr_store_take(run->env->session.store, &run->spec.range, take, err);
 }
@@ -303,7 +303,7 @@ enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct
 void dr_relay_end(struct dr_step_run *run)
 {
     struct relay *r = run->relay;
-    if (r == NULL) {
+    if (r == nullptr) {
         return;
     }
     for (struct leg *l = r->leg; l < r->leg + 2; l++) {
@@ -315,5 +315,5 @@ void dr_relay_end(struct dr_step_run *run)
     (void)pthread_cond_destroy(&r->changed);
     (void)pthread_mutex_destroy(&r->mutex);
     dr_free(r);
-    run->relay = NULL;
+    run->relay = nullptr;
 }

@@ -32,7 +32,7 @@ static enum dr_code find_copies(void *arg, const char *collection, const json_t 
                                 struct dr_err *err)
 {
     struct dr_step_run *run = arg;
-    if (run->copies == NULL) {
+    if (run->copies == nullptr) {
         DR_TRY(
             dr_undo_find_copies(run->env->queue, run->lease->op_id, collection, &run->copies, err));
     }
@@ -54,7 +54,7 @@ static enum dr_code put_back(struct dr_step_run *run, struct dr_tally *tally, st
 {
     struct dr_range range = dr_step_frame_range(run);
     struct dr_restore how = *range.restore;
-    if (run->env->queue != NULL) {
+    if (run->env->queue != nullptr) {
         how.find_copies = find_copies;
         how.add_cleanup = add_cleanup;
     }
@@ -62,7 +62,8 @@ static enum dr_code put_back(struct dr_step_run *run, struct dr_tally *tally, st
     range.restore = &how;
     struct dr_store *store = run->env->session.store;
     const enum dr_code rc = dr_store_restore(store, &range, run->env->batch, tally, err);
-    const bool needs_statements = rc == DR_BUSY && how.versions != NULL && how.versions->is_wanted;
+    const bool needs_statements =
+        rc == DR_BUSY && how.versions != nullptr && how.versions->is_wanted;
     if (!needs_statements) {
         return rc;
     }
@@ -140,7 +141,7 @@ static enum dr_code show_restored_frames(struct dr_step_run *run, struct dr_err 
             continue;
         }
         DR_TRY(rc);
-        const bool is_format_1 = run->env->batch->schema == NULL;
+        const bool is_format_1 = run->env->batch->schema == nullptr;
         if (is_format_1) {
             DR_TRY(
                 dr_store_restore(run->env->session.store, &range, run->env->batch, &ignored, err));
@@ -159,11 +160,11 @@ static const char *aim_collection(const char *archived, const struct dr_aim *aim
     if (*table == '.') {
         table++;
     }
-    if (aim->schema != NULL) {
+    if (aim->schema != nullptr) {
         schema = aim->schema;
         schema_bytes = strlen(schema);
     }
-    if (aim->table != NULL) {
+    if (aim->table != nullptr) {
         table = aim->table;
     }
     return dr_arena_printf(a, "%.*s.%s", (int)schema_bytes, schema, table);
@@ -175,14 +176,14 @@ static void aim_range(struct dr_step_run *run)
     const struct dr_choice *choice = run->env->undo->choice;
     struct dr_range *range = &run->spec.range;
     if (dr_step_is_key_store(run)) {
-        range->spec = NULL; /* a restore never overwrites, whatever the purge's spec allowed */
+        range->spec = nullptr; /* a restore never overwrites, whatever the purge's spec allowed */
         return;
     }
     /* To an SQL store, a range without a selection would mean that all parents come back too. */
-    if (range->spec == NULL && choice->is_partial) {
+    if (range->spec == nullptr && choice->is_partial) {
         range->spec = "{}";
     }
-    if (choice->aim.node != NULL) {
+    if (choice->aim.node != nullptr) {
         range->node = choice->aim.node;
     }
     range->collection = aim_collection(range->collection, &choice->aim, run->arena);
@@ -190,7 +191,7 @@ static void aim_range(struct dr_step_run *run)
 
 bool dr_step_is_partial(const struct dr_step_run *run)
 {
-    return run->env->undo->choice != NULL && run->env->undo->choice->is_partial;
+    return run->env->undo->choice != nullptr && run->env->undo->choice->is_partial;
 }
 
 /* Whether restored items are also taken out of the history table to which the step moved them. A
@@ -198,7 +199,7 @@ bool dr_step_is_partial(const struct dr_step_run *run)
 static bool empties_history(const struct dr_step_run *run)
 {
     const struct dr_undo *undo = run->env->undo;
-    const bool is_rollback = undo->choice == NULL;
+    const bool is_rollback = undo->choice == nullptr;
     if (!run->spec.range.is_moved || !is_rollback || undo->restore.mode == DR_RESTORE_COMPARE) {
         return false;
     }
@@ -241,7 +242,7 @@ static enum dr_code find_left_out(struct dr_step_run *run, struct dr_err *err)
 /* A later operation that has taken all its rows may have dropped the partition too. */
 static bool needs_partition(const struct dr_step_run *run)
 {
-    if (run->spec.range.partition == NULL) {
+    if (run->spec.range.partition == nullptr) {
         return false;
     }
     const uint64_t erased = run->lease->checkpoint.done;
@@ -255,12 +256,12 @@ static bool needs_partition(const struct dr_step_run *run)
 static enum dr_code study_frames(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_choice *choice = run->env->undo->choice;
-    const bool goes_elsewhere = choice != NULL && choice->aim.is_copy;
+    const bool goes_elsewhere = choice != nullptr && choice->aim.is_copy;
     if (!goes_elsewhere) {
         DR_TRY(check_layout(run, err));
     }
     DR_TRY(dr_step_judge_range(run, run->reader, err));
-    if (!dr_step_is_partial(run) && run->spec.range.partition == NULL) {
+    if (!dr_step_is_partial(run) && run->spec.range.partition == nullptr) {
         DR_TRY(resolve_last_frames(run, err));
     }
     return find_left_out(run, err);
@@ -282,7 +283,7 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
         DR_TRY(dr_step_remake_partition(run, err));
     }
     DR_TRY(dr_step_open_reader(run, &run->reader, err));
-    if (choice != NULL) {
+    if (choice != nullptr) {
         aim_range(run);
     } else if (!run->is_update) {
         DR_TRY(dr_step_reopen_frames(run->env, l, run->reader, err));
@@ -335,8 +336,8 @@ static bool is_settled(const struct dr_step_run *run, const struct dr_item *item
 static void list_reject(const struct dr_step_run *run, const char *table,
                         const struct dr_reject *reject)
 {
-    DR_AUTO(json) json_t *more = NULL;
-    if (run->spec.range.mask != NULL) {
+    DR_AUTO(json) json_t *more = nullptr;
+    if (run->spec.range.mask != nullptr) {
         more = json_pack("{s:b}", "masked", true);
     }
     dr_undo_list_with(run->env->undo, run->lease->checkpoint.undo_position, table, reject, more);
@@ -366,7 +367,7 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
     const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
     const bool is_in_doubt = frame.deleted + frame.stayed == 0;
     const char *table = dr_step_frame_range(run).collection;
-    const struct dr_archive_item *archived = NULL;
+    const struct dr_archive_item *archived = nullptr;
     uint64_t archived_count = 0;
     if (is_in_doubt) {
         DR_TRY(dr_seen_add_newer(&run->seen, run->reader, n, err));
@@ -376,7 +377,7 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
     const bool has_guesses = is_in_doubt && archived_count == b->count;
     for (uint64_t i = 0; i < b->count; i++) {
         const struct dr_reject *reject = b->item[i].reject;
-        if (reject == NULL) {
+        if (reject == nullptr) {
             continue;
         }
         const enum dr_archive_outcome guess = has_guesses ? archived[i].guess : DR_ARCHIVE_UNKNOWN;
@@ -442,7 +443,7 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
                                   struct dr_step_report *report, struct dr_err *err)
 {
     const bool is_writing = run->env->undo->restore.mode == DR_RESTORE_WRITE;
-    struct dr_tally tally = {0};
+    struct dr_tally tally = {};
     if (run->awaits_partition) {
         c->back = c->written = run->env->batch->count;
         return DR_OK;
@@ -454,7 +455,7 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
     DR_TRY(put_back(run, &tally, err));
     if (is_writing) {
         dr_fault_point("restore.after");
-        if (run->move != NULL) {
+        if (run->move != nullptr) {
             DR_TRY(dr_move_take_restored(run, n, report, err));
         }
     }
@@ -486,7 +487,7 @@ static enum dr_code load_chosen(struct dr_step_run *run, uint64_t n, struct dr_e
     }
     const struct dr_chosen_frame *chosen = dr_choice_frame(undo->choice, run->lease->step_id, n);
     dr_batch_reset(run->env->batch);
-    if (chosen != NULL) {
+    if (chosen != nullptr) {
         return dr_step_load_items(run->reader, n, chosen, run->env->batch, err);
     }
     if (undo->choice->reports_damage) { /* it is read only to see whether it can be */
@@ -509,11 +510,11 @@ static void withhold(struct withheld *group, const struct dr_batch *b, uint64_t 
                      const struct dr_reject *reject)
 {
     struct withheld *w = group;
-    while (w->reject != NULL && w->reject != reject) {
+    while (w->reject != nullptr && w->reject != reject) {
         w++;
     }
     w->reject = reject;
-    if (w->item == NULL) {
+    if (w->item == nullptr) {
         w->item = dr_arena_alloc(b->arena, b->count * sizeof *w->item);
     }
     w->item[w->count] = b->item[i];
@@ -528,12 +529,12 @@ static enum dr_code remove_unwritable(struct dr_step_run *run, uint64_t n, struc
     const struct dr_chosen_frame *left_out =
         dr_choice_frame(&run->left_out, run->lease->step_id, n);
     struct dr_batch *b = run->env->batch;
-    const bool has_unwritable = left_out != NULL || dr_undo_withholds(run->env->undo, n);
+    const bool has_unwritable = left_out != nullptr || dr_undo_withholds(run->env->undo, n);
     if (!has_unwritable || b->count == 0) {
         return DR_OK;
     }
     /* Both kinds are known by their position `i` in the frame. That in the batch is `from`. */
-    const struct dr_archive_item *archived = NULL;
+    const struct dr_archive_item *archived = nullptr;
     uint64_t archived_count = 0;
     DR_TRY(dr_archive_read(run->reader, n, &archived, &archived_count, err));
     uint64_t from = 0;
@@ -545,7 +546,7 @@ static enum dr_code remove_unwritable(struct dr_step_run *run, uint64_t n, struc
         }
         if (!dr_choice_has_item(left_out, i)) {
             const struct dr_reject *why = dr_undo_withheld(run->env->undo, n, i);
-            if (why != NULL) {
+            if (why != nullptr) {
                 withhold(group, b, from, why);
             } else {
                 b->item[kept++] = b->item[from];
@@ -568,7 +569,7 @@ static enum dr_code count_withheld(struct dr_step_run *run, const struct withhel
     const uint64_t position = run->lease->checkpoint.undo_position;
     struct dr_range range = dr_step_frame_range(run);
     struct dr_batch b = *run->env->batch;
-    struct dr_tally tally = {0};
+    struct dr_tally tally = {};
     range.restore = &trying;
     b.item = w->item;
     b.count = w->count;
@@ -576,7 +577,7 @@ static enum dr_code count_withheld(struct dr_step_run *run, const struct withhel
     uint64_t missing = w->count - tally.same;
     for (uint64_t i = 0; i < w->count; i++) {
         const struct dr_reject *reject = w->item[i].reject;
-        if (reject != NULL && dr_reject_disposition(reject->cause) == DR_DISPOSITION_CONFLICT) {
+        if (reject != nullptr && dr_reject_disposition(reject->cause) == DR_DISPOSITION_CONFLICT) {
             list_reject(run, range.collection, reject);
             c->disposition[DR_DISPOSITION_CONFLICT]++;
             missing--;
@@ -601,15 +602,15 @@ static enum dr_code withhold_unrestorable(struct dr_step_run *run, struct withhe
 {
     struct dr_batch *b = run->env->batch;
     const bool is_attached = dr_document_is_attached(b->schema);
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     uint64_t kept = 0;
     DR_TRY(dr_step_try_batch(run, err));
     for (uint64_t i = 0; i < b->count; i++) {
         const struct dr_reject *own = b->item[i].reject;
         dr_step_read_group(&b->item[i], is_attached, &key);
         const json_t *disposition = json_object_getn(run->unrestorable, dr_str_text(&key), key.len);
-        const bool has_own_reason = own != NULL && own->cause != DR_REJECT_PARENT_CONFLICT;
-        if (disposition == NULL || has_own_reason) {
+        const bool has_own_reason = own != nullptr && own->cause != DR_REJECT_PARENT_CONFLICT;
+        if (disposition == nullptr || has_own_reason) {
             b->item[kept++] = b->item[i];
         } else if (json_integer_value(disposition) == DR_DISPOSITION_CONFLICT) {
             withhold(group, b, i, &part_conflict);
@@ -664,11 +665,11 @@ static enum dr_code take_back_groups(struct dr_step_run *run, uint64_t n, struct
 static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct counts *c,
                                   struct dr_step_report *report, struct dr_err *err)
 {
-    if (run->spec.range.partition != NULL && dr_archive_frame_at(run->reader, n).deleted == 0 &&
+    if (run->spec.range.partition != nullptr && dr_archive_frame_at(run->reader, n).deleted == 0 &&
         run->lease->checkpoint.done == 0) {
         return DR_OK; /* its rows never left the table */
     }
-    struct withheld withheld[WITHHELD_GROUPS] = {0};
+    struct withheld withheld[WITHHELD_GROUPS] = {};
     DR_TRY(dr_step_find_unrestorable(run, n, err));
     const enum dr_code rc = load_items(run, n, withheld, err);
     if (rc == DR_CORRUPT) {
@@ -701,8 +702,8 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
  * counted, and the lists are discarded. */
 static enum dr_code compare_ends(struct dr_step_run *run, uint64_t frames, struct dr_err *err)
 {
-    struct dr_step_report ignored = {0};
-    struct counts c = {0};
+    struct dr_step_report ignored = {};
+    struct counts c = {};
     enum dr_code rc = restore_frame(run, frames - 1, &c, &ignored, err);
     if (rc == DR_OK && frames > 1) {
         rc = restore_frame(run, 0, &c, &ignored, err);
@@ -718,7 +719,7 @@ static enum dr_code restore_next(struct dr_step_run *run, uint64_t frames,
 {
     struct dr_checkpoint *m = &run->lease->checkpoint;
     struct dr_undo *undo = run->env->undo;
-    struct counts c = {0};
+    struct counts c = {};
     DR_TRY(dr_later_look(run->env, run->lease, err));
     const uint64_t n = frames - 1 - m->undo_position;
     DR_TRY(restore_frame(run, n, &c, report, err));

@@ -10,7 +10,7 @@ enum { KEYS_MAX = 3 << 19 };
 static enum dr_code add_frame(struct seen_keys *s, struct dr_archive_reader *reader, uint64_t n,
                               struct dr_err *err)
 {
-    const struct dr_archive_item *item = NULL;
+    const struct dr_archive_item *item = nullptr;
     uint64_t count = 0;
     enum dr_code rc = dr_archive_read(reader, n, &item, &count, err);
     if (rc == DR_CORRUPT) { /* counted when it had its turn */

@@ -138,7 +138,7 @@ static enum dr_code undo_command(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_lease *l = run->lease;
     struct dr_undo *undo = run->env->undo;
-    if (run->env->session.runner != NULL || undo == NULL) {
+    if (run->env->session.runner != nullptr || undo == nullptr) {
         return dr_session_command(&run->env->session, l->node, l->rollback_query, err);
     }
     const struct dr_recreate how = {
@@ -174,7 +174,7 @@ static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budge
         report->is_done = true;
         return DR_OK;
     }
-    if (s->runner != NULL && s->runner->begin != NULL) {
+    if (s->runner != nullptr && s->runner->begin != nullptr) {
         DR_TRY(s->runner->begin(s->impl, run->env->queue, l->op_id, err));
     }
     DR_TRY(l->is_undo ? check_undo(run, &is_undone, err) : dr_step_await_release(run, err));

@@ -11,7 +11,7 @@
 enum dr_code dr_step_slice_spec(const struct dr_step_run *run, uint64_t n, char **out,
                                 struct dr_err *err)
 {
-    DR_AUTO(free) char *slice = NULL;
+    DR_AUTO(free) char *slice = nullptr;
     DR_TRY(run->env->slice(run->env->arg, n, &slice, err));
     return dr_slices_join(run->slices.request, slice, out, err);
 }
@@ -19,8 +19,8 @@ enum dr_code dr_step_slice_spec(const struct dr_step_run *run, uint64_t n, char 
 enum dr_code dr_step_enter_slice(struct dr_step_run *run, struct dr_err *err)
 {
     struct slices *s = &run->slices;
-    char *spec = NULL;
-    if (s->count == 0 || (s->spec != NULL && s->entered == s->at)) {
+    char *spec = nullptr;
+    if (s->count == 0 || (s->spec != nullptr && s->entered == s->at)) {
         return DR_OK;
     }
     DR_TRY(dr_step_slice_spec(run, s->at, &spec, err));

@@ -34,7 +34,7 @@ static enum dr_code report_loss(struct dr_step_run *run, const struct dr_budget 
     struct dr_checkpoint *m = &run->lease->checkpoint;
     const uint64_t items = m->done > 0 ? m->done : 1;
     DR_TRY(dr_undo_resume(run->env->undo, 0, err));
-    dr_undo_list_damage(run->env->undo, 0, NULL, items,
+    dr_undo_list_damage(run->env->undo, 0, nullptr, items,
                         "the segment or its header was lost before the archive was imported");
     DR_TRY(dr_undo_save(run->env->undo, err));
     m->damaged = items;
@@ -50,7 +50,8 @@ static bool is_batched_by_runner(const struct dr_lease *l)
         return true;
     }
     const bool has_range = l->kind == DR_STEP_ERASE || l->kind == DR_STEP_VERIFY;
-    return has_range && l->store_url != NULL && dr_runner_find(l->store_url, l->query) != NULL;
+    return has_range && l->store_url != nullptr &&
+           dr_runner_find(l->store_url, l->query) != nullptr;
 }
 
 /* A rollback command is {"do": "restore"}, {"do": "nothing"}, {"do": "lost"}, or text for the
@@ -59,9 +60,9 @@ static enum dr_code choose_undo(const struct dr_lease *l, const struct step_ops 
                                 struct dr_err *err)
 {
     struct dr_jr r;
-    DR_AUTO(json) json_t *j = NULL;
-    const char *what = NULL;
-    if (l->rollback_query == NULL) {
+    DR_AUTO(json) json_t *j = nullptr;
+    const char *what = nullptr;
+    if (l->rollback_query == nullptr) {
         return dr_fail(err, DR_REFUSED, "step %" PRId64 " has no rollback command", l->step_id);
     }
     /* Stores have commands in JSON as well; none of them has the key "do". */
@@ -90,7 +91,7 @@ enum dr_code dr_step_parse(struct dr_step_run *run, struct dr_err *err)
     struct dr_range *range = &run->spec.range;
     DR_TRY(dr_erase_spec_parse(run->lease->query, run->arena, &run->spec, err));
     if (range->is_spec_of_request) {
-        if (run->env->request == NULL) {
+        if (run->env->request == nullptr) {
             return dr_fail(err, DR_INTERNAL, "step %" PRId64 " needs its operation's request",
                            run->lease->step_id);
         }
@@ -136,7 +137,7 @@ static enum dr_code begin_run(struct dr_step_run *run, struct dr_err *err)
 {
     DR_TRY(choose_ops(run->lease, &run->ops, err));
     DR_TRY(dr_step_begin_legal(run, err));
-    if (run->ops->begin == NULL) {
+    if (run->ops->begin == nullptr) {
         return DR_OK;
     }
     return run->ops->begin(run, err);
@@ -155,10 +156,10 @@ static enum dr_code recount(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_session *s = &run->env->session;
     DR_TRY(dr_step_begin_legal(run, err));
-    if (s->runner == NULL) {
+    if (s->runner == nullptr) {
         return dr_step_recount_frames(run, err);
     }
-    if (s->runner->recount == NULL) {
+    if (s->runner->recount == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "this kind of step cannot be counted again");
     }
     return s->runner->recount(s->impl, run->env, run->lease, err);
@@ -177,9 +178,9 @@ enum dr_code dr_step_find_fate(const struct dr_step_env *env, struct dr_lease *l
                                bool may_count, struct dr_step_fate *out, struct dr_err *err)
 {
     const struct dr_session *s = &env->session;
-    *out = (struct dr_step_fate){0};
-    if (s->runner != NULL) {
-        if (s->runner->find_fate == NULL) {
+    *out = (struct dr_step_fate){};
+    if (s->runner != nullptr) {
+        if (s->runner->find_fate == nullptr) {
             return DR_OK;
         }
         return s->runner->find_fate(s->impl, env, lease, out, err);
@@ -193,7 +194,7 @@ enum dr_code dr_step_find_fate(const struct dr_step_env *env, struct dr_lease *l
 enum dr_code dr_step_begin(const struct dr_step_env *env, struct dr_lease *lease,
                            struct dr_step_run **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_step_run *run = create_run(env, lease);
     const enum dr_code rc = begin_run(run, err);
     if (rc != DR_OK) {
@@ -223,13 +224,13 @@ static enum dr_code check_left(struct dr_step_run *run, struct dr_err *err)
  * name is kept in run->erased. */
 static const char *find_collection(struct dr_step_run *run)
 {
-    if (run->erased != NULL) {
+    if (run->erased != nullptr) {
         return run->erased;
     }
-    if (run->spec.range.collection != NULL) {
+    if (run->spec.range.collection != nullptr) {
         return run->spec.range.collection;
     }
-    DR_AUTO(json) json_t *query = json_loads(run->lease->query, 0, NULL);
+    DR_AUTO(json) json_t *query = json_loads(run->lease->query, 0, nullptr);
     const char *name = dr_json_get_string(json_object_get(query, "range"), "collection");
     run->erased = dr_arena_strdup(run->arena, name);
     return run->erased;
@@ -240,15 +241,15 @@ static enum dr_code check_not_retired(struct dr_step_run *run, struct dr_err *er
 {
     const struct dr_lease *l = run->lease;
     const bool has_nothing_to_undo = l->is_undo && l->checkpoint.done == 0;
-    if (l->kind != DR_STEP_ERASE || l->store_url == NULL || has_nothing_to_undo) {
+    if (l->kind != DR_STEP_ERASE || l->store_url == nullptr || has_nothing_to_undo) {
         return DR_OK;
     }
     const char *collection = find_collection(run);
     const char *dot = strchr(collection, '.');
     struct dr_retired r = {run->env->queue, l->store_url,
-                           .name = dot != NULL ? dot + 1 : collection, .op_id = l->op_id,
+                           .name = dot != nullptr ? dot + 1 : collection, .op_id = l->op_id,
                            .is_implied = true};
-    if (l->is_undo && run->env->undo != NULL) {
+    if (l->is_undo && run->env->undo != nullptr) {
         return dr_retired_check_undo(&r, collection, run->env->undo->restore.fit, err);
     }
     return dr_retired_check(&r, err);
@@ -267,7 +268,7 @@ static enum dr_code complete(struct dr_step_run *run, struct dr_err *err)
 enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budget,
                            struct dr_step_report *report, struct dr_err *err)
 {
-    *report = (struct dr_step_report){0};
+    *report = (struct dr_step_report){};
     DR_TRY(dr_step_check_legal(run, err));
     DR_TRY(check_not_retired(run, err));
     if (run->lease->kind == DR_STEP_ERASE && !run->lease->is_undo) {
@@ -287,21 +288,21 @@ enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budg
 
 void dr_step_end(struct dr_step_run *run)
 {
-    if (run == NULL) {
+    if (run == nullptr) {
         return;
     }
     if (run->ops == &dr_step_ops_copy) {
         dr_session_end_step(&run->env->session);
     }
     dr_relay_end(run);
-    if (run->writer != NULL) {
+    if (run->writer != nullptr) {
         dr_ahead_end(run);
         dr_archive_close(run->writer);
     }
-    if (run->reader != NULL) {
+    if (run->reader != nullptr) {
         dr_archive_read_close(run->reader);
     }
-    if (run->partition != NULL) {
+    if (run->partition != nullptr) {
         run->partition_ops->close(run->partition);
     }
     dr_batch_destroy(run->spare);

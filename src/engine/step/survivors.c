@@ -11,11 +11,11 @@ enum dr_code dr_survivors_keep(struct dr_step_run *run, struct dr_err *err)
 {
     struct survivors *s = &run->survivors;
     const struct dr_batch *b = run->env->batch;
-    if (s->batch != NULL || (dr_store_can(run->env->session.store) & DR_CAN_WITNESS) != 0) {
+    if (s->batch != nullptr || (dr_store_can(run->env->session.store) & DR_CAN_WITNESS) != 0) {
         return DR_OK;
     }
     DR_TRY(dr_batch_create(&s->batch, err));
-    s->batch->schema = b->schema == NULL ? NULL : dr_arena_strdup(s->batch->arena, b->schema);
+    s->batch->schema = b->schema == nullptr ? nullptr : dr_arena_strdup(s->batch->arena, b->schema);
     for (const struct dr_item *item = b->item; item < b->item + b->count; item++) {
         if (item->has_stayed) {
             DR_TRY(dr_set_try_add(&s->keys, item->key, item->key_len, err));
@@ -29,7 +29,7 @@ enum dr_code dr_survivors_keep(struct dr_step_run *run, struct dr_err *err)
 void dr_survivors_note_erased(struct survivors *s, const struct dr_batch *b, uint64_t erased)
 {
     uint64_t among = 0;
-    for (uint64_t i = 0; s->batch != NULL && i < b->count; i++) {
+    for (uint64_t i = 0; s->batch != nullptr && i < b->count; i++) {
         among += dr_set_has(&s->keys, b->item[i].key, b->item[i].key_len);
     }
     s->counted += among < erased ? among : erased;
@@ -38,13 +38,13 @@ void dr_survivors_note_erased(struct survivors *s, const struct dr_batch *b, uin
 void dr_survivors_count_gone(struct dr_step_run *run)
 {
     const struct survivors *s = &run->survivors;
-    struct dr_tally seen = {0};
-    if (s->batch == NULL || s->counted >= s->batch->count || run->group_items > 0 ||
+    struct dr_tally seen = {};
+    if (s->batch == nullptr || s->counted >= s->batch->count || run->group_items > 0 ||
         dr_document_is_attached(s->batch->schema)) {
         return;
     }
     const enum dr_code rc = dr_store_probe(run->env->session.store, &run->spec.range, s->batch,
-                                           &seen, &(struct dr_err){0});
+                                           &seen, &(struct dr_err){});
     if (rc == DR_OK && seen.absent > s->counted) {
         run->lease->checkpoint.done += seen.absent - s->counted;
     }

@@ -24,10 +24,10 @@ enum dr_code dr_step_sync_tier(struct dr_step_run *run, struct dr_err *err)
 bool dr_step_changes_tier(const struct dr_step_env *env, const struct dr_lease *l)
 {
     const struct dr_undo *undo = env->undo;
-    if (!l->has_tier || !l->is_undo || undo == NULL) {
+    if (!l->has_tier || !l->is_undo || undo == nullptr) {
         return false;
     }
-    const bool is_copy = undo->choice != NULL && undo->choice->aim.is_copy;
+    const bool is_copy = undo->choice != nullptr && undo->choice->aim.is_copy;
     return !is_copy && (undo->restore.mode == DR_RESTORE_WRITE || undo->is_recount);
 }
 
@@ -53,7 +53,7 @@ enum dr_code dr_step_end_tier_undo(struct dr_step_run *run, struct dr_err *err)
     const struct dr_lease *l = run->lease;
     bool has_other = false;
     if (l->kind != DR_STEP_ERASE || !dr_step_changes_tier(run->env, l) ||
-        run->env->undo->choice != NULL) {
+        run->env->undo->choice != nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_queue_has_other_undo(run->env->queue, l, &has_other, err));

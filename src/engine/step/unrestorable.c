@@ -10,9 +10,9 @@
 
 void dr_step_read_group(const struct dr_item *item, bool is_attached, struct dr_str *out)
 {
-    const struct dr_document_ops *ops = dr_document_ops(NULL);
+    const struct dr_document_ops *ops = dr_document_ops(nullptr);
     dr_str_clear(out);
-    if (ops != NULL) {
+    if (ops != nullptr) {
         (void)(is_attached ? ops->add_owner_key : ops->add_key)(item->value, item->value_len, out);
     }
 }
@@ -30,7 +30,7 @@ enum dr_code dr_step_try_batch(struct dr_step_run *run, struct dr_err *err)
 static void mark_unrestorable(struct dr_step_run *run, const struct dr_item *item, bool is_attached,
                               enum dr_disposition disposition)
 {
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     dr_step_read_group(item, is_attached, &key);
     if (key.len > 0) {
         (void)json_object_setn_new_nocheck(run->unrestorable, key.data, key.len,
@@ -42,7 +42,7 @@ static void mark_unrestorable(struct dr_step_run *run, const struct dr_item *ite
 static void note_present(struct dr_step_run *run, bool is_attached)
 {
     const struct dr_batch *b = run->env->batch;
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     for (uint64_t i = 0; i < b->count; i++) {
         if (b->item[i].has_stayed) {
             dr_step_read_group(&b->item[i], is_attached, &key);
@@ -58,20 +58,20 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
 {
     const struct dr_chosen_frame *erased = dr_choice_frame(&run->left_out, run->lease->step_id, n);
     const struct dr_batch *b = run->env->batch;
-    const struct dr_archive_item *item = NULL;
+    const struct dr_archive_item *item = nullptr;
     uint64_t count = 0;
-    if (erased != NULL || dr_undo_withholds(run->env->undo, n)) {
+    if (erased != nullptr || dr_undo_withholds(run->env->undo, n)) {
         DR_TRY(dr_archive_read(run->reader, n, &item, &count, err));
     }
     for (uint64_t i = 0; i < count; i++) {
         const struct dr_item one = {.value = item[i].value, .value_len = item[i].value_len};
-        if (dr_choice_has_item(erased, i) || dr_undo_withheld(run->env->undo, n, i) != NULL) {
+        if (dr_choice_has_item(erased, i) || dr_undo_withheld(run->env->undo, n, i) != nullptr) {
             mark_unrestorable(run, &one, is_attached, DR_DISPOSITION_CONFLICT);
         }
     }
     DR_TRY(dr_step_try_batch(run, err));
     note_present(run, is_attached);
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     for (uint64_t i = 0; i < b->count; i++) {
         const struct dr_reject *reject = b->item[i].reject;
         dr_step_read_group(&b->item[i], is_attached, &key);
@@ -79,7 +79,7 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
         if (is_attached) {
             (void)dr_set_add(parted, dr_str_text(&key), key.len);
         }
-        if (reject != NULL &&
+        if (reject != nullptr &&
             !(reject->cause == DR_REJECT_TABLE_MISSING && run->env->undo->creates_tables) &&
             !(reject->cause == DR_REJECT_PARENT_CONFLICT && has_parts)) {
             mark_unrestorable(run, &b->item[i], is_attached, dr_reject_disposition(reject->cause));
@@ -96,10 +96,10 @@ static enum dr_code load_member(struct dr_step_run *run, uint64_t n, bool *is_at
     static const struct dr_chosen_frame none;
     const struct dr_chosen_frame *chosen =
         dr_step_is_partial(run) ? dr_choice_frame(run->env->undo->choice, run->lease->step_id, n)
-                                : NULL;
+                                : nullptr;
     const enum dr_code rc = dr_step_load_items(
-        run->reader, n, dr_step_is_partial(run) && chosen == NULL ? &none : chosen, run->env->batch,
-        err);
+        run->reader, n, dr_step_is_partial(run) && chosen == nullptr ? &none : chosen,
+        run->env->batch, err);
     *is_attached_out = rc == DR_CORRUPT || dr_document_is_attached(run->env->batch->schema);
     if (rc == DR_CORRUPT) {
         dr_err_clear(err);
@@ -112,8 +112,8 @@ static enum dr_code load_member(struct dr_step_run *run, uint64_t n, bool *is_at
 static enum dr_code count_attached(struct dr_step_run *run, uint64_t n, struct dr_set *counts,
                                    struct dr_err *err)
 {
-    const struct dr_archive_item *item = NULL;
-    DR_AUTO(str) struct dr_str key = {0};
+    const struct dr_archive_item *item = nullptr;
+    DR_AUTO(str) struct dr_str key = {};
     uint64_t count = 0;
     const enum dr_code rc = dr_archive_read(run->reader, n, &item, &count, err);
     for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
@@ -134,13 +134,13 @@ static enum dr_code mark_incomplete(struct dr_step_run *run, uint64_t n, uint64_
                                     struct dr_err *err)
 {
     const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
-    const struct dr_document_ops *ops = dr_document_ops(NULL);
+    const struct dr_document_ops *ops = dr_document_ops(nullptr);
     const struct dr_batch *b = run->env->batch;
-    if (ops == NULL || frame.deleted + frame.stayed == frame.count || !dr_step_has_owners(b)) {
+    if (ops == nullptr || frame.deleted + frame.stayed == frame.count || !dr_step_has_owners(b)) {
         return DR_OK;
     }
-    DR_AUTO(set) struct dr_set counts = {0};
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(set) struct dr_set counts = {};
+    DR_AUTO(str) struct dr_str key = {};
     for (uint64_t later = n + 1; later < upto; later++) {
         DR_TRY(count_attached(run, later, &counts, err));
     }
@@ -159,11 +159,11 @@ enum dr_code dr_step_find_unrestorable(struct dr_step_run *run, uint64_t n, stru
 {
     const struct dr_undo *undo = run->env->undo;
     const char *schema_end = strchr(run->spec.range.collection, '.');
-    if (schema_end == NULL || (run->unrestorable != NULL && n >= run->unrestorable_from) ||
+    if (schema_end == nullptr || (run->unrestorable != nullptr && n >= run->unrestorable_from) ||
         undo->restore.mode == DR_RESTORE_COMPARE ||
         (dr_step_is_partial(run) &&
-         dr_choice_frame(undo->choice, run->lease->step_id, n) == NULL) ||
-        dr_document_attached_name(schema_end + 1, run->env->batch->arena) == NULL) {
+         dr_choice_frame(undo->choice, run->lease->step_id, n) == nullptr) ||
+        dr_document_attached_name(schema_end + 1, run->env->batch->arena) == nullptr) {
         return DR_OK;
     }
     json_decref(run->unrestorable);
@@ -176,7 +176,7 @@ enum dr_code dr_step_find_unrestorable(struct dr_step_run *run, uint64_t n, stru
         upto += is_attached;
     }
     run->unrestorable_from = run->unrestorable_upto = upto;
-    DR_AUTO(set) struct dr_set parted = {0};
+    DR_AUTO(set) struct dr_set parted = {};
     for (is_attached = true; is_attached && run->unrestorable_from > 0;) {
         DR_TRY(load_member(run, --run->unrestorable_from, &is_attached, err));
         if (is_attached || run->unrestorable_from + 1 < upto ||
@@ -193,8 +193,8 @@ static enum dr_code take_back_frame(struct dr_step_run *run, uint64_t n,
                                     struct dr_err *err)
 {
     struct dr_batch *b = run->env->batch;
-    DR_AUTO(str) struct dr_str key = {0};
-    struct dr_tally tally = {0};
+    DR_AUTO(str) struct dr_str key = {};
+    struct dr_tally tally = {};
     uint64_t kept = 0;
     bool is_attached = false;
     DR_TRY(load_member(run, n, &is_attached, err));
@@ -223,8 +223,8 @@ static bool is_renamed(const struct dr_step_run *run)
     const size_t bytes = strcspn(name, ".");
     const char *schema = dr_arena_printf(run->env->batch->arena, "%.*s", (int)bytes, name);
     const struct dr_fit_location location = {run->env->undo->restore.fit, schema, name + bytes + 1,
-                                             NULL};
-    return dr_fit_table_name(&location) != NULL;
+                                             nullptr};
+    return dr_fit_table_name(&location) != nullptr;
 }
 
 enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *count_out,
@@ -232,20 +232,20 @@ enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *co
 {
     const struct dr_batch *b = run->env->batch;
     *count_out = 0;
-    if (run->unrestorable == NULL || run->env->undo->restore.mode != DR_RESTORE_WRITE ||
+    if (run->unrestorable == nullptr || run->env->undo->restore.mode != DR_RESTORE_WRITE ||
         !dr_document_is_attached(b->schema)) {
         return DR_OK;
     }
-    DR_AUTO(set) struct dr_set taken = {0};
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(set) struct dr_set taken = {};
+    DR_AUTO(str) struct dr_str key = {};
     note_present(run, true);
     for (uint64_t i = 0; i < b->count; i++) {
-        if (b->item[i].reject == NULL ||
+        if (b->item[i].reject == nullptr ||
             dr_reject_disposition(b->item[i].reject->cause) != DR_DISPOSITION_CONFLICT) {
             continue;
         }
         dr_step_read_group(&b->item[i], true, &key);
-        if (key.len > 0 && json_object_getn(run->unrestorable, key.data, key.len) == NULL) {
+        if (key.len > 0 && json_object_getn(run->unrestorable, key.data, key.len) == nullptr) {
             if (!dr_set_has(&run->present, key.data, key.len)) {
                 (void)dr_set_add(&taken, key.data, key.len);
             }

@@ -28,8 +28,8 @@ enum { SHRINK_DIVISOR = 4 };
 static struct dr_undo *prepare_skipped_list(const struct dr_step_run *run)
 {
     struct dr_undo *list = run->env->undo;
-    if (run->slices.count == 0 || list == NULL || run->lease->is_undo) {
-        return NULL;
+    if (run->slices.count == 0 || list == nullptr || run->lease->is_undo) {
+        return nullptr;
     }
     list->round = INT32_MAX;
     list->is_repeat_possible = true;
@@ -42,7 +42,7 @@ static enum dr_code save_skipped(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_batch *b = run->env->batch;
     struct dr_undo *list = prepare_skipped_list(run);
-    if (list == NULL || b->skipped_count == 0) {
+    if (list == nullptr || b->skipped_count == 0) {
         return DR_OK;
     }
     for (size_t i = 0; i < b->skipped_count; i++) {
@@ -62,7 +62,7 @@ static enum dr_code save_skipped(struct dr_step_run *run, struct dr_err *err)
 static enum dr_code forget_skipped(struct dr_step_run *run, uint64_t from_frame, struct dr_err *err)
 {
     struct dr_undo *list = prepare_skipped_list(run);
-    if (list == NULL) {
+    if (list == nullptr) {
         return DR_OK;
     }
     return dr_undo_resume(list, from_frame, err);
@@ -77,7 +77,7 @@ static void count_line(void *count, const json_t *line)
 static enum dr_code record_skipped_count(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_undo *list = prepare_skipped_list(run);
-    if (list == NULL) {
+    if (list == nullptr) {
         return DR_OK;
     }
     uint64_t count = 0;
@@ -163,10 +163,10 @@ static enum dr_code check_control(struct dr_step_run *run, struct dr_archive_rea
 
     /* The first probe counts the rows that still have their new values. The second tells a rewrite
      * from a commit that the server has lost. */
-    struct dr_tally rows = {0};
+    struct dr_tally rows = {};
     control->is_proven = false;
     DR_TRY(probe_allowing_doubt(run, &rows, err));
-    struct dr_tally commit = {0};
+    struct dr_tally commit = {};
     control->is_proven = true;
     DR_TRY(probe_allowing_doubt(run, &commit, err));
 
@@ -221,7 +221,7 @@ static enum dr_code judge_frames(struct dr_step_run *run, struct dr_archive_read
             continue; /* known to be uncommitted */
         }
         const bool is_acknowledged = frame.deleted > 0; /* the archive's word for "updated" too */
-        struct dr_tally tally = {0};
+        struct dr_tally tally = {};
         DR_TRY(find_outcome(run, reader, n, is_acknowledged, &tally, err));
         if (tally.is_undone) {
             DR_TRY(void_frames(run, reader, n, void_from, err));
@@ -247,7 +247,7 @@ static void rewind_position(struct dr_step_run *run)
 /* Returns false if `hex` is NULL or is not a cursor. */
 static bool parse_cursor(const char *hex, struct dr_cursor *out)
 {
-    if (hex == NULL) {
+    if (hex == nullptr) {
         return false;
     }
     const size_t digits = strlen(hex);
@@ -276,13 +276,13 @@ static enum dr_code read_position(struct dr_step_run *run, struct dr_archive_rea
     }
     const uint64_t last = frames - 1;
     DR_TRY(dr_step_load_frame(reader, last, run->env->batch, err));
-    DR_AUTO(json) json_t *schema = json_loads(run->env->batch->schema, 0, NULL);
+    DR_AUTO(json) json_t *schema = json_loads(run->env->batch->schema, 0, nullptr);
     const bool has_cursor = parse_cursor(dr_json_get_text(schema, "cursor"), &run->cursor);
     if (!has_cursor) {
         return dr_fail(err, DR_CORRUPT, "frame %" PRIu64 " has no position", last);
     }
     run->slices.at = (uint64_t)dr_json_get_integer(schema, "slice");
-    if (run->server == NULL) {
+    if (run->server == nullptr) {
         run->server = dr_arena_strdup(run->arena, dr_json_get_string(schema, "server"));
     }
     return DR_OK;
@@ -290,10 +290,10 @@ static enum dr_code read_position(struct dr_step_run *run, struct dr_archive_rea
 
 enum dr_code dr_step_resume_update(struct dr_step_run *run, struct dr_err *err)
 {
-    struct dr_archive_reader *reader = NULL;
+    struct dr_archive_reader *reader = nullptr;
     if (dr_archive_frames(run->writer) == 0) {
         const struct dr_undo *skipped = prepare_skipped_list(run);
-        if (skipped != NULL) {
+        if (skipped != nullptr) {
             rewind_position(run); /* so that the rows which it forgets are listed again */
         }
         return forget_skipped(run, 0, err);
@@ -328,8 +328,8 @@ static const char *server_of(const struct dr_batch *b)
 static enum dr_code check_server(struct dr_step_run *run, struct dr_err *err)
 {
     const char *server = server_of(run->env->batch);
-    run->has_new_server = run->server != NULL && strcmp(run->server, server) != 0;
-    if (run->server == NULL || run->has_new_server) {
+    run->has_new_server = run->server != nullptr && strcmp(run->server, server) != 0;
+    if (run->server == nullptr || run->has_new_server) {
         run->server = dr_arena_strdup(run->arena, server);
     }
     if (run->has_new_server) {
@@ -342,7 +342,7 @@ static enum dr_code check_server(struct dr_step_run *run, struct dr_err *err)
 static void add_position(const struct dr_step_run *run, struct dr_batch *b)
 {
     uint64_t slice = run->slices.at;
-    DR_AUTO(str) struct dr_str cursor = {0};
+    DR_AUTO(str) struct dr_str cursor = {};
     if (b->is_end) {
         slice++;
     } else {
@@ -412,7 +412,7 @@ static enum dr_code take_batch(struct dr_step_run *run, struct dr_budget *budget
                            .batch = b};
     run->take = &take;
     const enum dr_code rc = dr_relay_take(run, &take, err);
-    run->take = NULL;
+    run->take = nullptr;
     DR_TRY(rc);
     DR_TRY(save_skipped(run, err)); /* of a batch that had no other rows */
     if (take.count > 0) {

@@ -16,7 +16,7 @@ static bool has_survived(const struct dr_tally *t)
 
 static bool undoes_later(const struct dr_undo *undo)
 {
-    return undo != NULL && json_object_get(undo->restore.fit, DR_LATER_OPTION) != NULL;
+    return undo != nullptr && json_object_get(undo->restore.fit, DR_LATER_OPTION) != nullptr;
 }
 
 /* With a new URL the database may be an older copy. An archive may lack verdicts if it is imported
@@ -24,9 +24,10 @@ static bool undoes_later(const struct dr_undo *undo)
 static bool can_judge(const struct dr_step_doubt *d)
 {
     const struct dr_lease *l = d->lease;
-    const struct dr_undo *undo = d->writer == NULL ? d->env->undo : NULL;
-    const bool is_restore = undo != NULL && undo->choice != NULL;
-    const bool is_peeked = is_restore || (undo != NULL && undo->restore.mode != DR_RESTORE_WRITE);
+    const struct dr_undo *undo = d->writer == nullptr ? d->env->undo : nullptr;
+    const bool is_restore = undo != nullptr && undo->choice != nullptr;
+    const bool is_peeked =
+        is_restore || (undo != nullptr && undo->restore.mode != DR_RESTORE_WRITE);
     return !undoes_later(undo) && l->origin.op_id == 0 &&
            dr_archive_summary(d->reader).damaged_bytes == 0 && (is_restore || !l->has_new_url) &&
            l->checkpoint.undo_position == 0 && l->undo_round <= (is_peeked ? 1U : 0U);
@@ -36,8 +37,8 @@ static bool can_judge(const struct dr_step_doubt *d)
 static enum dr_code find_verdict(const struct dr_step_doubt *d, uint64_t n,
                                  enum dr_archive_verdict *out, struct dr_err *err)
 {
-    struct dr_tally first = {0};
-    struct dr_tally second = {0};
+    struct dr_tally first = {};
+    struct dr_tally second = {};
     enum dr_code rc = d->probe(d->arg, n, &first, err);
     if (rc == DR_OK && first.absent == 0) {
         *out = first.is_undone && can_judge(d) ? DR_ARCHIVE_VOID : *out; /* an update */
@@ -57,25 +58,26 @@ static enum dr_code save_verdict(const struct dr_step_doubt *d, uint64_t n,
 {
     const struct dr_archive_known known = {.frames = d->lease->checkpoint.archive_frames,
                                            .bytes = d->lease->checkpoint.archive_bytes};
-    struct dr_archive_writer *own = NULL;
-    if (d->writer == NULL &&
-        (d->env->undo == NULL || d->env->undo->restore.mode != DR_RESTORE_WRITE)) {
+    struct dr_archive_writer *own = nullptr;
+    if (d->writer == nullptr &&
+        (d->env->undo == nullptr || d->env->undo->restore.mode != DR_RESTORE_WRITE)) {
         return DR_OK;
     }
-    if (verdict == DR_ARCHIVE_VOID && d->env->queue != NULL && !d->is_update) {
+    if (verdict == DR_ARCHIVE_VOID && d->env->queue != nullptr && !d->is_update) {
         DR_TRY(dr_queue_note(
             d->env->queue, d->lease->op_id, DR_NOTE_WARNING,
             "most rows of an interrupted batch were still there, so it counts as not committed; "
             "a rollback brings back those that were missing only with --undo-later",
             err));
     }
-    if (d->writer == NULL) {
+    if (d->writer == nullptr) {
         DR_TRY(dr_archive_open(&d->env->archive, &known,
                                undoes_later(d->env->undo) ? DR_ARCHIVE_ACCEPT_DAMAGE
                                                           : DR_ARCHIVE_REFUSE_DAMAGE,
                                &own, err));
     }
-    const enum dr_code rc = dr_archive_put_verdict(own != NULL ? own : d->writer, n, verdict, err);
+    const enum dr_code rc =
+        dr_archive_put_verdict(own != nullptr ? own : d->writer, n, verdict, err);
     dr_archive_close(own);
     return rc;
 }
@@ -83,10 +85,10 @@ static enum dr_code save_verdict(const struct dr_step_doubt *d, uint64_t n,
 /* The last tries are judged even if the queue has recorded them, as it has after a stop. */
 enum dr_code dr_step_judge_frames(const struct dr_step_doubt *d, struct dr_err *err)
 {
-    const struct dr_undo *undo = d->writer == NULL ? d->env->undo : NULL;
+    const struct dr_undo *undo = d->writer == nullptr ? d->env->undo : nullptr;
     bool is_last_try = true;
-    if (undo != NULL && (undo->restore.mode == DR_RESTORE_COMPARE ||
-                         (undo->choice != NULL && undo->choice->aim.is_copy))) {
+    if (undo != nullptr && (undo->restore.mode == DR_RESTORE_COMPARE ||
+                            (undo->choice != nullptr && undo->choice->aim.is_copy))) {
         return DR_OK;
     }
     for (uint64_t n = dr_archive_frame_count(d->reader);
@@ -96,11 +98,11 @@ enum dr_code dr_step_judge_frames(const struct dr_step_doubt *d, struct dr_err *
         if (verdict == DR_ARCHIVE_UNJUDGED && f.deleted + f.stayed == 0) {
             DR_TRY(find_verdict(d, n, &verdict, err));
         }
-        enum dr_code rc = verdict == f.verdict || (undo != NULL && d->lease->origin.op_id != 0)
+        enum dr_code rc = verdict == f.verdict || (undo != nullptr && d->lease->origin.op_id != 0)
                               ? DR_OK
                               : save_verdict(d, n, verdict, err);
         /* An undo goes on with an archive that is damaged, full or read-only. */
-        if (rc != DR_OK && (undo == NULL || rc == DR_BUSY || rc == DR_UNREACHABLE)) {
+        if (rc != DR_OK && (undo == nullptr || rc == DR_BUSY || rc == DR_UNREACHABLE)) {
             return rc;
         }
         dr_err_clear(err);

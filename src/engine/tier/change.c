@@ -44,7 +44,7 @@ struct dr_tier_file *tier_change_replace(struct tier_change *c, const struct tie
                                          struct dr_tier_file *const *file, size_t count)
 {
     const struct tier_source source = {.removed_from = c->removed_count, .removed_count = count};
-    struct dr_tier_file *joined = NULL;
+    struct dr_tier_file *joined = nullptr;
     size_t room = 0;
     for (size_t i = 0; i < count; i++) {
         DR_ARRAY_GROW(c->removed, c->removed_count, c->removed_room);
@@ -53,7 +53,7 @@ struct dr_tier_file *tier_change_replace(struct tier_change *c, const struct tie
             if (file[i]->part[k].is_dropped) {
                 continue;
             }
-            if (joined == NULL) {
+            if (joined == nullptr) {
                 joined =
                     add_file(c, *file[i], json_object_get(w->layouts, file[i]->folder), source);
                 joined->rows = 0;
@@ -68,7 +68,7 @@ struct dr_tier_file *tier_change_replace(struct tier_change *c, const struct tie
 
 enum dr_code tier_remove_leftovers(struct tier_work *w, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *list = NULL;
+    DR_AUTO(json) json_t *list = nullptr;
     DR_TRY(dr_queue_tier_leftovers(w->queue, w->lock.place, &list, err));
     const size_t count = json_array_size(list);
     if (count == 0) {
@@ -97,7 +97,7 @@ static enum dr_code write_file(void *arg, const struct dr_tier_io *io, size_t n,
     const struct tier_change *c = writing->change;
     const struct tier_source *s = &c->source[n];
     struct dr_tier_file *file = c->added.at[n];
-    if (s->pile != NULL) {
+    if (s->pile != nullptr) {
         uint64_t raw_values = 0;
         const struct dr_tier_rows rows = {
             .table = s->table, .piles = c->piles, .packs = c->packs, .pile = s->pile};
@@ -117,12 +117,12 @@ static enum dr_code write_file(void *arg, const struct dr_tier_io *io, size_t n,
 /* Memory sets the limit. Small files take little, and mostly wait for the disk or the bucket. */
 static size_t count_writers(const struct tier_change *c)
 {
-    if (c->piles != NULL && c->piles->longest_record_bytes > LONG_ROW_BYTES) {
+    if (c->piles != nullptr && c->piles->longest_record_bytes > LONG_ROW_BYTES) {
         return 1;
     }
     for (size_t i = 0; i < c->added.count; i++) {
         const struct dr_tier_pile *pile = c->source[i].pile;
-        if (pile == NULL || pile->bytes > SMALL_PILE_BYTES) {
+        if (pile == nullptr || pile->bytes > SMALL_PILE_BYTES) {
             return LARGE_FILE_WRITERS;
         }
     }

@@ -33,7 +33,7 @@ static enum dr_code read_record(struct tier_check *check, const char *folder, st
                                 struct dr_err *err)
 {
     const char *place = dr_tier_place_name(check->io->place);
-    DR_AUTO(json) json_t *leftovers = NULL;
+    DR_AUTO(json) json_t *leftovers = nullptr;
     dr_tier_files_fini(&check->files);
     DR_TRY(dr_queue_tier_leftovers(check->queue, place, &leftovers, err));
     DR_TRY(dr_queue_tier_files(check->queue, place, folder, &check->files, err));
@@ -56,7 +56,7 @@ static enum dr_code note_listed(void *listed, const char *name, uint64_t bytes, 
 static enum dr_code check_file(struct tier_check *check, const struct comparison *c,
                                struct dr_tier_file *file, struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (!dr_set_has_text(&c->listed, file->name)) {
         return check->tell(check, TIER_MISSING, file->name, file, err);
     }
@@ -78,7 +78,7 @@ static enum dr_code check_file(struct tier_check *check, const struct comparison
 
 enum dr_code tier_check_table(struct tier_check *check, const char *folder, struct dr_err *err)
 {
-    DR_AUTO(comparison) struct comparison c = {0};
+    DR_AUTO(comparison) struct comparison c = {};
     DR_TRY(read_record(check, folder, &c.before, err));
     DR_TRY(dr_tier_place_list(check->io->place, folder, note_listed, &c.listed, err));
     DR_TRY(read_record(check, folder, &c.after, err));
@@ -88,10 +88,11 @@ enum dr_code tier_check_table(struct tier_check *check, const char *folder, stru
         }
     }
     for (size_t i = 0; i < c.listed.count; i++) {
-        const char *name = dr_set_key(&c.listed, i, NULL);
+        const char *name = dr_set_key(&c.listed, i, nullptr);
         const uint64_t before = flags_of(&c.before, name);
         if (before != IS_LIVE && before == flags_of(&c.after, name)) {
-            DR_TRY(check->tell(check, before == 0 ? TIER_UNKNOWN : TIER_LEFTOVER, name, NULL, err));
+            DR_TRY(
+                check->tell(check, before == 0 ? TIER_UNKNOWN : TIER_LEFTOVER, name, nullptr, err));
         }
     }
     return DR_OK;
@@ -107,10 +108,10 @@ struct repair {
 
 static bool has_whole_archive(struct tier_work *w, int64_t op_id)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     struct dr_op op;
-    struct dr_rows *rows = NULL;
-    const struct dr_archived_row *row = NULL;
+    struct dr_rows *rows = nullptr;
+    const struct dr_archived_row *row = nullptr;
     if (tier_find_archive(w->queue, op_id, &op, &ignored) != DR_OK || op.id == 0 ||
         dr_archive_view_open_whole(w->queue, &op, &rows, &ignored) != DR_OK) {
         return false;
@@ -118,10 +119,10 @@ static bool has_whole_archive(struct tier_work *w, int64_t op_id)
     enum dr_code rc = DR_OK;
     do {
         rc = dr_rows_next(rows, &row, &ignored);
-    } while (rc == DR_OK && row != NULL && tier_go_on(w, &ignored) == DR_OK);
+    } while (rc == DR_OK && row != nullptr && tier_go_on(w, &ignored) == DR_OK);
     const struct dr_rows_gaps gaps = dr_rows_gaps(rows);
     dr_rows_close(rows);
-    return rc == DR_OK && row == NULL && gaps.damaged_frames + gaps.damaged_items == 0;
+    return rc == DR_OK && row == nullptr && gaps.damaged_frames + gaps.damaged_items == 0;
 }
 
 /* A changed file stays unless all of it can be written again: most of it may still be readable. */
@@ -132,7 +133,7 @@ static enum dr_code give_up_file(struct tier_check *check, enum tier_fault fault
     struct tier_work *w = r->work;
     DR_AUTO(change) struct tier_change change = {.is_loss = true};
     uint64_t lost_rows = 0;
-    if (file == NULL) {
+    if (file == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_queue_tier_parts(w->queue, w->lock.place, &check->files, file, err));

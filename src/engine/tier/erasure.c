@@ -51,7 +51,7 @@ static enum dr_code find_files(struct dr_queue *q, struct tombstones *m,
                                const struct dr_tier_op *tier, const struct dr_op *op,
                                struct dr_tier_files *out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *layouts = NULL;
+    DR_AUTO(json) json_t *layouts = nullptr;
     bool is_any = false;
     size_t kept = 0;
     DR_TRY(select_places(q, m, tier, op, &is_any, err));
@@ -93,7 +93,7 @@ static void dr_auto_search(struct search *s)
 static enum dr_code search_op(struct search *s, const struct dr_tier_op *tier,
                               const struct dr_op *op, struct dr_tier_files *out, struct dr_err *err)
 {
-    if (s->tombstones == NULL) {
+    if (s->tombstones == nullptr) {
         DR_TRY(tombstones_add(s->queue, s->erasure, false, &s->tombstones, err));
     }
     return find_files(s->queue, s->tombstones, tier, op, out, err);
@@ -126,7 +126,7 @@ static enum dr_code guard_op(void *arg, const struct dr_tier_op *tier, const str
                              struct dr_err *err)
 {
     struct search *s = arg;
-    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_AUTO(tier_files) struct dr_tier_files files = {};
     DR_TRY(search_op(s, tier, op, &files, err));
     if (op->id == 0 || files.count == 0 || s->is_held) {
         return DR_OK;
@@ -140,7 +140,7 @@ enum dr_code dr_tier_guard_erasure(struct dr_queue *q, const struct dr_erasure *
                                    struct dr_err *err)
 {
     DR_AUTO(search) struct search s = {.queue = q, .erasure = e};
-    return tier_each_op(q, NULL, guard_op, &s, err);
+    return tier_each_op(q, nullptr, guard_op, &s, err);
 }
 
 static enum dr_code sync_op(struct tier_work *w, void *op_id, struct dr_err *err)
@@ -154,13 +154,13 @@ static enum dr_code erase_in_op(void *arg, const struct dr_tier_op *tier, const 
                                 struct dr_err *err)
 {
     struct search *s = arg;
-    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_AUTO(tier_files) struct dr_tier_files files = {};
     struct tier_work w = {.queue = s->queue};
     int64_t op_id = op->id;
     int64_t erasures = 0;
     DR_TRY(search_op(s, tier, op, &files, err));
     DR_TRY(dr_queue_tier_erasures(s->queue, &erasures, err));
-    const bool is_stale = tier->changes > 0 && s->tombstones->nearby != NULL;
+    const bool is_stale = tier->changes > 0 && s->tombstones->nearby != nullptr;
     if (op_id == 0 || tier->erasures == erasures || (files.count == 0 && !is_stale)) {
         return DR_OK;
     }
@@ -180,12 +180,12 @@ static enum dr_code erase_in_op(void *arg, const struct dr_tier_op *tier, const 
 /* A replaced file that a crash has left may still have the people. */
 static enum dr_code remove_leftovers(const struct search *s, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *places = NULL;
+    DR_AUTO(json) json_t *places = nullptr;
     DR_TRY(dr_queue_tier_places(s->queue, &places, err));
     DR_JSON_EACH (entry, places) {
         struct tier_work w = {.queue = s->queue};
         if (dr_json_get_integer(entry, "unsettled") > 0) {
-            DR_TRY(tier_work_in(&w, dr_json_get_string(entry, "place"), NULL, NULL, err));
+            DR_TRY(tier_work_in(&w, dr_json_get_string(entry, "place"), nullptr, nullptr, err));
         }
     }
     return DR_OK;
@@ -197,7 +197,7 @@ static bool doubt_certificate(void *files, json_t *facts)
     (void)json_object_del(facts, "stores_result");
     int bad = json_object_set_new(facts, "verified", json_false());
     bad |= json_object_set_new(facts, "result", json_string(DR_TIER_DOUBT));
-    if (json_object_get(facts, "tier_files") == NULL) {
+    if (json_object_get(facts, "tier_files") == nullptr) {
         bad |= json_object_set_new(facts, "tier_files", json_array());
     }
     json_t *named = json_object_get(facts, "tier_files");
@@ -214,7 +214,7 @@ static bool doubt_certificate(void *files, json_t *facts)
 enum dr_code dr_tier_erase(struct dr_queue *q, const struct dr_erasure *e, struct dr_err *err)
 {
     DR_AUTO(search) struct search s = {.queue = q, .erasure = e, .found = json_array()};
-    DR_TRY(tier_each_op(q, NULL, erase_in_op, &s, err));
+    DR_TRY(tier_each_op(q, nullptr, erase_in_op, &s, err));
     DR_AUTO(json) json_t *unerased = take_found(&s);
     if (json_array_size(unerased) > 0) {
         DR_TRY(dr_queue_judge_erasure(q, e->op_id, false, err));
@@ -244,7 +244,7 @@ static enum dr_code name_stray(struct tier_check *check, enum tier_fault fault, 
 static enum dr_code name_strays(struct search *s, const char *place_name, const char *folder,
                                 struct dr_err *err)
 {
-    DR_AUTO(tier_place) struct dr_tier_place *place = NULL;
+    DR_AUTO(tier_place) struct dr_tier_place *place = nullptr;
     DR_AUTO(free) char *path = dr_asprintf("%s/%s", place_name, folder);
     if (!dr_set_add_text(&s->listed, path)) {
         return DR_OK;
@@ -264,15 +264,15 @@ static bool is_unknown_child(struct erasure_place *places, const json_t *layouts
 {
     const json_t *layout = json_object_get(layouts, folder);
     const json_t *root = json_object_get(layouts, dr_json_get_string(layout, "root"));
-    return root != NULL && find_actions(places, layout) == 0 &&
+    return root != nullptr && find_actions(places, layout) == 0 &&
            (find_actions(places, root) & 1U << ERASURE_DELETE) != 0;
 }
 
 static enum dr_code name_unknown_children(struct search *s, const struct dr_tier_op *tier,
                                           struct dr_err *err)
 {
-    DR_AUTO(json) json_t *layouts = NULL;
-    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_AUTO(json) json_t *layouts = nullptr;
+    DR_AUTO(tier_files) struct dr_tier_files files = {};
     DR_TRY(dr_queue_tier_layouts(s->queue, tier->place, &layouts, err));
     DR_TRY(dr_queue_tier_files_of(s->queue, tier->id, &files, err));
     for (size_t i = 0; i < files.count; i++) {
@@ -288,18 +288,18 @@ static enum dr_code name_unerasable(void *arg, const struct dr_tier_op *tier,
                                     const struct dr_op *op, struct dr_err *err)
 {
     struct search *s = arg;
-    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_AUTO(tier_files) struct dr_tier_files files = {};
     DR_TRY(search_op(s, tier, op, &files, err));
     DR_AUTO(free)
     char *reason =
         dr_asprintf(tier->is_imported ? "operation %" PRId64 " was imported without them"
                                       : "the archive of operation %" PRId64 " has expired",
                     tier->id);
-    if (tier->is_imported && s->tombstones->nearby != NULL) {
+    if (tier->is_imported && s->tombstones->nearby != nullptr) {
         name_file(s, tier->place, "*", reason);
     }
     for (size_t i = 0; i < files.count; i++) {
-        struct dr_err why = {0};
+        struct dr_err why = {};
         if (!will_wait_for(op, s->erasure)) {
             name_file(s, tier->place, files.at[i]->name, reason);
         }
@@ -315,7 +315,7 @@ enum dr_code dr_tier_find_unerasable(struct dr_queue *q, const struct dr_erasure
                                      bool *has_files_out, struct dr_err *err)
 {
     DR_AUTO(search) struct search s = {.queue = q, .erasure = e, .found = json_array()};
-    const enum dr_code rc = tier_each_op(q, NULL, name_unerasable, &s, err);
+    const enum dr_code rc = tier_each_op(q, nullptr, name_unerasable, &s, err);
     *out = take_found(&s);
     *has_files_out = s.has_files;
     return rc;
@@ -332,8 +332,8 @@ struct guard {
 static enum dr_code guard_for(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     const struct guard *g = arg;
-    DR_AUTO(tombstones) struct tombstones *m = NULL;
-    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_AUTO(tombstones) struct tombstones *m = nullptr;
+    DR_AUTO(tier_files) struct dr_tier_files files = {};
     int64_t erasures = 0;
     if (e->is_closed || e->state == DR_ERASURE_GIVEN_UP || !erasure_is_in_force(e) ||
         !will_wait_for(g->op, e)) {
@@ -354,7 +354,7 @@ static enum dr_code guard_for(void *arg, const struct dr_erasure *e, struct dr_e
 
 enum dr_code dr_tier_guard_archive(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
-    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+    DR_AUTO(tier_op) struct dr_tier_op tier = {};
     DR_TRY(dr_queue_tier_op(q, op->id, &tier, err));
     if (!tier.has_parts || op->is_archive_expired) {
         return DR_OK;

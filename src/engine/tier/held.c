@@ -29,7 +29,7 @@ static void dr_auto_inquiry(struct inquiry *n)
 {
     dr_sql_table_destroy(n->table);
     dr_arena_destroy(n->arena);
-    if (n->db != NULL) {
+    if (n->db != nullptr) {
         dr_sqldb_close(n->db);
     }
     dr_store_close(n->store);
@@ -41,7 +41,7 @@ static void dr_auto_inquiry(struct inquiry *n)
 static enum dr_code read_holds(struct inquiry *n, const struct dr_archived_table *archived,
                                struct dr_err *err)
 {
-    if (n->store == NULL) {
+    if (n->store == nullptr) {
         DR_TRY(dr_store_open(n->op->store_url, &n->store, err));
         DR_TRY(dr_legal_hold_apply_for(n->queue, n->op->store_url, true, n->store, err));
         DR_TRY(dr_sqldb_open_any(n->op->store_url, &n->db, err));
@@ -49,7 +49,7 @@ static enum dr_code read_holds(struct inquiry *n, const struct dr_archived_table
     }
     dr_sql_table_destroy(n->table);
     dr_arena_reset(n->arena);
-    n->table = NULL;
+    n->table = nullptr;
     n->archived = archived;
     DR_TRY(dr_sql_table_read(n->db, archived->shape.schema, archived->shape.table,
                              DR_SQL_FOR_GUARDS, &n->table, err));
@@ -61,7 +61,7 @@ static enum dr_code is_rejected(const struct dr_rows_sieve *sieve,
                                 const struct dr_archived_row *row, bool *out, struct dr_err *err)
 {
     *out = false;
-    return sieve->rejects == NULL ? DR_OK : sieve->rejects(sieve->arg, row, out, err);
+    return sieve->rejects == nullptr ? DR_OK : sieve->rejects(sieve->arg, row, out, err);
 }
 
 static enum dr_code check_row(struct inquiry *n, const struct dr_archived_row *row,
@@ -86,12 +86,12 @@ static enum dr_code check_row(struct inquiry *n, const struct dr_archived_row *r
 static enum dr_code find_held_row(struct inquiry *n, const struct dr_erasure *e, bool *is_held_out,
                                   struct dr_err *err)
 {
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     DR_TRY(dr_erasure_find_final(n->queue, n->op, 0, &n->before, err));
     DR_TRY(dr_erasure_find_final(n->queue, n->op, e->id, &n->after, err));
     DR_TRY(dr_archive_view_open_whole(n->queue, n->op, &n->rows, err));
     DR_TRY(dr_rows_next(n->rows, &row, err));
-    while (row != NULL && !*is_held_out) {
+    while (row != nullptr && !*is_held_out) {
         DR_TRY(check_row(n, row, is_held_out, err));
         DR_TRY(dr_rows_next(n->rows, &row, err));
     }
@@ -117,7 +117,7 @@ enum dr_code tier_guard_held_rows(struct dr_queue *q, const struct dr_op *op,
         return dr_fail(err, DR_REFUSED,
                        "erasure %" PRId64 " cannot become final yet: rows of the person that "
                        "operation %" PRId64 " has moved to a cold tier are under legal hold %s",
-                       e->op_id, op->id, n.legal.name != NULL ? n.legal.name : "");
+                       e->op_id, op->id, n.legal.name != nullptr ? n.legal.name : "");
     }
     return DR_OK;
 }

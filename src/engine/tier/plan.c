@@ -43,7 +43,7 @@ static enum dr_code check_allowed(const struct dr_job_rules *rules, const char *
 {
     DR_JSON_EACH (entry, dr_job_rules_now(rules)->tiers) {
         char allowed[DR_TIER_PLACE_BYTES];
-        if (dr_tier_parse_place(json_string_value(entry), allowed, NULL) == DR_OK &&
+        if (dr_tier_parse_place(json_string_value(entry), allowed, nullptr) == DR_OK &&
             dr_tier_is_within(place, allowed)) {
             return DR_OK;
         }
@@ -58,9 +58,9 @@ static enum dr_code check_allowed(const struct dr_job_rules *rules, const char *
  * this process, so that is only a warning. */
 static void warn_of_daemon(const struct planner *g, const struct dr_job_rules *rules)
 {
-    struct dr_owner owner = {0};
-    struct dr_err why = {0};
-    if (g->queue != NULL && !dr_queue_is_shared(g->queue)) {
+    struct dr_owner owner = {};
+    struct dr_err why = {};
+    if (g->queue != nullptr && !dr_queue_is_shared(g->queue)) {
         dr_queue_owner(g->queue, &owner);
     }
     if (owner.is_daemon && check_allowed(rules, g->settings->place, &why) != DR_OK) {
@@ -72,8 +72,8 @@ static void warn_of_daemon(const struct planner *g, const struct dr_job_rules *r
 enum dr_code dr_tier_guard_daemon(const struct dr_context *context, int64_t op_id,
                                   struct dr_err *err)
 {
-    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
-    if (context == NULL || !context->is_daemon) {
+    DR_AUTO(tier_op) struct dr_tier_op tier = {};
+    if (context == nullptr || !context->is_daemon) {
         return DR_OK;
     }
     DR_TRY(dr_queue_tier_op(context->queue, op_id, &tier, err));
@@ -82,10 +82,10 @@ enum dr_code dr_tier_guard_daemon(const struct dr_context *context, int64_t op_i
 
 static enum dr_code check_place(const struct planner *g, struct dr_err *err)
 {
-    DR_AUTO(tier_place) struct dr_tier_place *place = NULL;
+    DR_AUTO(tier_place) struct dr_tier_place *place = nullptr;
     DR_TRY(dr_tier_place_open(g->settings->place, &place, err));
     DR_TRY(dr_tier_place_probe(place, err));
-    return g->queue == NULL ? DR_OK : tier_check_presence(g->queue, place, err);
+    return g->queue == nullptr ? DR_OK : tier_check_presence(g->queue, place, err);
 }
 
 static enum dr_code check_encryption(const struct planner *g, struct dr_err *err)
@@ -131,7 +131,7 @@ static bool is_word_character(char c)
 
 static bool mentions(const char *expression, const char *name)
 {
-    for (const char *at = expression; (at = strcasestr(at, name)) != NULL && *at != '\0'; at++) {
+    for (const char *at = expression; (at = strcasestr(at, name)) != nullptr && *at != '\0'; at++) {
         if ((at == expression || !is_word_character(at[-1])) &&
             !is_word_character(at[strlen(name)])) {
             return true;
@@ -144,13 +144,13 @@ static bool mentions(const char *expression, const char *name)
  * NULL if several are equally good. */
 static const char *guess_time(const struct dr_sql_shape *shape, const char *where)
 {
-    const char *best = NULL;
+    const char *best = nullptr;
     int best_score = 0;
     for (const struct dr_sql_column *c = shape->column; c < shape->column + shape->column_count;
          c++) {
         const int score = 1 + 2 * mentions(where, c->name) + dr_glob_match("*creat*", c->name);
         if (looks_like_time(c) && score >= best_score) {
-            best = score > best_score ? c->name : NULL;
+            best = score > best_score ? c->name : nullptr;
             best_score = score;
         }
     }
@@ -159,10 +159,10 @@ static const char *guess_time(const struct dr_sql_shape *shape, const char *wher
 
 static const char *time_of_job(const struct dr_request *r)
 {
-    if (r->tier->column != NULL || r->age == NULL) {
+    if (r->tier->column != nullptr || r->age == nullptr) {
         return r->tier->column;
     }
-    return r->age->column != NULL ? r->age->column : r->age->newest.by;
+    return r->age->column != nullptr ? r->age->column : r->age->newest.by;
 }
 
 static enum dr_code choose_time(struct planner *g, const struct dr_sql_shape *shape,
@@ -171,12 +171,12 @@ static enum dr_code choose_time(struct planner *g, const struct dr_sql_shape *sh
     const struct dr_request *r = g->plan->request;
     const int recorded = dr_tier_find_column(shape, dr_json_get_text(layout, "time"));
     const int named = dr_tier_find_column(shape, time_of_job(r));
-    const bool has_one_root = json_object_get(r->json, "table") != NULL;
-    if (g->settings->column != NULL && named < 0 && has_one_root) {
+    const bool has_one_root = json_object_get(r->json, "table") != nullptr;
+    if (g->settings->column != nullptr && named < 0 && has_one_root) {
         return dr_fail(err, DR_INPUT, "--tier-column: %s has no column %s", shape->table,
                        g->settings->column);
     }
-    if (g->settings->column != NULL && recorded >= 0 && named != recorded) {
+    if (g->settings->column != nullptr && recorded >= 0 && named != recorded) {
         return dr_fail(err, DR_REFUSED,
                        "the files of %s in %s are laid out by %s; leave out --tier-column, or "
                        "choose another place",
@@ -184,16 +184,16 @@ static enum dr_code choose_time(struct planner *g, const struct dr_sql_shape *sh
     }
     const int chosen = recorded >= 0 ? recorded : named;
     const char *name = chosen >= 0 ? shape->column[chosen].name : g->settings->column;
-    if (name == NULL && has_one_root) {
+    if (name == nullptr && has_one_root) {
         name = guess_time(shape, dr_json_get_string(r->json, "where"));
     }
-    if (name == NULL && dr_tier_layout_unit(layout) != DR_TIER_BY_NONE) {
+    if (name == nullptr && dr_tier_layout_unit(layout) != DR_TIER_BY_NONE) {
         return dr_fail(err, DR_INPUT,
                        "the cold tier needs the time of each row of %s; name its column with "
                        "--tier-column, or use --tier-by none",
                        shape->table);
     }
-    g->time = name == NULL ? NULL : dr_plan_text(g->plan, "%s", name);
+    g->time = name == nullptr ? nullptr : dr_plan_text(g->plan, "%s", name);
     return DR_OK;
 }
 
@@ -240,7 +240,7 @@ static enum dr_code check_names(const struct planner *g, struct dr_err *err)
 
 static bool is_hidden(const struct dr_tier_settings *s, const char *table, const char *column)
 {
-    return dr_tier_omits(s, table, column) || dr_tier_mask_of(s, table, column) != NULL;
+    return dr_tier_omits(s, table, column) || dr_tier_mask_of(s, table, column) != nullptr;
 }
 
 /* The name of a hidden column that is gone, although the job still asks for it; or NULL. Another
@@ -253,7 +253,7 @@ static const char *find_lost_name(const struct planner *g, const struct dr_sql_s
             return name;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum dr_code check_renames(const struct planner *g, const struct dr_sql_shape *shape,
@@ -261,7 +261,7 @@ static enum dr_code check_renames(const struct planner *g, const struct dr_sql_s
                                   struct dr_err *err)
 {
     const char *lost = find_lost_name(g, shape, layout);
-    for (uint32_t i = 0; lost != NULL && i < shape->column_count; i++) {
+    for (uint32_t i = 0; lost != nullptr && i < shape->column_count; i++) {
         const char *name = shape->column[i].name;
         if (index[i] >= (int)known && !is_hidden(g->settings, shape->table, name)) {
             return dr_fail(err, DR_REFUSED,
@@ -307,7 +307,7 @@ static enum dr_code count_file(void *count, const char *name, uint64_t bytes, st
 static enum dr_code tell_other_files(const struct planner *g, const char *folder,
                                      struct dr_err *err)
 {
-    DR_AUTO(tier_place) struct dr_tier_place *place = NULL;
+    DR_AUTO(tier_place) struct dr_tier_place *place = nullptr;
     uint64_t count = 0;
     DR_TRY(dr_tier_place_open(g->settings->place, &place, err));
     DR_TRY(dr_tier_place_list(place, folder, count_file, &count, err));
@@ -324,9 +324,9 @@ static enum dr_code tell_shorter_age(const struct planner *g, const char *folder
                                      const json_t *layout, struct dr_err *err)
 {
     const struct dr_request *r = g->plan->request;
-    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_AUTO(tier_files) struct dr_tier_files files = {};
     uint64_t rows = 0;
-    if (g->settings->keep == NULL || dr_json_has_text(layout, "keep", g->settings->keep)) {
+    if (g->settings->keep == nullptr || dr_json_has_text(layout, "keep", g->settings->keep)) {
         return DR_OK;
     }
     DR_TRY(dr_queue_tier_files(g->queue, g->settings->place, folder, &files, err));
@@ -347,15 +347,15 @@ static enum dr_code plan_table(struct planner *g, const struct dr_sql_shape *sha
                                const char *engine, bool loses_rows, struct dr_err *err)
 {
     const struct dr_tier_settings *s = g->settings;
-    DR_AUTO(free) char *folder = NULL;
+    DR_AUTO(free) char *folder = nullptr;
     DR_AUTO(free) int *index = dr_calloc(shape->column_count + 1, sizeof *index);
     json_t *layout = dr_tier_layout_find(g->layouts, shape, &folder);
-    const bool is_root = g->root_folder == NULL;
+    const bool is_root = g->root_folder == nullptr;
     match_names(g, shape);
     if (!is_root && !loses_rows) {
         return DR_OK;
     }
-    if (layout == NULL) {
+    if (layout == nullptr) {
         layout = dr_tier_layout_create(shape, s);
         DR_TRY(dr_json_set(g->layouts, folder, layout, err));
         DR_TRY(tell_other_files(g, folder, err));
@@ -363,8 +363,8 @@ static enum dr_code plan_table(struct planner *g, const struct dr_sql_shape *sha
         DR_TRY(tell_shorter_age(g, folder, layout, err));
     }
     /* A child keeps the layout that it has, or a root without a time could never take it along. */
-    const bool is_child = !is_root && json_object_get(g->plan->request->json, "table") != NULL;
-    if (s->by != NULL && !is_child && !dr_json_has_text(layout, "by", s->by)) {
+    const bool is_child = !is_root && json_object_get(g->plan->request->json, "table") != nullptr;
+    if (s->by != nullptr && !is_child && !dr_json_has_text(layout, "by", s->by)) {
         return dr_fail(err, DR_REFUSED,
                        "the files of %s in %s are laid out by %s; leave out --tier-by, or choose "
                        "another place",
@@ -373,7 +373,7 @@ static enum dr_code plan_table(struct planner *g, const struct dr_sql_shape *sha
     if (is_root) {
         g->root_folder = dr_plan_text(g->plan, "%s", folder);
         g->by = dr_json_get_string(layout, "by");
-        g->keep = s->keep != NULL ? s->keep : dr_json_get_text(layout, "keep");
+        g->keep = s->keep != nullptr ? s->keep : dr_json_get_text(layout, "keep");
         DR_TRY(choose_time(g, shape, layout, err));
     }
     const size_t known = dr_json_get_length(layout, "columns");
@@ -385,7 +385,7 @@ static enum dr_code plan_table(struct planner *g, const struct dr_sql_shape *sha
 static enum dr_code describe_table(struct planner *g, struct dr_sqldb *db,
                                    const struct dr_plan_table *t, struct dr_err *err)
 {
-    DR_AUTO(sql_table) struct dr_sql_table *table = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *table = nullptr;
     DR_TRY(dr_sql_table_describe(db, t->schema, t->table, &table, err));
     struct dr_sql_shape shape = {.schema = table->schema, .table = table->name};
     shape.column = dr_arena_alloc(table->arena, (table->column_count + 1) * sizeof *shape.column);
@@ -400,9 +400,9 @@ static enum dr_code describe_table(struct planner *g, struct dr_sqldb *db,
 static enum dr_code plan_tables(struct planner *g, struct dr_err *err)
 {
     const struct dr_plan *p = g->plan;
-    struct dr_sqldb *db = NULL;
-    g->layouts = g->queue == NULL ? json_object() : NULL;
-    if (g->queue != NULL) {
+    struct dr_sqldb *db = nullptr;
+    g->layouts = g->queue == nullptr ? json_object() : nullptr;
+    if (g->queue != nullptr) {
         DR_TRY(dr_queue_tier_layouts(g->queue, g->settings->place, &g->layouts, err));
     }
     DR_TRY(dr_request_connect(p->request, &db, err));
@@ -423,7 +423,7 @@ static enum dr_code plan_tables(struct planner *g, struct dr_err *err)
 
 static void tell_hidden_columns(const struct planner *g)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     DR_JSON_EACH (name, g->settings->omitted) {
         dr_str_addf(&text, "%s%s", text.len > 0 ? ", " : "without ", json_string_value(name));
     }
@@ -441,23 +441,23 @@ static void describe(const struct planner *g)
     struct dr_plan *p = g->plan;
     const struct dr_age *age = p->request->age;
     struct dr_age_span span = {.is_forever = true};
-    struct dr_str text = {0};
+    struct dr_str text = {};
     dr_str_addf(&text, "Parquet in %s/%s", g->settings->place, dr_or_empty(g->root_folder));
-    if (g->time != NULL && strcmp(g->by, "none") != 0) {
+    if (g->time != nullptr && strcmp(g->by, "none") != 0) {
         dr_str_addf(&text, ", by %s of %s", g->by, g->time);
     }
-    if (g->keep != NULL && dr_age_parse_span(g->keep, &span) && !span.is_forever) {
+    if (g->keep != nullptr && dr_age_parse_span(g->keep, &span) && !span.is_forever) {
         dr_str_addf(&text, "; removed when older than %s", g->keep);
     }
     dr_plan_add_scope(p, "tier", "%s", dr_plan_take_text(p, &text));
     tell_hidden_columns(g);
-    if (!span.is_forever && age != NULL && age->oldest_overdue > 0 &&
+    if (!span.is_forever && age != nullptr && age->oldest_overdue > 0 &&
         age->oldest_overdue / DR_SECOND_MS < dr_age_cutoff_s(age, span)) {
         dr_warn(p->warnings, DR_WARN_DATA_AT_RISK,
                 "some selected rows are older than %s already, and will not stay in the cold tier",
                 g->keep);
     }
-    if (json_object_get(p->request->json, "archive_days") != NULL) {
+    if (json_object_get(p->request->json, "archive_days") != nullptr) {
         dr_warn(p->warnings, DR_WARN_TIER_OUTLASTS_ARCHIVE,
                 "once the archive has expired, an erasure cannot take people out of these files; "
                 "without --archive-days it stays as long as they do");
@@ -489,7 +489,7 @@ static enum dr_code prolong(struct planner *g, struct dr_err *err)
 {
     const struct dr_request *r = g->plan->request;
     struct tier_work w = {.queue = g->queue};
-    if (g->settings->keep == NULL || g->root_folder == NULL || r->is_dry_run ||
+    if (g->settings->keep == nullptr || g->root_folder == nullptr || r->is_dry_run ||
         r->assumes_consent) {
         return DR_OK;
     }
@@ -507,15 +507,15 @@ static enum dr_code note_facts(const struct planner *g, const struct dr_store_id
     char url[DR_URL_BYTES];
     const struct dr_request *r = g->plan->request;
     json_t *keys = dr_tier_copy_keys(r->json);
-    dr_json_put(&keys, "tier_by", json_string(g->by != NULL ? g->by : "month"));
+    dr_json_put(&keys, "tier_by", json_string(g->by != nullptr ? g->by : "month"));
     DR_AUTO(json)
     json_t *facts = json_pack("{s:o, s:s?, s:s, s:s, s:I, s:b, s:O*}", "keys", keys, "time",
                               g->time, "store", dr_url_redact(r->store_url, url, sizeof url),
                               "database", store->database, "at", (json_int_t)r->planned_at,
-                              "keeps_archive", json_object_get(r->json, "archive_days") == NULL,
+                              "keeps_archive", json_object_get(r->json, "archive_days") == nullptr,
                               "legal_holds", g->plan->legal_holds);
     DR_AUTO(free) char *text = dr_json_text(facts);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     g->plan->tier_facts = dr_plan_text(g->plan, "%s", text);
@@ -527,13 +527,13 @@ enum dr_code dr_tier_plan(const struct dr_context *context, const struct dr_job_
                           struct dr_err *err)
 {
     DR_AUTO(planner)
-    struct planner g = {.queue = context == NULL ? NULL : context->queue,
+    struct planner g = {.queue = context == nullptr ? nullptr : context->queue,
                         .plan = plan,
                         .settings = plan->request->tier};
-    if (g.settings == NULL) {
+    if (g.settings == nullptr) {
         return DR_OK;
     }
-    if (context != NULL && context->is_daemon) {
+    if (context != nullptr && context->is_daemon) {
         DR_TRY(check_allowed(rules, g.settings->place, err));
     } else {
         warn_of_daemon(&g, rules);

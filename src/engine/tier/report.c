@@ -52,7 +52,7 @@ static enum dr_code add_fault(struct tier_check *check, enum tier_fault fault, c
 
 static enum dr_code compare_files(struct reporter *r, struct dr_err *err)
 {
-    DR_AUTO(tier_place) struct dr_tier_place *place = NULL;
+    DR_AUTO(tier_place) struct dr_tier_place *place = nullptr;
     DR_TRY(dr_tier_place_open(r->place, &place, err));
     const struct dr_tier_io io = {.place = place};
     DR_JSON_EACH (table, r->tables) {
@@ -85,7 +85,7 @@ static enum dr_code add_stale_op(void *arg, const struct dr_tier_op *tier, const
 
 static enum dr_code find_problems(struct reporter *r, struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (compare_files(r, &why) != DR_OK) {
         DR_TRY(dr_json_add(
             r->problems,
@@ -166,12 +166,12 @@ static json_t *table_json(const char *folder, const json_t *layout,
 static enum dr_code add_table(struct reporter *r, const char *folder, const json_t *layout,
                               struct dr_err *err)
 {
-    DR_AUTO(tier_files) struct dr_tier_files files = {0};
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(tier_files) struct dr_tier_files files = {};
+    DR_AUTO(str) struct dr_str sql = {};
     DR_TRY(dr_queue_tier_files(r->queue, r->place, folder, &files, err));
     json_t *table = table_json(folder, layout, &files);
     DR_TRY(dr_json_add(r->tables, table, err));
-    if (r->question->dialect != NULL && files.count > 0) {
+    if (r->question->dialect != nullptr && files.count > 0) {
         dr_tier_add_sql(r->question->dialect, r->place, folder, dr_json_get_string(layout, "key"),
                         json_object_get(table, "columns"), &sql);
         DR_TRY(dr_json_set(table, "sql", json_string(dr_str_text(&sql)), err));
@@ -189,17 +189,17 @@ static enum dr_code add_place(struct dr_queue *q, const struct dr_tier_question 
                          dr_json_get_flag(entry, "locked"),
                          json_array(),
                          json_array()};
-    DR_AUTO(json) json_t *layouts = NULL;
+    DR_AUTO(json) json_t *layouts = nullptr;
     DR_TRY(dr_queue_tier_layouts(q, r.place, &layouts, err));
     DR_JSON_MEMBERS (folder, layout, layouts) {
         DR_AUTO(json) json_t *source = source_json(layout);
-        if (question->table == NULL || strcmp(question->table, folder) == 0 ||
+        if (question->table == nullptr || strcmp(question->table, folder) == 0 ||
             dr_is_same_text(question->table, json_string_value(source)) ||
             dr_json_has_text(layout, "table", question->table)) {
             DR_TRY(add_table(&r, folder, layout, err));
         }
     }
-    if (question->table != NULL && json_array_size(r.tables) == 0) {
+    if (question->table != nullptr && json_array_size(r.tables) == 0) {
         return DR_OK;
     }
     if (!question->skips_check) {
@@ -214,20 +214,20 @@ static enum dr_code add_place(struct dr_queue *q, const struct dr_tier_question 
 enum dr_code dr_tier_report(struct dr_queue *q, const struct dr_tier_question *question,
                             json_t **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *places = NULL;
+    DR_AUTO(json) json_t *places = nullptr;
     *out = json_array();
-    if (q != NULL) {
+    if (q != nullptr) {
         DR_TRY(dr_queue_tier_places(q, &places, err));
     }
     DR_JSON_EACH (entry, places) {
-        if (question->place == NULL || dr_json_has_text(entry, "place", question->place)) {
+        if (question->place == nullptr || dr_json_has_text(entry, "place", question->place)) {
             DR_TRY(add_place(q, question, entry, *out, err));
         }
     }
-    if (json_array_size(*out) > 0 || (question->place == NULL && question->table == NULL)) {
+    if (json_array_size(*out) > 0 || (question->place == nullptr && question->table == nullptr)) {
         return DR_OK;
     }
     return dr_fail(err, DR_NOT_FOUND, "no cold tier %s %s is on record; drover tier lists them",
-                   question->table != NULL ? "of" : "in",
-                   question->table != NULL ? question->table : question->place);
+                   question->table != nullptr ? "of" : "in",
+                   question->table != nullptr ? question->table : question->place);
 }

@@ -28,5 +28,5 @@ void dr_tier_returns_fini(struct dr_tier_returns *r)
 
 bool dr_tier_is_back(const struct dr_reject *reject)
 {
-    return reject == NULL || reject->cause == DR_REJECT_TRIGGERED;
+    return reject == nullptr || reject->cause == DR_REJECT_TRIGGERED;
 }

@@ -72,7 +72,7 @@ static void apply_settings(const struct sync *s, const struct dr_sql_shape *shap
     if (time_at >= 0 && !has_time) {
         (void)json_object_set_new(layout, "time", json_string(shape->column[time_at].name));
     }
-    if (s->settings->keep != NULL && s->op.id > dr_json_get_integer(layout, "keep_op")) {
+    if (s->settings->keep != nullptr && s->op.id > dr_json_get_integer(layout, "keep_op")) {
         dr_tier_layout_set_keep(layout, s->settings->keep, dr_queue_now(s->work->queue));
         (void)json_object_set_new(layout, "keep_op", json_integer(s->op.id));
     }
@@ -83,10 +83,10 @@ static enum dr_code add_table(struct sync *s, const struct dr_archived_table *ar
 {
     struct tier_work *w = s->work;
     const struct dr_sql_shape *shape = &archived->shape;
-    DR_AUTO(free) char *folder = NULL;
+    DR_AUTO(free) char *folder = nullptr;
     json_t *layout = dr_tier_layout_find(w->layouts, shape, &folder);
     DR_AUTO(json) json_t *before = json_deep_copy(layout);
-    if (layout == NULL) {
+    if (layout == nullptr) {
         layout = dr_tier_layout_create(shape, s->settings);
         DR_TRY(dr_json_set(w->layouts, folder, layout, err));
     }
@@ -113,7 +113,7 @@ static enum dr_code read_settings(struct sync *s, struct dr_err *err)
     struct dr_jr jr;
     dr_jr_init(&jr, json_object_get(s->tier.facts, "keys"), "tier", err);
     DR_TRY(dr_tier_read_settings(&jr, s->arena, &s->settings, err));
-    if (s->settings == NULL) {
+    if (s->settings == nullptr) {
         return dr_fail(err, DR_CORRUPT, "the record of operation %" PRId64 " is damaged", s->op.id);
     }
     s->mask_keys.seed = s->op.uid;
@@ -154,7 +154,7 @@ static enum dr_code read_own_files(const struct sync *s, struct dr_tier_files *f
 
 static enum dr_code find_rounds(struct sync *s, struct dr_err *err)
 {
-    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_AUTO(tier_files) struct dr_tier_files files = {};
     DR_TRY(read_own_files(s, &files, err));
     for (size_t i = 0; i < files.count; i++) {
         for (size_t k = 0; k < files.at[i]->part_count; k++) {
@@ -177,7 +177,7 @@ static const struct dr_tier_pile *find_pile(const struct sync *s, const struct d
             return dr_tier_piles_find(&s->piles, dr_tier_pile_key(i, file->period));
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* What the record has for a pile. */
@@ -200,12 +200,12 @@ static bool compare_file(const struct sync *s, struct dr_tier_file *file, int64_
         if (part->op_id != s->op.id || part->round < s->round || part->round >= upto) {
             continue;
         }
-        const struct dr_tier_pile *pile = part->round == s->round ? find_pile(s, file) : NULL;
+        const struct dr_tier_pile *pile = part->round == s->round ? find_pile(s, file) : nullptr;
         const bool is_equal =
-            pile != NULL && pile->digest == part->digest && pile->count == part->rows;
+            pile != nullptr && pile->digest == part->digest && pile->count == part->rows;
         part->is_dropped = !is_equal && !is_damaged(s);
         has_dropped |= part->is_dropped;
-        if (pile != NULL) {
+        if (pile != nullptr) {
             recorded[pile - s->piles.pile] = part->is_dropped ? RECORDED_OTHER : RECORDED_ENOUGH;
         }
     }
@@ -230,14 +230,14 @@ static bool must_write(const struct sync *s, const struct dr_tier_pile *pile,
 /* Makes the recorded parts from this round up to `upto` equal to the piles. */
 static enum dr_code end_round(struct sync *s, int64_t upto, struct dr_err *err)
 {
-    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_AUTO(tier_files) struct dr_tier_files files = {};
     DR_AUTO(change) struct tier_change change = {.piles = &s->piles, .packs = &s->packs};
     DR_AUTO(free) enum recorded *recorded = dr_calloc(s->piles.count + 1, sizeof *recorded);
     const struct dr_tier_part part = {.op_id = s->op.id,
                                       .round = s->round,
                                       .taken_at = s->op.started_at,
                                       .written_at = dr_queue_now(s->work->queue)};
-    if (s->packer != NULL) {
+    if (s->packer != nullptr) {
         DR_TRY(dr_tier_packer_flush(s->packer, &s->raw_values, err));
     }
     if (s->start_count > 0) {
@@ -299,11 +299,11 @@ static enum dr_code take_row(struct sync *s, const struct dr_archived_row *row, 
         DR_TRY(begin_frame(s, at, err));
     }
     bool is_left_out = dr_tier_returns_have(&s->returns, at.item);
-    if (!is_left_out && s->sieve.rejects != NULL) {
+    if (!is_left_out && s->sieve.rejects != nullptr) {
         DR_TRY(s->sieve.rejects(s->sieve.arg, row, &is_left_out, err));
     }
     DR_TRY(dr_tier_sorter_add(s->sorter, row, is_left_out, err));
-    if (s->packer != NULL) {
+    if (s->packer != nullptr) {
         DR_TRY(dr_tier_packer_poll(s->packer, err));
     }
     return DR_OK;
@@ -311,13 +311,13 @@ static enum dr_code take_row(struct sync *s, const struct dr_archived_row *row, 
 
 static enum dr_code project(struct sync *s, struct dr_err *err)
 {
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     DR_TRY(find_rounds(s, err));
     if (s->start_count == 0) {
         s->packer = dr_tier_packer_create(s->table, &s->piles, &s->packs);
     }
     DR_TRY(dr_rows_next(s->rows, &row, err));
-    while (row != NULL) {
+    while (row != nullptr) {
         DR_TRY(take_row(s, row, err));
         DR_TRY(dr_rows_next(s->rows, &row, err));
     }
@@ -366,7 +366,7 @@ enum dr_code tier_sync_op(struct tier_work *w, int64_t op_id, struct dr_err *err
 /* Another may have done it while this one waited for the lock. */
 static enum dr_code sync_if_stale(struct tier_work *w, void *op_id, struct dr_err *err)
 {
-    DR_AUTO(tier_op) struct dr_tier_op now = {0};
+    DR_AUTO(tier_op) struct dr_tier_op now = {};
     DR_TRY(dr_queue_tier_op(w->queue, *(int64_t *)op_id, &now, err));
     return now.changes > 0 ? tier_sync_op(w, now.id, err) : DR_OK;
 }
@@ -374,8 +374,8 @@ static enum dr_code sync_if_stale(struct tier_work *w, void *op_id, struct dr_er
 enum dr_code dr_tier_sync(struct dr_queue *q, int64_t op_id, const struct dr_tier_caller *caller,
                           struct dr_err *err)
 {
-    DR_AUTO(tier_op) struct dr_tier_op own = {0};
-    DR_AUTO(tier_op) struct dr_tier_op source = {0};
+    DR_AUTO(tier_op) struct dr_tier_op own = {};
+    DR_AUTO(tier_op) struct dr_tier_op source = {};
     struct tier_work w = {.queue = q, .caller = *caller};
     DR_TRY(dr_queue_tier_op(q, op_id, &own, err));
     if (own.id != 0) {

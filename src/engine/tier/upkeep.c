@@ -23,7 +23,7 @@ enum {
 static int64_t cutoff_s(const char *keep, dr_wall_ms now)
 {
     struct dr_age_span span;
-    return keep != NULL && dr_age_parse_span(keep, &span)
+    return keep != nullptr && dr_age_parse_span(keep, &span)
                ? dr_age_cutoff_s(&(struct dr_age){.now = now}, span)
                : 0;
 }
@@ -78,7 +78,7 @@ static bool is_long_overdue(const struct aging *a, const struct dr_tier_file *fi
 /* DR_REFUSED if a legal hold may concern the operation's rows of this table. */
 static enum dr_code guard_holds(const struct aging *a, int64_t op_id, struct dr_err *err)
 {
-    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+    DR_AUTO(tier_op) struct dr_tier_op tier = {};
     struct dr_op op;
     DR_TRY(tier_find_archive(a->queue, op_id, &op, err));
     if (op.id != 0) {
@@ -106,7 +106,7 @@ static enum dr_code judge_file(const struct aging *a, struct dr_tier_files *file
     DR_TRY(dr_queue_tier_parts(a->queue, a->place, files, file, err));
     for (size_t i = 0; i < file->part_count; i++) {
         struct dr_tier_part *part = &file->part[i];
-        struct dr_err why = {0};
+        struct dr_err why = {};
         if (!is_due_at(a, file, part, a->now)) {
             continue;
         }
@@ -134,7 +134,7 @@ static uint64_t count_dropped_rows(const struct dr_tier_file *file)
 static enum dr_code remove_dropped_parts(struct tier_work *w, struct dr_tier_file *file,
                                          const char *keep, struct dr_err *err)
 {
-    DR_AUTO(change) struct tier_change change = {0};
+    DR_AUTO(change) struct tier_change change = {};
     const uint64_t rows = count_dropped_rows(file);
     if (rows == 0) {
         return DR_OK;
@@ -154,7 +154,7 @@ static enum dr_code judge_table(const struct aging *a, const char *folder,
                                 struct dr_tier_files *files, struct verdict *out,
                                 struct dr_err *err)
 {
-    *out = (struct verdict){0};
+    *out = (struct verdict){};
     if (cutoff_s(keep_of(a), a->now) == 0) {
         return DR_OK;
     }
@@ -173,7 +173,7 @@ static enum dr_code judge_table(const struct aging *a, const char *folder,
 static enum dr_code age_table(const struct aging *a, struct tier_work *w, const char *folder,
                               struct verdict *out, struct dr_err *err)
 {
-    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_AUTO(tier_files) struct dr_tier_files files = {};
     DR_TRY(judge_table(a, folder, &files, out, err));
     if (out->may_clock_be_wrong) {
         return DR_OK;
@@ -205,7 +205,7 @@ static bool is_worth_joining(struct dr_tier_file *const *file, size_t count, boo
 static enum dr_code join(struct tier_work *w, struct dr_tier_files *files,
                          struct dr_tier_file *const *file, size_t count, struct dr_err *err)
 {
-    DR_AUTO(change) struct tier_change change = {0};
+    DR_AUTO(change) struct tier_change change = {};
     for (size_t i = 0; i < count; i++) {
         DR_TRY(dr_queue_tier_parts(w->queue, w->lock.place, files, file[i], err));
     }
@@ -242,7 +242,7 @@ static size_t gather(struct dr_tier_files *files, size_t from)
 
 static enum dr_code compact_table(struct tier_work *w, const char *folder, struct dr_err *err)
 {
-    DR_AUTO(tier_files) struct dr_tier_files files = {0};
+    DR_AUTO(tier_files) struct dr_tier_files files = {};
     DR_TRY(dr_queue_tier_files(w->queue, w->lock.place, folder, &files, err));
     for (size_t from = 0, count = 0; from < files.count; from += count) {
         const bool is_closed = files.at[from]->period < files.at[files.count - 1]->period;
@@ -258,7 +258,7 @@ enum dr_code tier_tidy_table(struct tier_work *w, const char *folder, struct dr_
 {
     const struct aging aging = {w->queue, w->lock.place, json_object_get(w->layouts, folder),
                                 dr_queue_now(w->queue), .is_automatic = true};
-    DR_TRY(age_table(&aging, w, folder, &(struct verdict){0}, err));
+    DR_TRY(age_table(&aging, w, folder, &(struct verdict){}, err));
     return compact_table(w, folder, err);
 }
 
@@ -267,11 +267,11 @@ enum dr_code tier_tidy_table(struct tier_work *w, const char *folder, struct dr_
 /* Looks without the lock, so that a sweep with nothing to do never opens the place. */
 static enum dr_code find_due_parts(struct aging a, bool *has_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *layouts = NULL;
+    DR_AUTO(json) json_t *layouts = nullptr;
     *has_out = false;
     DR_TRY(dr_queue_tier_layouts(a.queue, a.place, &layouts, err));
     DR_JSON_MEMBERS (folder, layout, layouts) {
-        DR_AUTO(tier_files) struct dr_tier_files files = {0};
+        DR_AUTO(tier_files) struct dr_tier_files files = {};
         struct verdict verdict;
         a.layout = layout;
         DR_TRY(judge_table(&a, folder, &files, &verdict, err));
@@ -315,7 +315,7 @@ static enum dr_code sweep_place(struct dr_queue *q, const json_t *entry,
 {
     const char *place = dr_json_get_string(entry, "place");
     struct tier_work w = {.queue = q, .caller.is_impatient = sweep->is_automatic};
-    struct aging aging = {q, place, NULL, sweep->now, sweep->is_automatic};
+    struct aging aging = {q, place, nullptr, sweep->now, sweep->is_automatic};
     bool has_due_parts = false;
     DR_TRY(find_due_parts(aging, &has_due_parts, err));
     enum dr_code aged = DR_OK;
@@ -332,12 +332,12 @@ static enum dr_code sweep_place(struct dr_queue *q, const json_t *entry,
 enum dr_code dr_tier_sweep(struct dr_queue *q, const struct dr_tier_sweep *sweep,
                            struct dr_err *err)
 {
-    DR_AUTO(json) json_t *places = NULL;
+    DR_AUTO(json) json_t *places = nullptr;
     DR_TRY(dr_queue_tier_places(q, &places, err));
     DR_JSON_EACH (entry, places) {
-        struct dr_err failure = {0};
+        struct dr_err failure = {};
         const enum dr_code rc = sweep_place(q, entry, sweep, &failure);
-        if (rc != DR_OK && rc != DR_BUSY && sweep->tell_failure != NULL) {
+        if (rc != DR_OK && rc != DR_BUSY && sweep->tell_failure != nullptr) {
             sweep->tell_failure(sweep->arg, &failure);
         }
     }

@@ -10,7 +10,7 @@ enum { ASK_EVERY_MS = 100, EXTEND_EVERY_MS = 5000, POLL_MS = 100, PATIENCE_MS = 
 
 static enum dr_code ask_caller(const struct tier_work *w, struct dr_err *err)
 {
-    return w->caller.go_on == NULL ? DR_OK : w->caller.go_on(w->caller.arg, err);
+    return w->caller.go_on == nullptr ? DR_OK : w->caller.go_on(w->caller.arg, err);
 }
 
 enum dr_code tier_go_on(void *work, struct dr_err *err)
@@ -32,11 +32,11 @@ enum dr_code tier_go_on(void *work, struct dr_err *err)
 enum dr_code tier_check_presence(struct dr_queue *q, struct dr_tier_place *place,
                                  struct dr_err *err)
 {
-    DR_AUTO(json) json_t *names = NULL;
+    DR_AUTO(json) json_t *names = nullptr;
     DR_TRY(dr_queue_tier_newest(q, dr_tier_place_name(place), &names, err));
     DR_JSON_EACH (name, names) {
         const enum dr_code rc =
-            dr_tier_place_stat(place, json_string_value(name), &(uint64_t){0}, err);
+            dr_tier_place_stat(place, json_string_value(name), &(uint64_t){}, err);
         if (rc == DR_OK) {
             dr_err_clear(err); /* of the files that were missing */
         }
@@ -55,7 +55,7 @@ enum dr_code tier_check_presence(struct dr_queue *q, struct dr_tier_place *place
 enum dr_code tier_find_archive(struct dr_queue *q, int64_t op_id, struct dr_op *out,
                                struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     const enum dr_code rc = dr_queue_op(q, op_id, out, &why);
     if (rc != DR_OK && rc != DR_NOT_FOUND) {
         return dr_fail_as(err, rc, &why);
@@ -69,18 +69,18 @@ enum dr_code tier_find_archive(struct dr_queue *q, int64_t op_id, struct dr_op *
 enum dr_code tier_each_op(struct dr_queue *q, const char *place, tier_op_visit visit, void *arg,
                           struct dr_err *err)
 {
-    const bool is_only_stale = place != NULL;
-    struct dr_err first = {0};
+    const bool is_only_stale = place != nullptr;
+    struct dr_err first = {};
     int64_t op_id = 0;
     DR_TRY(dr_queue_next_tier_op(q, op_id, is_only_stale, &op_id, err));
     while (op_id != 0) {
-        DR_AUTO(tier_op) struct dr_tier_op tier = {0};
-        struct dr_err failure = {0};
+        DR_AUTO(tier_op) struct dr_tier_op tier = {};
+        struct dr_err failure = {};
         struct dr_op op;
         DR_TRY(dr_queue_tier_op(q, op_id, &tier, err));
         DR_TRY(tier_find_archive(q, op_id, &op, err));
         enum dr_code rc = DR_OK;
-        if (place == NULL || strcmp(tier.place, place) == 0) {
+        if (place == nullptr || strcmp(tier.place, place) == 0) {
             rc = visit(arg, &tier, &op, &failure);
         }
         if (rc != DR_OK && first.code == DR_OK) {
@@ -102,7 +102,7 @@ static enum dr_code take_lock(struct tier_work *w, struct dr_err *err)
     while ((rc = dr_queue_tier_lock(w->queue, &w->lock, err)) == DR_BUSY && dr_mono_now() < until) {
         dr_err_clear(err);
         DR_TRY(ask_caller(w, err));
-        (void)dr_wait_ms(POLL_MS, NULL, NULL);
+        (void)dr_wait_ms(POLL_MS, nullptr, nullptr);
     }
     w->locked_at = dr_mono_now();
     return rc;
@@ -117,17 +117,17 @@ static enum dr_code run_locked(struct tier_work *w, tier_task task, void *arg, s
     }
     DR_TRY(tier_remove_leftovers(w, err));
     DR_TRY(dr_queue_tier_layouts(w->queue, w->lock.place, &w->layouts, err));
-    return task == NULL ? DR_OK : task(w, arg, err);
+    return task == nullptr ? DR_OK : task(w, arg, err);
 }
 
 /* Leaves no half of a change visible, if the place still answers. */
 static void give_up(struct tier_work *w, enum dr_code rc, struct dr_err *err)
 {
     const bool is_interrupted = rc == DR_STOPPED || rc == DR_LOST;
-    if (w->layouts != NULL && rc != DR_UNREACHABLE) {
-        DR_UNUSED const enum dr_code ignored = tier_remove_leftovers(w, &(struct dr_err){0});
+    if (w->layouts != nullptr && rc != DR_UNREACHABLE) {
+        DR_UNUSED const enum dr_code ignored = tier_remove_leftovers(w, &(struct dr_err){});
     }
-    dr_queue_tier_unlock(w->queue, &w->lock, is_interrupted ? NULL : err->msg);
+    dr_queue_tier_unlock(w->queue, &w->lock, is_interrupted ? nullptr : err->msg);
     if (!is_interrupted) {
         dr_wrap(err, "the cold tier %s", w->lock.place);
     }
@@ -138,7 +138,7 @@ enum dr_code tier_work_in(struct tier_work *w, const char *place, tier_task task
 {
     w->lock = (struct dr_tier_lock){.place = place};
     w->io = (struct dr_tier_io){.go_on = tier_go_on, .arg = w};
-    w->layouts = NULL;
+    w->layouts = nullptr;
     DR_TRY(take_lock(w, err));
     const enum dr_code rc = run_locked(w, task, arg, err);
     if (rc == DR_OK) {

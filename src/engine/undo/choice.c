@@ -17,7 +17,7 @@ void dr_choice_fini(struct dr_choice *c)
     dr_free(c->frame);
     dr_free(c->step);
     json_decref(c->counts);
-    *c = (struct dr_choice){0};
+    *c = (struct dr_choice){};
 }
 
 static int compare_frames(const void *a, const void *b)
@@ -38,8 +38,8 @@ void dr_choice_add_item(struct dr_choice *c, int64_t step_id, uint64_t frame, ui
 {
     const struct dr_chosen_frame added = {.step_id = step_id, .number = frame};
     const struct dr_chosen_frame *found = dr_choice_frame(c, step_id, frame);
-    size_t at = found != NULL ? (size_t)(found - c->frame) : c->frame_count;
-    if (found == NULL) {
+    size_t at = found != nullptr ? (size_t)(found - c->frame) : c->frame_count;
+    if (found == nullptr) {
         DR_ARRAY_GROW(c->frame, c->frame_count, c->frame_room);
         for (c->frame_count++; at > 0 && compare_frames(&c->frame[at - 1], &added) > 0; at--) {
             c->frame[at] = c->frame[at - 1];
@@ -57,7 +57,7 @@ void dr_choice_add_item(struct dr_choice *c, int64_t step_id, uint64_t frame, ui
 bool dr_choice_has_step(const struct dr_choice *c, int64_t step_id)
 {
     return c->step_count > 0 &&
-           bsearch(&step_id, c->step, c->step_count, sizeof *c->step, dr_compare_int64) != NULL;
+           bsearch(&step_id, c->step, c->step_count, sizeof *c->step, dr_compare_int64) != nullptr;
 }
 
 const struct dr_chosen_frame *dr_choice_frame(const struct dr_choice *c, int64_t step_id,
@@ -65,12 +65,12 @@ const struct dr_chosen_frame *dr_choice_frame(const struct dr_choice *c, int64_t
 {
     const struct dr_chosen_frame wanted = {.step_id = step_id, .number = number};
     return c->frame_count == 0
-               ? NULL
+               ? nullptr
                : bsearch(&wanted, c->frame, c->frame_count, sizeof wanted, compare_frames);
 }
 
 bool dr_choice_has_item(const struct dr_chosen_frame *f, uint64_t item)
 {
-    return f != NULL && item / WORD_BITS < f->word_count &&
+    return f != nullptr && item / WORD_BITS < f->word_count &&
            (f->word[item / WORD_BITS] >> item % WORD_BITS & 1) != 0;
 }

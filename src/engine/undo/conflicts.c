@@ -51,7 +51,7 @@ char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line
     static const char *const readable[] = {"table", "fate", "cause", "items",
                                            "round", "step", "batch"};
     char *text = dr_json_text_in_order(line);
-    if (!key->is_set || text == NULL) {
+    if (!key->is_set || text == nullptr) {
         return text;
     }
     DR_AUTO(json) json_t *stored = json_object();
@@ -61,8 +61,8 @@ char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line
     DR_AUTO(free) char *sealed = dr_cipher_seal_text(key, line_label, text);
     dr_json_put(&stored, "sealed", json_string(sealed));
     dr_free(text);
-    if (stored == NULL) {
-        return NULL;
+    if (stored == nullptr) {
+        return nullptr;
     }
     return dr_json_text_in_order(stored);
 }
@@ -71,17 +71,17 @@ char *dr_conflicts_line_text(const struct dr_cipher_key *key, const json_t *line
  * decrypted gets null as its "key", and a "reason" that says so. */
 static json_t *parse_line(const struct dr_cipher_key *key, const char *text, size_t bytes)
 {
-    json_t *line = json_loadb(text, bytes, JSON_ALLOW_NUL, NULL);
+    json_t *line = json_loadb(text, bytes, JSON_ALLOW_NUL, nullptr);
     const char *sealed = dr_json_get_text(line, "sealed");
-    const bool is_plain = sealed == NULL && !key->is_set;
-    if (line == NULL || is_plain) {
+    const bool is_plain = sealed == nullptr && !key->is_set;
+    if (line == nullptr || is_plain) {
         return line;
     }
-    DR_AUTO(free) char *plain = NULL;
-    const enum dr_code rc = dr_cipher_open_text(key, line_label, sealed, &plain, NULL);
+    DR_AUTO(free) char *plain = nullptr;
+    const enum dr_code rc = dr_cipher_open_text(key, line_label, sealed, &plain, nullptr);
     if (rc == DR_OK) {
         json_decref(line);
-        return json_loads(plain, JSON_ALLOW_NUL, NULL);
+        return json_loads(plain, JSON_ALLOW_NUL, nullptr);
     }
     const char *reason =
         key->is_set ? "(this encrypted line is damaged)" : "(encrypted, and the key is not here)";
@@ -99,7 +99,7 @@ static void append_lines(const struct dr_cipher_key *key, json_t *list, const ch
 {
     while (json_array_size(list) < count_max) {
         const char *end = strchr(text, '\n');
-        if (end == NULL) {
+        if (end == nullptr) {
             return;
         }
         json_t *line = parse_line(key, text, (size_t)(end - text));
@@ -110,7 +110,7 @@ static void append_lines(const struct dr_cipher_key *key, json_t *list, const ch
 
 void dr_conflicts_take(json_t *list, const char *text, size_t count_max)
 {
-    append_lines(&(struct dr_cipher_key){0}, list, text, count_max);
+    append_lines(&(struct dr_cipher_key){}, list, text, count_max);
 }
 
 /* Makes the result of dr_conflicts_read from `text`, the beginning of a list. `path` may be NULL.
@@ -119,9 +119,9 @@ static enum dr_code describe_head(struct dr_queue *q, int64_t op_id, const char 
                                   const char *text, json_t **out, struct dr_err *err)
 {
     struct dr_cipher_key key;
-    const enum dr_code rc = dr_encryption_key(q, op_id, &key, NULL);
+    const enum dr_code rc = dr_encryption_key(q, op_id, &key, nullptr);
     const bool is_encrypted = key.is_set || rc == DR_REFUSED || rc == DR_CORRUPT;
-    json_t *lines = NULL;
+    json_t *lines = nullptr;
     if (rc != DR_NOMEM) {
         lines = json_array();
     }
@@ -129,12 +129,12 @@ static enum dr_code describe_head(struct dr_queue *q, int64_t op_id, const char 
     dr_cipher_key_wipe(&key);
 
     json_t *shown_path = json_null();
-    if (path != NULL) {
+    if (path != nullptr) {
         shown_path = dr_show_text_json(path);
     }
     *out =
         json_pack("{s:o, s:b, s:o}", "path", shown_path, "encrypted", is_encrypted, "first", lines);
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail_text(err);
     }
     return DR_OK;
@@ -143,13 +143,13 @@ static enum dr_code describe_head(struct dr_queue *q, int64_t op_id, const char 
 static enum dr_code read_shared_head(struct dr_queue *q, int64_t op_id, json_t **out,
                                      struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     int64_t position = 0;
     DR_TRY(dr_queue_conflicts(q, op_id, &position, &text, err));
     if (text.len == 0) {
         return DR_OK;
     }
-    return describe_head(q, op_id, NULL, text.data, out, err);
+    return describe_head(q, op_id, nullptr, text.data, out, err);
 }
 
 static enum dr_code read_file_head(struct dr_queue *q, int64_t op_id, json_t **out,
@@ -175,7 +175,7 @@ static enum dr_code read_file_head(struct dr_queue *q, int64_t op_id, json_t **o
 /* Like dr_conflicts_read, without the operation's parts. */
 static enum dr_code read_head(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     if (dr_queue_is_shared(q)) {
         return read_shared_head(q, op_id, out, err);
     }
@@ -191,12 +191,12 @@ struct list_head {
 static enum dr_code add_child_head(void *arg, const struct dr_op *child, struct dr_err *err)
 {
     struct list_head *all = arg;
-    DR_AUTO(json) json_t *head = NULL;
+    DR_AUTO(json) json_t *head = nullptr;
     DR_TRY(read_head(all->queue, child->id, &head, err));
-    if (head == NULL) {
+    if (head == nullptr) {
         return DR_OK;
     }
-    if (all->head == NULL) {
+    if (all->head == nullptr) {
         all->head = json_incref(head);
         return DR_OK;
     }
@@ -212,7 +212,7 @@ static enum dr_code add_child_head(void *arg, const struct dr_op *child, struct 
 enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
 {
     struct list_head all = {.queue = q};
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(read_head(q, op_id, &all.head, err));
     const enum dr_code rc = dr_each_child(q, op_id, add_child_head, &all, err);
     if (rc == DR_OK) {
@@ -228,7 +228,7 @@ enum dr_code dr_conflicts_read(struct dr_queue *q, int64_t op_id, json_t **out, 
 static void visit_line(const struct dr_conflicts_visit *v, const char *text, size_t bytes)
 {
     DR_AUTO(json) json_t *line = parse_line(v->key, text, bytes);
-    if (line != NULL) {
+    if (line != nullptr) {
         v->visit(v->arg, line);
     }
 }
@@ -236,13 +236,13 @@ static void visit_line(const struct dr_conflicts_visit *v, const char *text, siz
 static enum dr_code walk_shared(struct dr_queue *q, int64_t op_id,
                                 const struct dr_conflicts_visit *v, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str page = {0};
+    DR_AUTO(str) struct dr_str page = {};
     int64_t position = 0;
     do {
         dr_str_clear(&page);
         DR_TRY(dr_queue_conflicts(q, op_id, &position, &page, err));
         const char *at = dr_str_text(&page);
-        for (const char *end = strchr(at, '\n'); end != NULL; end = strchr(at, '\n')) {
+        for (const char *end = strchr(at, '\n'); end != nullptr; end = strchr(at, '\n')) {
             visit_line(v, at, (size_t)(end - at));
             at = end + 1;
         }
@@ -254,13 +254,13 @@ static enum dr_code walk_file(const char *path, const struct dr_conflicts_visit 
                               struct dr_err *err)
 {
     FILE *file = fopen(path, "re");
-    if (file == NULL && errno == ENOENT) {
+    if (file == nullptr && errno == ENOENT) {
         return DR_OK;
     }
-    if (file == NULL) {
+    if (file == nullptr) {
         return dr_fail_errno(err, errno, "open", path);
     }
-    char *text = NULL;
+    char *text = nullptr;
     size_t room = 0;
     ssize_t bytes = getline(&text, &room, file);
     while (bytes > 0) {
@@ -279,7 +279,7 @@ static enum dr_code walk_file(const char *path, const struct dr_conflicts_visit 
 enum dr_code dr_conflicts_walk(struct dr_queue *shared, const char *data_dir, int64_t op_id,
                                const struct dr_conflicts_visit *v, struct dr_err *err)
 {
-    if (shared != NULL) {
+    if (shared != nullptr) {
         return walk_shared(shared, op_id, v, err);
     }
     char path[PATH_MAX];
@@ -296,15 +296,15 @@ struct list_walk {
 static enum dr_code walk_op(const struct list_walk *walk, int64_t op_id, struct dr_err *err)
 {
     struct dr_queue *q = walk->queue;
-    DR_AUTO(json) json_t *head = NULL;
+    DR_AUTO(json) json_t *head = nullptr;
     DR_TRY(read_head(q, op_id, &head, err));
-    if (head == NULL) {
+    if (head == nullptr) {
         return DR_OK;
     }
     struct dr_cipher_key key;
     enum dr_code rc = dr_encryption_key(q, op_id, &key, err);
     if (rc == DR_OK) {
-        struct dr_queue *shared = dr_queue_is_shared(q) ? q : NULL;
+        struct dr_queue *shared = dr_queue_is_shared(q) ? q : nullptr;
         struct dr_conflicts_visit visit = walk->visit;
         visit.key = &key;
         rc = dr_conflicts_walk(shared, dr_queue_data_dir(q), op_id, &visit, err);
@@ -330,7 +330,7 @@ enum dr_code dr_conflicts_each(struct dr_queue *q, int64_t op_id,
 void dr_conflicts_count_held(void *holds, const json_t *line)
 {
     const char *name = dr_json_get_text(line, "hold");
-    if (name != NULL) {
+    if (name != nullptr) {
         const json_int_t items =
             dr_json_get_integer(holds, name) + dr_json_get_integer(line, "items");
         (void)json_object_set_new(holds, name, json_integer(items));
@@ -368,7 +368,7 @@ static bool fill_row(void *lines, uint64_t row, struct dr_str *cell)
     const json_t *key = json_object_get(line, "key");
     json_int_t items = dr_json_get_integer(line, "items");
     dr_str_add(&cell[0], dr_json_get_text_or(line, "table", ""));
-    if (key != NULL && !json_is_null(key)) {
+    if (key != nullptr && !json_is_null(key)) {
         dr_json_append(&cell[1], key);
     } else if (items > 1) {
         dr_str_addf(&cell[1], "(%lld items)", (long long)items);

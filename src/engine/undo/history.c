@@ -6,7 +6,7 @@
 
 static bool is_restoring(const struct dr_store *store, const struct dr_lease *l)
 {
-    return store != NULL && l->is_undo && l->kind == DR_STEP_ERASE;
+    return store != nullptr && l->is_undo && l->kind == DR_STEP_ERASE;
 }
 
 static enum dr_code note(struct dr_queue *q, struct dr_store *store, int64_t op_id,

@@ -10,18 +10,18 @@
 /* Text that is stored as it is given: not padded, and not citext. */
 static bool is_plain_text(const struct dr_sql_column *c)
 {
-    return c->logical == DR_LOGICAL_TEXT && strcasestr(c->type, "citext") == NULL &&
-           (strcasestr(c->type, "text") != NULL || strcasestr(c->type, "var") != NULL);
+    return c->logical == DR_LOGICAL_TEXT && strcasestr(c->type, "citext") == nullptr &&
+           (strcasestr(c->type, "text") != nullptr || strcasestr(c->type, "var") != nullptr);
 }
 
 bool dr_identity_keeps_text(const struct dr_sql_column *from, const struct dr_sql_column *to)
 {
-    if (from->type == NULL || to->type == NULL || strcasecmp(from->type, to->type) == 0) {
+    if (from->type == nullptr || to->type == nullptr || strcasecmp(from->type, to->type) == 0) {
         return true;
     }
     if (from->logical == DR_LOGICAL_INTEGER) {
         return to->logical == DR_LOGICAL_INTEGER ||
-               (is_plain_text(to) && strstr(from->type, "zerofill") == NULL);
+               (is_plain_text(to) && strstr(from->type, "zerofill") == nullptr);
     }
     return is_plain_text(from) && is_plain_text(to);
 }
@@ -38,7 +38,7 @@ enum dr_code dr_identity_kin(const char *url, const struct dr_sqldb_guards *guar
 {
     const struct dr_value param[] = {{.type = DR_V_TEXT, .data = schema, .len = strlen(schema)},
                                      {.type = DR_V_TEXT, .data = table, .len = strlen(table)}};
-    if (*db == NULL) {
+    if (*db == nullptr) {
         DR_TRY(dr_sqldb_open_guarded(url, guards, db, err));
     }
     return dr_sqldb_query(*db, kin_sql, param, 2, take_kin, kin, err);
@@ -47,8 +47,8 @@ enum dr_code dr_identity_kin(const char *url, const struct dr_sqldb_guards *guar
 bool dr_identity_may_be_gone(const char *url, const struct dr_sqldb_guards *guards,
                              struct dr_sqldb **db, const struct dr_sql_shape *shape)
 {
-    struct dr_err ignored = {0};
-    DR_AUTO(set) struct dr_set kin = {0};
+    struct dr_err ignored = {};
+    DR_AUTO(set) struct dr_set kin = {};
     const enum dr_code rc =
         dr_identity_kin(url, guards, db, shape->schema, shape->table, &kin, &ignored);
     return rc != DR_OK || kin.count == 0;

@@ -22,7 +22,7 @@
 
 void dr_later_destroy(struct dr_later *later)
 {
-    if (later == NULL) {
+    if (later == nullptr) {
         return;
     }
     for (size_t i = 0; i < later->table_count; i++) {
@@ -56,11 +56,11 @@ static void set_unknown_reject(const struct later_look *look, int64_t unknown_op
 static bool has_key_of(struct later_look *look, const struct later_table *taken,
                        const struct dr_archived_row *row)
 {
-    const uint64_t key = later_hash_key(look, row, NULL, later_count_key_columns(row->table));
+    const uint64_t key = later_hash_key(look, row, nullptr, later_count_key_columns(row->table));
     if (taken->count == 0) {
         return false;
     }
-    return bsearch(&key, taken->key, taken->count, sizeof key, dr_compare_uint64) != NULL;
+    return bsearch(&key, taken->key, taken->count, sizeof key, dr_compare_uint64) != nullptr;
 }
 
 /* Whether a later archive has the row's key, or the whole row in a possible partition. */
@@ -98,15 +98,15 @@ static void mark_item(struct later_look *look, const struct later_table *taken,
 static enum dr_code mark_items(struct later_look *look, struct dr_rows *rows,
                                struct dr_archived_position first, struct dr_err *err)
 {
-    const struct dr_archived_table *table = NULL;
-    const struct later_table *taken = NULL;
+    const struct dr_archived_table *table = nullptr;
+    const struct later_table *taken = nullptr;
     for (;;) {
-        const struct dr_archived_row *row = NULL;
+        const struct dr_archived_row *row = nullptr;
         DR_TRY(dr_rows_next(rows, &row, err));
-        if (row == NULL) {
+        if (row == nullptr) {
             return DR_OK;
         }
-        if (taken == NULL || row->table != table) {
+        if (taken == nullptr || row->table != table) {
             table = row->table;
             taken = later_open_table(look, table);
         }
@@ -152,7 +152,7 @@ static enum dr_code compare_segment(struct later_look *look,
                                     const struct dr_archive_object *segment, struct dr_rows *rows,
                                     struct dr_err *err)
 {
-    DR_TRY(compare_rows(look, rows, (struct dr_archived_position){0}, err));
+    DR_TRY(compare_rows(look, rows, (struct dr_archived_position){}, err));
     look->is_reference = true;
     if (!may_have_references(segment, rows)) {
         return DR_OK;
@@ -168,7 +168,7 @@ static enum dr_code compare_step(struct later_look *look, struct dr_err *err)
     const struct dr_archive_object segment = {.id = l->step_id,
                                               .bytes = l->checkpoint.archive_bytes,
                                               .frames = l->checkpoint.archive_frames};
-    struct dr_rows *rows = NULL;
+    struct dr_rows *rows = nullptr;
     DR_TRY(dr_rows_open_for_undo(&look->env->archive, &segment, &rows, err));
     const enum dr_code rc = compare_segment(look, &segment, rows, err);
     dr_rows_close(rows);
@@ -183,7 +183,7 @@ static void forget_items(struct dr_later *later)
     dr_choice_fini(&later->known);
     dr_choice_fini(&later->unknown);
     json_decref(later->ops);
-    later->ops = NULL;
+    later->ops = nullptr;
     later->known_count = 0;
 }
 
@@ -213,7 +213,7 @@ static enum dr_code begin_look(struct later_look *look, struct dr_err *err)
     const int64_t numbers[] = {l->op_id, l->undo_round, (int64_t)look->found.returns, until};
     uint64_t round = dr_fnv1a(DR_FNV_START, l->op_uid, strlen(l->op_uid));
     round = dr_fnv1a_numbers(round, numbers, sizeof numbers / sizeof numbers[0]);
-    if (undo->later == NULL || undo->later->round != round) {
+    if (undo->later == nullptr || undo->later->round != round) {
         dr_later_destroy(undo->later);
         undo->later = create_later(round, l->op_id);
     }
@@ -230,13 +230,13 @@ static void dr_auto_look(struct later_look *look)
 /* False for a restore, and for a preview that only compares the tables. */
 static bool is_rollback(const struct dr_step_env *env)
 {
-    return env->queue != NULL && env->undo != NULL && env->undo->choice == NULL &&
-           env->undo->restore.mode != DR_RESTORE_COMPARE && env->session.store != NULL;
+    return env->queue != nullptr && env->undo != nullptr && env->undo->choice == nullptr &&
+           env->undo->restore.mode != DR_RESTORE_COMPARE && env->session.store != nullptr;
 }
 
 static bool is_current_step(const struct dr_later *later, const struct dr_lease *l)
 {
-    return later != NULL && later->step_id == l->step_id && later->token == l->token;
+    return later != nullptr && later->step_id == l->step_id && later->token == l->token;
 }
 
 /* Makes the lease's step the current one of look->later. */
@@ -290,16 +290,16 @@ enum dr_code dr_later_look(const struct dr_step_env *env, const struct dr_lease 
 
 bool dr_later_has_frame(const struct dr_undo *u, uint64_t frame)
 {
-    return u->later != NULL && u->choice == NULL &&
-           (dr_choice_frame(&u->later->known, u->step_id, frame) != NULL ||
-            dr_choice_frame(&u->later->unknown, u->step_id, frame) != NULL);
+    return u->later != nullptr && u->choice == nullptr &&
+           (dr_choice_frame(&u->later->known, u->step_id, frame) != nullptr ||
+            dr_choice_frame(&u->later->unknown, u->step_id, frame) != nullptr);
 }
 
 const struct dr_reject *dr_later_reject(const struct dr_undo *u, uint64_t frame, uint64_t item)
 {
     const struct dr_later *later = u->later;
     if (!dr_later_has_frame(u, frame)) {
-        return NULL;
+        return nullptr;
     }
     if (dr_choice_has_item(dr_choice_frame(&later->known, u->step_id, frame), item)) {
         return &later->known_reject;
@@ -307,12 +307,12 @@ const struct dr_reject *dr_later_reject(const struct dr_undo *u, uint64_t frame,
     if (dr_choice_has_item(dr_choice_frame(&later->unknown, u->step_id, frame), item)) {
         return &later->unknown_reject;
     }
-    return NULL;
+    return nullptr;
 }
 
 uint64_t dr_later_count(const struct dr_undo *u)
 {
-    if (u->later == NULL || u->later->step_id != u->step_id) {
+    if (u->later == nullptr || u->later->step_id != u->step_id) {
         return 0;
     }
     return u->later->known_count;

@@ -32,12 +32,12 @@ bool later_is_sharded(const struct later_look *look)
  * plan of look->other. True in case of doubt. */
 static bool may_be_same_today(const struct later_look *look, const char *planned)
 {
-    struct dr_store_identity own = {0};
-    struct dr_store_identity other = {0};
-    struct dr_err ignored = {0};
+    struct dr_store_identity own = {};
+    struct dr_store_identity other = {};
+    struct dr_err ignored = {};
     const struct dr_store_description *store = dr_store_describe(look->other.store_url);
-    const bool is_server_wide = store != NULL && store->identity.is_server_wide;
-    const char *node = is_server_wide ? look->lease->node : NULL;
+    const bool is_server_wide = store != nullptr && store->identity.is_server_wide;
+    const char *node = is_server_wide ? look->lease->node : nullptr;
 
     enum dr_code rc = dr_store_identify(look->env->session.store, node, &own, &ignored);
     if (rc != DR_OK || !dr_identity_has_id(own.database)) {
@@ -56,15 +56,15 @@ static bool may_be_same_today(const struct later_look *look, const char *planned
     if (dr_identity_shares_word(own.database, other.database)) {
         return true;
     }
-    return node != NULL && strcmp(own.history, other.history) == 0;
+    return node != nullptr && strcmp(own.history, other.history) == 0;
 }
 
 /* Compares the ids in both plans, and then today's. */
 static enum dr_code compare_store_ids(const struct later_look *look, bool *may_be_same_out,
                                       struct dr_err *err)
 {
-    struct dr_undo_facts own = {0};
-    struct dr_undo_facts other = {0};
+    struct dr_undo_facts own = {};
+    struct dr_undo_facts other = {};
     DR_TRY(dr_queue_undo_facts(look->env->queue, look->lease->op_id, &own, err));
     json_decref(own.fit);
     DR_TRY(dr_queue_undo_facts(look->env->queue, look->other.id, &other, err));
@@ -88,7 +88,7 @@ enum dr_code later_may_be_same_store(struct later_look *look, bool *may_out, str
         return DR_OK;
     }
     *may_out = false;
-    if (remembered != NULL || !dr_url_is_same_engine(own_url, other_url)) {
+    if (remembered != nullptr || !dr_url_is_same_engine(own_url, other_url)) {
         return DR_OK;
     }
     DR_TRY(compare_store_ids(look, may_out, err));
@@ -102,21 +102,21 @@ static struct dr_fit_location location_of(const struct later_look *look,
                                           const struct dr_archived_table *own)
 {
     return (struct dr_fit_location){look->env->undo->restore.fit, own->shape.schema,
-                                    own->shape.table, NULL};
+                                    own->shape.table, nullptr};
 }
 
 enum dr_code later_read_kin(struct later_look *look, const struct dr_archived_table *own,
                             struct dr_err *err)
 {
     const struct dr_sql_traits *sql = dr_sql_traits_of(look->lease->store_url);
-    if (look->is_kin_read || sql == NULL || !sql->has_child_tables) {
+    if (look->is_kin_read || sql == nullptr || !sql->has_child_tables) {
         return DR_OK;
     }
     const struct dr_fit_location location = location_of(look, own);
     const char *renamed = dr_fit_table_name(&location);
-    const char *table = renamed != NULL ? renamed : own->shape.table;
+    const char *table = renamed != nullptr ? renamed : own->shape.table;
     char schema[DR_NAME_BYTES];
-    if (renamed != NULL && strchr(renamed, '.') != NULL) {
+    if (renamed != nullptr && strchr(renamed, '.') != nullptr) {
         dr_copy_text(schema, sizeof schema, renamed);
         schema[strcspn(schema, ".")] = '\0';
         table = strchr(renamed, '.') + 1;
@@ -138,7 +138,7 @@ static const char *qualify(struct later_look *look, const char *schema, const ch
 
 static bool is_kin(struct later_look *look, const char *schema, const char *text)
 {
-    const char *qualified = qualify(look, schema != NULL ? schema : "", text);
+    const char *qualified = qualify(look, schema != nullptr ? schema : "", text);
     return dr_set_has_text(&look->kin, text) || dr_set_has_text(&look->kin, qualified);
 }
 
@@ -152,13 +152,13 @@ static bool spells_name(struct later_look *look, const struct dr_archived_table 
     }
     const bool ignores_schema = later_is_sharded(look) || own->kind == DR_ARCHIVED_JSON;
     const bool is_own_schema =
-        schema != NULL && (ignores_schema || strcasecmp(schema, own->shape.schema) == 0);
-    const bool name_has_schema = strchr(name, '.') != NULL;
+        schema != nullptr && (ignores_schema || strcasecmp(schema, own->shape.schema) == 0);
+    const bool name_has_schema = strchr(name, '.') != nullptr;
     if ((is_own_schema || name_has_schema) && strcasecmp(text, name) == 0) {
         return true;
     }
     const char *dot = strchr(text, '.');
-    return later_is_sharded(look) && dot != NULL && strcasecmp(dot + 1, name) == 0;
+    return later_is_sharded(look) && dot != nullptr && strcasecmp(dot + 1, name) == 0;
 }
 
 bool later_is_name_of(struct later_look *look, const struct dr_archived_table *own,
@@ -173,7 +173,7 @@ bool later_is_name_of(struct later_look *look, const struct dr_archived_table *o
     }
     const struct dr_fit_location location = location_of(look, own);
     const char *renamed = dr_fit_table_name(&location);
-    return renamed != NULL && spells_name(look, own, renamed, schema, text);
+    return renamed != nullptr && spells_name(look, own, renamed, schema, text);
 }
 
 /* Whether a part of a plan names the table, at any depth. */
@@ -183,7 +183,7 @@ static bool is_named_in(struct later_look *look, const struct dr_archived_table 
     static const char *const name_keys[] = {"target", "collection", "table"};
     for (size_t i = 0; i < sizeof name_keys / sizeof name_keys[0]; i++) {
         const char *text = dr_json_get_text(part, name_keys[i]);
-        if (text != NULL && later_is_name_of(look, own, schema, text)) {
+        if (text != nullptr && later_is_name_of(look, own, schema, text)) {
             return true;
         }
     }
@@ -204,24 +204,24 @@ enum dr_code later_is_in_plan(struct later_look *look, const struct dr_archived_
                               bool *is_out, struct dr_err *err)
 {
     char schema[DR_NAME_BYTES];
-    DR_AUTO(json) json_t *plan = NULL;
+    DR_AUTO(json) json_t *plan = nullptr;
     const enum dr_code rc = dr_job_read_summary(look->env->queue, look->other.id, &plan, err);
     dr_copy_text(schema, sizeof schema, look->other.target);
     schema[strcspn(schema, ".")] = '\0';
-    *is_out = json_object_get(plan, "parts") == NULL || is_named_in(look, own, schema, plan);
+    *is_out = json_object_get(plan, "parts") == nullptr || is_named_in(look, own, schema, plan);
     return rc;
 }
 
 /* A new reference, or NULL if the job lacks that member or cannot be read. */
 static json_t *read_job_member(const struct later_look *look, int64_t op_id, const char *key)
 {
-    DR_AUTO(free) char *text = NULL;
-    struct dr_err ignored = {0};
+    DR_AUTO(free) char *text = nullptr;
+    struct dr_err ignored = {};
     const enum dr_code rc = dr_encryption_request(look->env->queue, op_id, &text, &ignored);
     if (rc != DR_OK) {
-        return NULL;
+        return nullptr;
     }
-    DR_AUTO(json) json_t *job = json_loads(text, 0, NULL);
+    DR_AUTO(json) json_t *job = json_loads(text, 0, nullptr);
     return json_incref(json_object_get(job, key));
 }
 
@@ -255,7 +255,7 @@ static bool is_column_named(const struct later_look *look, const struct dr_archi
     const struct dr_fit_location location = location_of(look, own);
     const char *renamed = dr_fit_column_name(&location, own->shape.column[i].name);
     return strcasecmp(name, own->shape.column[i].name) == 0 ||
-           (renamed != NULL && strcasecmp(name, renamed) == 0);
+           (renamed != nullptr && strcasecmp(name, renamed) == 0);
 }
 
 bool later_is_reset_column(const struct later_look *look, const struct dr_archived_table *own,
@@ -316,7 +316,7 @@ bool later_find_key_columns(const struct later_look *look, const struct dr_archi
         const uint32_t own_column = key_column_at(own, n);
         /* Format 1 has no types and names no key, although there may be one. So its rows cannot be
          * recognised after an update. */
-        if (own->shape.column[own_column].type == NULL && own->shape.key.count == 0) {
+        if (own->shape.column[own_column].type == nullptr && own->shape.key.count == 0) {
             return false;
         }
         const bool is_found = find_column(look, own, own_column, other, &column_out[n]);
@@ -335,7 +335,7 @@ uint64_t later_hash_key(struct later_look *look, const struct dr_archived_row *r
         dr_rows_add_key(row, &look->text);
     }
     for (uint32_t n = 0; n < count; n++) {
-        const uint32_t i = column != NULL ? column[n] : key_column_at(row->table, n);
+        const uint32_t i = column != nullptr ? column[n] : key_column_at(row->table, n);
         dr_cell_add_text(row->table, i, &row->value[i], &look->text);
         dr_str_addc(&look->text, row->value[i].type == DR_V_NULL ? '\2' : '\1');
     }

@@ -39,9 +39,9 @@ static enum dr_code add_keys(struct later_look *look, const struct dr_archived_t
     }
     DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){.table = other}, err));
     for (;;) {
-        const struct dr_archived_row *row = NULL;
+        const struct dr_archived_row *row = nullptr;
         DR_TRY(dr_rows_next(rows, &row, err));
-        if (row == NULL) {
+        if (row == nullptr) {
             return DR_OK;
         }
         if (taken->count >= KEYS_MAX) {
@@ -88,10 +88,10 @@ static enum dr_code read_table(struct later_look *look, const struct dr_archived
                                struct dr_rows *rows, const struct dr_archived_table *other,
                                struct later_table *taken, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {};
     dr_str_addf(&name, "%s.%s", other->shape.schema, other->shape.table);
     const bool is_named =
-        other->kind == own->kind && later_is_name_of(look, own, NULL, dr_str_text(&name));
+        other->kind == own->kind && later_is_name_of(look, own, nullptr, dr_str_text(&name));
     bool may_be_same = is_named;
     if (!is_named) {
         may_be_same = may_be_dropped_partition(look, own, other);
@@ -130,7 +130,7 @@ static enum dr_code read_section(void *arg, struct dr_rows *rows, struct dr_arch
 /* Adds the rows in which the other operation has reset the same reference. */
 static enum dr_code read_references(struct reference_search *s, struct dr_err *err)
 {
-    DR_AUTO(inventory) struct dr_inventory v = {0};
+    DR_AUTO(inventory) struct dr_inventory v = {};
     DR_TRY(dr_inventory_take(s->look->env->queue, &s->look->other, &v, err));
     for (size_t i = 0; i < v.expected.count; i++) {
         DR_TRY(dr_references_each(&v.location, &v.expected.at[i],
@@ -163,7 +163,7 @@ static enum dr_code read_archive(struct later_look *look, const struct dr_archiv
                                  struct later_table *taken, bool *is_complete_out,
                                  struct dr_err *err)
 {
-    struct dr_rows *rows = NULL;
+    struct dr_rows *rows = nullptr;
     enum dr_code rc = dr_archive_view_open_whole(look->env->queue, &look->other, &rows, err);
     if (rc == DR_OK) {
         rc = read_tables(look, own, rows, taken, err);
@@ -298,7 +298,7 @@ static uint64_t table_id(const struct later_look *look, const struct dr_archived
     for (uint32_t i = 0; i < own->shape.column_count; i++) {
         const struct dr_sql_column *column = &own->shape.column[i];
         id = hash_text(id, column->name);
-        if (column->type != NULL) {
+        if (column->type != nullptr) {
             id = hash_text(id, column->type);
         }
     }

@@ -8,7 +8,8 @@
 void dr_lost_add(json_t *lost, const struct dr_op *part, const json_t *line)
 {
     if (dr_json_get_flag(line, "reference") || dr_json_get_flag(line, "masked") ||
-        dr_lost_has_cause(line, DR_REJECT_TRIGGERED) || dr_json_get_text(line, "table") == NULL) {
+        dr_lost_has_cause(line, DR_REJECT_TRIGGERED) ||
+        dr_json_get_text(line, "table") == nullptr) {
         return;
     }
     json_t *last = json_array_get(lost, json_array_size(lost) - 1);
@@ -32,7 +33,7 @@ static void add_key(json_t *tables, const json_t *line)
     if (json_object_size(key) == 0) {
         return;
     }
-    if (json_object_get(tables, table) == NULL) {
+    if (json_object_get(tables, table) == nullptr) {
         (void)json_object_set_new(tables, table, json_object());
     }
     DR_AUTO(free) char *text = dr_json_text(key);
@@ -45,7 +46,7 @@ void dr_lost_aim(struct dr_undo *u, const char *store_url)
     u->restore.lost = json_object();
     DR_JSON_EACH (part, u->lost) {
         const json_t *lines =
-            dr_json_has_text(part, "store", store_url) ? json_object_get(part, "lines") : NULL;
+            dr_json_has_text(part, "store", store_url) ? json_object_get(part, "lines") : nullptr;
         for (size_t k = 0; k < json_array_size(lines); k++) {
             add_key(u->restore.lost, json_array_get(lines, k));
         }

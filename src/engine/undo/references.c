@@ -7,7 +7,7 @@ static enum dr_code visit_section(const json_t *schema, const json_t *section,
                                   struct dr_archived_position first,
                                   struct dr_references_visitor visitor, struct dr_err *err)
 {
-    struct dr_rows *rows = NULL;
+    struct dr_rows *rows = nullptr;
     const size_t entry = (size_t)dr_json_get_integer(section, "entry");
     DR_AUTO(json)
     json_t *plain = json_pack("{s:s, s:O*, s:[O*]}", "encoding", "sql-row", "engine",
@@ -20,7 +20,7 @@ static enum dr_code visit_section(const json_t *schema, const json_t *section,
         copy[i].outcome = DR_ARCHIVE_DELETED;
     }
     enum dr_code rc =
-        text == NULL ? dr_fail_text(err) : dr_rows_open_items(text, copy, count, &rows, err);
+        text == nullptr ? dr_fail_text(err) : dr_rows_open_items(text, copy, count, &rows, err);
     if (rc == DR_OK && dr_rows_table_count(rows) == 1) {
         rc = visitor.visit(visitor.arg, rows, first, err);
     }
@@ -33,7 +33,7 @@ static enum dr_code visit_frame(struct dr_archive_reader *reader, struct dr_arch
                                 struct dr_references_visitor visitor, bool *is_family_out,
                                 struct dr_err *err)
 {
-    const struct dr_archive_item *item = NULL;
+    const struct dr_archive_item *item = nullptr;
     uint64_t count = 0;
     enum dr_code rc = dr_archive_read(reader, at.frame, &item, &count, err);
     if (rc == DR_CORRUPT) {
@@ -41,18 +41,18 @@ static enum dr_code visit_frame(struct dr_archive_reader *reader, struct dr_arch
         return DR_OK;
     }
     DR_TRY(rc);
-    if (count == 0 || dr_archive_schema(reader) == NULL) {
+    if (count == 0 || dr_archive_schema(reader) == nullptr) {
         return DR_OK;
     }
-    DR_AUTO(json) json_t *schema = json_loads(dr_archive_schema(reader), 0, NULL);
+    DR_AUTO(json) json_t *schema = json_loads(dr_archive_schema(reader), 0, nullptr);
     const json_t *sections = json_object_get(schema, "sections");
-    *is_family_out = schema == NULL || sections != NULL;
+    *is_family_out = schema == nullptr || sections != nullptr;
     DR_JSON_EACH (s, sections) {
         const uint64_t rows = dr_json_get_flag(s, "stored") ? dr_json_get_count(s, "rows") : 0;
         if (rows > count - at.item) {
             break;
         }
-        if (rows > 0 && json_object_get(s, "reset") != NULL) {
+        if (rows > 0 && json_object_get(s, "reset") != nullptr) {
             DR_TRY(visit_section(schema, s, item + at.item, rows, at, visitor, err));
         }
         at.item += rows;
@@ -65,8 +65,8 @@ enum dr_code dr_references_each(const struct dr_archive_location *location,
                                 struct dr_references_visitor visitor, struct dr_err *err)
 {
     struct dr_archive_location own = *location;
-    const struct dr_archive_known known = {segment->frames, segment->bytes, NULL};
-    struct dr_archive_reader *reader = NULL;
+    const struct dr_archive_known known = {segment->frames, segment->bytes, nullptr};
+    struct dr_archive_reader *reader = nullptr;
     struct dr_archived_position at = {.step_id = segment->id};
     bool is_family = true;
     own.step_id = segment->id;

@@ -44,11 +44,11 @@ static enum dr_code find_later(struct dr_queue *q, const struct dr_op *purge, co
             continue;
         }
         DR_TRY(dr_job_read_summary(q, op.id, summary_out, err));
-        if (fact_of(*summary_out, fact) != NULL) {
+        if (fact_of(*summary_out, fact) != nullptr) {
             return DR_OK;
         }
         json_decref(*summary_out);
-        *summary_out = NULL;
+        *summary_out = nullptr;
     }
     return DR_OK;
 }
@@ -56,7 +56,7 @@ static enum dr_code find_later(struct dr_queue *q, const struct dr_op *purge, co
 static enum dr_code rename_to(const char *url, const char *purged, const char *table, json_t **fit,
                               struct dr_err *err)
 {
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     const enum dr_code rc = dr_sqldb_open(url, &db, err);
     if (rc != DR_OK) {
         dr_wrap(err, "the rows belong in %s now, whose database needs --url with a login", table);
@@ -72,10 +72,10 @@ static enum dr_code rename_to(const char *url, const char *purged, const char *t
 static enum dr_code find_home(struct dr_queue *q, const struct dr_op *op, const char *purged,
                               const char *table, char url_out[DR_URL_BYTES], struct dr_err *err)
 {
-    DR_AUTO(json) json_t *found = NULL;
-    const char *url = NULL;
+    DR_AUTO(json) json_t *found = nullptr;
+    const char *url = nullptr;
     DR_TRY(find_later(q, op, "dropped", table, &found, err));
-    if (found != NULL) { /* a table of that name is another one */
+    if (found != nullptr) { /* a table of that name is another one */
         return DR_OK;
     }
     enum dr_code rc = dr_sharded_map(table, &found, err);
@@ -85,12 +85,12 @@ static enum dr_code find_home(struct dr_queue *q, const struct dr_op *op, const 
         url = fact_of(found, "into");
     } else if (rc == DR_OK && !is_in_place(found, purged, op->store_url)) {
         url = dr_json_get_text(found, "front");
-        url = url != NULL                                  ? url
-              : strcmp(op->store_url, DR_SHARDED_URL) == 0 ? NULL
+        url = url != nullptr                               ? url
+              : strcmp(op->store_url, DR_SHARDED_URL) == 0 ? nullptr
                                                            : DR_SHARDED_URL;
     }
     dr_copy_text(url_out, DR_URL_BYTES,
-                 url == NULL                                   ? ""
+                 url == nullptr                                ? ""
                  : dr_url_is_same_location(url, op->store_url) ? op->store_url
                                                                : url);
     return rc;
@@ -100,56 +100,56 @@ enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op *op, co
                                   const json_t *fit, json_t **out, struct dr_err *err)
 {
     char home[DR_URL_BYTES] = "";
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     const char *dot = strrchr(op->target, '.');
-    *out = NULL;
-    if (dot == NULL || op->started_at == 0 || op->origin.op_id != 0 || op->is_irreversible ||
-        op->is_archive_expired || json_object_get(fit, "rename_table") != NULL ||
-        dr_job_read_summary(q, op->id, &summary, NULL) != DR_OK) {
+    *out = nullptr;
+    if (dot == nullptr || op->started_at == 0 || op->origin.op_id != 0 || op->is_irreversible ||
+        op->is_archive_expired || json_object_get(fit, "rename_table") != nullptr ||
+        dr_job_read_summary(q, op->id, &summary, nullptr) != DR_OK) {
         return DR_OK;
     }
     const char *table = fact_of(summary, "sharded_table");
-    if (table != NULL) {
+    if (table != nullptr) {
         DR_TRY(find_home(q, op, dot + 1, table, home, err));
     }
-    if (home[0] == '\0' || (url != NULL && !dr_url_is_same_location(url, home))) {
+    if (home[0] == '\0' || (url != nullptr && !dr_url_is_same_location(url, home))) {
         return DR_OK;
     }
-    DR_AUTO(json) json_t *options = fit == NULL ? json_object() : json_deep_copy(fit);
-    url = url != NULL ? url : home;
+    DR_AUTO(json) json_t *options = fit == nullptr ? json_object() : json_deep_copy(fit);
+    url = url != nullptr ? url : home;
     if (strcmp(url, DR_SHARDED_URL) != 0) {
         DR_TRY(rename_to(url, dot + 1, table, &options, err));
     }
     *out = json_pack("{s:s, s:O}", "url", url, "options", options);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_undo_find_copies(struct dr_queue *q, int64_t op_id, const char *collection,
                                  json_t **out, struct dr_err *err)
 {
     struct dr_op op = {.id = INT64_MAX};
-    DR_AUTO(json) json_t *found = NULL;
+    DR_AUTO(json) json_t *found = nullptr;
     uint32_t count = 1;
     *out = json_object();
-    while (count > 0 && op.id > op_id && fact_of(found, "key_field") == NULL) {
-        DR_AUTO(json) json_t *summary = NULL;
+    while (count > 0 && op.id > op_id && fact_of(found, "key_field") == nullptr) {
+        DR_AUTO(json) json_t *summary = nullptr;
         DR_TRY(dr_queue_ops(q, op.id, &op, 1, &count, err));
         if (count > 0 && op.started_at != 0 && op.status != DR_O_ROLLED_BACK) {
             DR_TRY(dr_job_read_summary(q, op.id, &summary, err));
         }
         const char *made = fact_of(summary, "new"), *old = fact_of(summary, "old");
-        if (found == NULL && op.status != DR_O_DONE && made != NULL && old != NULL &&
+        if (found == nullptr && op.status != DR_O_DONE && made != nullptr && old != nullptr &&
             dr_is_same_text(old, collection)) {
             dr_json_put(out, "successor", json_string(made));
         }
-        if (made != NULL && collection != NULL && strcmp(made, collection) == 0) {
+        if (made != nullptr && collection != nullptr && strcmp(made, collection) == 0) {
             json_decref(found);
             found = json_incref(summary);
             collection = fact_of(found, "old");
         }
     }
-    if (fact_of(found, "key_field") != NULL) {
+    if (fact_of(found, "key_field") != nullptr) {
         dr_json_put(out, "key_field", json_string(fact_of(found, "key_field")));
     }
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }

@@ -17,9 +17,9 @@ static enum dr_code add_rows(struct dr_sql_versions *v, int64_t statement, struc
                              struct dr_err *err)
 {
     for (;;) {
-        const struct dr_archived_row *row = NULL;
+        const struct dr_archived_row *row = nullptr;
         DR_TRY(dr_rows_next(rows, &row, err));
-        if (row == NULL) {
+        if (row == nullptr) {
             return DR_OK;
         }
         DR_TRY(dr_sql_versions_add(v, statement, &row->table->shape, row->value, err));
@@ -30,7 +30,7 @@ static enum dr_code add_rows(struct dr_sql_versions *v, int64_t statement, struc
 static enum dr_code read_statement(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     const struct reading *r = arg;
-    struct dr_rows *rows = NULL;
+    struct dr_rows *rows = nullptr;
     if (!dr_kinds_is_update(op->kind) || op->is_irreversible || op->is_archive_expired ||
         op->started_at == 0) {
         return DR_OK;

@@ -38,11 +38,11 @@ void dr_undo_fini(struct dr_undo *u)
     dr_str_fini(&u->personal);
     dr_cipher_key_wipe(&u->key);
     dr_later_destroy(u->later);
-    u->later = NULL;
+    u->later = nullptr;
     json_decref(u->restore.mentions);
     json_decref(u->restore.lost);
     json_decref(u->lost);
-    u->restore.mentions = u->restore.lost = u->lost = NULL;
+    u->restore.mentions = u->restore.lost = u->lost = nullptr;
     dr_choice_fini(&u->orphans[DR_DISPOSITION_CONFLICT]);
     dr_choice_fini(&u->orphans[DR_DISPOSITION_MISFIT]);
 }
@@ -59,10 +59,10 @@ const struct dr_reject *dr_undo_withheld(const struct dr_undo *u, uint64_t frame
 {
     const struct dr_reject *reject = dr_later_reject(u, frame, item);
     for (int disposition = DR_DISPOSITION_CONFLICT;
-         reject == NULL && disposition <= DR_DISPOSITION_MISFIT; disposition++) {
+         reject == nullptr && disposition <= DR_DISPOSITION_MISFIT; disposition++) {
         const struct dr_chosen_frame *f =
             dr_choice_frame(&u->orphans[disposition], u->step_id, frame);
-        reject = dr_choice_has_item(f, item) ? &orphaned[disposition] : NULL;
+        reject = dr_choice_has_item(f, item) ? &orphaned[disposition] : nullptr;
     }
     return reject;
 }
@@ -70,8 +70,8 @@ const struct dr_reject *dr_undo_withheld(const struct dr_undo *u, uint64_t frame
 bool dr_undo_withholds(const struct dr_undo *u, uint64_t frame)
 {
     return dr_later_has_frame(u, frame) ||
-           dr_choice_frame(&u->orphans[DR_DISPOSITION_CONFLICT], u->step_id, frame) != NULL ||
-           dr_choice_frame(&u->orphans[DR_DISPOSITION_MISFIT], u->step_id, frame) != NULL;
+           dr_choice_frame(&u->orphans[DR_DISPOSITION_CONFLICT], u->step_id, frame) != nullptr ||
+           dr_choice_frame(&u->orphans[DR_DISPOSITION_MISFIT], u->step_id, frame) != nullptr;
 }
 
 /* The causes of orphans are also those of other rejects. */
@@ -91,7 +91,7 @@ void dr_undo_discard(struct dr_undo *u)
 static void add_line(struct dr_undo *u, uint64_t position, const char *table,
                      const struct dr_reject *reject, uint64_t items, json_t *more)
 {
-    json_t *key = json_loads(reject->key, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
+    json_t *key = json_loads(reject->key, JSON_ALLOW_NUL | JSON_DECODE_ANY, nullptr);
     DR_AUTO(json)
     json_t *line = json_pack(
         "{s:o, s:o, s:o, s:s, s:s, s:I, s:I, s:I, s:I}", "table", dr_show_text_json(table), "key",
@@ -99,22 +99,23 @@ static void add_line(struct dr_undo *u, uint64_t position, const char *table,
         dr_disposition_name(dr_reject_disposition(reject->cause)), "cause",
         dr_reject_cause_name(reject->cause), "items", (json_int_t)items, "round",
         (json_int_t)u->round, "step", (json_int_t)u->step_id, "batch", (json_int_t)position);
-    if (reject->differs != NULL) {
-        dr_json_put(&line, "differs", json_loads(reject->differs, 0, NULL));
+    if (reject->differs != nullptr) {
+        dr_json_put(&line, "differs", json_loads(reject->differs, 0, nullptr));
     }
-    if (reject->hold != NULL) {
+    if (reject->hold != nullptr) {
         dr_json_put(&line, "hold", json_string(reject->hold));
     }
-    bool is_whole = line != NULL && (more == NULL || json_object_update_missing(line, more) == 0);
-    DR_AUTO(free) char *text = is_whole ? dr_conflicts_line_text(&u->key, line) : NULL;
-    u->has_failed |= text == NULL;
-    dr_str_addf(&u->lines, "%s\n", text == NULL ? "" : text);
+    bool is_whole =
+        line != nullptr && (more == nullptr || json_object_update_missing(line, more) == 0);
+    DR_AUTO(free) char *text = is_whole ? dr_conflicts_line_text(&u->key, line) : nullptr;
+    u->has_failed |= text == nullptr;
+    dr_str_addf(&u->lines, "%s\n", text == nullptr ? "" : text);
 }
 
 void dr_undo_list(struct dr_undo *u, uint64_t position, const char *table,
                   const struct dr_reject *reject)
 {
-    add_line(u, position, table, reject, 1, NULL);
+    add_line(u, position, table, reject, 1, nullptr);
 }
 
 void dr_undo_list_with(struct dr_undo *u, uint64_t position, const char *table,
@@ -127,7 +128,7 @@ void dr_undo_list_many(struct dr_undo *u, uint64_t position, const char *table, 
                        const struct dr_reject *reject)
 {
     const struct dr_reject line = {.cause = reject->cause, .key = "null", .reason = reject->reason};
-    add_line(u, position, table == NULL ? "" : table, &line, items, NULL);
+    add_line(u, position, table == nullptr ? "" : table, &line, items, nullptr);
 }
 
 void dr_undo_list_damage(struct dr_undo *u, uint64_t position, const char *table, uint64_t items,
@@ -187,10 +188,10 @@ enum dr_code dr_undo_save(struct dr_undo *u, struct dr_err *err)
 {
     enum dr_code rc = u->has_failed ? dr_fail_text(err) : DR_OK;
     if (rc == DR_OK && u->lines.len > 0 && u->restore.mode == DR_RESTORE_WRITE) {
-        rc = u->shared != NULL
+        rc = u->shared != nullptr
                  ? dr_queue_add_conflicts(u->shared, u->op_id, dr_str_text(&u->lines), err)
                  : append(u, err);
-    } else if (rc == DR_OK && u->lines.len > 0 && u->show != NULL) {
+    } else if (rc == DR_OK && u->lines.len > 0 && u->show != nullptr) {
         u->show(u->arg, &u->lines);
     }
     dr_undo_discard(u);
@@ -214,18 +215,18 @@ static enum dr_code blank(int fd, const char *path, off_t offset, char *line, si
 static enum dr_code drop_lines(const struct dr_undo *u, FILE *file, const char *path,
                                uint64_t position, struct dr_err *err)
 {
-    char *text = NULL;
+    char *text = nullptr;
     size_t room = 0;
     off_t offset = 0;
     enum dr_code rc = DR_OK;
     for (ssize_t bytes; rc == DR_OK && (bytes = getline(&text, &room, file)) > 0; offset += bytes) {
-        json_t *line = json_loadb(text, (size_t)bytes, JSON_ALLOW_NUL, NULL);
-        bool has_round = json_object_get(line, "round") != NULL; /* not in version 0.2 */
+        json_t *line = json_loadb(text, (size_t)bytes, JSON_ALLOW_NUL, nullptr);
+        bool has_round = json_object_get(line, "round") != nullptr; /* not in version 0.2 */
         bool is_old =
-            line != NULL && (!has_round || dr_json_get_integer(line, "round") != u->round);
+            line != nullptr && (!has_round || dr_json_get_integer(line, "round") != u->round);
         bool is_repeated = dr_json_get_integer(line, "step") == u->step_id &&
                            (uint64_t)dr_json_get_integer(line, "batch") >= position;
-        bool is_valid = line != NULL;
+        bool is_valid = line != nullptr;
         json_decref(line);
         if (is_old) {
             rc = ftruncate(fileno(file), 0) == 0 ? DR_OK
@@ -248,7 +249,7 @@ enum dr_code dr_undo_resume(struct dr_undo *u, uint64_t position, struct dr_err 
 {
     char path[PATH_MAX];
     int fd = -1;
-    if (u->restore.mode == DR_RESTORE_WRITE && u->shared != NULL) {
+    if (u->restore.mode == DR_RESTORE_WRITE && u->shared != nullptr) {
         return dr_queue_drop_conflicts(u->shared, u->op_id, u->round, u->step_id, position, err);
     }
     if (u->restore.mode != DR_RESTORE_WRITE ||
@@ -257,7 +258,7 @@ enum dr_code dr_undo_resume(struct dr_undo *u, uint64_t position, struct dr_err 
     }
     DR_TRY(open_locked(path, O_RDWR, &fd, err));
     FILE *file = fdopen(fd, "r");
-    if (file == NULL) {
+    if (file == nullptr) {
         (void)close(fd);
         return dr_fail_nomem(err);
     }

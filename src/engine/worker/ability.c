@@ -15,7 +15,7 @@
 
 static bool is_file_url(const char *url)
 {
-    return url != NULL && dr_url_is_file(url);
+    return url != nullptr && dr_url_is_file(url);
 }
 
 /* On another machine, the same path is another file. */
@@ -24,9 +24,9 @@ static enum dr_code check_location(struct dr_queue *q, const struct dr_op *op,
                                    struct dr_err *err)
 {
     struct dr_home home;
-    const bool needs_folder = (kind->runner != NULL && kind->runner->needs_folder) ||
+    const bool needs_folder = (kind->runner != nullptr && kind->runner->needs_folder) ||
                               strcmp(op->store_url, DR_SHARDED_URL) == 0;
-    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+    DR_AUTO(tier_op) struct dr_tier_op tier = {};
     DR_TRY(dr_queue_tier_op(q, op->id, &tier, err));
     if (!needs_folder && !is_file_url(op->store_url) && tier.place[0] != '/' &&
         !is_file_url(dr_json_get_text(job, "dest")) &&
@@ -47,12 +47,12 @@ static enum dr_code check_job(struct pool *p, const struct dr_op *op, const json
     struct dr_queue *q = p->config->queue;
     const struct dr_context *context = p->config->context;
     const struct dr_kind *kind = dr_kinds_find(op->kind);
-    if (kind == NULL) {
+    if (kind == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "this drover does not know the kind %s", op->kind);
     }
     DR_TRY(check_location(q, op, kind, job, err));
-    if (kind->runner != NULL && kind->runner->needs_catalog &&
-        (context == NULL || context->catalog == NULL)) {
+    if (kind->runner != nullptr && kind->runner->needs_catalog &&
+        (context == nullptr || context->catalog == nullptr)) {
         return dr_fail(err, DR_REFUSED, "it needs the catalog, which this process has not opened");
     }
     DR_TRY(dr_named_check(op->store_url, err));
@@ -69,7 +69,7 @@ static enum dr_code check_job(struct pool *p, const struct dr_op *op, const json
 enum dr_code dr_claims_check_ability(struct pool *p, int64_t op_id, struct dr_err *err)
 {
     struct dr_op op;
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     DR_TRY(dr_queue_op(p->config->queue, op_id, &op, err));
     const enum dr_code rc = dr_job_read_stored(p->config->queue, op_id, &job, err);
     DR_TRY(rc == DR_NOT_FOUND ? DR_OK : rc);

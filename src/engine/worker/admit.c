@@ -18,8 +18,9 @@
 
 bool dr_admit_kind_needs_folder(const struct dr_kind *kind)
 {
-    return kind == NULL || kind->fixed_store != NULL ||
-           (kind->runner != NULL && (kind->runner->needs_folder || kind->runner->starts_children));
+    return kind == nullptr || kind->fixed_store != nullptr ||
+           (kind->runner != nullptr &&
+            (kind->runner->needs_folder || kind->runner->starts_children));
 }
 
 bool dr_admit_needs_folder(const struct dr_op *op)
@@ -33,8 +34,8 @@ bool dr_admit_needs_folder(const struct dr_op *op)
 static void add_table(json_t *tables, const char *url, const char *database, const char *schema,
                       const char *name)
 {
-    if (name != NULL) {
-        const bool is_whole = schema == NULL || strchr(name, '.') != NULL;
+    if (name != nullptr) {
+        const bool is_whole = schema == nullptr || strchr(name, '.') != nullptr;
         (void)json_array_append_new(
             tables, json_pack("{s:s, s:s, s:o}", "url", url, "database", database, "name",
                               is_whole ? json_string(name) : json_sprintf("%s.%s", schema, name)));
@@ -61,13 +62,13 @@ static json_t *list_tables(const char *url, const char *database, const json_t *
                       dr_json_get_text(json_array_get(lists[k].lines, i), lists[k].key));
         }
     }
-    if (json_array_size(tables) == 0 || strchr(target, '.') != NULL) {
-        add_table(tables, url, database, NULL, target);
+    if (json_array_size(tables) == 0 || strchr(target, '.') != nullptr) {
+        add_table(tables, url, database, nullptr, target);
     }
     (void)json_object_set_new(json_array_get(tables, 0), "where",
                               json_sprintf("%s %s", dr_plan_evaluated_where(job),
                                            dr_json_get_string(job, "assignments")));
-    if (dr_json_get_text(job, "dest") != NULL) {
+    if (dr_json_get_text(job, "dest") != nullptr) {
         add_table(tables, dr_json_get_text(job, "dest"), "", dr_json_get_text(job, "dest_database"),
                   dr_json_get_text(job, "dest_table"));
     }
@@ -77,13 +78,13 @@ static json_t *list_tables(const char *url, const char *database, const json_t *
 /* A record that cannot be read must not prevent a rollback, so the target stands in for it. */
 static json_t *list_tables_of(struct dr_queue *q, const struct dr_op *op)
 {
-    DR_AUTO(json) json_t *job = NULL;
-    DR_AUTO(json) json_t *summary = NULL;
-    struct dr_undo_facts facts = {0};
-    struct dr_err ignored = {0};
+    DR_AUTO(json) json_t *job = nullptr;
+    DR_AUTO(json) json_t *summary = nullptr;
+    struct dr_undo_facts facts = {};
+    struct dr_err ignored = {};
     if (dr_queue_undo_facts(q, op->id, &facts, &ignored) != DR_OK ||
         dr_job_read_stored(q, op->id, &job, &ignored) != DR_OK ||
-        dr_job_read_summary(q, op->id, &summary, &ignored) != DR_OK || summary == NULL) {
+        dr_job_read_summary(q, op->id, &summary, &ignored) != DR_OK || summary == nullptr) {
         summary = json_pack("{s:s}", "target", op->target);
     }
     json_decref(facts.fit);
@@ -93,7 +94,7 @@ static json_t *list_tables_of(struct dr_queue *q, const struct dr_op *op)
 static const char *without_schema(const char *name)
 {
     const char *dot = strchr(name, '.');
-    return dot != NULL ? dot + 1 : name;
+    return dot != nullptr ? dot + 1 : name;
 }
 
 /* A job also needs the tables that its condition reads, or the other job would change its answer.
@@ -146,7 +147,7 @@ static enum dr_code check_and_take(struct candidate *a, const struct dr_admit_pl
                                    int64_t *op_id, struct dr_err *err)
 {
     DR_TRY(dr_each_unsettled_op(a->queue, refuse_overlap, a, err));
-    DR_TRY(plan != NULL ? plan->store(plan->arg, plan->prepared, op_id, err) : DR_OK);
+    DR_TRY(plan != nullptr ? plan->store(plan->arg, plan->prepared, op_id, err) : DR_OK);
     return dr_queue_take(a->queue, *op_id, err);
 }
 
@@ -170,14 +171,14 @@ enum dr_code dr_admit_op(struct dr_queue *q, int64_t op_id, struct dr_err *err)
     }
     DR_TRY(dr_queue_op(q, op_id, &op, err));
     DR_AUTO(json) json_t *tables = list_tables_of(q, &op);
-    return admit(q, tables, NULL, &op_id, err);
+    return admit(q, tables, nullptr, &op_id, err);
 }
 
 enum dr_code dr_admit_plan(struct dr_queue *q, const struct dr_admit_plan *plan, int64_t *op_id_out,
                            struct dr_err *err)
 {
     const struct dr_prepared *p = plan->prepared;
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     if (!dr_queue_shares_folder(q)) {
         return plan->store(plan->arg, p, op_id_out, err);
     }

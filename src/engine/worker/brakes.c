@@ -89,7 +89,7 @@ static bool is_outranked(struct worker *w, const struct dr_lease *l)
                                          .may_start = dr_control_may_start,
                                          .may_start_arg = w->pool->control};
     struct dr_queue *q = w->pool->config->queue;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     bool must_yield = false;
     enum dr_code rc;
     if (is_turn_over) {

@@ -15,7 +15,7 @@ static void tell_wait(void *arg, const char *reason)
 {
     const struct worker_bucket *b = arg;
     struct dr_health health = {.brake = DR_BRAKE_ARCHIVE};
-    if (reason == NULL) {
+    if (reason == nullptr) {
         dr_control_lane_clear(b->control, b->lease);
         return;
     }
@@ -32,7 +32,7 @@ void dr_worker_watch_bucket(struct worker_bucket *b)
 
 enum dr_code dr_worker_leave_bucket(struct worker_bucket *b, enum dr_code rc, struct dr_err *err)
 {
-    dr_remote_watch(NULL);
+    dr_remote_watch(nullptr);
     if (rc != DR_UNREACHABLE || !b->watcher.was_unreachable) {
         return rc;
     }

@@ -68,7 +68,7 @@ static enum dr_code read_guards(struct pool *p, int64_t op_id, struct op_control
 
 static enum dr_code load_guards(struct pool *p, int64_t op_id, uint32_t term, struct dr_err *err)
 {
-    struct op_control o = {0};
+    struct op_control o = {};
     const enum dr_code rc = read_guards(p, op_id, &o, err);
     if (rc != DR_OK) {
         dr_control_forget(p->control, op_id);
@@ -91,8 +91,8 @@ static enum dr_code get_ready(struct pool *p, int64_t op_id, uint32_t term, stru
 static void admit(struct pool *p, int64_t op_id, uint32_t term)
 {
     struct dr_log *log = p->config->log;
-    struct dr_err why = {0};
-    struct dr_err err = {0};
+    struct dr_err why = {};
+    struct dr_err err = {};
     if (is_held(p, op_id)) {
         return; /* by a worker from before the lease was lost */
     }
@@ -112,7 +112,7 @@ static void admit(struct pool *p, int64_t op_id, uint32_t term)
 
 static bool claim(struct pool *p, enum dr_claim what)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     int64_t op_id = 0;
     const uint32_t term = atomic_load(&p->control->term);
     if (dr_member_may_work(p, term)) {
@@ -183,7 +183,7 @@ bool dr_claims_have_rivals(struct pool *p)
 
 static void release(struct pool *p, int64_t op_id)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct op_control o;
     if (!dr_control_get(p->control, op_id, &o) || is_held(p, op_id)) {
         return;
@@ -191,7 +191,7 @@ static void release(struct pool *p, int64_t op_id)
     dr_control_set_claim(p->control, op_id, 0, 0); /* no step starts from here on */
     enum dr_code rc = o.claim.term == atomic_load(&p->control->term)
                           ? dr_queue_release(p->config->queue, op_id,
-                                             o.claim.is_declined ? o.inability : NULL, &err)
+                                             o.claim.is_declined ? o.inability : nullptr, &err)
                           : DR_OK;
     if (rc == DR_BUSY) {
         dr_control_set_claim(p->control, op_id, o.claim.term, 0);
@@ -248,8 +248,8 @@ void dr_claims_take_cleanup_tasks(struct pool *p)
 static void claim_turn(struct pool *p, uint32_t term)
 {
     static const struct dr_pool_choice any;
-    const struct dr_pool_choice *choice = p->control->choice != NULL ? p->control->choice : &any;
-    struct dr_err err = {0};
+    const struct dr_pool_choice *choice = p->control->choice != nullptr ? p->control->choice : &any;
+    struct dr_err err = {};
     int64_t op_id = 0;
     dr_pool_note(p, dr_queue_claim_turn(p->config->queue, choice->has, choice->arg, &op_id, &err),
                  &err);
@@ -281,7 +281,7 @@ static void follow_reply(struct pool *p, const struct dr_heartbeat_reply *reply,
 void dr_claims_maintain(struct pool *p)
 {
     struct pool_member *m = &p->member;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const uint32_t term = atomic_load(&p->control->term);
     (void)pthread_mutex_lock(&p->mutex);
     const struct dr_heartbeat_reply reply = m->reply;

@@ -61,7 +61,7 @@ static enum dr_code find_parent(struct dr_queue *q, const struct dr_lease *l, in
     if (op->source_op != 0) { /* a restore checks its own items again */
         return DR_OK;
     }
-    if (kind == NULL || kind->runner == NULL || !kind->runner->starts_children) {
+    if (kind == nullptr || kind->runner == nullptr || !kind->runner->starts_children) {
         *out = op->parent_id;
         return DR_OK;
     }
@@ -76,7 +76,7 @@ enum dr_code dr_continuity_begin(struct worker *w, struct dr_store *store, struc
     struct dr_queue *q = w->pool->config->queue;
     struct dr_store_identity identity;
     struct continuity *now = &w->continuity;
-    if (l->is_undo || store == NULL || dr_uid_is_private(l->op_uid)) {
+    if (l->is_undo || store == nullptr || dr_uid_is_private(l->op_uid)) {
         return DR_OK;
     }
     DR_TRY(find_parent(q, l, &now->parent_id, err));
@@ -114,7 +114,7 @@ void dr_continuity_end(struct worker *w, enum dr_code outcome)
     const bool is_unbroken = outcome == DR_OK || outcome == DR_BRAKED || outcome == DR_BUSY;
     if (parent_id != 0) {
         remember(w->pool, parent_id,
-                 is_unbroken && w->continuity.is_checked ? w->continuity : (struct continuity){0});
+                 is_unbroken && w->continuity.is_checked ? w->continuity : (struct continuity){});
     }
-    w->continuity = (struct continuity){0};
+    w->continuity = (struct continuity){};
 }

@@ -25,12 +25,12 @@ void dr_control_create(struct dr_queue *q, struct dr_log *log, int64_t only_op,
     c->only_op = only_op;
     c->is_shared = dr_queue_is_shared(q);
     atomic_init(&c->term, 1);
-    (void)pthread_mutex_init(&c->mutex, NULL);
+    (void)pthread_mutex_init(&c->mutex, nullptr);
 }
 
 void dr_control_destroy(struct dr_control *c)
 {
-    if (c != NULL) {
+    if (c != nullptr) {
         (void)pthread_mutex_destroy(&c->mutex);
         dr_free(c);
     }
@@ -43,7 +43,7 @@ static struct op_control *find_op(struct dr_control *c, int64_t op_id)
             return &c->op[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct lane_control *find_lane(struct dr_control *c, const char *store_url, const char *node)
@@ -53,7 +53,7 @@ static struct lane_control *find_lane(struct dr_control *c, const char *store_ur
             return &c->lane[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* --- loading -------------------------------------------------------------------------------------
@@ -61,9 +61,9 @@ static struct lane_control *find_lane(struct dr_control *c, const char *store_ur
 
 static enum dr_code parse_tuning(const char *text, struct dr_tuning *out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     dr_tuning_default(out);
-    if (text == NULL || text[0] == '\0') {
+    if (text == nullptr || text[0] == '\0') {
         return DR_OK;
     }
     DR_TRY(dr_json_parse("tuning", text, strlen(text), &j, err));
@@ -73,10 +73,10 @@ static enum dr_code parse_tuning(const char *text, struct dr_tuning *out, struct
 /* The job's guards: by how much it may exceed its plan. */
 static enum dr_code parse_guards(const char *text, struct op_control *o, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *j = NULL;
-    struct dr_request *request = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
+    struct dr_request *request = nullptr;
     o->drift = 0.5;
-    if (text == NULL || text[0] == '\0') {
+    if (text == nullptr || text[0] == '\0') {
         return DR_OK;
     }
     DR_TRY(dr_json_parse("job", text, strlen(text), &j, err));
@@ -97,16 +97,17 @@ static uint64_t drift_limit_of(const struct op_control *o)
 /* Read texts only when they are new: tuning by its version, guards once. */
 static enum dr_code load_texts(struct dr_control *c, struct op_control *o, struct dr_err *err)
 {
-    DR_AUTO(free) char *request = NULL;
-    DR_AUTO(free) char *tuning = NULL;
-    DR_TRY(dr_queue_texts(c->queue, o->op_id, o->is_loaded ? NULL : &request, NULL, &tuning, err));
+    DR_AUTO(free) char *request = nullptr;
+    DR_AUTO(free) char *tuning = nullptr;
+    DR_TRY(dr_queue_texts(c->queue, o->op_id, o->is_loaded ? nullptr : &request, nullptr, &tuning,
+                          err));
     DR_TRY(parse_tuning(tuning, &o->stored_tuning, err));
     bool is_whole = false; /* if not, the steps will say that the key is missing */
     DR_TRY(dr_encryption_complete(c->queue, o->op_id, &request, &is_whole, err));
     if (!o->is_loaded) {
-        DR_TRY(parse_guards(is_whole ? request : NULL, o, err));
+        DR_TRY(parse_guards(is_whole ? request : nullptr, o, err));
     }
-    if (tuning != NULL && tuning[0] != '\0') {
+    if (tuning != nullptr && tuning[0] != '\0') {
         o->max_items = o->stored_tuning.max_items; /* an explicit 0 removes the limit */
     }
     return DR_OK;
@@ -132,14 +133,14 @@ static void store_op(struct dr_control *c, const struct op_control *fresh, const
                      bool may_add)
 {
     struct op_control *o = find_op(c, fresh->op_id);
-    if (o == NULL && may_add && c->op_count < CONTROL_OPS_MAX) {
+    if (o == nullptr && may_add && c->op_count < CONTROL_OPS_MAX) {
         o = &c->op[c->op_count++];
         *o = *fresh;
         o->done = op->items_done;
         o->desired_state = op->desired_state;
         o->drift_limit = drift_limit_of(o);
     }
-    if (o == NULL) {
+    if (o == nullptr) {
         return; /* too many at once: workers load it again when they need it */
     }
     /* Whoever resumes it has seen the drift. */
@@ -231,7 +232,7 @@ void dr_control_set_claim(struct dr_control *c, int64_t op_id, uint32_t term, ui
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL) {
+    if (o != nullptr) {
         o->claim.term = term;
         o->drift_limit = drift_limit > 0 ? drift_limit : o->drift_limit;
     }
@@ -242,7 +243,7 @@ void dr_control_decline(struct dr_control *c, int64_t op_id, const char *inabili
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL) {
+    if (o != nullptr) {
         o->claim.is_declined = true;
         dr_copy_text(o->inability, sizeof o->inability, inability);
     }
@@ -253,7 +254,7 @@ void dr_control_note_batch(struct dr_control *c, int64_t op_id)
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL) {
+    if (o != nullptr) {
         o->has_worked = true;
         o->refused_since = 0;
         o->active_at = dr_mono_now();
@@ -265,7 +266,7 @@ void dr_control_note_active(struct dr_control *c, int64_t op_id, bool is_active)
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL) {
+    if (o != nullptr) {
         o->active_at = is_active ? dr_mono_now() : 0;
     }
     (void)pthread_mutex_unlock(&c->mutex);
@@ -280,10 +281,10 @@ bool dr_worker_awaits_login(const struct worker *w, const struct dr_lease *l, en
     }
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, l->op_id);
-    if (o != NULL && o->refused_since == 0) {
+    if (o != nullptr && o->refused_since == 0) {
         o->refused_since = dr_mono_now();
     }
-    const bool awaits = o != NULL && (o->has_worked || is_unattended) &&
+    const bool awaits = o != nullptr && (o->has_worked || is_unattended) &&
                         dr_mono_now() - o->refused_since < DR_PASSWORD_PATIENCE_MS;
     (void)pthread_mutex_unlock(&c->mutex);
     return awaits;
@@ -293,12 +294,12 @@ void dr_control_forget(struct dr_control *c, int64_t op_id)
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL) {
+    if (o != nullptr) {
         *o = c->op[--c->op_count];
     }
     for (unsigned i = 0; i < CONTROL_UNSEEN_MAX; i++) {
         if (c->unseen[i].op_id == op_id) {
-            c->unseen[i] = (struct unseen_erase){0};
+            c->unseen[i] = (struct unseen_erase){};
         }
     }
     (void)pthread_mutex_unlock(&c->mutex);
@@ -319,11 +320,11 @@ bool dr_control_get(struct dr_control *c, int64_t op_id, struct op_control *out)
 {
     (void)pthread_mutex_lock(&c->mutex);
     const struct op_control *o = find_op(c, op_id);
-    if (o != NULL) {
+    if (o != nullptr) {
         *out = *o;
     }
     (void)pthread_mutex_unlock(&c->mutex);
-    return o != NULL;
+    return o != nullptr;
 }
 
 /* --- why it waits --------------------------------------------------------------------------------
@@ -336,7 +337,7 @@ static bool is_quiet(const struct op_control *o, char *why, size_t why_bytes)
     if (!dr_tuning_is_quiet(&o->tuning, dr_wall_now(), &over)) {
         return false;
     }
-    if (why != NULL) {
+    if (why != nullptr) {
         (void)snprintf(why, why_bytes, "quiet hours until %s",
                        dr_wall_text(over, text, sizeof text));
     }
@@ -387,7 +388,7 @@ void dr_control_defer(struct dr_control *c, int64_t op_id, uint64_t ms, enum dr_
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL) {
+    if (o != nullptr) {
         o->deferred_cause = cause;
         /* A moment longer, so that it does not flicker while the command is asked again. */
         o->deferred_until = dr_mono_now() + (dr_mono_ms)ms + CONTROL_REFRESH_MS;
@@ -400,7 +401,7 @@ void dr_control_yield(struct dr_control *c, int64_t op_id, double allowed_ms)
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL && o->yield_until - dr_mono_now() < YIELD_SHOWN_MS * 2 / 3) {
+    if (o != nullptr && o->yield_until - dr_mono_now() < YIELD_SHOWN_MS * 2 / 3) {
         o->yield_until = dr_mono_now() + YIELD_SHOWN_MS; /* seldom: new advice is a write */
         o->advised_ms = allowed_ms < 5 ? 10 : 2 * allowed_ms;
     }
@@ -421,7 +422,7 @@ static void load_new(struct dr_control *c)
     enum dr_code rc = dr_queue_ops(c->queue, 0, op, LOOK_BACK_OPS, &count, &err);
     for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
         (void)pthread_mutex_lock(&c->mutex);
-        bool is_known = find_op(c, op[i].id) != NULL;
+        bool is_known = find_op(c, op[i].id) != nullptr;
         (void)pthread_mutex_unlock(&c->mutex);
         if (!is_known && !dr_op_status_is_final(op[i].status) && op[i].status != DR_O_PLANNED &&
             dr_queue_may_work_on(c->queue, op[i].id)) {
@@ -443,13 +444,13 @@ static void note_stall(struct op_claim *claim, const struct dr_waiting *waiting)
 static void refresh_op(struct dr_control *c, int64_t op_id)
 {
     struct dr_err err;
-    struct dr_waiting waiting = {0};
+    struct dr_waiting waiting = {};
     bool must_tell = !c->is_shared; /* a write to shared state takes every daemon's lock */
     enum dr_code rc =
         dr_queue_may_work_on(c->queue, op_id) ? dr_control_load(c, op_id, &err) : DR_NOT_FOUND;
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL && rc == DR_OK) {
+    if (o != nullptr && rc == DR_OK) {
         find_waiting(c, o, &waiting);
         note_stall(&o->claim, &waiting);
         const bool is_waiting = waiting.cause != DR_CAUSE_NONE;
@@ -461,7 +462,8 @@ static void refresh_op(struct dr_control *c, int64_t op_id)
         }
         o->claim.is_waiting = is_waiting && o->guard_cause == DR_CAUSE_NONE;
     }
-    if (o != NULL && (rc == DR_NOT_FOUND || (!c->is_shared && o->has_ended && o->reserved == 0))) {
+    if (o != nullptr &&
+        (rc == DR_NOT_FOUND || (!c->is_shared && o->has_ended && o->reserved == 0))) {
         *o = c->op[--c->op_count];
     }
     (void)pthread_mutex_unlock(&c->mutex);
@@ -485,7 +487,7 @@ void dr_control_refresh(struct dr_control *c)
 bool dr_control_may_start(void *arg, int64_t op_id, const char *store_url, const char *node)
 {
     struct dr_control *c = arg;
-    if (c->choice != NULL && !c->choice->has(c->choice->arg, op_id)) {
+    if (c->choice != nullptr && !c->choice->has(c->choice->arg, op_id)) {
         return false;
     }
     (void)pthread_mutex_lock(&c->mutex);
@@ -493,11 +495,11 @@ bool dr_control_may_start(void *arg, int64_t op_id, const char *store_url, const
     const struct lane_control *l = find_lane(c, store_url, node);
     const bool is_admitted =
         !c->is_shared ||
-        (o != NULL && o->claim.term == atomic_load(&c->term) && !o->claim.is_declined);
+        (o != nullptr && o->claim.term == atomic_load(&c->term) && !o->claim.is_declined);
     bool may = is_admitted && c->global_reason[0] == '\0' &&
-               (l == NULL || l->until <= dr_mono_now()) &&
-               (o == NULL || (o->guard_cause == DR_CAUSE_NONE && !is_quiet(o, NULL, 0) &&
-                              !(is_throttled_by_query(o) && o->deferred_until > dr_mono_now())));
+               (l == nullptr || l->until <= dr_mono_now()) &&
+               (o == nullptr || (o->guard_cause == DR_CAUSE_NONE && !is_quiet(o, nullptr, 0) &&
+                                 !(is_throttled_by_query(o) && o->deferred_until > dr_mono_now())));
     (void)pthread_mutex_unlock(&c->mutex);
     return may;
 }
@@ -546,7 +548,7 @@ void dr_control_spent(struct dr_control *c, int64_t op_id)
     enum dr_cause cause = DR_CAUSE_NONE;
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL && o->guard_cause == DR_CAUSE_NONE) {
+    if (o != nullptr && o->guard_cause == DR_CAUSE_NONE) {
         find_guard(o, true);
         cause = o->guard_cause;
         dr_copy_text(why, sizeof why, o->guard_reason);
@@ -565,14 +567,14 @@ uint64_t dr_control_reserve(struct dr_control *c, int64_t op_id, uint64_t want, 
     why[0] = '\0';
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL && o->guard_cause == DR_CAUSE_NONE) {
+    if (o != nullptr && o->guard_cause == DR_CAUSE_NONE) {
         find_guard(o, false);
         new_cause = o->guard_cause;
     }
-    if (o != NULL && o->guard_cause != DR_CAUSE_NONE) {
+    if (o != nullptr && o->guard_cause != DR_CAUSE_NONE) {
         dr_copy_text(why, why_bytes, o->guard_reason);
         granted = 0;
-    } else if (o != NULL) {
+    } else if (o != nullptr) {
         uint64_t used = o->earlier + o->done + o->reserved + o->unseen;
         uint64_t left = o->max_items == 0 ? want : used < o->max_items ? o->max_items - used : 0;
         granted = want < left ? want : left;
@@ -589,7 +591,7 @@ void dr_control_settle(struct dr_control *c, int64_t op_id, uint64_t reserved, u
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL) {
+    if (o != nullptr) {
         o->reserved -= reserved < o->reserved ? reserved : o->reserved;
         o->done += erased;
     }
@@ -600,7 +602,7 @@ void dr_control_unseen(struct dr_control *c, const struct dr_lease *l, uint64_t 
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, l->op_id);
-    for (unsigned i = 0; o != NULL && i < CONTROL_UNSEEN_MAX; i++) {
+    for (unsigned i = 0; o != nullptr && i < CONTROL_UNSEEN_MAX; i++) {
         if (c->unseen[i].step_id == 0) {
             c->unseen[i] = (struct unseen_erase){l->op_id, l->step_id, items};
             o->unseen += items;
@@ -617,10 +619,10 @@ void dr_control_seen(struct dr_control *c, const struct dr_lease *l)
     for (unsigned i = 0; i < CONTROL_UNSEEN_MAX; i++) {
         struct unseen_erase *u = &c->unseen[i];
         if (u->step_id == l->step_id) {
-            if (o != NULL) {
+            if (o != nullptr) {
                 o->unseen -= u->items < o->unseen ? u->items : o->unseen;
             }
-            *u = (struct unseen_erase){0};
+            *u = (struct unseen_erase){};
         }
     }
     (void)pthread_mutex_unlock(&c->mutex);
@@ -633,7 +635,7 @@ int64_t dr_control_rate_wait_us(struct dr_control *c, int64_t op_id, int64_t now
 {
     (void)pthread_mutex_lock(&c->mutex);
     const struct op_control *o = find_op(c, op_id);
-    bool is_limited = o != NULL && o->tuning.rate_items_s > 0;
+    bool is_limited = o != nullptr && o->tuning.rate_items_s > 0;
     int64_t wait = is_limited && o->next_at_us > now_us ? o->next_at_us - now_us : 0;
     (void)pthread_mutex_unlock(&c->mutex);
     return wait;
@@ -643,7 +645,7 @@ void dr_control_rate_charge(struct dr_control *c, int64_t op_id, uint64_t items,
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL && o->tuning.rate_items_s > 0) {
+    if (o != nullptr && o->tuning.rate_items_s > 0) {
         int64_t from = o->next_at_us > now_us ? o->next_at_us : now_us;
         o->next_at_us = from + (int64_t)((double)items * 1e6 / (double)o->tuning.rate_items_s);
     }
@@ -657,15 +659,15 @@ static struct lane_control *make_lane(struct dr_control *c, const struct dr_leas
 {
     struct lane_control *lane = find_lane(c, l->store_url, l->node);
     dr_mono_ms now = dr_mono_now();
-    for (unsigned i = 0; lane == NULL && i < c->lane_count; i++) {
-        lane = c->lane[i].until + LANE_FORGET_MS < now ? &c->lane[i] : NULL;
+    for (unsigned i = 0; lane == nullptr && i < c->lane_count; i++) {
+        lane = c->lane[i].until + LANE_FORGET_MS < now ? &c->lane[i] : nullptr;
     }
-    if (lane == NULL && c->lane_count < CONTROL_LANES_MAX) {
+    if (lane == nullptr && c->lane_count < CONTROL_LANES_MAX) {
         lane = &c->lane[c->lane_count++];
     }
-    if (lane != NULL &&
+    if (lane != nullptr &&
         (strcmp(lane->node, l->node) != 0 || strcmp(lane->store_url, l->store_url) != 0)) {
-        *lane = (struct lane_control){0};
+        *lane = (struct lane_control){};
         dr_copy_text(lane->node, sizeof lane->node, l->node);
         dr_copy_text(lane->store_url, sizeof lane->store_url, l->store_url);
     }
@@ -677,7 +679,7 @@ static void throttle_lane(struct dr_control *c, const struct dr_lease *l, uint64
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct lane_control *lane = make_lane(c, l);
-    if (lane != NULL) {
+    if (lane != nullptr) {
         lane->until = dr_mono_now() + (dr_mono_ms)ms;
         lane->failures += waiting->cause == DR_CAUSE_RETRY;
         lane->op_id = l->op_id;
@@ -707,7 +709,7 @@ uint32_t dr_control_lane_failures(struct dr_control *c, const struct dr_lease *l
 {
     (void)pthread_mutex_lock(&c->mutex);
     const struct lane_control *lane = find_lane(c, l->store_url, l->node);
-    uint32_t failures = lane == NULL ? 0 : lane->failures;
+    uint32_t failures = lane == nullptr ? 0 : lane->failures;
     (void)pthread_mutex_unlock(&c->mutex);
     return failures;
 }
@@ -716,7 +718,7 @@ void dr_control_lane_clear(struct dr_control *c, const struct dr_lease *l)
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct lane_control *lane = find_lane(c, l->store_url, l->node);
-    if (lane != NULL) {
+    if (lane != nullptr) {
         lane->failures = 0;
         lane->until = 0;
     }

@@ -124,7 +124,7 @@ static struct ending handle_failure(struct worker *w, struct dr_lease *l, enum d
 
 static void store_finish(struct worker *w, struct dr_lease *l, struct dr_finish *f)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     /* A completion is posted: dying before it is durable only means finding the range empty again.
      * What a person or the next try must know is durable. */
     const bool is_durable = f->outcome != DR_OUT_DONE;

@@ -13,19 +13,20 @@ enum { FEW_TRIPS = 10, PROBE_AFTER_MS = 100, SETTLE_MS = 30, PAUSE_MS = 220 };
 
 void dr_governor_note_health(struct worker *w, struct worker_store *s, const struct dr_health *h)
 {
-    if (s->ping_url != NULL && (h->ping_url == NULL || strcmp(s->ping_url, h->ping_url) != 0)) {
+    if (s->ping_url != nullptr &&
+        (h->ping_url == nullptr || strcmp(s->ping_url, h->ping_url) != 0)) {
         dr_governor_stop(w); /* the work has moved to another server */
         w->pace.is_yielding = false;
     }
     dr_text_wipe(s->ping_url);
-    s->ping_url = h->ping_url != NULL ? dr_strdup(h->ping_url) : NULL;
+    s->ping_url = h->ping_url != nullptr ? dr_strdup(h->ping_url) : nullptr;
     s->has_clients = h->has_clients;
 }
 
 void dr_governor_stop(struct worker *w)
 {
     dr_probe_stop(w->probe);
-    w->probe = NULL;
+    w->probe = nullptr;
 }
 
 struct dr_budget dr_governor_begin(struct worker *w, const struct worker_store *s,
@@ -35,10 +36,10 @@ struct dr_budget dr_governor_begin(struct worker *w, const struct worker_store *
     dr_pace_yield(
         &w->pace, &o->tuning,
         dr_tuning_yields(&o->tuning, s->has_clients && !l->is_undo && l->kind == DR_STEP_ERASE));
-    w->pace.yield.is_blind |= s->ping_url == NULL;
+    w->pace.yield.is_blind |= s->ping_url == nullptr;
     if (!w->pace.is_yielding || l->kind == DR_STEP_COMMAND) {
         dr_governor_stop(w);
-    } else if (w->probe == NULL && s->ping_url != NULL && w->turn_until != 0 &&
+    } else if (w->probe == nullptr && s->ping_url != nullptr && w->turn_until != 0 &&
                (y->windows > 0 || y->window_ms > PROBE_AFTER_MS)) { /* a small job does without */
         w->probe = dr_probe_start(s->ping_url);
     }
@@ -56,20 +57,20 @@ static void note_overhead(struct worker *w, const struct dr_lease *l, const stru
     if (kind == DR_OVERHEAD_SMALL || kind == w->pace.noted || report->read == 0) {
         return;
     }
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     enum dr_note_code code = DR_NOTE_FIXED_COST;
     dr_str_add(&text, "Smaller batches were not quicker, so drover has kept them large. ");
     if (kind == DR_OVERHEAD_NETWORK) {
         code = DR_NOTE_ROUND_TRIPS;
         dr_str_add(&text, "Round trips take the time; run drover closer to the server.");
-    } else if (report->unindexed != NULL) {
+    } else if (report->unindexed != nullptr) {
         code = DR_NOTE_MISSING_INDEX;
         dr_str_addf(&text, "The likely cause is a missing index on %s.", report->unindexed);
     } else {
         dr_str_add(&text, "Each has a fixed cost; look for a missing index, a slow trigger, or "
                           "slow commits.");
     }
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     if (dr_queue_note(w->pool->config->queue, l->op_id, code, text.data, &ignored) == DR_OK) {
         w->pace.noted = kind;
     }
@@ -89,7 +90,7 @@ struct dr_yield_step dr_governor_end(struct worker *w, const struct dr_lease *l,
                                           .ms = ms - (double)w->bucket.watcher.waited_us / 1000,
                                           .network_ms = network_ms,
                                           .commit_us = trips->commit_us};
-    struct dr_yield_step step = {0};
+    struct dr_yield_step step = {};
     w->pace.network_ms = batch.network_ms;
     if (!w->pace.is_yielding) {
         dr_pace_note(&w->pace, t, batch.items, batch.ms, batch.was_full);
@@ -113,7 +114,7 @@ void dr_governor_rest(struct worker *w, struct dr_yield_step step, bool (*is_ove
 {
     const uint64_t ms = (uint64_t)lround(fmax(step.rest_ms, step.must_pause ? SETTLE_MS : 0));
     if (ms > 0 && !dr_wait_ms(ms, is_over, arg) && step.must_pause) {
-        dr_probe_collect(w->probe, &(struct dr_pings){0});
+        dr_probe_collect(w->probe, &(struct dr_pings){});
         (void)dr_wait_ms(PAUSE_MS, is_over, arg);
         dr_probe_collect(w->probe, &w->pace.yield.paused);
     }

@@ -11,7 +11,7 @@ enum { BEAT_MS_EACH = 100, BEAT_MS_MIN = 200, BEAT_MS_MAX = 1000, REJOIN_MS = 50
 /* Unlike dr_mono_now, this goes on while the machine is suspended, as the lease does. */
 static int64_t boot_ms(void)
 {
-    struct timespec now = {0};
+    struct timespec now = {};
     (void)clock_gettime(CLOCK_BOOTTIME, &now);
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
@@ -44,8 +44,8 @@ static void publish(struct pool *p, const struct dr_heartbeat_reply *reply)
 static uint64_t beat(struct pool *p, bool *is_joined)
 {
     const struct dr_pool_config *c = p->config;
-    struct dr_heartbeat_reply reply = {0};
-    struct dr_err err = {0};
+    struct dr_heartbeat_reply reply = {};
+    struct dr_err err = {};
     enum dr_code rc = *is_joined ? DR_OK : dr_queue_join(c->queue, c->until_op, p->threads, &err);
     const int64_t begin = boot_ms(); /* before the database reads its clock */
     *is_joined = rc == DR_OK;
@@ -57,7 +57,7 @@ static uint64_t beat(struct pool *p, bool *is_joined)
         atomic_store(&p->member.until, 0);
         (void)atomic_fetch_add(&p->control->term, 1);
         *is_joined = false;
-        publish(p, &(struct dr_heartbeat_reply){0});
+        publish(p, &(struct dr_heartbeat_reply){});
         dr_log_err(c->log, DR_LOG_WARN, "this daemon has lost its lease and joins again", &err);
         return BEAT_MS_MIN;
     }
@@ -79,7 +79,7 @@ static void *member_main(void *arg)
     bool is_joined = false;
     while (dr_bell_wait(&p->member.heartbeat, beat(p, &is_joined))) {
     }
-    return NULL;
+    return nullptr;
 }
 
 static void fini_member(struct pool_member *m)
@@ -92,9 +92,9 @@ enum dr_code dr_member_start(struct pool *p, struct dr_err *err)
 {
     struct pool_member *m = &p->member;
     dr_queue_leave(p->config->queue); /* an earlier pool of this process */
-    (void)pthread_mutex_init(&m->claiming, NULL);
+    (void)pthread_mutex_init(&m->claiming, nullptr);
     dr_bell_init(&m->heartbeat);
-    if (pthread_create(&m->thread, NULL, member_main, p) != 0) {
+    if (pthread_create(&m->thread, nullptr, member_main, p) != 0) {
         fini_member(m);
         return dr_fail(err, DR_NOMEM, "the heartbeat thread cannot be started");
     }
@@ -104,6 +104,6 @@ enum dr_code dr_member_start(struct pool *p, struct dr_err *err)
 void dr_member_stop(struct pool *p)
 {
     dr_bell_close(&p->member.heartbeat);
-    (void)pthread_join(p->member.thread, NULL);
+    (void)pthread_join(p->member.thread, nullptr);
     fini_member(&p->member);
 }

@@ -44,7 +44,7 @@ bool dr_pool_is_over(void *arg)
 {
     struct pool *p = arg;
     return atomic_load(&p->is_stopping) ||
-           (p->config->ask_stop != NULL && atomic_load(p->config->ask_stop));
+           (p->config->ask_stop != nullptr && atomic_load(p->config->ask_stop));
 }
 
 static void end_with(struct pool *p, const struct dr_err *err)
@@ -141,7 +141,8 @@ static bool run_cleanups(struct pool *p)
         dr_log(p->config->log, did == DR_OK ? DR_LOG_INFO : DR_LOG_WARN, "cleanup",
                "op=%lld step=%lld node=%s result=%s", (long long)c[i].op_id,
                (long long)c[i].step_id, c[i].node, did == DR_OK ? "done" : err.msg);
-        rc = dr_queue_cleanup_done(p->config->queue, c[i].id, did == DR_OK ? NULL : err.msg, &err);
+        rc = dr_queue_cleanup_done(p->config->queue, c[i].id, did == DR_OK ? nullptr : err.msg,
+                                   &err);
         done += rc == DR_OK && did == DR_OK;
     }
     return done > 0 && count == CLEANUPS_MAX;
@@ -151,7 +152,7 @@ static bool run_cleanups(struct pool *p)
  * that whoever started it hears of the full disk. */
 static void wait_for_room(struct pool *p, const char *reason)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const dr_mono_ms now = dr_mono_now();
     if (p->disk_full_since == 0) {
         p->disk_full_since = now;
@@ -172,7 +173,7 @@ static void look_at_disk(struct pool *p)
     char need[32];
     const char *dir = dr_queue_data_dir(p->config->queue);
     const uint64_t reserve_bytes = dr_queue_fill_reserve(p->config->queue);
-    if (dr_disk_free(dir, &bytes, NULL) == DR_OK &&
+    if (dr_disk_free(dir, &bytes, nullptr) == DR_OK &&
         bytes + reserve_bytes < DR_REGISTRY_FREE_BYTES_MIN) {
         (void)snprintf(
             reason, sizeof reason,
@@ -202,7 +203,7 @@ static void beat(struct pool *p, bool is_ending)
 
 static void sweep_and_refresh(struct pool *p)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     uint64_t moved = 0;
     dr_pool_note(p, dr_queue_sweep(p->config->queue, &moved, &err), &err);
     dr_control_refresh(p->control);
@@ -252,12 +253,12 @@ static void *keeper_main(void *arg)
         }
         dr_log_tick(p->config->log);
     } while (dr_bell_wait(&p->workers_gone, CONTROL_REFRESH_MS));
-    return NULL;
+    return nullptr;
 }
 
 static bool record_manifests(struct pool *p)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     enum dr_code rc = dr_registry_record(p->config->queue, &err);
     if (rc != DR_OK) {
         dr_log_err(p->config->log, DR_LOG_WARN, "an archive's manifest could not be written", &err);
@@ -296,7 +297,7 @@ static void finish_shared(struct pool *p)
 static bool is_wanted(void *arg, int64_t op_id)
 {
     const struct dr_pool_config *c = ((const struct pool *)arg)->config;
-    return op_id == c->until_op || (c->choice != NULL && c->choice->has(c->choice->arg, op_id));
+    return op_id == c->until_op || (c->choice != nullptr && c->choice->has(c->choice->arg, op_id));
 }
 
 /* Beside other commands, a pool owns an ended operation only while it finishes up after it. A queue
@@ -305,7 +306,7 @@ static void take_cleanup_tasks(struct pool *p)
 {
     if (dr_queue_shares_folder(p->config->queue)) {
         const enum dr_code ignored =
-            dr_queue_take_cleanup_tasks(p->config->queue, &(struct dr_err){0});
+            dr_queue_take_cleanup_tasks(p->config->queue, &(struct dr_err){});
         (void)ignored;
     }
 }
@@ -314,7 +315,7 @@ static void give_up_cleanup_tasks(struct pool *p)
 {
     if (dr_queue_shares_folder(p->config->queue)) {
         const enum dr_code ignored =
-            dr_queue_give_up(p->config->queue, is_wanted, p, &(struct dr_err){0});
+            dr_queue_give_up(p->config->queue, is_wanted, p, &(struct dr_err){});
         (void)ignored;
     }
 }
@@ -323,7 +324,7 @@ static void give_up_cleanup_tasks(struct pool *p)
  * failure does no harm. */
 static bool summarize(struct pool *p, int64_t max)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_catch_up slice = {.max = max};
     if (dr_history_catch_up(p->config->queue, &slice, &err) != DR_OK) {
         dr_log_err(p->config->log, DR_LOG_INFO, "the history could not be indexed", &err);
@@ -339,7 +340,7 @@ static bool summarize(struct pool *p, int64_t max)
 static void *cleaner_main(void *arg)
 {
     struct pool *p = arg;
-    struct dr_clock_watch watch = {0};
+    struct dr_clock_watch watch = {};
     dr_mono_ms expiry_at = 0;
     bool has_backlog = p->config->is_forever; /* of summaries */
     bool can_record = true; /* after a failure, the next try comes with the next expiry */
@@ -370,7 +371,7 @@ static void *cleaner_main(void *arg)
             give_up_cleanup_tasks(p);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* --- starting and ending -------------------------------------------------------------------------
@@ -380,7 +381,7 @@ static void *cleaner_main(void *arg)
 static enum dr_code is_end_reached(struct pool *p, bool *out, struct dr_err *err)
 {
     const struct dr_pool_config *c = p->config;
-    const bool is_up_to_choice = c->choice != NULL && c->until_op == 0;
+    const bool is_up_to_choice = c->choice != nullptr && c->until_op == 0;
     *out = is_up_to_choice && c->choice->is_over(c->choice->arg);
     if (c->is_forever || is_up_to_choice) {
         return DR_OK;
@@ -413,7 +414,7 @@ static enum dr_code take_if_chosen(void *arg, const struct dr_op *op, struct dr_
     if (dr_op_status_is_resting(op->status) || !is_wanted(arg, op->id) ||
         dr_admit_needs_folder(op) ||
         (c->until_op != 0 && dr_queue_now(c->queue) - op->wanted_since < OWN_COMMAND_FIRST_MS) ||
-        dr_queue_is_neighbours(c->queue, op->id, NULL)) {
+        dr_queue_is_neighbours(c->queue, op->id, nullptr)) {
         return DR_OK;
     }
     const enum dr_code rc = dr_admit_op(c->queue, op->id, err);
@@ -422,10 +423,10 @@ static enum dr_code take_if_chosen(void *arg, const struct dr_op *op, struct dr_
 
 static void wait_for_end(struct pool *p)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     while (!dr_pool_is_over(p)) {
         bool is_end = false;
-        if (p->config->choice != NULL && dr_queue_shares_folder(p->config->queue)) {
+        if (p->config->choice != nullptr && dr_queue_shares_folder(p->config->queue)) {
             dr_pool_note(p, dr_each_unsettled_op(p->config->queue, take_if_chosen, p, &err), &err);
         }
         enum dr_code rc = is_end_reached(p, &is_end, &err);
@@ -435,7 +436,7 @@ static void wait_for_end(struct pool *p)
         if (rc == DR_OK && is_end) {
             return;
         }
-        if (p->config->tick != NULL) {
+        if (p->config->tick != nullptr) {
             p->config->tick(p->config->tick_arg);
         }
         dr_sqldb_spare_close(false);
@@ -450,7 +451,7 @@ static enum dr_code start_worker(struct pool *p, uint32_t i, struct dr_err *err)
     (void)gethostname(host, sizeof host - 1);
     (void)snprintf(w->name, sizeof w->name, "%.48s:%ld:%u", host, (long)getpid(), i + 1);
     DR_TRY(dr_batch_create(&w->batch, err));
-    w->is_started = pthread_create(&w->thread, NULL, dr_worker_main, w) == 0;
+    w->is_started = pthread_create(&w->thread, nullptr, dr_worker_main, w) == 0;
     return w->is_started ? DR_OK : dr_fail(err, DR_NOMEM, "a worker thread cannot be started");
 }
 
@@ -470,7 +471,7 @@ static void stop_all(struct pool *p)
     for (uint32_t i = 0; i < p->threads; i++) {
         struct worker *w = &p->worker[i];
         if (w->is_started) {
-            (void)pthread_join(w->thread, NULL);
+            (void)pthread_join(w->thread, nullptr);
         }
         dr_worker_fini(w);
     }
@@ -480,10 +481,10 @@ static enum dr_code run_threads(struct pool *p, struct dr_err *err)
 {
     pthread_t keeper;
     pthread_t cleaner;
-    if (pthread_create(&keeper, NULL, keeper_main, p) != 0) {
+    if (pthread_create(&keeper, nullptr, keeper_main, p) != 0) {
         return dr_fail(err, DR_NOMEM, "the keeper thread cannot be started");
     }
-    const bool has_cleaner = pthread_create(&cleaner, NULL, cleaner_main, p) == 0;
+    const bool has_cleaner = pthread_create(&cleaner, nullptr, cleaner_main, p) == 0;
     enum dr_code rc = has_cleaner ? run_workers(p, err)
                                   : dr_fail(err, DR_NOMEM, "the clean-up thread cannot be started");
     stop_all(p);
@@ -491,9 +492,9 @@ static enum dr_code run_threads(struct pool *p, struct dr_err *err)
     dr_bell_close(&p->workers_gone);
     dr_bell_close(&p->cleanup_tasks);
     if (has_cleaner) {
-        (void)pthread_join(cleaner, NULL);
+        (void)pthread_join(cleaner, nullptr);
     }
-    (void)pthread_join(keeper, NULL);
+    (void)pthread_join(keeper, nullptr);
     beat(p, true);
     if (rc == DR_OK && p->fatal.code != DR_OK) {
         rc = p->fatal.code;
@@ -504,7 +505,7 @@ static enum dr_code run_threads(struct pool *p, struct dr_err *err)
 
 static enum dr_code flush(struct pool *p, enum dr_code rc, struct dr_err *err)
 {
-    struct dr_err late = {0};
+    struct dr_err late = {};
     enum dr_code flushed = dr_queue_flush(p->config->queue, &late);
     if (flushed != DR_OK) {
         /* A posted write that failed temporarily was repeated by the step's next holder, so only
@@ -539,7 +540,7 @@ static enum dr_code run_among_daemons(struct pool *p, struct dr_err *err)
     DR_TRY(dr_member_start(p, err));
     enum dr_code rc = run_threads(p, err);
     if (dr_member_may_work(p, atomic_load(&p->control->term))) {
-        (void)flush(p, DR_OK, &(struct dr_err){0});
+        (void)flush(p, DR_OK, &(struct dr_err){});
         dr_pool_supersede(p);
         dr_control_refresh(p->control);
         dr_claims_release(p, op, dr_control_list(p->control, op), false);
@@ -563,13 +564,13 @@ static void init_pool(struct pool *p, const struct dr_pool_config *c)
     for (uint32_t i = 0; i < p->threads; i++) { /* the keeper looks at all from its first moment */
         p->worker[i].pool = p;
         p->worker[i].guards.trips = &p->worker[i].trips;
-        (void)pthread_mutex_init(&p->worker[i].mutex, NULL);
+        (void)pthread_mutex_init(&p->worker[i].mutex, nullptr);
     }
     p->lease_ms = c->lease_ms > 0 ? c->lease_ms : LEASE_MS_DEFAULT;
     p->retry.tries_max = c->tries_max > 0 ? c->tries_max : TRIES_MAX_DEFAULT;
     p->retry.first_ms = c->retry_first_ms > 0 ? c->retry_first_ms : RETRY_FIRST_MS;
     p->retry.max_ms = c->retry_max_ms > 0 ? c->retry_max_ms : RETRY_MAX_MS;
-    (void)pthread_mutex_init(&p->mutex, NULL);
+    (void)pthread_mutex_init(&p->mutex, nullptr);
     dr_bell_init(&p->more_work);
     dr_bell_init(&p->no_work);
     dr_bell_init(&p->workers_gone);
@@ -594,10 +595,10 @@ enum dr_code dr_pool_run(const struct dr_pool_config *c, struct dr_err *err)
 {
     struct pool *p = dr_calloc(1, sizeof *p);
     init_pool(p, c);
-    dr_control_create(c->queue, c->log, c->choice != NULL ? 0 : c->until_op, &p->control);
+    dr_control_create(c->queue, c->log, c->choice != nullptr ? 0 : c->until_op, &p->control);
     p->control->choice = c->choice;
     enum dr_code rc = p->control->is_shared ? run_among_daemons(p, err) : run_alone(p, err);
-    if (rc == DR_OK && c->ask_stop != NULL && atomic_load(c->ask_stop)) {
+    if (rc == DR_OK && c->ask_stop != nullptr && atomic_load(c->ask_stop)) {
         rc = dr_fail(err, DR_STOPPED, "stopped on request");
     }
     destroy_pool(p);

@@ -37,7 +37,7 @@ static enum dr_code ping(struct dr_probe *p, struct dr_store *store, bool is_pol
 {
     const int64_t begin_us = dr_mono_us();
     uint64_t waiters = 0;
-    DR_TRY(dr_store_ping(store, is_poll ? &waiters : NULL, err));
+    DR_TRY(dr_store_ping(store, is_poll ? &waiters : nullptr, err));
     (void)pthread_mutex_lock(&p->mutex);
     p->pings.polls += is_poll;
     p->pings.waiters += (double)waiters;
@@ -52,8 +52,8 @@ static void *run_probe(void *arg)
 {
     struct dr_probe *p = arg;
     do {
-        struct dr_store *store = NULL;
-        struct dr_err err = {0};
+        struct dr_store *store = nullptr;
+        struct dr_err err = {};
         enum dr_code rc = dr_store_open(p->url, &store, &err);
         for (unsigned n = 0;
              rc == DR_OK && dr_bell_wait(&p->stop, 1 + dr_random() % (2 * DR_PING_EVERY_MS - 1));
@@ -64,7 +64,7 @@ static void *run_probe(void *arg)
     } while (dr_bell_wait(&p->stop, RETRY_MS));
     dr_bell_close(&p->stopped);
     release(p);
-    return NULL;
+    return nullptr;
 }
 
 struct dr_probe *dr_probe_start(const char *url)
@@ -73,19 +73,19 @@ struct dr_probe *dr_probe_start(const char *url)
     p->url = dr_strdup(url);
     dr_bell_init(&p->stop);
     dr_bell_init(&p->stopped);
-    (void)pthread_mutex_init(&p->mutex, NULL);
+    (void)pthread_mutex_init(&p->mutex, nullptr);
     atomic_init(&p->owners, 2);
-    if (pthread_create(&p->thread, NULL, run_probe, p) != 0) {
+    if (pthread_create(&p->thread, nullptr, run_probe, p) != 0) {
         p->owners = 1;
         release(p);
-        return NULL;
+        return nullptr;
     }
     return p;
 }
 
 void dr_probe_collect(struct dr_probe *p, struct dr_pings *into)
 {
-    if (p == NULL) {
+    if (p == nullptr) {
         return;
     }
     (void)pthread_mutex_lock(&p->mutex);
@@ -101,10 +101,10 @@ void dr_probe_collect(struct dr_probe *p, struct dr_pings *into)
 /* A pooler may keep the probe waiting for the step's own connection. The thread then ends alone. */
 void dr_probe_stop(struct dr_probe *p)
 {
-    if (p != NULL) {
+    if (p != nullptr) {
         dr_bell_close(&p->stop);
         (void)(dr_bell_wait(&p->stopped, JOIN_MS) ? pthread_detach(p->thread)
-                                                  : pthread_join(p->thread, NULL));
+                                                  : pthread_join(p->thread, nullptr));
         release(p);
     }
 }

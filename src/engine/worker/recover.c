@@ -35,14 +35,14 @@ static enum dr_code keep_halted(void *pool, const struct dr_op *op, struct dr_er
 {
     struct pool *p = pool;
     struct dr_queue *q = p->config->queue;
-    struct dr_manifest manifest = {0};
+    struct dr_manifest manifest = {};
     if (op->desired_state != DR_DESIRED_RUN || op->ended_at != 0 || op->archive_until == 0) {
         return DR_OK;
     }
     const struct dr_archive_location location = dr_registry_location(q, op);
     enum dr_code rc = dr_manifest_load(&location, &manifest, err);
     const char *status = dr_json_get_text(manifest.facts, "status");
-    const bool was_halted = rc == DR_OK && status != NULL &&
+    const bool was_halted = rc == DR_OK && status != nullptr &&
                             strcmp(status, dr_op_status_name(DR_O_DONE)) != 0 &&
                             dr_json_get_integer(manifest.facts, "ended_ms") > op->wanted_since;
     dr_manifest_fini(&manifest);
@@ -64,7 +64,7 @@ static enum dr_code adopt(struct pool *p, struct dr_err *err)
 {
     const struct dr_pool_config *c = p->config;
     uint64_t count = 0;
-    if (c->context == NULL || c->context->archive_url == NULL) {
+    if (c->context == nullptr || c->context->archive_url == nullptr) {
         return DR_OK; /* it stays due, for a leader that knows the bucket */
     }
     DR_TRY(dr_registry_check_generation(c->queue, c->context->archive_url, err));
@@ -75,7 +75,7 @@ static enum dr_code adopt(struct pool *p, struct dr_err *err)
 void dr_member_recover(struct pool *p)
 {
     struct pool_member *m = &p->member;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     enum dr_code rc = DR_OK;
     const uint32_t term = atomic_load(&p->control->term);
     (void)pthread_mutex_lock(&p->mutex);

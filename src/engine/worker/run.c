@@ -49,10 +49,10 @@ static enum dr_code read_request(void *arg, const char **text_out, struct dr_err
     const struct leased_step *step = arg;
     struct worker *w = step->worker;
     const int64_t op_id = step->lease->op_id;
-    *text_out = NULL;
-    if (w->request == NULL || w->request_op != op_id) {
+    *text_out = nullptr;
+    if (w->request == nullptr || w->request_op != op_id) {
         dr_free(w->request);
-        w->request = NULL;
+        w->request = nullptr;
         DR_TRY(dr_encryption_request(w->pool->config->queue, op_id, &w->request, err));
         w->request_op = op_id;
     }
@@ -103,7 +103,7 @@ static enum dr_code run_batches(struct worker *w, struct worker_store *s, struct
     }
 
     /* A failure is left to the next step's check. This step may be the cause, as VACUUM is. */
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     const enum dr_code continuity = dr_continuity_confirm(w, s->session.store, l, &ignored);
     if (continuity != DR_OK) {
         w->continuity.is_checked = false;
@@ -114,7 +114,7 @@ static enum dr_code run_batches(struct worker *w, struct worker_store *s, struct
 /* Writes the items that the scan could not judge to the audit. A failure is only logged. */
 static void report_unclear_items(const struct worker *w, const struct dr_lease *l)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const enum dr_code rc = dr_scan_report(&w->scan, l, w->pool->config, &err);
     if (rc != DR_OK) {
         dr_log_err(w->pool->config->log, DR_LOG_WARN, "the audit could not be written", &err);
@@ -125,7 +125,7 @@ static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr
                              struct dr_undo *undo, struct dr_err *err)
 {
     struct dr_queue *q = w->pool->config->queue;
-    struct op_control op = {0};
+    struct op_control op = {};
     DR_TRY(dr_worker_check_brakes(w, s, l, &op, err));
     DR_TRY(dr_continuity_begin(w, s->session.store, l, err));
     DR_TRY(dr_history_begin(q, s->session.store, l, err));
@@ -146,7 +146,7 @@ static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr
                               .wait = dr_worker_wait_in_batch,
                               .may_erase = may_erase,
                               .arg = &step};
-    struct dr_step_run *run = NULL;
+    struct dr_step_run *run = nullptr;
     enum dr_code rc = run_batches(w, s, l, &env, &run, err);
     dr_step_end(run);
     dr_governor_stop(w);
@@ -184,9 +184,9 @@ static enum dr_code load_address_plan(struct worker *w, struct worker_store *s,
 static enum dr_code run_in_store(struct worker *w, struct dr_lease *l, struct dr_undo *undo,
                                  struct dr_err *err)
 {
-    struct worker_store *s = NULL;
+    struct worker_store *s = nullptr;
     enum dr_code rc = dr_worker_open_store(w, l, &s, err);
-    if (s == NULL) {
+    if (s == nullptr) {
         if (rc == DR_DENIED || rc == DR_UNSUPPORTED || rc == DR_INPUT) {
             return leave_to_other_daemons(w, l, err);
         }
@@ -196,7 +196,7 @@ static enum dr_code run_in_store(struct worker *w, struct dr_lease *l, struct dr
     const struct dr_sqldb_gate gate = {l->store_url, dr_address_confirm_sql, &s->plan};
     w->guards.gate = &gate;
     rc = run_step(w, s, l, undo, err);
-    w->guards.gate = NULL;
+    w->guards.gate = nullptr;
     /* After a failover, the next try connects again, and waits if that server is read-only. */
     if (rc == DR_READONLY && l->tries < READ_ONLY_RETRIES && !dr_url_is_file(l->store_url)) {
         rc = DR_UNREACHABLE;
@@ -227,8 +227,8 @@ static enum dr_code run_fenced(struct worker *w, struct dr_lease *l, struct dr_u
     const struct dr_sqldb_fence fence = {
         .check = dr_worker_check_lease, .arg = w, .idle_s = DR_DAEMON_IDLE_S};
     /* An operation without one store stays with its data folder, so nobody takes it over. */
-    const bool has_store = dr_runner_find(l->store_url, NULL) == NULL;
-    w->guards.fence = w->pool->control->is_shared && has_store ? &fence : NULL;
+    const bool has_store = dr_runner_find(l->store_url, nullptr) == nullptr;
+    w->guards.fence = w->pool->control->is_shared && has_store ? &fence : nullptr;
     dr_sqldb_expect_guards(has_store);
     dr_sqldb_spare_use(dr_uid_is_private(l->op_uid) && l->tries <= 1);
 
@@ -239,7 +239,7 @@ static enum dr_code run_fenced(struct worker *w, struct dr_lease *l, struct dr_u
 
     dr_sqldb_spare_use(false);
     dr_sqldb_expect_guards(false);
-    w->guards.fence = NULL;
+    w->guards.fence = nullptr;
     return rc;
 }
 
@@ -250,10 +250,10 @@ static enum dr_code note_warnings(struct dr_queue *q, int64_t op_id, const json_
 {
     for (size_t i = 0; i < json_array_size(differences); i++) {
         const json_t *text = json_object_get(json_array_get(differences, i), "warning");
-        if (text == NULL) {
+        if (text == nullptr) {
             continue;
         }
-        struct dr_err why = {0};
+        struct dr_err why = {};
         const enum dr_code noted =
             dr_queue_note(q, op_id, DR_NOTE_PLAIN, json_string_value(text), &why);
         if (noted != DR_OK && rc == DR_OK) {
@@ -267,14 +267,14 @@ static enum dr_code note_warnings(struct dr_queue *q, int64_t op_id, const json_
 static enum dr_code run_with_undo(struct worker *w, struct dr_lease *l, struct dr_err *err)
 {
     struct dr_queue *q = w->pool->config->queue;
-    struct dr_undo_facts facts = {0};
+    struct dr_undo_facts facts = {};
     if (l->is_undo) {
         DR_TRY(dr_queue_undo_facts(q, l->op_id, &facts, err));
         w->request_op = 0; /* a rollback may have given the job a new URL */
     }
     struct dr_undo undo;
     dr_undo_init(&undo, dr_queue_data_dir(q), l);
-    undo.shared = dr_queue_is_shared(q) ? q : NULL;
+    undo.shared = dr_queue_is_shared(q) ? q : nullptr;
     undo.restore.fit = facts.fit;
     if (l->is_undo) {
         undo.restore.differences = json_array();
@@ -286,10 +286,10 @@ static enum dr_code run_with_undo(struct worker *w, struct dr_lease *l, struct d
     rc = note_warnings(q, l->op_id, undo.restore.differences, rc, err);
 
     json_decref(undo.restore.differences);
-    w->later = NULL;
+    w->later = nullptr;
     if (l->is_undo) {
         w->later = undo.later;
-        undo.later = NULL;
+        undo.later = nullptr;
     }
     dr_undo_fini(&undo);
     json_decref(facts.fit);

@@ -81,7 +81,7 @@ void dr_scan_note(struct dr_scan_notes *n, const struct dr_scan_batch *last,
     if (n->share > 0 && b->scanned >= n->share && last->report->pass == n->pass) {
         add_sample(n, last, checkpoint->done);
     } else { /* a new lease, or the walk began again */
-        n->sample = (struct dr_scan_sample){0};
+        n->sample = (struct dr_scan_sample){};
     }
     n->pass = last->report->pass;
     n->share = b->scanned;
@@ -95,7 +95,7 @@ enum dr_code dr_scan_keep_notes(const struct dr_scan_notes *n, const struct dr_s
 {
     char text[DR_REASON_BYTES];
     const struct dr_step_report *report = last->report;
-    if (report->note != NULL) {
+    if (report->note != nullptr) {
         DR_TRY(dr_queue_note(q, op_id, report->note_code, report->note, err));
     }
     if (last->batch->unclear == 0 || n->unclear > 0 || last->is_check) {
@@ -137,7 +137,7 @@ enum dr_code dr_worker_note_findings(struct worker *w, struct dr_lease *l,
     if (report->late > 0) {
         DR_TRY(dr_queue_note_late(q, l->op_id, l->step_id, report->late, err));
     }
-    if (l->is_undo && l->kind == DR_STEP_ERASE && report->note != NULL) {
+    if (l->is_undo && l->kind == DR_STEP_ERASE && report->note != nullptr) {
         DR_TRY(dr_queue_note(q, l->op_id, report->note_code, report->note, err));
     }
     if (l->key.is_set && w->batch->unclear > 0) {

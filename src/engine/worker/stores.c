@@ -15,7 +15,7 @@ void dr_worker_close_store(struct worker_store *s)
     dr_session_close(&s->session);
     dr_free(s->url);
     dr_text_wipe(s->ping_url);
-    *s = (struct worker_store){0};
+    *s = (struct worker_store){};
 }
 
 enum dr_code dr_worker_open_store(struct worker *w, const struct dr_lease *l,
@@ -39,9 +39,9 @@ enum dr_code dr_worker_open_store(struct worker *w, const struct dr_lease *l,
                                .is_for_erasure = dr_uid_is_private(l->op_uid)};
     dr_layout_create(&s->layout);
     const struct dr_pool_config *config = w->pool->config;
-    w->context = config->context != NULL ? *config->context : (struct dr_context){0};
+    w->context = config->context != nullptr ? *config->context : (struct dr_context){};
     w->context.guards = &w->guards;
-    dr_sqldb_spare_pass(runner == NULL && l->tries <= 1);
+    dr_sqldb_spare_pass(runner == nullptr && l->tries <= 1);
     enum dr_code rc = dr_address_open(config->queue, &w->context, l, &s->session, err);
     dr_sqldb_spare_pass(false);
     if (rc != DR_OK) {
@@ -87,7 +87,7 @@ void dr_worker_forget_store(struct worker *w, const char *url)
 void dr_worker_close_runner_stores(struct worker *w)
 {
     for (unsigned i = w->store_count; i-- > 0;) {
-        if (w->store[i].session.runner != NULL && w->store[i].session.store != NULL &&
+        if (w->store[i].session.runner != nullptr && w->store[i].session.store != nullptr &&
             !w->store[i].is_for_erasure) {
             remove_store(w, i);
         }

@@ -57,7 +57,7 @@ void dr_worker_note_outcome(struct worker *w, const struct dr_lease *l, enum dr_
 void dr_pool_supersede(struct pool *p)
 {
     struct dr_queue *q = p->config->queue;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const dr_mono_ms done_at = atomic_load(&p->step_done_at);
     if (done_at == 0 || done_at < p->superseded_at - LATE_END_MS) {
         return;

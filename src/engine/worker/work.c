@@ -37,7 +37,7 @@ static void begin_lease(struct worker *w, const struct dr_lease *l)
     track_lease(w, l);
     dr_governor_exchange(w, l->op_id, false);
     w->turn_until = 0;
-    w->scan = (struct dr_scan_notes){0};
+    w->scan = (struct dr_scan_notes){};
     dr_batch_reset(w->batch); /* a runner may never fill it */
     w->rank_until = w->leased_at + WORKER_RANK_EVERY_MS;
     dr_fault_point("worker.leased");
@@ -65,7 +65,7 @@ static enum dr_code reclassify_failure(struct worker *w, const struct dr_lease *
 /* Runs the step, stores its outcome in the queue, and frees the lease. */
 static void work_on_lease(struct worker *w, struct dr_lease *l)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     begin_lease(w, l);
     enum dr_code rc = dr_worker_run_lease(w, l, &err);
     rc = reclassify_failure(w, l, rc, &err);
@@ -84,7 +84,7 @@ static enum dr_code lease_step(struct worker *w, const struct dr_lease_rules *ru
                                struct dr_lease *lease, uint32_t *count_out)
 {
     struct pool *p = w->pool;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const uint32_t term = atomic_load(&p->control->term);
     if (term != w->term) { /* after lost commits, a number can mean another operation */
         w->request_op = 0;
@@ -137,7 +137,7 @@ void *dr_worker_main(void *arg)
     bool was_busy = false;
     uint64_t idle_rounds = 0;
     while (!dr_pool_is_over(w->pool)) {
-        struct dr_lease lease = {0};
+        struct dr_lease lease = {};
         uint32_t count = 0;
         enum dr_code rc = lease_step(w, &rules, was_busy, &lease, &count);
         if (count > 0) {
@@ -154,7 +154,7 @@ void *dr_worker_main(void *arg)
         const bool is_pool_idle = !was_busy && atomic_load(&w->pool->busy) == 0;
         idle_rounds = is_pool_idle ? idle_rounds + 1 : 0;
     }
-    return NULL;
+    return nullptr;
 }
 
 void dr_worker_fini(struct worker *w)

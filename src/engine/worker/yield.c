@@ -130,7 +130,7 @@ static void end_window(struct dr_yield *y, const struct dr_tuning *t)
         y->burst_ms *= fmax(exp(fmax(gain, 1 / (double)(y->windows + 2)) * headroom), 0.5);
         y->burst_ms = clamp(y->burst_ms, burst_min_ms, reached_ms);
     }
-    y->working = (struct dr_pings){0};
+    y->working = (struct dr_pings){};
     y->paused.polls *= 0.95;
     y->paused.waiters *= 0.95;
     y->commits.count = 0;

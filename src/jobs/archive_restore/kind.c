@@ -12,10 +12,10 @@ static const struct dr_option options[] = {
     DR_OPTIONS_RESTORE,
     {"url", "URL", "another database, or a new address or password for the same one", DR_OPT_TEXT,
      .key = "store", .is_url = true},
-    {"same-database", NULL, "it is the operation's database, although nothing shows that",
+    {"same-database", nullptr, "it is the operation's database, although nothing shows that",
      DR_OPT_FLAG, .key = "same_database", .traits = DR_KEY_PLAIN},
     DR_OPTIONS_FIT,
-    {"dry-run", NULL, "show what would come back and what would not; write nothing",
+    {"dry-run", nullptr, "show what would come back and what would not; write nothing",
      .type = DR_OPT_FLAG},
     DR_OPTION_SAMPLE,
     DR_OPTION_VERBOSE,
@@ -25,14 +25,14 @@ static const struct dr_option options[] = {
     DR_OPTIONS_REPORT,
     DR_OPTIONS_IDEMPOTENCY,
     DR_OPTIONS_SPEED,
-    {0},
+    {},
 };
 
 /* The keys that no option names. */
 static const struct dr_option keys[] = {
     {.key = "operation", .shown = 1, .traits = DR_KEY_SELECTS},
     {.key = "options", .traits = DR_KEY_HASHED},
-    {0},
+    {},
 };
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)

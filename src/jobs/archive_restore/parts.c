@@ -50,7 +50,7 @@ static enum dr_code select_rows(const struct dr_request *r, struct dr_rows *rows
     const struct restore_job *job = r->details;
     struct dr_rows_query query = {
         .filter = json_object_get(r->json, "filter"), .key = job->key, .key_count = job->key_count};
-    DR_TRY(job->table != NULL ? dr_rows_choose_table(rows, job->table, &query, err) : DR_OK);
+    DR_TRY(job->table != nullptr ? dr_rows_choose_table(rows, job->table, &query, err) : DR_OK);
     return dr_rows_select(rows, &query, err);
 }
 
@@ -61,7 +61,7 @@ static enum dr_code add_row(const struct dr_request *r, const struct dr_archived
     const struct dr_sql_shape *shape = &row->table->shape;
     const bool has_keys = ((const struct restore_job *)r->details)->key_count > 0;
     json_t *job = json_array_get(jobs, json_array_size(jobs) - 1);
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     if (dr_json_get_integer(job, "operation") != row->part->location.op_id) {
         job = add_job(r, row->part->location.op_id, jobs);
         DR_TRY(dr_json_set(job, "table",
@@ -82,17 +82,17 @@ static enum dr_code check_keys_found(const struct dr_request *r, const struct dr
                                      const struct dr_set *found, struct dr_err *err)
 {
     const struct restore_job *job = r->details;
-    const char *missing = job->key_count > 0 ? dr_rows_missing_key(rows) : NULL;
-    DR_AUTO(set) struct dr_set given = {0};
+    const char *missing = job->key_count > 0 ? dr_rows_missing_key(rows) : nullptr;
+    DR_AUTO(set) struct dr_set given = {};
     for (size_t i = 0; i < job->key_count; i++) {
         (void)dr_set_add_text(&given, job->key[i]);
     }
-    if (missing == NULL && found->count >= given.count) {
+    if (missing == nullptr && found->count >= given.count) {
         return DR_OK;
     }
     return dr_fail(err, DR_NOT_FOUND, "%s%.200s is not in the archive of operation %" PRId64,
-                   missing != NULL ? "the key " : "", missing != NULL ? missing : "one of the keys",
-                   r->source_op);
+                   missing != nullptr ? "the key " : "",
+                   missing != nullptr ? missing : "one of the keys", r->source_op);
 }
 
 static void warn_of_unasked(const struct dr_request *r, const struct dr_rows *rows,
@@ -102,7 +102,7 @@ static void warn_of_unasked(const struct dr_request *r, const struct dr_rows *ro
     const struct dr_rows_gaps gaps = dr_rows_gaps(rows);
     for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *t = dr_rows_table_at(rows, i);
-        const bool is_named_alone = job->table != NULL && strcmp(job->table, chosen->shown) == 0;
+        const bool is_named_alone = job->table != nullptr && strcmp(job->table, chosen->shown) == 0;
         if (dr_rows_are_namesakes(t, chosen) && !dr_rows_is_selected(t) && !is_named_alone) {
             dr_warn(r->warnings, DR_WARN_INCOMPLETE_RESTORE,
                     "the changes in %s stay, because it lacks a column of the filter; choose the "
@@ -121,7 +121,7 @@ static enum dr_code check_same_table(const struct restore_job *job,
                                      const struct dr_archived_table *first,
                                      const struct dr_archived_table *next, struct dr_err *err)
 {
-    if (next == first || (job->into == NULL && dr_rows_are_namesakes(first, next))) {
+    if (next == first || (job->into == nullptr && dr_rows_are_namesakes(first, next))) {
         return DR_OK;
     }
     return dr_fail(err, DR_INPUT, "both %s and %s have such rows; choose one with ‹table›",
@@ -131,17 +131,17 @@ static enum dr_code check_same_table(const struct restore_job *job,
 static enum dr_code add_chosen_parts(const struct dr_request *r, struct dr_rows *rows, json_t *jobs,
                                      struct dr_err *err)
 {
-    const struct dr_archived_row *row = NULL;
-    DR_AUTO(set) struct dr_set found = {0};
+    const struct dr_archived_row *row = nullptr;
+    DR_AUTO(set) struct dr_set found = {};
     DR_TRY(select_rows(r, rows, err));
     DR_TRY(dr_rows_next(rows, &row, err));
-    const struct dr_archived_table *first = row != NULL ? row->table : NULL;
-    while (row != NULL) {
+    const struct dr_archived_table *first = row != nullptr ? row->table : nullptr;
+    while (row != nullptr) {
         DR_TRY(check_same_table(r->details, first, row->table, err));
         DR_TRY(add_row(r, row, jobs, &found, err));
         DR_TRY(dr_rows_next(rows, &row, err));
     }
-    if (first != NULL) {
+    if (first != nullptr) {
         warn_of_unasked(r, rows, first);
     }
     return check_keys_found(r, rows, &found, err);
@@ -152,8 +152,8 @@ enum dr_code restore_split(const struct dr_request *r, const struct dr_op *sourc
 {
     const struct restore_job *job = r->details;
     struct dr_queue *q = job->context->queue;
-    struct dr_rows *rows = NULL;
-    if (job->table == NULL && job->into == NULL && !restore_has_condition(r)) {
+    struct dr_rows *rows = nullptr;
+    if (job->table == nullptr && job->into == nullptr && !restore_has_condition(r)) {
         DR_TRY(dr_each_child(q, source->id, add_whole_part, &(struct listing){r, jobs}, err));
     } else {
         DR_TRY(dr_archive_view_open_parts(q, source, &rows, err));
@@ -176,11 +176,11 @@ enum dr_code restore_survey_parts(const struct dr_request *r, struct dr_survey *
     struct dr_op source;
     DR_TRY(dr_queue_op(job->context->queue, r->source_op, &source, err));
     const char *table = dr_json_get_text(json_array_get(job->parts, 0), "table");
-    const char *target = table != NULL ? table : source.target;
+    const char *target = table != nullptr ? table : source.target;
     struct dr_survey *survey = *out = dr_calloc(1, sizeof *survey);
     survey->arena = dr_arena_create(BLOCK_BYTES);
-    survey->database = dr_arena_strdup(survey->arena, job->into != NULL ? job->into : target);
-    job->spares_policy = job->into != NULL;
+    survey->database = dr_arena_strdup(survey->arena, job->into != nullptr ? job->into : target);
+    job->spares_policy = job->into != nullptr;
     return DR_OK;
 }
 
@@ -210,7 +210,7 @@ static void add_tables(struct planning *g, const json_t *tables)
             at++;
         }
         json_t *known = json_array_get(g->tables, at);
-        if (known == NULL) {
+        if (known == nullptr) {
             dr_json_push(&g->tables, json_deep_copy(table));
             continue;
         }
@@ -224,12 +224,12 @@ static void take_findings(struct planning *g, const char *title, const struct dr
 {
     struct dr_plan *p = g->plan;
     for (const struct dr_warning *w = dr_warnings_first(dr_plan_warnings(child, p->arena));
-         w != NULL; w = w->next) {
+         w != nullptr; w = w->next) {
         if (!w->is_hint) {
             dr_warn_from(p->warnings, w->code, &w->cited, "%s", w->text);
         }
     }
-    if (child->about != NULL && child->about[0] != '\0' && p->step_count < LISTED_MAX) {
+    if (child->about != nullptr && child->about[0] != '\0' && p->step_count < LISTED_MAX) {
         dr_str_addf(&g->findings, "%s:\n%s", title, child->about);
     }
     p->is_incomplete |= child->is_incomplete;
@@ -282,7 +282,7 @@ enum dr_code restore_plan_parts(struct dr_plan *p, struct dr_err *err)
     for (size_t i = count; i-- > 0;) {
         DR_TRY(add_part(&g, json_array_get(job->parts, i), err));
     }
-    if (job->into != NULL) {
+    if (job->into != nullptr) {
         dr_plan_add_scope(p, "into", "%s", job->into);
     }
     if (g.untried > 0) {
@@ -324,7 +324,7 @@ enum dr_code restore_sample_parts(const struct dr_request *r, struct dr_sample *
                                   struct dr_err *err)
 {
     struct dr_queue *q = ((const struct restore_job *)r->details)->context->queue;
-    struct dr_rows *rows = NULL;
+    struct dr_rows *rows = nullptr;
     struct dr_op source;
     DR_TRY(dr_queue_op(q, r->source_op, &source, err));
     DR_TRY(dr_archive_view_open(q, &source, &rows, err));

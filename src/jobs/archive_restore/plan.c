@@ -17,7 +17,7 @@ enum { NAMED_MAX = 30 };
 static json_t *preview_of(const struct dr_plan *p)
 {
     const struct restore_job *job = p->request->details;
-    return json_loads(job->preview, JSON_ALLOW_NUL, NULL);
+    return json_loads(job->preview, JSON_ALLOW_NUL, nullptr);
 }
 
 static bool add_preview(const struct dr_plan *p, bool with_steps, json_t *summary)
@@ -28,7 +28,7 @@ static bool add_preview(const struct dr_plan *p, bool with_steps, json_t *summar
 /* "1 of users, 12 of orders". */
 static const char *rows_text(struct dr_plan *p, const json_t *tables)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (size_t i = 0; i < json_array_size(tables) && i < NAMED_MAX; i++) {
         const json_t *t = json_array_get(tables, i);
         dr_str_addf(&text, "%s%s of %s", i > 0 ? ", " : "",
@@ -44,7 +44,7 @@ static void add_selection(struct dr_plan *p)
     const struct restore_job *job = p->request->details;
     DR_AUTO(json) json_t *shown = dr_selection_of_job(p->request->kind, p->request->json);
     json_t *filter = json_object_get(json_object_get(shown, "selection"), "filter");
-    struct dr_str keys = {0};
+    struct dr_str keys = {};
     dr_plan_add_scope(p, "from", "the archive of operation %" PRId64 " (%s)", p->request->source_op,
                       dr_json_get_text(p->extra, "source"));
     for (size_t i = 0; i < job->key_count && i < NAMED_MAX; i++) {
@@ -54,7 +54,7 @@ static void add_selection(struct dr_plan *p)
         dr_plan_add_scope(p, "keys", "%s%s", dr_plan_take_text(p, &keys),
                           job->key_count > NAMED_MAX ? "; and more" : "");
     }
-    if (filter != NULL) {
+    if (filter != nullptr) {
         dr_plan_add_scope(p, "filter", "%s", dr_plan_json_text(p, json_incref(filter)));
     }
 }
@@ -63,8 +63,8 @@ static void add_selection(struct dr_plan *p)
 static void add_findings(struct dr_plan *p)
 {
     DR_AUTO(json) json_t *preview = preview_of(p);
-    struct dr_str about = {0};
-    p->has_failed = p->has_failed || preview == NULL;
+    struct dr_str about = {};
+    p->has_failed = p->has_failed || preview == nullptr;
     dr_rollback_print_differences(preview, false, &about);
     if (about.len > 0) {
         dr_warn(p->warnings, DR_WARN_INCOMPLETE_RESTORE,
@@ -86,7 +86,7 @@ static void add_findings(struct dr_plan *p)
 static void add_target(struct dr_plan *p, const json_t *tables)
 {
     const struct restore_job *job = p->request->details;
-    if (job->into != NULL) {
+    if (job->into != nullptr) {
         dr_plan_add_scope(p, "into", "%s", dr_json_get_text(json_array_get(tables, 0), "to"));
     } else if (dr_json_get_flag(json_object_get(p->extra, "aim"), "copy")) {
         dr_plan_add_scope(p, "into", "another database");
@@ -118,7 +118,7 @@ static void add_creations(struct dr_plan *p)
 static void add_tier(struct dr_plan *p)
 {
     const struct restore_job *job = p->request->details;
-    if (job->tier_place != NULL && !dr_json_get_flag(json_object_get(p->extra, "aim"), "copy")) {
+    if (job->tier_place != nullptr && !dr_json_get_flag(json_object_get(p->extra, "aim"), "copy")) {
         dr_plan_add_tier_step(p, job->tier_place);
         dr_plan_add_scope(p, "tier", "the restored rows leave %s", job->tier_place);
     }
@@ -126,7 +126,7 @@ static void add_tier(struct dr_plan *p)
 
 enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err)
 {
-    if (((const struct restore_job *)p->request->details)->parts != NULL) {
+    if (((const struct restore_job *)p->request->details)->parts != nullptr) {
         return restore_plan_parts(p, err);
     }
     json_t *tables = json_object_get(p->extra, "tables");
@@ -154,5 +154,5 @@ enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err)
     }
     add_tier(p);
     p->facts = json_pack("{s:O}", "tables", tables);
-    return p->facts == NULL ? dr_fail_text(err) : DR_OK;
+    return p->facts == nullptr ? dr_fail_text(err) : DR_OK;
 }

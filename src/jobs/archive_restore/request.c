@@ -23,7 +23,7 @@ static enum dr_code read_keys(const json_t *keys, struct dr_request *r, struct d
     if (job->key_count == 0) {
         return dr_fail(err, DR_INPUT, "job.keys: expected at least one key");
     }
-    if (json_dumpb(keys, NULL, 0, JSON_COMPACT) > KEYS_BYTES_MAX) {
+    if (json_dumpb(keys, nullptr, 0, JSON_COMPACT) > KEYS_BYTES_MAX) {
         return dr_fail(err, DR_INPUT,
                        "job.keys: may have %d KiB together; restore them in portions",
                        KEYS_BYTES_MAX / 1024);
@@ -34,8 +34,8 @@ static enum dr_code read_keys(const json_t *keys, struct dr_request *r, struct d
         DR_AUTO(free)
         char *text =
             json_is_string(key) ? dr_strdup(json_string_value(key)) : dr_json_text_in_order(key);
-        job->key[i] = text == NULL ? NULL : dr_arena_strdup(r->arena, text);
-        if (job->key[i] == NULL) {
+        job->key[i] = text == nullptr ? nullptr : dr_arena_strdup(r->arena, text);
+        if (job->key[i] == nullptr) {
             return dr_fail_text(err);
         }
     }
@@ -51,13 +51,13 @@ static enum dr_code check_keys(const struct dr_jr *jr, const struct dr_request *
     if (r->irreversible) {
         return dr_fail(err, DR_INPUT, "job.irreversible: does not apply to a restore");
     }
-    if (filter != NULL && json_object_get(jr->object, "keys") != NULL) {
+    if (filter != nullptr && json_object_get(jr->object, "keys") != nullptr) {
         return dr_fail(err, DR_INPUT, "job.filter: cannot be combined with keys; give one of them");
     }
-    if (filter != NULL && json_object_size(filter) == 0) {
+    if (filter != nullptr && json_object_size(filter) == 0) {
         return dr_fail(err, DR_INPUT, "job.filter: is empty; leave it out to restore everything");
     }
-    if (job->into != NULL && json_object_get(fit, "rename_table") != NULL) {
+    if (job->into != nullptr && json_object_get(fit, "rename_table") != nullptr) {
         return dr_fail(err, DR_INPUT, "job.into: cannot be combined with a renamed table");
     }
     enum dr_code rc = dr_fit_check(fit, err);
@@ -70,9 +70,9 @@ static enum dr_code check_keys(const struct dr_jr *jr, const struct dr_request *
 enum dr_code restore_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct restore_job *job = r->details;
-    const json_t *keys = NULL;
-    const json_t *value = NULL;
-    const char *table = NULL;
+    const json_t *keys = nullptr;
+    const json_t *value = nullptr;
+    const char *table = nullptr;
     (void)dr_jr_i64(jr, "operation", true, 1, INT64_MAX, &r->source_op);
     (void)dr_jr_string(jr, "table", false, &table);
     if (dr_jr_any(jr, "into", false, &value)) {
@@ -83,19 +83,19 @@ enum dr_code restore_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
     (void)dr_jr_object(jr, "options", false, &value);
     (void)dr_jr_bool(jr, "same_database", false, &job->is_same_database);
     DR_TRY(jr->rc);
-    job->has_url = r->store_url != NULL;
-    job->table = table == NULL ? NULL : dr_arena_strdup(r->arena, table);
+    job->has_url = r->store_url != nullptr;
+    job->table = table == nullptr ? nullptr : dr_arena_strdup(r->arena, table);
     r->database = dr_arena_printf(r->arena, "operation-%" PRId64, r->source_op);
-    r->collections = (struct dr_names){.count = job->into != NULL, .name = &job->into};
+    r->collections = (struct dr_names){.count = job->into != nullptr, .name = &job->into};
     DR_TRY(check_keys(jr, r, err));
-    return keys != NULL ? read_keys(keys, r, err) : DR_OK;
+    return keys != nullptr ? read_keys(keys, r, err) : DR_OK;
 }
 
 bool restore_reveals_rows(const struct dr_request *r)
 {
     const struct restore_job *job = r->details;
-    return job->has_url || job->into != NULL ||
-           json_object_get(json_object_get(r->json, "options"), "rename_table") != NULL;
+    return job->has_url || job->into != nullptr ||
+           json_object_get(json_object_get(r->json, "options"), "rename_table") != nullptr;
 }
 
 static enum dr_code check_source(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
@@ -119,10 +119,10 @@ static enum dr_code check_source(struct dr_queue *q, const struct dr_op *op, str
 static enum dr_code follow_shard(struct dr_request *r, struct dr_op *source, struct dr_err *err)
 {
     struct restore_job *job = r->details;
-    DR_AUTO(json) json_t *home = NULL;
-    enum dr_code rc = dr_undo_follow_shard(job->context->queue, source, NULL,
+    DR_AUTO(json) json_t *home = nullptr;
+    enum dr_code rc = dr_undo_follow_shard(job->context->queue, source, nullptr,
                                            json_object_get(r->json, "options"), &home, err);
-    if (home != NULL) {
+    if (home != nullptr) {
         const char *url = dr_json_get_text(home, "url");
         job->is_same_database |= strcmp(url, source->store_url) != 0;
         dr_copy_text(source->store_url, sizeof source->store_url, url);
@@ -146,7 +146,7 @@ static enum dr_code find_parts(struct dr_request *r, struct dr_op *source, struc
     r->json = json_incref(json_array_get(jobs, 0));
     r->source_op = dr_json_get_integer(r->json, "operation");
     const char *table = dr_json_get_text(r->json, "table");
-    job->table = table == NULL ? NULL : dr_arena_strdup(r->arena, table);
+    job->table = table == nullptr ? nullptr : dr_arena_strdup(r->arena, table);
     DR_TRY(job->key_count > 0 ? read_keys(json_object_get(r->json, "keys"), r, err) : DR_OK);
     return dr_queue_op(job->context->queue, r->source_op, source, err);
 }
@@ -159,10 +159,10 @@ void restore_release(void *details)
 static enum dr_code find_tier(struct dr_request *r, struct dr_queue *q, struct dr_err *err)
 {
     struct restore_job *job = r->details;
-    DR_AUTO(tier_op) struct dr_tier_op tier = {0};
+    DR_AUTO(tier_op) struct dr_tier_op tier = {};
     DR_TRY(dr_queue_tier_op(q, r->source_op, &tier, err));
     job->tier_place =
-        tier.id != 0 && !tier.is_imported ? dr_arena_strdup(r->arena, tier.place) : NULL;
+        tier.id != 0 && !tier.is_imported ? dr_arena_strdup(r->arena, tier.place) : nullptr;
     return DR_OK;
 }
 
@@ -171,7 +171,7 @@ enum dr_code restore_locate(struct dr_request *r, const struct dr_context *conte
 {
     struct restore_job *job = r->details;
     struct dr_op source;
-    if (context == NULL || context->queue == NULL) {
+    if (context == nullptr || context->queue == nullptr) {
         return dr_fail(err, DR_USAGE, "a restore can only be planned with the data folder");
     }
     job->context = context;
@@ -179,7 +179,7 @@ enum dr_code restore_locate(struct dr_request *r, const struct dr_context *conte
     DR_TRY(check_source(job->context->queue, &source, err));
     DR_TRY(find_tier(r, context->queue, err));
     DR_TRY(source.has_children ? find_parts(r, &source, err) : DR_OK);
-    if (!job->has_url && job->into == NULL && job->parts == NULL) {
+    if (!job->has_url && job->into == nullptr && job->parts == nullptr) {
         DR_TRY(follow_shard(r, &source, err));
     }
     if (job->has_url) {

@@ -51,7 +51,7 @@ struct restorer {
 static enum dr_code open_runner(const struct dr_context *context, struct dr_store *store,
                                 void **impl_out, struct dr_err *err)
 {
-    if (store == NULL || context == NULL || context->queue == NULL) {
+    if (store == nullptr || context == nullptr || context->queue == nullptr) {
         return dr_fail(err, DR_INPUT, "a restore needs a database and the data folder");
     }
     struct restorer *x = dr_calloc(1, sizeof *x);
@@ -63,8 +63,8 @@ static enum dr_code open_runner(const struct dr_context *context, struct dr_stor
 static void end_source_step(struct restorer *x)
 {
     dr_step_end(x->run);
-    x->run = NULL;
-    x->source_env.session.store = NULL; /* it is borrowed */
+    x->run = nullptr;
+    x->source_env.session.store = nullptr; /* it is borrowed */
     dr_session_close(&x->source_env.session);
     dr_lease_fini(&x->source_lease);
 }
@@ -74,8 +74,8 @@ static void end_step(void *impl)
     struct restorer *x = impl;
     end_source_step(x);
     json_decref(x->command);
-    x->command = NULL;
-    x->lease = NULL;
+    x->command = nullptr;
+    x->lease = nullptr;
 }
 
 static void forget_selection(struct restorer *x)
@@ -83,8 +83,8 @@ static void forget_selection(struct restorer *x)
     restore_selection_fini(&x->selection);
     dr_request_destroy(x->request);
     dr_free(x->source_request);
-    x->request = NULL;
-    x->source_request = NULL;
+    x->request = nullptr;
+    x->source_request = nullptr;
     x->op_id = 0;
 }
 
@@ -100,8 +100,8 @@ static void close_runner(void *impl)
 static enum dr_code load_selection(struct restorer *x, struct dr_err *err)
 {
     struct dr_queue *q = x->context->queue;
-    const char *text = NULL;
-    DR_AUTO(json) json_t *job = NULL;
+    const char *text = nullptr;
+    DR_AUTO(json) json_t *job = nullptr;
     forget_selection(x);
     DR_TRY(x->env->request(x->env->arg, &text, err));
     DR_TRY(dr_json_parse_upto("job", text, strlen(text), strlen(text), &job, err));
@@ -110,7 +110,7 @@ static enum dr_code load_selection(struct restorer *x, struct dr_err *err)
     DR_TRY(restore_select(q, x->request, &x->selection, err));
     DR_TRY(dr_encryption_request(q, x->request->source_op, &x->source_request, err));
     json_decref(x->selection.choice.counts);
-    x->selection.choice.counts = NULL;
+    x->selection.choice.counts = nullptr;
     x->op_id = x->lease->op_id;
     return DR_OK;
 }
@@ -160,8 +160,8 @@ static enum dr_code amend(struct restorer *x, bool is_done, struct dr_err *err)
         dr_wall_text(dr_wall_now(), when, sizeof when), "to", is_copy ? "a copy" : "their tables",
         "selected", dr_json_get_text(x->command, "rows"), "restored",
         is_done ? json_integer((json_int_t)x->lease->checkpoint.done) : json_null());
-    DR_TRY(entry == NULL ? dr_fail_text(err)
-                         : dr_certificate_amend(x->env->queue, source, entry, is_copy, err));
+    DR_TRY(entry == nullptr ? dr_fail_text(err)
+                            : dr_certificate_amend(x->env->queue, source, entry, is_copy, err));
     DR_TRY(amend_erasure(x, entry, is_done, err));
     DR_TRY(dr_registry_record_certificate(x->context->queue, &x->selection.source, err));
     (void)snprintf(note, sizeof note, "operation %" PRId64 " %s from this archive: %.400s",
@@ -202,7 +202,7 @@ static enum dr_code open_step(struct restorer *x, const void *cursor, size_t cur
 {
     const struct dr_lease *l = x->lease;
     struct dr_undo *undo = x->env->undo;
-    x->at = (struct position){0};
+    x->at = (struct position){};
     if (cursor_bytes == sizeof x->at) {
         memcpy(&x->at, cursor, sizeof x->at);
     }
@@ -280,7 +280,7 @@ static enum dr_code begin_source_step(struct restorer *x, int64_t step_id, struc
                                 .arg = x};
     env->archive.step_id = env->undo->step_id = step_id;
     s->runner = dr_runner_find(x->lease->store_url, x->source_lease.query);
-    if (s->runner != NULL) {
+    if (s->runner != nullptr) {
         DR_TRY(s->runner->open(x->context, s->store, &s->impl, err));
     }
     return dr_step_begin(env, &x->source_lease, &x->run, err);
@@ -292,7 +292,7 @@ static int64_t find_source_step(struct restorer *x)
     const struct restore_selection *s = &x->selection;
     for (; x->at.steps_done < s->choice.step_count; x->at.steps_done++) {
         const size_t i = s->choice.step_count - 1 - x->at.steps_done;
-        if (s->choice.aim.node != NULL || strcmp(s->step[i].node, x->lease->node) == 0) {
+        if (s->choice.aim.node != nullptr || strcmp(s->step[i].node, x->lease->node) == 0) {
             return s->choice.step[i];
         }
     }
@@ -338,8 +338,8 @@ static enum dr_code run_source_batch(struct restorer *x, int64_t step_id,
                                      const struct dr_budget *budget, struct dr_step_report *report,
                                      struct dr_err *err)
 {
-    struct dr_step_report frame = {0};
-    if (x->run == NULL) {
+    struct dr_step_report frame = {};
+    if (x->run == nullptr) {
         DR_TRY(begin_source_step(x, step_id, err));
     }
     DR_TRY(dr_step_batch(x->run, budget, &frame, err));
@@ -351,7 +351,7 @@ static enum dr_code run_source_batch(struct restorer *x, int64_t step_id,
         end_source_step(x);
         x->at.steps_done++;
         x->at.frames_done = 0;
-        x->at.counts = (struct counts){0};
+        x->at.counts = (struct counts){};
     }
     return DR_OK;
 }
@@ -381,7 +381,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     struct restorer *x = impl;
     const struct dr_checkpoint saved = lease->checkpoint;
     enum dr_code rc = DR_OK;
-    if (x->lease == NULL) {
+    if (x->lease == nullptr) {
         x->env = env;
         x->lease = lease;
         rc = begin_step(x, cursor, err);
@@ -410,7 +410,7 @@ static enum dr_code try_next_batches(struct restorer *x, struct dr_err *err)
 {
     const struct dr_budget budget = {
         .items_max = RECOUNT_ITEMS_MAX, .bytes_max = RECOUNT_BYTES_MAX, .ms_max = RECOUNT_MS_MAX};
-    struct dr_step_report ignored = {0};
+    struct dr_step_report ignored = {};
     const struct dr_checkpoint *saved = &x->lease->checkpoint;
     DR_TRY(open_step(x, saved->cursor, saved->cursor_len, err));
     int64_t step_id = find_source_step(x);

@@ -47,7 +47,7 @@ enum dr_code restore_check_archive(const struct dr_op *op, struct dr_err *err)
 static enum dr_code open_rows(struct dr_queue *q, const struct dr_op *source, struct dr_rows **out,
                               struct dr_err *err)
 {
-    DR_AUTO(inventory) struct dr_inventory v = {0};
+    DR_AUTO(inventory) struct dr_inventory v = {};
     DR_TRY(dr_inventory_take(q, source, &v, err));
     if (v.is_queue_behind) {
         return dr_fail(err, DR_CONFLICT,
@@ -69,7 +69,7 @@ enum dr_code restore_open(struct dr_queue *q, const struct dr_request *r,
     DR_TRY(restore_check_archive(&s->source, err));
     DR_TRY(dr_erasure_check_none_lost(q, err));
     DR_TRY(open_rows(q, &s->source, &s->rows, err));
-    return job->table != NULL ? dr_rows_find_table(s->rows, job->table, &s->table, err) : DR_OK;
+    return job->table != nullptr ? dr_rows_find_table(s->rows, job->table, &s->table, err) : DR_OK;
 }
 
 void restore_selection_fini(struct restore_selection *s)
@@ -77,7 +77,7 @@ void restore_selection_fini(struct restore_selection *s)
     dr_choice_fini(&s->choice);
     dr_rows_close(s->rows);
     dr_arena_destroy(s->arena);
-    *s = (struct restore_selection){0};
+    *s = (struct restore_selection){};
 }
 
 static enum dr_code start_query(const struct dr_request *r, struct restore_selection *s,
@@ -101,7 +101,7 @@ enum dr_code restore_release_people(struct dr_queue *q, int64_t op_id, const str
 bool restore_has_condition(const struct dr_request *r)
 {
     const struct restore_job *job = r->details;
-    return job->key_count > 0 || json_object_get(r->json, "filter") != NULL;
+    return job->key_count > 0 || json_object_get(r->json, "filter") != nullptr;
 }
 
 /* ---- steps ---- */
@@ -110,21 +110,21 @@ static enum dr_code add_step(struct restore_selection *s, const struct dr_lease 
                              struct dr_err *err)
 {
     const struct dr_runner *runner = dr_runner_find(l->store_url, l->query);
-    if (runner != NULL && !runner->obeys_choice) {
+    if (runner != nullptr && !runner->obeys_choice) {
         return dr_fail(err, DR_UNSUPPORTED, "operation %" PRId64 " can only be rolled back",
                        l->op_id);
     }
-    DR_AUTO(json) json_t *query = json_loads(l->query, 0, NULL);
+    DR_AUTO(json) json_t *query = json_loads(l->query, 0, nullptr);
     const char *name = dr_json_get_text(json_object_get(query, "range"), "collection");
     const struct restore_step step = {.node = dr_arena_strdup(s->arena, l->node),
                                       .collection =
-                                          dr_arena_strdup(s->arena, name == NULL ? "" : name),
+                                          dr_arena_strdup(s->arena, name == nullptr ? "" : name),
                                       .items = l->checkpoint.done};
     const size_t at = s->choice.step_count;
     DR_ARRAY_GROW_IN(s->arena, s->step, at, s->step_room);
     dr_choice_add_step(&s->choice, l->step_id);
     s->step[at] = step;
-    s->has_children = s->has_children || runner != NULL;
+    s->has_children = s->has_children || runner != nullptr;
     return DR_OK;
 }
 
@@ -136,7 +136,7 @@ static enum dr_code list_steps(struct dr_queue *q, struct restore_selection *s, 
         struct dr_lease lease;
         rc = dr_encryption_peek_undo(q, &s->source, after, &lease, err);
         after = lease.step_id;
-        if (rc == DR_OK && after != 0 && lease.rollback_query != NULL) {
+        if (rc == DR_OK && after != 0 && lease.rollback_query != nullptr) {
             rc = add_step(s, &lease, err);
         }
         dr_lease_fini(&lease);
@@ -154,7 +154,7 @@ static bool is_step_wanted(const struct restore_selection *s, const struct resto
         return step->items > 0;
     }
     const bool is_lost = step->collection[0] == '\0'; /* with all that described it */
-    return s->table == NULL || is_lost || dr_rows_table_count(s->rows) == 1 ||
+    return s->table == nullptr || is_lost || dr_rows_table_count(s->rows) == 1 ||
            restore_is_named(s->table, step->collection);
 }
 
@@ -184,12 +184,13 @@ static enum dr_code keep_wanted_steps(struct restore_selection *s, struct dr_err
 static enum dr_code join_group(struct restore_selection *s, const struct dr_archived_row *row,
                                struct dr_set *owners, bool *is_chosen_out, struct dr_err *err)
 {
-    const struct dr_document_ops *ops = dr_document_ops(NULL); /* it has read the row */
-    DR_AUTO(str) struct dr_str text = {0};
+    const struct dr_document_ops *ops = dr_document_ops(nullptr); /* it has read the row */
+    DR_AUTO(str) struct dr_str text = {};
     if (row->table == s->attached) {
         *is_chosen_out = ops->add_owner_key(row->item->value, row->item->value_len, &text) &&
                          dr_set_has(owners, text.data, text.len);
-    } else if (s->attached != NULL && ops->add_key(row->item->value, row->item->value_len, &text)) {
+    } else if (s->attached != nullptr &&
+               ops->add_key(row->item->value, row->item->value_len, &text)) {
         (void)dr_set_add(owners, text.data, text.len);
     }
     dr_str_clear(&text);
@@ -203,11 +204,11 @@ static enum dr_code choose_items(struct restore_selection *s, struct dr_set *own
                                  struct dr_err *err)
 {
     struct dr_choice *c = &s->choice;
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     size_t at = 0;
     for (;;) {
         DR_TRY(dr_rows_next(s->rows, &row, err));
-        if (row == NULL) {
+        if (row == nullptr) {
             return DR_OK;
         }
         const struct dr_archived_position *p = &row->position;
@@ -239,9 +240,9 @@ static enum dr_code check_matches(const struct dr_request *r, struct restore_sel
     const bool has_damage = gaps.damaged_frames + gaps.damaged_items > 0;
     const enum dr_code code = has_damage ? DR_CORRUPT : DR_NOT_FOUND;
     const char *where = has_damage ? "the undamaged part of the archive" : "the archive";
-    const char *missing = job->key_count > 0 ? dr_rows_missing_key(s->rows) : NULL;
+    const char *missing = job->key_count > 0 ? dr_rows_missing_key(s->rows) : nullptr;
     s->choice.reports_damage = has_damage && job->key_count == 0;
-    if (missing != NULL) {
+    if (missing != nullptr) {
         return dr_fail(err, code, "the key %.200s is not in %s of operation %" PRId64, missing,
                        where, s->source.id);
     }
@@ -260,7 +261,7 @@ static enum dr_code choose(const struct dr_request *r, struct restore_selection 
     DR_TRY(start_query(r, s, err));
     DR_TRY(choose_items(s, owners, err));
     DR_TRY(check_matches(r, s, err));
-    if (s->attached == NULL) {
+    if (s->attached == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_rows_select(s->rows, &(struct dr_rows_query){.table = s->attached}, err));
@@ -278,24 +279,24 @@ enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
     DR_TRY(list_steps(q, s, err));
     for (uint32_t i = 0; i < dr_rows_table_count(s->rows); i++) {
         const struct dr_archived_table *t = dr_rows_table_at(s->rows, i);
-        if (dr_rows_find_attached(s->rows, t) != NULL) {
-            const bool is_meant = (restore_has_condition(r) || job->into != NULL) &&
+        if (dr_rows_find_attached(s->rows, t) != nullptr) {
+            const bool is_meant = (restore_has_condition(r) || job->into != nullptr) &&
                                   dr_rows_table_count(s->rows) == 2;
             s->has_groups = true;
-            s->table = s->table == NULL && is_meant ? t : s->table;
+            s->table = s->table == nullptr && is_meant ? t : s->table;
         }
     }
     const bool is_apart =
-        job->into != NULL && dr_document_attached_name(job->into, s->arena) == NULL;
-    s->attached = is_apart ? NULL : dr_rows_find_attached(s->rows, s->table);
-    s->lacks_attached = is_apart && dr_rows_find_attached(s->rows, s->table) != NULL;
+        job->into != nullptr && dr_document_attached_name(job->into, s->arena) == nullptr;
+    s->attached = is_apart ? nullptr : dr_rows_find_attached(s->rows, s->table);
+    s->lacks_attached = is_apart && dr_rows_find_attached(s->rows, s->table) != nullptr;
     s->choice.is_partial =
-        restore_has_condition(r) || (s->has_children && s->table != NULL) || s->has_groups;
+        restore_has_condition(r) || (s->has_children && s->table != nullptr) || s->has_groups;
     if (s->choice.is_partial) {
-        DR_AUTO(set) struct dr_set owners = {0};
+        DR_AUTO(set) struct dr_set owners = {};
         DR_TRY(choose(r, s, &owners, err));
     }
-    if (s->table == NULL && dr_rows_table_count(s->rows) == 1) {
+    if (s->table == nullptr && dr_rows_table_count(s->rows) == 1) {
         s->table = dr_rows_table_at(s->rows, 0);
     }
     return keep_wanted_steps(s, err);
@@ -304,13 +305,13 @@ enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
 json_t *restore_show_change(const struct dr_request *r, struct restore_selection *s)
 {
     const struct restore_job *job = r->details;
-    const struct dr_archived_row *row = NULL;
-    struct dr_err ignored = {0};
-    if (s->table == NULL || !s->table->is_update || s->choice.aim.is_copy ||
+    const struct dr_archived_row *row = nullptr;
+    struct dr_err ignored = {};
+    if (s->table == nullptr || !s->table->is_update || s->choice.aim.is_copy ||
         dr_erasure_sift(job->context->queue, &s->source, s->rows, &ignored) != DR_OK ||
         start_query(r, s, &ignored) != DR_OK || dr_rows_next(s->rows, &row, &ignored) != DR_OK ||
-        row == NULL) {
-        return NULL;
+        row == nullptr) {
+        return nullptr;
     }
     return json_pack("[o]", dr_sql_update_show(&row->table->shape, row->value, true, s->arena));
 }
@@ -321,7 +322,7 @@ static enum dr_code sample_rows(const struct dr_request *r, struct restore_selec
     const struct restore_job *job = r->details;
     DR_TRY(restore_open(job->context->queue, r, s, err));
     DR_TRY(dr_erasure_sift(job->context->queue, &s->source, s->rows, err));
-    const bool is_whole = job->table == NULL && !restore_has_condition(r);
+    const bool is_whole = job->table == nullptr && !restore_has_condition(r);
     const uint32_t count = is_whole ? dr_rows_table_count(s->rows) : 1;
     for (uint32_t i = 0; i < count && dr_sample_begin_table(sample, count) > 0; i++) {
         s->table = is_whole ? dr_rows_table_at(s->rows, i) : s->table;
@@ -336,7 +337,7 @@ enum dr_code restore_sample(const struct dr_prepared *p, struct dr_sample *sampl
                             struct dr_err *err)
 {
     struct restore_selection s;
-    if (((const struct restore_job *)p->request->details)->parts != NULL) {
+    if (((const struct restore_job *)p->request->details)->parts != nullptr) {
         return restore_sample_parts(p->request, sample, err);
     }
     const enum dr_code rc = sample_rows(p->request, &s, sample, err);

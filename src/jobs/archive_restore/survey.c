@@ -44,14 +44,14 @@ static enum dr_code preview(struct surveyor *v, enum dr_restore_mode mode, struc
                                    .fit = json_object_get(r->json, "options"),
                                    .choice = &v->selection.choice};
     enum dr_error_source error_source = DR_AT_STORE;
-    DR_AUTO(json) json_t *result = NULL;
+    DR_AUTO(json) json_t *result = nullptr;
     dr_copy_text(rollback.op.store_url, sizeof rollback.op.store_url, r->store_url);
     DR_TRY(dr_rollback_preview(&rollback, mode, &result, &error_source, err));
     (void)json_object_del(result, "steps"); /* these count the whole source */
     (void)json_object_del(json_object_get(result, "items"), "done");
     DR_AUTO(free) char *text = dr_json_text_in_order(result);
-    v->job->preview = text == NULL ? NULL : dr_arena_strdup(r->arena, text);
-    return v->job->preview == NULL ? dr_fail_text(err) : DR_OK;
+    v->job->preview = text == nullptr ? nullptr : dr_arena_strdup(r->arena, text);
+    return v->job->preview == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* A runner counts its rows meanwhile. Whatever table a copy lacks will be created. */
@@ -65,7 +65,7 @@ static uint64_t count_rows(const struct restore_selection *s, const struct dr_ar
 {
     uint64_t rows = 0;
     DR_JSON_MEMBERS (name, count, s->choice.counts) {
-        if (t == NULL || dr_rows_table_count(s->rows) == 1 || restore_is_named(t, name)) {
+        if (t == nullptr || dr_rows_table_count(s->rows) == 1 || restore_is_named(t, name)) {
             rows += (uint64_t)json_integer_value(count);
         }
     }
@@ -75,8 +75,8 @@ static uint64_t count_rows(const struct restore_selection *s, const struct dr_ar
 static enum dr_code add_table(struct surveyor *v, const struct dr_archived_table *t, uint64_t rows,
                               struct dr_err *err)
 {
-    const char *to = NULL;
-    const char *create = NULL;
+    const char *to = nullptr;
+    const char *create = nullptr;
     DR_TRY(restore_location(v->request, &v->selection, &v->target, t, &to, &create, err));
     DR_JSON_EACH (other, v->tables) {
         if (strcmp(dr_json_get_text(other, "to"), to) == 0) {
@@ -87,20 +87,20 @@ static enum dr_code add_table(struct surveyor *v, const struct dr_archived_table
     }
     dr_json_push(&v->tables, json_pack("{s:s, s:I, s:s}", "table", t->shown, "rows",
                                        (json_int_t)rows, "to", to));
-    if (create != NULL) {
+    if (create != nullptr) {
         const char *node = v->selection.choice.aim.node;
-        dr_json_push(&v->creations,
-                     json_pack("{s:s, s:s, s:s}", "table", to, "node",
-                               node != NULL ? node : v->selection.step[0].node, "command", create));
+        dr_json_push(&v->creations, json_pack("{s:s, s:s, s:s}", "table", to, "node",
+                                              node != nullptr ? node : v->selection.step[0].node,
+                                              "command", create));
     }
-    return v->tables == NULL || v->creations == NULL ? dr_fail_text(err) : DR_OK;
+    return v->tables == nullptr || v->creations == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code list_tables(struct surveyor *v, struct dr_err *err)
 {
     const struct restore_selection *s = &v->selection;
     const struct dr_rows_gaps gaps = dr_rows_gaps(s->rows);
-    v->items = count_rows(s, NULL);
+    v->items = count_rows(s, nullptr);
     if (v->items == 0) {
         return gaps.damaged_frames > 0
                    ? dr_fail(err, DR_CORRUPT, "the archive of operation %" PRId64 " is damaged",
@@ -120,12 +120,12 @@ static enum dr_code list_tables(struct surveyor *v, struct dr_err *err)
 static enum dr_code find_dropped(struct surveyor *v, struct dr_err *err)
 {
     const json_t *fit = json_object_get(v->request->json, "options");
-    if (v->selection.choice.aim.is_copy || json_object_get(fit, "rename_table") != NULL) {
+    if (v->selection.choice.aim.is_copy || json_object_get(fit, "rename_table") != nullptr) {
         return DR_OK;
     }
-    DR_AUTO(json) json_t *found = json_loads(v->job->preview, JSON_ALLOW_NUL, NULL);
+    DR_AUTO(json) json_t *found = json_loads(v->job->preview, JSON_ALLOW_NUL, nullptr);
     const json_t *differences = json_object_get(found, "differences");
-    if (found == NULL) {
+    if (found == nullptr) {
         return dr_fail_text(err);
     }
     return json_array_size(differences) == 0
@@ -152,7 +152,7 @@ static enum dr_code predict(struct surveyor *v, struct dr_err *err)
 {
     struct dr_choice *c = &v->selection.choice;
     json_decref(c->counts);
-    c->counts = NULL;
+    c->counts = nullptr;
     const bool has_compared = c->creates_tables == (json_array_size(v->creations) > 0);
     c->creates_tables = json_array_size(v->creations) > 0;
     if (v->request->is_dry_run) {
@@ -167,7 +167,7 @@ static bool is_beyond_source_job(const struct surveyor *v)
     const struct restore_selection *s = &v->selection;
     const char *into = v->job->into;
     bool names_table = false;
-    if (v->target.is_other || into == NULL) {
+    if (v->target.is_other || into == nullptr) {
         return v->target.is_other;
     }
     const char *to = dr_json_get_string(json_array_get(v->tables, 0), "to");
@@ -196,7 +196,7 @@ static json_t *nodes_json(const struct surveyor *v)
     const struct restore_selection *s = &v->selection;
     json_t *nodes = json_object();
     for (size_t i = 0; i < s->choice.step_count; i++) {
-        const char *node = s->choice.aim.node != NULL ? s->choice.aim.node : s->step[i].node;
+        const char *node = s->choice.aim.node != nullptr ? s->choice.aim.node : s->step[i].node;
         const uint64_t items =
             s->has_children ? v->items : dr_json_get_count(nodes, node) + s->step[i].items;
         dr_json_put(&nodes, node, json_integer((json_int_t)items));
@@ -217,7 +217,7 @@ static void add_warnings(const struct surveyor *v)
             list, DR_WARN_INCOMPLETE_RESTORE,
             "the files come without their contents, unless the name after --into ends in .files");
     }
-    if (s->has_groups && s->table != NULL && dr_rows_is_attached(s->table)) {
+    if (s->has_groups && s->table != nullptr && dr_rows_is_attached(s->table)) {
         dr_warn(
             list, DR_WARN_INCOMPLETE_RESTORE,
             "the chunks come without their files; name the table that ends in .files to get both");
@@ -236,9 +236,9 @@ static enum dr_code make_survey(struct surveyor *v, struct dr_survey **out, stru
 {
     const struct restore_selection *s = &v->selection;
     const struct dr_aim *to = &s->choice.aim;
-    const char *target = v->job->into != NULL ? v->job->into
-                         : s->table != NULL   ? s->table->shown
-                                              : s->source.target;
+    const char *target = v->job->into != nullptr ? v->job->into
+                         : s->table != nullptr   ? s->table->shown
+                                                 : s->source.target;
     DR_AUTO(json)
     json_t *extra =
         json_pack("{s:O, s:O, s:o, s:{s:b, s:s*, s:s*, s:s*}, s:o, s:I}", "tables", v->tables,
@@ -248,8 +248,8 @@ static enum dr_code make_survey(struct surveyor *v, struct dr_survey **out, stru
                   (json_int_t)s->source.items_done);
     add_warnings(v);
     (void)json_object_set_new(extra, "examples", restore_show_change(v->request, &v->selection));
-    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
-    if (text == NULL) {
+    DR_AUTO(free) char *text = extra == nullptr ? nullptr : dr_json_text_in_order(extra);
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     struct dr_survey *survey = *out = dr_calloc(1, sizeof *survey);
@@ -264,7 +264,7 @@ enum dr_code restore_survey(const struct dr_request *r, struct dr_store *store,
 {
     static enum dr_code (*const stages[])(struct surveyor *, struct dr_err *) = {
         select_items, compare, list_tables, find_dropped, check_limit, predict, announce_effects};
-    if (((const struct restore_job *)r->details)->parts != NULL) {
+    if (((const struct restore_job *)r->details)->parts != nullptr) {
         return restore_survey_parts(r, out, err);
     }
     struct surveyor v = {.request = r,

@@ -27,7 +27,7 @@ static enum dr_code judge_other_database(const struct restore_selection *s, cons
                                          struct dr_err *err)
 {
     const struct dr_identity_rules *rules = &t->description->identity;
-    if (rules->ends_at_restart != NULL && rules->ends_at_restart(planned) && !is_other) {
+    if (rules->ends_at_restart != nullptr && rules->ends_at_restart(planned) && !is_other) {
         dr_warn(t->warnings, DR_WARN_DATA_AT_RISK,
                 "the server has been restarted or replaced since the purge, and only its "
                 "address shows that this is the same database");
@@ -48,7 +48,7 @@ static enum dr_code compare_databases(const struct dr_request *r, const struct r
     enum dr_code rc = dr_queue_undo_facts(job->context->queue, s->source.id, &facts, err);
     json_decref(facts.fit);
     DR_TRY(rc);
-    DR_TRY(dr_store_identify(t->store, NULL, &found, err));
+    DR_TRY(dr_store_identify(t->store, nullptr, &found, err));
     const char *planned = facts.store.database;
     if (job->is_same_database ||
         dr_identity_is_same(planned, s->source.created_at, found.database)) {
@@ -67,11 +67,12 @@ static enum dr_code check_engines(const struct dr_request *r, const struct resto
 {
     const struct restore_job *job = r->details;
     const char *own = s->source.store_url;
-    if ((dr_url_engine(own) != NULL && dr_url_is_same_engine(own, r->store_url)) || !job->has_url) {
+    if ((dr_url_engine(own) != nullptr && dr_url_is_same_engine(own, r->store_url)) ||
+        !job->has_url) {
         return DR_OK;
     }
-    const bool has_rows = dr_sql_traits_of(own) != NULL || strcmp(own, DR_SHARDED_URL) == 0;
-    if (!has_rows || dr_sql_traits_of(r->store_url) == NULL || job->is_same_database) {
+    const bool has_rows = dr_sql_traits_of(own) != nullptr || strcmp(own, DR_SHARDED_URL) == 0;
+    if (!has_rows || dr_sql_traits_of(r->store_url) == nullptr || job->is_same_database) {
         return dr_fail(err, DR_INPUT,
                        "job.store: must be the same kind of database as that of operation %" PRId64,
                        s->source.id);
@@ -92,7 +93,7 @@ static enum dr_code aim_at_table(const char *into, struct restore_selection *s,
     const char *dot = strchr(into, '.');
     const bool is_dot_in_name = info->dialect == DR_SQL_SQLITE && !dr_starts_with(into, "main.");
     aim->table = into;
-    if (dot == NULL || is_dot_in_name) {
+    if (dot == nullptr || is_dot_in_name) {
         return DR_OK;
     }
     if (dot == into || dot[1] == '\0') {
@@ -125,10 +126,10 @@ static enum dr_code aim_at_sql(const struct dr_request *r, struct restore_select
     const bool keeps_schemas =
         dr_sql_has_schemas(t->description->sql) && dr_url_is_same_engine(url, s->source.store_url);
     aim->node = "main";
-    if (t->is_other && !keeps_schemas && info->schema != NULL && info->schema[0] != '\0') {
+    if (t->is_other && !keeps_schemas && info->schema != nullptr && info->schema[0] != '\0') {
         aim->schema = info->schema;
     }
-    return job->into == NULL ? DR_OK : aim_at_table(job->into, s, info, err);
+    return job->into == nullptr ? DR_OK : aim_at_table(job->into, s, info, err);
 }
 
 /* ---- documents ---- */
@@ -137,12 +138,12 @@ static enum dr_code aim_at_sql(const struct dr_request *r, struct restore_select
 static enum dr_code read_database(const struct dr_request *r, const char *login_database,
                                   struct restore_selection *s, struct dr_err *err)
 {
-    DR_AUTO(free) char *own = NULL;
-    DR_AUTO(free) char *given = NULL;
+    DR_AUTO(free) char *own = nullptr;
+    DR_AUTO(free) char *given = nullptr;
     DR_TRY(dr_url_decode(dr_url_split(s->source.store_url, true).path, &own, err));
     DR_TRY(dr_url_decode(dr_url_split(r->store_url, true).path, &given, err));
-    if (given != NULL && given[0] != '\0' && strcmp(given, login_database) != 0 &&
-        (own == NULL || strcmp(own, given) != 0)) {
+    if (given != nullptr && given[0] != '\0' && strcmp(given, login_database) != 0 &&
+        (own == nullptr || strcmp(own, given) != 0)) {
         s->choice.aim.schema = dr_arena_strdup(s->arena, given);
     }
     return DR_OK;
@@ -155,19 +156,19 @@ static enum dr_code aim_at_documents(const struct dr_request *r, struct restore_
     const struct restore_job *job = r->details;
     const char *archived = dr_rows_table_at(s->rows, 0)->shape.schema;
     struct dr_aim *aim = &s->choice.aim;
-    DR_AUTO(survey) struct dr_survey *survey = NULL;
+    DR_AUTO(survey) struct dr_survey *survey = nullptr;
     DR_TRY(job->has_url && !job->is_same_database
                ? read_database(r, t->description->restore.login_database, s, err)
                : DR_OK);
     aim->table = job->into;
     if (t->is_other) {
-        DR_TRY(dr_store_survey(t->store, aim->schema != NULL ? aim->schema : archived, NULL,
+        DR_TRY(dr_store_survey(t->store, aim->schema != nullptr ? aim->schema : archived, nullptr,
                                &survey, err));
     }
-    if (survey != NULL && survey->node_count > 0) {
+    if (survey != nullptr && survey->node_count > 0) {
         aim->node = dr_arena_strdup(s->arena, survey->node[0]);
     }
-    t->is_other = t->is_other || (aim->schema != NULL && strcmp(aim->schema, archived) != 0);
+    t->is_other = t->is_other || (aim->schema != nullptr && strcmp(aim->schema, archived) != 0);
     return DR_OK;
 }
 
@@ -175,8 +176,8 @@ static enum dr_code aim_at_documents(const struct dr_request *r, struct restore_
 
 static bool has_collections(const struct dr_store_description *store)
 {
-    return store->sql != NULL || store->restore.create != NULL ||
-           store->restore.prerequisite != NULL;
+    return store->sql != nullptr || store->restore.create != nullptr ||
+           store->restore.prerequisite != nullptr;
 }
 
 static enum dr_code check_into(const struct dr_store_description *store,
@@ -185,13 +186,15 @@ static enum dr_code check_into(const struct dr_store_description *store,
     const char *advice = store->restore.into_advice;
     if (!has_collections(store)) {
         return dr_fail(err, DR_INPUT, "job.into: %s",
-                       advice != NULL ? advice : "this store cannot take items under another name");
+                       advice != nullptr ? advice
+                                         : "this store cannot take items under another name");
     }
-    return s->table != NULL ? DR_OK
-                            : dr_fail(err, DR_INPUT,
-                                      "job.into: takes the rows of one table, but the archive has "
-                                      "%" PRIu32 "; choose one with ‹table›",
-                                      dr_rows_table_count(s->rows));
+    return s->table != nullptr
+               ? DR_OK
+               : dr_fail(err, DR_INPUT,
+                         "job.into: takes the rows of one table, but the archive has "
+                         "%" PRIu32 "; choose one with ‹table›",
+                         dr_rows_table_count(s->rows));
 }
 
 enum dr_code restore_aim(const struct dr_request *r, struct dr_store *store,
@@ -200,18 +203,19 @@ enum dr_code restore_aim(const struct dr_request *r, struct dr_store *store,
     const struct restore_job *job = r->details;
     *t = (struct restore_target){.store = store, .description = dr_store_describe(r->store_url)};
     DR_TRY(check_engines(r, s, err));
-    if (job->into != NULL) {
+    if (job->into != nullptr) {
         DR_TRY(check_into(t->description, s, err));
     }
     DR_TRY(compare_databases(r, s, t, err));
-    if (dr_sql_traits_of(r->store_url) != NULL && (t->is_other || job->into != NULL)) {
+    if (dr_sql_traits_of(r->store_url) != nullptr && (t->is_other || job->into != nullptr)) {
         DR_TRY(aim_at_sql(r, s, t, err));
-    } else if (t->description->restore.login_database != NULL && dr_rows_table_count(s->rows) > 0) {
+    } else if (t->description->restore.login_database != nullptr &&
+               dr_rows_table_count(s->rows) > 0) {
         DR_TRY(aim_at_documents(r, s, t, err));
     } else {
         s->choice.aim.table = job->into;
     }
-    s->choice.aim.is_copy = t->is_other || job->into != NULL;
+    s->choice.aim.is_copy = t->is_other || job->into != nullptr;
     return DR_OK;
 }
 
@@ -219,7 +223,7 @@ void restore_target_close(struct restore_target *t)
 {
     dr_sqldb_close(t->db);
     dr_sqldb_close(t->origin);
-    *t = (struct restore_target){0};
+    *t = (struct restore_target){};
 }
 
 /* ---- tables ---- */
@@ -228,12 +232,13 @@ void restore_target_close(struct restore_target *t)
  */
 static struct dr_sqldb *find_origin(const struct restore_selection *s, struct restore_target *t)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     if (t->is_other && !t->has_tried_origin && s->source.origin.op_id == 0 &&
         dr_store_describe(s->source.store_url) == t->description &&
         dr_sqldb_info(t->db)->dialect == DR_SQL_POSTGRES) {
         t->has_tried_origin = true;
-        return dr_sqldb_open(s->source.store_url, &t->origin, &ignored) == DR_OK ? t->origin : NULL;
+        return dr_sqldb_open(s->source.store_url, &t->origin, &ignored) == DR_OK ? t->origin
+                                                                                 : nullptr;
     }
     return t->is_other ? t->origin : t->db;
 }
@@ -244,7 +249,7 @@ static enum dr_code check_usable(struct dr_sqldb *db, const struct dr_dest_table
 {
     bool may_create = false;
     bool may_use = true;
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(db, nullptr, err);
     const char *name = dr_sql_table_name(&q, to->schema, to->table);
     if (q.dialect == DR_SQL_MARIADB) {
         DR_TRY(dr_sqldb_may_prepare(db, dr_sql_format(&q, "CREATE TABLE %s (a int)", name),
@@ -271,7 +276,7 @@ static enum dr_code create_table(const struct restore_selection *s, struct resto
                                          .table = command->table,
                                          .has_key = true,
                                          .has_user_types = !t->is_other};
-    struct dr_sql_table *found = NULL;
+    struct dr_sql_table *found = nullptr;
     enum dr_code rc = dr_sql_table_describe(t->db, command->schema, command->table, &found, err);
     dr_sql_table_destroy(found);
     if (rc != DR_NOT_FOUND) {
@@ -287,7 +292,8 @@ static enum dr_code create_table(const struct restore_selection *s, struct resto
     const struct dr_dest_table from = {.schema = table->shape.schema, .table = table->shape.table};
     const struct dr_dest_table to = {.schema = command->schema, .table = command->table};
     DR_TRY(check_usable(t->db, &to, err));
-    DR_TRY(dr_dest_check_subscribers(t->db, to.schema, to.table, NULL, s->arena, t->warnings, err));
+    DR_TRY(
+        dr_dest_check_subscribers(t->db, to.schema, to.table, nullptr, s->arena, t->warnings, err));
     DR_TRY(dr_sql_add_create(&create, text, err));
     DR_TRY(dr_dest_restrict(find_origin(s, t), &from, t->db, &to, s->arena, text, err));
     command->statement = dr_str_text(text);
@@ -304,12 +310,12 @@ static enum dr_code create_collection(const struct restore_target *t, const char
         return rc;
     }
     DR_AUTO(json) json_t *create = t->description->restore.create(command->table);
-    DR_AUTO(free) char *document = create == NULL ? NULL : dr_json_text_in_order(create);
+    DR_AUTO(free) char *document = create == nullptr ? nullptr : dr_json_text_in_order(create);
     dr_err_clear(err);
-    dr_str_add(text, document == NULL ? "" : document);
+    dr_str_add(text, document == nullptr ? "" : document);
     *command = (struct dr_store_command){
         .action = DR_DO_DOCUMENT, .schema = command->schema, .document = dr_str_text(text)};
-    rc = document == NULL ? dr_fail_text(err) : DR_OK;
+    rc = document == nullptr ? dr_fail_text(err) : DR_OK;
     return rc;
 }
 
@@ -317,7 +323,7 @@ static enum dr_code create_collection(const struct restore_target *t, const char
 static const char *short_name(const struct restore_selection *s, const struct dr_archived_table *t)
 {
     const char *dot = strchr(t->shape.table, '.');
-    for (size_t i = 0; dot != NULL && i < s->choice.step_count; i++) {
+    for (size_t i = 0; dot != nullptr && i < s->choice.step_count; i++) {
         if (strcmp(s->step[i].collection, t->shape.table) == 0) {
             return dot + 1;
         }
@@ -332,26 +338,26 @@ enum dr_code restore_location(const struct dr_request *r, struct restore_selecti
     const struct dr_aim *aim = &s->choice.aim;
     struct dr_store_command command = {
         .action = DR_DO_CREATE_TABLE,
-        .schema = aim->schema != NULL ? aim->schema : table->shape.schema,
-        .table = aim->table == NULL     ? short_name(s, table)
+        .schema = aim->schema != nullptr ? aim->schema : table->shape.schema,
+        .table = aim->table == nullptr  ? short_name(s, table)
                  : table == s->attached ? dr_document_attached_name(aim->table, s->arena)
                                         : aim->table};
-    if (command.table == NULL) {
+    if (command.table == nullptr) {
         return dr_fail_nomem(err);
     }
     const struct dr_fit_location location = {json_object_get(r->json, "options"), command.schema,
-                                             command.table, NULL};
-    DR_AUTO(str) struct dr_str text = {0};
-    *command_out = NULL;
+                                             command.table, nullptr};
+    DR_AUTO(str) struct dr_str text = {};
+    *command_out = nullptr;
     *name_out = table->shown;
     if (!aim->is_copy || !has_collections(t->description)) {
         return DR_OK;
     }
     *name_out = dr_arena_printf(s->arena, "%s.%s", command.schema, command.table);
-    if (dr_fit_table_name(&location) != NULL) {
+    if (dr_fit_table_name(&location) != nullptr) {
         return DR_OK;
     }
-    if (t->description->restore.prerequisite != NULL) {
+    if (t->description->restore.prerequisite != nullptr) {
         uint64_t epoch = 0;
         enum dr_code rc = dr_store_epoch(t->store, *name_out, &epoch, err);
         return rc != DR_NOT_FOUND
@@ -360,13 +366,13 @@ enum dr_code restore_location(const struct dr_request *r, struct restore_selecti
                              t->description->nouns.collection, command.table,
                              t->description->restore.prerequisite, table->shown);
     }
-    DR_TRY(t->db != NULL ? create_table(s, t, table, &command, &text, err)
-                         : create_collection(t, *name_out, &command, &text, err));
+    DR_TRY(t->db != nullptr ? create_table(s, t, table, &command, &text, err)
+                            : create_collection(t, *name_out, &command, &text, err));
     if (text.len > 0) {
         *command_out = dr_store_command_text(&command, s->arena);
     }
     /* The rows would bypass the checks of their parents, and the count of identical ones. */
-    if (*command_out == NULL && s->has_children && !t->is_other &&
+    if (*command_out == nullptr && s->has_children && !t->is_other &&
         restore_is_named(table, *name_out)) {
         return dr_fail(err, DR_INPUT,
                        "job.into: is the table that the rows come from; leave it out");
@@ -380,36 +386,36 @@ enum dr_code restore_location(const struct dr_request *r, struct restore_selecti
 static const char *find_missing(const struct restore_selection *s, const json_t *differences,
                                 const struct dr_store_command *drop)
 {
-    const char *name = drop->schema == NULL
+    const char *name = drop->schema == nullptr
                            ? drop->table
                            : dr_arena_printf(s->arena, "%s.%s", drop->schema, drop->table);
-    for (size_t i = 0; name != NULL && i < json_array_size(differences); i++) {
+    for (size_t i = 0; name != nullptr && i < json_array_size(differences); i++) {
         const json_t *d = json_array_get(differences, i);
         const char *table = dr_json_get_text(d, "table");
-        const char *dot = drop->schema == NULL ? strchr(table, '.') : NULL;
+        const char *dot = drop->schema == nullptr ? strchr(table, '.') : nullptr;
         if (strcmp(dr_json_get_text(d, "kind"), dr_difference_name(DR_TABLE_MISSING)) == 0 &&
-            (strcmp(table, name) == 0 || (dot != NULL && strcmp(dot + 1, name) == 0))) {
+            (strcmp(table, name) == 0 || (dot != nullptr && strcmp(dot + 1, name) == 0))) {
             return table;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum dr_code restore_list_dropped(struct dr_queue *q, const struct restore_selection *s,
                                   const json_t *differences, json_t *creations, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *steps = NULL;
+    DR_AUTO(json) json_t *steps = nullptr;
     DR_TRY(dr_queue_undo_steps(q, &s->source, false, &steps, err));
     for (size_t i = json_array_size(steps); i-- > 0;) {
         const json_t *step = json_array_get(steps, i);
-        struct dr_store_command *drop = NULL;
-        struct dr_err ignored = {0}; /* a runner's command is not the store's */
+        struct dr_store_command *drop = nullptr;
+        struct dr_err ignored = {}; /* a runner's command is not the store's */
         const bool is_drop =
             dr_store_command_decode(dr_json_get_text(step, "command"), DR_LEGACY_NONE, s->arena,
                                     &drop, &ignored) == DR_OK &&
             drop->action == DR_DO_DROP_TABLE;
-        const char *table = is_drop ? find_missing(s, differences, drop) : NULL;
-        if (table != NULL) {
+        const char *table = is_drop ? find_missing(s, differences, drop) : nullptr;
+        if (table != nullptr) {
             DR_TRY(dr_json_add(creations,
                                json_pack("{s:s, s:s, s:s}", "table", table, "node",
                                          dr_json_get_text(step, "node"), "command",

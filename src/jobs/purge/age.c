@@ -45,15 +45,15 @@ static enum dr_code survey_range(const struct dr_request *r, struct dr_store *st
 static enum dr_code probe(const struct dr_request *r, struct dr_store *store,
                           enum dr_time_type type, unsigned *seen, struct dr_err *err)
 {
-    struct dr_filter f = {0};
-    DR_AUTO(survey) struct dr_survey *s = NULL;
+    struct dr_filter f = {};
+    DR_AUTO(survey) struct dr_survey *s = nullptr;
     const int64_t plausible[] = {DR_TIME_PLAUSIBLE_FROM_S, DR_TIME_PLAUSIBLE_UPTO_S};
     DR_TRY(survey_range(r, store, &f, type, plausible, &s, err));
     for (uint32_t i = 0; i < s->collection_count; i++) {
         const struct dr_collection *c = &s->collection[i];
-        if (strcmp(c->name, r->target) == 0 && c->missing_field == NULL) {
+        if (strcmp(c->name, r->target) == 0 && c->missing_field == nullptr) {
             *seen |= (c->rows_total > 0) |
-                     (c->filter_error == NULL && c->rows_matched > 0 ? 1U << type : 0);
+                     (c->filter_error == nullptr && c->rows_matched > 0 ? 1U << type : 0);
         }
     }
     return DR_OK;
@@ -79,7 +79,7 @@ enum dr_code dr_purge_survey_aged(const struct dr_request *r, struct dr_store *s
 {
     struct dr_purge *p = r->details;
     enum dr_time_type type = DR_TIME_UNKNOWN;
-    if (r->age == NULL) {
+    if (r->age == nullptr) {
         return dr_store_survey_of(store, r->database, p->collection, r->filter, out, err);
     }
     /* The cutoff is a part of the steps, and a plan must keep its hash until it is confirmed. */

@@ -17,21 +17,21 @@ static const struct dr_option options[] = {
     {"filter", "JSON", "which rows, {\"expires_at\": {\"lt\": 1700000000}}", DR_OPT_QUERY,
      .key = "filter", .shown = 2, .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_MORE_MEMBERS},
     DR_OPTIONS_OLDER_THAN,
-    {"temp-index", NULL, "create a temporary index for this run", DR_OPT_FLAG, .key = "temp_index",
-     .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY},
-    {"whole-collection", NULL, "allow a filter that matches every row", DR_OPT_FLAG,
+    {"temp-index", nullptr, "create a temporary index for this run", DR_OPT_FLAG,
+     .key = "temp_index", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY},
+    {"whole-collection", nullptr, "allow a filter that matches every row", DR_OPT_FLAG,
      .key = "whole_collection", .shown_as = "allow-all"},
     DR_OPTIONS_SQL_CONSENT,
     DR_OPTIONS_ERASE,
-    {0},
+    {},
 };
 
 /* Whether the filter is a query that only MongoDB can answer. */
 static bool needs_mongodb(const json_t *filter)
 {
-    struct dr_err ignored = {0}; /* the job's parser reports mistakes */
-    DR_AUTO(json) json_t *query = NULL;
-    DR_AUTO(json) json_t *neutral = NULL;
+    struct dr_err ignored = {}; /* the job's parser reports mistakes */
+    DR_AUTO(json) json_t *query = nullptr;
+    DR_AUTO(json) json_t *neutral = nullptr;
     return dr_mongosh_read("filter", filter, dr_wall_now(), &query, &ignored) == DR_OK &&
            dr_mongosh_to_neutral(query, &neutral, &ignored) == DR_UNSUPPORTED;
 }
@@ -39,9 +39,9 @@ static bool needs_mongodb(const json_t *filter)
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     const json_t *filter = json_object_get(d->job, "filter");
-    const bool has_age = json_object_get(d->job, "older_than") != NULL;
+    const bool has_age = json_object_get(d->job, "older_than") != nullptr;
     if (!dr_purge_is_on_mongodb(dr_json_get_text(d->job, "store")) ||
-        !(has_age || (filter != NULL && needs_mongodb(filter)))) {
+        !(has_age || (filter != nullptr && needs_mongodb(filter)))) {
         return dr_age_need_filter(d, err);
     }
     json_t *keys = json_pack("{s:s, s:[O]}", "kind", has_age ? "mongodb.purge" : "mongodb.drop",

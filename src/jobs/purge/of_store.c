@@ -27,14 +27,14 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 {
     const struct dr_store_description *store = store_of(r);
     const struct dr_store_purge *own = store->purge;
-    if (r->store_url == NULL && !dr_jr_string(jr, "store", true, &(const char *){NULL})) {
+    if (r->store_url == nullptr && !dr_jr_string(jr, "store", true, &(const char *){nullptr})) {
         return jr->rc; /* with `locate`, nobody else requires it */
     }
     const enum dr_code rc =
-        (own->kind.parse != NULL ? own->kind.parse : dr_purge_parse)(jr, r, err);
+        (own->kind.parse != nullptr ? own->kind.parse : dr_purge_parse)(jr, r, err);
     if (jr->rc == DR_OK && dr_store_describe(r->store_url) != store) {
         return dr_fail(err, DR_INPUT, "%s.store: expected %s", jr->path,
-                       own->expected_url != NULL ? own->expected_url : store->title);
+                       own->expected_url != nullptr ? own->expected_url : store->title);
     }
     return rc;
 }
@@ -58,7 +58,7 @@ static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
                              .is_live = true};
     dr_str_addf(&texts->title, "%s %s of %s", dr_step_kind_word(step->kind), store->nouns.items,
                 range.node);
-    if (store->purge->narrow != NULL) {
+    if (store->purge->narrow != nullptr) {
         store->purge->narrow(s->request, s->part.surveyed, s->chunk[k], &range, &texts->title);
     }
     step->node = range.node;
@@ -89,7 +89,7 @@ static enum dr_code plan_collection(struct dr_plan *p, const struct dr_collectio
         }
     }
     dr_walk_add_pairs(p, source);
-    if (own->finish_part != NULL) {
+    if (own->finish_part != nullptr) {
         own->finish_part(p, &s->part);
     }
     return DR_OK;
@@ -114,16 +114,16 @@ void dr_purge_register_store(const struct dr_store_description *store)
     *k = (struct store_kind){store->purge->kind, store->purge->form, .store = store};
     (void)snprintf(k->name, sizeof k->name, "%s.purge", store->name);
     (void)snprintf(k->command, sizeof k->command, "%s purge", store->name);
-    if (k->kind.parse != NULL) {
+    if (k->kind.parse != nullptr) {
         k->kind.has_own_database = k->kind.needs_spec = true;
         k->kind.plan = plan;
-        k->kind.schema = count > 1 && k[-1].store->purge == store->purge ? NULL : k->kind.schema;
+        k->kind.schema = count > 1 && k[-1].store->purge == store->purge ? nullptr : k->kind.schema;
     } else {
         (void)snprintf(k->schema, sizeof k->schema, "%s.purge: *purge\n", store->name);
         k->kind = dr_purge_kind;
         k->kind.summary = store->purge->kind.summary;
         k->kind.schema = k->schema;
-        k->kind.policy.keys = NULL;
+        k->kind.policy.keys = nullptr;
         k->form.options = dr_purge_kind.form->options;
         k->form.finish = dr_purge_kind.form->finish;
     }
@@ -133,5 +133,5 @@ void dr_purge_register_store(const struct dr_store_description *store)
     k->kind.say = (struct dr_kind_words){"delete", "deletes", "deleted", store->nouns.items};
     k->kind.policy.engines = store->name;
     k->kind.parse = parse;
-    dr_kinds_register((const struct dr_kind *[]){&k->kind, NULL});
+    dr_kinds_register((const struct dr_kind *[]){&k->kind, nullptr});
 }

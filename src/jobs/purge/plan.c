@@ -9,11 +9,11 @@
 static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collection *c,
                                  const struct dr_filter *f, struct dr_err *err)
 {
-    if (f == NULL || f->term_count == 0) {
+    if (f == nullptr || f->term_count == 0) {
         return dr_fail(err, DR_REFUSED, "%s: an empty filter matches all; add a condition",
                        c->name);
     }
-    if (c->missing_field != NULL) {
+    if (c->missing_field != nullptr) {
         return dr_fail(err, DR_INPUT, "%s has no field \"%s\"; correct the filter", c->name,
                        c->missing_field);
     }
@@ -26,11 +26,12 @@ static enum dr_code guard_collection(const struct dr_plan *p, const struct dr_co
 {
     struct dr_collection seen = *c;
     bool do_all_stay = !dr_plan_is_nightly(p) && dr_plan_may_keep_all(c, c->rows_referenced);
-    for (const struct dr_sql_obstacle *o = c->obstacles; do_all_stay && o != NULL; o = o->next) {
+    for (const struct dr_sql_obstacle *o = c->obstacles; do_all_stay && o != nullptr; o = o->next) {
         seen.keeps_parents = seen.keeps_parents && o->on_delete == DR_SQL_RESTRICT;
     }
     /* A filter that does not fit gets its own message. */
-    seen.keeps_parents = seen.keeps_parents || c->missing_field != NULL || c->filter_error != NULL;
+    seen.keeps_parents =
+        seen.keeps_parents || c->missing_field != nullptr || c->filter_error != nullptr;
     return dr_plan_guard_collection(p, &seen, err);
 }
 
@@ -38,12 +39,12 @@ enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
     const struct dr_collection *c = dr_plan_find(p, dr_purge_of(p->request)->collection);
     struct dr_walk *w = dr_plan_alloc(p, sizeof *w);
-    struct dr_str where = {0};
-    if (c == NULL) {
+    struct dr_str where = {};
+    if (c == nullptr) {
         return dr_plan_guard_names(p, err);
     }
     dr_walk_init(p, c, w);
-    w->range.filter = c->filter != NULL ? c->filter : p->request->filter;
+    w->range.filter = c->filter != nullptr ? c->filter : p->request->filter;
     DR_TRY(guard_collection(p, c, err));
     DR_TRY(dr_plan_guard_sight(p, false, err));
     DR_TRY(guard_filter(p, c, p->request->filter, err));

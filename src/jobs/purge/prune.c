@@ -167,7 +167,7 @@ static bool can_contain(const struct dr_collection *c, const struct dr_chunk *ch
     if (starts_at_min(chunk) && c->sharding == DR_SHARDED_RANGE && c->key_count > 1) {
         return true;
     }
-    struct span area = {0};
+    struct span area = {};
     span_of_chunk(chunk, &area);
     for (uint32_t i = 0; i < set_count; i++) {
         bool is_hit =
@@ -193,8 +193,8 @@ bool dr_purge_prune(struct dr_plan *p, struct dr_walk *w)
             make_span(p, t, is_hashed, &set[set_count++]);
         }
     }
-    uint64_t *chosen = set_count == 0 ? NULL : dr_plan_alloc(p, c->chunk_count * sizeof *chosen);
-    if (chosen == NULL || p->has_failed) {
+    uint64_t *chosen = set_count == 0 ? nullptr : dr_plan_alloc(p, c->chunk_count * sizeof *chosen);
+    if (chosen == nullptr || p->has_failed) {
         return false;
     }
     w->chosen = chosen;

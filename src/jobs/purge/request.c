@@ -11,18 +11,18 @@
 
 bool dr_purge_is_on_mongodb(const char *url)
 {
-    DR_AUTO(free) char *record = NULL;
-    if (dr_named_is_name(url) && dr_named_record(url, &record, NULL) == DR_OK) {
+    DR_AUTO(free) char *record = nullptr;
+    if (dr_named_is_name(url) && dr_named_record(url, &record, nullptr) == DR_OK) {
         url = record;
     }
-    return url != NULL && dr_mongodb_is_url(url);
+    return url != nullptr && dr_mongodb_is_url(url);
 }
 
 /* Gives the job's filter in the neutral form. */
 static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, const json_t *given,
                                 json_t **out, struct dr_err *err)
 {
-    const json_t *query = NULL;
+    const json_t *query = nullptr;
     if (dr_purge_is_on_mongodb(r->store_url)) {
         enum dr_code rc = dr_request_read_query(jr, r, &query, err);
         if (rc == DR_OK) {
@@ -36,7 +36,7 @@ static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, const js
     }
     if (json_is_string(given)) {
         /* Text that is not JSON is reported with its place. */
-        DR_AUTO(json) json_t *parsed = NULL;
+        DR_AUTO(json) json_t *parsed = nullptr;
         DR_TRY(dr_json_parse("--filter", json_string_value(given), json_string_length(given),
                              &parsed, err));
     }
@@ -47,12 +47,12 @@ static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, const js
 static enum dr_code parse_filter(struct dr_jr *jr, struct dr_request *r, const json_t *given,
                                  struct dr_err *err)
 {
-    DR_AUTO(json) json_t *neutral = NULL;
+    DR_AUTO(json) json_t *neutral = nullptr;
     DR_TRY(read_filter(jr, r, given, &neutral, err));
     enum dr_code rc = dr_filter_parse(neutral, r->arena, &r->filter, err);
     if (rc == DR_REFUSED && json_object_size(neutral) == 0) {
         (void)dr_fail_from(err, rc, err, "%s, or %s", err->msg,
-                           r->age != NULL
+                           r->age != nullptr
                                ? "leave out ‹filter›"
                                : "empty the table with drover tenant drop (the kind tenant.drop)");
     }
@@ -68,15 +68,15 @@ enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_er
     dr_request_read_name(jr, "collection", r->arena, &p->collection);
     dr_request_read_sql_consent(jr, r);
     (void)dr_jr_bool(jr, "temp_index", false, &p->temp_index);
-    const json_t *filter = NULL;
+    const json_t *filter = nullptr;
     jr->rc = dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_PLAIN_TYPES, err);
-    const bool has_filter = dr_jr_any(jr, "filter", r->age == NULL, &filter);
+    const bool has_filter = dr_jr_any(jr, "filter", r->age == nullptr, &filter);
     if (jr->rc != DR_OK) {
         return DR_OK; /* an unknown key may explain the mistake */
     }
     DR_TRY(has_filter ? parse_filter(jr, r, filter, err) : DR_OK);
-    if (r->age != NULL) {
-        p->with_age = r->filter != NULL ? *r->filter : p->with_age;
+    if (r->age != nullptr) {
+        p->with_age = r->filter != nullptr ? *r->filter : p->with_age;
         r->filter = &p->with_age;
     }
     dr_request_set_collection(r, &p->collection);
@@ -86,10 +86,10 @@ enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_er
 enum dr_code dr_purge_guard(const struct dr_request *r, struct dr_err *err)
 {
     const struct dr_filter *filter = r->filter;
-    if (r->age != NULL) {
+    if (r->age != nullptr) {
         return DR_OK;
     }
-    if (filter == NULL || filter->term_count == 0) {
+    if (filter == nullptr || filter->term_count == 0) {
         return dr_fail(err, DR_REFUSED,
                        "%s: an empty filter would match every row; add a condition", r->target);
     }

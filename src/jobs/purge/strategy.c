@@ -79,7 +79,7 @@ static uint32_t count_leading_eq(const struct dr_filter *f, const struct dr_inde
 static bool is_better_index(const struct dr_filter *f, const struct dr_index *x,
                             const struct dr_index *than)
 {
-    if (than == NULL) {
+    if (than == nullptr) {
         return true;
     }
     bool names_values = rank_field(f, x->field[0]) > 1;
@@ -96,7 +96,7 @@ static bool is_better_index(const struct dr_filter *f, const struct dr_index *x,
 
 static const struct dr_index *best_index(const struct dr_collection *c, const struct dr_filter *f)
 {
-    const struct dr_index *best = NULL;
+    const struct dr_index *best = nullptr;
     for (uint32_t i = 0; i < c->index_count; i++) {
         const struct dr_index *x = &c->index[i];
         bool is_fit = !x->is_partial && x->field_count > 0 && rank_field(f, x->field[0]) > 0;
@@ -109,7 +109,7 @@ static const struct dr_index *best_index(const struct dr_collection *c, const st
 
 static const char *best_field(const struct dr_filter *f)
 {
-    const char *best = NULL;
+    const char *best = nullptr;
     int best_rank = 0;
     for (uint32_t i = 0; i < f->term_count; i++) {
         int rank = rank_term(&f->term[i]);
@@ -141,7 +141,7 @@ static enum dr_code choose_temp_index(struct dr_plan *p, struct dr_walk *w, cons
                                       struct dr_err *err)
 {
     const struct dr_collection *c = w->part.surveyed;
-    if (c->table == NULL) {
+    if (c->table == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "%s: the store does not report the table's name, so no temporary index can "
                        "be made; use ‹allow_scan› instead of ‹temp_index›",
@@ -181,7 +181,7 @@ static enum dr_code choose_scan(struct dr_plan *p, struct dr_walk *w, const char
     }
     if (!p->request->allow_scan) {
         char rows[32];
-        const char *on = field == NULL ? w->range.filter->term[0].field : field;
+        const char *on = field == nullptr ? w->range.filter->term[0].field : field;
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_SCAN, err,
             "%s: neither shard key nor index fits the filter, so a %s would read all %s rows on "
@@ -215,15 +215,15 @@ enum dr_code dr_purge_choose(struct dr_plan *p, struct dr_walk *w, struct dr_err
         return DR_OK;
     }
     w->count = dr_walk_nodes(p, c, &w->chunk);
-    const struct dr_index *x = (p->can & DR_CAN_INDEX) != 0 ? best_index(c, filter) : NULL;
-    if (x != NULL) {
+    const struct dr_index *x = (p->can & DR_CAN_INDEX) != 0 ? best_index(c, filter) : nullptr;
+    if (x != nullptr) {
         w->range.index = x->name;
         dr_walk_choose(p, w, DR_BY_INDEXED, DR_BY_INDEX,
                        dr_plan_text(p, "index %s (%s) fits the filter: one step per node", x->name,
                                     dr_walk_fields_text(p, x->field_count, x->field)));
         return DR_OK;
     }
-    if (c->serving_index != NULL) {
+    if (c->serving_index != nullptr) {
         w->range.index = c->serving_index;
         dr_walk_choose(p, w, DR_BY_INDEXED, DR_BY_INDEX,
                        dr_plan_text(p, "index %s finds the keys of the rows", c->serving_index));
@@ -231,16 +231,16 @@ enum dr_code dr_purge_choose(struct dr_plan *p, struct dr_walk *w, struct dr_err
     }
     const char *field = best_field(filter);
     const uint32_t bits = DR_CAN_INDEX | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND;
-    if (wants_temp_index && field != NULL && (p->can & bits) == bits) {
+    if (wants_temp_index && field != nullptr && (p->can & bits) == bits) {
         return choose_temp_index(p, w, field, err);
     }
     if (wants_temp_index && !p->request->allow_scan) {
         const enum dr_code rc = dr_fail(
-            err, field == NULL ? DR_REFUSED : DR_UNSUPPORTED,
-            field == NULL ? "%s: no index can serve this filter (eq, in, lt, le, gt or ge on a "
-                            "field is needed); set ‹allow_scan›: true to read every row"
-                          : "%s: this store cannot make a temporary index; set ‹allow_scan›: "
-                            "true to read every row",
+            err, field == nullptr ? DR_REFUSED : DR_UNSUPPORTED,
+            field == nullptr ? "%s: no index can serve this filter (eq, in, lt, le, gt or ge on a "
+                               "field is needed); set ‹allow_scan›: true to read every row"
+                             : "%s: this store cannot make a temporary index; set ‹allow_scan›: "
+                               "true to read every row",
             c->name);
         return dr_needs_consent(err, DR_CONSENT_SCAN, rc);
     }

@@ -20,7 +20,7 @@
      "an undeclared foreign key; may be repeated. Join columns with +, and append " \
      ",references=COL ,when.COL=VALUE or ,on_delete=set-null|keep", \
      DR_OPT_TEXT, .is_many = true}, \
-    {"skip-referenced", NULL, "leave and count rows that something still refers to", \
+    {"skip-referenced", nullptr, "leave and count rows that something still refers to", \
      DR_OPT_FLAG, .key = "skip_referenced", .shown = 9, .traits = DR_KEY_PLAIN, \
      .safe_edit = DR_EDIT_TURN_ON}
 /* clang-format on */

@@ -22,7 +22,7 @@ static enum dr_code refuse_unfinished(const struct preparer *p, size_t person, i
                                       struct dr_err *err)
 {
     struct dr_op op;
-    if (dr_queue_op(p->context->queue, op_id, &op, NULL) != DR_OK) {
+    if (dr_queue_op(p->context->queue, op_id, &op, nullptr) != DR_OK) {
         return DR_OK;
     }
     if (op.ended_at != 0 || op.status == DR_O_PLANNED) {
@@ -73,7 +73,7 @@ static bool may_have_ids_outside(const json_t *certificate, const struct subject
     }
     DR_JSON_EACH (found, json_object_get(certificate, "still_found")) {
         const char *kind = dr_json_get_text(found, "holds");
-        if (kind != NULL && strcmp(kind, SUBJECT_ADDRESSES) != 0) {
+        if (kind != nullptr && strcmp(kind, SUBJECT_ADDRESSES) != 0) {
             return true;
         }
     }
@@ -87,7 +87,7 @@ static bool depends_on_other_items(const struct subject_site *site)
         return true;
     }
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
-        if (site->place->lookup[i].source != NULL) {
+        if (site->place->lookup[i].source != nullptr) {
             return true;
         }
     }
@@ -142,7 +142,7 @@ static bool are_ids_forgotten(const struct subject_search *s, const struct histo
 static bool has_own_item(const struct subject_search *s, size_t person)
 {
     for (size_t i = 0; i < s->site_count; i++) {
-        if (s->site[i]->own != NULL) {
+        if (s->site[i]->own != nullptr) {
             return s->site[i]->own[person] != 0;
         }
     }
@@ -154,7 +154,7 @@ static bool has_own_item(const struct subject_search *s, size_t person)
 static bool mark_partial_sites(struct preparer *p, int64_t op_id, bool is_forgotten)
 {
     struct subject_search *s = p->search;
-    DR_AUTO(json) json_t *certificate = NULL;
+    DR_AUTO(json) json_t *certificate = nullptr;
     if (op_id != 0) {
         s->rc = dr_certificate_read(p->context->queue, op_id, &certificate, &s->err);
     }
@@ -175,7 +175,7 @@ void subject_earlier_doubt(struct preparer *p)
 {
     struct subject_search *s = p->search;
     /* An id cannot be used while a live row has it, such as the person's own masked one. */
-    const bool is_id_taken = p->archives.learned.reused.first != NULL;
+    const bool is_id_taken = p->archives.learned.reused.first != nullptr;
     int64_t checked_op = -1;
     int64_t doubted_person = -1;
     for (size_t n = 0; subject_ok(s) && n < json_array_size(s->people); n++) {
@@ -208,8 +208,8 @@ static bool has_lost_blocked_rows(const struct preparer *p, int64_t op_id)
     if (op_id == 0) {
         return false;
     }
-    DR_AUTO(json) json_t *certificate = NULL;
-    struct dr_err ignored = {0};
+    DR_AUTO(json) json_t *certificate = nullptr;
+    struct dr_err ignored = {};
     if (dr_certificate_read(p->context->queue, op_id, &certificate, &ignored) != DR_OK) {
         return false;
     }
@@ -226,7 +226,7 @@ static bool has_lost_blocked_rows(const struct preparer *p, int64_t op_id)
 void subject_earlier_compare_places(struct preparer *p)
 {
     struct subject_search *s = p->search;
-    DR_AUTO(erasure_record) struct dr_erasure_record record = {0};
+    DR_AUTO(erasure_record) struct dr_erasure_record record = {};
     int64_t compared_id = 0;
     bool has_all = true; /* of that erasure */
     for (size_t i = 0; subject_ok(s) && i < json_array_size(s->people); i++) {
@@ -251,21 +251,21 @@ void subject_earlier_compare_places(struct preparer *p)
  * key is added. */
 static void note_again(struct subject_search *s, size_t person, struct erasure_sets *again)
 {
-    const char *key = NULL; /* the only identity to add; NULL: all */
+    const char *key = nullptr; /* the only identity to add; NULL: all */
     for (size_t i = 0; i < s->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
         if (!site->is_person || site->own[person] == 0) {
             continue;
         }
         const struct dr_subject_lookup *by_key = subject_key_lookup(site);
-        if (site->action == DR_SUBJECT_DELETE || by_key == NULL) {
+        if (site->action == DR_SUBJECT_DELETE || by_key == nullptr) {
             return;
         }
         key = by_key->term[0].piece[0].text;
     }
     DR_JSON_MEMBERS (name, value, json_array_get(s->people, person)) {
         DR_AUTO(json) json_t *values = json_array();
-        if (key == NULL || strcmp(key, name) == 0) {
+        if (key == nullptr || strcmp(key, name) == 0) {
             subject_extract(s, value, "", values);
         }
         subject_add_texts(again, name, values);
@@ -280,7 +280,7 @@ static void note_repeat(struct subject_erasure *e, int64_t op_id)
             return;
         }
     }
-    if (e->repeats == NULL) {
+    if (e->repeats == nullptr) {
         e->repeats = json_array();
     }
     dr_json_push(&e->repeats, json_pack("{sI}", "operation", (json_int_t)op_id));
@@ -316,7 +316,7 @@ struct dr_erasure_record subject_record_new_people(struct preparer *p)
     struct subject_search *s = p->search;
     struct subject_erasure *e = p->erasure;
     DR_AUTO(json) json_t *people = json_array(); /* with {} for each who is not recorded again */
-    struct erasure_sets again = {0};
+    struct erasure_sets again = {};
     const bool is_idle = changes_nothing(e);
     bool are_all_old = json_array_size(s->people) > 0;
     for (size_t i = 0; i < json_array_size(s->people); i++) {
@@ -341,7 +341,7 @@ struct dr_erasure_record subject_record_new_people(struct preparer *p)
     }
     record.received_at = e->received_ms;
     record.places = erasure_places_json(s->recorded);
-    (void)subject_have(s, record.places != NULL);
+    (void)subject_have(s, record.places != nullptr);
     if (are_all_old && is_idle) {
         erasure_sets_fini(&record.identifiers);
         erasure_sets_fini(&record.shared);

@@ -25,18 +25,18 @@ json_t *subject_finish_job(const json_t *job)
 static enum dr_code load_job(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
 {
     DR_AUTO(free) char *name = dr_asprintf(DR_ERASURE_JOB, (long long)op_id);
-    DR_AUTO(json) json_t *document = NULL;
-    DR_AUTO(secret) char *text = NULL;
+    DR_AUTO(json) json_t *document = nullptr;
+    DR_AUTO(secret) char *text = nullptr;
     struct dr_cipher_key key;
     DR_TRY(dr_queue_load_document(q, name, &document, err));
-    if (document == NULL) {
+    if (document == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_encryption_key(q, op_id, &key, err));
     const enum dr_code rc =
         dr_cipher_open_text(&key, "job", dr_json_get_text(document, "sealed"), &text, err);
     dr_cipher_key_wipe(&key);
-    *out = json_loads(text, 0, NULL);
+    *out = json_loads(text, 0, nullptr);
     return rc;
 }
 
@@ -59,11 +59,11 @@ static void take_doubts(struct subject_erasure *e)
 enum dr_code subject_finish_begin(struct dr_request *r, struct dr_queue *q, struct dr_err *err)
 {
     struct subject_erasure *e = r->details;
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     struct dr_erasure first;
     DR_TRY(dr_queue_erasure(q, (int64_t)e->finishes, &first, err));
     DR_TRY(dr_erasure_read_rest(q, &first, &e->rest, err));
-    if (e->rest == NULL) {
+    if (e->rest == nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "erasure %lld has no held items to finish; see drover subject list",
                        (long long)first.op_id);
@@ -73,22 +73,22 @@ enum dr_code subject_finish_begin(struct dr_request *r, struct dr_queue *q, stru
     take_doubts(e);
     e->people_max = first.people;
     e->received_ms = first.received_at;
-    if (json_object_get(e->job, "archive_days") == NULL) {
+    if (json_object_get(e->job, "archive_days") == nullptr) {
         r->irreversible |= dr_json_get_flag(job, "irreversible");
         const uint32_t days = (uint32_t)dr_json_get_count(job, "archive_days");
         r->archive_days = days > 0 ? days : r->archive_days;
     }
-    if (r->note == NULL && dr_json_get_text(job, "note") != NULL) {
+    if (r->note == nullptr && dr_json_get_text(job, "note") != nullptr) {
         r->note = dr_arena_strdup(r->arena, dr_json_get_text(job, "note"));
     }
-    const json_t *source = json_object_get(e->job, "map") != NULL ? e->job : job;
+    const json_t *source = json_object_get(e->job, "map") != nullptr ? e->job : job;
     dr_subject_map_destroy(e->map);
-    e->map = NULL;
-    e->people = e->people != NULL ? e->people : json_array();
+    e->map = nullptr;
+    e->people = e->people != nullptr ? e->people : json_array();
     const json_t *map = json_object_get(source, "map");
     DR_TRY(subject_read_map(map, dr_json_get_string(source, "map_name"), &e->map, err));
-    return map != NULL ? dr_review_parse(e->map, dr_json_get_text(source, "map_reviewed"), err)
-                       : DR_OK;
+    return map != nullptr ? dr_review_parse(e->map, dr_json_get_text(source, "map_reviewed"), err)
+                          : DR_OK;
 }
 
 void subject_finish_limit_people(const struct subject_erasure *e, json_t *object, const char *key)
@@ -102,8 +102,8 @@ void subject_finish_limit_people(const struct subject_erasure *e, json_t *object
 bool subject_finish_is_emptied(const struct subject_search *s, const json_t *rest,
                                const struct subject_site *site)
 {
-    bool is_emptied =
-        rest != NULL && site->action == DR_SUBJECT_DELETE && subject_site_starts_at_identity(site);
+    bool is_emptied = rest != nullptr && site->action == DR_SUBJECT_DELETE &&
+                      subject_site_starts_at_identity(site);
     for (size_t i = 0; is_emptied && i < s->site_count; i++) {
         is_emptied = (s->site[i] != site && !s->site[i]->is_person) ||
                      dr_erasure_count_at(rest, s->site[i]->name, "held") == 0;
@@ -139,7 +139,7 @@ static bool may_have_orphans(struct subject_erasure *e, const struct subject_lin
         subject_combine(s, row, &column, 1, present);
     }
     DR_JSON_EACH (value, json_object_get(e->known, name)) {
-        if (json_object_get(present, json_string_value(value)) == NULL) {
+        if (json_object_get(present, json_string_value(value)) == nullptr) {
             return true;
         }
     }
@@ -161,7 +161,7 @@ static bool can_trust_absence(struct subject_erasure *e, struct dr_queue *q, con
     }
     for (size_t i = 0; can && i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
-        can = l->child == NULL || strcmp(l->child->name, name) != 0 || !may_have_orphans(e, l);
+        can = l->child == nullptr || strcmp(l->child->name, name) != 0 || !may_have_orphans(e, l);
     }
     if (can && subject_ok(s)) {
         s->rc = dr_erasure_is_place_among(q, e->finished_record, name, s->recorded, &can, &s->err);
@@ -194,7 +194,7 @@ static void doubt_missing(struct subject_erasure *e, struct dr_queue *q, const c
 void subject_finish_judge(struct subject_erasure *e, struct dr_queue *q)
 {
     struct subject_search *s = &e->search;
-    DR_AUTO(set) struct dr_set names = {0};
+    DR_AUTO(set) struct dr_set names = {};
     uint64_t held = 0, due = 0;
     DR_JSON_EACH (row, json_object_get(e->rest, "places")) {
         if (dr_set_add_text(&names, dr_json_get_string(row, "place"))) {

@@ -14,18 +14,19 @@ enum { TELLING_DIGITS_MIN = 6 };
 enum dr_code subject_read_map(const json_t *given, const char *name, struct dr_subject_map **out,
                               struct dr_err *err)
 {
-    if (given == NULL || json_is_string(given)) {
+    if (given == nullptr || json_is_string(given)) {
         const char *text = json_string_value(given);
-        if (text != NULL && text[strspn(text, " \r\n")] != '\0' && strpbrk(text, ":{") == NULL) {
+        if (text != nullptr && text[strspn(text, " \r\n")] != '\0' &&
+            strpbrk(text, ":{") == nullptr) {
             return dr_fail(err, DR_INPUT,
                            "‹map› takes the map itself, not a path; leave it out for the default "
                            "map");
         }
-        return text == NULL ? dr_subject_map_load(NULL, out, err)
-                            : dr_subject_map_parse(name, text, out, err);
+        return text == nullptr ? dr_subject_map_load(nullptr, out, err)
+                               : dr_subject_map_parse(name, text, out, err);
     }
     DR_AUTO(free) char *text = json_dumps(given, JSON_INDENT(1) | JSON_ENCODE_ANY);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     return dr_subject_map_parse(name, text, out, err);
@@ -35,10 +36,10 @@ enum dr_code subject_read_map(const json_t *given, const char *name, struct dr_s
 static enum dr_code check_note(const json_t *job, const json_t *people, struct dr_err *err)
 {
     const char *note = dr_json_get_text(job, "note");
-    for (size_t i = 0; note != NULL && i < json_array_size(people); i++) {
+    for (size_t i = 0; note != nullptr && i < json_array_size(people); i++) {
         DR_JSON_MEMBERS (name, value, json_array_get(people, i)) {
             if (json_string_length(value) >= TELLING_DIGITS_MIN &&
-                strcasestr(note, json_string_value(value)) != NULL) {
+                strcasestr(note, json_string_value(value)) != nullptr) {
                 return dr_fail(err, DR_INPUT,
                                "‹note› is kept in the certificate, so it must not contain the "
                                "person's %s; use the number of the request",
@@ -64,15 +65,15 @@ static enum dr_code make_stored_job(const json_t *job, uint64_t count, struct dr
     r->database = SUBJECT_RUNNER;
     r->target = count == 1 ? "1 person" : dr_arena_printf(r->arena, "%" PRIu64 " people", count);
     r->target = e->is_replay ? "erased people" : r->target;
-    return r->json == NULL ? dr_fail_text(err) : DR_OK;
+    return r->json == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct subject_erasure *e = r->details;
-    const json_t *people = NULL, *known = NULL, *map = NULL, *ignored = NULL;
-    const char *identity = NULL, *name = "map", *reviewed = NULL;
-    struct dr_date received = {0}, since = {0};
+    const json_t *people = nullptr, *known = nullptr, *map = nullptr, *ignored = nullptr;
+    const char *identity = nullptr, *name = "map", *reviewed = nullptr;
+    struct dr_date received = {}, since = {};
     uint64_t count = 0;
     const bool is_stored = dr_jr_u64(jr, "people_count", false, 0, DR_SUBJECT_PEOPLE_MAX, &count);
     (void)dr_jr_object(jr, "known", false, &known);
@@ -82,7 +83,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     e->is_replay |= e->finishes != 0;
     e->job = subject_finish_job(jr->object);
     const bool has_since = dr_jr_date(jr, "since", false, &since);
-    (void)dr_jr_any(jr, "people", !is_stored && known == NULL && !e->is_replay, &people);
+    (void)dr_jr_any(jr, "people", !is_stored && known == nullptr && !e->is_replay, &people);
     (void)dr_jr_string(jr, "identity", false, &identity);
     (void)dr_jr_any(jr, "map", false, &map);
     (void)dr_jr_string(jr, "map_name", false, &name);
@@ -92,24 +93,24 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     e->received_ms = received.seconds * DR_SECOND_MS;
     e->replay_since_ms = e->finishes != 0 ? 0 : since.seconds * DR_SECOND_MS;
     DR_TRY(jr->rc);
-    if (e->is_replay ? people != NULL || known != NULL : has_since) {
+    if (e->is_replay ? people != nullptr || known != nullptr : has_since) {
         return dr_fail(err, DR_INPUT, "\"replay\" takes no people, and \"since\" needs \"replay\"");
     }
-    if (is_stored && people == NULL && known == NULL) {
+    if (is_stored && people == nullptr && known == nullptr) {
         return make_stored_job(jr->object, count, r, err);
     }
     e->known = e->is_replay ? json_object() : json_incref((json_t *)known);
     enum dr_code rc = subject_read_map(map, name, &e->map, err);
-    if (rc != DR_OK && map == NULL) { /* a client parses too, and only its daemon has the map */
+    if (rc != DR_OK && map == nullptr) { /* a client parses too, and only its daemon has the map */
         e->no_map = *err;
         dr_err_clear(err);
         return make_stored_job(jr->object, json_is_array(people) ? json_array_size(people) : 1, r,
                                err);
     }
     DR_TRY(rc);
-    DR_TRY(map != NULL ? dr_review_parse(e->map, reviewed, err) : DR_OK);
-    if (e->known != NULL &&
-        (people == NULL || (json_is_array(people) && json_array_size(people) == 0))) {
+    DR_TRY(map != nullptr ? dr_review_parse(e->map, reviewed, err) : DR_OK);
+    if (e->known != nullptr &&
+        (people == nullptr || (json_is_array(people) && json_array_size(people) == 0))) {
         e->people = json_array();
     } else {
         DR_TRY(dr_subject_people_read(e->map, people, identity, &e->people, err));
@@ -122,7 +123,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
 {
     const struct subject_erasure *e = r->details;
-    if (e->map == NULL && e->no_map.code == DR_OK) {
+    if (e->map == nullptr && e->no_map.code == DR_OK) {
         return dr_fail(err, DR_INPUT, "\"people_count\" belongs to a stored job; give ‹people›");
     }
     return e->received_ms > r->planned_at + DR_DAY_MS
@@ -138,13 +139,13 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
     struct subject_erasure *e = r->details;
     DR_TRY(subject_erasure_prepare(r, context, err));
     e->record.must_verify = dr_json_get_flag(r->json, "require_verified");
-    if (context == NULL || context->queue == NULL) {
+    if (context == nullptr || context->queue == nullptr) {
         return DR_OK;
     }
     const struct dr_erasure_request request = {.people = e->people,
                                                .places = e->search.recorded,
                                                .is_replay = e->is_replay,
-                                               .is_repeat = e->repeats != NULL,
+                                               .is_repeat = e->repeats != nullptr,
                                                .finishes = (int64_t)e->finishes};
     return dr_erasure_note_covered(context->queue, &request, &e->record, err);
 }
@@ -174,7 +175,7 @@ static void release(void *details)
 
 static const struct dr_option keys[] = {
     {.key = "people_count", .shown = 1, .traits = DR_KEY_IN_TARGET},
-    {0},
+    {},
 };
 
 const struct dr_kind dr_subject_erase_kind = {
@@ -206,15 +207,15 @@ static enum dr_code find(struct dr_queue *q, const struct dr_subject_map *map, c
                                .wants_items = detail == DR_SUBJECT_ITEMS,
                                .takes_shared = detail == DR_SUBJECT_HOLDS,
                                .keeps_connections = true};
-    struct subject_archives archives = {0};
+    struct subject_archives archives = {};
     subject_archives_search(&s, q, &archives);
     subject_archives_fini(&s, &archives);
     subject_tables_close(&s);
-    json_t *holds = detail == DR_SUBJECT_HOLDS ? subject_holds(&s) : NULL;
-    *out = subject_ok(&s) ? subject_search_json(&s) : NULL;
+    json_t *holds = detail == DR_SUBJECT_HOLDS ? subject_holds(&s) : nullptr;
+    *out = subject_ok(&s) ? subject_search_json(&s) : nullptr;
     (void)json_object_set_new(*out, "holds", holds);
-    const enum dr_code rc = subject_have(&s, *out != NULL) ? DR_OK : s.rc;
-    if (rc != DR_OK && err != NULL) {
+    const enum dr_code rc = subject_have(&s, *out != nullptr) ? DR_OK : s.rc;
+    if (rc != DR_OK && err != nullptr) {
         *err = s.err;
     }
     subject_search_fini(&s);

@@ -11,30 +11,30 @@ static const struct dr_option options[] = {
      .key = "received"},
     DR_OPTIONS_REPORT,
     DR_OPTIONS_IDEMPOTENCY,
-    {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},
+    {"dry-run", nullptr, "only show the plan", .type = DR_OPT_FLAG},
     DR_OPTION_VERBOSE,
     {"archive-days", "DAYS", "keep the archive this long (default 30)", DR_OPT_DAYS,
      .key = "archive_days"},
     {"note", "TEXT", "a remark for the certificate, such as the request's number", DR_OPT_TEXT,
      .key = "note"},
     DR_OPTION_REQUIRE_VERIFIED,
-    {"irreversible", NULL, "archive nothing: faster, and no rollback", DR_OPT_FLAG,
+    {"irreversible", nullptr, "archive nothing: faster, and no rollback", DR_OPT_FLAG,
      .key = "irreversible"},
     {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64,
      .key = "max_items"},
     DR_OPTIONS_SPEED,
-    {0},
+    {},
 };
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
-    json_t *people = NULL;
+    json_t *people = nullptr;
     const char *path = dr_json_get_text(d->given, "map");
     /* The people come from the arguments or from --people-from, never from both. */
     DR_TRY(dr_subject_people_given(json_object_get(d->job, "people"),
                                    dr_json_get_text(d->given, "people-from"), &people, err));
     DR_TRY(dr_json_set(d->job, "people", people, err));
-    return path != NULL ? dr_review_add_map(d->job, path, err) : DR_OK;
+    return path != nullptr ? dr_review_add_map(d->job, path, err) : DR_OK;
 }
 
 const struct dr_form subject_form = {

@@ -18,7 +18,7 @@ static bool gives_values(const struct subject_search *s, const struct subject_si
         return true;
     }
     for (size_t i = 0; i < s->link_count; i++) {
-        if (s->link[i]->parent == site && s->link[i]->child != NULL) {
+        if (s->link[i]->parent == site && s->link[i]->child != nullptr) {
             return true;
         }
     }
@@ -53,7 +53,7 @@ bool subject_must_follow(const struct subject_search *s, const struct subject_si
 static bool has_items_under(const struct subject_search *s, const struct subject_site *source,
                             const struct subject_site *root)
 {
-    if (source->gathered == NULL) {
+    if (source->gathered == nullptr) {
         return source->root == root;
     }
     for (size_t i = 0; i < s->site_count; i++) {
@@ -73,7 +73,7 @@ bool subject_is_found_from(const struct subject_search *s, const struct subject_
     }
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_place *source = site->place->lookup[i].source;
-        if (source != NULL && has_items_under(s, s->site[source->index], other->root)) {
+        if (source != nullptr && has_items_under(s, s->site[source->index], other->root)) {
             return true;
         }
     }
@@ -83,7 +83,7 @@ bool subject_is_found_from(const struct subject_search *s, const struct subject_
 /* Whether a lookup compares the key of the site's table with values of `other`. */
 static bool is_found_by_key(const struct subject_site *site, const struct subject_site *other)
 {
-    if (site->table == NULL) {
+    if (site->table == nullptr) {
         return false;
     }
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {

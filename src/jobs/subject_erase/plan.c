@@ -20,10 +20,10 @@ static bool are_related(const struct subject_site *a, const struct subject_site 
     if (strcmp(a->place->url, b->place->url) != 0) {
         return false;
     }
-    if (a->table != NULL) {
+    if (a->table != nullptr) {
         return a->table == b->table || (has_relatives(a) && has_relatives(b));
     }
-    return a->place->table == NULL || strcmp(a->place->table, b->place->table) == 0;
+    return a->place->table == nullptr || strcmp(a->place->table, b->place->table) == 0;
 }
 
 /* Gives the same number to steps of one stage that must keep their order. An item's undo has to
@@ -100,7 +100,7 @@ static json_t *step_json(struct subject_search *s, const struct subject_step *st
 {
     const struct subject_site *head = step->site;
     json_t *tables = json_object();
-    for (size_t i = 0; head->table != NULL && i < s->site_count; i++) {
+    for (size_t i = 0; head->table != nullptr && i < s->site_count; i++) {
         if (s->site[i]->root == head->root && s->site[i]->action == DR_SUBJECT_DELETE &&
             !s->site[i]->is_unreached && head->action == DR_SUBJECT_DELETE) {
             dr_json_put(&tables, subject_shown_name(s, head, s->site[i]->table),
@@ -111,7 +111,7 @@ static json_t *step_json(struct subject_search *s, const struct subject_step *st
         const struct subject_link *l = s->link[i];
         const struct dr_sql_table partition = {.schema = l->key->child_schema,
                                                .listed_name = l->key->child_table};
-        if (l->key->root_table != NULL && l->child != NULL && l->child->root == head->root &&
+        if (l->key->root_table != nullptr && l->child != nullptr && l->child->root == head->root &&
             l->child->action == DR_SUBJECT_DELETE) {
             dr_json_put(&tables, subject_shown_name(s, head, &partition),
                         json_integer((json_int_t)l->child->index));
@@ -126,7 +126,7 @@ static json_t *step_json(struct subject_search *s, const struct subject_step *st
 static void add_own_step(struct dr_plan *p, enum subject_stage stage, const char *node,
                          const char *title, json_t *command)
 {
-    const char *undo = p->request->irreversible ? NULL : "{\"" SUBJECT_RUNNER "\":\"withdraw\"}";
+    const char *undo = p->request->irreversible ? nullptr : "{\"" SUBJECT_RUNNER "\":\"withdraw\"}";
     (void)dr_plan_add_step(p, &(struct dr_plan_step){.kind = DR_STEP_COPY,
                                                      .node = node,
                                                      .query = dr_plan_json_text(p, command),
@@ -154,9 +154,9 @@ static json_t *site_json(struct dr_plan *p, const struct subject_search *s,
                          const struct subject_site *site)
 {
     const struct dr_sql_table *t = site->table;
-    const char *database = t != NULL ? t->schema : site->place->database;
-    const char *table = t != NULL ? t->listed_name : site->place->table;
-    if (database != NULL && table != NULL) {
+    const char *database = t != nullptr ? t->schema : site->place->database;
+    const char *table = t != nullptr ? t->listed_name : site->place->table;
+    if (database != nullptr && table != nullptr) {
         table = dr_plan_text(p, "%s.%s", database, table);
     }
     json_t *json = json_pack("{s:s*, s:s, s:s, s:s, s:s?, s:I, s:b, s:I, s:I, s:b}", "table", table,
@@ -205,7 +205,7 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
                     json_pack("{s:O, s:O, s:O}", "links", s->decided_links, "open_links",
                               s->open_links, "unused_identities", s->unused_identities));
     }
-    dr_json_put(&command, "schema_reviewed", json_boolean(e->map->reviewed != NULL));
+    dr_json_put(&command, "schema_reviewed", json_boolean(e->map->reviewed != nullptr));
     dr_json_put(&command, "unreviewed", json_incref(e->unreviewed));
     dr_json_put(&command, "unmasked", json_incref(e->unmasked));
     dr_json_put(&command, "changed", json_incref(e->changed));
@@ -223,8 +223,8 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
 static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
 {
     const struct subject_search *s = &e->search;
-    DR_AUTO(str) struct dr_str missing = {0};
-    uint64_t counts[DR_SUBJECT_KEEP + 1] = {0};
+    DR_AUTO(str) struct dr_str missing = {};
+    uint64_t counts[DR_SUBJECT_KEEP + 1] = {};
     uint64_t held = 0, shared = 0;
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
@@ -283,7 +283,7 @@ enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
     subject_finish_limit_people(e, p->facts, "people");
     subject_finish_limit_people(e, p->facts, "found");
     (void)json_object_set(p->facts, "retired", e->retired);
-    if (p->facts == NULL) {
+    if (p->facts == nullptr) {
         return dr_fail_text(err);
     }
     for (size_t i = 0; i < e->step_count; i++) {
@@ -301,7 +301,7 @@ enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
                        "%s: %s items are selected, which is more than ‹max_items› allows",
                        p->target, dr_plan_count_text(p, estimated));
     }
-    if (most != 0 && e->uncounted != NULL) {
+    if (most != 0 && e->uncounted != nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "%s: its items could not be counted, so the limit cannot be kept; add an "
                        "index, raise read_timeout in the URL of an SQL server, or leave out "

@@ -40,7 +40,7 @@ static void add_select(struct walk *w, struct dr_str *sql)
     DR_EACH_PLACE (place, w->place.places) {
         DR_EACH_FIELD (f, place->match) {
             const struct dr_sql_column *c = subject_column_of(t, f->path);
-            if (c != NULL) {
+            if (c != nullptr) {
                 w->is_read[c - t->column] = true;
             }
         }
@@ -61,7 +61,7 @@ static void add_select(struct walk *w, struct dr_str *sql)
 static enum dr_code walk_table(struct walk *w, struct dr_err *err)
 {
     const struct dr_sql_table *t = w->site->table;
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     w->table = (struct dr_archived_table){.engine = dr_url_engine(w->site->place->url),
                                           .shape = {.schema = t->schema,
                                                     .table = t->listed_name,
@@ -71,7 +71,7 @@ static enum dr_code walk_table(struct walk *w, struct dr_err *err)
     w->is_read = dr_arena_alloc(w->search->arena, t->column_count * sizeof *w->is_read);
     memset(w->is_read, 0, t->column_count * sizeof *w->is_read);
     add_select(w, &sql);
-    return dr_sqldb_query(w->site->db, sql.data, NULL, 0, take_row, w, err);
+    return dr_sqldb_query(w->site->db, sql.data, nullptr, 0, take_row, w, err);
 }
 
 /* ---- the other stores ---- */
@@ -86,7 +86,7 @@ static json_t *prefixes_of(const struct walk *w)
         while (bytes > 0 && template[bytes - 1] != '/') {
             bytes--;
         }
-        dr_json_push(&list, bytes > 0 ? json_stringn(template, bytes) : NULL);
+        dr_json_push(&list, bytes > 0 ? json_stringn(template, bytes) : nullptr);
     }
     return list;
 }
@@ -96,16 +96,16 @@ static enum dr_code take_batch(void *arg, const struct dr_batch *batch, struct d
                                struct dr_err *err)
 {
     struct walk *w = arg;
-    const struct dr_archived_row *row = NULL;
-    for (uint64_t i = 0; rows == NULL && i < batch->count; i++) {
+    const struct dr_archived_row *row = nullptr;
+    for (uint64_t i = 0; rows == nullptr && i < batch->count; i++) {
         const struct dr_value name = {
             .type = DR_V_TEXT, .data = batch->item[i].key, .len = batch->item[i].key_len};
         DR_TRY(dr_recall_offer(w->recall, &w->place,
                                &(struct dr_archived_row){.table = &w->table, .value = &name}, err));
     }
     enum dr_code rc = DR_OK;
-    while (rc == DR_OK && rows != NULL && (rc = dr_rows_next(rows, &row, err)) == DR_OK &&
-           row != NULL) {
+    while (rc == DR_OK && rows != nullptr && (rc = dr_rows_next(rows, &row, err)) == DR_OK &&
+           row != nullptr) {
         rc = dr_recall_offer(w->recall, &w->place, row, err);
     }
     return rc;
@@ -115,9 +115,9 @@ static enum dr_code walk_items(struct walk *w, struct dr_err *err)
 {
     const struct dr_subject_place *p = w->site->place;
     struct dr_sql_column name = {.name = "key", .type = "text", .logical = DR_LOGICAL_TEXT};
-    DR_AUTO(json) json_t *folders = p->traits->key_field == NULL ? prefixes_of(w) : NULL;
+    DR_AUTO(json) json_t *folders = p->traits->key_field == nullptr ? prefixes_of(w) : nullptr;
     const struct dr_subject_scan scan = {p->database, p->table, .folders = folders};
-    if (p->traits->key_field != NULL) {
+    if (p->traits->key_field != nullptr) {
         erasure_names_add(w->search->arena, &w->place.key, p->traits->key_field);
     }
     w->table = (struct dr_archived_table){
@@ -125,7 +125,7 @@ static enum dr_code walk_items(struct walk *w, struct dr_err *err)
     DR_AUTO(json) json_t *gaps = json_array();
     const struct subject_visitor visitor = {take_batch, w, gaps};
     const enum dr_code rc = subject_items_scan(p->traits, p->url, &scan, &visitor, err);
-    w->table = (struct dr_archived_table){0};
+    w->table = (struct dr_archived_table){};
     if (rc == DR_OK && json_array_size(gaps) > 0) {
         return dr_fail(err, DR_REFUSED, "%s", json_string_value(json_array_get(gaps, 0)));
     }
@@ -138,7 +138,7 @@ static enum dr_code walk_items(struct walk *w, struct dr_err *err)
  * found the address again would take it for somebody else's. */
 static bool is_masked_already(const struct walk *w, const struct subject_site *root)
 {
-    bool is_masked = w->rest != NULL && root->root == root && root->action == DR_SUBJECT_MASK &&
+    bool is_masked = w->rest != nullptr && root->root == root && root->action == DR_SUBJECT_MASK &&
                      !subject_site_starts_at_identity(root);
     for (size_t i = 0; is_masked && i < w->search->site_count; i++) {
         const struct subject_site *site = w->search->site[i];
@@ -161,15 +161,15 @@ static void walk_site(struct walk *w, const struct subject_site *site, struct er
     }
     DR_EACH_PLACE (place, all) {
         if (strcmp(place->name, site->name) == 0 &&
-            (site->root == site || was_held || erasure_first(place->gives) != NULL)) {
+            (site->root == site || was_held || erasure_first(place->gives) != nullptr)) {
             (void)erasure_places_add(s->arena, &w->place.places, *place);
         }
     }
     w->site = site;
     w->place.is_emptied = subject_finish_is_emptied(s, w->rest, site);
     if (subject_ok(s) && !is_masked_already(w, site) && dr_recall_is_needed(w->recall, &w->place)) {
-        (void)subject_check(s, site,
-                            site->table != NULL ? walk_table(w, &s->err) : walk_items(w, &s->err));
+        (void)subject_check(
+            s, site, site->table != nullptr ? walk_table(w, &s->err) : walk_items(w, &s->err));
         dr_recall_end_place(w->recall);
     }
 }
@@ -178,17 +178,17 @@ static void walk_site(struct walk *w, const struct subject_site *site, struct er
 static bool has_only_identities(json_t *values)
 {
     void *at = json_object_iter(values);
-    while (at != NULL && strchr(json_object_iter_key(at), '.') == NULL) {
+    while (at != nullptr && strchr(json_object_iter_key(at), '.') == nullptr) {
         at = json_object_iter_next(values, at);
     }
-    return at == NULL;
+    return at == nullptr;
 }
 
 /* Appends the people among `found` to e->people. One of somebody's identities, found by itself
  * elsewhere, is not a further person. */
 static void take_people(struct subject_search *s, struct subject_erasure *e, const json_t *found)
 {
-    DR_AUTO(set) struct dr_set seen = {0};
+    DR_AUTO(set) struct dr_set seen = {};
     for (size_t n = 0, count = json_array_size(found); n < 2 * count; n++) {
         json_t *values = json_array_get(found, n < count ? n : n - count);
         const size_t before = seen.count;
@@ -241,7 +241,7 @@ static void walk_all(struct walk *w, struct dr_request *r)
     }
     DR_AUTO(json) json_t *result = dr_recall_result(w->recall);
     const json_int_t spared = dr_json_get_integer(result, "spared");
-    if (subject_have(s, result != NULL)) {
+    if (subject_have(s, result != nullptr)) {
         take_found(s, r->details, json_object_get(result, "found"));
         subject_put(s, r->json, "people_count",
                     json_integer((json_int_t)json_array_size(s->people)));
@@ -265,7 +265,7 @@ enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_contex
     struct subject_search s = {.map = e->map, .people = e->people, .keeps_connections = true};
     struct walk w = {.search = &s, .rest = e->rest, .known = e->known};
     bool has_erasures = false;
-    if (context != NULL && context->queue != NULL) {
+    if (context != nullptr && context->queue != nullptr) {
         DR_TRY(dr_queue_has_erasures(context->queue, &has_erasures, err));
     }
     if (!has_erasures) {

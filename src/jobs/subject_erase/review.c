@@ -13,7 +13,7 @@ enum { TABLES_SHOWN = 5 };
 static void warn(struct subject_search *s, const char *name, const char *what,
                  const json_t *columns, const char *advice)
 {
-    DR_AUTO(str) struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {};
     for (size_t i = 0; i < json_array_size(columns); i++) {
         dr_str_addf(&list, "%s%s", i > 0 ? ", " : "",
                     json_string_value(json_array_get(columns, i)));
@@ -26,9 +26,10 @@ static void list_unmasked(struct subject_erasure *e, const struct subject_site *
 {
     const struct dr_sql_table *t = site->table;
     DR_AUTO(json) json_t *columns = json_array();
-    for (size_t i = 0; i < (t != NULL ? t->column_count : site->fields.count); i++) {
-        const char *name = t != NULL ? t->column[i].name : dr_set_key(&site->fields, i, NULL);
-        if (!dr_review_covers(site->place->mask, name) && (t == NULL || !t->column[i].is_rowid)) {
+    for (size_t i = 0; i < (t != nullptr ? t->column_count : site->fields.count); i++) {
+        const char *name = t != nullptr ? t->column[i].name : dr_set_key(&site->fields, i, nullptr);
+        if (!dr_review_covers(site->place->mask, name) &&
+            (t == nullptr || !t->column[i].is_rowid)) {
             dr_json_push(&columns, json_string(name));
         }
     }
@@ -36,7 +37,7 @@ static void list_unmasked(struct subject_erasure *e, const struct subject_site *
         subject_push(&e->search, e->unmasked,
                      json_pack("{s:s, s:O}", "place", site->name, "columns", columns));
     }
-    if (json_array_size(columns) > 0 && e->map->reviewed == NULL) {
+    if (json_array_size(columns) > 0 && e->map->reviewed == nullptr) {
         warn(&e->search, site->name, "these stay after masking", columns, "");
     }
 }
@@ -44,15 +45,15 @@ static void list_unmasked(struct subject_erasure *e, const struct subject_site *
 static void compare_store(struct subject_erasure *e, const struct subject_site *first)
 {
     struct subject_search *s = &e->search;
-    DR_AUTO(review) struct dr_review found = {0};
+    DR_AUTO(review) struct dr_review found = {};
     DR_AUTO(json) json_t *scope = dr_review_scope(e->map, first->place);
-    for (size_t i = 0; scope != NULL && i < e->map->place_count; i++) {
+    for (size_t i = 0; scope != nullptr && i < e->map->place_count; i++) {
         if (s->site[i]->fields.count > 0 &&
             strcmp(s->site[i]->place->store, first->place->store) == 0) {
             dr_review_add_fields(scope, s->site[i]->place, &s->site[i]->fields);
         }
     }
-    if (scope != NULL &&
+    if (scope != nullptr &&
         subject_check(s, first, dr_review_compare(first->place->url, scope, &found, &s->err))) {
         (void)json_array_extend(e->unreviewed, found.unreviewed);
         (void)json_array_extend(e->changed, found.unrelated);
@@ -66,7 +67,7 @@ static void report_missing_review(struct subject_search *s, const struct dr_subj
     DR_AUTO(json) json_t *scope = dr_review_scope(s->map, p); /* NULL after a store's first place */
     dr_warn(s->warnings, DR_WARN_NOT_REVIEWED, DR_REVIEW_IS_MISSING "%s", s->map->name,
             s->map->version > 1 ? ", or the erasure will not be verified" : "");
-    if (s->map->version > 1 && scope != NULL) {
+    if (s->map->version > 1 && scope != nullptr) {
         subject_push(s, s->unsearched,
                      json_pack("{s:s, s:s, s:s}", "store", p->store, "table", "*", "reason",
                                "the map may lack tables; run drover subject review"));
@@ -82,7 +83,7 @@ void subject_review(struct subject_erasure *e)
     e->repeated = json_array();
     for (size_t i = 0; subject_ok(s) && i < e->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
-        if (e->map->reviewed != NULL) {
+        if (e->map->reviewed != nullptr) {
             compare_store(e, site);
         } else if (site->place->traits->has_outline) {
             report_missing_review(s, site->place);

@@ -22,13 +22,13 @@ enum { BLOCK_BYTES = 1024 };
 static bool finds_nothing(struct dr_queue *q, const struct dr_lease *lease)
 {
     struct dr_op child;
-    if (lease->is_undo || strstr(lease->query, "\"keys_columns\"") == NULL ||
-        dr_queue_next_child(q, lease->op_id, lease->step_id, 0, &child, NULL) != DR_OK ||
+    if (lease->is_undo || strstr(lease->query, "\"keys_columns\"") == nullptr ||
+        dr_queue_next_child(q, lease->op_id, lease->step_id, 0, &child, nullptr) != DR_OK ||
         child.id != 0) {
         return false;
     }
     DR_AUTO(json) json_t *job = dr_child_repeated_job(lease);
-    if (job != NULL) {
+    if (job != nullptr) {
         dr_fault_point("subject.looks_again");
     }
     return subject_rows_are_gone(job);
@@ -41,14 +41,14 @@ static enum dr_code run_child(const struct dr_context *context, const struct dr_
                               struct dr_err *err)
 {
     char name[SUBJECT_NAME_BYTES];
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     enum dr_code rc = dr_child_batch(context, env, lease, report, &summary, err);
     DR_AUTO(json) json_t *left = subject_left_json(summary);
     DR_AUTO(free) char *text = dr_json_text(left);
     DR_TRY(rc);
-    if (text == NULL ||
+    if (text == nullptr ||
         dr_json_get_integer(left, "held") + dr_json_get_integer(left, "remaining") > 0) {
-        if (text == NULL) {
+        if (text == nullptr) {
             return dr_fail_text(err);
         }
         DR_TRY(dr_queue_save_document(
@@ -62,7 +62,7 @@ static enum dr_code confirm_store(struct dr_queue *q, int64_t op_id, const char 
                                   struct dr_err *err)
 {
     struct dr_address_plan plan;
-    struct dr_store *store = NULL;
+    struct dr_store *store = nullptr;
     DR_TRY(dr_erasure_read_plan(q, op_id, url, &plan, err));
     DR_TRY(dr_store_open(url, &store, err));
     const enum dr_code rc = dr_address_confirm(&plan, store, err);
@@ -74,10 +74,11 @@ static enum dr_code run_search(struct dr_queue *q, const struct dr_lease *lease,
                                struct dr_err *err)
 {
     char name[SUBJECT_NAME_BYTES];
-    DR_AUTO(json) json_t *left = NULL;
+    DR_AUTO(json) json_t *left = nullptr;
     DR_TRY(confirm_store(q, lease->op_id, dr_json_get_text(command, "store"), err));
-    DR_AUTO(review) struct dr_review found = {0};
-    if (json_object_get(command, "review") != NULL) { /* a migration may have run since the plan */
+    DR_AUTO(review) struct dr_review found = {};
+    if (json_object_get(command, "review") !=
+        nullptr) { /* a migration may have run since the plan */
         DR_TRY(dr_review_compare(dr_json_get_text(command, "store"),
                                  json_object_get(command, "review"), &found, err));
         DR_TRY(dr_json_set(command, "changed", json_incref(found.unrelated), err));
@@ -85,7 +86,7 @@ static enum dr_code run_search(struct dr_queue *q, const struct dr_lease *lease,
     DR_TRY(subject_verify(command, &left, err));
     (void)json_object_set(left, "unreviewed", found.unreviewed);
     DR_AUTO(free) char *text = dr_json_text_in_order(left);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     return dr_queue_save_document(q, subject_left_name(lease->op_id, lease->step_id, name), text,
@@ -98,7 +99,7 @@ static enum dr_code withdraw(struct dr_queue *q, int64_t op_id, struct dr_err *e
 {
     DR_AUTO(json) json_t *verdict = dr_certificate_verdict(q, op_id);
     DR_JSON_EACH (row, json_object_get(verdict, "outside")) {
-        if (dr_json_get_text(row, "at") != NULL) {
+        if (dr_json_get_text(row, "at") != nullptr) {
             DR_AUTO(free)
             char *text = dr_asprintf(
                 "%s is outside the stores, and has no undo; put the person back there yourself",
@@ -116,7 +117,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
                               struct dr_step_report *report, struct dr_err *err)
 {
     const size_t bytes = strlen(lease->query);
-    DR_AUTO(json) json_t *command = NULL;
+    DR_AUTO(json) json_t *command = nullptr;
     if (dr_child_is_step(lease)) {
         report->is_done = finds_nothing(env->queue, lease);
         return report->is_done ? DR_OK : run_child(impl, env, lease, report, err);
@@ -124,7 +125,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     enum dr_code rc = lease->is_undo
                           ? withdraw(env->queue, lease->op_id, err)
                           : dr_json_parse_upto("step", lease->query, bytes, bytes, &command, err);
-    if (rc == DR_OK && json_object_get(command, "kinds") != NULL) {
+    if (rc == DR_OK && json_object_get(command, "kinds") != nullptr) {
         rc = run_search(env->queue, lease, command, err);
     } else if (rc == DR_OK && !lease->is_undo) {
         rc = subject_certify(env->queue, lease, command, err);

@@ -25,7 +25,7 @@
 static void pass_on_warning(struct preparer *p, const struct subject_site *site,
                             const struct dr_warning *w)
 {
-    if (w->collection == NULL && dr_set_add_text(&p->warned, w->text)) {
+    if (w->collection == nullptr && dr_set_add_text(&p->warned, w->text)) {
         dr_warn(p->search->warnings, w->code, "%s: %s", site->name, w->text);
     }
 }
@@ -63,8 +63,8 @@ static void count_child(struct preparer *p, const struct subject_site *head, con
 static void warn_of_held_family(struct preparer *p, const struct subject_site *site,
                                 const json_t *holds)
 {
-    DR_AUTO(set) struct dr_set seen = {0};
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(set) struct dr_set seen = {};
+    DR_AUTO(str) struct dr_str names = {};
     DR_JSON_EACH (hold, holds) {
         const char *name = dr_json_get_string(hold, "name");
         const size_t bytes = strcspn(name, "/"); /* without the number of a part */
@@ -87,7 +87,7 @@ static bool has_deleted_children(const struct subject_search *s, const struct su
     }
     for (size_t i = 0; i < s->link_count; i++) {
         const struct subject_site *child = s->link[i]->child;
-        if (s->link[i]->parent != site || child == NULL) {
+        if (s->link[i]->parent != site || child == nullptr) {
             continue;
         }
         if (!child->has_own_job && child->action == DR_SUBJECT_DELETE && child->count > 0) {
@@ -112,13 +112,13 @@ static void take_summary(struct preparer *p, struct subject_site *site, const st
     if (!site->is_read) {
         site->count += dr_plan_estimated(plan) + held;
     }
-    if (site->table != NULL) {
+    if (site->table != nullptr) {
         for (size_t i = 1; i < json_array_size(tree); i++) { /* the first line is the site's own */
             count_child(p, site, json_array_get(tree, i));
         }
     }
-    for (const struct dr_warning *w = dr_warnings_first(dr_plan_warnings(plan, arena)); w != NULL;
-         w = w->next) {
+    for (const struct dr_warning *w = dr_warnings_first(dr_plan_warnings(plan, arena));
+         w != nullptr; w = w->next) {
         pass_on_warning(p, site, w);
     }
 }
@@ -141,8 +141,8 @@ static bool plan_child(struct preparer *p, const struct subject_site *site, cons
     if (rc == DR_OK || !dr_causes_can_defer(&s->err)) {
         return subject_check(s, site, rc);
     }
-    const struct dr_refusal_cause *first = NULL; /* it is the one in s->err */
-    if (child->request != NULL) {
+    const struct dr_refusal_cause *first = nullptr; /* it is the one in s->err */
+    if (child->request != nullptr) {
         first = dr_causes_first(child->request->causes);
     }
     if (is_consent_of_place(s->err.consent)) {
@@ -151,8 +151,9 @@ static bool plan_child(struct preparer *p, const struct subject_site *site, cons
                            s->err.msg);
     }
     dr_wrap(&s->err, "%s", site->place->where);
-    dr_causes_add(p->request->causes, &s->err, NULL);
-    dr_causes_add_from(p->request->causes, first == NULL ? NULL : first->next, site->place->where);
+    dr_causes_add(p->request->causes, &s->err, nullptr);
+    dr_causes_add_from(p->request->causes, first == nullptr ? nullptr : first->next,
+                       site->place->where);
     dr_err_clear(&s->err);
     return false;
 }
@@ -173,7 +174,7 @@ static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *j
     if (!plan_child(p, site, job, &child)) {
         return 0;
     }
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     const enum dr_code rc = dr_plan_to_json(child.plan, false, &summary, &s->err);
     if (!subject_check(s, site, rc)) {
         return 0;
@@ -259,7 +260,7 @@ static void count_held_children(struct subject_search *s)
 static void add_all_steps(struct preparer *p)
 {
     struct subject_search *s = p->search;
-    struct subject_order order = {0};
+    struct subject_order order = {};
     if (subject_ok(s)) {
         order = subject_order_sites(s);
     }
@@ -268,7 +269,7 @@ static void add_all_steps(struct preparer *p)
     add_stage(p, &order, SUBJECT_STAGE_LOOK_AGAIN, false);
     add_stage(p, &order, SUBJECT_STAGE_LOOK_AGAIN, true);
     subject_order_fini(&order);
-    if (dr_causes_first(p->request->causes) != NULL) {
+    if (dr_causes_first(p->request->causes) != nullptr) {
         s->rc = dr_causes_raise(p->request->causes, &s->err);
     }
     count_held_children(s);
@@ -293,10 +294,10 @@ static bool takes_rows_first(const struct subject_site *site, const struct subje
 static uint64_t count_overlap(const struct subject_search *s, const struct subject_site *site,
                               site_filter *counts)
 {
-    if (site->table == NULL || site->action != DR_SUBJECT_DELETE) {
+    if (site->table == nullptr || site->action != DR_SUBJECT_DELETE) {
         return 0;
     }
-    DR_AUTO(set) struct dr_set both = {0};
+    DR_AUTO(set) struct dr_set both = {};
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *other = s->site[i];
         const bool deletes_there =
@@ -362,7 +363,7 @@ static void check_live(struct preparer *p, const struct dr_subject_place *place)
             dr_is_same_text(other->table, r.live) || dr_is_same_text(other->table, r.other);
         if (other->traits == place->traits && names_live_copy) {
             s->rc = DR_OK;
-            if (e->retired == NULL) {
+            if (e->retired == nullptr) {
                 e->retired = json_object();
             }
             subject_put(s, e->retired, r.name, json_true());
@@ -376,7 +377,7 @@ static void prepare(struct preparer *p, bool has_holds)
 {
     struct subject_erasure *e = p->erasure;
     struct subject_search *s = p->search;
-    const bool has_queue = p->context != NULL && p->context->queue != NULL;
+    const bool has_queue = p->context != nullptr && p->context->queue != nullptr;
     *s = (struct subject_search){.map = e->map,
                                  .people = e->people,
                                  .known = e->known,
@@ -389,7 +390,7 @@ static void prepare(struct preparer *p, bool has_holds)
         subject_earlier_read(p);
     }
     if (subject_ok(s)) {
-        subject_archives_search(s, asks_history ? p->context->queue : NULL, &p->archives);
+        subject_archives_search(s, asks_history ? p->context->queue : nullptr, &p->archives);
     }
     subject_tables_close(s);
     for (size_t i = 0; subject_ok(s) && has_queue && i < s->site_count; i++) {
@@ -409,7 +410,7 @@ static void prepare(struct preparer *p, bool has_holds)
         e->record = subject_record_new_people(p);
         p->request->erasure = &e->record;
     }
-    if (subject_ok(s) && has_queue && e->rest != NULL) {
+    if (subject_ok(s) && has_queue && e->rest != nullptr) {
         subject_finish_judge(e, p->context->queue);
     }
 }
@@ -419,21 +420,21 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
 {
     struct subject_erasure *e = r->details;
     struct subject_search *s = &e->search;
-    if (e->finishes != 0 && context != NULL && context->queue != NULL) {
+    if (e->finishes != 0 && context != nullptr && context->queue != nullptr) {
         DR_TRY(subject_finish_begin(r, context->queue, err));
     }
-    if (e->map == NULL) {
+    if (e->map == nullptr) {
         return dr_fail_as(err, e->no_map.code, &e->no_map);
     }
     if (e->is_replay) {
         e->map->outside_count = 0; /* the first erasure tells them */
         DR_TRY(subject_replay_prepare(r, context, err));
     }
-    DR_AUTO(json) json_t *holds = NULL;
-    if (context != NULL && context->queue != NULL) {
+    DR_AUTO(json) json_t *holds = nullptr;
+    if (context != nullptr && context->queue != nullptr) {
         DR_TRY(dr_legal_hold_list(context->queue, false, &holds, err));
     }
-    const bool has_holds = json_array_size(holds) > 0 || e->rest != NULL;
+    const bool has_holds = json_array_size(holds) > 0 || e->rest != nullptr;
     struct preparer p = {.request = r,
                          .erasure = e,
                          .search = s,
@@ -446,12 +447,12 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
     dr_sqldb_catalog_end();
     dr_sqldb_spare_use(false);
     dr_sqldb_spare_close(true);
-    s->is_on_record = NULL;
+    s->is_on_record = nullptr;
     dr_free(p.is_on_record);
     dr_free(p.history);
     subject_archives_fini(s, &p.archives);
     dr_set_fini(&p.warned);
-    if (!subject_ok(s) && err != NULL) {
+    if (!subject_ok(s) && err != nullptr) {
         *err = s->err;
     }
     return s->rc;

@@ -12,7 +12,7 @@ static const struct dr_option options[] = {
     {"collection", "NAME", "only this table or collection; repeat it, or - for standard input",
      DR_OPT_NAME, .key = "collections", .is_many = true, .shown = 2,
      .traits = DR_KEY_PLAIN | DR_KEY_NAMES, .safe_edit = DR_EDIT_FEWER_ITEMS, .shown_as = "table"},
-    {"drop-when-empty", NULL, "remove the empty collections as well", DR_OPT_FLAG,
+    {"drop-when-empty", nullptr, "remove the empty collections as well", DR_OPT_FLAG,
      .key = "drop_when_empty", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF},
     {"tenant-column", "COL=VALUE", "SQL: only the rows with this value, and their children",
      .type = DR_OPT_TEXT, .shown_as = "tenant"},
@@ -24,19 +24,19 @@ static const struct dr_option options[] = {
     {"database", "NAME", "the database (PostgreSQL: the schema); optional with --tenant",
      DR_OPT_TEXT, .key = "database", .shown = 1, .traits = DR_KEY_TARGET},
     DR_OPTIONS_ERASE,
-    {0},
+    {},
 };
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
-    if (json_object_get(d->given, "database") == NULL &&
-        json_object_get(d->given, "tenant-column") == NULL) {
+    if (json_object_get(d->given, "database") == nullptr &&
+        json_object_get(d->given, "tenant-column") == nullptr) {
         return dr_fail(err, DR_USAGE,
                        "drover tenant drop needs --database or --tenant; see drover help "
                        "tenant drop");
     }
-    if (json_object_get(d->given, "tenant-row") != NULL &&
-        json_object_get(d->given, "tenant-column") == NULL) {
+    if (json_object_get(d->given, "tenant-row") != nullptr &&
+        json_object_get(d->given, "tenant-column") == nullptr) {
         return dr_fail(err, DR_USAGE, "--tenant-row needs --tenant");
     }
     return dr_sql_family_adopt(d, "tenant-column", err);
@@ -55,11 +55,11 @@ static const struct dr_form form = {
 static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
                            struct dr_survey **out, struct dr_err *err)
 {
-    DR_TRY(dr_store_survey(store, r->database, NULL, out, err));
+    DR_TRY(dr_store_survey(store, r->database, nullptr, out, err));
     const enum dr_code rc = dr_sql_family_survey_linked(r, store, *out, err);
     if (rc != DR_OK) {
         dr_survey_destroy(*out);
-        *out = NULL;
+        *out = nullptr;
     }
     return rc;
 }

@@ -72,7 +72,7 @@ static void add_steps(struct dr_plan *p, struct dr_walk *walks, uint32_t count, 
     struct dr_plan_step drop = dr_walk_step(p, DR_STEP_COMMAND, DR_STAGE_DROP_REFERRED);
     drop.node = "main";
     drop.query = dr_plan_take_text(p, &l->drop);
-    drop.rollback_query = p->request->irreversible ? NULL : create;
+    drop.rollback_query = p->request->irreversible ? nullptr : create;
     drop.title = "drop the empty linked tables";
     if (names[0] != '\0') {
         dr_plan_add_scope(p, "linked tables", "%s", names);
@@ -106,7 +106,7 @@ static enum dr_code guard_job(struct dr_plan *p, struct dr_err *err)
 enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)
 {
     struct dr_walk *walks = dr_plan_alloc(p, p->survey->collection_count * sizeof *walks);
-    DR_AUTO(linked) struct linked linked = {0};
+    DR_AUTO(linked) struct linked linked = {};
     uint32_t count = 0;
     bool has_data = false;
     DR_TRY(guard_job(p, err));

@@ -13,7 +13,7 @@ enum { WHAT_BYTES = 160 };
 
 static bool is_admin(const struct dr_command_call *c)
 {
-    return c->need(c->call, DR_ROLE_ADMIN, "", NULL) == DR_OK;
+    return c->need(c->call, DR_ROLE_ADMIN, "", nullptr) == DR_OK;
 }
 
 /* SQLite runs in the daemon, where a statement such as ATTACH opens any file. Its adapter
@@ -38,7 +38,7 @@ enum dr_code dr_access_check_text(const struct dr_command_call *c,
 {
     const bool is_receiver = dr_access_touches(rule, "receiver");
     DR_TRY(is_receiver ? DR_OK : c->need(c->call, rule->role, what, err));
-    if (text == NULL || is_admin(c)) {
+    if (text == nullptr || is_admin(c)) {
         return DR_OK;
     }
     if (is_receiver || dr_access_touches(rule, "store")) {
@@ -74,13 +74,13 @@ static enum dr_code check_value(const struct dr_command_call *c, const struct dr
 static enum dr_code check_map(const struct dr_command_call *c, const json_t *job,
                               const json_t *given, struct dr_err *err)
 {
-    DR_AUTO(subject_map) struct dr_subject_map *map = NULL;
+    DR_AUTO(subject_map) struct dr_subject_map *map = nullptr;
     const char *name = dr_json_get_text(job, "map_name");
     DR_AUTO(free)
     char *text =
         json_is_string(given) ? dr_strdup(json_string_value(given)) : dr_json_text_in_order(given);
-    DR_TRY(text == NULL ? dr_fail_text(err) : DR_OK);
-    DR_TRY(dr_subject_map_parse(name != NULL ? name : "map", text, &map, err));
+    DR_TRY(text == nullptr ? dr_fail_text(err) : DR_OK);
+    DR_TRY(dr_subject_map_parse(name != nullptr ? name : "map", text, &map, err));
     for (uint32_t i = 0; i < map->place_count + map->inactive_count; i++) {
         DR_TRY(access_check_url(c, map->place[i]->url, DR_ROLE_NONE, err));
     }
@@ -98,7 +98,7 @@ static enum dr_code check_keys(const struct dr_command_call *c, const char *kind
                                          : dr_access_find(scope, key, &rule));
         (void)snprintf(what, sizeof what, "the key \"%.64s\"", key);
         (void)snprintf(inner, sizeof inner, "%.64s.%s", scope, rule.name);
-        DR_TRY(dr_access_touches(&rule, "keys")  ? check_keys(c, NULL, inner, value, err)
+        DR_TRY(dr_access_touches(&rule, "keys")  ? check_keys(c, nullptr, inner, value, err)
                : dr_access_touches(&rule, "map") ? check_map(c, object, value, err)
                                                  : check_value(c, &rule, what, value, err));
     }
@@ -113,7 +113,7 @@ enum dr_code dr_access_check_job(const struct dr_command_call *c, const json_t *
 
 enum dr_code dr_access_check_person_lookup(const struct dr_command_call *c, struct dr_err *err)
 {
-    if (c->need(c->call, DR_ROLE_ROWS, "", NULL) == DR_OK) {
+    if (c->need(c->call, DR_ROLE_ROWS, "", nullptr) == DR_OK) {
         return DR_OK;
     }
     return c->need(c->call, DR_ROLE_OPERATE, "without the role rows, asking about a person", err);
@@ -123,11 +123,11 @@ enum dr_code dr_access_check_body(const struct dr_command_call *c, const char *r
                                   const json_t *body, struct dr_err *err)
 {
     struct dr_access_rule rules[DR_JSON_KEYS_MAX];
-    const json_t *ignored = NULL;
+    const json_t *ignored = nullptr;
     if (json_is_object(body) && !is_admin(c)) {
         struct dr_jr reader;
         dr_jr_init(&reader, body, "body", err);
-        const size_t count = access_list(route, NULL, DR_JSON_KEYS_MAX, rules);
+        const size_t count = access_list(route, nullptr, DR_JSON_KEYS_MAX, rules);
         for (size_t i = 0; i < count; i++) {
             (void)dr_jr_any(&reader, rules[i].name, false, &ignored);
         }
@@ -135,5 +135,5 @@ enum dr_code dr_access_check_body(const struct dr_command_call *c, const char *r
             return reader.rc;
         }
     }
-    return check_keys(c, NULL, route, body, err);
+    return check_keys(c, nullptr, route, body, err);
 }

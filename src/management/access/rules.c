@@ -11,7 +11,7 @@
 
 static bool names_scope(struct dr_url_part heading, const char *scope)
 {
-    for (struct dr_url_part rest = {heading.at + 1, heading.len - 2}; rest.at != NULL;) {
+    for (struct dr_url_part rest = {heading.at + 1, heading.len - 2}; rest.at != nullptr;) {
         if (dr_url_part_is(dr_url_next(&rest, ','), scope)) {
             return true;
         }
@@ -33,7 +33,8 @@ size_t access_list(const char *scope, const char *name, size_t count_max,
     size_t count = 0;
     bool is_in_scope = false;
     const struct dr_store_description *store = dr_store_describe_name(scope);
-    const char *text = store != NULL && store->url_access != NULL ? store->url_access : rules_txt;
+    const char *text =
+        store != nullptr && store->url_access != nullptr ? store->url_access : rules_txt;
     for (struct dr_url_part rest = {text, strlen(text)}; rest.len > 0;) {
         struct dr_url_part line = dr_url_next(&rest, '\n');
         if (line.at[0] == '#') {
@@ -45,9 +46,9 @@ size_t access_list(const char *scope, const char *name, size_t count_max,
         }
         const struct dr_url_part touches = dr_url_next(&line, ' ');
         const struct dr_url_part role = dr_url_next(&line, ' ');
-        while (is_in_scope && line.at != NULL && count < count_max) {
+        while (is_in_scope && line.at != nullptr && count < count_max) {
             const struct dr_url_part word = dr_url_next(&line, ' ');
-            if (name == NULL || dr_url_part_is(word, name)) {
+            if (name == nullptr || dr_url_part_is(word, name)) {
                 struct dr_access_rule *m = &out[count++];
                 (void)snprintf(m->name, sizeof m->name, "%.*s", (int)word.len, word.at);
                 (void)snprintf(m->touches, sizeof m->touches, "%.*s", (int)touches.len, touches.at);
@@ -61,7 +62,7 @@ size_t access_list(const char *scope, const char *name, size_t count_max,
 bool dr_access_find(const char *scope, const char *name, struct dr_access_rule *out)
 {
     *out = (struct dr_access_rule){.role = DR_ROLE_ADMIN};
-    return scope != NULL && access_list(scope, name, 1, out) == 1;
+    return scope != nullptr && access_list(scope, name, 1, out) == 1;
 }
 
 bool dr_access_find_key(const char *kind, const char *name, struct dr_access_rule *out)
@@ -74,12 +75,12 @@ bool dr_access_find_key(const char *kind, const char *name, struct dr_access_rul
                           : (traits & DR_KEY_LOG) != 0   ? "log"
                           : (traits & DR_KEY_FILE) != 0  ? "file"
                           : (traits & DR_KEY_PLAIN) != 0 ? "nothing"
-                                                         : NULL;
-    if (touches != NULL) {
+                                                         : nullptr;
+    if (touches != nullptr) {
         dr_copy_text(out->touches, sizeof out->touches, touches);
         out->role = DR_ROLE_NONE;
     }
-    return touches != NULL;
+    return touches != nullptr;
 }
 
 bool dr_access_touches(const struct dr_access_rule *rule, const char *what)
@@ -90,6 +91,6 @@ bool dr_access_touches(const struct dr_access_rule *rule, const char *what)
 bool dr_access_is_cli_only(const struct dr_option *o)
 {
     struct dr_access_rule rule;
-    return o->is_question || (o->key == NULL && !(dr_access_find("form", o->name, &rule) &&
-                                                  dr_access_touches(&rule, "job")));
+    return o->is_question || (o->key == nullptr && !(dr_access_find("form", o->name, &rule) &&
+                                                     dr_access_touches(&rule, "job")));
 }

@@ -35,13 +35,13 @@ struct reach {
 
 static bool is_set(const char *variable)
 {
-    const char *value = variable == NULL ? NULL : getenv(variable);
-    return value != NULL && value[0] != '\0';
+    const char *value = variable == nullptr ? nullptr : getenv(variable);
+    return value != nullptr && value[0] != '\0';
 }
 
 static bool is_named_only(const struct dr_serve *s)
 {
-    return s->config != NULL && dr_json_get_flag(s->config->json, "named_stores_only");
+    return s->config != nullptr && dr_json_get_flag(s->config->json, "named_stores_only");
 }
 
 /* ---- reading a URL ---- */
@@ -49,20 +49,21 @@ static bool is_named_only(const struct dr_serve *s)
 /* Names the password that a URL without one would use, or returns NULL. */
 static const char *find_default_password(const struct dr_store_description *store)
 {
-    return is_set(store->url.password_variable)   ? store->url.password_variable
-           : store->find_default_password != NULL ? store->find_default_password()
-                                                  : NULL;
+    return is_set(store->url.password_variable)      ? store->url.password_variable
+           : store->find_default_password != nullptr ? store->find_default_password()
+                                                     : nullptr;
 }
 
 static bool brings_password(const char *url, const struct reach *r)
 {
     struct dr_sqldb_url u;
-    if (dr_sql_traits_of(url) == NULL) {
-        return dr_url_split(url, true).user.at != NULL || json_object_size(r->variables) > 0;
+    if (dr_sql_traits_of(url) == nullptr) {
+        return dr_url_split(url, true).user.at != nullptr || json_object_size(r->variables) > 0;
     }
-    const bool brings = dr_sqldb_url_read(url, &u, NULL) == DR_OK &&
-                        (u.password_env != NULL ? is_set(u.password_env)
-                                                : u.password != NULL && u.password[0] != '\0');
+    const bool brings =
+        dr_sqldb_url_read(url, &u, nullptr) == DR_OK &&
+        (u.password_env != nullptr ? is_set(u.password_env)
+                                   : u.password != nullptr && u.password[0] != '\0');
     dr_sqldb_url_fini(&u);
     return brings;
 }
@@ -112,9 +113,9 @@ static struct dr_url_part read_address(const char *url, struct reach *r)
         u.hosts.len -= port;
     }
     dr_str_addf(&r->address, "%s %.*s %.*s?", r->engine->name,
-                dr_sql_traits_of(url) != NULL ? 0 : (int)u.scheme.len, url, (int)u.hosts.len,
+                dr_sql_traits_of(url) != nullptr ? 0 : (int)u.scheme.len, url, (int)u.hosts.len,
                 u.hosts.at);
-    if (dr_sql_traits_of(url) == NULL && u.user.at != NULL &&
+    if (dr_sql_traits_of(url) == nullptr && u.user.at != nullptr &&
         strcspn(u.user.at, "/@") < u.user.len) {
         dr_str_addn(&r->address, u.user.at, u.user.len); /* a driver may take it for a host */
     }
@@ -125,29 +126,29 @@ static struct dr_url_part read_address(const char *url, struct reach *r)
 static enum dr_code read_reach(const char *url, struct reach *r, struct dr_err *err)
 {
     const struct dr_url_rules *rules = dr_url_rules(url);
-    const bool is_server = rules->schemes != NULL && !rules->is_file && !rules->host_is_database;
-    *r = (struct reach){.engine = is_server ? dr_store_describe(url) : NULL,
+    const bool is_server = rules->schemes != nullptr && !rules->is_file && !rules->host_is_database;
+    *r = (struct reach){.engine = is_server ? dr_store_describe(url) : nullptr,
                         .variables = json_object(),
                         .inner_urls = json_object()};
-    if (r->engine == NULL || dr_url_split(url, true).hosts.at == NULL) {
+    if (r->engine == nullptr || dr_url_split(url, true).hosts.at == nullptr) {
         return DR_OK; /* a bucket takes no parameters, and no adapter opens the others */
     }
     enum dr_code rc = DR_OK;
     for (struct dr_url_part rest = read_address(url, r); rc == DR_OK && rest.len > 0;) {
-        char *name = NULL, *value = NULL;
+        char *name = nullptr, *value = nullptr;
         struct dr_url_part parameter = dr_url_next(&rest, '&');
         if (parameter.len > 0 &&
             (rc = dr_url_decode(dr_url_next(&parameter, '='), &name, err)) == DR_OK &&
             (rc = dr_url_decode(parameter, &value, err)) == DR_OK) {
-            note_parameter(url, name, value != NULL ? value : "", r);
+            note_parameter(url, name, value != nullptr ? value : "", r);
         }
         dr_text_wipe(name);
         dr_text_wipe(value);
     }
-    if (r->variables == NULL || r->inner_urls == NULL) {
+    if (r->variables == nullptr || r->inner_urls == nullptr) {
         return dr_fail_text(err); /* what they held would go unchecked */
     }
-    if (!brings_password(url, r) && find_default_password(r->engine) != NULL) {
+    if (!brings_password(url, r) && find_default_password(r->engine) != nullptr) {
         DR_TRY(dr_json_set(r->variables, r->engine->url.password_variable, json_true(), err));
     }
     return rc;
@@ -174,19 +175,19 @@ struct comparison {
 /* `store` is the URL's entry under "stores", or NULL. */
 static void compare_url(struct comparison *x, const char *url, const json_t *store)
 {
-    DR_AUTO(reach) struct reach own = {0};
+    DR_AUTO(reach) struct reach own = {};
     const char *variable = dr_json_get_text(store, "password_env"), *inner;
     json_t *ignored;
-    if (url == NULL) {
+    if (url == nullptr) {
         return;
     }
-    x->is_partial |= read_reach(url, &own, NULL) != DR_OK;
-    if (own.engine != NULL && own.engine->url.password_variable != NULL &&
-        (variable != NULL || dr_json_get_text(store, "password_file") != NULL ||
-         json_object_get(store, "password_command") != NULL)) {
+    x->is_partial |= read_reach(url, &own, nullptr) != DR_OK;
+    if (own.engine != nullptr && own.engine->url.password_variable != nullptr &&
+        (variable != nullptr || dr_json_get_text(store, "password_file") != nullptr ||
+         json_object_get(store, "password_command") != nullptr)) {
         (void)json_object_del(own.variables, own.engine->url.password_variable);
     }
-    if (variable != NULL) {
+    if (variable != nullptr) {
         dr_json_put(&own.variables, variable, json_true());
     }
     const bool is_here =
@@ -199,13 +200,13 @@ static void compare_url(struct comparison *x, const char *url, const json_t *sto
     x->has_engine |= own.engine == x->reach->engine;
     json_object_foreach(own.inner_urls, inner, ignored)
     {
-        compare_url(x, inner, NULL);
+        compare_url(x, inner, nullptr);
     }
 }
 
 static void compare_texts(struct comparison *x, json_t *j)
 {
-    compare_url(x, json_string_value(j), NULL);
+    compare_url(x, json_string_value(j), nullptr);
     for (size_t i = 0; i < json_array_size(j); i++) {
         compare_texts(x, json_array_get(j, i));
     }
@@ -217,21 +218,22 @@ static void compare_texts(struct comparison *x, json_t *j)
 /* The policy file and the map may change while the daemon runs. */
 static void compare_files(const struct dr_serve *s, struct comparison *x)
 {
-    struct dr_yaml *policies = NULL;
-    struct dr_subject_map *map = NULL;
-    struct dr_err ignored = {0};
+    struct dr_yaml *policies = nullptr;
+    struct dr_subject_map *map = nullptr;
+    struct dr_err ignored = {};
     DR_AUTO(free)
-    char *path = s->config->policies != NULL ? dr_strdup(s->config->policies)
-                                             : dr_policy_default_path(dr_queue_data_dir(s->queue));
+    char *path = s->config->policies != nullptr
+                     ? dr_strdup(s->config->policies)
+                     : dr_policy_default_path(dr_queue_data_dir(s->queue));
     const enum dr_code rc = dr_yaml_load(path, DR_YAML_BYTES_MAX, &policies, &ignored);
     x->is_partial |= rc != DR_OK && rc != DR_NOT_FOUND;
-    compare_texts(x, rc == DR_OK ? dr_yaml_root(policies) : NULL);
-    if (dr_subject_map_load_whole(NULL, &map, &ignored) != DR_OK) {
+    compare_texts(x, rc == DR_OK ? dr_yaml_root(policies) : nullptr);
+    if (dr_subject_map_load_whole(nullptr, &map, &ignored) != DR_OK) {
         x->is_partial |= dr_subject_map_has_default();
     }
-    for (uint32_t i = 0; map != NULL && i < map->place_count; i++) {
+    for (uint32_t i = 0; map != nullptr && i < map->place_count; i++) {
         const char *url = map->place[i]->url;
-        compare_url(x, url[dr_named_url_bytes(url)] == '\0' ? url : NULL, NULL);
+        compare_url(x, url[dr_named_url_bytes(url)] == '\0' ? url : nullptr, nullptr);
     }
     dr_subject_map_destroy(map);
     dr_yaml_destroy(policies);
@@ -241,13 +243,13 @@ static void compare_files(const struct dr_serve *s, struct comparison *x)
  * password such as PGPASSWORD is not the state's alone. */
 static void compare_state(struct comparison *x, const char *url)
 {
-    struct dr_sqldb_url state = {0}, other = {0};
-    compare_url(x, url, NULL);
-    if (url != NULL && dr_sqldb_url_read(url, &state, NULL) == DR_OK &&
-        (dr_sqldb_url_read(x->url, &other, NULL) != DR_OK || other.database == NULL ||
-         state.database == NULL || strcmp(state.database, other.database) == 0)) {
+    struct dr_sqldb_url state = {}, other = {};
+    compare_url(x, url, nullptr);
+    if (url != nullptr && dr_sqldb_url_read(url, &state, nullptr) == DR_OK &&
+        (dr_sqldb_url_read(x->url, &other, nullptr) != DR_OK || other.database == nullptr ||
+         state.database == nullptr || strcmp(state.database, other.database) == 0)) {
         x->has_url = false;
-        if (state.password_env != NULL) {
+        if (state.password_env != nullptr) {
             (void)json_object_del(x->here, state.password_env);
         }
     }
@@ -258,7 +260,7 @@ static void compare_state(struct comparison *x, const char *url)
 static void note_secret_variable(struct comparison *x, const json_t *secret)
 {
     const char *variable = dr_json_get_text(secret, "env");
-    if (variable != NULL) {
+    if (variable != nullptr) {
         dr_json_put(&x->anywhere, variable, json_true());
     }
 }
@@ -287,7 +289,7 @@ static struct comparison compare(const struct dr_serve *s, const char *url, stru
         const char *variable = dr_json_get_text(value, "url_env");
         if (dr_named_is_name(key)) {
             compare_url(&x,
-                        variable != NULL        ? getenv(variable)
+                        variable != nullptr     ? getenv(variable)
                         : json_is_string(value) ? json_string_value(value)
                                                 : dr_json_get_text(value, "url"),
                         value);
@@ -295,9 +297,10 @@ static struct comparison compare(const struct dr_serve *s, const char *url, stru
     }
     json_object_foreach(config, key, value)
     {
-        compare_url(&x, dr_json_get_text(value, "store"), NULL); /* the section of a kind's route */
+        compare_url(&x, dr_json_get_text(value, "store"),
+                    nullptr); /* the section of a kind's route */
     }
-    compare_url(&x, s->points_url, NULL);
+    compare_url(&x, s->points_url, nullptr);
     note_webhook_variables(&x, s->config->json);
     note_webhook_variables(&x, json_object_get(s->config->json, "outside"));
     compare_files(s, &x);
@@ -309,10 +312,10 @@ static bool may_use(const struct comparison *x, const char *variable)
 {
     struct dr_access_rule rule;
     const char *value = getenv(variable);
-    return json_object_get(x->here, variable) != NULL ||
-           (!x->is_partial && json_object_get(x->anywhere, variable) == NULL &&
-            !dr_access_find("variable", variable, &rule) && strchr(variable, '=') == NULL &&
-            (value == NULL || strstr(value, "://") == NULL));
+    return json_object_get(x->here, variable) != nullptr ||
+           (!x->is_partial && json_object_get(x->anywhere, variable) == nullptr &&
+            !dr_access_find("variable", variable, &rule) && strchr(variable, '=') == nullptr &&
+            (value == nullptr || strstr(value, "://") == nullptr));
 }
 
 /* ---- checks ---- */
@@ -333,9 +336,9 @@ static bool resolve_path(const char *path, char out[PATH_MAX])
         return false;
     }
     const size_t whole = strlen(part);
-    while (realpath(part, out) == NULL) {
+    while (realpath(part, out) == nullptr) {
         char *slash = strrchr(part, '/');
-        if (slash == NULL || strcmp(slash, "/..") == 0) {
+        if (slash == nullptr || strcmp(slash, "/..") == 0) {
             return false;
         }
         *slash = '\0';
@@ -348,8 +351,8 @@ static bool resolve_path(const char *path, char out[PATH_MAX])
 static bool is_within(const char *real, const char *path)
 {
     char other[PATH_MAX];
-    return path != NULL && realpath(path, other) != NULL && dr_starts_with(real, other) &&
-           strchr("/", real[strlen(other)]) != NULL;
+    return path != nullptr && realpath(path, other) != nullptr && dr_starts_with(real, other) &&
+           strchr("/", real[strlen(other)]) != nullptr;
 }
 
 enum dr_code access_check_file(const struct dr_command_call *c, const char *path,
@@ -406,7 +409,7 @@ static enum dr_code check_reach(const struct dr_command_call *c, const char *url
 static enum dr_code check_server(const struct dr_command_call *c, const char *url, bool is_named,
                                  enum dr_api_role elsewhere, struct dr_err *err)
 {
-    DR_AUTO(reach) struct reach r = {0};
+    DR_AUTO(reach) struct reach r = {};
     DR_TRY(read_reach(url, &r, err));
     if (is_named) {
         (void)json_object_clear(r.variables); /* the login is the store's own */
@@ -425,7 +428,7 @@ static enum dr_code check_record(const struct dr_command_call *c, const char *re
                                  struct dr_err *err)
 {
     const char *added = strchr(record + dr_named_url_bytes(record) + 1, '&');
-    if (added == NULL) {
+    if (added == nullptr) {
         return DR_OK;
     }
     DR_AUTO(secret)
@@ -439,7 +442,7 @@ static enum dr_code check_rewritten(const struct dr_command_call *c, const char 
                                     enum dr_api_role elsewhere, struct dr_err *err)
 {
     DR_AUTO(json) json_t *job = json_pack("{s:s}", "store", url);
-    if (job == NULL) {
+    if (job == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_job_resolve_paths(job, err));
@@ -451,7 +454,7 @@ static enum dr_code check_rewritten(const struct dr_command_call *c, const char 
 enum dr_code access_check_url(const struct dr_command_call *c, const char *url,
                               enum dr_api_role elsewhere, struct dr_err *err)
 {
-    DR_AUTO(free) char *record = NULL;
+    DR_AUTO(free) char *record = nullptr;
     if (dr_named_is_name(url) || strcmp(url, DR_SHARDED_URL) == 0) {
         return DR_OK;
     }
@@ -459,13 +462,13 @@ enum dr_code access_check_url(const struct dr_command_call *c, const char *url,
         return dr_fail(err, DR_INPUT, "a URL may have at most %d bytes", URL_BYTES_MAX);
     }
     enum dr_code rc = dr_named_record(url, &record, err);
-    if (record != NULL) {
+    if (record != nullptr) {
         return check_record(c, record, err);
     }
     DR_TRY(rc);
     const bool is_file = dr_url_rules(url)->is_file;
     DR_TRY(is_file ? access_check_file(c, strchr(url, ':') + 1, err) : DR_OK);
-    return is_file || dr_url_engine(url) == NULL || dr_sqldb_url_is_keywords(url)
+    return is_file || dr_url_engine(url) == nullptr || dr_sqldb_url_is_keywords(url)
                ? check_rewritten(c, url, elsewhere, err)
                : check_server(c, url, false, elsewhere, err);
 }
@@ -474,16 +477,18 @@ enum dr_code access_check_url(const struct dr_command_call *c, const char *url,
 
 static json_t *list_unnamed(const struct dr_serve *s)
 {
-    struct reach nowhere = {.engine = NULL};
+    struct reach nowhere = {.engine = nullptr};
     const struct comparison x = compare(s, "", &nowhere);
     json_t *list = json_pack(
         "[{s:s}, {s:s}, {s:s}]", "what", "any address or bucket that the daemon reaches", "what",
         "any variable that is not configured for a store, through password_env", "what",
         "SQLite files, log files and Qdrant's folders outside the data folder; the statements of "
         "table exec");
-    for (const struct dr_store_description *const *e = dr_store_descriptions(); *e != NULL; e++) {
+    for (const struct dr_store_description *const *e = dr_store_descriptions(); *e != nullptr;
+         e++) {
         const char *password = find_default_password(*e);
-        if (password != NULL && json_object_get(x.anywhere, (*e)->url.password_variable) == NULL) {
+        if (password != nullptr &&
+            json_object_get(x.anywhere, (*e)->url.password_variable) == nullptr) {
             dr_json_push(&list,
                          json_pack("{s:s+}", "what", password, ", which goes to any address"));
         }
@@ -506,8 +511,8 @@ enum dr_code dr_access_record_open(const struct dr_serve *s, bool has_such_calle
                                       "the state's database, which is a named store; remove that "
                                       "store, and give the state's URL instead"));
     }
-    DR_AUTO(free) char *text = list == NULL ? NULL : dr_json_text(list);
-    if (text == NULL) {
+    DR_AUTO(free) char *text = list == nullptr ? nullptr : dr_json_text(list);
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     return dr_queue_save_document(s->queue, DR_ACCESS_DOCUMENT, text, err);

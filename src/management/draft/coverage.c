@@ -54,9 +54,9 @@ static bool has_type(const json_t *types, const char *type)
 static bool map_fails_on(const struct dr_subject_map *m, const char *type)
 {
     bool has_roles = false;
-    for (uint32_t i = 0; m->fail_on == NULL && m->version < 2 && i < m->place_count; i++) {
+    for (uint32_t i = 0; m->fail_on == nullptr && m->version < 2 && i < m->place_count; i++) {
         const struct dr_subject_place *p = m->place[i];
-        has_roles |= p->people != NULL || p->owners != NULL || p->mentions != NULL;
+        has_roles |= p->people != nullptr || p->owners != nullptr || p->mentions != nullptr;
     }
     return has_roles ? dr_is_listed(type, "unmapped unsearched polymorphic key_value json")
                      : has_type(m->fail_on, type);
@@ -86,21 +86,22 @@ static struct dr_str *add_finding(struct check *c, const char *type, bool fails,
 /* The table of a place in this store, or NULL. */
 static json_t *table_of(const struct site *s, const struct dr_subject_place *p)
 {
-    return p->table != NULL && is_same_store(p->url, s->url)
+    return p->table != nullptr && is_same_store(p->url, s->url)
                ? draft_find_table(s->outline, p->database, p->table)
-               : NULL;
+               : nullptr;
 }
 
 static void mark_relations(struct check *c, const struct site *s, const struct dr_subject_place *p)
 {
     json_t *own = table_of(s, p);
-    for (size_t i = 0; own != NULL && i < json_array_size(p->relations); i++) {
+    for (size_t i = 0; own != nullptr && i < json_array_size(p->relations); i++) {
         const json_t *relation = json_array_get(p->relations, i);
         const char *name = dr_json_get_text(relation, "table");
-        const json_t *table = name != NULL ? draft_find_table(s->outline, p->database, name) : own;
+        const json_t *table =
+            name != nullptr ? draft_find_table(s->outline, p->database, name) : own;
         json_t *link = json_pack("{s:O, s:s?, s:O}", "columns", json_object_get(relation, "column"),
                                  "database", p->database, "table", json_object_get(relation, "of"));
-        if (table != NULL && json_array_append((json_t *)links_of(table), link) == 0) {
+        if (table != nullptr && json_array_append((json_t *)links_of(table), link) == 0) {
             (void)draft_add_child(s->outline, table, link);
         }
         json_decref(link);
@@ -112,7 +113,7 @@ static void mark_roles(struct check *c, const struct site *s, const struct dr_su
     const json_t *links = links_of(table_of(s, p));
     DR_JSON_EACH (link, links) {
         bool is_owner = false,
-             is_mention = p->owners != NULL || dr_json_get_flag(link, "is_mention");
+             is_mention = p->owners != nullptr || dr_json_get_flag(link, "is_mention");
         for (size_t k = 0; k < json_array_size(columns_of(link)); k++) {
             is_owner = is_owner || draft_is_among(p->owners, json_array_get(columns_of(link), k));
             is_mention =
@@ -128,19 +129,20 @@ static void mark_roles(struct check *c, const struct site *s, const struct dr_su
 /* Marks what the lookups compare. Returns whether every row has a person that they find it by. */
 static bool mark_lookups(const json_t *table, const struct dr_subject_place *p)
 {
-    bool is_owned = p->root == NULL && (p->people != NULL ? json_is_true(p->people)
-                                                          : dr_guess_contains_people(p->table));
+    bool is_owned =
+        p->root == nullptr &&
+        (p->people != nullptr ? json_is_true(p->people) : dr_guess_contains_people(p->table));
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         bool is_total = true;
         for (uint32_t k = 0; k < p->lookup[i].term_count; k++) {
             char name[URL_BYTES];
             const struct dr_subject_term *t = &p->lookup[i].term[k];
-            dr_copy_text(name, sizeof name, t->field != NULL ? t->field : "");
-            if (draft_column(table, name) == NULL) { /* a JSON path */
+            dr_copy_text(name, sizeof name, t->field != nullptr ? t->field : "");
+            if (draft_column(table, name) == nullptr) { /* a JSON path */
                 name[strcspn(name, ".")] = '\0';
             }
             json_t *column = draft_column(table, name);
-            set_mark(t->is_constant ? NULL : column, "is_searched", true);
+            set_mark(t->is_constant ? nullptr : column, "is_searched", true);
             is_total = is_total && !t->is_constant && draft_is_required(table, name) &&
                        !dr_guess_is_email(table, column);
         }
@@ -155,20 +157,21 @@ static void mark_place(struct check *c, const struct site *s, const struct dr_su
     const bool has_all_schemas =
         s->database[0] == '\0' && dr_sql_has_schemas(draft_store(s->outline)->sql);
     const char *here = s->database[0] != '\0' ? s->database : database_of(s->outline);
-    const char *home = p->database != NULL ? p->database : database_of(s->outline);
+    const char *home = p->database != nullptr ? p->database : database_of(s->outline);
     json_t *table = table_of(s, p);
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         const struct dr_subject_lookup *l = &p->lookup[i];
-        const json_t *source = l->source != NULL ? table_of(s, l->source) : NULL;
+        const json_t *source = l->source != nullptr ? table_of(s, l->source) : nullptr;
         set_mark(draft_column(source, l->term[0].piece[0].text), "is_source", true);
     }
-    const bool only_mentions = p->link != NULL && p->link->proposed == DR_SUBJECT_MENTION;
-    if (table != NULL && (p->is_table_rule || only_mentions)) {
+    const bool only_mentions = p->link != nullptr && p->link->proposed == DR_SUBJECT_MENTION;
+    if (table != nullptr && (p->is_table_rule || only_mentions)) {
         (void)mark_lookups(table, p);
-    } else if (table != NULL && (p->root == NULL || (!dr_json_get_flag(table, "is_placed") &&
-                                                     (p->mentions == NULL || p->owners != NULL)))) {
+    } else if (table != nullptr &&
+               (p->root == nullptr || (!dr_json_get_flag(table, "is_placed") &&
+                                       (p->mentions == nullptr || p->owners != nullptr)))) {
         json_decref(draft_reach(s->outline, table, mark_lookups(table, p)));
-    } else if (table == NULL && p->link == NULL &&
+    } else if (table == nullptr && p->link == nullptr &&
                (p->traits->is_sql || draft_store(s->outline)->outline == DR_OUTLINE_GROUPS) &&
                is_same_store(p->url, s->url) && (has_all_schemas || strcmp(home, here) == 0)) {
         add_finding(c, "missing", true, s->name, home, p->table, json_array(), p->where);
@@ -180,7 +183,7 @@ static void mark_place(struct check *c, const struct site *s, const struct dr_su
 
 static void note_name(struct check *c, const struct site *s, const struct dr_subject_place *p)
 {
-    if (p->table != NULL && is_same_store(p->url, s->url)) {
+    if (p->table != nullptr && is_same_store(p->url, s->url)) {
         (void)json_object_set(s->named, p->table, json_true());
     }
 }
@@ -199,15 +202,15 @@ static void for_each_place(struct check *c, const struct site *s,
 /* Whether `name`, a key of "not_personal", means this store. */
 static bool names_store(const struct dr_subject_map *m, const char *name, const struct site *s)
 {
-    DR_AUTO(free) char *record = NULL;
+    DR_AUTO(free) char *record = nullptr;
     bool is_it = strcmp(name, s->name) == 0;
     for (uint32_t i = 0; !is_it && i < m->place_count; i++) {
         is_it = strcmp(m->place[i]->store, name) == 0 && is_same_store(m->place[i]->url, s->url);
     }
     const char *own = dr_json_get_text(json_object_get(m->json, "stores"), name);
-    name = own != NULL ? own : name;
-    if (!is_it && dr_named_record(name, &record, NULL) == DR_OK) {
-        is_it = is_same_store(record != NULL ? record : name, s->url);
+    name = own != nullptr ? own : name;
+    if (!is_it && dr_named_record(name, &record, nullptr) == DR_OK) {
+        is_it = is_same_store(record != nullptr ? record : name, s->url);
     }
     return is_it;
 }
@@ -217,18 +220,18 @@ static json_t *find_excused(const struct site *s, const char *given)
 {
     char name[URL_BYTES];
     const json_t *first = json_array_get(json_object_get(s->outline, "tables"), 0);
-    const char *database = draft_store(s->outline)->sql == NULL ? database_of(first) : NULL;
+    const char *database = draft_store(s->outline)->sql == nullptr ? database_of(first) : nullptr;
     dr_copy_text(name, sizeof name, given);
-    for (char *end = name + strlen(name); end != NULL; end = strrchr(name, '.')) {
+    for (char *end = name + strlen(name); end != nullptr; end = strrchr(name, '.')) {
         const char *rest = given + (end - name);
         *end = '\0';
-        json_t *table = draft_find_table(s->outline, NULL, name);
-        table = table != NULL ? table : draft_find_table(s->outline, database, name);
-        if (table != NULL) {
+        json_t *table = draft_find_table(s->outline, nullptr, name);
+        table = table != nullptr ? table : draft_find_table(s->outline, database, name);
+        if (table != nullptr) {
             return *rest == '\0' ? table : draft_column(table, rest + 1);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void mark_excuses(const struct site *s, const struct dr_subject_map *m)
@@ -237,7 +240,7 @@ static void mark_excuses(const struct site *s, const struct dr_subject_map *m)
     json_t *reasons, *reason;
     json_object_foreach((json_t *)m->not_personal, store, reasons)
     {
-        json_object_foreach(names_store(m, store, s) ? reasons : NULL, name, reason)
+        json_object_foreach(names_store(m, store, s) ? reasons : nullptr, name, reason)
         {
             set_mark(find_excused(s, name), "is_excused", true);
         }
@@ -263,7 +266,7 @@ static void report_links(struct check *c, const struct site *s, const json_t *fi
         struct dr_str *text =
             add_finding(c, type, fails, s->name, database_of(row), dr_json_get_text(row, "table"),
                         json_incref((json_t *)columns_of(row)), where);
-        dr_str_addf(text, "%s: ", where != NULL ? where : s->name);
+        dr_str_addf(text, "%s: ", where != nullptr ? where : s->name);
         draft_add_name(text, dr_json_get_text(row, "link"));
         dr_str_addf(text, " %s\n", dr_json_get_text(row, "text"));
     }
@@ -277,7 +280,7 @@ static const char *url_in(const struct dr_subject_map *m, const struct site *s)
             return m->place[i]->url;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void mark_maps(struct check *c, const struct site *s)
@@ -308,10 +311,10 @@ static void judge(struct check *c, const struct site *s, const json_t *table)
         c->covered++;
     } else if (dr_json_get_flag(table, "is_excused")) {
         c->excused++;
-    } else if (columns == NULL || json_array_size(columns) > 0) {
+    } else if (columns == nullptr || json_array_size(columns) > 0) {
         struct dr_str *text = add_finding(
             c, "unmapped", is_plainly_personal(table, columns) || is_requested(c, "unmapped"),
-            s->name, database_of(table), name_of(table), json_incref(columns), NULL);
+            s->name, database_of(table), name_of(table), json_incref(columns), nullptr);
         dr_str_addf(text, "%s: ", s->name);
         draft_add_table(text, s->outline, table);
         draft_add_names(text,
@@ -319,9 +322,9 @@ static void judge(struct check *c, const struct site *s, const json_t *table)
                                                            : " is in no map, but has ",
                         columns);
         dr_str_addc(text, '\n');
-    } else if (c->query->schemas != NULL && !is_reviewed) {
+    } else if (c->query->schemas != nullptr && !is_reviewed) {
         struct dr_str *text = add_finding(c, "unmapped", false, s->name, database_of(table),
-                                          name_of(table), json_array(), NULL);
+                                          name_of(table), json_array(), nullptr);
         dr_str_addf(text, "%s: ", s->name);
         draft_add_table(text, s->outline, table);
         dr_str_add(text, " is in no map, so erasures leave it as it is\n");
@@ -330,10 +333,10 @@ static void judge(struct check *c, const struct site *s, const json_t *table)
          !dr_json_get_flag(table, "is_excused") && i < json_array_size(columns_of(table)); i++) {
         const json_t *column = json_array_get(columns_of(table), i);
         const struct draft_doubt *doubt = draft_doubt_about(s->outline, table, column);
-        if (doubt != NULL && (!is_reviewed || is_requested(c, doubt->type))) {
+        if (doubt != nullptr && (!is_reviewed || is_requested(c, doubt->type))) {
             struct dr_str *text = add_finding(c, doubt->type, is_requested(c, doubt->type), s->name,
                                               database_of(table), name_of(table),
-                                              json_pack("[s]", name_of(column)), NULL);
+                                              json_pack("[s]", name_of(column)), nullptr);
             dr_str_addf(text, "%s: ", s->name);
             draft_add_column(text, s->outline, table, name_of(column));
             dr_str_addf(text, " %s\n", doubt->text);
@@ -383,7 +386,7 @@ static enum dr_code check_store(struct check *c, const char *name, const char *u
 static enum dr_code check_place(struct check *c, const struct dr_subject_place *p,
                                 struct dr_err *err)
 {
-    if (p->review != NULL) {
+    if (p->review != nullptr) {
         add_finding(c, "review", true, p->store, p->database, p->table, json_array(), p->where);
         dr_str_addf(c->text, "%s: decide this, then remove \"review\": %s\n", p->where, p->review);
     }
@@ -394,7 +397,7 @@ static enum dr_code check_place(struct check *c, const struct dr_subject_place *
         return DR_OK;
     }
     DR_TRY(check_store(c, p->store, p->url, "", err));
-    return p->database != NULL && dr_store_describe(p->url)->identity.is_server_wide
+    return p->database != nullptr && dr_store_describe(p->url)->identity.is_server_wide
                ? check_store(c, p->store, p->url, p->database, err)
                : DR_OK;
 }
@@ -403,11 +406,11 @@ static enum dr_code check_source(struct check *c, const struct dr_draft_source *
                                  struct dr_err *err)
 {
     char shown[URL_BYTES];
-    DR_AUTO(free) char *record = NULL;
+    DR_AUTO(free) char *record = nullptr;
     DR_TRY(dr_named_record(source->url, &record, err));
     return check_store(c, dr_url_redact(source->url, shown, sizeof shown),
-                       record != NULL ? record : source->url,
-                       source->database != NULL ? source->database : "", err);
+                       record != nullptr ? record : source->url,
+                       source->database != nullptr ? source->database : "", err);
 }
 
 /* Adds rows of struct dr_review. */
@@ -418,7 +421,7 @@ static void add_rows(struct check *c, const json_t *rows, const char *type, bool
         const char *store = dr_json_get_text(row, "store"), *table = dr_json_get_text(row, "table");
         DR_AUTO(free) char *key = dr_asprintf("%s %s %s", store, database_of(row), table);
         struct dr_str *text = add_finding(c, type, fails, store, database_of(row), table,
-                                          json_incref((json_t *)columns_of(row)), NULL);
+                                          json_incref((json_t *)columns_of(row)), nullptr);
         set_mark(c->reviewed, key, false);
         dr_str_addf(text, "%s: %s.", store, database_of(row));
         draft_add_name(text, table);
@@ -431,9 +434,9 @@ static enum dr_code check_review(struct check *c, const struct dr_subject_map *m
                                  const struct dr_subject_place *p, struct dr_err *err)
 {
     static const char changed[] = " has columns that are new or changed since the review: ";
-    DR_AUTO(review) struct dr_review found = {0};
+    DR_AUTO(review) struct dr_review found = {};
     DR_AUTO(json) json_t *scope = dr_review_scope(m, p);
-    if (scope == NULL) {
+    if (scope == nullptr) {
         return DR_OK;
     }
     const enum dr_code rc = dr_review_compare(p->url, scope, &found, err);
@@ -441,13 +444,13 @@ static enum dr_code check_review(struct check *c, const struct dr_subject_map *m
         dr_wrap(err, "%s", p->store);
         return rc;
     }
-    if (m->reviewed != NULL) {
+    if (m->reviewed != nullptr) {
         set_mark(c->reviewed, p->store, true);
-        add_rows(c, found.unreviewed, "unreviewed", c->query->schemas == NULL, changed);
+        add_rows(c, found.unreviewed, "unreviewed", c->query->schemas == nullptr, changed);
         add_rows(c, found.unrelated, "changed",
-                 c->query->schemas == NULL && is_requested(c, "changed"), changed);
+                 c->query->schemas == nullptr && is_requested(c, "changed"), changed);
     }
-    if (m->reviewed == NULL || c->query->schemas != NULL) {
+    if (m->reviewed == nullptr || c->query->schemas != nullptr) {
         add_rows(c, found.unmasked, "unmasked", false, " keeps these columns in masked rows: ");
     }
     (void)json_object_set(c->query->schemas, p->store, found.schema);
@@ -459,8 +462,8 @@ static void report_reviews(struct check *c, const struct dr_subject_map *m)
 {
     for (uint32_t i = 0; i < m->link_count; i++) {
         const struct dr_subject_link *link = &m->link[i];
-        if (link->review != NULL && (i == 0 || link[-1].review != link->review)) {
-            add_finding(c, "review", true, link->store, NULL, link->table,
+        if (link->review != nullptr && (i == 0 || link[-1].review != link->review)) {
+            add_finding(c, "review", true, link->store, nullptr, link->table,
                         json_pack("[s]", link->column), link->where);
             dr_str_addf(c->text, "%s: decide this, then remove \"review\": %s\n", link->where,
                         link->review);
@@ -478,11 +481,11 @@ static enum dr_code check_all(struct check *c, struct dr_err *err)
         }
         report_reviews(c, q->map[i]);
         DR_AUTO(json) json_t *changed = dr_review_compare_places(q->map[i]);
-        add_rows(c, changed, "unreviewed", q->schemas == NULL,
+        add_rows(c, changed, "unreviewed", q->schemas == nullptr,
                  " was added, removed or changed since the review: ");
-        if (q->schemas != NULL) {
+        if (q->schemas != nullptr) {
             DR_TRY(dr_json_set(q->schemas, DR_REVIEW_PLACES, dr_review_places(q->map[i]), err));
-        } else if (q->map[i]->reviewed == NULL) {
+        } else if (q->map[i]->reviewed == nullptr) {
             dr_str_addf(c->warning_text, DR_REVIEW_IS_MISSING "\n", q->map[i]->name);
         }
     }
@@ -508,7 +511,7 @@ enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t *
                       .text = text_out,
                       .warning_text = warnings_out};
     enum dr_code rc = check_all(&c, err);
-    *out = NULL;
+    *out = nullptr;
     if (rc == DR_OK) {
         dr_str_addf(text_out,
                     "tables: %lld, in a map: %lld, marked as not personal: %lld, findings: %zu\n",
@@ -516,7 +519,7 @@ enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t *
                     json_array_size(c.findings));
         *out = json_pack("{s:I, s:I, s:I, s:O, s:O}", "tables", c.tables, "covered", c.covered,
                          "not_personal", c.excused, "findings", c.findings, "warnings", c.warnings);
-        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
+        rc = *out == nullptr ? dr_fail_text(err) : DR_OK;
     }
     json_decref(c.findings);
     json_decref(c.warnings);

@@ -38,11 +38,11 @@ static void mark_foreign_keys(const json_t *outline, const struct dr_subject_map
 {
     DR_JSON_EACH (table, json_object_get(outline, "tables")) {
         DR_JSON_EACH (link, links_of(table)) {
-            DR_AUTO(str) struct dr_str columns = {0};
+            DR_AUTO(str) struct dr_str columns = {};
             draft_add_link_columns(link, &columns);
             const struct dr_subject_link *entry = dr_subject_find_link(
                 m, url, database_of(table), name_of(table), dr_str_text(&columns));
-            if (entry != NULL && entry->when == NULL) {
+            if (entry != nullptr && entry->when == nullptr) {
                 mark_link(table, link, entry);
                 is_used[entry - m->link] = true;
             } else if (!dr_json_get_flag(link, "is_owner")) {
@@ -55,52 +55,53 @@ static void mark_foreign_keys(const json_t *outline, const struct dr_subject_map
 /* Whether the outline may lack the table, because it is of another database of the same server. */
 static bool may_be_elsewhere(const json_t *outline, const char *name)
 {
-    return strchr(name, '.') != NULL && draft_store(outline)->identity.is_server_wide;
+    return strchr(name, '.') != nullptr && draft_store(outline)->identity.is_server_wide;
 }
 
 /* Marks a link that has no foreign key. Returns what is wrong with it, or NULL. */
 static const char *mark_named(const json_t *outline, const struct dr_subject_link *entry)
 {
-    json_t *table = draft_find_table(outline, NULL, entry->table);
+    json_t *table = draft_find_table(outline, nullptr, entry->table);
     DR_AUTO(json) json_t *columns = dr_subject_link_columns(entry->column);
-    if (table == NULL) {
-        return may_be_elsewhere(outline, entry->table) ? NULL : "is in no table of the store";
+    if (table == nullptr) {
+        return may_be_elsewhere(outline, entry->table) ? nullptr : "is in no table of the store";
     }
     DR_JSON_EACH (name, columns) {
-        if (draft_column(table, json_string_value(name)) == NULL) {
+        if (draft_column(table, json_string_value(name)) == nullptr) {
             return "is not a column of that table";
         }
         set_mark(draft_column(table, json_string_value(name)), "is_decided", true);
     }
-    if (entry->to_table == NULL) {
-        const bool has_effect = entry->identity != NULL || entry->proposed == DR_SUBJECT_UNRELATED;
-        return has_effect ? NULL : "has no foreign key; say under \"to\" what it refers to";
+    if (entry->to_table == nullptr) {
+        const bool has_effect =
+            entry->identity != nullptr || entry->proposed == DR_SUBJECT_UNRELATED;
+        return has_effect ? nullptr : "has no foreign key; say under \"to\" what it refers to";
     }
-    const json_t *parent = draft_find_table(outline, NULL, entry->to_table);
-    if (parent == NULL) {
-        return may_be_elsewhere(outline, entry->to_table) ? NULL
+    const json_t *parent = draft_find_table(outline, nullptr, entry->to_table);
+    if (parent == nullptr) {
+        return may_be_elsewhere(outline, entry->to_table) ? nullptr
                                                           : "refers to a table that is missing";
     }
     DR_AUTO(json) json_t *keys = dr_subject_link_columns(entry->to_column);
     DR_JSON_EACH (name, keys) {
-        if (draft_column(parent, json_string_value(name)) == NULL) {
+        if (draft_column(parent, json_string_value(name)) == nullptr) {
             return "refers to a column that is missing";
         }
     }
     DR_AUTO(json)
     json_t *link = json_pack("{s:O, s:s, s:s}", "columns", columns, "database", database_of(parent),
                              "table", name_of(parent));
-    if (entry->when == NULL && json_array_append((json_t *)links_of(table), link) == 0) {
+    if (entry->when == nullptr && json_array_append((json_t *)links_of(table), link) == 0) {
         (void)draft_add_child(outline, table, link);
         mark_link(table, link, entry);
     }
-    return NULL;
+    return nullptr;
 }
 
 void draft_mark_links(json_t *outline, const struct dr_subject_map *m, const char *url,
                       json_t *findings)
 {
-    if (url == NULL) {
+    if (url == nullptr) {
         return;
     }
     DR_AUTO(free) bool *is_used = dr_calloc(m->link_count + 1, sizeof *is_used);
@@ -111,10 +112,10 @@ void draft_mark_links(json_t *outline, const struct dr_subject_map *m, const cha
         if (strcmp(entry->url, url) != 0) {
             continue;
         }
-        const char *mistake = is_used[i] ? NULL : mark_named(outline, entry);
-        if (mistake != NULL) {
+        const char *mistake = is_used[i] ? nullptr : mark_named(outline, entry);
+        if (mistake != nullptr) {
             add_finding(findings, "missing", true, mistake, describe_entry(entry));
-        } else if (entry->proposed == DR_SUBJECT_NO_MEANING && entry->review == NULL) {
+        } else if (entry->proposed == DR_SUBJECT_NO_MEANING && entry->review == nullptr) {
             add_finding(findings, "undecided", false,
                         "is undecided, so an erasure that meets it is not verified",
                         describe_entry(entry));
@@ -125,14 +126,14 @@ void draft_mark_links(json_t *outline, const struct dr_subject_map *m, const cha
 void draft_find_undecided(const json_t *outline, json_t *findings)
 {
     const bool is_needed = dr_json_get_flag(outline, "needs_decisions");
-    DR_JSON_EACH (table, is_needed ? json_object_get(outline, "tables") : NULL) {
+    DR_JSON_EACH (table, is_needed ? json_object_get(outline, "tables") : nullptr) {
         DR_JSON_EACH (link, links_of(table)) {
             const bool touches = dr_json_get_flag(table, "is_placed") ||
                                  dr_json_get_flag(draft_parent(outline, link), "is_placed");
             if (!touches || dr_json_get_flag(link, "is_decided") || draft_is_ours(table)) {
                 continue;
             }
-            DR_AUTO(str) struct dr_str name = {0};
+            DR_AUTO(str) struct dr_str name = {};
             if (!draft_is_in_default(outline, table)) {
                 dr_str_addf(&name, "%s.", database_of(table));
             }

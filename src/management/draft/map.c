@@ -33,7 +33,7 @@ static bool has_people(const struct drafter *d)
             return true;
         }
     }
-    return d->people != NULL;
+    return d->people != nullptr;
 }
 
 static enum dr_code draft(struct drafter *d, const struct dr_draft_asker *asker, struct dr_str *out,
@@ -46,7 +46,7 @@ static enum dr_code draft(struct drafter *d, const struct dr_draft_asker *asker,
                        "no table is called like users or customers, and none has an email or a "
                        "user_id; write the map by hand (docs/guides/erasure.md)");
     }
-    for (bool has_asked = asker != NULL; has_asked;) {
+    for (bool has_asked = asker != nullptr; has_asked;) {
         DR_TRY(draft_ask_next(d, asker, &has_asked, err));
         DR_TRY(propose_with_evidence(d, err));
     }
@@ -58,7 +58,7 @@ enum dr_code dr_draft_map(const struct dr_draft_source *source, const struct dr_
                           struct dr_str *out, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
-    DR_AUTO(json) json_t *outline = NULL, *roots = json_array(), *owned = json_array();
+    DR_AUTO(json) json_t *outline = nullptr, *roots = json_array(), *owned = json_array();
     DR_AUTO(json) json_t *misfits = json_array();
     DR_TRY(draft_read(source, false, &outline, err));
     struct drafter d = {.source = source,

@@ -14,7 +14,7 @@ enum { NAME_BYTES = 200, TEXT_COLUMNS_MAX = 8, ABBREVIATION_MIN = 3, TYPES_MAX =
 const char *draft_key_of(const json_t *table)
 {
     const json_t *key = json_object_get(table, "key");
-    return json_array_size(key) == 1 ? json_string_value(json_array_get(key, 0)) : NULL;
+    return json_array_size(key) == 1 ? json_string_value(json_array_get(key, 0)) : nullptr;
 }
 
 bool draft_is_called(const json_t *table, const char *words)
@@ -25,7 +25,7 @@ bool draft_is_called(const json_t *table, const char *words)
 
 static bool is_usable(const json_t *table)
 {
-    return table != NULL && !draft_is_ours(table) && !dr_json_get_flag(table, "is_view");
+    return table != nullptr && !draft_is_ours(table) && !dr_json_get_flag(table, "is_view");
 }
 
 /* An SQL array cannot be compared with an address. */
@@ -39,10 +39,10 @@ static bool holds_addresses(const json_t *table, const json_t *column)
 
 const char *draft_own_address(const json_t *table)
 {
-    const char *best = NULL;
+    const char *best = nullptr;
     DR_JSON_EACH (column, columns_of(table)) {
         if (holds_addresses(table, column) && !dr_guess_is_mention(name_of(column)) &&
-            (best == NULL || strlen(name_of(column)) < strlen(best))) {
+            (best == nullptr || strlen(name_of(column)) < strlen(best))) {
             best = name_of(column);
         }
     }
@@ -52,14 +52,14 @@ const char *draft_own_address(const json_t *table)
 /* How much the table looks like that of the application's people; 0: not at all. */
 static size_t rank_as_people(const json_t *outline, const json_t *t)
 {
-    const bool has_address = draft_own_address(t) != NULL,
+    const bool has_address = draft_own_address(t) != nullptr,
                is_staff = dr_guess_contains_staff(name_of(t));
     if (!is_usable(t) || dr_guess_is_membership(t) ||
         !(dr_guess_contains_people(name_of(t)) ||
           (has_address && (is_staff || draft_is_called(t, "account"))))) {
         return 0;
     }
-    const bool is_free = draft_column(t, "user_id") == NULL || dr_guess_is_key(t, "user_id");
+    const bool is_free = draft_column(t, "user_id") == nullptr || dr_guess_is_key(t, "user_id");
     const size_t signs =
         1U + 8U * is_free + 4U * has_address + 2U * !is_staff + draft_is_in_default(outline, t);
     return (signs * DR_OUTLINE_TABLES_MAX + dr_json_get_length(t, "children")) * NAME_BYTES -
@@ -68,11 +68,11 @@ static size_t rank_as_people(const json_t *outline, const json_t *t)
 
 json_t *draft_choose_people(const struct drafter *d)
 {
-    json_t *best = NULL;
+    json_t *best = nullptr;
     DR_JSON_EACH (table, d->tables) {
         if (!is_placed(table) &&
-            (draft_own_address(table) != NULL ||
-             (d->people == NULL && draft_key_of(table) != NULL)) &&
+            (draft_own_address(table) != nullptr ||
+             (d->people == nullptr && draft_key_of(table) != nullptr)) &&
             rank_of(table) > rank_of(best)) {
             best = table;
         }
@@ -104,22 +104,22 @@ static json_t *list_texts(const json_t *table)
 
 static json_t *make_evidence(const struct drafter *d, const struct candidate *c)
 {
-    const bool is_guess = c->foreign_key == NULL && c->parent != NULL && c->when == NULL;
+    const bool is_guess = c->foreign_key == nullptr && c->parent != nullptr && c->when == nullptr;
     const json_t *column = draft_column(c->table, c->column);
     return json_pack("{s:s, s:s, s:s, s:s*, s:s*, s:b, s:o}", "database", database_of(c->table),
                      "child", name_of(c->table), "column", c->column, "table", name_of(c->parent),
-                     "references", is_guess ? c->key : NULL, "is_number",
+                     "references", is_guess ? c->key : nullptr, "is_number",
                      is_guess && dr_guess_has_class(column, "number"), "texts",
                      list_texts(c->table));
 }
 
 static struct candidate *add_candidate(struct drafter *d, struct candidate c)
 {
-    if (c.name == NULL) {
+    if (c.name == nullptr) {
         c.name = dr_arena_printf(d->arena, "%s.%s", draft_table_name(d, c.table), c.column);
     }
     c.evidence = make_evidence(d, &c);
-    c.is_measured = c.when != NULL || (!is_sql(d) && c.parent == NULL);
+    c.is_measured = c.when != nullptr || (!is_sql(d) && c.parent == nullptr);
     (void)json_array_append_new(d->owned, c.evidence);
     DR_ARRAY_GROW_IN(d->arena, d->candidate, d->count, d->room);
     d->candidate[d->count] = c;
@@ -128,13 +128,13 @@ static struct candidate *add_candidate(struct drafter *d, struct candidate c)
 
 static void add_foreign_keys(struct drafter *d, json_t *table)
 {
-    DR_AUTO(set) struct dr_set names = {0};
+    DR_AUTO(set) struct dr_set names = {};
     DR_JSON_EACH (link, links_of(table)) {
-        DR_AUTO(str) struct dr_str name = {0};
+        DR_AUTO(str) struct dr_str name = {};
         dr_str_addf(&name, "%s.", draft_table_name(d, table));
         draft_add_link_columns(link, &name);
         json_t *parent = draft_parent(d->outline, link);
-        if (parent == NULL) { /* in a schema that the draft does not read */
+        if (parent == nullptr) { /* in a schema that the draft does not read */
             parent = json_pack("{s:O, s:O}", "database", json_object_get(link, "database"), "name",
                                json_object_get(link, "table"));
             (void)json_array_append_new(d->owned, parent);
@@ -159,7 +159,7 @@ static bool abbreviates(const char *name, const json_t *parent)
     const char *word = dr_guess_singular(name_of(parent), buffer);
     const size_t bytes = strlen(name);
     if (bytes < strlen("xxx_id") || strcasecmp(name + bytes - strlen("_id"), "_id") != 0 ||
-        strchr(name_of(parent), '_') != NULL) {
+        strchr(name_of(parent), '_') != nullptr) {
         return false;
     }
     const char *end = name + bytes - strlen("_id"), *stem = end;
@@ -212,8 +212,8 @@ static enum fit fit_of(const struct drafter *d, const json_t *table, const json_
     }
     /* A table with the same column refers to the parent too. A number that is just called "order"
      * is rarely an order's. */
-    const bool is_sibling = draft_column(parent, name) != NULL && !dr_guess_is_key(parent, name);
-    const bool is_bare = dr_guess_has_class(column, "number") && strcasestr(name, "id") == NULL;
+    const bool is_sibling = draft_column(parent, name) != nullptr && !dr_guess_is_key(parent, name);
+    const bool is_bare = dr_guess_has_class(column, "number") && strcasestr(name, "id") == nullptr;
     if (is_sibling || is_bare || strcasecmp(name, "id") == 0) {
         return NO_FIT;
     }
@@ -258,13 +258,13 @@ static void list_targets(struct drafter *d)
     size_t room = 0;
     DR_JSON_EACH (table, d->tables) {
         char word[DR_GUESS_WORD_BYTES];
-        if (draft_key_of(table) == NULL || !is_usable(table)) {
+        if (draft_key_of(table) == nullptr || !is_usable(table)) {
             continue;
         }
         const char *stem = dr_guess_singular(name_of(table), word);
         if (rank_of(table) > 0) {
             stem = "";
-        } else if (strchr(name_of(table), '_') == NULL) {
+        } else if (strchr(name_of(table), '_') == nullptr) {
             stem = dr_arena_printf(d->arena, "%.*s", ABBREVIATION_MIN, stem);
         }
         DR_ARRAY_GROW_IN(d->arena, d->target, d->target_count, room);
@@ -277,12 +277,12 @@ static void list_targets(struct drafter *d)
 static json_t *guess_parent(const struct drafter *d, const json_t *table, const json_t *column,
                             enum fit *fit_out)
 {
-    json_t *best = NULL;
+    json_t *best = nullptr;
     enum fit best_fit = NO_FIT;
     const char *database = database_of(table), *name = name_of(column);
     for (size_t i = 0; i < d->target_count; i++) {
         json_t *parent = d->target[i].table;
-        const bool has_stem = parent == table || strcasestr(name, d->target[i].stem) != NULL;
+        const bool has_stem = parent == table || strcasestr(name, d->target[i].stem) != nullptr;
         if (!has_stem || strcmp(d->target[i].database, database) != 0) {
             continue;
         }
@@ -296,7 +296,7 @@ static json_t *guess_parent(const struct drafter *d, const json_t *table, const 
         }
     }
     if (best == table && dr_guess_is_key(table, name)) {
-        return NULL;
+        return nullptr;
     }
     *fit_out = best_fit;
     return best;
@@ -315,7 +315,7 @@ static bool types_agree(const json_t *column, const json_t *key)
 
 static bool can_be_named(const struct drafter *d, const json_t *column)
 {
-    return !is_sql(d) || strpbrk(name_of(column), ".+") == NULL;
+    return !is_sql(d) || strpbrk(name_of(column), ".+") == nullptr;
 }
 
 /* Notes a column whose name suggests `parent`, but which cannot be a link to it. */
@@ -358,7 +358,7 @@ static void add_guesses(struct drafter *d, json_t *table, const json_t *column)
 static const char *reduce_name(const struct drafter *d, const char *name)
 {
     const char *last = name + strlen(name);
-    while (last > name && strchr(":\\", last[-1]) == NULL) {
+    while (last > name && strchr(":\\", last[-1]) == nullptr) {
         last--;
     }
     char *reduced = dr_arena_strdup(d->arena, last);
@@ -367,7 +367,7 @@ static const char *reduce_name(const struct drafter *d, const char *name)
         reduced[bytes] = (char)tolower((unsigned char)*at);
         bytes += *at != '_';
     }
-    while (bytes > 1 && strchr("eisy", reduced[bytes - 1]) != NULL) {
+    while (bytes > 1 && strchr("eisy", reduced[bytes - 1]) != nullptr) {
         bytes--;
     }
     reduced[bytes] = '\0';
@@ -378,18 +378,18 @@ static json_t *find_model(const struct drafter *d, const json_t *table, const ch
 {
     const char *wanted = reduce_name(d, model);
     DR_JSON_EACH (other, d->tables) {
-        if (dr_json_has_text(other, "model", wanted) && draft_key_of(other) != NULL &&
+        if (dr_json_has_text(other, "model", wanted) && draft_key_of(other) != nullptr &&
             strcmp(database_of(other), database_of(table)) == 0) {
             return other;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static json_t *read_values(const struct drafter *d, const json_t *table, json_t *columns,
                            unsigned rows_max)
 {
-    const struct dr_evidence_query query = {database_of(table), name_of(table), columns, NULL,
+    const struct dr_evidence_query query = {database_of(table), name_of(table), columns, nullptr,
                                             rows_max};
     json_t *rows = dr_evidence_values(d->source->url, &query);
     json_decref(columns);
@@ -401,13 +401,13 @@ static json_t *read_content_types(const struct drafter *d, const json_t *table)
 {
     const json_t *types = draft_find_table(d->outline, database_of(table), "django_content_type");
     json_t *models = json_object();
-    if (types == NULL) {
+    if (types == nullptr) {
         return models;
     }
     json_t *columns = json_pack("[sss]", "id", "app_label", "model");
     DR_AUTO(json) json_t *rows = read_values(d, types, columns, DR_OUTLINE_LINK_ROWS);
     DR_JSON_EACH (row, rows) {
-        const char *id = NULL, *application = NULL, *model = NULL;
+        const char *id = nullptr, *application = nullptr, *model = nullptr;
         if (json_unpack(row, "[sss]", &id, &application, &model) == 0) {
             dr_json_put(&models, id, json_sprintf("%s_%s", application, model));
         }
@@ -430,12 +430,12 @@ static bool choose_model(const struct drafter *d, const char *model, struct cand
 {
     c->parent = find_model(d, c->table, model);
     c->fit = FITS_NAME;
-    if (c->parent == NULL && is_class_name(model)) {
+    if (c->parent == nullptr && is_class_name(model)) {
         c->parent = d->people;
         c->fit = FITS_ROLE;
     }
     c->key = draft_key_of(c->parent);
-    return c->key != NULL;
+    return c->key != nullptr;
 }
 
 /* A type is written into the map only if it names a table or a class, or is the number of a table.
@@ -443,8 +443,8 @@ static bool choose_model(const struct drafter *d, const char *model, struct cand
 static void add_polymorphic(struct drafter *d, json_t *table, const json_t *column)
 {
     const char *type = dr_guess_content_type_column(table, column);
-    DR_AUTO(json) json_t *models = NULL; /* by their numbers, if the type is one */
-    if (type != NULL) {
+    DR_AUTO(json) json_t *models = nullptr; /* by their numbers, if the type is one */
+    if (type != nullptr) {
         models = read_content_types(d, table);
     } else {
         type = dr_guess_type_column(table, column);
@@ -452,12 +452,12 @@ static void add_polymorphic(struct drafter *d, json_t *table, const json_t *colu
     DR_AUTO(json) json_t *rows = read_values(d, table, json_pack("[s]", type), TYPES_MAX);
     DR_JSON_EACH (row, rows) {
         const char *value = json_string_value(json_array_get(row, 0));
-        if (value == NULL) {
+        if (value == nullptr) {
             continue;
         }
-        const char *model = models != NULL ? dr_json_get_text(models, value) : value;
+        const char *model = models != nullptr ? dr_json_get_text(models, value) : value;
         struct candidate c = {.table = table, .column = name_of(column)};
-        if (model != NULL && choose_model(d, model, &c)) {
+        if (model != nullptr && choose_model(d, model, &c)) {
             json_t *when = json_pack("{s:s}", type, value);
             (void)json_array_append_new(d->owned, when);
             c.when = when;
@@ -472,20 +472,20 @@ static void add_polymorphic(struct drafter *d, json_t *table, const json_t *colu
 static const char *find_foreign_identity(const struct drafter *d, const json_t *table,
                                          const json_t *column)
 {
-    if (d->people != NULL && !dr_guess_contains_staff(name_of(d->people))) {
-        return NULL;
+    if (d->people != nullptr && !dr_guess_contains_staff(name_of(d->people))) {
+        return nullptr;
     }
     if (dr_guess_is_plain_reference(table, column, "customer")) {
         return "customer_id";
     }
-    return dr_guess_is_plain_reference(table, column, "user") ? "user_id" : NULL;
+    return dr_guess_is_plain_reference(table, column, "user") ? "user_id" : nullptr;
 }
 
 static void add_column(struct drafter *d, json_t *table, const json_t *column)
 {
     const size_t before = d->count;
     struct candidate c = {.table = table, .column = name_of(column)};
-    if (dr_guess_link(table, column) != NULL) {
+    if (dr_guess_link(table, column) != nullptr) {
         return;
     }
     if (!can_be_named(d, column)) {
@@ -502,7 +502,7 @@ static void add_column(struct drafter *d, json_t *table, const json_t *column)
             c.identity = find_foreign_identity(d, table, column);
         }
     }
-    if (c.identity != NULL) {
+    if (c.identity != nullptr) {
         (void)add_candidate(d, c);
     }
 }
@@ -532,7 +532,7 @@ enum dr_code draft_find_candidates(struct drafter *d, struct dr_err *err)
 
 static bool needs_evidence(const struct candidate *c)
 {
-    if (c->foreign_key == NULL && c->parent != NULL) {
+    if (c->foreign_key == nullptr && c->parent != nullptr) {
         return is_placed(c->parent) || is_placed(c->table);
     }
     const bool is_from_people = c->goes_up && is_people(c->table);
@@ -559,5 +559,5 @@ bool draft_is_likely(const struct candidate *c)
     if (sampled > 0) {
         return 2 * dr_json_get_integer(c->evidence, "found") >= sampled;
     }
-    return c->foreign_key != NULL || c->fit > FITS_TYPE;
+    return c->foreign_key != nullptr || c->fit > FITS_TYPE;
 }

@@ -20,7 +20,7 @@ static bool is_needless(const struct converter *c, const char *name)
             is_source |= dr_subject_place_needs(c->map->place[k], p);
         }
         if (strcmp(p->name, name) == 0 && p->only_lists_mentions && !is_source &&
-            p->not_exported == NULL && p->review == NULL && p->sharing == p->root->sharing) {
+            p->not_exported == nullptr && p->review == nullptr && p->sharing == p->root->sharing) {
             return true;
         }
     }
@@ -33,7 +33,7 @@ static void keep_children(const struct converter *c, const char *name, json_t *p
         if (!dr_json_has_text(kept, "root", name)) {
             continue;
         }
-        if (json_object_get(place, "children") == NULL) {
+        if (json_object_get(place, "children") == nullptr) {
             (void)json_object_set_new(place, "children", json_object());
         }
         const char *table = dr_json_get_text(kept, "table");
@@ -61,7 +61,8 @@ static void convert_places(const struct converter *c, json_t *places, bool are_c
         if (json_object_size(children) == 0) {
             (void)json_object_del(place, "children");
         }
-        if (json_object_get(place, "find") == NULL || json_object_get(place, "mask") == NULL) {
+        if (json_object_get(place, "find") == nullptr ||
+            json_object_get(place, "mask") == nullptr) {
             (void)json_object_del(place, "mentions");
         }
         if (c->map->version < 2) { /* then a review is only a warning */
@@ -82,7 +83,7 @@ static const char *name_store(const struct converter *c, const char *shown)
     for (uint32_t i = 0; i < c->map->place_count; i++) {
         const struct dr_subject_place *p = c->map->place[i];
         const json_t *node = json_object_get(json_object_get(c->map->json, "places"), p->name);
-        if (strcmp(p->store, shown) == 0 && dr_json_get_text(node, "store") != NULL) {
+        if (strcmp(p->store, shown) == 0 && dr_json_get_text(node, "store") != nullptr) {
             return dr_json_get_text(node, "store");
         }
     }
@@ -94,18 +95,20 @@ static void add_link(const struct converter *c, const json_t *link, json_t *stor
 {
     const char *store = name_store(c, dr_json_get_text(link, "store"));
     const char *to = dr_json_get_text(link, "to"), *shared = dr_json_get_text(link, "shared");
-    DR_AUTO(free) char *sharing = shared != NULL ? dr_asprintf("shared: %s\n      ", shared) : NULL;
+    DR_AUTO(free)
+    char *sharing = shared != nullptr ? dr_asprintf("shared: %s\n      ", shared) : nullptr;
     DR_AUTO(free)
     char *entry = dr_asprintf(
         "%s    - %s%s:\n",
         dr_json_get_flag(link, "is_guessed") ? "    # The old map left these to a guess.\n" : "",
         dr_or_empty(sharing), dr_json_get_text(link, "meaning"));
     json_t *name = json_object_get(link, "link");
-    if (json_object_get(stores, store) == NULL) {
+    if (json_object_get(stores, store) == nullptr) {
         (void)json_object_set_new(stores, store, json_object());
     }
     draft_append(json_object_get(stores, store), entry,
-                 to != NULL ? json_pack("{s:O, s:s}", "link", name, "to", to) : json_incref(name));
+                 to != nullptr ? json_pack("{s:O, s:s}", "link", name, "to", to)
+                               : json_incref(name));
 }
 
 static void add_links(const struct converter *c, struct dr_str *out)
@@ -133,7 +136,7 @@ static void add_links(const struct converter *c, struct dr_str *out)
 enum dr_code dr_draft_convert_map(const struct dr_subject_map *map, struct dr_str *out,
                                   struct dr_err *err)
 {
-    DR_AUTO(json) json_t *explained = NULL;
+    DR_AUTO(json) json_t *explained = nullptr;
     DR_TRY(dr_subject_service()->explain(map, &explained, err));
     const struct converter c = {map, explained};
     DR_AUTO(json) json_t *places = json_deep_copy(json_object_get(map->json, "places"));

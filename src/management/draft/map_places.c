@@ -28,7 +28,7 @@ struct places {
 
 void draft_append(json_t *object, const char *key, json_t *value)
 {
-    if (json_object_get(object, key) == NULL) {
+    if (json_object_get(object, key) == nullptr) {
         (void)json_object_set_new(object, key, json_array());
     }
     if (!draft_is_among(json_object_get(object, key), value)) {
@@ -47,22 +47,22 @@ static const char *add_place(const struct places *p, const json_t *table)
         *at = isalnum((unsigned char)*at) ? *at : '_';
     }
     const char *name = plain;
-    for (unsigned n = 2; json_object_get(p->all, name) != NULL; n++) {
+    for (unsigned n = 2; json_object_get(p->all, name) != nullptr; n++) {
         name = dr_arena_printf(d->arena, "%s_%u", plain, n);
     }
     const bool is_home = draft_is_in_default(d->outline, table);
-    (void)json_object_set_new(p->all, name,
-                              json_pack("{s:s, s:s*, s:s*}", "store", d->store, "database",
-                                        is_home ? NULL : database_of(table),
-                                        draft_store(d->outline)->nouns.collection,
-                                        strcmp(name, name_of(table)) != 0 ? name_of(table) : NULL));
+    (void)json_object_set_new(
+        p->all, name,
+        json_pack("{s:s, s:s*, s:s*}", "store", d->store, "database",
+                  is_home ? nullptr : database_of(table), draft_store(d->outline)->nouns.collection,
+                  strcmp(name, name_of(table)) != 0 ? name_of(table) : nullptr));
     return name;
 }
 
 static const char *name_place(const struct places *p, const json_t *table)
 {
     const char *key = draft_table_name(p->drafter, table);
-    if (json_object_get(p->names, key) == NULL) {
+    if (json_object_get(p->names, key) == nullptr) {
         (void)json_object_set_new(p->names, key, json_string(add_place(p, table)));
     }
     return dr_json_get_text(p->names, key);
@@ -84,8 +84,8 @@ static json_t *by_identity(const char *column, const char *identity)
 const char *draft_key_identity(const struct drafter *d)
 {
     char word[DR_GUESS_WORD_BYTES];
-    if (d->people == NULL || draft_key_of(d->people) == NULL) {
-        return NULL;
+    if (d->people == nullptr || draft_key_of(d->people) == nullptr) {
+        return nullptr;
     }
     return dr_arena_printf(d->arena, "%s_id", dr_guess_singular(name_of(d->people), word));
 }
@@ -98,11 +98,11 @@ static void add_people(const struct places *p, const json_t *table)
     if (table != p->drafter->people) {
         (void)json_object_set_new(
             place, "review", json_string("Is somebody with the same address also erased here?"));
-    } else if (draft_key_of(table) != NULL) {
+    } else if (draft_key_of(table) != nullptr) {
         draft_append(place, "find",
                      by_identity(draft_key_of(table), draft_key_identity(p->drafter)));
     }
-    if (draft_own_address(table) != NULL) {
+    if (draft_own_address(table) != nullptr) {
         draft_append(place, "find", by_identity(draft_own_address(table), "email"));
     }
 }
@@ -111,7 +111,7 @@ static void add_people(const struct places *p, const json_t *table)
 
 static void add_review(json_t *place, const struct candidate *c)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     if (c->proposal.question == NO_QUESTION) {
         return;
     }
@@ -135,7 +135,7 @@ static json_t *by_source(const struct places *p, const char *column, const json_
 
 static json_t *by_link(const struct places *p, const struct candidate *c)
 {
-    if (c->identity != NULL) {
+    if (c->identity != nullptr) {
         return by_identity(c->column, c->identity);
     }
     return by_source(p, c->column, c->parent, c->key);
@@ -154,7 +154,7 @@ bool draft_has_lookup(const struct drafter *d, const struct candidate *c)
     if (meaning == DR_SUBJECT_MENTION) {
         return draft_store(d->outline)->subject->can_mask;
     }
-    if (c->identity != NULL) {
+    if (c->identity != nullptr) {
         return !is_people(c->table);
     }
     return dr_json_get_integer(c->parent, "order") < dr_json_get_integer(c->table, "order");
@@ -162,7 +162,7 @@ bool draft_has_lookup(const struct drafter *d, const struct candidate *c)
 
 static void add_lookup(const struct places *p, const struct candidate *c)
 {
-    json_t *place = NULL;
+    json_t *place = nullptr;
     if (c->goes_up) {
         place = place_of(p, c->parent);
         draft_append(place, "find", by_source(p, c->key, c->table, c->column));
@@ -173,7 +173,7 @@ static void add_lookup(const struct places *p, const struct candidate *c)
     } else {
         place = place_of(p, c->table);
         draft_append(place, "find", by_link(p, c));
-        if (c->identity != NULL && rank_of(c->table) > 0) {
+        if (c->identity != nullptr && rank_of(c->table) > 0) {
             set_mark(place, "people", false);
         }
     }
@@ -191,7 +191,7 @@ json_t *draft_make_places(const struct drafter *d)
         if (is_placed(table) && !is_sql(d)) {
             (void)place_of(&p, table);
         }
-        DR_JSON_EACH (column, is_placed(table) ? columns_of(table) : NULL) {
+        DR_JSON_EACH (column, is_placed(table) ? columns_of(table) : nullptr) {
             if (draft_is_secret(table, column)) {
                 draft_append(place_of(&p, table), "not_exported", json_string(name_of(column)));
             }

@@ -106,7 +106,7 @@ static inline json_int_t rank_of(const json_t *table)
 
 static inline bool is_sql(const struct drafter *d)
 {
-    return draft_store(d->outline)->sql != NULL;
+    return draft_store(d->outline)->sql != nullptr;
 }
 
 /* ---- map_candidates.c ---- */

@@ -45,7 +45,7 @@ static bool is_required(const struct candidate *c)
 /* Whether no row can do without the link. Without a foreign key, only the rows can show that. */
 static bool is_firm(const struct candidate *c)
 {
-    if (c->foreign_key != NULL) {
+    if (c->foreign_key != nullptr) {
         return is_required(c) || cascades(c);
     }
     return dr_json_get_integer(c->evidence, "filled") == dr_json_get_integer(c->evidence, "rows");
@@ -101,8 +101,8 @@ static bool is_named_owner(const struct candidate *c)
 /* How clearly a link to people says whose a row is; 0: not at all. */
 static int strength_of(const struct candidate *c)
 {
-    if (c->parent == NULL || !is_people(c->parent) || !draft_is_likely(c) || c->when != NULL ||
-        dr_guess_is_mention(c->column)) {
+    if (c->parent == nullptr || !is_people(c->parent) || !draft_is_likely(c) ||
+        c->when != nullptr || dr_guess_is_mention(c->column)) {
         return 0;
     }
     return is_firm(c) ? 3 : 1 + is_named_owner(c);
@@ -112,17 +112,17 @@ static int strength_of(const struct candidate *c)
 static const struct candidate *next_sibling(const struct drafter *d, const struct candidate *c,
                                             const struct candidate *last)
 {
-    const struct candidate *next = last != NULL ? last + 1 : c;
-    while (last == NULL && next > d->candidate && next[-1].table == c->table) {
+    const struct candidate *next = last != nullptr ? last + 1 : c;
+    while (last == nullptr && next > d->candidate && next[-1].table == c->table) {
         next--;
     }
     next += next == c;
-    return next < d->candidate + d->count && next->table == c->table ? next : NULL;
+    return next < d->candidate + d->count && next->table == c->table ? next : nullptr;
 }
 
 // NOLINTBEGIN(bugprone-macro-parentheses): `other` is declared here
 #define EACH_SIBLING(other, d, c)                                                                  \
-    for (const struct candidate *other = next_sibling(d, c, NULL); (other) != NULL;                \
+    for (const struct candidate *other = next_sibling(d, c, nullptr); (other) != nullptr;          \
          (other) = next_sibling(d, c, other))
 // NOLINTEND(bugprone-macro-parentheses)
 
@@ -155,7 +155,7 @@ static bool has_other_tie(const struct drafter *d, const struct candidate *c)
     }
     EACH_SIBLING(other, d, c)
     {
-        const bool is_part = other->parent != NULL && other->parent != other->table &&
+        const bool is_part = other->parent != nullptr && other->parent != other->table &&
                              !is_people(other->parent) && draft_is_likely(other) &&
                              is_firm(other) && !is_lookup(other->parent);
         if (strength_of(other) > 0 || is_part) {
@@ -186,10 +186,10 @@ static bool may_be_own_work(const struct candidate *c)
 static bool is_safely_owned(const struct drafter *d, const struct candidate *c)
 {
     const bool is_plain = c->fit == FITS_NAME || strcasecmp(c->column, "uid") == 0;
-    if (c->foreign_key != NULL && is_firm(c)) {
+    if (c->foreign_key != nullptr && is_firm(c)) {
         return cascades(c) || is_named_owner(c);
     }
-    if (c->foreign_key == NULL && c->fit < FITS_NAME && !has_found_values(c)) {
+    if (c->foreign_key == nullptr && c->fit < FITS_NAME && !has_found_values(c)) {
         return false;
     }
     if (is_firm(c) && is_plain && !dr_guess_is_maker(c->column)) {
@@ -217,15 +217,15 @@ static const char *find_confirmation(const json_t *table)
             return name_of(column);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Anybody can enter another's address, so it leads to an account only if it is confirmed, or if
  * nothing else does. */
 static bool leads_to_account(const struct drafter *d, const struct candidate *c)
 {
-    return c->parent == d->people && c->key != NULL && is_table_of_addresses(c->table) &&
-           (find_confirmation(c->table) != NULL || draft_own_address(d->people) == NULL);
+    return c->parent == d->people && c->key != nullptr && is_table_of_addresses(c->table) &&
+           (find_confirmation(c->table) != nullptr || draft_own_address(d->people) == nullptr);
 }
 
 static struct proposal propose_for_people(const struct drafter *d, const struct candidate *c)
@@ -251,7 +251,7 @@ static struct proposal propose_for_people(const struct drafter *d, const struct 
     if (draft_is_called(c->table, "invoice order payment")) {
         return propose(DR_SUBJECT_OWNER, ASK_RECORDS);
     }
-    if (c->foreign_key == NULL) {
+    if (c->foreign_key == nullptr) {
         return propose(DR_SUBJECT_OWNER, ASK_LOOSE_OWNER);
     }
     /* Such as a log of what the person did to other people's rows. */
@@ -264,10 +264,10 @@ static struct proposal propose_for_people(const struct drafter *d, const struct 
 static struct proposal propose_for_owned(const struct drafter *d, const struct candidate *c)
 {
     char word[DR_GUESS_WORD_BYTES];
-    const bool is_loose = c->foreign_key == NULL;
+    const bool is_loose = c->foreign_key == nullptr;
     const bool resets = dr_json_get_flag(c->foreign_key, "is_reset");
     const bool is_named_after_parent =
-        strcasestr(name_of(c->table), dr_guess_singular(name_of(c->parent), word)) != NULL;
+        strcasestr(name_of(c->table), dr_guess_singular(name_of(c->parent), word)) != nullptr;
     const bool outlasts_parent = draft_is_called(c->table, shared_things) && !cascades(c) &&
                                  !is_named_after_parent && !is_common(c->parent);
     if (is_people(c->table) || outlasts_parent) {
@@ -293,10 +293,10 @@ static struct proposal propose_down(const struct drafter *d, const struct candid
     if (!draft_is_likely(c)) {
         return propose(DR_SUBJECT_UNRELATED, ASK_UNRELATED);
     }
-    if (c->when != NULL && c->fit != FITS_NAME) {
+    if (c->when != nullptr && c->fit != FITS_NAME) {
         return propose(DR_SUBJECT_NO_MEANING, ASK_POLYMORPHIC);
     }
-    if (c->when != NULL) {
+    if (c->when != nullptr) {
         return is_people(c->table) ? propose_mention(c)
                                    : propose(DR_SUBJECT_OWNER, ASK_POLYMORPHIC);
     }
@@ -320,7 +320,7 @@ static struct proposal propose_up(const struct candidate *c)
     const bool is_personal = has_personal_columns(parent);
     const bool is_part = draft_is_called(parent, "address profile");
     const bool is_unique = dr_json_get_flag(draft_column(c->table, c->column), "is_unique");
-    if (is_common(parent) || dr_guess_is_mention(c->column) || c->key == NULL ||
+    if (is_common(parent) || dr_guess_is_mention(c->column) || c->key == nullptr ||
         !draft_is_likely(c)) {
         return propose(DR_SUBJECT_UNRELATED, NO_QUESTION);
     }
@@ -358,7 +358,7 @@ static struct proposal propose_identity(const struct drafter *d, const struct ca
     const char *table = name_of(c->table);
     const bool is_unconfirmed = dr_outline_has_word(c->column, "unconfirmed pending new");
     const bool is_history =
-        strcasestr(table, "histor") != NULL || strcasestr(table, "change") != NULL;
+        strcasestr(table, "histor") != nullptr || strcasestr(table, "change") != nullptr;
     const bool holds_own = is_people(c->table) || is_history || is_table_of_addresses(c->table);
     if (strcmp(c->identity, "email") != 0) {
         return propose(DR_SUBJECT_OWNER, ASK_FOREIGN_ID);
@@ -406,7 +406,7 @@ static bool has_better_twin(const struct drafter *d, const struct candidate *c)
     {
         const json_int_t lead = dr_json_get_integer(other->evidence, "found") -
                                 dr_json_get_integer(c->evidence, "found");
-        if (other->when == NULL && strcmp(other->name, c->name) == 0 &&
+        if (other->when == nullptr && strcmp(other->name, c->name) == 0 &&
             (lead > 0 || (lead == 0 && other < c))) {
             return true;
         }
@@ -416,7 +416,7 @@ static bool has_better_twin(const struct drafter *d, const struct candidate *c)
 
 static bool is_worth_a_proposal(const struct drafter *d, const struct candidate *c)
 {
-    if (c->is_touched || c->foreign_key != NULL) {
+    if (c->is_touched || c->foreign_key != nullptr) {
         return !c->is_touched;
     }
     return c->is_measured && !has_better_twin(d, c) && (c->fit > FITS_TYPE || draft_is_likely(c));
@@ -426,7 +426,7 @@ static bool is_worth_a_proposal(const struct drafter *d, const struct candidate 
 static void go_up(struct drafter *d, const json_t *table, bool is_final, json_t *queue)
 {
     for (struct candidate *c = d->candidate; c < d->candidate + d->count; c++) {
-        if (c->table != table || c->parent == NULL || c->when != NULL ||
+        if (c->table != table || c->parent == nullptr || c->when != nullptr ||
             !is_worth_a_proposal(d, c)) {
             continue;
         }
@@ -435,7 +435,7 @@ static void go_up(struct drafter *d, const json_t *table, bool is_final, json_t 
         const bool is_led_up_to = is_same && dr_json_get_flag(c->parent, "is_parent") &&
                                   !is_people(c->parent) && c->parent != table;
         const bool needs_entry =
-            c->foreign_key != NULL || proposal.question != NO_QUESTION || c->is_answered;
+            c->foreign_key != nullptr || proposal.question != NO_QUESTION || c->is_answered;
         if ((is_placed(c->parent) && !is_led_up_to) || !(is_same || (is_final && needs_entry))) {
             continue;
         }
@@ -505,7 +505,7 @@ static void add_identities(struct drafter *d, bool takes_people, json_t *queue, 
 {
     for (struct candidate *c = d->candidate; c < d->candidate + d->count; c++) {
         const bool may_be_people = rank_of(c->table) > 0 && !is_placed(c->table);
-        if (c->identity == NULL || c->is_touched || is_found_by(d, c) ||
+        if (c->identity == nullptr || c->is_touched || is_found_by(d, c) ||
             (may_be_people && !takes_people)) {
             continue;
         }
@@ -526,7 +526,7 @@ static void add_identities(struct drafter *d, bool takes_people, json_t *queue, 
 static bool only_joins(const json_t *table)
 {
     DR_JSON_EACH (column, columns_of(table)) {
-        if (dr_guess_link(table, column) == NULL && !dr_guess_is_key(table, name_of(column)) &&
+        if (dr_guess_link(table, column) == nullptr && !dr_guess_is_key(table, name_of(column)) &&
             !dr_guess_has_class(column, "time")) {
             return false;
         }
@@ -538,10 +538,10 @@ static bool only_joins(const json_t *table)
  * address, such as a friend's with whom a list is shared, is nearer than the list. */
 static bool is_rival(const struct candidate *other, const struct candidate *c)
 {
-    if (!may_own(other) || other->when != NULL) {
+    if (!may_own(other) || other->when != nullptr) {
         return false;
     }
-    if (other->parent == NULL) {
+    if (other->parent == nullptr) {
         return other->proposal.meaning == DR_SUBJECT_OWNER && !is_people(c->parent);
     }
     return depth_of(other->parent) <= depth_of(c->parent);
@@ -571,7 +571,7 @@ static void forget_proposals(struct drafter *d)
     }
     for (struct candidate *c = d->candidate; c < d->candidate + d->count; c++) {
         c->is_touched = c->goes_up = false;
-        c->confirmed_by = NULL;
+        c->confirmed_by = nullptr;
     }
     (void)json_array_clear(d->people_roots);
 }
@@ -581,7 +581,7 @@ void draft_propose(struct drafter *d)
     DR_AUTO(json) json_t *queue = json_array();
     size_t next = 0;
     forget_proposals(d);
-    for (json_t *people = d->people; people != NULL; people = draft_choose_people(d)) {
+    for (json_t *people = d->people; people != nullptr; people = draft_choose_people(d)) {
         if (people != d->people && dr_guess_contains_staff(name_of(people))) {
             add_identities(d, false, queue, &next); /* so that the staff owns none of those rows */
         }
@@ -595,7 +595,7 @@ void draft_propose(struct drafter *d)
     for (struct candidate *c = d->candidate; is_sql(d) && c < d->candidate + d->count; c++) {
         const bool has_sharing = c->is_answered && c->answer.sharing != DR_SUBJECT_UNDECIDED;
         if (!has_sharing && owns(c) && c->proposal.meaning == DR_SUBJECT_OWNER &&
-            c->parent != NULL && c->when == NULL) {
+            c->parent != nullptr && c->when == nullptr) {
             ask_about_sharing(d, c);
         }
     }

@@ -66,7 +66,7 @@ void draft_add_evidence(const struct candidate *c, struct dr_str *out)
     const json_int_t filled = dr_json_get_integer(c->evidence, "filled");
     const json_int_t sampled = dr_json_get_integer(c->evidence, "sampled");
     const size_t start = out->len;
-    if (c->foreign_key != NULL) {
+    if (c->foreign_key != nullptr) {
         dr_str_add(out, "to ");
         draft_add_name(out, name_of(c->parent));
         if (dr_json_get_flag(c->foreign_key, "is_cascade")) {
@@ -79,7 +79,7 @@ void draft_add_evidence(const struct candidate *c, struct dr_str *out)
         dr_str_addf(out, "%lld of %lld values exist", dr_json_get_integer(c->evidence, "found"),
                     sampled);
     }
-    const bool is_counted = json_object_get(c->evidence, "rows") != NULL;
+    const bool is_counted = json_object_get(c->evidence, "rows") != nullptr;
     if (filled == 0 && !is_counted) {
         return;
     }
@@ -103,7 +103,7 @@ static size_t count_alike(const struct drafter *d, const struct candidate *c)
     size_t count = 0;
     for (const struct candidate *other = d->candidate; other < d->candidate + d->count; other++) {
         count += other->is_touched && other->proposal.question == c->proposal.question &&
-                 other->when == NULL && strcmp(other->column, c->column) == 0;
+                 other->when == nullptr && strcmp(other->column, c->column) == 0;
     }
     return count;
 }
@@ -120,7 +120,7 @@ static json_t *group_by(const struct drafter *d, bool goes_by_column)
             }
             const bool is_frequent = goes_by_column && count_alike(d, c) >= ALIKE_MIN;
             const char *key = is_frequent ? c->column : "";
-            if (json_object_get(alike, key) == NULL) {
+            if (json_object_get(alike, key) == nullptr) {
                 (void)json_object_set_new_nocheck(alike, key, json_array());
                 (void)json_array_append(groups, json_object_get(alike, key));
             }
@@ -165,15 +165,15 @@ static json_t *read_samples(const struct drafter *d, const struct candidate *c)
 
 static json_t *describe_link(const struct drafter *d, const struct candidate *c, bool has_samples)
 {
-    DR_AUTO(str) struct dr_str name = {0}, evidence = {0};
+    DR_AUTO(str) struct dr_str name = {}, evidence = {};
     dr_str_add(&name, c->name);
-    if (c->foreign_key == NULL) {
-        dr_str_addf(&name, " -> %s", c->parent != NULL ? name_of(c->parent) : c->identity);
+    if (c->foreign_key == nullptr) {
+        dr_str_addf(&name, " -> %s", c->parent != nullptr ? name_of(c->parent) : c->identity);
     }
     draft_add_evidence(c, &evidence);
     return json_pack("{s:s, s:s, s:o*}", "name", dr_str_text(&name), "evidence",
                      dr_str_text(&evidence), "samples",
-                     has_samples && is_sql(d) ? read_samples(d, c) : NULL);
+                     has_samples && is_sql(d) ? read_samples(d, c) : nullptr);
 }
 
 static struct candidate *candidate_at(const struct drafter *d, const json_t *index)
@@ -206,7 +206,7 @@ static enum dr_code ask(struct drafter *d, const struct dr_draft_asker *asker, c
         const struct candidate *c = candidate_at(d, index);
         DR_TRY(
             dr_json_add(links, describe_link(d, c, json_array_size(links) < SAMPLED_LINKS), err));
-        can_be_same &= c->when == NULL && (c->key != NULL || c->identity != NULL);
+        can_be_same &= c->when == nullptr && (c->key != nullptr || c->identity != nullptr);
         can_be_shared &= !c->goes_up;
     }
     const struct dr_draft_question question = {
@@ -247,9 +247,9 @@ enum dr_code draft_ask_next(struct drafter *d, const struct dr_draft_asker *aske
         }
     }
     const json_t *first = json_array_get(open, 0);
-    struct dr_draft_answer answer = {0};
-    *has_asked_out = first != NULL;
-    if (first == NULL) {
+    struct dr_draft_answer answer = {};
+    *has_asked_out = first != nullptr;
+    if (first == nullptr) {
         return DR_OK;
     }
     d->asked++;
@@ -259,7 +259,7 @@ enum dr_code draft_ask_next(struct drafter *d, const struct dr_draft_asker *aske
     }
     DR_JSON_EACH (index, first) {
         DR_AUTO(json) json_t *one = json_pack("[O]", index);
-        DR_TRY(ask(d, asker, one, json_array_size(open), &(struct dr_draft_answer){0}, err));
+        DR_TRY(ask(d, asker, one, json_array_size(open), &(struct dr_draft_answer){}, err));
     }
     return DR_OK;
 }

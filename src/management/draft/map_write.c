@@ -37,9 +37,9 @@ static void add_review(struct dr_str *out, const char *text, int indent)
 void draft_add_places(struct dr_str *out, json_t *places, int indent)
 {
     DR_JSON_MEMBERS (name, place, places) {
-        const bool is_block = json_object_get(place, "review") != NULL ||
-                              json_object_get(place, "children") != NULL ||
-                              json_object_get(place, "find") != NULL;
+        const bool is_block = json_object_get(place, "review") != nullptr ||
+                              json_object_get(place, "children") != nullptr ||
+                              json_object_get(place, "find") != nullptr;
         dr_str_addf(out, "%*s", indent, "");
         draft_add_name(out, name);
         dr_str_add(out, is_block ? ":\n" : ": ");
@@ -67,14 +67,14 @@ void draft_add_places(struct dr_str *out, json_t *places, int indent)
 
 static const char *name_target(const struct drafter *d, const struct candidate *c)
 {
-    if (c->identity != NULL) {
+    if (c->identity != nullptr) {
         return c->identity;
     }
     /* A user may change the meaning to same_person, which needs the target. */
     const bool may_be_same = c->goes_up && c->proposal.question != NO_QUESTION;
     const bool is_same = c->proposal.meaning == DR_SUBJECT_SAME_PERSON;
-    if (c->key == NULL || (c->foreign_key != NULL && !is_same && !may_be_same)) {
-        return NULL;
+    if (c->key == nullptr || (c->foreign_key != nullptr && !is_same && !may_be_same)) {
+        return nullptr;
     }
     return dr_arena_printf(d->arena, "%s.%s", draft_table_name(d, c->parent), c->key);
 }
@@ -82,11 +82,11 @@ static const char *name_target(const struct drafter *d, const struct candidate *
 static void add_link(const struct drafter *d, const struct candidate *c, struct dr_str *out)
 {
     const char *to = name_target(d, c);
-    DR_AUTO(str) struct dr_str evidence = {0};
+    DR_AUTO(str) struct dr_str evidence = {};
     DR_AUTO(json)
-    json_t *item = to == NULL ? json_string(c->name)
-                              : json_pack("{s:s, s:s, s:O*, s:s*}", "link", c->name, "to", to,
-                                          "when", c->when, "confirmed_by", c->confirmed_by);
+    json_t *item = to == nullptr ? json_string(c->name)
+                                 : json_pack("{s:s, s:s, s:O*, s:s*}", "link", c->name, "to", to,
+                                             "when", c->when, "confirmed_by", c->confirmed_by);
     if (c->proposal.question != NO_QUESTION) {
         draft_add_evidence(c, &evidence);
     }
@@ -128,7 +128,7 @@ static void add_settled(const struct drafter *d, struct proposal wanted, struct 
 
 static void add_links(struct drafter *d, struct dr_str *out)
 {
-    DR_AUTO(str) struct dr_str entries = {0};
+    DR_AUTO(str) struct dr_str entries = {};
     DR_AUTO(json) json_t *groups = draft_group_questions(d);
     DR_JSON_EACH (group, groups) {
         add_entry(d, group, &entries);
@@ -194,17 +194,18 @@ static void add_misfits(const struct drafter *d, struct dr_str *out)
 
 static json_t *list_identities(const struct drafter *d)
 {
-    DR_AUTO(set) struct dr_set names = {0};
+    DR_AUTO(set) struct dr_set names = {};
     json_t *identities = json_array();
     DR_JSON_EACH (table, d->people_roots) {
-        (void)dr_set_add_text(&names, draft_own_address(table) != NULL ? "email" : NULL);
+        (void)dr_set_add_text(&names, draft_own_address(table) != nullptr ? "email" : nullptr);
     }
     for (size_t i = 0; i < d->count; i++) {
-        (void)dr_set_add_text(&names, d->candidate[i].is_touched ? d->candidate[i].identity : NULL);
+        (void)dr_set_add_text(&names,
+                              d->candidate[i].is_touched ? d->candidate[i].identity : nullptr);
     }
     (void)dr_set_add_text(&names, draft_key_identity(d));
     for (size_t i = 0; i < names.count; i++) {
-        dr_json_push(&identities, json_string(dr_set_key(&names, i, NULL)));
+        dr_json_push(&identities, json_string(dr_set_key(&names, i, nullptr)));
     }
     return identities;
 }

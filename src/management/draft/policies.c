@@ -49,7 +49,7 @@ static bool is_expiry(const json_t *column)
 /* 0 for a column that does not say how old its row is. */
 static int rank(const json_t *column)
 {
-    if (time_of(column) == NULL ||
+    if (time_of(column) == nullptr ||
         dr_outline_has_word(name_of(column),
                             "birth birthday birthdate dateofbirth dob bday born")) {
         return 0;
@@ -69,14 +69,14 @@ static int rank(const json_t *column)
 static const json_t *describe_times(struct dr_str *out, const json_t *table)
 {
     const json_t *columns = json_object_get(table, "columns");
-    const json_t *best = NULL;
+    const json_t *best = nullptr;
     DR_JSON_EACH (column, columns) {
         if (rank(column) > 0) {
             dr_str_add(out, "  #   time: ");
             draft_add_name(out, name_of(column));
             dr_str_addf(out, " (%s, %s)\n", time_of(column),
                         dr_json_get_flag(column, "is_indexed") ? "indexed" : "no index");
-            best = best == NULL || rank(column) > rank(best) ? column : best;
+            best = best == nullptr || rank(column) > rank(best) ? column : best;
         }
     }
     return best;
@@ -93,7 +93,7 @@ static void describe_table(struct dr_str *out, const json_t *outline, const json
     if (dr_json_get_count(table, "rows") > 0) { /* 0 may also mean that there are no statistics */
         dr_str_addf(out, ", about %s %s%s",
                     dr_human_count(dr_json_get_count(table, "rows"), rows, sizeof rows),
-                    draft_store(outline)->sql == NULL ? "document" : "row",
+                    draft_store(outline)->sql == nullptr ? "document" : "row",
                     dr_json_get_count(table, "rows") == 1 ? "" : "s");
     }
     for (size_t i = 0; i < json_array_size(children) && i < CHILDREN_SHOWN; i++) {
@@ -132,7 +132,7 @@ static void add_schedule(struct dr_str *out, size_t number)
 static enum dr_code plan_text(const char *url, const char *text, const struct dr_draft_judge *judge,
                               struct dr_err *err)
 {
-    struct dr_yaml *file = NULL;
+    struct dr_yaml *file = nullptr;
     DR_TRY(dr_yaml_parse("draft.yaml", text, &file, err));
     (void)json_object_set_new(dr_yaml_root(file), "store", json_string(url));
     const enum dr_code rc = judge->plan(judge->rules, dr_yaml_root(file), err);
@@ -146,7 +146,7 @@ static void add_if_planned(struct dr_str *out, const char *url, const json_t *ta
                            struct dr_str *policy, bool allows_scan,
                            const struct dr_draft_judge *judge, struct dr_set *used)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     enum dr_code rc = plan_text(url, policy->data, judge, &why);
     if (rc == DR_REFUSED && !allows_scan) {
         dr_err_clear(&why);
@@ -172,7 +172,7 @@ static void add_prefix(struct dr_str *out, const char *url, const json_t *prefix
         name_of(prefix), dr_human_count(dr_json_get_count(prefix, "rows"), keys, sizeof keys),
         dr_json_get_count(prefix, "lasting"), dr_json_get_count(prefix, "asked"));
     if (dr_json_get_count(prefix, "lasting") > 0) {
-        DR_AUTO(str) struct dr_str policy = {0};
+        DR_AUTO(str) struct dr_str policy = {};
         dr_str_add(&policy, "    enabled: false\n");
         draft_add_store(&policy, "    ", "store", url);
         dr_str_addf(&policy, "    match: [\"%s*\"]\n    no_ttl: true\n    idle: 90d\n",
@@ -190,10 +190,10 @@ static bool needs_scan(const json_t *column)
 static void add_policy(struct dr_str *out, const char *url, const json_t *outline,
                        const json_t *table, const json_t *column, size_t number)
 {
-    const bool is_documents = draft_store(outline)->sql == NULL;
+    const bool is_documents = draft_store(outline)->sql == nullptr;
     dr_str_add(out, "    enabled: false\n");
     draft_add_store(out, "    ", "store", url);
-    draft_add_address(out, "    ", outline, table, NULL);
+    draft_add_address(out, "    ", outline, table, nullptr);
     dr_str_addf(out, "    older_than: {%s: ", is_documents ? "field" : "column");
     draft_add_name(out, name_of(column));
     dr_str_addf(out, ", age: %s", is_expiry(column) ? "30d" : "2y");
@@ -217,7 +217,7 @@ static void add_policy(struct dr_str *out, const char *url, const json_t *outlin
 
 static bool is_fit_for_job(const char *name)
 {
-    return dr_request_check_name("", name, NULL) == DR_OK;
+    return dr_request_check_name("", name, nullptr) == DR_OK;
 }
 
 /* A large table of "versions" is the history of other rows. */
@@ -236,7 +236,7 @@ static size_t add_tables(struct dr_str *out, const char *url, const json_t *outl
                          const json_t *const *table, size_t count,
                          const struct dr_draft_judge *judge)
 {
-    DR_AUTO(set) struct dr_set used = {0};
+    DR_AUTO(set) struct dr_set used = {};
     for (size_t i = 0; i < count; i++) {
         if (out->len > DR_YAML_BYTES_MAX - TABLE_BYTES_MAX) {
             return i;
@@ -255,14 +255,14 @@ static size_t add_tables(struct dr_str *out, const char *url, const json_t *outl
                 "  #   It seems to hold people, who must not go by age. See drover subject map.\n");
         } else if (describes_schema(table[i])) {
             dr_str_add(out, "  #   It seems to list the applied migrations, which must stay.\n");
-        } else if (column == NULL) {
+        } else if (column == nullptr) {
             dr_str_add(out, "  #   No column with a time was found.\n");
         } else if (!is_fit_for_job(database_of(table[i])) || !is_fit_for_job(name_of(table[i])) ||
                    !is_fit_for_job(name_of(column))) {
             dr_str_add(
                 out, "  #   A job cannot use a name that is so long or has control characters.\n");
         } else {
-            DR_AUTO(str) struct dr_str policy = {0};
+            DR_AUTO(str) struct dr_str policy = {};
             add_policy(&policy, url, outline, table[i], column, used.count);
             add_if_planned(out, url, table[i], &policy, needs_scan(column), judge, &used);
         }
@@ -274,8 +274,8 @@ enum dr_code dr_draft_policies(const struct dr_draft_source *source, uint64_t ta
                                const struct dr_draft_judge *judge, struct dr_str *out,
                                struct dr_err *err)
 {
-    DR_AUTO(json) json_t *outline = NULL;
-    DR_AUTO(free) const json_t **table = NULL;
+    DR_AUTO(json) json_t *outline = nullptr;
+    DR_AUTO(free) const json_t **table = nullptr;
     DR_TRY(draft_read(source, true, &outline, err));
     const json_t *tables = json_object_get(outline, "tables");
     size_t count = 0;

@@ -38,7 +38,7 @@ static void add_members(struct dr_str *out, json_t *object, int indent)
 enum dr_code dr_draft_save_review(const char *path, json_t *schemas, struct dr_err *err)
 {
     struct stat map;
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     DR_AUTO(free) char *beside = dr_asprintf("%s" DR_REVIEW_SUFFIX, path);
     if (stat(path, &map) != 0 || !S_ISREG(map.st_mode)) {
         return dr_fail(err, DR_INPUT,

@@ -19,7 +19,7 @@ static json_t *find_exactly(const json_t *outline, const char *database, size_t 
 {
     const json_t *tables = json_object_get(outline, "tables");
     const struct dr_sql_traits *sql = draft_store(outline)->sql;
-    const bool ignores_case = sql != NULL && sql->ignores_case;
+    const bool ignores_case = sql != nullptr && sql->ignores_case;
     DR_JSON_EACH (t, tables) {
         if ((ignores_case ? strcasecmp(name_of(t), name) : strcmp(name_of(t), name)) == 0 &&
             strlen(database_of(t)) == database_bytes &&
@@ -27,15 +27,15 @@ static json_t *find_exactly(const json_t *outline, const char *database, size_t 
             return t;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 json_t *draft_find_table(const json_t *outline, const char *database, const char *name)
 {
-    const char *where = database != NULL ? database : database_of(outline);
+    const char *where = database != nullptr ? database : database_of(outline);
     const char *dot = strchr(name, '.');
     json_t *table = find_exactly(outline, where, strlen(where), name);
-    return table != NULL || database != NULL || dot == NULL
+    return table != nullptr || database != nullptr || dot == nullptr
                ? table
                : find_exactly(outline, name, (size_t)(dot - name), dot + 1);
 }
@@ -60,11 +60,11 @@ bool draft_add_child(const json_t *outline, const json_t *table, json_t *link)
     }
     if (json_object_set_new(link, "is_mention", json_boolean(dr_json_get_flag(link, "is_reset"))) !=
             0 ||
-        (parent != NULL && json_object_get(parent, "children") == NULL &&
+        (parent != nullptr && json_object_get(parent, "children") == nullptr &&
          json_object_set_new(parent, "children", json_array()) != 0)) {
         return false;
     }
-    return parent == NULL ||
+    return parent == nullptr ||
            json_array_append_new(json_object_get(parent, "children"),
                                  json_pack("{s:I, s:O}", "child", index, "link", link)) == 0;
 }
@@ -93,11 +93,11 @@ bool draft_is_ours(const json_t *table)
 
 json_t *draft_column(const json_t *table, const char *name)
 {
-    json_t *found = NULL;
-    for (size_t i = 0; name != NULL && i < json_array_size(columns_of(table)); i++) {
+    json_t *found = nullptr;
+    for (size_t i = 0; name != nullptr && i < json_array_size(columns_of(table)); i++) {
         json_t *column = json_array_get(columns_of(table), i);
-        if (found == NULL ? strcasecmp(name_of(column), name) == 0
-                          : strcmp(name_of(column), name) == 0) {
+        if (found == nullptr ? strcasecmp(name_of(column), name) == 0
+                             : strcmp(name_of(column), name) == 0) {
             found = column;
         }
     }
@@ -125,14 +125,15 @@ void draft_add_link_columns(const json_t *link, struct dr_str *out)
 const char *draft_link_column(const json_t *link)
 {
     const json_t *last = json_array_get(columns_of(link), json_array_size(columns_of(link)) - 1);
-    return last != NULL ? json_string_value(last) : "";
+    return last != nullptr ? json_string_value(last) : "";
 }
 
 bool draft_is_required(const json_t *table, const char *column)
 {
     const json_t *c = draft_column(table, column);
-    return c != NULL && (!dr_json_get_flag(c, "is_nullable") ||
-                         draft_is_among(json_object_get(table, "key"), json_object_get(c, "name")));
+    return c != nullptr &&
+           (!dr_json_get_flag(c, "is_nullable") ||
+            draft_is_among(json_object_get(table, "key"), json_object_get(c, "name")));
 }
 
 static json_t *mark_reached(const json_t *outline, json_t *root, bool is_owned)
@@ -155,7 +156,7 @@ static json_t *mark_reached(const json_t *outline, json_t *root, bool is_owned)
 
 json_t *draft_reach(const json_t *outline, json_t *root, bool is_owned)
 {
-    json_decref(is_owned ? mark_reached(outline, root, true) : NULL);
+    json_decref(is_owned ? mark_reached(outline, root, true) : nullptr);
     return mark_reached(outline, root, false);
 }
 
@@ -195,7 +196,7 @@ bool draft_contains_users(const json_t *table)
     for (size_t i = 0; i < json_array_size(children); i++) {
         const json_t *link = json_object_get(json_array_get(children, i), "link");
         const char *name = json_string_value(json_array_get(json_object_get(link, "columns"), 0));
-        holds = holds || (name != NULL &&
+        holds = holds || (name != nullptr &&
                           dr_outline_has_word(name, DR_GUESS_PEOPLE " userid uid owner author by"));
     }
     return holds;

@@ -17,7 +17,7 @@ static bool is_simple_word(const char *name)
                                           "on",   "off",   "y",    "n"};
     bool is_simple = isalpha((unsigned char)name[0]) || name[0] == '_';
     for (const char *at = name; *at != '\0'; at++) {
-        is_simple = is_simple && (isalnum((unsigned char)*at) || strchr("_-.", *at) != NULL);
+        is_simple = is_simple && (isalnum((unsigned char)*at) || strchr("_-.", *at) != nullptr);
     }
     for (size_t i = 0; i < sizeof special / sizeof special[0]; i++) {
         is_simple = is_simple && strcasecmp(name, special[i]) != 0;
@@ -121,7 +121,7 @@ void draft_add_address(struct dr_str *out, const char *indent, const json_t *out
     if (!draft_is_in_default(outline, table)) {
         draft_add_key(out, indent, "database", database_of(table));
     }
-    if (implied == NULL || strcmp(implied, name_of(table)) != 0) {
+    if (implied == nullptr || strcmp(implied, name_of(table)) != 0) {
         draft_add_key(out, indent, draft_store(outline)->nouns.collection, name_of(table));
     }
 }
@@ -129,14 +129,14 @@ void draft_add_address(struct dr_str *out, const char *indent, const json_t *out
 static void add_without_password(struct dr_str *out, const char *text)
 {
     struct dr_url url = dr_url_split(text, true);
-    const char *end = url.options.at != NULL ? url.options.at - 1 : text + strlen(text);
+    const char *end = url.options.at != nullptr ? url.options.at - 1 : text + strlen(text);
     const char *rest = text;
-    if (url.password.at != NULL) {
+    if (url.password.at != nullptr) {
         dr_str_addn(out, text, (size_t)(url.password.at - 1 - text));
         rest = url.password.at + url.password.len;
     }
     dr_str_addn(out, rest, (size_t)(end - rest));
-    for (char separator = '?'; url.options.at != NULL;) {
+    for (char separator = '?'; url.options.at != nullptr;) {
         const struct dr_url_part option = dr_url_next(&url.options, '&');
         DR_AUTO(free) char *probe = dr_asprintf("x://h/?%.*s", (int)option.len, option.at);
         if (!dr_secret_is_in(probe)) {
@@ -149,8 +149,8 @@ static void add_without_password(struct dr_str *out, const char *text)
 void draft_add_store(struct dr_str *out, const char *indent, const char *key, const char *url)
 {
     char folder[PATH_MAX];
-    DR_AUTO(str) struct dr_str shown = {0};
-    if (dr_url_is_relative(url) && getcwd(folder, sizeof folder) != NULL) {
+    DR_AUTO(str) struct dr_str shown = {};
+    if (dr_url_is_relative(url) && getcwd(folder, sizeof folder) != nullptr) {
         dr_str_addf(&shown, DR_URL_FILE "%s/%s", folder, dr_url_file(url));
     } else if (dr_secret_is_in(url)) {
         dr_str_addf(out, "%s# The password is left out: name the store in the configuration.\n",

@@ -36,16 +36,16 @@ struct policy_attempt *dr_policy_attempt_create(const struct dr_policy *p, const
     t->policy.text = dr_arena_strdup(t->arena, p->text);
     t->policy.job = dr_arena_strdup(t->arena, p->job);
     t->holder = dr_arena_strdup(t->arena, holder);
-    if (t->policy.keys == NULL) {
+    if (t->policy.keys == nullptr) {
         dr_policy_attempt_destroy(t);
-        return NULL;
+        return nullptr;
     }
     return t;
 }
 
 void dr_policy_attempt_destroy(struct policy_attempt *t)
 {
-    if (t != NULL) {
+    if (t != nullptr) {
         json_decref(t->policy.keys);
         dr_arena_destroy(t->arena);
         dr_free(t);
@@ -218,7 +218,7 @@ static void record_plan(struct outcome *o, struct dr_policy_change *c)
 {
     struct dr_policy_run *run = &c->run;
     const char *cause = o->verdict.cause;
-    if (cause == NULL && !o->is_nothing_due && o->op_id == 0) {
+    if (cause == nullptr && !o->is_nothing_due && o->op_id == 0) {
         o->may_start = true; /* asked again when the operation is stored */
         return;
     }
@@ -230,7 +230,7 @@ static void record_plan(struct outcome *o, struct dr_policy_change *c)
     note_overdue(o, c);
     c->policy.facts = o->verdict.facts;
     c->is_changed = true;
-    if (cause != NULL) {
+    if (cause != nullptr) {
         run->status = DR_RUN_WAITING;
         run->cause = cause;
         run->reason = o->verdict.reason;
@@ -277,11 +277,11 @@ static enum dr_code record(void *arg, struct dr_policy_change *c, struct dr_err 
     if (!is_mine(o->attempt, c)) {
         return DR_OK;
     }
-    if (o->failure != NULL && !is_worth_repeating(o)) {
+    if (o->failure != nullptr && !is_worth_repeating(o)) {
         fail_run(c, o->failure->code, o->error_source, dr_encryption_conceal(o->failure->msg));
     } else if (policy_is_halted(&c->policy)) {
         dr_policy_end_run(c, DR_RUN_SUPERSEDED, "the policy was paused or suspended");
-    } else if (o->failure != NULL || is_plan_outdated(o, c)) {
+    } else if (o->failure != nullptr || is_plan_outdated(o, c)) {
         c->run.status = DR_RUN_QUEUED;
         c->is_changed = true;
     } else {
@@ -294,7 +294,7 @@ static enum dr_code record(void *arg, struct dr_policy_change *c, struct dr_err 
 static enum dr_code write_outcome(struct dr_queue *q, struct outcome *o, struct dr_err *err)
 {
     int64_t run_id = o->attempt->run_id;
-    return dr_policy_change(q, NULL, &run_id, record, o, err);
+    return dr_policy_change(q, nullptr, &run_id, record, o, err);
 }
 
 enum dr_code dr_policy_attempt_fail(struct dr_queue *q, const struct policy_attempt *t,
@@ -316,7 +316,7 @@ enum dr_code dr_policy_attempt_renew(struct dr_queue *q, const struct policy_att
                                      struct dr_err *err)
 {
     int64_t run_id = t->run_id;
-    return dr_policy_change(q, NULL, &run_id, renew, (void *)t, err);
+    return dr_policy_change(q, nullptr, &run_id, renew, (void *)t, err);
 }
 
 /* --- planning --------------------------------------------------------------------------------- */
@@ -325,7 +325,7 @@ enum dr_code dr_policy_attempt_renew(struct dr_queue *q, const struct policy_att
 static dr_wall_ms time_in(const json_t *summary, const char *key)
 {
     const char *text = dr_json_get_text(summary, key);
-    if (text == NULL) {
+    if (text == nullptr) {
         return 0;
     }
     dr_wall_ms at = 0;
@@ -340,10 +340,10 @@ static dr_wall_ms time_in(const json_t *summary, const char *key)
  * plan. */
 static void keep_warnings(const json_t *summary, struct outcome *o)
 {
-    DR_AUTO(str) struct dr_str lines = {0};
+    DR_AUTO(str) struct dr_str lines = {};
     dr_plan_print_warnings(summary, DR_WARNINGS_UNATTENDED, "", &lines);
     (void)snprintf(o->warnings, sizeof o->warnings, "%s", dr_str_text(&lines));
-    for (char *end = strchr(o->warnings, '\n'); end != NULL; end = strchr(end, '\n')) {
+    for (char *end = strchr(o->warnings, '\n'); end != nullptr; end = strchr(end, '\n')) {
         const bool is_last = end[1] == '\0';
         *end = is_last ? '\0' : ' ';
     }
@@ -352,7 +352,7 @@ static void keep_warnings(const json_t *summary, struct outcome *o)
 /* Copies to `o` what the run's record needs of the plan. */
 static enum dr_code summarize(const struct dr_prepared *p, struct outcome *o, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
     o->is_nothing_due = dr_job_is_nothing_due(p);
     o->is_counted = dr_json_get_flag(summary, "estimate_known");
@@ -371,7 +371,7 @@ static enum dr_code summarize(const struct dr_prepared *p, struct outcome *o, st
 static enum dr_code judge(struct dr_queue *q, struct dr_prepared *p, struct outcome *o,
                           struct dr_err *err)
 {
-    struct dr_policy_rows rows = {0};
+    struct dr_policy_rows rows = {};
     o->error_source = DR_AT_DATA;
     DR_TRY(dr_queue_policy_of_run(q, o->attempt->run_id, o->verdict.arena, &rows, err));
     if (rows.count == 0) {
@@ -386,7 +386,7 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
                          struct outcome *o, struct dr_err *err)
 {
     const struct policy_attempt *t = o->attempt;
-    json_t *job = NULL;
+    json_t *job = nullptr;
     if (t->is_hopeless) {
         return dr_fail(err, DR_INTERNAL, "drover ended %d times while it planned this run",
                        TRIES_MAX);
@@ -402,7 +402,7 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
     DR_TRY(judge(c->queue, p, o, err));
     DR_TRY(summarize(p, o, err));
     if (o->is_nothing_due) {
-        DR_TRY(dr_supersede_by_plan(c->queue, p, NULL, err));
+        DR_TRY(dr_supersede_by_plan(c->queue, p, nullptr, err));
     }
     return DR_OK;
 }
@@ -431,7 +431,7 @@ static enum dr_code store_operation(struct dr_queue *q, const struct dr_prepared
     dr_policy_try_key(t->run_id, t->lineage, t->tries, key);
     (void)snprintf(by, sizeof by, "policy %s", t->policy.name);
     const struct dr_job_put put = {.desired_state = DR_DESIRED_UNAPPROVED, .by = by, .key = key};
-    failure->code = dr_job_store(q, p, &put, &o->op_id, NULL, &o->error_source, failure);
+    failure->code = dr_job_store(q, p, &put, &o->op_id, nullptr, &o->error_source, failure);
     if (failure->code != DR_OK) {
         o->failure = failure;
     }
@@ -448,14 +448,14 @@ static enum dr_code store_operation(struct dr_queue *q, const struct dr_prepared
 static void log_outcome(const struct dr_policy_runner_config *c, const struct outcome *o)
 {
     const char *reason = o->warnings;
-    if (o->failure != NULL) {
+    if (o->failure != nullptr) {
         reason = dr_encryption_conceal(o->failure->msg);
-    } else if (o->verdict.cause != NULL) {
+    } else if (o->verdict.cause != nullptr) {
         reason = o->verdict.reason;
     }
     const bool is_bad =
         o->status == DR_RUN_FAILED || o->status == DR_RUN_WAITING || o->empties_table;
-    const bool is_warning = is_bad && c->set == NULL;
+    const bool is_warning = is_bad && c->set == nullptr;
     const struct policy_attempt *t = o->attempt;
     dr_log(c->log, is_warning ? DR_LOG_WARN : DR_LOG_INFO, "policy",
            "name=%s run=%lld status=%s planned=%lld operation=%lld reason=%s", t->policy.name,
@@ -466,8 +466,8 @@ static void log_outcome(const struct dr_policy_runner_config *c, const struct ou
 enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
                                    const struct policy_attempt *t, struct dr_err *err)
 {
-    struct dr_prepared p = {0};
-    struct dr_err failure = {0};
+    struct dr_prepared p = {};
+    struct dr_err failure = {};
     struct outcome o = {
         .attempt = t,
         .verdict = {.rules = dr_job_rules_now(c->rules), .context = c->context, .arena = t->arena}};
@@ -478,7 +478,7 @@ enum dr_code dr_policy_attempt_run(const struct dr_policy_runner_config *c,
     dr_fault_point("policy.planned");
     enum dr_code rc = write_outcome(c->queue, &o, err);
     if (rc == DR_OK && o.may_start) {
-        assert(p.request != NULL);
+        assert(p.request != nullptr);
         limit_uncounted(&p.request->tuning, &o);
         rc = store_operation(c->queue, &p, &o, &failure, err);
     }

@@ -21,7 +21,7 @@ enum { FACTOR_MAX = 1000000, SPAN_DAYS_MAX = 3650 };
 
 const char *const dr_policy_own_keys[] = {
     "schedule",      "timezone",    "description",   "enabled",   "approve_factor",
-    "approve_above", "alert_after", "overdue_after", "plan_time", NULL};
+    "approve_above", "alert_after", "overdue_after", "plan_time", nullptr};
 
 /* --- the set ---------------------------------------------------------------------------------- */
 
@@ -34,7 +34,7 @@ struct dr_policy_set *dr_policy_set_create(void)
 
 void dr_policy_set_destroy(struct dr_policy_set *set)
 {
-    if (set != NULL) {
+    if (set != nullptr) {
         for (size_t i = 0; i < set->count; i++) {
             json_decref(set->at[i].keys);
         }
@@ -51,8 +51,8 @@ static int compare_names(const void *a, const void *b)
 const struct dr_policy *dr_policy_find(const struct dr_policy_set *set, const char *name)
 {
     const struct dr_policy key = {.name = name};
-    return set == NULL || set->count == 0
-               ? NULL
+    return set == nullptr || set->count == 0
+               ? nullptr
                : bsearch(&key, set->at, set->count, sizeof key, compare_names);
 }
 
@@ -60,8 +60,8 @@ const struct dr_policy *dr_policy_find(const struct dr_policy_set *set, const ch
 static struct dr_policy *add_policy(struct dr_policy_set *set, const char *name, json_t *keys)
 {
     name = dr_arena_strdup(set->arena, name);
-    if (keys == NULL) {
-        return NULL;
+    if (keys == nullptr) {
+        return nullptr;
     }
     DR_ARRAY_GROW_IN(set->arena, set->at, set->count, set->room);
     set->at[set->count] = (struct dr_policy){.name = name,
@@ -79,7 +79,7 @@ static struct dr_policy *add_policy(struct dr_policy_set *set, const char *name,
 
 static void read_schedule(struct dr_jr *jr, struct dr_policy *p)
 {
-    const char *text = NULL;
+    const char *text = nullptr;
     if (dr_jr_string(jr, "schedule", true, &text) &&
         (jr->rc = dr_cron_parse(text, &p->cron, jr->err)) != DR_OK) {
         dr_wrap(jr->err, "%s.schedule", jr->path);
@@ -124,7 +124,7 @@ static enum dr_code read_own_part(struct dr_policy_set *set, struct dr_policy *p
                                   struct dr_err *err)
 {
     struct dr_jr jr;
-    const char *description = NULL;
+    const char *description = nullptr;
     dr_jr_init(&jr, p->keys, "policy", err);
     if (part == 0) {
         read_schedule(&jr, p);
@@ -143,7 +143,7 @@ static enum dr_code read_own_part(struct dr_policy_set *set, struct dr_policy *p
                            "policy.approve_factor: must be at least 1, or 0 for off");
         }
         const enum dr_code rc = jr.rc;
-        jr.err = NULL; /* the job's reader reports this one */
+        jr.err = nullptr; /* the job's reader reports this one */
         read_span(&jr, "run_time", 1, &p->run_ms);
         return rc;
     }
@@ -152,10 +152,11 @@ static enum dr_code read_own_part(struct dr_policy_set *set, struct dr_policy *p
 
 json_t *dr_policy_parse_stored(const char *text)
 {
-    json_t *j = NULL;
+    json_t *j = nullptr;
     const size_t bytes = strlen(text);
-    return bytes > 0 && dr_json_parse_upto("policy", text, bytes, bytes, &j, NULL) == DR_OK ? j
-                                                                                            : NULL;
+    return bytes > 0 && dr_json_parse_upto("policy", text, bytes, bytes, &j, nullptr) == DR_OK
+               ? j
+               : nullptr;
 }
 
 enum dr_code dr_policy_set_add_row(struct dr_policy_set *set, const struct dr_policy_row *row,
@@ -163,7 +164,7 @@ enum dr_code dr_policy_set_add_row(struct dr_policy_set *set, const struct dr_po
 {
     static const struct dr_zone utc;
     struct dr_policy *p = add_policy(set, row->name, dr_policy_parse_stored(row->text));
-    if (p == NULL) {
+    if (p == nullptr) {
         return dr_fail_text(err);
     }
     p->text = row->text;
@@ -172,7 +173,7 @@ enum dr_code dr_policy_set_add_row(struct dr_policy_set *set, const struct dr_po
     for (int part = 1; rc == DR_OK && part < OWN_PARTS; part++) {
         rc = read_own_part(set, p, part, err);
     }
-    if (rc == DR_INPUT && p->zone == NULL && p->cron.bits[DR_CRON_WEEKDAY] != 0) {
+    if (rc == DR_INPUT && p->zone == nullptr && p->cron.bits[DR_CRON_WEEKDAY] != 0) {
         p->zone = &utc; /* this machine lacks the zone; lists and alerts must work anyway */
         dr_err_clear(err);
         return read_own_part(set, p, OWN_PARTS - 1, err);
@@ -212,11 +213,11 @@ static void locate_mistake(struct loading *l, const char *name, const json_t *no
 {
     char key[DR_NAME_BYTES] = "";
     const char *path = dr_err_path_below(&why->place, "policy");
-    if (path != NULL) {
+    if (path != nullptr) {
         (void)snprintf(key, sizeof key, "%.*s", (int)strcspn(path, ".:["), path);
     }
     const bool is_default =
-        json_object_get(node, key) == NULL && json_object_get(l->defaults, key) != NULL;
+        json_object_get(node, key) == nullptr && json_object_get(l->defaults, key) != nullptr;
     dr_yaml_locate(l->document, is_default ? l->defaults : node, "policy", why);
     note_mistake(l, name, why);
 }
@@ -226,7 +227,7 @@ static int anchor_path(const struct loading *l, json_t *keys, const char *key)
 {
     const char *url = dr_json_get_text(keys, key);
     const char *slash = strrchr(l->set->path, '/');
-    return !dr_url_is_relative(url) || slash == NULL
+    return !dr_url_is_relative(url) || slash == nullptr
                ? 0
                : json_object_set_new(keys, key,
                                      json_sprintf(DR_URL_FILE "%.*s/%s",
@@ -247,11 +248,11 @@ static int anchor_tier(const struct loading *l, json_t *keys)
 /* A null takes a default away. NULL if a text is not UTF-8. */
 static json_t *merge_keys(const struct loading *l, json_t *node)
 {
-    json_t *keys = l->defaults != NULL ? json_deep_copy(l->defaults) : json_object();
+    json_t *keys = l->defaults != nullptr ? json_deep_copy(l->defaults) : json_object();
     int bad = 0;
     DR_JSON_MEMBERS (key, value, node) {
         json_t *given = json_object_get(keys, key);
-        if (json_is_null(value) && (given != NULL || strcmp(key, "description") == 0)) {
+        if (json_is_null(value) && (given != nullptr || strcmp(key, "description") == 0)) {
             (void)json_object_del(keys, key);
         } else if (strcmp(key, "tuning") == 0 && json_is_object(value) && json_is_object(given)) {
             bad |= json_object_update(given, value);
@@ -260,13 +261,14 @@ static json_t *merge_keys(const struct loading *l, json_t *node)
         }
     }
     const json_t *zone = json_object_get(keys, "timezone");
-    if (zone == NULL || (json_is_string(zone) && strcmp(json_string_value(zone), "local") == 0)) {
+    if (zone == nullptr ||
+        (json_is_string(zone) && strcmp(json_string_value(zone), "local") == 0)) {
         bad |= json_object_set_new(keys, "timezone", json_string(dr_zone_name(&l->here)));
     }
     bad |= anchor_tier(l, keys);
     if ((bad | anchor_path(l, keys, "store") | anchor_path(l, keys, "dest")) != 0) {
         json_decref(keys);
-        return NULL;
+        return nullptr;
     }
     return keys;
 }
@@ -283,8 +285,8 @@ static bool is_name(const char *name)
 
 static void read_policy(struct loading *l, const json_t *all, const char *name, json_t *node)
 {
-    struct dr_err why = {0};
-    struct dr_policy *p = NULL;
+    struct dr_err why = {};
+    struct dr_policy *p = nullptr;
     if (!is_name(name)) {
         (void)dr_yaml_fail(l->document, all, name, &why,
                            "a policy's name must be 1 to %d bytes, without @ or control characters",
@@ -292,10 +294,10 @@ static void read_policy(struct loading *l, const json_t *all, const char *name, 
     } else if (!json_is_object(node)) {
         (void)dr_yaml_fail(l->document, all, name, &why,
                            "expected the policy's keys, such as store and schedule");
-    } else if ((p = add_policy(l->set, name, merge_keys(l, node))) == NULL) {
+    } else if ((p = add_policy(l->set, name, merge_keys(l, node))) == nullptr) {
         (void)dr_fail_text(&why);
     }
-    if (p == NULL) {
+    if (p == nullptr) {
         note_mistake(l, name, &why);
         return;
     }
@@ -311,10 +313,10 @@ static void read_policy(struct loading *l, const json_t *all, const char *name, 
 
 static void read_document(struct loading *l)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     struct dr_jr jr;
-    const json_t *all = NULL;
-    const json_t *ignored = NULL;
+    const json_t *all = nullptr;
+    const json_t *ignored = nullptr;
     dr_jr_init(&jr, dr_yaml_root(l->document), "file", &why);
     if (dr_jr_any(&jr, "policies", true, &ignored) && !json_is_null(ignored)) {
         (void)dr_jr_object(&jr, "policies", true, &all);
@@ -322,13 +324,13 @@ static void read_document(struct loading *l)
     (void)dr_jr_object(&jr, "defaults", false, &l->defaults);
     (void)dr_jr_any(&jr, "$schema", false, &ignored);
     if (dr_jr_finish(&jr) != DR_OK) {
-        dr_yaml_locate(l->document, NULL, "file", &why);
-        note_mistake(l, NULL, &why);
+        dr_yaml_locate(l->document, nullptr, "file", &why);
+        note_mistake(l, nullptr, &why);
     }
     if (json_object_size(all) > DR_POLICIES_MAX) {
-        (void)dr_yaml_fail(l->document, all, NULL, &why, "at most %d policies are allowed",
+        (void)dr_yaml_fail(l->document, all, nullptr, &why, "at most %d policies are allowed",
                            DR_POLICIES_MAX);
-        note_mistake(l, NULL, &why);
+        note_mistake(l, nullptr, &why);
         return;
     }
     DR_JSON_MEMBERS (name, node, all) {
@@ -341,16 +343,16 @@ const char *dr_policy_whole_path(struct dr_arena *a, const char *path)
 {
     char whole[PATH_MAX];
     const char *slash = strrchr(path, '/');
-    const char *name = slash != NULL ? slash + 1 : path;
+    const char *name = slash != nullptr ? slash + 1 : path;
     const char *folder = dr_arena_printf(a, "%.*s.", (int)(name - path), path);
-    return realpath(folder, whole) == NULL
+    return realpath(folder, whole) == nullptr
                ? dr_arena_strdup(a, path)
                : dr_arena_printf(a, "%s/%s", whole[1] != '\0' ? whole : "", name);
 }
 
 static enum dr_code find_file(struct loading *l, struct dr_err *err)
 {
-    struct stat status = {0};
+    struct stat status = {};
     if (strcmp(l->path, "-") != 0 && stat(l->path, &status) != 0) {
         return errno == ENOENT
                    ? dr_fail(err, DR_NOT_FOUND, "%s: there is no such policy file", l->path)
@@ -371,7 +373,7 @@ static enum dr_code load(struct loading *l, struct dr_err *err)
         rc = dr_schema_load(DR_SCHEMA_POLICIES, l->path, &l->document, err);
     }
     if (rc != DR_OK) {
-        note_mistake(l, NULL, err);
+        note_mistake(l, nullptr, err);
     } else {
         l->path = dr_yaml_name(l->document);
         dr_zone_here(&l->here);
@@ -395,12 +397,12 @@ enum dr_code dr_policy_load(const char *path, const struct dr_job_rules *rules, 
                         .path = path,
                         .stores = dr_named_list(),
                         .mistakes = mistakes};
-    enum dr_code rc = l.stores == NULL ? dr_fail_text(err) : load(&l, err);
+    enum dr_code rc = l.stores == nullptr ? dr_fail_text(err) : load(&l, err);
     dr_yaml_destroy(l.document);
     json_decref(l.stores);
     if (rc != DR_OK) {
         dr_policy_set_destroy(l.set);
-        l.set = NULL;
+        l.set = nullptr;
     } else if (l.set->count > 0) {
         qsort(l.set->at, l.set->count, sizeof *l.set->at, compare_names);
     }

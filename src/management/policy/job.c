@@ -38,18 +38,18 @@ static const struct dr_kind *fitting_kind(const json_t *job, const char *url)
 {
     char scheme[ENGINE_BYTES];
     const char *engine = dr_url_engine(url);
-    if (engine == NULL) {
+    if (engine == nullptr) {
         (void)snprintf(scheme, sizeof scheme, "%.*s", (int)strcspn(url, ":"), url);
         engine = scheme;
     }
-    const struct dr_kind *usual = NULL;
-    for (size_t i = 0; dr_kinds_at(i) != NULL; i++) {
+    const struct dr_kind *usual = nullptr;
+    for (size_t i = 0; dr_kinds_at(i) != nullptr; i++) {
         const struct dr_kind *kind = dr_kinds_at(i);
         const struct dr_kind_policy *fit = &kind->policy;
-        if (fit->engines == NULL || !dr_is_listed(engine, fit->engines)) {
+        if (fit->engines == nullptr || !dr_is_listed(engine, fit->engines)) {
             continue;
         }
-        if (fit->keys == NULL) {
+        if (fit->keys == nullptr) {
             usual = kind;
         } else if (has_any_key(job, fit->keys)) {
             return kind;
@@ -63,17 +63,17 @@ static enum dr_code choose_kind(const json_t *job, const char *url, const struct
                                 struct dr_err *err)
 {
     const json_t *given = json_object_get(job, "kind");
-    if (given == NULL) {
+    if (given == nullptr) {
         *out = fitting_kind(job, url);
-        if (*out == NULL) {
+        if (*out == nullptr) {
             return dr_fail(err, DR_INPUT,
                            "policy.store: expected the name of a store, or a URL such as "
                            "postgres://HOST/DATABASE; for an unusual store, add \"kind\"");
         }
         return DR_OK;
     }
-    *out = json_is_string(given) ? dr_kinds_find(json_string_value(given)) : NULL;
-    if (*out != NULL && (*out)->policy.engines == NULL) {
+    *out = json_is_string(given) ? dr_kinds_find(json_string_value(given)) : nullptr;
+    if (*out != nullptr && (*out)->policy.engines == nullptr) {
         return dr_fail(err, DR_INPUT, "policy.kind: a %s job cannot be a policy", (*out)->name);
     }
     return DR_OK;
@@ -83,12 +83,12 @@ static enum dr_code choose_kind(const json_t *job, const char *url, const struct
  * single name for "collections" becomes a list. */
 static enum dr_code rename_table_key(json_t *job, const char *wanted, struct dr_err *err)
 {
-    if (wanted == NULL || json_object_get(job, wanted) != NULL) {
+    if (wanted == nullptr || json_object_get(job, wanted) != nullptr) {
         return DR_OK;
     }
-    const char *given = json_object_get(job, "table") != NULL ? "table" : "collection";
+    const char *given = json_object_get(job, "table") != nullptr ? "table" : "collection";
     json_t *name = json_object_get(job, given);
-    if (name == NULL) {
+    if (name == nullptr) {
         return DR_OK;
     }
     const bool needs_list = strcmp(wanted, "collections") == 0 && !json_is_array(name);
@@ -102,11 +102,11 @@ static enum dr_code rename_table_key(json_t *job, const char *wanted, struct dr_
 static enum dr_code rename_filter_key(json_t *job, const struct dr_kind *kind, struct dr_err *err)
 {
     const struct dr_option *o = dr_kind_key_find(kind, "filter");
-    if (o == NULL || o->shown_as == NULL) {
+    if (o == nullptr || o->shown_as == nullptr) {
         return DR_OK;
     }
     json_t *given = json_object_get(job, o->shown_as);
-    if (given == NULL || json_object_get(job, o->key) != NULL) {
+    if (given == nullptr || json_object_get(job, o->key) != nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_json_set(job, o->key, json_incref(given), err));
@@ -117,12 +117,12 @@ static enum dr_code rename_filter_key(json_t *job, const struct dr_kind *kind, s
 /* Sets the job's "database" to the path of the URL, unless the job has one or the path is empty. */
 static enum dr_code add_database(json_t *job, const char *url, struct dr_err *err)
 {
-    if (json_object_get(job, "database") != NULL) {
+    if (json_object_get(job, "database") != nullptr) {
         return DR_OK;
     }
-    DR_AUTO(free) char *name = NULL;
+    DR_AUTO(free) char *name = nullptr;
     DR_TRY(dr_url_decode(dr_url_split(url, true).path, &name, err));
-    if (name == NULL || name[0] == '\0') {
+    if (name == nullptr || name[0] == '\0') {
         return DR_OK;
     }
     if (json_object_set_new(job, "database", json_string(name)) != 0) {
@@ -134,7 +134,7 @@ static enum dr_code add_database(json_t *job, const char *url, struct dr_err *er
 /* As on the command line, unlinking one child does not ask for the deletion of the others. */
 static bool only_unlinks_children(const json_t *job)
 {
-    return json_object_get(job, "set_null") != NULL &&
+    return json_object_get(job, "set_null") != nullptr &&
            !has_any_key(job, "kind tenant with_children");
 }
 
@@ -144,18 +144,18 @@ static enum dr_code make_job(const json_t *keys, const char *url, json_t **out, 
 {
     json_t *job = json_deep_copy(keys);
     *out = job;
-    if (job == NULL) {
+    if (job == nullptr) {
         return dr_fail_text(err);
     }
-    for (const char *const *key = dr_policy_own_keys; *key != NULL; key++) {
+    for (const char *const *key = dr_policy_own_keys; *key != nullptr; key++) {
         (void)json_object_del(job, *key);
     }
     if (only_unlinks_children(job)) {
         (void)json_object_set_new(job, "with_children", json_false());
     }
-    const struct dr_kind *kind = NULL;
+    const struct dr_kind *kind = nullptr;
     DR_TRY(choose_kind(job, url, &kind, err));
-    if (kind == NULL) {
+    if (kind == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_json_set(job, "kind", json_string(kind->name), err));
@@ -171,8 +171,8 @@ enum dr_code dr_policy_job(const struct dr_policy *p, json_t **out, struct dr_er
 {
     struct dr_jr jr;
     const char *store = "";
-    DR_AUTO(free) char *record = NULL;
-    *out = NULL;
+    DR_AUTO(free) char *record = nullptr;
+    *out = nullptr;
     dr_jr_init(&jr, p->keys, "policy", err);
     (void)dr_jr_string(&jr, "store", true, &store);
     DR_TRY(jr.rc);
@@ -181,8 +181,8 @@ enum dr_code dr_policy_job(const struct dr_policy *p, json_t **out, struct dr_er
         dr_wrap(err, "policy.store");
         return rc;
     }
-    DR_AUTO(json) json_t *job = NULL;
-    DR_TRY(make_job(p->keys, record != NULL ? record : store, &job, err));
+    DR_AUTO(json) json_t *job = nullptr;
+    DR_TRY(make_job(p->keys, record != nullptr ? record : store, &job, err));
     *out = json_incref(job);
     return DR_OK;
 }
@@ -192,7 +192,7 @@ enum dr_code dr_policy_job(const struct dr_policy *p, json_t **out, struct dr_er
 /* Only checks the job, and keeps nothing of the result. */
 static enum dr_code parse(const struct dr_job_rules *rules, json_t *job, struct dr_err *err)
 {
-    DR_AUTO(prepared) struct dr_prepared prepared = {0};
+    DR_AUTO(prepared) struct dr_prepared prepared = {};
     return dr_job_parse(rules, json_incref(job), "policy", &prepared, err);
 }
 
@@ -216,8 +216,8 @@ static bool is_unknown_here(const json_t *value, const json_t *stores)
 static int count_fitting_keys(const json_t *keys, const json_t *job)
 {
     const char *name = dr_json_get_text(job, "kind");
-    const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
-    if (kind == NULL) {
+    const struct dr_kind *kind = name != nullptr ? dr_kinds_find(name) : nullptr;
+    if (kind == nullptr) {
         return 0;
     }
     DR_AUTO(json) json_t *shown = dr_kind_key_pick_shown(kind, keys);
@@ -246,13 +246,13 @@ static enum dr_code guess_job(const struct dr_policy *p, const struct dr_job_rul
 {
     const struct dr_store_description *const *stores = dr_store_descriptions();
     int best = -1;
-    for (size_t i = 0; stores[i] != NULL; i++) {
+    for (size_t i = 0; stores[i] != nullptr; i++) {
         const char *url = stores[i]->example_url;
-        if (url == NULL) {
+        if (url == nullptr) {
             continue;
         }
-        struct dr_err why = {0};
-        DR_AUTO(json) json_t *job = NULL;
+        struct dr_err why = {};
+        DR_AUTO(json) json_t *job = nullptr;
         if (try_store(p, rules, url, &job, &why) == DR_OK) {
             dr_err_clear(err);
             *out = json_incref(job);
@@ -272,7 +272,7 @@ static enum dr_code hide_in_remark(json_t *keys, const char *key, struct dr_err 
 {
     char hidden[DR_URL_BYTES];
     const char *text = dr_json_get_text(keys, key);
-    if (text == NULL || !dr_secret_is_in(text)) {
+    if (text == nullptr || !dr_secret_is_in(text)) {
         return DR_OK;
     }
     (void)dr_secret_hide(text, strlen(text), hidden, sizeof hidden);
@@ -292,12 +292,12 @@ static enum dr_code make_stored_text(json_t *keys, json_t *kind, struct dr_arena
     DR_TRY(dr_logins_hide(copy, false, err));
     DR_TRY(hide_in_remark(copy, "note", err));
     DR_TRY(hide_in_remark(copy, "description", err));
-    if (json_object_get(keys, "kind") == NULL) {
+    if (json_object_get(keys, "kind") == nullptr) {
         (void)json_object_del(copy, "kind");
     }
     DR_AUTO(free) char *text = dr_json_text_in_order(copy);
-    if (text == NULL) {
-        *out = NULL;
+    if (text == nullptr) {
+        *out = nullptr;
         return dr_fail_text(err);
     }
     *out = dr_arena_strdup(a, text);
@@ -310,7 +310,7 @@ static bool add_safeguards(json_t **job, const json_t *keys)
     static const char *const names[] = {"approve_factor", "approve_above"};
     const size_t before = json_object_size(*job);
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (json_object_get(keys, names[i]) != NULL) {
+        if (json_object_get(keys, names[i]) != nullptr) {
             dr_json_put(job, names[i], json_deep_copy(json_object_get(keys, names[i])));
         }
     }
@@ -322,7 +322,7 @@ static bool add_safeguards(json_t **job, const json_t *keys)
 static void add_default_limit(json_t **job, const struct dr_job_rules *rules)
 {
     json_t *limit = json_object_get(rules->defaults, "max_items");
-    if (limit != NULL) {
+    if (limit != nullptr) {
         json_t *tuning = json_pack("{s:o}", "max_items", json_deep_copy(limit));
         (void)json_object_update(tuning, json_object_get(*job, "tuning"));
         dr_json_put(job, "tuning", tuning);
@@ -344,7 +344,7 @@ const char *dr_policy_complete_job(const struct dr_policy_row *row, const char *
         return job;
     }
     DR_AUTO(free) char *text = dr_json_text_in_order(completed);
-    return text != NULL ? dr_arena_strdup(a, text) : job;
+    return text != nullptr ? dr_arena_strdup(a, text) : job;
 }
 
 /* The job's reader does not know the policy's own keys, so it could not suggest them. */
@@ -352,7 +352,7 @@ static enum dr_code check_spelling(const json_t *keys, struct dr_err *err)
 {
     enum { TYPO_DISTANCE_MAX = 2 };
     DR_JSON_MEMBERS (key, value, keys) {
-        for (const char *const *own = dr_policy_own_keys; *own != NULL; own++) {
+        for (const char *const *own = dr_policy_own_keys; *own != nullptr; own++) {
             const unsigned distance = dr_suggest_distance(key, *own);
             if (distance > 0 && distance <= TYPO_DISTANCE_MAX) {
                 return dr_at_member(err, key,
@@ -368,7 +368,7 @@ static enum dr_code check_spelling(const json_t *keys, struct dr_err *err)
 enum dr_code dr_policy_check_job(struct dr_policy *p, const struct dr_job_rules *rules,
                                  const json_t *stores, struct dr_arena *a, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     const bool is_guess = is_unknown_here(json_object_get(p->keys, "store"), stores) ||
                           is_unknown_here(json_object_get(p->keys, "dest"), stores);
     p->job = "";

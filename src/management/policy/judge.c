@@ -26,9 +26,9 @@ const char *dr_policy_format_due(struct policy_count count, char digits[POLICY_C
 static bool plan_variant(const struct policy_verdict *v, const struct dr_prepared *like,
                          json_t *job, bool is_dry_run, struct dr_prepared *out)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     enum dr_error_source error_source = DR_AT_NOTHING;
-    if (job == NULL) {
+    if (job == nullptr) {
         return false;
     }
     enum dr_code rc = dr_job_parse(v->rules, job, "policy", out, &ignored);
@@ -37,7 +37,7 @@ static bool plan_variant(const struct policy_verdict *v, const struct dr_prepare
     }
     out->request->planned_at = like->request->planned_at;
     out->request->is_dry_run = is_dry_run;
-    out->request->is_rehearsed = is_dry_run && json_object_get(job, "set") != NULL;
+    out->request->is_rehearsed = is_dry_run && json_object_get(job, "set") != nullptr;
     rc = dr_policy_plan_parsed(v->rules, v->context, out, &error_source, &ignored);
     return rc == DR_OK;
 }
@@ -54,7 +54,7 @@ static struct policy_count read_count(const struct dr_plan *plan)
     }
     if (plan->is_upper_bound) {
         const json_t *sampled = json_object_get(plan->facts, "keys");
-        count.due = sampled != NULL ? json_integer_value(sampled) : UNKNOWN;
+        count.due = sampled != nullptr ? json_integer_value(sampled) : UNKNOWN;
     } else if (count.due <= 0) {
         count.due = UNKNOWN;
     }
@@ -65,7 +65,7 @@ static struct policy_count read_count(const struct dr_plan *plan)
 static struct policy_count count_variant(const struct policy_verdict *v,
                                          const struct dr_prepared *like, json_t *job)
 {
-    DR_AUTO(prepared) struct dr_prepared dry = {0};
+    DR_AUTO(prepared) struct dr_prepared dry = {};
     const bool is_planned = plan_variant(v, like, job, true, &dry);
     if (!is_planned) {
         return uncounted;
@@ -78,7 +78,7 @@ static struct policy_count count_plan(const struct policy_verdict *v, const stru
 {
     const struct dr_plan *plan = p->plan;
     const bool has_only_sample = !plan->is_estimate_known && plan->is_upper_bound &&
-                                 json_object_get(plan->facts, "keys") != NULL;
+                                 json_object_get(plan->facts, "keys") != nullptr;
     if (has_only_sample && !p->request->is_dry_run) {
         return count_variant(v, p, json_deep_copy(p->job));
     }
@@ -97,7 +97,7 @@ struct policy_count dr_policy_count_with(const struct policy_verdict *v,
     }
     /* No guard may refuse to count, and no undo is rehearsed on these items. An update cannot be
      * irreversible. */
-    const bool is_update = json_object_get(job, "set") != NULL;
+    const bool is_update = json_object_get(job, "set") != nullptr;
     json_t *changes = json_pack("{s:o, s:b, s:b, s:b, s:i, s:{s:i}}", key, value, "allow_scan",
                                 true, "whole_collection", true, "irreversible", !is_update,
                                 "max_items", 0, "tuning", "max_items", 0);
@@ -115,7 +115,7 @@ static int64_t count_added(const struct policy_verdict *v, const struct policy_e
                            const json_t *approved, const struct dr_prepared *p,
                            struct policy_count both)
 {
-    if (e->has_wider_age || json_object_get(p->job, "keep_newest") != NULL) {
+    if (e->has_wider_age || json_object_get(p->job, "keep_newest") != nullptr) {
         if (!v->count.is_exact || !both.is_exact) {
             return UNKNOWN;
         }
@@ -133,11 +133,11 @@ static int64_t ask_store(struct policy_verdict *v, const struct policy_edit *e,
                          const json_t *approved, struct dr_prepared *p)
 {
     json_t *job = dr_policy_take_back(p->job, approved, e);
-    if (e->condition != NULL) {
+    if (e->condition != nullptr) {
         dr_json_put(&job, e->condition,
                     dr_policy_join(p->job, approved, e->condition, false, p->request->planned_at));
     }
-    DR_AUTO(prepared) struct dr_prepared both = {0};
+    DR_AUTO(prepared) struct dr_prepared both = {};
     const bool is_planned = plan_variant(v, p, job, p->request->is_dry_run, &both);
     if (!is_planned) {
         return UNKNOWN;
@@ -157,11 +157,11 @@ static int64_t ask_store(struct policy_verdict *v, const struct policy_edit *e,
 static const char *keep_text(const struct policy_verdict *v, const json_t *json,
                              const char *fallback)
 {
-    if (json == NULL) {
+    if (json == nullptr) {
         return fallback;
     }
     DR_AUTO(free) char *text = dr_json_text_in_order(json);
-    if (text == NULL) {
+    if (text == nullptr) {
         return fallback;
     }
     return dr_arena_strdup(v->arena, text);
@@ -230,12 +230,12 @@ static void judge_edit(struct policy_verdict *v, const char *job, struct dr_prep
 static json_t *list_children(const struct dr_prepared *p)
 {
     const json_t *tree = json_object_get(p->plan->facts, "tree");
-    if (tree == NULL) {
-        return NULL;
+    if (tree == nullptr) {
+        return nullptr;
     }
     json_t *children = json_object();
     /* The first line is the table that the job names, unless the job is about a tenant. */
-    const size_t first = json_object_get(p->job, "tenant") == NULL ? 1 : 0;
+    const size_t first = json_object_get(p->job, "tenant") == nullptr ? 1 : 0;
     for (size_t i = first; i < json_array_size(tree); i++) {
         const json_t *line = json_array_get(tree, i);
         const char *table = dr_json_get_text(line, "table");
@@ -269,8 +269,8 @@ static void judge_children(struct policy_verdict *v, const struct dr_policy_row 
     DR_AUTO(json) json_t *before = dr_policy_parse_stored(row->facts);
     DR_AUTO(json) json_t *reached = list_children(p);
     json_t *approved = json_object_get(before, "approved");
-    DR_AUTO(str) struct dr_str added = {0};
-    if (approved != NULL) {
+    DR_AUTO(str) struct dr_str added = {};
+    if (approved != nullptr) {
         list_unapproved(reached, approved, &added);
     }
     if (added.len > 0 && !dr_job_is_nothing_due(p)) {
@@ -278,11 +278,11 @@ static void judge_children(struct policy_verdict *v, const struct dr_policy_row 
         (void)snprintf(v->reason + used, sizeof v->reason - used,
                        "%sit reaches child tables that were not approved: %s", used > 0 ? "; " : "",
                        added.data);
-        if (v->cause == NULL) {
+        if (v->cause == nullptr) {
             v->cause = POLICY_NEW_CHILD;
         }
     }
-    if (added.len == 0 && v->cause == NULL) {
+    if (added.len == 0 && v->cause == nullptr) {
         approved = reached;
     }
     DR_AUTO(json)
@@ -299,7 +299,7 @@ enum dr_code dr_policy_judge(struct dr_queue *q, const struct dr_policy *policy,
     v->accepted = row->accepted;
     v->count = count_plan(v, p);
     judge_edit(v, policy->job, p);
-    if (v->cause == NULL && !dr_job_is_nothing_due(p) && policy->approve_factor > 0) {
+    if (v->cause == nullptr && !dr_job_is_nothing_due(p) && policy->approve_factor > 0) {
         DR_TRY(dr_policy_judge_size(q, policy, row->lineage, p, v, err));
     }
     judge_children(v, row, p);
@@ -312,14 +312,14 @@ enum dr_code dr_policy_predict(struct dr_queue *q, const struct dr_job_rules *ru
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(POLICY_ARENA_BYTES);
     struct policy_verdict v = {.rules = rules, .context = context, .arena = arena};
-    struct dr_policy_rows rows = {0};
-    *why_out = NULL;
+    struct dr_policy_rows rows = {};
+    *why_out = nullptr;
     DR_TRY(dr_queue_policies(q, p->name, 0, v.arena, &rows, err));
     if (rows.count > 0) { /* the file may not have been recorded yet */
         rows.at->accepted = dr_policy_complete_job(rows.at, rows.at->accepted, v.arena);
         DR_TRY(dr_policy_judge(q, p, rows.at, plan, &v, err));
     }
-    if (v.cause != NULL) {
+    if (v.cause != nullptr) {
         *why_out = dr_strdup(v.reason);
     }
     return DR_OK;

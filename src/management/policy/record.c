@@ -10,9 +10,9 @@ enum dr_code dr_policy_change(struct dr_queue *q, const char *name, int64_t *run
                                                      struct dr_err *err),
                               void *arg, struct dr_err *err)
 {
-    struct dr_policy_changes one = {.names = name != NULL ? &name : NULL,
+    struct dr_policy_changes one = {.names = name != nullptr ? &name : nullptr,
                                     .count = 1,
-                                    .run_id = name != NULL ? 0 : *run_id,
+                                    .run_id = name != nullptr ? 0 : *run_id,
                                     .runs_kept = DR_POLICY_RUNS_KEPT,
                                     .change = change,
                                     .arg = arg};
@@ -61,9 +61,9 @@ void dr_policy_discard_try(struct dr_queue *q, int64_t run_id, int64_t lineage, 
     char key[DR_NAME_BYTES];
     int64_t op_id = 0;
     dr_policy_try_key(run_id, lineage, tries, key);
-    if (dr_queue_find_key(q, key, &op_id, NULL) == DR_OK && op_id != 0) {
+    if (dr_queue_find_key(q, key, &op_id, nullptr) == DR_OK && op_id != 0) {
         const enum dr_code ignored = dr_queue_set_desired_state(
-            q, op_id, DR_DESIRED_STOP, DR_BY_GUARD, "its policy did not start this plan", NULL);
+            q, op_id, DR_DESIRED_STOP, DR_BY_GUARD, "its policy did not start this plan", nullptr);
         (void)ignored;
     }
 }
@@ -73,7 +73,7 @@ enum dr_code dr_policy_end_outage(struct dr_queue *q, int64_t op_id, bool *is_en
                                   struct dr_err *err)
 {
     struct dr_op op;
-    struct dr_step step = {0};
+    struct dr_step step = {};
     uint32_t count = 1;
     DR_TRY(dr_queue_op(q, op_id, &op, err));
     if (op.status != DR_O_BLOCKED || op.count[DR_S_FAILED] == 0) {
@@ -94,7 +94,7 @@ enum dr_code dr_policy_end_outage(struct dr_queue *q, int64_t op_id, bool *is_en
         return rc == DR_REFUSED ? DR_OK : rc; /* somebody has ended it since */
     }
     *is_ended = true;
-    return dr_queue_retry(q, op_id, 0, NULL, DR_BY_GUARD, &(uint64_t){0},
+    return dr_queue_retry(q, op_id, 0, nullptr, DR_BY_GUARD, &(uint64_t){},
                           err); /* empties the quarantine */
 }
 
@@ -170,7 +170,7 @@ static enum dr_code record_outcome(void *arg, struct dr_policy_change *c, struct
 static enum dr_code steer_operation(struct dr_queue *q, const struct dr_policy_run *run,
                                     const struct dr_op *op, struct dr_arena *a, struct dr_err *err)
 {
-    struct dr_policy_rows rows = {0};
+    struct dr_policy_rows rows = {};
     DR_TRY(dr_queue_policy_of_run(q, run->id, a, &rows, err));
     if (rows.count == 0) {
         return DR_OK;
@@ -201,7 +201,7 @@ static enum dr_code settle_run(struct dr_queue *q, struct dr_policy_run *run, st
     }
     copy_outcome(op, run);
     if (run->status != before.status || run->ended_at != before.ended_at) {
-        return dr_policy_change(q, NULL, &run->id, record_outcome, op, err);
+        return dr_policy_change(q, nullptr, &run->id, record_outcome, op, err);
     }
     return op->ended_at == 0 && (op->desired_state == DR_DESIRED_UNAPPROVED ||
                                  op->desired_state == DR_DESIRED_RUN)
@@ -227,7 +227,7 @@ enum dr_code dr_policy_settle_open(struct dr_queue *q, struct dr_arena *a,
 
 enum dr_code dr_policy_settle(struct dr_queue *q, struct dr_err *err)
 {
-    struct dr_policy_run_list open = {0};
+    struct dr_policy_run_list open = {};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
     DR_TRY(dr_policy_check_restored(q, err));
     return dr_policy_settle_open(q, a, &open, err);

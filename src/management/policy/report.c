@@ -31,14 +31,14 @@ static void add_value(struct dr_str *out, const json_t *value)
         dr_str_add(out, json_string_value(value));
     } else if (count == 0) {
         DR_AUTO(free) char *text = dr_json_text_in_order(value);
-        dr_str_add(out, text == NULL ? "" : text);
+        dr_str_add(out, text == nullptr ? "" : text);
     }
 }
 
 /* Adds nothing if the value is NULL. */
 static void add_phrase(struct dr_str *out, const char *before, const json_t *value)
 {
-    if (value != NULL) {
+    if (value != nullptr) {
         dr_str_add(out, before);
         add_value(out, value);
     }
@@ -66,24 +66,24 @@ static void add_age(struct dr_str *out, const json_t *text)
     const json_t *rule = json_object_get(text, "older_than"), *ages = json_object_get(rule, "ages");
     const json_t *age = json_is_object(rule) ? json_object_get(rule, "age") : rule;
     const char *column = dr_json_get_text(rule, "column"), *by = dr_json_get_text(rule, "tenant"),
-               *tenant = NULL;
+               *tenant = nullptr;
     const char *written = json_string_value(age);
     column =
-        column != NULL ? column : dr_json_get_text(json_is_object(rule) ? rule : text, "field");
-    if (age != NULL && column != NULL &&
-        (written == NULL ? json_integer_value(age) == 0 : strcmp(written, "0") == 0)) {
+        column != nullptr ? column : dr_json_get_text(json_is_object(rule) ? rule : text, "field");
+    if (age != nullptr && column != nullptr &&
+        (written == nullptr ? json_integer_value(age) == 0 : strcmp(written, "0") == 0)) {
         dr_str_addf(out, "until \"%s\"", column);
-    } else if (age != NULL) {
+    } else if (age != nullptr) {
         add_span(out, "", age);
-        if (column != NULL) {
+        if (column != nullptr) {
             dr_str_addf(out, " after \"%s\"", column);
         }
     }
-    add_phrase(out, "; for some tenants ", json_is_array(ages) ? ages : NULL);
+    add_phrase(out, "; for some tenants ", json_is_array(ages) ? ages : nullptr);
     size_t count = 0;
     json_object_foreach((json_t *)ages, tenant, age)
     {
-        if (by != NULL && count++ < SHOWN_ENTRIES_MAX) {
+        if (by != nullptr && count++ < SHOWN_ENTRIES_MAX) {
             add_span(out, count == 1 ? "; " : ", ", age);
             dr_str_addf(out, " for %s %s", by, tenant);
         }
@@ -103,7 +103,7 @@ static json_t *take_text(struct dr_str *text)
 static json_t *keeps_json(const json_t *text)
 {
     const json_t *newest = json_object_get(text, "keep_newest");
-    struct dr_str out = {0};
+    struct dr_str out = {};
     add_age(&out, text);
     add_phrase(&out, out.len == 0 ? "the newest " : "; always the newest ",
                json_object_get(newest, "count"));
@@ -118,17 +118,17 @@ static json_t *keeps_json(const json_t *text)
 static json_t *archived_json(const json_t *text)
 {
     const json_t *days = json_object_get(text, "archive_days");
-    struct dr_str out = {0};
+    struct dr_str out = {};
     if (dr_json_get_flag(text, "irreversible")) {
         return json_null();
     }
     if (json_is_string(days)) {
         add_span(&out, "", days);
-    } else if (days == NULL && json_object_get(text, "tier_to") != NULL) {
+    } else if (days == nullptr && json_object_get(text, "tier_to") != nullptr) {
         dr_str_add(&out, DR_WHILE_TIERED);
     } else {
         dr_str_addf(&out, "%lld days",
-                    days == NULL ? DR_ARCHIVE_DAYS_DEFAULT : json_integer_value(days));
+                    days == nullptr ? DR_ARCHIVE_DAYS_DEFAULT : json_integer_value(days));
     }
     return take_text(&out);
 }
@@ -138,9 +138,9 @@ static json_t *selects_json(const json_t *text)
     static const char *const keys[] = {"where",  "filter",   "tenant",    "match",
                                        "except", "prefixes", "keys",      "types",
                                        "mask",   "set",      "dest_table"};
-    struct dr_str out = {0};
+    struct dr_str out = {};
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
-        if (json_object_get(text, keys[i]) != NULL) {
+        if (json_object_get(text, keys[i]) != nullptr) {
             dr_str_addf(&out, "%s%s", out.len == 0 ? "" : "; ", keys[i]);
             add_phrase(&out, ": ", json_object_get(text, keys[i]));
         }
@@ -180,15 +180,15 @@ struct report {
 static enum dr_code read_period(const char *from, const char *to, struct report *r,
                                 struct dr_err *err)
 {
-    struct dr_date first = {0}, last = {0};
-    const bool is_from_wrong = from != NULL && !dr_parse_date(from, &first);
-    if (is_from_wrong || (to != NULL && !dr_parse_date(to, &last))) {
+    struct dr_date first = {}, last = {};
+    const bool is_from_wrong = from != nullptr && !dr_parse_date(from, &first);
+    if (is_from_wrong || (to != nullptr && !dr_parse_date(to, &last))) {
         return dr_fail(err, DR_INPUT, "%s: expected " DR_DATE_FORMS, is_from_wrong ? "from" : "to");
     }
-    r->to = to == NULL ? dr_wall_now()
-                       : last.seconds * 1000 + (last.is_whole_day ? DR_DAY_MS : 1000) - 1;
-    r->from = from != NULL ? first.seconds * 1000
-                           : (r->to / DR_DAY_MS + 1 - DR_POLICY_REPORT_DAYS) * DR_DAY_MS;
+    r->to = to == nullptr ? dr_wall_now()
+                          : last.seconds * 1000 + (last.is_whole_day ? DR_DAY_MS : 1000) - 1;
+    r->from = from != nullptr ? first.seconds * 1000
+                              : (r->to / DR_DAY_MS + 1 - DR_POLICY_REPORT_DAYS) * DR_DAY_MS;
     return r->from <= r->to ? DR_OK
                             : dr_fail(err, DR_INPUT, "from: the period ends before it begins");
 }
@@ -196,7 +196,7 @@ static enum dr_code read_period(const char *from, const char *to, struct report 
 static dr_wall_ms time_of(const json_t *object, const char *key)
 {
     dr_wall_ms at = 0;
-    return dr_json_get_text(object, key) != NULL &&
+    return dr_json_get_text(object, key) != nullptr &&
                    dr_parse_instant(dr_json_get_text(object, key), &at)
                ? at
                : 0;
@@ -225,13 +225,13 @@ static json_t *add_entry(struct report *r, const json_t *policy)
                 dr_json_share(json_object_get(policy, "last_run"), "status"));
     dr_json_put(&entry, "first_run_at", json_null());
     return json_object_set_new(r->by_name, dr_json_get_text(policy, "name"), entry) == 0 ? entry
-                                                                                         : NULL;
+                                                                                         : nullptr;
 }
 
 static json_t *entry_of(struct report *r, const json_t *run)
 {
     json_t *entry = json_object_get(r->by_name, dr_json_get_text(run, "policy"));
-    if (entry != NULL) {
+    if (entry != nullptr) {
         return entry;
     }
     const json_t *text = json_object_get(run, "text");
@@ -240,7 +240,7 @@ static json_t *entry_of(struct report *r, const json_t *run)
         json_pack("{s:s, s:s, s:O?, s:s?, s:s?}", "name", dr_json_get_text(run, "policy"), "state",
                   "removed", "text", text, "store", dr_json_get_text(text, "store"), "schedule",
                   dr_json_get_text(text, "schedule"));
-    return removed != NULL && explain(removed) ? add_entry(r, removed) : NULL;
+    return removed != nullptr && explain(removed) ? add_entry(r, removed) : nullptr;
 }
 
 /* Takes the reference to `event`. */
@@ -318,9 +318,9 @@ static bool add_run(struct report *r, json_t *run)
         dr_json_increase(counts[i], "items", is_undone ? 0 : dr_json_get_integer(run, "items"));
         dr_json_increase(counts[i], "held", more_held > 0 ? more_held : 0);
     }
-    return entry != NULL && note_change(r, run) && json_object_set(r->later, name, run) == 0 &&
+    return entry != nullptr && note_change(r, run) && json_object_set(r->later, name, run) == 0 &&
            json_object_set_new(entry, "first_run_at", dr_json_share(run, "started_at")) == 0 &&
-           ((!is_question && dr_json_get_text(run, "approved_by") == NULL) ||
+           ((!is_question && dr_json_get_text(run, "approved_by") == nullptr) ||
             add_event(r, r->approvals, brief(run))) &&
            (is_question || strcmp(outcome, "succeeded") == 0 ||
             add_event(r, r->exceptions, brief(run)));
@@ -330,7 +330,7 @@ static void mark_interrupted(struct dr_queue *q, json_t *run)
 {
     struct dr_op op;
     if (time_of(run, "ended_at") == 0 &&
-        dr_queue_op(q, dr_json_get_integer(run, "operation"), &op, NULL) == DR_OK &&
+        dr_queue_op(q, dr_json_get_integer(run, "operation"), &op, nullptr) == DR_OK &&
         dr_show_is_interrupted(q, &op)) {
         (void)json_object_set_new(run, "interrupted", json_true());
     }
@@ -340,7 +340,7 @@ static enum dr_code add_runs(struct dr_queue *q, struct report *r, struct dr_err
 {
     struct dr_policy_runs_query query = {.since = r->from, .limit = PAGE_RUNS};
     for (bool has_more = true; has_more;) {
-        DR_AUTO(json) json_t *page = NULL;
+        DR_AUTO(json) json_t *page = nullptr;
         DR_TRY(dr_policy_runs(q, &query, &page, err));
         const json_t *runs = json_object_get(page, "runs");
         DR_JSON_EACH (run, runs) {
@@ -426,8 +426,8 @@ static json_t *report_json(struct dr_queue *q, const struct report *r, const jso
                            json_t *holds)
 {
     char now[TEXT_BYTES], from[TEXT_BYTES], to[TEXT_BYTES];
-    const char *name = NULL;
-    json_t *entry = NULL, *policies = json_array();
+    const char *name = nullptr;
+    json_t *entry = nullptr, *policies = json_array();
     json_object_foreach(r->by_name, name, entry)
     {
         dr_json_push(&policies, json_incref(entry));
@@ -445,13 +445,13 @@ static json_t *report_json(struct dr_queue *q, const struct report *r, const jso
 static enum dr_code make_report(struct dr_queue *q, const char *from, const char *to,
                                 struct report *r, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *list = NULL;
-    DR_AUTO(json) json_t *holds = NULL;
+    DR_AUTO(json) json_t *list = nullptr;
+    DR_AUTO(json) json_t *holds = nullptr;
     DR_TRY(read_period(from, to, r, err));
     DR_TRY(dr_policy_list_explained(q, &list, err));
     const json_t *policies = json_object_get(list, "policies");
     for (size_t i = 0; i < json_array_size(policies); i++) {
-        DR_TRY(add_entry(r, json_array_get(policies, i)) != NULL ? DR_OK : dr_fail_text(err));
+        DR_TRY(add_entry(r, json_array_get(policies, i)) != nullptr ? DR_OK : dr_fail_text(err));
     }
     DR_TRY(add_runs(q, r, err));
     DR_TRY(add_totals(q, r, err));
@@ -464,7 +464,7 @@ static enum dr_code make_report(struct dr_queue *q, const char *from, const char
     }
     *out = report_json(q, r, list, holds);
     dr_json_put(out, "gaps", json_incref(gaps));
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_policy_report(struct dr_queue *q, const char *from, const char *to, json_t **out,
@@ -476,7 +476,7 @@ enum dr_code dr_policy_report(struct dr_queue *q, const char *from, const char *
                        .exceptions = json_array(),
                        .approvals = json_array(),
                        .changes = json_array()};
-    *out = NULL;
+    *out = nullptr;
     const enum dr_code rc = make_report(q, from, to, &r, out, err);
     json_decref(r.by_name);
     json_decref(r.later);

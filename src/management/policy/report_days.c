@@ -35,7 +35,7 @@ static bool add_run(struct sums *s, const struct dr_policy_run *run)
         return true;
     }
     const json_t *covered = json_object_get(s->covered, run->policy);
-    const int64_t upto = covered == NULL ? s->count : json_integer_value(covered);
+    const int64_t upto = covered == nullptr ? s->count : json_integer_value(covered);
     const int64_t left =
         run->status == DR_RUN_DONE ? 0 : run->planned - (is_undone ? 0 : run->items);
     for (int64_t i = at; i < upto && left > 0; i++) {
@@ -48,7 +48,7 @@ static enum dr_code add_runs(struct dr_queue *q, struct dr_policy_run_filter fil
                              struct dr_err *err)
 {
     for (bool has_more = true; has_more;) {
-        struct dr_policy_run_list runs = {0};
+        struct dr_policy_run_list runs = {};
         DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
         DR_TRY(dr_queue_policy_runs(q, &filter, arena, &runs, err));
         for (size_t i = 0; i < runs.count; i++) {
@@ -66,14 +66,14 @@ static enum dr_code add_runs(struct dr_queue *q, struct dr_policy_run_filter fil
 static enum dr_code read_policies(struct dr_queue *q, const char *name, struct sums *s,
                                   int64_t *lineage_out, struct dr_err *err)
 {
-    struct dr_policy_rows rows = {0};
+    struct dr_policy_rows rows = {};
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
     DR_TRY(dr_queue_policies(q, name, 0, arena, &rows, err));
-    if (name != NULL && rows.count == 0) {
+    if (name != nullptr && rows.count == 0) {
         return dr_fail(err, DR_NOT_FOUND, "there is no policy %.100s", name);
     }
     for (size_t i = 0; i < rows.count; i++) {
-        *lineage_out = name != NULL ? rows.at[i].lineage : 0;
+        *lineage_out = name != nullptr ? rows.at[i].lineage : 0;
         if (rows.at[i].is_removed) {
             DR_TRY(dr_json_set(s->covered, rows.at[i].name, json_integer(0), err));
         }
@@ -90,7 +90,7 @@ enum dr_code dr_policy_days(struct dr_queue *q, const struct dr_policy_days_quer
     DR_AUTO(json) json_t *covered = json_object();
     struct sums s = {
         .from = first * DR_DAY_MS - east_ms, .count = query->count, .day = day, .covered = covered};
-    *out = NULL;
+    *out = nullptr;
     struct dr_policy_run_filter filter = {.since = s.from, .limit = PAGE_RUNS};
     DR_AUTO(json) json_t *days = json_array();
     DR_TRY(read_policies(q, query->name, &s, &filter.lineage, err));
@@ -104,5 +104,5 @@ enum dr_code dr_policy_days(struct dr_queue *q, const struct dr_policy_days_quer
                                       d->failed, "items", d->items, "backlog", d->backlog));
     }
     *out = json_pack("{s:O}", "days", days);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }

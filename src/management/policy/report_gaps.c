@@ -14,15 +14,15 @@ struct gap {
 static struct gap find_gap(const struct policy_period *period, struct dr_policy_set *set,
                            const char *text, dr_wall_ms since, dr_wall_ms upto)
 {
-    struct gap gap = {0};
+    struct gap gap = {};
     const struct dr_policy_row row = {.name = "", .text = text, .job = ""};
     if ((set->count == 0 || strcmp(set->at[set->count - 1].text, text) != 0) &&
-        dr_policy_set_add_row(set, &row, &(struct dr_err){0}) != DR_OK) {
+        dr_policy_set_add_row(set, &row, &(struct dr_err){}) != DR_OK) {
         return gap;
     }
     const struct dr_policy *p = &set->at[set->count - 1];
     dr_wall_ms at = since < period->from ? period->from - 1 : since;
-    while (p->is_enabled && p->zone != NULL) {
+    while (p->is_enabled && p->zone != nullptr) {
         at = dr_cron_next(&p->cron, p->zone, at);
         if (at > period->to ||
             (at + DR_DAY_MS > upto && dr_cron_next(&p->cron, p->zone, at) > upto)) {
@@ -58,8 +58,8 @@ enum dr_code dr_policy_report_gaps(struct dr_queue *q, const struct policy_perio
                                    json_t *entry, struct dr_err *err)
 {
     DR_AUTO(policy_set) struct dr_policy_set *set = dr_policy_set_create();
-    struct dr_policy_rows rows = {0};
-    struct dr_policy_run_list runs = {0};
+    struct dr_policy_rows rows = {};
+    struct dr_policy_run_list runs = {};
     struct dr_op op;
     json_int_t held = 0;
     DR_TRY(dr_queue_policies(q, dr_json_get_text(entry, "name"), 0, set->arena, &rows, err));
@@ -79,9 +79,9 @@ enum dr_code dr_policy_report_gaps(struct dr_queue *q, const struct policy_perio
         const struct dr_policy_run *run = i < runs.count ? &runs.at[i] : &start;
         add_gap(period, set, run, next, entry);
         held += period->has_holds && run->op_id != 0 &&
-                dr_queue_op(q, run->op_id, &op, NULL) == DR_OK && !op.is_archive_expired &&
+                dr_queue_op(q, run->op_id, &op, nullptr) == DR_OK && !op.is_archive_expired &&
                 op.archive_until != 0 &&
-                dr_legal_hold_guard_archive(q, &op, &(struct dr_err){0}) == DR_REFUSED;
+                dr_legal_hold_guard_archive(q, &op, &(struct dr_err){}) == DR_REFUSED;
         next = run;
     }
     DR_AUTO(json) json_t *facts = dr_policy_parse_stored(rows.at->facts);

@@ -49,7 +49,7 @@ static void add_text(struct dr_str *out, const char *tag, const json_t *object, 
 static const char *time_text(const json_t *object, const char *key, char word[WORD_BYTES])
 {
     const char *time = dr_json_get_text(object, key);
-    dr_copy_text(word, sizeof "2026-01-31 10:00", time == NULL ? "" : time);
+    dr_copy_text(word, sizeof "2026-01-31 10:00", time == nullptr ? "" : time);
     word[sizeof "2026-01-31" - 1] = ' ';
     return word;
 }
@@ -65,8 +65,8 @@ static void add_state(struct dr_str *out, const char *tag, const json_t *object,
     char word[WORD_BYTES];
     const char *state =
         dr_json_get_flag(object, "interrupted") ? "interrupted" : dr_json_get_text(object, key);
-    dr_copy_text(word, sizeof word, state == NULL ? "" : state);
-    for (char *at = word; (at = strchr(at, '_')) != NULL;) {
+    dr_copy_text(word, sizeof word, state == nullptr ? "" : state);
+    for (char *at = word; (at = strchr(at, '_')) != nullptr;) {
         *at = ' ';
     }
     dr_html_add(out, tag, word);
@@ -94,7 +94,7 @@ static const char *find_concern(const json_t *policy)
         }
     }
     const char *last = dr_json_get_text(policy, "last_status");
-    if (last != NULL && (strcmp(last, "failed") == 0 || strcmp(last, "blocked") == 0)) {
+    if (last != nullptr && (strcmp(last, "failed") == 0 || strcmp(last, "blocked") == 0)) {
         return "the last run failed";
     }
     if (dr_json_get_flag(policy, "overdue")) {
@@ -107,7 +107,7 @@ static const char *find_concern(const json_t *policy)
         dr_json_get_integer(policy, "runs") == 0 && dr_json_get_integer(policy, "items") > 0;
     if (dr_json_get_integer(policy, "succeeded") > 0 || has_only_totals ||
         dr_json_has_text(policy, "state", "removed")) {
-        return NULL;
+        return nullptr;
     }
     return "no complete run in the period";
 }
@@ -141,7 +141,7 @@ static void add_policy(struct dr_str *out, const json_t *policy)
 {
     char word[WORD_BYTES];
     const char *concern = find_concern(policy), *kind = dr_json_get_text(policy, "kind");
-    const struct dr_kind_words *words = dr_kinds_words(kind == NULL ? "" : kind);
+    const struct dr_kind_words *words = dr_kinds_words(kind == nullptr ? "" : kind);
     dr_str_add(out, "<td>");
     add_text(out, "b", policy, "name");
     add_text(out, "small", policy, "description");
@@ -156,7 +156,7 @@ static void add_policy(struct dr_str *out, const json_t *policy)
     dr_str_add(out, "<td>");
     add_text(out, "span", policy, "keeps");
     const char *archived = dr_json_get_text(policy, "archived_for");
-    dr_str_add(out, archived == NULL ? "<small>not archived" : "<small>then archived for ");
+    dr_str_add(out, archived == nullptr ? "<small>not archived" : "<small>then archived for ");
     add_text(out, "bdi", policy, "archived_for");
     if (dr_json_get_integer(policy, "archives_held") > 0) {
         dr_str_addf(out, "; archives that a legal hold keeps until its release: %s",
@@ -172,8 +172,8 @@ static void add_policy(struct dr_str *out, const json_t *policy)
                 words->items, words->done);
     add_number(out, policy, "held");
     dr_str_add(out, "<td>");
-    dr_html_add(out, concern != NULL ? "span class=bad" : "span",
-                concern != NULL                                ? concern
+    dr_html_add(out, concern != nullptr ? "span class=bad" : "span",
+                concern != nullptr                             ? concern
                 : dr_json_has_text(policy, "state", "removed") ? "removed"
                                                                : "in force");
     if (time_text(policy, "last_success_at", word)[0] != '\0') {
@@ -225,7 +225,7 @@ static void add_change(struct dr_str *out, const json_t *change)
             const json_t *value = json_object_get(pair, sides[i]);
             DR_AUTO(free) char *text = dr_json_text_in_order(value);
             dr_html_add(out, "small", key);
-            dr_html_add(out, "span", json_is_null(value) || text == NULL ? "not set" : text);
+            dr_html_add(out, "span", json_is_null(value) || text == nullptr ? "not set" : text);
         }
     }
 }
@@ -296,7 +296,7 @@ static void add_section(struct dr_str *out, const struct section *s, const json_
                 json_array_size(rows) == 0 ? "None." : s->note);
     if (json_array_size(rows) > 0) {
         dr_str_add(out, "<table><thead><tr>");
-        for (const char *const *name = s->heads; *name != NULL; name++) {
+        for (const char *const *name = s->heads; *name != nullptr; name++) {
             dr_html_add(out, **name == '#' ? "th class=number" : "th", *name + (**name == '#'));
         }
         dr_str_add(out, "</thead>");
@@ -340,7 +340,7 @@ static void add_verdict(struct dr_str *out, const json_t *report)
     const json_t *file = json_object_get(report, "file");
     size_t concerns = 0;
     for (size_t i = 0; i < json_array_size(policies); i++) {
-        concerns += find_concern(json_array_get(policies, i)) != NULL;
+        concerns += find_concern(json_array_get(policies, i)) != nullptr;
     }
     dr_str_addf(
         out,

@@ -30,9 +30,9 @@ static enum dr_code suspend(void *arg, struct dr_policy_change *c, struct dr_err
 
 static enum dr_code suspend_all(struct dr_queue *q, const char *reason, struct dr_err *err)
 {
-    struct dr_policy_rows rows = {0};
+    struct dr_policy_rows rows = {};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
-    DR_TRY(dr_queue_policies(q, NULL, 0, a, &rows, err));
+    DR_TRY(dr_queue_policies(q, nullptr, 0, a, &rows, err));
     DR_AUTO(free) const char **names = dr_calloc(rows.count + 1, sizeof *names);
     for (size_t i = 0; i < rows.count; i++) {
         names[i] = rows.at[i].name;
@@ -49,7 +49,7 @@ enum dr_code dr_policy_find_restored(struct dr_queue *q, struct policy_restored 
     char imported[DR_ERR_BYTES];
     int64_t imported_op = 0;
     char accepted_at[DR_ERR_BYTES];
-    *out = (struct policy_restored){0};
+    *out = (struct policy_restored){};
     dr_registry_compare_generation(q, false); /* the bucket's is compared when a run is stored */
     DR_TRY(dr_queue_policy_fact(q, "copy", copy, err));
     DR_TRY(dr_queue_policy_fact(q, "imported", imported, err));
@@ -72,8 +72,8 @@ enum dr_code dr_policy_accept_state(struct dr_queue *q, const struct policy_rest
                                     struct dr_err *err)
 {
     char number[NUMBER_BYTES];
-    DR_TRY(found->reason != NULL ? suspend_all(q, found->reason, err) : DR_OK);
-    if (found->reason == NULL && !found->is_first_look) {
+    DR_TRY(found->reason != nullptr ? suspend_all(q, found->reason, err) : DR_OK);
+    if (found->reason == nullptr && !found->is_first_look) {
         return DR_OK;
     }
     (void)snprintf(number, sizeof number, "%lld", (long long)found->versions.imported_op);

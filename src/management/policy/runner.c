@@ -84,7 +84,7 @@ static atomic_bool has_stragglers;
 /* Otherwise it serves a command, which has brought its own set. */
 static bool is_daemon(const struct dr_policy_runner *r)
 {
-    return r->config.set == NULL;
+    return r->config.set == nullptr;
 }
 
 bool dr_policy_has_stragglers(void)
@@ -98,14 +98,14 @@ bool dr_policy_has_stragglers(void)
 static void *planner_main(void *arg)
 {
     struct planner *p = arg;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (dr_policy_attempt_run(&p->runner->config, p->attempt, &err) != DR_OK) {
         dr_log_err(p->runner->config.log, DR_LOG_WARN, "a policy's run could not be recorded",
                    &err);
     }
     atomic_store(&p->is_done, true);
     dr_bell_ring(&p->runner->bell);
-    return NULL;
+    return nullptr;
 }
 
 /* Joins the planners that are done, frees their places, and asks for a refresh. Returns how many
@@ -114,13 +114,13 @@ static unsigned collect_planners(struct dr_policy_runner *r)
 {
     unsigned count = 0;
     for (struct planner *p = r->planner; p < r->planner + PLANNERS_MAX; p++) {
-        if (p->attempt != NULL && atomic_load(&p->is_done)) {
-            (void)pthread_join(p->thread, NULL);
+        if (p->attempt != nullptr && atomic_load(&p->is_done)) {
+            (void)pthread_join(p->thread, nullptr);
             dr_policy_attempt_destroy(p->attempt);
-            p->attempt = NULL;
+            p->attempt = nullptr;
             r->must_refresh = true;
         }
-        if (p->attempt != NULL) {
+        if (p->attempt != nullptr) {
             count++;
         }
     }
@@ -132,7 +132,7 @@ static unsigned collect_planners(struct dr_policy_runner *r)
 static enum dr_code maintain_planner(struct dr_queue *q, struct planner *p, struct dr_err *err)
 {
     char span[DR_NAME_BYTES];
-    struct dr_err why = {0};
+    struct dr_err why = {};
     const dr_mono_ms now = dr_mono_now();
     const uint64_t limit_ms = p->attempt->policy.plan_ms;
     if ((uint64_t)(now - p->began_at) >= limit_ms) {
@@ -152,7 +152,7 @@ static enum dr_code maintain_planner(struct dr_queue *q, struct planner *p, stru
 
 static bool is_at_work(const struct planner *p)
 {
-    return p->attempt != NULL && !p->is_given_up;
+    return p->attempt != nullptr && !p->is_given_up;
 }
 
 static bool has_same_store(const json_t *keys, const json_t *other)
@@ -163,22 +163,22 @@ static bool has_same_store(const json_t *keys, const json_t *other)
 /* NULL if all are taken, or the policy's store has its share. */
 static struct planner *find_free_planner(struct dr_policy_runner *r, const struct dr_policy *policy)
 {
-    struct planner *found = NULL;
+    struct planner *found = nullptr;
     unsigned on_same_store = 0;
     for (struct planner *p = r->planner; p < r->planner + PLANNERS_MAX; p++) {
-        if (p->attempt == NULL) {
+        if (p->attempt == nullptr) {
             found = p;
         } else if (has_same_store(p->attempt->policy.keys, policy->keys)) {
             on_same_store++;
         }
     }
-    return on_same_store < PLANNERS_PER_STORE ? found : NULL;
+    return on_same_store < PLANNERS_PER_STORE ? found : nullptr;
 }
 
 static bool is_planned_here(const struct dr_policy_runner *r, const struct dr_policy_run *run)
 {
     for (const struct planner *p = r->planner; p < r->planner + PLANNERS_MAX; p++) {
-        if (p->attempt != NULL && p->attempt->run_id == run->id) {
+        if (p->attempt != nullptr && p->attempt->run_id == run->id) {
             return true;
         }
     }
@@ -192,7 +192,7 @@ static bool is_holder_gone(const struct dr_policy_runner *r, const struct dr_pol
     if (strncmp(run->holder, r->machine, bytes) != 0) {
         return false;
     }
-    const pid_t pid = (pid_t)strtol(run->holder + bytes, NULL, 10);
+    const pid_t pid = (pid_t)strtol(run->holder + bytes, nullptr, 10);
     if (pid == getpid()) {
         return true;
     }
@@ -217,8 +217,8 @@ static bool is_abandoned(const struct dr_policy_runner *r, const struct dr_polic
 static void use_set(struct dr_policy_runner *r, const struct dr_policy_set *set)
 {
     dr_free(r->slot);
-    r->slot = NULL;
-    if (set != NULL) {
+    r->slot = nullptr;
+    if (set != nullptr) {
         r->slot = dr_calloc(set->count + 1, sizeof *r->slot);
     }
     r->set = set;
@@ -235,7 +235,7 @@ static void update_slot(struct dr_policy_runner *r, const struct dr_policy_row *
         r->row_version = row->version;
     }
     const struct dr_policy *p = dr_policy_find(r->set, row->name);
-    if (p == NULL) {
+    if (p == nullptr) {
         return;
     }
     const bool has_same_job = p->job[0] == '\0' || strcmp(row->job, p->job) == 0;
@@ -256,7 +256,7 @@ static void update_slot(struct dr_policy_runner *r, const struct dr_policy_row *
 static enum dr_code refresh(struct dr_policy_runner *r, struct dr_err *err)
 {
     struct dr_queue *q = r->config.queue;
-    struct dr_policy_rows rows = {0};
+    struct dr_policy_rows rows = {};
     uint64_t version = 0;
     DR_TRY(dr_queue_version(q, &version, err));
     if (version == r->queue_version && !r->must_refresh) {
@@ -265,10 +265,10 @@ static enum dr_code refresh(struct dr_policy_runner *r, struct dr_err *err)
     r->queue_version = version;
     r->must_refresh = true; /* until all has been read */
     dr_arena_reset(r->arena);
-    r->open = (struct dr_policy_run_list){0};
+    r->open = (struct dr_policy_run_list){};
     DR_TRY(dr_policy_check_restored(q, err));
     DR_TRY(dr_policy_settle_open(q, r->arena, &r->open, err));
-    DR_TRY(dr_queue_policies(q, NULL, r->row_version, r->arena, &rows, err));
+    DR_TRY(dr_queue_policies(q, nullptr, r->row_version, r->arena, &rows, err));
     for (size_t i = 0; i < rows.count; i++) {
         update_slot(r, &rows.at[i]);
     }
@@ -323,8 +323,8 @@ static enum dr_code launch(struct dr_policy_runner *r, struct planner *p, struct
     p->is_given_up = false;
     p->began_at = p->renewed_at = dr_mono_now();
     atomic_store(&p->is_done, false);
-    if (pthread_create(&p->thread, NULL, planner_main, p) != 0) {
-        p->attempt = NULL;
+    if (pthread_create(&p->thread, nullptr, planner_main, p) != 0) {
+        p->attempt = nullptr;
         dr_policy_attempt_destroy(t);
         return dr_fail(err, DR_NOMEM, "cannot start a thread for a policy's plan");
     }
@@ -341,7 +341,7 @@ static enum dr_code start_policy(struct dr_policy_runner *r, size_t i,
     const struct dr_policy *policy = &r->set->at[i];
     const struct slot *s = &r->slot[i];
     struct planner *p = find_free_planner(r, policy);
-    if (p == NULL) {
+    if (p == nullptr) {
         return DR_OK;
     }
     const dr_wall_ms due_at = dr_cron_last(&policy->cron, policy->zone, s->due_upto, now);
@@ -353,11 +353,11 @@ static enum dr_code start_policy(struct dr_policy_runner *r, size_t i,
         }
     }
     struct policy_attempt *t = dr_policy_attempt_create(policy, r->holder);
-    if (t == NULL) {
+    if (t == nullptr) {
         return dr_fail_text(err);
     }
     t->due_at = due_at;
-    const bool takes_over = open != NULL && open->status == DR_RUN_PLANNING;
+    const bool takes_over = open != nullptr && open->status == DR_RUN_PLANNING;
     t->abandoned_tries = takes_over ? open->tries : 0;
     return launch(r, p, t, err);
 }
@@ -375,7 +375,7 @@ static enum dr_code start_if_due(struct dr_policy_runner *r, size_t i, dr_wall_m
                                  struct dr_err *err)
 {
     const struct slot *s = &r->slot[i];
-    const struct dr_policy_run *open = NULL;
+    const struct dr_policy_run *open = nullptr;
     if (!s->is_current || s->is_halted || !r->set->at[i].is_enabled) {
         return DR_OK;
     }
@@ -395,7 +395,7 @@ static enum dr_code start_if_due(struct dr_policy_runner *r, size_t i, dr_wall_m
         }
         open = run;
     }
-    if (open == NULL && !is_due) {
+    if (open == nullptr && !is_due) {
         return DR_OK;
     }
     return start_policy(r, i, open, now, err);
@@ -403,7 +403,7 @@ static enum dr_code start_if_due(struct dr_policy_runner *r, size_t i, dr_wall_m
 
 static bool is_wanted(const struct dr_policy_runner *r, size_t i)
 {
-    return r->config.name == NULL || strcmp(r->config.name, r->set->at[i].name) == 0;
+    return r->config.name == nullptr || strcmp(r->config.name, r->set->at[i].name) == 0;
 }
 
 /* Refreshes, and starts each wanted policy that is due. Stops at the first failure. */
@@ -411,7 +411,7 @@ static enum dr_code start_due(struct dr_policy_runner *r, struct dr_err *err)
 {
     const dr_wall_ms now = is_daemon(r) ? dr_queue_now(r->config.queue) : r->config.due_at;
     enum dr_code rc = refresh(r, err);
-    for (size_t i = 0; rc == DR_OK && r->set != NULL && i < r->set->count; i++) {
+    for (size_t i = 0; rc == DR_OK && r->set != nullptr && i < r->set->count; i++) {
         if (is_wanted(r, i)) {
             rc = start_if_due(r, i, now, err);
         }
@@ -436,7 +436,7 @@ static enum dr_code lead(struct dr_policy_runner *r, int64_t term, struct dr_err
         use_set(r, r->watch.set);
         r->must_publish = false;
     }
-    if (r->set == NULL) {
+    if (r->set == nullptr) {
         return DR_OK;
     }
     return start_due(r, err);
@@ -447,7 +447,7 @@ static enum dr_code daemon_round(struct dr_policy_runner *r, struct dr_err *err)
 {
     const bool has_reloaded = dr_policy_watch_look(&r->watch, &r->config);
     if (has_reloaded) {
-        r->set = NULL;
+        r->set = nullptr;
         r->must_publish = true;
     }
     const int64_t term = dr_queue_begin_leading(r->config.queue);
@@ -463,7 +463,7 @@ static enum dr_code daemon_round(struct dr_policy_runner *r, struct dr_err *err)
  * another one. Counts the rounds in r->loading_rounds. */
 static bool has_waited_for_leader(struct dr_policy_runner *r)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     bool is_recorded = false;
     if (dr_policy_is_recorded(r->config.queue, r->watch.set, &is_recorded, &ignored) != DR_OK) {
         return false;
@@ -478,11 +478,11 @@ static bool has_waited_for_leader(struct dr_policy_runner *r)
 /* Clears *config.is_loading once the queue has the file's policies. */
 static void update_is_loading(struct dr_policy_runner *r)
 {
-    const bool is_loading = r->config.is_loading != NULL && atomic_load(r->config.is_loading);
+    const bool is_loading = r->config.is_loading != nullptr && atomic_load(r->config.is_loading);
     if (!is_loading || !r->watch.has_looked) {
         return;
     }
-    bool is_loaded = !r->must_publish || r->watch.set == NULL;
+    bool is_loaded = !r->must_publish || r->watch.set == nullptr;
     if (!is_loaded && !dr_queue_is_leader(r->config.queue)) {
         is_loaded = has_waited_for_leader(r);
     }
@@ -565,7 +565,7 @@ static void publish_progress(struct dr_policy_runner *r, enum dr_code rc, const 
     r->progress.is_planning = is_planning;
     r->progress.err = *err;
     r->progress.err.code = rc;
-    if (active == NULL || workable == NULL) {
+    if (active == nullptr || workable == nullptr) {
         r->progress.err.code = dr_fail_text(&r->progress.err);
     }
     (void)pthread_mutex_unlock(&r->mutex);
@@ -594,7 +594,7 @@ static void *runner_main(void *arg)
     struct dr_policy_runner *r = arg;
     const uint64_t round_ms = is_daemon(r) ? DAEMON_ROUND_MS : COMMAND_ROUND_MS;
     do {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         const enum dr_code rc = run_round(r, &err);
         update_is_loading(r);
         if (!is_daemon(r)) {
@@ -603,7 +603,7 @@ static void *runner_main(void *arg)
             dr_log_err(r->config.log, DR_LOG_WARN, "policies are delayed", &err);
         }
     } while (dr_bell_wait(&r->bell, round_ms));
-    return NULL;
+    return nullptr;
 }
 
 void dr_policy_runner_progress(struct dr_policy_runner *r, struct dr_policy_progress *out)
@@ -633,7 +633,7 @@ bool dr_policy_runner_has_op(struct dr_policy_runner *r, int64_t op_id)
 static void name_holder(struct dr_policy_runner *r)
 {
     char host[HOLDER_BYTES / 4] = "";
-    struct stat space = {0};
+    struct stat space = {};
     (void)gethostname(host, sizeof host - 1);
     (void)stat("/proc/self/ns/pid", &space);
     (void)snprintf(r->machine, sizeof r->machine, "%s/%llu/", host,
@@ -659,7 +659,7 @@ enum dr_code dr_policy_runner_start(const struct dr_policy_runner_config *c,
                                     struct dr_policy_runner **out, struct dr_err *err)
 {
     struct dr_policy_runner *r = dr_calloc(1, sizeof *r);
-    *out = NULL;
+    *out = nullptr;
     r->config = *c;
     r->context = *c->context;
     r->config.context = &r->context;
@@ -667,10 +667,10 @@ enum dr_code dr_policy_runner_start(const struct dr_policy_runner_config *c,
     r->progress.is_planning = true;
     r->progress.started = json_array();
     dr_bell_init(&r->bell);
-    (void)pthread_mutex_init(&r->mutex, NULL);
+    (void)pthread_mutex_init(&r->mutex, nullptr);
     name_holder(r);
     use_set(r, c->set);
-    if (pthread_create(&r->thread, NULL, runner_main, r) != 0) {
+    if (pthread_create(&r->thread, nullptr, runner_main, r) != 0) {
         destroy(r);
         return dr_fail(err, DR_NOMEM, "cannot start a thread for the policies");
     }
@@ -686,11 +686,11 @@ static bool collect_all_planners(void *arg)
 
 void dr_policy_runner_stop(struct dr_policy_runner *r)
 {
-    if (r == NULL) {
+    if (r == nullptr) {
         return;
     }
     dr_bell_close(&r->bell);
-    (void)pthread_join(r->thread, NULL);
+    (void)pthread_join(r->thread, nullptr);
     bool is_idle = collect_all_planners(r);
     if (!is_idle) {
         is_idle = dr_wait_ms(STOP_WAIT_MS, collect_all_planners, r);

@@ -34,14 +34,14 @@ static void raise_usual(struct history *h, const struct dr_policy_run *run)
 /* Sets h->cron to the schedule of the last success, or else to today's. */
 static void choose_schedule(struct history *h)
 {
-    DR_AUTO(json) json_t *keys = NULL;
-    if (h->last != NULL) {
+    DR_AUTO(json) json_t *keys = nullptr;
+    if (h->last != nullptr) {
         keys = dr_policy_parse_stored(h->last->text);
     }
     const char *schedule = dr_json_get_text(keys, "schedule");
     bool is_parsed = false;
-    if (schedule != NULL) {
-        is_parsed = dr_cron_parse(schedule, &h->cron, NULL) == DR_OK;
+    if (schedule != nullptr) {
+        is_parsed = dr_cron_parse(schedule, &h->cron, nullptr) == DR_OK;
     }
     if (!is_parsed) {
         h->cron = h->policy->cron;
@@ -90,8 +90,8 @@ static enum dr_code read_history(struct dr_queue *q, int64_t lineage, struct dr_
 static double recall_load(struct dr_queue *q, int64_t lineage, struct dr_arena *a)
 {
     const struct dr_policy_run_filter filter = {.lineage = lineage, .limit = RUNS_SEARCHED};
-    struct dr_policy_run_list runs = {0};
-    struct dr_err ignored = {0};
+    struct dr_policy_run_list runs = {};
+    struct dr_err ignored = {};
     double items = 0;
     const enum dr_code rc = dr_queue_policy_runs(q, &filter, a, &runs, &ignored);
     if (rc != DR_OK) {
@@ -114,7 +114,7 @@ static double count_periods(const struct history *h, dr_wall_ms upto)
 {
     const struct dr_zone *zone = h->policy->zone;
     dr_wall_ms at = upto;
-    if (h->last != NULL) {
+    if (h->last != nullptr) {
         at = dr_cron_next(&h->cron, zone, h->last->started_at);
     }
     int periods = 1;
@@ -131,7 +131,7 @@ static double count_periods(const struct history *h, dr_wall_ms upto)
 /* Whether the plan has an item that the last success should have found. */
 static bool is_backdated(const struct history *h, const struct dr_age *age)
 {
-    if (h->last == NULL || age == NULL || age->oldest_overdue == 0) {
+    if (h->last == nullptr || age == nullptr || age->oldest_overdue == 0) {
         return false;
     }
     const bool was_due_then = age->oldest_overdue < h->last->cutoff - LATE_MS;
@@ -158,7 +158,7 @@ static struct objections find_objections(const struct history *h)
         if (strcmp(run->cause, POLICY_LARGER) != 0) {
             continue;
         }
-        const bool is_before_last_success = h->last != NULL && run > h->last;
+        const bool is_before_last_success = h->last != nullptr && run > h->last;
         if (is_before_last_success) {
             o.earlier = fmin(o.earlier, (double)run->planned);
             continue;
@@ -196,7 +196,7 @@ static double predict_load(const struct history *h, const struct dr_prepared *p,
         return 0; /* its runs can tell */
     }
     const struct dr_age *age = p->request->age;
-    if (age == NULL || age->oldest_overdue == 0 || h->last->cutoff == 0) {
+    if (age == nullptr || age->oldest_overdue == 0 || h->last->cutoff == 0) {
         return 0;
     }
     if (age->now <= age->cutoff || is_backdated(h, age)) {
@@ -256,7 +256,7 @@ enum dr_code dr_policy_judge_size(struct dr_queue *q, const struct dr_policy *po
     DR_TRY(read_history(q, lineage, v->arena, &h, err));
     const struct objections o = find_objections(&h);
     const bool is_contested = isfinite(o.excess);
-    if (h.last == NULL && !is_contested) {
+    if (h.last == nullptr && !is_contested) {
         return DR_OK; /* there is nothing to compare it with */
     }
     const double due = (double)v->count.due;

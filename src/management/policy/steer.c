@@ -51,10 +51,10 @@ static enum dr_code decide(const struct dr_policy_order *o, struct dr_policy_cha
     struct policy_approval a;
     const char *name = c->policy.name;
     dr_policy_approval_of(&c->policy, &c->run, &a);
-    if (a.cause == NULL) {
+    if (a.cause == nullptr) {
         return dr_fail(err, DR_REFUSED, "policy %s is not waiting for an approval", name);
     }
-    if (o->approval_id == NULL || strcmp(o->approval_id, a.id) != 0) {
+    if (o->approval_id == nullptr || strcmp(o->approval_id, a.id) != 0) {
         return dr_fail(err, DR_CONFLICT,
                        "policy %s now waits for another approval than the one that was shown; "
                        "drover policy approve %s shows it",
@@ -95,7 +95,7 @@ static enum dr_code obey(void *arg, struct dr_policy_change *c, struct dr_err *e
                                        [DR_POLICY_RESUME] = "resumed",
                                        [DR_POLICY_RUN] = "asked to run"};
     const struct dr_policy_order *o = arg;
-    const char *given = o->reason != NULL ? o->reason : "";
+    const char *given = o->reason != nullptr ? o->reason : "";
     char *reason = dr_arena_alloc(c->arena, DR_REASON_BYTES);
     enum dr_code rc = DR_OK;
     if (c->policy.lineage == 0 || c->policy.is_removed) {
@@ -128,8 +128,8 @@ enum dr_code dr_policy_steer(struct dr_queue *q, const struct dr_policy_order *o
                              struct dr_err *err)
 {
     int64_t run_id = 0;
-    if (out != NULL) {
-        *out = NULL;
+    if (out != nullptr) {
+        *out = nullptr;
     }
     dr_registry_compare_generation(q, order->verb != DR_POLICY_PAUSE);
     DR_TRY(dr_policy_settle(q, err));
@@ -137,5 +137,5 @@ enum dr_code dr_policy_steer(struct dr_queue *q, const struct dr_policy_order *o
     if (order->verb != DR_POLICY_RUN) {
         dr_registry_write_generation(q);
     }
-    return out != NULL ? dr_policy_show(q, order->name, out, err) : DR_OK;
+    return out != nullptr ? dr_policy_show(q, order->name, out, err) : DR_OK;
 }

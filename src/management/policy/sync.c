@@ -61,7 +61,7 @@ static void audit(struct dr_policy_change *c, const char *what, const char *name
 
 static void remove_policy(const struct sync *s, const struct entry *e, struct dr_policy_change *c)
 {
-    if (e->successor != NULL) {
+    if (e->successor != nullptr) {
         e->successor->inherited = c->policy;
         c->policy.lineage = new_lineage();
         c->policy.job = ""; /* it has only one successor */
@@ -70,7 +70,7 @@ static void remove_policy(const struct sync *s, const struct entry *e, struct dr
         audit(c, "removed from", s->set->path);
     }
     c->policy.is_removed = true;
-    if (e->successor == NULL && c->run.id != 0 && c->run.ended_at == 0 && c->run.op_id == 0) {
+    if (e->successor == nullptr && c->run.id != 0 && c->run.ended_at == 0 && c->run.op_id == 0) {
         dr_policy_end_run(c, DR_RUN_SUPERSEDED, "the policy was removed");
     }
 }
@@ -94,7 +94,7 @@ static void begin_policy(const struct sync *s, const struct entry *e, struct dr_
                                         .due_upto = s->new_upto};
     c->policy = e->inherited.lineage != 0 ? e->inherited : fresh;
     c->policy.name = e->policy->name;
-    if (s->restored->reason != NULL && !policy_is_halted(&c->policy)) {
+    if (s->restored->reason != nullptr && !policy_is_halted(&c->policy)) {
         c->policy.halt = DR_HALT_RESTORED;
         c->policy.halt_by = DR_BY_GUARD;
         c->policy.halt_reason = s->restored->reason;
@@ -113,15 +113,15 @@ static void update_policy(const struct sync *s, const struct entry *e, struct dr
     } else if (row->is_removed || strcmp(row->text, p->text) != 0) {
         audit(c, row->is_removed ? "added again in" : "changed in", s->set->path);
     }
-    if (row->job != NULL) {
+    if (row->job != nullptr) {
         row->accepted = dr_policy_complete_job(row, row->accepted, c->arena);
-        c->run.job = c->run.id != 0 ? dr_policy_complete_job(row, c->run.job, c->arena) : NULL;
+        c->run.job = c->run.id != 0 ? dr_policy_complete_job(row, c->run.job, c->arena) : nullptr;
     }
     if (has_new_schedule(row, p)) { /* its past times were not missed */
         row->due_upto = row->due_upto > s->new_upto ? row->due_upto : s->new_upto;
         row->first_seen_at = c->now;
     }
-    if (row->job == NULL || p->job[0] != '\0' || strcmp(row->text, p->text) != 0) {
+    if (row->job == nullptr || p->job[0] != '\0' || strcmp(row->text, p->text) != 0) {
         row->job = p->job;
     }
     row->text = p->text;
@@ -142,7 +142,7 @@ static enum dr_code apply(void *arg, struct dr_policy_change *c, struct dr_err *
 {
     const struct sync *s = arg;
     const struct entry *e = &s->entry[c->index];
-    if (e->policy != NULL) {
+    if (e->policy != nullptr) {
         update_policy(s, e, c);
     } else {
         remove_policy(s, e, c);
@@ -157,10 +157,10 @@ enum likeness { SAME_JOB, SAME_TARGET, LIKENESSES };
 static void find_predecessor(struct sync *s, struct entry *e, enum likeness likeness)
 {
     DR_AUTO(json)
-    json_t *job = likeness == SAME_TARGET ? dr_policy_parse_stored(e->policy->job) : NULL;
-    for (struct entry *old = s->entry; e->accepted == NULL && old < s->entry + s->removed_count;
+    json_t *job = likeness == SAME_TARGET ? dr_policy_parse_stored(e->policy->job) : nullptr;
+    for (struct entry *old = s->entry; e->accepted == nullptr && old < s->entry + s->removed_count;
          old++) {
-        if (old->successor == NULL && old->job != NULL &&
+        if (old->successor == nullptr && old->job != nullptr &&
             (likeness == SAME_JOB ? strcmp(old->row->job, e->policy->job) == 0
                                   : dr_policy_has_same_target(old->job, job))) {
             old->successor = e;
@@ -177,23 +177,23 @@ static void match_new_names(struct sync *s)
     const char *gone = "";
     for (enum likeness l = SAME_JOB; s->removed_count > 0 && l < LIKENESSES; l++) {
         for (struct entry *e = first; e < s->entry + s->count; e++) {
-            if (e->accepted == NULL) {
+            if (e->accepted == nullptr) {
                 find_predecessor(s, e, l);
             }
         }
     }
     for (const struct entry *old = s->entry; old < first; old++) {
-        gone = old->successor == NULL && !old->row->is_removed ? old->row->accepted : gone;
+        gone = old->successor == nullptr && !old->row->is_removed ? old->row->accepted : gone;
     }
     for (struct entry *e = first; e < s->entry + s->count; e++) {
-        e->accepted = e->accepted != NULL ? e->accepted : gone;
+        e->accepted = e->accepted != nullptr ? e->accepted : gone;
     }
 }
 
 /* Another file's policies stay as long as that file does. */
 static bool has_left(const struct sync *s, const struct dr_policy_row *row)
 {
-    return dr_policy_find(s->set, row->name) == NULL &&
+    return dr_policy_find(s->set, row->name) == nullptr &&
            (row->is_removed || strcmp(row->source, s->set->path) == 0 ||
             access(row->source, F_OK) != 0);
 }
@@ -228,7 +228,7 @@ static bool list_changes(struct sync *s, const struct dr_policy_rows *rows)
         const bool is_known = k < rows->count && strcmp(rows->at[k].name, p->name) == 0;
         if (!is_known || !is_current(s, &rows->at[k], p)) {
             s->name[s->count] = p->name;
-            s->entry[s->count++] = (struct entry){.policy = p, .accepted = is_known ? "" : NULL};
+            s->entry[s->count++] = (struct entry){.policy = p, .accepted = is_known ? "" : nullptr};
         }
     }
     match_new_names(s);
@@ -238,8 +238,8 @@ static bool list_changes(struct sync *s, const struct dr_policy_rows *rows)
 static enum dr_code write_changes(struct dr_queue *q, struct sync *s, struct dr_arena *a,
                                   struct dr_err *err)
 {
-    struct dr_policy_rows rows = {0};
-    enum dr_code rc = dr_queue_policies(q, NULL, 0, a, &rows, err);
+    struct dr_policy_rows rows = {};
+    enum dr_code rc = dr_queue_policies(q, nullptr, 0, a, &rows, err);
     const size_t room = rows.count + s->set->count + 1;
     s->entry = dr_arena_alloc(a, room * sizeof *s->entry);
     s->name = dr_arena_alloc(a, room * sizeof *s->name);
@@ -258,11 +258,11 @@ enum dr_code dr_policy_is_recorded(struct dr_queue *q, const struct dr_policy_se
                                    bool *is_out, struct dr_err *err)
 {
     char path[DR_ERR_BYTES] = "";
-    struct dr_policy_rows rows = {0};
+    struct dr_policy_rows rows = {};
     enum dr_code rc = dr_queue_policy_fact(q, POLICY_FACT_PATH, path, err);
     *is_out = strcmp(path, set->path) == 0;
     if (rc == DR_OK && !*is_out) {
-        rc = dr_queue_policies(q, NULL, 0, set->arena, &rows, err);
+        rc = dr_queue_policies(q, nullptr, 0, set->arena, &rows, err);
     }
     for (const struct dr_policy_row *row = rows.at; row < rows.at + rows.count; row++) {
         *is_out = *is_out || (!row->is_removed && strcmp(row->source, set->path) == 0);
@@ -273,7 +273,7 @@ enum dr_code dr_policy_is_recorded(struct dr_queue *q, const struct dr_policy_se
 enum dr_code dr_policy_note_wrong_file(struct dr_queue *q, const char *path, const char *why,
                                        struct dr_err *err)
 {
-    DR_TRY(path == NULL ? DR_OK : dr_queue_set_policy_fact(q, POLICY_FACT_PATH, path, err));
+    DR_TRY(path == nullptr ? DR_OK : dr_queue_set_policy_fact(q, POLICY_FACT_PATH, path, err));
     return dr_queue_set_policy_fact(q, POLICY_FACT_ERROR, why, err);
 }
 

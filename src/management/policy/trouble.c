@@ -57,7 +57,7 @@ static const struct gauge {
 /* False if the policy has no such value yet. */
 static bool value_of(const struct gauge *g, const json_t *policy, int64_t *out)
 {
-    if (g->key == NULL) {
+    if (g->key == nullptr) {
         *out = dr_policy_has_trouble(policy, g->trouble);
         return true;
     }
@@ -79,8 +79,8 @@ static void add_head(struct dr_str *out, const char *prefix, const char *name, c
 /* They are written here and not through obs/metrics.h, whose series are few and never removed. */
 void dr_policy_metrics(struct dr_queue *q, struct dr_str *out)
 {
-    DR_AUTO(json) json_t *all = NULL;
-    if (dr_policy_list(q, &all, NULL) != DR_OK) {
+    DR_AUTO(json) json_t *all = nullptr;
+    if (dr_policy_list(q, &all, nullptr) != DR_OK) {
         return;
     }
     const json_t *list = json_object_get(all, "policies");

@@ -13,7 +13,7 @@
 
 static json_t *text_json(const char *text)
 {
-    return dr_show_text_json(text != NULL && text[0] != '\0' ? text : NULL);
+    return dr_show_text_json(text != nullptr && text[0] != '\0' ? text : nullptr);
 }
 
 static json_t *stored_json(const char *text)
@@ -65,10 +65,10 @@ static enum dr_code read_runs(struct dr_queue *q, const struct dr_policy_runs_qu
                               struct dr_arena *a, struct dr_policy_run_list *out,
                               struct dr_err *err)
 {
-    struct dr_policy_rows rows = {0};
+    struct dr_policy_rows rows = {};
     struct dr_policy_run_filter filter = {
         .since = query->since, .before = query->before, .limit = query->limit};
-    if (query->name != NULL) {
+    if (query->name != nullptr) {
         DR_TRY(dr_queue_policies(q, query->name, 0, a, &rows, err));
         if (rows.count == 0) {
             return dr_policy_fail_unknown(query->name, err);
@@ -81,10 +81,10 @@ static enum dr_code read_runs(struct dr_queue *q, const struct dr_policy_runs_qu
 enum dr_code dr_policy_runs(struct dr_queue *q, const struct dr_policy_runs_query *query,
                             json_t **out, struct dr_err *err)
 {
-    struct dr_policy_run_list open = {0};
-    struct dr_policy_run_list runs = {0};
+    struct dr_policy_run_list open = {};
+    struct dr_policy_run_list runs = {};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(dr_policy_check_restored(q, err));
     DR_TRY(dr_policy_settle_open(q, a, &open, err));
     dr_fault_point("policy.runs");
@@ -94,17 +94,17 @@ enum dr_code dr_policy_runs(struct dr_queue *q, const struct dr_policy_runs_quer
         dr_json_push(&list, run_json(&runs.at[i], &open));
     }
     *out = json_pack("{s:o}", "runs", list);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_policy_events(struct dr_queue *q, dr_wall_ms since, json_t **out,
                               struct dr_err *err)
 {
-    const struct dr_policy_run_list none = {0};
-    struct dr_policy_run_list runs = {0};
+    const struct dr_policy_run_list none = {};
+    struct dr_policy_run_list runs = {};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(DR_URL_BYTES);
     enum dr_code rc = dr_queue_troubled_policy_runs(q, since, a, &runs, err);
-    *out = rc == DR_OK ? json_array() : NULL;
+    *out = rc == DR_OK ? json_array() : nullptr;
     for (size_t i = 0; rc == DR_OK && i < runs.count; i++) {
         const struct dr_policy_run *run = &runs.at[i];
         const bool has_failed = run->status == DR_RUN_FAILED;
@@ -119,7 +119,7 @@ enum dr_code dr_policy_events(struct dr_queue *q, dr_wall_ms since, json_t **out
                                                  (long long)run->seen_at),
                                     "event", event, "text", text_json(text), "run", shown));
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && *out == nullptr ? dr_fail_text(err) : rc;
 }
 
 /* --- policies --------------------------------------------------------------------------------- */
@@ -180,7 +180,7 @@ static json_t *approval_json(const struct dr_policy_row *row, const struct dr_po
 {
     struct policy_approval a;
     dr_policy_approval_of(row, last, &a);
-    if (a.cause == NULL || a.is_optional != is_optional) {
+    if (a.cause == nullptr || a.is_optional != is_optional) {
         return json_null();
     }
     DR_AUTO(json) json_t *question = dr_question_of_policy(row->name, a.id);
@@ -229,7 +229,7 @@ static json_t *target_json(const json_t *keys)
         const json_t *value = json_object_get(keys, names[i]);
         const char *first =
             json_string_value(json_is_array(value) ? json_array_get(value, 0) : value);
-        if (first != NULL) {
+        if (first != nullptr) {
             return json_sprintf("%s%s", first, json_array_size(value) > 1 ? ", ..." : "");
         }
     }
@@ -308,7 +308,7 @@ static json_t *behind_json(const struct dr_policy *p, const struct dr_policy_run
         done = run->items;
         due = is_long && run->ended_at == 0 && done > 0 ? llround(rate * (double)ms) : 0;
     }
-    const char *span = dr_human_ms((uint64_t)ms, (char[DR_NAME_BYTES]){0}, DR_NAME_BYTES);
+    const char *span = dr_human_ms((uint64_t)ms, (char[DR_NAME_BYTES]){}, DR_NAME_BYTES);
     const char text[] = "in %s, about %lld items became due and %lld were done; raise --max-delay "
                         "(max_delay_ms), rate, run_time or max_items, or check the quiet hours and "
                         "the throttle query";
@@ -323,7 +323,7 @@ static enum dr_code add_behind(struct dr_queue *q, struct dr_policy_set *set,
     const struct dr_policy *p = &set->at[set->count - 1];
     const struct dr_policy_run_filter filter = {row->lineage, .before = last->id + 1, .limit = 8};
     const dr_wall_ms now = dr_queue_now(q);
-    struct dr_policy_run_list runs = {0};
+    struct dr_policy_run_list runs = {};
     size_t n = 0;
     if (last->id != 0 && p->is_enabled && (!last->is_success || is_overlong(p, last, now))) {
         DR_TRY(dr_queue_policy_runs(q, &filter, set->arena, &runs, err));
@@ -345,16 +345,16 @@ static enum dr_code list_policies(struct dr_queue *q, const char *name, struct d
                                   json_t **list, struct dr_err *err)
 {
     static const struct dr_policy_run none;
-    struct dr_policy_run_list open = {0};
-    struct dr_policy_run_list last = {0};
-    struct dr_policy_rows rows = {0};
+    struct dr_policy_run_list open = {};
+    struct dr_policy_run_list last = {};
+    struct dr_policy_rows rows = {};
     DR_TRY(dr_policy_check_restored(q, err));
     DR_TRY(dr_policy_settle_open(q, set->arena, &open, err));
     DR_TRY(dr_queue_policies(q, name, 0, set->arena, &rows, err));
     if (rows.count > 0) {
         const struct dr_policy_run_filter newest = {.lineage = rows.at->lineage, .limit = 1};
-        DR_TRY(name != NULL ? dr_queue_policy_runs(q, &newest, set->arena, &last, err)
-                            : dr_queue_last_policy_runs(q, set->arena, &last, err));
+        DR_TRY(name != nullptr ? dr_queue_policy_runs(q, &newest, set->arena, &last, err)
+                               : dr_queue_last_policy_runs(q, set->arena, &last, err));
     }
     for (size_t i = 0; i < rows.count; i++) {
         const struct dr_policy_run *run = &none;
@@ -376,10 +376,10 @@ enum dr_code dr_policy_show(struct dr_queue *q, const char *name, json_t **out, 
 {
     DR_AUTO(json) json_t *list = json_array();
     DR_AUTO(policy_set) struct dr_policy_set *set = dr_policy_set_create();
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(list_policies(q, name, set, &list, err));
     *out = json_incref(json_array_get(list, 0));
-    return *out == NULL ? dr_policy_fail_unknown(name, err) : DR_OK;
+    return *out == nullptr ? dr_policy_fail_unknown(name, err) : DR_OK;
 }
 
 enum dr_code dr_policy_list(struct dr_queue *q, json_t **out, struct dr_err *err)
@@ -388,11 +388,11 @@ enum dr_code dr_policy_list(struct dr_queue *q, json_t **out, struct dr_err *err
     char error[DR_ERR_BYTES];
     DR_AUTO(json) json_t *list = json_array();
     DR_AUTO(policy_set) struct dr_policy_set *set = dr_policy_set_create();
-    *out = NULL;
-    DR_TRY(list_policies(q, NULL, set, &list, err));
+    *out = nullptr;
+    DR_TRY(list_policies(q, nullptr, set, &list, err));
     DR_TRY(dr_queue_policy_fact(q, POLICY_FACT_PATH, path, err));
     DR_TRY(dr_queue_policy_fact(q, POLICY_FACT_ERROR, error, err));
     *out = json_pack("{s:{s:o, s:o}, s:O}", "file", "path", text_json(path), "error",
                      text_json(error), "policies", list);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }

@@ -10,7 +10,7 @@
 static uint64_t signature_of(const char *path)
 {
     struct stat s;
-    if (path == NULL || stat(path, &s) != 0) {
+    if (path == nullptr || stat(path, &s) != 0) {
         return 0;
     }
     const int64_t facts[] = {(int64_t)s.st_dev, (int64_t)s.st_ino, s.st_size,
@@ -21,10 +21,10 @@ static uint64_t signature_of(const char *path)
 
 bool dr_policy_watch_look(struct policy_watch *w, const struct dr_policy_runner_config *c)
 {
-    struct dr_policy_set *set = NULL;
-    struct dr_err why = {0};
-    char *path =
-        c->path != NULL ? dr_strdup(c->path) : dr_policy_default_path(dr_queue_data_dir(c->queue));
+    struct dr_policy_set *set = nullptr;
+    struct dr_err why = {};
+    char *path = c->path != nullptr ? dr_strdup(c->path)
+                                    : dr_policy_default_path(dr_queue_data_dir(c->queue));
     dr_free(w->path);
     w->path = path;
     const uint64_t before = w->seen;
@@ -33,7 +33,7 @@ bool dr_policy_watch_look(struct policy_watch *w, const struct dr_policy_runner_
     if (w->has_looked && (w->seen != before || (w->seen == w->loaded && w->rules == rules))) {
         return false;
     }
-    const enum dr_code rc = dr_policy_load(path, rules, NULL, &set, &why);
+    const enum dr_code rc = dr_policy_load(path, rules, nullptr, &set, &why);
     if (rc == DR_NOMEM || signature_of(path) != w->seen) { /* it is still being written */
         dr_policy_set_destroy(set);
         return false;
@@ -42,12 +42,12 @@ bool dr_policy_watch_look(struct policy_watch *w, const struct dr_policy_runner_
     w->loaded = w->seen;
     w->rules = rules;
     w->wrong = why;
-    w->is_missing = rc == DR_NOT_FOUND && c->path == NULL;
+    w->is_missing = rc == DR_NOT_FOUND && c->path == nullptr;
     if (rc == DR_OK) {
         dr_policy_set_destroy(w->set);
         w->set = set;
         dr_log(c->log, DR_LOG_INFO, "policies loaded", "file=%s count=%zu", set->path, set->count);
-    } else if (!w->is_missing || w->set != NULL) {
+    } else if (!w->is_missing || w->set != nullptr) {
         dr_log_err(c->log, DR_LOG_ERROR, "the policy file is wrong; the old policies stay", &why);
     }
     return true;
@@ -57,10 +57,10 @@ bool dr_policy_watch_look(struct policy_watch *w, const struct dr_policy_runner_
 static enum dr_code recall(struct policy_watch *w, struct dr_queue *q, bool *has_any_out,
                            struct dr_err *err)
 {
-    struct dr_policy_rows rows = {0};
+    struct dr_policy_rows rows = {};
     DR_AUTO(policy_set) struct dr_policy_set *set = dr_policy_set_create();
     const char *path = dr_policy_whole_path(set->arena, w->path);
-    DR_TRY(dr_queue_policies(q, NULL, 0, set->arena, &rows, err));
+    DR_TRY(dr_queue_policies(q, nullptr, 0, set->arena, &rows, err));
     for (size_t i = 0; i < rows.count; i++) {
         const struct dr_policy_row *row = &rows.at[i];
         *has_any_out = *has_any_out || (!row->is_removed && dr_queue_is_shared(q));
@@ -70,7 +70,7 @@ static enum dr_code recall(struct policy_watch *w, struct dr_queue *q, bool *has
     }
     if (set->count > 0) {
         w->set = set;
-        set = NULL;
+        set = nullptr;
     }
     return DR_OK;
 }
@@ -82,10 +82,10 @@ enum dr_code dr_policy_watch_publish(struct policy_watch *w,
     bool has_any = false;
     if (w->wrong.code == DR_OK) {
         const struct dr_policy_sight sight = {.new_upto = dr_policy_minute_before(dr_queue_now(q))};
-        return w->set == NULL ? DR_OK : dr_policy_sync(q, w->set, &sight, err);
+        return w->set == nullptr ? DR_OK : dr_policy_sync(q, w->set, &sight, err);
     }
-    DR_TRY(w->set != NULL ? DR_OK : recall(w, q, &has_any, err));
-    const bool is_needed = !w->is_missing || has_any || (w->set != NULL && w->set->count > 0);
+    DR_TRY(w->set != nullptr ? DR_OK : recall(w, q, &has_any, err));
+    const bool is_needed = !w->is_missing || has_any || (w->set != nullptr && w->set->count > 0);
     return is_needed ? dr_policy_note_wrong_file(q, w->path, w->wrong.msg, err) : DR_OK;
 }
 

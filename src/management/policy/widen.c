@@ -21,14 +21,14 @@
 static bool may_speak(const json_t *job, enum dr_dialect dialect)
 {
     const struct dr_sql_traits *sql = dr_sql_traits_of(dr_json_get_text(job, "store"));
-    return sql == NULL || sql->dialect == dialect;
+    return sql == nullptr || sql->dialect == dialect;
 }
 
 /* On MariaDB, the rest of the expression decides whether "a" is a name or a text. */
 static bool depends_on_context(const json_t *job)
 {
     struct dr_sql_token t = {dr_json_get_text(job, "where"), 0};
-    if (t.at == NULL || !may_speak(job, DR_SQL_MARIADB)) {
+    if (t.at == nullptr || !may_speak(job, DR_SQL_MARIADB)) {
         return false;
     }
     while ((t = dr_sql_scan_after(DR_SQL_MARIADB, t)).len > 0 && t.at[0] != '"') {
@@ -42,20 +42,21 @@ static bool begins_with(enum dr_dialect dialect, const char *old, const char *no
 {
     struct dr_sql_token x = {old, 0};
     struct dr_sql_token y = {now, 0};
-    for (const char *const *s = (const char *[]){"\\", "/*!", "/*M!", NULL}; *s != NULL; s++) {
-        if (strstr(old, *s) != NULL || strstr(now, *s) != NULL) {
+    for (const char *const *s = (const char *[]){"\\", "/*!", "/*M!", nullptr}; *s != nullptr;
+         s++) {
+        if (strstr(old, *s) != nullptr || strstr(now, *s) != nullptr) {
             return false;
         }
     }
     const bool is_open =
         dr_sql_token_is(dr_sql_scan_after(dialect, x), "select with values table") ||
-        dr_sql_scan_find(dialect, old, "xor") != NULL;
+        dr_sql_scan_find(dialect, old, "xor") != nullptr;
     do {
         x = dr_sql_scan_after(dialect, x);
         y = dr_sql_scan_after(dialect, y);
     } while (x.len > 0 && x.len == y.len && memcmp(x.at, y.at, x.len) == 0);
     return x.len == 0 && (y.len == 0 || (!is_open && dr_sql_token_is(y, "and") &&
-                                         dr_sql_scan_find(dialect, y.at, "or xor |") == NULL));
+                                         dr_sql_scan_find(dialect, y.at, "or xor |") == nullptr));
 }
 
 /* Without the semicolons at its end. Where dialects disagree, it cuts the least. */
@@ -63,11 +64,11 @@ static int expression_bytes(const json_t *job, const char *text)
 {
     size_t most = 0;
     for (enum dr_dialect d = 0; (int)d < DR_SQL_DIALECTS; d++) {
-        const char *end = NULL;
+        const char *end = nullptr;
         for (struct dr_sql_token t = {text, 0}; (t = dr_sql_scan_after(d, t)).len > 0;) {
-            end = t.at[0] != ';' ? NULL : end != NULL ? end : t.at;
+            end = t.at[0] != ';' ? nullptr : end != nullptr ? end : t.at;
         }
-        const size_t bytes = end != NULL ? (size_t)(end - text) : strlen(text);
+        const size_t bytes = end != nullptr ? (size_t)(end - text) : strlen(text);
         most = may_speak(job, d) && bytes > most ? bytes : most;
     }
     return (int)most;
@@ -78,7 +79,7 @@ static int expression_bytes(const json_t *job, const char *text)
 /* The order of keys matters in a MongoDB query. */
 static bool is_same(const json_t *a, const json_t *b, bool keeps_order)
 {
-    if (a == NULL || b == NULL || json_equal(a, b) == 0) {
+    if (a == nullptr || b == nullptr || json_equal(a, b) == 0) {
         return a == b;
     }
     if (!keeps_order || !(json_is_object(a) || json_is_array(a))) {
@@ -86,7 +87,7 @@ static bool is_same(const json_t *a, const json_t *b, bool keeps_order)
     }
     DR_AUTO(free) char *first = dr_json_text_in_order(a);
     DR_AUTO(free) char *second = dr_json_text_in_order(b);
-    return first != NULL && second != NULL && strcmp(first, second) == 0;
+    return first != nullptr && second != nullptr && strcmp(first, second) == 0;
 }
 
 static bool keeps_members(const json_t *before, const json_t *after)
@@ -96,7 +97,7 @@ static bool keeps_members(const json_t *before, const json_t *after)
             return false;
         }
     }
-    return before == NULL || (json_is_object(before) && json_is_object(after));
+    return before == nullptr || (json_is_object(before) && json_is_object(after));
 }
 
 static bool is_subset(const json_t *part, const json_t *whole)
@@ -115,7 +116,7 @@ static bool is_longer(const json_t *before, const json_t *after)
 {
     uint64_t old_ms = 0;
     uint64_t new_ms = 0;
-    return before == NULL ||
+    return before == nullptr ||
            (json_is_string(before) && json_is_string(after) &&
             dr_parse_duration_ms(json_string_value(before), &old_ms) &&
             dr_parse_duration_ms(json_string_value(after), &new_ms) && new_ms >= old_ms);
@@ -139,17 +140,17 @@ static bool is_safe(enum dr_edit edit, const json_t *before, const json_t *after
     case DR_EDIT_MORE_MEMBERS:
         return keeps_members(before, after);
     case DR_EDIT_FEWER_MEMBERS:
-        return after != NULL && keeps_members(after, before);
+        return after != nullptr && keeps_members(after, before);
     case DR_EDIT_MORE_ITEMS:
-        return before == NULL || is_subset(before, after);
+        return before == nullptr || is_subset(before, after);
     case DR_EDIT_FEWER_ITEMS:
         return json_array_size(after) > 0 && is_subset(after, before);
     case DR_EDIT_LONGER:
         return is_longer(before, after);
     case DR_EDIT_TURN_ON:
-        return before == NULL || json_is_false(before);
+        return before == nullptr || json_is_false(before);
     case DR_EDIT_TURN_OFF:
-        return after == NULL || json_is_false(after);
+        return after == nullptr || json_is_false(after);
     }
     return false;
 }
@@ -168,7 +169,7 @@ static bool is_key_wider(const char *key, const json_t *before, const json_t *af
     if (dr_age_is_key(key)) {
         return dr_age_can_select_more(before, after);
     }
-    if (strcmp(key, "where") == 0 && old != NULL) {
+    if (strcmp(key, "where") == 0 && old != nullptr) {
         bool is_wider = !json_is_string(old) || !json_is_string(now) || depends_on_context(before);
         for (enum dr_dialect d = 0; !is_wider && (int)d < DR_SQL_DIALECTS; d++) {
             is_wider = may_speak(before, d) &&
@@ -188,7 +189,7 @@ struct safeguards {
 
 static struct safeguards read_safeguards(const json_t *job)
 {
-    const bool has_tier = json_object_get(job, "tier_to") != NULL;
+    const bool has_tier = json_object_get(job, "tier_to") != nullptr;
     struct safeguards s = {.archive_days =
                                has_tier ? DR_ARCHIVE_DAYS_WITH_TIER : DR_ARCHIVE_DAYS_DEFAULT,
                            .approve_above = POLICY_ABOVE_DEFAULT,
@@ -197,13 +198,13 @@ static struct safeguards read_safeguards(const json_t *job)
     const json_t *tuning = json_object_get(job, "tuning");
     uint64_t tuned = 0;
     struct dr_jr jr;
-    dr_jr_init(&jr, job, "policy", NULL);
+    dr_jr_init(&jr, job, "policy", nullptr);
     (void)dr_jr_count(&jr, "max_items", false, 0, INT64_MAX, &s.max_items);
     (void)dr_jr_span(&jr, "archive_days", false, DR_DAY_MS, 1, INT32_MAX, &s.archive_days);
     (void)dr_jr_count(&jr, "approve_above", false, 0, INT64_MAX, &s.approve_above);
     (void)dr_jr_real(&jr, "approve_factor", false, 0, INT32_MAX, &s.approve_factor);
     (void)dr_jr_real(&jr, "drift", false, 0, INT32_MAX, &s.drift);
-    dr_jr_init(&jr, tuning, "tuning", NULL);
+    dr_jr_init(&jr, tuning, "tuning", nullptr);
     (void)dr_jr_count(&jr, "max_items", false, 0, INT64_MAX, &tuned);
     s.max_items = s.max_items == 0 || (tuned != 0 && tuned < s.max_items) ? tuned : s.max_items;
     s.archive_days = dr_json_get_flag(job, "irreversible") ? 0 : s.archive_days;
@@ -226,7 +227,7 @@ static const char *find_weaker_key(const json_t *before, const json_t *after)
            : is_raised(old.approve_factor, now.approve_factor)               ? "approve_factor"
            : old.approve_factor > 0 && now.approve_above > old.approve_above ? "approve_above"
            : now.drift > old.drift                                           ? "drift"
-                                                                             : NULL;
+                                                                             : nullptr;
 }
 
 /* --- edits ------------------------------------------------------------------------------------ */
@@ -237,7 +238,7 @@ static bool can_ask(const char *key, const json_t *before, const json_t *after)
     const struct dr_store_description *store = dr_store_describe(dr_json_get_text(after, "store"));
     return strcmp(key, "where") == 0 ? !depends_on_context(before) && !depends_on_context(after)
            : strcmp(key, "filter") == 0
-               ? store != NULL && store->join_filters != NULL
+               ? store != nullptr && store->join_filters != nullptr
                : dr_age_is_key(key) && !dr_age_can_select_more(after, before);
 }
 
@@ -264,10 +265,10 @@ struct policy_edit dr_policy_compare(const char *before, const char *after)
     }
     DR_AUTO(json) json_t *old = dr_policy_parse_stored(before);
     DR_AUTO(json) json_t *now = dr_policy_parse_stored(after);
-    const char *weaker = old == NULL || now == NULL ? "policy" : find_weaker_key(old, now);
+    const char *weaker = old == nullptr || now == nullptr ? "policy" : find_weaker_key(old, now);
     compare_keys(now, old, now, &e);
     compare_keys(old, old, now, &e);
-    if (weaker != NULL && e.scope != POLICY_WIDER) {
+    if (weaker != nullptr && e.scope != POLICY_WIDER) {
         e.scope = POLICY_WEAKER;
         dr_copy_text(e.key, sizeof e.key, weaker);
     }
@@ -284,13 +285,13 @@ bool dr_policy_is_wider(const char *before, const char *after, char key_out[DR_N
 json_t *dr_policy_take_back(const json_t *job, const json_t *approved, const struct policy_edit *e)
 {
     json_t *copy = json_deep_copy(job);
-    for (const char *const *key = dr_age_keys; e->has_wider_age && *key != NULL; key++) {
+    for (const char *const *key = dr_age_keys; e->has_wider_age && *key != nullptr; key++) {
         (void)json_object_del(copy, *key);
-        if (json_object_get(approved, *key) != NULL) {
+        if (json_object_get(approved, *key) != nullptr) {
             dr_json_put(&copy, *key, json_deep_copy(json_object_get(approved, *key)));
         }
     }
-    if (e->condition != NULL) {
+    if (e->condition != nullptr) {
         dr_json_put(&copy, e->condition, json_deep_copy(json_object_get(approved, e->condition)));
     }
     return copy;
@@ -299,7 +300,7 @@ json_t *dr_policy_take_back(const json_t *job, const json_t *approved, const str
 /* A line ends before each closing parenthesis, because a comment may come last. */
 static json_t *join_sql(const json_t *job, const char *now, const char *old, bool is_negated)
 {
-    now = now != NULL ? now : "1 = 1";
+    now = now != nullptr ? now : "1 = 1";
     return json_sprintf(is_negated ? "(%.*s\n) AND ((%.*s\n) IS NOT TRUE)"
                                    : "(%.*s\n) AND (%.*s\n)",
                         expression_bytes(job, now), now, expression_bytes(job, old), old);
@@ -313,17 +314,18 @@ json_t *dr_policy_join(const json_t *job, const json_t *approved, const char *ke
     if (strcmp(key, "where") == 0) {
         return json_is_string(old)
                    ? join_sql(approved, json_string_value(now), json_string_value(old), is_negated)
-                   : NULL;
+                   : nullptr;
     }
     const struct dr_store_description *s = dr_store_describe(dr_json_get_text(approved, "store"));
-    return s != NULL && s->join_filters != NULL ? s->join_filters(now, old, is_negated, at) : NULL;
+    return s != nullptr && s->join_filters != nullptr ? s->join_filters(now, old, is_negated, at)
+                                                      : nullptr;
 }
 
 bool dr_policy_has_same_target(const json_t *a, const json_t *b)
 {
-    for (size_t i = 0; dr_kinds_at(i) != NULL; i++) {
+    for (size_t i = 0; dr_kinds_at(i) != nullptr; i++) {
         const char *key = dr_kinds_at(i)->policy.table_key;
-        if (key != NULL && !is_same(json_object_get(a, key), json_object_get(b, key), false)) {
+        if (key != nullptr && !is_same(json_object_get(a, key), json_object_get(b, key), false)) {
             return false;
         }
     }

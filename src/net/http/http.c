@@ -68,7 +68,7 @@ static void start_curl(void)
 static enum dr_code keep_authorities(struct dr_http *h, const char *path, struct dr_err *err)
 {
     struct stat status;
-    if (path == NULL) {
+    if (path == nullptr) {
         return DR_OK;
     }
     if (stat(path, &status) != 0 || access(path, R_OK) != 0) {
@@ -84,11 +84,11 @@ enum dr_code dr_http_create(const struct dr_http_config *config, struct dr_http 
                             struct dr_err *err)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    *out = NULL;
+    *out = nullptr;
     (void)pthread_once(&once, start_curl);
     struct dr_http *h = dr_calloc(1, sizeof *h);
     h->multi = curl_multi_init();
-    if (h->multi == NULL) {
+    if (h->multi == nullptr) {
         dr_free(h);
         return dr_fail_nomem(err);
     }
@@ -115,12 +115,12 @@ static void drop_request(struct dr_http *h, struct open_request *r)
 {
     assert(h->open_count > 0);
     (void)curl_multi_remove_handle(h->multi, r->easy);
-    if (r->prev != NULL) {
+    if (r->prev != nullptr) {
         r->prev->next = r->next;
     } else {
         h->open = r->next;
     }
-    if (r->next != NULL) {
+    if (r->next != nullptr) {
         r->next->prev = r->prev;
     }
     h->open_count--;
@@ -132,10 +132,10 @@ static void drop_request(struct dr_http *h, struct open_request *r)
 
 void dr_http_destroy(struct dr_http *h)
 {
-    if (h == NULL) {
+    if (h == nullptr) {
         return;
     }
-    while (h->open != NULL) {
+    while (h->open != nullptr) {
         drop_request(h, h->open);
     }
     (void)curl_multi_cleanup(h->multi);
@@ -153,7 +153,7 @@ static size_t take_answer(char *data, size_t one, size_t bytes, void *arg)
     struct open_request *r = arg;
     long status = 0;
     assert(one == 1);
-    if (r->take != NULL &&
+    if (r->take != nullptr &&
         curl_easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, &status) == CURLE_OK && status == 200) {
         return r->take(r->tag, data, bytes) ? bytes : 0;
     }
@@ -172,9 +172,9 @@ static size_t take_answer(char *data, size_t one, size_t bytes, void *arg)
 static enum dr_code check_url(const char *url, struct dr_err *err)
 {
     CURLU *parsed = curl_url();
-    char *scheme = NULL;
+    char *scheme = nullptr;
     enum dr_code rc = DR_OK;
-    if (parsed == NULL) {
+    if (parsed == nullptr) {
         return dr_fail_nomem(err);
     }
     CURLUcode code = curl_url_set(parsed, CURLUPART_URL, url, CURLU_NON_SUPPORT_SCHEME);
@@ -193,8 +193,8 @@ static enum dr_code check_url(const char *url, struct dr_err *err)
 
 static bool add_line(struct open_request *r, const char *line)
 {
-    struct curl_slist *more = line == NULL ? NULL : curl_slist_append(r->headers, line);
-    if (more == NULL) {
+    struct curl_slist *more = line == nullptr ? nullptr : curl_slist_append(r->headers, line);
+    if (more == nullptr) {
         return false;
     }
     r->headers = more;
@@ -210,24 +210,25 @@ static bool add_header(struct open_request *r, const char *name, const char *val
 static bool set_headers(struct open_request *r, const struct dr_http_request *request)
 {
     const char *type = request->content_type;
-    if (request->authorization != NULL && !add_header(r, "Authorization", request->authorization)) {
+    if (request->authorization != nullptr &&
+        !add_header(r, "Authorization", request->authorization)) {
         return false;
     }
-    if (request->idempotency_key != NULL &&
+    if (request->idempotency_key != nullptr &&
         !add_header(r, "Idempotency-Key", request->idempotency_key)) {
         return false;
     }
-    for (const char *const *line = request->headers; line != NULL && *line != NULL; line++) {
+    for (const char *const *line = request->headers; line != nullptr && *line != nullptr; line++) {
         if (!add_line(r, *line)) {
             return false;
         }
     }
-    if (request->body != NULL &&
-        !add_header(r, "Content-Type", type == NULL ? "application/octet-stream" : type)) {
+    if (request->body != nullptr &&
+        !add_header(r, "Content-Type", type == nullptr ? "application/octet-stream" : type)) {
         return false;
     }
     /* No "Expect: 100-continue": waiting for permission costs more than sending. */
-    if (request->body != NULL && !add_header(r, "Expect", "")) {
+    if (request->body != nullptr && !add_header(r, "Expect", "")) {
         return false;
     }
     return curl_easy_setopt(r->easy, CURLOPT_HTTPHEADER, r->headers) == CURLE_OK;
@@ -235,7 +236,7 @@ static bool set_headers(struct open_request *r, const struct dr_http_request *re
 
 static bool set_body(struct open_request *r, const struct dr_http_request *request)
 {
-    if (request->body == NULL) {
+    if (request->body == nullptr) {
         return true;
     }
     /* The length comes first, because libcurl copies that many bytes. */
@@ -246,16 +247,17 @@ static bool set_body(struct open_request *r, const struct dr_http_request *reque
 
 static bool set_authorities(const struct dr_http *h, CURL *easy)
 {
-    if (h->ca_path == NULL) {
+    if (h->ca_path == nullptr) {
         /* The portable archive's libcurl knows only Debian's place, so its launcher names the file.
          */
-        const char *named = getenv("DROVER_PORTABLE") == NULL ? NULL : getenv("SSL_CERT_FILE");
-        return named == NULL || named[0] == '\0' ||
+        const char *named =
+            getenv("DROVER_PORTABLE") == nullptr ? nullptr : getenv("SSL_CERT_FILE");
+        return named == nullptr || named[0] == '\0' ||
                (curl_easy_setopt(easy, CURLOPT_CAINFO, named) == CURLE_OK &&
                 curl_easy_setopt(easy, CURLOPT_PROXY_CAINFO, named) == CURLE_OK);
     }
-    const char *file = h->is_ca_folder ? NULL : h->ca_path;
-    const char *folder = h->is_ca_folder ? h->ca_path : NULL;
+    const char *file = h->is_ca_folder ? nullptr : h->ca_path;
+    const char *folder = h->is_ca_folder ? h->ca_path : nullptr;
     return curl_easy_setopt(easy, CURLOPT_CAINFO, file) == CURLE_OK &&
            curl_easy_setopt(easy, CURLOPT_CAPATH, folder) == CURLE_OK &&
            curl_easy_setopt(easy, CURLOPT_PROXY_CAINFO, file) == CURLE_OK &&
@@ -268,11 +270,11 @@ static const char *choose_proxy(const struct dr_http *h, const char *url)
     if (!h->uses_proxy_variables) {
         return "";
     }
-    if (strncasecmp(url, "http:", 5) != 0 || getenv("http_proxy") != NULL) {
-        return NULL;
+    if (strncasecmp(url, "http:", 5) != 0 || getenv("http_proxy") != nullptr) {
+        return nullptr;
     }
     const char *proxy = getenv("HTTP_PROXY");
-    return proxy != NULL && proxy[0] != '\0' ? proxy : NULL;
+    return proxy != nullptr && proxy[0] != '\0' ? proxy : nullptr;
 }
 
 /* With "user:pass@word/x@host" libcurl takes "word" for the host, and its messages name the host.
@@ -280,7 +282,7 @@ static const char *choose_proxy(const struct dr_http *h, const char *url)
 static bool has_unclear_host(const char *url)
 {
     const char *sign = strchr(url, '@');
-    return sign != NULL && strchr(sign + 1, '@') != NULL;
+    return sign != nullptr && strchr(sign + 1, '@') != nullptr;
 }
 
 static bool set_options(const struct dr_http *h, struct open_request *r,
@@ -288,7 +290,7 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
 {
     CURL *e = r->easy;
     long timeout_ms = request->timeout_ms > INT32_MAX ? INT32_MAX : (long)request->timeout_ms;
-    const bool is_head = request->method != NULL && strcmp(request->method, "HEAD") == 0;
+    const bool is_head = request->method != nullptr && strcmp(request->method, "HEAD") == 0;
     CURLcode failed[] = {
         curl_easy_setopt(e, CURLOPT_URL, request->url),
         curl_easy_setopt(e, CURLOPT_CUSTOMREQUEST, request->method),
@@ -300,7 +302,7 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
         curl_easy_setopt(e, CURLOPT_SSLKEY, request->key_file),
         curl_easy_setopt(e, CURLOPT_PRIVATE, r),
         curl_easy_setopt(e, CURLOPT_ERRORBUFFER,
-                         has_unclear_host(request->url) ? NULL : r->failure),
+                         has_unclear_host(request->url) ? nullptr : r->failure),
         curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, take_answer),
         curl_easy_setopt(e, CURLOPT_WRITEDATA, r),
         curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, timeout_ms),
@@ -327,7 +329,7 @@ static bool set_options(const struct dr_http *h, struct open_request *r,
 
 enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_request *r, struct dr_err *err)
 {
-    assert(r->method != NULL && r->url != NULL);
+    assert(r->method != nullptr && r->url != nullptr);
     DR_TRY(check_url(r->url, err));
     struct open_request *open = dr_calloc(1, sizeof *open);
     open->tag = r->tag;
@@ -338,7 +340,7 @@ enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_request *r, s
     open->answer_bytes_max = open->is_kept ? r->answer_bytes_max : ANSWER_BYTES_MAX;
     open->started = dr_mono_now();
     open->easy = curl_easy_init();
-    if (open->easy == NULL || !set_options(h, open, r) ||
+    if (open->easy == nullptr || !set_options(h, open, r) ||
         curl_multi_add_handle(h->multi, open->easy) != CURLM_OK) {
         curl_easy_cleanup(open->easy); /* accepts NULL */
         curl_slist_free_all(open->headers);
@@ -346,7 +348,7 @@ enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_request *r, s
         return dr_fail_nomem(err);
     }
     open->next = h->open;
-    if (h->open != NULL) {
+    if (h->open != nullptr) {
         h->open->prev = open;
     }
     h->open = open;
@@ -383,7 +385,7 @@ static void write_head(const struct open_request *r, char *buf, size_t buf_bytes
 
 static const char *read_header(CURL *easy, const char *name)
 {
-    struct curl_header *header = NULL;
+    struct curl_header *header = nullptr;
     return curl_easy_header(easy, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK ? header->value
                                                                                    : "";
 }
@@ -426,12 +428,12 @@ static void fill_answer(struct open_request *r, CURLcode code, struct dr_http_an
     out->status = status > 0 ? (uint32_t)status : 0;
     out->retry_after_ms = retry_after_s > 0 ? (uint64_t)retry_after_s * 1000 : 0;
     out->backoff_ms = read_backoff_ms(r->easy);
-    for (struct dr_http_header *h = r->answer_headers; h != NULL && h->name != NULL; h++) {
+    for (struct dr_http_header *h = r->answer_headers; h != nullptr && h->name != nullptr; h++) {
         dr_copy_text(h->value, sizeof h->value, read_header(r->easy, h->name));
     }
-    for (struct curl_header *h = NULL;
-         r->answer_lines != NULL &&
-         (h = curl_easy_nextheader(r->easy, CURLH_HEADER, -1, h)) != NULL;) {
+    for (struct curl_header *h = nullptr;
+         r->answer_lines != nullptr &&
+         (h = curl_easy_nextheader(r->easy, CURLH_HEADER, -1, h)) != nullptr;) {
         dr_str_addf(r->answer_lines, "%s:%s\n", h->name, h->value);
     }
     write_head(r, out->detail, sizeof out->detail);
@@ -444,17 +446,17 @@ static void fill_answer(struct open_request *r, CURLcode code, struct dr_http_an
 /* The next finished request, if there is one. */
 static bool take_finished(struct dr_http *h, struct dr_http_answer *out)
 {
-    CURLMsg *message = NULL;
+    CURLMsg *message = nullptr;
     int left = 0;
-    while ((message = curl_multi_info_read(h->multi, &left)) != NULL) {
+    while ((message = curl_multi_info_read(h->multi, &left)) != nullptr) {
         if (message->msg != CURLMSG_DONE) {
             continue;
         }
         CURLcode code = message->data.result; /* the message goes with its handle */
-        char *private = NULL;
+        char *private = nullptr;
         (void)curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &private);
         struct open_request *r = (struct open_request *)(void *)private;
-        assert(r != NULL);
+        assert(r != nullptr);
         fill_answer(r, code, out);
         drop_request(h, r);
         return true;
@@ -494,8 +496,8 @@ enum dr_code dr_http_wait(struct dr_http *h, uint64_t wait_ms, struct dr_http_an
             return DR_OK;
         }
         uint64_t left = wait_ms - passed;
-        code =
-            curl_multi_poll(h->multi, NULL, 0, left > POLL_MS_MAX ? POLL_MS_MAX : (int)left, NULL);
+        code = curl_multi_poll(h->multi, nullptr, 0, left > POLL_MS_MAX ? POLL_MS_MAX : (int)left,
+                               nullptr);
         if (code != CURLM_OK) {
             return explain_multi(code, "wait", err);
         }

@@ -8,14 +8,14 @@ static struct dr_module http = {.name = "http", .package = "drover"};
 enum dr_code dr_http_create(const struct dr_http_config *config, struct dr_http **out,
                             struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(dr_module_load(&http, err));
     return DR_MODULE_FUNCTION(&http, dr_http_create)(config, out, err);
 }
 
 void dr_http_destroy(struct dr_http *h)
 {
-    if (h != NULL) {
+    if (h != nullptr) {
         DR_MODULE_FUNCTION(&http, dr_http_destroy)(h);
     }
 }

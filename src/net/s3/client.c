@@ -22,7 +22,7 @@ bool s3_is_region(const char *text)
 
 bool s3_has_dot_part(const char *path)
 {
-    for (const char *at = path; (at = strchr(at, '.')) != NULL; at++) {
+    for (const char *at = path; (at = strchr(at, '.')) != nullptr; at++) {
         const char after = at[at[1] == '.' ? 2 : 1];
         if ((at == path || at[-1] == '/') && (after == '/' || after == '\0')) {
             return true;
@@ -71,13 +71,13 @@ char *s3_amazon_sts(const struct dr_s3 *s3, const char *region, char url[S3_AMAZ
 
 bool s3_is_loopback(const char *url)
 {
-    struct dr_url_part host = {0};
+    struct dr_url_part host = {};
     uint32_t port = 0;
     char text[INET_ADDRSTRLEN + 1];
     struct in_addr address;
     const struct dr_url parts = dr_url_split(url, true);
-    if (parts.hosts.at == NULL || parts.user.at != NULL ||
-        dr_url_address(parts.hosts, &host, &port) != NULL || host.len >= sizeof text) {
+    if (parts.hosts.at == nullptr || parts.user.at != nullptr ||
+        dr_url_address(parts.hosts, &host, &port) != nullptr || host.len >= sizeof text) {
         return false;
     }
     (void)snprintf(text, sizeof text, "%.*s", (int)host.len, host.at);
@@ -103,14 +103,14 @@ void s3_add_address(const struct dr_s3 *s3, const char *region, const char *name
     char amazon[S3_AMAZON_URL_BYTES];
     (void)snprintf(amazon, sizeof amazon, "https://s3%s%s.%s.%s", s3->is_fips ? "-fips" : "",
                    s3->is_dualstack ? ".dualstack" : "", region, partition_of(region)->domain);
-    const char *endpoint = s3->endpoint == NULL ? amazon : s3->endpoint;
+    const char *endpoint = s3->endpoint == nullptr ? amazon : s3->endpoint;
     const char *host = strchr(endpoint, ':') + strlen("://");
     if (s3->is_virtual_host) {
         dr_str_addf(out, "%.*s%s.%s/", (int)(host - endpoint), endpoint, s3->bucket, host);
     } else {
-        dr_str_addf(out, "%s/%s%s", endpoint, s3->bucket, name == NULL ? "" : "/");
+        dr_str_addf(out, "%s/%s%s", endpoint, s3->bucket, name == nullptr ? "" : "/");
     }
-    if (name != NULL) {
+    if (name != nullptr) {
         add_path(s3->prefix, out);
         add_path(name, out);
     }
@@ -140,7 +140,7 @@ static enum dr_code read_url(struct dr_s3 *s3, const char *url, struct dr_err *e
     const size_t bucket_len = strspn(bucket, NAME_CHARACTERS ".");
     const char *rest = bucket + bucket_len;
     if (bucket_len == 0 || bucket_len > BUCKET_BYTES_MAX || bucket[0] == '.' ||
-        (*rest != '/' && *rest != '\0') || strchr(rest, '?') != NULL) {
+        (*rest != '/' && *rest != '\0') || strchr(rest, '?') != nullptr) {
         return dr_fail(err, DR_INPUT,
                        "a bucket is written s3://BUCKET or s3://BUCKET/PREFIX; set its endpoint "
                        "and keys in AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
@@ -150,7 +150,7 @@ static enum dr_code read_url(struct dr_s3 *s3, const char *url, struct dr_err *e
     s3->bucket = dr_arena_printf(s3->arena, "%.*s", (int)bucket_len, bucket);
     s3->url = dr_arena_printf(s3->arena, "s3://%.*s", (int)bucket_len + len, bucket);
     s3->prefix = path + 1;
-    if (len > PREFIX_BYTES_MAX + 1 || strstr(path, "//") != NULL || s3_has_dot_part(path)) {
+    if (len > PREFIX_BYTES_MAX + 1 || strstr(path, "//") != nullptr || s3_has_dot_part(path)) {
         return dr_fail(err, DR_INPUT,
                        "the prefix in bucket %s must have at most %d bytes, and no part that is "
                        "empty, \".\" or \"..\"",
@@ -161,35 +161,35 @@ static enum dr_code read_url(struct dr_s3 *s3, const char *url, struct dr_err *e
 
 static bool is_on(const char *value)
 {
-    return value != NULL && strcasecmp(value, "true") == 0;
+    return value != nullptr && strcasecmp(value, "true") == 0;
 }
 
 static enum dr_code read_endpoint(struct dr_s3 *s3, const struct s3_profile *profile,
                                   const char *variable, const char *key, const char **out,
                                   struct dr_err *err)
 {
-    const char *url = s3_setting(NULL, variable, NULL);
+    const char *url = s3_setting(nullptr, variable, nullptr);
     if (is_on(s3_setting(profile, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS",
                          "ignore_configured_endpoint_urls"))) {
         return DR_OK;
     }
-    if (url == NULL) {
+    if (url == nullptr) {
         variable = "AWS_ENDPOINT_URL";
         url = s3_setting(profile, variable, key);
     }
-    if (url == NULL && s3->endpoint == NULL && profile->lacks_services) {
+    if (url == nullptr && s3->endpoint == nullptr && profile->lacks_services) {
         return dr_fail(err, DR_INPUT,
                        "the AWS profile \"%.100s\" names a services section that does not exist",
                        profile->name);
     }
-    if (url == NULL && (url = s3_setting(profile, NULL, "endpoint_url")) == NULL) {
+    if (url == nullptr && (url = s3_setting(profile, nullptr, "endpoint_url")) == nullptr) {
         return DR_OK;
     }
     char *copy = dr_arena_strdup(s3->arena, url);
     dr_copy_trimmed(copy, strlen(url) + 1, url);
     copy[length_without_slashes(copy)] = '\0';
     if ((strncasecmp(copy, "http://", 7) != 0 && strncasecmp(copy, "https://", 8) != 0) ||
-        strpbrk(copy, "@?# ") != NULL) {
+        strpbrk(copy, "@?# ") != nullptr) {
         return dr_fail(err, DR_INPUT,
                        "%s (or the profile's endpoint_url) must be https://HOST[:PORT] or "
                        "http://HOST[:PORT]",
@@ -203,10 +203,10 @@ static enum dr_code read_addressing(struct dr_s3 *s3, const struct s3_profile *p
                                     struct dr_err *err)
 {
     const char *style = s3_setting(profile, "DROVER_S3_ADDRESSING", "s3.addressing_style");
-    if (style == NULL || strcmp(style, "auto") == 0) {
+    if (style == nullptr || strcmp(style, "auto") == 0) {
         /* Amazon's certificate does not cover a name with dots. */
-        s3->is_virtual_host =
-            s3->endpoint == NULL && strspn(s3->bucket, LOWER_AND_DIGITS "-") == strlen(s3->bucket);
+        s3->is_virtual_host = s3->endpoint == nullptr &&
+                              strspn(s3->bucket, LOWER_AND_DIGITS "-") == strlen(s3->bucket);
         return DR_OK;
     }
     s3->is_virtual_host = strcmp(style, "virtual") == 0;
@@ -226,8 +226,8 @@ static enum dr_code read_variants(struct dr_s3 *s3, const struct s3_profile *pro
     const char *for_s3 = s3_setting(profile, dualstack, "s3.use_dualstack_endpoint");
     s3->is_fips = is_on(s3_setting(profile, "AWS_USE_FIPS_ENDPOINT", "use_fips_endpoint"));
     s3->is_sts_dualstack = is_on(s3_setting(profile, dualstack, "use_dualstack_endpoint"));
-    s3->is_dualstack = for_s3 != NULL ? is_on(for_s3) : s3->is_sts_dualstack;
-    if (s3->is_fips && s3->endpoint == NULL && dr_starts_with(s3->region, "cn-")) {
+    s3->is_dualstack = for_s3 != nullptr ? is_on(for_s3) : s3->is_sts_dualstack;
+    if (s3->is_fips && s3->endpoint == nullptr && dr_starts_with(s3->region, "cn-")) {
         return dr_fail(err, DR_INPUT, "AWS_USE_FIPS_ENDPOINT: %s has no such endpoint", s3->region);
     }
     return DR_OK;
@@ -237,17 +237,18 @@ static enum dr_code read_encryption(struct dr_s3 *s3, const char *variable,
                                     const char *key_variable, struct s3_encryption *out,
                                     struct dr_err *err)
 {
-    const char *method = s3_setting(NULL, variable, NULL);
-    const char *key = s3_setting(NULL, key_variable, NULL);
+    const char *method = s3_setting(nullptr, variable, nullptr);
+    const char *key = s3_setting(nullptr, key_variable, nullptr);
     out->variable = variable;
-    if (method != NULL) {
+    if (method != nullptr) {
         if (!dr_is_listed(method, "AES256 aws:kms aws:kms:dsse")) {
             return dr_fail(err, DR_INPUT, "%s must be AES256, aws:kms or aws:kms:dsse", variable);
         }
         out->line[0] = dr_arena_printf(s3->arena, S3_ENCRYPTION_HEADER ": %s", method);
     }
-    if (key != NULL) {
-        if (method == NULL || !dr_starts_with(method, "aws:kms") || strpbrk(key, " \r\n") != NULL) {
+    if (key != nullptr) {
+        if (method == nullptr || !dr_starts_with(method, "aws:kms") ||
+            strpbrk(key, " \r\n") != nullptr) {
             return dr_fail(err, DR_INPUT, "%s must be a key's id or ARN, and needs %s=aws:kms",
                            key_variable, variable);
         }
@@ -259,23 +260,23 @@ static enum dr_code read_encryption(struct dr_s3 *s3, const char *variable,
 static enum dr_code read_settings(struct dr_s3 *s3, const struct s3_profile *profile,
                                   struct dr_err *err)
 {
-    const char *region = s3_setting(NULL, "AWS_REGION", NULL);
+    const char *region = s3_setting(nullptr, "AWS_REGION", nullptr);
     const char *attempts = s3_setting(profile, "AWS_MAX_ATTEMPTS", "max_attempts");
     const char *ca_file = s3_setting(profile, "AWS_CA_BUNDLE", "ca_bundle");
-    if (region == NULL) {
+    if (region == nullptr) {
         region = s3_setting(profile, "AWS_DEFAULT_REGION", "region");
     }
-    if (region != NULL && !s3_is_region(region)) {
+    if (region != nullptr && !s3_is_region(region)) {
         return dr_fail(err, DR_INPUT,
                        "AWS_REGION (or the profile's region) must be a name such as eu-west-1");
     }
-    dr_copy_text(s3->region, sizeof s3->region, region == NULL ? "us-east-1" : region);
+    dr_copy_text(s3->region, sizeof s3->region, region == nullptr ? "us-east-1" : region);
     s3->attempts_max = ATTEMPTS;
-    if (attempts != NULL && (!dr_parse_u64(attempts, &s3->attempts_max) || s3->attempts_max < 1 ||
-                             s3->attempts_max > ATTEMPTS_MAX)) {
+    if (attempts != nullptr && (!dr_parse_u64(attempts, &s3->attempts_max) ||
+                                s3->attempts_max < 1 || s3->attempts_max > ATTEMPTS_MAX)) {
         return dr_fail(err, DR_INPUT, "AWS_MAX_ATTEMPTS must be 1 to %d", ATTEMPTS_MAX);
     }
-    if (ca_file != NULL) {
+    if (ca_file != nullptr) {
         s3->ca_file = dr_arena_strdup(s3->arena, ca_file);
     }
     DR_TRY(
@@ -291,11 +292,11 @@ static enum dr_code read_settings(struct dr_s3 *s3, const struct s3_profile *pro
 
 enum dr_code dr_s3_create(const char *url, struct dr_s3 **out, struct dr_err *err)
 {
-    struct s3_profile profile = {0};
-    struct dr_http *probe = NULL;
+    struct s3_profile profile = {};
+    struct dr_http *probe = nullptr;
     struct dr_s3 *s3 = dr_calloc(1, sizeof *s3);
-    *out = NULL;
-    pthread_mutex_init(&s3->lock, NULL);
+    *out = nullptr;
+    pthread_mutex_init(&s3->lock, nullptr);
     dr_mono_cond_init(&s3->renewed);
     s3->arena = dr_arena_create(1024);
     enum dr_code rc = read_url(s3, url, err);
@@ -304,7 +305,7 @@ enum dr_code dr_s3_create(const char *url, struct dr_s3 **out, struct dr_err *er
         (rc = read_variants(s3, &profile, err)) != DR_OK ||
         (rc = s3_http_create(s3, false, &probe, err)) != DR_OK) {
         dr_s3_destroy(s3);
-        s3 = NULL;
+        s3 = nullptr;
     }
     dr_http_destroy(probe);
     s3_profile_fini(&profile);
@@ -314,7 +315,7 @@ enum dr_code dr_s3_create(const char *url, struct dr_s3 **out, struct dr_err *er
 
 void dr_s3_destroy(struct dr_s3 *s3)
 {
-    if (s3 == NULL) {
+    if (s3 == nullptr) {
         return;
     }
     while (s3->idle_count > 0) {
@@ -339,5 +340,5 @@ const char *dr_s3_url(const struct dr_s3 *s3)
 
 const char *dr_s3_endpoint(const struct dr_s3 *s3)
 {
-    return s3->endpoint == NULL ? "" : s3->endpoint;
+    return s3->endpoint == nullptr ? "" : s3->endpoint;
 }

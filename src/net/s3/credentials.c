@@ -41,7 +41,7 @@ struct search {
 static enum dr_code copy_secret(const char *value, const char *source, char *buf, size_t buf_bytes,
                                 struct dr_err *err)
 {
-    value = value == NULL ? "" : value + strspn(value, " \t\r\n");
+    value = value == nullptr ? "" : value + strspn(value, " \t\r\n");
     size_t len = 0;
     while ((unsigned char)value[len] >= ' ') {
         len++;
@@ -60,7 +60,7 @@ static enum dr_code copy_secret(const char *value, const char *source, char *buf
 static enum dr_code load_secret(const char *path, const char *source, char *buf, size_t buf_bytes,
                                 struct dr_err *err)
 {
-    char *text = NULL;
+    char *text = nullptr;
     enum dr_code rc = dr_text_load(path, S3_FILE_BYTES_MAX, &text, err);
     if (rc != DR_OK) {
         dr_wrap(err, "%s", source);
@@ -77,10 +77,10 @@ static enum dr_code read_variable(const char *variable, char *buf, size_t buf_by
 {
     char file_variable[64];
     (void)snprintf(file_variable, sizeof file_variable, "%s_FILE", variable);
-    const char *path = s3_setting(NULL, file_variable, NULL);
-    return path != NULL
+    const char *path = s3_setting(nullptr, file_variable, nullptr);
+    return path != nullptr
                ? load_secret(path, file_variable, buf, buf_bytes, err)
-               : copy_secret(s3_setting(NULL, variable, NULL), variable, buf, buf_bytes, err);
+               : copy_secret(s3_setting(nullptr, variable, nullptr), variable, buf, buf_bytes, err);
 }
 
 static enum dr_code keep(struct s3_credentials *c, const char *source, const char *key_id,
@@ -93,7 +93,7 @@ static enum dr_code keep(struct s3_credentials *c, const char *source, const cha
     if (c->key_id[0] == '\0' || c->secret[0] == '\0') {
         return dr_fail(err, DR_DENIED, "%s lacks the access key or the secret key", source);
     }
-    if (expiration == NULL || !dr_parse_instant(expiration, &c->expires_at)) {
+    if (expiration == nullptr || !dr_parse_instant(expiration, &c->expires_at)) {
         c->expires_at = 0;
     }
     return DR_OK;
@@ -116,8 +116,8 @@ static enum dr_code explain_status(struct search *s, const struct dr_http_answer
 static enum dr_code fetch(struct search *s, const char *source, struct dr_http_request request,
                           bool may_use_proxy, char **body_out, struct dr_err *err)
 {
-    struct dr_http *http = NULL;
-    struct dr_http_answer answer = {0};
+    struct dr_http *http = nullptr;
+    struct dr_http_answer answer = {};
     const int64_t left_ms = s->deadline - dr_mono_now();
     request.timeout_ms = left_ms < 1 ? 1 : (uint64_t)left_ms;
     request.answer_bytes_max = ANSWER_BYTES_MAX;
@@ -127,11 +127,11 @@ static enum dr_code fetch(struct search *s, const char *source, struct dr_http_r
     }
     if (answer.failure != DR_HTTP_NONE) {
         rc = s3_fail_unanswered(&answer, err);
-    } else if (answer.status != 200 || answer.body == NULL) {
+    } else if (answer.status != 200 || answer.body == nullptr) {
         rc = explain_status(s, &answer, err);
     } else {
         *body_out = answer.body;
-        answer.body = NULL;
+        answer.body = nullptr;
     }
 out:
     if (rc != DR_OK) {
@@ -145,9 +145,9 @@ out:
 static enum dr_code keep_json(struct search *s, const char *source, const char *text,
                               const char *token_key, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *json = NULL;
+    DR_AUTO(json) json_t *json = nullptr;
     struct dr_err unshown; /* it quotes the text */
-    if (text == NULL || dr_json_parse(source, text, strlen(text), &json, &unshown) != DR_OK) {
+    if (text == nullptr || dr_json_parse(source, text, strlen(text), &json, &unshown) != DR_OK) {
         return dr_fail(err, DR_UNREACHABLE, "the answer of %s is not JSON", source);
     }
     return keep(s->found, source, dr_json_get_text(json, "AccessKeyId"),
@@ -158,7 +158,7 @@ static enum dr_code keep_json(struct search *s, const char *source, const char *
 static enum dr_code fetch_json(struct search *s, const char *source, struct dr_http_request request,
                                struct dr_err *err)
 {
-    DR_AUTO(secret) char *body = NULL;
+    DR_AUTO(secret) char *body = nullptr;
     DR_TRY(fetch(s, source, request, false, &body, err));
     return keep_json(s, source, body, "Token", err);
 }
@@ -179,7 +179,7 @@ static enum dr_code from_variables(struct search *s, struct dr_err *err)
 /* Passing over such a source would act under another identity than the user has chosen. */
 static enum dr_code refuse_source(const struct search *s, const char *key, struct dr_err *err)
 {
-    if (s3_setting(&s->profile, NULL, key) == NULL) {
+    if (s3_setting(&s->profile, nullptr, key) == nullptr) {
         return DR_OK;
     }
     return dr_fail(
@@ -193,14 +193,14 @@ static enum dr_code assume_role(struct search *s, const struct dr_str *form, str
 {
     char region[S3_REGION_BYTES];
     char amazon[S3_AMAZON_URL_BYTES];
-    char *body = NULL;
+    char *body = nullptr;
     s3_copy_region(s->s3, region);
     struct dr_http_request request = {.method = "POST",
                                       .url = s->s3->sts_endpoint,
                                       .body = form->data,
                                       .body_bytes = form->len,
                                       .content_type = "application/x-www-form-urlencoded"};
-    if (request.url == NULL) {
+    if (request.url == nullptr) {
         request.url = s3_amazon_sts(s->s3, region, amazon);
     }
     enum dr_code rc = fetch(s, "STS", request, !s3_is_loopback(request.url), &body, err);
@@ -209,7 +209,7 @@ static enum dr_code assume_role(struct search *s, const struct dr_str *form, str
          rc == DR_DENIED && s->is_token_rejected && n < TOKEN_ATTEMPTS && n < s->s3->attempts_max &&
          dr_mono_now() + (int64_t)n * TOKEN_PAUSE_MS < s->deadline;
          n++) {
-        (void)dr_wait_ms(n * TOKEN_PAUSE_MS, NULL, NULL);
+        (void)dr_wait_ms(n * TOKEN_PAUSE_MS, nullptr, nullptr);
         rc = fetch(s, "STS", request, !s3_is_loopback(request.url), &body, err);
     }
     DR_TRY(rc);
@@ -228,22 +228,22 @@ static enum dr_code from_web_identity(struct search *s, struct dr_err *err)
     const char *path = s3_setting(&s->profile, variable, "web_identity_token_file");
     const char *role = s3_setting(&s->profile, "AWS_ROLE_ARN", "role_arn");
     const char *session = s3_setting(&s->profile, "AWS_ROLE_SESSION_NAME", "role_session_name");
-    if (path == NULL) {
+    if (path == nullptr) {
         return refuse_source(s, "role_arn", err);
     }
-    if (s3_setting(&s->profile, NULL, "web_identity_token_file") == NULL) {
+    if (s3_setting(&s->profile, nullptr, "web_identity_token_file") == nullptr) {
         DR_TRY(refuse_source(s, "source_profile", err));
         DR_TRY(refuse_source(s, "credential_source", err));
     }
-    if (role == NULL) {
+    if (role == nullptr) {
         return dr_fail(err, DR_DENIED, "%s needs AWS_ROLE_ARN", variable);
     }
     char token[S3_TOKEN_BYTES];
     DR_TRY(load_secret(path, variable, token, sizeof token, err));
-    struct dr_str form = {0};
+    struct dr_str form = {};
     s3_query_add(&form, "Action", "AssumeRoleWithWebIdentity");
     s3_query_add(&form, "RoleArn", role);
-    s3_query_add(&form, "RoleSessionName", session == NULL ? "drover" : session);
+    s3_query_add(&form, "RoleSessionName", session == nullptr ? "drover" : session);
     s3_query_add(&form, "Version", "2011-06-15");
     s3_query_add(&form, "WebIdentityToken", token);
     enum dr_code rc = assume_role(s, &form, err);
@@ -258,12 +258,13 @@ static enum dr_code read_keys(struct search *s, bool is_config, struct dr_err *e
     const struct s3_profile *p = &s->profile;
     const char *key_id = s3_file_setting(p, is_config, "aws_access_key_id");
     const char *token = s3_file_setting(p, is_config, "aws_security_token");
-    if (key_id == NULL) {
+    if (key_id == nullptr) {
         return DR_OK;
     }
-    return keep(
-        s->found, "the AWS profile", key_id, s3_file_setting(p, is_config, "aws_secret_access_key"),
-        token != NULL ? token : s3_file_setting(p, is_config, "aws_session_token"), NULL, err);
+    return keep(s->found, "the AWS profile", key_id,
+                s3_file_setting(p, is_config, "aws_secret_access_key"),
+                token != nullptr ? token : s3_file_setting(p, is_config, "aws_session_token"),
+                nullptr, err);
 }
 
 static enum dr_code from_credentials_file(struct search *s, struct dr_err *err)
@@ -293,7 +294,7 @@ static enum dr_code run_process(struct dr_s3 *s3, const json_t *words, char **ou
 static enum dr_code from_process(struct search *s, const char *command, struct dr_err *err)
 {
     DR_AUTO(json) json_t *words = json_pack("[s, s, s]", "/bin/sh", "-c", command);
-    DR_AUTO(secret) char *output = NULL;
+    DR_AUTO(secret) char *output = nullptr;
     const enum dr_code rc = run_process(s->s3, words, &output, err);
     if (rc != DR_OK) {
         dr_wrap(err, "credential_process of the AWS profile \"%.100s\"", s->profile.name);
@@ -308,8 +309,8 @@ static enum dr_code from_process(struct search *s, const char *command, struct d
 static enum dr_code from_config_file(struct search *s, struct dr_err *err)
 {
     DR_TRY(refuse_source(s, "login_session", err));
-    const char *command = s3_setting(&s->profile, NULL, "credential_process");
-    return command != NULL ? from_process(s, command, err) : read_keys(s, true, err);
+    const char *command = s3_setting(&s->profile, nullptr, "credential_process");
+    return command != nullptr ? from_process(s, command, err) : read_keys(s, true, err);
 }
 
 /* The token may travel in the clear only to this machine, or to the agent of ECS or EKS. */
@@ -327,12 +328,12 @@ static bool is_container_address(const char *url)
 
 static enum dr_code from_container(struct search *s, struct dr_err *err)
 {
-    const char *path = s3_setting(NULL, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", NULL);
-    const char *url = s3_setting(NULL, "AWS_CONTAINER_CREDENTIALS_FULL_URI", NULL);
-    if (path != NULL) {
+    const char *path = s3_setting(nullptr, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", nullptr);
+    const char *url = s3_setting(nullptr, "AWS_CONTAINER_CREDENTIALS_FULL_URI", nullptr);
+    if (path != nullptr) {
         url = dr_arena_printf(s->profile.arena, "http://169.254.170.2%s", path);
     }
-    if (url == NULL) {
+    if (url == nullptr) {
         return DR_OK;
     }
     if (!is_container_address(url)) {
@@ -344,7 +345,7 @@ static enum dr_code from_container(struct search *s, struct dr_err *err)
     enum dr_code rc = read_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN", token, sizeof token, err);
     if (rc == DR_OK) {
         const struct dr_http_request request = {
-            .method = "GET", .url = url, .authorization = token[0] == '\0' ? NULL : token};
+            .method = "GET", .url = url, .authorization = token[0] == '\0' ? nullptr : token};
         rc = fetch_json(s, "the container's endpoint", request, err);
     }
     explicit_bzero(token, sizeof token);
@@ -355,7 +356,7 @@ static enum dr_code from_container(struct search *s, struct dr_err *err)
 static enum dr_code fetch_line(struct search *s, const char *source, struct dr_http_request request,
                                char *buf, size_t buf_bytes, struct dr_err *err)
 {
-    DR_AUTO(secret) char *body = NULL;
+    DR_AUTO(secret) char *body = nullptr;
     DR_TRY(fetch(s, source, request, false, &body, err));
     return copy_secret(body, source, buf, buf_bytes, err);
 }
@@ -364,17 +365,17 @@ static enum dr_code fetch_line(struct search *s, const char *source, struct dr_h
 static enum dr_code from_instance(struct search *s, struct dr_err *err)
 {
     static const char source[] = "the instance metadata service";
-    const char *disabled = s3_setting(NULL, "AWS_EC2_METADATA_DISABLED", NULL);
+    const char *disabled = s3_setting(nullptr, "AWS_EC2_METADATA_DISABLED", nullptr);
     const char *base = s3_setting(&s->profile, "AWS_EC2_METADATA_SERVICE_ENDPOINT",
                                   "ec2_metadata_service_endpoint");
-    if (base == NULL || (disabled != NULL && strcasecmp(disabled, "true") == 0)) {
+    if (base == nullptr || (disabled != nullptr && strcasecmp(disabled, "true") == 0)) {
         return DR_OK;
     }
     struct dr_arena *arena = s->profile.arena;
     const int len = (int)strlen(base) - (base[strlen(base) - 1] == '/');
     char token[1024] = "X-aws-ec2-metadata-token: ";
     char role[256];
-    const char *headers[] = {"X-aws-ec2-metadata-token-ttl-seconds: 60", NULL};
+    const char *headers[] = {"X-aws-ec2-metadata-token-ttl-seconds: 60", nullptr};
     struct dr_http_request request = {.method = "PUT", .headers = headers, .body = ""};
     request.url = dr_arena_printf(arena, "%.*s/latest/api/token", len, base);
     DR_TRY(
@@ -407,7 +408,7 @@ static enum dr_code search(struct dr_s3 *s3, dr_mono_ms deadline, struct s3_cred
                            "for other ways");
     }
     s3_profile_fini(&s.profile);
-    if (rc != DR_OK && err != NULL) {
+    if (rc != DR_OK && err != nullptr) {
         err->code = rc;
     }
     return rc;

@@ -34,14 +34,14 @@ static const struct meaning meanings[] = {
     {"PermanentRedirect", 0, DR_INPUT, S3_GIVE_UP, CHECK_REGION},
     {"NotImplemented", 0, DR_UNSUPPORTED, S3_GIVE_UP, ""},
     {"QuotaExceeded", 0, DR_FULL, S3_GIVE_UP, ""},
-    {NULL, 307, DR_UNREACHABLE, S3_REPEAT, CHECK_REGION},
-    {NULL, 401, DR_DENIED, S3_RENEW_CREDENTIALS, CHECK_KEYS},
-    {NULL, 403, DR_DENIED, S3_GIVE_UP, ""},
-    {NULL, 408, DR_UNREACHABLE, S3_REPEAT, ""},
-    {NULL, 412, DR_EXISTS, S3_GIVE_UP, ""},
-    {NULL, 429, DR_UNREACHABLE, S3_REPEAT, ""},
-    {NULL, 501, DR_UNSUPPORTED, S3_GIVE_UP, ""},
-    {NULL, 507, DR_FULL, S3_GIVE_UP, ""},
+    {nullptr, 307, DR_UNREACHABLE, S3_REPEAT, CHECK_REGION},
+    {nullptr, 401, DR_DENIED, S3_RENEW_CREDENTIALS, CHECK_KEYS},
+    {nullptr, 403, DR_DENIED, S3_GIVE_UP, ""},
+    {nullptr, 408, DR_UNREACHABLE, S3_REPEAT, ""},
+    {nullptr, 412, DR_EXISTS, S3_GIVE_UP, ""},
+    {nullptr, 429, DR_UNREACHABLE, S3_REPEAT, ""},
+    {nullptr, 501, DR_UNSUPPORTED, S3_GIVE_UP, ""},
+    {nullptr, 507, DR_FULL, S3_GIVE_UP, ""},
 };
 
 /* What Amazon's SDKs repeat, and uploads that were damaged on the way. */
@@ -70,7 +70,7 @@ bool s3_is_transient(const char *error_code)
             return true;
         }
     }
-    return strstr(error_code, "Throttl") != NULL; /* Throttling, RequestThrottled and others */
+    return strstr(error_code, "Throttl") != nullptr; /* Throttling, RequestThrottled and others */
 }
 
 static struct meaning find_meaning(const char *error_code, uint32_t status)
@@ -80,7 +80,8 @@ static struct meaning find_meaning(const char *error_code, uint32_t status)
     }
     for (size_t i = 0; i < sizeof meanings / sizeof meanings[0]; i++) {
         const struct meaning *m = &meanings[i];
-        if (m->error_code != NULL ? strcmp(m->error_code, error_code) == 0 : m->status == status) {
+        if (m->error_code != nullptr ? strcmp(m->error_code, error_code) == 0
+                                     : m->status == status) {
             return *m;
         }
     }
@@ -119,7 +120,7 @@ static bool is_success(const struct s3_request *request, const struct s3_reply *
     if (reply->http.status / 100 != 2 || s3_xml_is(reply->xml, "Error")) {
         return false;
     }
-    if (request->root != NULL) {
+    if (request->root != nullptr) {
         return s3_xml_is(reply->xml, request->root);
     }
     return strcmp(request->method, "PUT") != 0 || reply->headers[S3_ETAG].value[0] != '\0';
@@ -127,8 +128,8 @@ static bool is_success(const struct s3_request *request, const struct s3_reply *
 
 static bool shows_secret(const char *text, const struct s3_credentials *c)
 {
-    return strstr(text, c->secret) != NULL ||
-           (c->token[0] != '\0' && strstr(text, c->token) != NULL);
+    return strstr(text, c->secret) != nullptr ||
+           (c->token[0] != '\0' && strstr(text, c->token) != nullptr);
 }
 
 enum dr_code s3_judge(const struct s3_request *request, const struct s3_reply *reply,
@@ -143,7 +144,7 @@ enum dr_code s3_judge(const struct s3_request *request, const struct s3_reply *r
     if (is_success(request, reply)) {
         return DR_OK;
     }
-    if (request->root != NULL && strcmp(request->root, "ListVersionsResult") == 0 &&
+    if (request->root != nullptr && strcmp(request->root, "ListVersionsResult") == 0 &&
         s3_xml_is(reply->xml, "ListBucketResult")) {
         return dr_fail(
             err, DR_UNSUPPORTED,

@@ -43,9 +43,9 @@ static bool is_copied(const char *name)
 
 static json_t *value_json(const char *value)
 {
-    DR_AUTO(str) struct dr_str encoded = {0};
+    DR_AUTO(str) struct dr_str encoded = {};
     json_t *json = json_string(value);
-    if (json == NULL) {
+    if (json == nullptr) {
         dr_str_add_percent(&encoded, value);
         json = json_pack("[s]", encoded.data);
     }
@@ -55,8 +55,8 @@ static json_t *value_json(const char *value)
 static enum dr_code read_tags(struct dr_s3 *s3, const struct dr_s3_piece *piece, json_t **tags,
                               struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str query = {0};
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
+    DR_AUTO(str) struct dr_str query = {};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
     s3_query_add(&query, "tagging", "");
     s3_query_add(&query, "versionId", piece->version);
     const struct s3_request request = {.action = "read the tags of",
@@ -65,8 +65,8 @@ static enum dr_code read_tags(struct dr_s3 *s3, const struct dr_s3_piece *piece,
                                        .query = &query,
                                        .root = "Tagging"};
     const enum dr_code rc = s3_send(s3, &request, &reply, err);
-    const struct s3_xml *set = rc == DR_OK ? s3_xml_child(reply.xml, "TagSet") : NULL;
-    for (const struct s3_xml *tag = s3_xml_child(set, "Tag"); tag != NULL; tag = tag->next) {
+    const struct s3_xml *set = rc == DR_OK ? s3_xml_child(reply.xml, "TagSet") : nullptr;
+    for (const struct s3_xml *tag = s3_xml_child(set, "Tag"); tag != nullptr; tag = tag->next) {
         dr_json_put(tags, s3_xml_text(tag, "Key"), json_string(s3_xml_text(tag, "Value")));
     }
     if (rc == DR_UNSUPPORTED) { /* a server without tags */
@@ -80,12 +80,12 @@ static enum dr_code read_tags(struct dr_s3 *s3, const struct dr_s3_piece *piece,
 static json_t *parse_headers(char *lines)
 {
     json_t *headers = json_object();
-    for (char *value = NULL; (value = strsep(&lines, "\n")) != NULL && value[0] != '\0';) {
+    for (char *value = nullptr; (value = strsep(&lines, "\n")) != nullptr && value[0] != '\0';) {
         char *name = strsep(&value, ":");
         for (char *at = name; *at != '\0'; at++) {
             *at = (char)tolower((unsigned char)*at);
         }
-        if (value != NULL) {
+        if (value != nullptr) {
             value[strcspn(value, "\r")] = '\0';
             dr_json_put(&headers, name, value_json(value));
         }
@@ -98,7 +98,7 @@ static enum dr_code find_tags(struct dr_s3 *s3, const struct dr_s3_piece *piece,
                               json_t **tags, struct dr_err *err)
 {
     const uint64_t endpoint = XXH3_64bits(dr_s3_endpoint(s3), strlen(dr_s3_endpoint(s3)));
-    const bool has_tags = count != NULL && strcmp(count, "0") != 0;
+    const bool has_tags = count != nullptr && strcmp(count, "0") != 0;
     if (has_tags) {
         endpoint_with_tag_counts = endpoint;
     }
@@ -106,7 +106,7 @@ static enum dr_code find_tags(struct dr_s3 *s3, const struct dr_s3_piece *piece,
         return read_tags(s3, piece, tags, err);
     }
     const bool is_folder = piece->name[strlen(piece->name) - 1] == '/'; /* SeaweedFS would hang */
-    if (is_folder || s3->endpoint == NULL || endpoint == endpoint_with_tag_counts) {
+    if (is_folder || s3->endpoint == nullptr || endpoint == endpoint_with_tag_counts) {
         return DR_OK;
     }
     const enum dr_code rc = read_tags(s3, piece, tags, err);
@@ -118,18 +118,19 @@ static enum dr_code find_tags(struct dr_s3 *s3, const struct dr_s3_piece *piece,
 static enum dr_code add_upload(struct dr_s3 *s3, const struct dr_s3_piece *piece, const char *etag,
                                json_t **facts, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str query = {0};
-    DR_AUTO(str) struct dr_str lines = {0};
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
-    const bool has_parts = strchr(etag, '-') != NULL;
+    DR_AUTO(str) struct dr_str query = {};
+    DR_AUTO(str) struct dr_str lines = {};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
+    const bool has_parts = strchr(etag, '-') != nullptr;
     uint64_t part_bytes = 0;
-    s3_query_add(&query, "partNumber", has_parts ? "1" : NULL);
+    s3_query_add(&query, "partNumber", has_parts ? "1" : nullptr);
     s3_query_add(&query, "versionId", piece->version);
     const struct s3_request request = {.action = "read",
                                        .method = "HEAD",
                                        .name = piece->name,
                                        .query = &query,
-                                       .header = has_parts ? NULL : "x-amz-checksum-mode: ENABLED",
+                                       .header =
+                                           has_parts ? nullptr : "x-amz-checksum-mode: ENABLED",
                                        .answer_lines = &lines};
     const enum dr_code rc = s3_send(s3, &request, &reply, err);
     if (rc != DR_OK) {
@@ -154,7 +155,7 @@ enum dr_code s3_facts_read(struct dr_s3 *s3, struct dr_s3_piece *piece, char *li
     DR_AUTO(json) json_t *headers = json_object();
     DR_AUTO(json) json_t *tags = json_object();
     const char *etag = dr_json_get_string(all, "etag");
-    if (all == NULL || json_object_get(all, "x-amz-missing-meta") != NULL) {
+    if (all == nullptr || json_object_get(all, "x-amz-missing-meta") != nullptr) {
         return dr_fail(err, DR_REFUSED, "%.300s has an object with metadata that HTTP cannot carry",
                        s3->url);
     }
@@ -174,12 +175,12 @@ enum dr_code s3_facts_read(struct dr_s3 *s3, struct dr_s3_piece *piece, char *li
         DR_TRY(add_upload(s3, piece, etag, &facts, err));
     }
     piece->facts = json_incref(facts);
-    return facts == NULL ? dr_fail_text(err) : DR_OK;
+    return facts == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static const char *tag_line(const json_t *tags, struct dr_arena *arena)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     DR_JSON_MEMBERS (key, value, tags) {
         dr_str_add(&text, text.len == 0 ? "x-amz-tagging: " : "&");
         dr_str_add_percent(&text, key);
@@ -193,12 +194,12 @@ static const char *tag_line(const json_t *tags, struct dr_arena *arena)
 enum dr_code s3_lines_from_facts(const struct dr_s3 *s3, const json_t *facts, unsigned extras,
                                  struct s3_lines *out, struct dr_err *err)
 {
-    const json_t *tags = json_object_get(facts, "tags"), *json = NULL;
-    const char *name = NULL;
+    const json_t *tags = json_object_get(facts, "tags"), *json = nullptr;
+    const char *name = nullptr;
     size_t count = 0;
     DR_JSON_MEMBERS (header, value, json_object_get(facts, "checksum")) {
         if ((extras & S3_WITH_CHECKSUM) != 0 && is_checksum(header) && json_is_string(value) &&
-            strpbrk(json_string_value(value), "\r\n") == NULL) {
+            strpbrk(json_string_value(value), "\r\n") == nullptr) {
             out->line[count++] =
                 dr_arena_printf(out->arena, "%s: %s", header, json_string_value(value));
         }
@@ -209,13 +210,14 @@ enum dr_code s3_lines_from_facts(const struct dr_s3 *s3, const json_t *facts, un
     json_object_foreach(json_object_get(facts, "headers"), name, json)
     {
         const char *text = json_string_value(json_is_array(json) ? json_array_get(json, 0) : json);
-        char *value = dr_arena_strdup(out->arena, text == NULL ? "\n" : text);
-        if ((json_is_array(json) && !dr_percent_decode(value)) || strpbrk(value, "\r\n") != NULL ||
-            !is_copied(name) || strpbrk(name, "\r\n:; ") != NULL || count == S3_LINES_MAX) {
+        char *value = dr_arena_strdup(out->arena, text == nullptr ? "\n" : text);
+        if ((json_is_array(json) && !dr_percent_decode(value)) ||
+            strpbrk(value, "\r\n") != nullptr || !is_copied(name) ||
+            strpbrk(name, "\r\n:; ") != nullptr || count == S3_LINES_MAX) {
             return dr_fail(err, DR_INPUT, "the object's headers are malformed or too many");
         }
         if (((extras & S3_WITH_CLASS) == 0 && strcmp(name, "x-amz-storage-class") == 0) ||
-            (s3->restore_encryption.line[0] != NULL &&
+            (s3->restore_encryption.line[0] != nullptr &&
              dr_starts_with(name, S3_ENCRYPTION_HEADER))) {
             continue;
         }

@@ -28,10 +28,10 @@ static char *read_key(const struct walk *w, const struct s3_xml *parent, const c
     if (!w->is_encoded) {
         return key;
     }
-    for (char *plus = key; (plus = strchr(plus, '+')) != NULL;) {
+    for (char *plus = key; (plus = strchr(plus, '+')) != nullptr;) {
         *plus = ' ';
     }
-    return dr_percent_decode(key) ? key : NULL;
+    return dr_percent_decode(key) ? key : nullptr;
 }
 
 static enum dr_code fail_listing(const struct walk *w, const char *fault, struct dr_err *err)
@@ -47,11 +47,11 @@ static enum dr_code visit_entry(struct walk *w, const struct s3_xml *entry, stru
         return DR_OK;
     }
     const char *key = read_key(w, entry, is_folder ? "Prefix" : "Key");
-    if (key != NULL && key[0] != '\0' && key[strlen(key) - 1] == '/' &&
+    if (key != nullptr && key[0] != '\0' && key[strlen(key) - 1] == '/' &&
         dr_starts_with(w->prefix, key) && strcmp(key, w->prefix) != 0) {
         return DR_OK; /* SeaweedFS also lists the marker of the enclosing folder */
     }
-    if (key == NULL || !dr_starts_with(key, w->prefix)) {
+    if (key == nullptr || !dr_starts_with(key, w->prefix)) {
         return w->prefix[0] != '/'
                    ? fail_listing(w, "a key outside the prefix", err)
                    : dr_fail(err, DR_INPUT,
@@ -90,7 +90,7 @@ static enum dr_code visit_entry(struct walk *w, const struct s3_xml *entry, stru
 
 static const char *unless_empty(const char *text)
 {
-    return text == NULL || text[0] == '\0' ? NULL : text;
+    return text == nullptr || text[0] == '\0' ? nullptr : text;
 }
 
 /* Builds the query for the page after w->page, or for the first. False if it names no next one. */
@@ -98,26 +98,26 @@ static bool build_query(const struct walk *w, struct dr_str *query)
 {
     const struct s3_xml *page = w->page.xml;
     const bool is_objects = !w->listing->with_versions;
-    const char *next = NULL;
+    const char *next = nullptr;
     const uint32_t page_keys = w->listing->is_one_name ? ONE_NAME_KEYS : w->listing->page_keys;
     char keys[16];
     (void)snprintf(keys, sizeof keys, "%" PRIu32, page_keys);
-    if (page != NULL) {
+    if (page != nullptr) {
         next = unless_empty(is_objects ? s3_xml_text(page, "NextContinuationToken")
                                        : read_key(w, page, "NextKeyMarker"));
     }
-    s3_query_add(query, "continuation-token", is_objects ? next : NULL);
-    s3_query_add(query, "delimiter", w->listing->is_recursive ? NULL : "/");
+    s3_query_add(query, "continuation-token", is_objects ? next : nullptr);
+    s3_query_add(query, "delimiter", w->listing->is_recursive ? nullptr : "/");
     s3_query_add(query, "encoding-type", "url");
-    s3_query_add(query, "key-marker", is_objects ? NULL : page == NULL ? w->after : next);
-    s3_query_add(query, "list-type", is_objects ? "2" : NULL);
-    s3_query_add(query, "max-keys", page == NULL && page_keys > 0 ? keys : NULL);
+    s3_query_add(query, "key-marker", is_objects ? nullptr : page == nullptr ? w->after : next);
+    s3_query_add(query, "list-type", is_objects ? "2" : nullptr);
+    s3_query_add(query, "max-keys", page == nullptr && page_keys > 0 ? keys : nullptr);
     s3_query_add(query, "prefix", unless_empty(w->prefix));
-    s3_query_add(query, "start-after", is_objects && page == NULL ? w->after : NULL);
+    s3_query_add(query, "start-after", is_objects && page == nullptr ? w->after : nullptr);
     s3_query_add(query, "version-id-marker",
                  unless_empty(s3_xml_text(page, "NextVersionIdMarker")));
-    s3_query_add(query, "versions", is_objects ? NULL : "");
-    return page == NULL || next != NULL;
+    s3_query_add(query, "versions", is_objects ? nullptr : "");
+    return page == nullptr || next != nullptr;
 }
 
 static enum dr_code visit_page(struct walk *w, const struct dr_str *query, struct dr_err *err)
@@ -131,7 +131,7 @@ static enum dr_code visit_page(struct walk *w, const struct dr_str *query, struc
     s3_reply_fini(&w->page);
     DR_TRY(s3_send(w->s3, &request, &w->page, err));
     w->is_encoded = strcmp(s3_xml_text(w->page.xml, "EncodingType"), "url") == 0;
-    for (const struct s3_xml *e = w->page.xml->child; e != NULL; e = e->next) {
+    for (const struct s3_xml *e = w->page.xml->child; e != nullptr; e = e->next) {
         DR_TRY(visit_entry(w, e, err));
     }
     return DR_OK;
@@ -141,13 +141,13 @@ static enum dr_code visit_page(struct walk *w, const struct dr_str *query, struc
 static enum dr_code walk(struct walk *w, struct dr_err *err)
 {
     const struct dr_s3_listing *l = w->listing;
-    const bool has_after = unless_empty(l->after) != NULL;
-    DR_AUTO(str) struct dr_str previous = {0};
-    w->prefix = dr_asprintf("%s%s", w->s3->prefix, l->prefix == NULL ? "" : l->prefix);
-    w->after = has_after ? dr_asprintf("%s%s", w->s3->prefix, l->after) : NULL;
+    const bool has_after = unless_empty(l->after) != nullptr;
+    DR_AUTO(str) struct dr_str previous = {};
+    w->prefix = dr_asprintf("%s%s", w->s3->prefix, l->prefix == nullptr ? "" : l->prefix);
+    w->after = has_after ? dr_asprintf("%s%s", w->s3->prefix, l->after) : nullptr;
     enum dr_code rc = DR_OK;
     for (bool has_more = true; rc == DR_OK && has_more;) {
-        struct dr_str query = {0};
+        struct dr_str query = {};
         if (!build_query(w, &query) || strcmp(dr_str_text(&query), dr_str_text(&previous)) == 0) {
             rc = fail_listing(w, "a page that does not lead to the next one", err);
         } else {
@@ -180,12 +180,12 @@ enum dr_code dr_s3_created_at(struct dr_s3 *s3, int64_t *seconds_out, struct dr_
     struct s3_reply reply;
     dr_wall_ms at = 0;
     *seconds_out = 0;
-    if (s3->endpoint == NULL || strstr(s3->endpoint, ".amazonaws.") != NULL) {
+    if (s3->endpoint == nullptr || strstr(s3->endpoint, ".amazonaws.") != nullptr) {
         return DR_OK;
     }
     enum dr_code rc = s3_send(s3, &request, &reply, err);
     const struct s3_xml *b = s3_xml_child(s3_xml_child(reply.xml, "Buckets"), "Bucket");
-    while (b != NULL && strcmp(s3_xml_text(b, "Name"), s3->bucket) != 0) {
+    while (b != nullptr && strcmp(s3_xml_text(b, "Name"), s3->bucket) != 0) {
         b = b->next;
     }
     if (rc == DR_OK && !(dr_parse_instant(s3_xml_text(b, "CreationDate"), &at) && at > 0)) {

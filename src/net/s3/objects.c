@@ -49,10 +49,10 @@ static bool read_content_range(const struct s3_reply *reply, uint64_t offset, st
         *out = (struct range){0, reply->http.body_bytes};
         return true;
     }
-    if (slash == NULL || !dr_starts_with(text, "bytes ")) {
+    if (slash == nullptr || !dr_starts_with(text, "bytes ")) {
         return false;
     }
-    out->from = strtoull(text + 6, NULL, 10);
+    out->from = strtoull(text + 6, nullptr, 10);
     return dr_parse_u64(slash + 1, &out->total) && out->from <= offset;
 }
 
@@ -61,8 +61,8 @@ static enum dr_code get(struct dr_s3 *s3, const char *name, uint64_t offset, voi
                         size_t bytes, uint64_t limit_ms, size_t *got_out, uint64_t *total_out,
                         struct dr_err *err)
 {
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
-    struct range range = {0};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
+    struct range range = {};
     *got_out = 0;
     DR_TRY(s3_read_range(s3, name, offset, bytes, limit_ms, &reply, err));
     const bool is_valid = read_content_range(&reply, offset, &range);
@@ -92,7 +92,7 @@ static enum dr_code get_piece(struct dr_s3 *s3, const struct dr_s3_piece *piece,
                               struct dr_str *lines, struct s3_reply *reply_out, struct dr_err *err)
 {
     char header[64];
-    DR_AUTO(str) struct dr_str query = {0};
+    DR_AUTO(str) struct dr_str query = {};
     (void)snprintf(header, sizeof header, "Range: bytes=%" PRIu64 "-%" PRIu64, piece->offset,
                    piece->offset + piece->bytes - 1);
     s3_query_add(&query, "versionId", piece->version);
@@ -100,7 +100,7 @@ static enum dr_code get_piece(struct dr_s3 *s3, const struct dr_s3_piece *piece,
                                        .method = "GET",
                                        .name = piece->name,
                                        .query = &query,
-                                       .header = is_ranged ? header : NULL,
+                                       .header = is_ranged ? header : nullptr,
                                        .answer_lines = lines,
                                        .answer_bytes = piece->bytes};
     return s3_send(s3, &request, reply_out, err);
@@ -108,11 +108,11 @@ static enum dr_code get_piece(struct dr_s3 *s3, const struct dr_s3_piece *piece,
 
 enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_err *err)
 {
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
-    struct range range = {0};
-    DR_AUTO(str) struct dr_str lines = {0};
-    piece->data = NULL;
-    piece->facts = NULL;
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
+    struct range range = {};
+    DR_AUTO(str) struct dr_str lines = {};
+    piece->data = nullptr;
+    piece->facts = nullptr;
     enum dr_code rc = get_piece(s3, piece, true, &lines, &reply, err);
     if (reply.http.status == STATUS_PAST_THE_END) { /* it is empty, or has shrunk */
         s3_reply_fini(&reply);
@@ -130,7 +130,7 @@ enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_e
     DR_TRY(s3_facts_read(s3, piece, lines.data, range.total, err));
     if (piece->bytes > 0) {
         piece->data = memmove(reply.http.body, reply.http.body + skipped, piece->bytes);
-        reply.http.body = NULL;
+        reply.http.body = nullptr;
     }
     return DR_OK;
 }
@@ -147,7 +147,7 @@ enum dr_code dr_s3_stat(struct dr_s3 *s3, const char *name, uint64_t limit_ms, u
 enum dr_code dr_s3_put(struct dr_s3 *s3, const char *name, const void *data, size_t bytes,
                        uint64_t limit_ms, struct dr_err *err)
 {
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
     const struct s3_request request = {.action = "write",
                                        .method = "PUT",
                                        .name = name,

@@ -29,7 +29,8 @@ static char *trim(char *text)
 static char *unquote(char *text)
 {
     const size_t len = strlen(text);
-    if (len < 2 || strchr("\"'", text[0]) == NULL || strchr(text + 1, text[0]) != text + len - 1) {
+    if (len < 2 || strchr("\"'", text[0]) == nullptr ||
+        strchr(text + 1, text[0]) != text + len - 1) {
         return text;
     }
     text[len - 1] = '\0';
@@ -76,7 +77,7 @@ static void read_section(struct s3_profile *p, char *text, const char *kind, con
     bool is_inside = false;
     const char *group = "";
     size_t group_indent = 0;
-    for (char *line = NULL; (line = strsep(&text, "\n")) != NULL;) {
+    for (char *line = nullptr; (line = strsep(&text, "\n")) != nullptr;) {
         const size_t indent = strspn(line, " \t");
         cut_comment(line);
         char *value = strpbrk(line, "=:");
@@ -84,7 +85,7 @@ static void read_section(struct s3_profile *p, char *text, const char *kind, con
             is_inside = is_section(line + indent + 1, kind, name);
             *is_found |= is_inside;
             group = "";
-        } else if (is_inside && value != NULL) {
+        } else if (is_inside && value != nullptr) {
             *value = '\0';
             value = trim(value + 1);
             group = indent > group_indent ? group : "";
@@ -104,18 +105,18 @@ static enum dr_code read_file(struct s3_profile *p, const char *kind, const char
     const bool is_config = kind[0] != '\0';
     const char *home = getenv("HOME");
     const char *given =
-        s3_setting(NULL, is_config ? "AWS_CONFIG_FILE" : "AWS_SHARED_CREDENTIALS_FILE", NULL);
+        s3_setting(nullptr, is_config ? "AWS_CONFIG_FILE" : "AWS_SHARED_CREDENTIALS_FILE", nullptr);
     const char *path = given;
-    if (path == NULL) {
+    if (path == nullptr) {
         path = is_config ? "~/.aws/config" : "~/.aws/credentials";
     }
-    if (dr_starts_with(path, "~/") && home != NULL) {
+    if (dr_starts_with(path, "~/") && home != nullptr) {
         path = dr_arena_printf(p->arena, "%s%s", home, path + 1);
     }
-    if (access(path, F_OK) != 0 && (given == NULL || errno == ENOENT)) {
+    if (access(path, F_OK) != 0 && (given == nullptr || errno == ENOENT)) {
         return DR_OK;
     }
-    char *text = NULL;
+    char *text = nullptr;
     DR_TRY(dr_text_load(path, S3_FILE_BYTES_MAX, &text, err));
     const size_t bytes = strlen(text);
     read_section(p, text, kind, name, is_found);
@@ -126,18 +127,18 @@ static enum dr_code read_file(struct s3_profile *p, const char *kind, const char
 
 enum dr_code s3_profile_init(struct s3_profile *p, struct dr_err *err)
 {
-    const char *variable = s3_setting(NULL, "AWS_DEFAULT_PROFILE", NULL) != NULL
+    const char *variable = s3_setting(nullptr, "AWS_DEFAULT_PROFILE", nullptr) != nullptr
                                ? "AWS_DEFAULT_PROFILE"
                                : "AWS_PROFILE";
-    const char *chosen = s3_setting(NULL, variable, NULL);
+    const char *chosen = s3_setting(nullptr, variable, nullptr);
     bool is_found = false, has_services = false;
     *p = (struct s3_profile){.arena = dr_arena_create(4096),
-                             .name = chosen == NULL ? "default" : chosen};
+                             .name = chosen == nullptr ? "default" : chosen};
     DR_TRY(read_file(p, "profile", p->name, &is_found, err));
     p->of_config = p->settings;
     DR_TRY(read_file(p, "", p->name, &is_found, err));
-    const char *services = s3_setting(p, NULL, "services");
-    if (services != NULL) {
+    const char *services = s3_setting(p, nullptr, "services");
+    if (services != nullptr) {
         DR_TRY(read_file(p, "services", services, &has_services, err));
         p->lacks_services = !has_services;
     }
@@ -152,7 +153,7 @@ enum dr_code s3_profile_init(struct s3_profile *p, struct dr_err *err)
 
 void s3_profile_fini(struct s3_profile *p)
 {
-    for (struct s3_setting *s = p->settings; s != NULL; s = s->next) {
+    for (struct s3_setting *s = p->settings; s != nullptr; s = s->next) {
         explicit_bzero(s->value, strlen(s->value));
     }
     dr_arena_destroy(p->arena);
@@ -163,23 +164,23 @@ static const char *find_value(const struct s3_setting *from, const struct s3_set
 {
     for (const struct s3_setting *s = from; s != upto; s = s->next) {
         if (strcasecmp(s->key, key) == 0) {
-            return s->value[0] == '\0' ? NULL : s->value;
+            return s->value[0] == '\0' ? nullptr : s->value;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const char *s3_setting(const struct s3_profile *p, const char *variable, const char *key)
 {
-    const char *value = variable == NULL ? NULL : getenv(variable);
-    if (value != NULL && value[0] != '\0') {
+    const char *value = variable == nullptr ? nullptr : getenv(variable);
+    if (value != nullptr && value[0] != '\0') {
         return value;
     }
-    return p == NULL || key == NULL ? NULL : find_value(p->settings, NULL, key);
+    return p == nullptr || key == nullptr ? nullptr : find_value(p->settings, nullptr, key);
 }
 
 const char *s3_file_setting(const struct s3_profile *p, bool is_config, const char *key)
 {
-    return is_config ? find_value(p->of_config, NULL, key)
+    return is_config ? find_value(p->of_config, nullptr, key)
                      : find_value(p->settings, p->of_config, key);
 }

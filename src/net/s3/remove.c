@@ -32,8 +32,8 @@ struct removal {
 static enum dr_code read_setting(const struct removal *r, const char *setting, const char *element,
                                  char value_out[SETTING_BYTES], struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str query = {0};
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
+    DR_AUTO(str) struct dr_str query = {};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
     s3_query_add(&query, setting, "");
     const struct s3_request request = {.action = "read the settings of",
                                        .method = "GET",
@@ -49,38 +49,38 @@ static bool is_locked(const struct removal *r, const struct s3_reply *reply, enu
 {
     const char *message = s3_xml_text(reply->xml, "Message");
     char lock[SETTING_BYTES];
-    if (strcasestr(message, "object lock") != NULL || strstr(message, "WORM") != NULL) {
+    if (strcasestr(message, "object lock") != nullptr || strstr(message, "WORM") != nullptr) {
         return true;
     }
     return rc == DR_DENIED && strcmp(reply->error_code, "AccessDenied") == 0 &&
-           read_setting(r, "object-lock", "ObjectLockEnabled", lock, NULL) == DR_OK &&
+           read_setting(r, "object-lock", "ObjectLockEnabled", lock, nullptr) == DR_OK &&
            lock[0] != '\0';
 }
 
 static enum dr_code delete_one(struct removal *r, struct dr_s3_version *v, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str query = {0};
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
+    DR_AUTO(str) struct dr_str query = {};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
     char condition[300];
-    (void)snprintf(condition, sizeof condition, "If-Match: %s", v->etag == NULL ? "" : v->etag);
+    (void)snprintf(condition, sizeof condition, "If-Match: %s", v->etag == nullptr ? "" : v->etag);
     s3_query_add(&query, "versionId", v->id);
     struct s3_request request = {.action = "remove",
-                                 .header = v->etag == NULL ? NULL : condition,
+                                 .header = v->etag == nullptr ? nullptr : condition,
                                  .method = "DELETE",
                                  .name = v->name,
                                  .query = &query,
                                  .limit_ms = r->limit_ms};
     enum dr_code rc = s3_send(r->s3, &request, &reply, err);
-    if (rc == DR_UNSUPPORTED && request.header != NULL) {
-        request.header = NULL;
+    if (rc == DR_UNSUPPORTED && request.header != nullptr) {
+        request.header = nullptr;
         s3_reply_fini(&reply);
         rc = s3_send(r->s3, &request, &reply, err);
     }
-    v->is_changed = rc == DR_EXISTS && v->etag != NULL;
+    v->is_changed = rc == DR_EXISTS && v->etag != nullptr;
     if (rc == DR_NOT_FOUND || v->is_changed) {
         dr_err_clear(err);
         rc = DR_OK;
-    } else if (rc != DR_OK && v->id != NULL && is_locked(r, &reply, rc)) {
+    } else if (rc != DR_OK && v->id != nullptr && is_locked(r, &reply, rc)) {
         char name[200];
         rc = dr_fail(
             err, DR_REFUSED,
@@ -88,7 +88,7 @@ static enum dr_code delete_one(struct removal *r, struct dr_s3_version *v, struc
             "retention ends, or lift the legal hold",
             r->s3->url,
             s3_printable(r->s3->hides_names ? dr_redact(v->name) : v->name, name, sizeof name));
-        (void)dr_withhold(err, r->s3->hides_names ? v->name : NULL, rc);
+        (void)dr_withhold(err, r->s3->hides_names ? v->name : nullptr, rc);
     }
     if (strcmp(reply.headers[S3_DELETE_MARKER].value, "true") == 0) {
         r->s3->versioning = S3_VERSIONED;
@@ -109,8 +109,8 @@ static bool fits_xml(const char *key)
 static enum dr_code send_bulk(struct removal *r, const struct dr_s3_version *items, size_t count,
                               struct s3_reply *reply, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str query = {0};
-    DR_AUTO(str) struct dr_str body = {0};
+    DR_AUTO(str) struct dr_str query = {};
+    DR_AUTO(str) struct dr_str body = {};
     s3_query_add(&query, "delete", "");
     dr_str_add(&body, "<Delete xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
     for (size_t i = 0; i < count; i++) {
@@ -118,10 +118,10 @@ static enum dr_code send_bulk(struct removal *r, const struct dr_s3_version *ite
         if (fits_xml(key)) {
             dr_str_add(&body, "<Object>");
             dr_html_add(&body, "Key", key);
-            if (items[i].id != NULL) {
+            if (items[i].id != nullptr) {
                 dr_html_add(&body, "VersionId", items[i].id);
             }
-            if (items[i].etag != NULL) {
+            if (items[i].etag != nullptr) {
                 dr_html_add(&body, "ETag", items[i].etag);
             }
             dr_str_add(&body, "</Object>");
@@ -143,11 +143,11 @@ static bool is_confirmed(struct removal *r, const struct s3_xml *result,
                          const struct dr_s3_version *v)
 {
     const size_t prefix_len = strlen(r->s3->prefix);
-    for (const struct s3_xml *e = s3_xml_child(result, "Deleted"); e != NULL; e = e->next) {
+    for (const struct s3_xml *e = s3_xml_child(result, "Deleted"); e != nullptr; e = e->next) {
         const char *key = s3_xml_text(e, "Key");
         if (s3_xml_is(e, "Deleted") && strlen(key) >= prefix_len &&
             strcmp(key + prefix_len, v->name) == 0 &&
-            (v->id == NULL || strcmp(s3_xml_text(e, "VersionId"), v->id) == 0)) {
+            (v->id == nullptr || strcmp(s3_xml_text(e, "VersionId"), v->id) == 0)) {
             if (strcmp(s3_xml_text(e, "DeleteMarker"), "true") == 0) {
                 r->s3->versioning = S3_VERSIONED;
             }
@@ -162,7 +162,7 @@ static bool is_confirmed(struct removal *r, const struct s3_xml *result,
 static enum dr_code delete_some(struct removal *r, struct dr_s3_version *items, size_t count,
                                 struct dr_err *err)
 {
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
     enum dr_code rc = count > 1 ? send_bulk(r, items, count, &reply, err) : DR_OK;
     if (rc == DR_UNSUPPORTED || rc == DR_INPUT || rc == DR_DENIED) {
         rc = DR_OK;
@@ -196,7 +196,7 @@ static enum dr_code note_version(void *arg, const struct dr_s3_object *v, struct
 {
     struct removal *r = arg;
     const char **name = bsearch(&v->name, r->names, r->count, sizeof *r->names, dr_compare_texts);
-    if (name == NULL) {
+    if (name == nullptr) {
         return DR_OK;
     }
     const struct dr_s3_version kept = {.name = *name, .id = dr_arena_strdup(r->arena, v->version)};
@@ -207,7 +207,7 @@ static enum dr_code note_version(void *arg, const struct dr_s3_object *v, struct
 static size_t folder_length(const char *name)
 {
     const char *slash = strrchr(name, '/');
-    return slash == NULL ? 0 : (size_t)(slash - name) + 1;
+    return slash == nullptr ? 0 : (size_t)(slash - name) + 1;
 }
 
 /* Neighbours in one folder share one listing, of what their names have in common. */
@@ -334,7 +334,7 @@ static enum dr_code note_older(void *arg, const struct dr_s3_object *v, struct d
 {
     struct removal *r = arg;
     r->has_current |= v->is_latest && !v->is_marker;
-    return v->version == NULL ? DR_OK : note_version(r, v, err);
+    return v->version == nullptr ? DR_OK : note_version(r, v, err);
 }
 
 enum dr_code dr_s3_remove_older(struct dr_s3 *s3, const char *name, struct dr_err *err)
@@ -376,36 +376,36 @@ enum dr_code dr_s3_versioning(struct dr_s3 *s3, enum dr_s3_versioning *out, stru
 
 enum dr_code dr_s3_locks_new_objects(struct dr_s3 *s3, bool *out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str query = {0};
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
+    DR_AUTO(str) struct dr_str query = {};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
     s3_query_add(&query, "object-lock", "");
     const struct s3_request request = {
         .action = "read the Object Lock settings of", .method = "GET", .query = &query};
     const enum dr_code rc = s3_send(s3, &request, &reply, err);
-    *out = s3_xml_child(s3_xml_child(reply.xml, "Rule"), "DefaultRetention") != NULL;
+    *out = s3_xml_child(s3_xml_child(reply.xml, "Rule"), "DefaultRetention") != nullptr;
     return rc == DR_UNSUPPORTED || reply.http.status == 404 ? DR_OK : rc;
 }
 
 enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str query = {0};
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
+    DR_AUTO(str) struct dr_str query = {};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
     s3_query_add(&query, "lifecycle", "");
     const struct s3_request request = {
         .action = "read the lifecycle rules of", .method = "GET", .query = &query};
     enum dr_code rc = s3_send(s3, &request, &reply, err);
-    for (const struct s3_xml *rule = rc == DR_OK ? s3_xml_child(reply.xml, "Rule") : NULL;
-         rule != NULL; rule = rule->next) {
+    for (const struct s3_xml *rule = rc == DR_OK ? s3_xml_child(reply.xml, "Rule") : nullptr;
+         rule != nullptr; rule = rule->next) {
         const struct s3_xml *expiry = s3_xml_child(rule, "Expiration"),
                             *filter = s3_xml_child(rule, "Filter");
         const struct s3_xml *terms = s3_xml_child(filter, "And");
-        const char *prefix = s3_xml_text(terms != NULL                            ? terms
-                                         : s3_xml_child(filter, "Prefix") != NULL ? filter
-                                                                                  : rule,
+        const char *prefix = s3_xml_text(terms != nullptr                            ? terms
+                                         : s3_xml_child(filter, "Prefix") != nullptr ? filter
+                                                                                     : rule,
                                          "Prefix");
         if (strcmp(s3_xml_text(rule, "Status"), "Enabled") == 0 &&
-            (s3_xml_child(expiry, "Days") != NULL || s3_xml_child(expiry, "Date") != NULL ||
-             s3_xml_child(rule, "NoncurrentVersionExpiration") != NULL) &&
+            (s3_xml_child(expiry, "Days") != nullptr || s3_xml_child(expiry, "Date") != nullptr ||
+             s3_xml_child(rule, "NoncurrentVersionExpiration") != nullptr) &&
             json_array_append_new(list, json_string(prefix)) != 0) {
             rc = dr_fail_text(err);
         }

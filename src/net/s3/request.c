@@ -29,7 +29,7 @@ struct call {
 
 void s3_query_add(struct dr_str *query, const char *name, const char *value)
 {
-    if (value != NULL) {
+    if (value != nullptr) {
         dr_str_addf(query, "%s%s=", query->len == 0 ? "" : "&", name);
         dr_str_add_percent(query, value);
     }
@@ -52,17 +52,17 @@ static enum dr_code exchange_on_kept(struct dr_s3 *s3, const struct dr_http_requ
                                      struct dr_http_answer *answer_out, struct dr_err *err)
 {
     pthread_mutex_lock(&s3->lock);
-    struct dr_http *http = s3->idle_count > 0 ? s3->idle[--s3->idle_count] : NULL;
+    struct dr_http *http = s3->idle_count > 0 ? s3->idle[--s3->idle_count] : nullptr;
     pthread_mutex_unlock(&s3->lock);
-    if (http == NULL) {
-        DR_TRY(
-            s3_http_create(s3, s3->endpoint == NULL || !s3_is_loopback(s3->endpoint), &http, err));
+    if (http == nullptr) {
+        DR_TRY(s3_http_create(s3, s3->endpoint == nullptr || !s3_is_loopback(s3->endpoint), &http,
+                              err));
     }
     enum dr_code rc = dr_http_run(http, request, answer_out, err);
     pthread_mutex_lock(&s3->lock);
     if (rc == DR_OK && s3->idle_count < S3_IDLE_MAX) {
         s3->idle[s3->idle_count++] = http;
-        http = NULL;
+        http = nullptr;
     }
     pthread_mutex_unlock(&s3->lock);
     dr_http_destroy(http);
@@ -75,8 +75,8 @@ static enum dr_code hash_body(struct call *c, struct dr_err *err)
     const struct s3_request *r = c->request;
     unsigned char sha256[32];
     unsigned char md5[16];
-    if (!EVP_Digest(r->body, r->body_bytes, sha256, NULL, EVP_sha256(), NULL) ||
-        !EVP_Q_digest(NULL, "MD5", "-fips", r->body, r->body_bytes, md5, NULL)) {
+    if (!EVP_Digest(r->body, r->body_bytes, sha256, nullptr, EVP_sha256(), nullptr) ||
+        !EVP_Q_digest(nullptr, "MD5", "-fips", r->body, r->body_bytes, md5, nullptr)) {
         return dr_fail(err, DR_UNSUPPORTED, "OpenSSL does not offer SHA-256 and MD5");
     }
     int len = snprintf(c->sha256, sizeof c->sha256, "x-amz-content-sha256: ");
@@ -95,34 +95,34 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
     (void)snprintf(token, sizeof token, "x-amz-security-token: %s", c->credentials.token);
     const char *headers[S3_LINES_MAX + S3_OWN_LINES_MAX] = {c->sha256};
     size_t count = 1;
-    if (r->body != NULL) {
+    if (r->body != nullptr) {
         headers[count++] = c->md5;
     }
     if (c->credentials.token[0] != '\0') {
         headers[count++] = token;
     }
-    for (size_t i = 0; r->lines != NULL && r->lines->line[i] != NULL; i++) {
+    for (size_t i = 0; r->lines != nullptr && r->lines->line[i] != nullptr; i++) {
         headers[count++] = r->lines->line[i];
     }
-    for (size_t i = 0; r->encryption != NULL && r->encryption->line[i] != NULL; i++) {
+    for (size_t i = 0; r->encryption != nullptr && r->encryption->line[i] != nullptr; i++) {
         headers[count++] = r->encryption->line[i];
     }
     headers[count] = r->header;
-    const char *type = r->root != NULL && r->body_bytes > 0 ? "application/xml"
-                       : r->lines != NULL                   ? r->lines->content_type
-                                                            : NULL;
-    type = r->body == NULL ? NULL : type == NULL ? "application/octet-stream" : type;
-    if (r->answer_lines != NULL) {
+    const char *type = r->root != nullptr && r->body_bytes > 0 ? "application/xml"
+                       : r->lines != nullptr                   ? r->lines->content_type
+                                                               : nullptr;
+    type = r->body == nullptr ? nullptr : type == nullptr ? "application/octet-stream" : type;
+    if (r->answer_lines != nullptr) {
         dr_str_clear(r->answer_lines);
     }
 
-    DR_AUTO(str) struct dr_str url = {0};
+    DR_AUTO(str) struct dr_str url = {};
     if (r->is_for_server) {
         dr_str_addf(&url, "%s/", c->s3->endpoint);
     } else {
         s3_add_address(c->s3, c->region, r->name, &url);
     }
-    if (r->query != NULL && r->query->len > 0) {
+    if (r->query != nullptr && r->query->len > 0) {
         dr_str_addf(&url, "?%s", r->query->data);
     }
     int64_t left_ms = c->deadline - dr_mono_now();
@@ -135,7 +135,7 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
                                  .body_sha256 = strchr(c->sha256, ' ') + 1,
                                  .content_type = type,
                                  .lines = headers,
-                                 .count = count + (r->header != NULL)};
+                                 .count = count + (r->header != nullptr)};
     const char *authorization = s3_sign(&signing);
     const struct dr_http_request request = {.authorization = authorization,
                                             .method = r->method,
@@ -148,7 +148,7 @@ static enum dr_code send_signed(struct call *c, struct s3_reply *reply, struct d
                                             .headers = headers,
                                             .answer_headers = reply->headers,
                                             .answer_lines = r->answer_lines};
-    const enum dr_code rc = authorization == NULL
+    const enum dr_code rc = authorization == nullptr
                                 ? dr_fail_nomem(err)
                                 : exchange_on_kept(c->s3, &request, &reply->http, err);
     dr_arena_destroy(signing.arena);
@@ -166,7 +166,7 @@ static enum dr_code attempt(struct call *c, struct s3_reply *reply, enum s3_reme
     DR_TRY(rc);
     DR_TRY(send_signed(c, reply, err));
     const bool is_data = c->request->answer_bytes > 0 && reply->http.status / 100 == 2;
-    if (!is_data && reply->http.body != NULL) {
+    if (!is_data && reply->http.body != nullptr) {
         reply->arena = dr_arena_create(16384);
         reply->xml = s3_xml_parse(reply->arena, reply->http.body, reply->http.body_bytes);
         reply->error_code = s3_xml_text(reply->xml, "Code");
@@ -222,7 +222,7 @@ static enum dr_code repeat(struct call *c, struct s3_reply *reply, struct dr_err
             dr_mono_now() + (int64_t)pause_ms >= c->deadline) {
             return rc;
         }
-        (void)dr_wait_ms(pause_ms, NULL, NULL);
+        (void)dr_wait_ms(pause_ms, nullptr, nullptr);
     }
 }
 
@@ -230,12 +230,12 @@ static enum dr_code check_request(const struct dr_s3 *s3, const struct s3_reques
                                   struct dr_err *err)
 {
     /* An empty key would address the bucket itself. */
-    const size_t key_bytes = r->name == NULL ? 1 : strlen(s3->prefix) + strlen(r->name);
+    const size_t key_bytes = r->name == nullptr ? 1 : strlen(s3->prefix) + strlen(r->name);
     if (key_bytes == 0 || key_bytes > DR_S3_KEY_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "a key must have 1 to %d bytes", DR_S3_KEY_BYTES_MAX);
     }
     /* A server or proxy may resolve these, and so address another object. */
-    if (r->name != NULL && s3_has_dot_part(r->name)) {
+    if (r->name != nullptr && s3_has_dot_part(r->name)) {
         return dr_fail(err, DR_INPUT, "a key cannot have \".\" or \"..\" between slashes");
     }
     return DR_OK;
@@ -255,7 +255,7 @@ enum dr_code s3_send(struct dr_s3 *s3, const struct s3_request *r, struct s3_rep
     if (rc == DR_OK && (rc = hash_body(&c, err)) == DR_OK) {
         rc = repeat(&c, reply_out, err);
     }
-    if (r->encryption != NULL && err != NULL &&
+    if (r->encryption != nullptr && err != nullptr &&
         strcmp(reply_out->error_code, "AccessDenied") == 0) {
         rc = dr_fail_from(err, rc, err,
                           "%s; if the bucket's policy demands encryption, set %s to match it",
@@ -263,10 +263,10 @@ enum dr_code s3_send(struct dr_s3 *s3, const struct s3_request *r, struct s3_rep
     }
     if (rc != DR_OK) {
         char name[200];
-        s3_printable(r->name == NULL ? "" : r->name, name, sizeof name);
+        s3_printable(r->name == nullptr ? "" : r->name, name, sizeof name);
         dr_wrap(err, "cannot %s %.300s/%s", r->action, s3->url,
                 s3->hides_names ? dr_redact(name) : name);
-        (void)dr_withhold(err, s3->hides_names ? name : NULL, rc);
+        (void)dr_withhold(err, s3->hides_names ? name : nullptr, rc);
     }
     explicit_bzero(&c.credentials, sizeof c.credentials);
     return rc;

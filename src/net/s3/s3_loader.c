@@ -11,7 +11,7 @@ static struct dr_module module = {.name = "s3", .package = "drover"};
 
 enum dr_code dr_s3_create(const char *url, struct dr_s3 **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
 #ifdef DROVER_S3
     enum dr_code rc = dr_module_load(&module, err);
     return rc == DR_OK ? CALL(dr_s3_create)(url, out, err) : rc;
@@ -22,7 +22,7 @@ enum dr_code dr_s3_create(const char *url, struct dr_s3 **out, struct dr_err *er
 
 void dr_s3_destroy(struct dr_s3 *s3)
 {
-    if (s3 != NULL) {
+    if (s3 != nullptr) {
         CALL(dr_s3_destroy)(s3);
     }
 }
@@ -146,7 +146,7 @@ enum dr_code dr_s3_upload_finish(struct dr_s3_upload *upload, struct dr_err *err
 
 void dr_s3_upload_destroy(struct dr_s3_upload *upload)
 {
-    if (upload != NULL) {
+    if (upload != nullptr) {
         CALL(dr_s3_upload_destroy)(upload);
     }
 }

@@ -39,7 +39,7 @@ enum dr_code dr_s3_upload_create(struct dr_s3 *s3, const char *name, struct dr_s
                                  struct dr_err *err)
 {
     struct dr_s3_upload *u = dr_calloc(1, sizeof *u);
-    *out = NULL;
+    *out = nullptr;
     u->name = dr_strdup(name);
     u->s3 = s3;
     u->part_bytes = PART_BYTES;
@@ -56,15 +56,16 @@ enum dr_code dr_s3_upload_describe(struct dr_s3_upload *u, const json_t *facts, 
     const uint64_t part_bytes = dr_json_get_count(facts, "part_bytes");
     const json_t *class = json_object_get(json_object_get(facts, "headers"), "x-amz-storage-class");
     u->facts = json_deep_copy(facts);
-    u->extras |= class != NULL ? S3_WITH_CLASS : 0;
-    u->extras |= json_object_get(facts, "checksum") != NULL ? S3_WITH_CHECKSUM : 0;
+    u->extras |= class != nullptr ? S3_WITH_CLASS : 0;
+    u->extras |= json_object_get(facts, "checksum") != nullptr ? S3_WITH_CHECKSUM : 0;
     u->extras |= is_new && !u->s3->rejects_conditions ? S3_WITH_CONDITION : 0;
     /* The copy gets the original's ETag if it is divided in the same way. */
     u->is_multipart = part_bytes > 0;
     if (part_bytes >= PART_BYTES_MIN && part_bytes <= PART_BYTES_MAX &&
         bytes / part_bytes < EVEN_PARTS) {
         u->part_bytes = part_bytes;
-    } else if (strchr(dr_json_get_string(facts, "etag"), '-') == NULL && bytes <= PART_BYTES_MAX) {
+    } else if (strchr(dr_json_get_string(facts, "etag"), '-') == nullptr &&
+               bytes <= PART_BYTES_MAX) {
         u->part_bytes = PART_BYTES_MAX + 1;
     }
     return DR_OK;
@@ -77,11 +78,11 @@ static enum dr_code send_with(struct dr_s3_upload *u, struct s3_request request,
     struct s3_lines lines = {.arena = arena};
     s3_reply_fini(reply);
     request.name = u->name;
-    if (u->id == NULL) { /* the first request describes the object */
+    if (u->id == nullptr) { /* the first request describes the object */
         DR_TRY(s3_lines_from_facts(u->s3, u->facts, extras, &lines, err));
         request.lines = &lines;
         request.encryption =
-            u->facts != NULL ? &u->s3->restore_encryption : &u->s3->archive_encryption;
+            u->facts != nullptr ? &u->s3->restore_encryption : &u->s3->archive_encryption;
     }
     if ((extras & S3_WITH_CONDITION) != 0) {
         request.header = "If-None-Match: *";
@@ -112,10 +113,10 @@ static enum dr_code send_adapting(struct dr_s3_upload *u, struct s3_request requ
 static enum dr_code send_step(struct dr_s3_upload *u, struct s3_request request, const char *part,
                               unsigned carried, struct s3_reply *reply_out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str query = {0};
+    DR_AUTO(str) struct dr_str query = {};
     s3_query_add(&query, "partNumber", part);
     s3_query_add(&query, "uploadId", u->id);
-    s3_query_add(&query, "uploads", u->id == NULL ? "" : NULL);
+    s3_query_add(&query, "uploads", u->id == nullptr ? "" : nullptr);
     request.action = "upload";
     request.query = &query;
     return send_adapting(u, request, carried, reply_out, err);
@@ -124,14 +125,14 @@ static enum dr_code send_step(struct dr_s3_upload *u, struct s3_request request,
 static enum dr_code begin(struct dr_s3_upload *u, struct dr_err *err)
 {
     char header[64];
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
     (void)snprintf(header, sizeof header, S3_UPLOAD_MARKER_HEADER ": %s", u->marker);
     const struct s3_request request = {
         .method = "POST",
-        .header = u->facts == NULL ? header : NULL, /* a copy gets nothing of ours */
+        .header = u->facts == nullptr ? header : nullptr, /* a copy gets nothing of ours */
         .body = "",
         .root = "InitiateMultipartUploadResult"};
-    DR_TRY(send_step(u, request, NULL, S3_WITH_CLASS, &reply, err));
+    DR_TRY(send_step(u, request, nullptr, S3_WITH_CLASS, &reply, err));
     const char *id = s3_xml_text(reply.xml, "UploadId");
     if (id[0] == '\0') {
         return dr_fail(err, DR_IO, "%.300s gave no id for an upload", u->s3->url);
@@ -145,9 +146,9 @@ static enum dr_code send_part(struct dr_s3_upload *u, struct dr_err *err)
     if (u->parts == PARTS_MAX) {
         return dr_fail(err, DR_INPUT, "an object in S3 cannot have more than %d parts", PARTS_MAX);
     }
-    DR_TRY(u->id == NULL ? begin(u, err) : DR_OK);
+    DR_TRY(u->id == nullptr ? begin(u, err) : DR_OK);
     char number[16];
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
     (void)snprintf(number, sizeof number, "%" PRIu32, ++u->parts);
     const struct s3_request request = {
         .method = "PUT", .body = u->pending.data, .body_bytes = u->pending.len};
@@ -183,14 +184,14 @@ enum dr_code dr_s3_upload_write(struct dr_s3_upload *u, const void *data, size_t
 
 static bool is_stored(struct dr_s3_upload *u)
 {
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
-    return s3_read_range(u->s3, u->name, 0, 1, 0, &reply, NULL) == DR_OK &&
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
+    return s3_read_range(u->s3, u->name, 0, 1, 0, &reply, nullptr) == DR_OK &&
            strcmp(reply.headers[S3_UPLOAD_MARKER].value, u->marker) == 0;
 }
 
 static enum dr_code put_whole(struct dr_s3_upload *u, struct dr_err *err)
 {
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
     const struct s3_request request = {.action = "write",
                                        .method = "PUT",
                                        .body = dr_str_text(&u->pending),
@@ -200,40 +201,40 @@ static enum dr_code put_whole(struct dr_s3_upload *u, struct dr_err *err)
 
 enum dr_code dr_s3_upload_finish(struct dr_s3_upload *u, struct dr_err *err)
 {
-    if (u->id == NULL && !(u->is_multipart && u->pending.len > 0)) {
+    if (u->id == nullptr && !(u->is_multipart && u->pending.len > 0)) {
         return put_whole(u, err);
     }
     enum dr_code rc = u->pending.len > 0 ? send_part(u, err) : DR_OK;
     dr_str_add(&u->part_list, "</CompleteMultipartUpload>");
     DR_TRY(rc);
-    DR_AUTO(s3_reply) struct s3_reply reply = {0};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
     const struct s3_request request = {.method = "POST",
                                        .body = u->part_list.data,
                                        .body_bytes = u->part_list.len,
                                        .root = "CompleteMultipartUploadResult",
                                        .limit_ms = COMPLETE_MS,
                                        .is_slow = true};
-    rc = send_step(u, request, NULL, S3_WITH_CONDITION, &reply, err);
+    rc = send_step(u, request, nullptr, S3_WITH_CONDITION, &reply, err);
     if (rc != DR_OK && !(rc == DR_CONFLICT && is_stored(u))) {
         return rc;
     }
     dr_err_clear(err);
     dr_free(u->id);
-    u->id = NULL;
+    u->id = nullptr;
     return DR_OK;
 }
 
 void dr_s3_upload_destroy(struct dr_s3_upload *u)
 {
-    if (u == NULL) {
+    if (u == nullptr) {
         return;
     }
-    if (u->id != NULL) {
+    if (u->id != nullptr) {
         /* If this fails, only the bucket's lifecycle rule removes the parts
          * (docs/operating/protecting-archives.md). */
-        DR_AUTO(s3_reply) struct s3_reply reply = {0};
+        DR_AUTO(s3_reply) struct s3_reply reply = {};
         const struct s3_request request = {.method = "DELETE", .limit_ms = ABORT_MS};
-        (void)send_step(u, request, NULL, 0, &reply, NULL);
+        (void)send_step(u, request, nullptr, 0, &reply, nullptr);
     }
     dr_str_fini(&u->pending);
     dr_str_fini(&u->part_list);

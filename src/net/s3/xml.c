@@ -27,13 +27,13 @@ static void begin_element(void *arg, const char *name, const char **attributes)
     struct s3_xml *element = dr_arena_alloc(b->arena, sizeof *element);
     const char *copy = dr_arena_strdup(b->arena, name);
     *element = (struct s3_xml){.name = copy, .parent = b->open};
-    if (b->previous != NULL) {
+    if (b->previous != nullptr) {
         b->previous->next = element;
-    } else if (b->open != NULL) {
+    } else if (b->open != nullptr) {
         b->open->child = element;
     }
     b->open = element;
-    b->previous = NULL;
+    b->previous = nullptr;
     dr_str_clear(&b->text);
 }
 
@@ -58,14 +58,14 @@ static void end_element(void *arg, const char *name)
 
 const struct s3_xml *s3_xml_parse(struct dr_arena *arena, const char *text, size_t bytes)
 {
-    if (text == NULL || bytes > INT_MAX) {
-        return NULL;
+    if (text == nullptr || bytes > INT_MAX) {
+        return nullptr;
     }
     /* S3 sends spaces to keep a slow request alive, and XML allows none before its declaration. */
     const size_t spaces = strspn(text, " \t\r\n");
-    struct builder b = {.parser = XML_ParserCreate(NULL), .arena = arena};
-    if (b.parser == NULL) {
-        return NULL;
+    struct builder b = {.parser = XML_ParserCreate(nullptr), .arena = arena};
+    if (b.parser == nullptr) {
+        return nullptr;
     }
     XML_SetUserData(b.parser, &b);
     XML_SetElementHandler(b.parser, begin_element, end_element);
@@ -74,18 +74,18 @@ const struct s3_xml *s3_xml_parse(struct dr_arena *arena, const char *text, size
         XML_Parse(b.parser, text + spaces, (int)(bytes - spaces), XML_TRUE) == XML_STATUS_OK;
     XML_ParserFree(b.parser);
     dr_str_fini(&b.text);
-    return is_whole && !b.has_failed ? b.previous : NULL;
+    return is_whole && !b.has_failed ? b.previous : nullptr;
 }
 
 bool s3_xml_is(const struct s3_xml *element, const char *name)
 {
-    return element != NULL && strcmp(element->name, name) == 0;
+    return element != nullptr && strcmp(element->name, name) == 0;
 }
 
 const struct s3_xml *s3_xml_child(const struct s3_xml *parent, const char *name)
 {
-    const struct s3_xml *child = parent == NULL ? NULL : parent->child;
-    while (child != NULL && !s3_xml_is(child, name)) {
+    const struct s3_xml *child = parent == nullptr ? nullptr : parent->child;
+    while (child != nullptr && !s3_xml_is(child, name)) {
         child = child->next;
     }
     return child;
@@ -94,5 +94,5 @@ const struct s3_xml *s3_xml_child(const struct s3_xml *parent, const char *name)
 const char *s3_xml_text(const struct s3_xml *parent, const char *name)
 {
     const struct s3_xml *child = s3_xml_child(parent, name);
-    return child == NULL ? "" : child->text;
+    return child == nullptr ? "" : child->text;
 }

@@ -40,8 +40,8 @@ static enum dr_code read_options(struct dr_service *s, struct dr_url_part rest, 
         is_valid = i < USER && value.len > 0;
         DR_TRY(is_valid ? dr_url_decode(value, &s->part[i], err) : DR_OK);
     }
-    is_valid &= s->part[AUTH] == NULL || dr_is_listed(s->part[AUTH], "basic api_key bearer aws");
-    is_valid &= s->part[TIMEOUT] == NULL || dr_parse_u64(s->part[TIMEOUT], &s->timeout_s);
+    is_valid &= s->part[AUTH] == nullptr || dr_is_listed(s->part[AUTH], "basic api_key bearer aws");
+    is_valid &= s->part[TIMEOUT] == nullptr || dr_parse_u64(s->part[TIMEOUT], &s->timeout_s);
     if (!is_valid || s->timeout_s == 0 || s->timeout_s > TIMEOUT_S_MAX) {
         return dr_fail(
             err, DR_INPUT,
@@ -56,13 +56,13 @@ enum dr_code dr_service_open(const char *url, uint32_t port, const char *aws_nam
 {
     struct dr_service *s = *out = dr_calloc(1, sizeof *s);
     struct dr_url u = dr_url_split(url, true);
-    struct dr_url_part host = {0};
-    if (u.hosts.len == 0 || dr_url_address(u.hosts, &host, &port) != NULL || host.len == 0 ||
-        memchr(u.hosts.at, ',', u.hosts.len) != NULL || dr_url_has_stray_password(url)) {
+    struct dr_url_part host = {};
+    if (u.hosts.len == 0 || dr_url_address(u.hosts, &host, &port) != nullptr || host.len == 0 ||
+        memchr(u.hosts.at, ',', u.hosts.len) != nullptr || dr_url_has_stray_password(url)) {
         return dr_fail(err, DR_INPUT, "write the URL as %s://HOST:%" PRIu32 ", with +https for TLS",
                        dr_url_engine(url), port);
     }
-    const bool has_tls = memchr(u.scheme.at, '+', u.scheme.len) != NULL;
+    const bool has_tls = memchr(u.scheme.at, '+', u.scheme.len) != nullptr;
     host.len += u.hosts.at[0] == '[' ? strlen("[]") : 0;
     dr_str_addf(&s->base, "http%s://%.*s", has_tls ? "s" : "", (int)host.len, u.hosts.at);
     if (!has_tls || port != TLS_PORT) { /* Amazon expects the usual port to be left out */
@@ -82,7 +82,7 @@ enum dr_code dr_service_open(const char *url, uint32_t port, const char *aws_nam
 
 void dr_service_close(struct dr_service *s)
 {
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     dr_http_destroy(s->http);
@@ -101,21 +101,22 @@ static enum dr_code log_in(const struct dr_service *s, struct dr_http_request *r
     char *const *part = s->part;
     DR_TRY(dr_login_read(part[USER], part[PASSWORD], login_out, err));
     DR_AUTO(secret) char *own = login_out->password;
-    login_out->password = NULL;
-    const char *secret = dr_or_empty(part[PASSWORD_ENV] != NULL ? getenv(part[PASSWORD_ENV]) : own);
-    if (secret[0] == '\0' && part[PASSWORD_ENV] != NULL) {
+    login_out->password = nullptr;
+    const char *secret =
+        dr_or_empty(part[PASSWORD_ENV] != nullptr ? getenv(part[PASSWORD_ENV]) : own);
+    if (secret[0] == '\0' && part[PASSWORD_ENV] != nullptr) {
         return dr_fail(err, DR_INPUT, "password_env names the variable %.64s, which is not set",
                        part[PASSWORD_ENV]);
     }
-    if (part[AUTH] != NULL && strcmp(part[AUTH], "basic") != 0) {
-        if (secret[0] == '\0' || strpbrk(secret, "\r\n") != NULL) {
+    if (part[AUTH] != nullptr && strcmp(part[AUTH], "basic") != 0) {
+        if (secret[0] == '\0' || strpbrk(secret, "\r\n") != nullptr) {
             return dr_fail(err, DR_INPUT, "auth=%s needs a key of one line; add password_env=NAME",
                            part[AUTH]);
         }
         login_out->password =
             dr_asprintf("%s %s", part[AUTH][0] == 'a' ? "ApiKey" : "Bearer", secret);
         r->authorization = login_out->password;
-    } else if (secret[0] != '\0' || part[USER] != NULL) {
+    } else if (secret[0] != '\0' || part[USER] != nullptr) {
         if (secret[0] == '\0' || dr_or_empty(part[USER])[0] == '\0') {
             return dr_fail(
                 err, DR_INPUT,
@@ -144,14 +145,14 @@ enum dr_code dr_service_run(struct dr_service *s, struct dr_http_request request
                             struct dr_http_answer *out, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
-    DR_AUTO(login) struct dr_login login = {0};
-    *out = (struct dr_http_answer){0};
+    DR_AUTO(login) struct dr_login login = {};
+    *out = (struct dr_http_answer){};
     request.url = dr_arena_printf(arena, "%s%s", s->base.data, request.url);
     request.cert_file = s->part[CERT_FILE];
     request.key_file = s->part[KEY_FILE];
     request.timeout_ms = s->timeout_s * DR_SECOND_MS;
-    DR_TRY(s->signer != NULL ? dr_s3_sign(s->signer, s->aws_name, arena, &request, err)
-                             : log_in(s, &request, &login, err));
+    DR_TRY(s->signer != nullptr ? dr_s3_sign(s->signer, s->aws_name, arena, &request, err)
+                                : log_in(s, &request, &login, err));
     DR_TRY(dr_http_run(s->http, &request, out, err));
     s->has_answered |= out->failure == DR_HTTP_NONE;
     return out->failure == DR_HTTP_NONE ? DR_OK : explain_silence(s, request.is_once, out, err);

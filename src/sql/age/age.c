@@ -63,12 +63,12 @@ static const struct dialect {
         },
     [DR_SQL_SQLITE] =
         {
-            NULL,
+            nullptr,
             "@c GLOB '" SQLITE_DAY "' AND julianday(@c) IS NOT NULL",
             "@c GLOB '" SQLITE_DAY "' AND julianday(@c) < julianday(CASE WHEN length(@c) = 10 THEN "
             "'@d' WHEN substr(@c, 11) GLOB '*[Zz+-]*' THEN '@u' ELSE '@l' END)",
-            NULL,
-            NULL,
+            nullptr,
+            nullptr,
         },
 };
 
@@ -104,7 +104,7 @@ static enum dr_code end(struct writing *w, enum dr_code rc)
 static enum dr_code query(struct dr_sqldb *db, struct writing *w, dr_sqldb_row_fn row, void *arg,
                           struct dr_err *err)
 {
-    return dr_sqldb_query(db, w->sql.data, NULL, 0, row, arg, err);
+    return dr_sqldb_query(db, w->sql.data, nullptr, 0, row, arg, err);
 }
 
 static void add_template(struct writing *w, const char *text, int64_t cutoff_s)
@@ -232,7 +232,7 @@ static double number_of(const struct dr_value *v)
     if (v->type == DR_V_TEXT && v->len < sizeof text) {
         memcpy(text, v->data, v->len);
     }
-    return v->type == DR_V_INT ? (double)v->i : v->type == DR_V_REAL ? v->r : strtod(text, NULL);
+    return v->type == DR_V_INT ? (double)v->i : v->type == DR_V_REAL ? v->r : strtod(text, nullptr);
 }
 
 static enum dr_code take_clock(void *arg, const struct dr_value *v, uint32_t count,
@@ -251,7 +251,7 @@ static enum dr_code take_clock(void *arg, const struct dr_value *v, uint32_t cou
 static enum dr_code probe_digits(struct dr_sqldb *db, const struct writing *w, struct dr_sql_age *x,
                                  struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(db, nullptr, err);
     const char *c = w->column->quoted;
     const struct dr_sql_rows rows = dr_sql_query(
         &sql, "SELECT %s FROM %s WHERE %s > %s AND CAST(%s AS CHAR(4)) < '9999' LIMIT %d", c,
@@ -280,7 +280,7 @@ static enum dr_code examine(struct dr_sqldb *db, struct dr_sql_age *x, struct wr
     DR_TRY(begin(db, x, w, err));
     const bool is_guessed = x->age->type == DR_TIME_UNKNOWN;
     if (is_guessed && w->table->dialect == DR_SQL_MARIADB &&
-        strstr(w->column->type, "binary(14)") != NULL) {
+        strstr(w->column->type, "binary(14)") != nullptr) {
         DR_TRY(probe_digits(db, w, x, err));
     }
     if (x->digits == 0 && !may_contain(w, x->age->type)) {
@@ -289,10 +289,10 @@ static enum dr_code examine(struct dr_sqldb *db, struct dr_sql_age *x, struct wr
                        x->age->type == DR_TIME_UNKNOWN ? "a time"
                                                        : dr_time_type_words(x->age->type));
     }
-    if (w->dialect->clock == NULL) {
+    if (w->dialect->clock == nullptr) {
         x->usual_s = dr_age_offset_here_s(dr_wall_now());
     } else {
-        DR_TRY(dr_sqldb_query(db, w->dialect->clock, NULL, 0, take_clock, x, err));
+        DR_TRY(dr_sqldb_query(db, w->dialect->clock, nullptr, 0, take_clock, x, err));
     }
     DR_TRY(probe(db, w, x, err));
     x->digits = x->seen > 1 ? 0 : x->digits; /* another shard has other times */
@@ -303,7 +303,7 @@ static enum dr_code examine(struct dr_sqldb *db, struct dr_sql_age *x, struct wr
 static void count_undated(struct dr_sqldb *db, const struct writing *w)
 {
     double count = 0;
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     dr_str_addf(&sql, "SELECT count(*) FROM (SELECT 1 FROM %s WHERE %s IS NULL", w->table->quoted,
                 w->column->quoted);
     for (char *at = sql.data; w->table->dialect == DR_SQL_MARIADB && *at != '\0'; at++) {
@@ -311,7 +311,7 @@ static void count_undated(struct dr_sqldb *db, const struct writing *w)
     }
     dr_str_addf(&sql, " AND (%s\n) LIMIT %d) undated", w->x->undated_where, DR_AGE_UNDATED_MAX);
     const bool is_known =
-        !w->column->is_nullable || dr_sql_gauge(db, sql.data, &count, &(struct dr_err){0}) == DR_OK;
+        !w->column->is_nullable || dr_sql_gauge(db, sql.data, &count, &(struct dr_err){}) == DR_OK;
     w->x->age->undated += is_known ? count : (double)NAN;
     w->x->age->has_undated = true;
 }
@@ -320,7 +320,7 @@ enum dr_code dr_sql_age_examine(struct dr_sqldb *db, struct dr_sql_age *x, struc
 {
     struct writing w;
     const enum dr_code rc = examine(db, x, &w, err);
-    if (rc == DR_OK && x->undated_where != NULL) {
+    if (rc == DR_OK && x->undated_where != nullptr) {
         count_undated(db, &w);
     }
     return end(&w, rc);
@@ -400,7 +400,7 @@ static enum dr_code add_tenants(struct writing *w, const struct dr_age_group *gr
     dr_str_addf(&w->sql, "%s IN (", w->tenant->quoted);
     for (size_t i = 0; i < group->count; i++) {
         const char *doubt = dr_sql_key_doubt(w->table, w->tenant, group->tenant[i]);
-        if (doubt != NULL) {
+        if (doubt != nullptr) {
             return dr_fail(err, DR_INPUT, "older_than.ages: %s \"%.60s\" %s", w->x->age->tenant,
                            group->tenant[i], doubt);
         }
@@ -417,16 +417,16 @@ static enum dr_code add_case(struct writing *w, bool is_numbered, struct dr_err 
     const struct dr_age *age = w->x->age;
     dr_str_add(&w->sql, "CASE");
     for (size_t g = 0; g <= age->group_count; g++) {
-        const struct dr_age_group *group = g < age->group_count ? &age->group[g] : NULL;
-        dr_str_add(&w->sql, group == NULL ? " ELSE " : " WHEN ");
-        if (group != NULL) {
+        const struct dr_age_group *group = g < age->group_count ? &age->group[g] : nullptr;
+        dr_str_add(&w->sql, group == nullptr ? " ELSE " : " WHEN ");
+        if (group != nullptr) {
             DR_TRY(add_tenants(w, group, err));
             dr_str_add(&w->sql, " THEN ");
         }
         if (is_numbered) {
             dr_str_addf(&w->sql, "%zu", g);
         } else {
-            add_before(w, group == NULL ? age->span : group->span);
+            add_before(w, group == nullptr ? age->span : group->span);
         }
     }
     dr_str_add(&w->sql, " END");
@@ -532,7 +532,7 @@ static enum dr_code warn_of_other_digits(struct dr_sqldb *db, struct writing *w,
 {
     const struct dr_sql_age *x = w->x;
     const unsigned other = DR_AGE_DAY_DIGITS + DR_AGE_MOMENT_DIGITS - x->digits;
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(db, nullptr, err);
     add_first_digits(w, other);
     add_digits(w, "<", x->age->cutoff < 0 ? 0 : x->age->cutoff / DR_SECOND_MS, other);
     if (dr_sql_number(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 1", w->table->quoted, w->sql.data)) {
@@ -553,7 +553,7 @@ enum dr_code dr_sql_warn_of_spellings(struct dr_sqldb *db, const struct dr_sql_t
         dr_sqldb_info(db)->dialect != DR_SQL_SQLITE) {
         return DR_OK;
     }
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(db, nullptr, err);
     dr_sql_number(&sql, "SELECT %s FROM %s WHERE 1 = 0 UNION SELECT 'a' UNION SELECT 'A'",
                   c->quoted, t->quoted);
     DR_TRY(sql.rc);
@@ -576,7 +576,7 @@ static enum dr_code settle(struct dr_sqldb *db, struct dr_sql_age *x, struct wri
     x->age->reading = describe(w);
     DR_TRY(x->digits > 0 ? warn_of_other_digits(db, w, err) : DR_OK);
     DR_TRY(add_condition(w, err));
-    if (w->tenant != NULL) {
+    if (w->tenant != nullptr) {
         DR_TRY(dr_sql_warn_of_spellings(db, w->table, w->tenant, x->warnings, err));
     }
     if (w->sql.len > (size_t)DR_SQL_EXPRESSION_BYTES_MAX / 4 * 3) {
@@ -626,8 +626,8 @@ static enum dr_code take_oldest(void *arg, const struct dr_value *v, uint32_t co
 static enum dr_code add_unheld(struct dr_sqldb *db, struct writing *w, struct dr_err *err)
 {
     const struct dr_sql_age *x = w->x;
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
-    struct dr_sql_legal legal = {0};
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
+    struct dr_sql_legal legal = {};
     if (!dr_legal_has_holds(x->holds)) {
         return DR_OK;
     }

@@ -50,7 +50,7 @@ static bool is_time(struct dr_sql_token t)
 static bool is_large_number(struct dr_sql_token t)
 {
     const char *digits = t.at + (t.at[0] == '\'');
-    return dr_is_digit(*digits) && strtod(digits, NULL) >= FIRST_DAY_AS_NUMBER;
+    return dr_is_digit(*digits) && strtod(digits, nullptr) >= FIRST_DAY_AS_NUMBER;
 }
 
 static struct test read_test(struct dr_sql_token before)
@@ -206,7 +206,7 @@ static const char *placeholder_test(struct dr_sql_script *x, const struct dr_sql
     }
     const bool is_number = c->logical == DR_LOGICAL_INTEGER || c->logical == DR_LOGICAL_DECIMAL ||
                            c->logical == DR_LOGICAL_FLOAT;
-    return is_number ? dr_sql_format(x, "%s <= 0", name) : NULL;
+    return is_number ? dr_sql_format(x, "%s <= 0", name) : nullptr;
 }
 
 /* Amounts and ids begin small, and times do not. */
@@ -215,7 +215,7 @@ static bool holds_amounts(struct dr_sql_script *x, const struct dr_sql_table *t,
 {
     const char *value = dr_sql_string(x, "SELECT %s FROM %s WHERE %s > '0' LIMIT 1", c->quoted,
                                       t->quoted, c->quoted);
-    const double number = value == NULL ? 0 : strtod(value, NULL);
+    const double number = value == nullptr ? 0 : strtod(value, nullptr);
     return number > 0 && number < FIRST_DAY_AS_NUMBER;
 }
 
@@ -223,25 +223,25 @@ static struct dr_sql_placeholder_count *find_entry(struct dr_sql_placeholders *p
 {
     for (size_t i = 0; i < DR_SQL_PLACEHOLDER_COLUMNS_MAX; i++) {
         struct dr_sql_placeholder_count *entry = &p->found[i];
-        if (entry->column == NULL) {
+        if (entry->column == nullptr) {
             entry->column = dr_arena_strdup(p->arena, name);
         }
         if (strcmp(entry->column, name) == 0) {
             return entry;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void count_column(struct dr_sql_script *x, const struct dr_sql_table *t,
                          const struct dr_sql_column *c, enum use use, struct dr_sql_placeholders *p)
 {
     const char *test = placeholder_test(x, c);
-    if (test == NULL || (use == BY_NUMBER && holds_amounts(x, t, c))) {
+    if (test == nullptr || (use == BY_NUMBER && holds_amounts(x, t, c))) {
         return;
     }
     struct dr_sql_placeholder_count *entry = find_entry(p, c->name);
-    if (entry == NULL) {
+    if (entry == nullptr) {
         return;
     }
     dr_str_addf(&x->text, "SELECT count(*) FROM (SELECT 1 FROM %s WHERE (%s) AND ", t->quoted,
@@ -256,10 +256,10 @@ static void count_column(struct dr_sql_script *x, const struct dr_sql_table *t,
 enum dr_code dr_sql_placeholders_count(struct dr_sqldb *db, const char *schema, const char *table,
                                        struct dr_sql_placeholders *p, struct dr_err *err)
 {
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
     DR_TRY(dr_sql_table_describe(db, schema, table, &t, err));
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
-    x.zone = x.dialect == DR_SQL_SQLITE ? NULL : p->zone;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
+    x.zone = x.dialect == DR_SQL_SQLITE ? nullptr : p->zone;
     DR_AUTO(free) enum use *use = dr_calloc(t->column_count + 1, sizeof *use);
     struct reading r = {.table = t, .arena = x.arena, .use = use};
     struct test test = {.end = {p->written, 0}};

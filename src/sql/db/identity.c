@@ -73,7 +73,7 @@ static void add_word(const struct reading *r, const char *server, size_t server_
     size_t used = strlen(words);
     (void)snprintf(word, sizeof word, "%s:%.*s:%016" PRIx64, r->engine->name, (int)server_len,
                    server, hash_of(database));
-    if (strstr(words, word) == NULL && used + strlen(word) + 1 < sizeof r->out->database) {
+    if (strstr(words, word) == nullptr && used + strlen(word) + 1 < sizeof r->out->database) {
         (void)snprintf(words + used, sizeof r->out->database - used, "%s%s", used > 0 ? " " : "",
                        word);
     }
@@ -96,7 +96,7 @@ static void add_lasting_words(const struct reading *r, const struct dr_value *id
             add_word(r, text + at, len, database);
         }
         const char *comma = memchr(text + at, ',', ids->len - at);
-        at = comma == NULL ? ids->len : (size_t)(comma - text) + 1;
+        at = comma == nullptr ? ids->len : (size_t)(comma - text) + 1;
     }
 }
 
@@ -147,14 +147,16 @@ static void ask_about_replication(struct dr_sqldb *db, char *words)
     static _Atomic uint64_t without_signs; /* the hash of its words and of the period */
     const uint64_t hash =
         dr_fnv1a((uint64_t)(dr_mono_now() / SIGNS_VALID_MS), words, strlen(words));
-    char *fact = strstr(words, " " DR_IDENTITY_SERVER) != NULL ? strrchr(words, ':') + 1 : NULL;
-    struct dr_err ignored = {0};
+    char *fact =
+        strstr(words, " " DR_IDENTITY_SERVER) != nullptr ? strrchr(words, ':') + 1 : nullptr;
+    struct dr_err ignored = {};
     bool has_signs = false;
-    if (fact == NULL || strlen(fact) <= 1 || without_signs == hash) {
+    if (fact == nullptr || strlen(fact) <= 1 || without_signs == hash) {
         return;
     }
     for (size_t i = 0; !has_signs && i < sizeof sql / sizeof sql[0]; i++) {
-        const enum dr_code rc = dr_sqldb_query(db, sql[i], NULL, 0, take_any, &has_signs, &ignored);
+        const enum dr_code rc =
+            dr_sqldb_query(db, sql[i], nullptr, 0, take_any, &has_signs, &ignored);
         has_signs |= rc != DR_OK;
     }
     if (has_signs) {
@@ -172,7 +174,7 @@ enum dr_code dr_identity_read_sql(struct dr_sqldb *db, struct dr_store_identity 
                                   : info->is_mysql                 ? &mysql
                                                                    : &mariadb,
                         .out = out};
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     struct dr_sql_rows rows;
     if (dr_sql_probe(&x, r.engine->sql, &rows) && rows.columns == COLUMN_COUNT) {
         take_identity(&r, rows.at[0]);

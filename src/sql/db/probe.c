@@ -45,21 +45,21 @@ static bool is_refused(const struct probe *p, enum dr_code rc)
 /* Each bit of `omitted` replaces one part by its fallback. */
 static void expand(struct probe *p, unsigned omitted, struct dr_str *out)
 {
-    const char *copied = p->call.sql, *part = NULL;
+    const char *copied = p->call.sql, *part = nullptr;
     p->part_count = 0;
     for (const char *at = copied, *end; *at != '\0' && p->part_count < PARTS_MAX; at = end) {
         end = at + dr_sql_scan_bytes(dr_sqldb_info(p->db)->dialect, at);
         p->is_optional |= dr_starts_with(at, whole_mark);
         if (dr_starts_with(at, part_mark)) {
             part = at;
-        } else if (part != NULL && dr_starts_with(at, else_mark)) {
+        } else if (part != nullptr && dr_starts_with(at, else_mark)) {
             const char *fallback = at + strlen(else_mark);
             if ((omitted & 1U << p->part_count++) != 0) {
                 dr_str_addf(out, "%.*s%.*s", (int)(part - copied), copied,
                             (int)(end - strlen("*/") - fallback), fallback);
                 copied = end;
             }
-            part = NULL;
+            part = nullptr;
         }
     }
     dr_str_add(out, copied);
@@ -69,7 +69,7 @@ static enum dr_code pass_row(void *arg, const struct dr_value *v, uint32_t count
                              struct dr_err *err)
 {
     struct probe *p = arg;
-    if (p == NULL) { /* a trial */
+    if (p == nullptr) { /* a trial */
         return DR_OK;
     }
     p->has_rows = true;
@@ -78,24 +78,24 @@ static enum dr_code pass_row(void *arg, const struct dr_value *v, uint32_t count
 
 static enum dr_code attempt(struct probe *p, unsigned omitted, bool is_trial, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     if (omitted == WHOLE_QUERY) {
         return dr_fail(err, DR_UNSUPPORTED, "the server refuses this query");
     }
     expand(p, omitted, &sql);
     if (p->needs_savepoint) {
-        DR_TRY(dr_sqldb_exec(p->db, "SAVEPOINT drover_probe", NULL, 0, NULL, err));
+        DR_TRY(dr_sqldb_exec(p->db, "SAVEPOINT drover_probe", nullptr, 0, nullptr, err));
     }
     const enum dr_code rc =
         p->is_prepared && !is_trial
             ? sqldb_send_prepared(p->db, sql.data, pass_row, p, err)
             : sqldb_send_query(p->db, sql.data, p->call.param, p->call.param_count, pass_row,
-                               is_trial ? NULL : p, err);
+                               is_trial ? nullptr : p, err);
     if (p->needs_savepoint && is_refused(p, rc)) {
-        DR_TRY(dr_sqldb_exec(p->db, "ROLLBACK TO drover_probe", NULL, 0, NULL, err));
+        DR_TRY(dr_sqldb_exec(p->db, "ROLLBACK TO drover_probe", nullptr, 0, nullptr, err));
     }
     if (p->needs_savepoint && (rc == DR_OK || is_refused(p, rc))) {
-        DR_TRY(dr_sqldb_exec(p->db, "RELEASE drover_probe", NULL, 0, NULL, err));
+        DR_TRY(dr_sqldb_exec(p->db, "RELEASE drover_probe", nullptr, 0, nullptr, err));
     }
     return rc;
 }
@@ -169,7 +169,7 @@ enum dr_code dr_sqldb_query(struct dr_sqldb *db, const char *sql, const struct d
     struct probe p = {
         .db = db,
         .call = {.sql = sql, .param = param, .param_count = param_count, .row = row, .arg = arg}};
-    return strstr(sql, "/*probe") != NULL
+    return strstr(sql, "/*probe") != nullptr
                ? run_probe(&p, err)
                : sqldb_send_query(db, sql, param, param_count, row, arg, err);
 }
@@ -178,8 +178,8 @@ enum dr_code sqldb_query_prepared(struct dr_sqldb *db, const char *sql, dr_sqldb
                                   void *arg, struct dr_err *err)
 {
     struct probe p = {.db = db, .call = {.sql = sql, .row = row, .arg = arg}, .is_prepared = true};
-    return strstr(sql, "/*probe") != NULL ? run_probe(&p, err)
-                                          : sqldb_send_prepared(db, sql, row, arg, err);
+    return strstr(sql, "/*probe") != nullptr ? run_probe(&p, err)
+                                             : sqldb_send_prepared(db, sql, row, arg, err);
 }
 
 bool dr_sql_probe(struct dr_sql_script *x, const char *sql, struct dr_sql_rows *rows_out)

@@ -15,24 +15,24 @@ enum { BLOCK_BYTES = 4096 };
 struct dr_sql_script dr_sql_script(struct dr_sqldb *db, struct dr_arena *arena, struct dr_err *err)
 {
     static const struct dr_sqldb_info none = {.schema = ""};
-    const struct dr_sqldb_info *info = db == NULL ? &none : dr_sqldb_info(db);
+    const struct dr_sqldb_info *info = db == nullptr ? &none : dr_sqldb_info(db);
     return (struct dr_sql_script){.db = db,
                                   .info = info,
                                   .syntax = dr_sql_syntax(info->dialect),
                                   .dialect = info->dialect,
                                   .is_pg = info->dialect == DR_SQL_POSTGRES,
                                   .err = err,
-                                  .arena = arena != NULL ? arena : dr_arena_create(BLOCK_BYTES),
-                                  .owns_arena = arena == NULL};
+                                  .arena = arena != nullptr ? arena : dr_arena_create(BLOCK_BYTES),
+                                  .owns_arena = arena == nullptr};
 }
 
 void dr_sql_script_fini(struct dr_sql_script *x)
 {
-    dr_arena_destroy(x->owns_arena ? x->arena : NULL);
+    dr_arena_destroy(x->owns_arena ? x->arena : nullptr);
     dr_str_fini(&x->text);
     dr_free(x->param);
-    x->arena = NULL;
-    x->param = NULL;
+    x->arena = nullptr;
+    x->param = nullptr;
     x->param_count = x->param_room = 0;
 }
 
@@ -80,19 +80,19 @@ const char *dr_sql_keep(struct dr_sql_script *x, struct dr_str *text)
 
 const char *dr_sql_table_name(struct dr_sql_script *x, const char *schema, const char *name)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     dr_sql_quote_table(&text, schema, name);
     return dr_sql_keep(x, &text);
 }
 
 const char *dr_sql_name(struct dr_sql_script *x, const char *name)
 {
-    return dr_sql_table_name(x, NULL, name);
+    return dr_sql_table_name(x, nullptr, name);
 }
 
 const char *dr_sql_literal(struct dr_sql_script *x, const char *text)
 {
-    struct dr_str literal = {0};
+    struct dr_str literal = {};
     dr_sql_quote_text(&literal, x->dialect, text);
     return dr_sql_keep(x, &literal);
 }
@@ -119,7 +119,7 @@ void dr_sql_discard(struct dr_sql_script *x)
 {
     dr_str_clear(&x->text);
     x->param_count = 0;
-    x->setting.enter = NULL;
+    x->setting.enter = nullptr;
     x->returns_columns = false;
 }
 
@@ -148,27 +148,27 @@ static void add_zone_setting(struct dr_sql_script *x, const char *zone, struct d
 
 struct dr_sqldb_setting dr_sql_zone_setting(struct dr_sql_script *x, const char *zone)
 {
-    struct dr_str enter = {0};
-    struct dr_str leave = {0};
+    struct dr_str enter = {};
+    struct dr_str leave = {};
     add_zone_setting(x, zone, &enter, &leave);
     return (struct dr_sqldb_setting){dr_sql_keep(x, &enter), dr_sql_keep(x, &leave)};
 }
 
 enum dr_code dr_sql_enter_zone(struct dr_sql_script *x, const char *zone)
 {
-    if (zone == NULL || x->syntax->set_zone == NULL) {
+    if (zone == nullptr || x->syntax->set_zone == nullptr) {
         return x->rc;
     }
-    x->entered_zone = dr_sql_has_styles(zone) ? zone : NULL;
+    x->entered_zone = dr_sql_has_styles(zone) ? zone : nullptr;
     return dr_sql_exec(x, "%s", dr_sql_zone_setting(x, zone).enter);
 }
 
 enum dr_code dr_sql_leave_zone(struct dr_sql_script *x, const char *zone)
 {
-    if (zone == NULL || x->syntax->set_zone == NULL) {
+    if (zone == nullptr || x->syntax->set_zone == nullptr) {
         return x->rc;
     }
-    x->entered_zone = NULL;
+    x->entered_zone = nullptr;
     return dr_sql_exec(x, "%s", dr_sql_zone_setting(x, zone).leave);
 }
 
@@ -176,7 +176,7 @@ enum dr_code dr_sql_leave_zone(struct dr_sql_script *x, const char *zone)
  * covers values inside arrays, ranges and records too. Parameters can be read in any zone. */
 static void print_as_archived(struct dr_str *sql, const char *zone)
 {
-    struct dr_str out = {0};
+    struct dr_str out = {};
     bool is_select =
         dr_starts_with(dr_str_text(sql), "SELECT"); /* sqldb knows a read by this word */
     dr_str_addf(&out,
@@ -227,16 +227,16 @@ static struct dr_sqldb_setting sorting_of(const struct dr_sql_script *x)
 static struct dr_sqldb_setting choose_setting(struct dr_sql_script *x, struct dr_str *enter,
                                               struct dr_str *leave)
 {
-    if (x->zone != NULL || x->must_not_sort) {
-        assert(x->setting.enter == NULL && !x->is_verbatim && x->syntax->set_zone != NULL);
+    if (x->zone != nullptr || x->must_not_sort) {
+        assert(x->setting.enter == nullptr && !x->is_verbatim && x->syntax->set_zone != nullptr);
         const struct dr_sqldb_setting sorting = sorting_of(x);
-        add_zone_setting(x, x->zone == NULL ? x->syntax->utc : x->zone, enter, leave);
+        add_zone_setting(x, x->zone == nullptr ? x->syntax->utc : x->zone, enter, leave);
         dr_str_add(enter, sorting.enter);
         dr_str_add(leave, sorting.leave);
         return (struct dr_sqldb_setting){enter->data, leave->data};
     }
-    if (x->entered_zone != NULL && x->returns_columns) { /* printing its rows leaves the zone */
-        assert(x->setting.enter == NULL);
+    if (x->entered_zone != nullptr && x->returns_columns) { /* printing its rows leaves the zone */
+        assert(x->setting.enter == nullptr);
         add_zone_setting(x, x->entered_zone, enter, leave);
         return (struct dr_sqldb_setting){enter->data, enter->data};
     }
@@ -245,26 +245,26 @@ static struct dr_sqldb_setting choose_setting(struct dr_sql_script *x, struct dr
 
 static enum dr_code run(struct dr_sql_script *x, struct reading *reading, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str enter = {0}, leave = {0}, changed = {0};
+    DR_AUTO(str) struct dr_str enter = {}, leave = {}, changed = {};
     const struct dr_sqldb_setting setting = choose_setting(x, &enter, &leave);
-    const char *zone = x->zone != NULL ? x->zone : x->entered_zone;
-    const dr_sqldb_row_fn row = reading->row == NULL ? NULL : pass_row;
-    uint64_t *affected = row == NULL ? &x->count : NULL;
+    const char *zone = x->zone != nullptr ? x->zone : x->entered_zone;
+    const dr_sqldb_row_fn row = reading->row == nullptr ? nullptr : pass_row;
+    uint64_t *affected = row == nullptr ? &x->count : nullptr;
     const uint32_t count = (uint32_t)x->param_count;
     DR_TRY(x->rc);
     if (x->is_verbatim) {
         dr_sql_scan_add(&changed, x->dialect, dr_str_text(&x->text));
     }
     struct dr_str *text = changed.len > 0 ? &changed : &x->text;
-    if (x->is_pg && zone != NULL && x->returns_columns) {
+    if (x->is_pg && zone != nullptr && x->returns_columns) {
         print_as_archived(text, zone);
     }
     const char *sql = dr_str_text(text);
-    if (setting.enter != NULL) {
+    if (setting.enter != nullptr) {
         return dr_sqldb_run_with(x->db, &setting, sql, x->param, count, affected, row, reading,
                                  err);
     }
-    if (row == NULL) {
+    if (row == nullptr) {
         return dr_sqldb_exec(x->db, sql, x->param, count, affected, err);
     }
     if (x->is_repeated && x->is_pg) {
@@ -277,10 +277,10 @@ static enum dr_code run(struct dr_sql_script *x, struct reading *reading, struct
 
 enum dr_code dr_sql_send(struct dr_sql_script *x, dr_sqldb_row_fn row, void *arg)
 {
-    struct dr_err err = {0}; /* `row` may write a failure of its own to x->err */
+    struct dr_err err = {}; /* `row` may write a failure of its own to x->err */
     assert(!x->is_sending);
-    if (x->prepare != NULL) {
-        x->prepare(x, row != NULL);
+    if (x->prepare != nullptr) {
+        x->prepare(x, row != nullptr);
     }
     x->count = 0;
     x->refusal.kind = DR_REFUSAL_NONE;
@@ -302,7 +302,7 @@ enum dr_code dr_sql_exec(struct dr_sql_script *x, const char *fmt, ...)
     va_start(args, fmt);
     add_formatted(x, fmt, args);
     va_end(args);
-    return dr_sql_send(x, NULL, NULL);
+    return dr_sql_send(x, nullptr, nullptr);
 }
 
 enum dr_code dr_sql_run(struct dr_sql_script *x, const char *fmt, ...)
@@ -313,7 +313,7 @@ enum dr_code dr_sql_run(struct dr_sql_script *x, const char *fmt, ...)
     add_formatted(x, fmt, args);
     va_end(args);
     x->is_verbatim = true;
-    dr_sql_send(x, NULL, NULL);
+    dr_sql_send(x, nullptr, nullptr);
     x->is_verbatim = was_verbatim;
     return x->rc;
 }
@@ -330,8 +330,8 @@ enum dr_code dr_sql_each(struct dr_sql_script *x, dr_sqldb_row_fn row, void *arg
 
 enum dr_code dr_sql_command(struct dr_sql_script *x, const char *statement)
 {
-    if (statement != NULL && dr_sql_ok(x)) {
-        x->rc = dr_sqldb_exec(x->db, statement, NULL, 0, NULL, x->err);
+    if (statement != nullptr && dr_sql_ok(x)) {
+        x->rc = dr_sqldb_exec(x->db, statement, nullptr, 0, nullptr, x->err);
     }
     if (!dr_sql_ok(x)) {
         x->refusal.kind = DR_REFUSAL_NONE;
@@ -366,7 +366,7 @@ enum dr_code dr_sql_end(struct dr_sql_script *x)
 
 void dr_sql_rollback(struct dr_sql_script *x)
 {
-    if (x->db != NULL) {
+    if (x->db != nullptr) {
         dr_sqldb_rollback(x->db);
     }
 }
@@ -406,7 +406,7 @@ static enum dr_code keep_row(void *arg, const struct dr_value *v, uint32_t count
 struct dr_sql_rows dr_sql_send_rows(struct dr_sql_script *x)
 {
     struct gathering g = {.arena = x->arena};
-    return dr_sql_send(x, keep_row, &g) == DR_OK ? g.rows : (struct dr_sql_rows){0};
+    return dr_sql_send(x, keep_row, &g) == DR_OK ? g.rows : (struct dr_sql_rows){};
 }
 
 struct dr_sql_rows dr_sql_query(struct dr_sql_script *x, const char *fmt, ...)
@@ -421,7 +421,7 @@ struct dr_sql_rows dr_sql_query(struct dr_sql_script *x, const char *fmt, ...)
 const char *dr_sql_cell(const struct dr_sql_rows *rows, size_t row, size_t column)
 {
     const bool is_inside = row < rows->count && column < rows->columns;
-    return is_inside && rows->at[row][column].text != NULL ? rows->at[row][column].text : "";
+    return is_inside && rows->at[row][column].text != nullptr ? rows->at[row][column].text : "";
 }
 
 struct first {
@@ -436,7 +436,7 @@ static enum dr_code keep_first(void *arg, const struct dr_value *v, uint32_t cou
     struct first *f = arg;
     if (f->x->count == 1 && count > 0) {
         f->cell.number = dr_sql_int(v);
-        f->cell.text = f->needs_text ? dr_sql_text(f->x->arena, v) : NULL;
+        f->cell.text = f->needs_text ? dr_sql_text(f->x->arena, v) : nullptr;
     }
     return DR_OK;
 }
@@ -472,5 +472,5 @@ const char *dr_sql_string(struct dr_sql_script *x, const char *fmt, ...)
     va_start(args, fmt);
     add_formatted(x, fmt, args);
     va_end(args);
-    return dr_sql_send(x, keep_first, &f) == DR_OK ? f.cell.text : NULL;
+    return dr_sql_send(x, keep_first, &f) == DR_OK ? f.cell.text : nullptr;
 }

@@ -30,8 +30,8 @@ static enum dr_code find_driver(enum dr_dialect dialect, const struct dr_sqldb_d
 {
     static const char *const parts[] = {
         [DR_SQL_MARIADB] = "mariadb", [DR_SQL_POSTGRES] = "postgres", [DR_SQL_SQLITE] = "sqlite"};
-    *out = drivers[dialect] != NULL ? drivers[dialect]() : NULL;
-    if (*out == NULL) {
+    *out = drivers[dialect] != nullptr ? drivers[dialect]() : nullptr;
+    if (*out == nullptr) {
         (void)dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice(parts[dialect]));
         return DR_UNSUPPORTED;
     }
@@ -40,9 +40,9 @@ static enum dr_code find_driver(enum dr_dialect dialect, const struct dr_sqldb_d
 
 void sqldb_disconnect(struct dr_sqldb *db)
 {
-    if (db->impl != NULL && !db->is_wrapped) {
+    if (db->impl != nullptr && !db->is_wrapped) {
         db->driver->close(db->impl);
-        db->impl = NULL;
+        db->impl = nullptr;
     }
     db->is_pinned = db->has_idle_limit = false;
 }
@@ -58,14 +58,14 @@ static enum dr_code run_counted(struct dr_sqldb *db, const char *sql, const stru
         return DR_OK;
     }
     sqldb_time_trip(db, sql, dr_mono_us() - begin_us);
-    sqldb_count_trips(db, db->driver->last_trips != NULL ? db->driver->last_trips(db->impl) : 1);
+    sqldb_count_trips(db, db->driver->last_trips != nullptr ? db->driver->last_trips(db->impl) : 1);
     return DR_OK;
 }
 
 enum dr_code sqldb_run_plain(struct dr_sqldb *db, const char *sql, struct dr_err *err)
 {
     uint64_t affected = 0;
-    return run_counted(db, sql, NULL, 0, &affected, NULL, NULL, err);
+    return run_counted(db, sql, nullptr, 0, &affected, nullptr, nullptr, err);
 }
 
 /* One or two statements for each end of a transaction. */
@@ -92,12 +92,12 @@ static const struct transaction_words *words_of(const struct dr_sqldb *db)
 static enum dr_code run_words(struct dr_sqldb *db, const char *const sql[2], struct dr_err *err)
 {
     DR_TRY(sqldb_run_plain(db, sql[0], err));
-    return sql[1] != NULL ? sqldb_run_plain(db, sql[1], err) : DR_OK;
+    return sql[1] != nullptr ? sqldb_run_plain(db, sql[1], err) : DR_OK;
 }
 
 static void undo_transaction(struct dr_sqldb *db)
 {
-    if (run_words(db, words_of(db)->undo, NULL) != DR_OK) {
+    if (run_words(db, words_of(db)->undo, nullptr) != DR_OK) {
         sqldb_disconnect(db); /* the server rolls back what a closed connection leaves */
     }
 }
@@ -112,14 +112,14 @@ static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
     }
     const struct dr_sqldb_info info = db->opened.info;
     db->impl = db->opened.impl;
-    if (db->database == NULL) {
+    if (db->database == nullptr) {
         db->database = dr_strdup(info.database);
         db->schema = dr_strdup(info.schema);
     }
     db->info = info;
     db->info.database = db->database;
     db->info.schema = db->schema;
-    if (dr_sqldb_is_utc(info.zone) || strpbrk(info.zone, "'\\") != NULL) {
+    if (dr_sqldb_is_utc(info.zone) || strpbrk(info.zone, "'\\") != nullptr) {
         db->info.zone[0] = '\0';
     }
     return sqldb_pass_gate(db, err);
@@ -128,8 +128,8 @@ static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
 static enum dr_code open_as(enum dr_dialect dialect, const char *url, struct dr_sqldb **out,
                             struct dr_err *err)
 {
-    const struct dr_sqldb_driver *driver = NULL;
-    *out = NULL;
+    const struct dr_sqldb_driver *driver = nullptr;
+    *out = nullptr;
     DR_TRY(find_driver(dialect, &driver, err));
     struct dr_sqldb *db = dr_calloc(1, sizeof *db);
     db->driver = driver;
@@ -137,7 +137,7 @@ static enum dr_code open_as(enum dr_dialect dialect, const char *url, struct dr_
     const enum dr_code rc = connect_now(db, err);
     if (rc != DR_OK) {
         dr_sqldb_close(db);
-        db = NULL;
+        db = nullptr;
     }
     *out = db;
     return rc;
@@ -145,13 +145,13 @@ static enum dr_code open_as(enum dr_dialect dialect, const char *url, struct dr_
 
 enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struct dr_err *err)
 {
-    *out = NULL;
-    DR_AUTO(sqldb_url) struct dr_sqldb_url parsed = {0};
+    *out = nullptr;
+    DR_AUTO(sqldb_url) struct dr_sqldb_url parsed = {};
     DR_TRY(dr_sqldb_url_parse(url, &parsed, err));
     DR_TRY(open_as(parsed.dialect, url, out, err));
     if ((*out)->database[0] == '\0') {
         dr_sqldb_close(*out);
-        *out = NULL;
+        *out = nullptr;
         return dr_fail(err, DR_INPUT,
                        "the SQL server's URL names no database; write it after the host, as in "
                        "mysql://host/database");
@@ -162,15 +162,15 @@ enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struct dr_err
 enum dr_code dr_sqldb_open_replica(const struct dr_sqldb *primary, const char *url,
                                    struct dr_sqldb **out, struct dr_err *err)
 {
-    DR_AUTO(sqldb_url) struct dr_sqldb_url parsed = {0};
-    DR_AUTO(str) struct dr_str options = {0};
-    *out = NULL;
-    DR_AUTO(secret) char *resolved = NULL;
+    DR_AUTO(sqldb_url) struct dr_sqldb_url parsed = {};
+    DR_AUTO(str) struct dr_str options = {};
+    *out = nullptr;
+    DR_AUTO(secret) char *resolved = nullptr;
     DR_TRY(dr_named_resolve(url, &resolved, err));
-    url = resolved != NULL ? resolved : url;
+    url = resolved != nullptr ? resolved : url;
     DR_TRY(dr_sqldb_url_parse(url, &parsed, err));
-    if (parsed.dialect == DR_SQL_POSTGRES && parsed.database == NULL &&
-        parsed.client_group == NULL) {
+    if (parsed.dialect == DR_SQL_POSTGRES && parsed.database == nullptr &&
+        parsed.client_group == nullptr) {
         dr_sqldb_url_add(&options, "dbname", primary->info.database);
     }
     DR_AUTO(secret) char *whole = dr_sqldb_url_join(url, &options);
@@ -180,25 +180,25 @@ enum dr_code dr_sqldb_open_replica(const struct dr_sqldb *primary, const char *u
 enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *err)
 {
     const bool has_keywords = dr_sqldb_url_is_keywords(url);
-    const struct dr_sqldb_driver *driver = NULL;
+    const struct dr_sqldb_driver *driver = nullptr;
     DR_AUTO(sqldb_url) struct dr_sqldb_url parsed = {.dialect = DR_SQL_POSTGRES};
-    DR_AUTO(str) struct dr_str options = {0};
-    *out = NULL;
-    enum dr_code rc = has_keywords ? DR_OK : dr_sqldb_url_read(url, &parsed, NULL);
+    DR_AUTO(str) struct dr_str options = {};
+    *out = nullptr;
+    enum dr_code rc = has_keywords ? DR_OK : dr_sqldb_url_read(url, &parsed, nullptr);
     if (rc == DR_OK) {
-        rc = find_driver(parsed.dialect, &driver, NULL);
+        rc = find_driver(parsed.dialect, &driver, nullptr);
     }
-    if (rc == DR_OK && driver != NULL && driver->complete != NULL) {
-        rc = driver->complete(url, &options, NULL);
+    if (rc == DR_OK && driver != nullptr && driver->complete != nullptr) {
+        rc = driver->complete(url, &options, nullptr);
     }
     if (rc == DR_OK && (options.len > 0)) {
         *out = dr_sqldb_url_join(has_keywords ? "postgres://" : url, &options);
     }
-    char *more = NULL;
-    if (*out != NULL && has_keywords) {
-        rc = dr_sqldb_complete_url(*out, &more, NULL);
+    char *more = nullptr;
+    if (*out != nullptr && has_keywords) {
+        rc = dr_sqldb_complete_url(*out, &more, nullptr);
     }
-    if (more != NULL || rc == DR_NOMEM) {
+    if (more != nullptr || rc == DR_NOMEM) {
         dr_text_wipe(*out);
         *out = more;
     }
@@ -208,9 +208,9 @@ enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *e
 enum dr_code dr_sqldb_open_file(const char *path, struct dr_sqldb **out, struct dr_err *err)
 {
     char name[DR_NAMED_NAME_BYTES];
-    DR_AUTO(secret) char *url = NULL;
-    *out = NULL;
-    if (dr_named_name_of(path, name) == NULL) {
+    DR_AUTO(secret) char *url = nullptr;
+    *out = nullptr;
+    if (dr_named_name_of(path, name) == nullptr) {
         return open_as(DR_SQL_SQLITE, path, out, err);
     }
     DR_TRY(dr_named_resolve(name, &url, err));
@@ -238,21 +238,21 @@ bool sqldb_is_idle(const struct dr_sqldb *db)
 
 static bool can_lend(const struct dr_sqldb *db, const char *url)
 {
-    if (db->is_lent_out || !sqldb_is_idle(db) || db->watched != NULL ||
+    if (db->is_lent_out || !sqldb_is_idle(db) || db->watched != nullptr ||
         db->info.dialect == DR_SQL_SQLITE) {
         return false;
     }
-    DR_AUTO(secret) char *resolved = NULL;
-    if (dr_named_resolve(url, &resolved, NULL) != DR_OK) {
+    DR_AUTO(secret) char *resolved = nullptr;
+    if (dr_named_resolve(url, &resolved, nullptr) != DR_OK) {
         return false;
     }
-    return strcmp(resolved != NULL ? resolved : url, db->url) == 0;
+    return strcmp(resolved != nullptr ? resolved : url, db->url) == 0;
 }
 
 enum dr_code dr_sqldb_borrow(struct dr_sqldb *lender, const char *url, struct dr_sqldb **out,
                              struct dr_err *err)
 {
-    if (lender == NULL) {
+    if (lender == nullptr) {
         return dr_sqldb_open_any(url, out, err);
     }
     if (!can_lend(lender, url)) {
@@ -268,8 +268,8 @@ static void take_back(struct dr_sqldb *db)
 {
     db->is_lent_out = false;
     dr_sqldb_rollback(db);
-    if (db->impl != NULL && db->info.dialect == DR_SQL_MARIADB &&
-        sqldb_run_plain(db, "SET time_zone = '+00:00'", NULL) != DR_OK) {
+    if (db->impl != nullptr && db->info.dialect == DR_SQL_MARIADB &&
+        sqldb_run_plain(db, "SET time_zone = '+00:00'", nullptr) != DR_OK) {
         sqldb_disconnect(db);
     }
 }
@@ -283,7 +283,7 @@ void dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,
 
 void dr_sqldb_close(struct dr_sqldb *db)
 {
-    if (db == NULL) {
+    if (db == nullptr) {
         return;
     }
     if (db->is_lent_out) {
@@ -291,14 +291,14 @@ void dr_sqldb_close(struct dr_sqldb *db)
         return;
     }
     dr_sqldb_unpin(db); /* a pooler would close the server's connection too */
-    if (db->impl != NULL && !db->is_wrapped &&
+    if (db->impl != nullptr && !db->is_wrapped &&
         !sqldb_spare_keep(db->url, &db->opened, sqldb_is_idle(db))) {
         sqldb_disconnect(db);
     }
     dr_text_wipe(db->url); /* it holds the password */
     dr_free(db->database);
     dr_free(db->schema);
-    dr_sqldb_set_watch(db, NULL);
+    dr_sqldb_set_watch(db, nullptr);
     dr_free(db);
 }
 
@@ -319,7 +319,7 @@ const char *dr_sqldb_engine(const struct dr_sqldb *db)
 
 bool dr_sqldb_is_alive(const struct dr_sqldb *db)
 {
-    return db->impl != NULL && db->driver->is_alive(db->impl);
+    return db->impl != nullptr && db->driver->is_alive(db->impl);
 }
 
 bool dr_sqldb_in_transaction(const struct dr_sqldb *db)
@@ -338,7 +338,7 @@ static enum dr_code lose_transaction(struct dr_sqldb *db, enum dr_code code)
  * avoids a DR_UNKNOWN. */
 static enum dr_code ensure_ready(struct dr_sqldb *db, struct dr_err *err)
 {
-    if (db->impl != NULL) {
+    if (db->impl != nullptr) {
         db->driver->refusal(db->impl)->kind = DR_REFUSAL_NONE;
     }
     if (db->tx == TX_GONE) {
@@ -363,14 +363,14 @@ static enum dr_code ensure_ready(struct dr_sqldb *db, struct dr_err *err)
 static bool is_reading(const char *sql)
 {
     static const char *const words[] = {"SELECT", "SHOW",  "EXPLAIN", "DESCRIBE",
-                                        "VALUES", "TABLE", NULL};
+                                        "VALUES", "TABLE", nullptr};
     return dr_sql_begins_with(sql + strspn(sql, " \t\r\n("), words);
 }
 
 static void leave_setting(struct dr_sqldb *db, const struct dr_sqldb_setting *setting,
                           bool has_failed)
 {
-    if (db->impl == NULL || sqldb_run_plain(db, setting->leave, NULL) == DR_OK) {
+    if (db->impl == nullptr || sqldb_run_plain(db, setting->leave, nullptr) == DR_OK) {
         return;
     }
     /* PostgreSQL runs nothing in a failed transaction, and its rollback takes the setting back. */
@@ -397,7 +397,7 @@ static enum dr_code settle_failure(struct dr_sqldb *db, enum dr_code rc, bool is
     }
     if (is_lost && !is_harmless) {
         dr_wrap(err, "the statement may have been done");
-        if (err != NULL) {
+        if (err != nullptr) {
             err->code = DR_UNKNOWN;
         }
         return DR_UNKNOWN;
@@ -412,11 +412,11 @@ static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const 
                                   struct dr_err *err)
 {
     DR_TRY(ensure_ready(db, err));
-    bool is_harmless = row != NULL && is_reading(sql);
+    bool is_harmless = row != nullptr && is_reading(sql);
     /* A failed query must not end the pin. Savepoints around writes would each use up an id. */
     bool is_shielded = db->is_pinned && db->tx == TX_NONE && is_harmless;
     enum dr_code rc = is_shielded ? sqldb_run_plain(db, "SAVEPOINT drover_pin", err) : DR_OK;
-    if (rc == DR_OK && enter != NULL) {
+    if (rc == DR_OK && enter != nullptr) {
         rc = sqldb_run_plain(db, enter, err);
     }
     if (rc == DR_OK) {
@@ -439,7 +439,7 @@ enum dr_code sqldb_send_prepared(struct dr_sqldb *db, const char *sql, dr_sqldb_
         n++;
     }
     if (n == SQLDB_PREPARED_MAX || db->info.is_pooled || db->is_wrapped) {
-        return sqldb_send_query(db, sql, NULL, 0, row, arg, err);
+        return sqldb_send_query(db, sql, nullptr, 0, row, arg, err);
     }
     const bool is_new = n == session->prepared_count;
     DR_AUTO(free) char *prepare = dr_asprintf("PREPARE drover_read_%u AS %s", n, sql);
@@ -457,9 +457,10 @@ enum dr_code dr_sqldb_exec(struct dr_sqldb *db, const char *sql, const struct dr
                            uint32_t param_count, uint64_t *affected_out, struct dr_err *err)
 {
     uint64_t affected = 0;
-    assert(sql != NULL);
-    enum dr_code rc = run_statement(db, NULL, sql, param, param_count, &affected, NULL, NULL, err);
-    if (affected_out != NULL) {
+    assert(sql != nullptr);
+    enum dr_code rc =
+        run_statement(db, nullptr, sql, param, param_count, &affected, nullptr, nullptr, err);
+    if (affected_out != nullptr) {
         *affected_out = rc == DR_OK ? affected : 0;
     }
     return rc;
@@ -470,9 +471,9 @@ enum dr_code sqldb_send_query(struct dr_sqldb *db, const char *sql, const struct
                               struct dr_err *err)
 {
     uint64_t affected = 0;
-    assert(sql != NULL);
-    assert(row != NULL);
-    return run_statement(db, NULL, sql, param, param_count, &affected, row, arg, err);
+    assert(sql != nullptr);
+    assert(row != nullptr);
+    return run_statement(db, nullptr, sql, param, param_count, &affected, row, arg, err);
 }
 
 enum dr_code dr_sqldb_run_with(struct dr_sqldb *db, const struct dr_sqldb_setting *setting,
@@ -484,7 +485,7 @@ enum dr_code dr_sqldb_run_with(struct dr_sqldb *db, const struct dr_sqldb_settin
     enum dr_code rc =
         run_statement(db, setting->enter, sql, param, param_count, &affected, row, arg, err);
     leave_setting(db, setting, rc != DR_OK);
-    if (affected_out != NULL) {
+    if (affected_out != nullptr) {
         *affected_out = rc == DR_OK ? affected : 0;
     }
     return rc;
@@ -533,7 +534,7 @@ enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
         return dr_fail(err, db->gone_code, "commit: the transaction has ended already (%s)",
                        dr_code_text(db->gone_code));
     }
-    rc = db->impl != NULL ? run_words(db, words_of(db)->commit, err) : DR_UNREACHABLE;
+    rc = db->impl != nullptr ? run_words(db, words_of(db)->commit, err) : DR_UNREACHABLE;
     if (rc == DR_OK) {
         sqldb_allow_idling(db);
         return DR_OK;
@@ -554,7 +555,7 @@ void dr_sqldb_rollback(struct dr_sqldb *db)
 {
     enum tx_state before = db->tx;
     db->tx = TX_NONE;
-    if (before == TX_OPEN && db->impl != NULL) {
+    if (before == TX_OPEN && db->impl != nullptr) {
         undo_transaction(db);
     }
     sqldb_allow_idling(db);
@@ -615,8 +616,8 @@ enum dr_code dr_sqldb_pipe(struct dr_sqldb *source, struct dr_sqldb *const *targ
                            struct dr_err *err)
 {
     void *impl[DR_SQLDB_PIPE_MAX];
-    *out = (struct dr_sqldb_piped){0};
-    assert((target_count > 0) == (pipe->lines == NULL) && target_count <= DR_SQLDB_PIPE_MAX);
+    *out = (struct dr_sqldb_piped){};
+    assert((target_count > 0) == (pipe->lines == nullptr) && target_count <= DR_SQLDB_PIPE_MAX);
     enum dr_code rc = ensure_ready(source, err);
     for (uint32_t i = 0; rc == DR_OK && i < target_count; i++) {
         assert(target[i]->driver == source->driver && target[i] != source);
@@ -667,7 +668,7 @@ enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql, const struct dr
 enum dr_code dr_sqldb_send(struct dr_sqldb *db, struct dr_sqldb_call *call, size_t count,
                            struct dr_err *err)
 {
-    assert(db->impl != NULL && db->driver->send != NULL);
+    assert(db->impl != nullptr && db->driver->send != nullptr);
     db->opened.needs_reset = true;
     return db->driver->send(db->impl, call, count, err);
 }
@@ -675,12 +676,12 @@ enum dr_code dr_sqldb_send(struct dr_sqldb *db, struct dr_sqldb_call *call, size
 struct dr_sqldb_refusal dr_sqldb_refusal(const struct dr_sqldb *db)
 {
     const struct dr_sqldb_refusal none = {.kind = DR_REFUSAL_NONE};
-    return db->impl == NULL || db->tx == TX_GONE ? none : *db->driver->refusal(db->impl);
+    return db->impl == nullptr || db->tx == TX_GONE ? none : *db->driver->refusal(db->impl);
 }
 
 void dr_sqldb_export_login(struct dr_sqldb *db, struct dr_str *out)
 {
-    if (db->impl != NULL) {
+    if (db->impl != nullptr) {
         db->driver->export_login(db->impl, out);
     }
 }
@@ -692,7 +693,7 @@ void dr_sqldb_limit_time(struct dr_sqldb *db, int64_t ms)
 
 void dr_sqldb_set_triggers(struct dr_sqldb *db, bool is_on)
 {
-    if (db->impl != NULL) {
+    if (db->impl != nullptr) {
         db->driver->set_triggers(db->impl, is_on);
     }
 }

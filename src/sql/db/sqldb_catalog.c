@@ -22,9 +22,9 @@ static const char name_marker[] = "?.?";
 static json_t *member(json_t *object, const struct dr_value *value, uint32_t count,
                       json_t *(*make)(void))
 {
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     dr_values_encode(value, count, &key);
-    if (make != NULL && json_object_getn(object, key.data, key.len) == NULL) {
+    if (make != nullptr && json_object_getn(object, key.data, key.len) == nullptr) {
         (void)json_object_setn_new_nocheck(object, key.data, key.len, make());
     }
     return json_object_getn(object, key.data, key.len);
@@ -33,7 +33,7 @@ static json_t *member(json_t *object, const struct dr_value *value, uint32_t cou
 static enum dr_code append_row(void *rows, const struct dr_value *value, uint32_t count,
                                struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str row = {0};
+    DR_AUTO(str) struct dr_str row = {};
     dr_values_encode(value, count, &row);
     const bool is_kept = json_array_append_new(rows, json_stringn_nocheck(row.data, row.len)) == 0;
     return is_kept ? DR_OK : dr_fail_text(err);
@@ -58,10 +58,10 @@ static enum form form_of(const struct dr_sqldb *db, const char *sql)
     if (dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
         return LATERAL;
     }
-    if (strstr(sql, each_marker) != NULL) {
+    if (strstr(sql, each_marker) != nullptr) {
         return LISTED;
     }
-    return strstr(sql, name_marker) != NULL && dr_starts_with(sql, "SELECT") ? UNITED : SINGLE;
+    return strstr(sql, name_marker) != nullptr && dr_starts_with(sql, "SELECT") ? UNITED : SINGLE;
 }
 
 struct batch {
@@ -142,7 +142,7 @@ static void add_named(const char *sql, const struct dr_value *table, struct dr_s
     const char *marker = strstr(sql, name_marker);
     dr_str_addn(out, sql, (size_t)(marker - sql));
     for (size_t i = 0; i < 2; i++) {
-        DR_AUTO(str) struct dr_str name = {0};
+        DR_AUTO(str) struct dr_str name = {};
         dr_str_addn(&name, table[i].data, table[i].len);
         dr_sql_quote_name(out, dr_str_text(&name));
         dr_str_add(out, i == 0 ? "." : marker + strlen(name_marker));
@@ -179,7 +179,7 @@ static bool add_with_literals(const char *sql, const struct dr_value *param, uin
 {
     for (const struct dr_value *v = param; v < param + count; v++) {
         const char *marker = strchr(sql, '?');
-        if (marker == NULL || v->type != DR_V_TEXT) {
+        if (marker == nullptr || v->type != DR_V_TEXT) {
             return false;
         }
         dr_str_addf(out, "%.*s'", (int)(marker - sql), sql);
@@ -192,22 +192,22 @@ static bool add_with_literals(const char *sql, const struct dr_value *param, uin
         sql = marker + 1;
     }
     dr_str_add(out, sql);
-    return count > 0 && strchr(sql, '?') == NULL;
+    return count > 0 && strchr(sql, '?') == nullptr;
 }
 
 enum dr_code dr_sqldb_catalog_ask(struct dr_sqldb *db, const char *sql,
                                   const struct dr_value *param, uint32_t param_count,
                                   dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
-    if (param_count != 2 || strstr(sql, name_marker) == NULL) {
+    DR_AUTO(str) struct dr_str text = {};
+    if (param_count != 2 || strstr(sql, name_marker) == nullptr) {
         return dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES &&
                        add_with_literals(sql, param, param_count, &text)
                    ? sqldb_query_prepared(db, text.data, row, arg, err)
                    : dr_sqldb_query(db, sql, param, param_count, row, arg, err);
     }
     add_named(sql, param, &text);
-    const enum dr_code rc = dr_sqldb_query(db, text.data, NULL, 0, row, arg, err);
+    const enum dr_code rc = dr_sqldb_query(db, text.data, nullptr, 0, row, arg, err);
     if (rc == DR_NOT_FOUND || rc == DR_DENIED) {
         dr_err_clear(err);
         return DR_OK;
@@ -223,7 +223,7 @@ static enum dr_code run_batch(struct dr_sqldb *db, const struct dr_value *query,
         memcpy(b->param + 2, query + 1, (count - 1) * sizeof *query);
         return dr_sqldb_catalog_ask(db, query->data, b->param, count + 1, keep_row, b, err);
     }
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     add_statement(query, count, b, &sql);
     if (b->form == LATERAL && dr_sqldb_in_transaction(db)) { /* each batch will ask it again */
         return dr_sqldb_catalog_ask(db, sql.data, b->param, b->param_count, keep_row, b, err);
@@ -243,7 +243,7 @@ static enum dr_code send_batch(struct dr_sqldb *db, const struct dr_value *query
     const char *table;
     size_t bytes;
     json_t *rows;
-    json_object_keylen_foreach(rc == DR_OK ? more : NULL, table, bytes, rows)
+    json_object_keylen_foreach(rc == DR_OK ? more : nullptr, table, bytes, rows)
     {
         rc = json_object_setn_nocheck(answers, table, bytes, rows) == 0 ? rc : dr_fail_text(err);
     }
@@ -266,7 +266,7 @@ static enum dr_code ask_expected(struct dr_sqldb *db, const struct dr_value *que
     json_t *ignored;
     json_object_keylen_foreach(sqldb_memory(db, "expected"), table, bytes, ignored)
     {
-        if (json_object_getn(answers, table, bytes) != NULL) {
+        if (json_object_getn(answers, table, bytes) != nullptr) {
             continue;
         }
         struct dr_value name[2];
@@ -297,13 +297,13 @@ static enum dr_code ask(struct dr_sqldb *db, const struct dr_value *query, uint3
                         const struct dr_value *table, json_t *answers, struct dr_err *err)
 {
     const enum form form = form_of(db, query->data);
-    if (member(sqldb_memory(db, "expected"), table, 2, NULL) != NULL) {
+    if (member(sqldb_memory(db, "expected"), table, 2, nullptr) != nullptr) {
         DR_TRY(ask_first_query(db, err));
-        if (member(answers, table, 2, NULL) != NULL) {
+        if (member(answers, table, 2, nullptr) != nullptr) {
             return DR_OK;
         }
         enum dr_code rc = DR_OK;
-        if (form != SINGLE && json_object_get(answers, "has_failed") == NULL) {
+        if (form != SINGLE && json_object_get(answers, "has_failed") == nullptr) {
             rc = ask_expected(db, query, count, answers, err);
             if (rc == DR_OK || rc == DR_NOMEM || form == LATERAL || !dr_sqldb_is_alive(db)) {
                 return rc;
@@ -321,11 +321,11 @@ static enum dr_code ask(struct dr_sqldb *db, const struct dr_value *query, uint3
 static enum dr_code show_rows(const json_t *rows, dr_sqldb_row_fn row, void *arg,
                               struct dr_err *err)
 {
-    if (rows == NULL) {
+    if (rows == nullptr) {
         return dr_fail_text(err);
     }
     DR_JSON_EACH (text, rows) {
-        struct dr_value value[COLUMNS_MAX] = {0};
+        struct dr_value value[COLUMNS_MAX] = {};
         uint32_t count = 0;
         DR_TRY(dr_values_decode(json_string_value(text), json_string_length(text), value,
                                 COLUMNS_MAX, &count, err));
@@ -344,15 +344,15 @@ enum dr_code dr_sqldb_catalog_query(struct dr_sqldb *db, const char *sql,
                                     dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     if (param_count < 2 || param_count > 2 + OTHER_PARAMS_MAX ||
-        sqldb_memory(db, "answers") == NULL) {
+        sqldb_memory(db, "answers") == nullptr) {
         return dr_sqldb_catalog_ask(db, sql, param, param_count, row, arg, err);
     }
-    struct dr_value query[1 + OTHER_PARAMS_MAX] = {0};
+    struct dr_value query[1 + OTHER_PARAMS_MAX] = {};
     const uint32_t count = form_of(db, sql) == LISTED ? 1 : param_count - 1;
     memcpy(query + 1, param + 2, (count - 1) * sizeof *param);
     query[0] = statement_value(sql);
     json_t *answers = member(sqldb_memory(db, "answers"), query, count, json_object);
-    if (answers != NULL && member(answers, param, 2, NULL) == NULL) {
+    if (answers != nullptr && member(answers, param, 2, nullptr) == nullptr) {
         const enum dr_code rc = ask(db, query, count, param, answers, err);
         const bool is_confirmed = sqldb_memory_confirm(db);
         DR_TRY(rc);
@@ -360,7 +360,7 @@ enum dr_code dr_sqldb_catalog_query(struct dr_sqldb *db, const char *sql,
             return dr_sqldb_catalog_ask(db, sql, param, param_count, row, arg, err);
         }
     }
-    return show_rows(member(answers, param, 2, NULL), row, arg, err);
+    return show_rows(member(answers, param, 2, nullptr), row, arg, err);
 }
 
 json_t *dr_sqldb_catalog_notes(struct dr_sqldb *db)
@@ -376,7 +376,7 @@ enum dr_code dr_sqldb_catalog_text(struct dr_sqldb *db, const char *sql,
     json_t *answers = member(dr_sqldb_catalog_notes(db), &query, 1, json_object);
     json_t *known = member(answers, param, param_count, json_array);
     const char *text = json_string_value(json_array_get(known, 0));
-    if (text == NULL) {
+    if (text == nullptr) {
         struct dr_value value;
         bool is_found = false;
         DR_TRY(dr_sqldb_value(db, sql, param, param_count, a, &value, &is_found, err));
@@ -406,7 +406,8 @@ static enum dr_code expect(void *db, const struct dr_value *v, uint32_t count, s
     const struct dr_value table[] = {{.type = DR_V_TEXT, .data = v[0].data, .len = v[0].len},
                                      {.type = DR_V_TEXT, .data = v[1].data, .len = v[1].len}};
     json_t *expected = sqldb_memory(db, "expected");
-    const enum dr_dialect dialect = expected == NULL ? DR_SQL_SQLITE : dr_sqldb_info(db)->dialect;
+    const enum dr_dialect dialect =
+        expected == nullptr ? DR_SQL_SQLITE : dr_sqldb_info(db)->dialect;
     if (dialect == DR_SQL_POSTGRES ||
         (dialect == DR_SQL_MARIADB && is_spelled_alike(db, &table[1]))) {
         (void)member(expected, table, 2, json_true);
@@ -418,7 +419,7 @@ void dr_sqldb_catalog_expect(struct dr_sqldb *db, const char *schema, const char
 {
     const struct dr_value table[] = {{.data = schema, .len = strlen(schema)},
                                      {.data = name, .len = strlen(name)}};
-    (void)expect(db, table, 2, NULL);
+    (void)expect(db, table, 2, nullptr);
 }
 
 void dr_sqldb_catalog_expect_related(struct dr_sqldb *db, const char *sql, const char *schema,
@@ -427,16 +428,16 @@ void dr_sqldb_catalog_expect_related(struct dr_sqldb *db, const char *sql, const
     const struct dr_value table[] = {{.type = DR_V_TEXT, .data = schema, .len = strlen(schema)},
                                      {.type = DR_V_TEXT, .data = name, .len = strlen(name)}};
     json_t *expected = sqldb_memory(db, "expected");
-    if (expected != NULL && member(expected, table, 2, NULL) == NULL) {
-        (void)expect(db, table, 2, NULL);
-        DR_UNUSED enum dr_code rc = dr_sqldb_query(db, sql, table, 2, expect, db, NULL);
+    if (expected != nullptr && member(expected, table, 2, nullptr) == nullptr) {
+        (void)expect(db, table, 2, nullptr);
+        DR_UNUSED enum dr_code rc = dr_sqldb_query(db, sql, table, 2, expect, db, nullptr);
     }
 }
 
 static json_t *answers_to(struct dr_sqldb *db, const char *sql)
 {
     const struct dr_value query = statement_value(sql);
-    return member(sqldb_memory(db, "answers"), &query, 1, NULL);
+    return member(sqldb_memory(db, "answers"), &query, 1, nullptr);
 }
 
 void dr_sqldb_catalog_expect_answers(struct dr_sqldb *db, const char *sql)
@@ -446,7 +447,7 @@ void dr_sqldb_catalog_expect_answers(struct dr_sqldb *db, const char *sql)
     json_int_t count = 0;
     DR_JSON_MEMBERS (table, rows, answers) {
         if (++count > seen) {
-            (void)show_rows(rows, expect, db, NULL);
+            (void)show_rows(rows, expect, db, nullptr);
         }
     }
     (void)json_object_set_new(notes, sql, json_integer(count));
@@ -470,15 +471,16 @@ void dr_sqldb_catalog_drop_missing(struct dr_sqldb *db, const char *sql)
 enum dr_code dr_sqldb_may_prepare(struct dr_sqldb *db, const char *statement, bool *may_out,
                                   struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     dr_str_add(&sql, "PREPARE drover_check FROM '");
-    for (const char *at = statement; at != NULL && *at != '\0'; at++) {
+    for (const char *at = statement; at != nullptr && *at != '\0'; at++) {
         dr_str_add(&sql, *at == '\'' || *at == '\\' ? "\\" : "");
         dr_str_addc(&sql, *at);
     }
     dr_str_addc(&sql, '\'');
-    enum dr_code rc = statement == NULL ? dr_fail_nomem(err)
-                                        : dr_sqldb_exec(db, dr_str_text(&sql), NULL, 0, NULL, err);
+    enum dr_code rc = statement == nullptr
+                          ? dr_fail_nomem(err)
+                          : dr_sqldb_exec(db, dr_str_text(&sql), nullptr, 0, nullptr, err);
     *may_out = rc != DR_DENIED;
     if (rc == DR_OK || rc == DR_NOMEM || !dr_sqldb_is_alive(db)) {
         return rc;

@@ -11,8 +11,8 @@
 
 static const struct dr_sqldb_guards *guards_of(const struct dr_sqldb *db)
 {
-    static const struct dr_sqldb_guards none = {0};
-    return db->guards != NULL ? db->guards : &none;
+    static const struct dr_sqldb_guards none = {};
+    return db->guards != nullptr ? db->guards : &none;
 }
 
 /* ---- the gate ---- */
@@ -20,7 +20,7 @@ static const struct dr_sqldb_guards *guards_of(const struct dr_sqldb *db)
 enum dr_code sqldb_pass_gate(struct dr_sqldb *db, struct dr_err *err)
 {
     const struct dr_sqldb_gate *gate = guards_of(db)->gate;
-    if (gate == NULL || db->is_at_gate || db->info.dialect == DR_SQL_SQLITE ||
+    if (gate == nullptr || db->is_at_gate || db->info.dialect == DR_SQL_SQLITE ||
         !dr_url_is_same_location(gate->url, db->url)) {
         return DR_OK;
     }
@@ -37,7 +37,7 @@ enum dr_code dr_sqldb_guard(struct dr_sqldb *db, const struct dr_sqldb_guards *g
                             struct dr_err *err)
 {
     db->guards = guards;
-    return db->impl != NULL ? sqldb_pass_gate(db, err) : DR_OK;
+    return db->impl != nullptr ? sqldb_pass_gate(db, err) : DR_OK;
 }
 
 const struct dr_sqldb_guards *dr_sqldb_guards(const struct dr_sqldb *db)
@@ -52,7 +52,7 @@ enum dr_code dr_sqldb_open_guarded(const char *url, const struct dr_sqldb_guards
     const enum dr_code rc = dr_sqldb_guard(*out, guards, err);
     if (rc != DR_OK) {
         dr_sqldb_close(*out);
-        *out = NULL;
+        *out = nullptr;
     }
     return rc;
 }
@@ -73,10 +73,10 @@ void dr_sqldb_expect_guards(bool is_on)
 enum dr_code sqldb_pass_fence(const struct dr_sqldb *db, struct dr_err *err)
 {
 #ifdef DROVER_FAULTS
-    assert(db->guards != NULL || !expects_guards);
+    assert(db->guards != nullptr || !expects_guards);
 #endif
     const struct dr_sqldb_fence *fence = guards_of(db)->fence;
-    if (fence != NULL && fence->check(fence->arg, err) != DR_OK) {
+    if (fence != nullptr && fence->check(fence->arg, err) != DR_OK) {
         return DR_LOST;
     }
     return DR_OK;
@@ -85,7 +85,7 @@ enum dr_code sqldb_pass_fence(const struct dr_sqldb *db, struct dr_err *err)
 enum dr_code sqldb_limit_idling(struct dr_sqldb *db, struct dr_err *err)
 {
     const struct dr_sqldb_fence *fence = guards_of(db)->fence;
-    if (fence == NULL || db->has_idle_limit || db->info.dialect == DR_SQL_SQLITE) {
+    if (fence == nullptr || db->has_idle_limit || db->info.dialect == DR_SQL_SQLITE) {
         return DR_OK;
     }
     char sql[96];
@@ -110,7 +110,8 @@ void sqldb_allow_idling(struct dr_sqldb *db)
         return;
     }
     db->has_idle_limit = false;
-    if (sqldb_run_plain(db, "SET wait_timeout = CAST(@drover_idle AS UNSIGNED)", NULL) != DR_OK) {
+    if (sqldb_run_plain(db, "SET wait_timeout = CAST(@drover_idle AS UNSIGNED)", nullptr) !=
+        DR_OK) {
         sqldb_disconnect(db);
     }
 }
@@ -119,8 +120,8 @@ void sqldb_allow_idling(struct dr_sqldb *db)
 
 struct dr_sqldb_guards dr_sqldb_guards_without_trips(const struct dr_sqldb_guards *guards)
 {
-    if (guards == NULL) {
-        return (struct dr_sqldb_guards){0};
+    if (guards == nullptr) {
+        return (struct dr_sqldb_guards){};
     }
     return (struct dr_sqldb_guards){.fence = guards->fence, .gate = guards->gate};
 }
@@ -128,7 +129,7 @@ struct dr_sqldb_guards dr_sqldb_guards_without_trips(const struct dr_sqldb_guard
 void sqldb_count_trips(const struct dr_sqldb *db, uint64_t count)
 {
     struct dr_sqldb_trips *trips = guards_of(db)->trips;
-    if (trips != NULL) {
+    if (trips != nullptr) {
         trips->count += count;
     }
 }
@@ -136,7 +137,7 @@ void sqldb_count_trips(const struct dr_sqldb *db, uint64_t count)
 void sqldb_time_trip(const struct dr_sqldb *db, const char *sql, int64_t us)
 {
     struct dr_sqldb_trips *trips = guards_of(db)->trips;
-    if (trips == NULL) {
+    if (trips == nullptr) {
         return;
     }
     if (trips->least_us <= 0 || us < trips->least_us) {
@@ -151,7 +152,7 @@ void sqldb_time_trip(const struct dr_sqldb *db, const char *sql, int64_t us)
 
 void dr_sqldb_set_watch(struct dr_sqldb *db, struct dr_sqldb_watcher *watcher)
 {
-    if (db->watched != NULL) {
+    if (db->watched != nullptr) {
         db->watched->destroy(db->watched);
     }
     db->watched = watcher;
@@ -164,6 +165,7 @@ void *dr_sqldb_watched(const struct dr_sqldb *db)
 
 enum dr_code dr_sqldb_watch(struct dr_sqldb *db, bool is_end, struct dr_err *err)
 {
-    return db == NULL || db->watched == NULL ? DR_OK
-                                             : db->watched->check(db, db->watched, is_end, err);
+    return db == nullptr || db->watched == nullptr
+               ? DR_OK
+               : db->watched->check(db, db->watched, is_end, err);
 }

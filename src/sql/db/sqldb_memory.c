@@ -42,7 +42,8 @@ static int64_t hash_url(const struct dr_sqldb *db)
 static int64_t read_version(struct dr_sqldb *db)
 {
     uint64_t hash = (uint64_t)hash_url(db);
-    return dr_sqldb_query(db, postgres_version_sql, NULL, 0, take_version, &hash, NULL) == DR_OK
+    return dr_sqldb_query(db, postgres_version_sql, nullptr, 0, take_version, &hash, nullptr) ==
+                   DR_OK
                ? (int64_t)(hash & INT64_MAX)
                : 0;
 }
@@ -53,7 +54,7 @@ void sqldb_memory_sweep(void)
     for (size_t i = 0; i < SPARES_MAX; i++) {
         if (dr_mono_now() - dr_json_get_integer(spares[i], "since") >= AGE_MS_MAX) {
             json_decref(spares[i]);
-            spares[i] = NULL;
+            spares[i] = nullptr;
         }
     }
     (void)pthread_mutex_unlock(&mutex);
@@ -95,8 +96,8 @@ bool dr_sqldb_catalog_begin_recent(struct dr_sqldb *db)
 {
     dr_sqldb_catalog_begin();
     json_t *spare =
-        depth == 1 && is_shared(db, DR_SQL_MARIADB) ? swap_spare(hash_url(db), NULL) : NULL;
-    if (spare == NULL || dr_mono_now() - dr_json_get_integer(spare, "since") >= RECENT_MS_MAX) {
+        depth == 1 && is_shared(db, DR_SQL_MARIADB) ? swap_spare(hash_url(db), nullptr) : nullptr;
+    if (spare == nullptr || dr_mono_now() - dr_json_get_integer(spare, "since") >= RECENT_MS_MAX) {
         json_decref(spare);
         return false;
     }
@@ -117,18 +118,18 @@ void dr_sqldb_catalog_end(void)
         }
     }
     json_decref(memories);
-    memories = NULL;
+    memories = nullptr;
 }
 
 static json_t *start_memory(struct dr_sqldb *db)
 {
     int64_t version = is_shared(db, DR_SQL_POSTGRES) ? read_version(db) : 0;
-    json_t *spare = version == 0 ? NULL : swap_spare(version, NULL);
+    json_t *spare = version == 0 ? nullptr : swap_spare(version, nullptr);
     if (is_shared(db, DR_SQL_MARIADB)) {
         version = hash_url(db);
-        json_decref(swap_spare(version, NULL)); /* this memory replaces it */
+        json_decref(swap_spare(version, nullptr)); /* this memory replaces it */
     }
-    return spare != NULL
+    return spare != nullptr
                ? spare
                : json_pack("{s:{}, s:{}, s:{}, s:I, s:I}", "expected", "answers", "notes",
                            "version", (json_int_t)version, "since", (json_int_t)dr_mono_now());
@@ -136,18 +137,18 @@ static json_t *start_memory(struct dr_sqldb *db)
 
 json_t *sqldb_memory(struct dr_sqldb *db, const char *key)
 {
-    const char *url = db == NULL || memories == NULL ? NULL : dr_sqldb_url(db);
-    if (url != NULL && json_object_get(memories, url) == NULL) {
+    const char *url = db == nullptr || memories == nullptr ? nullptr : dr_sqldb_url(db);
+    if (url != nullptr && json_object_get(memories, url) == nullptr) {
         (void)json_object_set_new_nocheck(memories, url, start_memory(db));
     }
-    return url == NULL ? NULL : json_object_get(json_object_get(memories, url), key);
+    return url == nullptr ? nullptr : json_object_get(json_object_get(memories, url), key);
 }
 
 /* Otherwise a stamp from after a migration could vouch for a description from before it. */
 bool sqldb_memory_confirm(struct dr_sqldb *db)
 {
     json_t *memory = json_object_get(memories, dr_sqldb_url(db));
-    if (json_object_get(memory, "is_inherited") == NULL ||
+    if (json_object_get(memory, "is_inherited") == nullptr ||
         dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES ||
         read_version(db) == dr_json_get_integer(memory, "version")) {
         return true;

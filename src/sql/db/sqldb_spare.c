@@ -43,7 +43,7 @@ static bool is_young(const struct sqldb_spare *spare)
 static void free_slot(size_t i)
 {
     dr_text_wipe(slots[i].url);
-    slots[i].url = NULL;
+    slots[i].url = nullptr;
 }
 
 void dr_sqldb_spare_close(bool takes_all)
@@ -51,7 +51,7 @@ void dr_sqldb_spare_close(bool takes_all)
     sqldb_memory_sweep();
     (void)pthread_mutex_lock(&mutex);
     for (size_t i = 0; i < SPARES_MAX; i++) {
-        if (slots[i].url != NULL && (takes_all || !is_young(&slots[i].spare))) {
+        if (slots[i].url != nullptr && (takes_all || !is_young(&slots[i].spare))) {
             slots[i].spare.driver->close(slots[i].spare.impl);
             free_slot(i);
         }
@@ -71,20 +71,20 @@ uint64_t dr_sqldb_own_activity(enum dr_dialect dialect)
 void sqldb_spare_note(struct sqldb_spare *spare, const char *sql, bool is_in_transaction)
 {
     static const char *const reading[] = {
-        "SELECT", "WITH", "EXPLAIN", "SHOW", "START TRANSACTION", "ROLLBACK", NULL};
-    static const char *const lasting[] = {"COMMIT", "PREPARE", NULL};
-    static const char *const beginning[] = {"START", "SAVEPOINT", NULL};
+        "SELECT", "WITH", "EXPLAIN", "SHOW", "START TRANSACTION", "ROLLBACK", nullptr};
+    static const char *const lasting[] = {"COMMIT", "PREPARE", nullptr};
+    static const char *const beginning[] = {"START", "SAVEPOINT", nullptr};
     const enum dr_dialect dialect = spare->info.dialect;
     sent[dialect] += dialect != DR_SQL_POSTGRES || dr_sql_begins_with(sql, beginning);
-    while (dr_starts_with(sql, "--") && strchr(sql, '\n') != NULL) {
+    while (dr_starts_with(sql, "--") && strchr(sql, '\n') != nullptr) {
         sql = strchr(sql, '\n') + 1;
     }
     const bool is_undone = is_in_transaction && spare->info.dialect == DR_SQL_POSTGRES &&
                            !dr_sql_begins_with(sql, lasting);
     spare->needs_reset =
-        spare->needs_reset || !is_used || strcasestr(sql, "_lock(") != NULL ||
-        (!is_undone && (!dr_sql_begins_with(sql, reading) || strstr(sql, ":=") != NULL ||
-                        strstr(sql, "set_config(") != NULL));
+        spare->needs_reset || !is_used || strcasestr(sql, "_lock(") != nullptr ||
+        (!is_undone && (!dr_sql_begins_with(sql, reading) || strstr(sql, ":=") != nullptr ||
+                        strstr(sql, "set_config(") != nullptr));
 }
 
 static bool make_ready(struct sqldb_spare *spare, bool is_idle)
@@ -92,7 +92,7 @@ static bool make_ready(struct sqldb_spare *spare, bool is_idle)
     if (!is_idle || (spare->needs_reset && !is_passed)) {
         spare->needs_reset = false;
         spare->prepared_count = 0;
-        return spare->driver->reset != NULL && spare->driver->reset(spare->impl);
+        return spare->driver->reset != nullptr && spare->driver->reset(spare->impl);
     }
     return spare->info.dialect != DR_SQL_SQLITE && !spare->info.is_pooled &&
            !spare->info.is_read_only && spare->driver->is_alive(spare->impl);
@@ -104,7 +104,7 @@ bool sqldb_spare_take(const char *url, struct sqldb_spare *out)
     (void)pthread_mutex_lock(&mutex);
     for (size_t i = 0; (is_used || is_passed) && !is_taken && i < SPARES_MAX; i++) {
         const struct sqldb_spare *spare = &slots[i].spare;
-        is_taken = slots[i].url != NULL && strcmp(slots[i].url, url) == 0 && is_young(spare) &&
+        is_taken = slots[i].url != nullptr && strcmp(slots[i].url, url) == 0 && is_young(spare) &&
                    (is_passed || !spare->needs_reset) && spare->driver->is_alive(spare->impl);
         if (is_taken) {
             *out = *spare;
@@ -124,7 +124,7 @@ bool sqldb_spare_keep(const char *url, struct sqldb_spare *spare, bool is_idle)
     dr_sqldb_spare_close(false);
     (void)pthread_mutex_lock(&mutex);
     for (size_t i = 0; !is_kept && i < SPARES_MAX; i++) {
-        if (slots[i].url == NULL) {
+        if (slots[i].url == nullptr) {
             slots[i].url = dr_strdup(url);
             slots[i].spare = *spare;
             is_kept = true;

@@ -43,7 +43,7 @@ enum action {
 };
 enum { MY = 1U << DR_SQL_MARIADB, PG = 1U << DR_SQL_POSTGRES };
 
-#define FIELD(name) TEXT, offsetof(struct dr_sqldb_url, name), NULL
+#define FIELD(name) TEXT, offsetof(struct dr_sqldb_url, name), nullptr
 
 /* Names are compared in lower case and without - and _. The first row that fits counts. */
 static const struct rule {
@@ -70,9 +70,9 @@ static const struct rule {
     {" port ", MY | PG, .action = PORT},
     {" sslmode ", MY | PG, .action = TLS_MODE},
     {" ssl usessl requiressl sslaccept ", MY | PG, .action = SSL},
-    {" verifyservercertificate sslverifycert ", MY, FLOOR, DR_SQL_TLS_VERIFY_CA, NULL},
+    {" verifyservercertificate sslverifycert ", MY, FLOOR, DR_SQL_TLS_VERIFY_CA, nullptr},
     {" sslverifyidentity sslcheckhostname sslverifyservercert ", MY, FLOOR, DR_SQL_TLS_VERIFY_FULL,
-     NULL},
+     nullptr},
     {" connecttimeout ", MY | PG, .action = CONNECT_LIMIT},
     {" readtimeout ", MY | PG, .action = READ_LIMIT},
     {" schema ", PG, .action = SCHEMA},
@@ -139,7 +139,7 @@ static bool is_among(const char *word, const char *words)
         }
     }
     plain[used] = ' ';
-    return *word == '\0' && strstr(words, plain) != NULL;
+    return *word == '\0' && strstr(words, plain) != nullptr;
 }
 
 bool dr_sql_tls_parse(const char *name, enum dr_sql_tls *out)
@@ -194,9 +194,9 @@ static const char *take_name(const char *at, struct dr_str *name)
 static enum dr_code set_schemas(const struct reader *r, const char *list, bool is_one)
 {
     struct dr_sqldb_url *u = r->u;
-    DR_AUTO(str) struct dr_str name = {0};
-    DR_AUTO(str) struct dr_str path = {0};
-    if (list[0] == '\0' || strpbrk(list, "\r\n") != NULL || u->schema != NULL) {
+    DR_AUTO(str) struct dr_str name = {};
+    DR_AUTO(str) struct dr_str path = {};
+    if (list[0] == '\0' || strpbrk(list, "\r\n") != nullptr || u->schema != nullptr) {
         return fail_option(r, "must name a schema, and be the only one that does");
     }
     for (const char *at = list; *at != '\0';) {
@@ -204,7 +204,7 @@ static enum dr_code set_schemas(const struct reader *r, const char *list, bool i
         const char *text = is_one ? list : dr_str_text(&name);
         dr_str_add(&path, path.len > 0 ? ", " : "");
         dr_sql_quote_name(&path, text);
-        if (u->schema == NULL && strcmp(text, "$user") != 0) {
+        if (u->schema == nullptr && strcmp(text, "$user") != 0) {
             set_text(&u->schema, text);
         }
     }
@@ -216,7 +216,7 @@ static enum dr_code set_schemas(const struct reader *r, const char *list, bool i
 static enum dr_code replace_path(const struct reader *r, const char *list)
 {
     char *schema = r->u->schema;
-    r->u->schema = NULL;
+    r->u->schema = nullptr;
     const enum dr_code rc = set_schemas(r, list, false);
     dr_text_wipe(r->u->schema);
     r->u->schema = schema;
@@ -226,15 +226,15 @@ static enum dr_code replace_path(const struct reader *r, const char *list)
 /* "-c search_path=a,b -c ...", where a backslash keeps a space. The last one counts. */
 static enum dr_code find_schemas(const struct reader *r, const char *options)
 {
-    const char *at = NULL;
-    DR_AUTO(str) struct dr_str list = {0};
-    for (const char *next = options; (next = strcasestr(next, "search")) != NULL; next++) {
+    const char *at = nullptr;
+    DR_AUTO(str) struct dr_str list = {};
+    for (const char *next = options; (next = strcasestr(next, "search")) != nullptr; next++) {
         const char *rest = next + strlen("search");
         if ((*rest == '_' || *rest == '-') && strncasecmp(rest + 1, "path=", 5) == 0) {
             at = rest + strlen("_path=");
         }
     }
-    for (; at != NULL && *at != '\0' && *at != ' '; at++) {
+    for (; at != nullptr && *at != '\0' && *at != ' '; at++) {
         at += *at == '\\' && at[1] != '\0';
         dr_str_addc(&list, *at);
     }
@@ -293,7 +293,7 @@ static enum dr_code apply_rule(struct reader *r, const struct rule *rule, const 
         set_text((char **)(void *)((char *)u + rule->number), value);
         return DR_OK;
     case SERVER_OPTIONS:
-        for (char *plus = value; !r->is_libpq && (plus = strchr(plus, '+')) != NULL;) {
+        for (char *plus = value; !r->is_libpq && (plus = strchr(plus, '+')) != nullptr;) {
             *plus = ' ';
         }
         DR_TRY(find_schemas(r, value));
@@ -346,7 +346,7 @@ static bool is_harmless_to_skip(const char *name)
     static const char *const words[] = {"ssl",    "tls",   "trust",  "cert",    "store",  "auth",
                                         "socket", "proxy", "schema", "session", "initsql"};
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
-        if (strcasestr(name, words[i]) != NULL) {
+        if (strcasestr(name, words[i]) != nullptr) {
             return false;
         }
     }
@@ -376,13 +376,13 @@ static enum dr_code set_option(struct reader *r, const char *name, char *value)
 static enum dr_code read_options(struct reader *r, struct dr_url_part rest)
 {
     for (r->position = 1; rest.len > 0; r->position++) {
-        DR_AUTO(secret) char *name = NULL;
-        DR_AUTO(secret) char *value = NULL;
+        DR_AUTO(secret) char *name = nullptr;
+        DR_AUTO(secret) char *value = nullptr;
         struct dr_url_part option = dr_url_next(&rest, '&');
         DR_TRY(dr_url_decode(dr_url_next(&option, '='), &name, r->err));
         DR_TRY(dr_url_decode(option, &value, r->err));
-        DR_TRY(name == NULL || value == NULL ? fail_option(r, "has no value")
-                                             : set_option(r, name, value));
+        DR_TRY(name == nullptr || value == nullptr ? fail_option(r, "has no value")
+                                                   : set_option(r, name, value));
     }
     return DR_OK;
 }
@@ -391,15 +391,15 @@ static enum dr_code read_options(struct reader *r, struct dr_url_part rest)
 
 static enum dr_code read_hosts(struct dr_sqldb_url *u, struct dr_url_part rest, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str hosts = {0};
-    DR_AUTO(str) struct dr_str ports = {0};
-    DR_AUTO(free) char *host = NULL;
+    DR_AUTO(str) struct dr_str hosts = {};
+    DR_AUTO(str) struct dr_str ports = {};
+    DR_AUTO(free) char *host = nullptr;
     size_t count = 0;
-    for (; rest.at != NULL; count++) {
+    for (; rest.at != nullptr; count++) {
         struct dr_url_part part;
         uint32_t port = 0;
         const char *mistake = dr_url_address(dr_url_next(&rest, ','), &part, &port);
-        if (mistake != NULL) {
+        if (mistake != nullptr) {
             return fail_url(err, mistake);
         }
         DR_TRY(dr_url_decode(part, &host, err));
@@ -410,7 +410,7 @@ static enum dr_code read_hosts(struct dr_sqldb_url *u, struct dr_url_part rest, 
                 set_text(&u->host, host);
             }
         }
-        dr_str_addf(&hosts, ",%s", host == NULL ? "" : host);
+        dr_str_addf(&hosts, ",%s", host == nullptr ? "" : host);
         dr_str_addf(&ports, ",%u", port == 0 ? PORT_POSTGRES : port);
     }
     if (count > 1) {
@@ -427,9 +427,10 @@ static enum dr_code read_hosts(struct dr_sqldb_url *u, struct dr_url_part rest, 
 
 static bool find_dialect(const char *text, enum dr_dialect *out)
 {
-    const char *engine = dr_url_split(text, true).hosts.at == NULL ? NULL : dr_url_engine(text);
-    *out = engine != NULL && strcmp(engine, "mysql") == 0 ? DR_SQL_MARIADB : DR_SQL_POSTGRES;
-    return *out == DR_SQL_MARIADB || (engine != NULL && strcmp(engine, "postgres") == 0);
+    const char *engine =
+        dr_url_split(text, true).hosts.at == nullptr ? nullptr : dr_url_engine(text);
+    *out = engine != nullptr && strcmp(engine, "mysql") == 0 ? DR_SQL_MARIADB : DR_SQL_POSTGRES;
+    return *out == DR_SQL_MARIADB || (engine != nullptr && strcmp(engine, "postgres") == 0);
 }
 
 static void settle(const struct reader *r, bool has_path)
@@ -437,14 +438,14 @@ static void settle(const struct reader *r, bool has_path)
     struct dr_sqldb_url *u = r->u;
     const bool is_pg = u->dialect == DR_SQL_POSTGRES;
     /* A URL with host and database keeps the usual port, whatever PGPORT or ~/.my.cnf say. */
-    if (u->port == 0 && has_path && (u->host != NULL || u->socket != NULL) &&
-        (!is_pg || u->client_group == NULL)) {
+    if (u->port == 0 && has_path && (u->host != nullptr || u->socket != nullptr) &&
+        (!is_pg || u->client_group == nullptr)) {
         u->port = is_pg ? PORT_POSTGRES : PORT_MARIADB;
     }
     /* Prisma's sslcert is the server's authority. */
-    if (r->is_prisma && u->tls_key == NULL && u->tls_ca == NULL) {
+    if (r->is_prisma && u->tls_key == nullptr && u->tls_ca == nullptr) {
         u->tls_ca = u->tls_cert;
-        u->tls_cert = NULL;
+        u->tls_cert = nullptr;
     }
 }
 
@@ -456,7 +457,7 @@ enum dr_code dr_sqldb_url_read(const char *text, struct dr_sqldb_url *out, struc
     struct reader r = {.u = out,
                        .is_jdbc = strncasecmp(text, "jdbc:", 5) == 0,
                        .is_libpq = dr_url_plain_scheme(text).len == url.scheme.len,
-                       .trusts_any = strstr(text, "NonValidatingFactory") != NULL,
+                       .trusts_any = strstr(text, "NonValidatingFactory") != nullptr,
                        .err = err};
     if (!find_dialect(text, &out->dialect)) {
         return fail_url(err, "unknown scheme");
@@ -482,10 +483,10 @@ enum dr_code dr_sqldb_url_read(const char *text, struct dr_sqldb_url *out, struc
 static enum dr_code read_login(struct dr_sqldb_url *u, struct dr_err *err)
 {
     const bool names_user = dr_password_names_user(u->password);
-    struct dr_login login = {0};
+    struct dr_login login = {};
     u->is_login_temporary = names_user || dr_password_is_command(u->password);
-    if (names_user && u->dialect == DR_SQL_POSTGRES && u->database == NULL &&
-        u->client_group == NULL) {
+    if (names_user && u->dialect == DR_SQL_POSTGRES && u->database == nullptr &&
+        u->client_group == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "with password_format json the URL must name its database, because "
                        "PostgreSQL would take the user's name for it");
@@ -500,15 +501,15 @@ static enum dr_code read_login(struct dr_sqldb_url *u, struct dr_err *err)
 
 enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out, struct dr_err *err)
 {
-    DR_AUTO(secret) char *resolved = NULL;
-    *out = (struct dr_sqldb_url){0};
+    DR_AUTO(secret) char *resolved = nullptr;
+    *out = (struct dr_sqldb_url){};
     DR_TRY(dr_named_resolve(text, &resolved, err));
-    DR_TRY(dr_sqldb_url_read(resolved != NULL ? resolved : text, out, err));
-    if (out->password_env == NULL) {
+    DR_TRY(dr_sqldb_url_read(resolved != nullptr ? resolved : text, out, err));
+    if (out->password_env == nullptr) {
         return read_login(out, err);
     }
     const char *value = getenv(out->password_env);
-    if (value == NULL) {
+    if (value == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "the SQL server's URL names the environment variable %.64s for "
                        "its password, but it is not set",
@@ -526,19 +527,19 @@ void dr_sqldb_url_fini(struct dr_sqldb_url *u)
     for (size_t i = 0; i < sizeof part / sizeof part[0]; i++) {
         dr_text_wipe(part[i]);
     }
-    if (u->libpq.data != NULL) {
+    if (u->libpq.data != nullptr) {
         explicit_bzero(u->libpq.data, u->libpq.len);
     }
     dr_str_fini(&u->libpq);
-    *u = (struct dr_sqldb_url){0};
+    *u = (struct dr_sqldb_url){};
 }
 
 char *dr_sqldb_url_show(const struct dr_sqldb_url *u, char *buf, size_t buf_bytes)
 {
-    const char *database = u->database == NULL ? "" : u->database;
-    if (u->socket != NULL || u->host == NULL) {
+    const char *database = u->database == nullptr ? "" : u->database;
+    if (u->socket != nullptr || u->host == nullptr) {
         (void)snprintf(buf, buf_bytes, "%.128s, database %.64s",
-                       u->socket == NULL ? "the default server" : u->socket, database);
+                       u->socket == nullptr ? "the default server" : u->socket, database);
     } else {
         (void)snprintf(buf, buf_bytes, "%.128s:%u/%.64s", u->host, u->port, database);
     }
@@ -572,8 +573,8 @@ bool dr_sqldb_url_is_keywords(const char *text)
 bool dr_sqldb_url_is_open_ended(const char *text)
 {
     struct dr_sqldb_url u;
-    bool is_open = dr_sqldb_url_read(text, &u, NULL) == DR_OK
-                       ? (u.host == NULL && u.socket == NULL) || u.database == NULL
+    bool is_open = dr_sqldb_url_read(text, &u, nullptr) == DR_OK
+                       ? (u.host == nullptr && u.socket == nullptr) || u.database == nullptr
                        : dr_sqldb_url_is_keywords(text);
     dr_sqldb_url_fini(&u);
     return is_open;
@@ -607,11 +608,15 @@ bool dr_sqldb_reads_default_files(void)
 char *dr_sqldb_url_join(const char *url, const struct dr_str *options)
 {
     const char *marker = strchr(url, '?');
-    const bool is_open = marker != NULL && (marker[1] == '\0' || url[strlen(url) - 1] == '&');
+    const bool is_open = marker != nullptr && (marker[1] == '\0' || url[strlen(url) - 1] == '&');
     if (options->len == 0) {
         return dr_strdup(url);
     }
-    return dr_asprintf("%s%s%s", url, is_open ? "" : marker == NULL ? "?" : "&", options->data + 1);
+    return dr_asprintf("%s%s%s", url,
+                       is_open             ? ""
+                       : marker == nullptr ? "?"
+                                           : "&",
+                       options->data + 1);
 }
 
 const char *dr_sqldb_url_foreign_file(const char *url)
@@ -620,19 +625,19 @@ const char *dr_sqldb_url_foreign_file(const char *url)
         return url + strlen("jdbc:sqlite:");
     }
     const char *slashes = strstr(url, ":///");
-    if (!dr_starts_with(url, "sqlite") || slashes == NULL || slashes != strchr(url, ':')) {
-        return NULL;
+    if (!dr_starts_with(url, "sqlite") || slashes == nullptr || slashes != strchr(url, ':')) {
+        return nullptr;
     }
     const char *path = slashes + strlen(":///");
     if (dr_starts_with(url, "sqlite+")) { /* with the name of SQLAlchemy's driver */
         return path;
     }
     if (!dr_url_is_file(url)) {
-        return NULL;
+        return nullptr;
     }
     /* SQLAlchemy's sqlite:///app.db is relative. It is also the plain form of /app.db, which comes
      * first if that exists. */
     const char *absolute = path - 1;
     const bool is_only_relative = access(absolute, F_OK) != 0 && access(path, F_OK) == 0;
-    return is_only_relative ? path : NULL;
+    return is_only_relative ? path : nullptr;
 }

@@ -80,7 +80,7 @@ char *dr_sql_text(struct dr_arena *a, const struct dr_value *v)
         return dr_arena_printf(a, "%.17g", v->r);
     }
     if (v->type != DR_V_TEXT && v->type != DR_V_BLOB) {
-        return NULL;
+        return nullptr;
     }
     char *copy = dr_arena_alloc(a, v->len + 1);
     if (v->len > 0) {

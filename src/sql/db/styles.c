@@ -25,7 +25,7 @@ static bool is_plain(const char *value, size_t bytes)
 
 void dr_sql_styles_choose(const struct dr_value *value, char out[DR_SQL_STYLES_BYTES])
 {
-    DR_AUTO(str) struct dr_str styles = {0};
+    DR_AUTO(str) struct dr_str styles = {};
     for (size_t i = 0; i < DR_SQL_STYLE_COUNT; i++) {
         DR_AUTO(free) char *text = dr_strndup(value[i].data, value[i].len);
         if (is_plain(text, strlen(text)) &&
@@ -41,12 +41,12 @@ const char *dr_sql_styles_join(const char *name, const char *styles, struct dr_a
     if (styles[0] == '\0') {
         return name;
     }
-    return dr_arena_printf(a, "%s%s", name == NULL ? "UTC" : name, styles);
+    return dr_arena_printf(a, "%s%s", name == nullptr ? "UTC" : name, styles);
 }
 
 bool dr_sql_has_styles(const char *zone)
 {
-    return zone != NULL && strchr(zone, ';') != NULL;
+    return zone != nullptr && strchr(zone, ';') != nullptr;
 }
 
 /* The style that `text` assigns to, or NULL. */
@@ -58,16 +58,16 @@ static const struct dr_sql_style *find_style(const char *text)
             return s;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool dr_sql_styles_add_settings(const char *zone, struct dr_str *enter, struct dr_str *leave)
 {
-    for (const char *at = strchr(zone, ';'); at != NULL; at = strchr(at + 1, ';')) {
+    for (const char *at = strchr(zone, ';'); at != nullptr; at = strchr(at + 1, ';')) {
         const struct dr_sql_style *style = find_style(at + 1);
-        const char *value = style == NULL ? "" : strchr(at, '=') + 1;
+        const char *value = style == nullptr ? "" : strchr(at, '=') + 1;
         const size_t bytes = strcspn(value, ";");
-        if (style == NULL || !is_plain(value, bytes)) {
+        if (style == nullptr || !is_plain(value, bytes)) {
             return false;
         }
         dr_str_addf(enter, ";\nSET %s = '%.*s'", style->name, (int)bytes, value);
@@ -87,7 +87,7 @@ void dr_sql_styles_add_reset(struct dr_str *sql)
 /* CASE fixes the order: change the styles, evaluate, and go back to the session's. */
 const char *dr_sql_styles_shield(const char *condition, struct dr_arena *a)
 {
-    DR_AUTO(str) struct dr_str reset = {0}, back = {0}, session = {0};
+    DR_AUTO(str) struct dr_str reset = {}, back = {}, session = {};
     dr_sql_styles_add_reset(&reset);
     for (size_t i = 0; i < DR_SQL_STYLE_COUNT; i++) {
         const char *name = dr_sql_styles[i].name;

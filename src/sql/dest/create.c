@@ -15,7 +15,7 @@ const char *dest_file_of(const char *url, char path[PATH_MAX])
 {
     const size_t skip = strlen(DR_URL_FILE);
     if (!dr_url_is_file(url)) {
-        return NULL;
+        return nullptr;
     }
     (void)snprintf(path, PATH_MAX, "%.*s", (int)(dr_named_url_bytes(url) - skip), url + skip);
     return path;
@@ -25,9 +25,9 @@ const char *dest_file_of(const char *url, char path[PATH_MAX])
 static enum dr_code check_name(const char *url, struct dr_err *err)
 {
     char name[DR_NAMED_NAME_BYTES];
-    DR_AUTO(free) char *today = NULL;
+    DR_AUTO(free) char *today = nullptr;
     enum dr_code rc = dr_named_record(url, &today, err);
-    if (today != NULL && !dr_url_is_same_location(url, today)) {
+    if (today != nullptr && !dr_url_is_same_location(url, today)) {
         (void)dr_named_name_of(url, name);
         return dr_fail(
             err, DR_REFUSED,
@@ -44,7 +44,7 @@ enum dr_code dest_connect(const char *url, const struct dr_sqldb_guards *guards,
     char path[PATH_MAX];
     const char *file = dest_file_of(url, path);
     DR_TRY(check_name(url, err));
-    if (file == NULL) {
+    if (file == nullptr) {
         return dr_sqldb_open_guarded(url, guards, out, err);
     }
     DR_TRY(dr_sqldb_open_file(file, out, err));
@@ -83,10 +83,10 @@ enum dr_code dest_read_shape(const json_t *schema, struct dr_arena *a, struct dr
 static enum dr_code knows_types(struct dr_sqldb *db, const struct dr_sql_shape *shape, bool *out,
                                 struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     *out = x.is_pg && dr_is_same_text(shape->engine, "postgresql");
     for (uint32_t i = 0; *out && i < shape->column_count; i++) {
-        dr_sql_bind_text(&x, shape->column[i].type == NULL ? "text" : shape->column[i].type);
+        dr_sql_bind_text(&x, shape->column[i].type == nullptr ? "text" : shape->column[i].type);
         *out = dr_sql_number(&x, "SELECT to_regtype(?::text) IS NOT NULL") != 0;
     }
     return x.rc;
@@ -102,7 +102,7 @@ static enum dr_code add_history_create(struct dr_sqldb *db, const struct dr_sql_
                                    .schema = shape->schema,
                                    .table = shape->table,
                                    .has_key = true};
-    if (own == NULL) {
+    if (own == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(knows_types(db, shape, &create.has_user_types, err));
@@ -115,7 +115,7 @@ enum dr_code dr_dest_check_subscribers(struct dr_sqldb *db, const char *schema, 
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, a, err);
     dr_sql_bind_text(&x, schema);
-    dr_sql_bind_text(&x, parent != NULL ? parent : "");
+    dr_sql_bind_text(&x, parent != nullptr ? parent : "");
     const bool is_subscribed = x.is_pg && dr_sql_number(&x, "%s", subscribed_sql) != 0;
     if (x.count == 0) { /* it is not published */
         return x.rc;
@@ -137,7 +137,7 @@ enum dr_code dest_add_create(struct dr_sqldb *db, const char *schema,
                              const struct dr_sql_shape *shape, struct dr_str *sql,
                              struct dr_err *err)
 {
-    if (shape != NULL) {
+    if (shape != nullptr) {
         return add_history_create(db, shape, sql, err);
     }
     dest_add_ledger_create(db, schema, sql);
@@ -152,11 +152,11 @@ enum dr_code dr_dest_restrict(struct dr_sqldb *source, const struct dr_dest_tabl
         "SELECT format('DO %L', format('DECLARE s text; BEGIN EXECUTE %L; EXECUTE %L INTO s USING "
         "%L, %L, %L; EXECUTE s; END', ?::text, ?::text, ?::text, ?::text, ?::text))";
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, a, err);
-    const char *readers = NULL;
+    const char *readers = nullptr;
     if (!x.is_pg) {
         return DR_OK;
     }
-    if (source != NULL) {
+    if (source != nullptr) {
         DR_AUTO(script) struct dr_sql_script at_source = dr_sql_script(source, a, err);
         dr_sql_bind_text(&at_source, from->schema);
         dr_sql_bind_text(&at_source, from->table);
@@ -167,8 +167,8 @@ enum dr_code dr_dest_restrict(struct dr_sqldb *source, const struct dr_dest_tabl
     dr_sql_bind_text(&x, restrict_sql);
     dr_sql_bind_text(&x, to->schema);
     dr_sql_bind_text(&x, to->table);
-    dr_sql_bind_text(&x, readers != NULL ? readers : "{}");
+    dr_sql_bind_text(&x, readers != nullptr ? readers : "{}");
     const char *joined = dr_sql_string(&x, "%s", join);
-    dr_str_add(sql, joined != NULL ? joined : "");
+    dr_str_add(sql, joined != nullptr ? joined : "");
     return x.rc;
 }

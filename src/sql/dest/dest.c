@@ -38,19 +38,20 @@ enum dr_code dr_dest_create(const char *job, const char *op_uid,
     d->to = (struct dr_dest_table){dr_json_get_text(d->job, "dest"),
                                    dr_json_get_text(d->job, "dest_database"),
                                    dr_json_get_text(d->job, "dest_table")};
-    if (rc == DR_OK && (d->to.url == NULL || d->to.schema == NULL || d->to.table == NULL)) {
+    if (rc == DR_OK &&
+        (d->to.url == nullptr || d->to.schema == nullptr || d->to.table == nullptr)) {
         rc = dr_fail(err, DR_INPUT, "the operation has no history table");
     }
     if (rc != DR_OK) {
         dr_dest_destroy(d);
-        *out = NULL;
+        *out = nullptr;
     }
     return rc;
 }
 
 void dr_dest_destroy(struct dr_dest *d)
 {
-    if (d != NULL) {
+    if (d != nullptr) {
         dr_sql_loader_destroy(d->loader);
         dr_sqldb_close(d->db);
         json_decref(d->job);
@@ -60,8 +61,8 @@ void dr_dest_destroy(struct dr_dest *d)
 
 static enum dr_code connect_once(struct dr_dest *d, struct dr_err *err)
 {
-    DR_TRY(d->db != NULL ? DR_OK : dest_connect(d->to.url, d->guards, &d->db, err));
-    if (d->loader == NULL) {
+    DR_TRY(d->db != nullptr ? DR_OK : dest_connect(d->to.url, d->guards, &d->db, err));
+    if (d->loader == nullptr) {
         d->loader = dr_sql_loader_create(d->db);
     }
     return DR_OK;
@@ -71,7 +72,7 @@ static enum dr_code connect_once(struct dr_dest *d, struct dr_err *err)
 static enum dr_code finish(const struct dr_dest *d, enum dr_code rc, struct dr_err *err)
 {
     char shown[SHOWN_BYTES];
-    if (d->db != NULL) {
+    if (d->db != nullptr) {
         dr_sqldb_rollback(d->db);
     }
     if (rc != DR_OK) {
@@ -93,11 +94,11 @@ static struct dest_entry entry_of(const struct dr_dest *d, int64_t frame)
 /* The source's rows are deleted on the strength of this commit, so it must be on disk. */
 static enum dr_code begin(const struct dr_dest *d, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(d->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(d->db, nullptr, err);
     dr_sql_begin(&x);
     return dr_sql_command(&x, x.is_pg ? "SELECT set_config('synchronous_commit', 'on', true) WHERE "
                                         "current_setting('synchronous_commit') = 'off'"
-                                      : NULL);
+                                      : nullptr);
 }
 
 /* ---- before the first frame ---- */
@@ -105,7 +106,7 @@ static enum dr_code begin(const struct dr_dest *d, struct dr_err *err)
 static enum dr_code create_file(const char *path, struct dr_err *err)
 {
     int fd = -1;
-    enum dr_code rc = path == NULL || access(path, F_OK) == 0
+    enum dr_code rc = path == nullptr || access(path, F_OK) == 0
                           ? DR_OK
                           : dr_file_open(path, O_WRONLY | O_CREAT, &fd, err);
     if (fd >= 0) {
@@ -120,22 +121,22 @@ static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_sh
                                  const struct dr_dest_table *from, struct dr_arena *a,
                                  struct dr_err *err)
 {
-    DR_AUTO(sql_table) struct dr_sql_table *table = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *table = nullptr;
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(d->db, a, err);
-    struct dr_sqldb *source = NULL;
+    struct dr_sqldb *source = nullptr;
     const struct dr_dest_table to = {d->to.url, d->to.schema,
-                                     shape == NULL ? DEST_LEDGER : shape->table};
+                                     shape == nullptr ? DEST_LEDGER : shape->table};
     DR_TRY(dest_describe(d->db, to.schema, to.table, &table, err));
-    if (table != NULL) {
+    if (table != nullptr) {
         return DR_OK;
     }
-    DR_TRY(dr_dest_check_subscribers(d->db, to.schema, to.table, NULL, a, NULL, err));
+    DR_TRY(dr_dest_check_subscribers(d->db, to.schema, to.table, nullptr, a, nullptr, err));
     DR_TRY(dest_add_create(d->db, to.schema, shape, &x.text, err));
-    if (x.is_pg && from->url != NULL) {
+    if (x.is_pg && from->url != nullptr) {
         DR_TRY(dr_sqldb_open_guarded(from->url, d->guards, &source, err));
     }
     x.rc = dr_dest_restrict(source, from, d->db, &to, a, &x.text, err);
-    dr_sql_send(&x, NULL, NULL);
+    dr_sql_send(&x, nullptr, nullptr);
     dr_sqldb_close(source);
     return x.rc == DR_EXISTS ? dr_fail(err, DR_BUSY, "it is being created by someone else") : x.rc;
 }
@@ -145,15 +146,15 @@ static enum dr_code create_tables(struct dr_dest *d, const char *source_url, con
 {
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     struct dr_sql_shape shape;
-    struct dr_dest_table from = {0};
-    DR_AUTO(json) json_t *schema = NULL;
+    struct dr_dest_table from = {};
+    DR_AUTO(json) json_t *schema = nullptr;
     DR_TRY(dr_json_parse_upto("schema", text, strlen(text), strlen(text), &schema, err));
     DR_TRY(dest_read_shape(schema, a, &shape, err));
-    const bool is_postgres = shape.engine != NULL && strcmp(shape.engine, "postgresql") == 0;
-    from = (struct dr_dest_table){is_postgres ? source_url : NULL, shape.schema, shape.table};
+    const bool is_postgres = shape.engine != nullptr && strcmp(shape.engine, "postgresql") == 0;
+    from = (struct dr_dest_table){is_postgres ? source_url : nullptr, shape.schema, shape.table};
     dest_aim_shape(&shape, &d->to);
     DR_TRY(create_table(d, &shape, &from, a, err));
-    return create_table(d, NULL, &from, a, err);
+    return create_table(d, nullptr, &from, a, err);
 }
 
 static enum dr_code mark_destination(const struct dr_dest *d, struct dr_err *err)
@@ -170,8 +171,8 @@ static enum dr_code check_planned(const struct dr_dest *d, struct dr_err *err)
     const struct dr_stored_moment moment = dr_stored_moment_of(d->job);
     const char *planned = moment.dest_identity;
     const dr_wall_ms planned_at = moment.at_us / 1000;
-    struct dr_store_identity found = {0};
-    if (planned == NULL || d->is_recognised) {
+    struct dr_store_identity found = {};
+    if (planned == nullptr || d->is_recognised) {
         return DR_OK;
     }
     DR_TRY(dr_identity_read_sql(d->db, &found, err));
@@ -199,7 +200,7 @@ enum dr_code dr_dest_prepare(struct dr_dest *d, const char *source_url, const ch
     if (d->is_prepared) {
         return DR_OK;
     }
-    const enum dr_code rc = prepare(d, source_url, schema == NULL ? "{}" : schema, err);
+    const enum dr_code rc = prepare(d, source_url, schema == nullptr ? "{}" : schema, err);
     d->is_prepared = rc == DR_OK;
     d->is_recognised = d->is_recognised || rc == DR_OK;
     return finish(d, rc, err);
@@ -212,9 +213,9 @@ static enum dr_code recognise(struct dr_dest *d, struct dr_err *err)
         return DR_OK;
     }
     const struct dest_entry marker = entry_of(d, DEST_MARKER_FRAME);
-    DR_AUTO(sql_table) struct dr_sql_table *ledger = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *ledger = nullptr;
     DR_TRY(dest_describe(d->db, d->to.schema, DEST_LEDGER, &ledger, err));
-    if (ledger != NULL) {
+    if (ledger != nullptr) {
         DR_TRY(dest_entry_exists(&marker, &d->is_recognised, err));
     }
     return d->is_recognised
@@ -299,8 +300,9 @@ static enum dr_code end_change(const struct dr_dest *d, struct change *c, enum d
 static enum dr_code check_table(const struct dr_dest *d, const struct change *c, struct dr_err *err)
 {
     struct dr_sql_location location;
-    DR_TRY(dr_sql_loader_location(d->loader, &c->rows.shape, NULL, c->rows.arena, &location, err));
-    return location.table != NULL && !location.table->is_transactional
+    DR_TRY(
+        dr_sql_loader_location(d->loader, &c->rows.shape, nullptr, c->rows.arena, &location, err));
+    return location.table != nullptr && !location.table->is_transactional
                ? dr_fail(err, DR_REFUSED, "it has no transactions")
                : DR_OK;
 }
@@ -322,7 +324,7 @@ static enum dr_code take_outcome(struct change *c, uint64_t i, struct dr_err *er
     if (reject.cause == DR_REJECT_TABLE_MISSING || reject.cause == DR_REJECT_COLUMNS_CHANGED) {
         return dr_fail(err, DR_REFUSED, "%.*s", bytes, reject.reason);
     }
-    reject.key = dr_arena_strdup(batch->arena, reject.key == NULL ? "{}" : reject.key);
+    reject.key = dr_arena_strdup(batch->arena, reject.key == nullptr ? "{}" : reject.key);
     reject.reason = dr_arena_printf(batch->arena, "%.*s", bytes, reject.reason);
     batch->item[i].reject = dr_arena_memdup(batch->arena, &reject, sizeof reject);
     return DR_OK;
@@ -335,7 +337,7 @@ static enum dr_code put_rows(struct dr_dest *d, uint64_t frame, const struct dr_
     for (uint64_t i = 0; i < batch->count; i++) {
         c->rows.row[i].twins = DR_TWINS_ABSENT;
         c->rows.row[i].outcome = c->entry.is_held[i] ? DR_ROW_SAME : c->rows.row[i].outcome;
-        batch->item[i].reject = NULL;
+        batch->item[i].reject = nullptr;
     }
     DR_TRY(check_table(d, c, err));
     DR_TRY(dr_sql_load(d->loader, &c->load, err));

@@ -66,7 +66,7 @@ static enum dr_code take_runs(void *arg, const struct dr_value *v, uint32_t coun
 
 enum dr_code dest_entry_lock(struct dest_entry *e, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->db, nullptr, err);
     dr_sql_bind_text(&x, e->op_uid);
     dr_sql_bind_text(&x, e->table);
     dr_sql_exec(&x,
@@ -97,8 +97,8 @@ static bool add_runs(const struct dest_entry *e, struct dr_str *out)
 
 enum dr_code dest_entry_save(const struct dest_entry *e, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->db, NULL, err);
-    DR_AUTO(str) struct dr_str runs = {0};
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->db, nullptr, err);
+    DR_AUTO(str) struct dr_str runs = {};
     if (!add_runs(e, &runs)) {
         return dr_sql_exec(&x, "DELETE FROM %s WHERE %s", ledger(&x, e), where(&x, e));
     }
@@ -108,7 +108,7 @@ enum dr_code dest_entry_save(const struct dest_entry *e, struct dr_err *err)
 
 enum dr_code dest_entry_exists(const struct dest_entry *e, bool *out, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->db, nullptr, err);
     *out = dr_sql_number(&x, "SELECT 1 FROM %s WHERE %s", ledger(&x, e), where(&x, e)) != 0;
     return x.rc;
 }

@@ -39,7 +39,7 @@ static enum dr_code check_folder(struct survey *x, const char *file, struct dr_e
 {
     const char *slash = strrchr(file, '/');
     const char *folder =
-        slash == NULL ? "." : dr_arena_printf(x->arena, "%.*s/", (int)(slash - file), file);
+        slash == nullptr ? "." : dr_arena_printf(x->arena, "%.*s/", (int)(slash - file), file);
     return access(folder, W_OK | X_OK) == 0
                ? DR_OK
                : dr_fail(err, DR_REFUSED, "its folder is missing or not writable");
@@ -50,8 +50,8 @@ static enum dr_code has_schema(const struct survey *x, const char *name, bool *o
 {
     DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->arena, err);
     dr_sql_bind_text(&sql, name);
-    *out = x->db == NULL ? strcmp(name, "main") == 0
-                         : dr_sql_number(&sql, "%s", has_schema_sql[x->dialect]) != 0;
+    *out = x->db == nullptr ? strcmp(name, "main") == 0
+                            : dr_sql_number(&sql, "%s", has_schema_sql[x->dialect]) != 0;
     return sql.rc;
 }
 
@@ -59,10 +59,10 @@ static enum dr_code has_schema(const struct survey *x, const char *name, bool *o
 static enum dr_code choose_schema(struct survey *x, struct dr_err *err)
 {
     struct dr_dest_table *to = &x->s->dest;
-    const char *dot = to->schema == NULL && x->s->may_split ? strchr(to->table, '.') : NULL;
-    const char *own = x->db == NULL ? "main" : dr_sqldb_info(x->db)->schema;
+    const char *dot = to->schema == nullptr && x->s->may_split ? strchr(to->table, '.') : nullptr;
+    const char *own = x->db == nullptr ? "main" : dr_sqldb_info(x->db)->schema;
     bool is_there = false;
-    if (dot != NULL && dot[1] != '\0') {
+    if (dot != nullptr && dot[1] != '\0') {
         const char *first = dr_arena_printf(x->arena, "%.*s", (int)(dot - to->table), to->table);
         enum dr_code rc = has_schema(x, first, &is_there, err);
         if (rc != DR_OK || is_there) {
@@ -74,7 +74,7 @@ static enum dr_code choose_schema(struct survey *x, struct dr_err *err)
                        "the dot is a part of the table's name",
                        first);
     }
-    to->schema = to->schema != NULL ? to->schema : dr_arena_strdup(x->arena, own);
+    to->schema = to->schema != nullptr ? to->schema : dr_arena_strdup(x->arena, own);
     DR_TRY(has_schema(x, to->schema, &is_there, err));
     return is_there
                ? DR_OK
@@ -89,20 +89,20 @@ static enum dr_code open_destination(struct survey *x, struct dr_err *err)
     char path[PATH_MAX];
     const char *file = dest_file_of(x->s->dest.url, path);
     enum dr_code rc =
-        file == NULL || x->s->is_read_only_dry_run ? DR_OK : check_folder(x, file, err);
+        file == nullptr || x->s->is_read_only_dry_run ? DR_OK : check_folder(x, file, err);
     x->dialect = DR_SQL_SQLITE;
     DR_TRY(rc);
-    if (file == NULL || access(file, F_OK) == 0) {
-        DR_TRY(dest_connect(x->s->dest.url, NULL, &x->db, err));
+    if (file == nullptr || access(file, F_OK) == 0) {
+        DR_TRY(dest_connect(x->s->dest.url, nullptr, &x->db, err));
     }
-    if (x->db != NULL) {
+    if (x->db != nullptr) {
         x->dialect = dr_sqldb_info(x->db)->dialect;
     }
-    if (x->db != NULL && dr_sqldb_info(x->db)->is_read_only && !x->s->is_read_only_dry_run) {
+    if (x->db != nullptr && dr_sqldb_info(x->db)->is_read_only && !x->s->is_read_only_dry_run) {
         return dr_fail(err, DR_REFUSED, "it is read-only");
     }
     if (x->dialect != DR_SQL_SQLITE) {
-        struct dr_store_identity identity = {0};
+        struct dr_store_identity identity = {};
         rc = dr_identity_read_sql(x->db, &identity, err);
         x->s->identity = dr_arena_strdup(x->arena, identity.database);
     }
@@ -114,10 +114,11 @@ static enum dr_code open_destination(struct survey *x, struct dr_err *err)
 /* A word of an identity is "engine:server:database". */
 static bool shares_server(const char *a, const char *b)
 {
-    for (struct dr_url_part rest = {a, strlen(a)}; rest.at != NULL;) {
+    for (struct dr_url_part rest = {a, strlen(a)}; rest.at != nullptr;) {
         const struct dr_url_part word = dr_url_next(&rest, ' ');
         const char *colon = memrchr(word.at, ':', word.len);
-        if (colon != NULL && memmem(b, strlen(b), word.at, (size_t)(colon + 1 - word.at)) != NULL) {
+        if (colon != nullptr &&
+            memmem(b, strlen(b), word.at, (size_t)(colon + 1 - word.at)) != nullptr) {
             return true;
         }
     }
@@ -126,9 +127,9 @@ static bool shares_server(const char *a, const char *b)
 
 static enum dr_code identify(const char *url, struct dr_store_identity *out, struct dr_err *err)
 {
-    struct dr_store *store = NULL;
+    struct dr_store *store = nullptr;
     DR_TRY(dr_store_open(url, &store, err));
-    const enum dr_code rc = dr_store_identify(store, NULL, out, err);
+    const enum dr_code rc = dr_store_identify(store, nullptr, out, err);
     dr_store_close(store);
     return rc;
 }
@@ -283,14 +284,14 @@ static const struct dr_sql_unique *find_moved_unique(const struct survey *x)
             return u;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* After a crash, identical rows are told apart only by counting, so all must share one fate. */
 static enum dr_code check_keyless(const struct survey *x, struct dr_err *err)
 {
     const struct dr_sql_unique *u = find_moved_unique(x);
-    if (u != NULL) {
+    if (u != nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "the purged table has no key, so its rows may be identical, and the "
                        "unique index %s would refuse them; drop that index",
@@ -352,7 +353,7 @@ static enum dr_code need(const struct survey *x, const char *privilege, const ch
 static enum dr_code need_rows(const struct survey *x, const char *table, const char *columns,
                               const char *values, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     dr_sql_quote_table(&text, x->s->dest.schema, table);
     const char *name = dr_str_text(&text);
     const struct {
@@ -375,19 +376,19 @@ static enum dr_code need_rows(const struct survey *x, const char *table, const c
 /* A value from a subquery passes PostgreSQL's planner even for a domain that forbids NULL. */
 static enum dr_code need_history_rows(const struct survey *x, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str columns = {0};
-    DR_AUTO(str) struct dr_str values = {0};
+    DR_AUTO(str) struct dr_str columns = {};
+    DR_AUTO(str) struct dr_str values = {};
     for (uint32_t i = 0; i < x->shape.column_count; i++) {
         const char *name = x->shape.column[i].name;
         const struct dr_sql_column *c =
-            x->table == NULL ? NULL : dr_sql_table_column(x->table, name);
-        if (x->table != NULL && (c == NULL || c->is_generated)) {
+            x->table == nullptr ? nullptr : dr_sql_table_column(x->table, name);
+        if (x->table != nullptr && (c == nullptr || c->is_generated)) {
             continue;
         }
         dr_str_add(&columns, columns.len > 0 ? ", " : "");
         dr_sql_quote_name(&columns, name);
         dr_str_add(&values, values.len > 0 ? ", " : "");
-        if (c != NULL && x->dialect == DR_SQL_POSTGRES) {
+        if (c != nullptr && x->dialect == DR_SQL_POSTGRES) {
             dr_str_addf(&values, "(SELECT %s FROM %s)", c->quoted, x->table->quoted);
         } else {
             dr_str_add(&values, "NULL");
@@ -399,9 +400,10 @@ static enum dr_code need_history_rows(const struct survey *x, struct dr_err *err
 static enum dr_code need_create(const struct survey *x, bool is_ledger, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->arena, err);
-    DR_AUTO(str) struct dr_str create = {0};
+    DR_AUTO(str) struct dr_str create = {};
     bool may = true;
-    DR_TRY(dest_add_create(x->db, x->s->dest.schema, is_ledger ? NULL : &x->shape, &create, err));
+    DR_TRY(
+        dest_add_create(x->db, x->s->dest.schema, is_ledger ? nullptr : &x->shape, &create, err));
     if (x->dialect == DR_SQL_MARIADB) {
         DR_TRY(dr_sqldb_may_prepare(x->db, dr_str_text(&create), &may, err));
     } else if (x->dialect == DR_SQL_POSTGRES) {
@@ -424,14 +426,14 @@ static enum dr_code need_create(const struct survey *x, bool is_ledger, struct d
 static enum dr_code check_privileges(const struct survey *x, struct dr_err *err)
 {
     const bool is_granted = x->dialect == DR_SQL_MARIADB;
-    DR_TRY(x->table == NULL ? need_create(x, false, err) : DR_OK);
-    if (x->table != NULL || is_granted) {
+    DR_TRY(x->table == nullptr ? need_create(x, false, err) : DR_OK);
+    if (x->table != nullptr || is_granted) {
         DR_TRY(need_history_rows(x, err));
     }
-    if (x->ledger == NULL) {
+    if (x->ledger == nullptr) {
         DR_TRY(need_create(x, true, err));
     }
-    if (x->ledger != NULL || is_granted) {
+    if (x->ledger != nullptr || is_granted) {
         DR_TRY(need_rows(x, DEST_LEDGER,
                          "operation, frame, checksum, history_table, items, moved_on",
                          "'', 0, 0, '', '', CURRENT_DATE", err));
@@ -444,7 +446,7 @@ static enum dr_code check_privileges(const struct survey *x, struct dr_err *err)
 /* CREATE TABLE IF NOT EXISTS would pass over a view of that name. */
 static enum dr_code check_name_free(const struct survey *x, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->arena, NULL);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->arena, nullptr);
     dr_sql_number(&sql, "SELECT 1 FROM %s WHERE 1 = 0",
                   dr_sql_table_name(&sql, x->s->dest.schema, x->s->dest.table));
     return dr_sql_ok(&sql)
@@ -462,22 +464,22 @@ static enum dr_code check_destination(struct survey *x, struct dr_err *err)
                        "names that begin with %.7s are reserved; choose another with --into",
                        to->table);
     }
-    if (x->db == NULL) {
+    if (x->db == nullptr) {
         return DR_OK;
     }
     DR_TRY(dest_read_shape(x->schema, x->arena, &x->shape, err));
     dest_aim_shape(&x->shape, to);
     DR_TRY(dest_describe(x->db, to->schema, to->table, &x->table, err));
     DR_TRY(dest_describe(x->db, to->schema, DEST_LEDGER, &x->ledger, err));
-    if (x->ledger != NULL && !x->ledger->is_transactional) {
+    if (x->ledger != nullptr && !x->ledger->is_transactional) {
         return dr_fail(err, DR_REFUSED,
                        "the table " DEST_LEDGER " has no transactions; give it ENGINE=InnoDB");
     }
-    DR_TRY(x->table != NULL ? check_table(x, err) : check_name_free(x, err));
-    if (x->table == NULL || x->ledger == NULL) {
+    DR_TRY(x->table != nullptr ? check_table(x, err) : check_name_free(x, err));
+    if (x->table == nullptr || x->ledger == nullptr) {
         DR_TRY(dr_dest_check_subscribers(x->db, to->schema,
-                                         x->table == NULL ? to->table : DEST_LEDGER, NULL, x->arena,
-                                         x->s->warnings, err));
+                                         x->table == nullptr ? to->table : DEST_LEDGER, nullptr,
+                                         x->arena, x->s->warnings, err));
     }
     if (x->s->is_read_only_dry_run) {
         dr_warn(x->s->warnings, DR_WARN_NOT_CHECKED,
@@ -491,11 +493,11 @@ static enum dr_code check_destination(struct survey *x, struct dr_err *err)
 static enum dr_code describe_source(struct survey *x, struct dr_err *err)
 {
     const struct dr_dest_table *from = &x->s->source;
-    DR_TRY(dest_connect(from->url, NULL, &x->source, err));
+    DR_TRY(dest_connect(from->url, nullptr, &x->source, err));
     DR_TRY(dr_sql_table_describe(x->source, from->schema, from->table, &x->from, err));
     json_t *tables = json_pack("[o]", dr_sql_table_json(x->from));
-    x->schema = tables == NULL ? NULL : dr_sql_schema_json(x->source, tables);
-    return x->schema == NULL ? dr_fail_text(err) : DR_OK;
+    x->schema = tables == nullptr ? nullptr : dr_sql_schema_json(x->source, tables);
+    return x->schema == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a, struct dr_err *err)
@@ -508,9 +510,10 @@ enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a, struct
         dr_wrap(err, "history table %s in %s", s->dest.table,
                 dr_url_redact(s->dest.url, shown, sizeof shown));
     }
-    s->is_missing = x.table == NULL;
-    s->new_ledger = x.ledger == NULL ? DEST_LEDGER : NULL;
-    s->takes_doubles = x.shape.key.count == 0 || (x.table != NULL && find_moved_unique(&x) == NULL);
+    s->is_missing = x.table == nullptr;
+    s->new_ledger = x.ledger == nullptr ? DEST_LEDGER : nullptr;
+    s->takes_doubles =
+        x.shape.key.count == 0 || (x.table != nullptr && find_moved_unique(&x) == nullptr);
     json_decref(x.schema);
     dr_sql_table_destroy(x.ledger);
     dr_sql_table_destroy(x.table);

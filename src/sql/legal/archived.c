@@ -22,10 +22,10 @@ enum dr_code dr_sql_legal_holds_row(struct dr_sqldb *db, const struct dr_sql_leg
                                     const struct dr_value *value, bool *is_held_out,
                                     struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
-    DR_AUTO(str) struct dr_str row = {0};
-    *is_held_out = l->refusal != NULL;
-    if (l->held == NULL || *is_held_out) {
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
+    DR_AUTO(str) struct dr_str row = {};
+    *is_held_out = l->refusal != nullptr;
+    if (l->held == nullptr || *is_held_out) {
         return DR_OK;
     }
     for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
@@ -40,9 +40,9 @@ enum dr_code dr_sql_legal_holds_row(struct dr_sqldb *db, const struct dr_sql_leg
     /* The row takes the table's name, which cannot have a schema there. */
     const char *name = dr_sql_name(&x, t->name);
     DR_AUTO(free) char *qualified = dr_asprintf("%s.", t->quoted);
-    DR_AUTO(str) struct dr_str held = {0};
+    DR_AUTO(str) struct dr_str held = {};
     const char *rest = l->held;
-    for (const char *at; (at = strstr(rest, qualified)) != NULL; rest = at + strlen(qualified)) {
+    for (const char *at; (at = strstr(rest, qualified)) != nullptr; rest = at + strlen(qualified)) {
         dr_str_addf(&held, "%.*s%s.", (int)(at - rest), rest, name);
     }
     dr_str_add(&held, rest);

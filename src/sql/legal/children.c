@@ -73,12 +73,13 @@ static enum dr_code widen(struct dr_legal_hold *to, const struct dr_legal_hold *
     for (size_t i = 0; i < 2; i++) {
         const char *before = *forms[i];
         const char *given = i == 0 ? from->own : from->held;
-        DR_AUTO(str) struct dr_str text = {0};
-        dr_str_addf(&text, before != NULL ? "(%s) OR " : "%.0s", before != NULL ? before : "");
-        if (k == NULL) {
+        DR_AUTO(str) struct dr_str text = {};
+        dr_str_addf(&text, before != nullptr ? "(%s) OR " : "%.0s",
+                    before != nullptr ? before : "");
+        if (k == nullptr) {
             dr_str_add(&text, given);
         } else {
-            add_referring(parent, k, given != NULL ? given : "1 = 1", k->is_self, &text);
+            add_referring(parent, k, given != nullptr ? given : "1 = 1", k->is_self, &text);
         }
         if (text.len > DR_SQL_EXPRESSION_BYTES_MAX) {
             return dr_fail(
@@ -108,8 +109,8 @@ static struct node *node_of(struct descent *d, const char *schema, const char *n
 
 static struct node *child_of(struct descent *d, const struct dr_sql_foreign_key *k)
 {
-    return k->root_table != NULL ? node_of(d, k->root_schema, k->root_table)
-                                 : node_of(d, k->child_schema, k->child_table);
+    return k->root_table != nullptr ? node_of(d, k->root_schema, k->root_table)
+                                    : node_of(d, k->child_schema, k->child_table);
 }
 
 static void add_found(struct descent *d, struct node *n)
@@ -129,9 +130,10 @@ static bool is_visible(const struct dr_sql_foreign_key *k)
 /* A partition repeats the foreign keys of its table. */
 static bool is_repeated(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k)
 {
-    for (const struct dr_sql_foreign_key *o = t->child; k->root_table != NULL && o < k; o++) {
-        if (strcmp(o->root_table != NULL ? o->root_table : o->child_table, k->root_table) == 0 &&
-            strcmp(o->root_table != NULL ? o->root_schema : o->child_schema, k->root_schema) == 0 &&
+    for (const struct dr_sql_foreign_key *o = t->child; k->root_table != nullptr && o < k; o++) {
+        if (strcmp(o->root_table != nullptr ? o->root_table : o->child_table, k->root_table) == 0 &&
+            strcmp(o->root_table != nullptr ? o->root_schema : o->child_schema, k->root_schema) ==
+                0 &&
             o->columns.count == k->columns.count && k->columns.count > 0 &&
             strcmp(o->child_column[0], k->child_column[0]) == 0) {
             return true;
@@ -144,7 +146,7 @@ static bool is_repeated(const struct dr_sql_table *t, const struct dr_sql_foreig
  * held one, so it is held but its own children are not. */
 static enum dr_code descend(struct descent *d, struct node *n, struct dr_err *err)
 {
-    struct dr_sql_table *t = NULL;
+    struct dr_sql_table *t = nullptr;
     n->is_seen = true;
     if (++d->depth > DEPTH_MAX) {
         return dr_fail(err, DR_INPUT, "more than %d levels of tables depend on each other",
@@ -161,7 +163,7 @@ static enum dr_code descend(struct descent *d, struct node *n, struct dr_err *er
             add_found(d, child);
         }
         DR_AUTO(json) json_t *storable = dr_legal_hold_json(&child->found);
-        if (storable == NULL) {
+        if (storable == nullptr) {
             rc = dr_fail_text(err);
         } else if (!is_visible(k) && d->is_strict) {
             rc = dr_fail(err, DR_DENIED, "%s.%s refers to %s, and this login cannot read it",
@@ -181,7 +183,7 @@ static enum dr_code pass_on(struct descent *d, const struct dr_sql_table *t,
                             struct dr_legal_hold *rows, struct dr_err *err)
 {
     const struct dr_sql_foreign_key *const end = t->child + t->child_count;
-    const bool needs_tree = rows->own != NULL && !rows->is_tree;
+    const bool needs_tree = rows->own != nullptr && !rows->is_tree;
     for (const struct dr_sql_foreign_key *k = t->child; needs_tree && k < end; k++) {
         if (k->is_self && is_visible(k)) {
             rows->is_tree = true;
@@ -210,7 +212,7 @@ static enum dr_code write_conditions(struct descent *d, struct dr_legal_hold *ho
         DR_TRY(pass_on(d, t, is_root ? hold : &n->owned, err));
         if (!is_root) {
             add_found(d, n);
-            DR_TRY(widen(&n->found, &n->owned, t, NULL, err));
+            DR_TRY(widen(&n->found, &n->owned, t, nullptr, err));
         }
     }
     return DR_OK;
@@ -224,7 +226,7 @@ enum dr_code hold_find_children(struct dr_sqldb *db, struct dr_legal_hold *hold,
                         .is_later = hold->has_children,
                         .arena = hold->arena,
                         .last = out};
-    *out = NULL;
+    *out = nullptr;
     enum dr_code rc = descend(&d, node_of(&d, hold->database, hold->table), err);
     if (rc == DR_OK && hold->with_children) {
         rc = write_conditions(&d, hold, err);
@@ -251,22 +253,22 @@ static bool is_same_rows(const struct dr_legal_hold *a, const struct dr_legal_ho
 static void add_later(struct dr_legal_hold *hold, const struct dr_legal_hold *child,
                       struct dr_legal_hold **before)
 {
-    assert(hold != NULL);
+    assert(hold != nullptr);
     bool is_again = false;
     struct dr_legal_hold *last = hold;
-    for (struct dr_legal_hold *e = hold; e != NULL; last = e, e = e->next_child) {
+    for (struct dr_legal_hold *e = hold; e != nullptr; last = e, e = e->next_child) {
         is_again = is_again || (!e->is_later && is_same_table(e, child));
-        if (child->held == NULL || is_same_rows(e, child)) {
+        if (child->held == nullptr || is_same_rows(e, child)) {
             return;
         }
     }
-    while (*before != NULL && !is_same_rows(*before, child)) {
+    while (*before != nullptr && !is_same_rows(*before, child)) {
         before = &(*before)->next_child;
     }
-    if (*before != NULL) {
+    if (*before != nullptr) {
         last->next_child = *before;
         *before = (*before)->next_child;
-        last->next_child->next_child = NULL;
+        last->next_child->next_child = nullptr;
         return;
     }
     const struct dr_legal_hold added = {.name = hold->name,
@@ -294,16 +296,16 @@ enum dr_code hold_refresh_children(struct dr_sqldb *db, struct dr_legal_hold *ho
         return DR_OK;
     }
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(HOLD_BLOCK_BYTES);
-    struct dr_legal_hold root = *hold, *found = NULL, *recorded = hold;
+    struct dr_legal_hold root = *hold, *found = nullptr, *recorded = hold;
     root.arena = arena;
     const enum dr_code rc = hold_find_children(db, &root, &found, err);
     DR_TRY(rc == DR_NOT_FOUND || rc == DR_DENIED ? DR_OK : rc);
-    while (recorded->next_child != NULL && !recorded->next_child->is_later) {
+    while (recorded->next_child != nullptr && !recorded->next_child->is_later) {
         recorded = recorded->next_child;
     }
     struct dr_legal_hold *before = recorded->next_child;
-    recorded->next_child = NULL;
-    for (; found != NULL; found = found->next_child) {
+    recorded->next_child = nullptr;
+    for (; found != nullptr; found = found->next_child) {
         add_later(hold, found, &before);
     }
     add_later(hold, &root, &before); /* its table may have come to refer to itself */

@@ -42,7 +42,7 @@ static enum dr_code look_for_table(struct dr_sqldb *db, const struct dr_legal_ho
                                    const struct dr_sql_table *t, struct relation *r,
                                    struct dr_err *err)
 {
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     dr_sql_quote_table(&sql, hold->database, hold->table);
     const enum dr_code rc = hold_probe(db, sql.data, err);
     dr_str_fini(&sql);
@@ -55,8 +55,9 @@ static enum dr_code look_for_table(struct dr_sqldb *db, const struct dr_legal_ho
         return DR_OK;
     }
     /* Any partition may have been exchanged with a table like it. */
-    r->covers = hold->is_partitioned && t->partitions.count == 0 &&
-                (dr_legal_names(hold, t->schema, NULL) || (hold->is_certain && is_alike(hold, t)));
+    r->covers =
+        hold->is_partitioned && t->partitions.count == 0 &&
+        (dr_legal_names(hold, t->schema, nullptr) || (hold->is_certain && is_alike(hold, t)));
     return r->covers ? DR_OK : hold_has_moved_to(db, hold, t->schema, t->name, &r->covers, err);
 }
 
@@ -76,7 +77,7 @@ static enum dr_code relate_in_postgres(struct dr_sqldb *db, const struct dr_lega
                                      hold_parameter(hold->oid), hold_parameter(hold->parts)};
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(HOLD_BLOCK_BYTES);
     const char *alone = "";
-    if (hold->table != NULL && !dr_legal_names(hold, t->schema, t->name) &&
+    if (hold->table != nullptr && !dr_legal_names(hold, t->schema, t->name) &&
         strcmp(hold->table, t->listed_name) != 0) {
         DR_TRY(dr_sqldb_catalog_text(db, sql, param, sizeof param / sizeof *param, arena, &alone,
                                      err));
@@ -91,13 +92,14 @@ static enum dr_code relate_in_postgres(struct dr_sqldb *db, const struct dr_lega
 static enum dr_code relate(struct dr_sqldb *db, const struct dr_legal_hold *hold,
                            const struct dr_sql_table *t, struct relation *r, struct dr_err *err)
 {
-    if (t->shard_of != NULL && hold->table != NULL && strcmp(t->shard_of, hold->table) == 0) {
+    if (t->shard_of != nullptr && hold->table != nullptr && strcmp(t->shard_of, hold->table) == 0) {
         r->covers = true;
     } else if (hold->is_sharded) {
-        r->covers = t->shard_of != NULL ? hold->table == NULL : dr_legal_names(hold, NULL, t->name);
+        r->covers = t->shard_of != nullptr ? hold->table == nullptr
+                                           : dr_legal_names(hold, nullptr, t->name);
     } else if (t->dialect == DR_SQL_POSTGRES) {
         return relate_in_postgres(db, hold, t, r, err);
-    } else if (hold->table == NULL || dr_legal_names(hold, t->schema, t->name)) {
+    } else if (hold->table == nullptr || dr_legal_names(hold, t->schema, t->name)) {
         r->covers = dr_legal_names(hold, t->schema, t->name);
     } else {
         return look_for_table(db, hold, t, r, err);
@@ -110,7 +112,7 @@ static enum dr_code relate(struct dr_sqldb *db, const struct dr_legal_hold *hold
 static bool may_be_renamed(const struct dr_legal_hold *hold, const struct dr_sql_table *t,
                            const struct relation *r)
 {
-    const bool is_near = dr_legal_names(hold, t->schema, NULL);
+    const bool is_near = dr_legal_names(hold, t->schema, nullptr);
     return r->is_missing && !r->covers && (is_near || hold->is_certain) &&
            (is_alike(hold, t) || (is_near && hold->is_certain && !r->is_hidden));
 }
@@ -136,7 +138,7 @@ static enum dr_code DR_PRINTF(3, 4)
     va_start(args, fmt);
     g->out->refusal = dr_arena_vprintf(g->arena, fmt, args);
     va_end(args);
-    g->out->withheld = err != NULL ? dr_withheld_copy(&err->withheld, g->arena) : NULL;
+    g->out->withheld = err != nullptr ? dr_withheld_copy(&err->withheld, g->arena) : nullptr;
     dr_err_clear(err);
     return DR_OK;
 }
@@ -145,13 +147,13 @@ static enum dr_code DR_PRINTF(3, 4)
  * may have the name of the hold's table in front of its columns. */
 static void add_held(const struct dr_legal_hold *hold, const char *table, struct dr_str *out)
 {
-    const char *text = hold->held != NULL ? hold->held : hold_own_condition(hold);
-    DR_AUTO(str) struct dr_str strict = {0};
+    const char *text = hold->held != nullptr ? hold->held : hold_own_condition(hold);
+    DR_AUTO(str) struct dr_str strict = {};
     text = hold->is_erasing ? hold_tighten(hold, text, &strict) : text;
     const char *own = hold->table;
     const bool is_renamed =
-        own != NULL && strcmp(own, table) != 0 && !dr_sql_reads_table(text, own);
-    DR_AUTO(str) struct dr_str renamed = {0};
+        own != nullptr && strcmp(own, table) != 0 && !dr_sql_reads_table(text, own);
+    DR_AUTO(str) struct dr_str renamed = {};
     for (struct dr_sql_token last = {text, 0}, t; (t = dr_sql_token_after(last)).len > 0;
          last = t) {
         const size_t quotes = t.at[0] == '"';
@@ -164,7 +166,7 @@ static void add_held(const struct dr_legal_hold *hold, const char *table, struct
         }
     }
     dr_sql_add_where(out, dr_str_text(&renamed));
-    dr_str_add(out, hold->held != NULL ? "" : " IS NOT FALSE");
+    dr_str_add(out, hold->held != nullptr ? "" : " IS NOT FALSE");
 }
 
 /* Changing a table that a hold's subquery reads could change what the hold selects. If it is a
@@ -173,7 +175,7 @@ static void add_reader(struct reading *g, const struct dr_legal_hold *hold)
 {
     const struct dr_sql_table *t = g->table;
     bool is_parent = false;
-    if (hold->where == NULL || !dr_sql_reads_table(hold_own_condition(hold), t->name)) {
+    if (hold->where == nullptr || !dr_sql_reads_table(hold_own_condition(hold), t->name)) {
         return;
     }
     for (const struct dr_sql_foreign_key *k = t->child; k < t->child + t->child_count; k++) {
@@ -197,17 +199,17 @@ static void add_reader(struct reading *g, const struct dr_legal_hold *hold)
 static void note_risk(struct reading *g, const struct dr_legal_hold *hold)
 {
     const char *before = g->out->at_risk;
-    g->out->at_risk = dr_arena_printf(g->arena, "%s%s%s", before != NULL ? before : "",
-                                      before != NULL ? " " : "", hold->name);
+    g->out->at_risk = dr_arena_printf(g->arena, "%s%s%s", before != nullptr ? before : "",
+                                      before != nullptr ? " " : "", hold->name);
 }
 
 /* With another search path, the condition may find other operators. */
 static enum dr_code compare_paths(struct reading *g, const struct dr_legal_hold *hold,
                                   struct dr_err *err)
 {
-    const char *path = NULL;
-    DR_TRY(hold->path == NULL ? DR_OK : dr_sql_read_path(g->db, g->arena, &path, err));
-    if (path != NULL && strcmp(path, hold->path) != 0) {
+    const char *path = nullptr;
+    DR_TRY(hold->path == nullptr ? DR_OK : dr_sql_read_path(g->db, g->arena, &path, err));
+    if (path != nullptr && strcmp(path, hold->path) != 0) {
         note_risk(g, hold);
     }
     return DR_OK;
@@ -222,12 +224,12 @@ static enum dr_code add_pins(struct reading *g, const struct dr_legal_hold *hold
         const char *slice = hold->pinned.text[i];
         uint64_t lost = !hold_has_many_pins(g->db, hold);
         if (lost == 0) {
-            struct dr_str sql = {0};
+            struct dr_str sql = {};
             dr_str_addf(&sql, "SELECT count(*) FROM %s WHERE ", g->table->quoted);
             dr_sql_add_where(&sql, slice);
             dr_str_add(&sql, " AND NOT ");
             add_held(hold, g->table->name, &sql);
-            DR_TRY(hold_ask(g->db, NULL, &sql, NULL, &lost, err));
+            DR_TRY(hold_ask(g->db, nullptr, &sql, nullptr, &lost, err));
         }
         if (lost > 0) {
             dr_str_add(&g->terms, " OR ");
@@ -244,7 +246,7 @@ static enum dr_code check_sight(const struct reading *g, const struct dr_legal_h
                                 struct dr_err *err)
 {
     const struct dr_sql_table *t = g->table;
-    if (t->dialect != DR_SQL_POSTGRES || strchr(hold_own_condition(hold), '(') == NULL) {
+    if (t->dialect != DR_SQL_POSTGRES || strchr(hold_own_condition(hold), '(') == nullptr) {
         return DR_OK;
     }
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(g->db, g->arena, err);
@@ -260,9 +262,9 @@ static enum dr_code check_sight(const struct reading *g, const struct dr_legal_h
 static enum dr_code try_term(const struct reading *g, const struct dr_legal_hold *hold,
                              const char *term, struct dr_err *err)
 {
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 0", g->table->quoted, term);
-    DR_TRY(hold_ask(g->db, NULL, &sql, NULL, &(uint64_t){0}, err));
+    DR_TRY(hold_ask(g->db, nullptr, &sql, nullptr, &(uint64_t){}, err));
     return check_sight(g, hold, err);
 }
 
@@ -305,7 +307,8 @@ static enum dr_code add_related(struct reading *g, const struct dr_legal_hold *h
         return refuse(g, err,
                       "legal hold %s is on %s, which this login cannot find; if it "
                       "was renamed, hold it under its new name and release %s",
-                      hold->name, hold->table != NULL ? hold->table : hold->database, hold->name);
+                      hold->name, hold->table != nullptr ? hold->table : hold->database,
+                      hold->name);
     }
     if (r->covers || r->parts->len > 0) {
         DR_TRY(add_term(g, hold, r, err));
@@ -313,7 +316,7 @@ static enum dr_code add_related(struct reading *g, const struct dr_legal_hold *h
         add_reader(g, hold);
     }
     /* Children only look up their parents, which are held themselves. */
-    if (hold->where != NULL) {
+    if (hold->where != nullptr) {
         DR_TRY(hold_looks_up(g->db, hold_own_condition(hold), g->table, &is_read, err));
     }
     if (is_read) {
@@ -325,7 +328,7 @@ static enum dr_code add_related(struct reading *g, const struct dr_legal_hold *h
 
 static const char *quote_hold(const struct reading *g, const char *name)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(g->db, g->arena, NULL);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(g->db, g->arena, nullptr);
     return dr_sql_literal(&x, name);
 }
 
@@ -341,37 +344,38 @@ static void add_case(struct reading *g, const struct dr_legal_hold *hold, size_t
 
 static struct dr_sql_held held_for_undo(const struct reading *g)
 {
-    if (g->out->refusal != NULL) {
+    if (g->out->refusal != nullptr) {
         return (struct dr_sql_held){quote_hold(g, g->out->name), g->out->refusal};
     }
-    if (!g->is_covered && g->reader != NULL) {
+    if (!g->is_covered && g->reader != nullptr) {
         return (struct dr_sql_held){.name = quote_hold(g, g->reader)};
     }
     if (g->cases.len > 0) {
         return (struct dr_sql_held){.name = dr_arena_printf(g->arena, "CASE%s END", g->cases.data)};
     }
-    return (struct dr_sql_held){0};
+    return (struct dr_sql_held){};
 }
 
 static enum dr_code add_holds(struct reading *g, struct dr_legal_hold *first, struct dr_err *err)
 {
     const struct dr_sql_table *t = g->table;
-    const char *near = NULL;
-    for (struct dr_legal_hold *hold = first; hold != NULL; hold = hold->next) {
+    const char *near = nullptr;
+    for (struct dr_legal_hold *hold = first; hold != nullptr; hold = hold->next) {
         const size_t from = g->terms.len;
         DR_TRY(hold_refresh_children(g->db, hold, err));
-        for (const struct dr_legal_hold *e = hold; e != NULL && g->out->refusal == NULL;
+        for (const struct dr_legal_hold *e = hold; e != nullptr && g->out->refusal == nullptr;
              e = e->next_child) {
-            DR_AUTO(str) struct dr_str parts = {0};
+            DR_AUTO(str) struct dr_str parts = {};
             struct relation r = {.parts = &parts};
-            near = dr_legal_names(e, t->schema, NULL) ? hold->name : near;
+            near = dr_legal_names(e, t->schema, nullptr) ? hold->name : near;
             DR_TRY(relate(g->db, e, t, &r, err));
             DR_TRY(add_related(g, e, &r, err));
         }
         add_case(g, hold, from);
     }
     g->out->for_undo = held_for_undo(g);
-    if (g->out->refusal != NULL || near == NULL || !dr_sql_table_fires_users(t, DR_SQL_ON_DELETE)) {
+    if (g->out->refusal != nullptr || near == nullptr ||
+        !dr_sql_table_fires_users(t, DR_SQL_ON_DELETE)) {
         return DR_OK;
     }
     return refuse(g, err,
@@ -382,7 +386,7 @@ static enum dr_code add_holds(struct reading *g, struct dr_legal_hold *first, st
 
 static enum dr_code read_privileges(struct reading *g, struct dr_err *err)
 {
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
     enum dr_code rc =
         dr_sql_table_read(g->db, g->table->schema, g->table->name, DR_SQL_PRIVILEGES, &t, err);
     g->out->may_miss_triggers = rc == DR_OK && t->privileges.may_miss_triggers;
@@ -394,7 +398,7 @@ enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds 
                                struct dr_sql_legal *out, struct dr_err *err)
 {
     struct reading g = {.db = db, .table = t, .arena = a, .out = out};
-    *out = (struct dr_sql_legal){0};
+    *out = (struct dr_sql_legal){};
     if (!dr_legal_has_holds(holds) || t->is_view) {
         return DR_OK;
     }
@@ -403,15 +407,15 @@ enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds 
     if (rc == DR_OK && dr_sqldb_info(db)->is_mysql) {
         rc = read_privileges(&g, err);
     }
-    const bool is_all = out->refusal != NULL || (!g.is_covered && g.reader != NULL);
-    out->name = out->name != NULL ? out->name : g.reader;
-    out->at_risk = is_all ? NULL : out->at_risk;
+    const bool is_all = out->refusal != nullptr || (!g.is_covered && g.reader != nullptr);
+    out->name = out->name != nullptr ? out->name : g.reader;
+    out->at_risk = is_all ? nullptr : out->at_risk;
     out->is_guessed = g.is_covered && !g.is_named;
     if (rc == DR_OK && (is_all || g.terms.len > 0)) {
         out->held = dr_arena_printf(a, "(%s)", is_all ? "1 = 1" : dr_str_text(&g.terms));
     }
     /* A hold means the same inside a statement that runs with the styles of a job's expression. */
-    if (out->held != NULL && dr_sqldb_info(db)->styles[0] != '\0') {
+    if (out->held != nullptr && dr_sqldb_info(db)->styles[0] != '\0') {
         out->held = dr_sql_styles_shield(out->held, a);
     }
     dr_str_fini(&g.terms);
@@ -421,17 +425,17 @@ enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds 
 
 void dr_sql_legal_add(const struct dr_sql_legal *l, struct dr_str *sql, bool *is_first)
 {
-    const bool is_inverted = l->holds != NULL && l->holds->is_inverted;
-    if (l->held != NULL || is_inverted) {
+    const bool is_inverted = l->holds != nullptr && l->holds->is_inverted;
+    if (l->held != nullptr || is_inverted) {
         dr_str_addf(sql, "%s%s%s", *is_first ? " WHERE " : " AND ", is_inverted ? "" : "NOT ",
-                    l->held != NULL ? l->held : "1 = 0");
+                    l->held != nullptr ? l->held : "1 = 0");
         *is_first = false;
     }
 }
 
 enum dr_code dr_sql_legal_guard(const struct dr_sql_legal *l, struct dr_err *err)
 {
-    if (l->refusal == NULL) {
+    if (l->refusal == nullptr) {
         return DR_OK;
     }
     return dr_withhold_from(err, l->withheld, dr_fail(err, DR_REFUSED, "%s", l->refusal));
@@ -442,15 +446,16 @@ static enum dr_code find_obstacle(struct dr_sqldb *db, const struct dr_sql_table
                                   const struct dr_sql_legal *l, const char **name_out,
                                   struct dr_err *err)
 {
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     uint64_t found = !l->is_guessed;
     DR_TRY(dr_sql_legal_guard(l, err));
     if (l->is_guessed) {
         dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 1", t->quoted, l->held);
-        DR_TRY(hold_ask(db, NULL, &sql, NULL, &found, err));
+        DR_TRY(hold_ask(db, nullptr, &sql, nullptr, &found, err));
     }
-    *name_out = found > 0 && l->name != NULL ? l->name : l->reader;
-    if (*name_out == NULL && l->holds != NULL && dr_sql_table_fires_users(t, DR_SQL_ON_TRUNCATE)) {
+    *name_out = found > 0 && l->name != nullptr ? l->name : l->reader;
+    if (*name_out == nullptr && l->holds != nullptr &&
+        dr_sql_table_fires_users(t, DR_SQL_ON_TRUNCATE)) {
         return dr_fail(err, DR_REFUSED,
                        "emptying %s runs a trigger, which could change rows under legal hold %s",
                        t->name, l->holds->first->name);
@@ -462,11 +467,12 @@ enum dr_code dr_sql_legal_find(struct dr_sqldb *db, const struct dr_legal_holds 
                                const char *schema, const char *table, const char **name_out,
                                struct dr_err *err)
 {
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
-    struct dr_sql_legal legal = {0};
-    const enum dr_code rc = dr_sql_table_read(
-        db, schema != NULL ? schema : dr_sqldb_info(db)->schema, table, DR_SQL_FOR_GUARDS, &t, err);
-    *name_out = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
+    struct dr_sql_legal legal = {};
+    const enum dr_code rc =
+        dr_sql_table_read(db, schema != nullptr ? schema : dr_sqldb_info(db)->schema, table,
+                          DR_SQL_FOR_GUARDS, &t, err);
+    *name_out = nullptr;
     if (rc != DR_OK) {
         return rc == DR_NOT_FOUND ? DR_OK : rc;
     }

@@ -37,7 +37,7 @@ enum dr_code dr_sql_legal_count(struct dr_sqldb *db, const char *schema, const c
                                 struct dr_err *err)
 {
     const char *where = hold_own_condition(hold);
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     dr_str_add(&sql, "SELECT count(*), count(CASE WHEN ");
     dr_sql_add_where(&sql, where);
     dr_str_add(&sql, " THEN 1 END) FROM ");
@@ -75,8 +75,8 @@ static enum dr_code find_moving(const struct examining *x, const struct dr_sql_m
     struct dr_sql_clock later = m->clock;
     later.at_us += (DR_DAY_MS + DR_HOUR_MS) * INT64_C(1000);
     enum dr_code rc = dr_sql_clock_fix(&later, m->translated, x->arena, out, err);
-    *out = rc == DR_OK && strcmp(*out, m->fixed) != 0 ? m->translated : NULL;
-    return *out == NULL ? rc : dr_sql_qualify(m, t, out, x->arena, err);
+    *out = rc == DR_OK && strcmp(*out, m->fixed) != 0 ? m->translated : nullptr;
+    return *out == nullptr ? rc : dr_sql_qualify(m, t, out, x->arena, err);
 }
 
 static bool tells_null_from_false(const char *condition)
@@ -95,21 +95,22 @@ static enum dr_code record_condition(const struct examining *x, const struct dr_
 {
     struct dr_sql_moment m = {.db = x->db,
                               .from = t->quoted,
-                              .written = hold->where != NULL ? hold->where : DR_SQL_EVERY_ROW};
+                              .written = hold->where != nullptr ? hold->where : DR_SQL_EVERY_ROW};
     DR_TRY(dr_sql_moment_fix(&m, x->arena, err));
     hold->zone = dr_arena_strdup(x->arena, m.clock.zone);
-    if (hold->where == NULL) {
+    if (hold->where == nullptr) {
         return DR_OK;
     }
     hold->is_strict = !tells_null_from_false(m.fixed);
     hold->own = m.fixed;
-    const char *moving = NULL;
+    const char *moving = nullptr;
     DR_TRY(dr_sql_qualify(&m, t, &hold->own, x->arena, err));
     DR_TRY(find_moving(x, &m, t, &moving, err));
-    const char *both =
-        moving == NULL ? hold->own : dr_arena_printf(x->arena, "(%s) OR (%s)", hold->own, moving);
+    const char *both = moving == nullptr
+                           ? hold->own
+                           : dr_arena_printf(x->arena, "(%s) OR (%s)", hold->own, moving);
     hold->held = dr_sql_in_any_zone(t, both, m.clock.zone, x->arena);
-    hold->moving = moving == NULL ? NULL : both;
+    hold->moving = moving == nullptr ? nullptr : both;
     return t->dialect == DR_SQL_POSTGRES ? record_path(x, t, hold, err) : DR_OK;
 }
 
@@ -117,13 +118,13 @@ static enum dr_code record_condition(const struct examining *x, const struct dr_
 enum dr_code dr_sql_legal_settle(struct dr_sqldb *db, const char *schema, const char *table,
                                  struct dr_legal_hold *hold, struct dr_err *err)
 {
-    if (hold->where != NULL && dr_sql_has_name(hold->where, "select")) {
+    if (hold->where != nullptr && dr_sql_has_name(hold->where, "select")) {
         return dr_sql_check_where("where", hold->where,
                                   dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES, err);
     }
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
     DR_TRY(dr_sql_table_describe(db, schema, table, &t, err));
-    return record_condition(&(struct examining){db, hold->arena, NULL}, t, hold, err);
+    return record_condition(&(struct examining){db, hold->arena, nullptr}, t, hold, err);
 }
 
 /* ---- keys ---- */
@@ -148,14 +149,13 @@ static enum dr_code list_keys(const struct examining *x, const struct dr_legal_h
     enum dr_code rc = dr_sql_selection_fix(x->db, &s, slices, x->arena, &fixed, err);
     for (uint64_t n = 0; rc == DR_OK && bytes <= PINNED_BYTES_MAX && n < dr_spool_count(slices);
          n++) {
-        DR_AUTO(free) char *slice = NULL;
+        DR_AUTO(free) char *slice = nullptr;
         if ((rc = dr_spool_read(slices, n, &slice, err)) == DR_OK) {
             bytes += strlen(slice);
             dr_legal_list_add(&texts, slice);
         }
     }
-    *out =
-        rc == DR_OK && bytes > 0 && bytes <= PINNED_BYTES_MAX ? texts : (struct dr_legal_list){0};
+    *out = rc == DR_OK && bytes > 0 && bytes <= PINNED_BYTES_MAX ? texts : (struct dr_legal_list){};
     dr_spool_destroy(slices);
     return rc == DR_REFUSED ? DR_OK : rc; /* SQLite allows NULL in a key */
 }
@@ -165,7 +165,7 @@ static enum dr_code pin(const struct examining *x, struct dr_legal_hold *hold, u
                         struct dr_err *err)
 {
     bool looks_up = false;
-    DR_TRY(hold_looks_up(x->db, hold_own_condition(hold), NULL, &looks_up, err));
+    DR_TRY(hold_looks_up(x->db, hold_own_condition(hold), nullptr, &looks_up, err));
     if (!looks_up) {
         return DR_OK;
     }
@@ -196,7 +196,7 @@ static enum dr_code record_sample(const struct examining *x, struct dr_legal_hol
     DR_TRY(hold_find_sampled(x->db, hold, &copies, err));
     hold->copies = copies;
     DR_TRY(list_keys(x, hold, SAMPLE_ROWS, false, &keys, err));
-    hold->sample_keys = keys.count > 0 ? keys.text[0] : NULL;
+    hold->sample_keys = keys.count > 0 ? keys.text[0] : nullptr;
     return DR_OK;
 }
 
@@ -205,9 +205,9 @@ static enum dr_code record_sample(const struct examining *x, struct dr_legal_hol
 static enum dr_code take_kin(void *arg, const struct dr_value *v, uint32_t count,
                              struct dr_err *err)
 {
-    DR_AUTO(json) json_t *fields = json_loadb(v[0].data, v[0].len, 0, NULL);
+    DR_AUTO(json) json_t *fields = json_loadb(v[0].data, v[0].len, 0, nullptr);
     dr_legal_hold_read(arg, fields);
-    return fields != NULL ? DR_OK : dr_fail_text(err);
+    return fields != nullptr ? DR_OK : dr_fail_text(err);
 }
 
 static enum dr_code record_kin(const struct examining *x, struct dr_legal_hold *hold,
@@ -259,14 +259,14 @@ static void record_nulls(const struct dr_sql_table *t, struct dr_legal_hold *hol
             hold->is_strict &= undecided == 0 || is_reference(t, c->name);
         }
     }
-    hold->nulls = is_plain ? nulls : NULL;
+    hold->nulls = is_plain ? nulls : nullptr;
 }
 
 /* Counts the rows of a recorded table and condition, and notes how to find them again. */
 static enum dr_code record_rows(const struct examining *x, const struct dr_sql_table *t,
                                 struct dr_legal_hold *hold, struct dr_err *err)
 {
-    struct dr_legal_count own = {0};
+    struct dr_legal_count own = {};
     DR_TRY(dr_sql_legal_count(x->db, hold->database, hold->table, hold, &own, err));
     x->count->items += own.items;
     x->count->undecided += own.undecided;
@@ -288,15 +288,15 @@ static enum dr_code add_former_names(const struct examining *x, struct dr_legal_
     const size_t bytes = strlen(schema);
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < root->archived->count; i++) {
-        const char *shown = dr_set_key(root->archived, i, NULL);
+        const char *shown = dr_set_key(root->archived, i, nullptr);
         const bool has_schema = strncmp(shown, schema, bytes) == 0 && shown[bytes] == '.';
         const char *name = has_schema ? shown + bytes + 1 : shown;
-        DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
-        if (has_schema || strchr(shown, '.') == NULL) {
+        DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
+        if (has_schema || strchr(shown, '.') == nullptr) {
             rc = dr_sql_table_read(x->db, schema, name, 0, &t, err);
         }
-        if (hold_is_rejection(rc) ||
-            (t != NULL && hold_has_columns(hold, t) && strcasestr(hold->table, name) != NULL)) {
+        if (hold_is_rejection(rc) || (t != nullptr && hold_has_columns(hold, t) &&
+                                      strcasestr(hold->table, name) != nullptr)) {
             dr_legal_list_add(&root->archive_names, name);
             rc = DR_OK;
         }
@@ -307,7 +307,7 @@ static enum dr_code add_former_names(const struct examining *x, struct dr_legal_
 static enum dr_code record_child(const struct examining *x, struct dr_legal_hold *hold,
                                  struct dr_legal_hold *child, struct dr_err *err)
 {
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
     DR_TRY(dr_sql_table_read(x->db, child->database, child->table, DR_SQL_STORAGE, &t, err));
     record_table(t, child);
     child->zone = hold->zone;
@@ -323,9 +323,9 @@ static enum dr_code warn_of_children(const struct examining *x, const struct dr_
                                      struct dr_err *err)
 {
     size_t count = 0;
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     dr_str_add(&text, "the rows that refer to held rows are not held, in ");
-    for (; child != NULL; child = child->next_child) {
+    for (; child != nullptr; child = child->next_child) {
         if (count++ < NAMES_SHOWN_MAX) {
             dr_str_addf(&text, "%s%s.%s", count > 1 ? ", " : "", child->database, child->table);
         }
@@ -346,7 +346,8 @@ static enum dr_code record_family(const struct examining *x, const struct dr_sql
     if (!hold->with_children) {
         return warn_of_children(x, hold->next_child, err);
     }
-    for (struct dr_legal_hold *child = hold->next_child; child != NULL; child = child->next_child) {
+    for (struct dr_legal_hold *child = hold->next_child; child != nullptr;
+         child = child->next_child) {
         DR_TRY(record_child(x, hold, child, err));
     }
     hold->has_children = true;
@@ -358,10 +359,10 @@ static enum dr_code find_table(const struct examining *x, const char *schema, co
                                struct dr_sql_table **out, struct dr_err *err)
 {
     const char *dot = strchr(name, '.');
-    enum dr_code rc = schema != NULL
+    enum dr_code rc = schema != nullptr
                           ? dr_sql_table_read(x->db, schema, name, DR_SQL_STORAGE, out, err)
                           : dr_fail(err, DR_NOT_FOUND, "the URL names no database");
-    if (rc == DR_NOT_FOUND && dot != NULL) {
+    if (rc == DR_NOT_FOUND && dot != nullptr) {
         schema = dr_arena_printf(x->arena, "%.*s", (int)(dot - name), name);
         rc = dr_sql_table_read(x->db, schema, dot + 1, DR_SQL_STORAGE, out, err);
     }
@@ -374,7 +375,7 @@ static enum dr_code examine_table(const struct examining *x, const struct dr_sql
     if (t->is_view) {
         return dr_fail(err, DR_INPUT, "%s is a view; hold the tables that it reads", t->name);
     }
-    if (t->shard_of != NULL) {
+    if (t->shard_of != nullptr) {
         return dr_fail(err, DR_INPUT,
                        "%s is a shard, which may move; hold the table with --url " DR_SHARDED_URL
                        " --table %s, or through its router",
@@ -404,16 +405,17 @@ enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, struct dr_legal_hold *hol
                                   struct dr_legal_count *out, struct dr_err *err)
 {
     const char *schema = hold->database;
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
-    schema = schema != NULL ? schema : dr_sqldb_info(db)->schema;
-    if (hold->table == NULL && (schema == NULL || hold->where != NULL || hold->with_children)) {
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
+    schema = schema != nullptr ? schema : dr_sqldb_info(db)->schema;
+    if (hold->table == nullptr &&
+        (schema == nullptr || hold->where != nullptr || hold->with_children)) {
         return dr_fail(err, DR_INPUT, "name the %s",
-                       schema == NULL ? "database with --database" : "table with --table");
+                       schema == nullptr ? "database with --database" : "table with --table");
     }
     const struct examining x = {db, hold->arena, out};
-    if (hold->table == NULL) {
+    if (hold->table == nullptr) {
         return examine_schema(&x, schema, hold, err);
     }
     DR_TRY(find_table(&x, schema, hold->table, &t, err));
-    return t != NULL ? examine_table(&x, t, hold, err) : DR_OK;
+    return t != nullptr ? examine_table(&x, t, hold, err) : DR_OK;
 }

@@ -43,7 +43,7 @@ static enum dr_code take_definition(void *arg, const struct dr_value *v, uint32_
         s->is_opaque = s->is_opaque || v[TEXT].type == DR_V_NULL;
         for (size_t i = 0; v[TEXT].type != DR_V_NULL && i < v[TEXT].len; i++) {
             const char c = ((const char *)v[TEXT].data)[i];
-            dr_str_addc(&s->texts, strchr("'\"`", c) != NULL ? ' ' : c);
+            dr_str_addc(&s->texts, strchr("'\"`", c) != nullptr ? ' ' : c);
         }
         dr_str_addc(&s->texts, ' ');
     }
@@ -76,14 +76,15 @@ enum dr_code hold_looks_up(struct dr_sqldb *db, const char *condition, const str
                            bool *out, struct dr_err *err)
 {
     struct search s = {.has_query = has_query(condition)};
-    *out = s.has_query && (t == NULL || names_table(condition, t->name));
-    const bool is_open = !*out && (s.has_query || strchr(condition, '(') != NULL);
+    *out = s.has_query && (t == nullptr || names_table(condition, t->name));
+    const bool is_open = !*out && (s.has_query || strchr(condition, '(') != nullptr);
     enum dr_code rc = is_open ? search_once(db, condition, &s, err) : DR_OK;
     s.has_query = true;
     for (size_t from = 0, round = 0; rc == DR_OK && from < s.texts.len; round++) {
         const char *words = s.texts.data + from;
         from = s.texts.len;
-        *out = t == NULL || s.is_opaque || round == ROUNDS_MAX || dr_sql_has_name(words, t->name);
+        *out =
+            t == nullptr || s.is_opaque || round == ROUNDS_MAX || dr_sql_has_name(words, t->name);
         if (*out) {
             break;
         }

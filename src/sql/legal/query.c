@@ -8,8 +8,8 @@
 struct dr_value hold_parameter(const char *text)
 {
     return (struct dr_value){.type = DR_V_TEXT,
-                             .data = text == NULL ? "" : text,
-                             .len = text == NULL ? 0 : strlen(text)};
+                             .data = text == nullptr ? "" : text,
+                             .len = text == nullptr ? 0 : strlen(text)};
 }
 
 enum dr_code hold_take_name(void *arg, const struct dr_value *v, uint32_t count, struct dr_err *err)
@@ -37,18 +37,18 @@ static enum dr_code add_number(void *arg, const struct dr_value *v, uint32_t cou
 enum dr_code hold_ask(struct dr_sqldb *db, const struct dr_legal_hold *hold, struct dr_str *sql,
                       dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    enum dr_code rc =
-        dr_sql_query_in(db, hold != NULL ? hold->zone : NULL, hold != NULL ? hold->path : NULL,
-                        sql->data, row != NULL ? row : add_number, arg, err);
+    enum dr_code rc = dr_sql_query_in(db, hold != nullptr ? hold->zone : nullptr,
+                                      hold != nullptr ? hold->path : nullptr, sql->data,
+                                      row != nullptr ? row : add_number, arg, err);
     dr_str_fini(sql);
     return rc;
 }
 
 enum dr_code hold_probe(struct dr_sqldb *db, const char *table, struct dr_err *err)
 {
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     dr_str_addf(&sql, "SELECT 1 FROM %s LIMIT 0", table);
-    return hold_ask(db, NULL, &sql, NULL, &(uint64_t){0}, err);
+    return hold_ask(db, nullptr, &sql, nullptr, &(uint64_t){}, err);
 }
 
 /* A handle of SQLite keeps what it knows of a table until the schema changes. */
@@ -59,7 +59,7 @@ bool hold_has_many_pins(const struct dr_sqldb *db, const struct dr_legal_hold *h
 
 const char *hold_own_condition(const struct dr_legal_hold *hold)
 {
-    return hold->own != NULL ? hold->own : hold->where != NULL ? hold->where : "1 = 1";
+    return hold->own != nullptr ? hold->own : hold->where != nullptr ? hold->where : "1 = 1";
 }
 
 const char *hold_tighten(const struct dr_legal_hold *hold, const char *text, struct dr_str *buffer)
@@ -68,7 +68,7 @@ const char *hold_tighten(const struct dr_legal_hold *hold, const char *text, str
     for (struct dr_sql_token last = {text, 0}, t; (t = dr_sql_token_after(last)).len > 0;
          last = t) {
         const char *from = last.at + last.len;
-        if (name != NULL && name != from && dr_sql_token_is(t, "= in") && t.at[1] != '>') {
+        if (name != nullptr && name != from && dr_sql_token_is(t, "= in") && t.at[1] != '>') {
             dr_str_addf(buffer, " IS NOT NULL AND %.*s", (int)(from - name), name);
         }
         // NOLINTNEXTLINE(clang-analyzer-core.NullPointerArithm): both point into `text`
@@ -76,7 +76,7 @@ const char *hold_tighten(const struct dr_legal_hold *hold, const char *text, str
         if (dr_sql_token_is(t, "( and or where") && !dr_sql_token_is(last, "position")) {
             name = t.at + t.len;
         } else if (t.at[0] == ')' || (name != from && t.at[0] != '.' && last.at[0] != '.')) {
-            name = NULL;
+            name = nullptr;
         }
     }
     return hold->is_strict ? dr_str_text(buffer) : text;
@@ -86,7 +86,7 @@ bool hold_has_columns(const struct dr_legal_hold *hold, const struct dr_sql_tabl
 {
     bool has_all = hold->columns.count > 0;
     for (size_t i = 0; has_all && i < hold->columns.count; i++) {
-        has_all = dr_sql_table_column(t, hold->columns.text[i]) != NULL;
+        has_all = dr_sql_table_column(t, hold->columns.text[i]) != nullptr;
     }
     return has_all;
 }
@@ -95,7 +95,7 @@ enum dr_code hold_find_tables(struct dr_sqldb *db, const struct dr_legal_hold *h
                               const struct dr_sql_table *t, dr_sqldb_row_fn row, void *arg,
                               struct dr_err *err)
 {
-    const char *oid = hold->is_certain ? hold->oid : NULL;
+    const char *oid = hold->is_certain ? hold->oid : nullptr;
     DR_AUTO(json)
     json_t *names =
         json_pack("[o?o?]", dr_legal_list_json(hold->kin), dr_legal_list_json(hold->columns));
@@ -103,14 +103,14 @@ enum dr_code hold_find_tables(struct dr_sqldb *db, const struct dr_legal_hold *h
     const struct dr_value param[] = {hold_parameter(hold->database),
                                      hold_parameter(hold->table),
                                      hold_parameter(oid),
-                                     hold_parameter(oid == NULL ? NULL : hold->parts),
-                                     hold_parameter(oid == NULL ? NULL : hold->newest),
+                                     hold_parameter(oid == nullptr ? nullptr : hold->parts),
+                                     hold_parameter(oid == nullptr ? nullptr : hold->newest),
                                      hold_parameter(kin),
-                                     hold_parameter(t == NULL ? NULL : t->schema),
-                                     hold_parameter(t == NULL ? NULL : t->name)};
-    return kin == NULL ? dr_fail_text(err)
-                       : dr_sqldb_query(db, postgres_held_sql, param,
-                                        sizeof param / sizeof param[0], row, arg, err);
+                                     hold_parameter(t == nullptr ? nullptr : t->schema),
+                                     hold_parameter(t == nullptr ? nullptr : t->name)};
+    return kin == nullptr ? dr_fail_text(err)
+                          : dr_sqldb_query(db, postgres_held_sql, param,
+                                           sizeof param / sizeof param[0], row, arg, err);
 }
 
 static enum dr_code take_top(void *arg, const struct dr_value *v, uint32_t count,
@@ -124,12 +124,12 @@ static enum dr_code count_where(struct dr_sqldb *db, const struct dr_legal_hold 
                                 const char *schema, const char *table, const char *where,
                                 uint64_t *out, struct dr_err *err)
 {
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     dr_str_add(&sql, "SELECT count(*) FROM ");
     dr_sql_quote_table(&sql, schema, table);
     dr_str_add(&sql, " WHERE ");
     dr_sql_add_where(&sql, where);
-    const enum dr_code rc = hold_ask(db, hold, &sql, NULL, out, err);
+    const enum dr_code rc = hold_ask(db, hold, &sql, nullptr, out, err);
     return hold_is_rejection(rc) ? DR_OK : rc;
 }
 
@@ -139,7 +139,7 @@ static bool was_copy(const struct dr_legal_hold *hold, const char *schema, const
     for (size_t i = 0; !is_listed && i < hold->copies.count; i++) {
         is_listed = strcmp(hold->copies.text[i], table) == 0;
     }
-    return is_listed && dr_legal_names(hold, schema, NULL);
+    return is_listed && dr_legal_names(hold, schema, nullptr);
 }
 
 /* In another database, a tenant may have the same keys, or rows that have changed here since. */
@@ -147,9 +147,9 @@ enum dr_code hold_has_moved_to(struct dr_sqldb *db, const struct dr_legal_hold *
                                const char *schema, const char *table, bool *out, struct dr_err *err)
 {
     const char *const sample[] = {hold->sample, hold->sample_keys};
-    const bool is_near = dr_legal_names(hold, schema, NULL);
+    const bool is_near = dr_legal_names(hold, schema, nullptr);
     *out = false;
-    if (sample[0] == NULL || sample[1] == NULL || was_copy(hold, schema, table)) {
+    if (sample[0] == nullptr || sample[1] == nullptr || was_copy(hold, schema, table)) {
         return DR_OK;
     }
     for (size_t i = 0; !*out && i < (is_near ? 2U : 1U); i++) {
@@ -167,7 +167,7 @@ enum dr_code hold_has_moved_to(struct dr_sqldb *db, const struct dr_legal_hold *
 
 static void add_table(struct dr_legal_list *list, const char *schema, const char *table)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     dr_sql_quote_table(&sql, schema, table);
     dr_legal_list_add(list, sql.data);
 }
@@ -187,8 +187,8 @@ enum dr_code hold_find_sampled(struct dr_sqldb *db, const struct dr_legal_hold *
               "GLOB 'sqlite_*'",
         &param, 1, hold_take_name, &all, err));
     for (size_t i = 0; i < all.count; i++) {
-        uint64_t found = hold->sample == NULL;
-        if (hold->sample != NULL && !was_copy(hold, schema, all.text[i])) {
+        uint64_t found = hold->sample == nullptr;
+        if (hold->sample != nullptr && !was_copy(hold, schema, all.text[i])) {
             DR_TRY(count_where(db, hold, schema, all.text[i], hold->sample, &found, err));
         }
         if (found > 0) {
@@ -202,14 +202,14 @@ enum dr_code hold_list_tables(struct dr_sqldb *db, const struct dr_legal_hold *h
                               struct dr_legal_list *out, struct dr_err *err)
 {
     const char *schema = hold->database;
-    uint64_t found = hold->table != NULL && hold->sample == NULL;
+    uint64_t found = hold->table != nullptr && hold->sample == nullptr;
     if (dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
-        return hold_find_tables(db, hold, NULL, take_top, out, err);
+        return hold_find_tables(db, hold, nullptr, take_top, out, err);
     }
-    if (hold->table != NULL) {
+    if (hold->table != nullptr) {
         add_table(out, schema, hold->table);
     }
-    if (hold->sample != NULL) {
+    if (hold->sample != nullptr) {
         DR_TRY(count_where(db, hold, schema, hold->table, hold->sample, &found, err));
     }
     if (found > 0) {

@@ -33,11 +33,11 @@ static void add_count(const struct dr_legal_hold *hold, const char *what, const 
 {
     const char *name = hold->table;
     dr_str_addf(sql, "%sSELECT %s FROM %s ", sql->len > 0 ? " UNION ALL " : "", what, table);
-    if (name != NULL && !dr_sql_has_name(table, name)) { /* it may stand in front of a column */
+    if (name != nullptr && !dr_sql_has_name(table, name)) { /* it may stand in front of a column */
         dr_sql_quote_name(sql, name);
     }
     dr_str_add(sql, " WHERE ");
-    if (among != NULL) {
+    if (among != nullptr) {
         dr_sql_add_where(sql, among);
         dr_str_add(sql, " AND ");
     }
@@ -50,18 +50,18 @@ static enum dr_code count_location(struct dr_sqldb *db, const struct dr_legal_ho
                                    const char *table, enum counting how, uint64_t *sum,
                                    struct dr_err *err)
 {
-    const char *nulls = how == COUNT_LASTING ? NULL : hold->nulls;
-    const char *moving = how == COUNT_LASTING ? NULL : hold->moving;
-    const char *condition = moving != NULL ? moving : hold_own_condition(hold);
-    DR_AUTO(str) struct dr_str strict = {0};
+    const char *nulls = how == COUNT_LASTING ? nullptr : hold->nulls;
+    const char *moving = how == COUNT_LASTING ? nullptr : hold->moving;
+    const char *condition = moving != nullptr ? moving : hold_own_condition(hold);
+    DR_AUTO(str) struct dr_str strict = {};
     if (how == COUNT_LASTING || hold->is_erasing) {
         condition = hold_tighten(hold, condition, &strict);
     }
     const char *what = how == SUM_VALUES ? "*" : "count(*)";
-    struct dr_str sql = {0};
-    DR_AUTO(str) struct dr_str keys = {0};
-    add_count(hold, what, table, NULL, condition, nulls != NULL ? "" : " IS NOT FALSE", &sql);
-    if (nulls != NULL) {
+    struct dr_str sql = {};
+    DR_AUTO(str) struct dr_str keys = {};
+    add_count(hold, what, table, nullptr, condition, nulls != nullptr ? "" : " IS NOT FALSE", &sql);
+    if (nulls != nullptr) {
         add_count(hold, what, table, nulls, condition, " IS NULL", &sql);
     }
     for (size_t i = 0; how != COUNT_SELECTED && i < hold->pinned.count; i++) {
@@ -70,11 +70,12 @@ static enum dr_code count_location(struct dr_sqldb *db, const struct dr_legal_ho
     if (keys.len > 0) {
         add_count(hold, what, table, keys.data, condition, " IS FALSE", &sql);
     }
-    const enum dr_code rc = hold_ask(db, hold, &sql, how == SUM_VALUES ? add_row : NULL, sum, err);
+    const enum dr_code rc =
+        hold_ask(db, hold, &sql, how == SUM_VALUES ? add_row : nullptr, sum, err);
     if (!hold_is_rejection(rc) || dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
         return rc;
     }
-    const enum dr_code found = hold_probe(db, table, NULL);
+    const enum dr_code found = hold_probe(db, table, nullptr);
     return hold_is_rejection(found) && found != DR_DENIED ? DR_OK : rc; /* it is gone */
 }
 
@@ -85,7 +86,7 @@ static bool may_age(const struct dr_legal_hold *hold)
     struct dr_sql_token t = {hold_own_condition(hold), 0};
     while ((t = dr_sql_token_after(t)).len > 0 && !dr_sql_token_is(t, clocks)) {
     }
-    return t.len > 0 && hold->own == NULL;
+    return t.len > 0 && hold->own == nullptr;
 }
 
 enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const struct dr_legal_hold *hold,
@@ -96,7 +97,7 @@ enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const struct dr_legal_hol
     }
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(HOLD_BLOCK_BYTES);
     DR_TRY(hold_refresh_children(db, (struct dr_legal_hold *)hold, err));
-    for (const struct dr_legal_hold *e = hold; e != NULL; e = e->next_child) {
+    for (const struct dr_legal_hold *e = hold; e != nullptr; e = e->next_child) {
         struct dr_legal_list tables = {.arena = arena};
         DR_TRY(hold_list_tables(db, e, &tables, err));
         for (size_t i = 0; !e->is_again && i < tables.count; i++) {
@@ -174,7 +175,7 @@ static enum dr_code count_hold(struct dr_sqldb *db, struct watcher *w, const str
         DR_TRY(guard_engine(db, one->hold, w->arena, err));
     }
     DR_TRY(hold_refresh_children(db, one->hold, err));
-    for (const struct dr_legal_hold *e = one->hold; e != NULL; e = e->next_child) {
+    for (const struct dr_legal_hold *e = one->hold; e != nullptr; e = e->next_child) {
         const bool is_large = !e->is_child && hold_has_many_pins(db, e);
         struct dr_legal_list tables = {.arena = w->arena};
         DR_TRY(hold_list_tables(db, e, &tables, err));
@@ -195,7 +196,7 @@ static enum dr_code count_before(struct dr_sqldb *db, struct watcher *w, struct 
     dr_arena_reset(w->arena);
     w->before_count = w->before_room = 0;
     for (const struct watched *one = w->watched; one < w->watched + w->watched_count; one++) {
-        struct dr_err why = {0};
+        struct dr_err why = {};
         const enum dr_code rc = count_hold(db, w, one, &why);
         const bool is_sure = one->is_known && (rc == DR_REFUSED || one->hold->is_certain);
         if (rc != DR_OK && (is_sure || !hold_is_rejection(rc))) {
@@ -244,7 +245,7 @@ static enum dr_code may_have_changed(struct dr_sqldb *db, const struct counted *
             "LOWER(body) COLLATE utf8mb4_bin), 1) > 0",
         [DR_SQL_SQLITE] = "SELECT ?"};
     const enum dr_dialect dialect = dr_sqldb_info(db)->dialect;
-    const char *name = c->hold->table != NULL ? c->hold->table : c->hold->database;
+    const char *name = c->hold->table != nullptr ? c->hold->table : c->hold->database;
     const struct dr_value param = hold_parameter(dialect == DR_SQL_POSTGRES ? c->table : name);
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(HOLD_BLOCK_BYTES);
     struct dr_legal_list found = {.arena = arena};
@@ -288,9 +289,10 @@ static enum dr_code compare(struct dr_sqldb *db, void *self, bool is_end, struct
         return count_before(db, w, err);
     }
     /* Deferred triggers would run after the count. */
-    enum dr_code rc = dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES && w->before_count > 0
-                          ? dr_sqldb_exec(db, "SET CONSTRAINTS ALL IMMEDIATE", NULL, 0, NULL, err)
-                          : DR_OK;
+    enum dr_code rc =
+        dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES && w->before_count > 0
+            ? dr_sqldb_exec(db, "SET CONSTRAINTS ALL IMMEDIATE", nullptr, 0, nullptr, err)
+            : DR_OK;
     for (size_t i = 0; rc == DR_OK && i < w->before_count; i++) {
         rc = count_after(db, &w->before[i], err);
     }
@@ -313,7 +315,7 @@ static void destroy_watcher(void *self)
 static struct watched *find_watched(struct dr_sqldb *db, struct dr_legal_hold *hold)
 {
     struct watcher *w = dr_sqldb_watched(db);
-    if (w == NULL) {
+    if (w == nullptr) {
         w = dr_malloc(sizeof *w);
         *w = (struct watcher){{compare, destroy_watcher},
                               .arena = dr_arena_create(HOLD_BLOCK_BYTES)};
@@ -333,10 +335,10 @@ enum dr_code dr_sql_legal_watch(struct dr_sqldb *db, const struct dr_sql_legal *
                                 const struct dr_sql_table *t, unsigned events, struct dr_err *err)
 {
     const bool fires = dr_sql_table_fires_users(t, events);
-    for (struct dr_legal_hold *hold = l->holds != NULL ? l->holds->first : NULL; hold != NULL;
-         hold = hold->next) {
+    for (struct dr_legal_hold *hold = l->holds != nullptr ? l->holds->first : nullptr;
+         hold != nullptr; hold = hold->next) {
         const char *name = hold->name;
-        const bool is_known = fires || (l->at_risk != NULL && dr_is_listed(name, l->at_risk));
+        const bool is_known = fires || (l->at_risk != nullptr && dr_is_listed(name, l->at_risk));
         if (hold->is_sharded || (!is_known && !(l->may_miss_triggers && hold->is_certain))) {
             continue;
         }
@@ -347,7 +349,7 @@ enum dr_code dr_sql_legal_watch(struct dr_sqldb *db, const struct dr_sql_legal *
                            t->name, name);
         }
         struct watched *one = find_watched(db, hold);
-        if (!one->fires && (is_known || one->changed == NULL)) {
+        if (!one->fires && (is_known || one->changed == nullptr)) {
             dr_free(one->changed);
             *one = (struct watched){hold, dr_strdup(t->name), fires, is_known};
         }

@@ -59,7 +59,7 @@ struct settings {
 static char *trim(char *text)
 {
     size_t bytes = strlen(text);
-    while (bytes > 0 && strchr(spaces, text[bytes - 1]) != NULL) {
+    while (bytes > 0 && strchr(spaces, text[bytes - 1]) != nullptr) {
         text[--bytes] = '\0';
     }
     return text + strspn(text, spaces);
@@ -91,9 +91,9 @@ static char *unquote(char *value)
     }
     char *to = value;
     for (const char *at = value; *at != '\0'; at++) {
-        const char *letter = *at == '\\' && at[1] != '\0' ? strchr(letters, at[1]) : NULL;
-        *to++ = (char)(letter == NULL ? *at : meanings[letter - letters]);
-        at += letter != NULL;
+        const char *letter = *at == '\\' && at[1] != '\0' ? strchr(letters, at[1]) : nullptr;
+        *to++ = (char)(letter == nullptr ? *at : meanings[letter - letters]);
+        at += letter != nullptr;
     }
     *to = '\0';
     return value;
@@ -101,7 +101,7 @@ static char *unquote(char *value)
 
 static bool is_on(const char *value)
 {
-    return value != NULL && strcmp(value, "0") != 0 && strcasecmp(value, "off") != 0 &&
+    return value != nullptr && strcmp(value, "0") != 0 && strcasecmp(value, "off") != 0 &&
            strcasecmp(value, "false") != 0;
 }
 
@@ -109,8 +109,8 @@ static bool is_on(const char *value)
 static const char *cut_prefix(char **name)
 {
     static const char *const prefixes[][2] = {
-        {"loose-", NULL}, {"skip-", "0"}, {"disable-", "0"}, {"enable-", "1"}};
-    const char *value = NULL;
+        {"loose-", nullptr}, {"skip-", "0"}, {"disable-", "0"}, {"enable-", "1"}};
+    const char *value = nullptr;
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
         if (dr_starts_with(*name, prefixes[i][0])) {
             *name += strlen(prefixes[i][0]);
@@ -125,16 +125,17 @@ static void take_setting(struct settings *s, char *line)
     cut_comment(line);
     char *value = line;
     char *name = trim(strsep(&value, "="));
-    for (char *at = name; (at = strchr(at, '_')) != NULL;) {
+    for (char *at = name; (at = strchr(at, '_')) != nullptr;) {
         *at = '-';
     }
     const char *flag = cut_prefix(&name);
     for (enum key k = 0; k < KEY_COUNT; k++) {
-        if (strcmp(name, key_names[k]) == 0 && (k >= SSL || (value != NULL && flag == NULL))) {
-            s->value[k] = value != NULL  ? dr_arena_strdup(s->arena, unquote(trim(value)))
-                          : flag != NULL ? flag
-                                         : "1";
-            if (value != NULL && flag != NULL && flag[0] == '0') { /* skip-ssl=1 */
+        if (strcmp(name, key_names[k]) == 0 &&
+            (k >= SSL || (value != nullptr && flag == nullptr))) {
+            s->value[k] = value != nullptr  ? dr_arena_strdup(s->arena, unquote(trim(value)))
+                          : flag != nullptr ? flag
+                                            : "1";
+            if (value != nullptr && flag != nullptr && flag[0] == '0') { /* skip-ssl=1 */
                 s->value[k] = is_on(s->value[k]) ? "0" : "1";
             }
             s->login_file = k == PASSWORD || k == KEY || k == CERT ? s->file : s->login_file;
@@ -150,7 +151,7 @@ static bool is_our_group(const struct settings *s, char *line)
     line[strcspn(line, "]")] = '\0';
     const char *name = trim(line + 1);
     for (size_t i = 0; i < sizeof groups / sizeof groups[0]; i++) {
-        if (groups[i] != NULL && strcasecmp(name, groups[i]) == 0) {
+        if (groups[i] != nullptr && strcasecmp(name, groups[i]) == 0) {
             return true;
         }
     }
@@ -175,10 +176,10 @@ static enum dr_code read_folder(struct settings *s, const char *folder, unsigned
                                 struct dr_err *err)
 {
     char pattern[PATH_MAX];
-    glob_t found = {0};
+    glob_t found = {};
     enum dr_code rc = DR_OK;
     (void)snprintf(pattern, sizeof pattern, "%s/*.cnf", folder);
-    if (glob(pattern, 0, NULL, &found) == GLOB_NOSPACE) {
+    if (glob(pattern, 0, nullptr, &found) == GLOB_NOSPACE) {
         rc = dr_fail_nomem(err);
     }
     for (size_t i = 0; rc == DR_OK && i < found.gl_pathc; i++) {
@@ -191,12 +192,12 @@ static enum dr_code read_folder(struct settings *s, const char *folder, unsigned
 static enum dr_code read_file(struct settings *s, const char *path, unsigned depth,
                               struct dr_err *err)
 {
-    DR_AUTO(free) char *data = NULL;
+    DR_AUTO(free) char *data = nullptr;
     size_t bytes = 0;
     bool is_ours = false;
     enum dr_code rc = dr_file_load(path, FILE_BYTES_MAX, &data, &bytes, err);
-    char *rest = data == NULL ? NULL : data + (strncmp(data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
-    while (rc == DR_OK && rest != NULL) {
+    char *rest = data == nullptr ? nullptr : data + (strncmp(data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
+    while (rc == DR_OK && rest != nullptr) {
         char *line = trim(strsep(&rest, "\n"));
         if (dr_starts_with(line, "!includedir")) {
             rc = read_folder(s, trim(line + strlen("!includedir")), depth + 1, err);
@@ -208,7 +209,7 @@ static enum dr_code read_file(struct settings *s, const char *path, unsigned dep
             take_setting(s, line);
         }
     }
-    if (data != NULL) {
+    if (data != nullptr) {
         explicit_bzero(data, bytes);
     }
     return rc;
@@ -216,16 +217,16 @@ static enum dr_code read_file(struct settings *s, const char *path, unsigned dep
 
 static enum dr_code read_files(struct settings *s, const char *named, struct dr_err *err)
 {
-    const char *home = getenv("HOME") == NULL ? "" : getenv("HOME");
-    const bool is_at_home = named != NULL && dr_starts_with(named, "~/");
-    const char *own = named == NULL ? dr_arena_printf(s->arena, "%s/.my.cnf", home)
-                      : is_at_home  ? dr_arena_printf(s->arena, "%s%s", home, named + 1)
-                                    : dr_arena_strdup(s->arena, named);
+    const char *home = getenv("HOME") == nullptr ? "" : getenv("HOME");
+    const bool is_at_home = named != nullptr && dr_starts_with(named, "~/");
+    const char *own = named == nullptr ? dr_arena_printf(s->arena, "%s/.my.cnf", home)
+                      : is_at_home     ? dr_arena_printf(s->arena, "%s%s", home, named + 1)
+                                       : dr_arena_strdup(s->arena, named);
     const char *const files[] = {"/etc/my.cnf", "/etc/mysql/my.cnf", own};
     enum dr_code rc = DR_OK;
-    if (named != NULL) {
+    if (named != nullptr) {
         rc = read_file(s, s->file = own, 0, err);
-        if (rc != DR_OK && rc != DR_NOMEM && err != NULL) {
+        if (rc != DR_OK && rc != DR_NOMEM && err != nullptr) {
             dr_wrap(err, "read_default_file");
             err->code = DR_INPUT;
         }
@@ -241,7 +242,7 @@ static enum dr_code read_files(struct settings *s, const char *named, struct dr_
 
 static bool is_local(const char *host)
 {
-    return host == NULL || strcmp(host, "localhost") == 0 || strcmp(host, "127.0.0.1") == 0 ||
+    return host == nullptr || strcmp(host, "localhost") == 0 || strcmp(host, "127.0.0.1") == 0 ||
            strcmp(host, "::1") == 0;
 }
 
@@ -252,28 +253,28 @@ struct filling {
 /* `option` is NULL for what does not belong into a stored URL. */
 static void fill(struct filling *f, char **to, const char *value, const char *option)
 {
-    if (*to != NULL || value == NULL || value[0] == '\0') {
+    if (*to != nullptr || value == nullptr || value[0] == '\0') {
         return;
     }
     *to = dr_strdup(value);
-    if (option != NULL && f->options != NULL) {
+    if (option != nullptr && f->options != nullptr) {
         dr_sqldb_url_add(f->options, option, value);
     }
 }
 
 static const char *setting_or(const struct settings *s, enum key key, const char *variable)
 {
-    return s->value[key] != NULL ? s->value[key] : getenv(variable);
+    return s->value[key] != nullptr ? s->value[key] : getenv(variable);
 }
 
 static void fill_address(struct filling *f, const struct settings *s, struct dr_sqldb_url *u)
 {
     const char *host = setting_or(s, HOST, "MYSQL_HOST");
     const char *socket = setting_or(s, SOCKET, "MYSQL_UNIX_PORT");
-    host = host == NULL || host[0] == '\0' ? "localhost" : host;
+    host = host == nullptr || host[0] == '\0' ? "localhost" : host;
     if (strcmp(host, "localhost") == 0 && !u->has_port &&
-        (s->value[PROTOCOL] == NULL || strcasecmp(s->value[PROTOCOL], "tcp") != 0)) {
-        fill(f, &u->socket, socket != NULL && socket[0] != '\0' ? socket : MARIADB_UNIX_ADDR,
+        (s->value[PROTOCOL] == nullptr || strcasecmp(s->value[PROTOCOL], "tcp") != 0)) {
+        fill(f, &u->socket, socket != nullptr && socket[0] != '\0' ? socket : MARIADB_UNIX_ADDR,
              "socket");
     } else {
         fill(f, &u->host, host, "host");
@@ -284,11 +285,12 @@ static enum dr_code fill_port(struct filling *f, const char *port, struct dr_sql
                               struct dr_err *err)
 {
     uint64_t number = 0;
-    if (port != NULL && port[0] != '\0' && (!dr_parse_u64(port, &number) || number > UINT16_MAX)) {
+    if (port != nullptr && port[0] != '\0' &&
+        (!dr_parse_u64(port, &number) || number > UINT16_MAX)) {
         return dr_fail(err, DR_INPUT, "the port in the option file or MYSQL_TCP_PORT is not valid");
     }
     u->port = number == 0 ? PORT : (uint32_t)number;
-    if (f->options != NULL) {
+    if (f->options != nullptr) {
         dr_str_addf(f->options, "&port=%u", u->port);
     }
     return DR_OK;
@@ -296,7 +298,7 @@ static enum dr_code fill_port(struct filling *f, const char *port, struct dr_sql
 
 static bool is_given(const char *value)
 {
-    return value != NULL && value[0] != '\0';
+    return value != nullptr && value[0] != '\0';
 }
 
 /* As with skip-ssl, for which the clients ignore the other TLS settings. */
@@ -306,7 +308,7 @@ static bool is_tls_off(const struct settings *s)
     if (is_given(s->value[MODE])) {
         return dr_sql_tls_parse(s->value[MODE], &mode) && mode == DR_SQL_TLS_OFF;
     }
-    return s->value[SSL] != NULL && !is_on(s->value[SSL]);
+    return s->value[SSL] != nullptr && !is_on(s->value[SSL]);
 }
 
 /* "ssl-verify-server-cert" requires TLS, or whoever answers without it would evade the check. A
@@ -314,7 +316,7 @@ static bool is_tls_off(const struct settings *s)
 static enum dr_sql_tls tls_of_flags(const struct settings *s, const struct dr_sqldb_url *u,
                                     enum dr_sql_tls mode)
 {
-    if (is_on(s->value[VERIFY]) && u->socket == NULL) {
+    if (is_on(s->value[VERIFY]) && u->socket == nullptr) {
         return DR_SQL_TLS_VERIFY_FULL;
     }
     return is_on(s->value[SSL]) && !is_given(s->value[MODE]) ? DR_SQL_TLS_REQUIRE : mode;
@@ -333,7 +335,7 @@ static enum dr_code fill_tls(struct filling *f, const struct settings *s, struct
     tls = u->is_tls_exact ? tls : tls_of_flags(s, u, tls);
     if (!u->is_tls_exact && tls > u->tls) {
         u->tls = tls;
-        if (f->options != NULL) {
+        if (f->options != nullptr) {
             dr_sqldb_url_add(f->options, "ssl-mode", dr_sql_tls_name(tls));
         }
     }
@@ -346,22 +348,22 @@ static enum dr_code fill_tls(struct filling *f, const struct settings *s, struct
 
 static void fill_login(struct filling *f, const struct settings *s, struct dr_sqldb_url *u)
 {
-    const bool has_password = u->password != NULL || u->password_env != NULL;
+    const bool has_password = u->password != nullptr || u->password_env != nullptr;
     /* A certificate that this user cannot read is somebody else's. */
-    const bool has_cert = u->tls_cert == NULL && s->value[CERT] != NULL &&
+    const bool has_cert = u->tls_cert == nullptr && s->value[CERT] != nullptr &&
                           access(s->value[CERT], R_OK) == 0 &&
-                          (s->value[KEY] == NULL || access(s->value[KEY], R_OK) == 0);
-    if (u->user != NULL && s->value[USER] != NULL && strcmp(u->user, s->value[USER]) != 0) {
+                          (s->value[KEY] == nullptr || access(s->value[KEY], R_OK) == 0);
+    if (u->user != nullptr && s->value[USER] != nullptr && strcmp(u->user, s->value[USER]) != 0) {
         return;
     }
     fill(f, &u->user, s->value[USER], "user");
-    if ((!has_password && s->value[PASSWORD] != NULL) || has_cert) {
+    if ((!has_password && s->value[PASSWORD] != nullptr) || has_cert) {
         fill(f, &u->client_file, s->login_file, "read_default_file");
     }
-    fill(f, &u->password, has_password ? NULL : s->value[PASSWORD], NULL);
+    fill(f, &u->password, has_password ? nullptr : s->value[PASSWORD], nullptr);
     if (has_cert) {
-        fill(f, &u->tls_cert, s->value[CERT], NULL);
-        fill(f, &u->tls_key, s->value[KEY], NULL);
+        fill(f, &u->tls_cert, s->value[CERT], nullptr);
+        fill(f, &u->tls_key, s->value[KEY], nullptr);
     }
 }
 
@@ -371,31 +373,32 @@ enum dr_code mariadb_link_fill_url(struct dr_sqldb_url *u, struct dr_str *option
     struct settings s = {.arena = dr_arena_create(BLOCK_BYTES), .group = u->client_group};
     struct filling f = {.options = options};
     enum dr_code rc = read_files(&s, u->client_file, err);
-    const bool has_address = u->host != NULL || u->socket != NULL;
+    const bool has_address = u->host != nullptr || u->socket != nullptr;
     const char *host = s.value[HOST];
     /* Settings for one server are not sent to another, unless the URL names their file. */
-    const bool is_for_us = !has_address || host == NULL || u->client_file != NULL ||
+    const bool is_for_us = !has_address || host == nullptr || u->client_file != nullptr ||
                            (is_local(host) && is_local(u->host)) ||
-                           (u->host != NULL && strcasecmp(host, u->host) == 0);
+                           (u->host != nullptr && strcasecmp(host, u->host) == 0);
     if (rc == DR_OK && !has_address) {
         fill_address(&f, &s, u);
     }
-    if (rc == DR_OK && u->port == 0 && u->socket == NULL) {
-        rc = fill_port(&f, is_for_us ? setting_or(&s, PORT_KEY, "MYSQL_TCP_PORT") : NULL, u, err);
+    if (rc == DR_OK && u->port == 0 && u->socket == nullptr) {
+        rc =
+            fill_port(&f, is_for_us ? setting_or(&s, PORT_KEY, "MYSQL_TCP_PORT") : nullptr, u, err);
     }
     if (rc == DR_OK && is_for_us) {
         fill_login(&f, &s, u);
         fill(&f, &u->database, s.value[DATABASE], "database");
         rc = fill_tls(&f, &s, u, err);
     }
-    fill(&f, &u->password, getenv("MYSQL_PWD"), NULL);
+    fill(&f, &u->password, getenv("MYSQL_PWD"), nullptr);
     dr_arena_destroy(s.arena);
     return rc;
 }
 
 enum dr_code mariadb_link_complete(const char *url, struct dr_str *options, struct dr_err *err)
 {
-    DR_AUTO(sqldb_url) struct dr_sqldb_url u = {0};
+    DR_AUTO(sqldb_url) struct dr_sqldb_url u = {};
     DR_TRY(dr_sqldb_url_read(url, &u, err));
     return mariadb_link_fill_url(&u, options, err);
 }

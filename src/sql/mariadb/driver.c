@@ -56,8 +56,8 @@ static int judge_chain(void *tls, unsigned flags)
 
 static bool verify_only_authority(MYSQL *mysql, enum dr_sql_tls mode)
 {
-    const char *library = NULL;
-    (void)mariadb_get_infov(NULL, MARIADB_TLS_LIBRARY, &library);
+    const char *library = nullptr;
+    (void)mariadb_get_infov(nullptr, MARIADB_TLS_LIBRARY, &library);
     /* Only OpenSSL has its verdict before the callback. */
     if (!dr_starts_with(dr_or_empty(library), "OpenSSL")) {
         return verify_authority_and_name(mysql, mode == DR_SQL_TLS_VERIFY_CA);
@@ -82,7 +82,8 @@ static bool verify_only_authority(MYSQL *mysql, enum dr_sql_tls mode)
 
 static bool set_verification(MYSQL *mysql, const struct dr_sqldb_url *u)
 {
-    const bool uses_authority = u->tls_ca != NULL && u->tls != DR_SQL_TLS_OFF && u->socket == NULL;
+    const bool uses_authority =
+        u->tls_ca != nullptr && u->tls != DR_SQL_TLS_OFF && u->socket == nullptr;
     if (uses_authority && u->tls != DR_SQL_TLS_VERIFY_FULL) {
         return verify_only_authority(mysql, u->tls);
     }
@@ -94,7 +95,7 @@ static enum dr_code set_options(struct mariadb_link_conn *c, const struct dr_sql
 {
     unsigned on = 1;
     /* Otherwise "localhost" would mean the default socket, whatever the port. */
-    unsigned protocol = u->socket == NULL ? MYSQL_PROTOCOL_TCP : MYSQL_PROTOCOL_SOCKET;
+    unsigned protocol = u->socket == nullptr ? MYSQL_PROTOCOL_TCP : MYSQL_PROTOCOL_SOCKET;
     bool is_ok = mysql_options(c->mysql, MYSQL_OPT_PROTOCOL, &protocol) == 0 &&
                  mysql_options(c->mysql, MYSQL_OPT_CONNECT_TIMEOUT, &u->connect_s) == 0 &&
                  mysql_options(c->mysql, MYSQL_OPT_READ_TIMEOUT, &u->read_s) == 0 &&
@@ -103,8 +104,8 @@ static enum dr_code set_options(struct mariadb_link_conn *c, const struct dr_sql
                  mysql_options(c->mysql, MYSQL_SET_CHARSET_NAME, "utf8mb4") == 0;
     /* The library has no "preferred" mode. With TLS options set it uses TLS if the server offers
      * it; connect_server checks the result. */
-    if (is_ok && u->tls != DR_SQL_TLS_OFF && u->socket == NULL) {
-        is_ok = mysql_ssl_set(c->mysql, u->tls_key, u->tls_cert, u->tls_ca, NULL, NULL) == 0;
+    if (is_ok && u->tls != DR_SQL_TLS_OFF && u->socket == nullptr) {
+        is_ok = mysql_ssl_set(c->mysql, u->tls_key, u->tls_cert, u->tls_ca, nullptr, nullptr) == 0;
     }
     is_ok = is_ok && set_verification(c->mysql, u);
     /* Only pipe.c uses LOAD DATA LOCAL. Any other request for a file is refused. */
@@ -115,23 +116,23 @@ static enum dr_code set_options(struct mariadb_link_conn *c, const struct dr_sql
 static enum dr_code connect_server(struct mariadb_link_conn *c, const struct dr_sqldb_url *u,
                                    struct dr_err *err)
 {
-    c->mysql = mysql_init(NULL);
-    if (c->mysql == NULL) {
+    c->mysql = mysql_init(nullptr);
+    if (c->mysql == nullptr) {
         return dr_fail_nomem(err);
     }
     DR_TRY(set_options(c, u, err));
     enum dr_code rc = DR_OK;
     /* FOUND_ROWS: an UPDATE counts the rows it matched, as PostgreSQL does. Several statements in
      * one text stay off. */
-    if (mysql_real_connect(c->mysql, u->socket != NULL ? NULL : u->host, u->user,
-                           u->password == NULL ? "" : u->password, u->database, u->port, u->socket,
-                           CLIENT_FOUND_ROWS) == NULL) {
+    if (mysql_real_connect(c->mysql, u->socket != nullptr ? nullptr : u->host, u->user,
+                           u->password == nullptr ? "" : u->password, u->database, u->port,
+                           u->socket, CLIENT_FOUND_ROWS) == nullptr) {
         rc = mariadb_link_fail_conn(c, err);
         dr_wrap(err, "connect");
         return rc;
     }
-    if (u->tls >= DR_SQL_TLS_REQUIRE && u->socket == NULL &&
-        mysql_get_ssl_cipher(c->mysql) == NULL) {
+    if (u->tls >= DR_SQL_TLS_REQUIRE && u->socket == nullptr &&
+        mysql_get_ssl_cipher(c->mysql) == nullptr) {
         return dr_fail(err, DR_DENIED,
                        "%s: the server offers no TLS, which the URL requires; switch it on there",
                        c->shown);
@@ -141,12 +142,12 @@ static enum dr_code connect_server(struct mariadb_link_conn *c, const struct dr_
 
 static enum dr_code log_in(struct mariadb_link_conn *c, struct dr_sqldb_url *u, struct dr_err *err)
 {
-    const bool names_password = u->password != NULL;
-    DR_TRY(mariadb_link_fill_url(u, NULL, err));
+    const bool names_password = u->password != nullptr;
+    DR_TRY(mariadb_link_fill_url(u, nullptr, err));
     (void)dr_sqldb_url_show(u, c->shown, sizeof c->shown);
-    c->database = dr_strdup(u->database == NULL ? "" : u->database);
+    c->database = dr_strdup(u->database == nullptr ? "" : u->database);
     enum dr_code rc = connect_server(c, u, err);
-    if (rc != DR_DENIED || names_password || u->password == NULL ||
+    if (rc != DR_DENIED || names_password || u->password == nullptr ||
         mysql_errno(c->mysql) != ER_ACCESS_DENIED_ERROR) {
         return rc;
     }
@@ -154,7 +155,7 @@ static enum dr_code log_in(struct mariadb_link_conn *c, struct dr_sqldb_url *u, 
      * has none. */
     mysql_close(c->mysql);
     explicit_bzero(u->password, strlen(u->password));
-    if (connect_server(c, u, NULL) != DR_OK) {
+    if (connect_server(c, u, nullptr) != DR_OK) {
         return rc;
     }
     dr_err_clear(err);
@@ -186,8 +187,8 @@ static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t
 static enum dr_code log_rows(struct mariadb_link_conn *c, struct dr_err *err)
 {
     uint64_t affected = 0;
-    const enum dr_code rc =
-        mariadb_link_run_text(c, "SET SESSION binlog_format = 'ROW'", &affected, NULL, NULL, err);
+    const enum dr_code rc = mariadb_link_run_text(c, "SET SESSION binlog_format = 'ROW'", &affected,
+                                                  nullptr, nullptr, err);
     if (rc == DR_DENIED) {
         dr_err_clear(err);
         return DR_OK;
@@ -210,8 +211,8 @@ static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sql
         (void)snprintf(sql, sizeof sql, session_setup, lock_s, lock_s,
                        is_renamed == (i == 0) ? "transaction_isolation" : "tx_isolation",
                        info->is_mysql ? mysql_setup : mariadb_setup);
-        struct dr_err second = {0};
-        rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, i == 0 ? err : &second);
+        struct dr_err second = {};
+        rc = mariadb_link_run_text(c, sql, &affected, nullptr, nullptr, i == 0 ? err : &second);
     }
     if (rc == DR_OK) {
         dr_err_clear(err);
@@ -236,11 +237,11 @@ static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sql
 static void close_conn(void *impl)
 {
     DR_AUTO(free) struct mariadb_link_conn *c = impl;
-    if (c == NULL) {
+    if (c == nullptr) {
         return;
     }
     mariadb_link_statements_close(c);
-    if (c->mysql != NULL) {
+    if (c->mysql != nullptr) {
         mysql_close(c->mysql);
     }
     dr_free(c->database);
@@ -249,8 +250,8 @@ static void close_conn(void *impl)
 static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info *info,
                               struct dr_err *err)
 {
-    DR_AUTO(sqldb_url) struct dr_sqldb_url u = {0};
-    *impl = NULL;
+    DR_AUTO(sqldb_url) struct dr_sqldb_url u = {};
+    *impl = nullptr;
     DR_TRY(dr_sqldb_url_parse(url, &u, err));
     struct mariadb_link_conn *c = dr_calloc(1, sizeof *c);
     enum dr_code rc = log_in(c, &u, err);
@@ -281,7 +282,7 @@ static bool is_conn_alive(void *impl)
     }
     ssize_t n = recv((int)mysql_get_socket(c->mysql), &byte, 1, MSG_PEEK | MSG_DONTWAIT);
     bool is_quiet = n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR);
-    if (n == 0 || (n < 0 && !is_quiet) || (n > 0 && mysql_get_ssl_cipher(c->mysql) == NULL) ||
+    if (n == 0 || (n < 0 && !is_quiet) || (n > 0 && mysql_get_ssl_cipher(c->mysql) == nullptr) ||
         (n > 0 && mysql_ping(c->mysql) != 0)) {
         c->is_lost = true;
     }

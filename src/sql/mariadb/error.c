@@ -147,8 +147,8 @@ static enum dr_code code_by_state(const char *state)
 
 static enum dr_code code_of(unsigned number, const char *state, const char *text)
 {
-    if (number == CR_SSL_CONNECTION_ERROR && (strcasestr(text, "certificate") != NULL ||
-                                              strstr(text, "Hostname verification") != NULL)) {
+    if (number == CR_SSL_CONNECTION_ERROR && (strcasestr(text, "certificate") != nullptr ||
+                                              strstr(text, "Hostname verification") != nullptr)) {
         return DR_DENIED; /* retrying does not help */
     }
     if (is_loss(number)) {
@@ -156,20 +156,20 @@ static enum dr_code code_of(unsigned number, const char *state, const char *text
     }
     /* 1290 names whichever server option forbids the statement. */
     if (number == 1290) {
-        return strcasestr(text, "read-only") != NULL || strcasestr(text, "read_only") != NULL
+        return strcasestr(text, "read-only") != nullptr || strcasestr(text, "read_only") != nullptr
                    ? DR_READONLY
                    : DR_DENIED;
     }
     /* Galera's limits have no numbers of their own. */
     if ((number == 1105 || number == 1180) &&
-        (strstr(text, "writeset size") != NULL || strstr(text, "wsrep_max_ws") != NULL ||
-         strstr(text, "error 90") != NULL)) {
+        (strstr(text, "writeset size") != nullptr || strstr(text, "wsrep_max_ws") != nullptr ||
+         strstr(text, "error 90") != nullptr)) {
         return DR_NOMEM;
     }
-    if (number == 1015 && strstr(text, "errno: 165") != NULL) {
+    if (number == 1015 && strstr(text, "errno: 165") != nullptr) {
         return DR_READONLY; /* a lock under innodb_read_only */
     }
-    if (number == 1030 && strstr(text, "error 28") != NULL) {
+    if (number == 1030 && strstr(text, "error 28") != nullptr) {
         return DR_FULL; /* ENOSPC of the storage engine */
     }
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
@@ -186,48 +186,48 @@ static const struct {
     enum dr_refusal_kind kind;
     const char *before;
 } refusals[] = {
-    {1022, DR_REFUSAL_UNIQUE, NULL},
+    {1022, DR_REFUSAL_UNIQUE, nullptr},
     {1062, DR_REFUSAL_UNIQUE, "' for key '"},
     {1586, DR_REFUSAL_UNIQUE, "' for key '"},
-    {1216, DR_REFUSAL_PARENT, NULL},
+    {1216, DR_REFUSAL_PARENT, nullptr},
     {1452, DR_REFUSAL_PARENT, "CONSTRAINT "},
     {3819, DR_REFUSAL_CHECK, "constraint '"},
     {4025, DR_REFUSAL_CHECK, "CONSTRAINT "},
     {1048, DR_REFUSAL_NULL, "Column '"},
     {1263, DR_REFUSAL_NULL, "column '"},
     {1364, DR_REFUSAL_NULL, "Field '"},
-    {1526, DR_REFUSAL_PARTITION, NULL},
-    {1591, DR_REFUSAL_PARTITION, NULL},
-    {1748, DR_REFUSAL_PARTITION, NULL},
+    {1526, DR_REFUSAL_PARTITION, nullptr},
+    {1591, DR_REFUSAL_PARTITION, nullptr},
+    {1748, DR_REFUSAL_PARTITION, nullptr},
     {1264, DR_REFUSAL_VALUE, " for column '"},
     {1265, DR_REFUSAL_VALUE, " for column '"},
     {1406, DR_REFUSAL_VALUE, " for column '"},
-    {1366, DR_REFUSAL_VALUE, NULL},
-    {1267, DR_REFUSAL_VALUE, NULL}, /* the text does not fit the column's character set */
-    {1270, DR_REFUSAL_VALUE, NULL},
-    {1271, DR_REFUSAL_VALUE, NULL},
-    {1300, DR_REFUSAL_VALUE, NULL},
-    {1977, DR_REFUSAL_VALUE, NULL},
-    {3854, DR_REFUSAL_VALUE, NULL},
-    {3988, DR_REFUSAL_VALUE, NULL},
-    {1411, DR_REFUSAL_VALUE, NULL},
-    {1525, DR_REFUSAL_VALUE, NULL}, /* not a date, in a comparison */
-    {3643, DR_REFUSAL_VALUE, NULL}, /* another SRID */
-    {4078, DR_REFUSAL_VALUE, NULL}, /* the column's type takes no value of this type */
-    {1118, DR_REFUSAL_SIZE, NULL},
-    {1301, DR_REFUSAL_SIZE, NULL},
-    {1172, DR_REFUSAL_TRIGGER, NULL},
-    {1242, DR_REFUSAL_TRIGGER, NULL},
-    {1339, DR_REFUSAL_TRIGGER, NULL},
-    {1643, DR_REFUSAL_TRIGGER, NULL},
-    {1644, DR_REFUSAL_TRIGGER, NULL},
+    {1366, DR_REFUSAL_VALUE, nullptr},
+    {1267, DR_REFUSAL_VALUE, nullptr}, /* the text does not fit the column's character set */
+    {1270, DR_REFUSAL_VALUE, nullptr},
+    {1271, DR_REFUSAL_VALUE, nullptr},
+    {1300, DR_REFUSAL_VALUE, nullptr},
+    {1977, DR_REFUSAL_VALUE, nullptr},
+    {3854, DR_REFUSAL_VALUE, nullptr},
+    {3988, DR_REFUSAL_VALUE, nullptr},
+    {1411, DR_REFUSAL_VALUE, nullptr},
+    {1525, DR_REFUSAL_VALUE, nullptr}, /* not a date, in a comparison */
+    {3643, DR_REFUSAL_VALUE, nullptr}, /* another SRID */
+    {4078, DR_REFUSAL_VALUE, nullptr}, /* the column's type takes no value of this type */
+    {1118, DR_REFUSAL_SIZE, nullptr},
+    {1301, DR_REFUSAL_SIZE, nullptr},
+    {1172, DR_REFUSAL_TRIGGER, nullptr},
+    {1242, DR_REFUSAL_TRIGGER, nullptr},
+    {1339, DR_REFUSAL_TRIGGER, nullptr},
+    {1643, DR_REFUSAL_TRIGGER, nullptr},
+    {1644, DR_REFUSAL_TRIGGER, nullptr},
 };
 
 /* The last match counts, because a value may come first and may hold the same words. */
 static void copy_name(const char *text, const char *before, struct dr_sqldb_refusal *out)
 {
     const char *name = "";
-    for (const char *at = strstr(text, before); at != NULL; at = strstr(at + 1, before)) {
+    for (const char *at = strstr(text, before); at != nullptr; at = strstr(at + 1, before)) {
         name = at + strlen(before);
     }
     name += strspn(name, "`\"");
@@ -242,7 +242,7 @@ static struct dr_sqldb_refusal refusal_of(unsigned number, const char *state, co
     for (size_t i = 0; i < sizeof refusals / sizeof refusals[0]; i++) {
         if (refusals[i].number == number && refusal.kind != DR_REFUSAL_TRIGGER) {
             refusal.kind = refusals[i].kind;
-            if (refusals[i].before != NULL) {
+            if (refusals[i].before != nullptr) {
                 copy_name(text, refusals[i].before, &refusal);
             }
         }

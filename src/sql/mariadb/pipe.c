@@ -60,7 +60,7 @@ static void add_line(struct feed *f, MYSQL_ROW row, const unsigned long *bytes)
         if (i > 0) {
             dr_str_addc(&f->text, '\t');
         }
-        if (row[i] == NULL) {
+        if (row[i] == nullptr) {
             dr_str_addn(&f->text, "\\N", 2);
         } else {
             add_escaped(&f->text, row[i], bytes[i]);
@@ -74,15 +74,15 @@ static void add_line(struct feed *f, MYSQL_ROW row, const unsigned long *bytes)
 static MYSQL_ROW read_row(struct feed *f, const unsigned long **bytes)
 {
     if (f->is_end) {
-        return NULL;
+        return nullptr;
     }
-    MYSQL_ROW row = f->out->bytes > f->bytes_max ? NULL : mysql_fetch_row(f->result);
-    if (row != NULL) {
+    MYSQL_ROW row = f->out->bytes > f->bytes_max ? nullptr : mysql_fetch_row(f->result);
+    if (row != nullptr) {
         *bytes = mysql_fetch_lengths(f->result);
         f->out->rows++;
         for (unsigned i = 0; i < f->columns; i++) { /* an ENUM's error value reads as '' */
             f->out->warnings_max +=
-                (*bytes)[i] == 0 && row[i] != NULL && (f->field[i].flags & ENUM_FLAG) != 0;
+                (*bytes)[i] == 0 && row[i] != nullptr && (f->field[i].flags & ENUM_FLAG) != 0;
         }
         return row;
     }
@@ -91,23 +91,23 @@ static MYSQL_ROW read_row(struct feed *f, const unsigned long **bytes)
     if (!f->out->is_over && mysql_errno(f->source->mysql) != 0) {
         f->rc = mariadb_link_fail_conn(f->source, f->err);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Read until `bytes` can be taken, or the end. */
 static void fill(struct feed *f, size_t bytes)
 {
-    const unsigned long *lengths = NULL;
+    const unsigned long *lengths = nullptr;
     if (!f->is_kept && f->taken == f->text.len) {
         dr_str_clear(&f->text);
         f->taken = 0;
     }
-    if (f->input != NULL && f->text.len == 0) {
+    if (f->input != nullptr && f->text.len == 0) {
         f->input->add_next(f->input->arg, &f->text);
     }
     while (f->rc == DR_OK && f->text.len - f->taken < bytes) {
         MYSQL_ROW row = read_row(f, &lengths);
-        if (row == NULL) {
+        if (row == nullptr) {
             return;
         }
         add_line(f, row, lengths);
@@ -119,7 +119,7 @@ static void fill(struct feed *f, size_t bytes)
 static int begin_feed(void **state, const char *name, void *arg)
 {
     *state = arg;
-    return arg == NULL;
+    return arg == nullptr;
 }
 
 /* After a failure the input ends early. The server keeps the rows so far, and the caller rolls
@@ -151,7 +151,7 @@ static int tell_feed(void *state, char *buf, unsigned bytes)
 
 void mariadb_link_refuse_local(MYSQL *mysql)
 {
-    mysql_set_local_infile_handler(mysql, begin_feed, read_feed, end_feed, tell_feed, NULL);
+    mysql_set_local_infile_handler(mysql, begin_feed, read_feed, end_feed, tell_feed, nullptr);
 }
 
 /* ---- targets ---- */
@@ -177,7 +177,7 @@ static enum dr_code note_warning(void *arg, const struct dr_value *value, uint32
 static enum dr_code check_warnings(struct mariadb_link_conn *c, uint64_t expected,
                                    struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     uint64_t affected = 0;
     if (mysql_warning_count(c->mysql) <= expected) {
         return DR_OK;
@@ -200,7 +200,7 @@ static enum dr_code load(struct mariadb_link_conn *c, const char *into, const ch
                             into, columns);
     f->taken = 0;
     mysql_set_local_infile_handler(c->mysql, begin_feed, read_feed, end_feed, tell_feed, f);
-    enum dr_code rc = mariadb_link_run_text(c, sql, &affected, NULL, NULL, err);
+    enum dr_code rc = mariadb_link_run_text(c, sql, &affected, nullptr, nullptr, err);
     mariadb_link_refuse_local(c->mysql);
     *is_refused_out = rc != DR_OK && !c->is_lost && is_local_refused(c);
     c->is_local_off = c->is_local_off || *is_refused_out;
@@ -218,7 +218,7 @@ enum dr_code mariadb_link_feed(void *impl, const char *sql, const struct dr_sqld
     enum dr_code rc = DR_OK;
     if (!c->is_local_off) {
         mysql_set_local_infile_handler(c->mysql, begin_feed, read_feed, end_feed, tell_feed, &f);
-        rc = mariadb_link_run_text(c, sql, affected, NULL, NULL, err);
+        rc = mariadb_link_run_text(c, sql, affected, nullptr, nullptr, err);
         mariadb_link_refuse_local(c->mysql);
         c->is_local_off = rc != DR_OK && !c->is_lost && is_local_refused(c);
     }
@@ -263,7 +263,7 @@ static void add_literal(struct dr_str *to, const MYSQL_FIELD *f, const char *dat
 {
     bool is_time = f->type == MYSQL_TYPE_DATE || f->type == MYSQL_TYPE_TIME ||
                    f->type == MYSQL_TYPE_DATETIME || f->type == MYSQL_TYPE_TIMESTAMP;
-    if (data == NULL) {
+    if (data == nullptr) {
         dr_str_add(to, "NULL");
     } else if (is_time) {
         dr_str_addf(to, "'%.*s'", (int)bytes, data);
@@ -286,7 +286,7 @@ static enum dr_code replace_rows(struct feed *f, struct mariadb_link_conn *const
         char *sql =
             dr_asprintf("%sREPLACE INTO %s (%s) VALUES %s",
                         f->out->warnings_max > 0 ? DR_SQLDB_LAX : "", into[i], columns, values);
-        rc = mariadb_link_run_text(target[i], sql, &affected, NULL, NULL, err);
+        rc = mariadb_link_run_text(target[i], sql, &affected, nullptr, nullptr, err);
         if (rc == DR_OK) {
             rc = check_warnings(target[i], f->out->warnings_max, err);
         }
@@ -299,10 +299,10 @@ static enum dr_code pass_literals(struct feed *f, struct mariadb_link_conn *cons
                                   const char *const *into, uint32_t target_count,
                                   const char *columns, struct dr_err *err)
 {
-    const unsigned long *bytes = NULL;
-    MYSQL_ROW row = NULL;
+    const unsigned long *bytes = nullptr;
+    MYSQL_ROW row = nullptr;
     dr_str_clear(&f->text);
-    while (f->rc == DR_OK && (row = read_row(f, &bytes)) != NULL) {
+    while (f->rc == DR_OK && (row = read_row(f, &bytes)) != nullptr) {
         dr_str_add(&f->text, f->text.len == 0 ? "(" : ",(");
         for (unsigned i = 0; i < f->columns; i++) {
             if (i > 0) {
@@ -359,7 +359,7 @@ static enum dr_code set_results(struct mariadb_link_conn *c, bool is_raw, struct
     enum dr_code rc = mariadb_link_run_text(c,
                                             is_raw ? "SET SESSION character_set_results = NULL"
                                                    : "SET SESSION character_set_results = utf8mb4",
-                                            &affected, NULL, NULL, err);
+                                            &affected, nullptr, nullptr, err);
     if (rc != DR_OK && !is_raw) {
         c->is_lost = true; /* nobody may read with the wrong setting */
     }
@@ -384,13 +384,13 @@ enum dr_code mariadb_link_pipe(void *source, void *const *target, const char *co
     out->warnings_max = pipe->has_generated ? UINT32_MAX : 0;
     enum dr_code rc = DR_OK;
     if (mysql_real_query(f.source->mysql, pipe->select, (unsigned long)strlen(pipe->select)) != 0 ||
-        (f.result = mysql_use_result(f.source->mysql)) == NULL) {
+        (f.result = mysql_use_result(f.source->mysql)) == nullptr) {
         rc = mariadb_link_fail_conn(f.source, err);
         goto out;
     }
     f.field = mysql_fetch_fields(f.result);
     f.columns = mysql_num_fields(f.result);
-    if (pipe->lines != NULL) {
+    if (pipe->lines != nullptr) {
         f.text = *pipe->lines;
         fill(&f, SIZE_MAX);
         *pipe->lines = f.text;
@@ -402,7 +402,7 @@ enum dr_code mariadb_link_pipe(void *source, void *const *target, const char *co
     mysql_free_result(f.result); /* reads what is left */
 out:
     if (!f.source->is_lost) {
-        enum dr_code set = set_results(f.source, false, rc == DR_OK ? err : NULL);
+        enum dr_code set = set_results(f.source, false, rc == DR_OK ? err : nullptr);
         if (rc == DR_OK) {
             rc = set;
         }

@@ -181,7 +181,7 @@ static enum dr_code fetch_whole(struct mariadb_link_conn *conn, MYSQL_STMT *stmt
         return DR_OK;
     }
     char *larger = dr_try_realloc(c->data, c->bytes);
-    if (larger == NULL) {
+    if (larger == nullptr) {
         return dr_fail_nomem(err);
     }
     c->data = larger;
@@ -233,7 +233,7 @@ enum dr_code mariadb_link_read_rows(struct mariadb_link_conn *c, MYSQL_STMT *stm
     enum dr_code rc = DR_OK;
     bool is_end = false;
     bool must_bind = true;
-    if (meta == NULL) {
+    if (meta == nullptr) {
         return dr_fail_nomem(err);
     }
     prepare_columns(meta, column, bind, count);

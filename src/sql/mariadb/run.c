@@ -20,11 +20,11 @@ enum {
 
 static void forget_statement(struct mariadb_link_statement *s)
 {
-    if (s->stmt != NULL) {
+    if (s->stmt != nullptr) {
         (void)mysql_stmt_close(s->stmt);
     }
     dr_free(s->sql);
-    *s = (struct mariadb_link_statement){0};
+    *s = (struct mariadb_link_statement){};
 }
 
 void mariadb_link_statements_close(struct mariadb_link_conn *c)
@@ -37,11 +37,11 @@ void mariadb_link_statements_close(struct mariadb_link_conn *c)
 static struct mariadb_link_statement *find_statement(struct mariadb_link_conn *c, const char *sql)
 {
     for (size_t i = 0; i < MARIADB_LINK_STATEMENTS_MAX; i++) {
-        if (c->statement[i].sql != NULL && strcmp(c->statement[i].sql, sql) == 0) {
+        if (c->statement[i].sql != nullptr && strcmp(c->statement[i].sql, sql) == 0) {
             return &c->statement[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A long statement without parameters lists values, and so will hardly come again. */
@@ -53,7 +53,7 @@ static bool is_single_use(const struct mariadb_link_statement *s)
 /* The statement with the lowest rank is the first to give up its slot. */
 static uint64_t rank_of(const struct mariadb_link_statement *s)
 {
-    if (s->stmt == NULL) {
+    if (s->stmt == nullptr) {
         return 0;
     }
     return is_single_use(s) ? 1 : 1 + s->used_at;
@@ -76,12 +76,12 @@ static enum dr_code prepare(struct mariadb_link_conn *c, const char *sql,
                             struct mariadb_link_statement **out, struct dr_err *err)
 {
     struct mariadb_link_statement *s = find_statement(c, sql);
-    *out = NULL;
-    if (s == NULL) {
+    *out = nullptr;
+    if (s == nullptr) {
         s = acquire_slot(c);
         s->sql = dr_strdup(sql);
         s->stmt = mysql_stmt_init(c->mysql);
-        if (s->stmt == NULL) {
+        if (s->stmt == nullptr) {
             forget_statement(s);
             return dr_fail_nomem(err);
         }
@@ -199,10 +199,10 @@ static enum dr_code run_prepared(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
      * columns of its last run. */
     if (mysql_stmt_field_count(stmt) == 0 || mysql_field_count(c->mysql) == 0) {
         *affected = mysql_stmt_affected_rows(stmt);
-    } else if (row != NULL) {
+    } else if (row != nullptr) {
         rc = mariadb_link_read_rows(c, stmt, row, arg, err);
     }
-    enum dr_code finished = finish_statement(c, stmt, rc == DR_OK ? err : NULL);
+    enum dr_code finished = finish_statement(c, stmt, rc == DR_OK ? err : nullptr);
     return rc == DR_OK ? finished : rc;
 }
 
@@ -225,21 +225,21 @@ static enum dr_code run_statement(void *impl, const char *sql, const struct dr_v
                                   void *arg, struct dr_err *err)
 {
     struct mariadb_link_conn *c = impl;
-    struct mariadb_link_statement *s = NULL;
+    struct mariadb_link_statement *s = nullptr;
     *affected = 0;
     if (param_count > PARAMS_MAX) {
         return dr_fail(err, DR_INPUT, "%u parameters; a statement can have %d", param_count,
                        PARAMS_MAX);
     }
-    if (row == NULL && param_count == 0) {
-        return mariadb_link_run_text(c, sql, affected, NULL, NULL, err);
+    if (row == nullptr && param_count == 0) {
+        return mariadb_link_run_text(c, sql, affected, nullptr, nullptr, err);
     }
     enum dr_code rc = prepare(c, sql, &s, err);
     if (rc == DR_UNSUPPORTED && param_count == 0) {
         return mariadb_link_run_text(c, sql, affected, row, arg, err); /* some SHOW of MySQL */
     }
     DR_TRY(rc);
-    assert(s != NULL);
+    assert(s != nullptr);
     rc = run_prepared(c, s->stmt, param, param_count, affected, row, arg, err);
     if (rc != DR_OK) {
         forget_statement(s); /* nothing half-read is used again */
@@ -263,7 +263,7 @@ static void read_text_value(const MYSQL_FIELD *f, const char *text, unsigned lon
                             struct dr_value *out)
 {
     *out = (struct dr_value){.type = DR_V_NULL};
-    if (text == NULL) {
+    if (text == nullptr) {
         return;
     }
     out->type = mariadb_link_is_binary(f) ? DR_V_BLOB : DR_V_TEXT;
@@ -271,7 +271,7 @@ static void read_text_value(const MYSQL_FIELD *f, const char *text, unsigned lon
     out->len = bytes;
     if (f->type == MYSQL_TYPE_FLOAT || f->type == MYSQL_TYPE_DOUBLE) {
         out->type = DR_V_REAL;
-        out->r = strtod(text, NULL);
+        out->r = strtod(text, nullptr);
     } else if (IS_NUM(f->type) && f->type != MYSQL_TYPE_DECIMAL &&
                f->type != MYSQL_TYPE_NEWDECIMAL && f->type != MYSQL_TYPE_TIMESTAMP) {
         int64_t i = 0;
@@ -290,7 +290,7 @@ static enum dr_code read_text_rows(struct mariadb_link_conn *c, MYSQL_RES *resul
     DR_AUTO(free) struct dr_value *value = dr_calloc(count, sizeof *value);
     while (true) {
         MYSQL_ROW text = mysql_fetch_row(result);
-        if (text == NULL) {
+        if (text == nullptr) {
             DR_TRY(mysql_errno(c->mysql) != 0 ? mariadb_link_fail_conn(c, err) : DR_OK);
             break;
         }
@@ -313,10 +313,10 @@ enum dr_code mariadb_link_run_text(struct mariadb_link_conn *c, const char *sql,
     }
     do {
         MYSQL_RES *result = mysql_use_result(c->mysql);
-        if (result != NULL) {
-            if (row != NULL && rc == DR_OK) {
+        if (result != nullptr) {
+            if (row != nullptr && rc == DR_OK) {
                 rc = read_text_rows(c, result, row, arg, err);
-                row = NULL; /* only the first result has rows for the caller */
+                row = nullptr; /* only the first result has rows for the caller */
             }
             mysql_free_result(result); /* reads what is left */
         } else if (mysql_errno(c->mysql) != 0) {

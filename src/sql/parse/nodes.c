@@ -14,10 +14,10 @@ struct dr_node *syntax_add(const struct dr_syntax *s, struct dr_node *parent,
                           .alias = DR_NO_TOKEN,
                           .columns = DR_NO_TOKEN,
                           .parent = parent};
-    if (parent == NULL) {
+    if (parent == nullptr) {
         return n;
     }
-    if (parent->last == NULL) {
+    if (parent->last == nullptr) {
         parent->first = n;
     } else {
         ((struct dr_node *)parent->last)->next = n;
@@ -33,26 +33,26 @@ const struct dr_node *dr_node_child(const struct dr_node *n, enum dr_node_kind k
             return child;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const struct dr_node *dr_node_above(const struct dr_node *n, enum dr_node_kind kind)
 {
     do {
-        n = n == NULL ? NULL : n->parent;
-    } while (n != NULL && n->kind != kind);
+        n = n == nullptr ? nullptr : n->parent;
+    } while (n != nullptr && n->kind != kind);
     return n;
 }
 
 const struct dr_node *dr_node_after(const struct dr_node *top, const struct dr_node *n)
 {
-    if (n == NULL || n->first != NULL) {
-        return n == NULL ? NULL : n->first;
+    if (n == nullptr || n->first != nullptr) {
+        return n == nullptr ? nullptr : n->first;
     }
-    while (n != top && n->next == NULL) {
+    while (n != top && n->next == nullptr) {
         n = n->parent;
     }
-    return n == top ? NULL : n->next;
+    return n == top ? nullptr : n->next;
 }
 
 const struct dr_node *dr_node_find(const struct dr_node *top, enum dr_node_kind kind)
@@ -62,34 +62,35 @@ const struct dr_node *dr_node_find(const struct dr_node *top, enum dr_node_kind 
             return n;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool dr_node_contains(const struct dr_node *top, const struct dr_node *n)
 {
-    while (n != NULL && n != top) {
+    while (n != nullptr && n != top) {
         n = n->parent;
     }
-    return n != NULL;
+    return n != nullptr;
 }
 
 /* The operand if the expression has no other token than it, and a subquery's parentheses. */
 static const struct dr_node *only_operand(const struct dr_node *expression)
 {
     const struct dr_node *n = expression->first;
-    if (expression->kind != DR_NODE_TERM || n == NULL) {
-        return NULL;
+    if (expression->kind != DR_NODE_TERM || n == nullptr) {
+        return nullptr;
     }
     const long margin = n->kind == DR_NODE_QUERY ? 1 : 0;
-    return n->from - margin == expression->from && n->upto + margin == expression->upto ? n : NULL;
+    return n->from - margin == expression->from && n->upto + margin == expression->upto ? n
+                                                                                        : nullptr;
 }
 
 const struct dr_node *dr_node_unwrap(const struct dr_syntax *s, const struct dr_node *expression)
 {
-    while (expression != NULL) {
+    while (expression != nullptr) {
         const struct dr_node *list = only_operand(expression);
-        if (list == NULL || list->kind != DR_NODE_LIST || !dr_syntax_is(s, list->from, "(") ||
-            list->first == NULL || list->first != list->last) {
+        if (list == nullptr || list->kind != DR_NODE_LIST || !dr_syntax_is(s, list->from, "(") ||
+            list->first == nullptr || list->first != list->last) {
             break;
         }
         expression = list->first;
@@ -101,8 +102,8 @@ const struct dr_node *dr_node_sole(const struct dr_syntax *s, const struct dr_no
                                    enum dr_node_kind kind)
 {
     const struct dr_node *n =
-        expression == NULL ? NULL : only_operand(dr_node_unwrap(s, expression));
-    return n != NULL && n->kind == kind ? n : NULL;
+        expression == nullptr ? nullptr : only_operand(dr_node_unwrap(s, expression));
+    return n != nullptr && n->kind == kind ? n : nullptr;
 }
 
 void dr_nodes_add(const struct dr_syntax *s, struct dr_nodes *list, const struct dr_node *n)
@@ -115,7 +116,7 @@ void dr_nodes_add_terms(const struct dr_syntax *s, struct dr_nodes *list,
                         const struct dr_node *condition)
 {
     const struct dr_node *n = dr_node_unwrap(s, condition);
-    if (n == NULL) {
+    if (n == nullptr) {
         return;
     }
     if (n->kind != DR_NODE_AND) {
@@ -131,11 +132,11 @@ void dr_nodes_add_terms(const struct dr_syntax *s, struct dr_nodes *list,
 
 long dr_node_label(const struct dr_node *table)
 {
-    if (table == NULL) {
+    if (table == nullptr) {
         return DR_NO_TOKEN;
     }
     const struct dr_node *call = dr_node_child(table, DR_NODE_CALL);
-    const long name = call != NULL ? call->name : table->name;
+    const long name = call != nullptr ? call->name : table->name;
     return table->alias != DR_NO_TOKEN ? table->alias : name;
 }
 
@@ -143,7 +144,7 @@ long dr_node_label(const struct dr_node *table)
 static bool is_defined_by(const struct dr_node *table, const struct dr_node *column)
 {
     const struct dr_node *rows = table->first;
-    return rows != NULL && (rows->kind == DR_NODE_QUERY || rows->kind == DR_NODE_CALL) &&
+    return rows != nullptr && (rows->kind == DR_NODE_QUERY || rows->kind == DR_NODE_CALL) &&
            rows->from <= column->from && column->from < rows->upto;
 }
 
@@ -156,11 +157,11 @@ static const struct dr_node *find_table(const struct dr_syntax *s, const struct 
         }
         const struct dr_node *inner =
             find_table(s, dr_node_child(table, DR_NODE_FROM), column, label);
-        if (inner != NULL) {
+        if (inner != nullptr) {
             return inner;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The node whose tables are visible in `n`, if any. ORDER BY sees those of its query's SELECT. */
@@ -173,56 +174,56 @@ static const struct dr_node *scope_at(const struct dr_node *n)
 /* A derived table and a CTE do not see the tables of the statement that has them. */
 static bool hides_tables(const struct dr_node *n)
 {
-    return n->kind == DR_NODE_WITH || (n->kind == DR_NODE_QUERY && n->parent != NULL &&
+    return n->kind == DR_NODE_WITH || (n->kind == DR_NODE_QUERY && n->parent != nullptr &&
                                        n->parent->kind == DR_NODE_TABLE && !n->parent->is_lateral);
 }
 
 const struct dr_node *dr_node_table_of(const struct dr_syntax *s, const struct dr_node *column)
 {
-    const long qualifier = column == NULL ? DR_NO_TOKEN : dr_syntax_qualifier(s, column->name);
+    const long qualifier = column == nullptr ? DR_NO_TOKEN : dr_syntax_qualifier(s, column->name);
     if (qualifier == DR_NO_TOKEN) {
-        return NULL;
+        return nullptr;
     }
     const char *label = dr_syntax_name(s, qualifier);
     bool is_hidden = false;
-    for (const struct dr_node *n = column; n != NULL; n = n->parent) {
+    for (const struct dr_node *n = column; n != nullptr; n = n->parent) {
         const struct dr_node *scope = scope_at(n);
         const bool has_tables =
-            scope != NULL && (scope->kind == DR_NODE_SELECT || scope->kind == DR_NODE_UPDATE ||
-                              scope->kind == DR_NODE_DELETE);
+            scope != nullptr && (scope->kind == DR_NODE_SELECT || scope->kind == DR_NODE_UPDATE ||
+                                 scope->kind == DR_NODE_DELETE);
         if (has_tables && !is_hidden) {
             const struct dr_node *table =
                 find_table(s, dr_node_child(scope, DR_NODE_TABLES), column, label);
-            table = table != NULL
+            table = table != nullptr
                         ? table
                         : find_table(s, dr_node_child(scope, DR_NODE_FROM), column, label);
-            if (table != NULL) {
+            if (table != nullptr) {
                 return table;
             }
         }
         is_hidden = hides_tables(n) || (is_hidden && !has_tables && n->kind != DR_NODE_QUERY);
     }
-    return NULL;
+    return nullptr;
 }
 
 const struct dr_node *dr_node_cte_of(const struct dr_syntax *s, const struct dr_node *table)
 {
-    if (table == NULL || table->name == DR_NO_TOKEN ||
+    if (table == nullptr || table->name == DR_NO_TOKEN ||
         dr_syntax_qualifier(s, table->name) != DR_NO_TOKEN) {
-        return NULL;
+        return nullptr;
     }
     const char *name = dr_syntax_name(s, table->name);
-    for (const struct dr_node *n = table->parent; n != NULL; n = n->parent) {
+    for (const struct dr_node *n = table->parent; n != nullptr; n = n->parent) {
         const struct dr_node *with =
-            n->first != NULL && n->first->kind == DR_NODE_WITH ? n->first : NULL;
+            n->first != nullptr && n->first->kind == DR_NODE_WITH ? n->first : nullptr;
         /* SQLite treats each WITH as recursive. */
-        const bool sees_all = with != NULL && (s->dialect == DR_SQL_SQLITE ||
-                                               dr_syntax_is(s, with->from - 1, "recursive"));
+        const bool sees_all = with != nullptr && (s->dialect == DR_SQL_SQLITE ||
+                                                  dr_syntax_is(s, with->from - 1, "recursive"));
         DR_NODE_CHILDREN (cte, with) {
             if ((sees_all || cte->upto <= table->from) && dr_syntax_is_named(s, cte->name, name)) {
                 return cte;
             }
         }
     }
-    return NULL;
+    return nullptr;
 }

@@ -148,10 +148,10 @@ const struct dr_node *dr_node_sole(const struct dr_syntax *s, const struct dr_no
                                    enum dr_node_kind kind);
 
 #define DR_NODE_CHILDREN(n, of)                                                                    \
-    for (const struct dr_node *(n) = (of) == NULL ? NULL : (of)->first; (n) != NULL;               \
+    for (const struct dr_node *(n) = (of) == nullptr ? nullptr : (of)->first; (n) != nullptr;      \
          (n) = (n)->next)
 #define DR_NODE_ALL(n, top)                                                                        \
-    for (const struct dr_node *(n) = (top); (n) != NULL; (n) = dr_node_after(top, n))
+    for (const struct dr_node *(n) = (top); (n) != nullptr; (n) = dr_node_after(top, n))
 
 struct dr_nodes {
     const struct dr_node **at;

@@ -94,7 +94,7 @@ static long read_clause(const struct dr_syntax *s, struct dr_node *parent, long 
     while (end < upto && clause_at(s, end) == kind && kind == DR_NODE_LIMIT) {
         end = find_clause(s, end + 1, upto);
     }
-    if (dr_node_child(parent, kind) != NULL) {
+    if (dr_node_child(parent, kind) != nullptr) {
         (void)syntax_add(s, parent, DR_NODE_UNKNOWN, i, upto);
         return upto;
     }
@@ -253,7 +253,7 @@ static bool read_targets(const struct dr_syntax *s, struct dr_node *assignment, 
         }
         i = end + 1;
     }
-    return assignment->first != NULL;
+    return assignment->first != nullptr;
 }
 
 static void read_assignment(const struct dr_syntax *s, struct dr_node *set, long from, long upto)
@@ -266,7 +266,7 @@ static void read_assignment(const struct dr_syntax *s, struct dr_node *set, long
         (void)syntax_read_expression(s, assignment, sign + 1, upto);
     } else {
         assignment->kind = DR_NODE_UNKNOWN;
-        assignment->first = assignment->last = NULL;
+        assignment->first = assignment->last = nullptr;
     }
 }
 
@@ -339,7 +339,7 @@ struct dr_node *syntax_read_statement(const struct dr_syntax *s, struct dr_node 
         read_query(s, n, verb, upto);
     } else {
         n->kind = DR_NODE_UNKNOWN;
-        n->first = n->last = NULL;
+        n->first = n->last = nullptr;
     }
     return n;
 }
@@ -354,8 +354,8 @@ static enum dr_code read_text(enum dr_dialect dialect, const char *text, struct 
 {
     *out = (struct dr_syntax){.dialect = dialect, .arena = a};
     const enum dr_code rc = syntax_read_tokens(out, text, err);
-    out->root = rc == DR_OK ? read_root(out, NULL, 0, out->count)
-                            : syntax_add(out, NULL, DR_NODE_UNKNOWN, 0, out->count);
+    out->root = rc == DR_OK ? read_root(out, nullptr, 0, out->count)
+                            : syntax_add(out, nullptr, DR_NODE_UNKNOWN, 0, out->count);
     return rc;
 }
 
@@ -375,7 +375,7 @@ enum dr_code dr_syntax_read_expression(enum dr_dialect dialect, const char *text
 struct dr_syntax dr_syntax_of(enum dr_dialect dialect, const char *text, struct dr_arena *a)
 {
     struct dr_syntax s;
-    (void)read_text(dialect, text, a, syntax_read_expression, &s, NULL);
+    (void)read_text(dialect, text, a, syntax_read_expression, &s, nullptr);
     return s;
 }
 

@@ -68,7 +68,7 @@ bool syntax_is_word(const struct dr_syntax *s, long i)
         return s->dialect == DR_SQL_MARIADB && strspn(t.at, "0123456789eE") < t.len &&
                strncmp(t.at, "0x", 2) != 0 && strncmp(t.at, "0b", 2) != 0;
     }
-    return dr_sql_is_name_byte(*t.at) || (t.len > 1 && strchr("\"`['", *t.at) != NULL);
+    return dr_sql_is_name_byte(*t.at) || (t.len > 1 && strchr("\"`['", *t.at) != nullptr);
 }
 
 long syntax_end_of_name(const struct dr_syntax *s, long i, long upto)
@@ -99,7 +99,7 @@ static char to_lower(char byte)
 /* The byte of a name at *position, which begins at 0 and is advanced. NUL at the end. */
 static char next_name_byte(const struct dr_syntax *s, struct dr_sql_token t, size_t *position)
 {
-    const bool is_quoted = t.len > 1 && strchr("\"`['", *t.at) != NULL;
+    const bool is_quoted = t.len > 1 && strchr("\"`['", *t.at) != nullptr;
     if (*position + is_quoted + is_quoted >= t.len) {
         return '\0';
     }
@@ -124,7 +124,7 @@ const char *dr_syntax_name(const struct dr_syntax *s, long i)
 bool dr_syntax_is_named(const struct dr_syntax *s, long i, const char *name)
 {
     const struct dr_sql_token t = dr_syntax_token(s, i);
-    if (name == NULL || t.len == 0) {
+    if (name == nullptr || t.len == 0) {
         return false;
     }
     const bool ignores_case = s->dialect != DR_SQL_POSTGRES;

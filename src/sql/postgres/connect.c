@@ -14,7 +14,7 @@ static const char never_connects[] = " password=none ssl_max_protocol_version=no
 
 static const PQconninfoOption *find(const PQconninfoOption *o, const char *keyword)
 {
-    while (o->keyword != NULL && strcmp(o->keyword, keyword) != 0) {
+    while (o->keyword != nullptr && strcmp(o->keyword, keyword) != 0) {
         o++;
     }
     return o;
@@ -23,13 +23,13 @@ static const PQconninfoOption *find(const PQconninfoOption *o, const char *keywo
 static const char *value_of(const PQconninfoOption *all, const char *keyword)
 {
     const char *value = find(all, keyword)->val;
-    return value == NULL ? "" : value;
+    return value == nullptr ? "" : value;
 }
 
 /* Of two values for a keyword the later one counts. */
 static void add(struct dr_str *text, const char *keyword, const char *value)
 {
-    if (value == NULL) {
+    if (value == nullptr) {
         return;
     }
     dr_str_addf(text, " %s='", keyword);
@@ -49,7 +49,7 @@ struct target {
 
 static void dr_auto_target(struct target *t)
 {
-    if (t->text.data != NULL) {
+    if (t->text.data != nullptr) {
         explicit_bzero(t->text.data, t->text.len);
     }
     dr_str_fini(&t->text);
@@ -62,23 +62,24 @@ static void dr_auto_target(struct target *t)
 static bool is_left_empty(const char *variable)
 {
     const char *value = getenv(variable);
-    return value != NULL && value[0] == '\0';
+    return value != nullptr && value[0] == '\0';
 }
 
 static enum dr_code add_url(struct dr_str *text, const struct dr_sqldb_url *u, struct dr_err *err)
 {
-    PQconninfoOption *known = PQconninfoParse("", NULL);
-    enum dr_code rc = known == NULL ? dr_fail_nomem(err) : DR_OK;
+    PQconninfoOption *known = PQconninfoParse("", nullptr);
+    enum dr_code rc = known == nullptr ? dr_fail_nomem(err) : DR_OK;
     /* A service or the old variable may ask for more. */
-    if (u->client_group == NULL && getenv("PGSERVICE") == NULL && getenv("PGREQUIRESSL") == NULL) {
-        add(text, "sslmode", is_left_empty("PGSSLMODE") ? "prefer" : NULL);
-        add(text, "gssencmode", is_left_empty("PGGSSENCMODE") ? "disable" : NULL);
+    if (u->client_group == nullptr && getenv("PGSERVICE") == nullptr &&
+        getenv("PGREQUIRESSL") == nullptr) {
+        add(text, "sslmode", is_left_empty("PGSSLMODE") ? "prefer" : nullptr);
+        add(text, "gssencmode", is_left_empty("PGGSSENCMODE") ? "disable" : nullptr);
     }
     add(text, "host", u->host);
     if (u->port != 0) {
         dr_str_addf(text, " port=%" PRIu32, u->port);
     }
-    if (u->socket != NULL && u->socket[0] != '/') {
+    if (u->socket != nullptr && u->socket[0] != '/') {
         add(text, "hostaddr", ""); /* one from elsewhere would override a completed URL */
     }
     for (size_t at = 0; rc == DR_OK && at < u->libpq.len;) {
@@ -86,7 +87,7 @@ static enum dr_code add_url(struct dr_str *text, const struct dr_sqldb_url *u, s
         const char *value = name + strlen(name) + 1;
         at += strlen(name) + strlen(value) + 2;
         add(text, name, value);
-        if (find(known, name)->keyword == NULL) {
+        if (find(known, name)->keyword == nullptr) {
             rc = dr_fail(err, DR_INPUT,
                          "the SQL server's URL has an option that neither drover nor libpq %d "
                          "knows; see the manual's page \"Connecting\"",
@@ -96,9 +97,9 @@ static enum dr_code add_url(struct dr_str *text, const struct dr_sqldb_url *u, s
     add(text, "host", u->socket);
     add(text, "dbname", u->database);
     add(text, "user", u->user);
-    add(text, "password", u->password != NULL && u->password[0] != '\0' ? u->password : NULL);
+    add(text, "password", u->password != nullptr && u->password[0] != '\0' ? u->password : nullptr);
     add(text, "service", u->client_group);
-    add(text, "sslmode", u->is_tls_exact ? dr_sql_tls_name(u->tls) : NULL);
+    add(text, "sslmode", u->is_tls_exact ? dr_sql_tls_name(u->tls) : nullptr);
     add(text, "sslrootcert", u->tls_ca);
     add(text, "sslcert", u->tls_cert);
     add(text, "sslkey", u->tls_key);
@@ -110,17 +111,17 @@ static enum dr_code resolve(const struct dr_sqldb_url *u, struct target *t, stru
 {
     DR_TRY(add_url(&t->text, u, err));
     const size_t own_bytes = t->text.len;
-    t->given = PQconninfoParse(dr_str_text(&t->text), NULL);
+    t->given = PQconninfoParse(dr_str_text(&t->text), nullptr);
     dr_str_add(&t->text, never_connects);
     PGconn *pq = PQconnectStart(t->text.data);
     t->filled = PQconninfo(pq);
-    if (t->given == NULL || t->filled == NULL) {
+    if (t->given == nullptr || t->filled == nullptr) {
         PQfinish(pq);
         return dr_fail_nomem(err);
     }
     t->text.data[t->text.len = own_bytes] = '\0';
     enum dr_code rc = DR_OK;
-    if (strstr(PQerrorMessage(pq), "ssl_max_protocol_version") == NULL) {
+    if (strstr(PQerrorMessage(pq), "ssl_max_protocol_version") == nullptr) {
         rc = dr_fail(err, DR_INPUT, "connect: %.*s", (int)strcspn(PQerrorMessage(pq), "\n"),
                      PQerrorMessage(pq));
     } else if (value_of(t->filled, "host")[0] == '\0' &&
@@ -146,16 +147,16 @@ static uint32_t add_defaults(struct target *t, const struct dr_sqldb_url *u)
         add(&t->text, "sslmode", dr_sql_tls_name(u->tls));
     }
     if (strcmp(value_of(t->filled, "gssencmode"), "prefer") == 0 &&
-        find(t->given, "gssencmode")->val == NULL && getenv("PGGSSENCMODE") == NULL) {
+        find(t->given, "gssencmode")->val == nullptr && getenv("PGGSSENCMODE") == nullptr) {
         add(&t->text, "gssencmode", "disable"); /* looking for a ticket can take seconds */
     }
-    if (find(t->filled, "fallback_application_name")->val == NULL) {
+    if (find(t->filled, "fallback_application_name")->val == nullptr) {
         add(&t->text, "fallback_application_name", "drover");
     }
-    if (find(t->filled, "keepalives_idle")->val == NULL) {
+    if (find(t->filled, "keepalives_idle")->val == nullptr) {
         add(&t->text, "keepalives_idle", "30");
     }
-    if (find(t->filled, "tcp_user_timeout")->val == NULL) {
+    if (find(t->filled, "tcp_user_timeout")->val == nullptr) {
         dr_str_addf(&t->text, " tcp_user_timeout=%" PRIu32, u->read_s * 1000);
     }
     return (uint32_t)limit_s;
@@ -187,7 +188,7 @@ static void take_notice(void *arg, const PGresult *result)
 {
     struct pg_conn *c = arg;
     const char *severity = PQresultErrorField(result, PG_DIAG_SEVERITY_NONLOCALIZED);
-    if (severity != NULL && (strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0)) {
+    if (severity != nullptr && (strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0)) {
         c->is_lost = true;
     }
 }
@@ -195,16 +196,16 @@ static void take_notice(void *arg, const PGresult *result)
 static enum dr_code connect_target(struct pg_conn *c, struct target *t,
                                    const struct dr_sqldb_url *u, struct dr_err *err)
 {
-    const char *host = t->default_host != NULL ? t->default_host : value_of(t->filled, "host");
+    const char *host = t->default_host != nullptr ? t->default_host : value_of(t->filled, "host");
     const uint32_t limit_s = add_defaults(t, u);
     (void)snprintf(c->shown, sizeof c->shown, "%.128s:%.40s/%.64s",
                    host[0] != '\0' ? host : value_of(t->filled, "hostaddr"),
                    value_of(t->filled, "port"), value_of(t->filled, "dbname"));
     /* Only the blocking call goes on to the next host when one is silent. */
     const bool has_several =
-        strchr(host, ',') != NULL || strchr(value_of(t->filled, "hostaddr"), ',') != NULL;
+        strchr(host, ',') != nullptr || strchr(value_of(t->filled, "hostaddr"), ',') != nullptr;
     c->pq = has_several ? PQconnectdb(t->text.data) : PQconnectStart(t->text.data);
-    if (c->pq == NULL) {
+    if (c->pq == nullptr) {
         return dr_fail_nomem(err);
     }
     (void)PQsetNoticeReceiver(c->pq, take_notice, c);
@@ -218,7 +219,7 @@ static enum dr_code connect_target(struct pg_conn *c, struct target *t,
 
 enum dr_code postgres_connect(struct pg_conn *c, const struct dr_sqldb_url *u, struct dr_err *err)
 {
-    DR_AUTO(target) struct target t = {0};
+    DR_AUTO(target) struct target t = {};
     DR_TRY(resolve(u, &t, err));
     return connect_target(c, &t, u, err);
 }
@@ -229,14 +230,14 @@ void postgres_export_login(void *impl, struct dr_str *out)
     /* Of several hosts, the one that has answered. A service would override the variables. */
     const char *const actual[][2] = {{"host", PQhost(pq)}, {"hostaddr", PQhostaddr(pq)},
                                      {"port", PQport(pq)}, {"password", PQpass(pq)},
-                                     {"service", NULL},    {"application_name", NULL}};
+                                     {"service", nullptr}, {"application_name", nullptr}};
     PQconninfoOption *all = PQconninfo(pq);
-    for (const PQconninfoOption *o = all; o != NULL && o->keyword != NULL; o++) {
+    for (const PQconninfoOption *o = all; o != nullptr && o->keyword != nullptr; o++) {
         const char *value = o->val;
         for (size_t i = 0; i < sizeof actual / sizeof actual[0]; i++) {
             value = strcmp(o->keyword, actual[i][0]) == 0 ? actual[i][1] : value;
         }
-        if (o->envvar != NULL && value != NULL && value[0] != '\0') {
+        if (o->envvar != nullptr && value != nullptr && value[0] != '\0') {
             dr_str_addf(out, "%s=%s", o->envvar, value);
             dr_str_addc(out, '\0');
         }
@@ -264,17 +265,18 @@ static void add_filled(const struct target *t, struct dr_str *options)
         {"target_session_attrs", false},
     };
     const bool has_service = value_of(t->filled, "service")[0] != '\0';
-    const bool names_service = find(t->given, "service")->val != NULL;
-    if (t->default_host != NULL) {
+    const bool names_service = find(t->given, "service")->val != nullptr;
+    if (t->default_host != nullptr) {
         dr_sqldb_url_add(options, "host", t->default_host);
     }
     for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++) {
         const PQconninfoOption *o = find(t->filled, kept[i].keyword);
-        if (o->val == NULL || o->val[0] == '\0' || find(t->given, o->keyword)->val != NULL) {
+        if (o->val == nullptr || o->val[0] == '\0' || find(t->given, o->keyword)->val != nullptr) {
             continue;
         }
-        const bool is_default = (o->compiled != NULL && strcmp(o->val, o->compiled) == 0) ||
-                                (!has_service && (o->envvar == NULL || getenv(o->envvar) == NULL));
+        const bool is_default =
+            (o->compiled != nullptr && strcmp(o->val, o->compiled) == 0) ||
+            (!has_service && (o->envvar == nullptr || getenv(o->envvar) == nullptr));
         const bool is_variable = strcmp(o->keyword, "options") == 0 && !names_service;
         if (kept[i].is_address || !is_default) {
             dr_sqldb_url_add(options, is_variable ? "pgoptions" : o->keyword, o->val);
@@ -285,12 +287,12 @@ static void add_filled(const struct target *t, struct dr_str *options)
 /* "host=db dbname=shop" */
 static enum dr_code add_keywords(const char *text, struct dr_str *options, struct dr_err *err)
 {
-    PQconninfoOption *all = PQconninfoParse(text, NULL); /* its message may quote a password */
-    if (all == NULL) {
+    PQconninfoOption *all = PQconninfoParse(text, nullptr); /* its message may quote a password */
+    if (all == nullptr) {
         return dr_fail(err, DR_INPUT, "not a URL, and not a connection string that libpq can read");
     }
-    for (const PQconninfoOption *o = all; o->keyword != NULL; o++) {
-        if (o->val != NULL && o->val[0] != '\0') {
+    for (const PQconninfoOption *o = all; o->keyword != nullptr; o++) {
+        if (o->val != nullptr && o->val[0] != '\0') {
             dr_sqldb_url_add(options, o->keyword, o->val);
         }
     }
@@ -300,8 +302,8 @@ static enum dr_code add_keywords(const char *text, struct dr_str *options, struc
 
 enum dr_code postgres_complete(const char *url, struct dr_str *options, struct dr_err *err)
 {
-    DR_AUTO(sqldb_url) struct dr_sqldb_url u = {0};
-    DR_AUTO(target) struct target t = {0};
+    DR_AUTO(sqldb_url) struct dr_sqldb_url u = {};
+    DR_AUTO(target) struct target t = {};
     if (dr_sqldb_url_is_keywords(url)) {
         return add_keywords(url, options, err);
     }
@@ -309,7 +311,7 @@ enum dr_code postgres_complete(const char *url, struct dr_str *options, struct d
     DR_TRY(dr_sqldb_url_read(url, &u, err));
     DR_TRY(resolve(&u, &t, err));
     PQconninfoOption *mode = (PQconninfoOption *)find(t.filled, "sslmode");
-    if (u.tls >= DR_SQL_TLS_REQUIRE && mode->val != NULL && dr_sql_tls_parse(mode->val, &tls) &&
+    if (u.tls >= DR_SQL_TLS_REQUIRE && mode->val != nullptr && dr_sql_tls_parse(mode->val, &tls) &&
         tls < u.tls) {
         mode->val[0] = '\0'; /* as an option it would override the URL's ssl=true */
     }

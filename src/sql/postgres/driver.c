@@ -45,14 +45,14 @@ static enum dr_code note_greeting(void *arg, const struct dr_value *value, uint3
 /* The first statement of a session, which still has the login's settings. */
 static enum dr_code greet(struct pg_conn *c, struct dr_sqldb_info *info, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     uint64_t affected = 0;
     dr_str_add(&sql, "SELECT pg_catalog.pg_backend_pid()");
     for (size_t i = 0; i < DR_SQL_STYLE_COUNT; i++) {
         dr_str_addf(&sql, ", pg_catalog.current_setting('%s')", dr_sql_styles[i].name);
     }
-    return postgres_run(c, sql.data, NULL, 0, &affected, note_greeting, &(struct greeting){c, info},
-                        err);
+    return postgres_run(c, sql.data, nullptr, 0, &affected, note_greeting,
+                        &(struct greeting){c, info}, err);
 }
 
 static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t count,
@@ -83,7 +83,8 @@ static void add_setting(const struct pg_conn *c, const char *name, const char *v
 static enum dr_code run_settings(struct pg_conn *c, struct dr_str *sql, struct dr_err *err)
 {
     uint64_t affected = 0;
-    const enum dr_code rc = postgres_run(c, sql->data, NULL, 0, &affected, NULL, NULL, err);
+    const enum dr_code rc =
+        postgres_run(c, sql->data, nullptr, 0, &affected, nullptr, nullptr, err);
     dr_str_fini(sql);
     return rc;
 }
@@ -91,7 +92,7 @@ static enum dr_code run_settings(struct pg_conn *c, struct dr_str *sql, struct d
 static enum dr_code make_settings(struct pg_conn *c, struct dr_err *err)
 {
     char lock_time[16];
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
         add_setting(c, settings[i][0], settings[i][1], &sql);
     }
@@ -107,7 +108,7 @@ static enum dr_code make_settings(struct pg_conn *c, struct dr_err *err)
         add_setting(c, "client_connection_check_interval", "5s", &sql);
     }
     DR_TRY(run_settings(c, &sql, err));
-    if (c->search_path == NULL) {
+    if (c->search_path == nullptr) {
         return DR_OK;
     }
     dr_str_addf(&sql, "SET search_path = %s", c->search_path);
@@ -119,7 +120,7 @@ static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
 {
     uint64_t affected = 0;
     c->lock_s = dr_sqldb_url_lock_s(u);
-    if (u->search_path != NULL) {
+    if (u->search_path != nullptr) {
         c->search_path = dr_strdup(u->search_path);
     }
     enum dr_code rc = greet(c, info, err);
@@ -134,15 +135,15 @@ static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
     /* Lets the server cancel a statement whose connection was closed. Some platforms cannot do
      * that, which is harmless. */
     if (rc == DR_OK && PQserverVersion(c->pq) >= VERSION_CHECKS_CLIENT) {
-        enum dr_code checked = postgres_run(c, "SET client_connection_check_interval = '5s'", NULL,
-                                            0, &affected, NULL, NULL, NULL);
+        enum dr_code checked = postgres_run(c, "SET client_connection_check_interval = '5s'",
+                                            nullptr, 0, &affected, nullptr, nullptr, nullptr);
         c->checks_client = checked == DR_OK;
     }
     if (rc == DR_OK) {
         rc = postgres_run(c,
                           "SELECT current_database()::text, current_schema()::text, "
                           "current_setting('transaction_read_only')::bool",
-                          NULL, 0, &affected, note_facts, c, err);
+                          nullptr, 0, &affected, note_facts, c, err);
     }
     if (rc != DR_OK) {
         dr_wrap(err, "prepare the session");
@@ -153,10 +154,10 @@ static enum dr_code set_session(struct pg_conn *c, const struct dr_sqldb_url *u,
 static void close_conn(void *impl)
 {
     DR_AUTO(free) struct pg_conn *c = impl;
-    if (c == NULL) {
+    if (c == nullptr) {
         return;
     }
-    if (c->pq != NULL) {
+    if (c->pq != nullptr) {
         PQfinish(c->pq);
     }
     dr_free(c->database);
@@ -170,8 +171,8 @@ static void close_conn(void *impl)
 static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info *info,
                               struct dr_err *err)
 {
-    DR_AUTO(sqldb_url) struct dr_sqldb_url u = {0};
-    *impl = NULL;
+    DR_AUTO(sqldb_url) struct dr_sqldb_url u = {};
+    *impl = nullptr;
     DR_TRY(dr_sqldb_url_parse(url, &u, err));
     struct pg_conn *c = dr_calloc(1, sizeof *c);
     c->read_ms = (int64_t)u.read_s * 1000;
@@ -179,7 +180,7 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
     enum dr_code rc = postgres_connect(c, &u, err);
     if (rc == DR_OK) {
         const char *zone = PQparameterStatus(c->pq, "TimeZone");
-        dr_copy_text(info->zone, sizeof info->zone, zone != NULL ? zone : "");
+        dr_copy_text(info->zone, sizeof info->zone, zone != nullptr ? zone : "");
         rc = set_session(c, &u, info, err);
     }
     if (rc != DR_OK) {
@@ -222,8 +223,9 @@ static bool reset_conn(void *impl)
     uint64_t affected = 0;
     return !c->is_pooled && !c->is_read_only && is_conn_alive(c) &&
            PQtransactionStatus(c->pq) == PQTRANS_IDLE &&
-           postgres_run(c, "DISCARD ALL", NULL, 0, &affected, NULL, NULL, NULL) == DR_OK &&
-           make_settings(c, NULL) == DR_OK;
+           postgres_run(c, "DISCARD ALL", nullptr, 0, &affected, nullptr, nullptr, nullptr) ==
+               DR_OK &&
+           make_settings(c, nullptr) == DR_OK;
 }
 
 static struct dr_sqldb_refusal *last_refusal(void *impl)

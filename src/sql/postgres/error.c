@@ -72,7 +72,7 @@ static enum dr_code code_of(const char *state)
 /* libpq ends its messages with a line feed and may put several lines into one. */
 static void copy_message(char *buf, size_t buf_bytes, const char *text)
 {
-    dr_copy_text(buf, buf_bytes, text == NULL ? "no message" : text);
+    dr_copy_text(buf, buf_bytes, text == nullptr ? "no message" : text);
     size_t bytes = strlen(buf);
     while (bytes > 0 && isspace((unsigned char)buf[bytes - 1]) != 0) {
         buf[--bytes] = '\0';
@@ -103,27 +103,27 @@ static enum dr_refusal_kind refusal_of(const PGresult *result, const char *state
         {"42501", "ExecWithCheckOptions", DR_REFUSAL_POLICY},
         {"23514", "ExecFindPartition", DR_REFUSAL_PARTITION},
         {"23514", "ExecPartitionCheckEmitError", DR_REFUSAL_PARTITION},
-        {"23505", NULL, DR_REFUSAL_UNIQUE},
-        {"23P01", NULL, DR_REFUSAL_UNIQUE},
-        {"23503", NULL, DR_REFUSAL_PARENT},
-        {"23502", NULL, DR_REFUSAL_NULL},
-        {"23", NULL, DR_REFUSAL_CHECK},
-        {"22", NULL, DR_REFUSAL_VALUE},
-        {"54000", NULL, DR_REFUSAL_SIZE},
-        {"20", NULL, DR_REFUSAL_TRIGGER},
-        {"21", NULL, DR_REFUSAL_TRIGGER},
-        {"27", NULL, DR_REFUSAL_TRIGGER},
-        {"2F", NULL, DR_REFUSAL_TRIGGER},
-        {"38", NULL, DR_REFUSAL_TRIGGER},
-        {"39", NULL, DR_REFUSAL_TRIGGER},
-        {"P0", NULL, DR_REFUSAL_TRIGGER},
+        {"23505", nullptr, DR_REFUSAL_UNIQUE},
+        {"23P01", nullptr, DR_REFUSAL_UNIQUE},
+        {"23503", nullptr, DR_REFUSAL_PARENT},
+        {"23502", nullptr, DR_REFUSAL_NULL},
+        {"23", nullptr, DR_REFUSAL_CHECK},
+        {"22", nullptr, DR_REFUSAL_VALUE},
+        {"54000", nullptr, DR_REFUSAL_SIZE},
+        {"20", nullptr, DR_REFUSAL_TRIGGER},
+        {"21", nullptr, DR_REFUSAL_TRIGGER},
+        {"27", nullptr, DR_REFUSAL_TRIGGER},
+        {"2F", nullptr, DR_REFUSAL_TRIGGER},
+        {"38", nullptr, DR_REFUSAL_TRIGGER},
+        {"39", nullptr, DR_REFUSAL_TRIGGER},
+        {"P0", nullptr, DR_REFUSAL_TRIGGER},
         {"0A000", "ExecBRInsertTriggers", DR_REFUSAL_TRIGGER},
     };
     const char *function = PQresultErrorField(result, PG_DIAG_SOURCE_FUNCTION);
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         if (dr_starts_with(state, kinds[i].state) &&
-            (kinds[i].function == NULL ||
-             (function != NULL && strcmp(function, kinds[i].function) == 0))) {
+            (kinds[i].function == nullptr ||
+             (function != nullptr && strcmp(function, kinds[i].function) == 0))) {
             return kinds[i].kind;
         }
     }
@@ -133,9 +133,9 @@ static enum dr_refusal_kind refusal_of(const PGresult *result, const char *state
 static void note_refusal(struct pg_conn *c, const PGresult *result, const char *state)
 {
     const char *name = PQresultErrorField(result, PG_DIAG_CONSTRAINT_NAME);
-    name = name != NULL ? name : PQresultErrorField(result, PG_DIAG_COLUMN_NAME);
+    name = name != nullptr ? name : PQresultErrorField(result, PG_DIAG_COLUMN_NAME);
     c->refusal.kind = refusal_of(result, state);
-    dr_copy_text(c->refusal.name, sizeof c->refusal.name, name == NULL ? "" : name);
+    dr_copy_text(c->refusal.name, sizeof c->refusal.name, name == nullptr ? "" : name);
 }
 
 /* Whether the primary message can quote only names and the statement's own text. The state does
@@ -148,10 +148,10 @@ static bool quotes_no_rows(const PGresult *result, const char *state)
     static const char functions[] = "@(aclcheck_error*|ATExec*|CheckCmdReplicaIdentity|"
                                     "ExecWithCheckOptions|check_enable_rls)";
     const char *function = PQresultErrorField(result, PG_DIAG_SOURCE_FUNCTION);
-    if (function != NULL && strcmp(function, "exec_stmt_raise") == 0) {
+    if (function != nullptr && strcmp(function, "exec_stmt_raise") == 0) {
         return false; /* RAISE chooses its own state */
     }
-    if (function != NULL && fnmatch(functions, function, FNM_EXTMATCH) == 0) {
+    if (function != nullptr && fnmatch(functions, function, FNM_EXTMATCH) == 0) {
         return true;
     }
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
@@ -160,8 +160,8 @@ static bool quotes_no_rows(const PGresult *result, const char *state)
         }
     }
     return dr_starts_with(state, "42") &&
-           PQresultErrorField(result, PG_DIAG_STATEMENT_POSITION) != NULL &&
-           PQresultErrorField(result, PG_DIAG_CONTEXT) == NULL;
+           PQresultErrorField(result, PG_DIAG_STATEMENT_POSITION) != nullptr &&
+           PQresultErrorField(result, PG_DIAG_CONTEXT) == nullptr;
 }
 
 static const char *advise_grant(const char *message)
@@ -187,7 +187,7 @@ enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, str
     const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
     const char *primary = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
     const char *detail = PQresultErrorField(result, PG_DIAG_MESSAGE_DETAIL);
-    if (state == NULL) {
+    if (state == nullptr) {
         return postgres_fail_conn(c, err); /* from libpq itself: the connection broke */
     }
     copy_message(message, sizeof message, primary);
@@ -208,7 +208,7 @@ enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, str
     }
     char message_text[DR_ERR_BYTES];
     (void)snprintf(message_text, sizeof message_text, "%s%s%.200s", message,
-                   detail == NULL ? "" : "; ", detail == NULL ? "" : detail);
+                   detail == nullptr ? "" : "; ", detail == nullptr ? "" : detail);
     const size_t plain =
         quotes_no_rows(result, state) ? strnlen(message_text, strlen(message) + 2) : 0;
     (void)dr_fail(err, code, "%s: %.*s%s%s (SQLSTATE %s)", c->shown, (int)plain, message_text,
@@ -220,7 +220,7 @@ enum dr_code postgres_fail_result(struct pg_conn *c, const PGresult *result, str
  * connection. The severity may be translated. */
 static const char *find_state(const char *text)
 {
-    for (const char *at = strstr(text, ":  "); at != NULL; at = strstr(at + 1, ":  ")) {
+    for (const char *at = strstr(text, ":  "); at != nullptr; at = strstr(at + 1, ":  ")) {
         size_t n = 0;
         while (n < STATE_BYTES &&
                (isdigit((unsigned char)at[3 + n]) != 0 || isupper((unsigned char)at[3 + n]) != 0)) {
@@ -230,7 +230,7 @@ static const char *find_state(const char *text)
             return at + 3;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Failures that a retry does not mend. libpq gives them no state, and PgBouncer always 08P01. */
@@ -255,14 +255,15 @@ enum dr_code postgres_fail_connect(struct pg_conn *c, struct dr_err *err)
     const char *location = strstr(text, "\nLOCATION:");
     c->is_lost = true;
     copy_message(message, sizeof message, text);
-    if (location != NULL && (size_t)(location - text) < sizeof message) {
+    if (location != nullptr && (size_t)(location - text) < sizeof message) {
         message[location - text] = '\0'; /* a place in the server's sources */
     }
     /* A database that is closed for maintenance has the general state 55000. */
-    enum dr_code code = state == NULL || strncmp(state, "55000", STATE_BYTES) == 0 ? DR_UNREACHABLE
-                                                                                   : code_of(state);
+    enum dr_code code = state == nullptr || strncmp(state, "55000", STATE_BYTES) == 0
+                            ? DR_UNREACHABLE
+                            : code_of(state);
     for (size_t i = 0; code == DR_UNREACHABLE && i < sizeof lasting / sizeof lasting[0]; i++) {
-        code = strstr(text, lasting[i].words) != NULL ? lasting[i].code : code;
+        code = strstr(text, lasting[i].words) != nullptr ? lasting[i].code : code;
     }
     return dr_fail(err, code, "connect: %s: %s", c->shown, message);
 }

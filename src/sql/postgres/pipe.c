@@ -11,14 +11,14 @@ enum { FLUSH_BYTES = 256 * 1024 };
 static enum dr_code begin_copy(struct pg_conn *c, const char *sql, ExecStatusType wanted,
                                struct dr_err *err)
 {
-    PGresult *result = NULL;
+    PGresult *result = nullptr;
     if (PQsendQuery(c->pq, sql) == 0) {
         return postgres_fail_conn(c, err);
     }
     DR_TRY(postgres_flush_sent(c, err));
     enum dr_code rc = postgres_next_result(c, &result, err);
     if (rc == DR_OK && PQresultStatus(result) != wanted) {
-        rc = result == NULL ? postgres_fail_conn(c, err) : postgres_fail_result(c, result, err);
+        rc = result == nullptr ? postgres_fail_conn(c, err) : postgres_fail_result(c, result, err);
     }
     PQclear(result);
     return rc;
@@ -29,12 +29,12 @@ static enum dr_code finish_copy(struct pg_conn *c, uint64_t *rows, struct dr_err
 {
     enum dr_code rc = DR_OK;
     for (;;) {
-        PGresult *result = NULL;
-        enum dr_code got = postgres_next_result(c, &result, rc == DR_OK ? err : NULL);
+        PGresult *result = nullptr;
+        enum dr_code got = postgres_next_result(c, &result, rc == DR_OK ? err : nullptr);
         if (got != DR_OK) {
             return rc == DR_OK ? got : rc;
         }
-        if (result == NULL) {
+        if (result == nullptr) {
             break;
         }
         ExecStatusType status = PQresultStatus(result);
@@ -92,7 +92,7 @@ struct stream {
 
 static enum dr_code send_row(struct stream *s, const char *row, int bytes, struct dr_err *err)
 {
-    if (s->lines != NULL) {
+    if (s->lines != nullptr) {
         dr_str_addn(s->lines, row, (size_t)bytes);
         return DR_OK;
     }
@@ -110,7 +110,7 @@ static enum dr_code pass_rows(struct stream *s, uint64_t bytes_max, struct dr_sq
     uint64_t unsent = 0;
     enum dr_code rc = DR_OK;
     while (true) {
-        char *row = NULL;
+        char *row = nullptr;
         int bytes = 0;
         rc = next_row(s->source, &row, &bytes, err);
         if (rc != DR_OK || bytes < 0) {
@@ -141,30 +141,30 @@ static enum dr_code end_stream(struct stream *s, const char *why, struct dr_sqld
     enum dr_code rc = DR_OK;
     uint64_t rows = 0;
     if (s->is_source_begun && !s->is_source_read && !s->source->is_lost) {
-        char *row = NULL;
+        char *row = nullptr;
         int bytes = 0;
         postgres_stop_server(s->source);
-        while (next_row(s->source, &row, &bytes, NULL) == DR_OK && bytes > 0) {
+        while (next_row(s->source, &row, &bytes, nullptr) == DR_OK && bytes > 0) {
             PQfreemem(row);
         }
     }
     if (s->is_source_begun && !s->source->is_lost) {
-        enum dr_code got = finish_copy(s->source, &rows, why == NULL ? err : NULL);
-        if (got != DR_OK && why == NULL) {
+        enum dr_code got = finish_copy(s->source, &rows, why == nullptr ? err : nullptr);
+        if (got != DR_OK && why == nullptr) {
             rc = got; /* otherwise drover cancelled it */
             why = "drover: the source failed";
         }
     }
     for (uint32_t i = 0; i < s->begun_count; i++) {
         struct pg_conn *c = s->target[i];
-        bool is_reported = rc == DR_OK && why == NULL;
+        bool is_reported = rc == DR_OK && why == nullptr;
         if (c->is_lost) {
             continue;
         }
         enum dr_code got = PQputCopyEnd(c->pq, why) == 1
-                               ? postgres_flush_sent(c, is_reported ? err : NULL)
-                               : postgres_fail_conn(c, is_reported ? err : NULL);
-        got = got == DR_OK ? finish_copy(c, &out->rows, is_reported ? err : NULL) : got;
+                               ? postgres_flush_sent(c, is_reported ? err : nullptr)
+                               : postgres_fail_conn(c, is_reported ? err : nullptr);
+        got = got == DR_OK ? finish_copy(c, &out->rows, is_reported ? err : nullptr) : got;
         rc = is_reported ? got : rc;
     }
     return rc;
@@ -195,7 +195,7 @@ enum dr_code postgres_pipe(void *source, void *const *target, const char *const 
     struct stream s = {.source = source, .lines = pipe->lines, .target_count = target_count};
     assert(target_count <= DR_SQLDB_PIPE_MAX);
     const enum dr_code rc = run_stream(&s, target, into, pipe, out, err);
-    const char *why = rc != DR_OK || out->is_over ? "drover: given up" : NULL;
+    const char *why = rc != DR_OK || out->is_over ? "drover: given up" : nullptr;
     enum dr_code ended = end_stream(&s, why, out, err);
     return rc == DR_OK ? ended : rc;
 }
@@ -203,7 +203,7 @@ enum dr_code postgres_pipe(void *source, void *const *target, const char *const 
 static enum dr_code send_input(struct pg_conn *c, const struct dr_sqldb_input *input,
                                struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str piece = {0};
+    DR_AUTO(str) struct dr_str piece = {};
     do {
         dr_str_clear(&piece);
         input->add_next(input->arg, &piece);
@@ -225,7 +225,7 @@ enum dr_code postgres_feed(void *impl, const char *sql, const struct dr_sqldb_in
     enum dr_code rc = begin_copy(c, sql, PGRES_COPY_IN, err);
     if (rc != DR_OK) {
         if (!c->is_lost) {
-            (void)finish_copy(c, affected, NULL);
+            (void)finish_copy(c, affected, nullptr);
         }
         return rc;
     }
@@ -233,8 +233,8 @@ enum dr_code postgres_feed(void *impl, const char *sql, const struct dr_sqldb_in
     if (c->is_lost) {
         return rc;
     }
-    struct dr_err *told = rc == DR_OK ? err : NULL;
-    enum dr_code ended = PQputCopyEnd(c->pq, rc == DR_OK ? NULL : "drover: given up") == 1
+    struct dr_err *told = rc == DR_OK ? err : nullptr;
+    enum dr_code ended = PQputCopyEnd(c->pq, rc == DR_OK ? nullptr : "drover: given up") == 1
                              ? postgres_flush_sent(c, told)
                              : postgres_fail_conn(c, told);
     if (ended == DR_OK) {

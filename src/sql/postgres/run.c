@@ -31,7 +31,7 @@ struct params {
 
 static void free_params(struct params *p)
 {
-    for (uint32_t i = 0; p->owned != NULL && i < p->count; i++) {
+    for (uint32_t i = 0; p->owned != nullptr && i < p->count; i++) {
         dr_free(p->owned[i]);
     }
     dr_free(p->text);
@@ -45,7 +45,7 @@ static void free_params(struct params *p)
 static enum dr_code set_text(struct params *p, uint32_t i, const struct dr_value *v,
                              struct dr_err *err)
 {
-    if (v->len > 0 && memchr(v->data, '\0', v->len) != NULL) {
+    if (v->len > 0 && memchr(v->data, '\0', v->len) != nullptr) {
         return dr_fail(err, DR_INPUT,
                        "parameter %u holds a NUL, which PostgreSQL does not allow in text", i + 1);
     }
@@ -155,7 +155,7 @@ enum dr_code postgres_flush_sent(struct pg_conn *c, struct dr_err *err)
 /* The next result, NULL in *out at the end of the statement. */
 enum dr_code postgres_next_result(struct pg_conn *c, PGresult **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     while (PQisBusy(c->pq)) {
         if (!postgres_wait(c->pq, false, dr_mono_now() + c->read_ms)) {
             return fail_silent(c, err);
@@ -178,14 +178,14 @@ static enum dr_code decode_bytea(const char *text, size_t bytes, struct dr_value
         return dr_fail(err, DR_CORRUPT, "a bytea value is not in hex format; check bytea_output");
     }
     unsigned char *data = dr_try_malloc(bytes / 2);
-    if (data == NULL) {
+    if (data == nullptr) {
         return dr_fail_nomem(err);
     }
     *owned = data;
     for (size_t i = 2; i < bytes; i += 2) {
         const char *high = memchr(digits, text[i], sizeof digits - 1);
         const char *low = memchr(digits, text[i + 1], sizeof digits - 1);
-        if (high == NULL || low == NULL) {
+        if (high == nullptr || low == nullptr) {
             return dr_fail(err, DR_CORRUPT, "a bytea is not valid hex");
         }
         data[i / 2 - 1] = (unsigned char)((high - digits) * 16 + (low - digits));
@@ -240,7 +240,7 @@ struct reading {
 
 static enum dr_code give_row(const PGresult *result, struct reading *r, struct dr_err *err)
 {
-    if (r->value == NULL) {
+    if (r->value == nullptr) {
         r->count = PQnfields(result);
         r->value = dr_calloc((size_t)r->count + 1, sizeof *r->value);
         r->owned = dr_calloc((size_t)r->count + 1, sizeof *r->owned);
@@ -253,9 +253,9 @@ static enum dr_code give_row(const PGresult *result, struct reading *r, struct d
         rc = r->row(r->arg, r->value, (uint32_t)r->count, err);
     }
     for (int i = 0; i < r->count; i++) {
-        if (r->owned[i] != NULL) {
+        if (r->owned[i] != nullptr) {
             dr_free(r->owned[i]);
-            r->owned[i] = NULL;
+            r->owned[i] = nullptr;
         }
     }
     return rc;
@@ -265,7 +265,7 @@ void postgres_stop_server(struct pg_conn *c)
 {
     char message[256];
     PGcancel *cancel = PQgetCancel(c->pq);
-    if (cancel != NULL) {
+    if (cancel != nullptr) {
         (void)PQcancel(cancel, message, sizeof message); /* if it fails, the rows are read on */
         PQfreeCancel(cancel);
     }
@@ -285,7 +285,7 @@ static enum dr_code take_result(struct pg_conn *c, const PGresult *result, struc
 {
     switch (PQresultStatus(result)) {
     case PGRES_SINGLE_TUPLE:
-        if (rc != DR_OK || r->row == NULL) {
+        if (rc != DR_OK || r->row == nullptr) {
             if (rc != DR_OK && ++r->dropped == DROPPED_ROWS_MAX) {
                 postgres_stop_server(c);
             }
@@ -294,7 +294,7 @@ static enum dr_code take_result(struct pg_conn *c, const PGresult *result, struc
         return give_row(result, r, err);
     case PGRES_TUPLES_OK:
     case PGRES_COMMAND_OK:
-        if (rc == DR_OK && r->row != NULL && PQntuples(result) > 0) {
+        if (rc == DR_OK && r->row != nullptr && PQntuples(result) > 0) {
             return dr_fail(err, DR_INTERNAL, "%s: libpq ignored the single-row mode", c->shown);
         }
         note_affected(result, r->affected);
@@ -311,7 +311,7 @@ static enum dr_code take_result(struct pg_conn *c, const PGresult *result, struc
     case PGRES_BAD_RESPONSE:
     case PGRES_NONFATAL_ERROR:
     case PGRES_FATAL_ERROR: {
-        enum dr_code failed = postgres_fail_result(c, result, rc == DR_OK ? err : NULL);
+        enum dr_code failed = postgres_fail_result(c, result, rc == DR_OK ? err : nullptr);
         return rc == DR_OK ? failed : rc;
     }
     case PGRES_COPY_OUT:
@@ -336,12 +336,12 @@ static enum dr_code read_results(struct pg_conn *c, struct reading *r, enum dr_c
 {
     (void)PQsetSingleRowMode(c->pq);
     for (;;) {
-        PGresult *result = NULL;
-        enum dr_code got = postgres_next_result(c, &result, rc == DR_OK ? err : NULL);
+        PGresult *result = nullptr;
+        enum dr_code got = postgres_next_result(c, &result, rc == DR_OK ? err : nullptr);
         if (got != DR_OK) {
             return rc == DR_OK ? got : rc;
         }
-        if (result == NULL) {
+        if (result == nullptr) {
             break;
         }
         rc = take_result(c, result, r, rc, err);
@@ -361,7 +361,7 @@ static enum dr_code read_results(struct pg_conn *c, struct reading *r, enum dr_c
 
 static enum dr_code end_pipeline(struct pg_conn *c, struct dr_err *err)
 {
-    PGresult *result = NULL;
+    PGresult *result = nullptr;
     enum dr_code rc = postgres_next_result(c, &result, err);
     if (rc == DR_OK &&
         (PQresultStatus(result) != PGRES_PIPELINE_SYNC || PQexitPipelineMode(c->pq) == 0)) {
@@ -392,7 +392,7 @@ static enum dr_code run_batch(struct pg_conn *c, const struct postgres_batch *b,
             read_results(c, at == b->own_at ? r : &(struct reading){.affected = &ignored}, rc, err);
     }
     if (is_pipeline && !c->is_lost) {
-        enum dr_code ended = end_pipeline(c, rc == DR_OK ? err : NULL);
+        enum dr_code ended = end_pipeline(c, rc == DR_OK ? err : nullptr);
         DR_TRY(rc);
         DR_TRY(ended);
     }
@@ -417,7 +417,7 @@ static enum dr_code run_in_session(struct pg_conn *c, const char *sql, const str
     if (b.is_wrapped && !c->is_lost && PQtransactionStatus(c->pq) != PQTRANS_IDLE) {
         const bool goes_alone = c->needs_no_transaction; /* such as CREATE INDEX CONCURRENTLY */
         struct reading none = {.affected = r->affected};
-        if (run_alone(c, "ROLLBACK", &(struct params){0}, &none, NULL) != DR_OK) {
+        if (run_alone(c, "ROLLBACK", &(struct params){}, &none, nullptr) != DR_OK) {
             c->is_lost = true;
         } else if (goes_alone) {
             dr_err_clear(err);
@@ -434,8 +434,8 @@ enum dr_code postgres_run(void *impl, const char *sql, const struct dr_value *pa
                           struct dr_err *err)
 {
     struct pg_conn *c = impl;
-    struct params p = {0};
-    DR_AUTO(str) struct dr_str text = {0};
+    struct params p = {};
+    DR_AUTO(str) struct dr_str text = {};
     uint32_t count = 0;
     struct reading r = {
         .affected = affected, .row = row, .arg = arg, .is_commit = strcmp(sql, "COMMIT") == 0};
@@ -462,7 +462,7 @@ out:
 static enum dr_code send_call(struct pg_conn *c, const struct dr_sqldb_call *call,
                               struct dr_err *err)
 {
-    struct params p = {0};
+    struct params p = {};
     enum dr_code rc = make_params(&p, call->param, call->param_count, err);
     if (rc == DR_OK && PQsendQueryParams(c->pq, call->sql, (int)p.count, p.type, p.text, p.bytes,
                                          p.format, 0) == 0) {
@@ -494,7 +494,7 @@ static enum dr_code send_calls(struct pg_conn *c, struct dr_sqldb_call *call, si
         dr_free(r.value);
         dr_free(r.owned);
     }
-    enum dr_code ended = c->is_lost ? DR_OK : end_pipeline(c, rc == DR_OK ? err : NULL);
+    enum dr_code ended = c->is_lost ? DR_OK : end_pipeline(c, rc == DR_OK ? err : nullptr);
     DR_TRY(rc);
     return ended == DR_OK && c->is_lost ? postgres_fail_conn(c, err) : ended;
 }

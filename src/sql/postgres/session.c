@@ -16,23 +16,24 @@ static const char separator[] = ";\n";
 static const char *after(const char *sql, const char *words)
 {
     sql += strspn(sql, " \t\r\n");
-    return strncasecmp(sql, words, strlen(words)) == 0 ? sql + strlen(words) : NULL;
+    return strncasecmp(sql, words, strlen(words)) == 0 ? sql + strlen(words) : nullptr;
 }
 
 static const char *next_line(const char *line)
 {
     const char *end = strstr(line, separator);
-    return end == NULL ? NULL : end + strlen(separator);
+    return end == nullptr ? nullptr : end + strlen(separator);
 }
 
 /* Whether all statements of `sql` would outlast their transaction. */
 static bool are_settings(const char *sql)
 {
-    for (; sql != NULL; sql = next_line(sql)) {
+    for (; sql != nullptr; sql = next_line(sql)) {
         const char *rest = after(sql, "SET ");
-        if (rest == NULL ? after(sql, "RESET ") == NULL
-                         : after(rest, "LOCAL ") != NULL || after(rest, "TRANSACTION ") != NULL ||
-                               after(rest, "CONSTRAINTS ") != NULL) {
+        if (rest == nullptr
+                ? after(sql, "RESET ") == nullptr
+                : after(rest, "LOCAL ") != nullptr || after(rest, "TRANSACTION ") != nullptr ||
+                      after(rest, "CONSTRAINTS ") != nullptr) {
             return false;
         }
     }
@@ -58,15 +59,15 @@ static void copy_list(struct dr_str *to, const struct dr_str *from)
 static void add_setting(struct dr_str *list, const char *line, bool is_local)
 {
     const char *next = next_line(line);
-    const char *end = next == NULL ? line + strlen(line) : next - strlen(separator);
-    const char *reset = is_local ? after(line, "RESET ") : NULL;
+    const char *end = next == nullptr ? line + strlen(line) : next - strlen(separator);
+    const char *reset = is_local ? after(line, "RESET ") : nullptr;
     if (is_local) {
-        line = reset != NULL ? reset : after(line, "SET ");
-        line = after(line, "SESSION ") != NULL ? after(line, "SESSION ") : line;
+        line = reset != nullptr ? reset : after(line, "SET ");
+        line = after(line, "SESSION ") != nullptr ? after(line, "SESSION ") : line;
         dr_str_add(list, LOCAL);
     }
     dr_str_addn(list, line, (size_t)(end - line));
-    add(list, reset != NULL ? " TO DEFAULT" : "");
+    add(list, reset != nullptr ? " TO DEFAULT" : "");
 }
 
 /* Replaces an earlier value of the same name. */
@@ -78,7 +79,7 @@ static void remember(struct dr_str *list, const char *line)
         char *old = list->data + at;
         const char *added = list->data + added_at;
         const size_t name_end = strlen(LOCAL) + strcspn(added + strlen(LOCAL), " =");
-        if (strncasecmp(old, added, name_end) == 0 && strchr(" =", old[name_end]) != NULL) {
+        if (strncasecmp(old, added, name_end) == 0 && strchr(" =", old[name_end]) != nullptr) {
             const size_t bytes = strlen(old) + 1;
             list->len -= bytes;
             memmove(old, old + bytes, list->len - at + 1);
@@ -96,8 +97,8 @@ static void add_own(struct postgres_batch *b, const char *sql)
 static void add_pooled(struct pg_conn *c, const char *sql, struct postgres_batch *b)
 {
     const bool is_idle = b->status == PQTRANS_IDLE;
-    if (is_idle && (after(sql, "START TRANSACTION") != NULL || after(sql, "BEGIN") != NULL)) {
-        add_own(b, strcasestr(sql, "ISOLATION") == NULL && strcasestr(sql, "READ") == NULL
+    if (is_idle && (after(sql, "START TRANSACTION") != nullptr || after(sql, "BEGIN") != nullptr)) {
+        add_own(b, strcasestr(sql, "ISOLATION") == nullptr && strcasestr(sql, "READ") == nullptr
                        ? begin_sql
                        : sql);
         add_all(&b->list, &c->settings);
@@ -112,7 +113,7 @@ static void add_pooled(struct pg_conn *c, const char *sql, struct postgres_batch
         add(&b->list, "DISCARD TEMP");
     }
     if (are_settings(sql)) {
-        for (; sql != NULL; sql = next_line(sql)) {
+        for (; sql != nullptr; sql = next_line(sql)) {
             add_setting(&b->list, sql, true);
         }
     } else {
@@ -127,7 +128,7 @@ enum dr_code postgres_session_batch(struct pg_conn *c, const char *sql, struct p
                                     struct dr_err *err)
 {
     *out = (struct postgres_batch){.own_at = SIZE_MAX, .status = PQtransactionStatus(c->pq)};
-    if (c->is_pooled && after(sql, "CREATE TEMP") != NULL) {
+    if (c->is_pooled && after(sql, "CREATE TEMP") != nullptr) {
         if (out->status == PQTRANS_IDLE) {
             return dr_fail(err, DR_UNSUPPORTED,
                            "%s: this needs a temporary table, which a connection pooler does not "
@@ -138,8 +139,8 @@ enum dr_code postgres_session_batch(struct pg_conn *c, const char *sql, struct p
     }
     if (c->is_pooled) {
         add_pooled(c, sql, out);
-    } else if (are_settings(sql) && next_line(sql) != NULL) {
-        for (; sql != NULL; sql = next_line(sql)) {
+    } else if (are_settings(sql) && next_line(sql) != nullptr) {
+        for (; sql != nullptr; sql = next_line(sql)) {
             add_setting(&out->list, sql, false);
         }
     } else {
@@ -159,12 +160,12 @@ void postgres_session_note(struct pg_conn *c, const char *sql, const struct post
         copy_list(&c->settings_at_begin, &c->settings);
     }
     if (is_done && are_settings(sql)) {
-        for (; sql != NULL; sql = next_line(sql)) {
+        for (; sql != nullptr; sql = next_line(sql)) {
             remember(&c->settings, sql);
         }
-    } else if (is_done && after(sql, "SAVEPOINT ") != NULL) {
+    } else if (is_done && after(sql, "SAVEPOINT ") != nullptr) {
         copy_list(&c->settings_at_savepoint, &c->settings);
-    } else if (is_done && after(sql, "ROLLBACK TO ") != NULL) {
+    } else if (is_done && after(sql, "ROLLBACK TO ") != nullptr) {
         copy_list(&c->settings, &c->settings_at_savepoint);
     } else if (b->status != PQTRANS_IDLE && PQtransactionStatus(c->pq) == PQTRANS_IDLE) {
         c->has_temporary = false;

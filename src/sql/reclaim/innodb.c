@@ -35,7 +35,7 @@ static struct size measure(struct dr_sql_script *x, const struct dr_reclaim *r)
         " FROM information_schema.TABLES WHERE %s",
         own, own);
     if (t.count == 0) {
-        return (struct size){0};
+        return (struct size){};
     }
     const uint64_t file_bytes = dr_sql_count(
         x, "SELECT FILE_SIZE FROM information_schema.INNODB_%sTABLESPACES WHERE NAME = %s",
@@ -61,8 +61,8 @@ static bool may_alter(struct dr_sql_script *x)
     bool may = false;
     for (size_t i = 0; i < grants.count && !may; i++) {
         const char *grant = dr_sql_cell(&grants, i, 0);
-        may = strstr(grant, " ALTER,") != NULL || strstr(grant, " ALTER ON ") != NULL ||
-              strstr(grant, " ALL PRIVILEGES ") != NULL;
+        may = strstr(grant, " ALTER,") != nullptr || strstr(grant, " ALTER ON ") != nullptr ||
+              strstr(grant, " ALL PRIVILEGES ") != nullptr;
     }
     return may;
 }
@@ -75,7 +75,7 @@ static void check_table(struct dr_sql_script *x, const struct dr_reclaim *r,
     const struct dr_sql_rows galera = dr_sql_query(x, "SHOW VARIABLES LIKE 'wsrep_on'");
     const struct dr_sql_rows server = dr_sql_query(x, "SELECT @@hostname, @@datadir");
     out->method = "InnoDB's online rebuild, which locks each table briefly and makes replicas lag";
-    out->privilege = may_alter(x) ? NULL : "the privileges ALTER and INSERT";
+    out->privilege = may_alter(x) ? nullptr : "the privileges ALTER and INSERT";
     out->obstacle = strcmp(dr_sql_cell(&galera, 0, 1), "ON") == 0
                         ? "a rebuild would block the whole Galera cluster"
                         : size.obstacle;
@@ -98,9 +98,10 @@ static void *rebuild_main(void *arg)
 {
     struct rebuild *b = arg;
     const struct dr_sqldb_setting short_wait = {"SET lock_wait_timeout = 1", "DO 0"};
-    b->rc = dr_sqldb_run_with(b->db, &short_wait, b->sql, NULL, 0, NULL, NULL, NULL, &b->err);
+    b->rc = dr_sqldb_run_with(b->db, &short_wait, b->sql, nullptr, 0, nullptr, nullptr, nullptr,
+                              &b->err);
     atomic_store(&b->has_ended, true);
-    return NULL;
+    return nullptr;
 }
 
 static bool has_ended(void *arg)
@@ -111,7 +112,7 @@ static bool has_ended(void *arg)
 /* Ends the session of the rebuild, which is the only one that takes this lock. */
 static void cancel(struct dr_sqldb *db, const char *lock)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, NULL);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, nullptr);
     const long long session = dr_sql_number(&x, "SELECT IS_USED_LOCK(%s)", lock);
     if (session != 0) {
         dr_sql_exec(&x, "KILL QUERY %lld", session);
@@ -133,9 +134,9 @@ static void rebuild_on(struct dr_sql_script *x, const struct dr_reclaim *r, stru
                         .sql =
                             dr_sql_format(x, "ALTER TABLE %s FORCE, ALGORITHM=INPLACE, LOCK=NONE",
                                           dr_sql_table_name(x, r->schema, r->table))};
-    DR_AUTO(script) struct dr_sql_script own = dr_sql_script(db, NULL, NULL);
+    DR_AUTO(script) struct dr_sql_script own = dr_sql_script(db, nullptr, nullptr);
     if (dr_sql_number(&own, "SELECT GET_LOCK(%s, 1)", lock) != 1 ||
-        pthread_create(&thread, NULL, rebuild_main, &b) != 0) {
+        pthread_create(&thread, nullptr, rebuild_main, &b) != 0) {
         dr_sql_fail(x, DR_BUSY, "the rebuild cannot start now");
         return;
     }
@@ -146,7 +147,7 @@ static void rebuild_on(struct dr_sql_script *x, const struct dr_reclaim *r, stru
             (void)dr_wait_ms(RECLAIM_QUICK_MS, has_ended, &b);
         }
     }
-    (void)pthread_join(thread, NULL);
+    (void)pthread_join(thread, nullptr);
     if (b.rc != DR_OK) {
         dr_sql_fail(x, b.rc, "%s", b.err.msg);
     }
@@ -155,12 +156,12 @@ static void rebuild_on(struct dr_sql_script *x, const struct dr_reclaim *r, stru
 /* The server is silent until the end, so this connection has the longest read limit. */
 static void rebuild(struct dr_sql_script *x, const struct dr_reclaim *r)
 {
-    struct dr_sqldb *db = NULL;
-    char *resolved = NULL;
+    struct dr_sqldb *db = nullptr;
+    char *resolved = nullptr;
     x->rc = dr_named_resolve(r->url, &resolved, x->err);
-    const char *plain = resolved != NULL ? resolved : r->url;
+    const char *plain = resolved != nullptr ? resolved : r->url;
     char *url =
-        dr_asprintf("%s%cread_timeout=604800", plain, strchr(plain, '?') != NULL ? '&' : '?');
+        dr_asprintf("%s%cread_timeout=604800", plain, strchr(plain, '?') != nullptr ? '&' : '?');
     if (dr_sql_ok(x)) {
         x->rc = dr_sqldb_open_guarded(url, dr_sqldb_guards(x->db), &db, x->err);
     }
@@ -177,10 +178,10 @@ static void run_on_table(struct dr_sql_script *x, const struct dr_reclaim *r,
                          const struct dr_reclaim_check *check, struct dr_reclaim_result *out)
 {
     const char *lock = lock_name(x, r);
-    while (check->obstacle == NULL && dr_sql_number(x, "SELECT IS_USED_LOCK(%s)", lock) != 0 &&
+    while (check->obstacle == nullptr && dr_sql_number(x, "SELECT IS_USED_LOCK(%s)", lock) != 0 &&
            reclaim_wait(x, r)) {
     }
-    const struct size size = check->obstacle == NULL ? measure_afresh(x, r) : measure(x, r);
+    const struct size size = check->obstacle == nullptr ? measure_afresh(x, r) : measure(x, r);
     const uint64_t free_bytes =
         size.free_bytes > RESERVE_BYTES ? size.free_bytes - RESERVE_BYTES : 0;
     const uint64_t share =

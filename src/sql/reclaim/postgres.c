@@ -40,10 +40,11 @@ static bool is_on_this_host(struct dr_sql_script *x)
     char name[NAME_BYTES] = "";
     const long long pid = dr_sql_number(x, "SELECT pg_catalog.pg_backend_pid()");
     FILE *file = fopen(dr_sql_format(x, "/proc/%lld/comm", pid), "re");
-    if (file == NULL) {
+    if (file == nullptr) {
         return false;
     }
-    const bool is_here = fgets(name, sizeof name, file) != NULL && strcmp(name, "postgres\n") == 0;
+    const bool is_here =
+        fgets(name, sizeof name, file) != nullptr && strcmp(name, "postgres\n") == 0;
     (void)fclose(file);
     return is_here;
 }
@@ -52,15 +53,15 @@ static const char *find_missing_tool(struct dr_sql_script *x, const struct dr_re
 {
     const char *wanted = dr_sql_string(x, "SELECT 'pg_repack ' || extversion FROM "
                                           "pg_catalog.pg_extension WHERE extname = 'pg_repack'");
-    if (wanted == NULL) {
+    if (wanted == nullptr) {
         return "pg_repack in this database: CREATE EXTENSION pg_repack";
     }
     if (x->info->is_pooled) {
         return "a connection without a pooler, for pg_repack";
     }
     const char *found =
-        reclaim_run_pg_repack(x, r, (const char *[]){"pg_repack", "--version", NULL});
-    return strcmp(found, wanted) == 0 ? NULL
+        reclaim_run_pg_repack(x, r, (const char *[]){"pg_repack", "--version", nullptr});
+    return strcmp(found, wanted) == 0 ? nullptr
                                       : dr_sql_format(x, "the program %s on drover's PATH", wanted);
 }
 
@@ -76,18 +77,18 @@ static void check_table(struct dr_sql_script *x, const struct dr_reclaim *r,
         " 'cloudsqlsuperuser', 'azure_pg_admin') AND pg_has_role(r.oid, 'MEMBER'))"
         " FROM pg_catalog.pg_extension WHERE extname = 'pg_repack'";
     bool may = dr_sql_number(x, "%s", may_use) != 0;
-    out->obstacle = heaps.count == 0 ? "its rows are not stored on this server" : NULL;
+    out->obstacle = heaps.count == 0 ? "its rows are not stored on this server" : nullptr;
     for (size_t i = 0; i < heaps.count; i++) {
         const struct dr_sql_cell *heap = heaps.at[i];
-        const uint64_t room = reclaim_room_at(is_here ? heap[PATH].text : NULL);
+        const uint64_t room = reclaim_room_at(is_here ? heap[PATH].text : nullptr);
         may = may && heap[IS_OWNED].number != 0;
-        out->obstacle = out->obstacle != NULL ? out->obstacle : heap[OBSTACLE].text;
+        out->obstacle = out->obstacle != nullptr ? out->obstacle : heap[OBSTACLE].text;
         out->bytes += (uint64_t)heap[BYTES].number;
         out->room_bytes = room < out->room_bytes ? room : out->room_bytes;
     }
     out->method = "pg_repack, which locks each table briefly at its start and end";
     out->tool = find_missing_tool(x, r);
-    out->privilege = may ? NULL : "a superuser, or since pg_repack 1.5.2 the table's owner";
+    out->privilege = may ? nullptr : "a superuser, or since pg_repack 1.5.2 the table's owner";
     out->copies = 2; /* the new table and its WAL */
 }
 
@@ -146,11 +147,11 @@ static uint64_t repack(struct dr_sql_script *x, const struct dr_reclaim *r,
 {
     const char *const argument[] = {"pg_repack",     "--no-kill-backend",    "--wait-timeout=2",
                                     "--no-password", "--no-superuser-check", "--elevel=WARNING",
-                                    "--table",       heap[NAME].text,        NULL};
+                                    "--table",       heap[NAME].text,        nullptr};
     begin_without_autovacuum(x, heap);
     dr_sql_end(x);
     const char *message_text = reclaim_run_pg_repack(x, r, argument);
-    DR_AUTO(script) struct dr_sql_script after = dr_sql_script(x->db, NULL, NULL);
+    DR_AUTO(script) struct dr_sql_script after = dr_sql_script(x->db, nullptr, nullptr);
     drop_leftovers(&after, heap); /* if this fails, the step's clean-up is still on record */
     if (dr_sql_number(x, "SELECT pg_catalog.pg_relation_filenode(%s::oid)::bigint",
                       heap[OID].text) == heap[FILE_NODE].number) {

@@ -34,7 +34,7 @@ static void list_variables(struct dr_sql_script *x, const struct dr_str *login,
     size_t count = 1;
     for (size_t i = 0; i < sizeof inherited / sizeof inherited[0]; i++) {
         const char *value = getenv(inherited[i]);
-        if (value != NULL) {
+        if (value != nullptr) {
             variable[count++] = dr_sql_format(x, "%s=%s", inherited[i], value);
         }
     }
@@ -42,14 +42,14 @@ static void list_variables(struct dr_sql_script *x, const struct dr_str *login,
          at += strlen(login->data + at) + 1) {
         if (dr_starts_with(login->data + at, "PGOPTIONS=")) {
             options = login->data + at;
-        } else if (password != NULL && dr_starts_with(login->data + at, "PGPASSWORD=")) {
+        } else if (password != nullptr && dr_starts_with(login->data + at, "PGPASSWORD=")) {
             variable[count++] = password;
         } else {
             variable[count++] = login->data + at;
         }
     }
     variable[0] = dr_sql_format(x, "%s%s", options, settings);
-    variable[count] = NULL;
+    variable[count] = nullptr;
 }
 
 /* The child gets `on_death` when the calling thread ends, which posix_spawn cannot arrange. */
@@ -61,7 +61,7 @@ static pid_t fork_tied(int on_death)
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
     const pid_t pid = fork();
     if (pid != 0) {
-        (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+        (void)pthread_sigmask(SIG_SETMASK, &before, nullptr);
     } else if (prctl(PR_SET_PDEATHSIG, on_death) != 0 || getppid() != parent) {
         _exit(EXIT_FAILURE);
     }
@@ -74,10 +74,10 @@ static void supervise(const char *const *argument, const char *const *variable)
     sigset_t set;
     (void)sigemptyset(&set);
     (void)sigaction(SIGCHLD, &(struct sigaction){.sa_handler = SIG_DFL, .sa_flags = SA_NOCLDSTOP},
-                    NULL);
+                    nullptr);
     const pid_t pid = fork_tied(SIGKILL);
     if (pid == 0) {
-        (void)pthread_sigmask(SIG_SETMASK, &set, NULL);
+        (void)pthread_sigmask(SIG_SETMASK, &set, nullptr);
         (void)execvpe(argument[0], (char *const *)argument, (char *const *)variable);
     }
     int number = 0;
@@ -86,10 +86,10 @@ static void supervise(const char *const *argument, const char *const *variable)
     if (pid > 0 && sigwait(&set, &number) == 0 && number == SIGINT) {
         (void)kill(pid, SIGINT);
         (void)sigdelset(&set, SIGINT);
-        (void)sigtimedwait(&set, NULL, &(struct timespec){.tv_sec = GRACE_S});
+        (void)sigtimedwait(&set, nullptr, &(struct timespec){.tv_sec = GRACE_S});
         (void)kill(pid, SIGKILL);
     }
-    (void)wait(NULL);
+    (void)wait(nullptr);
 }
 
 static pid_t start(const char *const *argument, const char *const *variable, int output_fd)
@@ -110,7 +110,7 @@ static pid_t start(const char *const *argument, const char *const *variable, int
 static bool has_ended(void *arg)
 {
     pid_t *pid = arg;
-    *pid = *pid == 0 || waitpid(*pid, NULL, WNOHANG) != 0 ? 0 : *pid;
+    *pid = *pid == 0 || waitpid(*pid, nullptr, WNOHANG) != 0 ? 0 : *pid;
     return *pid == 0;
 }
 
@@ -124,8 +124,8 @@ static const char *read_output(int fd, char output[OUTPUT_BYTES])
 static void await(struct dr_sql_script *x, const struct dr_reclaim *r, pid_t pid, int output_fd)
 {
     char output[OUTPUT_BYTES];
-    (void)dr_wait_ms(r->wait != NULL ? RECLAIM_QUICK_MS : ENDING_MS, has_ended, &pid);
-    while (!has_ended(&pid) && strstr(read_output(output_fd, output), "ERROR: ") == NULL &&
+    (void)dr_wait_ms(r->wait != nullptr ? RECLAIM_QUICK_MS : ENDING_MS, has_ended, &pid);
+    while (!has_ended(&pid) && strstr(read_output(output_fd, output), "ERROR: ") == nullptr &&
            reclaim_wait(x, r)) {
     }
     if (!has_ended(&pid)) {
@@ -137,11 +137,12 @@ static void await(struct dr_sql_script *x, const struct dr_reclaim *r, pid_t pid
 /* The connection's password may have expired while other partitions were rebuilt. */
 static char *read_password(struct dr_sql_script *x, const struct dr_reclaim *r)
 {
-    DR_AUTO(sqldb_url) struct dr_sqldb_url url = {0};
-    if (dr_sql_ok(x) && r->url != NULL) {
+    DR_AUTO(sqldb_url) struct dr_sqldb_url url = {};
+    if (dr_sql_ok(x) && r->url != nullptr) {
         x->rc = dr_sqldb_url_parse(r->url, &url, x->err);
     }
-    return dr_or_empty(url.password)[0] != '\0' ? dr_asprintf("PGPASSWORD=%s", url.password) : NULL;
+    return dr_or_empty(url.password)[0] != '\0' ? dr_asprintf("PGPASSWORD=%s", url.password)
+                                                : nullptr;
 }
 
 const char *reclaim_run_pg_repack(struct dr_sql_script *x, const struct dr_reclaim *r,
@@ -149,7 +150,7 @@ const char *reclaim_run_pg_repack(struct dr_sql_script *x, const struct dr_recla
 {
     const char *variable[VARIABLES_MAX];
     char output[OUTPUT_BYTES] = "";
-    DR_AUTO(str) struct dr_str login = {0};
+    DR_AUTO(str) struct dr_str login = {};
     DR_AUTO(secret) char *password = read_password(x, r);
     if (!dr_sql_ok(x)) {
         return "";

@@ -21,7 +21,7 @@ bool reclaim_is_due(struct dr_sql_script *x, const struct dr_reclaim_check *chec
     if (!dr_reclaim_is_worthwhile(gain_bytes, bytes)) {
         return false;
     }
-    if (check->obstacle != NULL) {
+    if (check->obstacle != nullptr) {
         dr_sql_fail(x, DR_REFUSED, "%s", check->obstacle);
     } else if (needed_bytes > check->room_bytes) {
         dr_sql_fail(x, DR_REFUSED, "the rebuild needs %s, and the disk has %s free",
@@ -33,7 +33,7 @@ bool reclaim_is_due(struct dr_sql_script *x, const struct dr_reclaim_check *chec
 
 bool reclaim_wait(struct dr_sql_script *x, const struct dr_reclaim *r)
 {
-    if (dr_sql_ok(x) && (r->wait == NULL || !r->wait(r->arg))) {
+    if (dr_sql_ok(x) && (r->wait == nullptr || !r->wait(r->arg))) {
         dr_sql_fail(x, DR_STOPPED, "the rebuild was interrupted");
     }
     return dr_sql_ok(x);
@@ -42,7 +42,7 @@ bool reclaim_wait(struct dr_sql_script *x, const struct dr_reclaim *r)
 uint64_t reclaim_room_at(const char *path)
 {
     uint64_t bytes = 0;
-    return path != NULL && dr_disk_free(path, &bytes, NULL) == DR_OK ? bytes : UINT64_MAX;
+    return path != nullptr && dr_disk_free(path, &bytes, nullptr) == DR_OK ? bytes : UINT64_MAX;
 }
 
 /* ---- SQLite ---- */
@@ -65,7 +65,7 @@ static void check_file(struct dr_sql_script *x, const struct dr_reclaim *r,
                                       dr_sql_cell(&indexes, 0, 0));
     }
     out->method = "VACUUM, which locks the whole file and may renumber rowids";
-    out->privilege = x->info->is_read_only ? "write access to the file" : NULL;
+    out->privilege = x->info->is_read_only ? "write access to the file" : nullptr;
     out->bytes = bytes_of_pages(x, "page_count");
     out->room_bytes = reclaim_room_at(dr_sql_cell(&files, 0, 2));
     out->copies = 2; /* the temporary file and the journal */
@@ -108,9 +108,9 @@ enum dr_code dr_reclaim_run(struct dr_sql_script *x, const struct dr_reclaim *r,
     struct dr_reclaim_check check;
     dr_reclaim_check(x, r, &check);
     *out = (struct dr_reclaim_result){.before_bytes = check.bytes, .after_bytes = check.bytes};
-    if (check.tool != NULL || check.privilege != NULL) {
+    if (check.tool != nullptr || check.privilege != nullptr) {
         dr_sql_fail(x, DR_REFUSED, "that needs %s",
-                    check.tool != NULL ? check.tool : check.privilege);
+                    check.tool != nullptr ? check.tool : check.privilege);
     }
     if (dr_sql_ok(x)) {
         means[x->dialect]->run(x, r, &check, out);
@@ -120,7 +120,7 @@ enum dr_code dr_reclaim_run(struct dr_sql_script *x, const struct dr_reclaim *r,
 
 enum dr_code dr_reclaim_clean_up(struct dr_sql_script *x, const struct dr_reclaim *r)
 {
-    if (means[x->dialect]->clean_up != NULL) {
+    if (means[x->dialect]->clean_up != nullptr) {
         means[x->dialect]->clean_up(x, r);
     }
     return x->rc;

@@ -9,12 +9,12 @@
 
 static json_t *parents_of(const struct dr_restore *restore)
 {
-    return restore != NULL ? restore->parents : NULL;
+    return restore != nullptr ? restore->parents : nullptr;
 }
 
 bool sql_rows_lacks_parent(const struct dr_restore *restore, const struct dr_sql_foreign_key *key)
 {
-    if (parents_of(restore) == NULL) {
+    if (parents_of(restore) == nullptr) {
         return false;
     }
     DR_AUTO(free) char *name = dr_asprintf("%s.%s", key->parent_schema, key->parent_table);
@@ -24,12 +24,12 @@ bool sql_rows_lacks_parent(const struct dr_restore *restore, const struct dr_sql
 bool dr_sql_lacks_parents(const struct dr_restore *restore, const struct dr_sql_table *table)
 {
     bool lacks = false;
-    if (table != NULL && table->is_partitioned) { /* its partitions may have keys of their own */
+    if (table != nullptr && table->is_partitioned) { /* its partitions may have keys of their own */
         DR_JSON_MEMBERS (name, is_absent, parents_of(restore)) {
             lacks |= json_is_true(is_absent);
         }
     }
-    for (uint32_t i = 0; table != NULL && !lacks && i < table->foreign_key_count; i++) {
+    for (uint32_t i = 0; table != nullptr && !lacks && i < table->foreign_key_count; i++) {
         lacks = sql_rows_lacks_parent(restore, &table->foreign_key[i]);
     }
     return lacks;
@@ -43,7 +43,7 @@ void sql_rows_assume_parents(struct sql_run *r, const struct sql_target *t)
                              "any row to which these rows refer",
                              t->shown);
     if (sql_rows_ok(r)) {
-        r->x.rc = dr_restore_warn(r->load->restore, t->shown, NULL, text, &r->err);
+        r->x.rc = dr_restore_warn(r->load->restore, t->shown, nullptr, text, &r->err);
     }
 }
 
@@ -65,7 +65,7 @@ bool dr_sql_awaits_parent(const struct dr_restore *restore, const struct dr_sql_
 bool dr_sql_is_lost(const struct dr_restore *restore, const struct dr_sql_shape *shape,
                     const struct dr_value *value)
 {
-    if (restore == NULL || json_object_size(restore->lost) == 0 || value == NULL) {
+    if (restore == nullptr || json_object_size(restore->lost) == 0 || value == nullptr) {
         return false;
     }
     DR_AUTO(json) json_t *key = json_object();
@@ -74,7 +74,7 @@ bool dr_sql_is_lost(const struct dr_restore *restore, const struct dr_sql_shape 
         dr_json_put(&key, c->name, sql_rows_show_value(c, value[shape->key.at[k]]));
     }
     DR_AUTO(free) char *name = dr_asprintf("%s.%s", shape->schema, shape->table);
-    DR_AUTO(free) char *text = key == NULL ? NULL : dr_json_text(key);
+    DR_AUTO(free) char *text = key == nullptr ? nullptr : dr_json_text(key);
     return dr_json_get_flag(json_object_get(restore->lost, name), text) ||
            dr_json_get_flag(json_object_get(restore->lost, shape->table), text);
 }
@@ -84,7 +84,7 @@ void sql_rows_note_parents(struct sql_run *r, const struct sql_target *t)
     json_t *parents = parents_of(r->load->restore);
     bool is_written = false;
     bool is_assumed = false;
-    for (size_t i = 0; parents != NULL && i < t->item_count; i++) {
+    for (size_t i = 0; parents != nullptr && i < t->item_count; i++) {
         is_written |= t->item[i].state == SQL_WRITTEN;
         is_assumed |= t->item[i].state == SQL_ASSUMED;
     }

@@ -20,16 +20,16 @@ const char *dr_sql_batch_schema(const struct dr_sqldb *db, const struct dr_sql_t
                                 struct dr_arena *a)
 {
     json_t *tables = json_pack("[o]", dr_sql_table_json(t));
-    DR_AUTO(json) json_t *schema = tables == NULL ? NULL : dr_sql_schema_json(db, tables);
-    DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
-    return text == NULL ? NULL : dr_arena_strdup(a, text);
+    DR_AUTO(json) json_t *schema = tables == nullptr ? nullptr : dr_sql_schema_json(db, tables);
+    DR_AUTO(free) char *text = schema == nullptr ? nullptr : dr_json_text_in_order(schema);
+    return text == nullptr ? nullptr : dr_arena_strdup(a, text);
 }
 
 enum dr_code dr_sql_batch_note_twins(struct dr_batch *batch, uint64_t i, int64_t twins,
                                      struct dr_value *room, uint32_t count, struct dr_err *err)
 {
     struct dr_item *item = &batch->item[i];
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     DR_TRY(dr_values_decode(item->value, item->value_len, room, count, &count, err));
     room[count] = (struct dr_value){.type = DR_V_INT, .i = twins};
     dr_values_encode(room, count + 1, &text);
@@ -65,7 +65,7 @@ void dr_sql_batch_reject(struct dr_sql_batch *b, uint64_t i, enum dr_reject_caus
 static enum dr_code decode_rows(struct dr_sql_batch *b, struct dr_err *err)
 {
     const struct dr_batch *batch = b->batch;
-    struct dr_sql_shape shape = {0};
+    struct dr_sql_shape shape = {};
     size_t bytes = strlen(batch->schema);
     enum dr_code rc = dr_json_parse_upto("schema", batch->schema, bytes, bytes, &b->schema, err);
     if (rc == DR_OK) {
@@ -103,26 +103,26 @@ enum dr_code dr_sql_batch_decode(struct dr_sql_batch *b, const char *schema, con
     b->row = dr_arena_alloc(b->arena, (batch->count + 1) * sizeof *b->row);
     for (uint64_t i = 0; i < batch->count; i++) {
         b->row[i] = (struct dr_sql_row){.outcome = DR_ROW_PENDING};
-        if (batch->item[i].value == NULL) {
+        if (batch->item[i].value == nullptr) {
             return dr_fail(err, DR_INPUT, "%s: an item without its value cannot be put back",
                            b->range->collection);
         }
     }
-    return batch->schema == NULL ? DR_OK : decode_rows(b, err);
+    return batch->schema == nullptr ? DR_OK : decode_rows(b, err);
 }
 
 /* ---- restoring ---- */
 
 enum dr_restore_mode dr_sql_batch_mode(const struct dr_sql_batch *b)
 {
-    return b->range->restore == NULL ? DR_RESTORE_WRITE : b->range->restore->mode;
+    return b->range->restore == nullptr ? DR_RESTORE_WRITE : b->range->restore->mode;
 }
 
 bool dr_sql_batch_disables_triggers(const struct dr_sql_batch *b)
 {
     const struct dr_restore *restore = b->range->restore;
     return b->range->undoes_without_triggers ||
-           (restore != NULL && dr_json_get_flag(restore->fit, DR_FIT_WITHOUT_TRIGGERS));
+           (restore != nullptr && dr_json_get_flag(restore->fit, DR_FIT_WITHOUT_TRIGGERS));
 }
 
 /* `load` holds the options. */
@@ -136,7 +136,7 @@ static enum dr_code run_loader(struct dr_sql_batch *b, struct dr_sql_load load, 
     if (b->shape.column_count == 0) {
         return DR_OK;
     }
-    if (b->range->mask != NULL) {
+    if (b->range->mask != nullptr) {
         return is_look ? dr_sql_mask_look(b, err) : dr_sql_mask_undo(b, err);
     }
     if (is_look) {
@@ -147,7 +147,7 @@ static enum dr_code run_loader(struct dr_sql_batch *b, struct dr_sql_load load, 
     json_t *earlier =
         json_pack("{s:O*}", "itself", json_array_get(json_object_get(b->schema, "tables"), 0));
     load.earlier = earlier;
-    load.had_triggers = b->range->partition == NULL;
+    load.had_triggers = b->range->partition == nullptr;
     load.skips_counterparts = !load.had_triggers;
     load.disables_triggers = dr_sql_batch_disables_triggers(b);
     load.is_rehearsal = b->is_rehearsal;
@@ -159,13 +159,13 @@ static enum dr_code run_loader(struct dr_sql_batch *b, struct dr_sql_load load, 
  * whole tables were erased, or if the table refers to itself. */
 static enum dr_code expect_parents(struct dr_sql_batch *b, bool *out, struct dr_err *err)
 {
-    struct dr_sql_location location = {0};
-    *out = b->range->filter == NULL && b->range->spec == NULL;
+    struct dr_sql_location location = {};
+    *out = b->range->filter == nullptr && b->range->spec == nullptr;
     if (!*out && b->shape.column_count > 0) {
         DR_TRY(dr_sql_loader_location(b->loader, &b->shape, b->range->restore, b->arena, &location,
                                       err));
     }
-    for (uint32_t i = 0; location.table != NULL && i < location.table->foreign_key_count; i++) {
+    for (uint32_t i = 0; location.table != nullptr && i < location.table->foreign_key_count; i++) {
         const struct dr_sql_foreign_key *key = &location.table->foreign_key[i];
         *out = *out || (strcmp(key->parent_schema, location.table->schema) == 0 &&
                         strcmp(key->parent_table, location.table->name) == 0);
@@ -176,9 +176,9 @@ static enum dr_code expect_parents(struct dr_sql_batch *b, bool *out, struct dr_
 /* For a row that cannot be decoded: the values of the item's key, whose names are unknown. */
 static json_t *show_item_key(const struct dr_item *item)
 {
-    struct dr_bound key = {0};
-    if (dr_values_decode(item->key, item->key_len, key.part, DR_KEY_PARTS_MAX, &key.parts, NULL) !=
-        DR_OK) {
+    struct dr_bound key = {};
+    if (dr_values_decode(item->key, item->key_len, key.part, DR_KEY_PARTS_MAX, &key.parts,
+                         nullptr) != DR_OK) {
         return json_object();
     }
     return json_pack("{s:o}", "key", dr_bound_to_json(&key));
@@ -188,20 +188,21 @@ static enum dr_code pass_reject(const struct dr_sql_batch *b, uint64_t i, struct
 {
     const struct dr_sql_row *row = &b->row[i];
     struct dr_arena *a = b->batch->arena;
-    if (row->value == NULL) {
+    if (row->value == nullptr) {
         return dr_batch_reject(b->batch, i, row->reject.cause, show_item_key(&b->batch->item[i]),
                                row->reject.reason, err);
     }
     const struct dr_reject reject = {
         .cause = row->reject.cause,
-        .key = row->reject.key != NULL ? dr_arena_strdup(a, row->reject.key)
-                                       : dr_sql_row_key(&b->shape, row->value, a),
+        .key = row->reject.key != nullptr ? dr_arena_strdup(a, row->reject.key)
+                                          : dr_sql_row_key(&b->shape, row->value, a),
         .reason = dr_arena_strdup(a, row->reject.reason),
-        .differs = row->reject.differs != NULL ? dr_arena_strdup(a, row->reject.differs) : NULL,
-        .hold = row->reject.hold != NULL ? dr_arena_strdup(a, row->reject.hold) : NULL};
+        .differs =
+            row->reject.differs != nullptr ? dr_arena_strdup(a, row->reject.differs) : nullptr,
+        .hold = row->reject.hold != nullptr ? dr_arena_strdup(a, row->reject.hold) : nullptr};
     b->batch->item[i].reject =
-        reject.key == NULL ? NULL : dr_arena_memdup(a, &reject, sizeof reject);
-    return b->batch->item[i].reject == NULL ? dr_fail_text(err) : DR_OK;
+        reject.key == nullptr ? nullptr : dr_arena_memdup(a, &reject, sizeof reject);
+    return b->batch->item[i].reject == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code load_rows(struct dr_sql_batch *b, struct dr_tally *tally, struct dr_err *err)
@@ -232,7 +233,7 @@ enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b, const struct dr_sql_re
                                   struct dr_err *err)
 {
     const bool is_written = dr_sql_batch_mode(b) == DR_RESTORE_WRITE;
-    struct dr_tally tally = {0};
+    struct dr_tally tally = {};
     DR_TRY(is_written ? dr_fault_pass(restorer->begun, err) : DR_OK);
     DR_TRY(load_rows(b, &tally, err));
     if (is_written) {
@@ -250,8 +251,9 @@ static bool may_be_refilled(const struct dr_sql_part *part)
     int64_t first_missing = INT64_MAX;
     for (size_t i = 0; part->shape->key.count == 1 && i < part->row_count; i++) {
         const struct dr_sql_row *row = &part->row[i];
-        const struct dr_value *id = row->value == NULL ? NULL : &row->value[part->shape->key.at[0]];
-        if (id == NULL || id->type != DR_V_INT) {
+        const struct dr_value *id =
+            row->value == nullptr ? nullptr : &row->value[part->shape->key.at[0]];
+        if (id == nullptr || id->type != DR_V_INT) {
             return false;
         }
         if (row->outcome == DR_ROW_PENDING) {
@@ -277,7 +279,7 @@ static enum dr_code ask_atomic(struct dr_sqldb *db, const struct dr_sql_shape *s
     const struct dr_value name[] = {
         {.type = DR_V_TEXT, .data = shape->schema, .len = strlen(shape->schema)},
         {.type = DR_V_TEXT, .data = shape->table, .len = strlen(shape->table)}};
-    return dr_sqldb_value(db, sql[dr_sqldb_info(db)->dialect], name, 2, a, &(struct dr_value){0},
+    return dr_sqldb_value(db, sql[dr_sqldb_info(db)->dialect], name, 2, a, &(struct dr_value){},
                           out, err);
 }
 
@@ -305,7 +307,7 @@ enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb *db,
                                 struct dr_tally *tally_out, struct dr_err *err)
 {
     const struct dr_sql_load load = {.waits_for_writers = b->range->is_moved};
-    *tally_out = (struct dr_tally){0};
+    *tally_out = (struct dr_tally){};
     if (dr_mask_is_update(b->range->mask)) {
         return dr_sql_update_probe(b, tally_out, err);
     }
@@ -334,26 +336,26 @@ enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb *db,
 enum dr_code dr_sql_batch_read_first(dr_sql_scan_fn scan, void *impl, struct dr_range *range,
                                      struct dr_batch *batch, struct dr_err *err)
 {
-    range->updated = dr_mask_is_update(range->mask) ? batch : NULL;
+    range->updated = dr_mask_is_update(range->mask) ? batch : nullptr;
     const struct dr_budget budget = {.items_max = REHEARSED_ROWS,
                                      .bytes_max = REHEARSED_BYTES,
                                      .ms_max = REHEARSAL_SCAN_MS,
-                                     .with_values = range->updated == NULL,
+                                     .with_values = range->updated == nullptr,
                                      .is_check = true};
-    const enum dr_code rc = scan(impl, range, &budget, NULL, batch, err);
+    const enum dr_code rc = scan(impl, range, &budget, nullptr, batch, err);
     if (rc != DR_NOT_FOUND || range->access != DR_BY_INDEX) {
         return rc;
     }
     dr_err_clear(err); /* the plan has yet to create the index */
     range->access = DR_BY_SCAN;
-    return scan(impl, range, &budget, NULL, batch, err);
+    return scan(impl, range, &budget, nullptr, batch, err);
 }
 
 enum dr_code dr_sql_batch_judge_misfit(const struct dr_sql_batch *b, const struct dr_reject *reject,
                                        struct dr_undo_check *check, struct dr_err *err)
 {
     const struct dr_range *range = b->range;
-    const enum dr_sql_event event = range->mask != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_INSERT;
+    const enum dr_sql_event event = range->mask != nullptr ? DR_SQL_ON_UPDATE : DR_SQL_ON_INSERT;
     const char *reason = reject->reason;
     struct dr_sql_remedy remedy = dr_sql_trial_remedy_for_parent(range->allows_triggers);
     if (reject->cause != DR_REJECT_PARENT_MISFIT) {
@@ -365,7 +367,7 @@ enum dr_code dr_sql_batch_judge_misfit(const struct dr_sql_batch *b, const struc
             b->arena, "%s: in a trial, rows did not come back (%.300s)", range->collection, reason);
         return dr_sql_trial_refuse(finding, remedy, check->used_numbers, err);
     }
-    if (remedy.text != NULL) {
+    if (remedy.text != nullptr) {
         reason = dr_arena_printf(b->arena, "%s; %s", reason, remedy.text);
     }
     dr_copy_text(check->misfit, sizeof check->misfit, reason);
@@ -378,26 +380,27 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr
 {
     const struct dr_batch *batch = b->batch;
     uint64_t equal = 0;
-    const char *changed = NULL; /* why a trigger has left a row different */
+    const char *changed = nullptr; /* why a trigger has left a row different */
     /* Such an undo reads its rows back itself, and knows which columns the triggers stamp. */
-    const bool is_judged = fires && b->range->mask != NULL;
+    const bool is_judged = fires && b->range->mask != nullptr;
     b->is_rehearsal = true;
     b->loader->has_retried_without_triggers = false;
     /* It undoes only its own changes, by which a row may have become held. */
-    dr_sql_loader_obey(b->loader, (struct dr_sql_gate){0});
+    dr_sql_loader_obey(b->loader, (struct dr_sql_gate){});
     (void)json_array_clear(check->examples); /* those of a SELECT are less exact */
     for (uint64_t i = 0; i < batch->count; i++) {
-        if (b->range->updated != NULL) {
+        if (b->range->updated != nullptr) {
             json_t *shown = dr_sql_update_show(&b->shape, b->row[i].value, false, b->arena);
             (void)json_array_append_new(check->examples, shown);
         }
         b->row[i].outcome = batch->item[i].has_stayed ? DR_ROW_SAME : b->row[i].outcome;
         b->row[i].twins = DR_TWINS_ABSENT;
     }
-    DR_TRY(run_loader(b, (struct dr_sql_load){0}, false, err));
-    const char *sequences =
-        fires || b->range->updated != NULL ? dr_sql_trial_sequences(b->loader->db, b->arena) : NULL;
-    if (sequences != NULL) {
+    DR_TRY(run_loader(b, (struct dr_sql_load){}, false, err));
+    const char *sequences = fires || b->range->updated != nullptr
+                                ? dr_sql_trial_sequences(b->loader->db, b->arena)
+                                : nullptr;
+    if (sequences != nullptr) {
         dr_copy_text(check->used_numbers, sizeof check->used_numbers, sequences);
     }
     for (uint64_t i = 0; i < batch->count; i++) {
@@ -405,7 +408,7 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr
         const bool is_back =
             row->outcome == DR_ROW_RESTORED ||
             (row->outcome == DR_ROW_REJECTED && row->reject.cause == DR_REJECT_TRIGGERED);
-        if (is_back && row->outcome == DR_ROW_REJECTED && changed == NULL) {
+        if (is_back && row->outcome == DR_ROW_REJECTED && changed == nullptr) {
             changed = row->reject.reason;
             dr_warn(check->warnings, DR_WARN_INCOMPLETE_UNDO, "a row in a trial: %s", changed);
         }
@@ -414,7 +417,7 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr
         }
         row->twins = 0;
     }
-    DR_TRY(run_loader(b, (struct dr_sql_load){0}, true, err));
+    DR_TRY(run_loader(b, (struct dr_sql_load){}, true, err));
     for (uint64_t i = 0; i < batch->count; i++) {
         const struct dr_sql_row *row = &b->row[i];
         if (row->outcome != DR_ROW_SAME) {

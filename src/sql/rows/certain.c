@@ -14,7 +14,7 @@ static bool is_innodb(struct sql_run *r, struct sql_known *k)
         k->is_innodb = sql_rows_ask(r,
                                     "SELECT ENGINE FROM information_schema.TABLES WHERE "
                                     "TABLE_SCHEMA = ? AND TABLE_NAME = ? AND ENGINE = 'InnoDB'",
-                                    SQL_TEXTS(k->table->schema, k->table->name)) != NULL;
+                                    SQL_TEXTS(k->table->schema, k->table->name)) != nullptr;
         k->has_asked_engine = sql_rows_ok(r);
     }
     return k->is_innodb;
@@ -44,7 +44,7 @@ bool sql_rows_is_plain_pair(const struct sql_run *r, const struct sql_pair *p)
     if (r->x.is_pg) {
         return !p->to->is_domain && p->to->logical != DR_LOGICAL_OTHER;
     }
-    return (p->charset == NULL || dr_is_listed(p->charset, "latin1")) &&
+    return (p->charset == nullptr || dr_is_listed(p->charset, "latin1")) &&
            dr_is_listed(p->to->base_type,
                         "tinyint smallint mediumint int bigint decimal date time datetime "
                         "timestamp char varchar tinytext text mediumtext longtext binary "

@@ -39,7 +39,7 @@ static void count_twins(struct sql_run *r, struct sql_item *first)
     int64_t copies = first->found;
     int64_t present = copies;
     int64_t twins = 0;
-    for (struct sql_item *item = first; item != NULL; item = item->next) {
+    for (struct sql_item *item = first; item != nullptr; item = item->next) {
         item->row->copies = copies;
         twins = item->row->twins > twins ? item->row->twins : twins;
         if (item->row->twins == DR_TWINS_UNKNOWN && rowid >= 0 && present > 0) {
@@ -49,9 +49,9 @@ static void count_twins(struct sql_run *r, struct sql_item *first)
         }
     }
     present = present > twins ? present - twins : 0;
-    for (struct sql_item *item = first; item != NULL && present > 0; item = item->next) {
+    for (struct sql_item *item = first; item != nullptr && present > 0; item = item->next) {
         bool is_rowid_free =
-            item->row->twins == DR_TWINS_UNKNOWN && rowid >= 0 && item->differs == NULL;
+            item->row->twins == DR_TWINS_UNKNOWN && rowid >= 0 && item->differs == nullptr;
         if (item->state == SQL_TODO && !is_rowid_free) {
             note_present(item);
             present--;
@@ -74,7 +74,7 @@ static bool claim_row(struct sql_item *item)
 static bool is_further_back(struct sql_run *r, struct sql_item *item)
 {
     const struct sql_target *t = item->target;
-    if (item->differs == NULL || !sql_rows_may_be_further_back(r, item)) {
+    if (item->differs == nullptr || !sql_rows_may_be_further_back(r, item)) {
         return false;
     }
     for (uint32_t i = 0; i < t->pair_count; i++) {
@@ -111,7 +111,7 @@ void sql_rows_look(struct sql_run *r, struct sql_target *t)
             }
         } else if (is_there(r, item) && claim_row(item)) {
             item->state = SQL_SAME;
-        } else if (item->found > 0 || (item->differs != NULL && !shares_keys(r, t))) {
+        } else if (item->found > 0 || (item->differs != nullptr && !shares_keys(r, t))) {
             sql_rows_reject(item, DR_REJECT_KEY_TAKEN, key_taken);
         }
     }
@@ -135,7 +135,7 @@ static bool is_duplicate_elsewhere(struct sql_run *r, const struct sql_target *t
         }
     }
     return t->fires &&
-           sql_rows_does(&sql_rows_read_triggers(r, t->known)->insert, SQL_INSERTS, NULL);
+           sql_rows_does(&sql_rows_read_triggers(r, t->known)->insert, SQL_INSERTS, nullptr);
 }
 
 /* The row may have come a moment ago, or its key may be equal only by the collation. */
@@ -165,19 +165,19 @@ void sql_rows_explain_duplicate(struct sql_run *r, struct sql_item *item)
 static const struct sql_pair *find_culprit(const struct sql_item *item, bool *can_repair_out)
 {
     const struct sql_target *t = item->target;
-    const struct sql_pair *culprit = NULL;
+    const struct sql_pair *culprit = nullptr;
     for (uint32_t i = 0; i < t->pair_count; i++) {
         const struct sql_pair *p = &t->pair[i];
         if (item->differs[i] && p->is_written) {
             /* MariaDB hides triggers from a login without the privilege for them. */
             bool may_fire = t->fires || (t->table->dialect == DR_SQL_MARIADB && !p->is_retyped);
-            if (!may_fire || p->feeds != NULL) {
+            if (!may_fire || p->feeds != nullptr) {
                 *can_repair_out = false;
                 return p;
             }
             *can_repair_out = true;
-            culprit = culprit == NULL || !culprit->is_written ? p : culprit;
-        } else if (item->differs[i] && culprit == NULL) {
+            culprit = culprit == nullptr || !culprit->is_written ? p : culprit;
+        } else if (item->differs[i] && culprit == nullptr) {
             *can_repair_out = false;
             culprit = p;
         }
@@ -205,7 +205,7 @@ static void repair(struct sql_run *r, struct sql_item *item, const char *zone)
     }
     dr_str_add(&r->x.text, " WHERE ");
     sql_rows_add_key_match(r, item);
-    dr_sql_send(&r->x, NULL, NULL);
+    dr_sql_send(&r->x, nullptr, nullptr);
     uint64_t changed = r->x.count;
     sql_rows_use_zone(r, false);
     bool is_denied = r->x.rc == DR_DENIED || r->x.rc == DR_INPUT; /* or an identity column */
@@ -222,10 +222,10 @@ static bool repair_all(struct sql_run *r, struct sql_list items, const char *zon
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
         struct sql_item *item = items.at[i];
         bool can_repair = false;
-        if (item->found == 0 && item->differs != NULL && find_culprit(item, &can_repair) != NULL &&
-            can_repair) {
+        if (item->found == 0 && item->differs != nullptr &&
+            find_culprit(item, &can_repair) != nullptr && can_repair) {
             if (r->x.dialect == DR_SQL_SQLITE) {
-                sql_rows_mute(r, item->target->table->firm_triggers == NULL);
+                sql_rows_mute(r, item->target->table->firm_triggers == nullptr);
             }
             repair(r, item, zone);
             has_tried = true;
@@ -239,10 +239,10 @@ void sql_rows_scan_and_repair(struct sql_run *r, const struct sql_target *t, str
 {
     sql_rows_scan(r, t, items);
     const char *zone = sql_rows_zone_of(r, t);
-    if (zone != NULL && repair_all(r, items, zone)) {
+    if (zone != nullptr && repair_all(r, items, zone)) {
         sql_rows_scan(r, t, items);
     }
-    if (!shares_keys(r, t) && repair_all(r, items, NULL)) {
+    if (!shares_keys(r, t) && repair_all(r, items, nullptr)) {
         sql_rows_scan(r, t, items);
     }
 }
@@ -254,9 +254,10 @@ void sql_rows_mend(struct sql_run *r, const struct sql_target *t, bool is_last_t
     for (size_t i = 0; is_last_try && sql_rows_ok(r) && i < items.count; i++) {
         struct sql_item *item = items.at[i];
         bool can_repair = false;
-        const struct sql_pair *p =
-            item->found == 0 && item->differs != NULL ? find_culprit(item, &can_repair) : NULL;
-        if (p != NULL) {
+        const struct sql_pair *p = item->found == 0 && item->differs != nullptr
+                                       ? find_culprit(item, &can_repair)
+                                       : nullptr;
+        if (p != nullptr) {
             sql_rows_reject(item, DR_REJECT_TRIGGERED,
                             dr_sql_format(&r->x,
                                           "it is in the table, but a trigger has changed %s, and "
@@ -271,7 +272,7 @@ static void reject_unseen(struct sql_run *r, struct sql_item *item)
 {
     const struct sql_target *t = item->target;
     const struct dr_sql_columns *identity = item->is_keyless ? &t->compared : &t->key;
-    const struct sql_pair *untyped = NULL;
+    const struct sql_pair *untyped = nullptr;
     for (uint32_t k = 0; k < identity->count; k++) {
         const struct sql_pair *p = &t->pair[identity->at[k]];
         if (p->is_loose && p->is_retyped) {
@@ -283,7 +284,7 @@ static void reject_unseen(struct sql_run *r, struct sql_item *item)
     sql_rows_reject(item, DR_REJECT_ALTERED,
                     t->table->has_row_security && !t->fires
                         ? "row security hides it from this login, so it cannot be checked"
-                    : untyped != NULL && !t->fires
+                    : untyped != nullptr && !t->fires
                         ? "the server would store other values; if a column was retyped, accept "
                           "that with --convert-column COLUMN"
                         : "a trigger or rule changes it, drops it, or sends it elsewhere");
@@ -323,14 +324,14 @@ size_t sql_rows_verify(struct sql_run *r, struct sql_target *t)
             if (item->violation != 0) {
                 reject_violation(r, item);
             }
-        } else if (item->differs == NULL) {
+        } else if (item->differs == nullptr) {
             reject_unseen(r, item);
         } else {
             sql_rows_reject_altered(r, item, find_culprit(item, &can_repair));
             if (!t->table->is_transactional && t->is_key_enforced) {
                 dr_str_addf(&r->x.text, "DELETE FROM %s WHERE ", t->from);
                 sql_rows_add_key_match(r, item);
-                dr_sql_send(&r->x, NULL, NULL);
+                dr_sql_send(&r->x, nullptr, nullptr);
             }
         }
     }

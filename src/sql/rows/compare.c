@@ -35,7 +35,8 @@ struct dr_value sql_rows_trim(const struct dr_value *v)
  * is a text type, and is compared byte for byte. */
 static bool is_parsed_json(const struct sql_run *r, const struct sql_pair *p)
 {
-    return r->x.dialect == DR_SQL_MARIADB && p->to != NULL && strcmp(p->to->base_type, "json") == 0;
+    return r->x.dialect == DR_SQL_MARIADB && p->to != nullptr &&
+           strcmp(p->to->base_type, "json") == 0;
 }
 
 /* Appends JSON text without the zeros at the end of its numbers' fractions. */
@@ -84,7 +85,7 @@ void sql_rows_add_canonical(const struct sql_run *r, const struct sql_pair *p,
     }
     /* One column of SQLite can hold 1 and '1', or a text and a blob with the same bytes. */
     bool keeps_type =
-        r->x.dialect == DR_SQL_SQLITE && p->to != NULL &&
+        r->x.dialect == DR_SQL_SQLITE && p->to != nullptr &&
         (v->type == DR_V_BLOB || p->to->logical == DR_LOGICAL_BINARY || p->to->type[0] == '\0');
     if (p->is_loose && v->type != DR_V_NULL && !keeps_type) {
         end[1] = DR_V_TEXT;
@@ -114,7 +115,7 @@ bool sql_rows_is_equal(struct sql_run *r, const struct sql_pair *p, const struct
     if (is_equal || !(p->is_loose || is_parsed_json(r, p))) {
         return is_equal;
     }
-    DR_AUTO(str) struct dr_str both = {0};
+    DR_AUTO(str) struct dr_str both = {};
     sql_rows_add_canonical(r, p, a, &both);
     size_t half = both.len;
     sql_rows_add_canonical(r, p, b, &both);
@@ -133,10 +134,10 @@ struct sql_item *sql_rows_index_find(struct sql_index *x, struct sql_item *item)
 {
     XXH128_hash_t hash = XXH3_128bits(x->bytes.data, x->bytes.len);
     dr_str_clear(&x->bytes);
-    if (item != NULL && dr_set_add(&x->hashes, &hash, sizeof hash)) {
+    if (item != nullptr && dr_set_add(&x->hashes, &hash, sizeof hash)) {
         DR_ARRAY_GROW(x->item, x->hashes.count - 1, x->room);
         return x->item[x->hashes.count - 1] = item;
     }
     const size_t at = dr_set_find(&x->hashes, &hash, sizeof hash);
-    return at == DR_SET_NONE ? NULL : x->item[at];
+    return at == DR_SET_NONE ? nullptr : x->item[at];
 }

@@ -57,7 +57,7 @@ struct moving {
 static void move_fields(struct sql_run *r, struct sql_item *item, const struct moving *m)
 {
     const struct sql_pair *p = &item->target->pair[m->pair];
-    struct dr_str text = {0};
+    struct dr_str text = {};
     size_t lost_bytes = 0;
     if (split(sql_rows_text(r, &item->value[m->pair]), m->field, m->old_count) != m->old_count) {
         sql_rows_reject(item, DR_REJECT_ALTERED,
@@ -90,24 +90,24 @@ static void move_fields(struct sql_run *r, struct sql_item *item, const struct m
 void sql_rows_follow_attributes(struct sql_run *r, struct sql_target *t, uint32_t pair)
 {
     const struct sql_pair *p = &t->pair[pair];
-    if (p->from->attributes == NULL || p->to->attributes == NULL || p->is_retyped) {
+    if (p->from->attributes == nullptr || p->to->attributes == nullptr || p->is_retyped) {
         return;
     }
-    DR_AUTO(json) json_t *old = json_loads(p->from->attributes, 0, NULL);
-    DR_AUTO(json) json_t *now = json_loads(p->to->attributes, 0, NULL);
-    struct moving m = {pair, json_array_size(old), json_array_size(now), NULL, NULL};
+    DR_AUTO(json) json_t *old = json_loads(p->from->attributes, 0, nullptr);
+    DR_AUTO(json) json_t *now = json_loads(p->to->attributes, 0, nullptr);
+    struct moving m = {pair, json_array_size(old), json_array_size(now), nullptr, nullptr};
     int *source = sql_rows_alloc(r, m.count + 1, sizeof *source);
     m.source = source;
     m.field = sql_rows_alloc(r, m.old_count + 1, sizeof *m.field);
     const bool has_numbers =
         sql_rows_is_same_table(t) && json_equal(json_array_get(json_array_get(old, 0), 2),
                                                 json_array_get(json_array_get(now, 0), 2));
-    const bool has_moved = sql_rows_have(r, old != NULL && now != NULL) && sql_rows_ok(r) &&
+    const bool has_moved = sql_rows_have(r, old != nullptr && now != nullptr) && sql_rows_ok(r) &&
                            m.old_count <= ATTRIBUTES_MAX && match(old, now, has_numbers, source);
     for (struct sql_item *item = t->item; has_moved && item < t->item + t->item_count; item++) {
         const struct dr_value *v = &item->value[pair]; /* an array may have no such value */
         if (item->state == SQL_TODO && dr_value_has_bytes(v) && v->len > 0 &&
-            memchr(v->data, '(', v->len) != NULL) {
+            memchr(v->data, '(', v->len) != nullptr) {
             move_fields(r, item, &m);
         }
     }

@@ -28,7 +28,7 @@ void sql_rows_set_value(struct sql_run *r, struct sql_item *item, uint32_t pair,
     if (item->value == item->row->value) {
         own = dr_arena_memdup(r->x.arena, own, item->target->pair_count * sizeof *own);
     }
-    if (sql_rows_have(r, own != NULL)) {
+    if (sql_rows_have(r, own != nullptr)) {
         own[pair] = v;
         item->value = own;
     }
@@ -38,7 +38,7 @@ static void prepare_value(struct sql_run *r, struct sql_item *item, uint32_t pai
 {
     const struct sql_pair *p = &item->target->pair[pair];
     const struct dr_value *v = &item->value[pair];
-    if (v->type == DR_V_NULL && p->fill != NULL) {
+    if (v->type == DR_V_NULL && p->fill != nullptr) {
         sql_rows_set_value(
             r, item, pair,
             (struct dr_value){.type = DR_V_TEXT, .data = p->fill, .len = strlen(p->fill)});
@@ -55,8 +55,8 @@ static bool is_label_reused(struct sql_run *r, const struct sql_target *t, const
     const char *prefix = dr_sql_format(&r->x, "%s:", column);
     DR_JSON_MEMBERS (option, value, json_object_get(t->location.fit, "rename_column")) {
         const char *old = strstr(option, prefix);
-        const char *new = old == NULL ? NULL : dr_fit_column_name(&t->location, old);
-        if (new != NULL && strcmp(new, label) == 0) {
+        const char *new = old == nullptr ? nullptr : dr_fit_column_name(&t->location, old);
+        if (new != nullptr && strcmp(new, label) == 0) {
             return true;
         }
     }
@@ -67,10 +67,10 @@ static bool is_label_reused(struct sql_run *r, const struct sql_target *t, const
 static bool has_reused_label(const struct sql_pair *p, const char *value)
 {
     const bool is_array = p->to->base_type[0] == '_' && value[0] != '\0';
-    for (const struct sql_label *l = p->reused; l != NULL; l = l->next) {
+    for (const struct sql_label *l = p->reused; l != nullptr; l = l->next) {
         const size_t bytes = strlen(l->name);
         bool has = strcmp(value, l->name) == 0;
-        for (const char *at = value; is_array && !has && (at = strpbrk(at, "{,\"")) != NULL;) {
+        for (const char *at = value; is_array && !has && (at = strpbrk(at, "{,\"")) != nullptr;) {
             at++;
             has = strncmp(at, l->name, bytes) == 0 && strspn(at + bytes, "},\"") > 0;
         }
@@ -90,13 +90,13 @@ static void rename_labels(struct sql_run *r, struct sql_target *t, uint32_t pair
         p->to->logical == DR_LOGICAL_OTHER || strcmp(p->to->base_type, "enum") == 0;
     for (struct sql_item *item = t->item; is_enum && item < t->item + t->item_count; item++) {
         if (item->state != SQL_TODO || !dr_value_has_bytes(&item->value[pair]) ||
-            (item->value[pair].len > LABEL_BYTES_MAX && p->reused == NULL)) {
+            (item->value[pair].len > LABEL_BYTES_MAX && p->reused == nullptr)) {
             continue;
         }
         struct dr_value v = item->value[pair];
         const char *old = sql_rows_text(r, &v);
         v.data = dr_fit_column_name(&t->location, dr_sql_format(&r->x, "%s:%s", column, old));
-        if (v.data != NULL) {
+        if (v.data != nullptr) {
             v.len = strlen(v.data);
             sql_rows_set_value(r, item, pair, v);
         } else if (has_reused_label(p, old)) {
@@ -120,10 +120,10 @@ static void rename_labels(struct sql_run *r, struct sql_target *t, uint32_t pair
 static void reject_altered(const struct conversion *c, struct sql_item *item)
 {
     const struct sql_pair *p = &c->target->pair[c->pair];
-    if (c->run->is_writing || c->old.type == NULL) {
+    if (c->run->is_writing || c->old.type == nullptr) {
         sql_rows_reject_altered(c->run, item, p);
     }
-    if (p->zone_advice != NULL) { /* only known while writing */
+    if (p->zone_advice != nullptr) { /* only known while writing */
         item->reason = dr_sql_format(&c->run->x, "%s. It %s", item->reason, p->zone_advice);
     }
 }
@@ -157,12 +157,12 @@ static void add_values(struct conversion *c)
     struct sql_run *r = c->run;
     const struct sql_pair *p = &c->target->pair[c->pair];
     bool is_cast = r->x.is_pg;
-    bool is_rounded = p->to->logical == DR_LOGICAL_INTEGER && p->from->charset == NULL;
+    bool is_rounded = p->to->logical == DR_LOGICAL_INTEGER && p->from->charset == nullptr;
     for (size_t i = 0; i < c->items.count; i++) {
         dr_str_addf(&r->x.text, "%s(%zu, ", i > 0 ? "," : "", i);
-        sql_rows_add_value(r, c->target->table, c->old.type != NULL ? &c->old : p->to, p->charset,
-                           &c->items.at[i]->value[c->pair]);
-        if (is_cast && c->old.type != NULL) {
+        sql_rows_add_value(r, c->target->table, c->old.type != nullptr ? &c->old : p->to,
+                           p->charset, &c->items.at[i]->value[c->pair]);
+        if (is_cast && c->old.type != nullptr) {
             dr_str_addf(&r->x.text, "::%s", c->old.type);
         } else if (is_cast) {
             dr_str_addf(&r->x.text, "%s::%s", is_rounded ? "::numeric" : "", p->to->type);
@@ -180,7 +180,7 @@ static bool try_on_postgres(struct conversion *c)
     const char *as = are_floats ? "float8" : "text";
     sql_rows_try(r);
     /* Without the option, no other result that depends on the zone is accepted. */
-    sql_rows_use_zone(r, c->old.type != NULL && (p->converts || to->logical == DR_LOGICAL_TEXT));
+    sql_rows_use_zone(r, c->old.type != nullptr && (p->converts || to->logical == DR_LOGICAL_TEXT));
     dr_str_addf(&r->x.text, "SELECT drover_n, %s, %s, drover_old::%s = %s::%s FROM (VALUES ",
                 to->read, p->converts ? "NULL" : p->read, as, to->quoted, as);
     add_values(c);
@@ -202,7 +202,7 @@ static bool try_items(struct conversion *c)
     if (r->x.is_pg) {
         return try_on_postgres(c);
     }
-    const bool is_cast = c->old.type != NULL;
+    const bool is_cast = c->old.type != nullptr;
     const bool is_text =
         p->to->logical == DR_LOGICAL_TEXT && !dr_is_listed(p->to->base_type, "enum set");
     const char *converted = dr_sql_format(&r->x, "drover_converted (drover_n, %s)", p->to->quoted);
@@ -216,7 +216,7 @@ static bool try_items(struct conversion *c)
         const bool is_label = dr_sqldb_info(r->x.db)->is_mysql && !is_bits &&
                               dr_is_listed(p->to->base_type, "enum set");
         dr_sql_command(&r->x, "DELETE FROM drover_archived");
-        dr_sql_send(&r->x, NULL, NULL);
+        dr_sql_send(&r->x, nullptr, nullptr);
         if (sql_rows_ignore_error(r)) {
             return false;
         }
@@ -228,7 +228,7 @@ static bool try_items(struct conversion *c)
     /* A text may be cut, as by a cast. A number is never clamped, and no word becomes ''. */
     r->is_lenient = r->is_lenient || (p->converts && is_text);
     sql_rows_use_zone(r, is_cast);
-    dr_sql_send(&r->x, NULL, NULL);
+    dr_sql_send(&r->x, nullptr, nullptr);
     sql_rows_use_zone(r, false);
     if (sql_rows_ignore_error(r)) {
         return false;
@@ -279,12 +279,12 @@ static bool prepare_postgres_cast(struct sql_run *r, const struct sql_pair *p,
                                   struct dr_sql_column *old)
 {
     old->type = sql_rows_ask(r, postgres_old_type_sql, SQL_TEXTS(p->from->type));
-    if (old->type == NULL || !needs_cast(r, p, old->type)) {
+    if (old->type == nullptr || !needs_cast(r, p, old->type)) {
         return false;
     }
     old->base_type = old->type;
     dr_str_addf(&r->x.text, "SELECT NULL::%s::%s LIMIT 0", old->type, p->to->type);
-    return sql_rows_attempt(r, NULL, NULL) == DR_OK;
+    return sql_rows_attempt(r, nullptr, nullptr) == DR_OK;
 }
 
 /* Sets old->base_type, and creates the temporary table drover_archived if a cast is needed. A login
@@ -300,7 +300,8 @@ static bool prepare_mariadb_cast(struct sql_run *r, const struct sql_pair *p,
     }
     const bool is_type = regexec(&pattern, old->type, 2, match, 0) == 0;
     regfree(&pattern);
-    old->base_type = is_type ? dr_sql_format(&r->x, "%.*s", (int)match[1].rm_eo, old->type) : NULL;
+    old->base_type =
+        is_type ? dr_sql_format(&r->x, "%.*s", (int)match[1].rm_eo, old->type) : nullptr;
     if (!is_type || !needs_cast(r, p, old->base_type)) {
         return false;
     }
@@ -308,8 +309,8 @@ static bool prepare_mariadb_cast(struct sql_run *r, const struct sql_pair *p,
     dr_str_addf(
         &r->x.text,
         "CREATE TEMPORARY TABLE drover_archived (n INT PRIMARY KEY, v %.*s NULL) CHARSET %s",
-        (int)match[0].rm_eo, old->type, old->charset == NULL ? "utf8mb4" : old->charset);
-    return sql_rows_attempt(r, NULL, NULL) == DR_OK ||
+        (int)match[0].rm_eo, old->type, old->charset == nullptr ? "utf8mb4" : old->charset);
+    return sql_rows_attempt(r, nullptr, nullptr) == DR_OK ||
            ((old->logical == DR_LOGICAL_TIMESTAMPTZ || p->to->logical == DR_LOGICAL_TIMESTAMPTZ) &&
             dr_sqldb_info(r->x.db)->zone[0] != '\0');
 }
@@ -322,10 +323,10 @@ static void convert_column(struct sql_run *r, struct sql_target *t, uint32_t pai
     struct sql_item *at[CHUNK_ITEMS];
     struct sql_list chunk = {at, 0};
     size_t bytes = 0;
-    if (r->x.syntax->create_scratch != NULL) {
+    if (r->x.syntax->create_scratch != nullptr) {
         dr_sql_command(&r->x, r->x.syntax->drop_scratch);
         dr_str_addf(&r->x.text, r->x.syntax->create_scratch, p->to->quoted, t->table->quoted);
-        dr_sql_send(&r->x, NULL, NULL);
+        dr_sql_send(&r->x, nullptr, nullptr);
         if (r->x.rc == DR_DENIED) {
             dr_wrap(&r->err, "converting column %s needs the privilege CREATE TEMPORARY TABLES",
                     p->from->name);
@@ -343,16 +344,16 @@ static void convert_column(struct sql_run *r, struct sql_target *t, uint32_t pai
             bytes = 0;
         }
     }
-    if (r->x.syntax->drop_scratch != NULL) {
+    if (r->x.syntax->drop_scratch != nullptr) {
         dr_sql_command(&r->x, r->x.syntax->drop_scratch);
     }
-    if (old.type != NULL && r->x.dialect == DR_SQL_MARIADB) {
+    if (old.type != nullptr && r->x.dialect == DR_SQL_MARIADB) {
         dr_sql_command(&r->x, "DROP TEMPORARY TABLE drover_archived");
     }
     p->charset = p->to->charset;
     p->read = p->to->read;
-    if (p->converts && old.type == NULL) {
-        p->fill = NULL;
+    if (p->converts && old.type == nullptr) {
+        p->fill = nullptr;
         p->is_loose = false;
         p->ignores_zeros = false;
     }
@@ -394,7 +395,7 @@ void sql_rows_convert(struct sql_run *r, struct sql_target *t)
         uint32_t pair = t->written.at[k];
         const struct sql_pair *p = &t->pair[pair];
         struct dr_sql_column old = *p->from;
-        if (p->reused != NULL || json_object_get(t->location.fit, "rename_column") != NULL) {
+        if (p->reused != nullptr || json_object_get(t->location.fit, "rename_column") != nullptr) {
             rename_labels(r, t, pair);
         }
         sql_rows_follow_attributes(r, t, pair);
@@ -410,7 +411,7 @@ void sql_rows_convert(struct sql_run *r, struct sql_target *t)
         }
         /* Without transactions an altered copy could not always be found and removed. */
         if (p->converts || (p->is_retyped && !t->table->is_transactional)) {
-            convert_column(r, t, pair, (struct dr_sql_column){0});
+            convert_column(r, t, pair, (struct dr_sql_column){});
         }
     }
 }

@@ -101,20 +101,20 @@ static size_t read_numbers(const char *text, struct simple_type *t)
         at = scale_at + (text[scale_at] == '-');
         at += strspn(text + at, digits);
     }
-    if (text[at] != ')' || strchr(digits, text[at - 1]) == NULL || at > WORDS_BYTES / 4) {
+    if (text[at] != ')' || strchr(digits, text[at - 1]) == nullptr || at > WORDS_BYTES / 4) {
         return 0;
     }
-    t->size = strtol(text + 1, NULL, 10);
-    t->scale = scale_at == 0 ? 0 : strtol(text + scale_at, NULL, 10);
+    t->size = strtol(text + 1, nullptr, 10);
+    t->scale = scale_at == 0 ? 0 : strtol(text + scale_at, nullptr, 10);
     return at + 1;
 }
 
 static struct simple_type read_simple(const char *text)
 {
-    struct simple_type t = {0};
+    struct simple_type t = {};
     bool has_numbers = false;
     size_t used = 0;
-    while (text != NULL && text[t.length] != '\0' && used + 1 < sizeof t.words) {
+    while (text != nullptr && text[t.length] != '\0' && used + 1 < sizeof t.words) {
         char c = text[t.length];
         size_t skipped =
             c == '(' && !has_numbers && used > 0 ? read_numbers(text + t.length, &t) : 0;
@@ -123,7 +123,7 @@ static struct simple_type read_simple(const char *text)
             has_numbers = true;
             t.length += skipped;
         } else if (is_gap ||
-                   (strchr(name_characters, c) != NULL && text[t.length - (used > 0)] != ')')) {
+                   (strchr(name_characters, c) != nullptr && text[t.length - (used > 0)] != ')')) {
             t.words[used++] = c;
             t.length++;
         } else {
@@ -147,14 +147,14 @@ static bool starts_with(const struct simple_type *t, const char *list)
 static const char *skip_quoted(const char *text, char quote)
 {
     if (*text != quote) {
-        return NULL;
+        return nullptr;
     }
     for (text++; *text != '\0' && *text != '\\' && (unsigned char)*text >= ' '; text++) {
         if (*text == quote && *++text != quote) {
             return text;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *skip_name(const char *text)
@@ -167,28 +167,28 @@ static const char *skip_name(const char *text)
 static bool is_user_type(const char *type)
 {
     const char *at = skip_name(type);
-    at = at != NULL && *at == '.' ? skip_name(at + 1) : at;
-    if (at != NULL && *at == '(') {
+    at = at != nullptr && *at == '.' ? skip_name(at + 1) : at;
+    if (at != nullptr && *at == '(') {
         do {
             at += 1 + strspn(at + 1, name_characters);
         } while (*at == ',');
-        at = *at == ')' ? at + 1 : NULL;
+        at = *at == ')' ? at + 1 : nullptr;
     }
-    return at != NULL && (*at == '\0' || strcmp(at, "[]") == 0);
+    return at != nullptr && (*at == '\0' || strcmp(at, "[]") == 0);
 }
 
 /* The catalog shows ? for a character of four bytes, so such a list may not be the real one. */
 static bool is_member_list(const char *type)
 {
     if ((!dr_starts_with(type, "enum(") && !dr_starts_with(type, "set(")) ||
-        strchr(type, '?') != NULL) {
+        strchr(type, '?') != nullptr) {
         return false;
     }
     const char *at = strchr(type, '(');
     do {
         at = skip_quoted(at + 1, '\'');
-    } while (at != NULL && *at == ',');
-    return at != NULL && strcmp(at, ")") == 0;
+    } while (at != nullptr && *at == ',');
+    return at != nullptr && strcmp(at, ")") == 0;
 }
 
 /* ---- choosing ---- */
@@ -244,11 +244,11 @@ static void choose_postgres(const struct creation *x, const struct dr_sql_column
                             struct choice *out)
 {
     struct simple_type t = read_simple(c->type);
-    const char *rest = c->type == NULL ? "" : c->type + t.length;
+    const char *rest = c->type == nullptr ? "" : c->type + t.length;
     bool is_built_in =
         (has_words(&t, postgres_types) && (*rest == '\0' || strcmp(rest, "[]") == 0)) ||
         (t.length == 0 && is_one_of(rest, strlen(rest), "\"char\"|\"char\"[]|\"bit\"|\"bit\"[]"));
-    if (is_from(x, DR_SQL_POSTGRES) && c->type != NULL &&
+    if (is_from(x, DR_SQL_POSTGRES) && c->type != nullptr &&
         (is_built_in || (x->create->has_user_types && is_user_type(c->type)))) {
         choose(out, c->type);
     } else if (is_from(x, DR_SQL_MARIADB) && is_huge_integer(&t)) {
@@ -262,15 +262,15 @@ static void choose_sqlite(const struct creation *x, const struct dr_sql_column *
                           struct choice *out)
 {
     struct simple_type t = read_simple(c->type);
-    bool is_plain = is_from(x, DR_SQL_SQLITE) && c->type != NULL && c->type[t.length] == '\0' &&
-                    strstr(c->type, ") ") == NULL;
+    bool is_plain = is_from(x, DR_SQL_SQLITE) && c->type != nullptr && c->type[t.length] == '\0' &&
+                    strstr(c->type, ") ") == nullptr;
     for (const char *word = t.words; is_plain && *word != '\0';) {
         size_t length = strcspn(word, " ");
-        is_plain = !is_one_of(word, length, sqlite_keywords) && strchr(digits, *word) == NULL;
+        is_plain = !is_one_of(word, length, sqlite_keywords) && strchr(digits, *word) == nullptr;
         word += length + (word[length] == ' ');
     }
     /* A column without a type keeps every value as it is. */
-    bool is_untyped = is_from(x, DR_SQL_SQLITE) || c->type == NULL || is_huge_integer(&t);
+    bool is_untyped = is_from(x, DR_SQL_SQLITE) || c->type == nullptr || is_huge_integer(&t);
     choose(out, is_plain     ? c->type
                 : is_untyped ? ""
                              : general_types[portable_type(x, c, &t)].sqlite);
@@ -292,9 +292,9 @@ static void choose_mariadb_type(const struct creation *x, const struct dr_sql_co
                                 struct choice *out)
 {
     struct simple_type t = read_simple(c->type);
-    bool is_own = is_from(x, DR_SQL_MARIADB) && c->type != NULL;
-    bool is_sized =
-        is_from(x, DR_SQL_POSTGRES) && c->type != NULL && c->type[t.length] == '\0' && t.size > 0;
+    bool is_own = is_from(x, DR_SQL_MARIADB) && c->type != nullptr;
+    bool is_sized = is_from(x, DR_SQL_POSTGRES) && c->type != nullptr &&
+                    c->type[t.length] == '\0' && t.size > 0;
     if (is_own && is_member_list(c->type)) {
         choose(out, c->type);
     } else if (is_own && is_mariadb_type(x, &t)) { /* without a comment such as COMPRESSED */
@@ -308,7 +308,8 @@ static void choose_mariadb_type(const struct creation *x, const struct dr_sql_co
         (void)snprintf(out->own, sizeof out->own, "varchar(%ld)", t.size);
         choose(out, out->own);
     } else {
-        choose(out, c->type == NULL ? "longblob" : general_types[portable_type(x, c, &t)].mariadb);
+        choose(out,
+               c->type == nullptr ? "longblob" : general_types[portable_type(x, c, &t)].mariadb);
     }
 }
 
@@ -318,9 +319,10 @@ static void choose_mariadb(const struct creation *x, const struct dr_sql_column 
     choose_mariadb_type(x, c, out);
     struct simple_type t = read_simple(out->type);
     bool is_text = has_words(&t, "char|varchar|tinytext|text|mediumtext|longtext|enum|set");
-    bool has_charset = is_from(x, DR_SQL_MARIADB) && c->charset != NULL && c->charset[0] != '\0' &&
+    bool has_charset = is_from(x, DR_SQL_MARIADB) && c->charset != nullptr &&
+                       c->charset[0] != '\0' &&
                        c->charset[strspn(c->charset, name_characters)] == '\0';
-    out->charset = !is_text ? NULL : has_charset ? c->charset : "utf8mb4";
+    out->charset = !is_text ? nullptr : has_charset ? c->charset : "utf8mb4";
     out->is_sized = has_words(&t, mariadb_sized);
     out->bytes = out->is_sized ? 1 + t.size * (is_text ? CHARACTER_BYTES_MAX : 1) : FIXED_BYTES;
     bool is_long = has_words(&t, mariadb_long) || has_words(&t, "json");
@@ -334,7 +336,7 @@ static void choose_mariadb(const struct creation *x, const struct dr_sql_column 
 static void choose_type(const struct creation *x, const struct dr_sql_column *c, bool is_key,
                         struct choice *out)
 {
-    *out = (struct choice){0};
+    *out = (struct choice){};
     if (x->to == DR_SQL_POSTGRES) {
         choose_postgres(x, c, out);
     } else if (x->to == DR_SQL_SQLITE) {
@@ -377,7 +379,7 @@ static void add_column(const struct creation *x, uint32_t at, struct dr_str *sql
     dr_sql_quote_name(sql, c->name);
     dr_str_add(sql, type.length > 0 ? " " : "");
     dr_str_addn(sql, type.type, type.length);
-    if (type.charset != NULL) {
+    if (type.charset != nullptr) {
         add_charset(x, &type, is_key, sql);
     }
     if (x->to == DR_SQL_MARIADB && !is_key && dr_starts_with(type.type, "timestamp")) {
@@ -435,7 +437,7 @@ enum dr_code dr_sql_add_create(const struct dr_sql_create *create, struct dr_str
     }
     x.is_wide = is_too_wide(&x);
     dr_str_add(sql, "CREATE TABLE IF NOT EXISTS ");
-    if (create->schema != NULL) {
+    if (create->schema != nullptr) {
         dr_sql_quote_name(sql, create->schema);
         dr_str_addc(sql, '.');
     }

@@ -25,6 +25,6 @@ const struct sql_rows_catalog *sql_rows_catalog(enum dr_dialect dialect)
 bool sql_rows_is_foreign(enum dr_dialect dialect, const char *engine)
 {
     enum dr_dialect own = dialect;
-    return engine != NULL && engine[0] != '\0' &&
+    return engine != nullptr && engine[0] != '\0' &&
            (!dr_sql_find_dialect(engine, &own) || own != dialect);
 }

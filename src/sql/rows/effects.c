@@ -42,7 +42,7 @@ bool sql_rows_does(const struct sql_effects *e, enum sql_verb verb, const char *
     bool is_found = false;
     for (size_t i = 0; !is_found && i < e->count; i++) {
         is_found =
-            e->at[i].verb == verb && (table == NULL || dr_sql_has_name(e->at[i].tables, table));
+            e->at[i].verb == verb && (table == nullptr || dr_sql_has_name(e->at[i].tables, table));
     }
     return is_found;
 }
@@ -119,7 +119,7 @@ bool sql_rows_has_counterpart(const struct sql_triggers *all, const struct sql_t
 
 static void add_writes(const struct sql_effects *e, const char *table, struct dr_str *out)
 {
-    DR_AUTO(str) struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {};
     for (size_t i = 0; i < e->count; i++) {
         const struct sql_write *w = &e->at[i];
         dr_str_clear(&name);
@@ -135,7 +135,7 @@ void sql_rows_report_effects(struct sql_run *r, const struct sql_target *t,
                              const struct sql_effects *purge, const struct sql_effects *undo,
                              const char *table)
 {
-    struct dr_str out = {0};
+    struct dr_str out = {};
     add_writes(undo, table, &out);
     add_writes(purge, table, &out);
     if (purge->is_unclear || undo->is_unclear) {
@@ -175,10 +175,10 @@ enum dr_code dr_sql_loader_unlinks(struct dr_sql_loader *loader, const struct dr
                                    enum dr_sql_unlinking *out, struct dr_err *err)
 {
     struct sql_run r;
-    sql_rows_run_init(&r, loader, NULL);
+    sql_rows_run_init(&r, loader, nullptr);
     struct sql_known *k = sql_rows_know(&r, parent->schema, parent->listed_name, false);
-    *out = k == NULL ? DR_UNLINKS_PERHAPS
-                     : find_unlinking(&sql_rows_read_triggers(&r, k)->delete, child, column);
+    *out = k == nullptr ? DR_UNLINKS_PERHAPS
+                        : find_unlinking(&sql_rows_read_triggers(&r, k)->delete, child, column);
     return sql_rows_run_fini(&r, err);
 }
 
@@ -189,18 +189,21 @@ enum dr_code dr_sql_find_changes(struct dr_sqldb *db, const struct dr_sql_table 
     struct dr_sql_loader *loader = dr_sql_loader_create(db);
     struct sql_run r;
     struct sql_known known = {.table = (struct dr_sql_table *)t};
-    sql_rows_run_init(&r, loader, NULL);
+    sql_rows_run_init(&r, loader, nullptr);
     const struct sql_effects *e = &sql_rows_read_triggers(&r, &known)->update;
-    *out = (struct dr_sql_changes){"", !e->is_unclear ? "" : *e->words != '\0' ? e->words : NULL};
-    for (size_t i = 0; out->tables != NULL && i < e->count; i++) {
+    *out = (struct dr_sql_changes){"", !e->is_unclear      ? ""
+                                       : *e->words != '\0' ? e->words
+                                                           : nullptr};
+    for (size_t i = 0; out->tables != nullptr && i < e->count; i++) {
         if (*e->at[i].column == '\0' || strcasecmp(e->at[i].table, t->name) != 0) {
             out->tables = dr_arena_printf(a, "%s %s", out->tables, e->at[i].tables);
         }
     }
     for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
         if (c->is_generated || c->is_stamped ||
-            strcasestr(mask, dr_arena_printf(a, "\"%s\":", c->name)) != NULL ||
-            strpbrk(c->name, "\"\\") != NULL || sql_rows_sets(e, t->name, c->name) != SQL_LEAVES) {
+            strcasestr(mask, dr_arena_printf(a, "\"%s\":", c->name)) != nullptr ||
+            strpbrk(c->name, "\"\\") != nullptr ||
+            sql_rows_sets(e, t->name, c->name) != SQL_LEAVES) {
             out->columns = dr_arena_printf(a, "%s \"%s\"", out->columns, c->name);
         }
     }

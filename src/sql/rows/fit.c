@@ -36,7 +36,7 @@ static void report_difference(struct fitting *f, struct dr_difference d)
 static bool follows_migrations(const struct fitting *f)
 {
     const struct dr_sql_load *load = f->run->load;
-    return f->run->is_writing && !f->target->is_quiet && load->restore != NULL &&
+    return f->run->is_writing && !f->target->is_quiet && load->restore != nullptr &&
            !load->is_history && !load->is_rehearsal;
 }
 
@@ -44,7 +44,7 @@ static bool follows_migrations(const struct fitting *f)
 static void add_obstacle(struct fitting *f, const char *reason)
 {
     struct sql_target *t = f->target;
-    if (t->obstacle == NULL) {
+    if (t->obstacle == nullptr) {
         t->obstacle = reason;
     } else {
         t->obstacle = dr_sql_format(&f->run->x, "%s. Also, %s", t->obstacle, reason);
@@ -60,12 +60,12 @@ static struct sql_known *find_renamed(struct sql_run *r, const char *archived_sc
 {
     struct sql_known *known = sql_rows_know(r, archived_schema, name, must_lock);
     const char *dot = strchr(name, '.');
-    if (known != NULL || dot == NULL) {
+    if (known != nullptr || dot == nullptr) {
         return known;
     }
     const char *schema = dr_sql_format(&r->x, "%.*s", (int)(dot - name), name);
     if (r->x.dialect == DR_SQL_SQLITE && strcmp(schema, "main") != 0) {
-        return NULL;
+        return nullptr;
     }
     return sql_rows_know(r, schema, dot + 1, must_lock);
 }
@@ -74,24 +74,24 @@ const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *sc
                                                const char *table)
 {
     const char *dot = strchr(table, '.');
-    if (dot != NULL && r->x.dialect != DR_SQL_SQLITE) {
+    if (dot != nullptr && r->x.dialect != DR_SQL_SQLITE) {
         /* The dot ends a schema, unless a table has it in its name. */
         const struct sql_known *dotted = sql_rows_know(r, schema, table, false);
-        if (dotted == NULL) {
+        if (dotted == nullptr) {
             schema = dr_sql_format(&r->x, "%.*s", (int)(dot - table), table);
             table = dot + 1;
         }
     }
-    const struct dr_fit_location location = {r->load->restore->fit, schema, table, NULL};
+    const struct dr_fit_location location = {r->load->restore->fit, schema, table, nullptr};
     const char *new_name = dr_fit_table_name(&location);
-    const struct sql_known *known = NULL;
-    if (new_name != NULL) {
+    const struct sql_known *known = nullptr;
+    if (new_name != nullptr) {
         known = find_renamed(r, schema, new_name, false);
     }
-    if (known == NULL) {
+    if (known == nullptr) {
         known = sql_rows_know(r, schema, table, false);
     }
-    return known != NULL ? known->table : NULL;
+    return known != nullptr ? known->table : nullptr;
 }
 
 /* Puts a parent table in front of the chain at f->location.ancestor. */
@@ -100,7 +100,7 @@ static enum dr_code add_ancestor(void *arg, const struct dr_value *v, uint32_t c
 {
     struct fitting *f = arg;
     struct dr_fit_location *p = sql_rows_alloc(f->run, 1, sizeof *p);
-    if (p != NULL) {
+    if (p != nullptr) {
         *p = (struct dr_fit_location){f->location.fit, sql_rows_text(f->run, &v[0]),
                                       sql_rows_text(f->run, &v[1]), f->location.ancestor};
         f->location.ancestor = p;
@@ -123,18 +123,18 @@ static void find_table(struct fitting *f, bool must_lock)
 {
     struct sql_target *t = f->target;
     const char *new_name = dr_fit_table_name(&f->location);
-    t->known = NULL;
-    if (new_name != NULL) {
+    t->known = nullptr;
+    if (new_name != nullptr) {
         t->known = find_renamed(f->run, f->shape->schema, new_name, must_lock);
     }
-    if (t->known != NULL) {
+    if (t->known != nullptr) {
         report_difference(
             f, (struct dr_difference){
                    .kind = DR_TABLE_RENAMED, .from = t->shown, .to = new_name, .is_settled = true});
     } else {
         t->known = sql_rows_know(f->run, f->shape->schema, f->shape->table, must_lock);
     }
-    if (t->known == NULL) {
+    if (t->known == nullptr) {
         report_difference(f, (struct dr_difference){.kind = DR_TABLE_MISSING, .to = new_name});
         add_obstacle(f,
                      dr_sql_format(&f->run->x,
@@ -147,9 +147,9 @@ static void find_table(struct fitting *f, bool must_lock)
     t->from = dr_sql_format(&f->run->x, "%s%s", dr_sql_table_only(t->table), t->table->quoted);
     read_ancestors(f);
     t->location = f->location;
-    if (new_name == NULL && follows_migrations(f) && !f->shape->is_elsewhere) {
+    if (new_name == nullptr && follows_migrations(f) && !f->shape->is_elsewhere) {
         const char *doubt = sql_rows_trace_table(f->run, t);
-        if (doubt != NULL) {
+        if (doubt != nullptr) {
             add_obstacle(f, doubt);
         }
     }
@@ -159,7 +159,7 @@ static void find_table(struct fitting *f, bool must_lock)
 
 int sql_rows_pair_of(const struct sql_target *t, const struct dr_sql_column *c)
 {
-    for (uint32_t i = 0; c != NULL && i < t->pair_count; i++) {
+    for (uint32_t i = 0; c != nullptr && i < t->pair_count; i++) {
         if (t->pair[i].to == c) {
             return (int)i;
         }
@@ -171,8 +171,8 @@ int sql_rows_pair_of(const struct sql_target *t, const struct dr_sql_column *c)
 static const struct dr_sql_column *find_unpaired(const struct fitting *f, const char *name)
 {
     const struct dr_sql_column *c = dr_sql_table_column(f->target->table, name);
-    if (c == NULL || c->is_rowid || sql_rows_pair_of(f->target, c) >= 0) {
-        return NULL;
+    if (c == nullptr || c->is_rowid || sql_rows_pair_of(f->target, c) >= 0) {
+        return nullptr;
     }
     return c;
 }
@@ -187,10 +187,10 @@ static void pair_unchanged_columns(struct fitting *f)
         struct sql_pair *p = &t->pair[i];
         const char *name = p->from->name;
         const bool has_option =
-            dr_fit_column_name(&f->location, name) != NULL || dr_fit_drops(&f->location, name);
+            dr_fit_column_name(&f->location, name) != nullptr || dr_fit_drops(&f->location, name);
         p->needs_option = !sql_rows_trace_column(f->run, t, p);
         if (p->from->is_rowid) {
-            p->to = last->is_rowid ? last : NULL;
+            p->to = last->is_rowid ? last : nullptr;
         } else if (!p->needs_option && !has_option) {
             p->to = find_unpaired(f, name);
         }
@@ -199,7 +199,7 @@ static void pair_unchanged_columns(struct fitting *f)
 
 static bool lacks_partner(const struct sql_pair *p)
 {
-    return p->to == NULL && !p->from->is_rowid;
+    return p->to == nullptr && !p->from->is_rowid;
 }
 
 static void pair_renamed_columns(struct fitting *f)
@@ -207,7 +207,7 @@ static void pair_renamed_columns(struct fitting *f)
     for (uint32_t i = 0; i < f->target->pair_count; i++) {
         struct sql_pair *p = &f->target->pair[i];
         const char *new_name = dr_fit_column_name(&f->location, p->from->name);
-        if (lacks_partner(p) && new_name != NULL) {
+        if (lacks_partner(p) && new_name != nullptr) {
             p->to = find_unpaired(f, new_name);
         }
     }
@@ -243,7 +243,7 @@ static bool has_fraction(enum dr_logical_type type)
 
 static const char *show_type(struct fitting *f, const struct dr_sql_column *c)
 {
-    if (c->charset == NULL) {
+    if (c->charset == nullptr) {
         return c->type;
     }
     return dr_sql_format(&f->run->x, "%s character set %s", c->type, c->charset);
@@ -252,10 +252,10 @@ static const char *show_type(struct fitting *f, const struct dr_sql_column *c)
 /* The expression that gives today's value in the form of the archived one. */
 static const char *read_expression(struct fitting *f, const struct sql_pair *p)
 {
-    if (p->from->type == NULL) {
+    if (p->from->type == nullptr) {
         return p->to->quoted;
     }
-    struct dr_str read = {0};
+    struct dr_str read = {};
     dr_sql_table_add_read(f->target->table, p->to, p->from->charset, &read);
     return dr_sql_keep(&f->run->x, &read);
 }
@@ -265,7 +265,7 @@ static void compare_types(struct fitting *f, struct sql_pair *p)
 {
     const struct dr_sql_column *from = p->from;
     const struct dr_sql_column *to = p->to;
-    const bool is_typed = from->type != NULL; /* an archive of format 1 has no types */
+    const bool is_typed = from->type != nullptr; /* an archive of format 1 has no types */
     p->charset = from->charset;
     if (is_typed) {
         p->is_foreign = sql_rows_is_foreign(f->run->x.dialect, f->shape->engine);
@@ -275,7 +275,7 @@ static void compare_types(struct fitting *f, struct sql_pair *p)
     if (!to->is_nullable) {
         p->fill = dr_fit_fill(&f->location, to->name);
     }
-    p->is_loose = p->is_retyped || !is_typed || p->fill != NULL;
+    p->is_loose = p->is_retyped || !is_typed || p->fill != nullptr;
     const bool may_have_had_fraction = !is_typed || has_fraction(from->logical);
     p->ignores_zeros = p->is_loose && has_fraction(to->logical) && may_have_had_fraction;
     /* A type may have changed under its name, and MySQL's JSON holds more than its text shows. */
@@ -299,7 +299,7 @@ static void fit_dropped(struct fitting *f, const struct sql_pair *p)
     const struct dr_sql_column *from = p->from;
     const bool is_settled = from->is_generated || dr_fit_drops(&f->location, from->name);
     const char *suggested = p->successor;
-    if (suggested == NULL && p->is_replaced) {
+    if (suggested == nullptr && p->is_replaced) {
         suggested = from->name;
     }
     report_difference(f, (struct dr_difference){.kind = DR_COLUMN_DROPPED,
@@ -325,7 +325,7 @@ static void fit_dropped(struct fitting *f, const struct sql_pair *p)
                                       "column %s no longer exists; leave it out with --drop-column "
                                       "%s, or name its successor with --rename-column %s=%s",
                                       from->name, from->name, from->name,
-                                      suggested != NULL ? suggested : "NEW"));
+                                      suggested != nullptr ? suggested : "NEW"));
     }
 }
 
@@ -334,10 +334,10 @@ static void fit_pair(struct fitting *f, struct sql_pair *p)
 {
     const struct dr_sql_column *from = p->from;
     if (from->is_rowid) {
-        p->is_written = p->to != NULL;
+        p->is_written = p->to != nullptr;
         return;
     }
-    if (p->to == NULL) {
+    if (p->to == nullptr) {
         fit_dropped(f, p);
         return;
     }
@@ -360,7 +360,7 @@ static void fit_pair(struct fitting *f, struct sql_pair *p)
 
 bool sql_rows_is_open(const struct sql_target *t, const struct dr_sql_column *c)
 {
-    return dr_fit_fill(&t->location, c->name) == NULL && !dr_fit_drops(&t->location, c->name);
+    return dr_fit_fill(&t->location, c->name) == nullptr && !dr_fit_drops(&t->location, c->name);
 }
 
 /* Whether an INSERT trigger fills a new column. Sets `feeds` in the pairs from which it derives the
@@ -397,7 +397,7 @@ static struct added_value choose_added_value(struct fitting *f, const struct dr_
     if (sql_rows_is_open(t, c) && f->run->is_writing && !t->is_quiet) {
         value.is_by_trigger = trace_filling_trigger(f, c);
     }
-    if (value.by_option != NULL || value.is_by_trigger) {
+    if (value.by_option != nullptr || value.is_by_trigger) {
         return value;
     }
     if (follows_migrations(f) && !f->shape->is_elsewhere) {
@@ -412,10 +412,11 @@ static void fit_added(struct fitting *f, const struct dr_sql_column *c)
 {
     struct sql_target *t = f->target;
     const struct added_value value = choose_added_value(f, c);
-    const char *fill = value.by_option != NULL ? value.by_option : value.by_migration;
-    const bool is_settled = fill != NULL || value.is_by_trigger || c->is_nullable || c->has_default;
+    const char *fill = value.by_option != nullptr ? value.by_option : value.by_migration;
+    const bool is_settled =
+        fill != nullptr || value.is_by_trigger || c->is_nullable || c->has_default;
     if (sql_rows_is_open(t, c)) {
-        const bool gets_default = value.by_migration == NULL && !value.is_null;
+        const bool gets_default = value.by_migration == nullptr && !value.is_null;
         t->has_added = true;
         t->has_default |= gets_default && sql_rows_has_computed_default(c);
     }
@@ -425,7 +426,7 @@ static void fit_added(struct fitting *f, const struct dr_sql_column *c)
                                                 .from = value.is_null ? "NULL" : value.by_migration,
                                                 .to = c->type,
                                                 .is_settled = is_settled});
-    if (fill != NULL) {
+    if (fill != nullptr) {
         t->fill[t->fill_count++] =
             (struct sql_fill){c, {.type = DR_V_TEXT, .data = fill, .len = strlen(fill)}};
     } else if (value.is_null) {
@@ -461,7 +462,7 @@ static void fit_columns(struct fitting *f)
 static void list_columns(struct fitting *f)
 {
     struct sql_target *t = f->target;
-    struct dr_str names = {0};
+    struct dr_str names = {};
     for (uint32_t i = 0; i < t->pair_count; i++) {
         if (t->pair[i].is_compared) {
             t->compared.at[t->compared.count++] = i;
@@ -475,7 +476,7 @@ static void list_columns(struct fitting *f)
         dr_str_addf(&names, ", %s", t->fill[i].column->quoted);
     }
     t->names = dr_sql_keep(&f->run->x, &names);
-    if (t->obstacle == NULL && (t->written.count == 0 || t->compared.count == 0)) {
+    if (t->obstacle == nullptr && (t->written.count == 0 || t->compared.count == 0)) {
         add_obstacle(f, "the table has none of the archived columns; name their successors with "
                         "--rename-column OLD=NEW");
     }
@@ -512,7 +513,7 @@ static void choose_key(struct fitting *f)
     }
     for (uint32_t k = 0; k < f->shape->key.count; k++) {
         const uint32_t pair = f->shape->key.at[k];
-        if (t->pair[pair].read == NULL || k == t->pair_count) {
+        if (t->pair[pair].read == nullptr || k == t->pair_count) {
             t->key.count = 0;
             return;
         }
@@ -526,11 +527,11 @@ static bool may_collide(const struct fitting *f)
 {
     const struct dr_sql_shape *shape = f->shape;
     if (shape->key.count == 0) {
-        return shape->column_count > 0 && shape->column[0].type != NULL;
+        return shape->column_count > 0 && shape->column[0].type != nullptr;
     }
     for (uint32_t k = 0; k < shape->key.count; k++) {
         const struct sql_pair *p = &f->target->pair[shape->key.at[k]];
-        if (p->to == NULL || p->converts) {
+        if (p->to == nullptr || p->converts) {
             return true;
         }
     }
@@ -563,11 +564,11 @@ void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock)
 {
     const struct dr_sql_shape *shape = t->part->shape;
     const struct dr_restore *restore = r->load->restore;
-    const json_t *options = restore != NULL ? restore->fit : NULL;
-    struct fitting f = {r, t, shape, {options, shape->schema, shape->table, NULL}};
+    const json_t *options = restore != nullptr ? restore->fit : nullptr;
+    struct fitting f = {r, t, shape, {options, shape->schema, shape->table, nullptr}};
     t->shown = dr_sql_format(&r->x, "%s.%s", shape->schema, shape->table);
     find_table(&f, must_lock);
-    if (t->table == NULL) {
+    if (t->table == nullptr) {
         return;
     }
     create_pairs(&f);
@@ -575,7 +576,7 @@ void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock)
         return;
     }
     fit_columns(&f);
-    const bool has_reported = restore != NULL && restore->differences != NULL;
+    const bool has_reported = restore != nullptr && restore->differences != nullptr;
     t->known->is_sampled |= has_reported && follows_migrations(&f);
     list_columns(&f);
     choose_key(&f);
@@ -597,7 +598,7 @@ enum dr_code dr_sql_loader_location(struct dr_sql_loader *loader, const struct d
     out->table = t.table;
     out->column = dr_arena_alloc(a, (shape->column_count + 1) * sizeof(struct dr_sql_column *));
     for (uint32_t i = 0; i < shape->column_count; i++) {
-        out->column[i] = i < t.pair_count ? t.pair[i].to : NULL;
+        out->column[i] = i < t.pair_count ? t.pair[i].to : nullptr;
     }
     return sql_rows_run_fini(&r, err);
 }

@@ -16,7 +16,7 @@ bool sql_rows_read_float(const struct dr_sql_column *c, const struct dr_value *v
                          struct dr_value *out)
 {
     char text[NUMBER_BYTES] = "";
-    char *end = NULL;
+    char *end = nullptr;
     if (c->logical != DR_LOGICAL_FLOAT || v->type != DR_V_TEXT || v->len == 0 ||
         v->len >= sizeof text) {
         return false;
@@ -48,7 +48,7 @@ static void translate(struct sql_run *r, struct sql_item *item, uint32_t pair,
     struct dr_value real;
     const size_t zone = sizeof utc - 1;
     dr_str_clear(text);
-    if (v.type == DR_V_BLOB && p->charset != NULL) {
+    if (v.type == DR_V_BLOB && p->charset != nullptr) {
         if (dr_charsets_convert(charsets, p->charset, v.data, v.len, text)) {
             sql_rows_set_value(r, item, pair, keep_text(r, text));
         } else {
@@ -72,8 +72,8 @@ static void translate(struct sql_run *r, struct sql_item *item, uint32_t pair,
 void sql_rows_translate(struct sql_run *r, struct sql_target *t, uint32_t pair)
 {
     struct sql_pair *p = &t->pair[pair];
-    struct dr_charsets charsets = {0};
-    struct dr_str text = {0};
+    struct dr_charsets charsets = {};
+    struct dr_str text = {};
     for (size_t i = 0; sql_rows_ok(r) && i < t->item_count; i++) {
         if (t->item[i].state == SQL_TODO) {
             translate(r, &t->item[i], pair, &charsets, &text);
@@ -84,8 +84,8 @@ void sql_rows_translate(struct sql_run *r, struct sql_target *t, uint32_t pair)
     if (r->x.is_pg && p->to->logical == DR_LOGICAL_TIMESTAMPTZ) {
         dr_str_addf(&text, "%s AT TIME ZONE 'UTC'", p->to->quoted);
     } else {
-        dr_sql_table_add_read(t->table, p->to, NULL, &text);
+        dr_sql_table_add_read(t->table, p->to, nullptr, &text);
     }
     p->read = dr_sql_keep(&r->x, &text);
-    p->charset = NULL;
+    p->charset = nullptr;
 }

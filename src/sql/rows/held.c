@@ -12,7 +12,7 @@ void dr_sql_loader_obey(struct dr_sql_loader *loader, struct dr_sql_gate gate)
 
 struct dr_sql_held sql_rows_read_held(struct sql_run *r, const struct dr_sql_table *t)
 {
-    struct dr_sql_held held = {0};
+    struct dr_sql_held held = {};
     if (sql_rows_ok(r)) {
         r->x.rc = dr_sql_loader_read_held(r->loader, t, r->x.arena, &held, &r->err);
     }
@@ -22,7 +22,7 @@ struct dr_sql_held sql_rows_read_held(struct sql_run *r, const struct dr_sql_tab
 void sql_rows_watch_held(struct sql_run *r, const struct dr_sql_table *t)
 {
     const struct dr_sql_gate *gate = &r->loader->gate;
-    if (sql_rows_ok(r) && gate->watch != NULL) {
+    if (sql_rows_ok(r) && gate->watch != nullptr) {
         r->x.rc = gate->watch(r->x.db, gate->holds, t, &r->err);
     }
 }
@@ -57,12 +57,12 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     for (uint32_t k = 0; k < t->key.count; k++) {
         sql_rows_add_canonical(a->run, &t->pair[t->key.at[k]], &value[k], &a->index.bytes);
     }
-    struct sql_item *first = sql_rows_index_find(&a->index, NULL);
-    if (first == NULL) {
+    struct sql_item *first = sql_rows_index_find(&a->index, nullptr);
+    if (first == nullptr) {
         return dr_fail(err, DR_REFUSED, "%s: a row under legal hold %s cannot be told from others",
                        t->shown, sql_rows_text(a->run, hold));
     }
-    for (struct sql_item *item = first; item != NULL; item = item->next) {
+    for (struct sql_item *item = first; item != nullptr; item = item->next) {
         reject_held(a->run, a->held, sql_rows_text(a->run, hold), item);
     }
     return a->run->x.rc;
@@ -75,7 +75,7 @@ static void index_item(struct asking *a, struct sql_item *item)
         const uint32_t pair = t->key.at[k];
         sql_rows_add_canonical(a->run, &t->pair[pair], &item->value[pair], &a->index.bytes);
     }
-    item->next = NULL;
+    item->next = nullptr;
     struct sql_item *first = sql_rows_index_find(&a->index, item);
     if (first != item) {
         item->next = first->next;
@@ -104,7 +104,7 @@ void sql_rows_reject_held(struct sql_run *r, struct sql_list items)
     }
     const struct sql_target *t = items.at[0]->target;
     const struct dr_sql_held held = sql_rows_read_held(r, t->table);
-    if (held.name == NULL) {
+    if (held.name == nullptr) {
         return;
     }
     struct asking a = {.run = r, .target = t, .held = &held};
@@ -127,18 +127,18 @@ static const char *send_for_hold(struct dr_sql_script *x)
     dr_str_add(&x->text, x->syntax->update_lock);
     const struct dr_sql_rows rows = dr_sql_send_rows(x);
     for (size_t i = 0; i < rows.count; i++) {
-        if (rows.at[i][0].text != NULL) {
+        if (rows.at[i][0].text != nullptr) {
             return rows.at[i][0].text;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void sql_rows_reject_if_held(struct sql_run *r, const struct dr_sql_held *held,
                              struct sql_item *item)
 {
     const char *hold = send_for_hold(&r->x);
-    if (hold != NULL) {
+    if (hold != nullptr) {
         reject_held(r, held, hold, item);
     }
 }
@@ -148,20 +148,20 @@ enum dr_code dr_sql_loader_read_held(struct dr_sql_loader *loader, const struct 
                                      struct dr_err *err)
 {
     const struct dr_sql_gate *gate = &loader->gate;
-    *out = (struct dr_sql_held){0};
-    return gate->read == NULL ? DR_OK : gate->read(loader->db, gate->holds, t, a, out, err);
+    *out = (struct dr_sql_held){};
+    return gate->read == nullptr ? DR_OK : gate->read(loader->db, gate->holds, t, a, out, err);
 }
 
 bool dr_sql_is_any_held(struct dr_sql_script *x, const struct dr_sql_held *held, const char *rows,
                         struct dr_reject *reject_out)
 {
-    if (held->name == NULL) {
+    if (held->name == nullptr) {
         return false;
     }
     dr_str_addf(&x->text, "SELECT %s FROM %s", held->name, rows);
     const char *hold = send_for_hold(x);
-    if (hold != NULL) {
+    if (hold != nullptr) {
         *reject_out = dr_reject_held(hold, held->doubt, x->arena);
     }
-    return hold != NULL;
+    return hold != nullptr;
 }

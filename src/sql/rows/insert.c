@@ -60,7 +60,7 @@ static void add_line(const struct sql_item *item, struct dr_str *out)
         } else if (!dr_value_has_bytes(v)) {
             dr_str_addn(out, "\\N", 2);
         } else if (v->type == DR_V_BLOB && t->table->dialect == DR_SQL_POSTGRES &&
-                   t->pair[t->written.at[k]].charset == NULL) {
+                   t->pair[t->written.at[k]].charset == nullptr) {
             dr_str_addn(out, "\\\\x", 3);
             dr_str_add_hex(out, v->data, v->len);
         } else {
@@ -83,15 +83,15 @@ static void add_lines(void *arg, struct dr_str *out)
 static bool can_feed_pair(const struct sql_run *r, const struct sql_pair *p)
 {
     const struct dr_sql_column *c = p->to;
-    bool is_same_charset = p->charset == NULL || c->charset == NULL
+    bool is_same_charset = p->charset == nullptr || c->charset == nullptr
                                ? p->charset == c->charset
                                : strcmp(p->charset, c->charset) == 0;
     if (!is_same_charset || r->x.is_pg) {
-        return is_same_charset && p->fill == NULL;
+        return is_same_charset && p->fill == nullptr;
     }
-    bool is_wide = c->charset != NULL && dr_is_listed(c->charset, "ucs2 utf16 utf16le utf32");
-    bool has_empty_member = strstr(c->type, "''") != NULL; /* see dr_sql_is_enum_error() */
-    return !p->is_retyped && p->fill == NULL && !is_wide && !has_empty_member &&
+    bool is_wide = c->charset != nullptr && dr_is_listed(c->charset, "ucs2 utf16 utf16le utf32");
+    bool has_empty_member = strstr(c->type, "''") != nullptr; /* see dr_sql_is_enum_error() */
+    return !p->is_retyped && p->fill == nullptr && !is_wide && !has_empty_member &&
            c->logical != DR_LOGICAL_OTHER && c->logical != DR_LOGICAL_JSON &&
            c->logical != DR_LOGICAL_UUID;
 }
@@ -115,7 +115,7 @@ static bool can_feed(const struct sql_run *r, struct sql_list items)
 static uint64_t feed(struct sql_run *r, struct sql_list items)
 {
     const struct sql_target *t = items.at[0]->target;
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     uint64_t affected = 0;
     if (r->x.is_pg) {
         dr_str_addf(&sql, "COPY %s (%s) FROM STDIN (ENCODING '%s')", t->table->quoted, t->names,
@@ -169,7 +169,7 @@ static void add_row(struct sql_run *r, const struct sql_item *item)
     }
     for (uint32_t k = 0; k < t->fill_count; k++) {
         dr_str_addc(&r->x.text, ',');
-        sql_rows_add_value(r, t->table, t->fill[k].column, NULL, &t->fill[k].value);
+        sql_rows_add_value(r, t->table, t->fill[k].column, nullptr, &t->fill[k].value);
     }
     dr_str_addc(&r->x.text, ')');
 }
@@ -194,14 +194,14 @@ static bool is_full(const struct sql_run *r)
 static uint64_t insert_rows(struct sql_run *r, struct sql_list items)
 {
     const struct sql_target *t = items.at[0]->target;
-    DR_AUTO(str) struct dr_str head = {0};
+    DR_AUTO(str) struct dr_str head = {};
     uint64_t affected = 0;
     dr_str_addf(&head, r->x.syntax->insert, t->table->quoted, t->names);
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
         dr_str_add(&r->x.text, r->x.text.len == 0 ? dr_str_text(&head) : ",");
         add_row(r, items.at[i]);
         if (i + 1 == items.count || is_full(r)) {
-            dr_sql_send(&r->x, NULL, NULL);
+            dr_sql_send(&r->x, nullptr, nullptr);
             affected += r->x.count;
         }
     }
@@ -212,7 +212,7 @@ static void insert_into_one(struct sql_run *r, struct sql_list items)
 {
     struct sql_target *t = items.at[0]->target;
     bool is_fed = can_feed(r, items);
-    if (r->x.dialect == DR_SQL_SQLITE && t->table->triggers != NULL) {
+    if (r->x.dialect == DR_SQL_SQLITE && t->table->triggers != nullptr) {
         sql_rows_mute(r, !t->fires);
     }
     if (is_fed && r->x.dialect == DR_SQL_MARIADB) {
@@ -236,7 +236,7 @@ const char *sql_rows_zone_of(const struct sql_run *r, const struct sql_target *t
         dr_sql_table_reads_zone(t->table, DR_SQL_ON_INSERT) &&
         (t->table->key.count > 0 || !dr_sql_table_fires_users(t->table, DR_SQL_ON_DELETE));
     const bool is_own = !t->pair->is_foreign && !r->load->is_history;
-    return is_own && (is_filled || reads_zone) && server[0] != '\0' ? server : NULL;
+    return is_own && (is_filled || reads_zone) && server[0] != '\0' ? server : nullptr;
 }
 
 /* On MariaDB, a time in the hour that occurs twice needs a repair afterwards, which needs a key. */
@@ -290,7 +290,7 @@ static void insert_together(struct sql_run *r, struct sql_list items)
         }
     }
     dr_str_add(&r->x.text, ") SELECT 1");
-    dr_sql_send(&r->x, NULL, NULL);
+    dr_sql_send(&r->x, nullptr, nullptr);
 }
 
 void sql_rows_insert(struct sql_run *r, struct sql_list items)

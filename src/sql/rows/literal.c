@@ -45,7 +45,7 @@ void sql_rows_add_real(double number, struct dr_str *out)
     int digits = REAL_DIGITS_MIN;
     do {
         (void)snprintf(text, sizeof text, "%.*g", digits, number);
-    } while (digits++ < REAL_DIGITS_MAX && strtod(text, NULL) != number);
+    } while (digits++ < REAL_DIGITS_MAX && strtod(text, nullptr) != number);
     dr_str_add(out, text);
 }
 
@@ -76,7 +76,7 @@ static void add_quoted(const struct dr_value *v, bool has_escapes, struct dr_str
 
 static bool has_zero_byte(const struct dr_value *v)
 {
-    return v->len > 0 && memchr(v->data, '\0', v->len) != NULL;
+    return v->len > 0 && memchr(v->data, '\0', v->len) != nullptr;
 }
 
 static bool is_decimal(const struct dr_value *v)
@@ -109,7 +109,7 @@ static void add_mariadb_literal(const struct dr_sql_column *c, const char *chars
         dr_str_addf(sql, "%.17e", v->r);
     } else if (dr_sql_is_enum_error(c, v)) {
         dr_str_addc(sql, '0');
-    } else if (v->type == DR_V_BLOB && charset != NULL) {
+    } else if (v->type == DR_V_BLOB && charset != nullptr) {
         dr_str_addf(sql, "_%s ", charset);
         add_hex_between("x'", v, "'", sql);
     } else if (v->type == DR_V_BLOB && is_bit && v->len > 0 && v->len <= sizeof v->i) {
@@ -151,7 +151,7 @@ static void add_postgres_literal(const struct dr_sql_table *t, const struct dr_s
         dr_str_addf(sql, "'%.17g'", v->r);
     } else if (v->type == DR_V_TEXT && !has_zero_byte(v)) {
         add_quoted(v, false, sql);
-    } else if (v->type == DR_V_BLOB && (charset == NULL || c->logical == DR_LOGICAL_BINARY)) {
+    } else if (v->type == DR_V_BLOB && (charset == nullptr || c->logical == DR_LOGICAL_BINARY)) {
         add_hex_between("'\\x", v, "'", sql);
     } else if (v->type == DR_V_TEXT || strcmp(charset, t->encoding) == 0) {
         add_escaped_bytes(v, sql);

@@ -47,12 +47,12 @@ static struct trigger_facts gather_trigger_facts(struct sql_run *r)
 {
     struct trigger_facts facts = {.can_check_itself = true};
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        const bool gets_rows = r->is_writing && !r->load->is_history && t->obstacle == NULL;
+        const bool gets_rows = r->is_writing && !r->load->is_history && t->obstacle == nullptr;
         if (gets_rows && t->table->trigger_count > 0) {
             facts.has_counterpart |= study_triggers(r, t);
         }
-        if (t->table != NULL) {
-            facts.has_triggers |= t->table->triggers != NULL;
+        if (t->table != nullptr) {
+            facts.has_triggers |= t->table->triggers != nullptr;
             facts.can_check_itself &= t->table->can_check_itself;
             facts.needs_triggers |= t->needs_triggers;
         }
@@ -67,7 +67,7 @@ static void report_firing(struct sql_run *r, struct sql_target *t, bool mutes)
     if (mutes || t->switches.count > 0) {
         firing = sql_rows_name_firing(r, t);
     }
-    t->fires = firing != NULL;
+    t->fires = firing != nullptr;
     if (t->fires && sql_rows_ok(r)) {
         const struct dr_difference d = {
             .kind = DR_TABLE_TRIGGERS, .table = t->shown, .to = firing, .is_settled = true};
@@ -94,7 +94,7 @@ static bool decide_triggers(struct sql_run *r)
     r->fires_by_choice = can_mute && facts.has_counterpart;
 
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        if (t->table == NULL) {
+        if (t->table == nullptr) {
             continue;
         }
         if (may_disable) {
@@ -118,7 +118,7 @@ static void fit_targets(struct sql_run *r, bool must_lock)
         dr_sql_clear_mentions(t->part, r->load->restore);
         sql_rows_fit(r, t, must_lock);
         if (!r->is_writing && t->compared.count > 0) { /* the columns that are left will do */
-            t->obstacle = NULL;
+            t->obstacle = nullptr;
             t->has_dropped = false;
         }
     }
@@ -128,7 +128,7 @@ static void fit_targets(struct sql_run *r, bool must_lock)
 static void make_items(struct sql_run *r, struct sql_target *t)
 {
     t->item = sql_rows_alloc(r, t->part->row_count, sizeof *t->item);
-    t->item_count = t->item == NULL ? 0 : t->part->row_count;
+    t->item_count = t->item == nullptr ? 0 : t->part->row_count;
     for (size_t i = 0; i < t->item_count; i++) {
         struct dr_sql_row *row = &t->part->row[i];
         struct sql_item *item = &t->item[i];
@@ -136,9 +136,9 @@ static void make_items(struct sql_run *r, struct sql_target *t)
         if (row->outcome != DR_ROW_PENDING) {
             item->state = row->outcome == DR_ROW_REJECTED ? SQL_REJECTED : SQL_SAME;
             item->cause = row->reject.cause;
-        } else if (t->obstacle != NULL) {
+        } else if (t->obstacle != nullptr) {
             const enum dr_reject_cause cause =
-                t->table == NULL ? DR_REJECT_TABLE_MISSING : DR_REJECT_COLUMNS_CHANGED;
+                t->table == nullptr ? DR_REJECT_TABLE_MISSING : DR_REJECT_COLUMNS_CHANGED;
             sql_rows_reject(item, cause, t->obstacle);
         }
     }
@@ -185,7 +185,7 @@ static void prepare_items(struct sql_run *r)
     r->packet_bytes = dr_sqldb_info(r->x.db)->packet_bytes;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         make_items(r, t);
-        if (t->obstacle == NULL) {
+        if (t->obstacle == nullptr) {
             sql_rows_convert(r, t);
         }
     }
@@ -199,7 +199,7 @@ static void look_all(struct sql_run *r, bool must_look)
         sql_rows_link(r);
     }
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        if (t->obstacle != NULL) {
+        if (t->obstacle != nullptr) {
             continue;
         }
         if (r->load->waits_for_writers) {
@@ -218,7 +218,7 @@ static void look_all(struct sql_run *r, bool must_look)
 static void remove_all(struct sql_run *r)
 {
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        if (t->obstacle == NULL) {
+        if (t->obstacle == nullptr) {
             mark_keyless(t);
             sql_rows_remove(r, t);
         }
@@ -228,7 +228,7 @@ static void remove_all(struct sql_run *r)
 /* A dry run could not take back an UPDATE of a table without transactions. */
 static bool can_mend(const struct sql_run *r, const struct sql_target *t)
 {
-    if (t->obstacle != NULL || t->key.count == 0) {
+    if (t->obstacle != nullptr || t->key.count == 0) {
         return false;
     }
     return t->table->is_transactional || mode_of(r) == DR_RESTORE_WRITE;
@@ -241,7 +241,7 @@ static void spare_held(struct sql_run *r, const struct sql_target *t)
     struct sql_list due = {.at = items.at}; /* filtered in place */
     sql_rows_scan(r, t, items);
     for (size_t i = 0; i < items.count; i++) {
-        if (items.at[i]->differs != NULL && !items.at[i]->row->is_new) {
+        if (items.at[i]->differs != nullptr && !items.at[i]->row->is_new) {
             due.at[due.count++] = items.at[i];
         }
     }
@@ -265,7 +265,7 @@ static void mend_all(struct sql_run *r)
             if (!can_mend(r, t)) {
                 continue;
             }
-            if (r->loader->gate.holds != NULL) {
+            if (r->loader->gate.holds != nullptr) {
                 spare_held(r, t);
             }
             sql_rows_mend(r, t, pass == PASSES);
@@ -290,8 +290,8 @@ static const char *show_key(struct sql_run *r, const struct sql_item *item)
 static const char *show_differences(const struct sql_run *r, const struct sql_item *item)
 {
     const struct sql_target *t = item->target;
-    if (item->cause != DR_REJECT_KEY_TAKEN || item->differs == NULL) {
-        return NULL;
+    if (item->cause != DR_REJECT_KEY_TAKEN || item->differs == nullptr) {
+        return nullptr;
     }
     DR_AUTO(json) json_t *names = json_array();
     for (uint32_t i = 0; i < t->pair_count; i++) {
@@ -300,11 +300,11 @@ static const char *show_differences(const struct sql_run *r, const struct sql_it
             dr_json_push(&names, json_string(t->pair[i].from->name));
         }
     }
-    if (names == NULL) {
-        return NULL;
+    if (names == nullptr) {
+        return nullptr;
     }
     DR_AUTO(free) char *text = dr_json_text(names);
-    return text == NULL ? NULL : dr_arena_strdup(r->load->arena, text);
+    return text == nullptr ? nullptr : dr_arena_strdup(r->load->arena, text);
 }
 
 /* Triggers that could be off must not keep a row out. */
@@ -333,10 +333,10 @@ static void give_reject(struct sql_run *r, const struct sql_item *item, const ch
                                  .key = show_key(r, item),
                                  .reason = reason,
                                  .differs = show_differences(r, item)};
-    if (item->hold != NULL) {
+    if (item->hold != nullptr) {
         reject->hold = dr_arena_strdup(r->load->arena, item->hold);
     }
-    (void)sql_rows_have(r, reject->key != NULL);
+    (void)sql_rows_have(r, reject->key != nullptr);
 }
 
 /* Sets the outcomes of the caller's pending rows. With `tries_again`, those that get another try
@@ -347,7 +347,7 @@ static void give_results(struct sql_run *r, const struct sql_target *t, bool tri
         [SQL_TODO] = DR_ROW_PENDING,     [SQL_HELD] = DR_ROW_PENDING,
         [SQL_WRITTEN] = DR_ROW_RESTORED, [SQL_ASSUMED] = DR_ROW_RESTORED,
         [SQL_SAME] = DR_ROW_SAME,        [SQL_REJECTED] = DR_ROW_REJECTED};
-    const char *reason = NULL; /* one copy serves neighbours with the same text */
+    const char *reason = nullptr; /* one copy serves neighbours with the same text */
     for (size_t i = 0; sql_rows_ok(r) && i < t->item_count; i++) {
         const struct sql_item *item = &t->item[i];
         const bool awaits_try = tries_again && (item->is_keyless || deserves_muted_try(r, item));
@@ -358,7 +358,7 @@ static void give_results(struct sql_run *r, const struct sql_target *t, bool tri
         if (item->state != SQL_REJECTED) {
             continue;
         }
-        if (reason == NULL || strcmp(reason, item->reason) != 0) {
+        if (reason == nullptr || strcmp(reason, item->reason) != 0) {
             reason = dr_arena_strdup(r->load->arena, item->reason);
         }
         give_reject(r, item, reason);
@@ -455,7 +455,7 @@ enum dr_code dr_sql_load(struct dr_sql_loader *loader, const struct dr_sql_load 
                          struct dr_err *err)
 {
     struct dr_sql_load own = *load;
-    const bool is_dry_run = load->restore != NULL && load->restore->mode == DR_RESTORE_DRY_RUN;
+    const bool is_dry_run = load->restore != nullptr && load->restore->mode == DR_RESTORE_DRY_RUN;
     if (is_dry_run && loader->has_untried_rows) { /* they may be the parents of these */
         own.expects_parents = true;
     }

@@ -12,7 +12,7 @@ static inline bool is_target(const struct sql_run *r, const struct sql_target *t
 
 static inline enum dr_restore_mode mode_of(const struct sql_run *r)
 {
-    return r->load->restore == NULL ? DR_RESTORE_WRITE : r->load->restore->mode;
+    return r->load->restore == nullptr ? DR_RESTORE_WRITE : r->load->restore->mode;
 }
 
 /* Inserts the items that are to do, and sets their states. Unless the rows will be rolled back or

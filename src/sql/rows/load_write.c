@@ -34,7 +34,7 @@ static bool is_certain(struct sql_run *r, const struct sql_target *t)
     if (r->checks_itself) {
         return false;
     }
-    if (!r->x.is_pg && sql_rows_zone_of(r, t) != NULL) {
+    if (!r->x.is_pg && sql_rows_zone_of(r, t) != nullptr) {
         return false;
     }
     for (const struct sql_target *other = r->target; is_target(r, other); other++) {
@@ -84,12 +84,12 @@ static void prepare_constraints(struct sql_run *r, bool mutes)
 {
     bool has_deferrable = false;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        if (t->obstacle != NULL) {
+        if (t->obstacle != nullptr) {
             continue;
         }
         if (mutes && has_deferrable_unique(t->table)) {
             dr_str_addf(&r->x.text, "LOCK TABLE %s IN SHARE ROW EXCLUSIVE MODE", t->from);
-            dr_sql_send(&r->x, NULL, NULL);
+            dr_sql_send(&r->x, nullptr, nullptr);
         }
         const bool has_due_trigger = t->table->has_deferrable_trigger && !r->load->follows_parents;
         if (t->table->has_deferrable || has_due_trigger) {
@@ -110,7 +110,7 @@ static void assume_untried(struct sql_run *r)
 {
     bool may_try = true;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        if (t->obstacle == NULL) {
+        if (t->obstacle == nullptr) {
             may_try &= sql_rows_may_try(r, t, DR_SQL_ON_INSERT);
         }
     }
@@ -160,7 +160,7 @@ static size_t verify_all(struct sql_run *r, bool is_transactional)
     size_t rejected = 0;
     r->has_repaired = false;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        if (t->obstacle == NULL && t->table->is_transactional == is_transactional) {
+        if (t->obstacle == nullptr && t->table->is_transactional == is_transactional) {
             rejected += sql_rows_verify(r, t);
         }
     }
@@ -237,7 +237,7 @@ static void write_with_transactions(struct sql_run *r, bool mutes)
     r->checks_itself = must_check_itself(r, mutes);
     prepare_constraints(r, mutes);
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        t->needs_reading = t->obstacle == NULL && !is_certain(r, t);
+        t->needs_reading = t->obstacle == nullptr && !is_certain(r, t);
     }
 
     switch_all_triggers(r, false);
@@ -261,7 +261,7 @@ static void write_without_transactions(struct sql_run *r)
 {
     bool has_such_table = false;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
-        if (t->obstacle == NULL && !t->table->is_transactional) {
+        if (t->obstacle == nullptr && !t->table->is_transactional) {
             has_such_table = true;
             t->needs_reading = true;
         }
@@ -292,7 +292,7 @@ void sql_rows_write_all(struct sql_run *r, bool mutes)
     write_with_transactions(r, mutes);
     write_without_transactions(r);
 
-    const bool is_real_restore = r->load->restore != NULL && mode_of(r) == DR_RESTORE_WRITE;
+    const bool is_real_restore = r->load->restore != nullptr && mode_of(r) == DR_RESTORE_WRITE;
     if (is_real_restore && !r->load->is_rehearsal && !r->load->is_history) {
         for (struct sql_target *t = r->target; is_target(r, t); t++) {
             sql_rows_advance_sequences(r, t);

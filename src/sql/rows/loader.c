@@ -24,7 +24,7 @@ static void drop_description(struct dr_sql_loader *loader, struct sql_known **li
 
 void dr_sql_loader_destroy(struct dr_sql_loader *loader)
 {
-    while (loader != NULL && loader->known != NULL) {
+    while (loader != nullptr && loader->known != nullptr) {
         drop_description(loader, &loader->known);
     }
     dr_free(loader);
@@ -42,15 +42,15 @@ void sql_rows_begin_call(struct dr_sql_loader *loader)
  * and for a missing table, which is not one. */
 static struct sql_known *describe(struct sql_run *r, const char *schema, const char *name)
 {
-    struct dr_sql_table *t = NULL;
+    struct dr_sql_table *t = nullptr;
     if (sql_rows_ok(r)) {
         r->x.rc = dr_sql_table_describe(r->x.db, schema, name, &t, &r->err);
         if (r->x.rc == DR_NOT_FOUND) {
             r->x.rc = DR_OK;
         }
     }
-    if (t == NULL) {
-        return NULL;
+    if (t == nullptr) {
+        return nullptr;
     }
     struct sql_known *k = dr_arena_alloc(t->arena, sizeof *k);
     *k = (struct sql_known){.next = r->loader->known, .table = t};
@@ -64,7 +64,7 @@ static struct sql_known **find_link(struct dr_sql_loader *loader, const char *sc
                                     const char *name)
 {
     struct sql_known **link = &loader->known;
-    for (; *link != NULL; link = &(*link)->next) {
+    for (; *link != nullptr; link = &(*link)->next) {
         const struct dr_sql_table *t = (*link)->table;
         if (strcmp(t->name, name) == 0 && strcmp(t->schema, schema) == 0) {
             break;
@@ -80,34 +80,34 @@ struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const cha
 {
     struct sql_known **link = find_link(r->loader, schema, name);
     struct sql_known *k = *link;
-    if (k != NULL && k->call == r->loader->call) {
+    if (k != nullptr && k->call == r->loader->call) {
         return k;
     }
-    struct dr_str text = {0};
+    struct dr_str text = {};
     dr_sql_quote_table(&text, schema, name);
     const char *quoted = dr_sql_keep(&r->x, &text);
     /* Without the privilege to lock, a later statement fails and says which one is missing. */
-    const bool is_locked = r->load != NULL && r->load->is_rehearsal; /* by its own DELETE */
-    if (must_lock && !is_locked && r->x.syntax->table_lock != NULL) {
+    const bool is_locked = r->load != nullptr && r->load->is_rehearsal; /* by its own DELETE */
+    if (must_lock && !is_locked && r->x.syntax->table_lock != nullptr) {
         dr_str_addf(&r->x.text, r->x.syntax->table_lock, quoted);
-        (void)sql_rows_attempt(r, NULL, NULL);
+        (void)sql_rows_attempt(r, nullptr, nullptr);
     }
     uint64_t stamp = 0;
     if (sql_rows_ok(r)) {
         r->x.rc = dr_sql_table_stamp(r->x.db, schema, name, &stamp, &r->err);
     }
-    if (k != NULL && (stamp == 0 || stamp != k->stamp)) {
+    if (k != nullptr && (stamp == 0 || stamp != k->stamp)) {
         drop_description(r->loader, link);
-        k = NULL;
+        k = nullptr;
     }
-    if (k == NULL) {
+    if (k == nullptr) {
         k = describe(r, schema, name);
     }
-    if (k != NULL) {
+    if (k != nullptr) {
         k->stamp = stamp;
         k->call = r->loader->call;
     }
-    return sql_rows_ok(r) ? k : NULL;
+    return sql_rows_ok(r) ? k : nullptr;
 }
 
 /* On PostgreSQL a row lock needs the privilege UPDATE, and a table lock only DELETE. A login with
@@ -119,10 +119,10 @@ void sql_rows_await_writers(struct sql_run *r, const struct sql_target *t)
         return;
     }
     dr_str_addf(&r->x.text, "SELECT 1 FROM %s LIMIT 0%s", t->from, r->scan_end);
-    if (sql_rows_attempt(r, NULL, NULL) == DR_DENIED) {
-        r->scan_end = NULL;
+    if (sql_rows_attempt(r, nullptr, nullptr) == DR_DENIED) {
+        r->scan_end = nullptr;
         dr_sql_command(&r->x, "SET LOCAL lock_timeout = '200ms'");
         dr_str_addf(&r->x.text, "LOCK TABLE %s IN SHARE MODE", t->from);
-        (void)sql_rows_attempt(r, NULL, NULL);
+        (void)sql_rows_attempt(r, nullptr, nullptr);
     }
 }

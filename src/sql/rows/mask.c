@@ -23,9 +23,9 @@ static bool fit_column(struct masking *m, uint32_t pair, bool is_key)
     const struct sql_pair *p = &m->target.pair[pair];
     const char *name = p->from->name;
     const struct dr_fit_location location = {m->options.fit, m->part.shape->schema,
-                                             m->part.shape->table, NULL};
+                                             m->part.shape->table, nullptr};
     struct dr_difference d = {.column = name, .from = p->from->type, .is_settled = true};
-    if (p->to == NULL || (!is_key && !p->is_written)) {
+    if (p->to == nullptr || (!is_key && !p->is_written)) {
         d.kind = DR_COLUMN_DROPPED;
         d.is_settled = !is_key && (dr_fit_drops(&location, name) || !m->is_undo);
         differ(m, d);
@@ -44,7 +44,8 @@ static bool fit_column(struct masking *m, uint32_t pair, bool is_key)
         differ(m, d);
     }
     if (strcmp(p->to->name, name) != 0) {
-        differ(m, (struct dr_difference){DR_COLUMN_RENAMED, NULL, name, name, p->to->name, true});
+        differ(m,
+               (struct dr_difference){DR_COLUMN_RENAMED, nullptr, name, name, p->to->name, true});
     }
     return true;
 }
@@ -65,13 +66,13 @@ static void fit_masks(struct masking *m, const struct dr_masks *masks)
     struct sql_target *t = &m->target;
     const struct dr_sql_shape *shape = m->part.shape;
     t->key = shape->key;
-    t->obstacle = NULL;
+    t->obstacle = nullptr;
     t->fires = dr_sql_table_fires_users(t->table, DR_SQL_ON_UPDATE);
     for (uint32_t k = 0; k < t->key.count; k++) {
         (void)fit_column(m, t->key.at[k], true);
     }
     m->column = sql_rows_alloc(&m->run, masks->count, sizeof *m->column);
-    for (uint32_t i = 0; m->column != NULL && i < masks->count; i++) {
+    for (uint32_t i = 0; m->column != nullptr && i < masks->count; i++) {
         const char *name = masks->mask[i].name;
         uint32_t pair = find_pair(m, name, strlen(name));
         if (pair == t->pair_count) {
@@ -85,7 +86,7 @@ static void fit_masks(struct masking *m, const struct dr_masks *masks)
         } else if (fit_column(m, pair, false)) {
             m->column[m->count++] = (struct masked_column){
                 &masks->mask[i], pair, shape->column_count + i,
-                json_object_get(json_object_get(m->batch->schema, "mask"), name) == NULL, 0};
+                json_object_get(json_object_get(m->batch->schema, "mask"), name) == nullptr, 0};
         }
     }
 }
@@ -100,7 +101,7 @@ static enum dr_code read_masks(struct masking *m, struct dr_masks *out)
     for (uint32_t i = 0; i < m->shape.column_count; i++) {
         const char *name = m->batch->shape.column[i].after;
         out->mask[out->count] = (struct dr_mask){name, DR_MASK_COMPUTED, .text = ""};
-        out->count += name != NULL;
+        out->count += name != nullptr;
     }
     m->shape.column_count -= out->count;
     return DR_OK;
@@ -115,9 +116,9 @@ static void make_row(struct masking *m, uint64_t i)
     m->row[i].cell = sql_rows_alloc(&m->run, m->count, sizeof(struct masked_cell));
     if (row->outcome != DR_ROW_PENDING) {
         item->state = SQL_HELD;
-    } else if (t->obstacle != NULL) {
+    } else if (t->obstacle != nullptr) {
         sql_rows_reject(item,
-                        t->table == NULL ? DR_REJECT_TABLE_MISSING : DR_REJECT_COLUMNS_CHANGED,
+                        t->table == nullptr ? DR_REJECT_TABLE_MISSING : DR_REJECT_COLUMNS_CHANGED,
                         t->obstacle);
     }
 }
@@ -130,10 +131,10 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
     const struct dr_restore *restore = b->range->restore;
     const bool has_rows = dr_sql_batch_mode(b) != DR_RESTORE_COMPARE;
     struct sql_run *r = &m->run;
-    struct dr_masks masks = {0};
+    struct dr_masks masks = {};
     *m = (struct masking){.target = {.part = &m->part},
                           .batch = b,
-                          .options = {.fit = restore == NULL ? NULL : restore->fit},
+                          .options = {.fit = restore == nullptr ? nullptr : restore->fit},
                           .load = {.part = &m->part, .part_count = 1, .restore = &m->options},
                           .part = {.shape = &m->shape},
                           .shape = b->shape,
@@ -151,12 +152,12 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
         r->x.rc = read_masks(m, &masks);
         sql_rows_fit(r, &m->target, has_rows && is_undo);
     }
-    if (sql_rows_ok(r) && m->target.table != NULL) {
+    if (sql_rows_ok(r) && m->target.table != nullptr) {
         fit_masks(m, &masks);
     } else {
         differ(m, (struct dr_difference){.kind = DR_TABLE_MISSING});
     }
-    if (is_undo && restore != NULL) { /* after the fit, which also sees the other columns */
+    if (is_undo && restore != nullptr) { /* after the fit, which also sees the other columns */
         m->options.parents = restore->parents;
         m->options.lost = restore->lost;
         m->options.versions = restore->versions;
@@ -167,9 +168,9 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
             .shape = &b->shape, .row = b->row, .row_count = b->batch->count};
         dr_sql_clear_mentions(&archived, restore);
     }
-    m->row = has_rows ? sql_rows_alloc(r, b->batch->count, sizeof *m->row) : NULL;
+    m->row = has_rows ? sql_rows_alloc(r, b->batch->count, sizeof *m->row) : nullptr;
     struct sql_list items = {sql_rows_alloc(r, b->batch->count, sizeof(struct sql_item *)), 0};
-    for (uint64_t i = 0; sql_rows_ok(r) && m->row != NULL && i < b->batch->count; i++) {
+    for (uint64_t i = 0; sql_rows_ok(r) && m->row != nullptr && i < b->batch->count; i++) {
         make_row(m, i);
         items.at[items.count] = &m->row[i].item;
         items.count += m->row[i].item.state == SQL_TODO;
@@ -181,14 +182,14 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
 /* Copies the items' states to the outcomes of the batch's rows, and ends the run. */
 static enum dr_code finish(struct masking *m, struct dr_err *err)
 {
-    for (uint64_t i = 0; sql_rows_ok(&m->run) && m->row != NULL && i < m->batch->batch->count;
+    for (uint64_t i = 0; sql_rows_ok(&m->run) && m->row != nullptr && i < m->batch->batch->count;
          i++) {
         const struct sql_item *item = &m->row[i].item;
         if (item->state == SQL_REJECTED) {
             item->row->outcome = DR_ROW_REJECTED;
             item->row->reject = (struct dr_reject){
                 .cause = item->cause, .reason = dr_arena_strdup(m->batch->arena, item->reason)};
-            if (item->hold != NULL) {
+            if (item->hold != nullptr) {
                 item->row->reject.hold = dr_arena_strdup(m->batch->arena, item->hold);
             }
         } else if (item->state == SQL_SAME || item->state == SQL_WRITTEN ||
@@ -210,7 +211,7 @@ static enum dr_code finish(struct masking *m, struct dr_err *err)
 static bool spell(struct masking *m, const struct sql_pair *p, const struct dr_value *v,
                   struct dr_str *out)
 {
-    const bool is_encoded = v->type == DR_V_BLOB && p->charset != NULL;
+    const bool is_encoded = v->type == DR_V_BLOB && p->charset != nullptr;
     out->len = 0;
     if (v->type == DR_V_INT) {
         sql_rows_add_integer(v->i, out);
@@ -221,7 +222,7 @@ static bool spell(struct masking *m, const struct sql_pair *p, const struct dr_v
         out->len = 0;
         dr_str_addn(out, v->data, v->len);
     }
-    while (p->to != NULL && strcmp(p->to->base_type, "bpchar") == 0 && out->len > 0 &&
+    while (p->to != nullptr && strcmp(p->to->base_type, "bpchar") == 0 && out->len > 0 &&
            out->data[out->len - 1] == ' ') {
         out->len--;
     }
@@ -241,7 +242,7 @@ static const char *text_of(struct masking *m, const struct sql_item *item,
     if (c->mask->kind == DR_MASK_NOW) {
         char when[sizeof "2000-01-31T00:00:00.000Z"];
         const struct dr_mask_keys *keys = m->batch->range->mask_keys;
-        const dr_wall_ms now = keys != NULL ? keys->now_ms : DR_DAY_MS; /* in a rehearsal */
+        const dr_wall_ms now = keys != nullptr ? keys->now_ms : DR_DAY_MS; /* in a rehearsal */
         const struct dr_sql_column *to = m->target.pair[c->pair].to;
         (void)dr_wall_text(now, when, sizeof when);
         return to->logical == DR_LOGICAL_INTEGER
@@ -250,7 +251,7 @@ static const char *text_of(struct masking *m, const struct sql_item *item,
                                    strcmp(to->base_type, "date") == 0 ? "%.10s" : "%.10s %.8s",
                                    when, strchr(when, 'T') + 1);
     }
-    DR_AUTO(json) json_t *pieces = text != c->mask->text ? dr_mask_pieces(c->mask->text) : NULL;
+    DR_AUTO(json) json_t *pieces = text != c->mask->text ? dr_mask_pieces(c->mask->text) : nullptr;
     for (size_t i = 0; i < json_array_size(pieces); i++) {
         const char *piece = json_string_value(json_array_get(pieces, i));
         const uint32_t pair = find_pair(m, piece, strlen(piece));
@@ -302,7 +303,7 @@ static const char *make_text(struct masking *m, const struct sql_item *item,
                              const struct masked_column *c)
 {
     if (!dr_mask_makes_token(c->mask)) {
-        return c->mask->kind == DR_MASK_NULL ? NULL : text_of(m, item, c);
+        return c->mask->kind == DR_MASK_NULL ? nullptr : text_of(m, item, c);
     }
     const struct dr_mask_source from = source_of(m, item, c);
     m->token.len = 0;
@@ -314,7 +315,7 @@ static const char *make_text(struct masking *m, const struct sql_item *item,
 static struct dr_json_span find_key(const char *text, const char *path)
 {
     struct dr_json_span at = dr_json_scan_value(text, strlen(text));
-    for (; path != NULL; path = strchr(path + 1, '.')) {
+    for (; path != nullptr; path = strchr(path + 1, '.')) {
         DR_AUTO(free) char *key = dr_asprintf("%.*s", (int)strcspn(path + 1, "."), path + 1);
         at = dr_json_scan_member(at, key);
     }
@@ -327,30 +328,30 @@ static struct dr_value edit_keys(struct masking *m, const struct sql_item *item,
                                  struct masked_column c, struct dr_value v,
                                  bool *is_overwritten_out)
 {
-    DR_AUTO(str) struct dr_str before = {0}, current = {0};
+    DR_AUTO(str) struct dr_str before = {}, current = {};
     (void)spell(m, &m->target.pair[c.pair], &item->value[c.pair], &before);
     (void)spell(m, &m->target.pair[c.pair], &v, &current);
     const char *text = dr_str_text(&current);
     for (const struct dr_mask *last = c.mask + c.more; c.mask <= last; c.mask++) {
         const struct dr_json_span old = find_key(dr_str_text(&before), c.mask->path),
                                   at = find_key(text, c.mask->path);
-        if (old.at == NULL || old.at[0] == 'n' ||
+        if (old.at == nullptr || old.at[0] == 'n' ||
             (dr_mask_makes_token(c.mask) && dr_mask_is_token(old.at + 1, old.len - 1))) {
             continue;
         }
         DR_AUTO(json)
-        json_t *was = json_loadb(old.at, old.len, JSON_DECODE_ANY, NULL),
-               *now = json_loadb(at.at, at.len, JSON_DECODE_ANY, NULL);
+        json_t *was = json_loadb(old.at, old.len, JSON_DECODE_ANY, nullptr),
+               *now = json_loadb(at.at, at.len, JSON_DECODE_ANY, nullptr);
         const char *raw = dr_sql_format(&m->run.x, "%.*s", (int)old.len, old.at);
         dr_str_clear(&m->text);
         dr_str_add(&m->text, json_is_string(was) ? json_string_value(was) : raw);
         DR_AUTO(json) json_t *mask = json_pack("s?", make_text(m, item, &c));
         DR_AUTO(free) char *written = json_dumps(mask, JSON_ENCODE_ANY);
-        if (at.at != NULL && (is_overwritten_out == NULL || json_equal(now, mask))) {
+        if (at.at != nullptr && (is_overwritten_out == nullptr || json_equal(now, mask))) {
             text = dr_sql_format(&m->run.x, "%.*s%s%s", (int)(at.at - text), text,
-                                 is_overwritten_out != NULL ? raw : written, at.at + at.len);
+                                 is_overwritten_out != nullptr ? raw : written, at.at + at.len);
             v = (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
-        } else if (is_overwritten_out != NULL) {
+        } else if (is_overwritten_out != nullptr) {
             *is_overwritten_out |= !dr_json_span_equals(old, at);
         }
     }
@@ -360,14 +361,14 @@ static struct dr_value edit_keys(struct masking *m, const struct sql_item *item,
 static struct dr_value make_mask(struct masking *m, const struct sql_item *item,
                                  const struct masked_column *c)
 {
-    if (c->mask->path != NULL) {
-        return edit_keys(m, item, *c, item->value[c->pair], NULL);
+    if (c->mask->path != nullptr) {
+        return edit_keys(m, item, *c, item->value[c->pair], nullptr);
     }
     if (!is_replaced(m, item, c)) {
         return item->value[c->pair];
     }
     const char *text = make_text(m, item, c);
-    if (text == NULL) {
+    if (text == nullptr) {
         return (struct dr_value){.type = DR_V_NULL};
     }
     return (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
@@ -389,7 +390,7 @@ static enum cell_state judge_cell(struct masking *m, struct sql_item *item, uint
     if (m->is_update) {
         return CELL_OVERWRITTEN; /* only a rehearsal asks, after its undo */
     }
-    if (c->mask->path != NULL) {
+    if (c->mask->path != nullptr) {
         bool is_overwritten = false;
         cell->wanted = edit_keys(m, item, *c, cell->now, &is_overwritten);
         return is_overwritten                        ? CELL_OVERWRITTEN
@@ -421,7 +422,7 @@ static enum cell_state judge_cell(struct masking *m, struct sql_item *item, uint
 static void refuse(struct masking *m, const struct sql_item *item)
 {
     struct sql_run *r = &m->run;
-    struct dr_str masks = {0};
+    struct dr_str masks = {};
     /* A row without a key would be shown by the values that are to be masked. */
     const char *key = m->part.shape->key.count == 0
                           ? "without a key"
@@ -446,7 +447,7 @@ static void choose_key(struct masking *m, bool is_locked)
     struct sql_pair *last = &t->pair[m->rowid];
     if (!is_locked) {
         t->key.count = 0;
-    } else if (t->key.count == 0 && last->from->is_rowid && last->to != NULL) {
+    } else if (t->key.count == 0 && last->from->is_rowid && last->to != nullptr) {
         last->read = last->to->quoted;
         t->key = (struct dr_sql_columns){1, &m->rowid};
     }
@@ -462,7 +463,7 @@ enum dr_code dr_sql_mask_apply(struct dr_sql_batch *b, bool is_locked, struct dr
         }
     }
     const struct sql_list items = begin(&m, b, false);
-    if (sql_rows_ok(&m.run) && m.target.obstacle != NULL) {
+    if (sql_rows_ok(&m.run) && m.target.obstacle != nullptr) {
         m.run.x.rc = dr_fail(&m.run.err, DR_REFUSED, "%s cannot be masked: %s", m.target.shown,
                              m.target.obstacle);
     } else if (sql_rows_ok(&m.run) && m.target.fires && !b->range->allows_triggers) {
@@ -496,8 +497,8 @@ enum dr_code dr_sql_mask_apply(struct dr_sql_batch *b, bool is_locked, struct dr
 /* Without a key, a row counts as masked if the table lacks it, as if it had been deleted. */
 static enum dr_code look_for_originals(struct dr_sql_batch *b, struct dr_err *err)
 {
-    const struct dr_restore options = {.fit = b->range->restore == NULL ? NULL
-                                                                        : b->range->restore->fit};
+    const struct dr_restore options = {
+        .fit = b->range->restore == nullptr ? nullptr : b->range->restore->fit};
     struct dr_sql_part part = {.shape = &b->shape, .row = b->row, .row_count = b->batch->count};
     const struct dr_sql_load load = {
         .part = &part, .part_count = 1, .restore = &options, .arena = b->arena};
@@ -514,7 +515,7 @@ enum dr_code dr_sql_mask_look(struct dr_sql_batch *b, struct dr_err *err)
     sql_mask_read(&m, items, false);
     for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
         struct sql_item *item = items.at[n];
-        uint32_t cells[CELL_OVERWRITTEN + 1] = {0};
+        uint32_t cells[CELL_OVERWRITTEN + 1] = {};
         for (uint32_t i = 0; item->found == 1 && i < m.count; i++) {
             cells[judge_cell(&m, item, i)]++;
         }
@@ -562,12 +563,12 @@ static bool plan_undo(struct masking *m, struct sql_item *item)
         cell->wanted = state == CELL_MASKED ? cell->wanted : cell->now;
         is_masked = is_masked || state == CELL_MASKED;
         is_same_row = is_same_row || (state == CELL_MASKED && cell->now.type != DR_V_NULL);
-        if (state == CELL_OVERWRITTEN && row->overwritten == NULL) {
+        if (state == CELL_OVERWRITTEN && row->overwritten == nullptr) {
             row->overwritten = m->column[i].mask->name;
         }
     }
     item->state = SQL_SAME;
-    return is_masked && (row->overwritten == NULL || is_same_row);
+    return is_masked && (row->overwritten == nullptr || is_same_row);
 }
 
 /* Rejects the held rows that are not back, and returns the rest of `due`, which it filters in
@@ -580,7 +581,7 @@ static struct sql_list spare_held(struct masking *m, struct sql_list items, stru
     for (size_t n = 0; sql_rows_ok(&m->run) && n < items.count; n++) {
         const struct masked_row *row = sql_mask_row(items.at[n]);
         const bool is_changed =
-            row->overwritten != NULL ||
+            row->overwritten != nullptr ||
             (row->item.state == SQL_REJECTED && row->item.cause == DR_REJECT_MASK_CHANGED);
         if (row->is_due || is_changed) {
             asked.at[asked.count++] = items.at[n];
@@ -638,7 +639,7 @@ static void write_back(struct masking *m, struct sql_list due)
 {
     struct sql_run *r = &m->run;
     struct sql_target *t = &m->target;
-    if (!sql_rows_ok(r) || t->table == NULL) {
+    if (!sql_rows_ok(r) || t->table == nullptr) {
         return;
     }
     const bool is_dry_run = dr_sql_batch_mode(m->batch) == DR_RESTORE_DRY_RUN;
@@ -721,9 +722,9 @@ enum dr_code dr_sql_mask_undo(struct dr_sql_batch *b, struct dr_err *err)
     } else {
         sql_mask_note_other_rows(&m, items);
     }
-    for (uint64_t i = 0; sql_rows_ok(&m.run) && m.row != NULL && i < b->batch->count; i++) {
+    for (uint64_t i = 0; sql_rows_ok(&m.run) && m.row != nullptr && i < b->batch->count; i++) {
         struct masked_row *row = &m.row[i];
-        if (row->overwritten != NULL && row->item.state != SQL_REJECTED) {
+        if (row->overwritten != nullptr && row->item.state != SQL_REJECTED) {
             sql_rows_reject(&row->item, DR_REJECT_MASK_CHANGED,
                             dr_sql_format(&m.run.x, "column %s no longer holds its mask%s",
                                           row->overwritten,

@@ -26,8 +26,8 @@ uint32_t sql_mask_room(const struct dr_sql_column *c)
 {
     const char *open = c->logical == DR_LOGICAL_TEXT || c->logical == DR_LOGICAL_BINARY
                            ? strchr(c->type, '(')
-                           : NULL;
-    const unsigned long length = open == NULL ? 0 : strtoul(open + 1, NULL, 10);
+                           : nullptr;
+    const unsigned long length = open == nullptr ? 0 : strtoul(open + 1, nullptr, 10);
     if (dr_is_listed(c->base_type, "tinytext tinyblob")) {
         return TINYTEXT_BYTES;
     }
@@ -80,7 +80,7 @@ static void add_not_text(const struct dr_sql_table *t, const struct dr_sql_colum
 {
     const struct dr_value v = {.type = DR_V_TEXT, .data = text, .len = strlen(text)};
     const bool is_parsed = strcmp(c->base_type, "json") == 0; /* MySQL's */
-    DR_AUTO(str) struct dr_str digits = {0};
+    DR_AUTO(str) struct dr_str digits = {};
     dr_str_add_hex(&digits, v.data, v.len);
     const char *hex = dr_str_text(&digits);
     if (t->dialect == DR_SQL_POSTGRES) {
@@ -138,16 +138,16 @@ static void add_literal(const struct dr_sql_table *t, const char *text, struct d
 static void add_not_template(const struct dr_sql_table *t, const char *value,
                              const struct dr_mask *m, struct dr_str *sql)
 {
-    DR_AUTO(str) struct dr_str pattern = {0};
+    DR_AUTO(str) struct dr_str pattern = {};
     dr_mask_add_pattern(m->text, "%", '_', &pattern);
     DR_AUTO(json)
     json_t *pieces = dr_mask_pieces(m->reads_masked ? dr_str_text(&pattern) : m->text);
     dr_str_addf(sql, "%s %s ", value, m->reads_masked ? "NOT LIKE" : "<>");
     for (size_t i = 0; i < json_array_size(pieces); i++) {
         const char *piece = json_string_value(json_array_get(pieces, i));
-        const struct dr_sql_column *c = i % 2 == 1 ? dr_sql_table_column(t, piece) : NULL;
+        const struct dr_sql_column *c = i % 2 == 1 ? dr_sql_table_column(t, piece) : nullptr;
         dr_str_add(sql, i > 0 ? spellings[t->dialect].joint : spellings[t->dialect].bytes[0]);
-        if (c == NULL) {
+        if (c == nullptr) {
             add_literal(t, piece, sql);
         } else {
             DR_AUTO(free) char *text = sql_mask_as_text(t, c->quoted);
@@ -162,9 +162,9 @@ static void add_unmasked_key(const struct dr_sql_table *t, const char *value, st
                              struct dr_str *sql)
 {
     const char *const *around = spellings[t->dialect].json;
-    DR_AUTO(str) struct dr_str path = {0}, inner = {0};
+    DR_AUTO(str) struct dr_str path = {}, inner = {};
     dr_str_add(&inner, value);
-    for (; m.path != NULL; m.path = strchr(m.path + 1, '.')) {
+    for (; m.path != nullptr; m.path = strchr(m.path + 1, '.')) {
         dr_str_addf(sql, "%s LIKE '[%%{%%' OR ", inner.data);
         dr_str_addf(&path, "%s.\"%.*s\"", path.len > 0 ? "" : "$", (int)strcspn(m.path + 1, "."),
                     m.path + 1);
@@ -185,7 +185,7 @@ void sql_mask_add_unmasked(const struct dr_sql_table *t, const struct dr_sql_col
     const bool may_be_record = t->dialect == DR_SQL_POSTGRES && c->logical == DR_LOGICAL_OTHER;
     DR_AUTO(free) char *value = sql_mask_as_text(t, c->quoted);
     dr_str_addc(sql, '(');
-    if (m->path != NULL) {
+    if (m->path != nullptr) {
         add_unmasked_key(t, value, *m, sql);
     } else if (m->kind == DR_MASK_TEMPLATE) {
         add_not_template(t, value, m, sql);

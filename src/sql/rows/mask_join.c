@@ -14,10 +14,10 @@ bool sql_mask_can_join(const struct masking *m)
     const struct dr_sql_table *t = m->target.table;
     bool can = !t->is_partitioned && !t->has_row_security;
     for (uint32_t k = 0; can && k < m->target.key.count; k++) {
-        can = sql_rows_is_plain_pair(&m->run, key_pair(m, k)) && key_pair(m, k)->charset == NULL;
+        can = sql_rows_is_plain_pair(&m->run, key_pair(m, k)) && key_pair(m, k)->charset == nullptr;
     }
     for (uint32_t i = 0; can && i < m->count; i++) {
-        can = !column_pair(m, i)->is_loose && column_pair(m, i)->charset == NULL;
+        can = !column_pair(m, i)->is_loose && column_pair(m, i)->charset == nullptr;
     }
     return can;
 }

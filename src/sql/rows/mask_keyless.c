@@ -16,7 +16,7 @@ static void find_rows(struct masking *m, struct sql_list items, bool is_wanted)
         struct sql_item *item = items.at[n];
         const struct masked_cell *cell = sql_mask_row(item)->cell;
         struct dr_value *value = sql_rows_alloc(r, t->pair_count, sizeof *value);
-        if (value == NULL) {
+        if (value == nullptr) {
             return;
         }
         memcpy(value, item->row->value, t->pair_count * sizeof *value);
@@ -34,8 +34,8 @@ static void share_copies(struct sql_list items)
 {
     for (size_t n = 0; n < items.count; n++) {
         struct sql_item *item = items.at[n];
-        for (struct sql_copy *left = item->first == item ? item->copy : NULL;
-             item != NULL && left != NULL; item = item->next, left = left->next) {
+        for (struct sql_copy *left = item->first == item ? item->copy : nullptr;
+             item != nullptr && left != nullptr; item = item->next, left = left->next) {
             item->copy = left;
         }
     }
@@ -69,7 +69,7 @@ static void add_match(struct masking *m, struct sql_item *item)
 static void update_one(struct masking *m, const struct dr_sql_held *held, struct sql_item *item)
 {
     struct sql_run *r = &m->run;
-    if (held->name != NULL) {
+    if (held->name != nullptr) {
         dr_str_addf(&r->x.text, "SELECT %s FROM %s", held->name, m->target.from);
         add_match(m, item);
         sql_rows_reject_if_held(r, held, item);
@@ -80,7 +80,7 @@ static void update_one(struct masking *m, const struct dr_sql_held *held, struct
     sql_rows_try(r);
     sql_mask_add_update(m, (struct sql_list){&item, 1});
     add_match(m, item);
-    dr_sql_send(&r->x, NULL, NULL);
+    dr_sql_send(&r->x, nullptr, nullptr);
     const uint64_t affected = r->x.count;
     const struct dr_sqldb_refusal refusal = r->x.refusal;
     if (!sql_rows_end_try(r, true)) {
@@ -100,7 +100,7 @@ void sql_mask_write_keyless(struct masking *m, struct sql_list items)
         p->is_loose = p->is_loose || m->column[i].mask->kind != DR_MASK_NULL;
         p->ignores_zeros = p->is_loose && p->to->logical != DR_LOGICAL_TEXT;
     }
-    struct dr_sql_held held = {0}; /* when masking, the selection has left those out */
+    struct dr_sql_held held = {}; /* when masking, the selection has left those out */
     if (m->is_undo) {
         held = sql_rows_read_held(r, t->table);
     }
@@ -110,11 +110,11 @@ void sql_mask_write_keyless(struct masking *m, struct sql_list items)
         share_copies(items);
     }
     for (size_t n = 0; sql_rows_ok(r) && n < items.count; n++) {
-        if (items.at[n]->copy != NULL) {
+        if (items.at[n]->copy != nullptr) {
             update_one(m, &held, items.at[n]);
         }
     }
-    r->locator = r->scan_end = NULL;
+    r->locator = r->scan_end = nullptr;
     find_rows(m, items, true);
     for (size_t n = 0; sql_rows_ok(r) && n < items.count; n++) {
         if (items.at[n]->state == SQL_WRITTEN && items.at[n]->found == 0) {

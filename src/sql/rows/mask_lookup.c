@@ -22,7 +22,7 @@ static bool is_key_part(const struct masking *m, const struct dr_sql_index_part 
     for (uint32_t k = 0; part->column >= 0 && k < m->target.key.count; k++) {
         is_found |= key_pair(m, k)->to == &m->target.table->column[part->column];
     }
-    return is_found && part->collation == NULL && !part->has_own_order;
+    return is_found && part->collation == nullptr && !part->has_own_order;
 }
 
 /* The archived key need not be the table's any more. */
@@ -30,7 +30,7 @@ static bool has_key_index(const struct masking *m)
 {
     const struct dr_sql_table *t = m->target.table;
     for (const struct dr_sql_index *x = t->index; x < t->index + t->index_count; x++) {
-        bool is_key = x->is_unique && x->is_valid && !x->is_deferrable && x->predicate == NULL &&
+        bool is_key = x->is_unique && x->is_valid && !x->is_deferrable && x->predicate == nullptr &&
                       x->part_count == m->target.key.count;
         for (uint32_t i = 0; is_key && i < x->part_count; i++) {
             is_key = is_key_part(m, &x->part[i]);

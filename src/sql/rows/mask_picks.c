@@ -104,7 +104,7 @@ static void add_checks(struct masking *m, struct sql_list rising)
     for (uint32_t i = 0; m->is_unread && i < m->count; i++) {
         const struct sql_pair *p = column_pair(m, i);
         const bool is_text = p->to->logical == DR_LOGICAL_TEXT || p->to->logical == DR_LOGICAL_JSON;
-        if (is_text && p->charset == NULL) {
+        if (is_text && p->charset == nullptr) {
             dr_str_addf(&m->run.x.text, " AND CAST(CONVERT(%s USING utf8mb4) AS BINARY) <=> ",
                         p->to->quoted);
         } else {

@@ -23,7 +23,7 @@ static struct sql_item *find_key(struct reading *x, const struct dr_value *key,
     const struct sql_target *t = &m->target;
     for (uint32_t k = 0; k < t->key.count; k++) {
         sql_rows_add_canonical(&m->run, &t->pair[t->key.at[k]],
-                               item != NULL ? &item->value[t->key.at[k]] : &key[k],
+                               item != nullptr ? &item->value[t->key.at[k]] : &key[k],
                                &x->index.bytes);
     }
     return sql_rows_index_find(&x->index, item);
@@ -32,7 +32,7 @@ static struct sql_item *find_key(struct reading *x, const struct dr_value *key,
 bool sql_mask_is_other(const struct masking *m, uint32_t pair)
 {
     const struct sql_pair *p = &m->target.pair[pair];
-    bool is_other = p->read != NULL && !p->to->is_generated && !p->is_retyped;
+    bool is_other = p->read != nullptr && !p->to->is_generated && !p->is_retyped;
     for (uint32_t i = 0; i < m->count; i++) {
         is_other = is_other && m->column[i].pair != pair;
     }
@@ -45,7 +45,7 @@ static bool *find_witnesses(struct masking *m)
 {
     const struct dr_restore *restore = m->batch->range->restore;
     const json_t *names = json_object_get(m->batch->schema, "witnesses");
-    const bool has_any = names != NULL && restore != NULL && restore->is_repeat;
+    const bool has_any = names != nullptr && restore != nullptr && restore->is_repeat;
     bool *is_witness = sql_rows_alloc(&m->run, m->target.pair_count, sizeof *is_witness);
     for (uint32_t i = 0; sql_rows_ok(&m->run) && has_any && i < m->target.pair_count; i++) {
         is_witness[i] = sql_mask_is_other(m, i) && dr_json_lists(names, m->shape.column[i].name) &&
@@ -104,8 +104,8 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
 {
     struct reading *x = arg;
     struct masking *m = x->masking;
-    struct sql_item *item = find_key(x, v, NULL);
-    if (item == NULL) {
+    struct sql_item *item = find_key(x, v, nullptr);
+    if (item == nullptr) {
         return m->run.x.rc;
     }
     struct masked_row *row = sql_mask_row(item);
@@ -127,7 +127,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
         if (now != &item->value[i]) {
             compare_other(x, item, i, now);
         }
-        if (row->now != NULL) {
+        if (row->now != nullptr) {
             row->now[i] = *now;
             row->now[i].data = dr_value_has_bytes(now) ? sql_rows_text(&m->run, now) : now->data;
         }
@@ -168,11 +168,11 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo)
     struct sql_run *r = &m->run;
     struct reading x = {.masking = m, .is_for_undo = is_for_undo};
     const struct sql_list all = items;
-    x.is_witness = is_for_undo ? find_witnesses(m) : NULL;
-    x.is_moved = is_for_undo ? find_moved(m) : NULL;
+    x.is_witness = is_for_undo ? find_witnesses(m) : nullptr;
+    x.is_moved = is_for_undo ? find_moved(m) : nullptr;
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
         items.at[i]->found = 0;
-        (void)find_key(&x, NULL, items.at[i]);
+        (void)find_key(&x, nullptr, items.at[i]);
     }
     while (sql_rows_ok(r) && items.count > 0) {
         const struct sql_list some = sql_rows_first_keys_or_run(items, false);
@@ -190,7 +190,7 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo)
 
 /* ---- writing ---- */
 
-static const struct sql_pair exact = {0}; /* compares bytes */
+static const struct sql_pair exact = {}; /* compares bytes */
 
 static const struct dr_value *wanted(struct sql_item *item, uint32_t column)
 {
@@ -309,7 +309,7 @@ static uint64_t update(struct masking *m, struct sql_list items)
 {
     struct sql_run *r = &m->run;
     const char *zone = dr_sql_table_zone(r->x.db, m->target.table, DR_SQL_ON_UPDATE);
-    const struct dr_sql_columns pairs = zone != NULL ? pairs_in_update(m) : m->target.key;
+    const struct dr_sql_columns pairs = zone != nullptr ? pairs_in_update(m) : m->target.key;
     const bool can_look_up = sql_mask_can_look_up(m);
     uint64_t affected = 0;
     if (can_look_up) {
@@ -329,7 +329,7 @@ static uint64_t update(struct masking *m, struct sql_list items)
             sql_rows_add_keys(r, some);
         }
         add_order(m);
-        dr_sql_send(&r->x, NULL, NULL);
+        dr_sql_send(&r->x, nullptr, nullptr);
         affected += r->x.count;
         sql_rows_use_zone(r, false);
         items = (struct sql_list){items.at + some.count, items.count - some.count};
@@ -340,7 +340,7 @@ static uint64_t update(struct masking *m, struct sql_list items)
 static bool is_certain_column(const struct masking *m, struct sql_list items, uint32_t column)
 {
     const struct sql_pair *p = &m->target.pair[m->column[column].pair];
-    bool is_sure = sql_rows_is_plain_pair(&m->run, p) && m->column[column].mask->path == NULL;
+    bool is_sure = sql_rows_is_plain_pair(&m->run, p) && m->column[column].mask->path == nullptr;
     for (size_t n = 0; is_sure && n < items.count; n++) {
         is_sure = !sql_rows_may_replace(&m->run, p, wanted(items.at[n], column));
     }
@@ -352,7 +352,7 @@ static bool is_certain(struct masking *m, struct sql_list items)
 {
     struct sql_run *r = &m->run;
     const struct sql_target *t = &m->target;
-    const bool is_utc = dr_sql_table_zone(r->x.db, t->table, DR_SQL_ON_UPDATE) == NULL;
+    const bool is_utc = dr_sql_table_zone(r->x.db, t->table, DR_SQL_ON_UPDATE) == nullptr;
     bool is_sure = !t->fires && (r->x.is_pg || (m->is_undo && is_utc));
     for (uint32_t i = 0; is_sure && i < m->count; i++) {
         is_sure = is_certain_column(m, items, i);
@@ -377,7 +377,7 @@ static const struct sql_pair *find_altered(struct masking *m, struct sql_list it
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Those of the items that must be read back. Without triggers, a server stores one value alike in
@@ -409,16 +409,16 @@ static bool write_some(struct masking *m, struct sql_list items)
     struct sql_run *r = &m->run;
     const bool is_sure = is_certain(m, items);
     sql_rows_try(r);
-    const struct sql_pair *altered = NULL;
+    const struct sql_pair *altered = nullptr;
     const bool is_counted = update(m, items) == items.count;
     const bool is_as_assumed = is_counted || !m->is_unread;
     if (is_as_assumed && !(is_counted && is_sure)) {
         const struct sql_list read = is_counted ? choose_witnesses(m, items) : items;
         sql_mask_read(m, read, false);
-        altered = sql_rows_ok(r) ? find_altered(m, read) : NULL;
+        altered = sql_rows_ok(r) ? find_altered(m, read) : nullptr;
     }
     const struct dr_sqldb_refusal refusal = r->x.refusal;
-    const bool is_wanted = is_as_assumed && altered == NULL;
+    const bool is_wanted = is_as_assumed && altered == nullptr;
     const bool is_written = sql_rows_end_try(r, is_wanted) && is_wanted;
     r->x.refusal = refusal;
     for (size_t i = 0; is_written && i < items.count; i++) {
@@ -427,7 +427,7 @@ static bool write_some(struct masking *m, struct sql_list items)
     if (is_written || items.count > 1 || m->is_unread || !sql_rows_ok(r)) {
         return is_written;
     }
-    if (altered == NULL) {
+    if (altered == nullptr) {
         sql_rows_reject_refused(r, items.at[0]);
     } else if (m->is_undo) {
         sql_rows_reject_altered(r, items.at[0], altered);

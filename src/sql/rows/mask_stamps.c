@@ -29,7 +29,7 @@ static bool is_time(const struct masking *m, uint32_t i)
 bool sql_mask_may_be_stamped(struct masking *m, uint32_t pair, bool is_certain)
 {
     return m->is_update && m->is_undo && m->target.fires &&
-           sql_rows_read_triggers(&m->run, m->target.known) != NULL &&
+           sql_rows_read_triggers(&m->run, m->target.known) != nullptr &&
            (is_certain ? setting_of(m, pair) == SQL_STAMPS : is_time(m, pair));
 }
 
@@ -37,7 +37,7 @@ bool sql_mask_may_be_stamped(struct masking *m, uint32_t pair, bool is_certain)
  * those before it began. */
 static bool has_only_times_wrong(struct masking *m, const struct sql_item *item)
 {
-    bool is_back = m->is_update && item->differs != NULL;
+    bool is_back = m->is_update && item->differs != nullptr;
     for (uint32_t i = 0; is_back && i < m->target.pair_count; i++) {
         is_back = !item->differs[i] || is_time(m, i);
     }
@@ -68,7 +68,7 @@ static void list_if_underived(struct masking *m, struct masked_row *row,
     const struct sql_target *t = &m->target;
     for (uint32_t i = 0; m->skips_triggers && row->item.state == SQL_WRITTEN && i < t->pair_count;
          i++) {
-        const bool has_stayed = row->before != NULL && !differs(m, i, row->before, value);
+        const bool has_stayed = row->before != nullptr && !differs(m, i, row->before, value);
         if (has_stayed && differs(m, i, row->item.value, value) && !is_time(m, i) &&
             sql_rows_fills(&t->known->triggers.update, t->table->name, t->pair[i].to->name)) {
             sql_rows_reject(&row->item, DR_REJECT_TRIGGERED,
@@ -85,10 +85,10 @@ static void list_if_underived(struct masking *m, struct masked_row *row,
 static const struct dr_value *choose_values(struct masking *m, struct masked_row *row)
 {
     const struct dr_value *archived = row->item.value;
-    const struct dr_value *before = row->before != NULL ? row->before : row->now;
-    const char *doubtful = NULL;
+    const struct dr_value *before = row->before != nullptr ? row->before : row->now;
+    const char *doubtful = nullptr;
     bool is_edited =
-        row->overwritten != NULL || m->target.has_added; /* it may be, in a new column */
+        row->overwritten != nullptr || m->target.has_added; /* it may be, in a new column */
     bool has_work = false;
     for (uint32_t i = 0; i < m->target.pair_count; i++) {
         is_edited |= m->target.pair[i].is_retyped;
@@ -100,7 +100,7 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
             doubtful = m->target.pair[i].to->name;
         }
     }
-    if (doubtful != NULL && !is_edited && !m->is_update) {
+    if (doubtful != nullptr && !is_edited && !m->is_update) {
         sql_rows_reject(
             &row->item, DR_REJECT_TRIGGERED,
             dr_sql_format(
@@ -109,15 +109,15 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
                 doubtful));
     }
     struct dr_value *value = sql_rows_alloc(&m->run, m->target.pair_count, sizeof *value);
-    for (uint32_t i = 0; value != NULL && i < m->target.pair_count; i++) {
+    for (uint32_t i = 0; value != nullptr && i < m->target.pair_count; i++) {
         const bool has_moved = differs(m, i, before, row->now) || is_stale(m, row, i) ||
-                               (row->before != NULL && is_always_stamped(m, i));
+                               (row->before != nullptr && is_always_stamped(m, i));
         value[i] = has_moved && !is_edited      ? archived[i]
                    : has_moved && is_time(m, i) ? before[i]
                                                 : row->now[i];
         has_work |= differs(m, i, value, row->now);
     }
-    for (uint32_t i = 0; value != NULL && i < m->count; i++) {
+    for (uint32_t i = 0; value != nullptr && i < m->count; i++) {
         const struct masked_cell *c = &row->cell[i];
         const uint32_t pair = m->column[i].pair;
         const bool is_stamped =
@@ -125,10 +125,10 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
         value[pair] = is_stamped ? c->wanted : c->now;
         has_work |= !sql_rows_is_equal(&m->run, &m->target.pair[pair], &value[pair], &c->now);
     }
-    if (value != NULL) {
+    if (value != nullptr) {
         list_if_underived(m, row, value);
     }
-    return has_work ? value : NULL;
+    return has_work ? value : nullptr;
 }
 
 /* Updates the rows to the values of t->item, and rejects the items that still differ. Where
@@ -152,7 +152,7 @@ void sql_mask_restore_stamps(struct masking *m, struct sql_list written)
 {
     struct sql_run *r = &m->run;
     struct sql_target t = m->target;
-    const size_t count = m->row == NULL ? 0 : m->batch->batch->count;
+    const size_t count = m->row == nullptr ? 0 : m->batch->batch->count;
     const struct sql_effects *e = &sql_rows_read_triggers(r, t.known)->update;
     sql_rows_report_effects(r, &t, e, e, "");
     sql_mask_read(m, written, true);
@@ -165,11 +165,12 @@ void sql_mask_restore_stamps(struct masking *m, struct sql_list written)
     }
     for (size_t n = 0; sql_rows_ok(r) && n < count; n++) {
         struct masked_row *row = &m->row[n];
-        const struct dr_value *value =
-            row->now == NULL || row->item.state == SQL_REJECTED ? NULL : choose_values(m, row);
+        const struct dr_value *value = row->now == nullptr || row->item.state == SQL_REJECTED
+                                           ? nullptr
+                                           : choose_values(m, row);
         t.item[t.item_count] =
             (struct sql_item){.row = row->item.row, .target = &t, .value = value};
-        t.item_count += value != NULL;
+        t.item_count += value != nullptr;
     }
     if (sql_rows_ok(r) && t.item_count > 0) {
         mend(r, &t);
@@ -177,7 +178,7 @@ void sql_mask_restore_stamps(struct masking *m, struct sql_list written)
     for (const struct sql_item *item = t.item; sql_rows_ok(r) && item < t.item + t.item_count;
          item++) {
         if (item->state == SQL_REJECTED && !has_only_times_wrong(m, item) &&
-            m->row[item->row - m->batch->row].overwritten == NULL) {
+            m->row[item->row - m->batch->row].overwritten == nullptr) {
             sql_rows_reject(&m->row[item->row - m->batch->row].item, item->cause, item->reason);
         }
     }

@@ -38,8 +38,8 @@ static enum dr_code ask(struct surveying *x, const char *a, const char *b, const
     const struct dr_value param[] = {{.type = DR_V_TEXT, .data = a, .len = strlen(a)},
                                      {.type = DR_V_TEXT, .data = b, .len = b ? strlen(b) : 0}};
     *out = "";
-    enum dr_code rc =
-        dr_sqldb_catalog_text(x->db, x->sql.data, param, b == NULL ? 1 : 2, x->arena, out, x->err);
+    enum dr_code rc = dr_sqldb_catalog_text(x->db, x->sql.data, param, b == nullptr ? 1 : 2,
+                                            x->arena, out, x->err);
     dr_str_clear(&x->sql);
     return rc;
 }
@@ -63,10 +63,10 @@ static enum dr_code check_table(struct surveying *x)
               "the versioning first"
         : t->has_unreadable_column
             ? "this login may not read all of its columns; grant SELECT on the whole table"
-            : NULL;
-    return why == NULL ? DR_OK
-                       : dr_fail(x->err, DR_REFUSED, "%s.%s cannot be %s: %s", t->schema, t->name,
-                                 x->done, why);
+            : nullptr;
+    return why == nullptr ? DR_OK
+                          : dr_fail(x->err, DR_REFUSED, "%s.%s cannot be %s: %s", t->schema,
+                                    t->name, x->done, why);
 }
 
 static const struct dr_sql_column *column_of(const struct dr_sql_table *t, const struct dr_mask *m)
@@ -81,18 +81,18 @@ static enum dr_code find_columns(struct surveying *x)
     const struct dr_sql_table *t = x->table;
     const struct dr_masks *masks = &x->survey->masks;
     for (struct dr_mask *m = masks->mask; m < masks->mask + masks->count; m++) {
-        m->path = x->is_update || dr_sql_table_column(t, m->name) ? NULL : strchr(m->name, '.');
+        m->path = x->is_update || dr_sql_table_column(t, m->name) ? nullptr : strchr(m->name, '.');
         const struct dr_sql_column *c = column_of(t, m);
-        if (c == NULL || c->is_rowid) {
+        if (c == nullptr || c->is_rowid) {
             return dr_fail(x->err, DR_INPUT, "%s: %s.%s has no column \"%s\"",
                            x->is_update ? "set" : "mask", t->schema, t->name, m->name);
         }
         const struct dr_mask *other = x->mask_of[c - t->column];
-        if (other != NULL && (m->path == NULL || other->path == NULL)) {
+        if (other != nullptr && (m->path == nullptr || other->path == nullptr)) {
             return dr_fail(x->err, DR_INPUT, "mask: column %s has two masks", c->name);
         }
         x->mask_of[c - t->column] = m;
-        m->name = dr_arena_printf(x->arena, "%s%s", c->name, m->path != NULL ? m->path : "");
+        m->name = dr_arena_printf(x->arena, "%s%s", c->name, m->path != nullptr ? m->path : "");
     }
     return DR_OK;
 }
@@ -130,12 +130,13 @@ static enum dr_code check_role(struct surveying *x, const struct dr_sql_column *
                                           t->foreign_key[i].parent_table));
         }
     }
-    if (m->path != NULL && (m->kind == DR_MASK_NOW ||
-                            !(c->logical == DR_LOGICAL_JSON || sql_mask_contains_text(t, c) ||
-                              strstr(c->base_type, "json")))) {
+    if (m->path != nullptr && (m->kind == DR_MASK_NOW ||
+                               !(c->logical == DR_LOGICAL_JSON || sql_mask_contains_text(t, c) ||
+                                 strstr(c->base_type, "json")))) {
         return refuse(x, c, "a path needs a JSON column, and a mask other than now");
     }
-    return (m->kind == DR_MASK_NULL || m->kind == DR_MASK_NOW) && !c->is_nullable && m->path == NULL
+    return (m->kind == DR_MASK_NULL || m->kind == DR_MASK_NOW) && !c->is_nullable &&
+                   m->path == nullptr
                ? refuse(x, c, "it is NOT NULL; use text, random or hash")
                : DR_OK;
 }
@@ -145,11 +146,12 @@ static enum dr_code check_length(struct surveying *x, const struct dr_sql_column
 {
     uint32_t needed = sql_mask_count_characters(m->text) +
                       (dr_mask_makes_token(m) ? DR_MASK_PREFIX_BYTES + sql_mask_digits(c, m) : 0);
-    DR_AUTO(json) json_t *pieces = m->kind == DR_MASK_TEMPLATE ? dr_mask_pieces(m->text) : NULL;
+    DR_AUTO(json) json_t *pieces = m->kind == DR_MASK_TEMPLATE ? dr_mask_pieces(m->text) : nullptr;
     for (size_t i = 1; i < json_array_size(pieces); i += 2) {
         const char *name = json_string_value(json_array_get(pieces, i)), *longest = "";
         const struct dr_sql_column *from = dr_sql_table_column(x->table, name);
-        if (from == NULL || from->logical == DR_LOGICAL_BINARY || strcmp(from->name, name) != 0) {
+        if (from == nullptr || from->logical == DR_LOGICAL_BINARY ||
+            strcmp(from->name, name) != 0) {
             return refuse(
                 x, c, dr_arena_printf(x->arena, "{%s} is not a column of numbers or text", name));
         }
@@ -160,11 +162,11 @@ static enum dr_code check_length(struct surveying *x, const struct dr_sql_column
                         "DESC LIMIT 1",
                         text, x->table->quoted, from->quoted,
                         from->logical == DR_LOGICAL_TEXT ? "length" : "", from->quoted);
-            DR_TRY(ask(x, "-", NULL, &longest));
+            DR_TRY(ask(x, "-", nullptr, &longest));
         }
         needed = needed + sql_mask_count_characters(longest) - sql_mask_count_characters(name) - 2;
     }
-    if ((dr_mask_makes_token(m) || pieces != NULL) && m->path == NULL &&
+    if ((dr_mask_makes_token(m) || pieces != nullptr) && m->path == nullptr &&
         !sql_mask_contains_text(x->table, c)) {
         return refuse(x, c,
                       dr_arena_printf(x->arena,
@@ -186,7 +188,7 @@ static enum dr_code check_length(struct surveying *x, const struct dr_sql_column
 
 static bool is_number(const char *text)
 {
-    char *end = NULL;
+    char *end = nullptr;
     (void)strtod(text, &end);
     return end != text && *end == '\0' && text[strspn(text, "+-.0123456789eE")] == '\0';
 }
@@ -199,7 +201,7 @@ static enum dr_code check_value(struct surveying *x, const struct dr_sql_column 
     bool fits = true;
     if (x->table->dialect == DR_SQL_POSTGRES) {
         dr_str_addf(&x->sql, "SELECT ?::text::%s::text", c->type);
-        enum dr_code rc = ask(x, text, NULL, &m->text);
+        enum dr_code rc = ask(x, text, nullptr, &m->text);
         if (rc != DR_OK && dr_sqldb_refusal(x->db).kind == DR_REFUSAL_NONE) {
             return rc;
         }
@@ -210,7 +212,7 @@ static enum dr_code check_value(struct surveying *x, const struct dr_sql_column 
         fits = is_number(m->text);
     } else if (x->table->dialect == DR_SQL_MARIADB && strcmp(c->base_type, "enum") == 0) {
         dr_str_addf(&x->sql, "'%s'", text);
-        fits = strpbrk(text, "'\\") != NULL || strstr(c->type, dr_str_text(&x->sql)) != NULL;
+        fits = strpbrk(text, "'\\") != nullptr || strstr(c->type, dr_str_text(&x->sql)) != nullptr;
         dr_str_clear(&x->sql);
     } else if (x->table->dialect == DR_SQL_MARIADB && strcmp(c->base_type, "timestamp") == 0) {
         return refuse(x, c, "a fixed TIMESTAMP depends on the time zone; use null");
@@ -231,8 +233,8 @@ static bool is_of_declared_type(struct dr_sql_script *q, const struct dr_sql_col
     if (c->logical != DR_LOGICAL_OTHER || is_number(text)) {
         return true;
     }
-    if (strstr(c->base_type, "date") == NULL && strstr(c->base_type, "time") == NULL) {
-        return strstr(c->base_type, "bool") == NULL;
+    if (strstr(c->base_type, "date") == nullptr && strstr(c->base_type, "time") == nullptr) {
+        return strstr(c->base_type, "bool") == nullptr;
     }
     dr_sql_bind_text(q, text);
     dr_sql_bind_text(q, text); /* a date may be followed by a zone that SQLite does not know */
@@ -263,14 +265,14 @@ static bool lacks_parent(struct dr_sql_script *q, const struct dr_sql_foreign_ke
 static void warn_of_value(struct surveying *x, const struct dr_sql_column *c, const char *text)
 {
     const struct dr_sql_table *t = x->table;
-    struct dr_err ignored = {0};
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(x->db, NULL, &ignored);
+    struct dr_err ignored = {};
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(x->db, nullptr, &ignored);
     if (!is_of_declared_type(&q, c, text)) {
         dr_warn(x->survey->warnings, DR_WARN_AFFECTS_APPLICATION,
                 "%s is declared as %.200s, so the application may be unable to read "
                 "its mask; use %s",
                 c->name, c->type,
-                strstr(c->base_type, "bool") != NULL ? "0 or 1" : "a date, or null");
+                strstr(c->base_type, "bool") != nullptr ? "0 or 1" : "a date, or null");
     }
     for (uint32_t i = 0; i < t->foreign_key_count; i++) {
         if (lacks_parent(&q, &t->foreign_key[i], (uint32_t)(c - t->column), text)) {
@@ -295,7 +297,7 @@ static enum dr_code read_definition(struct surveying *x, const struct dr_sql_ind
     dr_str_add(&x->sql, is_file ? "SELECT sql FROM sqlite_master WHERE name = ?"
                                 : "SELECT indexdef FROM pg_catalog.pg_indexes WHERE indexname = "
                                   "?::text AND schemaname = ?::text");
-    return ask(x, index->name, is_file ? NULL : x->table->schema, out);
+    return ask(x, index->name, is_file ? nullptr : x->table->schema, out);
 }
 
 /* How a mask keeps the rows of an index apart, from worst to best. */
@@ -308,7 +310,7 @@ static bool differs_by_row(const struct dr_sql_table *t, const struct dr_mask *m
     bool is_unique = false;
     for (uint32_t i = 0; m->kind == DR_MASK_TEMPLATE && i < t->column_count; i++) {
         DR_AUTO(free) char *field = dr_asprintf("{%s}", t->column[i].name);
-        const bool is_used = strstr(m->text, field) != NULL;
+        const bool is_used = strstr(m->text, field) != nullptr;
         parts += is_used && dr_sql_columns_have(&t->key, i);
         for (const struct dr_sql_index *u = t->index; is_used && u < t->index + t->index_count;
              u++) {
@@ -325,14 +327,14 @@ static enum apart judge_part(const struct dr_sql_index *index, const char *defin
     const char *parts = strchr(definition, '(');
     for (const struct dr_sql_index_part *p = index->part; p < index->part + index->part_count;
          p++) {
-        if (p->column != column &&
-            (p->column >= 0 || parts == NULL || !dr_sql_has_name(parts, t->column[column].name))) {
+        if (p->column != column && (p->column >= 0 || parts == nullptr ||
+                                    !dr_sql_has_name(parts, t->column[column].name))) {
             continue;
         }
         const bool is_whole =
             p->prefix == 0 || p->prefix >= DR_MASK_PREFIX_BYTES + DR_MASK_DIGITS_MIN;
         if (m->kind == DR_MASK_NULL) {
-            apart = strstr(definition, "NULLS NOT DISTINCT") == NULL ? APART : NOT_APART;
+            apart = strstr(definition, "NULLS NOT DISTINCT") == nullptr ? APART : NOT_APART;
         } else {
             apart = !(dr_mask_makes_token(m) || differs_by_row(t, m)) || !is_whole ? NOT_APART
                     : m->kind == DR_MASK_HASH                                      ? APART_BY_VALUE
@@ -345,25 +347,25 @@ static enum apart judge_part(const struct dr_sql_index *index, const char *defin
 static enum dr_code check_index(struct surveying *x, const struct dr_sql_index *index)
 {
     const struct dr_sql_table *t = x->table;
-    const struct dr_sql_column *found[APART + 1] = {0};
-    const char *definition = NULL;
+    const struct dr_sql_column *found[APART + 1] = {};
+    const char *definition = nullptr;
     DR_TRY(read_definition(x, index, &definition));
     for (uint32_t i = 0; i < t->column_count; i++) {
-        if (x->mask_of[i] != NULL && x->mask_of[i]->kind != DR_MASK_NOW) {
+        if (x->mask_of[i] != nullptr && x->mask_of[i]->kind != DR_MASK_NOW) {
             found[judge_part(index, definition, t, (int)i, x->mask_of[i])] = &t->column[i];
         }
     }
-    if (found[APART] != NULL) {
+    if (found[APART] != nullptr) {
         return DR_OK;
     }
-    if (found[NOT_APART] != NULL) {
+    if (found[NOT_APART] != nullptr) {
         return refuse(x, found[NOT_APART],
                       dr_arena_printf(x->arena,
                                       "masked rows would be equal in the unique index %s; use "
                                       "random, and an index over at least %d characters",
                                       index->name, DR_MASK_PREFIX_BYTES + DR_MASK_DIGITS_MIN));
     }
-    if (found[APART_BY_VALUE] != NULL) {
+    if (found[APART_BY_VALUE] != nullptr) {
         dr_warn(x->survey->warnings, DR_WARN_UNIQUE_HASH,
                 "%s is unique, so a value that returns after it was hashed cannot be masked "
                 "again; random has no such limit",
@@ -381,14 +383,14 @@ static enum dr_code check_privileges(struct surveying *x)
     const char *comma = " SET ";
     dr_str_addf(&x->sql, "EXPLAIN UPDATE %s", t->quoted);
     for (uint32_t i = 0; i < t->column_count; i++) {
-        if (x->mask_of[i] != NULL || t->column[i].is_stamped) {
+        if (x->mask_of[i] != nullptr || t->column[i].is_stamped) {
             dr_str_addf(&x->sql, "%s%s = %s", comma, t->column[i].quoted, t->column[i].quoted);
             comma = ", ";
         }
     }
     dr_str_add(&x->sql, " WHERE ? = ''");
-    const char *ignored = NULL;
-    enum dr_code rc = t->dialect == DR_SQL_SQLITE ? DR_OK : ask(x, "-", NULL, &ignored);
+    const char *ignored = nullptr;
+    enum dr_code rc = t->dialect == DR_SQL_SQLITE ? DR_OK : ask(x, "-", nullptr, &ignored);
     dr_str_clear(&x->sql);
     if (rc == DR_DENIED && x->survey->is_reader) {
         dr_warn(x->survey->warnings, DR_WARN_NOT_CHECKED,
@@ -420,7 +422,7 @@ static enum dr_code check_all(struct surveying *x)
         const struct dr_sql_column *c = column_of(t, m);
         DR_TRY(check_role(x, c, m));
         DR_TRY(check_length(x, c, m));
-        if (m->kind == DR_MASK_TEXT && m->path == NULL) {
+        if (m->kind == DR_MASK_TEXT && m->path == nullptr) {
             DR_TRY(check_value(x, c, m));
         }
         if (m->kind == DR_MASK_TEXT && t->dialect == DR_SQL_SQLITE) {

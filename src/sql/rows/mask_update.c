@@ -20,8 +20,8 @@ static bool is_trigger_time(struct masking *m, uint32_t pair)
 static bool may_stay_moved(struct masking *m, uint32_t pair)
 {
     const struct dr_restore *restore = m->batch->range->restore;
-    return restore != NULL && restore->is_repeat ? is_trigger_time(m, pair)
-                                                 : sql_mask_may_be_stamped(m, pair, true);
+    return restore != nullptr && restore->is_repeat ? is_trigger_time(m, pair)
+                                                    : sql_mask_may_be_stamped(m, pair, true);
 }
 
 /* A stamp says nothing about the other columns, and stays if the application has moved it. Nor does
@@ -106,17 +106,17 @@ static bool may_skip_reading(struct masking *m)
 {
     const struct sql_target *t = &m->target;
     const struct dr_restore *restore = m->batch->range->restore;
-    const bool is_utc = dr_sql_table_zone(m->run.x.db, t->table, DR_SQL_ON_UPDATE) == NULL;
+    const bool is_utc = dr_sql_table_zone(m->run.x.db, t->table, DR_SQL_ON_UPDATE) == nullptr;
     bool may = (m->run.x.is_pg || is_utc) && dr_sql_batch_mode(m->batch) == DR_RESTORE_WRITE &&
-               restore != NULL && json_object_size(restore->lost) == 0 && !t->fires &&
+               restore != nullptr && json_object_size(restore->lost) == 0 && !t->fires &&
                !t->known->has_other_rows && sql_mask_can_look_up(m) &&
-               !(restore->is_repeat && json_object_get(m->batch->schema, "witnesses") != NULL);
+               !(restore->is_repeat && json_object_get(m->batch->schema, "witnesses") != nullptr);
     for (uint32_t i = 0; may && i < m->count; i++) {
         const struct sql_pair *p = &t->pair[m->column[i].pair];
-        const bool is_enum = m->run.x.is_pg && p->to->labels != NULL && !p->to->is_domain;
+        const bool is_enum = m->run.x.is_pg && p->to->labels != nullptr && !p->to->is_domain;
         may = is_enum || sql_rows_is_plain_pair(&m->run, p);
     }
-    return may && sql_rows_read_held(&m->run, t->table).name == NULL;
+    return may && sql_rows_read_held(&m->run, t->table).name == nullptr;
 }
 
 static void assume_updated(struct masking *m, struct sql_item *item)
@@ -175,7 +175,7 @@ static void assume_accepted(struct masking *m, struct sql_item *item)
         m->target.shown);
     item->state = SQL_ASSUMED;
     if (sql_rows_ok(r)) {
-        r->x.rc = dr_restore_warn(r->load->restore, m->target.shown, NULL, text, &r->err);
+        r->x.rc = dr_restore_warn(r->load->restore, m->target.shown, nullptr, text, &r->err);
     }
 }
 
@@ -187,10 +187,10 @@ struct sql_list sql_mask_assume_inserted(struct masking *m, struct sql_list due)
         const struct sql_history *history = sql_rows_history(&m->run, item);
         if (item->found > 0 || !history->is_inserted) {
             left.at[left.count++] = item;
-        } else if (history->hold == NULL) {
+        } else if (history->hold == nullptr) {
             assume_accepted(m, item);
         } else {
-            const struct dr_reject held = dr_reject_held(history->hold, NULL, m->run.x.arena);
+            const struct dr_reject held = dr_reject_held(history->hold, nullptr, m->run.x.arena);
             sql_rows_reject(item, held.cause, held.reason);
             item->hold = held.hold;
         }
@@ -212,7 +212,7 @@ void sql_mask_note_tried(struct masking *m, struct sql_list items)
         for (uint32_t i = 0; i < m->count; i++) {
             const struct masked_column *c = &m->column[i];
             const bool is_replaced = sql_mask_row(item)->cell[i].is_replaced;
-            replaced[c->pair] = is_replaced ? &item->value[c->after] : NULL;
+            replaced[c->pair] = is_replaced ? &item->value[c->after] : nullptr;
         }
         /* A constraint on several columns has seen today's values beside the old ones. */
         if (is_rejected_as(item, DR_REJECT_REFUSED) &&

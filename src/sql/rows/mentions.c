@@ -26,16 +26,17 @@ static bool has_mention(const struct dr_sql_shape *shape, const struct dr_value 
         const uint32_t count = at < shape->column_count ? 1 : 0;
         dr_values_encode(value + at, count, id);
     }
-    return json_object_getn(json_object_get(mention, "values"), dr_str_text(id), id->len) != NULL;
+    return json_object_getn(json_object_get(mention, "values"), dr_str_text(id), id->len) !=
+           nullptr;
 }
 
 /* Sets the columns of "clears" to NULL in each row that has the mention. */
 static void clear_mention(const struct dr_sql_part *part, const json_t *mention)
 {
-    DR_AUTO(str) struct dr_str id = {0};
+    DR_AUTO(str) struct dr_str id = {};
     for (size_t n = 0; n < part->row_count; n++) {
         struct dr_value *value = (struct dr_value *)part->row[n].value; /* NULL if it is damaged */
-        if (value == NULL || !has_mention(part->shape, value, mention, &id)) {
+        if (value == nullptr || !has_mention(part->shape, value, mention, &id)) {
             continue;
         }
         DR_JSON_EACH (name, json_object_get(mention, "clears")) {
@@ -49,7 +50,7 @@ static void clear_mention(const struct dr_sql_part *part, const json_t *mention)
 
 void dr_sql_clear_mentions(const struct dr_sql_part *part, const struct dr_restore *restore)
 {
-    if (restore == NULL) {
+    if (restore == nullptr) {
         return;
     }
     const char *table = part->shape->table;

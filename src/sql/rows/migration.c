@@ -27,7 +27,7 @@ static void warn(struct sql_run *r, const struct sql_target *t, const char *colu
 bool sql_rows_is_same_table(const struct sql_target *t)
 {
     const char *archived = t->part->shape->identity;
-    return archived != NULL && t->table->identity != NULL &&
+    return archived != nullptr && t->table->identity != nullptr &&
            strcmp(archived, t->table->identity) == 0;
 }
 
@@ -52,7 +52,7 @@ static int64_t measure_oldest(struct sql_run *r, const struct sql_target *t, con
                               int rows)
 {
     int64_t percent = UNKNOWN;
-    if (condition == NULL) {
+    if (condition == nullptr) {
         return percent;
     }
     const char *is_met = dr_sql_format(&r->x, "CASE WHEN %s THEN 100 ELSE 0 END", condition);
@@ -60,8 +60,8 @@ static int64_t measure_oldest(struct sql_run *r, const struct sql_target *t, con
     dr_str_addf(&r->x.text, "SELECT CAST(COALESCE(sum(v) %s count(*), %d) AS %s) FROM ",
                 is_mariadb ? "DIV" : "/", NO_ROWS, is_mariadb ? "CHAR" : "text");
     add_oldest(r, t, is_met, rows);
-    const char *answer = sql_rows_ask(r, "", SQL_TEXTS(NULL));
-    return answer != NULL && dr_parse_i64(answer, &percent) ? percent : UNKNOWN;
+    const char *answer = sql_rows_ask(r, "", SQL_TEXTS(nullptr));
+    return answer != nullptr && dr_parse_i64(answer, &percent) ? percent : UNKNOWN;
 }
 
 /* Whether the table has rows, and none of the oldest meets the condition, which may be NULL. */
@@ -73,8 +73,8 @@ static bool is_unseen(struct sql_run *r, const struct sql_target *t, const char 
 bool sql_rows_has_computed_default(const struct dr_sql_column *c)
 {
     const char *sql = c->default_sql;
-    return sql != NULL &&
-           (strchr(sql, '(') != NULL || strstr(sql, "TIME") != NULL || strstr(sql, "DATE") != NULL);
+    return sql != nullptr && (strchr(sql, '(') != nullptr || strstr(sql, "TIME") != nullptr ||
+                              strstr(sql, "DATE") != nullptr);
 }
 
 /* The condition that a column has `first`, or else its default. NULL if that is not a constant. */
@@ -82,15 +82,15 @@ static const char *match_value(struct sql_run *r, const struct sql_target *t,
                                const struct dr_sql_column *c, const char *first)
 {
     const char *value = c->default_sql;
-    if (first != NULL) {
-        struct dr_str literal = {0};
+    if (first != nullptr) {
+        struct dr_str literal = {};
         const struct dr_value v = {.type = DR_V_TEXT, .data = first, .len = strlen(first)};
-        sql_rows_add_literal(t->table, c, NULL, &v, &literal);
+        sql_rows_add_literal(t->table, c, nullptr, &v, &literal);
         value = dr_sql_keep(&r->x, &literal);
-    } else if (value == NULL || dr_starts_with(value, "NULL")) {
+    } else if (value == nullptr || dr_starts_with(value, "NULL")) {
         return dr_sql_format(&r->x, "%s IS NULL", c->quoted);
     } else if (sql_rows_has_computed_default(c) || strcmp(value, "DEFAULT") == 0) {
-        return NULL;
+        return nullptr;
     }
     return r->x.is_pg /* not every type has an operator for equality */
                ? dr_sql_format(&r->x, "%s::text = (%s)::%s::text", c->quoted, value, c->type)
@@ -106,9 +106,9 @@ static const char *find_first_value(struct sql_run *r, const struct sql_target *
 {
     const char *found =
         r->x.dialect != DR_SQL_POSTGRES
-            ? NULL
+            ? nullptr
             : sql_rows_ask(r, postgres_first_value_sql, SQL_TEXTS(t->table->quoted, c->name));
-    return found == NULL ? NULL : found + 1;
+    return found == nullptr ? nullptr : found + 1;
 }
 
 /* A default that is set after ADD COLUMN does not reach the rows that are there. PostgreSQL may
@@ -118,14 +118,14 @@ static bool was_left_null(struct sql_run *r, const struct sql_target *t,
                           const struct dr_sql_column *c, const char **doubt_out)
 {
     const struct dr_sql_table *table = t->table;
-    if (!c->is_nullable || c->default_sql == NULL || dr_starts_with(c->default_sql, "NULL")) {
+    if (!c->is_nullable || c->default_sql == nullptr || dr_starts_with(c->default_sql, "NULL")) {
         return false;
     }
     const char *change =
         r->x.dialect != DR_SQL_POSTGRES
             ? "unknown"
             : sql_rows_ask(r, postgres_no_first_value_sql, SQL_TEXTS(table->quoted, c->name));
-    if (change == NULL) {
+    if (change == nullptr) {
         return false;
     }
     const char *is_null = dr_sql_format(&r->x, "%s IS NULL", c->quoted);
@@ -152,11 +152,11 @@ static bool was_left_null(struct sql_run *r, const struct sql_target *t,
 const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
                                  const struct dr_sql_column *c, bool *is_null_out)
 {
-    const char *first = find_first_value(r, t, c), *doubt = NULL;
-    if (first != NULL && !is_unseen(r, t, match_value(r, t, c, first))) {
+    const char *first = find_first_value(r, t, c), *doubt = nullptr;
+    if (first != nullptr && !is_unseen(r, t, match_value(r, t, c, first))) {
         return first;
     }
-    if (first != NULL) { /* it may have been a placeholder */
+    if (first != nullptr) { /* it may have been a placeholder */
         doubt = dr_sql_format(
             &r->x,
             "was added with '%s', which the oldest rows do not have, so it gets today's default",
@@ -164,23 +164,23 @@ const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
     } else if (sql_rows_is_open(t, c)) {
         *is_null_out = was_left_null(r, t, c, &doubt);
     }
-    if ((!c->is_nullable && !c->has_default) || t->obstacle != NULL || t->known->is_sampled) {
-        return NULL;
+    if ((!c->is_nullable && !c->has_default) || t->obstacle != nullptr || t->known->is_sampled) {
+        return nullptr;
     }
-    const int64_t percent = doubt != NULL || *is_null_out
+    const int64_t percent = doubt != nullptr || *is_null_out
                                 ? UNKNOWN
-                                : measure_oldest(r, t, match_value(r, t, c, NULL), SAMPLE_ROWS);
+                                : measure_oldest(r, t, match_value(r, t, c, nullptr), SAMPLE_ROWS);
     if (percent >= 0 && percent < 50) {
         doubt = "is new, and most of the oldest rows lack the value that restored rows get";
     }
-    if (doubt != NULL) {
+    if (doubt != nullptr) {
         warn(r, t, c->name,
              dr_sql_format(&r->x,
                            "%s; if that is wrong, give --fill-column %s=VALUE or repeat the "
                            "migration afterwards",
                            doubt, c->name));
     }
-    return NULL;
+    return nullptr;
 }
 
 /* ---- names that were given away ---- */
@@ -191,16 +191,16 @@ const char *sql_rows_trace_table(struct sql_run *r, const struct sql_target *t)
 {
     const struct dr_sql_shape *shape = t->part->shape;
     const char *old =
-        shape->identity == NULL || t->table->identity == NULL || sql_rows_is_same_table(t)
-            ? NULL
+        shape->identity == nullptr || t->table->identity == nullptr || sql_rows_is_same_table(t)
+            ? nullptr
             : sql_rows_ask(
                   r,
                   "SELECT attrelid::regclass::text FROM pg_attribute WHERE attnum = -1 AND "
                   "attrelid = split_part(?::text, '/', 1)::oid AND "
                   "concat(attrelid, '/', xmin) = ?::text",
                   SQL_TEXTS(shape->identity, shape->identity));
-    if (old == NULL) {
-        return NULL;
+    if (old == nullptr) {
+        return nullptr;
     }
     const char *text = dr_sql_format(
         &r->x,
@@ -216,15 +216,15 @@ const char *sql_rows_trace_table(struct sql_run *r, const struct sql_target *t)
     }
     dr_str_addf(&r->x.text, ")) THEN 'other' END FROM (SELECT * FROM %s LIMIT %d) o", old,
                 SAMPLE_ROWS);
-    if (sql_rows_ask(r, "", SQL_TEXTS(NULL)) != NULL) {
+    if (sql_rows_ask(r, "", SQL_TEXTS(nullptr)) != nullptr) {
         return text;
     }
     if (sql_rows_ok(r)) {
         r->x.rc = dr_restore_warn(
-            r->load->restore, t->shown, NULL,
+            r->load->restore, t->shown, nullptr,
             dr_sql_format(&r->x, "%s. By default the new one gets the rows", text), &r->err);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The catalog looks the same after "drop, add" and after "add, copy, drop, rename". The second
@@ -241,24 +241,25 @@ bool sql_rows_trace_column(struct sql_run *r, const struct sql_target *t, struct
         p->successor =
             table->column[i].number == p->from->number ? table->column[i].name : p->successor;
     }
-    p->is_replaced = same_name != NULL && same_name->number != p->from->number;
+    p->is_replaced = same_name != nullptr && same_name->number != p->from->number;
     if (!p->is_replaced || same_name->is_generated || p->from->is_generated) {
         return true;
     }
     if (dr_fit_drops(&t->location, p->from->name)) {
         return false;
     }
-    if (dr_fit_column_name(&t->location, p->from->name) != NULL) {
+    if (dr_fit_column_name(&t->location, p->from->name) != nullptr) {
         return strcmp(dr_fit_column_name(&t->location, p->from->name), p->from->name) == 0;
     }
-    if (p->successor != NULL) {
+    if (p->successor != nullptr) {
         return sql_rows_fills(&sql_rows_read_triggers(r, t->known)->insert, table->name,
                               p->successor);
     }
-    const char *is_unset = p->from->type == NULL || strcmp(p->from->type, same_name->type) != 0
-                               ? NULL
+    const char *is_unset = p->from->type == nullptr || strcmp(p->from->type, same_name->type) != 0
+                               ? nullptr
                                : match_value(r, t, same_name, find_first_value(r, t, same_name));
-    return is_unset == NULL || !is_unseen(r, t, dr_sql_format(&r->x, "(%s) IS NOT TRUE", is_unset));
+    return is_unset == nullptr ||
+           !is_unseen(r, t, dr_sql_format(&r->x, "(%s) IS NOT TRUE", is_unset));
 }
 
 struct labelling {
@@ -275,13 +276,13 @@ static enum dr_code take_label(void *arg, const struct dr_value *v, uint32_t cou
     const char *column = l->pair->from->name;
     const char *renamed = sql_rows_text(r, &v[1]);
     struct sql_label *label = sql_rows_alloc(r, 1, sizeof *label);
-    if (label == NULL) {
+    if (label == nullptr) {
         return r->x.rc;
     }
     *label = (struct sql_label){l->pair->reused, sql_rows_text(r, &v[0])};
     l->pair->reused = label;
     const char *option = dr_sql_format(&r->x, "%s:%s", column, label->name);
-    if (dr_fit_column_name(&l->target->location, option) == NULL) {
+    if (dr_fit_column_name(&l->target->location, option) == nullptr) {
         warn(r, l->target, column,
              dr_sql_format(&r->x,
                            "has a new label %s, and the archived one is called %s now; its rows "
@@ -297,21 +298,21 @@ static enum dr_code take_label(void *arg, const struct dr_value *v, uint32_t cou
 static bool was_computed(struct sql_run *r, const struct sql_target *t, const struct sql_pair *p)
 {
     const char *old = r->x.is_pg && !t->known->is_sampled && p->from->logical != DR_LOGICAL_TEXT &&
-                              (p->to->logical == DR_LOGICAL_TEXT || p->to->labels != NULL)
+                              (p->to->logical == DR_LOGICAL_TEXT || p->to->labels != nullptr)
                           ? sql_rows_ask(r, postgres_old_type_sql, SQL_TEXTS(p->from->type))
-                          : NULL;
-    if (old == NULL) {
+                          : nullptr;
+    if (old == nullptr) {
         return false;
     }
     dr_str_addf(&r->x.text, "SELECT v::text::%s FROM ", old);
     add_oldest(r, t, p->to->quoted, SAMPLE_ROWS);
     dr_str_add(&r->x.text, " WHERE v IS NOT NULL LIMIT 1");
-    return sql_rows_attempt(r, NULL, NULL) != DR_OK;
+    return sql_rows_attempt(r, nullptr, nullptr) != DR_OK;
 }
 
 static bool has_zone(const struct dr_sql_column *c)
 {
-    return c->logical == DR_LOGICAL_TIMESTAMPTZ || strstr(c->type, " with time zone") != NULL;
+    return c->logical == DR_LOGICAL_TIMESTAMPTZ || strstr(c->type, " with time zone") != nullptr;
 }
 
 static const char *advise_zone(struct sql_run *r)
@@ -324,25 +325,25 @@ static const char *advise_zone(struct sql_run *r)
         [DR_SQL_MARIADB] = {"SELECT IF(@@global.time_zone = 'SYSTEM', CONCAT('SYSTEM (', "
                             "@@system_time_zone, ')'), @@global.time_zone)",
                             "set the server's global time_zone to that"}};
-    const char *zone = sql_rows_ask(r, zones[r->x.dialect].query, SQL_TEXTS(NULL));
+    const char *zone = sql_rows_ask(r, zones[r->x.dialect].query, SQL_TEXTS(nullptr));
     return dr_sql_format(&r->x,
                          "is converted in the time zone %s; if the migration ran in another, "
                          "first %s",
-                         zone != NULL ? zone : "of the server", zones[r->x.dialect].change);
+                         zone != nullptr ? zone : "of the server", zones[r->x.dialect].change);
 }
 
 void sql_rows_study_pair(struct sql_run *r, const struct sql_target *t, struct sql_pair *p)
 {
     const char *name = p->from->name;
     if (p->is_replaced && !p->from->is_generated &&
-        dr_fit_column_name(&t->location, name) == NULL) {
+        dr_fit_column_name(&t->location, name) == nullptr) {
         warn(r, t, name,
              dr_sql_format(&r->x,
                            "was replaced by a new column of that name, which gets the archived "
                            "values; if the migration did not copy them, give --drop-column %s",
                            name));
     }
-    if (p->from->labels != NULL && p->to->labels != NULL && sql_rows_is_same_table(t)) {
+    if (p->from->labels != nullptr && p->to->labels != nullptr && sql_rows_is_same_table(t)) {
         sql_rows_bind(r, postgres_reused_labels_sql, SQL_TEXTS(p->from->labels));
         dr_sql_send(&r->x, take_label, &(struct labelling){r, t, p});
     }

@@ -41,7 +41,7 @@ bool sql_rows_can_mute(struct sql_run *r)
     }
     dr_str_add(&r->x.text, "SELECT set_config('session_replication_role', "
                            "current_setting('session_replication_role'), true)");
-    const enum dr_code rc = sql_rows_attempt(r, NULL, NULL);
+    const enum dr_code rc = sql_rows_attempt(r, nullptr, nullptr);
     loader->mute_denied_at = rc == DR_DENIED ? dr_mono_now() : 0;
     return rc == DR_OK;
 }
@@ -63,7 +63,7 @@ void sql_rows_mute(struct sql_run *r, bool is_muted)
 enum dr_code dr_sql_loader_mute(struct dr_sql_loader *loader, bool is_muted, struct dr_err *err)
 {
     struct sql_run r;
-    sql_rows_run_init(&r, loader, NULL);
+    sql_rows_run_init(&r, loader, nullptr);
     r.is_muted = !is_muted;
     if (is_muted ? sql_rows_can_mute(&r) : loader->is_muted) {
         sql_rows_mute(&r, is_muted);
@@ -88,8 +88,8 @@ static bool is_ours(const struct dr_sql_table *t, const char *trigger)
 static struct dr_sql_rows read_switches(struct sql_run *r, const struct dr_sql_table *t,
                                         enum dr_sql_event event)
 {
-    if (!r->x.is_pg || t->hypertable.time_column != NULL) {
-        return (struct dr_sql_rows){0};
+    if (!r->x.is_pg || t->hypertable.time_column != nullptr) {
+        return (struct dr_sql_rows){};
     }
     sql_rows_bind(r, postgres_switches_sql, SQL_TEXTS(t->schema, t->name));
     dr_sql_bind_int(&r->x, event);
@@ -110,7 +110,7 @@ void sql_rows_await_other_workers(struct sql_run *r)
 {
     if (r->x.is_pg && r->load->disables_triggers) {
         (void)sql_rows_ask(r, "SELECT pg_advisory_xact_lock(hashtext('drover triggers'))",
-                           SQL_TEXTS(NULL));
+                           SQL_TEXTS(nullptr));
     }
 }
 
@@ -145,7 +145,7 @@ static bool is_chosen(const struct sql_target *t, size_t i)
 
 const char *sql_rows_name_firing(struct sql_run *r, const struct sql_target *t)
 {
-    struct dr_str names = {0};
+    struct dr_str names = {};
     dr_str_add(&names, dr_or_empty(t->table->firm_triggers));
     for (size_t i = 0; i < t->switches.count; i++) {
         const char *name = dr_sql_cell(&t->switches, i, SWITCH_NAME);
@@ -155,7 +155,7 @@ const char *sql_rows_name_firing(struct sql_run *r, const struct sql_target *t)
         }
     }
     const char *text = dr_sql_keep(&r->x, &names);
-    return text[0] != '\0' ? text : NULL;
+    return text[0] != '\0' ? text : nullptr;
 }
 
 void sql_rows_warn_of_retry(struct sql_run *r, const struct sql_target *t)
@@ -163,7 +163,7 @@ void sql_rows_warn_of_retry(struct sql_run *r, const struct sql_target *t)
     const char *text = dr_sql_format(&r->x, "%s: " DR_SQL_RETRIED_WITHOUT_TRIGGERS, t->shown);
     r->loader->has_retried_without_triggers = true;
     if (sql_rows_ok(r)) {
-        r->x.rc = dr_restore_warn(r->load->restore, t->shown, NULL, text, &r->err);
+        r->x.rc = dr_restore_warn(r->load->restore, t->shown, nullptr, text, &r->err);
     }
 }
 
@@ -196,7 +196,7 @@ void sql_rows_switch_triggers(struct sql_run *r, const struct sql_target *t, boo
 static const char *name_triggers(struct sql_run *r, const struct dr_sql_table *t,
                                  enum dr_sql_event event, bool *has_firm_out)
 {
-    struct dr_str names = {0};
+    struct dr_str names = {};
     *has_firm_out = false;
     for (const struct dr_sql_trigger *g = t->trigger; g < t->trigger + t->trigger_count; g++) {
         if (g->is_enabled && !g->is_ours && (g->events & event) != 0) {
@@ -225,7 +225,7 @@ struct dr_sql_remedy sql_rows_find_remedy(struct sql_run *r, const struct dr_sql
     bool has_firm = false;
     const char *names = name_triggers(r, t, event, &has_firm);
     if (names[0] == '\0') {
-        return (struct dr_sql_remedy){0};
+        return (struct dr_sql_remedy){};
     }
     const struct dr_sql_rows switches = read_switches(r, t, event);
     if (r->x.dialect == DR_SQL_MARIADB) {
@@ -255,23 +255,23 @@ struct dr_sql_remedy sql_rows_find_remedy(struct sql_run *r, const struct dr_sql
 
 void sql_rows_add_remedies(struct sql_run *r, struct sql_list items, enum dr_sql_event event)
 {
-    struct dr_sql_remedy remedy = {0};
-    const char *reason = NULL;
-    const char *with_remedy = NULL;
+    struct dr_sql_remedy remedy = {};
+    const char *reason = nullptr;
+    const char *with_remedy = nullptr;
     for (size_t i = 0; !r->load->is_rehearsal && i < items.count; i++) {
         struct sql_item *item = items.at[i];
         if (item->state != SQL_REJECTED || !item->blames_trigger) {
             continue;
         }
-        if (reason == NULL) {
+        if (reason == nullptr) {
             remedy =
                 sql_rows_find_remedy(r, item->target->table, event, r->load->disables_triggers);
         }
-        if (reason == NULL || strcmp(reason, item->reason) != 0) {
+        if (reason == nullptr || strcmp(reason, item->reason) != 0) {
             reason = item->reason;
             with_remedy = dr_sql_format(&r->x, "%s; %s", reason, dr_or_empty(remedy.text));
         }
-        item->reason = remedy.text != NULL ? with_remedy : item->reason;
+        item->reason = remedy.text != nullptr ? with_remedy : item->reason;
     }
 }
 
@@ -281,13 +281,13 @@ enum dr_code dr_sql_loader_find_remedy(struct dr_sql_loader *loader,
                                        struct dr_sql_remedy *out, struct dr_err *err)
 {
     struct sql_run r;
-    sql_rows_run_init(&r, loader, NULL);
+    sql_rows_run_init(&r, loader, nullptr);
     const struct sql_known *k = sql_rows_know(&r, shape->schema, shape->table, false);
-    *out = (struct dr_sql_remedy){0};
-    if (k != NULL) {
+    *out = (struct dr_sql_remedy){};
+    if (k != nullptr) {
         *out = sql_rows_find_remedy(&r, k->table, event, is_disabling);
     }
-    if (out->text != NULL) {
+    if (out->text != nullptr) {
         out->text = dr_arena_strdup(a, out->text);
     }
     return sql_rows_run_fini(&r, err);

@@ -30,15 +30,15 @@ static struct sql_item *find_reference(struct sql_run *r, struct sql_index *x,
 {
     static const struct sql_pair loose = {.is_loose = true};
     for (uint32_t i = 0; i < pairs->count; i++) {
-        if (item->value == NULL || item->value[pairs->at[i]].type == DR_V_NULL) {
+        if (item->value == nullptr || item->value[pairs->at[i]].type == DR_V_NULL) {
             dr_str_clear(&x->bytes);
-            return NULL;
+            return nullptr;
         }
         const struct dr_value *v = &item->value[pairs->at[i]];
         r->has_text_links = r->has_text_links || v->type != DR_V_INT;
         sql_rows_add_canonical(r, &loose, v, &x->bytes);
     }
-    return sql_rows_index_find(x, is_parent ? item : NULL);
+    return sql_rows_index_find(x, is_parent ? item : nullptr);
 }
 
 static void link_tables(struct sql_run *r, const struct sql_target *child, uint32_t number,
@@ -48,7 +48,7 @@ static void link_tables(struct sql_run *r, const struct sql_target *child, uint3
     uint32_t count = k->columns.count;
     struct dr_sql_columns from = {count, sql_rows_alloc(r, count, sizeof *from.at)};
     struct dr_sql_columns to = {count, sql_rows_alloc(r, count, sizeof *to.at)};
-    struct sql_index x = {0};
+    struct sql_index x = {};
     if (!sql_rows_ok(r) || !find_pairs(child, k, false, from.at) ||
         !find_pairs(parent, k, true, to.at)) {
         return;
@@ -60,14 +60,14 @@ static void link_tables(struct sql_run *r, const struct sql_target *child, uint3
     for (size_t i = 0; sql_rows_ok(r) && i < child->item_count; i++) {
         struct sql_item *item = &child->item[i];
         struct sql_item *found = find_reference(r, &x, item, &from, false);
-        if (found == NULL || found == item) {
+        if (found == nullptr || found == item) {
             continue;
         }
-        if (item->parent == NULL) {
+        if (item->parent == nullptr) {
             item->parent =
                 sql_rows_alloc(r, child->table->foreign_key_count, sizeof(struct sql_item *));
         }
-        if (item->parent != NULL) {
+        if (item->parent != nullptr) {
             item->parent[number] = found;
         }
     }
@@ -76,7 +76,7 @@ static void link_tables(struct sql_run *r, const struct sql_target *child, uint3
 
 static bool is_parent_table(const struct dr_sql_foreign_key *k, const struct dr_sql_table *t)
 {
-    return t != NULL && strcmp(k->parent_schema, t->schema) == 0 &&
+    return t != nullptr && strcmp(k->parent_schema, t->schema) == 0 &&
            (t->dialect == DR_SQL_SQLITE ? strcasecmp : strcmp)(k->parent_table, t->name) == 0;
 }
 
@@ -87,7 +87,7 @@ void sql_rows_link(struct sql_run *r)
         return;
     }
     for (const struct sql_target *t = r->target; t < r->target + count; t++) {
-        for (uint32_t k = 0; t->table != NULL && k < t->table->foreign_key_count; k++) {
+        for (uint32_t k = 0; t->table != nullptr && k < t->table->foreign_key_count; k++) {
             for (size_t i = 0; i < count; i++) {
                 if (is_parent_table(&t->table->foreign_key[k], r->target[i].table)) {
                     link_tables(r, t, k, &r->target[i]);
@@ -142,12 +142,12 @@ static void visit_all(struct search *s, struct sql_item *start)
     enter(s, start);
     while (s->depth > 0) {
         struct visit *v = &s->path[s->depth - 1];
-        if (v->item->parent == NULL || v->edge == v->item->target->table->foreign_key_count) {
+        if (v->item->parent == nullptr || v->edge == v->item->target->table->foreign_key_count) {
             leave(s);
             continue;
         }
         struct sql_item *parent = v->item->parent[v->edge++];
-        if (parent == NULL || parent->state != SQL_TODO) {
+        if (parent == nullptr || parent->state != SQL_TODO) {
             continue;
         }
         if (parent->position == 0) {
@@ -209,11 +209,11 @@ static bool follow_parent(const struct sql_run *r, struct sql_item *item,
 
 static bool follow_parents(const struct sql_run *r, struct sql_item *item)
 {
-    if (item->parent == NULL || (item->state != SQL_TODO && item->state != SQL_WRITTEN)) {
+    if (item->parent == nullptr || (item->state != SQL_TODO && item->state != SQL_WRITTEN)) {
         return false;
     }
     for (uint32_t k = 0; k < item->target->table->foreign_key_count; k++) {
-        if (item->parent[k] != NULL && follow_parent(r, item, item->parent[k])) {
+        if (item->parent[k] != nullptr && follow_parent(r, item, item->parent[k])) {
             return true;
         }
     }

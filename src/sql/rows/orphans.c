@@ -42,7 +42,7 @@ static void lookup_fini(struct lookup *l)
  * but never enforces it. */
 static const char *prepare_query(struct dr_sql_script *x, const struct dr_sql_foreign_key *key)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     dr_str_addf(&text, "SELECT 1 FROM %s drover_parent",
                 dr_sql_table_name(x, key->parent_schema, key->parent_table));
     for (uint32_t i = 0; i < key->columns.count; i++) {
@@ -54,7 +54,7 @@ static const char *prepare_query(struct dr_sql_script *x, const struct dr_sql_fo
     const struct dr_sql_rows plan = dr_sql_query(x, "EXPLAIN QUERY PLAN %s", query);
     (void)dr_sql_ignore_error(x, DR_NOT_FOUND);
     (void)dr_sql_ignore_error(x, DR_INPUT);
-    return dr_starts_with(dr_sql_cell(&plan, 0, PLAN_DETAIL), "SEARCH") ? query : NULL;
+    return dr_starts_with(dr_sql_cell(&plan, 0, PLAN_DETAIL), "SEARCH") ? query : nullptr;
 }
 
 /* Of the archived names and values, which outlast a migration. 0 if one of the values is NULL. */
@@ -117,10 +117,10 @@ static void record_key(struct dr_sql_script *x, const struct dr_sql_table *t,
     if (l.columns.count == key->columns.count) {
         l.query = prepare_query(x, key);
     }
-    for (size_t n = 0; l.query != NULL && n < part->row_count; n++) {
+    for (size_t n = 0; l.query != nullptr && n < part->row_count; n++) {
         const struct dr_value *value = part->row[n].value;
         char reference[HASH_BYTES];
-        if (value != NULL && lacks_parent(&l, value, value, reference)) {
+        if (value != nullptr && lacks_parent(&l, value, value, reference)) {
             (void)json_object_set_new(record, reference, json_true());
         }
     }
@@ -156,15 +156,15 @@ static void add_orphan_test(struct dr_sql_script *x, const struct dr_sql_table *
 enum dr_code dr_sql_find_orphans(struct dr_sqldb *db, const struct dr_sql_table *t,
                                  const char *condition, json_t *record, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
-    DR_AUTO(str) struct dr_str reads = {0};
-    DR_AUTO(str) struct dr_str tests = {0};
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
+    DR_AUTO(str) struct dr_str reads = {};
+    DR_AUTO(str) struct dr_str tests = {};
     struct dr_sql_shape shape = {.column =
                                      dr_arena_alloc(x.arena, t->column_count * sizeof *t->column)};
-    DR_AUTO(set) struct dr_set names = {0};
+    DR_AUTO(set) struct dr_set names = {};
     for (const struct dr_sql_foreign_key *key = t->foreign_key;
          key < t->foreign_key + t->foreign_key_count; key++) {
-        if (prepare_query(&x, key) == NULL) {
+        if (prepare_query(&x, key) == nullptr) {
             continue;
         }
         add_orphan_test(&x, t, key, &tests);
@@ -196,19 +196,19 @@ enum dr_code dr_sql_find_orphans(struct dr_sqldb *db, const struct dr_sql_table 
 enum dr_code dr_sql_note_orphans(struct dr_sqldb *db, const struct dr_sql_table *t,
                                  struct dr_batch *batch, struct dr_err *err)
 {
-    if (t->foreign_key_count == 0 || batch->count == 0 || batch->schema == NULL) {
+    if (t->foreign_key_count == 0 || batch->count == 0 || batch->schema == nullptr) {
         return DR_OK;
     }
     const struct dr_range range = {.collection = t->name};
-    DR_AUTO(sql_batch) struct dr_sql_batch b = dr_sql_batch(NULL, &range, batch);
+    DR_AUTO(sql_batch) struct dr_sql_batch b = dr_sql_batch(nullptr, &range, batch);
     DR_TRY(dr_sql_batch_decode(&b, t->schema, t->name, err));
     json_t *record = json_object();
     DR_TRY(dr_json_set(b.schema, DR_SQL_ORPHANS, record, err));
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     record_part(&x, t, &(struct dr_sql_part){&b.shape, b.row, batch->count}, record);
     DR_TRY(x.rc);
     DR_AUTO(free) char *text = dr_json_text_in_order(b.schema);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     batch->schema = dr_arena_strdup(batch->arena, text);
@@ -225,7 +225,7 @@ static void warn_of_orphans(struct sql_run *r, const struct sql_target *t,
                                      "does not record whether they had one",
                                      t->shown, key->parent_table);
     if (sql_rows_ok(r)) {
-        r->x.rc = dr_restore_warn(r->load->restore, t->shown, NULL, text, &r->err);
+        r->x.rc = dr_restore_warn(r->load->restore, t->shown, nullptr, text, &r->err);
     }
 }
 
@@ -233,7 +233,7 @@ void sql_rows_reject_orphans(struct sql_run *r, const struct sql_target *t,
                              const struct dr_sql_foreign_key *key, struct sql_list items)
 {
     const struct dr_sql_load *load = r->load;
-    const bool expects_all = load->expects_parents && load->expects_parent == NULL;
+    const bool expects_all = load->expects_parents && load->expects_parent == nullptr;
     if (r->x.dialect != DR_SQL_SQLITE || expects_all || load->is_history) {
         return;
     }
@@ -250,7 +250,7 @@ void sql_rows_reject_orphans(struct sql_run *r, const struct sql_target *t,
         l.columns.at[l.columns.count++] = (uint32_t)pair;
     }
     l.query = prepare_query(&r->x, key);
-    for (size_t n = 0; l.query != NULL && n < items.count; n++) {
+    for (size_t n = 0; l.query != nullptr && n < items.count; n++) {
         struct sql_item *item = items.at[n];
         char reference[HASH_BYTES];
         if (item->state == SQL_REJECTED ||
@@ -260,11 +260,11 @@ void sql_rows_reject_orphans(struct sql_run *r, const struct sql_target *t,
         if (load->expects_parents && load->expects_parent(load->arg, item->row, l.columns)) {
             continue;
         }
-        if (r->load->orphans == NULL) {
+        if (r->load->orphans == nullptr) {
             warn_of_orphans(r, t, key);
             return;
         }
-        if (json_object_get(r->load->orphans, reference) == NULL) {
+        if (json_object_get(r->load->orphans, reference) == nullptr) {
             sql_rows_reject(item, DR_REJECT_PARENT_MISFIT,
                             dr_sql_format(&r->x, "its parent in %s is missing", key->parent_table));
         }

@@ -37,7 +37,9 @@ static const char *todays_name(const struct sql_run *r, const json_t *entry)
                                              .schema = dr_json_get_text(entry, "schema"),
                                              .table = dr_json_get_text(entry, "table")};
     const char *name = dr_fit_table_name(&location);
-    return name == NULL ? location.table : strchr(name, '.') == NULL ? name : strchr(name, '.') + 1;
+    return name == nullptr                ? location.table
+           : strchr(name, '.') == nullptr ? name
+                                          : strchr(name, '.') + 1;
 }
 
 /* Fits the archived table, without a report. False if it is gone. */
@@ -46,14 +48,14 @@ static bool fit_entry(struct sql_run *r, const json_t *entry, struct sql_target 
     struct dr_sql_shape *shape = sql_rows_alloc(r, 1, sizeof *shape);
     struct dr_sql_part *part = sql_rows_alloc(r, 1, sizeof *part);
     *out = (struct sql_target){.part = part, .is_quiet = true};
-    if (part != NULL) {
+    if (part != nullptr) {
         part->shape = shape;
         r->x.rc = dr_sql_shape_parse(entry, r->x.arena, shape, &r->err);
     }
     if (sql_rows_ok(r)) {
         sql_rows_fit(r, out, false);
     }
-    return sql_rows_ok(r) && out->table != NULL;
+    return sql_rows_ok(r) && out->table != nullptr;
 }
 
 /* Decides for each column who is in charge. Afterwards the pairs read today's values as they are.
@@ -79,7 +81,7 @@ static void divide_columns(struct sql_run *r, struct sql_target *child, struct s
         t->pair[at] = (struct sql_pair){.from = c,
                                         .to = c,
                                         .charset = c->charset,
-                                        .read = c->is_rowid ? NULL : c->read,
+                                        .read = c->is_rowid ? nullptr : c->read,
                                         .is_written = is_kept};
         if (is_kept) {
             t->compared.at[t->compared.count++] = (uint32_t)at;
@@ -104,7 +106,7 @@ static void add_relative(struct sql_run *r, struct sql_target *child, const json
 static void add_parents(struct sql_run *r, struct sql_target *child,
                         const struct sql_relative *near)
 {
-    const struct dr_sql_table *t = near == NULL ? child->table : near->target.table;
+    const struct dr_sql_table *t = near == nullptr ? child->table : near->target.table;
     DR_JSON_MEMBERS (name, entry, r->load->earlier) {
         for (uint32_t i = 0; i < t->foreign_key_count; i++) {
             const struct dr_sql_foreign_key *k = &t->foreign_key[i];
@@ -148,17 +150,17 @@ static void add_sibling(struct sql_run *r, struct sql_target *child, const json_
 
 void sql_rows_find_relatives(struct sql_run *r, struct sql_target *t)
 {
-    if (r->load->restore == NULL || json_object_size(r->load->earlier) == 0) {
+    if (r->load->restore == nullptr || json_object_size(r->load->earlier) == 0) {
         return;
     }
     const struct sql_effects *e = &sql_rows_read_triggers(r, t->known)->insert;
-    if (sql_rows_does(e, SQL_UPDATES, NULL) || e->is_unclear) {
+    if (sql_rows_does(e, SQL_UPDATES, nullptr) || e->is_unclear) {
         t->relative = sql_rows_alloc(r, RELATIVES_MAX, sizeof *t->relative);
     }
-    if (t->relative == NULL) {
+    if (t->relative == nullptr) {
         return;
     }
-    add_parents(r, t, NULL);
+    add_parents(r, t, nullptr);
     for (size_t i = 0; i < t->relative_count; i++) {
         add_parents(r, t, &t->relative[i]);
     }
@@ -180,7 +182,7 @@ bool sql_rows_has_relative(const struct sql_target *t, const char *table)
 bool sql_rows_is_only_touched(struct sql_run *r, const struct sql_item *item)
 {
     const struct sql_target *t = item->target;
-    if (r->load->earlier == NULL || item->differs == NULL) {
+    if (r->load->earlier == nullptr || item->differs == nullptr) {
         return false;
     }
     const struct sql_effects *e = sql_rows_read_any_triggers(r, t->known);
@@ -204,7 +206,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     struct sql_run *r = w->run;
     struct sql_target *t = &w->target;
     struct dr_value *value = sql_rows_alloc(r, t->pair_count, sizeof *value);
-    for (uint32_t i = 0; value != NULL && i < count && i < t->pair_count; i++) {
+    for (uint32_t i = 0; value != nullptr && i < count && i < t->pair_count; i++) {
         value[i] = v[i];
         if (dr_value_has_bytes(&v[i])) {
             value[i].data = sql_rows_text(r, &v[i]);
@@ -222,12 +224,12 @@ static struct sql_watch **watch_some(struct sql_run *r, struct sql_list children
     for (size_t i = 0; i < child->relative_count; i++) {
         struct sql_relative *x = &child->relative[i];
         const struct sql_target *t = &x->target;
-        const char *condition = sql_rows_join(r, x->key, x->is_parent,
-                                              x->near == NULL ? NULL : x->near->rows, children);
+        const char *condition = sql_rows_join(
+            r, x->key, x->is_parent, x->near == nullptr ? nullptr : x->near->rows, children);
         x->rows = dr_sql_format(&r->x, "%s WHERE %s", t->from, condition);
         struct sql_watch *w =
-            t->is_key_enforced && t->compared.count > 0 ? sql_rows_alloc(r, 1, sizeof *w) : NULL;
-        if (w != NULL) {
+            t->is_key_enforced && t->compared.count > 0 ? sql_rows_alloc(r, 1, sizeof *w) : nullptr;
+        if (w != nullptr) {
             *w = (struct sql_watch){.run = r, .target = *t};
             sql_rows_add_select(r, t);
             dr_str_addf(&r->x.text, "%s%s", condition, r->x.syntax->update_lock);
@@ -241,12 +243,12 @@ static struct sql_watch **watch_some(struct sql_run *r, struct sql_list children
 
 struct sql_watch *sql_rows_watch_relatives(struct sql_run *r)
 {
-    struct sql_watch *first = NULL;
+    struct sql_watch *first = nullptr;
     struct sql_watch **link = &first;
     for (size_t i = 0; i < r->load->part_count; i++) {
         const struct sql_target *t = &r->target[i];
         struct sql_list left = t->fires && t->relative_count > 0 ? sql_rows_select(r, t, SQL_TODO)
-                                                                 : (struct sql_list){0};
+                                                                 : (struct sql_list){};
         while (sql_rows_ok(r) && left.count > 0) {
             const struct sql_list some = sql_rows_first_keys(left);
             link = watch_some(r, some, link);
@@ -259,10 +261,10 @@ struct sql_watch *sql_rows_watch_relatives(struct sql_run *r)
 /* A repair may fire a trigger that changes a row which was repaired before it. */
 void sql_rows_repair_relatives(struct sql_run *r, struct sql_watch *first)
 {
-    sql_rows_mute(r, first != NULL && r->x.is_pg && sql_rows_can_mute(r));
+    sql_rows_mute(r, first != nullptr && r->x.is_pg && sql_rows_can_mute(r));
     r->has_repaired = false;
     for (int pass = 0; pass < (r->has_repaired ? 2 : 1); pass++) {
-        for (struct sql_watch *w = first; sql_rows_ok(r) && w != NULL; w = w->next) {
+        for (struct sql_watch *w = first; sql_rows_ok(r) && w != nullptr; w = w->next) {
             sql_rows_scan_and_repair(r, &w->target, sql_rows_select(r, &w->target, SQL_TODO));
         }
     }

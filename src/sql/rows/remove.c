@@ -34,7 +34,7 @@ static void add_sqlite_locator(const struct dr_sql_table *t, struct dr_str *sql)
 
 void sql_rows_choose_locator(struct sql_run *r, const struct dr_sql_table *t)
 {
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     switch (r->x.dialect) {
     case DR_SQL_MARIADB:
         add_mariadb_locator(t, &sql);
@@ -55,13 +55,13 @@ void sql_rows_add_locators(struct sql_run *r, struct sql_list items, bool is_cti
     static const struct dr_sql_column plain = {.type = "", .base_type = ""};
     for (size_t i = 0; i < items.count; i++) {
         struct dr_value v = items.at[i]->copy->locator;
-        const char *ctid = is_ctid ? memchr(v.data, '(', v.len) : NULL;
-        if (ctid != NULL) {
+        const char *ctid = is_ctid ? memchr(v.data, '(', v.len) : nullptr;
+        if (ctid != nullptr) {
             v.len -= (size_t)(ctid - (const char *)v.data);
             v.data = ctid;
         }
         dr_str_add(&r->x.text, i == 0 ? " IN (" : ",");
-        sql_rows_add_literal(items.at[i]->target->table, &plain, NULL, &v, &r->x.text);
+        sql_rows_add_literal(items.at[i]->target->table, &plain, nullptr, &v, &r->x.text);
     }
     dr_str_addc(&r->x.text, ')');
 }
@@ -72,15 +72,15 @@ static void add_condition(struct sql_run *r, struct sql_list items)
     for (size_t i = 0; i < items.count; i++) {
         has_keys = has_keys && !items.at[i]->is_keyless;
     }
-    if (r->locator == NULL || (r->x.dialect == DR_SQL_MARIADB && has_keys)) {
+    if (r->locator == nullptr || (r->x.dialect == DR_SQL_MARIADB && has_keys)) {
         sql_rows_add_keys(r, items);
-        dr_str_add(&r->x.text, r->locator == NULL ? "" : " AND ");
+        dr_str_add(&r->x.text, r->locator == nullptr ? "" : " AND ");
     } else if (r->x.is_pg) {
         dr_str_add(&r->x.text, "ctid");
         sql_rows_add_locators(r, items, true);
         dr_str_add(&r->x.text, " AND ");
     }
-    if (r->locator != NULL) {
+    if (r->locator != nullptr) {
         dr_str_add(&r->x.text, r->locator);
         sql_rows_add_locators(r, items, false);
     }
@@ -98,7 +98,7 @@ static enum dr_code count_row(void *run, const struct dr_value *v, uint32_t coun
 static void check_referrers(struct sql_run *r, struct sql_list items)
 {
     const struct dr_sql_table *now = r->referred;
-    for (uint32_t i = 0; now != NULL && sql_rows_ok(r) && i < now->child_count; i++) {
+    for (uint32_t i = 0; now != nullptr && sql_rows_ok(r) && i < now->child_count; i++) {
         const struct dr_sql_foreign_key *k = &now->child[i];
         if (k->is_self || k->on_delete == DR_SQL_RESTRICT) {
             continue;
@@ -132,7 +132,7 @@ static void delete_items(struct sql_run *r, const struct sql_target *t, struct s
     if (r->x.dialect == DR_SQL_MARIADB) {
         dr_str_addf(&r->x.text, " LIMIT %zu", items.count);
     }
-    dr_sql_send(&r->x, NULL, NULL);
+    dr_sql_send(&r->x, nullptr, nullptr);
     uint64_t deleted = r->x.count;
     if (sql_rows_ok(r) && deleted != items.count) {
         r->x.rc = dr_fail(&r->err, DR_CONFLICT,
@@ -159,10 +159,10 @@ static bool is_same_locator(const struct sql_copy *a, const struct sql_copy *b)
 
 static bool has_locator(const struct sql_copy *list, const struct sql_copy *wanted)
 {
-    while (list != NULL && !is_same_locator(list, wanted)) {
+    while (list != nullptr && !is_same_locator(list, wanted)) {
         list = list->next;
     }
-    return list != NULL;
+    return list != nullptr;
 }
 
 /* Gives each of the identical items that `first` leads a row of its own, and adds them to `bulk`.
@@ -171,8 +171,8 @@ static void share_copies(struct sql_run *r, struct sql_item *first, struct sql_l
 {
     struct sql_copy *left = first->copy;
     size_t from = bulk->count;
-    for (struct sql_item *item = first; item != NULL && left != NULL;
-         item = first->is_keyless ? item->next : NULL) {
+    for (struct sql_item *item = first; item != nullptr && left != nullptr;
+         item = first->is_keyless ? item->next : nullptr) {
         item->copy = left;
         item->state = SQL_SAME;
         left = left->next;
@@ -223,7 +223,7 @@ void sql_rows_remove(struct sql_run *r, struct sql_target *t)
     }
     delete_all(r, t, bulk);
     dr_sql_table_destroy(r->referred);
-    r->referred = NULL;
-    r->locator = NULL;
-    r->scan_end = NULL;
+    r->referred = nullptr;
+    r->locator = nullptr;
+    r->scan_end = nullptr;
 }

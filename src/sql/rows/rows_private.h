@@ -252,7 +252,7 @@ void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t 
 /* Runs r->x.text. If the server rejects it, the run goes on, and the code is returned. Any other
  * failure sticks, and is returned too. A savepoint keeps PostgreSQL's transaction usable. */
 enum dr_code sql_rows_attempt(struct sql_run *r, dr_sqldb_row_fn row, void *arg);
-#define SQL_TEXTS(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define SQL_TEXTS(...) ((const char *const[]){__VA_ARGS__, nullptr})
 /* Appends `sql` to r->x.text, with parameters. */
 void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts);
 /* Attempts r->x.text and then `sql` as one query, with parameters. Returns its text, or NULL. */

@@ -42,7 +42,7 @@ void sql_rows_run_init(struct sql_run *r, struct dr_sql_loader *loader,
 enum dr_code sql_rows_run_fini(struct sql_run *r, struct dr_err *err)
 {
     dr_sql_script_fini(&r->x);
-    if (!sql_rows_ok(r) && err != NULL) {
+    if (!sql_rows_ok(r) && err != nullptr) {
         *err = r->err;
     }
     return r->x.rc;
@@ -52,20 +52,20 @@ enum dr_code sql_rows_run_fini(struct sql_run *r, struct dr_err *err)
 
 void *sql_rows_alloc(struct sql_run *r, size_t count, size_t bytes_each)
 {
-    void *memory = sql_rows_ok(r) ? dr_arena_alloc(r->x.arena, count * bytes_each + 1) : NULL;
-    return sql_rows_have(r, memory != NULL) ? memset(memory, 0, count * bytes_each) : NULL;
+    void *memory = sql_rows_ok(r) ? dr_arena_alloc(r->x.arena, count * bytes_each + 1) : nullptr;
+    return sql_rows_have(r, memory != nullptr) ? memset(memory, 0, count * bytes_each) : nullptr;
 }
 
 const char *sql_rows_text(struct sql_run *r, const struct dr_value *v)
 {
-    char *copy = dr_value_has_bytes(v) && v->len > 0 ? sql_rows_alloc(r, v->len + 1, 1) : NULL;
-    return copy == NULL ? "" : memcpy(copy, v->data, v->len);
+    char *copy = dr_value_has_bytes(v) && v->len > 0 ? sql_rows_alloc(r, v->len + 1, 1) : nullptr;
+    return copy == nullptr ? "" : memcpy(copy, v->data, v->len);
 }
 
 struct sql_list sql_rows_select(struct sql_run *r, const struct sql_target *t, enum sql_state state)
 {
     struct sql_list list = {sql_rows_alloc(r, t->item_count, sizeof(struct sql_item *)), 0};
-    for (size_t i = 0; list.at != NULL && i < t->item_count; i++) {
+    for (size_t i = 0; list.at != nullptr && i < t->item_count; i++) {
         if (t->item[i].state == state) {
             list.at[list.count++] = &t->item[i];
         }
@@ -88,7 +88,7 @@ void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
     }
     dr_sql_bind(&r->x, v);
     r->param_bytes += dr_value_has_bytes(v) ? v->len : 0;
-    if (charset != NULL && v->type == DR_V_BLOB && r->x.dialect == DR_SQL_MARIADB) {
+    if (charset != nullptr && v->type == DR_V_BLOB && r->x.dialect == DR_SQL_MARIADB) {
         dr_str_addf(&r->x.text, "CONVERT(CAST(? AS BINARY) USING %s)", charset);
     } else {
         dr_str_addc(&r->x.text, '?');
@@ -97,7 +97,7 @@ void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
 
 static bool is_instant(const struct sql_run *r, const struct sql_pair *p, const struct dr_value *v)
 {
-    return r->x.dialect == DR_SQL_MARIADB && p->to != NULL &&
+    return r->x.dialect == DR_SQL_MARIADB && p->to != nullptr &&
            p->to->logical == DR_LOGICAL_TIMESTAMPTZ && v->type == DR_V_TEXT && v->len > 0 &&
            *(const char *)v->data != '0';
 }
@@ -121,7 +121,7 @@ static void run_if_useful(struct sql_run *r, const char *sql)
 {
     bool is_useful = r->x.dialect != DR_SQL_MARIADB;
     for (size_t i = 0; !is_useful && i < r->load->part_count; i++) {
-        is_useful = r->target[i].table != NULL && r->target[i].table->is_transactional;
+        is_useful = r->target[i].table != nullptr && r->target[i].table->is_transactional;
     }
     if (is_useful) {
         dr_sql_command(&r->x, sql);
@@ -178,7 +178,7 @@ enum dr_code sql_rows_attempt(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
 
 void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts)
 {
-    for (; *texts != NULL; texts++) {
+    for (; *texts != nullptr; texts++) {
         dr_sql_bind_text(&r->x, *texts);
     }
     dr_str_add(&r->x.text, sql);
@@ -186,11 +186,11 @@ void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts)
 
 const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *texts)
 {
-    struct dr_str answer = {0};
+    struct dr_str answer = {};
     sql_rows_bind(r, sql, texts);
     (void)sql_rows_attempt(r, dr_sql_take_text, &answer);
     const char *text = dr_sql_keep(&r->x, &answer);
-    return text[0] == '\0' ? NULL : text;
+    return text[0] == '\0' ? nullptr : text;
 }
 
 void sql_rows_use_zone(struct sql_run *r, bool is_local)
@@ -207,7 +207,7 @@ void sql_rows_use_zone(struct sql_run *r, bool is_local)
 static const char *ask_exactness(struct sql_run *r, const char *zone, struct sql_list items,
                                  const struct dr_sql_columns *pairs)
 {
-    struct dr_str answer = {0};
+    struct dr_str answer = {};
     bool has_instant = false;
     dr_str_add(&r->x.text, "SELECT CONCAT(''");
     for (size_t i = 0; i < items.count && i < ZONE_ITEMS_MAX; i++) {
@@ -227,7 +227,7 @@ static const char *ask_exactness(struct sql_run *r, const char *zone, struct sql
     if (!has_instant) {
         dr_sql_discard(&r->x);
         r->param_bytes = 0;
-        return NULL;
+        return nullptr;
     }
     dr_sql_send(&r->x, dr_sql_take_text, &answer);
     return dr_sql_keep(&r->x, &answer);
@@ -237,15 +237,16 @@ size_t sql_rows_enter_zone(struct sql_run *r, const char *zone, struct sql_list 
                            const struct dr_sql_columns *pairs)
 {
     bool may_repeat = false;
-    for (uint32_t k = 0; zone != NULL && r->x.dialect == DR_SQL_MARIADB && k < pairs->count; k++) {
+    for (uint32_t k = 0; zone != nullptr && r->x.dialect == DR_SQL_MARIADB && k < pairs->count;
+         k++) {
         const struct dr_sql_column *c = items.at[0]->target->pair[pairs->at[k]].to;
-        may_repeat |=
-            c != NULL && c->logical == DR_LOGICAL_TIMESTAMPTZ && strchr("+-", zone[0]) == NULL;
+        may_repeat |= c != nullptr && c->logical == DR_LOGICAL_TIMESTAMPTZ &&
+                      strchr("+-", zone[0]) == nullptr;
     }
-    const char *marks = may_repeat ? ask_exactness(r, zone, items, pairs) : NULL;
-    const bool is_exact = marks == NULL || marks[0] != '0';
-    sql_rows_use_zone(r, zone != NULL && is_exact);
-    return marks != NULL && marks[0] != '\0'            ? strspn(marks, is_exact ? "1" : "0")
+    const char *marks = may_repeat ? ask_exactness(r, zone, items, pairs) : nullptr;
+    const bool is_exact = marks == nullptr || marks[0] != '0';
+    sql_rows_use_zone(r, zone != nullptr && is_exact);
+    return marks != nullptr && marks[0] != '\0'         ? strspn(marks, is_exact ? "1" : "0")
            : may_repeat && items.count > ZONE_ITEMS_MAX ? ZONE_ITEMS_MAX
                                                         : items.count;
 }
@@ -263,14 +264,14 @@ void sql_rows_reject(struct sql_item *item, enum dr_reject_cause cause, const ch
 void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const struct sql_pair *p)
 {
     const char *name = p->from->name;
-    const char *reason = NULL;
+    const char *reason = nullptr;
     const bool is_by_trigger = !p->is_retyped && item->target->fires;
     if (p->to->is_generated) {
         reason = dr_sql_format(&r->x,
                                "column %s is generated now, and would get another value; accept "
                                "that with --drop-column %s",
                                name, name);
-    } else if (p->feeds != NULL) {
+    } else if (p->feeds != nullptr) {
         reason = dr_sql_format(
             &r->x,
             "a trigger changes column %s, and the new column %s is computed from that; "
@@ -287,20 +288,20 @@ void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const str
                                name, p->to->type, name);
     }
     sql_rows_reject(item, DR_REJECT_ALTERED, reason);
-    item->blames_trigger = is_by_trigger && !p->to->is_generated && p->feeds == NULL;
+    item->blames_trigger = is_by_trigger && !p->to->is_generated && p->feeds == nullptr;
 }
 
 /* The retyped column that the server named, or else the first one. */
 static const struct sql_pair *find_retyped(const struct sql_target *t, const char *name)
 {
-    const struct sql_pair *first = NULL;
+    const struct sql_pair *first = nullptr;
     for (uint32_t i = 0; i < t->pair_count; i++) {
         const struct sql_pair *p = &t->pair[i];
         bool is_suspect = p->is_written && p->is_retyped && !p->converts;
         if (p->is_written && strcmp(p->to->name, name) == 0) {
-            return is_suspect ? p : NULL;
+            return is_suspect ? p : nullptr;
         }
-        first = first == NULL && is_suspect ? p : first;
+        first = first == nullptr && is_suspect ? p : first;
     }
     return first;
 }
@@ -327,8 +328,9 @@ void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item)
     };
     enum dr_refusal_kind kind = r->x.refusal.kind;
     const char *name = r->x.refusal.name;
-    const struct sql_pair *p = kind == DR_REFUSAL_VALUE ? find_retyped(item->target, name) : NULL;
-    if (p != NULL) {
+    const struct sql_pair *p =
+        kind == DR_REFUSAL_VALUE ? find_retyped(item->target, name) : nullptr;
+    if (p != nullptr) {
         sql_rows_reject_altered(r, item, p);
     } else if ((kind == DR_REFUSAL_PARENT && r->load->expects_parents) ||
                (kind == DR_REFUSAL_UNIQUE && sql_rows_is_freed(r, item))) {

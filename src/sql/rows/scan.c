@@ -84,16 +84,16 @@ static void add_violation(struct sql_run *r, const struct sql_target *t)
 void sql_rows_add_select(struct sql_run *r, const struct sql_target *t)
 {
     uint32_t count = t->pair_count;
-    while (count > 1 && t->pair[count - 1].read == NULL) {
+    while (count > 1 && t->pair[count - 1].read == nullptr) {
         count--;
     }
     for (uint32_t i = 0; i < count; i++) {
         dr_str_add(&r->x.text, i == 0 ? "SELECT " : ", ");
-        dr_str_add(&r->x.text, t->pair[i].read == NULL ? "NULL" : t->pair[i].read);
+        dr_str_add(&r->x.text, t->pair[i].read == nullptr ? "NULL" : t->pair[i].read);
     }
     if (r->checks_itself) {
         add_violation(r, t);
-    } else if (r->locator != NULL) {
+    } else if (r->locator != nullptr) {
         dr_str_addf(&r->x.text, ", %s", r->locator);
     }
     dr_str_addf(&r->x.text, " FROM %s drover_row WHERE ", t->from);
@@ -114,14 +114,14 @@ static struct sql_item *find_identity(struct scan *s, const struct dr_value *val
 static void count_copy(struct scan *s, struct sql_item *item)
 {
     struct sql_run *r = s->run;
-    struct sql_copy *copy = r->locator == NULL ? NULL : sql_rows_alloc(r, 1, sizeof *copy);
+    struct sql_copy *copy = r->locator == nullptr ? nullptr : sql_rows_alloc(r, 1, sizeof *copy);
     item->found++;
     item->violation = s->violation;
-    if (copy != NULL) {
+    if (copy != nullptr) {
         *copy = (struct sql_copy){item->copy, *s->locator};
         item->copy = copy;
     }
-    if (copy != NULL && dr_value_has_bytes(s->locator)) {
+    if (copy != nullptr && dr_value_has_bytes(s->locator)) {
         copy->locator.data = dr_arena_memdup(r->x.arena, s->locator->data, s->locator->len);
     }
 }
@@ -129,21 +129,22 @@ static void count_copy(struct scan *s, struct sql_item *item)
 static void compare_row(struct scan *s, struct sql_item *item, const struct dr_value *value)
 {
     const struct sql_target *t = s->target;
-    bool *differs = NULL;
+    bool *differs = nullptr;
     for (uint32_t k = 0; sql_rows_ok(s->run) && k < t->compared.count; k++) {
         uint32_t pair = t->compared.at[k];
         if (!sql_rows_is_equal(s->run, &t->pair[pair], &item->value[pair], &value[pair]) &&
             !(s->run->accepts_earlier &&
               sql_rows_is_earlier_value(s->run, item, pair, &value[pair]))) {
-            differs = item->differs != NULL ? item->differs
-                                            : sql_rows_alloc(s->run, t->pair_count, sizeof(bool));
+            differs = item->differs != nullptr
+                          ? item->differs
+                          : sql_rows_alloc(s->run, t->pair_count, sizeof(bool));
             item->differs = differs;
-            if (differs != NULL) {
+            if (differs != nullptr) {
                 differs[pair] = true;
             }
         }
     }
-    if (differs == NULL) {
+    if (differs == nullptr) {
         count_copy(s, item);
     }
 }
@@ -152,15 +153,15 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
                              struct dr_err *err)
 {
     struct scan *s = arg;
-    struct sql_item *item = s->only != NULL ? s->only : find_identity(s, value, NULL);
+    struct sql_item *item = s->only != nullptr ? s->only : find_identity(s, value, nullptr);
     s->run->rows_seen++;
     s->locator = &value[count - 1];
     s->violation = s->run->checks_itself ? (int32_t)value[count - 1].i : 0;
-    if (item != NULL && item->is_keyless && s->only == NULL) {
+    if (item != nullptr && item->is_keyless && s->only == nullptr) {
         count_copy(s, item);
         return s->run->x.rc;
     }
-    for (; item != NULL; item = s->only != NULL ? NULL : item->next) {
+    for (; item != nullptr; item = s->only != nullptr ? nullptr : item->next) {
         compare_row(s, item, value);
     }
     return s->run->x.rc;
@@ -168,7 +169,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
 
 static void send_query(struct scan *s)
 {
-    dr_str_add(&s->run->x.text, s->run->scan_end == NULL ? "" : s->run->scan_end);
+    dr_str_add(&s->run->x.text, s->run->scan_end == nullptr ? "" : s->run->scan_end);
     dr_sql_send(&s->run->x, take_row, s);
 }
 
@@ -398,7 +399,7 @@ static void scan_keys(struct scan *s, struct sql_list items)
 static bool can_filter(const struct sql_run *r, const struct sql_pair *p)
 {
     enum dr_logical_type type = p->to->logical;
-    if (p->is_retyped || (p->from->type == NULL && p->to->charset != NULL)) {
+    if (p->is_retyped || (p->from->type == nullptr && p->to->charset != nullptr)) {
         return false;
     }
     return r->x.dialect == DR_SQL_SQLITE || type == DR_LOGICAL_INTEGER || type == DR_LOGICAL_DATE ||
@@ -413,7 +414,7 @@ static void add_value_list(struct scan *s, struct sql_list items, uint32_t pair)
     struct sql_run *r = s->run;
     const struct sql_pair *p = &s->target->pair[pair];
     struct sql_list distinct = {sql_rows_alloc(r, items.count, sizeof(struct sql_item *)), 0};
-    struct sql_index seen = {0};
+    struct sql_index seen = {};
     size_t bytes = r->x.text.len;
     bool has_null = false;
     for (size_t i = 0; sql_rows_ok(r) && bytes < LIST_BYTES_MAX && i < items.count; i++) {
@@ -444,7 +445,7 @@ static void add_time_span(struct sql_run *r, struct sql_list items, uint32_t pai
     const struct sql_target *t = items.at[0]->target;
     const struct sql_pair *p = &t->pair[pair];
     const enum dr_logical_type type = p->to->logical;
-    struct dr_sql_times times = {0};
+    struct dr_sql_times times = {};
     if (!r->x.is_pg || !can_filter(r, p) || !dr_is_same_text(p->from->type, p->to->type) ||
         (type != DR_LOGICAL_DATE && type != DR_LOGICAL_TIMESTAMP &&
          type != DR_LOGICAL_TIMESTAMPTZ)) {
@@ -487,7 +488,7 @@ static void scan_whole(struct scan *s, struct sql_list items)
     if (!try_query(s)) {
         for (size_t i = 0; i < items.count; i++) {
             items.at[i]->found = 0;
-            items.at[i]->copy = NULL;
+            items.at[i]->copy = nullptr;
         }
         sql_rows_add_select(r, t);
         dr_str_add(&r->x.text, "1 = 1");
@@ -504,11 +505,11 @@ static void scan_whole(struct scan *s, struct sql_list items)
 static void forget_scan(struct sql_item *item)
 {
     item->first = item;
-    item->next = NULL;
+    item->next = nullptr;
     item->found = 0;
-    item->copy = NULL;
+    item->copy = nullptr;
     item->violation = 0;
-    item->differs = NULL;
+    item->differs = nullptr;
 }
 
 static void scan_kind(struct sql_run *r, const struct sql_target *t, struct sql_list all,
@@ -516,7 +517,7 @@ static void scan_kind(struct sql_run *r, const struct sql_target *t, struct sql_
 {
     struct scan s = {.run = r, .target = t, .identity = is_keyless ? &t->compared : &t->key};
     struct sql_list items = {sql_rows_alloc(r, all.count, sizeof(struct sql_item *)), 0};
-    for (size_t i = 0; items.at != NULL && i < all.count; i++) {
+    for (size_t i = 0; items.at != nullptr && i < all.count; i++) {
         if (all.at[i]->is_keyless == is_keyless) {
             items.at[items.count++] = all.at[i];
         }
@@ -550,7 +551,7 @@ void sql_rows_scan_rowid(struct sql_run *r, struct sql_item *item, uint32_t rowi
 {
     struct scan s = {.run = r, .target = item->target, .only = item};
     item->found = 0;
-    item->differs = NULL;
+    item->differs = nullptr;
     sql_rows_add_select(r, item->target);
     dr_str_addf(&r->x.text, "%s = ", item->target->pair[rowid_pair].to->quoted);
     sql_rows_add_cell(r, item, rowid_pair);

@@ -15,7 +15,7 @@
 static int64_t highest_id(const struct dr_sql_column *c)
 {
     const char *type = c->base_type;
-    const int64_t factor = strstr(c->type, "unsigned") != NULL ? 2 : 1;
+    const int64_t factor = strstr(c->type, "unsigned") != nullptr ? 2 : 1;
     const int64_t top = strcmp(type, "int2") == 0 || strcmp(type, "smallint") == 0
                             ? factor * INT16_MAX
                         : strcmp(type, "int4") == 0 || strcmp(type, "int") == 0 ? factor * INT32_MAX
@@ -34,7 +34,7 @@ static void reserve(struct sql_run *r, const struct sql_target *t, const struct 
                     "INTO %s (%s) VALUES (%" PRId64 ")",
                     t->table->quoted, c->quoted, id);
         r->checks_itself = true; /* so that its references need no parents */
-        (void)sql_rows_attempt(r, NULL, NULL);
+        (void)sql_rows_attempt(r, nullptr, nullptr);
         r->checks_itself = false;
         dr_sql_command(&r->x, "ROLLBACK TO SAVEPOINT drover_reserve");
     }
@@ -52,7 +52,7 @@ static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair
     bool is_high_missing = false;
     for (const struct sql_item *item = t->item; item < t->item + t->item_count; item++) {
         int64_t id = 0;
-        if (item->state != SQL_SAME && item->value != NULL &&
+        if (item->state != SQL_SAME && item->value != nullptr &&
             sql_rows_read_integer(&item->value[pair], &id) && id >= -top && id <= top) {
             is_high_missing = id > high ? item->state != SQL_WRITTEN : is_high_missing;
             low = id < low ? id : low;
@@ -75,10 +75,10 @@ static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair
             "%s))) FROM %.*s WHERE NOT cycle_option AND (IF(increment < 0, %" PRId64 ", %" PRId64
             ") - 1.0 * next_not_cached_value) / IF(increment, increment, 1) + cache_size >= 0",
             c->quoted, low, rows, c->quoted, high, rows, bytes, name, low, high);
-        const char *end = sql_rows_ask(r, "", SQL_TEXTS(NULL));
-        if (end != NULL) {
+        const char *end = sql_rows_ask(r, "", SQL_TEXTS(nullptr));
+        if (end != nullptr) {
             dr_str_addf(&r->x.text, "DO SETVAL(%.*s, %s)", bytes, name, end);
-            (void)sql_rows_attempt(r, NULL, NULL);
+            (void)sql_rows_attempt(r, nullptr, nullptr);
         }
     } else if (is_high_missing && high > 0) {
         reserve(r, t, c, high);
@@ -89,7 +89,7 @@ void sql_rows_advance_sequences(struct sql_run *r, const struct sql_target *t)
 {
     for (uint32_t k = 0; r->x.dialect != DR_SQL_SQLITE && k < t->written.count; k++) {
         const char *sql = t->pair[t->written.at[k]].to->default_sql;
-        if (sql != NULL && (strcmp(sql, "DEFAULT") == 0 || fnmatch("nextval(*)", sql, 0) == 0)) {
+        if (sql != nullptr && (strcmp(sql, "DEFAULT") == 0 || fnmatch("nextval(*)", sql, 0) == 0)) {
             advance(r, t, t->written.at[k]);
         }
     }

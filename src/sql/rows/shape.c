@@ -17,9 +17,10 @@ static json_t *column_json(const struct dr_sql_column *c)
 {
     json_t *j = json_pack("{s:s, s:s, s:s, s:s*}", "name", c->name, "type", c->type, "logical",
                           logical_names[c->logical], "charset", c->charset);
-    if (c->charset != NULL && json_object_get(j, "charset") == NULL) { /* left out, not refused */
+    if (c->charset != nullptr &&
+        json_object_get(j, "charset") == nullptr) { /* left out, not refused */
         json_decref(j);
-        return NULL;
+        return nullptr;
     }
     if (c->is_generated) {
         dr_json_put(&j, "generated", json_true());
@@ -30,11 +31,11 @@ static json_t *column_json(const struct dr_sql_column *c)
     if (c->number > 0) {
         dr_json_put(&j, "number", json_integer(c->number));
     }
-    if (c->labels != NULL) {
-        dr_json_put(&j, "labels", json_loads(c->labels, 0, NULL));
+    if (c->labels != nullptr) {
+        dr_json_put(&j, "labels", json_loads(c->labels, 0, nullptr));
     }
-    if (c->attributes != NULL) {
-        dr_json_put(&j, "attributes", json_loads(c->attributes, 0, NULL));
+    if (c->attributes != nullptr) {
+        dr_json_put(&j, "attributes", json_loads(c->attributes, 0, nullptr));
     }
     return j;
 }
@@ -79,8 +80,8 @@ struct parser {
 static const char *copy_field(struct parser *p, const json_t *j, const char *key, bool is_required)
 {
     const char *text = dr_json_get_text(j, key);
-    const char *copy = text == NULL ? NULL : dr_arena_strdup(p->arena, text);
-    p->is_malformed = p->is_malformed || (text == NULL && is_required);
+    const char *copy = text == nullptr ? nullptr : dr_arena_strdup(p->arena, text);
+    p->is_malformed = p->is_malformed || (text == nullptr && is_required);
     return copy;
 }
 
@@ -88,8 +89,8 @@ static const char *copy_json(struct parser *p, const json_t *j, const char *key)
 {
     const json_t *value = json_object_get(j, key);
     const bool is_there = json_is_object(value) || json_is_array(value);
-    DR_AUTO(free) char *text = is_there ? dr_json_text(value) : NULL;
-    return text == NULL ? NULL : dr_arena_strdup(p->arena, text);
+    DR_AUTO(free) char *text = is_there ? dr_json_text(value) : nullptr;
+    return text == nullptr ? nullptr : dr_arena_strdup(p->arena, text);
 }
 
 static struct dr_sql_column parse_column(struct parser *p, const json_t *j)
@@ -103,14 +104,15 @@ static struct dr_sql_column parse_column(struct parser *p, const json_t *j)
                               .number = dr_json_get_integer(j, "number"),
                               .is_generated = dr_json_get_flag(j, "generated"),
                               .is_rowid = dr_json_get_flag(j, "rowid")};
-    for (size_t i = 0; logical != NULL && i < sizeof logical_names / sizeof logical_names[0]; i++) {
+    for (size_t i = 0; logical != nullptr && i < sizeof logical_names / sizeof logical_names[0];
+         i++) {
         c.logical = strcmp(logical, logical_names[i]) == 0 ? (enum dr_logical_type)i : c.logical;
     }
     c.labels = copy_json(p, j, "labels");
     c.attributes = copy_json(p, j, "attributes");
     /* The name of a character set becomes part of statements. */
     p->is_malformed =
-        p->is_malformed || (c.charset != NULL && c.charset[strspn(c.charset, letters)] != '\0');
+        p->is_malformed || (c.charset != nullptr && c.charset[strspn(c.charset, letters)] != '\0');
     return c;
 }
 
@@ -119,11 +121,11 @@ static void parse_key(struct parser *p, const json_t *key, struct dr_sql_shape *
     for (size_t i = 0; i < json_array_size(key); i++) {
         const char *name = json_string_value(json_array_get(key, i));
         uint32_t at = 0;
-        while (name != NULL && at < shape->column_count &&
+        while (name != nullptr && at < shape->column_count &&
                strcmp(shape->column[at].name, name) != 0) {
             at++;
         }
-        p->is_malformed = p->is_malformed || name == NULL || at == shape->column_count;
+        p->is_malformed = p->is_malformed || name == nullptr || at == shape->column_count;
         shape->key.at[shape->key.count++] = at;
     }
 }
@@ -158,7 +160,8 @@ void dr_sql_row_decode(const struct dr_sql_shape *shape, const void *data, size_
     uint32_t count = 0;
     struct dr_value *v = dr_arena_alloc(a, (columns + 1) * sizeof *v);
     bool is_good =
-        data != NULL && dr_values_decode(data, bytes, v, columns + 1, &count, NULL) == DR_OK &&
+        data != nullptr &&
+        dr_values_decode(data, bytes, v, columns + 1, &count, nullptr) == DR_OK &&
         (count == columns || (count > columns && v[columns].type == DR_V_INT && v[columns].i >= 0));
     *out = is_good ? (struct dr_sql_row){.value = v, .twins = count > columns ? v[columns].i : 0}
                    : (struct dr_sql_row){
@@ -169,7 +172,7 @@ void dr_sql_row_decode(const struct dr_sql_shape *shape, const void *data, size_
 /* Text in another character set is shown as text if it is plain ASCII. */
 json_t *sql_rows_show_value(const struct dr_sql_column *c, struct dr_value v)
 {
-    bool is_ascii = v.type == DR_V_BLOB && c->charset != NULL;
+    bool is_ascii = v.type == DR_V_BLOB && c->charset != nullptr;
     v.len = v.len > SHOWN_BYTES_MAX ? SHOWN_BYTES_MAX : v.len;
     for (size_t i = 0; is_ascii && i < v.len; i++) {
         unsigned char byte = ((const unsigned char *)v.data)[i];
@@ -186,11 +189,11 @@ const char *dr_sql_row_key(const struct dr_sql_shape *shape, const struct dr_val
                      : shape->column_count < SHOWN_COLUMNS_MAX ? shape->column_count
                                                                : SHOWN_COLUMNS_MAX;
     DR_AUTO(json) json_t *key = json_object();
-    for (uint32_t i = 0; value != NULL && i < count; i++) {
+    for (uint32_t i = 0; value != nullptr && i < count; i++) {
         uint32_t at = shape->key.count > 0 ? shape->key.at[i] : i;
         dr_json_put(&key, shape->column[at].name,
                     sql_rows_show_value(&shape->column[at], value[at]));
     }
-    DR_AUTO(free) char *text = key == NULL ? NULL : dr_json_text_in_order(key);
-    return text == NULL ? NULL : dr_arena_strdup(a, text);
+    DR_AUTO(free) char *text = key == nullptr ? nullptr : dr_json_text_in_order(key);
+    return text == nullptr ? nullptr : dr_arena_strdup(a, text);
 }

@@ -73,11 +73,11 @@ const char *sql_rows_join(struct sql_run *r, const struct dr_sql_foreign_key *k,
                           const char *rows, struct sql_list items)
 {
     const char **given = is_up ? k->child_column : k->parent_column;
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     dr_str_addc(&sql, '(');
     add_names(k, is_up ? k->parent_column : k->child_column, &sql);
-    dr_str_add(&sql, rows == NULL ? ") IN (" : ") IN (SELECT ");
-    if (rows == NULL) {
+    dr_str_add(&sql, rows == nullptr ? ") IN (" : ") IN (SELECT ");
+    if (rows == nullptr) {
         add_values(k, given, items, &sql);
     } else {
         add_names(k, given, &sql);
@@ -95,7 +95,7 @@ bool sql_rows_names_one_row(const struct dr_sql_foreign_key *k, const struct dr_
         const struct dr_sql_columns *u = &parent->unique[n].columns;
         is_unique = u->count <= k->columns.count;
         for (uint32_t i = 0;
-             is_unique && (parent->dialect == DR_SQL_MARIADB || k->name == NULL) && i < u->count;
+             is_unique && (parent->dialect == DR_SQL_MARIADB || k->name == nullptr) && i < u->count;
              i++) {
             is_unique =
                 dr_sql_table_column(parent, k->parent_column[i]) == &parent->column[u->at[i]];
@@ -125,9 +125,9 @@ static void find_children(struct sql_run *r, struct branch parent, struct sql_li
     const char *schema = items.at[0]->target->part->shape->schema;
     DR_JSON_MEMBERS (name, count, r->load->purged) {
         const struct dr_sql_table *t =
-            json_integer_value(count) > 0 ? sql_rows_find_table(r, schema, name) : NULL;
-        for (size_t i = 0;
-             t != NULL && t != parent.table && i < r->load->relation_count + t->foreign_key_count;
+            json_integer_value(count) > 0 ? sql_rows_find_table(r, schema, name) : nullptr;
+        for (size_t i = 0; t != nullptr && t != parent.table &&
+                           i < r->load->relation_count + t->foreign_key_count;
              i++) {
             const bool is_declared = i < t->foreign_key_count;
             const struct dr_sql_foreign_key *k =
@@ -141,7 +141,7 @@ static void find_children(struct sql_run *r, struct branch parent, struct sql_li
                               sql_rows_join(r, k, false, parent.rows, items));
             const int64_t found = read_sum(r, "SELECT count(*) FROM ", rows);
             const bool may_be_orphans =
-                parent.rows != NULL && (!is_declared || r->x.dialect == DR_SQL_SQLITE);
+                parent.rows != nullptr && (!is_declared || r->x.dialect == DR_SQL_SQLITE);
             tree->is_doubtful |= found < 0 || tree->count == BRANCHES_MAX ||
                                  (found > 0 && (t == items.at[0]->target->table || may_be_orphans));
             if (found > 0 && !tree->is_doubtful) {
@@ -153,15 +153,15 @@ static void find_children(struct sql_run *r, struct branch parent, struct sql_li
 
 static int64_t read_changes(struct sql_run *r)
 {
-    return sql_rows_catalog(r->x.dialect)->changes == NULL
+    return sql_rows_catalog(r->x.dialect)->changes == nullptr
                ? -1
                : read_sum(r, sql_rows_catalog(r->x.dialect)->changes, "");
 }
 
 bool sql_rows_watch_side_effects(struct sql_run *r, struct sql_list items, int64_t *changes_out)
 {
-    struct tree tree = {0};
-    find_children(r, (struct branch){items.at[0]->target->table, NULL}, items, &tree);
+    struct tree tree = {};
+    find_children(r, (struct branch){items.at[0]->target->table, nullptr}, items, &tree);
     *changes_out = read_changes(r);
     return tree.count == 0 && !tree.is_doubtful;
 }
@@ -175,7 +175,7 @@ static bool delete_branch(struct sql_run *r, const struct branch *b,
     const int64_t changes = read_changes(r);
     const int64_t rows = read_sum(r, "SELECT count(*) FROM ", b->rows);
     dr_str_addf(&r->x.text, "DELETE FROM %s", b->rows);
-    return sql_rows_attempt(r, NULL, NULL) == DR_OK && k != NULL &&
+    return sql_rows_attempt(r, nullptr, nullptr) == DR_OK && k != nullptr &&
            ((changes >= 0 && read_changes(r) == changes + rows) ||
             sql_rows_only_adds(&sql_rows_read_triggers(r, k)->delete, &k->triggers.insert, parent,
                                b->table->name));
@@ -184,8 +184,8 @@ static bool delete_branch(struct sql_run *r, const struct branch *b,
 void sql_rows_delete_side_effects(struct sql_run *r, struct sql_list items, int64_t changes)
 {
     const struct sql_target *t = items.at[0]->target;
-    struct tree tree = {0};
-    find_children(r, (struct branch){t->table, NULL}, items, &tree);
+    struct tree tree = {};
+    find_children(r, (struct branch){t->table, nullptr}, items, &tree);
     for (size_t i = 0; i < tree.count && !tree.is_doubtful; i++) {
         find_children(r, tree.at[i], items, &tree);
     }

@@ -29,7 +29,7 @@ static bool can_join(const struct sql_item *first, const struct sql_item *item)
     bool is_exact = item->target == t && !t->fires && t->is_key_enforced;
     for (uint32_t k = 0; is_exact && k < t->compared.count; k++) {
         const struct sql_pair *p = &t->pair[t->compared.at[k]];
-        is_exact = p->is_written && p->from->type != NULL;
+        is_exact = p->is_written && p->from->type != nullptr;
     }
     return is_exact;
 }
@@ -73,9 +73,10 @@ static bool try_items(struct sql_run *r, struct sql_list items, bool is_wanted)
 
 static bool has_parent_in_conflict(const struct sql_item *item)
 {
-    for (uint32_t k = 0; item->parent != NULL && k < item->target->table->foreign_key_count; k++) {
+    for (uint32_t k = 0; item->parent != nullptr && k < item->target->table->foreign_key_count;
+         k++) {
         const struct sql_item *parent = item->parent[k];
-        if (parent != NULL && parent->state == SQL_REJECTED &&
+        if (parent != nullptr && parent->state == SQL_REJECTED &&
             dr_reject_disposition(parent->cause) == DR_DISPOSITION_CONFLICT) {
             return true;
         }

@@ -30,14 +30,15 @@ static void add_counter(struct dr_str *counters, const char *what, const char *n
 static bool is_auto_increment(const struct dr_sql_table *t, const char *column)
 {
     const struct dr_sql_column *c = dr_sql_table_column(t, column);
-    return t->dialect == DR_SQL_MARIADB && c != NULL && dr_is_same_text(c->default_sql, "DEFAULT");
+    return t->dialect == DR_SQL_MARIADB && c != nullptr &&
+           dr_is_same_text(c->default_sql, "DEFAULT");
 }
 
 /* Returns what the triggers do that no rollback takes back, or NULL. Appends to `counters`. */
 static const char *study_event(struct sql_run *r, const struct dr_sql_table *t,
                                const struct sql_effects *e, struct dr_str *counters)
 {
-    if (e->outside != NULL) {
+    if (e->outside != nullptr) {
         return dr_sql_format(&r->x, "its triggers run %s, which may act outside the transaction",
                              e->outside);
     }
@@ -63,16 +64,16 @@ static const char *study_event(struct sql_run *r, const struct dr_sql_table *t,
             add_counter(counters, "the AUTO_INCREMENT of", w->table);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A trigger can reach such a function in too many ways to follow: through dynamic SQL, a cascade,
  * or the trigger of another table. So any use of one in the database counts. */
 static const char *find_outside_function(struct sql_run *r)
 {
-    const char *name = r->x.is_pg ? dr_sql_string(&r->x, "%s", postgres_outside_sql) : NULL;
-    if (name == NULL) {
-        return NULL;
+    const char *name = r->x.is_pg ? dr_sql_string(&r->x, "%s", postgres_outside_sql) : nullptr;
+    if (name == nullptr) {
+        return nullptr;
     }
     return dr_sql_format(&r->x, "its triggers may reach %s, which can act outside the transaction",
                          name);
@@ -80,26 +81,26 @@ static const char *find_outside_function(struct sql_run *r)
 
 struct dr_sql_trial sql_rows_study_trial(struct sql_run *r, struct sql_known *k, unsigned events)
 {
-    struct dr_sql_trial trial = {0};
-    struct dr_str counters = {0};
+    struct dr_sql_trial trial = {};
+    struct dr_str counters = {};
     if (r->x.dialect == DR_SQL_SQLITE || !dr_sql_table_fires_users(k->table, events)) {
         return trial;
     }
     trial.obstacle = find_outside_function(r);
-    if (trial.obstacle != NULL) {
+    if (trial.obstacle != nullptr) {
         return trial;
     }
     const struct sql_triggers *all = sql_rows_read_triggers(r, k);
     /* What an INSERT trigger has changed is repaired with an UPDATE. */
     trial.obstacle = study_event(r, k->table, &all->update, &counters);
-    if (trial.obstacle == NULL && (events & DR_SQL_ON_INSERT) != 0) {
+    if (trial.obstacle == nullptr && (events & DR_SQL_ON_INSERT) != 0) {
         trial.obstacle = study_event(r, k->table, &all->insert, &counters);
     }
-    if (trial.obstacle == NULL && (events & DR_SQL_ON_DELETE) != 0) {
+    if (trial.obstacle == nullptr && (events & DR_SQL_ON_DELETE) != 0) {
         trial.obstacle = study_event(r, k->table, &all->delete, &counters);
     }
     const char *names = dr_sql_keep(&r->x, &counters);
-    trial.counters = names[0] != '\0' ? names : NULL;
+    trial.counters = names[0] != '\0' ? names : nullptr;
     return trial;
 }
 
@@ -107,21 +108,21 @@ static const char *find_plain_obstacle(const struct dr_sql_table *t, unsigned ev
                                        bool has_consent)
 {
     if (t->dialect == DR_SQL_SQLITE) { /* nothing there outlasts a rollback */
-        return NULL;
+        return nullptr;
     }
     if (t->hypertable.has_compressed_chunks) {
         return "it would decompress chunks";
     }
     for (const struct dr_sql_trigger *g = t->trigger; g < t->trigger + t->trigger_count; g++) {
         const bool fires = g->is_enabled && (g->events & events) != 0;
-        if (fires && g->is_ours && t->hypertable.time_column == NULL) {
+        if (fires && g->is_ours && t->hypertable.time_column == nullptr) {
             return "drover's own triggers would copy the changes";
         }
         if (fires && !g->is_ours && !has_consent) {
             return "it would run triggers";
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A table that triggers fill again, such as a search index, loses nothing. A parent that they make
@@ -151,13 +152,13 @@ static const char *find_doubt(struct sql_run *r, const struct dr_sql_table *t, u
                               struct dr_arena *a)
 {
     if (!t->is_partitioned) {
-        return NULL;
+        return nullptr;
     }
     sql_rows_bind(r, postgres_partition_triggers_sql, SQL_TEXTS(t->schema, t->name));
     dr_sql_bind_int(&r->x, events & ~(unsigned)DR_SQL_ON_DELETE);
     const struct dr_sql_rows found = dr_sql_send_rows(&r->x);
     if (found.count == 0) {
-        return NULL;
+        return nullptr;
     }
     return dr_arena_printf(a, "the trial may have missed the triggers of its partition %s",
                            dr_sql_cell(&found, 0, 0));
@@ -174,14 +175,14 @@ enum dr_code dr_sql_trial_study(struct dr_sqldb *db, const struct dr_sql_table *
     struct dr_sql_loader *loader = dr_sql_loader_create(db);
     struct sql_known known = {.table = (struct dr_sql_table *)t};
     struct sql_run r;
-    sql_rows_run_init(&r, loader, NULL);
+    sql_rows_run_init(&r, loader, nullptr);
     find_emptied(t, sql_rows_read_triggers(&r, &known), events, a, out);
-    if (out->obstacle == NULL) {
+    if (out->obstacle == nullptr) {
         out->doubt = find_doubt(&r, t, events, a);
         const struct dr_sql_trial trial = sql_rows_study_trial(&r, &known, events);
-        if (trial.obstacle != NULL) {
+        if (trial.obstacle != nullptr) {
             out->obstacle = dr_arena_strdup(a, trial.obstacle);
-        } else if (trial.counters != NULL) {
+        } else if (trial.counters != nullptr) {
             out->counters = dr_arena_strdup(a, trial.counters);
         }
     }
@@ -219,7 +220,7 @@ enum dr_code dr_sql_trial_refuse_veto(const char *table, struct dr_err *err)
 
 enum dr_code dr_sql_trial_end_purge(struct dr_sqldb *db, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     if (x.is_pg) {
         dr_sql_exec(&x, "SET CONSTRAINTS ALL IMMEDIATE");
         dr_sql_exec(&x, "SET CONSTRAINTS ALL DEFERRED");
@@ -229,10 +230,10 @@ enum dr_code dr_sql_trial_end_purge(struct dr_sqldb *db, struct dr_err *err)
 
 const char *dr_sql_trial_sequences(struct dr_sqldb *db, struct dr_arena *a)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, a, &ignored);
     if (!x.is_pg) {
-        return NULL;
+        return nullptr;
     }
     dr_sql_exec(&x, "SAVEPOINT drover_sequences");
     const char *names = dr_sql_string(&x, "%s", postgres_used_sequences_sql);
@@ -252,7 +253,7 @@ bool dr_sql_trial_has_failed(enum dr_code rc)
 struct dr_sql_remedy dr_sql_trial_remedy_for_parent(bool had_triggers)
 {
     static const char text[] = "check for a DELETE trigger that deletes the parent too";
-    return (struct dr_sql_remedy){.text = had_triggers ? text : NULL};
+    return (struct dr_sql_remedy){.text = had_triggers ? text : nullptr};
 }
 
 enum dr_code dr_sql_trial_refuse(const char *finding, struct dr_sql_remedy remedy,
@@ -262,7 +263,7 @@ enum dr_code dr_sql_trial_refuse(const char *finding, struct dr_sql_remedy remed
     return DR_REFUSE_WITHOUT(remedy.is_option ? DR_CONSENT_UNDO_WITHOUT_TRIGGERS
                                               : DR_CONSENT_MISFITS,
                              err, "%s; %s, " DR_SQL_MISFIT_OPTIONS "%s%s", finding,
-                             remedy.text != NULL ? remedy.text : "correct that",
+                             remedy.text != nullptr ? remedy.text : "correct that",
                              has_used ? ". The trial may have used up a few numbers of " : "",
                              dr_or_empty(used_numbers));
 }
@@ -272,7 +273,7 @@ enum dr_code dr_sql_trial_refuse(const char *finding, struct dr_sql_remedy remed
 static void warn(struct sql_run *r, const struct sql_target *t, const char *text)
 {
     if (sql_rows_ok(r)) {
-        r->x.rc = dr_restore_warn(r->load->restore, t->shown, NULL,
+        r->x.rc = dr_restore_warn(r->load->restore, t->shown, nullptr,
                                   dr_sql_format(&r->x, "%s: %s", t->shown, text), &r->err);
     }
 }
@@ -280,13 +281,13 @@ static void warn(struct sql_run *r, const struct sql_target *t, const char *text
 bool sql_rows_may_try(struct sql_run *r, struct sql_target *t, enum dr_sql_event event)
 {
     const struct dr_sql_trial trial =
-        t->fires ? sql_rows_study_trial(r, t->known, event) : (struct dr_sql_trial){0};
-    if (trial.obstacle != NULL) {
+        t->fires ? sql_rows_study_trial(r, t->known, event) : (struct dr_sql_trial){};
+    if (trial.obstacle != nullptr) {
         warn(r, t,
              dr_sql_format(&r->x, "the dry run has tried no row, because %s", trial.obstacle));
     }
-    t->counters = trial.obstacle == NULL ? trial.counters : NULL;
-    return trial.obstacle == NULL;
+    t->counters = trial.obstacle == nullptr ? trial.counters : nullptr;
+    return trial.obstacle == nullptr;
 }
 
 void sql_rows_tell_used_numbers(struct sql_run *r, const struct sql_target *t)
@@ -295,7 +296,7 @@ void sql_rows_tell_used_numbers(struct sql_run *r, const struct sql_target *t)
     if (r->x.is_pg && sql_rows_ok(r) && (t->fires || t->has_default)) {
         names = dr_sql_trial_sequences(r->x.db, r->x.arena);
     }
-    if (names != NULL) {
+    if (names != nullptr) {
         warn(r, t, dr_sql_format(&r->x, "the dry run may have used up numbers of %s", names));
     }
 }

@@ -86,11 +86,11 @@ static const char *first_name(struct reader *x, const char *text)
 static void add_write(struct reader *x, struct sql_write w)
 {
     struct sql_effects *e = x->effects;
-    w.columns = w.columns == NULL ? "" : w.columns;
+    w.columns = w.columns == nullptr ? "" : w.columns;
     w.table = w.verb == SQL_SETS_NEW ? w.tables : first_name(x, w.tables);
     w.column = first_name(x, w.columns);
     w.is_count = w.verb == SQL_UPDATES && strcmp(first_name(x, w.value), w.column) == 0 &&
-                 (strstr(w.value, " + 1 ") != NULL || strstr(w.value, " - 1 ") != NULL);
+                 (strstr(w.value, " + 1 ") != nullptr || strstr(w.value, " - 1 ") != nullptr);
     DR_ARRAY_GROW_IN(x->arena, e->at, e->count, e->room);
     if (w.table[0] != '\0') {
         e->at[e->count++] = w;
@@ -110,7 +110,7 @@ static void read_assignments(struct reader *x, struct dr_sql_token t, struct sql
         w.columns = keep(x, first.at, sign.at);
         w.value = keep(x, sign.at + 1, t.at);
         w.is_clock =
-            dr_sql_token_is(next(x, sign), DR_SQL_CLOCKS) || strstr(w.value, "'now'") != NULL;
+            dr_sql_token_is(next(x, sign), DR_SQL_CLOCKS) || strstr(w.value, "'now'") != nullptr;
         add_write(x, w);
     } while (*t.at == ',');
 }
@@ -121,7 +121,7 @@ static bool reach(struct reader *x, const char *text, unsigned event)
     bool is_found = false;
     for (size_t i = 0; i < x->count; i++) {
         struct piece *p = &x->piece[i];
-        if ((p->events & event) != 0 && strcasestr(text, p->name) != NULL &&
+        if ((p->events & event) != 0 && strcasestr(text, p->name) != nullptr &&
             dr_sql_has_name(text, p->name)) {
             is_found = p->is_reached = true;
         }
@@ -184,16 +184,16 @@ static const char *find_outside(struct reader *x, const char *code)
         return "code that this login cannot read";
     }
     for (struct dr_sql_token t = {code, 0}; (t = next(x, t)).len > 0;) {
-        if (dr_sql_token_is(t, lasting) && strchr("('", *next(x, t).at) != NULL) {
+        if (dr_sql_token_is(t, lasting) && strchr("('", *next(x, t).at) != nullptr) {
             return keep(x, t.at, t.at + t.len);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void read_piece(struct reader *x, struct piece *p, bool is_own)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (struct dr_sql_token t = {p->code, 0}; (t = next(x, t)).len > 0;) {
         dr_str_addf(&text, "%.*s ", (int)t.len, t.at);
     }
@@ -201,13 +201,13 @@ static void read_piece(struct reader *x, struct piece *p, bool is_own)
     const enum dr_dialect dialect = x->run->x.dialect;
     p->is_read = true;
     x->effects->is_unclear |=
-        code[0] == '\0' || dr_sql_scan_find(dialect, code, "execute plpy") != NULL;
-    x->effects->is_conditional |= dr_sql_scan_find(dialect, code, "update") != NULL &&
-                                  dr_sql_scan_find(dialect, code, "if when and") != NULL;
+        code[0] == '\0' || dr_sql_scan_find(dialect, code, "execute plpy") != nullptr;
+    x->effects->is_conditional |= dr_sql_scan_find(dialect, code, "update") != nullptr &&
+                                  dr_sql_scan_find(dialect, code, "if when and") != nullptr;
     (void)reach(x, code, ON_CALL);
     read_code(x, p, code);
-    x->effects->draws_numbers |= dr_sql_scan_find(dialect, code, "nextval next") != NULL;
-    if (x->effects->outside == NULL) {
+    x->effects->draws_numbers |= dr_sql_scan_find(dialect, code, "nextval next") != nullptr;
+    if (x->effects->outside == nullptr) {
         x->effects->outside = find_outside(x, code);
     }
     for (; *code != '\0'; code++) {
@@ -220,14 +220,14 @@ static void read_piece(struct reader *x, struct piece *p, bool is_own)
 /* `table` may be NULL for all tables. */
 static void read_event(struct reader *x, const char *table, unsigned events, struct sql_effects *e)
 {
-    *e = (struct sql_effects){0};
+    *e = (struct sql_effects){};
     x->effects = e;
     for (size_t i = 0; i < x->count; i++) {
         x->piece[i].is_reached = x->piece[i].is_read = false;
     }
     for (size_t i = 0; i < x->count; i++) {
         if ((x->piece[i].events & events) != 0 &&
-            (table == NULL || strcasecmp(x->piece[i].name, table) == 0)) {
+            (table == nullptr || strcasecmp(x->piece[i].name, table) == 0)) {
             read_piece(x, &x->piece[i], true);
         }
     }
@@ -240,7 +240,7 @@ static void read_event(struct reader *x, const char *table, unsigned events, str
     }
     const char *before = dr_sql_keep(&x->run->x, &x->before);
     const char *all = dr_sql_keep(&x->run->x, &x->all);
-    const char *words = table == NULL ? "" : e->is_unclear ? all : before;
+    const char *words = table == nullptr ? "" : e->is_unclear ? all : before;
     e->words = keep(x, words, strchr(words, '\0'));
 }
 
@@ -276,7 +276,7 @@ const struct sql_effects *sql_rows_read_any_triggers(struct sql_run *r, struct s
                 x.piece[i].events &= DR_SQL_ON_UPDATE;
             }
         }
-        read_event(&x, NULL, DR_SQL_ON_INSERT, &k->triggers.any);
+        read_event(&x, nullptr, DR_SQL_ON_INSERT, &k->triggers.any);
         k->triggers.is_any_read = sql_rows_ok(r);
     }
     return &k->triggers.any;

@@ -59,7 +59,7 @@ static json_t *describe_new(struct updating *w, json_t *old)
 {
     json_t *column = json_copy(old);
     const char *name = dr_sql_format(&w->x, "%s_after", dr_json_get_text(old, "name"));
-    while (dr_sql_table_column(w->u->table, name) != NULL) {
+    while (dr_sql_table_column(w->u->table, name) != nullptr) {
         name = dr_sql_format(&w->x, "%s_", name);
     }
     (void)json_object_del(column, "number");
@@ -107,10 +107,10 @@ static void choose_witnesses(struct updating *w, json_t *set)
     }
     for (uint32_t i = 0; i < t->column_count; i++) {
         const char *name = t->column[i].name;
-        if (json_object_get(set, name) != NULL || !dr_sql_has_name(earlier, name)) {
+        if (json_object_get(set, name) != nullptr || !dr_sql_has_name(earlier, name)) {
             continue;
         }
-        if (w->witnesses == NULL) {
+        if (w->witnesses == nullptr) {
             w->witnesses = json_array();
         }
         dr_json_push(&w->witnesses, json_string(name));
@@ -124,7 +124,7 @@ static void choose_witnesses(struct updating *w, json_t *set)
  * column, so all are archived then (mask_stamps.c). */
 static struct dr_sql_table choose_columns(struct updating *w)
 {
-    DR_AUTO(json) json_t *set = json_loads(w->u->range->mask, 0, NULL);
+    DR_AUTO(json) json_t *set = json_loads(w->u->range->mask, 0, nullptr);
     choose_witnesses(w, set);
 
     struct dr_sql_table t = *w->u->table;
@@ -132,7 +132,7 @@ static struct dr_sql_table choose_columns(struct updating *w)
     const bool has_triggers = dr_sql_table_fires_users(&t, DR_SQL_ON_UPDATE);
     for (uint32_t i = 0; i < t.column_count; i++) {
         struct dr_sql_column *c = &t.column[i];
-        if (json_object_get(set, c->name) != NULL) {
+        if (json_object_get(set, c->name) != nullptr) {
             c->is_stamped = true;
         }
         const bool is_needed = has_triggers || c->is_stamped ||
@@ -152,8 +152,8 @@ static struct dr_sql_table choose_columns(struct updating *w)
 static json_t *describe_rows(struct updating *w, const struct dr_sql_table *t)
 {
     json_t *entry = dr_sql_table_json(t);
-    if (entry == NULL) {
-        return NULL;
+    if (entry == nullptr) {
+        return nullptr;
     }
     struct dr_arena *arena = w->x.arena;
     for (uint32_t k = 0; k < t->key.count; k++) {
@@ -202,7 +202,7 @@ static enum dr_code describe_batch(struct updating *w, struct dr_err *err)
     const struct dr_sql_table table = choose_columns(w);
     json_t *entry = describe_rows(w, &table);
     DR_AUTO(json) json_t *schema = dr_sql_schema_json(w->x.db, json_pack("[o]", entry));
-    if (schema == NULL) {
+    if (schema == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_sql_shape_parse(entry, w->x.arena, &w->shape, err));
@@ -212,17 +212,17 @@ static enum dr_code describe_batch(struct updating *w, struct dr_err *err)
     dr_json_put(&schema, "server", json_string(dr_sql_cell(&session, 0, SQL_SESSION_SERVER)));
     dr_json_put(&schema, "transaction",
                 json_string(dr_sql_cell(&session, 0, SQL_SESSION_TRANSACTION)));
-    if (w->witnesses != NULL) {
+    if (w->witnesses != nullptr) {
         dr_json_put(&schema, "witnesses", json_incref(w->witnesses));
     }
 
-    DR_AUTO(free) char *text = NULL;
-    if (schema != NULL) {
+    DR_AUTO(free) char *text = nullptr;
+    if (schema != nullptr) {
         text = dr_json_text_in_order(schema);
     }
     struct dr_batch *out = w->u->range->updated;
     out->schema = text;
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     dr_mask_note_schema(w->u->range, out); /* replaces `text` by a copy in the batch's arena */
@@ -261,15 +261,15 @@ static const char *name_marked_keys(struct dr_sql_script *x, const struct dr_sql
  * exactly these rows, whatever others insert; or NULL for other keys. */
 static const char *name_key_range(struct dr_sql_script *x, const struct dr_sql_update *u)
 {
-    if (u->integer_key == NULL) {
-        return NULL;
+    if (u->integer_key == nullptr) {
+        return nullptr;
     }
     int64_t low = INT64_MAX;
     int64_t high = INT64_MIN;
     for (uint64_t i = 0; i < u->count; i++) {
         const struct dr_value *key = &u->key[u->pick[i]];
         if (key->type != DR_V_INT || key->i < 0) {
-            return NULL;
+            return nullptr;
         }
         if (key->i < low) {
             low = key->i;
@@ -281,7 +281,7 @@ static const char *name_key_range(struct dr_sql_script *x, const struct dr_sql_u
     assert(u->count > 0);
     const uint64_t width = (uint64_t)(high - low) + 1;
     if (width / u->count >= NUMBERS_PER_ROW_MAX) {
-        return NULL;
+        return nullptr;
     }
     const char *range =
         dr_sql_format(x, "%s BETWEEN %" PRId64 " AND %" PRId64, u->integer_key, low, high);
@@ -295,7 +295,7 @@ static const char *name_key_range(struct dr_sql_script *x, const struct dr_sql_u
  * batch. */
 static void add_keys(struct updating *w, uint64_t from, uint64_t upto)
 {
-    if (w->key_range != NULL) {
+    if (w->key_range != nullptr) {
         dr_str_addf(&w->x.text, " WHERE %s", w->key_range);
     } else {
         w->u->add_keys(w->u, &w->x, from, upto);
@@ -411,11 +411,11 @@ static enum dr_code note_if_skipped(void *arg, const struct dr_value *v, uint32_
  * compares hashes that were made in the zone of the plan. */
 static enum dr_code find_skipped(struct updating *w, uint64_t from, uint64_t upto)
 {
-    DR_AUTO(str) struct dr_str test = {0};
+    DR_AUTO(str) struct dr_str test = {};
     dr_sql_add_where(&test, w->u->unchanged);
     w->x.zone = w->u->zone;
     const enum dr_code rc = read_rows(w, test.data, note_if_skipped, from, upto);
-    w->x.zone = NULL;
+    w->x.zone = nullptr;
     return rc;
 }
 
@@ -427,7 +427,7 @@ static enum dr_code find_skipped(struct updating *w, uint64_t from, uint64_t upt
 static struct dr_sqldb_setting mariadb_setting(struct updating *w)
 {
     struct dr_sql_script *x = &w->x;
-    const char *zone = w->u->zone != NULL ? w->u->zone : x->syntax->utc;
+    const char *zone = w->u->zone != nullptr ? w->u->zone : x->syntax->utc;
     const bool waits_for_locks = w->u->count == 1 || x->info->is_mysql;
     const int wait_s = waits_for_locks ? 1 : 0;
     return (struct dr_sqldb_setting){
@@ -451,21 +451,21 @@ static enum dr_code send_update(struct updating *w, uint64_t from, uint64_t upto
     dr_sql_scan_add(&x->text, x->dialect, w->u->assignments);
     x->zone = w->u->zone; /* before the keys, because a TIMESTAMP among them is written for it */
     add_keys(w, from, upto);
-    if (w->u->where != NULL) {
+    if (w->u->where != nullptr) {
         dr_str_add(&x->text, " AND ");
         dr_sql_add_where(&x->text, w->u->where);
     }
-    if (w->u->unchanged != NULL && w->skips_rows) {
+    if (w->u->unchanged != nullptr && w->skips_rows) {
         dr_str_add(&x->text, " AND ");
         dr_sql_add_where(&x->text, w->u->unchanged);
     }
     if (x->dialect == DR_SQL_MARIADB) { /* the limit keeps it from locking the row after them */
         dr_str_addf(&x->text, " LIMIT %" PRIu64, upto - from);
         x->setting = mariadb_setting(w);
-        x->zone = NULL; /* that setting has it */
+        x->zone = nullptr; /* that setting has it */
     }
-    dr_sql_send(x, NULL, NULL);
-    x->zone = NULL;
+    dr_sql_send(x, nullptr, nullptr);
+    x->zone = nullptr;
     return x->rc;
 }
 
@@ -485,7 +485,7 @@ static enum dr_code update_some(struct updating *w, uint64_t from, uint64_t upto
 {
     w->row_count = upto - from;
     DR_TRY(read_rows(w, w->old_reads, keep_old, from, upto));
-    if (w->u->unchanged != NULL) {
+    if (w->u->unchanged != nullptr) {
         DR_TRY(find_skipped(w, from, upto));
     }
     enum dr_code rc = send_update(w, from, upto);
@@ -514,7 +514,7 @@ static uint64_t rows_per_statement(const struct updating *w)
     if (u->count <= SINGLY_MAX) {
         return 1;
     }
-    if (w->key_range != NULL || u->count < u->keys_max) {
+    if (w->key_range != nullptr || u->count < u->keys_max) {
         return u->count;
     }
     return u->keys_max;
@@ -554,7 +554,7 @@ static enum dr_code update_all(struct updating *w, struct dr_err *err)
 
 enum dr_code dr_sql_update_apply(const struct dr_sql_update *u, struct dr_err *err)
 {
-    struct updating w = {.x = dr_sql_script(u->db, NULL, err), .u = u};
+    struct updating w = {.x = dr_sql_script(u->db, nullptr, err), .u = u};
     /* Not dr_batch_reset: the caller's keys stay in the batch's arena. */
     struct dr_batch *out = u->range->updated;
     out->count = 0;

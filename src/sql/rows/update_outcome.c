@@ -36,16 +36,16 @@ static const char *ask_status(struct dr_sql_script *x, const struct dr_sql_batch
     const struct dr_sql_rows session = sql_update_read_session(x);
     const char *server = dr_sql_cell(&session, 0, SQL_SESSION_SERVER);
     if (x->is_pg && server[0] == '\0') {
-        return NULL; /* its run cannot be identified */
+        return nullptr; /* its run cannot be identified */
     }
     if (strcmp(server, dr_json_get_string(b->schema, "server")) != 0) {
-        return NULL; /* a restart or a failover may have lost even an acknowledged commit */
+        return nullptr; /* a restart or a failover may have lost even an acknowledged commit */
     }
     if (b->batch->is_proven) {
         return "committed";
     }
     if (!x->is_pg) {
-        return NULL;
+        return nullptr;
     }
     dr_sql_bind_text(x, dr_json_get_string(b->schema, "transaction"));
     return dr_sql_string(
@@ -69,7 +69,7 @@ static void list_keys(const struct dr_sql_batch *b, struct dr_str *keys)
 static enum dr_code report_doubt(const struct dr_sql_batch *b, const uint64_t *rows,
                                  struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str keys = {0};
+    DR_AUTO(str) struct dr_str keys = {};
     list_keys(b, &keys);
     const char *suspicion =
         b->batch->is_suspect ? ", but the rows before them have been rewritten" : "";
@@ -103,7 +103,7 @@ static bool shows_rollback(const uint64_t *rows)
  * decide. Also then, it sets `witnesses` and `conflicts`. */
 static enum dr_code judge_rows(struct dr_sql_batch *b, struct dr_tally *tally, struct dr_err *err)
 {
-    uint64_t rows[SQL_UPDATE_STATES] = {0};
+    uint64_t rows[SQL_UPDATE_STATES] = {};
     DR_TRY(sql_mask_count_updated(b, rows, err));
     tally->witnesses = rows[SQL_HAS_NEW];
     tally->conflicts = rows[SQL_HAS_OLD] + rows[SQL_HAS_NEITHER];
@@ -122,7 +122,7 @@ static enum dr_code judge_rows(struct dr_sql_batch *b, struct dr_tally *tally, s
 
 static enum dr_code count_rows(struct dr_sql_batch *b, struct dr_tally *tally, struct dr_err *err)
 {
-    uint64_t rows[SQL_UPDATE_STATES] = {0};
+    uint64_t rows[SQL_UPDATE_STATES] = {};
     DR_TRY(sql_mask_count_updated(b, rows, err));
     tally->absent = rows[SQL_HAS_NEW];
     tally->same = rows[SQL_HAS_OLD];
@@ -135,10 +135,10 @@ enum dr_code dr_sql_update_probe(struct dr_sql_batch *b, struct dr_tally *tally,
     if (b->batch->counts_rows) {
         return count_rows(b, tally, err);
     }
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(b->loader->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(b->loader->db, nullptr, err);
     const char *status = ask_status(&x, b);
     DR_TRY(x.rc);
-    if (status == NULL) {
+    if (status == nullptr) {
         DR_TRY(judge_rows(b, tally, err));
     } else if (strcmp(status, "in progress") == 0) {
         return dr_fail(err, DR_BUSY, "the transaction of an interrupted batch has not ended yet");

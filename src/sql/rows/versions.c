@@ -83,7 +83,7 @@ void dr_sql_versions_fini(struct dr_sql_versions *v)
     (void)sqlite3_finalize(v->insert);
     (void)sqlite3_finalize(v->select);
     dr_sqlite_close(&v->db);
-    *v = (struct dr_sql_versions){0};
+    *v = (struct dr_sql_versions){};
 }
 
 /* Without a name, SQLite makes a file only when its cache is full, and unlinks it at once. */
@@ -117,11 +117,11 @@ enum dr_code dr_sql_versions_add(struct dr_sql_versions *v, int64_t statement,
                                  const struct dr_sql_shape *shape, const struct dr_value *value,
                                  struct dr_err *err)
 {
-    DR_TRY(v->select == NULL ? open_file(v, err) : DR_OK);
+    DR_TRY(v->select == nullptr ? open_file(v, err) : DR_OK);
     DR_AUTO(free) struct cell *cell = dr_calloc(shape->column_count, sizeof *cell);
     struct record record = {hash_key(v, shape, value), statement, RECORD_ARCHIVED, .cell = cell};
     for (uint32_t i = 0; i < shape->column_count; i++) {
-        if (shape->column[i].after == NULL) {
+        if (shape->column[i].after == nullptr) {
             cell[record.cell_count++] = hash_cell(v, shape->column[i].name, &value[i]);
         }
     }
@@ -133,8 +133,8 @@ enum dr_code dr_sql_versions_add(struct dr_sql_versions *v, int64_t statement,
 /* NULL unless something is known. */
 static struct dr_sql_versions *versions_of(const struct sql_run *r)
 {
-    struct dr_sql_versions *v = r->load->restore == NULL ? NULL : r->load->restore->versions;
-    return v != NULL && v->is_read && v->select != NULL ? v : NULL;
+    struct dr_sql_versions *v = r->load->restore == nullptr ? nullptr : r->load->restore->versions;
+    return v != nullptr && v->is_read && v->select != nullptr ? v : nullptr;
 }
 
 static const struct sql_cells *prepend_cells(struct sql_run *r, sqlite3_stmt *select,
@@ -187,10 +187,10 @@ const struct sql_history *sql_rows_history(struct sql_run *r, struct sql_item *i
     static const struct sql_history none;
     struct dr_sql_versions *v = versions_of(r);
     const struct dr_sql_shape *shape = item->target->part->shape;
-    if (v == NULL || shape->key.count == 0 || item->row->value == NULL) {
+    if (v == nullptr || shape->key.count == 0 || item->row->value == nullptr) {
         return &none;
     }
-    if (item->history == NULL) {
+    if (item->history == nullptr) {
         struct sql_history *history = dr_arena_memdup(r->x.arena, &none, sizeof none);
         look_up(r, v, hash_key(v, shape, item->row->value), history);
         item->history = history;
@@ -200,8 +200,8 @@ const struct sql_history *sql_rows_history(struct sql_run *r, struct sql_item *i
 
 bool sql_rows_is_updated_later(struct sql_run *r, struct sql_item *item)
 {
-    struct dr_sql_versions *v = r->load->restore == NULL ? NULL : r->load->restore->versions;
-    if (v != NULL && v->file_id != 0 && !v->is_read && sql_rows_ok(r)) {
+    struct dr_sql_versions *v = r->load->restore == nullptr ? nullptr : r->load->restore->versions;
+    if (v != nullptr && v->file_id != 0 && !v->is_read && sql_rows_ok(r)) {
         v->is_wanted = true;
         r->x.rc = dr_fail(&r->err, DR_BUSY, "the other statements of the file must be read first");
     }
@@ -211,7 +211,7 @@ bool sql_rows_is_updated_later(struct sql_run *r, struct sql_item *item)
 bool sql_rows_may_be_further_back(struct sql_run *r, struct sql_item *item)
 {
     const struct dr_sql_versions *v = versions_of(r);
-    return v != NULL && v->is_repeat && sql_rows_history(r, item)->earlier != NULL;
+    return v != nullptr && v->is_repeat && sql_rows_history(r, item)->earlier != nullptr;
 }
 
 bool sql_rows_is_earlier_value(struct sql_run *r, struct sql_item *item, uint32_t pair,
@@ -221,7 +221,8 @@ bool sql_rows_is_earlier_value(struct sql_run *r, struct sql_item *item, uint32_
         return false;
     }
     const struct cell cell = hash_cell(versions_of(r), item->target->pair[pair].from->name, value);
-    for (const struct sql_cells *list = item->history->earlier; list != NULL; list = list->next) {
+    for (const struct sql_cells *list = item->history->earlier; list != nullptr;
+         list = list->next) {
         for (size_t i = 0; i < list->count; i++) {
             if (list->at[i].value == cell.value) {
                 return true;
@@ -234,7 +235,7 @@ bool sql_rows_is_earlier_value(struct sql_run *r, struct sql_item *item, uint32_
 /* What the undo of the later statements would leave in the column, or NULL. */
 static const struct cell *find_tried(struct sql_run *r, struct sql_item *item, uint32_t pair)
 {
-    for (const struct sql_cells *list = sql_rows_history(r, item)->tried; list != NULL;
+    for (const struct sql_cells *list = sql_rows_history(r, item)->tried; list != nullptr;
          list = list->next) {
         const uint64_t column =
             hash_text(versions_of(r)->seed, item->target->pair[pair].from->name);
@@ -244,14 +245,14 @@ static const struct cell *find_tried(struct sql_run *r, struct sql_item *item, u
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool sql_rows_has_value(struct sql_run *r, struct sql_item *item, uint32_t pair,
                         const struct dr_value *value, const struct dr_value *now)
 {
     const struct cell *tried = find_tried(r, item, pair);
-    if (tried != NULL) {
+    if (tried != nullptr) {
         return tried->value == hash_value(tried->column, value);
     }
     return sql_rows_is_equal(r, &item->target->pair[pair], value, now);
@@ -277,20 +278,20 @@ bool sql_rows_is_freed(struct sql_run *r, const struct sql_item *item)
 {
     struct dr_sql_versions *v = versions_of(r);
     const struct sql_target *t = item->target;
-    struct sql_history history = {0};
-    for (uint32_t i = 0; v != NULL && v->is_dry_run && i < t->pair_count; i++) {
+    struct sql_history history = {};
+    for (uint32_t i = 0; v != nullptr && v->is_dry_run && i < t->pair_count; i++) {
         if (sql_rows_is_unique(t, i)) {
             look_up(r, v, hash_unique(v, t, i, &item->row->value[i]), &history);
         }
     }
-    return history.tried != NULL;
+    return history.tried != nullptr;
 }
 
 static bool is_replaced(const struct dr_sql_versions *v, const struct sql_target *t,
                         const struct dr_value *const *replaced, uint64_t column)
 {
     for (uint32_t i = 0; i < t->pair_count; i++) {
-        if (replaced[i] != NULL && hash_text(v->seed, t->pair[i].from->name) == column) {
+        if (replaced[i] != nullptr && hash_text(v->seed, t->pair[i].from->name) == column) {
             return true;
         }
     }
@@ -300,7 +301,7 @@ static bool is_replaced(const struct dr_sql_versions *v, const struct sql_target
 bool sql_rows_awaits_other_columns(struct sql_run *r, struct sql_item *item,
                                    const struct dr_value *const *replaced)
 {
-    for (const struct sql_cells *list = sql_rows_history(r, item)->tried; list != NULL;
+    for (const struct sql_cells *list = sql_rows_history(r, item)->tried; list != nullptr;
          list = list->next) {
         for (size_t i = 0; i < list->count; i++) {
             if (!is_replaced(versions_of(r), item->target, replaced, list->at[i].column)) {
@@ -324,14 +325,14 @@ void sql_rows_note_updated(struct sql_run *r, struct sql_item *item,
 {
     struct dr_sql_versions *v = versions_of(r);
     const struct sql_target *t = item->target;
-    if (v == NULL || !v->is_dry_run) {
+    if (v == nullptr || !v->is_dry_run) {
         return;
     }
     DR_AUTO(free) struct cell *cell = dr_calloc(t->pair_count, sizeof *cell);
     struct record record = {hash_key(v, t->part->shape, item->row->value), .kind = RECORD_UPDATED,
                             .cell = cell};
     for (uint32_t i = 0; i < t->pair_count; i++) {
-        if (replaced[i] == NULL) {
+        if (replaced[i] == nullptr) {
             continue;
         }
         cell[record.cell_count++] = hash_cell(v, t->pair[i].from->name, &item->row->value[i]);
@@ -341,7 +342,7 @@ void sql_rows_note_updated(struct sql_run *r, struct sql_item *item,
                         (struct record){hash_unique(v, t, i, replaced[i]), .kind = RECORD_UPDATED});
         }
     }
-    if (sql_rows_history(r, item)->earlier != NULL) {
+    if (sql_rows_history(r, item)->earlier != nullptr) {
         save_in_run(r, v, record);
     }
 }
@@ -353,7 +354,7 @@ static struct sql_list copy_updated(struct sql_run *r, const struct sql_target *
     for (struct sql_item *item = t->item; sql_rows_ok(r) && item < t->item + t->item_count;
          item++) {
         if ((item->state == SQL_WRITTEN || item->state == SQL_ASSUMED) &&
-            sql_rows_history(r, item)->earlier != NULL) {
+            sql_rows_history(r, item)->earlier != nullptr) {
             copies.at[copies.count++] = dr_arena_memdup(r->x.arena, item, sizeof *item);
         }
     }
@@ -363,7 +364,7 @@ static struct sql_list copy_updated(struct sql_run *r, const struct sql_target *
 void sql_rows_note_inserted(struct sql_run *r, const struct sql_target *t)
 {
     struct dr_sql_versions *v = versions_of(r);
-    if (v == NULL || !v->is_dry_run) {
+    if (v == nullptr || !v->is_dry_run) {
         return;
     }
     const struct sql_list items = copy_updated(r, t);

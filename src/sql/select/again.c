@@ -24,10 +24,10 @@ enum effort { ASKS_NOTHING, ASKS_AFTER_NEW_ROWS, ASKS_PROVEN };
 static const struct dr_sql_column *integer_key(const struct dr_sql_table *t)
 {
     if (t->key.count != 1) {
-        return NULL;
+        return nullptr;
     }
     const struct dr_sql_column *key = &t->column[t->key.at[0]];
-    return key->logical == DR_LOGICAL_INTEGER ? key : NULL;
+    return key->logical == DR_LOGICAL_INTEGER ? key : nullptr;
 }
 
 /* ---- rows that are newer than the plan ---- */
@@ -57,7 +57,7 @@ static void add_new_in_group(struct dr_sql_script *x, const struct dr_sql_table 
                              const bool *is_grouped, struct dr_str *test)
 {
     const struct dr_sql_column *key = integer_key(t);
-    if (key == NULL) {
+    if (key == nullptr) {
         return;
     }
     for (uint32_t i = 0; i < t->column_count; i++) {
@@ -76,7 +76,7 @@ static void add_new_child(struct dr_sql_script *x, const struct dr_sql_table *t,
                           struct dr_str *test)
 {
     const char *serial = dr_json_get_text(link, "serial");
-    if (serial == NULL || strcmp(dr_json_get_text(link, "parent"), t->name) != 0) {
+    if (serial == nullptr || strcmp(dr_json_get_text(link, "parent"), t->name) != 0) {
         return;
     }
     const json_t *from = json_object_get(link, "from");
@@ -92,13 +92,13 @@ static void add_new_child(struct dr_sql_script *x, const struct dr_sql_table *t,
 void selection_mark_new_rows(struct dr_sqldb *db, const json_t *links, const struct dr_sql_table *t,
                              struct dr_arena *a, struct selection_verdict *v)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, a, NULL);
-    DR_AUTO(str) struct dr_str test = {0};
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, a, nullptr);
+    DR_AUTO(str) struct dr_str test = {};
     add_new_in_group(&x, t, v->is_grouped, &test);
     DR_JSON_EACH (link, links) {
         add_new_child(&x, t, link, &test);
     }
-    v->has_new_rows = NULL;
+    v->has_new_rows = nullptr;
     if (test.len > 0 && dr_sql_ok(&x)) {
         v->has_new_rows = dr_sql_format(&x, "%s)", test.data);
     }
@@ -117,18 +117,18 @@ static const char *read_range(struct dr_sql_script *x, const struct dr_sql_table
                               const char *condition)
 {
     const struct dr_sql_column *key = integer_key(t);
-    if (x->is_pg || key == NULL) {
-        return NULL;
+    if (x->is_pg || key == nullptr) {
+        return nullptr;
     }
     const struct dr_sql_rows ends = dr_sql_query(x, "SELECT min(%s), max(%s) FROM %s WHERE %s",
                                                  key->quoted, key->quoted, t->quoted, condition);
     if (ends.count == 0) {
-        return NULL;
+        return nullptr;
     }
     const struct dr_sql_cell *least = &ends.at[0][0];
     const struct dr_sql_cell *greatest = &ends.at[0][1];
     if (least->value.type != DR_V_INT || greatest->value.type != DR_V_INT) {
-        return NULL;
+        return nullptr;
     }
     if (x->dialect == DR_SQL_SQLITE) { /* the casts give them the affinity of the key */
         return dr_sql_format(x, "BETWEEN CAST(%s AS INTEGER) AND CAST(%s AS INTEGER)", least->text,
@@ -151,7 +151,7 @@ static bool is_symmetric(const struct dr_sql_table *t, const struct dr_sql_colum
             if (part->column != c - t->column) {
                 continue;
             }
-            if (part->collation != NULL && strcasecmp(part->collation, "BINARY") != 0) {
+            if (part->collation != nullptr && strcasecmp(part->collation, "BINARY") != 0) {
                 return false;
             }
             is_indexed = true;
@@ -174,7 +174,7 @@ static void add_restriction(const struct selection_verdict *v, const struct dr_s
                             struct dr_str *out)
 {
     const struct dr_sql_column *c = dr_sql_table_column(t, n->to);
-    if (keys->range != NULL && c == &t->column[t->key.at[0]]) {
+    if (keys->range != nullptr && c == &t->column[t->key.at[0]]) {
         add_tokens(v, n->column->from, n->column->upto, out);
         dr_str_addf(out, " %s AND ", keys->range);
     }
@@ -190,11 +190,11 @@ static void add_restriction(const struct selection_verdict *v, const struct dr_s
 /* Whether the token begins a query that may be limited to the slice's rows. */
 static bool can_narrow(const struct dr_sql_table *t, const struct selection_role *role)
 {
-    if (role->narrowing.to == NULL || role->uses != 1) {
+    if (role->narrowing.to == nullptr || role->uses != 1) {
         return false;
     }
     const struct dr_sql_column *c = dr_sql_table_column(t, role->narrowing.to);
-    return c != NULL && is_symmetric(t, c);
+    return c != nullptr && is_symmetric(t, c);
 }
 
 /* Appends the tokens, with each query narrowed to the rows that `keys` names. */
@@ -214,13 +214,13 @@ static void add_narrowed(const struct selection_verdict *v, const struct dr_sql_
         add_narrowed(v, t, i + 1, tables_upto, keys, out);
         dr_str_add(out, " WHERE ");
         add_restriction(v, t, n, keys, out);
-        if (where != NULL) {
+        if (where != nullptr) {
             dr_str_add(out, " AND (");
             add_narrowed(v, t, where->from, where->upto, keys, out);
             dr_str_addc(out, ')');
         }
         dr_str_addc(out, ' ');
-        from = where != NULL ? where->upto : tables_upto;
+        from = where != nullptr ? where->upto : tables_upto;
         i = from - 1; /* go on after what was just written */
     }
     add_tokens(v, from, upto, out);
@@ -260,7 +260,7 @@ static void write_slice(const struct selection_verdict *v, const struct dr_sql_t
             dr_str_add(out, " AND (");
             add_term(v, t, c, keys, out);
             dr_str_add(out, ") IS TRUE");
-        } else if (v->has_new_rows != NULL) {
+        } else if (v->has_new_rows != nullptr) {
             dr_str_addf(out, " AND (CASE WHEN %s THEN ", v->has_new_rows);
             add_term(v, t, c, keys, out);
             dr_str_add(out, " ELSE 1 = 1 END) IS TRUE");
@@ -275,9 +275,9 @@ static void write_slice(const struct selection_verdict *v, const struct dr_sql_t
 static bool try_slice(struct dr_sqldb *db, const struct dr_sql_table *t, const char *zone,
                       const char *slice)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, NULL);
-    x.zone = x.dialect == DR_SQL_SQLITE ? NULL : zone;
-    x.rc = dr_sql_check_where("", slice, x.is_pg, NULL);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, nullptr);
+    x.zone = x.dialect == DR_SQL_SQLITE ? nullptr : zone;
+    x.rc = dr_sql_check_where("", slice, x.is_pg, nullptr);
     const dr_mono_ms until = dr_mono_now() + TRIAL_MS_MAX;
     dr_mono_ms began = dr_mono_now();
     while (dr_sql_ok(&x) && began < until) {
@@ -298,7 +298,7 @@ static void note_effort(struct selection_verdict *v, enum effort effort)
     for (size_t i = 0; i < v->costly_count; i++) {
         if (is_always_asked(&v->costly[i], effort)) {
             selection_note_asked(v, v->costly[i].term);
-        } else if (v->unchecked == NULL) {
+        } else if (v->unchecked == nullptr) {
             v->unchecked = "is too slow";
         }
     }
@@ -309,12 +309,12 @@ enum dr_code selection_ask_again(struct dr_sqldb *db, const struct dr_sql_table 
                                  struct selection_verdict *v, struct dr_spool *slices,
                                  struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str slice = {0};
+    DR_AUTO(str) struct dr_str slice = {};
     enum effort effort = ASKS_PROVEN;
     for (uint64_t n = 0; n < dr_spool_count(all_keys); n++) {
-        DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, NULL);
-        DR_AUTO(free) char *condition = NULL;
-        x.zone = x.dialect == DR_SQL_SQLITE ? NULL : zone;
+        DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, nullptr);
+        DR_AUTO(free) char *condition = nullptr;
+        x.zone = x.dialect == DR_SQL_SQLITE ? nullptr : zone;
         DR_TRY(dr_spool_read(all_keys, n, &condition, err));
         struct keys keys = {.condition = condition};
         if (v->has_views) {

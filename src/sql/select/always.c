@@ -48,7 +48,7 @@ static enum answer ask(struct inquiry *q, const struct dr_node *select, const ch
     const struct dr_node *from = dr_node_child(select, DR_NODE_FROM);
     const int64_t found =
         dr_sql_number(&q->x, "SELECT 1 FROM %s WHERE %s LIMIT 1",
-                      from != NULL ? text_of(q, from) : "(SELECT 1) drover_one", condition);
+                      from != nullptr ? text_of(q, from) : "(SELECT 1) drover_one", condition);
     if (dr_sql_ok(&q->x)) {
         return found > 0 ? A_ROW : NO_ROW;
     }
@@ -69,28 +69,29 @@ static struct owner find_owner(struct inquiry *q, const struct dr_node *column)
 {
     const struct dr_node *table = dr_node_table_of(&q->syntax, column);
     if (dr_syntax_qualifier(&q->syntax, column->name) != DR_NO_TOKEN) {
-        return (struct owner){table == q->target ? NULL : dr_node_above(table, DR_NODE_SELECT),
+        return (struct owner){table == q->target ? nullptr : dr_node_above(table, DR_NODE_SELECT),
                               true};
     }
     const struct dr_node *own_select = dr_node_above(q->target, DR_NODE_SELECT);
     const struct dr_node *select = dr_node_above(column, DR_NODE_SELECT);
     const char *test = dr_sql_format(&q->x, "1 = 0 AND %s IS NULL", text_of(q, column));
     bool is_certain = true;
-    for (; select != NULL && select != own_select; select = dr_node_above(select, DR_NODE_SELECT)) {
+    for (; select != nullptr && select != own_select;
+         select = dr_node_above(select, DR_NODE_SELECT)) {
         if (ask(q, select, test) != REJECTED) {
             return (struct owner){select, is_certain};
         }
         is_certain &= ask(q, select, "1 = 0") != REJECTED;
     }
-    return (struct owner){NULL, is_certain};
+    return (struct owner){nullptr, is_certain};
 }
 
 static bool is_of_row(struct inquiry *q, const struct dr_node *column)
 {
     const bool is_qualified = dr_syntax_qualifier(&q->syntax, column->name) != DR_NO_TOKEN;
     const char *name = dr_syntax_name(&q->syntax, column->name);
-    return (is_qualified || dr_sql_table_column(q->update->table, name) != NULL) &&
-           find_owner(q, column).select == NULL;
+    return (is_qualified || dr_sql_table_column(q->update->table, name) != nullptr) &&
+           find_owner(q, column).select == nullptr;
 }
 
 static bool reads_row(struct inquiry *q, const struct dr_node *top)
@@ -116,7 +117,7 @@ static bool reads_other_table(struct inquiry *q, const struct dr_node *top)
 /* Also if only one of them names its table. */
 static bool is_same_column(struct inquiry *q, const struct dr_node *a, const struct dr_node *b)
 {
-    if (a == NULL || b == NULL ||
+    if (a == nullptr || b == nullptr ||
         !dr_syntax_is_named(&q->syntax, a->name, dr_syntax_name(&q->syntax, b->name))) {
         return false;
     }
@@ -190,23 +191,23 @@ static const struct dr_node *column_at(const struct inquiry *q, const struct dr_
 {
     if (n->kind == DR_NODE_QUERY && n->from - 1 == s.from && n->upto + 1 == s.upto) {
         const struct dr_node *items =
-            dr_node_child(n->first == n->last ? n->first : NULL, DR_NODE_ITEMS);
-        const struct dr_node *item = items == NULL ? NULL : items->first;
-        return item == NULL ? NULL : dr_node_sole(&q->syntax, item->first, DR_NODE_COLUMN);
+            dr_node_child(n->first == n->last ? n->first : nullptr, DR_NODE_ITEMS);
+        const struct dr_node *item = items == nullptr ? nullptr : items->first;
+        return item == nullptr ? nullptr : dr_node_sole(&q->syntax, item->first, DR_NODE_COLUMN);
     }
     if (n->from != s.from || n->upto != s.upto) {
-        return NULL;
+        return nullptr;
     }
     if (n->kind == DR_NODE_LIST && n->first == n->last) {
         return dr_node_sole(&q->syntax, n->first, DR_NODE_COLUMN);
     }
-    return n->kind == DR_NODE_COLUMN ? n : NULL;
+    return n->kind == DR_NODE_COLUMN ? n : nullptr;
 }
 
 static bool compares_with_itself(struct inquiry *q, const struct dr_node *term)
 {
     const struct comparison c = read_comparison(q, term);
-    if ((c.holds_if & EQUAL) == 0 || dr_node_find(term, DR_NODE_COLUMN) == NULL) {
+    if ((c.holds_if & EQUAL) == 0 || dr_node_find(term, DR_NODE_COLUMN) == nullptr) {
         return false;
     }
     return is_same_text(q, c.left, c.right) ||
@@ -240,7 +241,7 @@ static bool covers_all(struct inquiry *q, const struct dr_node *a, const struct 
     const char *high = dr_syntax_text(&q->syntax, y.right.from, y.right.upto);
     if (x.is_order && y.is_order) {
         return (x.holds_if & GREATER) != 0 && (y.holds_if & LESS) != 0 &&
-               ask(q, NULL, dr_sql_format(&q->x, "(%s) < (%s)", low, high)) == A_ROW;
+               ask(q, nullptr, dr_sql_format(&q->x, "(%s) < (%s)", low, high)) == A_ROW;
     }
     const bool are_constant = a->last->upto <= x.left.upto && b->last->upto <= y.left.upto;
     const bool are_lists = is_at(q, x.right.from - 1, "in") && is_at(q, y.right.from - 1, "in") &&
@@ -256,7 +257,7 @@ static bool is_true_without_row(struct inquiry *q, const struct dr_node *branch)
         return false;
     }
     const char *condition = dr_sql_format(&q->x, "(%s)", text_of(q, branch));
-    const enum answer alone = ask(q, NULL, condition);
+    const enum answer alone = ask(q, nullptr, condition);
     return alone == REJECTED ? ask(q, dr_node_above(branch, DR_NODE_SELECT), condition) == A_ROW
                              : alone == A_ROW;
 }
@@ -275,7 +276,7 @@ static void list_branches(const struct inquiry *q, const struct dr_node *e, stru
 
 static bool has_true_branch(struct inquiry *q, const struct dr_node *e)
 {
-    struct dr_nodes all = {0};
+    struct dr_nodes all = {};
     list_branches(q, e, &all);
     for (size_t i = 0; i < all.count; i++) {
         if (is_true_without_row(q, all.at[i])) {
@@ -283,7 +284,7 @@ static bool has_true_branch(struct inquiry *q, const struct dr_node *e)
         }
         for (size_t k = 0; i < BRANCHES_MAX && k < BRANCHES_MAX && k < all.count; k++) {
             const struct dr_node *a = all.at[i], *b = all.at[k];
-            const bool have_operands = a->first != NULL && b->first != NULL;
+            const bool have_operands = a->first != nullptr && b->first != nullptr;
             if (i != k && have_operands && (negates(q, a, b) || covers_all(q, a, b))) {
                 return true;
             }
@@ -302,11 +303,11 @@ static bool has_one_row(const struct inquiry *q, const struct dr_node *select)
     bool has_aggregate = false;
     DR_NODE_ALL (n, dr_node_child(select, DR_NODE_ITEMS)) {
         has_aggregate |= n->kind == DR_NODE_CALL && is_at(q, n->name, SELECTION_AGGREGATES) &&
-                         dr_node_child(n, DR_NODE_OVER) == NULL &&
+                         dr_node_child(n, DR_NODE_OVER) == nullptr &&
                          dr_node_above(n, DR_NODE_SELECT) == select;
     }
-    return has_aggregate && dr_node_child(select, DR_NODE_GROUP) == NULL &&
-           dr_node_child(select, DR_NODE_HAVING) == NULL;
+    return has_aggregate && dr_node_child(select, DR_NODE_GROUP) == nullptr &&
+           dr_node_child(select, DR_NODE_HAVING) == nullptr;
 }
 
 /* `n` is a query, or a part of one. */
@@ -323,7 +324,7 @@ static bool has_telling_clause(struct inquiry *q, const struct dr_node *n, bool 
         return n->kind == DR_NODE_UNKNOWN || reads_row(q, n);
     }
     const bool joins_by_name = n->is_natural || n->kind == DR_NODE_USING;
-    if (joins_by_name && q->target != NULL &&
+    if (joins_by_name && q->target != nullptr &&
         dr_node_above(n, DR_NODE_SELECT) == dr_node_above(q->target, DR_NODE_SELECT)) {
         return true;
     }
@@ -361,11 +362,11 @@ static bool tells_apart(struct inquiry *q, const struct dr_node *e, bool is_join
         }
         return false;
     }
-    if (is_at(q, e->from, "exists") && e->first != NULL && e->first == e->last) {
+    if (is_at(q, e->from, "exists") && e->first != nullptr && e->first == e->last) {
         return has_telling_clause(q, e->first, true);
     }
     is_join |= dr_sql_has_name(text_of(q, e), "exists");
-    if (dr_node_find(e, DR_NODE_UNKNOWN) != NULL) {
+    if (dr_node_find(e, DR_NODE_UNKNOWN) != nullptr) {
         return is_join || q->takes_any_test || mentions_set_column(q, e);
     }
     if (!reads_row(q, e)) {
@@ -381,23 +382,23 @@ static const struct dr_node *find_target(const struct inquiry *q)
         if (n->kind == DR_NODE_ITEM && is_at(q, n->alias, DR_SQL_KEPT_KEY "1")) {
             const struct dr_node *key = dr_node_sole(&q->syntax, n->first, DR_NODE_COLUMN);
             const struct dr_node *table = dr_node_table_of(&q->syntax, key);
-            const bool is_derived = table != NULL && table->name == DR_NO_TOKEN;
+            const bool is_derived = table != nullptr && table->name == DR_NO_TOKEN;
             return is_derived ? dr_node_find(table->first, DR_NODE_TABLE) : table;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool tests_each_row(struct inquiry *q)
 {
     q->target = find_target(q);
     DR_NODE_ALL (n, q->syntax.root) {
-        const bool is_in_value = dr_node_above(n, DR_NODE_ITEM) != NULL;
+        const bool is_in_value = dr_node_above(n, DR_NODE_ITEM) != nullptr;
         if (n->kind == DR_NODE_TERM && !is_in_value && compares_with_itself(q, n)) {
             return false;
         }
     }
-    if (q->target == NULL) {
+    if (q->target == nullptr) {
         return tells_apart(q, q->syntax.root, false);
     }
     const struct dr_node *select = dr_node_above(q->target, DR_NODE_SELECT);
@@ -409,13 +410,13 @@ static bool tests_each_row(struct inquiry *q)
 
 bool dr_sql_tests_each_row(struct dr_sqldb *db, const struct dr_sql_update_selection *u)
 {
-    struct inquiry q = {.update = u, .x = dr_sql_script(db, NULL, NULL)};
+    struct inquiry q = {.update = u, .x = dr_sql_script(db, nullptr, nullptr)};
     struct dr_sql_reading reading;
-    const char *text = u->query != NULL ? dr_sql_format(&q.x, "(%s\n)", u->query) : u->where;
+    const char *text = u->query != nullptr ? dr_sql_format(&q.x, "(%s\n)", u->query) : u->where;
     bool tests = false;
     q.x.is_verbatim = true;
-    if (selection_read_set_settings(db, q.x.dialect, q.x.arena, &reading, NULL) == DR_OK &&
-        dr_sql_translate(&reading, "where", text, q.x.arena, &text, NULL) == DR_OK) {
+    if (selection_read_set_settings(db, q.x.dialect, q.x.arena, &reading, nullptr) == DR_OK &&
+        dr_sql_translate(&reading, "where", text, q.x.arena, &text, nullptr) == DR_OK) {
         q.syntax = dr_syntax_of(q.x.dialect, text, q.x.arena);
         tests = tests_each_row(&q) && dr_sql_ok(&q.x);
     }

@@ -19,24 +19,25 @@
 static const char *spell_default(const struct dr_sql_set *s, const char *column)
 {
     static const char clocks[] = DR_SQL_CLOCKS " " DR_SQL_DAYTIME_CLOCKS " " DR_SQL_EPOCH_CLOCKS;
-    const struct dr_sql_column *c = NULL;
-    if (s->table != NULL) {
+    const struct dr_sql_column *c = nullptr;
+    if (s->table != nullptr) {
         c = dr_sql_table_column(s->table, column);
     }
     const char *sql = "NULL";
-    if (c != NULL && c->default_sql != NULL) {
+    if (c != nullptr && c->default_sql != nullptr) {
         sql = c->default_sql;
     }
 
     /* MySQL lists a text without its quotes. */
-    const bool is_text = c != NULL && c->logical == DR_LOGICAL_TEXT && strstr(sql, "()") == NULL;
-    const bool is_clock = !is_text && dr_sql_scan_find(s->dialect, sql, clocks) != NULL;
+    const bool is_text =
+        c != nullptr && c->logical == DR_LOGICAL_TEXT && strstr(sql, "()") == nullptr;
+    const bool is_clock = !is_text && dr_sql_scan_find(s->dialect, sql, clocks) != nullptr;
     if (!is_clock && s->dialect != DR_SQL_SQLITE) {
         return "DEFAULT";
     }
     const struct dr_sql_reading own = {.dialect = s->dialect, .quotes_enclose_names = true};
-    const char *spelled = NULL;
-    const enum dr_code rc = dr_sql_translate(&own, "", sql, s->arena, &spelled, NULL);
+    const char *spelled = nullptr;
+    const enum dr_code rc = dr_sql_translate(&own, "", sql, s->arena, &spelled, nullptr);
     return rc == DR_OK ? spelled : "DEFAULT";
 }
 
@@ -78,7 +79,7 @@ static void add_assignment(struct dr_sql_set *s, struct dr_sql_assignment a)
 /* The text of all assignments, with `kept` for each value that is kept. */
 static const char *join_assignments(const struct dr_sql_set *s, const char *kept)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (size_t i = 0; i < s->count; i++) {
         const struct dr_sql_assignment *a = &s->at[i];
         if (i > 0) {
@@ -93,7 +94,7 @@ static const char *join_assignments(const struct dr_sql_set *s, const char *kept
 static bool means_sqlite_timestamp(const struct dr_sql_set *s, const struct dr_sql_column *c,
                                    const char *value)
 {
-    if (c == NULL || s->dialect != DR_SQL_SQLITE) {
+    if (c == nullptr || s->dialect != DR_SQL_SQLITE) {
         return false;
     }
     const bool is_number = c->logical == DR_LOGICAL_INTEGER || c->logical == DR_LOGICAL_FLOAT;
@@ -117,8 +118,8 @@ static void read_assignment(struct dr_sql_set *s, const struct dr_syntax *syntax
 
     for (const struct dr_node *target = n->first; target != value; target = target->next) {
         const char *column = dr_syntax_name(syntax, target->name);
-        const struct dr_sql_column *c = NULL;
-        if (s->db != NULL) {
+        const struct dr_sql_column *c = nullptr;
+        if (s->db != nullptr) {
             c = dr_sql_table_column(s->table, column);
         }
         if (is_default) {
@@ -127,10 +128,10 @@ static void read_assignment(struct dr_sql_set *s, const struct dr_syntax *syntax
         if (means_sqlite_timestamp(s, c, a.value)) {
             a.value = "CURRENT_TIMESTAMP";
         }
-        if (c != NULL) {
+        if (c != nullptr) {
             column = c->name; /* in the table's own upper and lower case */
         }
-        if (a.column == NULL) {
+        if (a.column == nullptr) {
             a.column = column;
         }
         note_value(s, column, a.value, sets_one_whole_column && !a.is_kept);
@@ -141,7 +142,7 @@ static void read_assignment(struct dr_sql_set *s, const struct dr_syntax *syntax
 /* Whether this child of a SET is the empty text after a last comma, which does no harm. */
 static bool follows_last_comma(const struct dr_node *set, const struct dr_node *n)
 {
-    return n->from >= n->upto && n->next == NULL && n != set->first;
+    return n->from >= n->upto && n->next == nullptr && n != set->first;
 }
 
 /* Adds the assignments of one checked text, which commas separate. */
@@ -168,12 +169,12 @@ static enum dr_code read_assignments(struct dr_sql_set *s, const char *text, str
 
 enum dr_code dr_sql_set_read(struct dr_sql_set *s, const json_t *list, struct dr_err *err)
 {
-    const bool has_settings = s->db != NULL && s->dialect != DR_SQL_SQLITE;
+    const bool has_settings = s->db != nullptr && s->dialect != DR_SQL_SQLITE;
     struct dr_sql_reading reading;
     DR_TRY(selection_read_set_settings(s->db, s->dialect, s->arena, &reading, err));
     DR_JSON_EACH (item, list) {
         const char *given = json_string_value(item);
-        const char *checked = NULL;
+        const char *checked = nullptr;
         if (has_settings) {
             DR_TRY(dr_sql_translate(&reading, "set", given, s->arena, &checked, err));
         } else {
@@ -187,7 +188,7 @@ enum dr_code dr_sql_set_read(struct dr_sql_set *s, const json_t *list, struct dr
 
 struct dr_masks dr_sql_set_masks(const struct dr_sql_set *s)
 {
-    struct dr_masks m = {0};
+    struct dr_masks m = {};
     m.mask = dr_arena_alloc(s->arena, json_object_size(s->columns) * sizeof *m.mask);
     DR_JSON_MEMBERS (name, value, s->columns) {
         m.mask[m.count++] =
@@ -212,7 +213,7 @@ static enum dr_code refuse_chained_value(const struct dr_sql_set *s, const struc
 {
     for (size_t i = 0; i < s->count; i++) {
         const char *earlier = s->at[i].column;
-        if (dr_sql_may_read_column(syntax, value, NULL, s->table->name, earlier)) {
+        if (dr_sql_may_read_column(syntax, value, nullptr, s->table->name, earlier)) {
             return dr_fail(err, DR_REFUSED,
                            "set: %s is computed once, so it cannot read the new value of %s; use "
                            "two updates",
@@ -254,13 +255,13 @@ static enum dr_code add_kept(struct dr_sql_set *s, const struct dr_sql_assignmen
 enum dr_code dr_sql_set_keep(struct dr_sql_set *s, const char *mask, struct dr_err *err)
 {
     const struct dr_sql_set given = *s;
-    s->at = NULL;
+    s->at = nullptr;
     s->count = 0;
     s->room = 0;
     for (size_t i = 0; i < given.count; i++) {
-        const char *why = NULL;
+        const char *why = nullptr;
         DR_TRY(selection_judge_values(s, given.at[i].value, mask, &why, err));
-        if (why == NULL) {
+        if (why == nullptr) {
             add_assignment(s, given.at[i]);
         } else {
             DR_TRY(add_kept(s, &given.at[i], err));
@@ -276,8 +277,8 @@ enum dr_code dr_sql_set_keep(struct dr_sql_set *s, const char *mask, struct dr_e
  * and runs no trigger. An unknown name is DR_INPUT. */
 static enum dr_code explain(const struct dr_sql_set *s, const char *text, struct dr_err *err)
 {
-    struct dr_err why = {0};
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, &why);
+    struct dr_err why = {};
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, &why);
     x.is_verbatim = true;
     (void)dr_sql_number(&x, "EXPLAIN UPDATE %s SET %s", s->table->quoted, text);
     (void)dr_sql_ignore_error(&x, DR_READONLY); /* the run waits until the server takes writes */
@@ -326,7 +327,7 @@ enum dr_code selection_read_clock(const struct dr_stored_moment *moment, struct 
     clock->zone = moment->timezone;
     clock->at_us = moment->at_us;
     bool has_offset = false;
-    if (offset != NULL) {
+    if (offset != nullptr) {
         has_offset = dr_parse_utc_offset(offset + 1, &clock->offset_s);
     }
     if (!has_offset) {
@@ -340,7 +341,7 @@ enum dr_code selection_read_set_settings(struct dr_sqldb *db, enum dr_dialect di
                                          struct dr_err *err)
 {
     *out = (struct dr_sql_reading){.dialect = dialect};
-    if (db == NULL || dialect == DR_SQL_SQLITE) {
+    if (db == nullptr || dialect == DR_SQL_SQLITE) {
         return DR_OK;
     }
     const struct dr_sql_moment m = {.db = db, .clock.dialect = dialect};

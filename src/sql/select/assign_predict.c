@@ -25,7 +25,7 @@ static bool fails_term(const struct dr_sql_set *s, const char *column, const cha
     if (!dr_sql_has_name(term, column)) {
         return false;
     }
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, NULL);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, nullptr);
     dr_str_addf(&x.text, "SELECT 1 FROM (SELECT %s AS %s) %s WHERE (%s) IS NOT TRUE", value,
                 dr_sql_name(&x, column), dr_sql_name(&x, s->table->name), term);
     const struct dr_sql_rows rows = send_read_only(&x);
@@ -35,17 +35,18 @@ static bool fails_term(const struct dr_sql_set *s, const char *column, const cha
 bool dr_sql_set_ends_match(const struct dr_sql_set *s, const char *where)
 {
     struct dr_syntax syntax;
-    const enum dr_code rc = dr_syntax_read_expression(s->dialect, where, s->arena, &syntax, NULL);
+    const enum dr_code rc =
+        dr_syntax_read_expression(s->dialect, where, s->arena, &syntax, nullptr);
     if (rc != DR_OK) {
         return false;
     }
-    struct dr_nodes terms = {0};
+    struct dr_nodes terms = {};
     dr_nodes_add_terms(&syntax, &terms, syntax.root);
 
     bool ends_match = false;
     DR_JSON_MEMBERS (column, sql, s->columns) {
         const char *value = json_string_value(sql);
-        if (value == NULL || dr_sql_has_name(value, column)) {
+        if (value == nullptr || dr_sql_has_name(value, column)) {
             continue;
         }
         for (size_t i = 0; i < terms.count; i++) {
@@ -70,7 +71,7 @@ static struct dr_sql_shape select_old_and_new(const struct dr_sql_set *s, struct
     }
     for (uint32_t i = 0; i < t->column_count; i++) {
         const char *value = dr_json_get_text(s->columns, column[i].name);
-        if (value == NULL) {
+        if (value == nullptr) {
             continue;
         }
         dr_str_addf(&x->text, ", %s", value);
@@ -85,10 +86,10 @@ static struct dr_sql_shape select_old_and_new(const struct dr_sql_set *s, struct
 json_t *dr_sql_set_show(const struct dr_sql_set *s, const char *where, const char *zone)
 {
     const struct dr_sql_table *t = s->table;
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, NULL);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, nullptr);
     DR_AUTO(free) struct dr_sql_column *column = dr_calloc(t->column_count, 2 * sizeof *column);
     const struct dr_sql_shape shape = select_old_and_new(s, &x, column);
-    if (zone != NULL && x.syntax->set_zone != NULL) {
+    if (zone != nullptr && x.syntax->set_zone != nullptr) {
         x.setting = dr_sql_zone_setting(&x, zone);
     }
     dr_str_addf(&x.text, " FROM %s WHERE %s LIMIT 3", t->quoted, where);

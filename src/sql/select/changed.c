@@ -26,7 +26,7 @@ enum dr_code selection_read_changes(struct dr_sqldb *db, struct selection_text *
 static bool is_among(const struct dr_syntax *s, long i, const char *names)
 {
     const char *name = dr_syntax_name(s, i);
-    const bool is_quoted = strchr("\"'", *dr_syntax_token(s, i).at) != NULL;
+    const bool is_quoted = strchr("\"'", *dr_syntax_token(s, i).at) != nullptr;
     return *name != '\0' && (is_quoted || dr_sql_is_name_byte(*name)) &&
            dr_sql_has_name(dr_or_empty(names), name);
 }
@@ -43,14 +43,15 @@ bool selection_is_own_table(const struct selection_text *t, const struct dr_synt
 
 static bool is_written(const struct selection_text *t, const struct dr_syntax *s, long i)
 {
-    return t->changes.tables == NULL || is_among(s, i, t->changes.tables);
+    return t->changes.tables == nullptr || is_among(s, i, t->changes.tables);
 }
 
 /* Whether a * gives the table's columns to anyone. */
 static bool selects_all_columns(const struct dr_syntax *s, const struct dr_node *star,
                                 const struct dr_node *select)
 {
-    const bool is_item = star->parent->parent != NULL && star->parent->parent->kind == DR_NODE_ITEM;
+    const bool is_item =
+        star->parent->parent != nullptr && star->parent->parent->kind == DR_NODE_ITEM;
     return is_item && dr_node_above(star, DR_NODE_SELECT) == select &&
            !dr_syntax_is(s, select->from - 2, "exists");
 }
@@ -62,8 +63,9 @@ static bool is_changed_column(const struct selection_text *t, const struct dr_sy
     const bool is_changed = is_among(s, column->name, t->changes.columns);
     if (dr_syntax_qualifier(s, column->name) != DR_NO_TOKEN) {
         /* In PostgreSQL, t.f may be f(t). */
-        const bool is_call = s->dialect == DR_SQL_POSTGRES &&
-                             dr_sql_table_column(t->table, dr_syntax_name(s, column->name)) == NULL;
+        const bool is_call =
+            s->dialect == DR_SQL_POSTGRES &&
+            dr_sql_table_column(t->table, dr_syntax_name(s, column->name)) == nullptr;
         return dr_node_table_of(s, column) == table && (is_star || is_changed || is_call);
     }
     if (is_star) {
@@ -95,7 +97,7 @@ bool selection_reads_changed(const struct selection_text *t, long i)
         return is_written(t, s, i);
     }
     const struct dr_node *select = dr_node_above(n, DR_NODE_SELECT);
-    if (n->kind != DR_NODE_TABLE || select == NULL || is_renamed(n)) {
+    if (n->kind != DR_NODE_TABLE || select == nullptr || is_renamed(n)) {
         return true;
     }
     DR_NODE_ALL (part, select->parent) {
@@ -116,7 +118,7 @@ static struct dr_syntax read_words(const struct selection_text *t, const char *c
     char *words = dr_arena_strdup(t->arena, code);
     for (char *at = words; *at != '\0'; at++) {
         const bool opens_comment = (at[0] == '-' && at[1] == '-') || (at[0] == '/' && at[1] == '*');
-        if (opens_comment || strchr(";#$", *at) != NULL) {
+        if (opens_comment || strchr(";#$", *at) != nullptr) {
             *at = ' ';
         }
     }
@@ -158,8 +160,8 @@ static bool code_reads_changed(const struct selection_text *t, const char *code)
             dr_syntax_is(&s, i + 1, ". %")) {
             continue;
         }
-        reads =
-            t->changes.tables == NULL ? dr_syntax_is(&s, i - 1, "from join") : is_written(t, &s, i);
+        reads = t->changes.tables == nullptr ? dr_syntax_is(&s, i - 1, "from join")
+                                             : is_written(t, &s, i);
         reads |= selection_is_own_table(t, &s, i) && names_changed_column(t, &s, i);
     }
     return reads;

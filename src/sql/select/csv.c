@@ -34,7 +34,7 @@ static bool is_key_row(const struct csv *c)
     bool are_keys = true;
     for (uint32_t k = 0; k < c->list->parts; k++) {
         are_keys = are_keys && dr_sql_key_doubt(c->list->table, c->list->column[k],
-                                                dr_csv_cell(&c->row, c->position[k])) == NULL;
+                                                dr_csv_cell(&c->row, c->position[k])) == nullptr;
     }
     return are_keys;
 }
@@ -45,7 +45,7 @@ static bool is_key_row(const struct csv *c)
 static uint64_t given_position(const struct selection_list *l, uint32_t k)
 {
     uint64_t number = 0;
-    return l->heading[k] != NULL && dr_parse_u64(l->heading[k], &number) ? number : 0;
+    return l->heading[k] != nullptr && dr_parse_u64(l->heading[k], &number) ? number : 0;
 }
 
 /* Sets the positions if the row names each column, and does so once. */
@@ -53,7 +53,7 @@ static bool is_header(struct csv *c)
 {
     const struct selection_list *l = c->list;
     for (uint32_t k = 0; k < l->parts; k++) {
-        const char *name = l->heading[k] != NULL ? l->heading[k] : l->column[k]->name;
+        const char *name = l->heading[k] != nullptr ? l->heading[k] : l->column[k]->name;
         const char *cell = c->row.cells.data;
         size_t found = 0;
         for (size_t i = 0; i < c->row.count; i++, cell += strlen(cell) + 1) {
@@ -106,8 +106,8 @@ static enum dr_code skip_other_header(struct csv *c, bool *is_skipped_out, struc
         const char *cell = dr_csv_cell(&c->row, c->position[k]);
         has_letters =
             has_letters && (isalpha((unsigned char)*cell) || (unsigned char)*cell >= 0x80);
-        for (uint32_t i = 0; l->heading[k] == NULL && *cell != '\0' && i < l->table->column_count;
-             i++) {
+        for (uint32_t i = 0;
+             l->heading[k] == nullptr && *cell != '\0' && i < l->table->column_count; i++) {
             const struct dr_sql_column *other = &l->table->column[i];
             if (other != l->column[k] && dr_csv_is_heading(cell, other->name)) {
                 return dr_fail(err, DR_INPUT,
@@ -119,8 +119,8 @@ static enum dr_code skip_other_header(struct csv *c, bool *is_skipped_out, struc
         }
     }
     *is_skipped_out = has_letters && !is_key_row(c) &&
-                      strpbrk(dr_csv_cell(&c->row, c->position[0]), "0123456789") == NULL;
-    if (*is_skipped_out && l->heading[0] == NULL) {
+                      strpbrk(dr_csv_cell(&c->row, c->position[0]), "0123456789") == nullptr;
+    if (*is_skipped_out && l->heading[0] == nullptr) {
         dr_warn(l->warnings, DR_WARN_AMBIGUOUS_INPUT,
                 "line %zu of the list, \"%.60s\", is taken for a heading of %s", c->row.line,
                 dr_csv_cell(&c->row, 0), l->column[0]->name);
@@ -137,7 +137,7 @@ static enum dr_code begin_without_header(struct csv *c, const struct csv *start,
     c->width = l->parts;
     for (uint32_t k = 0; k < l->parts; k++) {
         c->width = given_position(l, k) > 0 ? SIZE_MAX : c->width;
-        if (l->heading[k] != NULL && given_position(l, k) == 0) {
+        if (l->heading[k] != nullptr && given_position(l, k) == 0) {
             return dr_fail(err, DR_INPUT,
                            "list of keys: no header has exactly one column \"%.80s\"",
                            l->heading[k]);
@@ -161,7 +161,7 @@ static enum dr_code begin_without_header(struct csv *c, const struct csv *start,
 static enum dr_code add_row(struct csv *c, bool has_header, struct dr_err *err)
 {
     struct selection_list *l = c->list;
-    const char *cell[DR_KEY_PARTS_MAX] = {0};
+    const char *cell[DR_KEY_PARTS_MAX] = {};
     bool is_empty = true;
     if (c->row.filled > c->width && has_header) {
         return dr_fail(
@@ -189,7 +189,7 @@ static enum dr_code add_row(struct csv *c, bool has_header, struct dr_err *err)
     /* Files that were joined repeat their header. */
     const bool is_repeated =
         has_header &&
-        dr_csv_is_heading(cell[0], l->heading[0] != NULL ? l->heading[0] : l->column[0]->name) &&
+        dr_csv_is_heading(cell[0], l->heading[0] != nullptr ? l->heading[0] : l->column[0]->name) &&
         (c->row.count > 1 || !is_key_row(c));
     return is_empty || is_repeated ? DR_OK : selection_list_add(l, cell, "line", c->row.line, err);
 }
@@ -244,7 +244,7 @@ static void split_only_line(char *text)
 {
     char *line = text + strspn(text, " \n");
     const char *rest = next_line(line);
-    while (rest[strspn(rest, " \n")] == '\0' && (line = strstr(line, ", ")) != NULL) {
+    while (rest[strspn(rest, " \n")] == '\0' && (line = strstr(line, ", ")) != nullptr) {
         *line = '\n';
     }
 }
@@ -258,8 +258,8 @@ static bool has_more(const struct window *w)
 
 static enum dr_code append_piece(struct window *w, struct dr_err *err)
 {
-    DR_AUTO(free) char *piece = NULL;
-    DR_AUTO(free) char *clean = NULL;
+    DR_AUTO(free) char *piece = nullptr;
+    DR_AUTO(free) char *clean = nullptr;
     DR_TRY(dr_long_text_read(w->file, w->next_piece++, &piece, err));
     DR_TRY(dr_text_decode("list of keys", piece, strlen(piece), &clean, err));
     if (w->has_frame) {
@@ -348,7 +348,7 @@ enum dr_code selection_csv_read(struct selection_list *l, const json_t *file, st
     DR_AUTO(window) struct window w = {.file = file};
     DR_TRY(rewind_window(&w, err));
     char *first = w.text.data;
-    const bool is_text = dr_sql_key_doubt(l->table, l->column[0], "#") == NULL;
+    const bool is_text = dr_sql_key_doubt(l->table, l->column[0], "#") == nullptr;
     w.has_frame = !is_text || (*first == '+' && is_rule(first)) ||
                   (*first == ' ' && is_rule(next_line(first)));
     if (w.has_frame) {
@@ -362,7 +362,7 @@ enum dr_code selection_csv_read(struct selection_list *l, const json_t *file, st
     selection_list_reset(l);
     w.has_comments = true;
     DR_TRY(rewind_window(&w, err));
-    if (l->parts == 1 && l->heading[0] == NULL && !has_more(&w)) {
+    if (l->parts == 1 && l->heading[0] == nullptr && !has_more(&w)) {
         split_only_line(w.text.data);
     }
     return read_rows(l, &w, err);

@@ -44,7 +44,7 @@ static void hide_expression_from_batches(struct fixing *x)
     v->why = "the expression converts texts";
     dr_str_clear(&v->asked_again);
     v->costly_count = 0;
-    v->if_touched = NULL;
+    v->if_touched = nullptr;
     if (dr_sql_has_name(where, "select")) {
         v->unchecked = "converts texts";
     }
@@ -61,7 +61,7 @@ static void hide_expression_from_batches(struct fixing *x)
  * transaction, and leave another one open. */
 static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, nullptr, err);
     enum dr_code rc = evaluate(x, ALL_ROWS, err);
     if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* it timed out, as the survey's count may */
         dr_sqldb_rollback(x->db);
@@ -99,7 +99,7 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
 static void warn_of_repeated_hours(const struct fixing *x)
 {
     const char *zone = x->selection->zone;
-    const bool is_named_zone = zone != NULL && strchr("+-", *zone) == NULL;
+    const bool is_named_zone = zone != nullptr && strchr("+-", *zone) == nullptr;
     if (!x->ranking.is_mysql || !is_named_zone) {
         return;
     }
@@ -120,7 +120,7 @@ static enum dr_code prepare_ranking(struct fixing *x, struct dr_err *err)
     const bool is_mysql = x->table->dialect == DR_SQL_MARIADB && dr_sqldb_info(x->db)->is_mysql;
     x->ranking = (struct selection_ranking){.table = x->table,
                                             .among = s->among,
-                                            .is_narrowed = s->is_few && x->verdict.why == NULL,
+                                            .is_narrowed = s->is_few && x->verdict.why == nullptr,
                                             .kept = s->newest->count,
                                             .is_mysql = is_mysql};
     x->verdict.why = "the newest rows are kept";
@@ -140,7 +140,7 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     if (s->pinned_max > 0) {
         memset(x->verdict.is_watched, s->pins_values, x->table->column_count);
         x->verdict.why = "they are pinned";
-    } else if (s->where != NULL) {
+    } else if (s->where != nullptr) {
         DR_TRY(selection_judge(x->db, s, x->table, x->arena, &x->verdict, err));
     }
     if (x->verdict.may_convert && x->table->dialect == DR_SQL_MARIADB) {
@@ -149,16 +149,16 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     x->kept = (struct selection_kept){
         .db = x->db, .table = x->table, .slice = &x->slice, .arena = x->arena};
     DR_TRY(selection_kept_read(&x->kept, s, x->verdict.is_watched, err));
-    if (x->kept.why != NULL) {
+    if (x->kept.why != nullptr) {
         x->verdict.why = x->kept.why;
     }
-    if (s->may_move && x->verdict.why == NULL) {
+    if (s->may_move && x->verdict.why == nullptr) {
         x->verdict.why = "rows may move in the index that finds them";
     }
-    if (s->newest != NULL) {
+    if (s->newest != nullptr) {
         DR_TRY(prepare_ranking(x, err));
     }
-    if (s->list != NULL) {
+    if (s->list != nullptr) {
         DR_TRY(selection_fix_read_list(x, err));
     }
     return DR_OK;
@@ -173,7 +173,7 @@ static bool asks_costly_terms(const struct fixing *x)
         return false;
     }
     for (size_t i = 0; i < x->verdict.costly_count; i++) {
-        if (x->verdict.costly[i].is_proven || x->verdict.has_new_rows != NULL) {
+        if (x->verdict.costly[i].is_proven || x->verdict.has_new_rows != nullptr) {
             return true;
         }
     }
@@ -184,7 +184,7 @@ static bool asks_costly_terms(const struct fixing *x)
 static enum dr_code copy_slices(struct fixing *x, struct dr_err *err)
 {
     for (uint64_t n = 0; n < dr_spool_count(x->selection->made_slices); n++) {
-        DR_AUTO(free) char *slice = NULL;
+        DR_AUTO(free) char *slice = nullptr;
         DR_TRY(dr_spool_read(x->selection->made_slices, n, &slice, err));
         DR_TRY(dr_spool_add(x->slices, slice, err));
     }
@@ -197,11 +197,11 @@ static enum dr_code make_slices(struct fixing *x, struct dr_err *err)
 {
     const struct dr_sql_selection *s = x->selection;
     DR_TRY(selection_enter_zone(x->db, s->zone, x->arena, err));
-    if (s->made_slices != NULL) {
+    if (s->made_slices != nullptr) {
         return copy_slices(x, err);
     }
     DR_TRY(selection_kept_begin(&x->kept, s, err));
-    if (s->list != NULL) {
+    if (s->list != nullptr) {
         return selection_fix_collect_list(x, err);
     }
     return selection_fix_collect(x, s->where, err);
@@ -213,7 +213,7 @@ static enum dr_code check_twins(struct fixing *x, struct dr_err *err)
 {
     uint64_t rows = 0;
     for (uint64_t n = 0; n < dr_spool_count(x->slices); n++) {
-        DR_AUTO(free) char *slice = NULL;
+        DR_AUTO(free) char *slice = nullptr;
         DR_TRY(dr_spool_read(x->slices, n, &slice, err));
         selection_fix_write_count(x, slice);
         DR_TRY(selection_fix_send_count(x, &rows, err));
@@ -236,16 +236,16 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
         x->keys = dr_spool_create();
     }
     DR_TRY(make_slices(x, err));
-    if (x->keys != NULL) {
+    if (x->keys != nullptr) {
         dr_sqldb_rollback(x->db); /* a trial may fail */
         DR_TRY(selection_ask_again(x->db, x->table, x->selection->zone, x->keys, &x->verdict,
                                    x->slices, err));
     }
-    if (x->verdict.unchecked != NULL && x->kept.value_count == 0) {
+    if (x->verdict.unchecked != nullptr && x->kept.value_count == 0) {
         dr_warn(x->selection->warnings, DR_WARN_NOT_CHECKED_AGAIN,
                 "the condition %s and cannot be fully checked again, so a row that "
                 "stops matching during the run may still %s",
-                x->verdict.unchecked, x->selection->mask != NULL ? "be changed" : "go");
+                x->verdict.unchecked, x->selection->mask != nullptr ? "be changed" : "go");
     }
     if (x->slice.parts == 0 && x->selection->pinned_max == 0) {
         DR_TRY(check_twins(x, err));
@@ -262,7 +262,7 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
 static enum dr_extent find_extent(const struct fixing *x)
 {
     const struct dr_sql_table *t = x->table;
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->scratch, NULL);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->scratch, nullptr);
     const bool has_other =
         dr_sql_number(&sql, "SELECT 1 FROM %s%s LIMIT 1 OFFSET %llu", dr_sql_table_only(t),
                       t->quoted, (unsigned long long)x->fixed->rows) != 0;
@@ -279,14 +279,14 @@ static enum dr_code judge_and_fix(struct fixing *x, struct dr_err *err)
 {
     const struct dr_sql_selection *s = x->selection;
     DR_TRY(judge(x, err));
-    if (x->verdict.why != NULL) {
+    if (x->verdict.why != nullptr) {
         x->fixed->extent = DR_EXTENT_COUNTED;
         DR_TRY(fix(x, err));
         if (s->asks_extent) {
             x->fixed->extent = find_extent(x);
         }
     }
-    if (s->list == NULL) { /* a list has done this for each of its parts */
+    if (s->list == nullptr) { /* a list has done this for each of its parts */
         selection_fix_warn_of_nulls(x, s->where);
     }
     return DR_OK;
@@ -325,7 +325,7 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
                        .fixed = out,
                        .scratch = dr_arena_create(SELECTION_FIX_BLOCK_BYTES),
                        .is_last_new = true};
-    *out = (struct dr_sql_fixed){0};
+    *out = (struct dr_sql_fixed){};
     const enum dr_code rc = judge_and_fix(&x, err);
     dr_sqldb_rollback(db);
     fixing_fini(&x);

@@ -68,7 +68,7 @@ static bool is_list_of_slices(const struct fixing *x)
 {
     const struct dr_sql_selection *s = x->selection;
     const bool selects_alone =
-        s->where == NULL && s->unmasked == NULL && s->kept == NULL && s->pinned_max == 0;
+        s->where == nullptr && s->unmasked == nullptr && s->kept == nullptr && s->pinned_max == 0;
     const bool reads_only_key = x->read_count == 1 && x->kept.value_count == 0;
     /* A key may repeat in the tables that inherit from this one. */
     const bool is_key_unique = x->lookup != SELECTION_JOINS && !x->list.may_repeat;
@@ -97,7 +97,7 @@ static enum dr_code collect_part(struct fixing *x, struct selection_slice *part,
 {
     const struct dr_sql_selection *s = x->selection;
     const uint64_t keys = part->count;
-    const char *condition = NULL;
+    const char *condition = nullptr;
     DR_TRY(selection_fix_take_condition(x, part, dr_or_empty(s->where), &condition, err));
     if (x->counts_first) {
         bool is_kept = false;
@@ -107,7 +107,7 @@ static enum dr_code collect_part(struct fixing *x, struct selection_slice *part,
         }
         x->counts_first = false;
     }
-    const bool counts_values = !lists_key(x) && s->where == NULL && s->unmasked == NULL;
+    const bool counts_values = !lists_key(x) && s->where == nullptr && s->unmasked == nullptr;
     if (counts_values) {
         DR_TRY(count_found(x, condition, err));
     }
@@ -126,14 +126,14 @@ static enum dr_code collect_keys(struct fixing *x, struct selection_slice *part,
     struct dr_sql_fixed *fixed = x->fixed;
     fixed->list_hash = DR_FNV_START;
     DR_TRY(selection_list_next(&x->list, literal, err));
-    while (literal[0] != NULL) {
+    while (literal[0] != nullptr) {
         for (uint32_t k = 0; k < x->list.parts; k++) {
             fixed->list_hash = dr_fnv1a(fixed->list_hash, literal[k], strlen(literal[k]) + 1);
         }
         fixed->listed++;
         selection_slice_add(part, literal);
         DR_TRY(selection_list_next(&x->list, literal, err));
-        if (selection_slice_is_full(part) || literal[0] == NULL) {
+        if (selection_slice_is_full(part) || literal[0] == nullptr) {
             DR_TRY(collect_part(x, part, err));
         }
     }

@@ -15,7 +15,7 @@ enum { IF_TOUCHED_BYTES_MAX = 128 * 1024 };
 /* Sets x->lookup for a table of PostgreSQL, unless it has foreign partitions. */
 static enum dr_code find_lookup(struct fixing *x, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, nullptr, err);
     if (!sql.is_pg) {
         return DR_OK;
     }
@@ -50,7 +50,8 @@ static void add_key_column(struct fixing *x, const struct dr_sql_column *c)
     const uint32_t part = x->slice.parts;
     struct dr_sql_column *key = &x->key[part];
     *key = *c;
-    const bool is_local_time = x->table->dialect == DR_SQL_MARIADB && x->selection->zone != NULL &&
+    const bool is_local_time = x->table->dialect == DR_SQL_MARIADB &&
+                               x->selection->zone != nullptr &&
                                strcmp(c->base_type, "timestamp") == 0;
     if (is_local_time) { /* it repeats an hour each autumn */
         key->quoted = dr_arena_printf(x->arena, "IFNULL(UNIX_TIMESTAMP(%s), 0)", c->quoted);
@@ -58,7 +59,7 @@ static void add_key_column(struct fixing *x, const struct dr_sql_column *c)
         key->logical = DR_LOGICAL_DECIMAL;
     }
     const char *name = dr_arena_strdup(x->arena, c->name);
-    x->fixed->key[part] = c->is_rowid ? NULL : name;
+    x->fixed->key[part] = c->is_rowid ? nullptr : name;
     x->fixed->has_key = true;
     add_read(x, key->read);
     dr_str_addf(&x->order, "%s%s.%s", part > 0 ? ", " : "", x->table->quoted, c->quoted);
@@ -99,7 +100,7 @@ static void choose_watched(struct fixing *x)
     const struct dr_sql_table *t = x->table;
     const bool has_key = has_usable_key(t);
     bool *is_watched = x->verdict.is_watched;
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {};
     for (uint32_t i = 0; i < t->column_count; i++) {
         const struct dr_sql_column *c = &t->column[i];
         if (c->is_rowid || (has_key && dr_sql_columns_have(&t->key, i))) {
@@ -141,7 +142,7 @@ static bool may_key_match_others(const struct fixing *x)
 static void choose_hash(struct fixing *x)
 {
     const struct dr_sql_table *t = x->table;
-    if (x->fixed->watched == NULL && !may_key_match_others(x)) {
+    if (x->fixed->watched == nullptr && !may_key_match_others(x)) {
         return;
     }
     for (uint32_t k = 0; k < t->key.count; k++) {
@@ -157,13 +158,13 @@ static void choose_hash(struct fixing *x)
 static void limit_if_touched(struct fixing *x)
 {
     struct selection_verdict *v = &x->verdict;
-    if (v->if_touched == NULL || strlen(v->if_touched) <= IF_TOUCHED_BYTES_MAX) {
+    if (v->if_touched == nullptr || strlen(v->if_touched) <= IF_TOUCHED_BYTES_MAX) {
         return;
     }
     for (uint32_t i = 0; i < x->table->column_count; i++) {
         v->is_watched[i] |= v->is_tested[i];
     }
-    v->if_touched = NULL;
+    v->if_touched = nullptr;
 }
 
 /* Sets slice.tested_hash, if if_touched has columns that the first hash does not cover. The second
@@ -172,10 +173,10 @@ static void choose_tested_hash(struct fixing *x)
 {
     const struct dr_sql_table *t = x->table;
     struct selection_verdict *v = &x->verdict;
-    if (v->if_touched == NULL) {
+    if (v->if_touched == nullptr) {
         return;
     }
-    DR_AUTO(str) struct dr_str hash = {0};
+    DR_AUTO(str) struct dr_str hash = {};
     bool is_needed = false;
     for (uint32_t i = 0; i < t->column_count; i++) {
         const bool is_key = dr_sql_columns_have(&t->key, i);

@@ -17,7 +17,7 @@ enum { COSTLY_KEYS_MAX = 500 };
 /* Sends x->sql, and clears it. */
 static enum dr_code send_query(struct fixing *x, dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    const char *entered = dr_sqldb_in_transaction(x->db) ? x->selection->zone : NULL;
+    const char *entered = dr_sqldb_in_transaction(x->db) ? x->selection->zone : nullptr;
     enum dr_code rc = selection_read_values(x->db, entered, x->sql.data, row, arg, err);
     dr_str_clear(&x->sql);
     return rc;
@@ -49,7 +49,7 @@ enum dr_code selection_fix_take_condition(struct fixing *x, struct selection_sli
     dr_arena_reset(x->scratch);
     dr_str_clear(&x->text);
     selection_slice_take(slice, &x->text);
-    if (x->ranking.table != NULL) {
+    if (x->ranking.table != nullptr) {
         const char *keys = dr_arena_strdup(x->scratch, x->text.data);
         dr_str_add(&x->text, " AND ");
         selection_add_outranked(&x->ranking, keys, &x->text);
@@ -64,9 +64,9 @@ enum dr_code selection_fix_take_condition(struct fixing *x, struct selection_sli
 /* The hashes stand apart from the condition, so that a batch finds the rows that it must skip. */
 static enum dr_code end_slice_with_values(struct fixing *x, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str unchanged = {0}, text = {0};
-    const char *condition = NULL;
-    if (x->slice.hash != NULL) {
+    DR_AUTO(str) struct dr_str unchanged = {}, text = {};
+    const char *condition = nullptr;
+    if (x->slice.hash != nullptr) {
         selection_slice_take_hashes(&x->slice, &unchanged);
     }
     DR_TRY(selection_fix_take_condition(x, &x->slice, dr_str_text(&x->verdict.asked_again),
@@ -80,14 +80,14 @@ static enum dr_code end_slice_with_values(struct fixing *x, struct dr_err *err)
 /* Stores the open slice, if it has rows, and begins the next. */
 static enum dr_code end_slice(struct fixing *x, struct dr_err *err)
 {
-    const char *text = NULL;
+    const char *text = nullptr;
     if (x->slice.count == 0) {
         return DR_OK;
     }
     if (x->kept.value_count > 0) {
         return end_slice_with_values(x, err);
     }
-    if (x->keys != NULL) { /* again.c adds the terms later */
+    if (x->keys != nullptr) { /* again.c adds the terms later */
         DR_TRY(selection_fix_take_condition(x, &x->slice, "", &text, err));
         return dr_spool_add(x->keys, text, err);
     }
@@ -98,7 +98,7 @@ static enum dr_code end_slice(struct fixing *x, struct dr_err *err)
 
 static bool is_slice_full(const struct fixing *x)
 {
-    const bool has_costly_terms = x->keys != NULL;
+    const bool has_costly_terms = x->keys != nullptr;
     return selection_slice_is_full(&x->slice) || selection_kept_is_full(&x->kept) ||
            (has_costly_terms && x->slice.count >= COSTLY_KEYS_MAX);
 }
@@ -216,16 +216,16 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
 /* Appends the query for the names and kept values of the selected rows to x->sql. */
 static void write_rows_query(struct fixing *x, const char *where)
 {
-    DR_AUTO(str) struct dr_str due = {0};
+    DR_AUTO(str) struct dr_str due = {};
     dr_sql_add_where(&due, x->kept.has_query ? DR_SQL_EVERY_ROW : where);
-    if (x->kept.where != NULL) {
+    if (x->kept.where != nullptr) {
         dr_str_addf(&due, " AND %s", x->kept.where);
     }
-    if (x->selection->unmasked != NULL) {
+    if (x->selection->unmasked != nullptr) {
         dr_str_add(&due, " AND ");
         dr_sql_add_where(&due, x->selection->unmasked);
     }
-    if (x->ranking.table != NULL) {
+    if (x->ranking.table != nullptr) {
         DR_AUTO(free) char *reads = dr_asprintf("%s%s", x->reads.data, x->kept.reads);
         DR_AUTO(free) char *names = dr_asprintf("%s%s", x->read_names.data, x->kept.read_names);
         selection_add_ranked_query(&x->ranking, reads, names, due.data, &x->sql);
@@ -256,7 +256,7 @@ static const char *write_null_test(struct dr_sql_script *sql, const struct dr_sq
         const struct dr_sql_column *c = dr_sql_table_column(t, masks->mask[i].name);
         const bool leaves_null =
             masks->mask[i].kind != DR_MASK_NULL && masks->mask[i].kind != DR_MASK_NOW;
-        if (c != NULL && c->is_nullable && leaves_null) {
+        if (c != nullptr && c->is_nullable && leaves_null) {
             test =
                 dr_sql_format(sql, "%s%s%s IS NULL", test, *test != '\0' ? " OR " : "", c->quoted);
         }
@@ -270,15 +270,15 @@ void selection_fix_warn_of_nulls(const struct fixing *x, const char *where)
     if (!s->tells_nulls) {
         return;
     }
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, NULL, NULL);
-    struct dr_masks masks = {0};
-    sql.rc = dr_masks_read(s->mask, sql.arena, &masks, NULL);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, nullptr, nullptr);
+    struct dr_masks masks = {};
+    sql.rc = dr_masks_read(s->mask, sql.arena, &masks, nullptr);
     sql.is_verbatim = true;
     const char *test = write_null_test(&sql, x->table, &masks);
     if (*test == '\0') {
         return;
     }
-    const enum dr_code rc = selection_enter_zone(x->db, s->zone, sql.arena, NULL);
+    const enum dr_code rc = selection_enter_zone(x->db, s->zone, sql.arena, nullptr);
     if (rc != DR_OK) {
         return;
     }

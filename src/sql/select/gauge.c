@@ -15,7 +15,7 @@ static enum dr_code keep_max(void *max, const struct dr_value *v, uint32_t n, st
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(256);
     const char *text = n != 1 ? "" : v->type == DR_V_NULL ? "0" : dr_sql_text(arena, v);
-    char *end = NULL;
+    char *end = nullptr;
     const double number = strtod(text, &end);
     *(double *)max = fmax(*(double *)max, number);
     const bool is_number = end != text && *end == '\0' && !isnan(number);
@@ -30,13 +30,13 @@ enum dr_code dr_sql_gauge(struct dr_sqldb *db, const char *query, double *out, s
                                                     LEAVE "max_statement_time = 0"},
                                          mysql = {ENTER "max_execution_time = 2000",
                                                   LEAVE "max_execution_time = 0"};
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     const struct dr_sql_token start = {query, 0},
                               end = {dr_sql_scan_find(x.dialect, query, "; into"), 1};
     /* MariaDB may read quotes otherwise, and writes files even in a read-only transaction. */
     if (!dr_sql_token_is(dr_sql_scan_after(x.dialect, start), "select with values (") ||
-        strcasestr(query, "outfile") != NULL || strcasestr(query, "dumpfile") != NULL ||
-        (end.at != NULL && dr_sql_scan_after(x.dialect, end).len > 0)) {
+        strcasestr(query, "outfile") != nullptr || strcasestr(query, "dumpfile") != nullptr ||
+        (end.at != nullptr && dr_sql_scan_after(x.dialect, end).len > 0)) {
         return dr_fail(err, DR_INPUT, "it must be one SELECT statement, without INTO");
     }
     DR_TRY(x.dialect == DR_SQL_SQLITE ? DR_OK : dr_sql_begin(&x));
@@ -44,7 +44,7 @@ enum dr_code dr_sql_gauge(struct dr_sqldb *db, const char *query, double *out, s
         dr_sql_exec(&x, "SELECT set_config('transaction_read_only', 'on', true), set_config("
                         "'statement_timeout', '2s', true), set_config('TimeZone', NULL, true)");
     } else {
-        dr_sql_command(&x, x.dialect == DR_SQL_SQLITE ? NULL : "START TRANSACTION READ ONLY");
+        dr_sql_command(&x, x.dialect == DR_SQL_SQLITE ? nullptr : "START TRANSACTION READ ONLY");
         x.setting = x.dialect == DR_SQL_SQLITE ? sqlite : x.info->is_mysql ? mysql : mariadb;
     }
     x.is_verbatim = true;

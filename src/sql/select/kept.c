@@ -41,18 +41,18 @@ static const char *name_row(const struct dr_sql_table *t, const char *label, uin
     const struct dr_sql_column *last = &t->column[t->column_count - 1];
     if (t->key.count > 0) {
         return k < t->key.count ? dr_arena_printf(a, "%s.%s", label, t->column[t->key.at[k]].quoted)
-                                : NULL;
+                                : nullptr;
     }
     if (t->dialect == DR_SQL_POSTGRES) {
-        return k < 2 ? dr_arena_printf(a, "%s.%s", label, k == 0 ? "ctid" : "tableoid") : NULL;
+        return k < 2 ? dr_arena_printf(a, "%s.%s", label, k == 0 ? "ctid" : "tableoid") : nullptr;
     }
     if (k > 0) {
-        return NULL;
+        return nullptr;
     }
     if (last->is_rowid) {
         return dr_arena_printf(a, "%s.%s", label, last->quoted);
     }
-    DR_AUTO(str) struct dr_str hash = {0};
+    DR_AUTO(str) struct dr_str hash = {};
     dr_str_add(&hash, "CAST(SHA2(CONCAT_WS(','");
     for (uint32_t i = 0; i < t->column_count; i++) {
         dr_str_addf(&hash, ", IFNULL(SHA2(CAST(%s.%s AS BINARY), 256), '')", label,
@@ -77,9 +77,9 @@ static const char *for_client(const struct dr_sql_table *t, const char *sql, str
 
 const char *dr_sql_kept_keys(const struct dr_sql_table *t, const char *label, struct dr_arena *a)
 {
-    DR_AUTO(str) struct dr_str list = {0};
-    const char *name = NULL;
-    for (uint32_t k = 0; (name = name_row(t, label, k, a)) != NULL; k++) {
+    DR_AUTO(str) struct dr_str list = {};
+    const char *name = nullptr;
+    for (uint32_t k = 0; (name = name_row(t, label, k, a)) != nullptr; k++) {
         dr_str_addf(&list, "%s%s AS " DR_SQL_KEPT_KEY "%" PRIu32, k > 0 ? ", " : "", name, k + 1);
     }
     return for_client(t, list.data, a);
@@ -88,9 +88,9 @@ const char *dr_sql_kept_keys(const struct dr_sql_table *t, const char *label, st
 const char *dr_sql_kept_condition(const struct dr_sql_table *t, const char *label,
                                   const char *query, struct dr_arena *a)
 {
-    DR_AUTO(str) struct dr_str own = {0}, kept = {0};
-    const char *name = NULL;
-    for (uint32_t k = 0; (name = name_row(t, label, k, a)) != NULL; k++) {
+    DR_AUTO(str) struct dr_str own = {}, kept = {};
+    const char *name = nullptr;
+    for (uint32_t k = 0; (name = name_row(t, label, k, a)) != nullptr; k++) {
         dr_str_addf(&own, "%s%s", k > 0 ? ", " : "", name);
         dr_str_addf(&kept, "%s" DR_SQL_KEPT_KEY "%" PRIu32, k > 0 ? ", " : "", k + 1);
     }
@@ -104,10 +104,10 @@ static bool may_be_of_table(const struct dr_syntax *s, const struct dr_node *col
                             bool selects_all)
 {
     const struct dr_node *source = dr_node_table_of(s, column);
-    if (source == NULL || source == target) {
+    if (source == nullptr || source == target) {
         return true;
     }
-    const bool is_derived = source->name == DR_NO_TOKEN || dr_node_cte_of(s, source) != NULL;
+    const bool is_derived = source->name == DR_NO_TOKEN || dr_node_cte_of(s, source) != nullptr;
     return is_derived ? selects_all : dr_syntax_is_named(s, source->name, t->listed_name);
 }
 
@@ -117,7 +117,7 @@ void dr_sql_kept_watch(const struct dr_syntax *s, const struct dr_node *top,
     bool selects_all = false;
     DR_NODE_ALL (n, s->root) {
         selects_all |= n->kind == DR_NODE_COLUMN && dr_syntax_is(s, n->name, "*") &&
-                       n->parent != NULL && n->parent->parent != NULL &&
+                       n->parent != nullptr && n->parent->parent != nullptr &&
                        n->parent->parent->kind == DR_NODE_ITEM;
     }
     DR_NODE_ALL (n, top) {
@@ -142,7 +142,7 @@ void dr_sql_kept_watch(const struct dr_syntax *s, const struct dr_node *top,
 
 static enum dr_code accepts(void *db, const char *query, bool *out, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     x.is_verbatim = true;
     (void)dr_sql_number(&x, "EXPLAIN SELECT 1 FROM (%s) drover_kept", query);
     *out = dr_sql_ok(&x);
@@ -153,7 +153,7 @@ static enum dr_code accepts(void *db, const char *query, bool *out, struct dr_er
 /* Appends a checked text as dr_sql_add_where does, and gives it its assignments back. */
 static void add_query(struct dr_str *sql, enum dr_dialect dialect, const char *query)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (size_t len = 0; *query != '\0'; query += len) {
         len = dr_sql_token_bytes(query);
         if (dialect == DR_SQL_MARIADB &&
@@ -181,10 +181,10 @@ static enum dr_code read_text(const struct selection_kept *k, const struct dr_st
 static void join_query(struct selection_kept *k, const char *query)
 {
     const struct dr_sql_table *t = k->table;
-    DR_AUTO(str) struct dr_str sql = {0}, own = {0}, kept = {0};
-    const char *name = NULL;
+    DR_AUTO(str) struct dr_str sql = {}, own = {}, kept = {};
+    const char *name = nullptr;
     add_query(&sql, t->dialect, query);
-    for (uint32_t i = 0; (name = name_row(t, t->quoted, i, k->arena)) != NULL; i++) {
+    for (uint32_t i = 0; (name = name_row(t, t->quoted, i, k->arena)) != nullptr; i++) {
         dr_str_addf(&own, "%s%s", i > 0 ? ", " : "", name);
         dr_str_addf(&kept, "%s" DR_SQL_KEPT_KEY "%" PRIu32, i > 0 ? ", " : "", i + 1);
     }
@@ -201,9 +201,9 @@ static enum dr_code read_query(struct selection_kept *k, const struct dr_sql_sel
                                struct dr_err *err)
 {
     const json_t *replay = json_object_get(s->kept, "replay");
-    const char *with = dr_json_get_string(replay, "with"), *query = NULL;
+    const char *with = dr_json_get_string(replay, "with"), *query = nullptr;
     DR_TRY(read_text(k, s->moment, dr_json_get_string(s->kept, "query"), &query, err));
-    if (replay != NULL && k->table->dialect == DR_SQL_SQLITE) {
+    if (replay != nullptr && k->table->dialect == DR_SQL_SQLITE) {
         k->replay_with = "";
         DR_TRY(*with == '\0' ? DR_OK : read_text(k, s->moment, with, &k->replay_with, err));
         DR_TRY(read_text(k, s->moment, dr_json_get_string(replay, "rest"), &k->replay_rest, err));
@@ -227,7 +227,7 @@ static enum dr_code choose_values(struct selection_kept *k, const struct dr_sql_
         if (k->set.at[i].is_kept) {
             DR_TRY(dr_syntax_read_expression(k->table->dialect, k->set.at[i].value, k->arena,
                                              &value, err));
-            dr_sql_kept_watch(&value, value.root, NULL, k->table, watched);
+            dr_sql_kept_watch(&value, value.root, nullptr, k->table, watched);
         }
     }
     return DR_OK;
@@ -238,13 +238,13 @@ static enum dr_code choose_values(struct selection_kept *k, const struct dr_sql_
 static bool is_read_as_literal(const struct selection_kept *k, const char *column)
 {
     const struct dr_sql_column *c = dr_sql_table_column(k->table, column);
-    return k->table->dialect == DR_SQL_MARIADB && c != NULL && c->charset != NULL;
+    return k->table->dialect == DR_SQL_MARIADB && c != nullptr && c->charset != nullptr;
 }
 
 static void add_read(const struct selection_kept *k, const struct dr_sql_assignment *a,
                      struct dr_str *out)
 {
-    DR_AUTO(str) struct dr_str value = {0};
+    DR_AUTO(str) struct dr_str value = {};
     add_query(&value, k->table->dialect, a->value);
     if (!is_read_as_literal(k, a->column)) {
         dr_str_add(out, value.data);
@@ -258,12 +258,12 @@ static enum dr_code read_values(struct selection_kept *k, const struct dr_sql_se
                                 json_t *watched, struct dr_err *err)
 {
     DR_AUTO(json) json_t *columns = json_object();
-    DR_AUTO(str) struct dr_str reads = {0};
+    DR_AUTO(str) struct dr_str reads = {};
     k->set = (struct dr_sql_set){k->db, k->table, k->table->dialect, k->arena, .columns = columns};
     DR_TRY(dr_sql_set_read(&k->set, s->set, err));
     DR_TRY(k->has_query ? DR_OK : choose_values(k, s, watched, err));
     DR_TRY(dr_sql_set_fix(&k->set, s->moment, err));
-    k->set.columns = NULL;
+    k->set.columns = nullptr;
     for (size_t i = 0; i < k->set.count; i++) {
         if (k->set.at[i].is_kept) {
             dr_str_add(&reads, ", ");
@@ -284,17 +284,17 @@ enum dr_code selection_kept_read(struct selection_kept *k, const struct dr_sql_s
     (void)json_array_extend(watched, json_object_get(s->kept, "watched"));
     k->from = k->table->quoted;
     k->reads = k->read_names = "";
-    if (s->kept == NULL && s->set == NULL) {
+    if (s->kept == nullptr && s->set == nullptr) {
         return DR_OK;
     }
-    if (s->kept != NULL && (s->newest != NULL || s->list != NULL)) {
+    if (s->kept != nullptr && (s->newest != nullptr || s->list != nullptr)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: \"kept\" selects the rows, so leave out ‹keep_newest› and ‹keys›",
                        k->table->name);
     }
     DR_TRY(selection_read_set_settings(k->db, k->table->dialect, k->arena, &k->reading, err));
-    DR_TRY(s->kept != NULL ? read_query(k, s, err) : DR_OK);
-    DR_TRY(s->set != NULL ? read_values(k, s, watched, err) : DR_OK);
+    DR_TRY(s->kept != nullptr ? read_query(k, s, err) : DR_OK);
+    DR_TRY(s->set != nullptr ? read_values(k, s, watched, err) : DR_OK);
     for (uint32_t i = 0; i < k->table->column_count; i++) {
         is_watched[i] |= dr_json_lists(watched, k->table->column[i].name);
     }
@@ -330,11 +330,11 @@ enum dr_code selection_kept_begin(struct selection_kept *k, const struct dr_sql_
                                   struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(k->db, k->arena, err);
-    if (k->replay_rest != NULL) {
+    if (k->replay_rest != nullptr) {
         k->has_copy = true;
         return selection_replay(k->db, k->table, k->replay_with, k->replay_rest, err);
     }
-    if (k->why == NULL || x.dialect == DR_SQL_SQLITE) {
+    if (k->why == nullptr || x.dialect == DR_SQL_SQLITE) {
         return DR_OK;
     }
     if (!dr_sqldb_in_transaction(k->db)) {
@@ -355,7 +355,7 @@ enum dr_code selection_kept_begin(struct selection_kept *k, const struct dr_sql_
  * or a text that is not a number or a date. */
 enum dr_code selection_kept_check(const struct selection_kept *k, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(k->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(k->db, nullptr, err);
     if (k->value_count == 0 || x.dialect != DR_SQL_MARIADB) {
         return DR_OK;
     }
@@ -387,8 +387,8 @@ static void begin_text(struct selection_kept *k)
 /* MySQL's decimals arrive as texts. */
 static bool takes_digits(const struct dr_sql_column *c)
 {
-    return c != NULL && (c->logical == DR_LOGICAL_INTEGER || c->logical == DR_LOGICAL_DECIMAL ||
-                         strcmp(c->base_type, "bit") == 0);
+    return c != nullptr && (c->logical == DR_LOGICAL_INTEGER || c->logical == DR_LOGICAL_DECIMAL ||
+                            strcmp(c->base_type, "bit") == 0);
 }
 
 void selection_kept_add_literals(const struct selection_kept *k, const struct dr_value *v,
@@ -486,7 +486,7 @@ static void add_lookup(const struct selection_kept *k, size_t value, size_t from
 enum dr_code selection_kept_take(struct selection_kept *k, struct dr_arena *a, struct dr_str *out,
                                  struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str lookup = {0};
+    DR_AUTO(str) struct dr_str lookup = {};
     for (size_t i = 0, value = 0; i < k->set.count; i++) {
         const struct dr_sql_assignment *assignment = &k->set.at[i];
         const char *text = assignment->value;

@@ -52,8 +52,8 @@ static size_t read_hex(const char *cell, struct dr_str *out)
         if (!isxdigit((unsigned char)cell[0]) || !isxdigit((unsigned char)cell[1])) {
             return 0;
         }
-        if (out != NULL) {
-            dr_str_addc(out, (char)strtol((const char[]){cell[0], cell[1], '\0'}, NULL, 16));
+        if (out != nullptr) {
+            dr_str_addc(out, (char)strtol((const char[]){cell[0], cell[1], '\0'}, nullptr, 16));
         }
     }
     return count;
@@ -74,7 +74,7 @@ const char *dr_sql_key_doubt(const struct dr_sql_table *t, const struct dr_sql_c
         return "has lost digits in a spreadsheet; export the ids again, with the column formatted "
                "as text";
     }
-    if (strstr(cell, "\xef\xbf\xbd") != NULL) {
+    if (strstr(cell, "\xef\xbf\xbd") != nullptr) {
         return "is not UTF-8; save the file as \"CSV UTF-8\"";
     }
     if (strlen(cell) > KEY_BYTES_MAX) {
@@ -82,19 +82,19 @@ const char *dr_sql_key_doubt(const struct dr_sql_table *t, const struct dr_sql_c
     }
     switch (type_of(t, c)) {
     case DR_LOGICAL_INTEGER:
-        return is_number(cell, false) ? NULL : "is not a whole number in plain digits";
+        return is_number(cell, false) ? nullptr : "is not a whole number in plain digits";
     case DR_LOGICAL_BOOLEAN:
     case DR_LOGICAL_DECIMAL:
     case DR_LOGICAL_FLOAT:
-        return is_number(cell, true) ? NULL : "is not a number such as 12.5";
+        return is_number(cell, true) ? nullptr : "is not a number such as 12.5";
     case DR_LOGICAL_UUID:
-        return read_hex(cell, NULL) == UUID_DIGITS ? NULL : "is not a UUID";
+        return read_hex(cell, nullptr) == UUID_DIGITS ? nullptr : "is not a UUID";
     case DR_LOGICAL_BINARY:
-        return read_hex(cell, NULL) > 0 ? NULL : "is not hexadecimal";
+        return read_hex(cell, nullptr) > 0 ? nullptr : "is not hexadecimal";
     case DR_LOGICAL_DATE:
     case DR_LOGICAL_TIMESTAMP:
     case DR_LOGICAL_TIMESTAMPTZ:
-        return strspn(cell, digits) == 4 && cell[4] == '-' ? NULL
+        return strspn(cell, digits) == 4 && cell[4] == '-' ? nullptr
                                                            : "is not a date such as 2024-01-31";
     case DR_LOGICAL_OTHER:
     case DR_LOGICAL_TEXT:
@@ -102,7 +102,7 @@ const char *dr_sql_key_doubt(const struct dr_sql_table *t, const struct dr_sql_c
     case DR_LOGICAL_JSON:
         break;
     }
-    return NULL;
+    return nullptr;
 }
 
 void dr_sql_key_add_literal(const struct dr_sql_table *t, const struct dr_sql_column *c,
@@ -110,7 +110,7 @@ void dr_sql_key_add_literal(const struct dr_sql_table *t, const struct dr_sql_co
 {
     const enum dr_logical_type type = type_of(t, c);
     struct dr_value v = {.type = DR_V_TEXT, .data = cell, .len = strlen(cell)};
-    DR_AUTO(str) struct dr_str bytes = {0};
+    DR_AUTO(str) struct dr_str bytes = {};
     if (type == DR_LOGICAL_INTEGER && is_number(cell, false)) {
         dr_str_add(sql, cell);
         return;
@@ -195,9 +195,9 @@ enum dr_code selection_list_add(struct selection_list *l, const char *const *cel
     }
     dr_str_clear(&l->record);
     for (uint32_t k = 0; k < l->parts; k++) {
-        assert(cell[k] != NULL);
+        assert(cell[k] != nullptr);
         const char *doubt = dr_sql_key_doubt(l->table, l->column[k], cell[k]);
-        if (doubt != NULL) {
+        if (doubt != nullptr) {
             return dr_fail(err, DR_INPUT, "list of keys, %s %zu: %s \"%.60s\" %s", location, number,
                            l->column[k]->name, cell[k], doubt);
         }
@@ -209,10 +209,10 @@ enum dr_code selection_list_add(struct selection_list *l, const char *const *cel
 
 enum dr_code selection_list_next(struct selection_list *l, const char **literal, struct dr_err *err)
 {
-    const char *record = NULL;
-    literal[0] = NULL;
+    const char *record = nullptr;
+    literal[0] = nullptr;
     DR_TRY(dr_sorter_next(l->keys, &record, err));
-    if (record == NULL) {
+    if (record == nullptr) {
         return DR_OK;
     }
     dr_str_clear(&l->literals);
@@ -236,7 +236,7 @@ static enum dr_code read_array(struct selection_list *l, const json_t *keys, str
 {
     for (size_t i = 0; i < json_array_size(keys); i++) {
         const json_t *key = json_array_get(keys, i);
-        const char *cell[DR_KEY_PARTS_MAX] = {0};
+        const char *cell[DR_KEY_PARTS_MAX] = {};
         for (uint32_t k = 0; k < l->parts; k++) {
             const json_t *value = json_is_array(key) ? json_array_get(key, k) : key;
             if ((json_is_array(key) ? json_array_size(key) : 1) != l->parts ||
@@ -249,7 +249,7 @@ static enum dr_code read_array(struct selection_list *l, const json_t *keys, str
             cell[k] = json_is_string(value) ? json_string_value(value)
                                             : dr_arena_printf(l->arena, "%" JSON_INTEGER_FORMAT,
                                                               json_integer_value(value));
-            if (cell[k] == NULL) {
+            if (cell[k] == nullptr) {
                 return dr_fail_text(err);
             }
         }
@@ -260,12 +260,13 @@ static enum dr_code read_array(struct selection_list *l, const json_t *keys, str
 
 static enum dr_code add_column(struct selection_list *l, const char *text, struct dr_err *err)
 {
-    const bool is_whole = dr_sql_table_column(l->table, text) != NULL || strchr(text, '=') == NULL;
+    const bool is_whole =
+        dr_sql_table_column(l->table, text) != nullptr || strchr(text, '=') == nullptr;
     const size_t len = is_whole ? strlen(text) : strcspn(text, "=");
     const char *name = dr_arena_printf(l->arena, "%.*s", (int)len, text);
     l->column[l->parts] = dr_sql_table_column(l->table, name);
-    l->heading[l->parts] = is_whole ? NULL : text + len + 1;
-    return l->column[l->parts++] != NULL
+    l->heading[l->parts] = is_whole ? nullptr : text + len + 1;
+    return l->column[l->parts++] != nullptr
                ? DR_OK
                : dr_fail(err, DR_INPUT,
                          "--keys-column: table %s has no column \"%.80s\"; for a heading of the "
@@ -281,7 +282,7 @@ static enum dr_code choose_columns(struct selection_list *l, const json_t *named
     for (size_t i = 0; rc == DR_OK && i < json_array_size(named); i++) {
         rc = add_column(l, json_string_value(json_array_get(named, i)), err);
     }
-    for (; named == NULL && l->parts < t->key.count && t->key.count <= DR_KEY_PARTS_MAX;
+    for (; named == nullptr && l->parts < t->key.count && t->key.count <= DR_KEY_PARTS_MAX;
          l->parts++) {
         l->column[l->parts] = &t->column[t->key.at[l->parts]];
     }

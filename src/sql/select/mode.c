@@ -111,7 +111,7 @@ enum dr_code selection_apply_mode(const struct dr_sql_reading *reading, const ch
     bool is_clear = !dr_sql_has_mode(reading, "PIPES_AS_CONCAT") || mark_chains(&t, marker, closes);
     /* There || skips NULL, which CONCAT does not in drover's session. */
     is_clear = is_clear && (!dr_sql_has_mode(reading, "ORACLE") ||
-                            memchr(marker, ',', (size_t)t.count) == NULL);
+                            memchr(marker, ',', (size_t)t.count) == nullptr);
     for (long i = 0; i <= t.count; i++) {
         dr_str_add(out, closes[i] > 0 ? ")" : "");
         if (marker[i] == ',') {

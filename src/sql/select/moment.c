@@ -26,7 +26,7 @@ static bool is_rejected(enum dr_code rc)
 static enum dr_code accepts(void *arg, const char *expression, bool *out, struct dr_err *err)
 {
     const struct dr_sql_moment *m = arg;
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(m->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(m->db, nullptr, err);
     dr_str_addf(&x.text, "EXPLAIN SELECT 1 FROM %s WHERE ", m->from);
     dr_sql_add_where(&x.text, expression);
     dr_sql_send_number(&x);
@@ -41,7 +41,7 @@ static enum dr_code read_setting(const struct dr_sql_moment *m, const char *sql,
                                  const char **out, struct dr_err *err)
 {
     *out = "";
-    return dr_sqldb_catalog_text(m->db, sql, NULL, 0, a, out, err);
+    return dr_sqldb_catalog_text(m->db, sql, nullptr, 0, a, out, err);
 }
 
 /* The zone that is named, as the server spells it, or else the one in which a new session of this
@@ -49,7 +49,7 @@ static enum dr_code read_setting(const struct dr_sql_moment *m, const char *sql,
 static enum dr_code choose_zone(struct dr_sql_moment *m, struct dr_arena *a, struct dr_err *err)
 {
     const char *name = m->named_zone;
-    if (name == NULL) {
+    if (name == nullptr) {
         return read_setting(
             m,
             is_postgres(m) ? "SELECT reset_val FROM pg_catalog.pg_settings WHERE name = 'TimeZone'"
@@ -57,7 +57,7 @@ static enum dr_code choose_zone(struct dr_sql_moment *m, struct dr_arena *a, str
                              "'UTC', '+00:00', @@global.time_zone)",
             a, &m->clock.zone, err);
     }
-    if (dr_purge_zone(name) == NULL) {
+    if (dr_purge_zone(name) == nullptr) {
         name = is_postgres(m) ? "UTC" : "+00:00";
     } else if (is_postgres(m) && (name[0] == '+' || name[0] == '-')) { /* POSIX counts westwards */
         name = dr_arena_printf(a, "<%s>%c%s", name, name[0] == '+' ? '-' : '+', name + 1);
@@ -106,9 +106,9 @@ static enum dr_code read_server_clock(struct dr_sql_moment *m, struct dr_arena *
                        "the time zone \"%.80s\" cannot be used; name one with ‹where_timezone›",
                        m->clock.zone);
     }
-    enum dr_code rc = dr_sql_query_in(m->db, dr_purge_zone(m->clock.zone), NULL, clock_query(m, a),
-                                      take_clock, &m->clock, err);
-    if (is_rejected(rc) && m->named_zone != NULL) {
+    enum dr_code rc = dr_sql_query_in(m->db, dr_purge_zone(m->clock.zone), nullptr,
+                                      clock_query(m, a), take_clock, &m->clock, err);
+    if (is_rejected(rc) && m->named_zone != nullptr) {
         return dr_fail(err, DR_INPUT,
                        "‹where_timezone›: the server does not know the zone %s; %sgive an offset "
                        "such as +01:00",
@@ -123,7 +123,7 @@ static enum dr_code read_own_clock(struct dr_sql_moment *m, struct dr_arena *a, 
 {
     struct dr_zone zone;
     bool is_known = true;
-    if (m->named_zone == NULL || strcmp(m->named_zone, "local") == 0) {
+    if (m->named_zone == nullptr || strcmp(m->named_zone, "local") == 0) {
         dr_zone_here(&zone);
     } else {
         is_known = dr_zone_load(m->named_zone, &zone);
@@ -132,7 +132,7 @@ static enum dr_code read_own_clock(struct dr_sql_moment *m, struct dr_arena *a, 
         return dr_fail(err, DR_INPUT,
                        "‹where_timezone›: this machine does not know the zone %.80s; give one "
                        "such as Europe/Berlin or +01:00",
-                       m->named_zone == NULL ? zone.name : m->named_zone);
+                       m->named_zone == nullptr ? zone.name : m->named_zone);
     }
     const dr_wall_ms now = m->at_us != 0 ? m->at_us / 1000 : dr_wall_now();
     m->clock.at_us = now * 1000;
@@ -145,7 +145,7 @@ enum dr_code selection_read_settings(const struct dr_sql_moment *m, struct dr_ar
                                      struct dr_sql_reading *out, struct dr_err *err)
 {
     const struct dr_sqldb_info *info = dr_sqldb_info(m->db);
-    const char *text = NULL;
+    const char *text = nullptr;
     enum dr_code rc = read_setting(m,
                                    is_postgres(m) ? "SELECT reset_val FROM pg_catalog.pg_settings "
                                                     "WHERE name = 'standard_conforming_strings'"
@@ -154,7 +154,7 @@ enum dr_code selection_read_settings(const struct dr_sql_moment *m, struct dr_ar
     *out = (struct dr_sql_reading){.dialect = info->dialect,
                                    .is_mysql = info->is_mysql,
                                    .version = info->version,
-                                   .sql_mode = is_postgres(m) ? NULL : text,
+                                   .sql_mode = is_postgres(m) ? nullptr : text,
                                    .has_escapes = is_postgres(m) && strcmp(text, "off") == 0};
     return rc;
 }
@@ -167,7 +167,7 @@ static bool has_token(const char *where, const char *pattern, const char *next)
     for (struct dr_sql_token t = {where, 0}; (t = dr_sql_token_after(t)).len > 0;) {
         (void)snprintf(text, sizeof text, "%.*s", (int)t.len, t.at);
         if (fnmatch(pattern, text, FNM_EXTMATCH) == 0 &&
-            (next == NULL || dr_sql_token_is(dr_sql_token_after(t), next))) {
+            (next == nullptr || dr_sql_token_is(dr_sql_token_after(t), next))) {
             return true;
         }
     }
@@ -183,11 +183,11 @@ static enum dr_code translate(struct dr_sql_moment *m, struct dr_arena *a, const
     const char *written = m->written;
     const bool is_pg = is_postgres(m);
     struct dr_sql_reading reading;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     const bool was_allowed = dr_sql_check_where("where", written, is_pg, &ignored) == DR_OK;
     enum dr_code rc = selection_read_settings(m, a, &reading, err);
     const bool is_in_doubt = was_allowed && !is_pg && !dr_sql_has_mode(&reading, "ANSI_QUOTES") &&
-                             has_token(written, "\"*", NULL);
+                             has_token(written, "\"*", nullptr);
     reading.quotes_enclose_names = is_in_doubt;
     if (rc == DR_OK) {
         rc = dr_sql_translate(&reading, "where", written, a, out, err);
@@ -204,7 +204,7 @@ static enum dr_code translate(struct dr_sql_moment *m, struct dr_arena *a, const
                 "PAD_CHAR_TO_FULL_LENGTH of the server's sql_mode");
     }
     if (was_allowed && is_pg &&
-        has_token(written, "'[0-9]?([0-9])[-/.]+([0-9])[-/.][0-9][0-9][' ]*", NULL)) {
+        has_token(written, "'[0-9]?([0-9])[-/.]+([0-9])[-/.][0-9][0-9][' ]*", nullptr)) {
         dr_warn(m->warnings, DR_WARN_AMBIGUOUS_INPUT,
                 "a date with a two-digit year is read in the order of the server's "
                 "DateStyle; write it as 2024-01-31");
@@ -227,7 +227,8 @@ static enum dr_code translate(struct dr_sql_moment *m, struct dr_arena *a, const
 enum dr_code dr_sql_moment_read_clock(struct dr_sql_moment *m, struct dr_arena *a,
                                       struct dr_err *err)
 {
-    const enum dr_dialect dialect = m->db == NULL ? DR_SQL_SQLITE : dr_sqldb_info(m->db)->dialect;
+    const enum dr_dialect dialect =
+        m->db == nullptr ? DR_SQL_SQLITE : dr_sqldb_info(m->db)->dialect;
     m->clock = (struct dr_sql_clock){.dialect = dialect, .accepts = accepts, .arg = m};
     return dialect == DR_SQL_SQLITE ? read_own_clock(m, a, err) : read_server_clock(m, a, err);
 }

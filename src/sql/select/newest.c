@@ -45,7 +45,7 @@ enum dr_code selection_ranking_find(struct dr_sqldb *db, const struct dr_sql_sel
     const struct dr_newest *n = s->newest;
     bool is_indexed = s->allows_scan;
     r->by = n->per_count;
-    r->has_zone = s->zone != NULL;
+    r->has_zone = s->zone != nullptr;
     for (; r->count <= r->by; r->count++) {
         const bool is_by = r->count == r->by;
         DR_TRY(selection_find_column(t, "keep_newest", is_by ? n->by : n->per[r->count],
@@ -91,7 +91,7 @@ void selection_ranking_advise(const struct selection_ranking *r, struct dr_warni
     if (tried.is_in_index || is_implied) {
         return;
     }
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {};
     for (uint32_t i = 0; i <= r->by; i++) {
         dr_str_addf(&names, "%s%s", i > 0 ? ", " : "", r->part[i]->name);
     }
@@ -185,7 +185,7 @@ static void add_cutoff(const struct selection_ranking *r, uint32_t part, const c
     add_source(r, out);
     for (uint32_t i = 0; i < r->by; i++) {
         dr_str_addf(out, "drover_%" PRIu32 " = ", i);
-        if (outer == NULL) {
+        if (outer == nullptr) {
             add_parts(r, i, i + 1, " AND ", out);
         } else {
             dr_str_addf(out, "%s.drover_%" PRIu32 " AND ", outer, i);
@@ -207,13 +207,13 @@ static void add_comparison(const struct selection_ranking *r, struct dr_str *out
     for (int i = 0; i < 2; i++) {
         dr_str_add(out, i == 0 ? "(" : " OR ");
         add_comparable(r, r->by, r->by + 1, i == 0 ? " < " : " = ", out);
-        add_cutoff(r, r->by, NULL, out);
+        add_cutoff(r, r->by, nullptr, out);
     }
     dr_str_add(out, " AND (");
     add_comparable(r, r->by + 1, r->count, "", out);
     for (uint32_t i = r->by + 1; i < r->count; i++) {
         dr_str_add(out, i == r->by + 1 ? ") < (" : ", ");
-        add_cutoff(r, i, NULL, out);
+        add_cutoff(r, i, nullptr, out);
     }
     dr_str_add(out, ")) IS TRUE");
 }
@@ -313,7 +313,7 @@ void selection_add_ranked_query(const struct selection_ranking *r, const char *r
                                 const char *names, const char *due, struct dr_str *out)
 {
     struct selection_ranking sent = *r;
-    DR_AUTO(str) struct dr_str among = {0};
+    DR_AUTO(str) struct dr_str among = {};
     dr_sql_add_where(&among, r->among);
     if (r->by > 0 && r->is_narrowed) {
         add_due_parents(r, due, &among);
@@ -326,7 +326,7 @@ void selection_add_ranked_query(const struct selection_ranking *r, const char *r
         add_parts(r, 1, r->count, "", out);
         return;
     }
-    DR_AUTO(str) struct dr_str order = {0};
+    DR_AUTO(str) struct dr_str order = {};
     const bool are_all_due = strcmp(due, "(" DR_SQL_EVERY_ROW ")") == 0;
     dr_str_addf(out, "SELECT %s FROM (SELECT ", names);
     add_sorted_columns(r, &order, out);

@@ -42,7 +42,7 @@ static enum dr_code read_key(const json_t *j, struct dr_arena *a, struct dr_purg
     }
     for (size_t i = 0; i < json_array_size(j); i++) {
         const char *name = json_string_value(json_array_get(j, i));
-        if (name == NULL) {
+        if (name == nullptr) {
             return dr_fail(err, DR_INPUT, "key: a column's name must be a string");
         }
         DR_TRY(add_key(spec, name, strlen(name), a, err));
@@ -55,29 +55,29 @@ static void read_table(const char *schema, const json_t *job, struct dr_arena *a
 {
     const char *table = dr_json_get_text(job, "table");
     const char *database = dr_json_get_text(job, "database");
-    if (table == NULL) {
+    if (table == nullptr) {
         table = dr_json_get_text(job, "collection");
     }
-    if (table == NULL) {
+    if (table == nullptr) {
         return;
     }
-    bool is_whole = database == NULL && strchr(table, '.') != NULL;
+    bool is_whole = database == nullptr && strchr(table, '.') != nullptr;
     out->collection =
         is_whole ? dr_arena_strdup(a, table)
-                 : dr_arena_printf(a, "%s.%s", database == NULL ? schema : database, table);
+                 : dr_arena_printf(a, "%s.%s", database == nullptr ? schema : database, table);
     out->table = dr_arena_strdup(a, table);
 }
 
 static const char *copy_or_null(struct dr_arena *a, const char *text)
 {
-    return text == NULL ? NULL : dr_arena_strdup(a, text);
+    return text == nullptr ? nullptr : dr_arena_strdup(a, text);
 }
 
 /* Leaves *out unchanged if `where` is NULL. A message calls it `name`. */
 static enum dr_code take_where(const char *name, const char *where, bool is_postgres,
                                struct dr_arena *a, const char **out, struct dr_err *err)
 {
-    if (where == NULL) {
+    if (where == nullptr) {
         return DR_OK;
     }
     *out = dr_arena_strdup(a, where);
@@ -93,7 +93,7 @@ static enum dr_code read_where(const json_t *job, const char *key, bool is_postg
 /* The text may be a client's, whose comments and quotes have not been checked. */
 static bool has_select(const char *text)
 {
-    for (const char *at = text; (at = strcasestr(at, "select")) != NULL; at++) {
+    for (const char *at = text; (at = strcasestr(at, "select")) != nullptr; at++) {
         if (at > text && !dr_sql_is_name_byte(at[-1]) &&
             !dr_sql_is_name_byte(at[strlen("select")])) {
             return true;
@@ -115,8 +115,8 @@ static enum dr_code read_part(const char **rest, bool is_postgres, struct dr_are
     char *part = dr_arena_memdup(a, *rest, (size_t)(end - *rest) + 1);
     part[end - *rest] = '\0';
     *rest = end + (*end != '\0');
-    *out = *part == '\0' ? NULL : part;
-    return *out == NULL ? DR_OK : dr_sql_check_where("slice", part, is_postgres, err);
+    *out = *part == '\0' ? nullptr : part;
+    return *out == nullptr ? DR_OK : dr_sql_check_where("slice", part, is_postgres, err);
 }
 
 static enum dr_code read_slice(const char *slice, bool is_postgres, struct dr_arena *a,
@@ -125,7 +125,7 @@ static enum dr_code read_slice(const char *slice, bool is_postgres, struct dr_ar
     DR_TRY(read_part(&slice, is_postgres, a, &out->where, err));
     DR_TRY(read_part(&slice, is_postgres, a, &out->unchanged, err));
     DR_TRY(read_part(&slice, is_postgres, a, &out->assignments, err));
-    return out->where != NULL ? DR_OK : dr_fail(err, DR_INPUT, "slice: it has no condition");
+    return out->where != nullptr ? DR_OK : dr_fail(err, DR_INPUT, "slice: it has no condition");
 }
 
 /* Without a moment, the expression is that of a survey, or was checked and stored by version 0.1.
@@ -136,21 +136,22 @@ static enum dr_code read_expression(const json_t *job, const struct dr_stored_mo
 {
     const bool is_postgres = dialect == DR_SQL_POSTGRES;
     const char *written = dr_json_get_text(job, "where");
-    out->is_slice = json_object_get(job, "slice") != NULL;
-    const bool is_ranked = json_object_get(job, "keep_newest") != NULL;
+    out->is_slice = json_object_get(job, "slice") != nullptr;
+    const bool is_ranked = json_object_get(job, "keep_newest") != nullptr;
     out->is_fixed = out->is_slice && !is_ranked;
     if (out->is_slice) {
         DR_TRY(read_slice(dr_json_get_string(job, "slice"), is_postgres, a, out, err));
         out->reads_other_rows = !is_ranked && has_select(out->where);
         return DR_OK;
     }
-    out->reads_other_rows = !is_ranked && written != NULL && has_select(written);
+    out->reads_other_rows = !is_ranked && written != nullptr && has_select(written);
     out->written = copy_or_null(a, written);
-    if (moment->where != NULL) {
+    if (moment->where != nullptr) {
         return take_where("where", moment->where, is_postgres, a, &out->where, err);
     }
-    struct dr_err ignored = {0};
-    if (written == NULL || dr_sql_check_where("where", written, is_postgres, &ignored) == DR_OK) {
+    struct dr_err ignored = {};
+    if (written == nullptr ||
+        dr_sql_check_where("where", written, is_postgres, &ignored) == DR_OK) {
         out->where = out->written;
         return DR_OK;
     }
@@ -160,7 +161,7 @@ static enum dr_code read_expression(const json_t *job, const struct dr_stored_mo
 /* `zone` may be NULL. A message calls it `name`. */
 static enum dr_code check_zone(const char *name, const char *zone, struct dr_err *err)
 {
-    if (zone != NULL && !dr_sql_is_zone_name(zone)) {
+    if (zone != nullptr && !dr_sql_is_zone_name(zone)) {
         return dr_fail(err, DR_INPUT, "%s: \"%.80s\" is not a time zone", name, zone);
     }
     return DR_OK;
@@ -168,20 +169,20 @@ static enum dr_code check_zone(const char *name, const char *zone, struct dr_err
 
 const char *dr_purge_zone(const char *zone)
 {
-    return dr_sqldb_is_utc(zone) ? NULL : zone;
+    return dr_sqldb_is_utc(zone) ? nullptr : zone;
 }
 
 const char *dr_purge_zone_of(const struct dr_stored_moment *moment)
 {
-    if (moment->styled_zone != NULL) {
+    if (moment->styled_zone != nullptr) {
         return moment->styled_zone;
     }
-    return moment->timezone == NULL ? NULL : dr_purge_zone(moment->timezone);
+    return moment->timezone == nullptr ? nullptr : dr_purge_zone(moment->timezone);
 }
 
 void dr_purge_spec_narrow(struct dr_purge_spec *spec, struct dr_arena *a)
 {
-    if (spec->unmasked == NULL || spec->where == NULL) {
+    if (spec->unmasked == nullptr || spec->where == nullptr) {
         return;
     }
     spec->where = dr_arena_printf(a, "(%s) AND (%s)", spec->where, spec->unmasked);
@@ -218,17 +219,17 @@ static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dia
     read_table(schema, job, a, out);
     DR_TRY(read_selection(job, dialect, a, out, err));
     DR_TRY(read_where(job, "unmasked", dialect == DR_SQL_POSTGRES, a, &out->unmasked, err));
-    if (out->assignments == NULL) { /* else the slice has its own */
+    if (out->assignments == nullptr) { /* else the slice has its own */
         DR_TRY(
             read_where(job, "assignments", dialect == DR_SQL_POSTGRES, a, &out->assignments, err));
     }
     const char *set_earlier = dr_json_get_text(job, "set_earlier");
     out->set_earlier = copy_or_null(a, set_earlier);
-    out->keeps_rows = out->unmasked != NULL || out->assignments != NULL;
+    out->keeps_rows = out->unmasked != nullptr || out->assignments != nullptr;
     dr_purge_spec_narrow(out, a);
     DR_TRY(read_key(json_object_get(job, "key"), a, out, err));
     enum dr_code rc = DR_OK;
-    if (last != NULL && !json_is_null(last) &&
+    if (last != nullptr && !json_is_null(last) &&
         !(json_is_array(last) && json_array_size(last) == 0)) {
         rc = dr_bound_from_json(last, a, &out->last, err);
         if (rc != DR_OK) {
@@ -236,7 +237,7 @@ static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dia
         }
     }
     const char *mode = dr_json_get_text(job, "mode");
-    out->drops_table = mode != NULL && strcmp(mode, "drop") == 0;
+    out->drops_table = mode != nullptr && strcmp(mode, "drop") == 0;
     out->drops_partitions = dr_json_get_flag(job, "drop_partitions");
     out->allow_no_key = dr_json_get_flag(job, "allow_no_key");
     return rc;
@@ -248,18 +249,18 @@ static bool split_slice(const char *text, struct dr_str *slice, struct dr_str *r
 {
     const struct dr_json_span found =
         dr_json_scan_member((struct dr_json_span){text, strlen(text)}, "slice");
-    if (found.at == NULL || *found.at != '"') {
+    if (found.at == nullptr || *found.at != '"') {
         return false;
     }
     const char *end = found.at + found.len - 1;
     for (const char *at = found.at + 1; at < end;) {
         const char *escape = memchr(at, '\\', (size_t)(end - at));
-        if (escape != NULL && escape[1] != '"') {
+        if (escape != nullptr && escape[1] != '"') {
             return false;
         }
-        dr_str_addn(slice, at, (size_t)((escape != NULL ? escape : end) - at));
-        dr_str_add(slice, escape != NULL ? "\"" : "");
-        at = escape != NULL ? escape + 2 : end;
+        dr_str_addn(slice, at, (size_t)((escape != nullptr ? escape : end) - at));
+        dr_str_add(slice, escape != nullptr ? "\"" : "");
+        at = escape != nullptr ? escape + 2 : end;
     }
     dr_str_addf(rest, "%.*s%s", (int)(found.at + 1 - text), text, end);
     return true;
@@ -268,13 +269,13 @@ static bool split_slice(const char *text, struct dr_str *slice, struct dr_str *r
 enum dr_code dr_purge_spec_parse(const char *text, const char *schema, enum dr_dialect dialect,
                                  struct dr_arena *a, struct dr_purge_spec *out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
-    *out = (struct dr_purge_spec){0};
-    if (text == NULL) {
+    DR_AUTO(json) json_t *job = nullptr;
+    *out = (struct dr_purge_spec){};
+    if (text == nullptr) {
         return DR_OK;
     }
-    DR_AUTO(str) struct dr_str slice = {0};
-    DR_AUTO(str) struct dr_str rest = {0};
+    DR_AUTO(str) struct dr_str slice = {};
+    DR_AUTO(str) struct dr_str rest = {};
     const bool is_split = split_slice(text, &slice, &rest);
     text = is_split ? rest.data : text;
     DR_TRY(dr_json_parse("request", text, strlen(text), &job, err));

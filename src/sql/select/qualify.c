@@ -111,7 +111,7 @@ static enum dr_code qualify_name(struct qualifying *x, long i, struct dr_str *te
 static enum dr_code add_time(struct qualifying *x, const char *time, struct dr_str *text,
                              struct dr_err *err)
 {
-    if (strlen(time) > TIME_BYTES_MAX || strchr(time, '\\') != NULL ||
+    if (strlen(time) > TIME_BYTES_MAX || strchr(time, '\\') != nullptr ||
         fnmatch("*@([12][0-9][0-9][0-9]|[0-9][-/.]+([0-9])[-/.][0-9])*", time, FNM_EXTMATCH) != 0) {
         return DR_OK;
     }
@@ -122,7 +122,7 @@ static enum dr_code add_time(struct qualifying *x, const char *time, struct dr_s
                         "LATERAL (SELECT local - (at AT TIME ZONE 'UTC') AS shift) s WHERE '%s "
                         "+00'::timestamptz IS NOT NULL",
                         time, time, time);
-    return ignore_error(dr_sql_query_in(x->moment->db, x->moment->clock.zone, NULL, sql,
+    return ignore_error(dr_sql_query_in(x->moment->db, x->moment->clock.zone, nullptr, sql,
                                         dr_sql_take_text, text, err));
 }
 
@@ -132,10 +132,10 @@ static enum dr_code qualify_times(struct qualifying *x, long i, struct dr_str *t
                                   bool *is_good_out, struct dr_err *err)
 {
     const struct dr_sql_token literal = x->tokens.token[i];
-    const char *ends = strchr("[({", literal.at[1]) != NULL ? "'[](){},\"" : "'";
+    const char *ends = strchr("[({", literal.at[1]) != nullptr ? "'[](){},\"" : "'";
     enum dr_code rc = DR_OK;
     DR_AUTO(str)
-    struct dr_str garbled = {0}; /* with a letter for each time, which only a text accepts */
+    struct dr_str garbled = {}; /* with a letter for each time, which only a text accepts */
     bool is_text = true;
     bool has_time = false;
     for (const char *at = literal.at; rc == DR_OK && at < literal.at + literal.len;) {
@@ -166,7 +166,7 @@ enum dr_code dr_sql_qualify(const struct dr_sql_moment *m, const struct dr_sql_t
     const bool is_postgres = t->dialect == DR_SQL_POSTGRES;
     const struct dr_value param = {.type = DR_V_TEXT, .data = *text, .len = strlen(*text)};
     struct qualifying x = {.moment = m, .arena = a, .visible = json_array()};
-    DR_AUTO(str) struct dr_str instead = {0};
+    DR_AUTO(str) struct dr_str instead = {};
     x.tokens = dr_syntax_of(t->dialect, *text, a);
     const bool has_times = is_postgres && may_use_zone(t, &x.tokens, true);
     enum dr_code rc =
@@ -232,7 +232,7 @@ static void add_shifted(const struct dr_sql_table *t, const struct dr_syntax *k,
         const bool is_shifting = dr_syntax_is(k, i, "from_unixtime unix_timestamp") &&
                                  dr_syntax_is(k, i + 1, "(") && !dr_syntax_is(k, i + 2, ")");
         dr_syntax_add_gap(k, i, out);
-        dr_str_add(out, before[i] != NULL ? before[i] : "");
+        dr_str_add(out, before[i] != nullptr ? before[i] : "");
         if (i >= query_upto && dr_syntax_is(k, i, "(") && dr_syntax_is(k, i + 1, "select with")) {
             query_upto = k->end[i];
         }
@@ -271,7 +271,7 @@ const char *dr_sql_in_any_zone(const struct dr_sql_table *t, const char *text, c
 {
     const bool is_postgres = t->dialect == DR_SQL_POSTGRES;
     const struct dr_syntax k = dr_syntax_of(t->dialect, text, a);
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     if (!may_use_zone(t, &k, false)) {
         return dr_arena_printf(a, "(%s) IS NOT FALSE", text);
     }

@@ -45,7 +45,7 @@ static void fill_copy(struct dr_sql_script *x, const struct dr_sql_table *t)
 enum dr_code selection_replay(struct dr_sqldb *db, const struct dr_sql_table *t, const char *with,
                               const char *update, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     const char *name = dr_sql_name(&x, t->listed_name);
     dr_sql_command(&x, "SAVEPOINT drover_replay");
     create_copy(&x, t);
@@ -59,7 +59,7 @@ enum dr_code selection_replay(struct dr_sqldb *db, const struct dr_sql_table *t,
 
 void selection_replay_end(struct dr_sqldb *db)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, NULL);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, nullptr);
     dr_sql_finally(&x, "ROLLBACK TO drover_replay");
     dr_sql_finally(&x, "RELEASE drover_replay");
 }

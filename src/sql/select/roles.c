@@ -42,7 +42,7 @@ static bool is_name(const struct selection_text *t, long i)
 {
     const char first = *t->syntax.token[i].at;
     return dr_sql_is_name_byte(first) || first == '"' ||
-           (first == '\'' && t->syntax.dialect == DR_SQL_SQLITE && t->named[i] != NULL);
+           (first == '\'' && t->syntax.dialect == DR_SQL_SQLITE && t->named[i] != nullptr);
 }
 
 static bool is_listed(const struct selection_text *t, const json_t *names, long i)
@@ -62,7 +62,7 @@ static bool is_doubted(const struct selection_text *t, const char *what, long i)
 
 static bool is_unknown(const struct selection_text *t, long i)
 {
-    return t->named[i] != NULL && t->named[i]->kind == DR_NODE_UNKNOWN;
+    return t->named[i] != nullptr && t->named[i]->kind == DR_NODE_UNKNOWN;
 }
 
 /* ---- functions and columns ---- */
@@ -73,7 +73,7 @@ static bool may_be_call(const struct selection_text *t, long i)
         return is_name(t, i) && is_at(t, i + 1, "(") &&
                !is_at(t, i, "and or not in exists on using from join where select when then else");
     }
-    return t->named[i] != NULL && t->named[i]->kind == DR_NODE_CALL;
+    return t->named[i] != nullptr && t->named[i]->kind == DR_NODE_CALL;
 }
 
 bool selection_is_unsteady_call(const struct selection_text *t, long i)
@@ -120,13 +120,13 @@ static bool mentions(const struct selection_text *t, const char *table)
 /* A proof looks after a child's only link itself. */
 static bool is_reset(const struct selection_text *t, long i, bool is_query, bool is_proof)
 {
-    DR_JSON_EACH (pair, t->named[i] == NULL ? NULL : t->selection->reset_columns) {
+    DR_JSON_EACH (pair, t->named[i] == nullptr ? nullptr : t->selection->reset_columns) {
         const char *table = json_string_value(json_array_get(pair, 0));
         if (!dr_syntax_is_named(&t->syntax, i, json_string_value(json_array_get(pair, 1)))) {
             continue;
         }
         const json_t *link = selection_only_link(t->selection->links, table);
-        const bool is_tied = is_proof && link != NULL && !dr_json_get_flag(link, "deletes");
+        const bool is_tied = is_proof && link != nullptr && !dr_json_get_flag(link, "deletes");
         if (strcasecmp(table, t->table->name) == 0 ||
             (is_query && !is_tied && mentions(t, table))) {
             return true;
@@ -156,8 +156,8 @@ bool selection_has_subquery(const struct selection_text *t, const struct dr_node
 bool selection_may_be_table(const struct selection_text *t, long i)
 {
     const struct dr_node *n = t->named[i];
-    if (n == NULL || n->kind == DR_NODE_UNKNOWN) {
-        return n != NULL && is_name(t, i) && !is_at(t, i + 1, ".");
+    if (n == nullptr || n->kind == DR_NODE_UNKNOWN) {
+        return n != nullptr && is_name(t, i) && !is_at(t, i + 1, ".");
     }
     return n->kind == DR_NODE_TABLE ||
            (n->kind == DR_NODE_CALL && n->parent->kind == DR_NODE_TABLE);
@@ -186,9 +186,9 @@ bool selection_may_shrink(const struct selection_text *t, long i)
     const struct dr_sql_selection *s = t->selection;
     const json_t *parts = json_object_get(t->doubts, "part");
     const bool runs_triggers =
-        s->allows_triggers && s->mask == NULL &&
-        (s->other_tables != NULL || dr_sql_table_fires(t->table, DR_SQL_ON_DELETE));
-    const bool is_part_purged = s->other_tables != NULL || dr_json_lists(parts, t->table->name);
+        s->allows_triggers && s->mask == nullptr &&
+        (s->other_tables != nullptr || dr_sql_table_fires(t->table, DR_SQL_ON_DELETE));
+    const bool is_part_purged = s->other_tables != nullptr || dr_json_lists(parts, t->table->name);
     return runs_triggers || dr_syntax_is_named(&t->syntax, i, t->table->name) ||
            is_listed(t, s->other_tables, i) || (is_part_purged && is_doubted(t, "part", i));
 }
@@ -200,7 +200,7 @@ static enum dr_code take_doubt(void *arg, const struct dr_value *v, uint32_t cou
 {
     char what[sizeof "function"] = "";
     memcpy(what, v[0].data, v[0].len < sizeof what ? v[0].len : 0);
-    if (json_object_get(arg, what) == NULL) {
+    if (json_object_get(arg, what) == nullptr) {
         (void)json_object_set_new(arg, what, json_array());
     }
     return dr_json_add(json_object_get(arg, what), json_stringn_nocheck(v[1].data, v[1].len), err);
@@ -209,7 +209,7 @@ static enum dr_code take_doubt(void *arg, const struct dr_value *v, uint32_t cou
 static enum dr_code read_doubts(struct dr_sqldb *db, struct selection_text *t, struct dr_err *err)
 {
     const enum dr_dialect dialect = t->table->dialect;
-    DR_AUTO(str) struct dr_str words = {0};
+    DR_AUTO(str) struct dr_str words = {};
     (void)json_object_clear(t->doubts);
     if (dialect != DR_SQL_POSTGRES && !selection_has_subquery(t, t->syntax.root)) {
         return DR_OK;
@@ -219,7 +219,7 @@ static enum dr_code read_doubts(struct dr_sqldb *db, struct selection_text *t, s
         const struct dr_sql_token token = t->syntax.token[i];
         if (is_name(t, i) && strspn(token.at, "0123456789") < token.len) {
             dr_str_add(&words, dr_syntax_name(&t->syntax, i));
-        } else if (ispunct((unsigned char)*token.at) && strchr("',", *token.at) == NULL) {
+        } else if (ispunct((unsigned char)*token.at) && strchr("',", *token.at) == nullptr) {
             dr_str_addc(&words, *token.at);
         }
     }
@@ -251,13 +251,13 @@ static const char *ask_for_view(struct dr_sql_script *x, const struct dr_syntax 
 /* A subquery whose only CTE is the view whose name is at `i`, or NULL. */
 static const char *read_view(struct dr_sqldb *db, const struct selection_text *t, long i)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, t->arena, NULL);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, t->arena, nullptr);
     const struct dr_sql_reading reading = {.dialect = x.dialect, .quotes_enclose_names = true};
     const char *sql = ask_for_view(&x, &t->syntax, i);
     struct dr_syntax view;
-    if (sql == NULL || dr_sql_translate(&reading, "", sql, t->arena, &sql, NULL) != DR_OK ||
-        dr_syntax_read_statement(x.dialect, sql, t->arena, &view, NULL) != DR_OK) {
-        return NULL;
+    if (sql == nullptr || dr_sql_translate(&reading, "", sql, t->arena, &sql, nullptr) != DR_OK ||
+        dr_syntax_read_statement(x.dialect, sql, t->arena, &view, nullptr) != DR_OK) {
+        return nullptr;
     }
     const long as = dr_syntax_find(&view, 0, view.count, "as");
     return dr_sql_format(&x, "(WITH drover_view %s AS (%s) SELECT 1)",
@@ -295,8 +295,8 @@ static enum dr_code add_views(struct dr_sqldb *db, const char *text, struct sele
     size_t count = 0;
     for (long i = 0; i < t->syntax.count && count < VIEWS_MAX; i++) {
         const bool is_view = selection_is_view(t, i) && t->named[i]->kind == DR_NODE_TABLE;
-        const char *view = is_view ? read_view(db, t, i) : NULL;
-        if (view == NULL) {
+        const char *view = is_view ? read_view(db, t, i) : nullptr;
+        if (view == nullptr) {
             continue;
         }
         const char *longer = dr_arena_printf(t->arena, "%s, %s", text, view);
@@ -318,8 +318,8 @@ static void assign_roles(struct selection_text *t, const long *view)
         struct selection_role *role = &t->role[i];
         role->is_unsteady = selection_is_unsteady(t, i) || is_reset(t, i, true, true);
         role->is_opaque = is_opaque(t, i);
-        role->changes =
-            t->selection->mask != NULL ? selection_reads_changed(t, i) : selection_may_shrink(t, i);
+        role->changes = t->selection->mask != nullptr ? selection_reads_changed(t, i)
+                                                      : selection_may_shrink(t, i);
     }
     for (const struct dr_node *n = t->syntax.root->first; *view != 0; view++) {
         n = n->next;
@@ -332,7 +332,7 @@ static void assign_roles(struct selection_text *t, const long *view)
 static const struct dr_node *find_own(const struct dr_node *root)
 {
     const struct dr_node *list = root->first;
-    if (list == NULL) {
+    if (list == nullptr) {
         return root;
     }
     return list->first != list->last && list->first->next == list->last ? list->first : list;
@@ -341,7 +341,7 @@ static const struct dr_node *find_own(const struct dr_node *root)
 enum dr_code selection_read_text(struct dr_sqldb *db, const char *text, struct selection_text *t,
                                  struct dr_err *err)
 {
-    long view[VIEWS_MAX + 1] = {0};
+    long view[VIEWS_MAX + 1] = {};
     const char *enclosed = dr_arena_printf(t->arena, "(%s, 0)", text);
     struct dr_syntax syntax = dr_syntax_of(t->table->dialect, enclosed, t->arena);
     if (syntax.root->kind == DR_NODE_UNKNOWN) { /* nested too deeply, so all of it is one term */
@@ -350,7 +350,7 @@ enum dr_code selection_read_text(struct dr_sqldb *db, const char *text, struct s
     take_tree(t, &syntax);
     DR_TRY(read_doubts(db, t, err));
     DR_TRY(add_views(db, enclosed, t, view, err));
-    DR_TRY(t->selection->mask != NULL ? selection_read_changes(db, t, err) : DR_OK);
+    DR_TRY(t->selection->mask != nullptr ? selection_read_changes(db, t, err) : DR_OK);
     assign_roles(t, view);
     t->own = find_own(t->syntax.root);
     return DR_OK;

@@ -66,7 +66,7 @@ static size_t measure_element(const struct selection_slice *s, const char *liter
     }
     for (size_t i = 0; i < sizeof integers / sizeof integers[0]; i++) {
         if (strcmp(type, integers[i].type) == 0) {
-            const long long n = strtoll(bare, NULL, 10);
+            const long long n = strtoll(bare, nullptr, 10);
             const bool fits = n > -integers[i].most && n < integers[i].most;
             return fits ? len : 0;
         }
@@ -189,7 +189,7 @@ static void add_row(struct selection_slice *s, const char *const *literal)
     dr_str_add(&s->rows, is_first_row ? "(" : ",(");
     for (uint32_t k = 0; k < s->parts; k++) {
         add_to_list(&s->rows, k, literal[k]);
-        if (is_first_row && strchr("-0123456789", *literal[k]) == NULL) {
+        if (is_first_row && strchr("-0123456789", *literal[k]) == nullptr) {
             dr_str_addf(&s->rows, "::%s", s->column[k]->cast_type);
         }
     }
@@ -207,11 +207,11 @@ void selection_slice_add(struct selection_slice *s, const char *const *literal)
         add_row(s, literal);
     }
     uint32_t next = s->parts;
-    if (s->hash != NULL) {
+    if (s->hash != nullptr) {
         add_to_list(&s->hashes, s->count, literal[next]);
         next++;
     }
-    if (s->tested_hash != NULL) {
+    if (s->tested_hash != nullptr) {
         add_to_list(&s->tested_hashes, s->count, literal[next]);
     }
     s->count++;
@@ -266,7 +266,7 @@ void selection_slice_take(struct selection_slice *s, struct dr_str *out)
         dr_str_add(out, s->parts > 0 ? " AND " : "");
         selection_slice_take_hashes(s, out);
     }
-    if (s->tested_hash != NULL) { /* unlike OR, CASE leaves the order to no planner */
+    if (s->tested_hash != nullptr) { /* unlike OR, CASE leaves the order to no planner */
         dr_str_addf(out, " AND (CASE WHEN %s IN (%s) THEN 1 = 1 ELSE %s END) IS TRUE",
                     s->tested_hash, dr_str_text(&s->tested_hashes), s->if_touched);
     }
@@ -309,8 +309,8 @@ enum dr_code selection_check_own(enum dr_dialect dialect, const char *name, cons
                                  struct dr_arena *a, const char **out, struct dr_err *err)
 {
     const struct dr_sql_reading own = {.dialect = dialect, .quotes_enclose_names = true};
-    if (strchr(text, '\\') == NULL &&
-        dr_sql_check_where("", text, dialect == DR_SQL_POSTGRES, NULL) == DR_OK) {
+    if (strchr(text, '\\') == nullptr &&
+        dr_sql_check_where("", text, dialect == DR_SQL_POSTGRES, nullptr) == DR_OK) {
         *out = dr_arena_strdup(a, text); /* it has that form already */
         return DR_OK;
     }

@@ -8,7 +8,7 @@ enum dr_code selection_find_column(const struct dr_sql_table *t, const char *key
                                    const struct dr_sql_column **out, struct dr_err *err)
 {
     *out = dr_sql_table_column(t, name);
-    if (*out != NULL) {
+    if (*out != nullptr) {
         return DR_OK;
     }
     struct dr_candidates names = {.wanted = name};
@@ -42,7 +42,7 @@ enum dr_code selection_enter_zone(struct dr_sqldb *db, const char *zone, struct 
                                   struct dr_err *err)
 {
     const enum dr_dialect dialect = dr_sqldb_info(db)->dialect;
-    if (dialect == DR_SQL_SQLITE || zone == NULL || dr_sqldb_in_transaction(db)) {
+    if (dialect == DR_SQL_SQLITE || zone == nullptr || dr_sqldb_in_transaction(db)) {
         return DR_OK;
     }
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, a, err);
@@ -54,9 +54,9 @@ enum dr_code selection_read_values(struct dr_sqldb *db, const char *zone, const 
                                    dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     if (!dr_sql_has_styles(zone)) {
-        return dr_sqldb_query(db, sql, NULL, 0, row, arg, err);
+        return dr_sqldb_query(db, sql, nullptr, 0, row, arg, err);
     }
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     x.entered_zone = zone;
     x.returns_columns = true;
     return dr_sql_each(&x, row, arg, "%s", sql);
@@ -74,9 +74,9 @@ enum dr_code dr_sql_read_path(struct dr_sqldb *db, struct dr_arena *a, const cha
 enum dr_code dr_sql_query_in(struct dr_sqldb *db, const char *zone, const char *path,
                              const char *sql, dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
-    const char *usual = NULL;
-    if (x.dialect != DR_SQL_SQLITE && zone != NULL && path != NULL) {
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
+    const char *usual = nullptr;
+    if (x.dialect != DR_SQL_SQLITE && zone != nullptr && path != nullptr) {
         DR_TRY(dr_sql_read_path(db, x.arena, &usual, err));
         x.setting.enter =
             dr_sql_format(&x, "SET TimeZone = '%s';\nSET search_path = %s", zone, path);

@@ -42,7 +42,7 @@ static bool only_filters(const struct selection_text *t, const struct dr_node *q
         return false;
     }
     const struct dr_node *items = dr_node_child(select, DR_NODE_ITEMS);
-    bool filters = dr_node_find(items, DR_NODE_CALL) == NULL;
+    bool filters = dr_node_find(items, DR_NODE_CALL) == nullptr;
     DR_NODE_ALL (n, query) {
         const bool is_outer_join = n->join != DR_JOIN_COMMA && n->join != DR_JOIN_INNER;
         const bool is_other_query = (n->kind == DR_NODE_QUERY && n != query) ||
@@ -58,7 +58,7 @@ static bool only_filters(const struct selection_text *t, const struct dr_node *q
 static bool stays_true(const struct selection_text *t, const struct dr_node *term)
 {
     const struct dr_node *query = term->last;
-    if (term->kind != DR_NODE_TERM || query == NULL || query->kind != DR_NODE_QUERY ||
+    if (term->kind != DR_NODE_TERM || query == nullptr || query->kind != DR_NODE_QUERY ||
         query->upto + 1 != term->upto || !only_filters(t, query)) {
         return false;
     }
@@ -115,7 +115,7 @@ static bool judge_doubted(const struct selection_text *t, struct selection_verdi
         DR_ARRAY_GROW_IN(t->arena, v->costly, v->costly_count, v->costly_room);
         v->costly[v->costly_count++] = (struct selection_costly){term, !p.is_unknown, is_proven};
     }
-    if (v->unchecked == NULL && !(is_proven && is_tried)) {
+    if (v->unchecked == nullptr && !(is_proven && is_tried)) {
         v->unchecked = doubt;
     }
     return false;
@@ -142,7 +142,7 @@ static long find_unsteady(const struct selection_text *t, const struct dr_node *
 
 static bool finds_partner(const struct selection_text *t, const struct dr_node *term)
 {
-    return t->selection->mask != NULL && is_at(t, term->from + 3, DR_SQL_PARTNER);
+    return t->selection->mask != nullptr && is_at(t, term->from + 3, DR_SQL_PARTNER);
 }
 
 /* Whether the term may be asked again as it stands when its row is deleted. Sets v->why if the
@@ -155,7 +155,7 @@ static bool may_ask_again(const struct selection_text *t, struct selection_verdi
     long read = DR_NO_TOKEN;
     bool only_shrinks = used == DR_NO_TOKEN;
     for (long i = term->from; is_query && i < term->upto; i++) {
-        const bool is_updated = t->selection->mask != NULL && t->role[i].changes;
+        const bool is_updated = t->selection->mask != nullptr && t->role[i].changes;
         only_shrinks &= !is_updated;
         if (read == DR_NO_TOKEN && (is_updated || selection_may_shrink(t, i))) {
             read = i;
@@ -167,7 +167,7 @@ static bool may_ask_again(const struct selection_text *t, struct selection_verdi
     const long word = used != DR_NO_TOKEN ? used : read;
     const char *doubt = dr_arena_printf(t->arena, "%s %s", word == used ? "uses" : "reads",
                                         dr_syntax_text(&t->syntax, word, word + 1));
-    if (v->why == NULL) {
+    if (v->why == nullptr) {
         v->why = dr_arena_printf(t->arena, "the expression %s", doubt);
     }
     return finds_partner(t, term) ||
@@ -177,7 +177,7 @@ static bool may_ask_again(const struct selection_text *t, struct selection_verdi
 static bool names_column(const struct selection_text *t, long i, uint32_t column)
 {
     const struct dr_node *n = t->named[i];
-    return n != NULL && (n->kind == DR_NODE_COLUMN || n->kind == DR_NODE_UNKNOWN) &&
+    return n != nullptr && (n->kind == DR_NODE_COLUMN || n->kind == DR_NODE_UNKNOWN) &&
            dr_syntax_is_named(&t->syntax, i, t->table->column[column].name);
 }
 
@@ -185,10 +185,10 @@ static bool names_column(const struct selection_text *t, long i, uint32_t column
 static bool may_convert(const struct selection_text *t, const struct dr_node *term)
 {
     bool has_text = false;
-    bool has_other = dr_node_find(term, DR_NODE_CALL) != NULL || term->upto - term->from <= 2;
+    bool has_other = dr_node_find(term, DR_NODE_CALL) != nullptr || term->upto - term->from <= 2;
     for (long i = term->from; i < term->upto; i++) {
         has_other |= isdigit((unsigned char)*t->syntax.token[i].at) != 0;
-        for (uint32_t k = 0; t->named[i] != NULL && k < t->table->column_count; k++) {
+        for (uint32_t k = 0; t->named[i] != nullptr && k < t->table->column_count; k++) {
             has_text |= t->table->column[k].logical == DR_LOGICAL_TEXT && names_column(t, i, k);
         }
     }
@@ -199,7 +199,7 @@ static void watch_columns(const struct selection_text *t, struct selection_verdi
                           const struct dr_node *term)
 {
     for (long i = term->from; i < term->upto; i++) {
-        for (uint32_t k = 0; t->named[i] != NULL && k < t->table->column_count; k++) {
+        for (uint32_t k = 0; t->named[i] != nullptr && k < t->table->column_count; k++) {
             v->is_watched[k] |= names_column(t, i, k) && !selection_is_reset(t, i, false);
         }
     }
@@ -218,7 +218,7 @@ enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection 
 {
     DR_AUTO(json) json_t *doubts = json_object();
     struct selection_text t = {s, table, a, .doubts = doubts};
-    struct dr_nodes terms = {0};
+    struct dr_nodes terms = {};
     DR_TRY(selection_read_text(db, s->where, &t, err));
     out->syntax = t.syntax;
     out->role = t.role;
@@ -262,14 +262,15 @@ static const char *doubt_value(struct dr_sql_script *x, const struct selection_t
     if (t->role[i].changes && (p->is_unknown || p->reads_others)) {
         return "is read while the update changes it";
     }
-    if (x->dialect == DR_SQL_MARIADB && selection_is_view(t, i) && t->role[i].definition == NULL) {
+    if (x->dialect == DR_SQL_MARIADB && selection_is_view(t, i) &&
+        t->role[i].definition == nullptr) {
         return "is a view whose definition this login may not see";
     }
     if (selection_is_unsteady_call(t, i) &&
         selection_calls_reader(x, t, dr_syntax_name(&t->syntax, i))) {
         return "may read what the update changes, or has code that drover cannot read";
     }
-    return NULL;
+    return nullptr;
 }
 
 enum dr_code selection_judge_values(const struct dr_sql_set *s, const char *text, const char *mask,
@@ -279,7 +280,7 @@ enum dr_code selection_judge_values(const struct dr_sql_set *s, const char *text
     const struct dr_sql_selection update = {.mask = mask};
     DR_AUTO(json) json_t *doubts = json_object();
     struct selection_text t = {&update, s->table, s->arena, .doubts = doubts};
-    *why_out = NULL;
+    *why_out = nullptr;
     DR_TRY(selection_read_text(s->db, text, &t, err));
     const long variable = find_user_variable(&t);
     if (variable != DR_NO_TOKEN) {
@@ -292,13 +293,13 @@ enum dr_code selection_judge_values(const struct dr_sql_set *s, const char *text
         t.role[i].is_unsteady = false; /* chance does not depend on the batches */
     }
     const struct selection_proof p = prove(&t, t.own, alloc_column_flags(&t));
-    for (long i = 0; *why_out == NULL && dr_sql_ok(&x) && i < t.syntax.count; i++) {
+    for (long i = 0; *why_out == nullptr && dr_sql_ok(&x) && i < t.syntax.count; i++) {
         const char *why = doubt_value(&x, &t, &p, i);
-        if (why != NULL) {
+        if (why != nullptr) {
             *why_out = dr_sql_format(&x, "%s %s", dr_syntax_name(&t.syntax, i), why);
         }
     }
-    if (*why_out == NULL && p.depends_on_order) {
+    if (*why_out == nullptr && p.depends_on_order) {
         *why_out = "a window or a limit spans several rows";
     }
     return x.rc;

@@ -26,7 +26,7 @@
 
 enum { QUERIES_MAX = 128, TIES_MAX = 1024 };
 
-#define ANY_SOURCE NULL
+#define ANY_SOURCE nullptr
 
 struct tie {
     const struct dr_node *source; /* a TABLE, or ANY_SOURCE */
@@ -78,7 +78,7 @@ static long end_of_operand(const struct selection_proof *p, const struct dr_node
 
 static bool is_column_at(const struct dr_node *n, long from)
 {
-    return n != NULL && n->kind == DR_NODE_COLUMN && n->from == from;
+    return n != nullptr && n->kind == DR_NODE_COLUMN && n->from == from;
 }
 
 /* The column if the expression is nothing else, or NULL. */
@@ -87,13 +87,13 @@ static const struct dr_node *column_in(const struct selection_proof *p, const st
     e = dr_node_unwrap(p->syntax, e);
     const bool is_column = e->kind == DR_NODE_TERM && is_column_at(e->first, e->from) &&
                            end_of_operand(p, e->first) == e->upto;
-    return is_column ? e->first : NULL;
+    return is_column ? e->first : nullptr;
 }
 
 static void gather(const struct selection_proof *p, struct scope *s, const struct dr_node *n)
 {
     dr_nodes_add(p->syntax, &s->nodes, n);
-    DR_NODE_CHILDREN (child, n->kind == DR_NODE_QUERY ? NULL : n) {
+    DR_NODE_CHILDREN (child, n->kind == DR_NODE_QUERY ? nullptr : n) {
         gather(p, s, child);
     }
 }
@@ -162,12 +162,12 @@ static const struct scope *resolve(const struct selection_proof *p, const struct
     if (qualifier == DR_NO_TOKEN) {
         return s;
     }
-    while (s->outer != NULL && !has_source(s, *source_out)) {
+    while (s->outer != nullptr && !has_source(s, *source_out)) {
         s = s->outer;
     }
     const bool is_of_row =
-        *source_out == NULL && dr_syntax_is_named(p->syntax, qualifier, p->table->name);
-    return s->outer != NULL || is_of_row ? s : NULL;
+        *source_out == nullptr && dr_syntax_is_named(p->syntax, qualifier, p->table->name);
+    return s->outer != nullptr || is_of_row ? s : nullptr;
 }
 
 /* Gives the ties of a column, which may be NULL, to the column `name` of `source` in `to`. */
@@ -176,8 +176,8 @@ static void copy_ties(const struct selection_proof *p, const struct scope *s,
                       const char *name)
 {
     const struct dr_node *own = ANY_SOURCE;
-    s = column == NULL ? NULL : resolve(p, s, column, &own);
-    if (s == NULL) {
+    s = column == nullptr ? nullptr : resolve(p, s, column, &own);
+    if (s == nullptr) {
         return;
     }
     const char *own_name = name_at(p, column->name);
@@ -203,8 +203,8 @@ static bool equates_columns(const struct selection_proof *p, const struct dr_nod
 static void follow_condition(const struct selection_proof *p, struct scope *s,
                              const struct dr_node *clause, const struct dr_node *only)
 {
-    struct dr_nodes terms = {0};
-    dr_nodes_add_terms(p->syntax, &terms, clause == NULL ? NULL : clause->first);
+    struct dr_nodes terms = {};
+    dr_nodes_add_terms(p->syntax, &terms, clause == nullptr ? nullptr : clause->first);
     for (size_t i = 0; i < terms.count; i++) {
         const struct dr_node *side[] = {terms.at[i]->first, terms.at[i]->last};
         for (int k = 0; k < 2 && equates_columns(p, terms.at[i]); k++) {
@@ -225,7 +225,7 @@ static const char *text_at(const json_t *link, const char *key, size_t i)
 
 const json_t *selection_only_link(const json_t *links, const char *child)
 {
-    const json_t *last[2] = {NULL, NULL};
+    const json_t *last[2] = {nullptr, nullptr};
     size_t count[2] = {0, 0};
     DR_JSON_EACH (link, links) {
         if (strcasecmp(child, dr_json_get_string(link, "child")) == 0) {
@@ -235,7 +235,7 @@ const json_t *selection_only_link(const json_t *links, const char *child)
     }
     const bool deletes = count[true] > 0;
     return count[deletes] == 1 && dr_json_get_flag(last[deletes], "is_unique") ? last[deletes]
-                                                                               : NULL;
+                                                                               : nullptr;
 }
 
 /* Whether the source's column is tied to the same column of the row. */
@@ -250,22 +250,22 @@ static bool shares(const struct selection_proof *p, const struct scope *s,
 static const char *own_table(const struct selection_proof *p, const struct scope *s,
                              const struct dr_node *source)
 {
-    if (source->columns != DR_NO_TOKEN || dr_node_cte_of(p->syntax, source) != NULL) {
-        return NULL;
+    if (source->columns != DR_NO_TOKEN || dr_node_cte_of(p->syntax, source) != nullptr) {
+        return nullptr;
     }
     if (dr_syntax_is_named(p->syntax, source->name, p->table->name)) {
         bool is_own = p->table->key.count > 0;
         for (uint32_t i = 0; i < p->table->key.count; i++) {
             is_own = is_own && shares(p, s, source, p->table->key.at[i]);
         }
-        return is_own ? p->table->name : NULL;
+        return is_own ? p->table->name : nullptr;
     }
     const json_t *link = selection_only_link(p->links, name_at(p, source->name));
     for (size_t i = 0; i < dr_json_get_length(link, "from"); i++) {
         const struct tie t = {source, text_at(link, "from", i), dr_json_get_text(link, "parent"),
                               text_at(link, "to", i)};
         if (!has_tie(p, &s->ties, t)) {
-            return NULL;
+            return nullptr;
         }
     }
     return dr_json_get_text(link, "child");
@@ -276,7 +276,7 @@ static void follow_links(const struct selection_proof *p, struct scope *s,
                          const struct dr_node *source)
 {
     const char *table = own_table(p, s, source);
-    DR_JSON_EACH (link, table == NULL ? NULL : p->links) {
+    DR_JSON_EACH (link, table == nullptr ? nullptr : p->links) {
         const bool is_parent = strcmp(dr_json_get_text(link, "parent"), table) == 0;
         for (size_t n = 0; is_parent && n < dr_json_get_length(link, "to"); n++) {
             const char *column = text_at(link, "to", n);
@@ -311,7 +311,7 @@ static void list_sources(struct selection_proof *p, struct scope *s, const struc
         const struct dr_node *inner = dr_node_child(table, DR_NODE_FROM);
         p->is_unknown |=
             table->is_natural || table->join == DR_JOIN_RIGHT || table->join == DR_JOIN_FULL;
-        if (inner == NULL) {
+        if (inner == nullptr) {
             dr_nodes_add(p->syntax, &s->sources, table);
         } else {
             p->is_unknown |= table != from->first || table->alias != DR_NO_TOKEN;
@@ -326,7 +326,7 @@ static struct ties by_position(const struct selection_proof *p, struct ties name
     if (open == DR_NO_TOKEN) {
         return named;
     }
-    struct ties found = {0};
+    struct ties found = {};
     for (size_t n = 0; n < named.count; n++) {
         for (long i = open + 1; i < p->syntax->end[open]; i += 2) {
             struct tie t = named.at[n];
@@ -347,7 +347,7 @@ static void read_table(struct selection_proof *p, const struct scope *s,
     const bool is_purged = dr_syntax_is_named(p->syntax, name, p->table->name);
     p->is_unknown |= p->role[name].is_opaque;
     p->may_be_slow |= is_purged || s->ties.count == 0;
-    if (p->role[name].changes && own_table(p, s, source) == NULL) {
+    if (p->role[name].changes && own_table(p, s, source) == nullptr) {
         p->reads_others = true;
         for (uint32_t i = 0; is_purged && i < p->table->column_count; i++) {
             p->is_grouped[i] |= source->columns == DR_NO_TOKEN && shares(p, s, source, i);
@@ -358,7 +358,7 @@ static void read_table(struct selection_proof *p, const struct scope *s,
 static void read_source(struct selection_proof *p, const struct scope *s,
                         const struct dr_node *source)
 {
-    struct ties wanted = {0};
+    struct ties wanted = {};
     for (size_t i = 0; i < s->ties.count; i++) {
         const struct tie t = s->ties.at[i];
         if (is_on(p, &t, source, t.name)) {
@@ -375,13 +375,13 @@ static void read_source(struct selection_proof *p, const struct scope *s,
         return;
     }
     const struct dr_node *cte = dr_node_cte_of(p->syntax, source);
-    const struct dr_node *definition = cte != NULL ? cte : p->role[source->name].definition;
-    if (definition == NULL) {
+    const struct dr_node *definition = cte != nullptr ? cte : p->role[source->name].definition;
+    if (definition == nullptr) {
         read_table(p, s, source, source->name);
         return;
     }
     /* Such a CTE would hide the table from a narrowing. A recursive query ends at QUERIES_MAX. */
-    p->is_unknown |= cte != NULL && dr_syntax_is_named(p->syntax, cte->name, p->table->name);
+    p->is_unknown |= cte != nullptr && dr_syntax_is_named(p->syntax, cte->name, p->table->name);
     p->may_be_slow = true;
     read_query(p, s, definition->first, by_position(p, wanted, definition->columns));
 }
@@ -410,8 +410,8 @@ static bool mentions_row(const struct selection_proof *p, const struct scope *s)
 {
     DR_NODE_ALL (n, s->select) {
         const struct dr_node *source = ANY_SOURCE;
-        const struct scope *own = n->kind == DR_NODE_COLUMN ? resolve(p, s, n, &source) : NULL;
-        if (own != NULL && own->outer == NULL) {
+        const struct scope *own = n->kind == DR_NODE_COLUMN ? resolve(p, s, n, &source) : nullptr;
+        if (own != nullptr && own->outer == nullptr) {
             return true;
         }
     }
@@ -446,7 +446,7 @@ static bool takes_extreme(const struct selection_proof *p, const struct scope *s
     const struct dr_node *items = dr_node_child(s->select, DR_NODE_ITEMS);
     const struct dr_node *order = dr_node_child(limit->parent, DR_NODE_ORDER);
     bool is_covered =
-        items != NULL && limit->upto == limit->from + 2 && is_at(p, limit->from + 1, "1");
+        items != nullptr && limit->upto == limit->from + 2 && is_at(p, limit->from + 1, "1");
     DR_NODE_ALL (n, items) {
         is_covered &= n->kind != DR_NODE_COLUMN || is_sorted_by(p, order, n);
     }
@@ -473,7 +473,7 @@ static bool chooses_across_rows(const struct selection_proof *p, const struct sc
 static struct ties compared_with(const struct selection_proof *p, const struct scope *s,
                                  const struct dr_node *query)
 {
-    struct ties wanted = {0};
+    struct ties wanted = {};
     const struct dr_node *term = query->parent, *left = term->first;
     long start = term->from;
     while (is_at(p, start, "not")) {
@@ -490,7 +490,7 @@ static struct ties compared_with(const struct selection_proof *p, const struct s
         copy_ties(p, s, left, &wanted, ANY_SOURCE, position_name(p, 1));
     }
     long position = 1;
-    DR_NODE_CHILDREN (part, left->kind == DR_NODE_LIST && sign == left->upto ? left : NULL) {
+    DR_NODE_CHILDREN (part, left->kind == DR_NODE_LIST && sign == left->upto ? left : nullptr) {
         copy_ties(p, s, column_in(p, part), &wanted, ANY_SOURCE, position_name(p, position++));
     }
     return wanted;
@@ -530,10 +530,10 @@ static bool lists(const struct selection_proof *p, const struct scope *s,
 {
     DR_NODE_CHILDREN (e, list) {
         const struct dr_node *source = ANY_SOURCE, *column = column_in(p, e);
-        if (column == NULL && e->upto == e->from + 1 && is_at(p, e->from, position)) {
+        if (column == nullptr && e->upto == e->from + 1 && is_at(p, e->from, position)) {
             return true;
         }
-        if (column != NULL && resolve(p, s, column, &source) == s &&
+        if (column != nullptr && resolve(p, s, column, &source) == s &&
             is_on(p, &t, source, name_at(p, column->name))) {
             return true;
         }
@@ -545,7 +545,7 @@ static bool lists(const struct selection_proof *p, const struct scope *s,
 static bool separates(const struct selection_proof *p, const struct scope *s, struct tie t,
                       const char *position)
 {
-    const bool is_grouped = dr_node_child(s->select, DR_NODE_GROUP) != NULL;
+    const bool is_grouped = dr_node_child(s->select, DR_NODE_GROUP) != nullptr;
     bool is_apart = true;
     for (size_t i = 0; is_apart && i < s->nodes.count; i++) {
         const struct dr_node *n = s->nodes.at[i];
@@ -554,7 +554,7 @@ static bool separates(const struct selection_proof *p, const struct scope *s, st
         } else if (n->kind == DR_NODE_GROUP || n->kind == DR_NODE_DISTINCT_ON) {
             is_apart = lists(p, s, n, t, position);
         } else if (n->kind == DR_NODE_CALL && is_at(p, n->name, SELECTION_AGGREGATES)) {
-            is_apart = is_grouped || dr_node_child(n, DR_NODE_OVER) != NULL;
+            is_apart = is_grouped || dr_node_child(n, DR_NODE_OVER) != nullptr;
         } else {
             is_apart = !is_at(p, n->name, "rollup cube");
         }
@@ -570,7 +570,7 @@ static const char *push_down(struct selection_proof *p, struct scope *s, struct 
     DR_NODE_CHILDREN (item, dr_node_child(s->select, DR_NODE_ITEMS)) {
         const struct dr_node *column = dr_node_sole(p->syntax, item->first, DR_NODE_COLUMN);
         n++;
-        if (column == NULL) {
+        if (column == nullptr) {
             continue;
         }
         const bool is_star = is_at(p, column->name, "*");
@@ -597,7 +597,7 @@ static const char *push_down(struct selection_proof *p, struct scope *s, struct 
             return position;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void gather_order_and_limit(const struct selection_proof *p, struct scope *s,
@@ -615,15 +615,15 @@ static struct ties read_select(struct selection_proof *p, const struct scope *ou
                                const struct dr_node *select, struct ties wanted)
 {
     struct scope s = {.outer = outer, .select = select};
-    struct ties placed = {0};
+    struct ties placed = {};
     gather(p, &s, select);
-    gather_order_and_limit(p, &s, is_only_side(select) ? select->parent : NULL);
+    gather_order_and_limit(p, &s, is_only_side(select) ? select->parent : nullptr);
     list_sources(p, &s, dr_node_child(select, DR_NODE_FROM));
     for (size_t i = 0; i < wanted.count; i++) {
         struct tie t = wanted.at[i];
         const char *position = push_down(p, &s, t);
         t.name = t.name[0] == '#' ? t.name : position;
-        if (t.name != NULL) {
+        if (t.name != nullptr) {
             add_tie(p, &placed, t);
         }
     }
@@ -641,7 +641,7 @@ static void read_query(struct selection_proof *p, const struct scope *outer,
         return;
     }
     p->is_unknown |= is_at(p, query->from + 1, "recursive") || has_unsteady_token(p, query);
-    if (dr_node_child(query, DR_NODE_LIMIT) != NULL) {
+    if (dr_node_child(query, DR_NODE_LIMIT) != nullptr) {
         wanted.count = 0;
     }
     bool is_one_select = false;
@@ -668,7 +668,7 @@ static void read_query(struct selection_proof *p, const struct scope *outer,
 void selection_prove(struct selection_proof *p, const struct dr_node *term)
 {
     const struct dr_sql_table *t = p->table;
-    struct scope row = {0};
+    struct scope row = {};
     for (uint32_t i = 0; i < t->column_count; i++) {
         const char *name = t->column[i].name;
         add_tie(p, &row.ties, (struct tie){ANY_SOURCE, name, t->name, name});

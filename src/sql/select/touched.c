@@ -30,8 +30,9 @@ static bool reads_changed(const struct selection_text *t, const struct dr_node *
 {
     bool reads = false;
     DR_NODE_ALL (n, query) {
-        const struct dr_node *cte = n->kind == DR_NODE_TABLE ? dr_node_cte_of(&t->syntax, n) : NULL;
-        if (cte != NULL && !dr_node_contains(query, cte)) {
+        const struct dr_node *cte =
+            n->kind == DR_NODE_TABLE ? dr_node_cte_of(&t->syntax, n) : nullptr;
+        if (cte != nullptr && !dr_node_contains(query, cte)) {
             return false; /* it cannot stand alone */
         }
         reads |= n->name != DR_NO_TOKEN && (t->role[n->name].changes || t->role[n->name].is_opaque);
@@ -44,8 +45,8 @@ static bool reads_changed(const struct selection_text *t, const struct dr_node *
 static const char *read_value(struct dr_sqldb *db, const struct selection_text *t,
                               const struct dr_node *query)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, t->arena, NULL);
-    x.zone = x.dialect == DR_SQL_SQLITE ? NULL : t->selection->zone;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, t->arena, nullptr);
+    x.zone = x.dialect == DR_SQL_SQLITE ? nullptr : t->selection->zone;
     dr_str_addf(&x.text, "SELECT %s FROM (SELECT ", literal_of[x.dialect]);
     dr_sql_add_where(&x.text, dr_syntax_text(&t->syntax, query->from, query->upto));
     const struct dr_sql_rows rows = dr_sql_query(&x, " AS v) drover_value");
@@ -55,8 +56,8 @@ static const char *read_value(struct dr_sqldb *db, const struct selection_text *
     }
     const size_t bytes = strlen(value);
     if (bytes == 0 || dr_unicode_valid_bytes(value, bytes) < bytes ||
-        selection_check_own(x.dialect, "", value, t->arena, &value, NULL) != DR_OK) {
-        return NULL;
+        selection_check_own(x.dialect, "", value, t->arena, &value, nullptr) != DR_OK) {
+        return nullptr;
     }
     return value;
 }
@@ -66,13 +67,13 @@ static void watch(const struct selection_text *t, struct selection_verdict *v, l
 {
     for (long i = from; i < upto; i++) {
         const struct dr_node *n = t->named[i];
-        if (n == NULL || (n->kind != DR_NODE_COLUMN && n->kind != DR_NODE_UNKNOWN)) {
+        if (n == nullptr || (n->kind != DR_NODE_COLUMN && n->kind != DR_NODE_UNKNOWN)) {
             continue;
         }
         const struct dr_node *table = dr_node_table_of(&t->syntax, n);
-        const bool is_foreign = table != NULL && table->name != DR_NO_TOKEN &&
+        const bool is_foreign = table != nullptr && table->name != DR_NO_TOKEN &&
                                 !t->role[table->name].is_opaque &&
-                                dr_node_cte_of(&t->syntax, table) == NULL &&
+                                dr_node_cte_of(&t->syntax, table) == nullptr &&
                                 !selection_is_own_table(t, &t->syntax, table->name);
         for (uint32_t k = 0; !is_foreign && k < t->table->column_count; k++) {
             v->is_tested[k] |= dr_syntax_is_named(&t->syntax, i, t->table->column[k].name);
@@ -83,16 +84,16 @@ static void watch(const struct selection_text *t, struct selection_verdict *v, l
 void selection_ask_if_touched(struct dr_sqldb *db, const struct selection_text *t,
                               const struct dr_node *term, struct selection_verdict *v)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     long done = term->from;
-    if (v->if_touched != NULL) {
+    if (v->if_touched != nullptr) {
         dr_str_addf(&text, "%s AND ", v->if_touched);
     }
     dr_str_addc(&text, '(');
     DR_NODE_ALL (n, term) {
         const bool may_pin = n->from >= done && is_scalar(&t->syntax, n) && reads_changed(t, n);
-        const char *value = may_pin ? read_value(db, t, n) : NULL;
-        if (value != NULL) {
+        const char *value = may_pin ? read_value(db, t, n) : nullptr;
+        if (value != nullptr) {
             watch(t, v, done, n->from);
             dr_str_addf(&text, "%s%s", dr_syntax_text(&t->syntax, done, n->from), value);
             done = n->upto;

@@ -22,7 +22,7 @@ struct translation {
 
 bool dr_sql_has_mode(const struct dr_sql_reading *reading, const char *mode)
 {
-    return reading->sql_mode != NULL && dr_sql_has_name(reading->sql_mode, mode);
+    return reading->sql_mode != nullptr && dr_sql_has_name(reading->sql_mode, mode);
 }
 
 static bool is_in(const struct translation *x, enum dr_dialect dialect)
@@ -40,7 +40,7 @@ static bool begins(const struct translation *x, const char *text)
 static void skip_block(struct translation *x)
 {
     const char *end = dr_sql_scan_block(x->reading->dialect, x->at);
-    if (end == NULL) { /* SQLite would accept it, but the text was probably cut off */
+    if (end == nullptr) { /* SQLite would accept it, but the text was probably cut off */
         x->mistake = "a comment that is not closed";
     } else {
         x->at = end;
@@ -56,10 +56,10 @@ static void open_code(struct translation *x)
     const char *end = strstr(code, "*/");
     const char *inner = strstr(code, "/*");
     const size_t digits = strspn(code, "0123456789");
-    const unsigned long version = digits == 0 ? 0 : strtoul(code, NULL, 10);
+    const unsigned long version = digits == 0 ? 0 : strtoul(code, nullptr, 10);
     if ((digits > 0 && digits != VERSION_DIGITS_MIN &&
          (digits != VERSION_DIGITS_MIN + 1 || r->is_mysql)) ||
-        (inner != NULL && inner < end)) {
+        (inner != nullptr && inner < end)) {
         x->mistake = "an executable comment with an unusual version or with a comment inside";
     } else if (version > r->version || (!r->is_mysql && !is_mariadb_only &&
                                         version >= MYSQL_ONLY_FROM && version < MYSQL_ONLY_UPTO)) {
@@ -133,7 +133,7 @@ static void add_quoted(struct translation *x, char quote, const char *backslash)
 /* Whether a reader that knows escapes would end the string elsewhere. */
 static bool is_ambiguous(const char *content)
 {
-    for (const char *at = strchr(content, '\\'); at != NULL; at = strchr(at + 2, '\\')) {
+    for (const char *at = strchr(content, '\\'); at != nullptr; at = strchr(at + 2, '\\')) {
         if (at[1] == '\0' || at[1] == '\'') {
             return true;
         }
@@ -177,8 +177,8 @@ static void add_string(struct translation *x)
     const char *start = x->at;
     x->at += has_prefix;
     read_quoted(x, *x->at, has_escapes);
-    const bool has_backslash = strchr(dr_str_text(&x->content), '\\') != NULL;
-    if (is_pg && follows_string(x) && strchr(dr_str_text(&x->out), '\\') != NULL) {
+    const bool has_backslash = strchr(dr_str_text(&x->content), '\\') != nullptr;
+    if (is_pg && follows_string(x) && strchr(dr_str_text(&x->out), '\\') != nullptr) {
         x->at = start; /* it would take over the escapes of its first part */
         x->mistake = "a string with backslashes that goes on in another line (join them with ||)";
     } else if (!has_escapes) {
@@ -202,8 +202,8 @@ static bool add_dollar_string(struct translation *x)
         return false;
     }
     const char *end = memmem(x->at + tag, strlen(x->at + tag), x->at, tag);
-    if (end == NULL || follows_string(x)) {
-        x->mistake = end == NULL ? "a dollar quote that is not closed" : "two strings in a row";
+    if (end == nullptr || follows_string(x)) {
+        x->mistake = end == nullptr ? "a dollar quote that is not closed" : "two strings in a row";
         return true;
     }
     dr_str_clear(&x->content);
@@ -222,7 +222,7 @@ static void add_word(struct translation *x)
     while (dr_sql_is_name_byte(x->at[len]) || (x->at[len] == '$' && may_have_dollar)) {
         len++;
     }
-    const bool has_dollar = memchr(x->at, '$', len) != NULL;
+    const bool has_dollar = memchr(x->at, '$', len) != nullptr;
     const bool is_folded = is_in(x, DR_SQL_POSTGRES);
     if (!has_dollar) {
         dr_str_addn(&x->out, x->at, len);
@@ -244,7 +244,7 @@ static bool skip_end(struct translation *x)
     struct translation rest = *x;
     do {
         rest.at += strspn(rest.at, "; \t\r\n");
-    } while (*rest.at != '\0' && skip_comment(&rest) && rest.mistake == NULL);
+    } while (*rest.at != '\0' && skip_comment(&rest) && rest.mistake == nullptr);
     x->at = *rest.at == '\0' ? rest.at : x->at;
     return *x->at == '\0';
 }
@@ -265,7 +265,7 @@ static void add_next(struct translation *x)
     } else if (dr_sql_is_name_byte(c)) {
         add_word(x);
     } else if (c == ';') {
-        x->mistake = skip_end(x) ? NULL : "a semicolon";
+        x->mistake = skip_end(x) ? nullptr : "a semicolon";
     } else if ((c == ':' || c == '@') && is_in(x, DR_SQL_SQLITE) && dr_sql_is_name_byte(x->at[1])) {
         dr_str_addc(&x->out, '?'); /* refused: in :a(') even the quote belongs to the parameter */
         x->at++;
@@ -293,18 +293,18 @@ enum dr_code dr_sql_translate(const struct dr_sql_reading *reading, const char *
         return dr_fail(err, DR_INPUT, "%s: longer than %d bytes; give ids with --keys-from", name,
                        DR_SQL_EXPRESSION_BYTES_MAX);
     }
-    while (*x.at != '\0' && x.mistake == NULL) {
+    while (*x.at != '\0' && x.mistake == nullptr) {
         add_next(&x);
     }
-    if (x.mistake != NULL || x.is_in_code) {
+    if (x.mistake != nullptr || x.is_in_code) {
         rc = dr_fail(err, DR_INPUT,
                      "%s: %s at byte %zu; write one expression, as \"expires < 1700000000\"", name,
-                     x.mistake != NULL ? x.mistake : "a comment that is not closed",
+                     x.mistake != nullptr ? x.mistake : "a comment that is not closed",
                      (size_t)(x.at - text) + 1);
     } else {
         rc = keep_checked(reading, name, &x.out, a, out, err);
     }
-    if (rc == DR_OK && reading->sql_mode != NULL) {
+    if (rc == DR_OK && reading->sql_mode != nullptr) {
         dr_str_clear(&x.out);
         rc = selection_apply_mode(reading, name, *out, a, &x.out, err);
         if (rc == DR_OK) {
@@ -322,9 +322,9 @@ enum dr_code dr_sql_translate_loosely(enum dr_dialect dialect, const char *name,
     const struct dr_sql_reading usual = {.dialect = dialect};
     const struct dr_sql_reading other = {
         .dialect = dialect,
-        .sql_mode = dialect == DR_SQL_MARIADB ? "NO_BACKSLASH_ESCAPES" : NULL,
+        .sql_mode = dialect == DR_SQL_MARIADB ? "NO_BACKSLASH_ESCAPES" : nullptr,
         .has_escapes = dialect == DR_SQL_POSTGRES};
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     enum dr_code rc = dr_sql_translate(&usual, name, text, a, out, err);
     if (rc == DR_INPUT && dr_sql_translate(&other, name, text, a, out, &ignored) == DR_OK) {
         dr_err_clear(err);

@@ -20,9 +20,9 @@ static const struct dr_node *find_row(const struct dr_syntax *s, const struct dr
 {
     const struct dr_node *call = dr_node_sole(s, assignment->last, DR_NODE_CALL);
     if (!dr_syntax_is(s, assignment->from, "(")) {
-        return NULL;
+        return nullptr;
     }
-    if (call != NULL && dr_syntax_is(s, call->name, "row")) {
+    if (call != nullptr && dr_syntax_is(s, call->name, "row")) {
         return call;
     }
     return dr_node_sole(s, assignment->last, DR_NODE_LIST);
@@ -43,10 +43,10 @@ const char *dr_sql_single_value(const struct dr_syntax *s, const struct dr_node 
                                 size_t k, const char *text)
 {
     const size_t count = dr_sql_count_targets(assignment);
-    if (count == 1 || find_row(s, assignment) != NULL) {
+    if (count == 1 || find_row(s, assignment) != nullptr) {
         return text;
     }
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {};
     for (size_t i = 0; i < count; i++) {
         dr_str_addf(&names, "%sdrover_%zu", i > 0 ? ", " : "", i);
     }
@@ -77,15 +77,15 @@ static bool copies_column(const struct dr_syntax *s, const struct dr_node *value
 {
     const struct dr_node *query = dr_node_sole(s, value, DR_NODE_QUERY);
     const struct dr_node *item = dr_node_find(dr_node_child(query, DR_NODE_SELECT), DR_NODE_ITEM);
-    const bool has_variable = dr_node_find(value, DR_NODE_VARIABLE) != NULL;
+    const bool has_variable = dr_node_find(value, DR_NODE_VARIABLE) != nullptr;
     return !has_variable &&
-           dr_node_sole(s, item != NULL ? item->first : value, DR_NODE_COLUMN) != NULL;
+           dr_node_sole(s, item != nullptr ? item->first : value, DR_NODE_COLUMN) != nullptr;
 }
 
 const char *dr_sql_keep_digits(const struct dr_syntax *s, const struct dr_node *value,
                                const struct dr_sql_column *column, const char *text)
 {
-    if (s->dialect != DR_SQL_MARIADB || column == NULL || !is_number(column) ||
+    if (s->dialect != DR_SQL_MARIADB || column == nullptr || !is_number(column) ||
         !divides(s, value)) {
         return text;
     }
@@ -95,7 +95,7 @@ const char *dr_sql_keep_digits(const struct dr_syntax *s, const struct dr_node *
 const char *dr_sql_keep_value(const struct dr_syntax *s, const struct dr_node *value,
                               const struct dr_sql_column *column, const char *text)
 {
-    if (s->dialect != DR_SQL_MARIADB || column == NULL) {
+    if (s->dialect != DR_SQL_MARIADB || column == nullptr) {
         return text;
     }
     if (strcmp(column->base_type, "bit") == 0) { /* or bits may arrive as digits */
@@ -121,7 +121,7 @@ const char *dr_sql_keep_value(const struct dr_syntax *s, const struct dr_node *v
 /* Whether a query around the column has the table too, and so takes its unqualified names. */
 static bool is_shadowed(const struct dr_syntax *s, const struct dr_node *column, const char *table)
 {
-    for (const struct dr_node *select = dr_node_above(column, DR_NODE_SELECT); select != NULL;
+    for (const struct dr_node *select = dr_node_above(column, DR_NODE_SELECT); select != nullptr;
          select = dr_node_above(select, DR_NODE_SELECT)) {
         DR_NODE_CHILDREN (source, dr_node_child(select, DR_NODE_FROM)) {
             if (dr_syntax_is_named(s, source->name, table)) {

@@ -27,12 +27,12 @@ const char *dr_sql_action_name(enum dr_sql_action action)
 /* `text` is the rule's name, or PostgreSQL's letter for it. */
 static enum dr_sql_action action_of(const char *text)
 {
-    for (enum dr_sql_action a = DR_SQL_CASCADE; text != NULL && a <= DR_SQL_SET_DEFAULT; a++) {
+    for (enum dr_sql_action a = DR_SQL_CASCADE; text != nullptr && a <= DR_SQL_SET_DEFAULT; a++) {
         if (strcasecmp(text, dr_sql_action_name(a)) == 0 || text[0] == "rcnd"[a]) {
             return a;
         }
     }
-    return text == NULL ? DR_SQL_UNKNOWN_ACTION : DR_SQL_RESTRICT;
+    return text == nullptr ? DR_SQL_UNKNOWN_ACTION : DR_SQL_RESTRICT;
 }
 
 static bool is_child(const struct dr_sql_foreign_key *k, const char *schema, const char *name)
@@ -67,16 +67,16 @@ static struct dr_sql_foreign_key *take_key(struct sql_reading *r, const struct d
                                                .parent_table = sql_table_text(r, &v[6]),
                                                .on_delete = action_of(sql_table_text(r, &v[8])),
                                                .is_parent_partitioned = sql_table_is_true(&v[10])});
-    uint32_t n = k == NULL ? 0 : k->columns.count;
-    if (k == NULL) {
-        return NULL;
+    uint32_t n = k == nullptr ? 0 : k->columns.count;
+    if (k == nullptr) {
+        return nullptr;
     }
     DR_ARRAY_GROW_IN(t->arena, k->columns.at, n, r->inner_room[0]);
     DR_ARRAY_GROW_IN(t->arena, k->child_column, n, r->inner_room[1]);
     DR_ARRAY_GROW_IN(t->arena, k->parent_column, n, r->inner_room[2]);
     DR_ARRAY_GROW_IN(t->arena, k->is_reset, n, r->inner_room[3]);
     const struct dr_sql_column *c = dr_sql_table_column(t, sql_table_text(r, &v[own]));
-    k->columns.at[n] = c == NULL ? UINT32_MAX : (uint32_t)(c - t->column);
+    k->columns.at[n] = c == nullptr ? UINT32_MAX : (uint32_t)(c - t->column);
     k->child_column[n] = sql_table_text(r, &v[4]);
     k->parent_column[n] = sql_table_text(r, &v[7]);
     k->is_reset[n] = sql_table_is_true(&v[9]);
@@ -98,7 +98,7 @@ static void take_parent(struct sql_reading *r, const struct dr_value *v)
 {
     struct dr_sql_table *t = r->table;
     const struct dr_sql_foreign_key *k = take_key(r, v, &t->foreign_key, &t->foreign_key_count, 4);
-    if (k != NULL && !has_columns(k)) {
+    if (k != nullptr && !has_columns(k)) {
         r->x.rc = dr_fail(r->x.err, DR_STALE, "the columns of %s changed while they were read",
                           t->quoted);
     }
@@ -106,13 +106,13 @@ static void take_parent(struct sql_reading *r, const struct dr_value *v)
 
 void sql_table_read_parents(struct sql_reading *r)
 {
-    sql_table_ask(r, r->lacks_parents ? NULL : r->sql->parents, take_parent);
+    sql_table_ask(r, r->lacks_parents ? nullptr : r->sql->parents, take_parent);
 }
 
 static void take_child(struct sql_reading *r, const struct dr_value *v)
 {
     struct dr_sql_foreign_key *k = take_key(r, v, &r->table->child, &r->table->child_count, 7);
-    if (k != NULL) {
+    if (k != nullptr) {
         k->root_schema = sql_table_text(r, &v[11]);
         k->root_table = sql_table_text(r, &v[12]);
         k->is_readable = sql_table_is_true(&v[13]);
@@ -182,14 +182,14 @@ static void take_innodb_child(struct sql_reading *r, const struct dr_value *v)
 
 static bool can_read(struct sql_reading *r, const struct dr_sql_foreign_key *k)
 {
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     for (uint32_t i = 0; i < k->columns.count; i++) {
         dr_str_add(&sql, i == 0 ? "SELECT " : ", ");
         dr_sql_quote_name(&sql, k->child_column[i]);
     }
     dr_str_addf(&sql, " FROM %s LIMIT 0",
                 dr_sql_table_name(&r->x, k->child_schema, k->child_table));
-    sql_table_ask_about(r, dr_sql_keep(&r->x, &sql), NULL, NULL, NULL);
+    sql_table_ask_about(r, dr_sql_keep(&r->x, &sql), nullptr, nullptr, nullptr);
     return !sql_table_ignore_error(r);
 }
 
@@ -222,7 +222,7 @@ static void read_innodb_children(struct sql_reading *r)
     read_referrers(r);
     const struct dr_sql_foreign_key *hidden = t->child;
     uint32_t count = t->child_count;
-    t->child = NULL;
+    t->child = nullptr;
     t->child_count = 0;
     r->room = 0;
     for (uint32_t from = 0, upto = 0; from < count; from = upto) {
@@ -238,8 +238,8 @@ void sql_table_read_children(struct sql_reading *r)
 {
     struct dr_sql_table *t = r->table;
     uint32_t kept = 0;
-    if (r->sql->children != NULL) {
-        sql_table_ask(r, r->lacks_children ? NULL : r->sql->children, take_child);
+    if (r->sql->children != nullptr) {
+        sql_table_ask(r, r->lacks_children ? nullptr : r->sql->children, take_child);
     } else if (t->is_transactional) {
         read_innodb_children(r);
     }
@@ -266,7 +266,7 @@ enum dr_code dr_sql_table_has_new_child(struct dr_sqldb *db, const struct dr_sql
         return DR_OK;
     }
     now.arena = dr_arena_create(1024);
-    now.child = NULL;
+    now.child = nullptr;
     now.child_count = 0;
     struct sql_reading r = sql_table_reading(db, &now, err);
     read_referrers(&r);

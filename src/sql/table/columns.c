@@ -20,7 +20,7 @@ static enum dr_logical_type sqlite_logical(const char *type)
         {"num", DR_LOGICAL_DECIMAL}, {"rowid", DR_LOGICAL_INTEGER},
     };
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
-        if (strstr(type, rules[i].part) != NULL) {
+        if (strstr(type, rules[i].part) != nullptr) {
             return rules[i].logical;
         }
     }
@@ -64,9 +64,9 @@ static const char *choose_charset(const struct dr_sql_table *t, const struct dr_
                                   const char *declared)
 {
     if (t->dialect != DR_SQL_POSTGRES) {
-        bool is_plain = declared == NULL || c->logical != DR_LOGICAL_TEXT ||
+        bool is_plain = declared == nullptr || c->logical != DR_LOGICAL_TEXT ||
                         dr_is_listed(declared, "utf8mb4 utf8mb3 utf8");
-        return is_plain ? NULL : declared;
+        return is_plain ? nullptr : declared;
     }
     bool is_ascii = (c->logical != DR_LOGICAL_TEXT && c->logical != DR_LOGICAL_JSON &&
                      c->logical != DR_LOGICAL_OTHER) ||
@@ -74,13 +74,13 @@ static const char *choose_charset(const struct dr_sql_table *t, const struct dr_
                                  "interval timetz money inet cidr macaddr bit varbit oid "
                                  "regclass regcollation regconfig regdictionary regnamespace "
                                  "regoper regoperator regproc regprocedure regrole regtype");
-    return is_ascii || strcmp(t->encoding, "UTF8") == 0 ? NULL : t->encoding;
+    return is_ascii || strcmp(t->encoding, "UTF8") == 0 ? nullptr : t->encoding;
 }
 
 static void take_column(struct sql_reading *r, const struct dr_value *v)
 {
     struct dr_sql_table *t = r->table;
-    struct dr_str read = {0};
+    struct dr_str read = {};
     DR_ARRAY_GROW_IN(t->arena, t->column, t->column_count, r->room);
     struct dr_sql_column *c = &t->column[t->column_count++];
     *c = (struct dr_sql_column){.name = sql_table_text(r, &v[0]),
@@ -96,7 +96,7 @@ static void take_column(struct sql_reading *r, const struct dr_value *v)
                                 .has_not_null = sql_table_is_true(&v[11]),
                                 .default_sql = sql_table_text(r, &v[12]),
                                 .ignores_case = sql_table_is_true(&v[13])};
-    if (c->name == NULL || c->type == NULL || c->base_type == NULL) {
+    if (c->name == nullptr || c->type == nullptr || c->base_type == nullptr) {
         r->x.rc = dr_fail(r->x.err, DR_CORRUPT, "the catalog has a column of %s without a type",
                           t->quoted);
         return;
@@ -109,7 +109,7 @@ static void take_column(struct sql_reading *r, const struct dr_value *v)
     c->is_rowid = strcmp(c->base_type, "hidden rowid") == 0;
     c->logical = logical_of(t->dialect, c->base_type);
     c->charset = choose_charset(t, c, sql_table_text(r, &v[3]));
-    c->quoted = dr_sql_table_name(&r->x, NULL, c->name);
+    c->quoted = dr_sql_table_name(&r->x, nullptr, c->name);
     dr_sql_table_add_read(t, c, c->charset, &read);
     c->read = dr_sql_keep(&r->x, &read);
 }
@@ -126,7 +126,7 @@ struct dr_sql_column *dr_sql_table_column(const struct dr_sql_table *t, const ch
             return &t->column[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void dr_sql_table_add_reads(const struct dr_sql_table *t, struct dr_str *sql)

@@ -30,7 +30,7 @@ static enum dr_code take_counts(void *arg, const struct dr_value *v, uint32_t co
 /* Appends the child's first rows as the table r, with the link's value v, and t if it has text. */
 static void add_first_rows(const json_t *link, struct dr_str *sql)
 {
-    DR_AUTO(str) struct dr_str column = {0};
+    DR_AUTO(str) struct dr_str column = {};
     dr_sql_quote_name(&column, dr_json_get_text(link, "column"));
     if (dr_json_get_flag(link, "is_number")) {
         dr_str_addf(sql, "(SELECT CASE WHEN %s > 0 THEN %s END AS v", column.data, column.data);
@@ -51,11 +51,12 @@ static void add_first_rows(const json_t *link, struct dr_str *sql)
 static enum dr_code count_rows(struct dr_sqldb *db, json_t *link, struct dr_err *err)
 {
     static const char *const names[] = {"rows", "filled", "different", "with_text"};
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     dr_str_add(&sql, "SELECT count(*), count(v), count(DISTINCT v), "
                      "count(CASE WHEN v IS NOT NULL THEN t END) FROM ");
     add_first_rows(link, &sql);
-    return dr_sqldb_query(db, sql.data, NULL, 0, take_counts, &(struct counts){link, names}, err);
+    return dr_sqldb_query(db, sql.data, nullptr, 0, take_counts, &(struct counts){link, names},
+                          err);
 }
 
 static enum dr_code look_up_values(struct dr_sqldb *db, json_t *link, struct dr_err *err)
@@ -63,7 +64,7 @@ static enum dr_code look_up_values(struct dr_sqldb *db, json_t *link, struct dr_
     static const char *const names[] = {"sampled", "found"};
     const char *database =
         dr_json_get_text_or(link, "parent_database", dr_json_get_text(link, "database"));
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     dr_str_add(&sql, "SELECT count(*), count((SELECT 1 FROM ");
     dr_sql_quote_table(&sql, database, dr_json_get_text(link, "table"));
     dr_str_add(&sql, " p WHERE s.v = p.");
@@ -71,23 +72,24 @@ static enum dr_code look_up_values(struct dr_sqldb *db, json_t *link, struct dr_
     dr_str_add(&sql, " LIMIT 1)) FROM (SELECT DISTINCT v FROM ");
     add_first_rows(link, &sql);
     dr_str_addf(&sql, " WHERE v IS NOT NULL LIMIT %d) s", DR_OUTLINE_SAMPLE_ROWS);
-    return dr_sqldb_query(db, sql.data, NULL, 0, take_counts, &(struct counts){link, names}, err);
+    return dr_sqldb_query(db, sql.data, nullptr, 0, take_counts, &(struct counts){link, names},
+                          err);
 }
 
 enum dr_code dr_evidence_measure(const char *url, json_t *links, struct dr_err *err)
 {
-    DR_AUTO(free) char *record = NULL;
-    struct dr_sqldb *db = NULL;
+    DR_AUTO(free) char *record = nullptr;
+    struct dr_sqldb *db = nullptr;
     DR_TRY(dr_named_record(url, &record, err));
-    url = record != NULL ? record : url;
-    if (dr_sql_traits_of(url) == NULL) {
-        return dr_outline_ask_adapter(url, NULL, links, err);
+    url = record != nullptr ? record : url;
+    if (dr_sql_traits_of(url) == nullptr) {
+        return dr_outline_ask_adapter(url, nullptr, links, err);
     }
     DR_TRY(dr_sqldb_open_any(url, &db, err));
     DR_JSON_EACH (link, links) { /* one that cannot be read has no evidence */
-        struct dr_err ignored = {0};
+        struct dr_err ignored = {};
         if (count_rows(db, link, &ignored) == DR_OK && dr_json_get_integer(link, "filled") > 0 &&
-            dr_json_get_text(link, "references") != NULL) {
+            dr_json_get_text(link, "references") != nullptr) {
             (void)look_up_values(db, link, &ignored);
         }
     }
@@ -119,10 +121,10 @@ static enum dr_code take_values(void *rows, const struct dr_value *v, uint32_t c
 
 json_t *dr_evidence_values(const char *url, const struct dr_evidence_query *query)
 {
-    DR_AUTO(free) char *record = NULL;
-    DR_AUTO(str) struct dr_str sql = {0}, names = {0};
-    struct dr_err ignored = {0};
-    struct dr_sqldb *db = NULL;
+    DR_AUTO(free) char *record = nullptr;
+    DR_AUTO(str) struct dr_str sql = {}, names = {};
+    struct dr_err ignored = {};
+    struct dr_sqldb *db = nullptr;
     json_t *rows = json_array();
     DR_JSON_EACH (column, query->columns) {
         dr_str_add(&names, names.len > 0 ? ", " : "");
@@ -131,15 +133,15 @@ json_t *dr_evidence_values(const char *url, const struct dr_evidence_query *quer
     dr_str_addf(&sql, "SELECT DISTINCT %s FROM (SELECT * FROM ", dr_str_text(&names));
     dr_sql_quote_table(&sql, query->database, query->table);
     dr_str_addf(&sql, " LIMIT %d) r", DR_OUTLINE_LINK_ROWS);
-    if (query->filled != NULL) {
+    if (query->filled != nullptr) {
         dr_str_add(&sql, " WHERE ");
         dr_sql_quote_name(&sql, query->filled);
         dr_str_add(&sql, " IS NOT NULL");
     }
     dr_str_addf(&sql, " LIMIT %u", query->rows_max);
     if (dr_named_record(url, &record, &ignored) == DR_OK &&
-        dr_sqldb_open_any(record != NULL ? record : url, &db, &ignored) == DR_OK &&
-        dr_sqldb_query(db, sql.data, NULL, 0, take_values, rows, &ignored) != DR_OK) {
+        dr_sqldb_open_any(record != nullptr ? record : url, &db, &ignored) == DR_OK &&
+        dr_sqldb_query(db, sql.data, nullptr, 0, take_values, rows, &ignored) != DR_OK) {
         (void)json_array_clear(rows);
     }
     dr_sqldb_close(db);

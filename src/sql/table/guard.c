@@ -13,7 +13,7 @@ struct listing {
 
 static const char *copy(struct listing *l, const char *text)
 {
-    return text == NULL ? NULL : dr_arena_strdup(l->arena, text);
+    return text == nullptr ? nullptr : dr_arena_strdup(l->arena, text);
 }
 
 static void add(struct listing *l, struct dr_sql_obstacle o)
@@ -61,7 +61,7 @@ static void list_own(struct listing *l, const struct dr_sql_table *t)
             add_reason(l, reasons[i].kind, reasons[i].text);
         }
     }
-    if (t->shard_of != NULL && !t->is_only_copy) {
+    if (t->shard_of != nullptr && !t->is_only_copy) {
         add_reason(l, DR_OBSTACLE_SHARD,
                    dr_arena_printf(l->arena,
                                    "it is one copy of a shard of %s, and the others would keep the "
@@ -69,7 +69,7 @@ static void list_own(struct listing *l, const struct dr_sql_table *t)
                                    "purge --table %s without --url",
                                    t->shard_of, t->shard_of));
     }
-    if (t->publication != NULL) {
+    if (t->publication != nullptr) {
         add_reason(l, DR_OBSTACLE_DELETE,
                    dr_arena_printf(l->arena,
                                    "publication %s publishes its deletions, and the server rejects "
@@ -121,7 +121,7 @@ void dr_sql_obstacles(const struct dr_sql_table *t, struct dr_arena *a,
                       struct dr_sql_obstacle **out)
 {
     struct listing l = {.arena = a, .end = out};
-    *out = NULL;
+    *out = nullptr;
     list_own(&l, t);
     for (uint32_t i = 0; i < t->heirs.count; i++) {
         const struct dr_sql_relative *heir = &t->heirs.at[i];
@@ -142,7 +142,7 @@ void dr_sql_obstacles(const struct dr_sql_table *t, struct dr_arena *a,
 
 static bool is_covered(const struct dr_sql_obstacle *o, const struct dr_sql_intent *intent)
 {
-    return intent->covers != NULL && intent->covers(intent->arg, o->schema, o->table);
+    return intent->covers != nullptr && intent->covers(intent->arg, o->schema, o->table);
 }
 
 static bool is_child_in_the_way(const struct dr_sql_obstacle *o, const struct dr_sql_intent *intent)
@@ -223,7 +223,7 @@ static enum dr_consent consent_of(const struct dr_sql_obstacle *o,
 static const struct dr_sql_obstacle *find_in_the_way(const struct dr_sql_obstacle *o,
                                                      const struct dr_sql_intent *intent)
 {
-    while (o != NULL && !is_in_the_way(o, intent)) {
+    while (o != nullptr && !is_in_the_way(o, intent)) {
         o = o->next;
     }
     return o;
@@ -239,16 +239,16 @@ static const struct dr_sql_obstacle *refuse_group(const struct dr_sql_obstacle *
     enum { NAMES_BYTES_MAX = 300 };
     const bool is_trigger = first->kind == DR_OBSTACLE_TRIGGER;
     const struct dr_sql_obstacle *o = first;
-    DR_AUTO(str) struct dr_str fact = {0};
-    if (first->table == NULL && !is_trigger) {
+    DR_AUTO(str) struct dr_str fact = {};
+    if (first->table == nullptr && !is_trigger) {
         (void)dr_fail(why, DR_REFUSED, "%s cannot be purged: %s", shown, first->text);
-        dr_causes_add(intent->causes, why, NULL);
+        dr_causes_add(intent->causes, why, nullptr);
         return find_in_the_way(first->next, intent);
     }
     dr_str_addf(&fact, "%s %s", shown,
                 is_trigger ? "has triggers or rules (" : "cannot be purged because of ");
     const size_t upto = fact.len + NAMES_BYTES_MAX;
-    for (; o != NULL && o->kind == first->kind && fact.len < upto;
+    for (; o != nullptr && o->kind == first->kind && fact.len < upto;
          o = find_in_the_way(o->next, intent)) {
         dr_str_add(&fact, o == first ? "" : ", ");
         if (is_trigger) {
@@ -260,21 +260,21 @@ static const struct dr_sql_obstacle *refuse_group(const struct dr_sql_obstacle *
     dr_str_add(&fact, is_trigger ? ")" : "");
     (void)DR_REFUSE_WITHOUT(consent_of(first, intent), why, "%s: %s", fact.data,
                             explain(first, intent));
-    dr_causes_add(intent->causes, why, is_trigger ? fact.data : NULL);
+    dr_causes_add(intent->causes, why, is_trigger ? fact.data : nullptr);
     return o;
 }
 
 enum dr_code dr_sql_guard(const struct dr_sql_obstacle *list, const char *shown,
                           const struct dr_sql_intent *intent, struct dr_err *err)
 {
-    struct dr_err first = {0}, other = {0};
+    struct dr_err first = {}, other = {};
     const struct dr_sql_obstacle *o = find_in_the_way(list, intent);
-    if (o == NULL) {
+    if (o == nullptr) {
         return DR_OK;
     }
     const bool has_remedy = o->kind != DR_OBSTACLE_UNFIT;
     o = refuse_group(o, shown, intent, &first);
-    while (o != NULL && has_remedy) {
+    while (o != nullptr && has_remedy) {
         o = refuse_group(o, shown, intent, &other);
     }
     return dr_needs_consent(err, first.consent, dr_fail_as(err, DR_REFUSED, &first));
@@ -294,7 +294,7 @@ enum dr_code dr_sql_guard_delete(const struct dr_sql_table *t, bool allows_trigg
                                          .allows_triggers = allows_triggers,
                                          .allows_shard = true,
                                          .covers = covers_all};
-    struct dr_sql_obstacle *list = NULL;
+    struct dr_sql_obstacle *list = nullptr;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
     dr_sql_obstacles(t, a, &list);
     return dr_sql_guard(list, t->name, &intent, err);

@@ -9,10 +9,10 @@
 static const char *read_predicate(struct sql_reading *r, const struct dr_value *v)
 {
     const char *text = sql_table_text(r, v);
-    const char *where = text == NULL || r->table->dialect != DR_SQL_SQLITE
-                            ? NULL
+    const char *where = text == nullptr || r->table->dialect != DR_SQL_SQLITE
+                            ? nullptr
                             : dr_sql_scan_find(DR_SQL_SQLITE, text, "WHERE");
-    return where == NULL ? text : where + strlen("WHERE");
+    return where == nullptr ? text : where + strlen("WHERE");
 }
 
 /* A row for each part. */
@@ -36,10 +36,10 @@ static void take_index(struct sql_reading *r, const struct dr_value *v)
     }
     struct dr_sql_index *x = &t->index[t->index_count - 1];
     const char *column = sql_table_text(r, &v[9]);
-    const struct dr_sql_column *c = column == NULL ? NULL : dr_sql_table_column(t, column);
+    const struct dr_sql_column *c = column == nullptr ? nullptr : dr_sql_table_column(t, column);
     DR_ARRAY_GROW_IN(t->arena, x->part, x->part_count, r->inner_room[0]);
     x->part[x->part_count++] =
-        (struct dr_sql_index_part){.column = c == NULL ? -1 : (int)(c - t->column),
+        (struct dr_sql_index_part){.column = c == nullptr ? -1 : (int)(c - t->column),
                                    .prefix = v[10].type == DR_V_INT ? (uint32_t)v[10].i : 0,
                                    .collation = sql_table_text(r, &v[11]),
                                    .is_descending = sql_table_is_true(&v[12]),
@@ -80,7 +80,7 @@ void sql_table_read_indexes(struct sql_reading *r)
         for (uint32_t i = 0; r->x.rc == DR_OK && i < t->index_count; i++) {
             const struct dr_sql_index *x = &t->index[i];
             if (x->is_primary == (pass == 0) && x->is_unique && x->is_valid &&
-                x->predicate == NULL) {
+                x->predicate == nullptr) {
                 add_unique(r, x);
             }
         }

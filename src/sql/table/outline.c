@@ -102,7 +102,7 @@ unsigned dr_outline_time_of_text(const char *name, const char *text, size_t byte
 json_t *dr_outline_column(const char *name, const char *class_name, bool is_nullable,
                           bool is_indexed, unsigned seen)
 {
-    const char *time = NULL;
+    const char *time = nullptr;
     for (unsigned type = DR_TIME_DATE; type < DR_TIME_TYPES; type++) {
         time = seen == 1U << type ? dr_time_type_name((enum dr_time_type)type) : time;
     }
@@ -177,7 +177,7 @@ static enum dr_code read_rows(struct dr_sqldb *db, const struct dr_sql_table *t,
 {
     DR_AUTO(free)
     char *sql = dr_asprintf("SELECT %s FROM %s LIMIT %d", what, t->quoted, DR_OUTLINE_SAMPLE_ROWS);
-    enum dr_code rc = dr_sqldb_query(db, sql, NULL, 0, take, arg, err);
+    enum dr_code rc = dr_sqldb_query(db, sql, nullptr, 0, take, arg, err);
     if (rc == DR_DENIED) {
         dr_err_clear(err);
         rc = DR_OK;
@@ -195,13 +195,13 @@ static const char *class_of(const struct dr_sql_column *c)
         [DR_LOGICAL_BOOLEAN] = "flag",     [DR_LOGICAL_JSON] = "json",
     };
     if (dr_outline_has_word(c->type, "date datetime timestamp timestamptz") &&
-        strchr(c->type, '[') == NULL && strchr(c->type, '\'') == NULL) { /* for SQLite */
+        strchr(c->type, '[') == nullptr && strchr(c->type, '\'') == nullptr) { /* for SQLite */
         return "time";
     }
-    if (dr_outline_has_word(c->type, "json jsonb hstore") && strchr(c->type, '\'') == NULL) {
+    if (dr_outline_has_word(c->type, "json jsonb hstore") && strchr(c->type, '\'') == nullptr) {
         return "json";
     }
-    return classes[c->logical] != NULL ? classes[c->logical] : "other";
+    return classes[c->logical] != nullptr ? classes[c->logical] : "other";
 }
 
 static bool leads_an_index(const struct dr_sql_table *t, uint32_t column)
@@ -209,7 +209,7 @@ static bool leads_an_index(const struct dr_sql_table *t, uint32_t column)
     for (uint32_t i = 0; i < t->index_count; i++) {
         const struct dr_sql_index *index = &t->index[i];
         if (index->part_count > 0 && index->part[0].column == (int)column && index->is_valid &&
-            index->predicate == NULL && !index->is_hidden) {
+            index->predicate == nullptr && !index->is_hidden) {
             return true;
         }
     }
@@ -282,7 +282,7 @@ static enum dr_code read_columns(struct dr_sqldb *db, const struct dr_sql_table 
 json_t *dr_outline_columns(const struct dr_sql_table *t)
 {
     json_t *columns = json_array();
-    (void)read_columns(NULL, t, false, &columns, NULL);
+    (void)read_columns(nullptr, t, false, &columns, nullptr);
     return columns;
 }
 
@@ -301,7 +301,7 @@ static void add_parents(const struct dr_sql_table *t, json_t **parents)
         const struct dr_sql_foreign_key *k = &t->foreign_key[i];
         json_t *parent = json_pack(
             "{s:o, s:s?, s:s, s:s, s:b, s:b}", "columns", names_of(t, k->columns), "references",
-            k->columns.count == 1 ? k->parent_column[0] : NULL, "database", k->parent_schema,
+            k->columns.count == 1 ? k->parent_column[0] : nullptr, "database", k->parent_schema,
             "table", k->parent_table, "is_cascade", k->on_delete == DR_SQL_CASCADE, "is_reset",
             k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT);
         size_t n = 0;
@@ -319,16 +319,16 @@ static void add_parents(const struct dr_sql_table *t, json_t **parents)
 static enum dr_code add_parents_of_partitions(struct dr_sqldb *db, const struct dr_sql_table *t,
                                               json_t **parents, struct dr_err *err)
 {
-    DR_AUTO(sql_table) struct dr_sql_table *whole = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *whole = nullptr;
     DR_TRY(dr_sql_table_read(db, t->schema, t->name, DR_SQL_STORAGE, &whole, err));
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; rc == DR_OK && i < whole->partitions.count && i < PARTITIONS_MAX; i++) {
         const struct dr_sql_relative *name = &whole->partitions.at[i];
-        DR_AUTO(sql_table) struct dr_sql_table *partition = NULL;
+        DR_AUTO(sql_table) struct dr_sql_table *partition = nullptr;
         if (strcmp(name->schema, t->schema) == 0) { /* the login may not use another */
             rc = dr_sql_table_read(db, name->schema, name->name, 0, &partition, err);
         }
-        if (partition != NULL) {
+        if (partition != nullptr) {
             add_parents(partition, parents);
         }
     }
@@ -355,7 +355,7 @@ static enum dr_code measure(struct dr_sqldb *db, const struct dr_sql_table *t,
 static enum dr_code add_sql_table(struct dr_sqldb *db, const json_t *name, bool is_measured,
                                   json_t *tables, struct dr_err *err)
 {
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
     struct dr_table_size size = {.schema = json_string_value(json_array_get(name, 0)),
                                  .table = json_string_value(json_array_get(name, 1))};
     DR_AUTO(json) json_t *columns = json_array();
@@ -388,7 +388,7 @@ static enum dr_code read_sql(const char *url, const char *database, const char *
                              bool is_measured, json_t *outline, struct dr_err *err)
 {
     const struct dr_value schema = {.type = DR_V_TEXT, .data = database, .len = strlen(database)};
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     DR_AUTO(json) json_t *names = json_array();
     enum dr_code rc = dr_sqldb_open_any(url, &db, err);
     if (rc == DR_OK) {
@@ -399,7 +399,7 @@ static enum dr_code read_sql(const char *url, const char *database, const char *
                 : dr_sqldb_query(db, table_lists[info->dialect], &schema, 1, take_name, names, err);
     }
     dr_sqldb_catalog_begin();
-    DR_JSON_EACH (name, only == NULL ? names : NULL) {
+    DR_JSON_EACH (name, only == nullptr ? names : nullptr) {
         dr_sqldb_catalog_expect(db, json_string_value(json_array_get(name, 0)),
                                 json_string_value(json_array_get(name, 1)));
     }
@@ -409,10 +409,10 @@ static enum dr_code read_sql(const char *url, const char *database, const char *
         const char *owner = json_string_value(json_array_get(name, 0));
         const char *table = json_string_value(json_array_get(name, 1));
         const bool is_view = json_is_true(json_array_get(name, 2));
-        if (is_view && (is_measured || only != NULL)) {
+        if (is_view && (is_measured || only != nullptr)) {
             continue;
         }
-        rc = only == NULL || (may_name(only, owner, table) && !dr_outline_is_late())
+        rc = only == nullptr || (may_name(only, owner, table) && !dr_outline_is_late())
                  ? add_sql_table(db, name, is_measured, tables, err)
                  : dr_outline_add_table(
                        tables, json_pack("{s:s, s:s}", "database", owner, "name", table), err);
@@ -427,7 +427,7 @@ static enum dr_code read_sql(const char *url, const char *database, const char *
 enum dr_code dr_outline_ask_adapter(const char *url, const char *database, json_t *tables,
                                     struct dr_err *err)
 {
-    struct dr_store *store = NULL;
+    struct dr_store *store = nullptr;
     DR_TRY(dr_store_open(url, &store, err));
     const enum dr_code rc = store->ops->outline(store->impl, database, tables, err);
     dr_store_close(store);
@@ -437,9 +437,9 @@ enum dr_code dr_outline_ask_adapter(const char *url, const char *database, json_
 static enum dr_code read_collections(const char *url, const char *database, json_t *outline,
                                      struct dr_err *err)
 {
-    DR_AUTO(free) char *own = NULL;
+    DR_AUTO(free) char *own = nullptr;
     DR_TRY(dr_url_decode(dr_url_split(url, true).path, &own, err));
-    const char *usual = own == NULL ? "" : own + (own[0] == '/');
+    const char *usual = own == nullptr ? "" : own + (own[0] == '/');
     database = database[0] != '\0' ? database : usual;
     if (database[0] == '\0') {
         return dr_fail(err, DR_INPUT, "the URL names no database; add it, or give --database");
@@ -452,28 +452,28 @@ static enum dr_code read_outline(const char *url, const char *database, const js
                                  const char *only, bool is_measured, json_t **out,
                                  struct dr_err *err)
 {
-    DR_AUTO(free) char *record = NULL;
+    DR_AUTO(free) char *record = nullptr;
     enum dr_code rc = dr_named_record(url, &record, err);
-    url = record != NULL ? record : url;
-    database = database != NULL ? database : "";
+    url = record != nullptr ? record : url;
+    database = database != nullptr ? database : "";
     const struct dr_store_description *store = dr_store_describe(url);
-    const enum dr_outline_form form = store != NULL ? store->outline : DR_OUTLINE_NONE;
-    const char *engine = store != NULL ? store->name : "unknown";
+    const enum dr_outline_form form = store != nullptr ? store->outline : DR_OUTLINE_NONE;
+    const char *engine = store != nullptr ? store->name : "unknown";
     *out = json_pack("{s:s, s:s, s:[]}", "engine", engine, "database",
                      form == DR_OUTLINE_GROUPS ? engine : "", "tables");
-    if (*out == NULL) {
+    if (*out == nullptr) {
         rc = dr_fail_text(err);
-    } else if (rc == DR_OK && dr_sql_traits_of(url) != NULL) {
+    } else if (rc == DR_OK && dr_sql_traits_of(url) != nullptr) {
         rc = read_sql(url, database, only, is_measured, *out, err);
     } else if (rc == DR_OK && form == DR_OUTLINE_COLLECTIONS) {
         rc = read_collections(url, database, *out, err);
     } else if (rc == DR_OK && form == DR_OUTLINE_GROUPS) {
         DR_AUTO(free) char *names = dr_json_text(named);
-        rc = dr_outline_ask_adapter(url, names != NULL ? names : "{}",
+        rc = dr_outline_ask_adapter(url, names != nullptr ? names : "{}",
                                     json_object_get(*out, "tables"), err);
     } else if (rc == DR_OK && form == DR_OUTLINE_PREFIXES && is_measured) {
         rc = dr_outline_ask_adapter(url, "", json_object_get(*out, "tables"), err);
-    } else if (rc == DR_OK && (only == NULL || store == NULL)) {
+    } else if (rc == DR_OK && (only == nullptr || store == nullptr)) {
         rc = dr_fail(
             err, DR_INPUT,
             "expected the URL or the name of an SQL database, MongoDB%s or a search cluster",
@@ -481,7 +481,7 @@ static enum dr_code read_outline(const char *url, const char *database, const js
     }
     if (rc != DR_OK) {
         json_decref(*out);
-        *out = NULL;
+        *out = nullptr;
     }
     return rc;
 }
@@ -489,7 +489,7 @@ static enum dr_code read_outline(const char *url, const char *database, const js
 enum dr_code dr_outline_read(const char *url, const char *database, const json_t *named,
                              bool is_measured, json_t **out, struct dr_err *err)
 {
-    return read_outline(url, database, named, NULL, is_measured, out, err);
+    return read_outline(url, database, named, nullptr, is_measured, out, err);
 }
 
 static json_t *list_columns(const json_t *table)
@@ -507,21 +507,21 @@ static json_t *list_columns(const json_t *table)
 enum dr_code dr_outline_list(const char *url, const char *database, const char *table, json_t **out,
                              struct dr_err *err)
 {
-    DR_AUTO(json) json_t *outline = NULL;
-    DR_AUTO(json) json_t *named = table[0] != '\0' ? json_pack("{s:b}", table, 1) : NULL;
+    DR_AUTO(json) json_t *outline = nullptr;
+    DR_AUTO(json) json_t *named = table[0] != '\0' ? json_pack("{s:b}", table, 1) : nullptr;
     list_until = dr_mono_now() + DR_OUTLINE_LIST_MS;
     const enum dr_code rc = read_outline(url, database, named, table, false, &outline, err);
     bool has_more = dr_outline_is_late();
     list_until = 0;
     DR_TRY(rc);
-    const json_t *chosen = NULL;
+    const json_t *chosen = nullptr;
     json_t *names = json_array();
     DR_JSON_EACH (t, json_object_get(outline, "tables")) {
         const char *schema = dr_json_get_string(t, "database"),
                    *name = dr_json_get_string(t, "name");
         const bool is_usual = database[0] != '\0' || dr_json_has_text(outline, "database", schema);
         if (may_name(table, schema, name) && (is_usual || strcasecmp(table, name) != 0) &&
-            (chosen == NULL || strcmp(table, name) == 0)) {
+            (chosen == nullptr || strcmp(table, name) == 0)) {
             chosen = t;
         }
         if (json_array_size(names) == DR_OUTLINE_LIST_NAMES_MAX) {
@@ -533,5 +533,5 @@ enum dr_code dr_outline_list(const char *url, const char *database, const char *
     }
     *out = json_pack("{s:o, s:o, s:b}", "tables", names, "columns", list_columns(chosen), "more",
                      has_more);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }

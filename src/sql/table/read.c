@@ -15,8 +15,8 @@ static bool is_enum(const struct dr_sql_column *c)
 /* The error value reads as '' too. It is then archived as one space, which no member can be. */
 static bool has_empty_member(const struct dr_sql_column *c)
 {
-    return strstr(c->type, "('',") != NULL || strstr(c->type, ",'',") != NULL ||
-           strstr(c->type, ",'')") != NULL || strstr(c->type, "('')") != NULL;
+    return strstr(c->type, "('',") != nullptr || strstr(c->type, ",'',") != nullptr ||
+           strstr(c->type, ",'')") != nullptr || strstr(c->type, "('')") != nullptr;
 }
 
 bool dr_sql_is_enum_error(const struct dr_sql_column *c, const struct dr_value *v)
@@ -33,11 +33,11 @@ static void add_mariadb_read(const struct dr_sql_column *c, const char *charset,
 {
     bool marks_error = is_enum(c) && has_empty_member(c);
     if (marks_error) {
-        dr_str_addf(sql, "IF(%s + 0 = 0, %s, ", c->quoted, charset == NULL ? "' '" : "x'20'");
+        dr_str_addf(sql, "IF(%s + 0 = 0, %s, ", c->quoted, charset == nullptr ? "' '" : "x'20'");
     }
-    if (charset == NULL) {
+    if (charset == nullptr) {
         dr_str_add(sql, c->quoted);
-    } else if (c->charset == NULL || strcmp(c->charset, charset) != 0) {
+    } else if (c->charset == nullptr || strcmp(c->charset, charset) != 0) {
         dr_str_addf(sql, "CAST(CONVERT(%s USING %s) AS BINARY)", c->quoted, charset);
     } else if (dr_is_listed(c->base_type, "text mediumtext longtext")) {
         /* A cast gives NULL for more than max_allowed_packet. */
@@ -55,9 +55,9 @@ static void add_postgres_read(const struct dr_sql_column *c, const char *charset
     static const char references[] = "regclass regcollation regconfig regdictionary regnamespace "
                                      "regoper regoperator regproc regprocedure regrole regtype";
     bool is_array = c->base_type[0] == '_';
-    if (charset == NULL && dr_is_listed(c->base_type + is_array, references)) {
+    if (charset == nullptr && dr_is_listed(c->base_type + is_array, references)) {
         dr_str_addf(sql, "%s::oid%s", c->quoted, is_array ? "[]" : "");
-    } else if (charset == NULL) {
+    } else if (charset == nullptr) {
         dr_str_add(sql, c->quoted);
     } else if (dr_is_listed(c->base_type, "text varchar")) {
         dr_str_addf(sql, "convert_to(%s, '%s')", c->quoted, charset);
@@ -70,7 +70,7 @@ static void add_postgres_read(const struct dr_sql_column *c, const char *charset
 void dr_sql_table_add_read(const struct dr_sql_table *t, const struct dr_sql_column *c,
                            const char *charset, struct dr_str *sql)
 {
-    charset = c->logical == DR_LOGICAL_BINARY ? NULL : charset;
+    charset = c->logical == DR_LOGICAL_BINARY ? nullptr : charset;
     switch (t->dialect) {
     case DR_SQL_MARIADB:
         add_mariadb_read(c, charset, sql);

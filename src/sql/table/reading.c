@@ -79,7 +79,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
                              struct dr_err *err)
 {
     const struct asking *asking = arg;
-    if (asking->take != NULL) {
+    if (asking->take != nullptr) {
         asking->take(asking->reading, v);
     }
     return DR_OK;
@@ -89,13 +89,13 @@ void sql_table_ask_about(struct sql_reading *r, const char *sql, const char *sch
                          const char *name, sql_take_fn take)
 {
     uint32_t count = 0;
-    uint32_t count_max = schema == NULL                       ? 0
+    uint32_t count_max = schema == nullptr                    ? 0
                          : r->table->dialect == DR_SQL_SQLITE ? 2 /* it numbers them */
                                                               : PARAMS_MAX;
-    if (sql == NULL || r->x.rc != DR_OK) {
+    if (sql == nullptr || r->x.rc != DR_OK) {
         return;
     }
-    for (const char *at = sql; count < count_max && (at = strchr(at, '?')) != NULL; at++) {
+    for (const char *at = sql; count < count_max && (at = strchr(at, '?')) != nullptr; at++) {
         dr_sql_bind_text(&r->x, count++ % 2 == 0 ? schema : name);
     }
     dr_sql_each(&r->x, take_row, &(struct asking){r, take}, "%s", sql);
@@ -114,5 +114,5 @@ bool sql_table_ignore_error(struct sql_reading *r)
 
 const char *sql_table_text(struct sql_reading *r, const struct dr_value *v)
 {
-    return dr_value_has_bytes(v) ? dr_sql_text(r->x.arena, v) : NULL;
+    return dr_value_has_bytes(v) ? dr_sql_text(r->x.arena, v) : nullptr;
 }

@@ -45,9 +45,9 @@ static void take_partition(struct sql_reading *r, const struct dr_value *v)
 
 static void run(struct sql_reading *r, const char *before, const char *quoted, const char *after)
 {
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     dr_str_addf(&sql, "%s %s %s", before, quoted, after);
-    sql_table_ask_about(r, dr_sql_keep(&r->x, &sql), NULL, NULL, NULL);
+    sql_table_ask_about(r, dr_sql_keep(&r->x, &sql), nullptr, nullptr, nullptr);
 }
 
 static void take_opened(struct sql_reading *r, const struct dr_value *v)
@@ -68,7 +68,7 @@ static int64_t count_opened(struct sql_reading *r, const char *verb, const char 
                             "SELECT CAST(SUM(variable_value) AS SIGNED) FROM "
                             "information_schema.session_status WHERE variable_name IN "
                             "('TABLE_OPEN_CACHE_HITS', 'TABLE_OPEN_CACHE_MISSES')",
-                            NULL, NULL, take_opened);
+                            nullptr, nullptr, take_opened);
         total[i] = r->tables_opened;
     }
     return total[1] - total[0] < total[2] - total[1] ? total[1] - total[0] : total[2] - total[1];
@@ -122,17 +122,19 @@ const char *dr_sql_table_zone(const struct dr_sqldb *db, const struct dr_sql_tab
                               unsigned events)
 {
     const char *zone = dr_sqldb_info(db)->zone;
-    return zone[0] != '\0' && t->key.count > 0 && dr_sql_table_reads_zone(t, events) ? zone : NULL;
+    return zone[0] != '\0' && t->key.count > 0 && dr_sql_table_reads_zone(t, events) ? zone
+                                                                                     : nullptr;
 }
 
 const char *dr_sql_table_zone_for(const struct dr_sqldb *db, const struct dr_sql_table *t,
                                   unsigned events, const char *text)
 {
     const char *zone = dr_sql_table_zone(db, t, events);
-    for (uint32_t i = 0; zone != NULL && t->dialect == DR_SQL_MARIADB && i < t->column_count; i++) {
+    for (uint32_t i = 0; zone != nullptr && t->dialect == DR_SQL_MARIADB && i < t->column_count;
+         i++) {
         if (t->column[i].logical == DR_LOGICAL_TIMESTAMPTZ &&
-            strstr(text, t->column[i].quoted) != NULL) {
-            return NULL;
+            strstr(text, t->column[i].quoted) != nullptr) {
+            return nullptr;
         }
     }
     return zone;
@@ -145,7 +147,7 @@ static void take_readable(struct sql_reading *r, const struct dr_value *v)
 
 bool sql_table_is_readable(struct sql_reading *r, const char *schema, const char *name)
 {
-    sql_table_ask_about(r, r->sql->table, schema, name, NULL);
+    sql_table_ask_about(r, r->sql->table, schema, name, nullptr);
     dr_sqldb_catalog_drop_missing(r->x.db, r->sql->table); /* one would fail the query for all */
     r->is_readable = false;
     sql_table_ask_about(r, "SELECT count(*) FROM (SELECT * FROM ?.? LIMIT 0) t", schema, name,
@@ -157,7 +159,7 @@ void sql_table_read_storage(struct sql_reading *r)
 {
     struct dr_sql_table *t = r->table;
     sql_table_ask(r, r->sql->storage, take_storage);
-    sql_table_ask(r, r->lacks_partitions ? NULL : r->sql->partitions, take_partition);
+    sql_table_ask(r, r->lacks_partitions ? nullptr : r->sql->partitions, take_partition);
     if (r->has_publications) {
         sql_table_ask(r, r->sql->publication, take_publication);
     }
@@ -203,7 +205,7 @@ static bool may_run(struct sql_reading *r, const char *before, const char *after
 void sql_table_read_privileges(struct sql_reading *r)
 {
     struct dr_sql_table *t = r->table;
-    struct dr_str values = {0};
+    struct dr_str values = {};
     t->privileges = (struct dr_sql_privileges){"", true, true, true, false};
     sql_table_ask(r, r->sql->privileges, take_privileges);
     if (t->dialect != DR_SQL_MARIADB) {

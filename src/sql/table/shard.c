@@ -9,7 +9,7 @@ static void take_marker(struct sql_reading *r, const struct dr_value *v)
 {
     struct dr_sql_table *t = r->table;
     const char *marker = sql_table_text(r, v);
-    if (marker == NULL || strstr(marker, DR_SHARD_STAMP) == NULL) {
+    if (marker == nullptr || strstr(marker, DR_SHARD_STAMP) == nullptr) {
         return;
     }
     const int whole = (int)dr_sharded_stem_bytes(t->name);
@@ -39,7 +39,7 @@ void sql_table_read_shard(struct sql_reading *r)
     if (t->dialect == DR_SQL_SQLITE) {
         sql_table_ask_about(r,
                             "SELECT 1 FROM pragma_table_info('drover_shards') WHERE name = 'role'",
-                            NULL, NULL, take_ledger);
+                            nullptr, nullptr, take_ledger);
     }
     if (t->dialect != DR_SQL_SQLITE || r->has_shard_ledger) {
         sql_table_ask(r, markers[t->dialect], take_marker);

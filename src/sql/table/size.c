@@ -52,9 +52,9 @@ enum dr_code dr_sql_table_measure(struct dr_sqldb *db, struct dr_table_size *siz
     }
     DR_TRY(rc);
     if (size->asks_analyze && dialect == DR_SQL_MARIADB) {
-        DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+        DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
         rc = dr_sql_table_read(db, size->schema, size->table, DR_SQL_PRIVILEGES, &t, err);
-        size->may_analyze = t != NULL && t->privileges.may_insert;
+        size->may_analyze = t != nullptr && t->privileges.may_insert;
     }
     return rc;
 }

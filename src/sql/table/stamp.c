@@ -24,10 +24,10 @@ static enum dr_code ask(struct dr_sqldb *db, const char *sql, const char *schema
 static enum dr_code show_create(struct dr_sqldb *db, const char *schema, const char *name,
                                 dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     dr_str_add(&sql, "SHOW CREATE TABLE ");
     dr_sql_quote_table(&sql, schema, name);
-    return dr_sqldb_query(db, dr_str_text(&sql), NULL, 0, row, arg, err);
+    return dr_sqldb_query(db, dr_str_text(&sql), nullptr, 0, row, arg, err);
 }
 
 /* Sums, since the rows come in any order. The next AUTO_INCREMENT is left out. */
@@ -39,10 +39,10 @@ static enum dr_code add_to_stamp(void *arg, const struct dr_value *v, uint32_t c
         uint64_t hash = dr_fnv1a(DR_FNV_START, &v[i].i, sizeof v[i].i);
         const char *text = v[i].data;
         size_t bytes = v[i].type == DR_V_TEXT || v[i].type == DR_V_BLOB ? v[i].len : 0;
-        const char *at = bytes == 0 ? NULL : memmem(text, bytes, counter, sizeof counter - 1);
-        size_t skipped = at == NULL ? 0 : (size_t)(at - text) + sizeof counter - 1;
+        const char *at = bytes == 0 ? nullptr : memmem(text, bytes, counter, sizeof counter - 1);
+        size_t skipped = at == nullptr ? 0 : (size_t)(at - text) + sizeof counter - 1;
         hash = dr_fnv1a(hash, text, skipped);
-        while (at != NULL && skipped < bytes && text[skipped] >= '0' && text[skipped] <= '9') {
+        while (at != nullptr && skipped < bytes && text[skipped] >= '0' && text[skipped] <= '9') {
             skipped++;
         }
         *(uint64_t *)arg += bytes == 0 ? hash : dr_fnv1a(hash, text + skipped, bytes - skipped);
@@ -56,7 +56,7 @@ enum dr_code dr_sql_table_stamp(struct dr_sqldb *db, const char *schema, const c
     enum dr_dialect dialect = dr_sqldb_info(db)->dialect;
     *out = 0;
     if (dialect == DR_SQL_SQLITE) {
-        return dr_sqldb_query(db, "PRAGMA schema_version", NULL, 0, add_to_stamp, out, err);
+        return dr_sqldb_query(db, "PRAGMA schema_version", nullptr, 0, add_to_stamp, out, err);
     }
     if (dialect == DR_SQL_POSTGRES) {
         return ask(db, postgres_stamp_sql, schema, name, add_to_stamp, out, err);
@@ -83,8 +83,8 @@ static void add_line(struct dr_str *out, const char *line, size_t len)
         dr_starts_with(line, "SPATIAL KEY ")) {
         return;
     }
-    const char *at = line[0] == ')' ? memmem(line, len, counter, sizeof counter - 1) : NULL;
-    if (at != NULL) {
+    const char *at = line[0] == ')' ? memmem(line, len, counter, sizeof counter - 1) : nullptr;
+    if (at != nullptr) {
         size_t head = (size_t)(at - line);
         dr_str_addn(out, line, head);
         at += sizeof counter - 1;
@@ -107,7 +107,7 @@ static enum dr_code take_create(void *arg, const struct dr_value *v, uint32_t co
     bool is_table = count == 2; /* a view has two columns more and one line */
     while (at < end) {
         const char *stop = memchr(at, '\n', (size_t)(end - at));
-        stop = stop == NULL ? end : stop;
+        stop = stop == nullptr ? end : stop;
         add_line(arg, at, (size_t)(stop - at));
         at = stop == end || (is_table && at[0] == ')') ? end : stop + 1;
     }
@@ -117,7 +117,7 @@ static enum dr_code take_create(void *arg, const struct dr_value *v, uint32_t co
 enum dr_code dr_sql_table_epoch(struct dr_sqldb *db, const char *schema, const char *name,
                                 uint64_t *out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     const bool is_postgres = dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES;
     enum dr_code rc =
         is_postgres ? ask(db, postgres_definition_sql, schema, name, dr_sql_take_text, &text, err)

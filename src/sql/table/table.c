@@ -74,8 +74,8 @@ static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)
                  {DR_SQL_PRIVILEGES, sql_table_read_privileges}};
     const struct dr_sql_table *t = r->table;
     sql_table_ask(r, r->sql->table, take_table);
-    sql_table_ask(r, r->has_timescale ? timescale_table_sql : NULL, take_hypertable);
-    sql_table_ask(r, r->has_restrictions ? postgres_restrictions_sql : NULL, take_restrictions);
+    sql_table_ask(r, r->has_timescale ? timescale_table_sql : nullptr, take_hypertable);
+    sql_table_ask(r, r->has_restrictions ? postgres_restrictions_sql : nullptr, take_restrictions);
     if (t->has_row_security && t->sight == DR_SEES_ALL) { /* perhaps only while it was empty */
         r->x.is_remembered = false;
         sql_table_ask(r, postgres_restrictions_sql, take_restrictions);
@@ -83,7 +83,7 @@ static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)
     }
     bool is_virtual = t->is_special && t->dialect == DR_SQL_SQLITE;
     bool has_rows = !t->is_view && (!t->is_special || is_virtual);
-    if (r->x.rc == DR_OK && (t->listed_name == NULL || (needs_rows && !has_rows))) {
+    if (r->x.rc == DR_OK && (t->listed_name == nullptr || (needs_rows && !has_rows))) {
         r->x.rc = dr_fail(r->x.err, DR_NOT_FOUND, "there is no table %s.%s", t->schema, t->name);
     }
     sql_table_read_columns(r);
@@ -111,8 +111,8 @@ static enum dr_code read_table(struct dr_sqldb *db, const char *schema, const ch
     read_facts(&r, facts, needs_rows);
     dr_sqldb_catalog_end();
     dr_sql_script_fini(&r.x);
-    *out = dr_sql_ok(&r.x) ? t : NULL;
-    dr_arena_destroy(*out == NULL ? a : NULL);
+    *out = dr_sql_ok(&r.x) ? t : nullptr;
+    dr_arena_destroy(*out == nullptr ? a : nullptr);
     return r.x.rc;
 }
 
@@ -130,7 +130,7 @@ enum dr_code dr_sql_table_describe(struct dr_sqldb *db, const char *schema, cons
 
 void dr_sql_table_destroy(struct dr_sql_table *t)
 {
-    if (t != NULL) {
+    if (t != nullptr) {
         dr_arena_destroy(t->arena);
     }
 }

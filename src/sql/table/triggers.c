@@ -15,14 +15,14 @@ static unsigned read_events(struct sql_reading *r, const struct dr_value *v)
     }
     const char *word =
         dr_sql_scan_find(DR_SQL_SQLITE, sql_table_text(r, v), "INSERT DELETE UPDATE");
-    int letter = word == NULL ? 'D' : toupper((unsigned char)word[0]);
+    int letter = word == nullptr ? 'D' : toupper((unsigned char)word[0]);
     return letter == 'I' ? DR_SQL_ON_INSERT : letter == 'U' ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE;
 }
 
 static void add_name(struct sql_reading *r, const char **list, const char *name)
 {
-    struct dr_str text = {0};
-    dr_str_addf(&text, "%s%s%s", *list == NULL ? "" : *list, *list == NULL ? "" : ", ", name);
+    struct dr_str text = {};
+    dr_str_addf(&text, "%s%s%s", *list == nullptr ? "" : *list, *list == nullptr ? "" : ", ", name);
     *list = dr_sql_keep(&r->x, &text);
 }
 
@@ -72,7 +72,7 @@ static void take_trigger(struct sql_reading *r, const struct dr_value *v)
 
 void sql_table_read_triggers(struct sql_reading *r)
 {
-    sql_table_ask(r, r->lacks_triggers ? NULL : r->sql->triggers, take_trigger);
+    sql_table_ask(r, r->lacks_triggers ? nullptr : r->sql->triggers, take_trigger);
 }
 
 bool dr_sql_table_fires(const struct dr_sql_table *t, unsigned events)

@@ -81,7 +81,7 @@ const char *dr_sql_dialect_name(enum dr_dialect dialect)
 
 bool dr_sql_find_dialect(const char *engine, enum dr_dialect *out)
 {
-    for (int d = 0; engine != NULL && d < DR_SQL_DIALECTS; d++) {
+    for (int d = 0; engine != nullptr && d < DR_SQL_DIALECTS; d++) {
         if (strcmp(engine, dr_sql_dialect_name((enum dr_dialect)d)) == 0 ||
             (d == DR_SQL_MARIADB && strcmp(engine, "mysql") == 0)) {
             *out = (enum dr_dialect)d;
@@ -110,7 +110,7 @@ void dr_sql_quote_name(struct dr_str *out, const char *name)
 
 void dr_sql_quote_table(struct dr_str *out, const char *schema, const char *name)
 {
-    if (schema != NULL) {
+    if (schema != nullptr) {
         dr_sql_quote_name(out, schema);
         dr_str_addc(out, '.');
     }

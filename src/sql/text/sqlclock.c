@@ -73,7 +73,7 @@ struct rewrite {
 
 static void add_calendar(struct dr_str *out, int64_t seconds, bool is_date)
 {
-    struct tm tm = {0};
+    struct tm tm = {};
     time_t at = (time_t)seconds;
     (void)gmtime_r(&at, &tm);
     if (is_date) {
@@ -163,7 +163,7 @@ static bool replace_function(struct rewrite *r)
 static enum dr_code accepts_instead(const struct rewrite *r, const char *text, bool *out,
                                     struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str tried = {0};
+    DR_AUTO(str) struct dr_str tried = {};
     dr_str_addf(&tried, "%.*s%s%s", (int)(r->token.at - r->where), r->where, text,
                 r->token.at + r->token.len);
     return r->clock->accepts(r->clock->arg, tried.data, out, err);
@@ -210,7 +210,7 @@ static enum dr_code takes_any_word(const struct rewrite *r, bool *out, struct dr
 
 static enum dr_code add_postgres_token(struct rewrite *r, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str dated = {0};
+    DR_AUTO(str) struct dr_str dated = {};
     bool is_plain = true;
     bool is_clock = false;
     enum dr_code rc = DR_OK;
@@ -352,7 +352,7 @@ enum dr_code dr_sql_clock_fix(const struct dr_sql_clock *clock, const char *wher
 
 const char *dr_sql_clock_local_text(const struct dr_sql_clock *clock, struct dr_arena *a)
 {
-    DR_AUTO(str) struct dr_str local = {0};
+    DR_AUTO(str) struct dr_str local = {};
     add_constant(&local, clock, "{D} {T} {z}", 0);
     return dr_arena_strdup(a, local.data);
 }

@@ -40,14 +40,14 @@ static const char *const rising_terms[] = {
     "@ + interval # week",
     "@ + interval # month",
     "@ + interval # year",
-    NULL,
+    nullptr,
 };
 
 /* These bind less tightly than a comparison, or make it something else. */
 static const char *const loose_words[] = {
     "and",     "or",   "xor",   "not",     "is",       "isnull",   "notnull", "in",
     "between", "like", "ilike", "similar", "regexp",   "rlike",    "sounds",  "member",
-    "any",     "all",  "some",  "collate", "operator", "overlaps", "case",    NULL,
+    "any",     "all",  "some",  "collate", "operator", "overlaps", "case",    nullptr,
 };
 
 struct proof {
@@ -102,10 +102,10 @@ static const char *skip_column(const char *at, const char *column, bool is_exact
     for (; name < end && *column != '\0'; name += 1 + (is_quoted && *name == *at), column++) {
         const int folded = is_exact && is_quoted ? *name : tolower((unsigned char)*name);
         if (folded != (is_exact ? *column : tolower((unsigned char)*column))) {
-            return NULL;
+            return nullptr;
         }
     }
-    return name >= end && *column == '\0' ? next_token(at) : NULL;
+    return name >= end && *column == '\0' ? next_token(at) : nullptr;
 }
 
 static bool has_shape(const char *at, const char *shape, const char *column, bool is_exact)
@@ -116,8 +116,10 @@ static bool has_shape(const char *at, const char *shape, const char *column, boo
                               : *shape == '#'
                                   ? isdigit((unsigned char)*at) != 0
                                   : token_bytes(at) == bytes && strncasecmp(at, shape, bytes) == 0;
-        at = *shape == '@' ? skip_column(at, column, is_exact) : is_match ? next_token(at) : NULL;
-        if (at == NULL) {
+        at = *shape == '@' ? skip_column(at, column, is_exact)
+             : is_match    ? next_token(at)
+                           : nullptr;
+        if (at == nullptr) {
             return false;
         }
     }
@@ -139,18 +141,18 @@ static const char *find_outer(const char *at, const char *word)
         }
         is_between = is_word(at, "between") || (is_between && !is_word(at, "and"));
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool is_operand(const char *at)
 {
     for (at = skip_blanks(at); *at != '\0'; at = next_outer(at)) {
-        for (const char *const *word = loose_words; *word != NULL; word++) {
+        for (const char *const *word = loose_words; *word != nullptr; word++) {
             if (is_word(at, *word)) {
                 return false;
             }
         }
-        if (strchr("<>=!&|~^@#?", *at) != NULL) {
+        if (strchr("<>=!&|~^@#?", *at) != nullptr) {
             return false;
         }
     }
@@ -168,7 +170,7 @@ static bool holds(struct proof *p, const struct dr_sql_span *s, const char *cons
                   const char *condition, const char *constant)
 {
     bool is_met = false;
-    if (p->rc == DR_OK && values[0] != NULL) {
+    if (p->rc == DR_OK && values[0] != nullptr) {
         p->rc =
             p->cover->holds(p->cover->arg, s->column, values, condition, constant, &is_met, p->err);
     }
@@ -180,10 +182,10 @@ static bool proves_term(struct proof *p, const struct dr_sql_span *s, const char
                         const char *sign, const char *constant)
 {
     const char *const *shape = rising_terms;
-    while (*shape != NULL && !has_shape(term, *shape, s->column, !p->cover->is_mariadb)) {
+    while (*shape != nullptr && !has_shape(term, *shape, s->column, !p->cover->is_mariadb)) {
         shape++;
     }
-    if (*shape == NULL || !is_operand(constant)) {
+    if (*shape == nullptr || !is_operand(constant)) {
         return false;
     }
     const bool is_plain = shape == rising_terms;
@@ -191,8 +193,8 @@ static bool proves_term(struct proof *p, const struct dr_sql_span *s, const char
     const char *condition =
         dr_arena_printf(p->arena, "%s %s %s", term, is_widened ? "<=" : sign, constant);
     const bool is_proven =
-        (*sign == '>' || holds(p, s, (const char *[]){s->high, NULL}, condition, constant)) &&
-        (*sign == '<' || holds(p, s, (const char *[]){s->low, NULL}, condition, constant));
+        (*sign == '>' || holds(p, s, (const char *[]){s->high, nullptr}, condition, constant)) &&
+        (*sign == '<' || holds(p, s, (const char *[]){s->low, nullptr}, condition, constant));
     p->cover->is_indirect = p->cover->is_indirect || (is_proven && !is_plain);
     return is_proven;
 }
@@ -202,8 +204,8 @@ static bool proves_for_range(struct proof *p, const struct dr_sql_span *s, const
     static const char *const signs[] = {"<", "<=", "=", ">=", ">"};
     const size_t count = sizeof signs / sizeof *signs;
     const char *between = find_outer(text, "between");
-    const char *second = between == NULL ? NULL : find_outer(next_token(between), "and");
-    if (second != NULL) {
+    const char *second = between == nullptr ? nullptr : find_outer(next_token(between), "and");
+    if (second != nullptr) {
         const char *term = cut(p, text, between);
         return proves_term(p, s, term, ">=", cut(p, next_token(between), second)) &&
                proves_term(p, s, term, "<=", next_token(second));
@@ -212,7 +214,7 @@ static bool proves_for_range(struct proof *p, const struct dr_sql_span *s, const
         return true; /* the rows of MariaDB's first partition are looked at */
     }
     const char *at = text;
-    while (*at != '\0' && strchr("<=>", *at) == NULL) {
+    while (*at != '\0' && strchr("<=>", *at) == nullptr) {
         at = next_outer(at);
     }
     const size_t bytes = strspn(at, "<=>");
@@ -230,9 +232,9 @@ static bool proves_for_list(struct proof *p, const struct dr_sql_span *s, const 
 {
     bool is_named = false;
     for (const char *at = text; !is_named && *at != '\0'; at = next_token(at)) {
-        is_named = skip_column(at, s->column, !p->cover->is_mariadb) != NULL;
+        is_named = skip_column(at, s->column, !p->cover->is_mariadb) != nullptr;
     }
-    const bool is_proven = is_named && holds(p, s, s->listed, text, NULL);
+    const bool is_proven = is_named && holds(p, s, s->listed, text, nullptr);
     p->cover->is_indirect = p->cover->is_indirect || is_proven;
     return is_proven;
 }
@@ -241,14 +243,14 @@ static bool proves_for_list(struct proof *p, const struct dr_sql_span *s, const 
 static bool has_other_junction(const struct proof *p, const char *text)
 {
     return p->cover->is_mariadb &&
-           (find_outer(text, "xor") != NULL || find_outer(text, "|") != NULL);
+           (find_outer(text, "xor") != nullptr || find_outer(text, "|") != nullptr);
 }
 
 // NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX limits it
 static bool proves(struct proof *p, const char *text, int depth)
 {
     text = skip_blanks(text);
-    for (const struct dr_sql_span *s = p->span; s != NULL; s = s->outer) {
+    for (const struct dr_sql_span *s = p->span; s != nullptr; s = s->outer) {
         if (s->is_list && proves_for_list(p, s, text)) {
             return true;
         }
@@ -256,10 +258,10 @@ static bool proves(struct proof *p, const char *text, int depth)
     if (p->rc != DR_OK || depth == DEPTH_MAX || has_other_junction(p, text)) {
         return false;
     }
-    const bool is_any = find_outer(text, "or") != NULL;
+    const bool is_any = find_outer(text, "or") != nullptr;
     const char *word = is_any ? "or" : "and";
-    if (find_outer(text, word) != NULL) {
-        for (const char *end; (end = find_outer(text, word)) != NULL; text = next_token(end)) {
+    if (find_outer(text, word) != nullptr) {
+        for (const char *end; (end = find_outer(text, word)) != nullptr; text = next_token(end)) {
             if (proves(p, cut(p, text, end), depth + 1) == is_any) {
                 return is_any;
             }
@@ -267,10 +269,10 @@ static bool proves(struct proof *p, const char *text, int depth)
         return proves(p, text, depth + 1);
     }
     const char *close = strrchr(text, ')');
-    if (*text == '(' && *next_outer(text) == '\0' && close != NULL) {
+    if (*text == '(' && *next_outer(text) == '\0' && close != nullptr) {
         return proves(p, cut(p, text + 1, close), depth + 1);
     }
-    for (const struct dr_sql_span *s = p->span; s != NULL; s = s->outer) {
+    for (const struct dr_sql_span *s = p->span; s != nullptr; s = s->outer) {
         if (!s->is_list && proves_for_range(p, s, text)) {
             return true;
         }
@@ -286,11 +288,12 @@ static bool is_nested_plainly(const char *at)
     for (; *at != '\0'; at = next_token(at)) {
         const char sign = (char)(is_word(at, "case") ? '{' : is_word(at, "end") ? '}' : *at);
         const char *pair = strchr("()[]{}", sign);
-        const bool is_open = strchr("([{", sign) != NULL;
-        if (pair != NULL && (is_open ? depth == DEPTH_MAX : depth == 0 || open[--depth] != sign)) {
+        const bool is_open = strchr("([{", sign) != nullptr;
+        if (pair != nullptr &&
+            (is_open ? depth == DEPTH_MAX : depth == 0 || open[--depth] != sign)) {
             return false;
         }
-        if (pair != NULL && is_open) {
+        if (pair != nullptr && is_open) {
             open[depth++] = pair[1];
         }
     }
@@ -301,10 +304,11 @@ static bool is_nested_plainly(const char *at)
  */
 static bool is_readable(const char *at)
 {
-    bool is_plain = strstr(at, "\\'") == NULL && is_nested_plainly(at);
+    bool is_plain = strstr(at, "\\'") == nullptr && is_nested_plainly(at);
     for (; is_plain && *at != '\0'; at = next_token(at)) {
-        is_plain = !is_word(at, "select") && !is_word(at, "table") && strchr("#$", *at) == NULL &&
-                   !dr_starts_with(at, "--") && !dr_starts_with(at, "/*");
+        is_plain = !is_word(at, "select") && !is_word(at, "table") &&
+                   strchr("#$", *at) == nullptr && !dr_starts_with(at, "--") &&
+                   !dr_starts_with(at, "/*");
     }
     return is_plain;
 }

@@ -22,7 +22,7 @@ const char *dr_sql_scan_block(enum dr_dialect dialect, const char *at)
     at += 2;
     for (size_t depth = 1; depth > 0; at++) {
         if (*at == '\0') {
-            return NULL;
+            return nullptr;
         }
         const bool is_close = at[0] == '*' && at[1] == '/';
         const bool is_open = at[0] == '/' && at[1] == '*' && dialect == DR_SQL_POSTGRES;
@@ -50,7 +50,7 @@ static const char *skip_comment(enum dr_dialect dialect, const char *at)
     }
     if (at[0] == '/' && at[1] == '*') {
         const char *end = dr_sql_scan_block(dialect, at);
-        return end != NULL ? end : at + strlen(at);
+        return end != nullptr ? end : at + strlen(at);
     }
     return at + dr_sql_scan_line(dialect, at);
 }
@@ -120,7 +120,7 @@ size_t dr_sql_scan_bytes(enum dr_dialect dialect, const char *at)
 struct dr_sql_token dr_sql_scan_after(enum dr_dialect dialect, struct dr_sql_token before)
 {
     const char *next = before.at + before.len;
-    const char *at = NULL;
+    const char *at = nullptr;
     do {
         at = next + strspn(next, " \t\r\n\f\v");
         next = skip_comment(dialect, at);
@@ -134,7 +134,7 @@ const char *dr_sql_scan_find(enum dr_dialect dialect, const char *statement, con
     do {
         t = dr_sql_scan_after(dialect, t);
     } while (t.len > 0 && !dr_sql_token_is(t, words));
-    return t.len > 0 ? t.at : NULL;
+    return t.len > 0 ? t.at : nullptr;
 }
 
 void dr_sql_scan_add(struct dr_str *sql, enum dr_dialect dialect, const char *statement)

@@ -31,7 +31,7 @@ static const char *skip_quotes(const struct scan *s, const char *at)
             (void)refuse(s, p,
                          "a backslash inside quotes that dialects end differently (write '' for a "
                          "quote, and ESCAPE '!' in a LIKE)");
-            return NULL;
+            return nullptr;
         }
         if ((*p == quote || *p == '\\') && p[1] == *p) {
             p++;
@@ -40,7 +40,7 @@ static const char *skip_quotes(const struct scan *s, const char *at)
         }
     }
     (void)refuse(s, at, "a quote that is not closed");
-    return NULL;
+    return nullptr;
 }
 
 /* Skips [...]; NULL on error. Brackets are a subscript in one dialect and quote a name in another,
@@ -51,11 +51,11 @@ static const char *skip_brackets(const struct scan *s, const char *at)
     const char *bad = at + 1 + strcspn(at + 1, "'\"`()[;#$?\\-/");
     if (*end == '\0') {
         (void)refuse(s, at, "a bracket that is not closed");
-        return NULL;
+        return nullptr;
     }
     if (bad < end) {
         (void)refuse(s, bad, "more than names and numbers inside brackets");
-        return NULL;
+        return nullptr;
     }
     return end + 1;
 }
@@ -82,7 +82,7 @@ static const char *find_forbidden(const char *at, bool is_postgres)
     if (*at == '?' && !is_postgres) {
         return "a parameter sign";
     }
-    return *at == '\\' ? "a backslash" : NULL;
+    return *at == '\\' ? "a backslash" : nullptr;
 }
 
 /* No expression begins with "name:". A database would quote a part of such a URL in its error. */
@@ -111,13 +111,13 @@ enum dr_code dr_sql_check_where(const char *where, const char *text, bool is_pos
     }
     for (const char *at = text; *at != '\0';) {
         const char *forbidden = find_forbidden(at, is_postgres);
-        is_blank = is_blank && strchr(" \t\r\n", *at) != NULL;
-        if (forbidden != NULL) {
+        is_blank = is_blank && strchr(" \t\r\n", *at) != nullptr;
+        if (forbidden != nullptr) {
             return refuse(&s, at, forbidden);
         }
         if (*at == '\'' || *at == '"' || (*at == '[' && !is_postgres)) {
             at = *at == '[' ? skip_brackets(&s, at) : skip_quotes(&s, at);
-            if (at == NULL) {
+            if (at == nullptr) {
                 return DR_INPUT;
             }
             continue;
@@ -161,10 +161,10 @@ bool dr_sql_is_name_byte(char c)
 bool dr_sql_begins_with(const char *statement, const char *const *keywords)
 {
     statement += strspn(statement, " \t\r\n");
-    while (*keywords != NULL && strncasecmp(statement, *keywords, strlen(*keywords)) != 0) {
+    while (*keywords != nullptr && strncasecmp(statement, *keywords, strlen(*keywords)) != 0) {
         keywords++;
     }
-    return *keywords != NULL;
+    return *keywords != nullptr;
 }
 
 bool dr_sql_has_name(const char *text, const char *name)
@@ -175,7 +175,7 @@ bool dr_sql_has_name(const char *text, const char *name)
     for (const char *at = text; *at != '\0'; before = *at, at++) {
         if (*at == quote) {
             quote = '\0';
-        } else if (quote == '\0' && strchr("'\"`", *at) != NULL) {
+        } else if (quote == '\0' && strchr("'\"`", *at) != nullptr) {
             quote = *at;
         }
         if (quote != '\'' && !dr_sql_is_name_byte(before) && strncasecmp(at, name, bytes) == 0 &&
@@ -207,7 +207,7 @@ bool dr_sql_token_is(struct dr_sql_token t, const char *words)
 
 char *dr_sql_token_name(struct dr_sql_token t, struct dr_arena *a)
 {
-    const size_t quotes = t.len > 1 && strchr("\"`[", t.at[0]) != NULL;
+    const size_t quotes = t.len > 1 && strchr("\"`[", t.at[0]) != nullptr;
     char *name = dr_arena_alloc(a, t.len + 1);
     size_t len = 0;
     for (size_t i = quotes; i < t.len - quotes; i += 1U + (quotes && t.at[i] == t.at[t.len - 1])) {
@@ -246,7 +246,7 @@ bool dr_sql_is_zone_name(const char *name)
 {
     size_t len = 0;
     while (isalnum((unsigned char)name[len]) ||
-           (name[len] != '\0' && strchr("/_+-:<>,.", name[len]) != NULL)) {
+           (name[len] != '\0' && strchr("/_+-:<>,.", name[len]) != nullptr)) {
         len++;
     }
     return len > 0 && len <= ZONE_BYTES_MAX && name[len] == '\0';

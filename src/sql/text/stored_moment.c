@@ -10,7 +10,7 @@
 static json_t *get_typed(const json_t *object, const char *key, json_type type)
 {
     json_t *value = json_object_get(object, key);
-    return value != NULL && json_typeof(value) == type ? value : NULL;
+    return value != nullptr && json_typeof(value) == type ? value : nullptr;
 }
 
 struct dr_stored_moment dr_stored_moment_from_json(const json_t *object)
@@ -40,14 +40,14 @@ struct dr_stored_moment dr_stored_moment_of(const json_t *holder)
 
 static void put_text(json_t **object, const char *key, const char *text)
 {
-    if (text != NULL) {
+    if (text != nullptr) {
         dr_json_put(object, key, json_string(text));
     }
 }
 
 static void put_shared(json_t **object, const char *key, json_t *value)
 {
-    if (value != NULL) {
+    if (value != nullptr) {
         dr_json_put(object, key, json_incref(value));
     }
 }
@@ -99,7 +99,7 @@ struct dr_stored_moment dr_stored_moment_at(const struct dr_sql_clock *clock, co
 enum dr_code dr_stored_moment_add_ages(struct dr_stored_moment *m, const char *age_where,
                                        bool is_postgres, struct dr_arena *a, struct dr_err *err)
 {
-    if (age_where == NULL) {
+    if (age_where == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_sql_check_where("age_where", age_where, is_postgres, err));

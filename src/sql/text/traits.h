@@ -18,11 +18,11 @@ struct dr_sql_traits {
 static inline const struct dr_sql_traits *dr_sql_traits_of(const char *url)
 {
     const struct dr_store_description *store = dr_store_describe(url);
-    return store != NULL ? store->sql : NULL;
+    return store != nullptr ? store->sql : nullptr;
 }
 
 /* Accepts NULL. */
 static inline bool dr_sql_has_schemas(const struct dr_sql_traits *sql)
 {
-    return sql != NULL && sql->default_schema != NULL;
+    return sql != nullptr && sql->default_schema != nullptr;
 }

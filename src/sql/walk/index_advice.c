@@ -10,7 +10,7 @@
 
 static int find_unindexed(const struct dr_sql_table *t, struct dr_sql_token name)
 {
-    const size_t quote = name.len > 2 && strchr("\"`", name.at[0]) != NULL;
+    const size_t quote = name.len > 2 && strchr("\"`", name.at[0]) != nullptr;
     const size_t bytes = name.len - 2 * quote;
     int found = -1;
     for (uint32_t i = 0; i < t->column_count; i++) {
@@ -21,7 +21,7 @@ static int find_unindexed(const struct dr_sql_table *t, struct dr_sql_token name
         }
     }
     for (const struct dr_sql_index *x = t->index; x < t->index + t->index_count; x++) {
-        if (x->is_valid && x->predicate == NULL && x->part_count > 0 &&
+        if (x->is_valid && x->predicate == nullptr && x->part_count > 0 &&
             x->part[0].column == found) {
             return -1;
         }
@@ -55,7 +55,7 @@ static int choose_column(const struct dr_sql_table *t, const char *where)
 static const char *quote(const struct dr_sql_table *t, const char *name, struct dr_arena *a)
 {
     const char token = t->dialect == DR_SQL_MARIADB ? '`' : '"';
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (; *name != '\0'; name++) {
         dr_str_addf(&text, "%.*s%c", *name == token, name, *name);
     }
@@ -79,7 +79,7 @@ static const char *create_index(const struct dr_sql_table *t, const struct dr_sq
                                table, column);
     }
     const bool is_long =
-        strstr(c->base_type, "text") != NULL || strstr(c->base_type, "blob") != NULL;
+        strstr(c->base_type, "text") != nullptr || strstr(c->base_type, "blob") != nullptr;
     return dr_arena_printf(a, "CREATE INDEX %s ON %s.%s (%s%s)%s;",
                            quote(t, dr_arena_printf(a, "%s_idx", c->name), a),
                            quote(t, t->schema, a), table, column, is_long ? "(60)" : "",
@@ -90,11 +90,11 @@ enum dr_code dr_sql_advise_index(struct dr_sqldb *db, const struct dr_sql_table 
                                  const char *where, struct dr_arena *a, const char **out,
                                  struct dr_err *err)
 {
-    const int chosen = where == NULL ? -1 : choose_column(t, where);
+    const int chosen = where == nullptr ? -1 : choose_column(t, where);
     bool is_needless = chosen < 0;
     if (!is_needless && t->dialect == DR_SQL_POSTGRES && t->is_partitioned) {
         DR_TRY(dr_sql_column_has_index(db, t, t->column[chosen].name, &is_needless, err));
     }
-    *out = is_needless ? NULL : create_index(t, &t->column[chosen], a);
+    *out = is_needless ? nullptr : create_index(t, &t->column[chosen], a);
     return DR_OK;
 }

@@ -11,22 +11,22 @@ enum { SLICE_KEYS_MIN = 64, SLICE_KEYS_MAX = 1000, SLICE_VALUES_MAX = 8000 };
 void dr_key_list_fini(struct dr_key_list *list)
 {
     dr_str_fini(&list->entries);
-    *list = (struct dr_key_list){0};
+    *list = (struct dr_key_list){};
 }
 
 static uint64_t hash_text(const char *text, uint64_t seed)
 {
-    return text == NULL ? seed : XXH64(text, strlen(text), seed);
+    return text == nullptr ? seed : XXH64(text, strlen(text), seed);
 }
 
 uint64_t dr_key_list_token(const struct dr_range *range, const struct dr_cursor *from)
 {
-    if (from == NULL || from->len == 0) {
+    if (from == nullptr || from->len == 0) {
         return 0;
     }
     uint64_t hash = hash_text(range->node, XXH64(from->data, from->len, range->epoch));
     hash = hash_text(range->collection, hash_text(range->spec, hash_text(range->index, hash)));
-    for (uint32_t i = 0; range->filter != NULL && i < range->filter->term_count; i++) {
+    for (uint32_t i = 0; range->filter != nullptr && i < range->filter->term_count; i++) {
         const struct dr_term *term = &range->filter->term[i];
         hash = hash_text(term->field, hash + term->op);
         for (uint32_t k = 0; k < term->value_count; k++) {
@@ -121,7 +121,7 @@ enum dr_code dr_key_list_scan(struct dr_key_list *list, const struct dr_key_walk
         dr_err_clear(err);
         rc = DR_OK;
     }
-    if (from != NULL) {
+    if (from != nullptr) {
         batch->after = *from;
     }
     while (rc == DR_OK && !is_full && list->at < list->entries.len) {

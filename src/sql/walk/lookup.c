@@ -58,7 +58,7 @@ static bool is_candidate(const struct dr_sql_lookup *l, const struct dr_sql_inde
 
 static bool is_worth_asking(const struct dr_sql_lookup *l)
 {
-    if (l->table == NULL || (l->table->is_partitioned && l->table->dialect == DR_SQL_POSTGRES)) {
+    if (l->table == nullptr || (l->table->is_partitioned && l->table->dialect == DR_SQL_POSTGRES)) {
         return true;
     }
     for (uint32_t i = 0; i < l->table->index_count; i++) {
@@ -93,12 +93,12 @@ static bool sqlite_searches(struct dr_sql_script *x, const struct dr_sql_lookup 
     (void)ignore_rejection(x); /* a partial index that lacks rows */
     const char *plan = dr_sql_cell(&rows, 0, 3);
     const char *terms = strstr(plan, " (");
-    return dr_starts_with(plan, "SEARCH ") && terms != NULL && names_column(l, terms);
+    return dr_starts_with(plan, "SEARCH ") && terms != nullptr && names_column(l, terms);
 }
 
 static void ask_sqlite(struct dr_sql_script *x, struct dr_sql_lookup *l)
 {
-    for (uint32_t i = 0; l->index == NULL && i < l->table->index_count; i++) {
+    for (uint32_t i = 0; l->index == nullptr && i < l->table->index_count; i++) {
         const struct dr_sql_index *index = &l->table->index[i];
         if (!is_candidate(l, index)) {
             continue;
@@ -116,9 +116,9 @@ static void ask_sqlite(struct dr_sql_script *x, struct dr_sql_lookup *l)
 /* The values come from a join, because the server would look up a constant while planning. */
 static void ask_mariadb(struct dr_sql_script *x, struct dr_sql_lookup *l)
 {
-    DR_AUTO(str) struct dr_str values = {0};
-    DR_AUTO(str) struct dr_str terms = {0};
-    DR_AUTO(str) struct dr_str indexes = {0};
+    DR_AUTO(str) struct dr_str values = {};
+    DR_AUTO(str) struct dr_str terms = {};
+    DR_AUTO(str) struct dr_str indexes = {};
     for (uint32_t i = 0; i < l->column_count; i++) {
         const char *column = dr_sql_name(x, l->column[i]);
         dr_str_addf(&values, "%s%s AS drover_%u", i > 0 ? ", " : "", column, i);
@@ -139,9 +139,9 @@ static void ask_mariadb(struct dr_sql_script *x, struct dr_sql_lookup *l)
     const size_t shift = x->info->is_mysql ? 1 : 0; /* MySQL shows partitions before the type */
     for (size_t i = 0; i < rows.count; i++) {
         const char *type = dr_sql_cell(&rows, i, 3 + shift);
-        const bool uses_values = strstr(dr_sql_cell(&rows, i, 7 + shift), "drover_") != NULL;
-        const bool is_coarse =
-            l->column_count > 1 && strtoll(dr_sql_cell(&rows, i, 8 + shift), NULL, 10) > FEW_ROWS;
+        const bool uses_values = strstr(dr_sql_cell(&rows, i, 7 + shift), "drover_") != nullptr;
+        const bool is_coarse = l->column_count > 1 &&
+                               strtoll(dr_sql_cell(&rows, i, 8 + shift), nullptr, 10) > FEW_ROWS;
         if (strcmp(dr_sql_cell(&rows, i, 2), ALIAS) == 0 && uses_values && !is_coarse &&
             (strcmp(type, "ref") == 0 || strcmp(type, "eq_ref") == 0)) {
             l->index = dr_sql_cell(&rows, i, 5 + shift);
@@ -161,7 +161,7 @@ enum { SCHEMA, TABLE, INDEX, FIRST_COLUMN, IS_WHOLE };
 /* The values are subqueries, so that the plan has every partition and suits any value. */
 static void add_query(struct dr_sql_script *x, const struct dr_sql_lookup *l, size_t number)
 {
-    const bool has_heirs = l->table != NULL && l->table->heirs.count > 0;
+    const bool has_heirs = l->table != nullptr && l->table->heirs.count > 0;
     dr_str_addf(&x->text, "%s (SELECT 1 FROM %s%s " ALIAS "%zu_", number > 0 ? "," : "",
                 has_heirs ? "ONLY " : "", l->quoted, number);
     for (uint32_t i = 0; i < l->column_count; i++) {
@@ -175,7 +175,7 @@ static void add_query(struct dr_sql_script *x, const struct dr_sql_lookup *l, si
 /* Appends the nodes that have this member. */
 static void list_nodes(json_t *plan, const char *member, json_t *nodes)
 {
-    if (json_object_get(plan, member) != NULL) {
+    if (json_object_get(plan, member) != nullptr) {
         (void)json_array_append(nodes, plan);
     }
     DR_JSON_EACH (child, json_object_get(plan, "Plans")) {
@@ -204,9 +204,9 @@ static const char *judge_search(const struct dr_sql_lookup *l, const json_t *sca
     const char *condition = dr_json_get_string(search, "Index Cond");
     const double found = json_number_value(json_object_get(search, "Plan Rows"));
     const double matching = json_number_value(json_object_get(scan, "Plan Rows"));
-    const char *other = NULL;
+    const char *other = nullptr;
     if (!names_column(l, condition) || (found > FEW_ROWS && found > WASTE_MAX * matching)) {
-        return NULL;
+        return nullptr;
     }
     for (size_t i = 0; i < indexes->count; i++) {
         const struct dr_sql_cell *row = indexes->at[i];
@@ -232,27 +232,27 @@ static const char *judge_scan(const struct dr_sql_lookup *l, json_t *scan,
     list_nodes(scan, "Index Name", searches);
     DR_JSON_EACH (search, searches) {
         const char *index = judge_search(l, scan, search, indexes);
-        if (index != NULL) {
+        if (index != nullptr) {
             return index;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Every partition needs an index. Their aliases begin with that of their table. */
 static const char *judge_lookup(const struct dr_sql_lookup *l, const char *alias,
                                 const json_t *scans, const struct dr_sql_rows *indexes)
 {
-    const char *first = NULL;
+    const char *first = nullptr;
     DR_JSON_EACH (scan, scans) {
         if (!dr_starts_with(dr_json_get_string(scan, "Alias"), alias)) {
             continue;
         }
         const char *index = judge_scan(l, scan, indexes);
-        if (index == NULL) {
-            return NULL;
+        if (index == nullptr) {
+            return nullptr;
         }
-        first = first != NULL ? first : index;
+        first = first != nullptr ? first : index;
     }
     return first;
 }
@@ -272,10 +272,10 @@ static void ask_postgres(struct dr_sql_script *x, struct dr_sql_lookup **lookup,
         }
         return;
     }
-    DR_AUTO(json) json_t *answer = json_loads(dr_sql_cell(&rows, 0, 0), 0, NULL);
+    DR_AUTO(json) json_t *answer = json_loads(dr_sql_cell(&rows, 0, 0), 0, nullptr);
     DR_AUTO(json) json_t *scans = json_array();
     list_nodes(json_object_get(json_array_get(answer, 0), "Plan"), "Relation Name", scans);
-    if (strstr(dr_sql_cell(&rows, 0, 0), "\"Index Cond\"") == NULL) {
+    if (strstr(dr_sql_cell(&rows, 0, 0), "\"Index Cond\"") == nullptr) {
         return;
     }
     const struct dr_sql_rows indexes = read_indexes(x, scans);
@@ -295,7 +295,7 @@ enum dr_code dr_sql_lookups_explain(struct dr_sqldb *db, struct dr_sql_lookup *l
     size_t waiting_count = 0;
     x.is_verbatim = true;
     for (struct dr_sql_lookup *l = lookup; l < lookup + count; l++) {
-        l->index = NULL;
+        l->index = nullptr;
         if (!is_worth_asking(l)) {
             continue;
         }
@@ -332,6 +332,6 @@ enum dr_code dr_sql_column_has_index(struct dr_sqldb *db, const struct dr_sql_ta
         }
     }
     DR_TRY(dr_sql_lookups_explain(db, &l, 1, a, err));
-    *has_out = l.index != NULL;
+    *has_out = l.index != nullptr;
     return DR_OK;
 }

@@ -20,7 +20,7 @@ static const char *ask(struct dr_sql_script *x, const char *sql, const char *sch
 {
     const struct dr_value name[] = {{.type = DR_V_TEXT, .data = schema, .len = strlen(schema)},
                                     {.type = DR_V_TEXT, .data = table, .len = strlen(table)}};
-    struct dr_str answer = {0};
+    struct dr_str answer = {};
     if (x->is_pg && dr_sql_ok(x)) {
         x->rc = dr_sqldb_catalog_ask(x->db, sql, name, 2, dr_sql_take_text, &answer, x->err);
     }
@@ -36,7 +36,7 @@ enum dr_code dr_sql_sight_misfits(const struct dr_sql_undo_check_table *t,
         .reason = "row security may not let this login put some of the rows back (WITH CHECK); a "
                   "rollback would list them as rejected"};
     if (condition[0] != '\0') {
-        struct dr_str sql = {0};
+        struct dr_str sql = {};
         dr_sql_add_where(&sql, condition);
         out->sql = dr_sql_keep(&x, &sql);
     }
@@ -47,9 +47,9 @@ enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t
                                struct dr_warnings *warnings, struct dr_arena *a,
                                const char **sight_out, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     const char *sight = t->has_row_security ? ask(&x, sight_policies_sql, t->schema, t->name) : "";
-    *sight_out = sight[0] == '\0' ? NULL : dr_arena_strdup(a, sight);
+    *sight_out = sight[0] == '\0' ? nullptr : dr_arena_strdup(a, sight);
     if (!x.is_pg || !dr_sql_has_name(where, "select")) {
         return x.rc;
     }
@@ -70,10 +70,11 @@ enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t
 enum dr_code dr_sql_sight_check(struct dr_sqldb *db, const struct dr_sql_table *t,
                                 const char *planned, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     const char *sight = ask(&x, sight_policies_sql, t->schema, t->name);
     DR_TRY(x.rc);
-    const bool is_lost = planned != NULL ? strcmp(sight, planned) != 0 : strcmp(sight, "none") == 0;
+    const bool is_lost =
+        planned != nullptr ? strcmp(sight, planned) != 0 : strcmp(sight, "none") == 0;
     if (sight[0] == '\0' || !is_lost) {
         return DR_OK;
     }
@@ -87,8 +88,8 @@ enum dr_code dr_sql_sight_check(struct dr_sqldb *db, const struct dr_sql_table *
 enum dr_code dr_sql_sight_check_spec(struct dr_sqldb *db, const struct dr_sql_table *t,
                                      const char *spec, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
-    if (spec != NULL && t->has_row_security) {
+    DR_AUTO(json) json_t *job = nullptr;
+    if (spec != nullptr && t->has_row_security) {
         DR_TRY(dr_json_parse("spec", spec, strlen(spec), &job, err));
     }
     return dr_sql_sight_check(db, t, dr_stored_moment_of(job).sight, err);

@@ -57,5 +57,5 @@ struct dr_sql_survey {
 /* Appends to a list of the struct, which may be NULL. */
 static inline void dr_sql_survey_list(const char **list, const char *item, struct dr_arena *a)
 {
-    *list = *list == NULL ? dr_arena_strdup(a, item) : dr_arena_printf(a, "%s, %s", *list, item);
+    *list = *list == nullptr ? dr_arena_strdup(a, item) : dr_arena_printf(a, "%s, %s", *list, item);
 }

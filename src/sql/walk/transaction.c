@@ -25,7 +25,7 @@ bool dr_sql_is_guarded(void)
 
 enum dr_code dr_sql_limit_lock_waits(struct dr_sqldb *db, unsigned ms, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     if (!x.is_pg || ms == 0) {
         return DR_OK;
     }
@@ -51,7 +51,7 @@ void dr_sql_lock_engine(struct dr_sql_script *x, const char *schema, const char 
 
 static enum dr_code pass_fault(const char *point, struct dr_err *err)
 {
-    if (point == NULL) {
+    if (point == nullptr) {
         return DR_OK;
     }
     return dr_fault_pass(point, err);
@@ -68,8 +68,8 @@ static enum dr_code run_change(const struct dr_sql_transaction *t, struct dr_err
 /* Runs read, check and change in the open transaction, in the order that the database needs. */
 static enum dr_code run_phases(const struct dr_sql_transaction *t, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(t->db, NULL, err);
-    const bool has_table = t->table != NULL;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(t->db, nullptr, err);
+    const bool has_table = t->table != nullptr;
     const bool is_mariadb = x.dialect == DR_SQL_MARIADB; /* or MySQL */
     /* A rehearsal is rolled back, so only an engine that cannot do that matters to it. */
     const bool needs_check = !t->is_rehearsal || (is_mariadb && has_table);
@@ -77,7 +77,7 @@ static enum dr_code run_phases(const struct dr_sql_transaction *t, struct dr_err
 
     DR_TRY(pass_fault(t->begun, err));
     DR_TRY(dr_sql_limit_lock_waits(t->db, t->lock_wait_ms, err));
-    if (t->read != NULL) {
+    if (t->read != nullptr) {
         DR_TRY(t->read(t->arg, err));
     }
     if (checks_first && is_mariadb && !t->read_takes_locks) {
@@ -106,7 +106,7 @@ enum dr_code dr_sql_commit(struct dr_sqldb *db, const char *fault_point, struct 
 /* Clears t->is_undone before the first thing that a rollback may not undo. */
 static enum dr_code commit(struct dr_sql_transaction *t, struct dr_err *err)
 {
-    if (t->before_commit != NULL) {
+    if (t->before_commit != nullptr) {
         /* dr_sqldb_commit counts the held rows too, but only after the hook has had its effect. */
         DR_TRY(dr_sqldb_watch(t->db, true, err));
         t->is_undone = false;
@@ -121,7 +121,7 @@ static enum dr_code commit(struct dr_sql_transaction *t, struct dr_err *err)
 static enum dr_code rehearse_on_server(const struct dr_sql_transaction *t, struct dr_err *err)
 {
     enum dr_code rc = dr_sql_undo_check_begin(t->db, err);
-    if (rc == DR_OK && t->change != NULL) {
+    if (rc == DR_OK && t->change != nullptr) {
         rc = run_phases(t, err);
     }
     dr_sql_undo_check_end(t->db); /* rolls back */
@@ -135,7 +135,7 @@ enum dr_code dr_sql_transact(struct dr_sql_transaction *t, struct dr_err *err)
         return rehearse_on_server(t, err);
     }
     enum dr_code rc = dr_sqldb_begin(t->db, err);
-    if (rc == DR_OK && t->change != NULL) {
+    if (rc == DR_OK && t->change != nullptr) {
         rc = run_phases(t, err);
     }
     if (rc == DR_OK && !t->is_rehearsal) {

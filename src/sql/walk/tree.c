@@ -54,8 +54,8 @@ static struct dr_sql_tree_pair *find(struct dr_sql_tree_pair *pair, size_t count
 {
     const struct dr_sql_tree_pair wanted = {hash, 0};
     struct dr_sql_tree_pair *at =
-        count == 0 ? NULL : bsearch(&wanted, pair, count, sizeof *pair, compare_pairs);
-    while (at != NULL && at > pair && at[-1].hash == hash) {
+        count == 0 ? nullptr : bsearch(&wanted, pair, count, sizeof *pair, compare_pairs);
+    while (at != nullptr && at > pair && at[-1].hash == hash) {
         at--;
     }
     return at;
@@ -67,7 +67,7 @@ static size_t peel(struct dr_sql_tree *t, uint32_t *gone, uint64_t *levels_out)
     size_t count = 0;
     for (size_t i = 0; i < t->link_count; i++) {
         struct dr_sql_tree_pair *parent = find(t->row, t->row_count, t->link[i].other);
-        if (parent != NULL) {
+        if (parent != nullptr) {
             parent->other++;
         }
     }
@@ -83,9 +83,9 @@ static size_t peel(struct dr_sql_tree *t, uint32_t *gone, uint64_t *levels_out)
         }
         const uint64_t hash = t->row[gone[i]].hash;
         for (const struct dr_sql_tree_pair *link = find(t->link, t->link_count, hash);
-             link != NULL && link < t->link + t->link_count && link->hash == hash; link++) {
+             link != nullptr && link < t->link + t->link_count && link->hash == hash; link++) {
             struct dr_sql_tree_pair *parent = find(t->row, t->row_count, link->other);
-            if (parent != NULL && parent->other > 0 && --parent->other == 0) {
+            if (parent != nullptr && parent->other > 0 && --parent->other == 0) {
                 gone[count++] = (uint32_t)(parent - t->row);
             }
         }
@@ -118,6 +118,6 @@ enum dr_code dr_sql_tree_finish(struct dr_sql_tree *tree, enum dr_code rc,
     }
     dr_free(tree->row);
     dr_free(tree->link);
-    *tree = (struct dr_sql_tree){0};
+    *tree = (struct dr_sql_tree){};
     return rc;
 }

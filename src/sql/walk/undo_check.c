@@ -39,8 +39,8 @@ static struct dr_sql_script ask_about(const struct dr_sql_undo_check_table *t, s
 static void require_constraints(struct dr_sql_script *x, const char *alias,
                                 struct dr_sql_condition *out)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str sql = {};
+    DR_AUTO(str) struct dr_str names = {};
     dr_sql_bind_text(x, dr_or_empty(alias));
     const struct dr_sql_rows rows = dr_sql_query(x, "%s", undo_check_constraints_sql);
     for (size_t i = 0; i < rows.count; i++) {
@@ -58,7 +58,7 @@ static void require_constraints(struct dr_sql_script *x, const char *alias,
 
 static void limit_lengths(struct dr_sql_script *x, struct dr_sql_condition *out)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     const struct dr_sql_rows rows = dr_sql_query(
         x, "SELECT COLUMN_NAME, CAST(@@global.max_allowed_packet AS SIGNED), TABLE_NAME FROM "
            "information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME IN (/* each */ ?) "
@@ -83,7 +83,7 @@ enum dr_code dr_sql_undo_check_restorable(const struct dr_sql_undo_check_table *
                                           struct dr_sql_condition *out, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = ask_about(t, err);
-    *out = (struct dr_sql_condition){0};
+    *out = (struct dr_sql_condition){};
     if (x.is_pg) {
         require_constraints(&x, t->alias, out);
     } else {
@@ -96,13 +96,13 @@ enum dr_code dr_sql_undo_check_large_objects(const struct dr_sql_undo_check_tabl
                                              struct dr_sql_condition *out, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = ask_about(t, err);
-    DR_AUTO(str) struct dr_str sql = {0};
-    DR_AUTO(str) struct dr_str names = {0};
-    *out = (struct dr_sql_condition){0};
+    DR_AUTO(str) struct dr_str sql = {};
+    DR_AUTO(str) struct dr_str names = {};
+    *out = (struct dr_sql_condition){};
     if (!x.is_pg) {
         return DR_OK;
     }
-    const char *table = t->alias != NULL ? t->alias : dr_sql_table_name(&x, t->schema, t->table);
+    const char *table = t->alias != nullptr ? t->alias : dr_sql_table_name(&x, t->schema, t->table);
     const struct dr_sql_rows rows = dr_sql_query(
         &x, "SELECT quote_ident(a.attname) FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type "
             "y ON y.oid = a.atttypid WHERE a.attrelid = to_regclass(format('%%I.%%I', ?::text, "
@@ -145,7 +145,7 @@ static const char *find_obstacle(const struct dr_sqldb_info *info, const struct 
     bool can_skip_locks =
         info->dialect == DR_SQL_POSTGRES ||
         info->version >= (info->is_mysql ? MYSQL_SKIPS_LOCKS : MARIADB_SKIPS_LOCKS);
-    return can_skip_locks ? NULL : "the server cannot skip locked rows";
+    return can_skip_locks ? nullptr : "the server cannot skip locked rows";
 }
 
 static enum dr_code refuse_privileges(const struct dr_sql_table *t, struct dr_err *err)
@@ -169,8 +169,8 @@ enum dr_code dr_sql_undo_check_privileges(const struct dr_sql_undo_check_table *
                                           bool is_recreated, const char **obstacle_out,
                                           struct dr_err *err)
 {
-    DR_AUTO(sql_table) struct dr_sql_table *table = NULL;
-    *obstacle_out = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *table = nullptr;
+    *obstacle_out = nullptr;
     DR_TRY(dr_sql_table_read(t->db, t->schema, t->table, DR_SQL_STORAGE | DR_SQL_PRIVILEGES, &table,
                              err));
     /* A login that only reads may still look at a plan. */
@@ -204,7 +204,7 @@ static const struct dr_sqldb_setting *find_limits(const struct dr_sqldb *db)
     static const struct dr_sqldb_setting postgres = {
         "SELECT set_config('lock_timeout', '100ms', true), set_config('statement_timeout', '5s', "
         "true)",
-        NULL};
+        nullptr};
     static const struct dr_sqldb_setting mariadb = {
         SAVE_LIMITS("innodb_lock_wait_timeout = 0, max_statement_time = 5"),
         RESET_LIMITS("max_statement_time")};
@@ -217,21 +217,22 @@ static const struct dr_sqldb_setting *find_limits(const struct dr_sqldb *db)
 enum dr_code dr_sql_undo_check_begin(struct dr_sqldb *db, struct dr_err *err)
 {
     DR_TRY(dr_sqldb_begin(db, err));
-    return dr_sqldb_exec(db, find_limits(db)->enter, NULL, 0, NULL, err);
+    return dr_sqldb_exec(db, find_limits(db)->enter, nullptr, 0, nullptr, err);
 }
 
 enum dr_code dr_sql_undo_check_deferred(struct dr_sqldb *db, struct dr_err *err)
 {
-    return is_postgres(db) ? dr_sqldb_exec(db, "SET CONSTRAINTS ALL IMMEDIATE", NULL, 0, NULL, err)
-                           : DR_OK;
+    return is_postgres(db)
+               ? dr_sqldb_exec(db, "SET CONSTRAINTS ALL IMMEDIATE", nullptr, 0, nullptr, err)
+               : DR_OK;
 }
 
 void dr_sql_undo_check_end(struct dr_sqldb *db)
 {
     const char *reset = find_limits(db)->leave;
     dr_sqldb_rollback(db);
-    if (reset != NULL && dr_sqldb_is_alive(db)) {
+    if (reset != nullptr && dr_sqldb_is_alive(db)) {
         /* It fails only with the connection, and the next one has the usual settings. */
-        DR_UNUSED enum dr_code rc = dr_sqldb_exec(db, reset, NULL, 0, NULL, NULL);
+        DR_UNUSED enum dr_code rc = dr_sqldb_exec(db, reset, nullptr, 0, nullptr, nullptr);
     }
 }

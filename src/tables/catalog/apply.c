@@ -31,7 +31,7 @@ const struct dr_table *table_apply_find_same_name(const struct dr_apply *a,
                                                   const struct table_apply_head *h)
 {
     const struct dr_table_info *info = dr_table_set_find(a->before, h->name);
-    return info == NULL ? NULL : dr_table_of(info);
+    return info == nullptr ? nullptr : dr_table_of(info);
 }
 
 static void refuse_held(struct dr_apply *a, const struct dr_table_info *info)
@@ -56,20 +56,20 @@ bool table_apply_is_owner(const struct dr_table_info *info, const struct table_a
 const struct dr_table *table_apply_find_table(struct dr_apply *a, const struct table_apply_head *h)
 {
     const struct dr_table *t = table_apply_find_same_name(a, h);
-    if (t == NULL) {
+    if (t == nullptr) {
         dr_apply_refuse(a, DR_NOT_FOUND, "there is no sharded table `%.64s`", h->name);
-        return NULL;
+        return nullptr;
     }
     if (strcmp(t->info.uuid, h->uuid) != 0) {
         dr_apply_refuse(a, DR_CONFLICT,
                         "table `%s` was dropped and created again after this request; check "
                         "it, then repeat the request",
                         t->info.name);
-        return NULL;
+        return nullptr;
     }
     if (t->info.state != DR_TABLE_READY && !table_apply_is_owner(&t->info, h)) {
         refuse_held(a, &t->info);
-        return NULL;
+        return nullptr;
     }
     return t;
 }
@@ -83,7 +83,7 @@ static void refuse_state(struct dr_apply *a, const struct dr_table_info *info, c
 /* Takes the reference of `put`; NULL removes the table of this name. */
 static void change_set(struct dr_apply *a, const char *name, struct dr_table *put)
 {
-    struct dr_table_set *set = NULL;
+    struct dr_table_set *set = nullptr;
     dr_table_set_change(a->before, name, put, &set);
     a->after = set;
     a->result->changed = true;
@@ -91,8 +91,8 @@ static void change_set(struct dr_apply *a, const char *name, struct dr_table *pu
 
 void table_apply_finish(struct dr_apply *a, struct dr_table_draft *d)
 {
-    struct dr_err why = {0};
-    struct dr_table *made = NULL;
+    struct dr_err why = {};
+    struct dr_table *made = nullptr;
     enum dr_code rc = dr_table_draft_check(d, &why);
     if (rc != DR_OK) {
         dr_apply_refuse(a, rc, "table `%.64s`: %s", d->info.name, why.msg);
@@ -165,7 +165,7 @@ static bool read_table(struct dr_apply *a, struct dr_table_draft *d, const json_
                        const json_t **placement, enum dr_code *rc)
 {
     const char *routing = DR_TABLE_ROUTING;
-    const json_t *options = NULL;
+    const json_t *options = nullptr;
     uint64_t shards = 0;
     uint64_t rf = 0;
     d->info.engine = d->info.columns = d->info.extra = "";
@@ -183,7 +183,7 @@ static bool read_table(struct dr_apply *a, struct dr_table_draft *d, const json_
     }
     d->options = "";
     enum dr_code checked =
-        options == NULL ? DR_OK : dr_extra_check(options, "entry.options", &a->input_err);
+        options == nullptr ? DR_OK : dr_extra_check(options, "entry.options", &a->input_err);
     if (checked != DR_OK) {
         if (checked == DR_NOMEM) {
             *rc = dr_fail_nomem(a->err);
@@ -195,8 +195,8 @@ static bool read_table(struct dr_apply *a, struct dr_table_draft *d, const json_
     }
     if (json_object_size(options) > 0) {
         DR_AUTO(free) char *text = dr_json_text(options);
-        d->options = text == NULL ? NULL : dr_arena_strdup(a->arena, text);
-        *rc = d->options == NULL ? dr_fail_nomem(a->err) : DR_OK;
+        d->options = text == nullptr ? nullptr : dr_arena_strdup(a->arena, text);
+        *rc = d->options == nullptr ? dr_fail_nomem(a->err) : DR_OK;
     }
     if (*rc == DR_OK && strlen(d->options) > DR_TABLE_OPTIONS_BYTES_MAX) {
         dr_apply_refuse(a, DR_INPUT, "entry.options: has more than %d bytes",
@@ -217,7 +217,7 @@ static bool read_table(struct dr_apply *a, struct dr_table_draft *d, const json_
 static bool read_lists(struct dr_apply *a, struct dr_table_draft *d, const json_t *nodes,
                        const json_t *placement)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     d->node = dr_arena_alloc(a->arena, (json_array_size(nodes) + 1) * sizeof *d->node);
     if (!read_nodes(a, nodes, false, d)) {
         return false;
@@ -227,7 +227,7 @@ static bool read_lists(struct dr_apply *a, struct dr_table_draft *d, const json_
         dr_apply_refuse(a, DR_INPUT, "entry.placement: %s", why.msg);
         return false;
     }
-    dr_table_draft_sort(d, NULL);
+    dr_table_draft_sort(d, nullptr);
     return true;
 }
 
@@ -235,8 +235,8 @@ static enum dr_code apply_reserve(struct dr_apply *a)
 {
     struct table_apply_head h;
     struct dr_table_draft d = {.arena = a->arena};
-    const json_t *nodes = NULL;
-    const json_t *placement = NULL;
+    const json_t *nodes = nullptr;
+    const json_t *placement = nullptr;
     enum dr_code rc = DR_OK;
     table_apply_read_head(a, &h);
     if (!read_table(a, &d, &nodes, &placement, &rc) || !table_apply_end_head(a, &h) ||
@@ -251,7 +251,7 @@ static enum dr_code apply_reserve(struct dr_apply *a)
         }
     }
     const struct dr_table *there = table_apply_find_same_name(a, &h);
-    if (there != NULL) {
+    if (there != nullptr) {
         judge_same_name(a, &h, there, &d);
         return DR_OK;
     }
@@ -274,7 +274,8 @@ static enum dr_code apply_reserve(struct dr_apply *a)
 static const struct dr_table *find_to_remove(struct dr_apply *a, const struct table_apply_head *h)
 {
     const struct dr_table *t = table_apply_find_same_name(a, h);
-    return t == NULL || strcmp(t->info.uuid, h->uuid) != 0 ? NULL : table_apply_find_table(a, h);
+    return t == nullptr || strcmp(t->info.uuid, h->uuid) != 0 ? nullptr
+                                                              : table_apply_find_table(a, h);
 }
 
 /* The operation that created a table may still release it when it is ready, unless another has
@@ -283,8 +284,8 @@ static enum dr_code apply_release(struct dr_apply *a)
 {
     struct table_apply_head h;
     table_apply_read_head(a, &h);
-    const struct dr_table *t = table_apply_end_head(a, &h) ? find_to_remove(a, &h) : NULL;
-    if (t == NULL) {
+    const struct dr_table *t = table_apply_end_head(a, &h) ? find_to_remove(a, &h) : nullptr;
+    if (t == nullptr) {
         return DR_OK;
     }
     if (t->info.state == DR_TABLE_CHANGING) {
@@ -299,7 +300,7 @@ static enum dr_code apply_release(struct dr_apply *a)
                         t->info.name);
         return DR_OK;
     }
-    change_set(a, t->info.name, NULL);
+    change_set(a, t->info.name, nullptr);
     return DR_OK;
 }
 
@@ -319,8 +320,9 @@ static enum dr_code apply_ready(struct dr_apply *a)
 {
     struct table_apply_head h;
     table_apply_read_head(a, &h);
-    const struct dr_table *t = table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : NULL;
-    if (t == NULL || t->info.state == DR_TABLE_READY) {
+    const struct dr_table *t =
+        table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : nullptr;
+    if (t == nullptr || t->info.state == DR_TABLE_READY) {
         return DR_OK;
     }
     if (t->info.state == DR_TABLE_MAKING) {
@@ -357,13 +359,14 @@ static bool is_same_change(const struct dr_table_info *info, const json_t *add,
     for (size_t i = 0; is_same && i < coming; i++) {
         const char *name = dr_json_get_text(json_array_get(add, i), "name");
         const char *url = dr_json_get_text(json_array_get(add, i), "url");
-        uint32_t at = name == NULL || url == NULL ? UINT32_MAX : table_apply_find_node(info, name);
+        uint32_t at =
+            name == nullptr || url == nullptr ? UINT32_MAX : table_apply_find_node(info, name);
         is_same =
             at != UINT32_MAX && info->node[at].is_coming && strcmp(info->node[at].url, url) == 0;
     }
     for (size_t i = 0; is_same && i < leaving; i++) {
         const char *name = json_string_value(json_array_get(remove, i));
-        uint32_t at = name == NULL ? UINT32_MAX : table_apply_find_node(info, name);
+        uint32_t at = name == nullptr ? UINT32_MAX : table_apply_find_node(info, name);
         is_same = at != UINT32_MAX && info->node[at].is_leaving;
     }
     return is_same;
@@ -376,12 +379,12 @@ static bool mark_leaving(struct dr_apply *a, const struct dr_table *t, const jso
     size_t count = json_array_size(remove);
     for (size_t i = 0; i < count; i++) {
         const char *name = json_string_value(json_array_get(remove, i));
-        uint32_t at = name == NULL ? UINT32_MAX : table_apply_find_node(&t->info, name);
+        uint32_t at = name == nullptr ? UINT32_MAX : table_apply_find_node(&t->info, name);
         if (at == UINT32_MAX || d->node[at].is_leaving) {
             dr_apply_refuse(a, DR_INPUT,
                             "entry.remove: \"%.128s\" is not a node of table `%s`, or named "
                             "twice",
-                            name == NULL ? "" : name, t->info.name);
+                            name == nullptr ? "" : name, t->info.name);
             return false;
         }
         d->node[at].is_leaving = true;
@@ -400,14 +403,15 @@ static enum dr_code apply_begin(struct dr_apply *a)
     struct table_apply_head h;
     struct dr_table_draft d;
     const char *what = "";
-    const json_t *add = NULL;
-    const json_t *remove = NULL;
+    const json_t *add = nullptr;
+    const json_t *remove = nullptr;
     table_apply_read_head(a, &h);
     (void)dr_jr_string(&a->fields, "what", true, &what);
     (void)dr_jr_array(&a->fields, "add", true, DR_TABLE_NODES_MAX, &add);
     (void)dr_jr_array(&a->fields, "remove", true, DR_TABLE_NODES_MAX, &remove);
-    const struct dr_table *t = table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : NULL;
-    if (t == NULL) {
+    const struct dr_table *t =
+        table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : nullptr;
+    if (t == nullptr) {
         return DR_OK;
     }
     if (strcmp(what, "rebalance") != 0 && strcmp(what, "exec") != 0 &&
@@ -428,7 +432,7 @@ static enum dr_code apply_begin(struct dr_apply *a)
     d.info.state = DR_TABLE_CHANGING;
     d.info.operation = h.operation;
     d.info.what = what;
-    dr_table_draft_sort(&d, NULL);
+    dr_table_draft_sort(&d, nullptr);
     table_apply_finish(a, &d);
     return DR_OK;
 }
@@ -438,10 +442,10 @@ bool table_apply_read_holders(struct dr_apply *a, const struct dr_table_info *in
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        holder[i] = name == NULL ? UINT32_MAX : table_apply_find_node(info, name);
+        holder[i] = name == nullptr ? UINT32_MAX : table_apply_find_node(info, name);
         if (holder[i] == UINT32_MAX) {
             dr_apply_refuse(a, DR_INPUT, "entry.%s: \"%.128s\" names no node of table `%s`", field,
-                            name == NULL ? "" : name, info->name);
+                            name == nullptr ? "" : name, info->name);
             return false;
         }
     }
@@ -485,16 +489,17 @@ static enum dr_code apply_switch(struct dr_apply *a)
     struct table_apply_head h;
     struct dr_table_draft d;
     uint64_t shard = 0;
-    const json_t *from = NULL;
-    const json_t *to = NULL;
-    uint32_t *from_holder = NULL;
-    uint32_t *to_holder = NULL;
+    const json_t *from = nullptr;
+    const json_t *to = nullptr;
+    uint32_t *from_holder = nullptr;
+    uint32_t *to_holder = nullptr;
     table_apply_read_head(a, &h);
     (void)dr_jr_u64(&a->fields, "shard", true, 0, DR_TABLE_SHARDS_MAX - 1, &shard);
     (void)dr_jr_array(&a->fields, "from", true, DR_TABLE_HOLDERS_MAX, &from);
     (void)dr_jr_array(&a->fields, "to", true, DR_TABLE_HOLDERS_MAX, &to);
-    const struct dr_table *t = table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : NULL;
-    if (t == NULL) {
+    const struct dr_table *t =
+        table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : nullptr;
+    if (t == nullptr) {
         return DR_OK;
     }
     if (shard >= t->info.shard_count) {
@@ -549,9 +554,9 @@ static bool is_holder(const struct dr_table_info *info, uint32_t node, uint32_t 
 static const struct dr_table *find_to_undo(struct dr_apply *a, const struct table_apply_head *h)
 {
     const struct dr_table *t = table_apply_find_same_name(a, h);
-    bool is_another = t == NULL || strcmp(t->info.uuid, h->uuid) != 0 ||
+    bool is_another = t == nullptr || strcmp(t->info.uuid, h->uuid) != 0 ||
                       (t->info.state != DR_TABLE_READY && !table_apply_is_owner(&t->info, h));
-    return is_another ? NULL : t;
+    return is_another ? nullptr : t;
 }
 
 static bool has_down_node(const struct dr_table_info *info)
@@ -570,12 +575,12 @@ static void end_change(struct dr_apply *a, bool is_cancelled)
 {
     struct table_apply_head h;
     struct dr_table_draft d;
-    bool *is_gone = NULL;
+    bool *is_gone = nullptr;
     table_apply_read_head(a, &h);
-    const struct dr_table *t = !table_apply_end_head(a, &h) ? NULL
+    const struct dr_table *t = !table_apply_end_head(a, &h) ? nullptr
                                : is_cancelled               ? find_to_undo(a, &h)
                                                             : table_apply_find_table(a, &h);
-    if (t == NULL || t->info.state == DR_TABLE_READY) {
+    if (t == nullptr || t->info.state == DR_TABLE_READY) {
         return;
     }
     if (t->info.state != DR_TABLE_CHANGING) {
@@ -624,8 +629,9 @@ static enum dr_code apply_drop(struct dr_apply *a)
 {
     struct table_apply_head h;
     table_apply_read_head(a, &h);
-    const struct dr_table *t = table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : NULL;
-    if (t == NULL || t->info.state == DR_TABLE_DROPPING) {
+    const struct dr_table *t =
+        table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : nullptr;
+    if (t == nullptr || t->info.state == DR_TABLE_DROPPING) {
         return DR_OK;
     }
     if (t->info.state == DR_TABLE_READY) {
@@ -640,8 +646,8 @@ static enum dr_code apply_undrop(struct dr_apply *a)
 {
     struct table_apply_head h;
     table_apply_read_head(a, &h);
-    const struct dr_table *t = table_apply_end_head(a, &h) ? find_to_undo(a, &h) : NULL;
-    if (t == NULL || t->info.state == DR_TABLE_READY) {
+    const struct dr_table *t = table_apply_end_head(a, &h) ? find_to_undo(a, &h) : nullptr;
+    if (t == nullptr || t->info.state == DR_TABLE_READY) {
         return DR_OK;
     }
     if (t->info.state == DR_TABLE_DROPPING) {
@@ -656,15 +662,15 @@ static enum dr_code apply_remove(struct dr_apply *a)
 {
     struct table_apply_head h;
     table_apply_read_head(a, &h);
-    const struct dr_table *t = table_apply_end_head(a, &h) ? find_to_remove(a, &h) : NULL;
-    if (t == NULL) {
+    const struct dr_table *t = table_apply_end_head(a, &h) ? find_to_remove(a, &h) : nullptr;
+    if (t == nullptr) {
         return DR_OK;
     }
     if (t->info.state != DR_TABLE_DROPPING) {
         refuse_state(a, &t->info, "removed: drop it first");
         return DR_OK;
     }
-    change_set(a, t->info.name, NULL);
+    change_set(a, t->info.name, nullptr);
     return DR_OK;
 }
 
@@ -684,7 +690,7 @@ static const struct dr_apply_named operations[] = {
     {"table_undrop", apply_undrop},
     {"table_up", table_apply_up},
     {"table_failover", table_apply_failover},
-    {0},
+    {},
 };
 
 static const struct dr_section section = {

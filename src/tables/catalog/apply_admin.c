@@ -36,7 +36,7 @@ static void set_down(struct dr_apply *a, bool is_down)
     }
     const struct dr_table *t =
         is_down ? table_apply_find_same_name(a, &h) : table_apply_find_table(a, &h);
-    uint32_t node = t == NULL ? UINT32_MAX : table_apply_find_node(&t->info, name);
+    uint32_t node = t == nullptr ? UINT32_MAX : table_apply_find_node(&t->info, name);
     if (node == UINT32_MAX || strcmp(t->info.uuid, h.uuid) != 0 ||
         t->info.node[node].is_down == is_down) {
         return;
@@ -71,8 +71,8 @@ enum dr_code table_apply_failover(struct dr_apply *a)
     (void)dr_jr_string(&a->fields, "node", true, &name);
     (void)dr_jr_string(&a->fields, "url", true, &url);
     const struct dr_table *t =
-        table_apply_end_head(a, &h) ? table_apply_find_same_name(a, &h) : NULL;
-    uint32_t node = t == NULL ? UINT32_MAX : table_apply_find_node(&t->info, name);
+        table_apply_end_head(a, &h) ? table_apply_find_same_name(a, &h) : nullptr;
+    uint32_t node = t == nullptr ? UINT32_MAX : table_apply_find_node(&t->info, name);
     if (node == UINT32_MAX || strcmp(t->info.uuid, h.uuid) != 0 ||
         strcmp(t->info.node[node].url, url) == 0) {
         return DR_OK;
@@ -93,16 +93,18 @@ enum dr_code table_apply_grace_period(struct dr_apply *a)
     table_apply_read_head(a, &h);
     (void)dr_jr_i64(&a->fields, "from", true, DR_HOLD_NONE, INT64_MAX, &from);
     (void)dr_jr_i64(&a->fields, "until", true, DR_HOLD_OVER, INT64_MAX, &until);
-    const struct dr_table *t = table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : NULL;
-    if (t == NULL) {
+    const struct dr_table *t =
+        table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : nullptr;
+    if (t == nullptr) {
         return DR_OK;
     }
-    DR_AUTO(json) json_t *options = json_loads(t->options[0] == '\0' ? "{}" : t->options, 0, NULL);
+    DR_AUTO(json)
+    json_t *options = json_loads(t->options[0] == '\0' ? "{}" : t->options, 0, nullptr);
     int64_t now = dr_record_grace_end(options, h.operation);
     dr_json_put(&options, "hold",
                 json_pack("{s:s,s:I}", "operation", h.operation, "until", (json_int_t)until));
-    DR_AUTO(free) char *text = options == NULL ? NULL : dr_json_text(options);
-    if (text == NULL) {
+    DR_AUTO(free) char *text = options == nullptr ? nullptr : dr_json_text(options);
+    if (text == nullptr) {
         return dr_fail_text(a->err);
     }
     dr_table_draft_begin(&d, a->arena, t, 0);

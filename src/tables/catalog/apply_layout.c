@@ -45,15 +45,16 @@ enum dr_code table_apply_layout(struct dr_apply *a)
     struct dr_table_draft d;
     const char *from = "";
     const char *to = "";
-    const json_t *holders = NULL;
+    const json_t *holders = nullptr;
     uint64_t rf = 0;
     table_apply_read_head(a, &h);
     (void)dr_jr_string(&a->fields, "from", true, &from);
     (void)dr_jr_string(&a->fields, "to", true, &to);
     (void)dr_jr_u64(&a->fields, "rf", true, 1, DR_TABLE_HOLDERS_MAX, &rf);
     (void)dr_jr_array(&a->fields, "holders", true, DR_TABLE_SHARDS_MAX, &holders);
-    const struct dr_table *t = table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : NULL;
-    if (t == NULL) {
+    const struct dr_table *t =
+        table_apply_end_head(a, &h) ? table_apply_find_table(a, &h) : nullptr;
+    if (t == nullptr) {
         return DR_OK;
     }
     const uint32_t generation = find_generation(&t->info, to);

@@ -25,7 +25,7 @@ enum { TABLE_FILE_FORMAT = 1, TABLE_FILE_BYTES_MAX = 64 * 1024 * 1024 };
 static json_t *render_urls(const struct dr_table_info *t)
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < t->node_count; i++) {
+    for (uint32_t i = 0; list != nullptr && i < t->node_count; i++) {
         dr_json_push(&list, json_string(t->node[i].url));
     }
     return list;
@@ -41,9 +41,9 @@ static json_t *render_table(const struct dr_table_info *t)
 /* The file's content. NULL if it is missing, or unreadable and about to be replaced. */
 static enum dr_code load_file(const char *path, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     size_t bytes = 0;
-    *out = NULL;
+    *out = nullptr;
     if (access(path, F_OK) != 0 && errno == ENOENT) {
         return DR_OK;
     }
@@ -71,7 +71,7 @@ static enum dr_code note_drop(const char *root, const struct dr_table_info *t, u
                               struct dr_err *err)
 {
     char text[64];
-    DR_AUTO(json) json_t *noted = NULL;
+    DR_AUTO(json) json_t *noted = nullptr;
     DR_AUTO(free) char *path = dr_asprintf("%s/%s" DROPPED, root, t->uuid);
     DR_TRY(load_file(path, &noted, err));
     if (index_of(noted) < index) {
@@ -84,22 +84,22 @@ static enum dr_code note_drop(const char *root, const struct dr_table_info *t, u
 static enum dr_code write_if_newer(const char *root, const struct dr_table_info *t, uint64_t index,
                                    struct dr_err *err)
 {
-    DR_AUTO(json) json_t *there = NULL;
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *there = nullptr;
+    DR_AUTO(free) char *text = nullptr;
     DR_AUTO(json) json_t *wanted = render_table(t);
     DR_AUTO(free) char *path = dr_asprintf("%s/%s" SUFFIX, root, t->name);
-    if (wanted == NULL) {
+    if (wanted == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(load_file(path, &there, err));
-    if (there == NULL) {
+    if (there == nullptr) {
         DR_TRY(load_drop(root, t, &there, err));
     }
     if (index_of(there) > index || json_equal(there, wanted)) {
         return DR_OK;
     }
     text = dr_json_text(wanted);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_file_replace(path, text, strlen(text), err));
@@ -120,7 +120,7 @@ static enum dr_code write_table(const char *root, const struct dr_table_info *t,
 static enum dr_code drop_file(const char *root, const char *file, uint64_t index,
                               struct dr_err *err)
 {
-    DR_AUTO(json) json_t *there = NULL;
+    DR_AUTO(json) json_t *there = nullptr;
     DR_AUTO(free) char *path = dr_asprintf("%s/%s", root, file);
     DR_TRY(load_file(path, &there, err));
     if (index_of(there) <= index) {
@@ -141,7 +141,7 @@ static enum dr_code drop_file(const char *root, const char *file, uint64_t index
 static bool read_name(const char *file, char *name, bool *is_leftover)
 {
     const char *dot = strstr(file, SUFFIX);
-    size_t bytes = dot == NULL ? 0 : (size_t)(dot - file);
+    size_t bytes = dot == nullptr ? 0 : (size_t)(dot - file);
     size_t length = strlen(file);
     if (bytes == 0 || bytes > DR_TABLE_NAME_BYTES_MAX) {
         return false;
@@ -149,7 +149,8 @@ static bool read_name(const char *file, char *name, bool *is_leftover)
     memcpy(name, file, bytes);
     name[bytes] = '\0';
     *is_leftover = length > 4 && strcmp(file + length - 4, ".new") == 0;
-    return dr_table_name_check(name, NULL) == DR_OK && (*is_leftover || strcmp(dot, SUFFIX) == 0);
+    return dr_table_name_check(name, nullptr) == DR_OK &&
+           (*is_leftover || strcmp(dot, SUFFIX) == 0);
 }
 
 /* Removes the files of unknown tables. Other files stay. */
@@ -158,16 +159,16 @@ static enum dr_code drop_unknown_files(const char *root, const struct dr_table_s
 {
     enum dr_code rc = DR_OK;
     DIR *d = opendir(root);
-    if (d == NULL) {
+    if (d == nullptr) {
         return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "open folder", root);
     }
-    for (struct dirent *e = readdir(d); e != NULL && rc == DR_OK; e = readdir(d)) {
+    for (struct dirent *e = readdir(d); e != nullptr && rc == DR_OK; e = readdir(d)) {
         char name[DR_TABLE_NAME_BYTES_MAX + 1];
         bool is_leftover = false;
-        if (strstr(e->d_name, DROPPED) != NULL) {
+        if (strstr(e->d_name, DROPPED) != nullptr) {
             rc = drop_file(root, e->d_name, index, err);
         } else if (read_name(e->d_name, name, &is_leftover) &&
-                   (is_leftover || dr_table_set_find(after, name) == NULL)) {
+                   (is_leftover || dr_table_set_find(after, name) == nullptr)) {
             rc = drop_file(root, e->d_name, is_leftover ? UINT64_MAX : index, err);
         }
     }
@@ -181,7 +182,7 @@ static enum dr_code drop_missing(const char *root, const struct dr_table_set *be
 {
     for (uint32_t i = 0; i < dr_table_set_count(before); i++) {
         const struct dr_table_info *old = dr_table_set_at(before, i);
-        if (dr_table_set_find(after, old->name) == NULL) {
+        if (dr_table_set_find(after, old->name) == nullptr) {
             DR_AUTO(free) char *file = dr_asprintf("%s" SUFFIX, old->name);
             DR_TRY(note_drop(root, old, index, err));
             DR_TRY(drop_file(root, file, index, err));
@@ -239,9 +240,9 @@ static enum dr_code restore_urls(const json_t *file, const char *path, struct dr
 static enum dr_code read_record(json_t *list, const char *folder, const char *name,
                                 bool with_secrets, struct dr_err *why)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     size_t bytes = 0;
-    DR_AUTO(json) json_t *file = NULL;
+    DR_AUTO(json) json_t *file = nullptr;
     DR_AUTO(free) char *path = dr_asprintf("%s/%s", folder, name);
     enum dr_code rc = dr_file_load(path, TABLE_FILE_BYTES_MAX, &text, &bytes, why);
     if (rc == DR_NOT_FOUND) {
@@ -267,9 +268,9 @@ static enum dr_code read_record(json_t *list, const char *folder, const char *na
 static enum dr_code add_record(json_t *list, const char *folder, const char *name,
                                bool with_secrets, struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     enum dr_code rc = read_record(list, folder, name, with_secrets, &why);
-    if (rc != DR_OK && err != NULL) {
+    if (rc != DR_OK && err != nullptr) {
         *err = why;
     }
     return rc;
@@ -278,12 +279,12 @@ static enum dr_code add_record(json_t *list, const char *folder, const char *nam
 static enum dr_code read_files(const char *data_dir, bool with_secrets, json_t **out,
                                struct dr_err *err)
 {
-    struct dirent **entry = NULL;
+    struct dirent **entry = nullptr;
     enum dr_code rc = DR_OK;
     int count = 0;
     DR_AUTO(free) char *folder = dr_asprintf("%s/cluster/tables", data_dir);
     json_t *list = json_array();
-    *out = NULL;
+    *out = nullptr;
     count = scandir(folder, &entry, is_record, alphasort);
     if (count < 0 && errno != ENOENT) {
         rc = dr_fail_errno(err, errno, "read folder", folder);
@@ -320,12 +321,12 @@ enum dr_code dr_port_read_file_with_secrets(const char *data_dir, const char *ta
     DR_AUTO(free) char *file = dr_asprintf("%s" SUFFIX, table);
     DR_AUTO(json) json_t *list = json_array();
     enum dr_code rc = DR_OK;
-    if (dr_table_name_check(table, NULL) == DR_OK) {
+    if (dr_table_name_check(table, nullptr) == DR_OK) {
         rc = add_record(list, folder, file, true, err);
     }
     *out = json_incref(json_array_get(list, 0));
     DR_TRY(rc);
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "there is no sharded table \"%.64s\"", table);
     }
     return DR_OK;

@@ -19,14 +19,14 @@ static const char *find_secret_end(const char *from)
     size_t host = strcspn(from, "/?#");
     size_t path = strcspn(from, "?#");
     const char *at = memrchr(from, '@', host);
-    if (at != NULL) {
+    if (at != nullptr) {
         return at + 1;
     }
     const char *colon = memchr(from, ':', host);
     bool is_port =
-        colon == NULL || strspn(colon + 1, "0123456789") + 1 == host - (size_t)(colon - from);
+        colon == nullptr || strspn(colon + 1, "0123456789") + 1 == host - (size_t)(colon - from);
     const char *later = memrchr(from, '@', path);
-    return is_port || from[0] == '[' || later == NULL ? NULL : later + 1;
+    return is_port || from[0] == '[' || later == nullptr ? nullptr : later + 1;
 }
 
 /* Where the host begins. In a URL that names a database, the adapter's reading counts, since that
@@ -35,15 +35,15 @@ static const char *find_host(const char *url, const char *login)
 {
     const struct dr_url parts = dr_url_split(url, true);
     const char *end = find_secret_end(login);
-    const bool is_login_clear = parts.user.at != NULL && (parts.path.len > 0 || end != NULL);
-    return is_login_clear ? parts.hosts.at : end != NULL ? end : login;
+    const bool is_login_clear = parts.user.at != nullptr && (parts.path.len > 0 || end != nullptr);
+    return is_login_clear ? parts.hosts.at : end != nullptr ? end : login;
 }
 
 /* The URL without user and password; NULL if a text is not UTF-8. */
 static json_t *show_url(const char *engine, const char *url, bool with_secrets)
 {
-    const char *slashes = strcmp(engine, "sqlite") == 0 ? NULL : strstr(url, "://");
-    if (slashes == NULL || with_secrets) {
+    const char *slashes = strcmp(engine, "sqlite") == 0 ? nullptr : strstr(url, "://");
+    if (slashes == nullptr || with_secrets) {
         return json_string(url);
     }
     char options[URL_BYTES];
@@ -58,13 +58,13 @@ static json_t *show_url(const char *engine, const char *url, bool with_secrets)
 static json_t *show_nodes(const struct dr_table_info *t, bool with_secrets)
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < t->node_count; i++) {
+    for (uint32_t i = 0; list != nullptr && i < t->node_count; i++) {
         const struct dr_table_node *n = &t->node[i];
         dr_json_push(&list, json_pack("{s:s, s:o, s:b, s:b, s:o*, s:o*}", "name", n->name, "url",
                                       show_url(t->engine, n->url, with_secrets), "leaving",
                                       (int)n->is_leaving, "coming", (int)n->is_coming, "down",
-                                      n->is_down ? json_true() : NULL, "front",
-                                      n->is_front ? json_true() : NULL));
+                                      n->is_down ? json_true() : nullptr, "front",
+                                      n->is_front ? json_true() : nullptr));
     }
     return list;
 }
@@ -74,11 +74,11 @@ static json_t *show_shards(const struct dr_table_info *t)
     json_t *list = json_array();
     char stem[DR_TABLE_STEM_BYTES];
     dr_table_stem(t->name, t->generation, stem);
-    for (uint32_t i = 0; list != NULL && i < t->shard_count; i++) {
+    for (uint32_t i = 0; list != nullptr && i < t->shard_count; i++) {
         char name[sizeof stem + 16];
         json_t *holders = json_array();
         (void)snprintf(name, sizeof name, "%s_s%u", stem, i);
-        for (uint32_t k = 0; holders != NULL && k < t->shard[i].holder_count; k++) {
+        for (uint32_t k = 0; holders != nullptr && k < t->shard[i].holder_count; k++) {
             dr_json_push(&holders, json_string(t->node[t->shard[i].holder[k]].name));
         }
         dr_json_push(&list, json_pack("{s:I, s:s, s:o}", "shard", (json_int_t)i, "table", name,
@@ -98,7 +98,7 @@ json_t *dr_table_to_json(const struct dr_table_info *t, bool with_secrets)
                   "routing", dr_table_has_front(t) ? "front" : DR_TABLE_ROUTING, "nodes",
                   show_nodes(t, with_secrets), "shards", show_shards(t));
     if (options[0] != '\0') {
-        dr_json_put(&j, "options", json_loads(options, 0, NULL));
+        dr_json_put(&j, "options", json_loads(options, 0, nullptr));
     }
     return j;
 }
@@ -110,7 +110,7 @@ enum { NODE_LEAVES = 1, NODE_COMES = 2, NODE_DOWN = 4, NODE_FRONT = 8, NODE_FLAG
 static json_t *encode_nodes(const struct dr_table_info *t)
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < t->node_count; i++) {
+    for (uint32_t i = 0; list != nullptr && i < t->node_count; i++) {
         const struct dr_table_node *n = &t->node[i];
         dr_json_push(&list,
                      json_pack("[s, s, i]", n->name, n->url,
@@ -123,9 +123,9 @@ static json_t *encode_nodes(const struct dr_table_info *t)
 static json_t *encode_shards(const struct dr_table_info *t)
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < t->shard_count; i++) {
+    for (uint32_t i = 0; list != nullptr && i < t->shard_count; i++) {
         json_t *holders = json_array();
-        for (uint32_t k = 0; holders != NULL && k < t->shard[i].holder_count; k++) {
+        for (uint32_t k = 0; holders != nullptr && k < t->shard[i].holder_count; k++) {
             dr_json_push(&holders, json_integer(t->shard[i].holder[k]));
         }
         dr_json_push(&list, holders);
@@ -174,7 +174,7 @@ static enum dr_code decode_nodes(struct dr_table_draft *d, const json_t *list, s
                                   .is_coming = (flag & NODE_COMES) != 0,
                                   .is_down = (flag & NODE_DOWN) != 0,
                                   .is_front = (flag & NODE_FRONT) != 0};
-        if (json_array_size(one) != 3 || n.name == NULL || n.url == NULL ||
+        if (json_array_size(one) != 3 || n.name == nullptr || n.url == nullptr ||
             !json_is_integer(flags) || flag < 0 || flag > NODE_FLAGS) {
             return dr_fail(err, DR_INPUT, "node %zu: expected [name, url, flags]", i);
         }
@@ -186,7 +186,7 @@ static enum dr_code decode_nodes(struct dr_table_draft *d, const json_t *list, s
 /* Checks that the text is a JSON object in the form that drover writes. */
 static enum dr_code check_options(const char *text, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     if (text[0] == '\0') {
         return DR_OK;
     }
@@ -199,7 +199,7 @@ static enum dr_code check_options(const char *text, struct dr_err *err)
     }
     /* writing it again must give the same text */
     DR_AUTO(free) char *again = dr_json_text(j);
-    if (again == NULL) {
+    if (again == nullptr) {
         return dr_fail_text(err);
     }
     if (strcmp(again, text) != 0) {
@@ -251,8 +251,8 @@ static enum dr_code decode_table(struct dr_arena *arena, const json_t *object,
                                  struct dr_table **out, struct dr_err *err)
 {
     struct dr_table_draft d = {.arena = arena};
-    const json_t *nodes = NULL;
-    const json_t *shards = NULL;
+    const json_t *nodes = nullptr;
+    const json_t *shards = nullptr;
     DR_TRY(decode_head(&d, object, &nodes, &shards, err));
     DR_TRY(decode_nodes(&d, nodes, err));
     DR_TRY(dr_table_read_placement(shards, d.info.node_count, arena, &d.shard, err));
@@ -265,7 +265,7 @@ enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *
 {
     size_t count = json_array_size(list);
     enum dr_code rc = DR_OK;
-    *out = NULL;
+    *out = nullptr;
     if (count == 0 || count > DR_TABLES_MAX) { /* an empty set is left out */
         return dr_fail(err, DR_INPUT, "tables: expected a list of 1 to %d tables", DR_TABLES_MAX);
     }
@@ -273,7 +273,7 @@ enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *
     struct dr_table_set *set = dr_calloc(1, sizeof *set + count * sizeof(struct dr_table *));
     set->refs = 1;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        struct dr_table *t = NULL;
+        struct dr_table *t = nullptr;
         dr_arena_reset(arena);
         rc = decode_table(arena, json_array_get(list, i), &t, err);
         if (rc == DR_OK && i > 0 && strcmp(set->table[i - 1]->info.name, t->info.name) >= 0) {

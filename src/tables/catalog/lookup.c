@@ -20,7 +20,7 @@ static json_t *shape_line(const struct dr_table_info *t)
 json_t *dr_table_set_summary(const struct dr_table_set *set)
 {
     json_t *list = json_array();
-    for (uint32_t i = 0; list != NULL && i < dr_table_set_count(set); i++) {
+    for (uint32_t i = 0; list != nullptr && i < dr_table_set_count(set); i++) {
         dr_json_push(&list, shape_line(dr_table_set_at(set, i)));
     }
     return json_pack("{s:o}", "tables", list);
@@ -35,13 +35,13 @@ static bool read_id(const json_t *id, char *number, size_t number_bytes, const c
         return true;
     }
     *text_out = json_string_value(id);
-    return *text_out != NULL && strlen(*text_out) <= ROW_ID_BYTES_MAX;
+    return *text_out != nullptr && strlen(*text_out) <= ROW_ID_BYTES_MAX;
 }
 
 static json_t *shape_holders(const struct dr_table_info *t, const json_t *nodes, uint32_t shard)
 {
     json_t *list = json_array();
-    for (uint32_t k = 0; list != NULL && k < t->shard[shard].holder_count; k++) {
+    for (uint32_t k = 0; list != nullptr && k < t->shard[shard].holder_count; k++) {
         const json_t *node = json_array_get(nodes, t->shard[shard].holder[k]);
         json_t *one = json_pack("{s:O, s:O}", "node", json_object_get(node, "name"), "url",
                                 json_object_get(node, "url"));
@@ -57,7 +57,7 @@ static json_t *route_ids(const struct dr_table_info *t, const json_t *shown, con
     const json_t *nodes = json_object_get(shown, "nodes");
     const json_t *shards = json_object_get(shown, "shards");
     json_t *list = json_array();
-    for (size_t i = 0; list != NULL && i < json_array_size(ids); i++) {
+    for (size_t i = 0; list != nullptr && i < json_array_size(ids); i++) {
         char number[32];
         const char *text = "";
         json_t *id = json_array_get(ids, i);
@@ -95,6 +95,6 @@ enum dr_code dr_table_locate(const struct dr_table_info *t, const json_t *ids, j
         return dr_fail(err, DR_REFUSED, "table `%s`: " DR_TABLE_FRONT_ROUTES, t->name);
     }
     DR_AUTO(json) json_t *shown = dr_table_to_json(t, false);
-    *out = shown == NULL ? NULL : route_ids(t, shown, ids);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    *out = shown == nullptr ? nullptr : route_ids(t, shown, ids);
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }

@@ -453,7 +453,7 @@ struct result {
 
 static struct result measure(const struct change *c)
 {
-    struct result r = {0};
+    struct result r = {};
     for (uint32_t n = 0; n < c->nodes; n++) {
         r.unevenness += (uint64_t)c->load[n] * c->load[n];
     }

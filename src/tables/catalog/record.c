@@ -18,7 +18,7 @@ const json_t *dr_record_find(const json_t *list, const char *key, const char *va
             return json_array_get(list, i);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool has_text(const json_t *list, const char *name,
@@ -26,7 +26,7 @@ static bool has_text(const json_t *list, const char *name,
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *text = json_string_value(json_array_get(list, i));
-        if (text != NULL && compare(text, name) == 0) {
+        if (text != nullptr && compare(text, name) == 0) {
             return true;
         }
     }
@@ -71,7 +71,7 @@ const json_t *dr_layout_holders(const json_t *layout, uint32_t shard)
 
 void dr_layout_name(const json_t *layout, uint32_t shard, char out[DR_LAYOUT_NAME_BYTES])
 {
-    if (json_object_get(layout, "table") != NULL) {
+    if (json_object_get(layout, "table") != nullptr) {
         (void)snprintf(out, DR_LAYOUT_NAME_BYTES, "%.64s", dr_json_get_string(layout, "table"));
     } else {
         (void)snprintf(out, DR_LAYOUT_NAME_BYTES, "%.64s_s%u", dr_json_get_string(layout, "stem"),
@@ -82,7 +82,7 @@ void dr_layout_name(const json_t *layout, uint32_t shard, char out[DR_LAYOUT_NAM
 int64_t dr_record_grace_end(const json_t *options, const char *operation)
 {
     const json_t *grace = json_object_get(options, "hold");
-    return grace != NULL && strcmp(dr_json_get_string(grace, "operation"), operation) == 0
+    return grace != nullptr && strcmp(dr_json_get_string(grace, "operation"), operation) == 0
                ? dr_json_get_integer(grace, "until")
                : DR_HOLD_NONE;
 }
@@ -90,13 +90,13 @@ int64_t dr_record_grace_end(const json_t *options, const char *operation)
 const char *dr_table_engine_of(const char *url)
 {
     const char *engine = dr_url_engine(url);
-    if (engine == NULL || strcmp(engine, "sqlite") == 0) {
+    if (engine == nullptr || strcmp(engine, "sqlite") == 0) {
         return engine;
     }
     bool contains_shards = strcmp(engine, "mysql") == 0 || strcmp(engine, "postgres") == 0 ||
                            strcmp(engine, "manticore") == 0;
     /* "mysql:3306/shop" is the name of a node on the host "mysql". */
-    return contains_shards && dr_url_split(url, true).hosts.at != NULL ? engine : NULL;
+    return contains_shards && dr_url_split(url, true).hosts.at != nullptr ? engine : nullptr;
 }
 
 const char *dr_table_name_of_url(struct dr_arena *a, const char *url)
@@ -107,8 +107,8 @@ const char *dr_table_name_of_url(struct dr_arena *a, const char *url)
         char shown[SHOWN_BYTES];
         return dr_arena_strdup(a, dr_secret_hide_url(url, shown, sizeof shown));
     }
-    const char *from = is_file ? NULL : dr_url_split(url, true).hosts.at;
-    if (from == NULL) {
+    const char *from = is_file ? nullptr : dr_url_split(url, true).hosts.at;
+    if (from == nullptr) {
         from = strchr(url, ':') + 1;
         from += strncmp(from, "//", 2) == 0 ? 2 : 0;
     }
@@ -127,5 +127,5 @@ const char *dr_table_name_of_url(struct dr_arena *a, const char *url)
 const char *dr_table_without_schema(const char *name)
 {
     const char *dot = strrchr(name, '.');
-    return dot == NULL ? name : dot + 1;
+    return dot == nullptr ? name : dot + 1;
 }

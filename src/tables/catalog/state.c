@@ -64,7 +64,7 @@ static struct dr_table *table_ref(const struct dr_table *t)
 
 void dr_table_unref(struct dr_table *t)
 {
-    if (t != NULL && dr_refs_drop(&t->refs)) {
+    if (t != nullptr && dr_refs_drop(&t->refs)) {
         dr_arena_destroy(t->arena);
         dr_free(t);
     }
@@ -84,7 +84,7 @@ void dr_table_set_ref(void *state)
 void dr_table_set_unref(void *state)
 {
     struct dr_table_set *set = state;
-    if (set == NULL || !dr_refs_drop(&set->refs)) {
+    if (set == nullptr || !dr_refs_drop(&set->refs)) {
         return;
     }
     for (uint32_t i = 0; i < set->count; i++) {
@@ -97,7 +97,7 @@ void dr_table_set_unref(void *state)
 static bool find_position(const struct dr_table_set *set, const char *name, uint32_t *at_out)
 {
     uint32_t from = 0;
-    uint32_t upto = set == NULL ? 0 : set->count;
+    uint32_t upto = set == nullptr ? 0 : set->count;
     while (from < upto) {
         uint32_t middle = from + (upto - from) / 2;
         int order = strcmp(set->table[middle]->info.name, name);
@@ -119,21 +119,21 @@ void dr_table_set_change(const struct dr_table_set *set, const char *name, struc
                          struct dr_table_set **out)
 {
     uint32_t at = 0;
-    uint32_t old_count = set == NULL ? 0 : set->count;
+    uint32_t old_count = set == nullptr ? 0 : set->count;
     bool is_there = find_position(set, name, &at);
-    uint32_t count = old_count + (put != NULL) - is_there;
-    *out = NULL;
+    uint32_t count = old_count + (put != nullptr) - is_there;
+    *out = nullptr;
     if (count == 0) {
         return;
     }
     struct dr_table_set *made =
         dr_calloc(1, sizeof *made + (size_t)count * sizeof(struct dr_table *));
-    assert(set != NULL || (at == 0 && old_count == 0));
+    assert(set != nullptr || (at == 0 && old_count == 0));
     made->refs = 1;
-    for (uint32_t i = 0; set != NULL && i < at; i++) {
+    for (uint32_t i = 0; set != nullptr && i < at; i++) {
         made->table[made->count++] = table_ref(set->table[i]);
     }
-    if (put != NULL) {
+    if (put != nullptr) {
         made->table[made->count++] = put;
     }
     for (uint32_t i = at + is_there; i < old_count; i++) {
@@ -145,18 +145,18 @@ void dr_table_set_change(const struct dr_table_set *set, const char *name, struc
 
 uint32_t dr_table_set_count(const struct dr_table_set *set)
 {
-    return set == NULL ? 0 : set->count;
+    return set == nullptr ? 0 : set->count;
 }
 
 const struct dr_table_info *dr_table_set_at(const struct dr_table_set *set, uint32_t i)
 {
-    return i < dr_table_set_count(set) ? &set->table[i]->info : NULL;
+    return i < dr_table_set_count(set) ? &set->table[i]->info : nullptr;
 }
 
 const struct dr_table_info *dr_table_set_find(const struct dr_table_set *set, const char *name)
 {
     uint32_t at = 0;
-    return find_position(set, name, &at) ? &set->table[at]->info : NULL;
+    return find_position(set, name, &at) ? &set->table[at]->info : nullptr;
 }
 
 /* --- drafts --- */
@@ -235,7 +235,7 @@ void dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone)
     uint32_t *number = dr_arena_alloc(d->arena, ((size_t)d->info.node_count + 1) * sizeof *number);
     for (uint32_t i = 0; i < d->info.node_count; i++) {
         number[i] = UINT32_MAX;
-        if (is_gone == NULL || !is_gone[i]) {
+        if (is_gone == nullptr || !is_gone[i]) {
             sorted[count++] = (struct numbered){.node = d->node[i], .number = i};
         }
     }
@@ -261,7 +261,7 @@ void dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone)
 static bool is_of_engine(const char *url, const char *engine)
 {
     const char *found = dr_url_engine(url);
-    return found != NULL && strcmp(found, engine) == 0 &&
+    return found != nullptr && strcmp(found, engine) == 0 &&
            url[strspn(url, "abcdefghijklmnopqrstuvwxyz")] == ':';
 }
 
@@ -407,7 +407,7 @@ static void copy_lists(struct dr_table *t, const struct dr_table_draft *d)
 
 void dr_table_draft_freeze(const struct dr_table_draft *d, struct dr_table **out)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_table *t = dr_calloc(1, sizeof *t);
     t->refs = 1;
     t->info = d->info;

@@ -24,7 +24,7 @@ static struct dr_shard_id id_of(const json_t *orphan)
 static enum dr_code decide(const struct dr_seen *seen, const json_t *orphan, struct dr_store *store,
                            char *why_left, size_t why_bytes, struct dr_err *err)
 {
-    struct dr_shard_facts facts = {0};
+    struct dr_shard_facts facts = {};
     const struct dr_shard_id id = id_of(orphan);
     const json_t *table = dr_record_find(seen->tables, "name", id.table);
     bool is_gone = strcmp(dr_json_get_string(table, "uuid"), id.owner) != 0;
@@ -48,8 +48,8 @@ static enum dr_code decide(const struct dr_seen *seen, const json_t *orphan, str
 static enum dr_code is_still_orphan(const struct dr_table_sweep *w, const json_t *orphan,
                                     struct dr_store *store, bool *out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *busy = NULL;
-    DR_AUTO(json) json_t *table = NULL;
+    DR_AUTO(json) json_t *busy = nullptr;
+    DR_AUTO(json) json_t *table = nullptr;
     const struct dr_catalog_port *port = w->context->catalog;
     *out = false;
     enum dr_code rc = port->read(port->arg, dr_json_get_string(orphan, "table"), &table, err);
@@ -59,7 +59,7 @@ static enum dr_code is_still_orphan(const struct dr_table_sweep *w, const json_t
     }
     DR_TRY(rc);
     DR_TRY(dr_busy_read(w->queue, &busy, err));
-    *out = json_object_get(busy, dr_json_get_string(orphan, "operation")) == NULL &&
+    *out = json_object_get(busy, dr_json_get_string(orphan, "operation")) == nullptr &&
            dr_json_get_string(table, "operation")[0] == '\0'; /* it may run at another peer */
     if (*out && strcmp(dr_json_get_string(orphan, "role"), "shard") == 0) {
         const struct dr_shard_id id = id_of(orphan);
@@ -82,12 +82,12 @@ static enum dr_code remove_orphan(const json_t *orphan, struct dr_store *store, 
 static enum dr_code clean_orphan(const struct dr_table_sweep *w, const struct dr_seen *seen,
                                  const json_t *orphan, struct dr_err *err)
 {
-    struct dr_err failure = {0};
-    struct dr_store *store = NULL;
+    struct dr_err failure = {};
+    struct dr_store *store = nullptr;
     char why_left[DR_REASON_BYTES] = "";
     char what[2 * DR_NAME_BYTES];
     bool is_orphan = true;
-    enum dr_code did = dr_shard_open(dr_json_get_string(orphan, "url"), &store, NULL, &failure);
+    enum dr_code did = dr_shard_open(dr_json_get_string(orphan, "url"), &store, nullptr, &failure);
     did = did == DR_OK ? decide(seen, orphan, store, why_left, sizeof why_left, &failure) : did;
     if (did == DR_OK && why_left[0] == '\0' && !w->is_dry_run) {
         did = is_still_orphan(w, orphan, store, &is_orphan, &failure);
@@ -115,8 +115,8 @@ static enum dr_code clean_orphan(const struct dr_table_sweep *w, const struct dr
 
 enum dr_code dr_table_clean_orphans(const struct dr_table_sweep *w, struct dr_err *err)
 {
-    struct dr_seen seen = {0};
-    if (w->context == NULL || w->context->catalog == NULL) {
+    struct dr_seen seen = {};
+    if (w->context == nullptr || w->context->catalog == nullptr) {
         return DR_OK;
     }
     enum dr_code rc = dr_seen_look(w->queue, w->context, w->wait_ms, &seen, err);

@@ -57,15 +57,16 @@ static void leave(struct round *r)
 static json_t *record_json(const struct dr_shard_record *r)
 {
     return json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:b}", "name", r->name, "table",
-                     r->table == NULL ? "" : r->table, "owner", r->owner == NULL ? "" : r->owner,
-                     "operation", r->operation == NULL ? "" : r->operation, "role",
-                     r->role == NULL ? "" : r->role, "created_at", (json_int_t)r->created_at,
+                     r->table == nullptr ? "" : r->table, "owner",
+                     r->owner == nullptr ? "" : r->owner, "operation",
+                     r->operation == nullptr ? "" : r->operation, "role",
+                     r->role == nullptr ? "" : r->role, "created_at", (json_int_t)r->created_at,
                      "exists", (int)r->exists);
 }
 
 static enum dr_code ask_records(struct dr_store *s, json_t *message_text, struct dr_err *err)
 {
-    struct dr_shard_record *record = NULL;
+    struct dr_shard_record *record = nullptr;
     uint32_t count = 0;
     DR_AUTO(json) json_t *list = json_array();
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BLOCK_BYTES);
@@ -74,7 +75,7 @@ static enum dr_code ask_records(struct dr_store *s, json_t *message_text, struct
         DR_TRY(dr_json_add(list, record_json(&record[i]), err));
     }
     DR_TRY(dr_json_set(message_text, "records", json_incref(list), err));
-    json_t *owners = NULL;
+    json_t *owners = nullptr;
     DR_TRY(dr_shard_owners(s, &owners, err));
     return dr_json_set(message_text, "owners", owners, err);
 }
@@ -83,7 +84,7 @@ static enum dr_code ask_records(struct dr_store *s, json_t *message_text, struct
 static enum dr_code ask_facts(struct dr_store *s, const char *table, json_t *message_text,
                               struct dr_err *err)
 {
-    json_t *facts = NULL;
+    json_t *facts = nullptr;
     enum dr_code rc = dr_front_describe(s, table, &facts, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
@@ -130,7 +131,7 @@ static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, jso
 /* A Manticore node describes its own tables and clusters. */
 static enum dr_code ask_clusters(struct dr_store *s, json_t *message_text, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     DR_AUTO(json) json_t *clusters = json_array();
     DR_TRY(dr_shard_node_facts(s, "{}", &facts, err));
     DR_JSON_MEMBERS (name, ignored, json_object_get(facts, "clusters")) {
@@ -140,7 +141,7 @@ static enum dr_code ask_clusters(struct dr_store *s, json_t *message_text, struc
     json_t *tables = json_object_get(facts, "system_tables");
     if (json_object_set(message_text, "clusters", clusters) != 0 ||
         json_object_set(message_text, "facts", facts) != 0 ||
-        (tables != NULL && json_object_set(message_text, "system_tables", tables) != 0)) {
+        (tables != nullptr && json_object_set(message_text, "system_tables", tables) != 0)) {
         return dr_fail_text(err);
     }
     return DR_OK;
@@ -148,18 +149,18 @@ static enum dr_code ask_clusters(struct dr_store *s, json_t *message_text, struc
 
 static json_t *ask_node(const struct one_node *n)
 {
-    struct dr_err err = {0};
-    struct dr_store *s = NULL;
+    struct dr_err err = {};
+    struct dr_store *s = nullptr;
     json_t *message_text = json_object();
-    DR_AUTO(secret) char *url = NULL;
+    DR_AUTO(secret) char *url = nullptr;
     enum dr_code rc = dr_shard_open(n->url, &s, &url, &err);
-    if (rc == DR_OK && url != NULL) {
+    if (rc == DR_OK && url != nullptr) {
         (void)json_object_set_new(message_text, "hosts_changed",
                                   json_boolean(strcmp(url, n->url) != 0));
         rc = n->is_manticore ? ask_clusters(s, message_text, &err)
                              : ask_records(s, message_text, &err);
     }
-    if (rc == DR_DENIED && s != NULL && !n->has_shards) { /* the records are another account's */
+    if (rc == DR_DENIED && s != nullptr && !n->has_shards) { /* the records are another account's */
         rc = DR_OK;
     }
     if (rc == DR_OK) {
@@ -186,7 +187,7 @@ static void *ask_some(void *arg)
     }
     (void)pthread_mutex_unlock(&r->mutex);
     leave(r);
-    return NULL;
+    return nullptr;
 }
 
 /* --- all of them -------------------------------------------------------------------------------
@@ -199,7 +200,7 @@ static struct one_node *find_node(const struct round *r, const char *url)
             return &r->node[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The first shard that the node holds of a table that has fronts, or NULL. */
@@ -215,11 +216,11 @@ static json_t *model_of(const json_t *table, const char *node)
         const json_t *shard = json_array_get(shards, i);
         const char *holder =
             json_string_value(json_array_get(json_object_get(shard, "holders"), 0));
-        if (holder != NULL && strcmp(holder, node) == 0) {
+        if (holder != nullptr && strcmp(holder, node) == 0) {
             return json_object_get(shard, "table");
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The threads get copies, because they may outlive the records. */
@@ -229,7 +230,7 @@ static enum dr_code note_front(struct one_node *n, const json_t *table, const js
     const bool is_front = dr_json_get_flag(node, "front");
     const json_t *value = is_front ? table : model_of(table, dr_json_get_string(node, "name"));
     n->has_shards = n->has_shards || !is_front;
-    if (value == NULL || !(is_front || is_ready(table))) {
+    if (value == nullptr || !(is_front || is_ready(table))) {
         return DR_OK;
     }
     return dr_json_set(is_front ? n->fronts : n->models, dr_json_get_string(table, "name"),
@@ -241,8 +242,8 @@ static enum dr_code add_node(struct round *r, size_t *room, const json_t *table,
 {
     const char *url = dr_json_get_string(node, "url");
     struct one_node *n = find_node(r, url);
-    if (url[0] == '\0' || n != NULL) {
-        return n == NULL ? DR_OK : note_front(n, table, node, err);
+    if (url[0] == '\0' || n != nullptr) {
+        return n == nullptr ? DR_OK : note_front(n, table, node, err);
     }
     DR_ARRAY_GROW(r->node, r->count, *room);
     n = &r->node[r->count++];
@@ -314,8 +315,8 @@ static void wait_for_all(struct round *r, uint32_t wait_ms)
 static json_t *result_of(struct one_node *n)
 {
     json_t *j = n->message_text;
-    n->message_text = NULL;
-    if (j == NULL) {
+    n->message_text = nullptr;
+    if (j == nullptr) {
         j = json_pack("{s:b, s:s}", "answered", 0, "why", "it did not answer in time");
     }
     dr_json_put(&j, "name", json_string(n->name));
@@ -328,7 +329,7 @@ static struct round *make_round(void)
 {
     pthread_condattr_t clock;
     struct round *r = dr_calloc(1, sizeof *r);
-    (void)pthread_mutex_init(&r->mutex, NULL);
+    (void)pthread_mutex_init(&r->mutex, nullptr);
     (void)pthread_condattr_init(&clock);
     (void)pthread_condattr_setclock(&clock, CLOCK_MONOTONIC);
     (void)pthread_cond_init(&r->changed, &clock);
@@ -348,7 +349,7 @@ static enum dr_code ask_all(struct round *r, const json_t *tables, uint32_t wait
 
 enum dr_code dr_nodes_ask(const json_t *tables, uint32_t wait_ms, json_t **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct round *r = make_round();
     json_t *list = json_array();
     enum dr_code rc = ask_all(r, tables, wait_ms, err);

@@ -18,9 +18,9 @@ static void look_at_shard(const struct dr_seen *seen, struct dr_table_health *h,
     const size_t reported = json_array_size(h->missing);
     for (size_t i = 0; i < json_array_size(holders); i++) {
         const char *holder = json_string_value(json_array_get(holders, i));
-        const char *url = holder == NULL ? NULL : dr_record_node_url(table, holder);
-        const json_t *node = url == NULL ? NULL : dr_record_find(seen->nodes, "url", url);
-        bool has_just_joined = node == NULL && !is_steady;
+        const char *url = holder == nullptr ? nullptr : dr_record_node_url(table, holder);
+        const json_t *node = url == nullptr ? nullptr : dr_record_find(seen->nodes, "url", url);
+        bool has_just_joined = node == nullptr && !is_steady;
         if (!dr_json_get_flag(node, "answered") && !has_just_joined) {
             continue;
         }
@@ -50,7 +50,7 @@ static void look_at_holder(const struct dr_seen *seen, struct dr_table_health *h
                            const json_t *table)
 {
     const char *operation = dr_json_get_string(table, "operation");
-    if (operation[0] != '\0' && json_object_get(seen->busy, operation) == NULL) {
+    if (operation[0] != '\0' && json_object_get(seen->busy, operation) == nullptr) {
         json_t *list = dr_identity_is_peer(&seen->identity) ? h->foreign : h->missing;
         (void)json_array_append_new(
             list, json_pack("{s:s, s:s, s:s, s:s}", "table", dr_json_get_string(table, "name"),
@@ -63,7 +63,7 @@ static void look_at_lock(struct dr_queue *q, const struct dr_seen *seen, struct 
                          const json_t *table)
 {
     struct dr_op op;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     json_int_t id = dr_json_get_integer(seen->busy, dr_json_get_string(table, "operation"));
     if (id != 0 && dr_queue_op(q, id, &op, &ignored) == DR_OK && op.status == DR_O_STOPPED) {
         (void)json_array_append_new(
@@ -84,8 +84,8 @@ static void tell(json_t *list, const json_t *table, const char *node, json_t *wh
 static const json_t *facts_of(const struct dr_seen *seen, const json_t *table, const char *node,
                               const char *name)
 {
-    const char *url = node == NULL ? NULL : dr_record_node_url(table, node);
-    const json_t *message_text = url == NULL ? NULL : dr_record_find(seen->nodes, "url", url);
+    const char *url = node == nullptr ? nullptr : dr_record_node_url(table, node);
+    const json_t *message_text = url == nullptr ? nullptr : dr_record_find(seen->nodes, "url", url);
     return json_object_get(json_object_get(message_text, "tables"), name);
 }
 
@@ -96,14 +96,14 @@ static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
     const char *name = dr_json_get_string(table, "name");
     const json_t *shards = json_object_get(table, "shards");
     const json_t *front = facts_of(seen, table, node, name);
-    for (size_t i = 0; front != NULL && i < json_array_size(shards); i++) {
+    for (size_t i = 0; front != nullptr && i < json_array_size(shards); i++) {
         const json_t *shard = json_array_get(shards, i);
         const char *holder =
             json_string_value(json_array_get(json_object_get(shard, "holders"), 0));
         const json_t *facts = facts_of(seen, table, holder, dr_json_get_string(shard, "table"));
-        struct dr_err difference = {0};
-        const char *url = holder == NULL ? NULL : dr_record_node_url(table, holder);
-        if (url != NULL && dr_front_misplaces(front, dr_json_get_string(shard, "table"), url)) {
+        struct dr_err difference = {};
+        const char *url = holder == nullptr ? nullptr : dr_record_node_url(table, holder);
+        if (url != nullptr && dr_front_misplaces(front, dr_json_get_string(shard, "table"), url)) {
             tell(
                 h->missing, table, node,
                 json_sprintf("the router is stale, and leaves out the rows of %s: run drover table "
@@ -111,7 +111,7 @@ static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
                              dr_json_get_string(shard, "table"), dr_shell_quote(node).text));
             break;
         }
-        if (facts != NULL && dr_front_compare(front, facts, true, &difference) != DR_OK) {
+        if (facts != nullptr && dr_front_compare(front, facts, true, &difference) != DR_OK) {
             tell(h->missing, table, node,
                  json_sprintf(
                      "it differs from %s: %s. If a migration ran on the router, repeat it "
@@ -121,12 +121,12 @@ static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
         }
     }
     const char *broken = json_string_value(json_array_get(json_object_get(front, "broken"), 0));
-    if (broken != NULL) {
+    if (broken != nullptr) {
         tell(h->missing, table, node,
              json_sprintf("%s: run drover table node-up %s", broken, dr_shell_quote(node).text));
     }
     const char *outdated = json_string_value(json_array_get(json_object_get(front, "outdated"), 0));
-    if (outdated != NULL) {
+    if (outdated != nullptr) {
         tell(h->fronts, table, node,
              json_sprintf("%s: run drover table node up %s", outdated, dr_shell_quote(node).text));
     }
@@ -149,7 +149,7 @@ static void look_at_node(const struct dr_seen *seen, struct dr_table_health *h, 
     if (!dr_json_get_flag(message_text, "answered")) {
         return;
     }
-    if (dr_json_get_flag(node, "down") && dr_record_find(h->silent, "node", name) == NULL) {
+    if (dr_json_get_flag(node, "down") && dr_record_find(h->silent, "node", name) == nullptr) {
         json_t *why =
             json_sprintf("it was declared down and answers again: run drover table node up %s",
                          dr_shell_quote(name).text);
@@ -176,13 +176,13 @@ static void look_at_node(const struct dr_seen *seen, struct dr_table_health *h, 
 /* The name of a front in use if none of them answers, or NULL. */
 static const char *lost_front(const struct dr_seen *seen, const json_t *nodes)
 {
-    const char *lost = NULL;
+    const char *lost = nullptr;
     DR_JSON_EACH (node, nodes) {
         const json_t *message_text =
             dr_record_find(seen->nodes, "url", dr_json_get_string(node, "url"));
         if (dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
-            if (message_text == NULL || dr_json_get_flag(message_text, "answered")) {
-                return NULL;
+            if (message_text == nullptr || dr_json_get_flag(message_text, "answered")) {
+                return nullptr;
             }
             lost = dr_json_get_string(node, "name");
         }
@@ -205,12 +205,12 @@ static void look_at_table(struct dr_queue *q, const struct dr_seen *seen, struct
     for (size_t n = 0; is_steady && n < json_array_size(nodes); n++) {
         look_at_node(seen, h, table, json_array_get(nodes, n));
     }
-    const char *lost = is_in_use ? lost_front(seen, nodes) : NULL;
-    if (lost != NULL) {
+    const char *lost = is_in_use ? lost_front(seen, nodes) : nullptr;
+    if (lost != nullptr) {
         tell(h->missing, table, lost, json_string("no router of the table answers"));
     }
     look_at_lock(q, seen, h, table);
-    for (size_t s = 0; is_in_use && seen->nodes != NULL && s < json_array_size(shards); s++) {
+    for (size_t s = 0; is_in_use && seen->nodes != nullptr && s < json_array_size(shards); s++) {
         look_at_shard(seen, h, table, json_array_get(shards, s), is_steady);
     }
 }

@@ -40,7 +40,7 @@ bool dr_seen_is_steady(const struct dr_seen *s, const char *table)
 {
     const json_t *before = dr_record_find(s->earlier, "name", table);
     const json_t *after = dr_record_find(s->tables, "name", table);
-    return before == NULL ? after == NULL : json_equal(before, after) != 0;
+    return before == nullptr ? after == nullptr : json_equal(before, after) != 0;
 }
 
 /* --- the queue ---------------------------------------------------------------------------------
@@ -54,7 +54,7 @@ struct busy {
 static enum dr_code add_busy(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct busy *b = arg;
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     /* A stopped operation can be resumed, so it keeps what it created. */
     if (!dr_starts_with(op->kind, "table.") || op->status == DR_O_DONE ||
         op->status == DR_O_ROLLED_BACK) {
@@ -74,7 +74,7 @@ enum dr_code dr_busy_read(struct dr_queue *q, json_t **out, struct dr_err *err)
     enum dr_code rc = dr_each_unsettled_op(q, add_busy, &b, err);
     if (rc != DR_OK) {
         json_decref(b.map);
-        b.map = NULL;
+        b.map = nullptr;
     }
     *out = b.map;
     return rc;
@@ -85,13 +85,13 @@ enum dr_code dr_busy_read(struct dr_queue *q, json_t **out, struct dr_err *err)
 static enum dr_code read_recorded(struct dr_queue *q, json_t **out, struct dr_err *err)
 {
     uint32_t count = 0;
-    *out = NULL;
+    *out = nullptr;
     DR_AUTO(json) json_t *map = json_object();
     DR_AUTO(free) struct dr_cleanup *c = dr_calloc(CLEANUPS_MAX, sizeof *c);
     DR_TRY(dr_queue_cleanups(q, false, c, CLEANUPS_MAX, &count, err));
     for (uint32_t i = 0; i < count; i++) {
-        struct dr_err ignored = {0};
-        DR_AUTO(json) json_t *j = NULL;
+        struct dr_err ignored = {};
+        DR_AUTO(json) json_t *j = nullptr;
         char key[NAME_BYTES * 2];
         if (c[i].command[0] != '{' ||
             dr_json_parse("cleanup", c[i].command, strlen(c[i].command), &j, &ignored) != DR_OK) {
@@ -114,8 +114,8 @@ static bool is_placed(const json_t *table, const json_t *shard, const char *url)
     const json_t *holders = json_object_get(shard, "holders");
     for (size_t i = 0; i < json_array_size(holders); i++) {
         const char *holder = json_string_value(json_array_get(holders, i));
-        const char *at = holder == NULL ? NULL : dr_record_node_url(table, holder);
-        if (at != NULL && strcmp(at, url) == 0) {
+        const char *at = holder == nullptr ? nullptr : dr_record_node_url(table, holder);
+        if (at != nullptr && strcmp(at, url) == 0) {
             return true;
         }
     }
@@ -129,9 +129,10 @@ static bool is_stored_elsewhere(const struct dr_seen *s, const json_t *table, co
     size_t count = json_array_size(holders);
     for (size_t i = 0; i < count; i++) {
         const char *holder = json_string_value(json_array_get(holders, i));
-        const char *url = holder == NULL ? NULL : dr_record_node_url(table, holder);
-        const json_t *node = url == NULL ? NULL : dr_record_find(s->nodes, "url", url);
-        if (node == NULL || !dr_node_has_shard(node, table, dr_json_get_string(shard, "table"))) {
+        const char *url = holder == nullptr ? nullptr : dr_record_node_url(table, holder);
+        const json_t *node = url == nullptr ? nullptr : dr_record_find(s->nodes, "url", url);
+        if (node == nullptr ||
+            !dr_node_has_shard(node, table, dr_json_get_string(shard, "table"))) {
             return false;
         }
     }
@@ -145,7 +146,7 @@ static bool looks_like_holder(const struct dr_seen *s, const json_t *table, cons
 {
     const json_t *own =
         dr_record_find(json_object_get(table, "nodes"), "url", dr_json_get_string(node, "url"));
-    if (own != NULL && !dr_json_get_flag(own, "front")) {
+    if (own != nullptr && !dr_json_get_flag(own, "front")) {
         return false;
     }
     DR_JSON_EACH (other, s->nodes) {
@@ -159,7 +160,7 @@ static bool looks_like_holder(const struct dr_seen *s, const json_t *table, cons
 
 static bool is_busy(const struct dr_seen *s, const char *operation)
 {
-    return operation[0] != '\0' && json_object_get(s->busy, operation) != NULL;
+    return operation[0] != '\0' && json_object_get(s->busy, operation) != nullptr;
 }
 
 /* NULL if it is in use. */
@@ -175,20 +176,20 @@ static const char *why_orphan(const struct dr_seen *s, const json_t *node, const
     *is_copy = false;
     /* Shards without a claim are known to be ours only by the catalog's record. */
     if (claim[0] == '\0' ? !is_same : !dr_identity_owns(&s->identity, claim, is_same)) {
-        return NULL;
+        return nullptr;
     }
     if (is_busy(s, dr_json_get_string(record, "operation")) ||
         !dr_seen_is_steady(s, dr_json_get_string(record, "table"))) {
-        return NULL;
+        return nullptr;
     }
-    if (table == NULL) {
+    if (table == nullptr) {
         return "its table is not in the catalog";
     }
     if (!is_same) {
         return "it belongs to an earlier table of this name";
     }
     if (dr_json_get_string(table, "operation")[0] != '\0') { /* it may run at another peer */
-        return NULL;
+        return nullptr;
     }
     const json_t *shard = dr_record_shard(table, dr_json_get_string(record, "name"));
     if (strcmp(dr_json_get_string(record, "role"), "log") == 0) {
@@ -198,15 +199,15 @@ static const char *why_orphan(const struct dr_seen *s, const json_t *node, const
                                    .table = dr_json_get_string(record, "table")};
     if (dr_plain_is_named(&id)) { /* the application's name belongs to the front by now */
         return strcmp(id.name, id.table) == 0
-                   ? NULL
+                   ? nullptr
                    : "an old copy that came back with a dump; drop it by hand";
     }
-    if (shard != NULL &&
+    if (shard != nullptr &&
         (is_placed(table, shard, url) || looks_like_holder(s, table, shard, node)) &&
         strcmp(dr_json_get_string(record, "role"), "held") != 0) {
-        return NULL;
+        return nullptr;
     }
-    *is_copy = shard != NULL && is_stored_elsewhere(s, table, shard);
+    *is_copy = shard != nullptr && is_stored_elsewhere(s, table, shard);
     return "the catalog does not place it on this node";
 }
 
@@ -230,9 +231,10 @@ static enum dr_code add_records(struct dr_seen *s, const json_t *node, const jso
         bool is_copy = false;
         (void)snprintf(key, sizeof key, "%.128s %.128s", dr_json_get_string(node, "name"),
                        dr_json_get_string(record, "name"));
-        const char *why =
-            json_object_get(recorded, key) != NULL ? NULL : why_orphan(s, node, record, &is_copy);
-        DR_TRY(why == NULL ? DR_OK : add_orphan(s, node, record, why, is_copy, err));
+        const char *why = json_object_get(recorded, key) != nullptr
+                              ? nullptr
+                              : why_orphan(s, node, record, &is_copy);
+        DR_TRY(why == nullptr ? DR_OK : add_orphan(s, node, record, why, is_copy, err));
     }
     return DR_OK;
 }
@@ -244,7 +246,7 @@ static bool is_temporary(const char *cluster, char *hex, size_t hex_bytes)
     static const char prefix[] = "temp_move_";
     size_t bytes = strlen(cluster);
     const char *tail = strrchr(cluster, '_');
-    if (strncmp(cluster, prefix, sizeof prefix - 1) != 0 || tail == NULL || strlen(tail) != 14 ||
+    if (strncmp(cluster, prefix, sizeof prefix - 1) != 0 || tail == nullptr || strlen(tail) != 14 ||
         strspn(tail + 1, "0123456789abcdef") != 13) {
         return false;
     }
@@ -274,11 +276,11 @@ static bool is_hex_busy(const struct dr_seen *s, const char *hex)
 /* Gets "users" from "users_s0". False if the name is not that of a shard. */
 static bool split_shard(const char *cluster, char *table, size_t table_bytes)
 {
-    const char *at = NULL;
-    for (const char *c = cluster; (c = strstr(c, "_s")) != NULL; c += 2) {
+    const char *at = nullptr;
+    for (const char *c = cluster; (c = strstr(c, "_s")) != nullptr; c += 2) {
         at = c;
     }
-    if (at == NULL || at == cluster || at[2] == '\0' ||
+    if (at == nullptr || at == cluster || at[2] == '\0' ||
         strspn(at + 2, "0123456789") != strlen(at + 2)) {
         return false;
     }
@@ -291,17 +293,17 @@ static const char *why_cluster(const struct dr_seen *s, const char *url, const c
     char hex[8];
     char table[NAME_BYTES];
     if (is_temporary(name, hex, sizeof hex)) {
-        return is_hex_busy(s, hex) ? NULL : "a temporary cluster of a move that is over";
+        return is_hex_busy(s, hex) ? nullptr : "a temporary cluster of a move that is over";
     }
     const json_t *known =
-        split_shard(name, table, sizeof table) ? dr_record_find(s->tables, "name", table) : NULL;
-    if (known == NULL || dr_json_get_string(known, "operation")[0] != '\0' ||
+        split_shard(name, table, sizeof table) ? dr_record_find(s->tables, "name", table) : nullptr;
+    if (known == nullptr || dr_json_get_string(known, "operation")[0] != '\0' ||
         !dr_seen_is_steady(s, table)) {
-        return NULL;
+        return nullptr;
     }
     const json_t *shard = dr_record_shard(known, name);
-    return shard != NULL && is_placed(known, shard, url)
-               ? NULL
+    return shard != nullptr && is_placed(known, shard, url)
+               ? nullptr
                : "a cluster named like a shard that the catalog does not place here";
 }
 
@@ -313,8 +315,8 @@ static enum dr_code add_clusters(struct dr_seen *s, const json_t *node, struct d
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *name = json_string_value(json_array_get(list, i));
         const char *why =
-            name == NULL ? NULL : why_cluster(s, dr_json_get_string(node, "url"), name);
-        if (why == NULL) {
+            name == nullptr ? nullptr : why_cluster(s, dr_json_get_string(node, "url"), name);
+        if (why == nullptr) {
             continue;
         }
         json_t *j = json_pack("{s:s, s:s, s:s, s:s, s:s}", "kind", "cluster", "node",
@@ -327,7 +329,7 @@ static enum dr_code add_clusters(struct dr_seen *s, const json_t *node, struct d
 
 static enum dr_code find_orphans(struct dr_queue *q, struct dr_seen *s, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *recorded = NULL;
+    DR_AUTO(json) json_t *recorded = nullptr;
     DR_TRY(read_recorded(q, &recorded, err));
     DR_JSON_EACH (node, s->nodes) {
         if (!dr_json_get_flag(node, "answered")) {
@@ -344,18 +346,18 @@ static enum dr_code look_everywhere(struct dr_queue *q, const struct dr_catalog_
                                     struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    if (port != NULL) {
+    if (port != nullptr) {
         rc = port->list(port->arg, &out->earlier, err);
         *is_silent = rc != DR_OK;
     }
     DR_TRY(rc);
     /* Ask the nodes first. Whatever they report was then made by an operation that the queue and
      * the catalog already show. */
-    if (port != NULL && wait_ms > 0) {
+    if (port != nullptr && wait_ms > 0) {
         DR_TRY(dr_nodes_ask(out->earlier, wait_ms, &out->nodes, err));
     }
     DR_TRY(dr_busy_read(q, &out->busy, err));
-    if (port != NULL) {
+    if (port != nullptr) {
         rc = port->list(port->arg, &out->tables, err);
         *is_silent = rc != DR_OK;
     }
@@ -367,7 +369,7 @@ enum dr_code dr_seen_look(struct dr_queue *q, const struct dr_context *context, 
                           struct dr_seen *out, struct dr_err *err)
 {
     *out = (struct dr_seen){.orphans = json_array()};
-    const struct dr_catalog_port *port = context == NULL ? NULL : context->catalog;
+    const struct dr_catalog_port *port = context == nullptr ? nullptr : context->catalog;
     bool is_silent = false;
     out->identity = dr_identity_of(port);
     enum dr_code rc = look_everywhere(q, port, wait_ms, out, &is_silent, err);
@@ -385,5 +387,5 @@ void dr_seen_fini(struct dr_seen *s)
     json_decref(s->nodes);
     json_decref(s->busy);
     json_decref(s->orphans);
-    *s = (struct dr_seen){0};
+    *s = (struct dr_seen){};
 }

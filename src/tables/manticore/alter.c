@@ -38,7 +38,7 @@ static enum dr_code alter_once(struct manticore_site *s, const struct dr_copies_
                                size_t shard, struct dr_err *err)
 {
     struct site_node *n = site_find(s, c->source);
-    DR_AUTO(json) json_t *definition = NULL;
+    DR_AUTO(json) json_t *definition = nullptr;
     enum dr_code rc = site_ask(n, "definition_of", site_shard(s, shard).text, &definition, err);
     const struct site_name now = fingerprint(c, definition);
     DR_TRY(rc);
@@ -54,7 +54,7 @@ static enum dr_code alter_once(struct manticore_site *s, const struct dr_copies_
 enum dr_code site_alter(struct manticore_site *s, const struct dr_copies_command *c,
                         struct dr_err *err)
 {
-    DR_AUTO(json) json_t *definition = NULL;
+    DR_AUTO(json) json_t *definition = nullptr;
     for (size_t i = 0; i < json_array_size(c->shards); i++) {
         DR_TRY(alter_once(s, c, site_number_at(c->shards, i), err));
     }

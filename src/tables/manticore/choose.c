@@ -35,7 +35,7 @@ struct choice {
 static enum dr_code read_copy(const struct manticore_site *s, struct site_node *n, size_t shard,
                               struct copy *out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *state = NULL;
+    DR_AUTO(json) json_t *state = nullptr;
     DR_TRY(site_ask(n, "state_of", site_shard(s, shard).text, &state, err));
     *out = (struct copy){.node = n,
                          .cluster = site_cluster(n, site_cluster_of(s, n, shard).text),
@@ -76,8 +76,8 @@ static enum evidence evidence_of(const struct choice *c, size_t winner, size_t l
 {
     const struct copy *ours = &c->copy[winner], *theirs = &c->copy[loser];
     const bool replicates = site_in_sync(c->site, ours->node, theirs->node, c->shard);
-    const bool stood_still =
-        !replicates && theirs->cluster != NULL && !dr_json_get_flag(theirs->cluster, "took_writes");
+    const bool stood_still = !replicates && theirs->cluster != nullptr &&
+                             !dr_json_get_flag(theirs->cluster, "took_writes");
     /* A node that starts beside a failed cluster is primary too, but it is the younger one. */
     const bool has_outlived = site_has_all_writes(ours->cluster) &&
                               ours->started_at + UPTIME_ERROR_MS <= theirs->started_at;

@@ -19,7 +19,7 @@ const char *dr_copies_cluster(const json_t *facts, const char *shard)
             return name;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 struct site_name site_cluster_of(const struct manticore_site *s, const struct site_node *n,
@@ -27,7 +27,7 @@ struct site_name site_cluster_of(const struct manticore_site *s, const struct si
 {
     struct site_name name = {""};
     const char *found = dr_copies_cluster(n->facts, site_shard(s, shard).text);
-    dr_copy_text(name.text, sizeof name.text, found == NULL ? "" : found);
+    dr_copy_text(name.text, sizeof name.text, found == nullptr ? "" : found);
     return name;
 }
 
@@ -105,7 +105,7 @@ bool site_misses_member(const struct manticore_site *s, const struct site_node *
 {
     size_t answering = 0;
     for (size_t i = 0; i < s->node_count; i++) {
-        answering += site_cluster(&s->node[i], cluster) != NULL;
+        answering += site_cluster(&s->node[i], cluster) != nullptr;
     }
     return answering < dr_json_get_length(site_cluster(n, cluster), "nodes_view");
 }
@@ -119,10 +119,10 @@ static bool misses_only_down_nodes(const struct manticore_site *s, const struct 
     json_int_t members = 0;
     for (size_t i = 0; i < s->node_count; i++) {
         const struct site_node *other = &s->node[i];
-        if (other->facts == NULL && !other->is_down) {
+        if (other->facts == nullptr && !other->is_down) {
             return false;
         }
-        members += !other->is_down && site_cluster(other, cluster) != NULL;
+        members += !other->is_down && site_cluster(other, cluster) != nullptr;
     }
     return site_has_down(s) &&
            (members == 1 || members == dr_json_get_integer(site_cluster(n, cluster), "size"));
@@ -137,7 +137,7 @@ enum dr_code site_need_quorum(struct manticore_site *s, struct site_node *n, con
             .cluster = cluster));
         for (int i = 0;
              i < QUORUM_LOOKS && site_has_status(site_cluster(n, cluster), "non-primary"); i++) {
-            (void)dr_wait_ms(i == 0 ? 0 : QUORUM_STEP_MS, NULL, NULL);
+            (void)dr_wait_ms(i == 0 ? 0 : QUORUM_STEP_MS, nullptr, nullptr);
             DR_TRY(site_refresh(s, err));
         }
     }
@@ -152,9 +152,9 @@ enum dr_code site_need_quorum(struct manticore_site *s, struct site_node *n, con
 
 static const char *any_peer(const struct manticore_site *s, const struct site_node *n)
 {
-    const char *peer = NULL;
+    const char *peer = nullptr;
     for (size_t i = 0; i < s->node_count; i++) {
-        if (&s->node[i] != n && s->node[i].facts != NULL) {
+        if (&s->node[i] != n && s->node[i].facts != nullptr) {
             peer = site_binary(&s->node[i]);
         }
     }
@@ -206,7 +206,7 @@ enum dr_code site_detach(struct manticore_site *s, struct site_node *n, size_t s
 struct site_name site_cluster_prefix(const struct manticore_site *s)
 {
     struct site_name name;
-    const char *owner = strchr(s->identity.text, '+') != NULL ? "peers" : s->identity.text;
+    const char *owner = strchr(s->identity.text, '+') != nullptr ? "peers" : s->identity.text;
     (void)snprintf(name.text, sizeof name.text, DR_MC_CLUSTER_PREFIX "%06" PRIx64 "_",
                    dr_fnv1a(DR_FNV_START, owner, strlen(owner)) & 0xffffff);
     return name;
@@ -251,11 +251,11 @@ static enum dr_code delete_everywhere(struct manticore_site *s, struct site_node
         site_has_status(site_cluster(n, cluster), "primary") && site_misses_member(s, n, cluster);
     DR_TRY(site_note(s, n, "deleting", cluster, err));
     for (size_t i = 0; i < s->node_count && is_empty(s, cluster); i++) {
-        const bool is_seen = s->node[i].facts != NULL;
+        const bool is_seen = s->node[i].facts != nullptr;
         if (is_seen || has_unseen_member) {
             const enum dr_code rc = site_send(
-                &s->node[i], is_seen ? err : NULL, .verb = DR_MC_DELETE_CLUSTER, .cluster = cluster,
-                .at = any_peer(s, &s->node[i]), .is_only_empty = true);
+                &s->node[i], is_seen ? err : nullptr, .verb = DR_MC_DELETE_CLUSTER,
+                .cluster = cluster, .at = any_peer(s, &s->node[i]), .is_only_empty = true);
             DR_TRY(is_seen ? rc : DR_OK);
         }
     }
@@ -272,7 +272,7 @@ static enum dr_code drop_folder_tables(const struct manticore_site *s, struct si
     const json_t *tables = json_object_get(n->facts, "tables");
     for (size_t i = 0; i < json_array_size(tables); i++) {
         const char *name = json_string_value(json_array_get(tables, i));
-        if (is_ours(s, name, NULL)) {
+        if (is_ours(s, name, nullptr)) {
             DR_TRY(site_send(n, err, .verb = DR_MC_DROP_TABLE, .table = name));
         }
     }

@@ -28,7 +28,7 @@ json_t *dr_copies_encode(const struct dr_copies_command *c)
         "{s:s,s:s,s:O*,s:s*,s:O*,s:O*,s:O*,s:s*,s:s*,s:o*,s:s,s:s}", "copies", verbs[c->verb].name,
         "table", c->table, "shards", c->shards, "source", c->source, "nodes", c->nodes, "drop",
         c->drop, "clusters", c->clusters, "change", c->change, "url", c->url, "undo",
-        c->is_undo ? json_true() : NULL, "uuid", c->uuid, "operation", c->operation);
+        c->is_undo ? json_true() : nullptr, "uuid", c->uuid, "operation", c->operation);
     if (c->fence_ms > 0) {
         dr_json_put(&j, "fence_ms", json_integer((json_int_t)c->fence_ms));
     }
@@ -55,8 +55,8 @@ enum dr_code dr_copies_decode(const char *text, json_t **root_out, struct dr_cop
 {
     struct dr_jr r;
     const char *name = "";
-    *out = (struct dr_copies_command){0};
-    *root_out = NULL;
+    *out = (struct dr_copies_command){};
+    *root_out = nullptr;
     DR_TRY(dr_json_parse("command", text, strlen(text), root_out, err));
     dr_jr_init(&r, *root_out, "command", err);
     (void)dr_jr_string(&r, "copies", true, &name);

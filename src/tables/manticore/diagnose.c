@@ -11,7 +11,7 @@
 enum dr_code site_init_seen(struct manticore_site *s, const struct dr_catalog_port *catalog,
                             const json_t *record, const json_t *nodes)
 {
-    enum dr_code rc = site_init(s, catalog, json_incref((json_t *)record), NULL);
+    enum dr_code rc = site_init(s, catalog, json_incref((json_t *)record), nullptr);
     for (size_t i = 0; i < s->node_count; i++) {
         s->node[i].facts =
             json_incref(json_object_get(dr_record_find(nodes, "url", s->node[i].url), "facts"));
@@ -32,7 +32,7 @@ void site_mend_nodes(const struct dr_catalog_port *catalog, const json_t *record
         struct manticore_site s;
         bool is_open = site_init_seen(&s, catalog, json_array_get(records, t), nodes) == DR_OK;
         for (size_t i = 0; is_open && i < s.node_count; i++) {
-            struct dr_err why = {0};
+            struct dr_err why = {};
             if (mend(&s, &s.node[i], done, &why) != DR_OK) {
                 site_add_failure(failed, &s, &why);
             }
@@ -46,38 +46,38 @@ const char *site_flaw(const struct manticore_site *s, const struct site_node *n,
     const struct site_set holders = site_holders(s, shard);
     const json_t *cluster = site_cluster(n, site_cluster_of(s, n, shard).text);
     if (!site_is_serving(n) || !site_set_has(&holders, n)) {
-        return NULL;
+        return nullptr;
     }
-    if (cluster != NULL && !site_has_status(cluster, "primary")) {
+    if (cluster != nullptr && !site_has_status(cluster, "primary")) {
         return dr_json_get_string(cluster, "status");
     }
     if (holders.count < 2 || site_is_in_state(s, "making") ||
-        (cluster == NULL && site_is_in_state(s, "dropping"))) {
-        return NULL;
+        (cluster == nullptr && site_is_in_state(s, "dropping"))) {
+        return nullptr;
     }
-    if (cluster == NULL) {
+    if (cluster == nullptr) {
         return "missing";
     }
     for (uint32_t i = 0; i < holders.count; i++) {
-        if (holders.node[i]->facts == NULL) {
+        if (holders.node[i]->facts == nullptr) {
             return "lost a member";
         }
         if (!site_in_sync(s, n, holders.node[i], shard)) {
             return "split";
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const char *site_wrapper_flaw(const struct manticore_site *s, const struct site_node *n)
 {
     if (n->is_down) {
-        return site_wrapper(s, n) == NULL ? NULL : "wrapper on a node that is down";
+        return site_wrapper(s, n) == nullptr ? nullptr : "wrapper on a node that is down";
     }
-    if (n->facts == NULL || !site_is_in_state(s, "ready")) {
-        return NULL;
+    if (n->facts == nullptr || !site_is_in_state(s, "ready")) {
+        return nullptr;
     }
-    if (site_wrapper(s, n) == NULL) {
+    if (site_wrapper(s, n) == nullptr) {
         return "wrapper missing";
     }
     bool is_right = json_array_size(site_wrapper(s, n)) == s->shard_count;
@@ -90,13 +90,13 @@ const char *site_wrapper_flaw(const struct manticore_site *s, const struct site_
             is_right = !site_is_serving(holders.node[i]) || site_set_has(&routed, holders.node[i]);
         }
     }
-    return is_right ? NULL : "wrapper outdated";
+    return is_right ? nullptr : "wrapper outdated";
 }
 
 static void list_flaws(const struct manticore_site *s, const struct site_node *n, json_t *flaws)
 {
     const char *flaw = site_wrapper_flaw(s, n);
-    if (flaw != NULL) {
+    if (flaw != nullptr) {
         (void)json_array_append_new(flaws, json_pack("{s:s,s:s,s:s}", "table",
                                                      dr_json_get_string(s->record, "name"), "node",
                                                      n->name, "status", flaw));
@@ -104,7 +104,7 @@ static void list_flaws(const struct manticore_site *s, const struct site_node *n
     for (size_t shard = 0; shard < s->shard_count; shard++) {
         const json_t *entry = json_array_get(json_object_get(s->record, "shards"), shard);
         flaw = site_flaw(s, n, shard);
-        if (flaw != NULL) {
+        if (flaw != nullptr) {
             (void)json_array_append_new(
                 flaws,
                 json_pack("{s:s,s:s,s:s*,s:s}", "shard", dr_json_get_string(entry, "table"), "node",
@@ -122,7 +122,7 @@ static void list_differing(const struct manticore_site *s, json_t *flaws)
          shard++) {
         const json_t *entry = json_array_get(json_object_get(s->record, "shards"), shard);
         const struct site_set holders = site_holders(s, shard);
-        struct dr_err why = {0};
+        struct dr_err why = {};
         rc = site_compare_counts(s, &holders, shard, &why);
         if (rc != DR_OK) {
             failed++;
@@ -163,7 +163,7 @@ void site_list_aside(const struct manticore_site *s, const struct site_node *n, 
 void dr_copies_diagnose(const json_t *record, const json_t *nodes, json_t *flaws, json_t *aside)
 {
     struct manticore_site s;
-    if (site_init_seen(&s, NULL, record, nodes) == DR_OK) {
+    if (site_init_seen(&s, nullptr, record, nodes) == DR_OK) {
         for (size_t i = 0; i < s.node_count; i++) {
             list_flaws(&s, &s.node[i], flaws);
             site_list_aside(&s, &s.node[i], aside);

@@ -31,7 +31,7 @@ enum dr_code site_fence(struct manticore_site *s, struct site_node *n, struct dr
 {
     for (size_t shard = 0; shard < s->shard_count; shard++) {
         const struct site_set holders = site_holders(s, shard);
-        if (site_wrapper(s, n) != NULL && site_has_copy(s, n, shard) &&
+        if (site_wrapper(s, n) != nullptr && site_has_copy(s, n, shard) &&
             !site_set_has(&holders, n) && !is_harmless(s, n, shard)) {
             DR_TRY(site_note(s, n, site_stray_key(shard).text, "yes", err));
         }
@@ -46,16 +46,16 @@ enum dr_code site_fence_table(const struct dr_catalog_port *catalog, const json_
     struct manticore_site s;
     struct site_node removed = {.name = "the removed node", .url = url};
     enum dr_code rc = site_init(&s, catalog, json_incref((json_t *)record), err);
-    struct site_node *n = name == NULL ? &removed : site_find(&s, name);
+    struct site_node *n = name == nullptr ? &removed : site_find(&s, name);
     if (rc == DR_OK) {
         rc = site_look(&s, n, err);
     }
-    if (rc == DR_OK && site_wrapper(&s, n) != NULL) {
+    if (rc == DR_OK && site_wrapper(&s, n) != nullptr) {
         for (size_t i = 0; i < s.node_count; i++) {
-            struct dr_err ignored = {0}; /* a silent node only causes more notes */
+            struct dr_err ignored = {}; /* a silent node only causes more notes */
             if (!s.node[i].is_down && site_look(&s, &s.node[i], &ignored) != DR_OK) {
                 json_decref(s.node[i].facts);
-                s.node[i].facts = NULL;
+                s.node[i].facts = nullptr;
             }
         }
         rc = site_fence(&s, n, err);
@@ -70,9 +70,9 @@ static enum dr_code fence_if_down(struct manticore_site *seen, struct site_node 
                                   struct dr_err *err)
 {
     const struct dr_catalog_port *catalog = seen->catalog;
-    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
     int lock = -1;
-    if (!n->is_down || site_wrapper(seen, n) == NULL) {
+    if (!n->is_down || site_wrapper(seen, n) == nullptr) {
         return DR_OK;
     }
     DR_TRY(site_lock(catalog, &lock, err));

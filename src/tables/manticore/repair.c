@@ -60,9 +60,9 @@ static bool is_broken(const struct manticore_site *s, size_t shard)
     const struct site_set holders = site_holders(s, shard);
     bool is = false;
     for (size_t i = 0; !is && i < s->node_count; i++) {
-        is = site_flaw(s, &s->node[i], shard) != NULL;
+        is = site_flaw(s, &s->node[i], shard) != nullptr;
     }
-    return is || site_compare_counts(s, &holders, shard, NULL) == DR_CONFLICT;
+    return is || site_compare_counts(s, &holders, shard, nullptr) == DR_CONFLICT;
 }
 
 static enum dr_code use_best_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)
@@ -93,11 +93,11 @@ static enum dr_code use_best_copies(struct repair *r, struct manticore_site *s, 
 /* Whether writes to a shard of any table go to one copy at most. */
 static bool has_one_writer(const struct repair *r, const char *shard)
 {
-    const json_t *entry = NULL;
+    const json_t *entry = nullptr;
     const json_t *record = site_record_of(r->records, shard, &entry);
-    for (size_t t = 0; record != NULL && t < json_array_size(r->records); t++) {
+    for (size_t t = 0; record != nullptr && t < json_array_size(r->records); t++) {
         if (r->site[t].record == record &&
-            r->site[t].only[dr_json_get_integer(entry, "shard")] != NULL) {
+            r->site[t].only[dr_json_get_integer(entry, "shard")] != nullptr) {
             return true;
         }
     }
@@ -139,7 +139,7 @@ static enum dr_code dissolve_clusters(struct repair *r, struct manticore_site *s
         DR_JSON_MEMBERS (name, cluster, json_object_get(s->node[i].facts, "clusters")) {
             bool is_bad = false;
             for (size_t shard = 0; !is_bad && shard < s->shard_count; shard++) {
-                is_bad = s->only[shard] != NULL &&
+                is_bad = s->only[shard] != nullptr &&
                          dr_record_lists(cluster, "tables", site_shard(s, shard).text) &&
                          !only_lacks_copies(s, shard);
             }
@@ -173,7 +173,7 @@ static enum dr_code merge_copies(struct repair *r, struct manticore_site *s, str
     enum dr_code rc = DR_OK;
     for (size_t shard = 0; shard < s->shard_count; shard++) {
         const struct site_set holders = site_holders(s, shard);
-        bool is_needed = s->only[shard] != NULL && !only_lacks_copies(s, shard);
+        bool is_needed = s->only[shard] != nullptr && !only_lacks_copies(s, shard);
         for (uint32_t i = 0; rc == DR_OK && is_needed && i < holders.count; i++) {
             if (holders.node[i] != s->only[shard] && site_has_copy(s, holders.node[i], shard)) {
                 rc = absorb(s, holders.node[i], shard, err);
@@ -200,14 +200,14 @@ static enum dr_code spread_group(struct repair *r, struct manticore_site *s, siz
             dr_json_push(&group, json_integer((json_int_t)shard));
         }
     }
-    if (group == NULL) {
+    if (group == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(site_replicate(s, group, source, &members, FENCE_MS, err));
     for (size_t i = 0; i < json_array_size(group); i++) {
         size_t shard = site_number_at(group, i);
         DR_TRY(site_note(s, source, site_merge_key(shard).text, "", err));
-        s->only[shard] = NULL;
+        s->only[shard] = nullptr;
         (void)json_array_append_new(r->done, json_sprintf("replicated %s from its copy on %s",
                                                           site_shard(s, shard).text, source->name));
     }
@@ -218,7 +218,7 @@ static enum dr_code spread_and_route(struct repair *r, struct manticore_site *s,
 {
     DR_TRY(site_look_all(s, err));
     for (size_t shard = 0; shard < s->shard_count; shard++) {
-        DR_TRY(s->only[shard] == NULL ? DR_OK : spread_group(r, s, shard, err));
+        DR_TRY(s->only[shard] == nullptr ? DR_OK : spread_group(r, s, shard, err));
     }
     return site_route(s, site_is_in_state(s, "ready"), err);
 }
@@ -257,13 +257,13 @@ static bool triage(struct manticore_site *s)
     for (size_t i = 0; i < s->node_count; i++) {
         const struct site_node *n = &s->node[i];
         if (!n->is_down) {
-            is_complete = is_complete && n->facts != NULL;
-            is_flawed = is_flawed || site_wrapper_flaw(s, n) != NULL;
+            is_complete = is_complete && n->facts != nullptr;
+            is_flawed = is_flawed || site_wrapper_flaw(s, n) != nullptr;
         }
     }
     for (size_t i = 0; i < s->node_count; i++) {
         json_decref(s->node[i].facts);
-        s->node[i].facts = NULL;
+        s->node[i].facts = nullptr;
     }
     return is_flawed && is_complete;
 }
@@ -288,8 +288,8 @@ enum dr_code dr_copies_repair(const struct dr_catalog_port *catalog, const json_
     }
     for (size_t p = 0; p < sizeof phases / sizeof phases[0]; p++) {
         for (size_t t = 0; t < count; t++) {
-            struct dr_err why = {0};
-            if (r.site[t].record != NULL && phases[p](&r, &r.site[t], &why) != DR_OK) {
+            struct dr_err why = {};
+            if (r.site[t].record != nullptr && phases[p](&r, &r.site[t], &why) != DR_OK) {
                 site_add_failure(failed, &r.site[t], &why);
                 site_fini(&r.site[t]);
             }

@@ -21,7 +21,7 @@ static const char *part_of(const struct manticore_site *s, const struct site_nod
     for (size_t i = 0; i < json_array_size(parts); i++) {
         const char *part = json_string_value(json_array_get(parts, i));
         const char *at = strstr(part, table.text);
-        if (at != NULL && strcspn(at, "|[") == strlen(table.text)) {
+        if (at != nullptr && strcspn(at, "|[") == strlen(table.text)) {
             return part;
         }
     }
@@ -31,11 +31,11 @@ static const char *part_of(const struct manticore_site *s, const struct site_nod
 struct site_set site_routed(const struct manticore_site *s, const struct site_node *n, size_t shard,
                             uint32_t *others_out)
 {
-    struct site_set set = {0};
+    struct site_set set = {};
     const char *part = part_of(s, n, shard);
     *others_out = 0;
-    for (const char *at = strchr(part, '='); at != NULL; at = strchr(at, '|')) {
-        struct site_node *found = NULL;
+    for (const char *at = strchr(part, '='); at != nullptr; at = strchr(at, '|')) {
+        struct site_node *found = nullptr;
         at++;
         for (size_t i = 0; i < s->node_count; i++) {
             size_t bytes = strlen(site_binary(&s->node[i]));
@@ -45,7 +45,7 @@ struct site_set site_routed(const struct manticore_site *s, const struct site_no
                 found = &s->node[i];
             }
         }
-        if (found != NULL && set.count < SITE_SET_MAX) {
+        if (found != nullptr && set.count < SITE_SET_MAX) {
             set.node[set.count++] = found;
         } else {
             ++*others_out;
@@ -72,7 +72,7 @@ static void add_part(struct dr_str *out, const struct manticore_site *s, const s
 {
     const struct site_name table = site_shard(s, shard);
     const struct site_set holders =
-        s->only[shard] != NULL ? (struct site_set){1, {s->only[shard]}} : site_holders(s, shard);
+        s->only[shard] != nullptr ? (struct site_set){1, {s->only[shard]}} : site_holders(s, shard);
     uint32_t listed = 0;
     /* A local part must have exactly the wrapper's settings, which an ALTER may have changed. */
     if (holders.node[0] == n && dr_json_get_integer(s->record, "rf") == 1 &&
@@ -118,7 +118,7 @@ static enum dr_code publish(const struct manticore_site *s, struct site_node *n,
 static enum dr_code publish_shards(const struct manticore_site *s, struct site_node *n,
                                    const char *name, struct dr_err *err)
 {
-    struct dr_str parts = {0};
+    struct dr_str parts = {};
     for (size_t shard = 0; shard < s->shard_count; shard++) {
         add_part(&parts, s, n, shard);
     }
@@ -128,7 +128,7 @@ static enum dr_code publish_shards(const struct manticore_site *s, struct site_n
 enum dr_code site_wait_unused(struct manticore_site *s, struct dr_err *err)
 {
     for (size_t i = 0; i < s->node_count; i++) {
-        if (s->node[i].facts != NULL) {
+        if (s->node[i].facts != nullptr) {
             DR_TRY(site_send(&s->node[i], err, .verb = DR_MC_WAIT_UNUSED, .table = s->table.text));
         }
     }
@@ -149,7 +149,7 @@ static struct site_name inner_wrapper(const struct manticore_site *s)
 static enum dr_code publish_read_only(const struct manticore_site *s, struct site_node *n,
                                       struct dr_err *err)
 {
-    struct dr_str part = {0};
+    struct dr_str part = {};
     DR_TRY(publish_shards(s, n, inner_wrapper(s).text, err));
     dr_str_addf(&part, " agent='%s:%s'", site_binary(n), inner_wrapper(s).text);
     return publish(s, n, s->table.text, &part, err);
@@ -157,7 +157,7 @@ static enum dr_code publish_read_only(const struct manticore_site *s, struct sit
 
 static bool has_wrapper_in_use(const struct manticore_site *s, const struct site_node *n)
 {
-    return site_is_serving(n) && site_wrapper(s, n) != NULL;
+    return site_is_serving(n) && site_wrapper(s, n) != nullptr;
 }
 
 enum dr_code site_refuse_writes(struct manticore_site *s, struct dr_err *err)
@@ -176,7 +176,7 @@ enum dr_code site_accept_writes(struct manticore_site *s, struct dr_err *err)
     for (size_t i = 0; i < s->node_count; i++) {
         enum dr_code one = DR_OK;
         if (has_wrapper_in_use(s, &s->node[i])) {
-            one = publish_shards(s, &s->node[i], s->table.text, rc == DR_OK ? err : NULL);
+            one = publish_shards(s, &s->node[i], s->table.text, rc == DR_OK ? err : nullptr);
         }
         if (rc == DR_OK) {
             rc = one;
@@ -210,7 +210,7 @@ enum dr_code site_route(struct manticore_site *s, bool adds_missing, struct dr_e
 {
     for (size_t i = 0; i < s->node_count; i++) {
         if (site_is_serving(&s->node[i]) &&
-            (adds_missing || site_wrapper(s, &s->node[i]) != NULL)) {
+            (adds_missing || site_wrapper(s, &s->node[i]) != nullptr)) {
             DR_TRY(publish_shards(s, &s->node[i], s->table.text, err));
         }
     }

@@ -11,7 +11,7 @@
 static struct site_set serving(const struct manticore_site *s, const json_t *names)
 {
     const struct site_set all = site_set_of(s, names);
-    struct site_set set = {0};
+    struct site_set set = {};
     for (uint32_t i = 0; i < all.count; i++) {
         if (site_is_serving(all.node[i])) {
             set.node[set.count++] = all.node[i];
@@ -45,7 +45,8 @@ static enum dr_code make(struct manticore_site *s, const struct dr_copies_comman
                          .options = dr_json_get_string(s->record, "extra")));
     }
     DR_TRY(replicate(s, c, err));
-    return is_retry ? site_prune(s, NULL, err) : DR_OK; /* it may have left a half-built cluster */
+    return is_retry ? site_prune(s, nullptr, err)
+                    : DR_OK; /* it may have left a half-built cluster */
 }
 
 static enum dr_code publish(struct manticore_site *s, const struct dr_copies_command *c,
@@ -60,7 +61,7 @@ static enum dr_code withdraw(struct manticore_site *s, const struct dr_copies_co
     /* It counts through the wrapper. Dropping a shard checks its rows once more. */
     const bool can_count = !site_has_down(s);
     for (size_t i = 0; i < s->node_count; i++) {
-        if (site_wrapper(s, &s->node[i]) != NULL) {
+        if (site_wrapper(s, &s->node[i]) != nullptr) {
             DR_TRY(site_send(&s->node[i], err, .verb = DR_MC_WITHDRAW, .table = c->table,
                              .is_only_empty = can_count && site_is_in_state(s, "making")));
         }
@@ -122,7 +123,7 @@ static enum dr_code switch_to(struct manticore_site *s, const struct dr_copies_c
                   c->table, "uuid", c->uuid, "operation", c->operation, "shard", (int)shard, "from",
                   json_object_get(location, "holders"), "to", names);
     enum dr_code rc =
-        entry == NULL ? dr_fail_text(err) : s->catalog->change(s->catalog->arg, entry, err);
+        entry == nullptr ? dr_fail_text(err) : s->catalog->change(s->catalog->arg, entry, err);
     if (rc == DR_OK) {
         rc = json_object_set(location, "holders", names) == 0
                  ? dr_fault_pass("fleet.table_switch.done", err)
@@ -299,7 +300,7 @@ static const struct {
 static enum dr_code open_site(struct manticore_site *s, const struct dr_catalog_port *catalog,
                               const struct dr_copies_command *c, struct dr_err *err)
 {
-    json_t *record = NULL;
+    json_t *record = nullptr;
     enum dr_code rc = catalog->read(catalog->arg, c->table, &record, err);
     if (c->verb == DR_COPIES_EVICT &&
         (rc == DR_NOT_FOUND ||
@@ -311,7 +312,7 @@ static enum dr_code open_site(struct manticore_site *s, const struct dr_catalog_
     DR_TRY(rc);
     DR_TRY(site_init(s, catalog, record, err));
     bool fits = strcmp(dr_json_get_string(record, "uuid"), c->uuid) == 0 &&
-                (c->source == NULL || site_find(s, c->source) != NULL) &&
+                (c->source == nullptr || site_find(s, c->source) != nullptr) &&
                 ((verbs[c->verb].traits & HELD) == 0 || site_is_stored_by(s, c));
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
         fits = fits && site_number_at(c->shards, k) < s->shard_count;
@@ -331,7 +332,7 @@ static enum dr_code look_where_possible(struct manticore_site *s, const struct d
         struct site_node *n = &s->node[i];
         enum dr_code rc =
             !n->is_down || n == named || s->is_adopting ? site_look(s, n, err) : DR_OK;
-        bool is_needed = n == named ? c->verb == DR_COPIES_UP : n->store != NULL && !n->is_down;
+        bool is_needed = n == named ? c->verb == DR_COPIES_UP : n->store != nullptr && !n->is_down;
         if (rc != DR_OK && (rc != DR_UNREACHABLE || is_needed)) {
             return rc;
         }
@@ -365,7 +366,7 @@ static enum dr_code open_and_run(const struct dr_catalog_port *catalog,
                                  const struct dr_copies_command *c, site_command_fn *work,
                                  struct dr_err *err)
 {
-    struct manticore_site site = {0};
+    struct manticore_site site = {};
     int lock = -1;
     if (work != compare) {
         DR_TRY(site_lock(catalog, &lock, err));
@@ -386,7 +387,7 @@ static enum dr_code open_and_run(const struct dr_catalog_port *catalog,
 static enum dr_code check_sent(const struct dr_catalog_port *catalog,
                                const struct dr_copies_command *c, struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     const enum dr_code rc = open_and_run(catalog, c, compare, &why);
     if (rc == DR_CONFLICT) {
         const enum dr_code saved = open_and_run(catalog, c, reject_copies, err);
@@ -418,7 +419,7 @@ enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *te
                            struct dr_err *err)
 {
     struct dr_copies_command c;
-    DR_AUTO(json) json_t *root = NULL;
+    DR_AUTO(json) json_t *root = nullptr;
     DR_TRY(dr_copies_decode(text, &root, &c, err));
     if (c.verb == DR_COPIES_ADOPT) {
         DR_TRY(dr_identity_adopt(catalog, err));

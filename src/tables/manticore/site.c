@@ -33,7 +33,7 @@ enum dr_code site_init(struct manticore_site *s, const struct dr_catalog_port *c
     s->node = dr_calloc(json_array_size(nodes) + 1, sizeof *s->node);
     s->only = dr_calloc(s->shard_count + 1, sizeof(struct site_node *));
     s->verdict = dr_calloc(s->shard_count + 1, sizeof *s->verdict);
-    if (record == NULL) {
+    if (record == nullptr) {
         return dr_fail_text(err);
     }
     for (; s->node_count < json_array_size(nodes); s->node_count++) {
@@ -60,7 +60,7 @@ void site_fini(struct manticore_site *s)
     dr_free(s->only);
     dr_free(s->verdict);
     json_decref(s->record);
-    *s = (struct manticore_site){0};
+    *s = (struct manticore_site){};
 }
 
 enum dr_code site_lock(const struct dr_catalog_port *catalog, int *fd_out, struct dr_err *err)
@@ -68,16 +68,16 @@ enum dr_code site_lock(const struct dr_catalog_port *catalog, int *fd_out, struc
     char path[PATH_MAX];
     dr_mono_ms end = dr_mono_now() + LOCK_WAIT_MS;
     *fd_out = -1;
-    if (catalog->data_dir == NULL) {
+    if (catalog->data_dir == nullptr) {
         return DR_OK;
     }
     (void)snprintf(path, sizeof path, "%s/manticore.lock", catalog->data_dir);
     while (dr_mono_now() < end) {
-        enum dr_code rc = dr_file_lock(path, "", fd_out, NULL, 0, err);
+        enum dr_code rc = dr_file_lock(path, "", fd_out, nullptr, 0, err);
         if (rc != DR_BUSY) {
             return rc;
         }
-        (void)dr_wait_ms(LOCK_STEP_MS, NULL, NULL);
+        (void)dr_wait_ms(LOCK_STEP_MS, nullptr, nullptr);
     }
     return dr_fail(err, DR_BRAKED, "another step is changing Manticore's clusters");
 }
@@ -86,15 +86,15 @@ enum dr_code site_lock(const struct dr_catalog_port *catalog, int *fd_out, struc
 
 static enum dr_code need_store(struct site_node *n, struct dr_err *err)
 {
-    return n->store != NULL ? DR_OK : dr_store_open(n->url, &n->store, err);
+    return n->store != nullptr ? DR_OK : dr_store_open(n->url, &n->store, err);
 }
 
 enum dr_code site_send_command(struct site_node *n, const struct dr_manticore_command *c,
                                struct dr_err *err)
 {
     DR_AUTO(json) json_t *j = dr_manticore_encode(c);
-    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
-    if (text == NULL) {
+    DR_AUTO(free) char *text = j == nullptr ? nullptr : dr_json_text(j);
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(need_store(n, err));
@@ -105,7 +105,7 @@ enum dr_code site_ask(struct site_node *n, const char *key, const char *table, j
                       struct dr_err *err)
 {
     char spec[2 * SITE_NAME_BYTES];
-    *out = NULL;
+    *out = nullptr;
     (void)snprintf(spec, sizeof spec, "{\"%s\":\"%s\"}", key, table);
     DR_TRY(need_store(n, err));
     return dr_shard_node_facts(n->store, spec, out, err);
@@ -115,7 +115,7 @@ enum dr_code site_look(struct manticore_site *s, struct site_node *n, struct dr_
 {
     json_decref(n->facts);
     DR_TRY(site_ask(n, "only", s->table.text, &n->facts, err));
-    return dr_copies_check_owner(s->is_adopting ? NULL : &s->identity, n->facts,
+    return dr_copies_check_owner(s->is_adopting ? nullptr : &s->identity, n->facts,
                                  dr_json_get_string(s->record, "name"),
                                  dr_json_get_string(s->record, "uuid"), err);
 }
@@ -136,7 +136,7 @@ enum dr_code site_look_all(struct manticore_site *s, struct dr_err *err)
 enum dr_code site_refresh(struct manticore_site *s, struct dr_err *err)
 {
     for (size_t i = 0; i < s->node_count; i++) {
-        DR_TRY(s->node[i].facts == NULL ? DR_OK : site_look(s, &s->node[i], err));
+        DR_TRY(s->node[i].facts == nullptr ? DR_OK : site_look(s, &s->node[i], err));
     }
     return DR_OK;
 }
@@ -179,7 +179,7 @@ enum dr_code dr_copies_check_owner(const struct dr_identity *self, const json_t 
         return dr_fail(err, DR_REFUSED, "%s has another sharded table named %s",
                        dr_json_get_string(facts, "sql"), table);
     }
-    if (self != NULL && claim[0] != '\0' && !dr_identity_owns(self, claim, true)) {
+    if (self != nullptr && claim[0] != '\0' && !dr_identity_owns(self, claim, true)) {
         return dr_fail(err, DR_REFUSED,
                        "table %s belongs to another data folder; if that one is gone for good, run "
                        "drover table adopt %s",
@@ -218,7 +218,7 @@ bool site_has_down(const struct manticore_site *s)
 
 bool site_is_serving(const struct site_node *n)
 {
-    return n->facts != NULL && !n->is_down;
+    return n->facts != nullptr && !n->is_down;
 }
 
 bool site_has_copy(const struct manticore_site *s, const struct site_node *n, size_t shard)
@@ -233,20 +233,20 @@ const char *site_binary(const struct site_node *n)
 
 struct site_node *site_find(const struct manticore_site *s, const char *name)
 {
-    for (size_t i = 0; name != NULL && i < s->node_count; i++) {
+    for (size_t i = 0; name != nullptr && i < s->node_count; i++) {
         if (strcmp(s->node[i].name, name) == 0) {
             return &s->node[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 struct site_set site_set_of(const struct manticore_site *s, const json_t *names)
 {
-    struct site_set set = {0};
+    struct site_set set = {};
     for (size_t i = 0; i < json_array_size(names) && set.count < SITE_SET_MAX; i++) {
         set.node[set.count] = site_find(s, json_string_value(json_array_get(names, i)));
-        set.count += set.node[set.count] != NULL;
+        set.count += set.node[set.count] != nullptr;
     }
     return set;
 }

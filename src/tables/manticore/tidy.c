@@ -30,10 +30,10 @@ enum dr_code site_claim(struct manticore_site *s, const struct dr_copies_command
         {"uuid", c->uuid}, {"catalog", s->identity.text}, {"columns", site_altered_columns(s)}};
     DR_AUTO(free) char *now = dr_asprintf("%lld", (long long)dr_wall_now());
     for (size_t i = 0; i < s->node_count; i++) {
-        for (size_t k = 0; s->node[i].facts != NULL && k < sizeof notes / sizeof notes[0]; k++) {
+        for (size_t k = 0; s->node[i].facts != nullptr && k < sizeof notes / sizeof notes[0]; k++) {
             DR_TRY(site_note(s, &s->node[i], notes[k][0], notes[k][1], err));
         }
-        if (s->node[i].facts != NULL && site_noted(s, &s->node[i], "uuid")[0] == '\0' &&
+        if (s->node[i].facts != nullptr && site_noted(s, &s->node[i], "uuid")[0] == '\0' &&
             (site_is_in_state(s, "making") || !contains_any(s, &s->node[i]))) {
             DR_TRY(site_note(s, &s->node[i], "since", now, err));
         }
@@ -43,7 +43,7 @@ enum dr_code site_claim(struct manticore_site *s, const struct dr_copies_command
 
 static enum dr_code release(struct manticore_site *s, struct site_node *n, struct dr_err *err)
 {
-    DR_TRY(site_wrapper(s, n) == NULL ? DR_OK : site_withdraw(s, n, err));
+    DR_TRY(site_wrapper(s, n) == nullptr ? DR_OK : site_withdraw(s, n, err));
     return site_send(n, err, .verb = DR_MC_DROP_TABLE,
                      .table = site_notes_table(s->table.text).text);
 }
@@ -53,7 +53,7 @@ static enum dr_code release(struct manticore_site *s, struct site_node *n, struc
 const json_t *site_record_of(const json_t *records, const char *shard, const json_t **entry_out)
 {
     const char *dot = strchr(shard, '.');
-    for (size_t t = 0; dot != NULL && t < json_array_size(records); t++) {
+    for (size_t t = 0; dot != nullptr && t < json_array_size(records); t++) {
         const json_t *record = json_array_get(records, t);
         const json_t *shards = json_object_get(record, "shards");
         for (size_t i = 0; strcmp(dr_json_get_string(record, "engine"), "manticore") == 0 &&
@@ -65,8 +65,8 @@ const json_t *site_record_of(const json_t *records, const char *shard, const jso
             }
         }
     }
-    *entry_out = NULL;
-    return NULL;
+    *entry_out = nullptr;
+    return nullptr;
 }
 
 /* What the record calls the node at this URL, or NULL. */
@@ -80,7 +80,7 @@ static const char *name_in(const json_t *record, const char *url)
             return dr_json_get_string(node, "name");
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Outside its cluster a copy would take writes that reach no other copy. */
@@ -88,18 +88,18 @@ static enum dr_code take_out_of_use(const struct manticore_site *s, const struct
                                     const json_t *records, const char *shard, bool is_primary,
                                     struct dr_err *err)
 {
-    const json_t *entry = NULL;
+    const json_t *entry = nullptr;
     const json_t *record = site_record_of(records, shard, &entry);
     const char *name = name_in(record, n->url);
     bool is_shared = dr_json_get_length(entry, "holders") > 1;
-    if (name == NULL
+    if (name == nullptr
             ? is_primary
             : is_shared && dr_record_is_holder(record, dr_json_get_string(entry, "table"), name)) {
         return dr_fail(err, DR_BUSY,
                        "%s cannot leave its cluster, because %s still needs it; see drover health",
                        n->name, shard);
     }
-    bool is_outdated = record != NULL && (name == NULL || dr_record_is_down(record, name));
+    bool is_outdated = record != nullptr && (name == nullptr || dr_record_is_down(record, name));
     return is_outdated ? site_fence_table(s->catalog, record, name, n->url, err) : DR_OK;
 }
 
@@ -109,8 +109,8 @@ static enum dr_code leave_cluster(struct manticore_site *s, struct site_node *n,
     const struct site_name name = site_cluster_of(s, n, shard);
     const json_t *cluster = site_cluster(n, name.text);
     const json_t *tables = json_object_get(cluster, "tables");
-    DR_AUTO(json) json_t *records = NULL;
-    if (cluster == NULL) {
+    DR_AUTO(json) json_t *records = nullptr;
+    if (cluster == nullptr) {
         return DR_OK;
     }
     /* A node that starts while no peer has a working cluster becomes a cluster of its own. */
@@ -209,14 +209,15 @@ enum dr_code site_drop_spare(struct manticore_site *s, struct site_node *n, size
                              struct dr_err *err)
 {
     const struct site_set holders = site_holders(s, shard);
-    struct site_node *keeper = NULL;
+    struct site_node *keeper = nullptr;
     for (uint32_t i = 0; i < holders.count; i++) {
         if (site_is_serving(holders.node[i]) && site_has_copy(s, holders.node[i], shard) &&
-            (keeper == NULL || site_need_caught_up(s, holders.node[i], shard, NULL) == DR_OK)) {
+            (keeper == nullptr ||
+             site_need_caught_up(s, holders.node[i], shard, nullptr) == DR_OK)) {
             keeper = holders.node[i];
         }
     }
-    if (keeper == NULL || site_set_has(&holders, n) || !site_has_copy(s, n, shard)) {
+    if (keeper == nullptr || site_set_has(&holders, n) || !site_has_copy(s, n, shard)) {
         return DR_OK;
     }
     DR_TRY(site_need_caught_up(s, keeper, shard, err));
@@ -247,14 +248,14 @@ static enum dr_code drop_copies(struct manticore_site *s, const struct dr_copies
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
         size_t shard = site_number_at(c->shards, k);
         const struct site_set holders = site_holders(s, shard);
-        const struct site_node *last = NULL;
+        const struct site_node *last = nullptr;
         for (size_t i = 0; i < s->node_count; i++) {
             struct site_node *n = &s->node[i];
             if (!site_has_copy(s, n, shard) ||
                 (!site_set_has(&holders, n) && site_noted(s, n, "uuid")[0] == '\0')) {
                 continue;
             }
-            if (last == NULL || !site_in_one_cluster(s, last, n, shard)) {
+            if (last == nullptr || !site_in_one_cluster(s, last, n, shard)) {
                 DR_TRY(site_detach(s, n, shard, err));
             }
             last = n;
@@ -307,7 +308,7 @@ enum dr_code site_tidy(struct manticore_site *s, const struct dr_copies_command 
     DR_TRY(site_prune(s, c->clusters, err));
     for (size_t i = 0; i < json_array_size(c->nodes); i++) {
         struct site_node *n = site_find(s, json_string_value(json_array_get(c->nodes, i)));
-        if (n != NULL && site_is_serving(n) && (is_ending(s) || !contains_any(s, n))) {
+        if (n != nullptr && site_is_serving(n) && (is_ending(s) || !contains_any(s, n))) {
             DR_TRY(release(s, n, err));
         }
     }
@@ -321,7 +322,8 @@ static enum dr_code note_doubts(struct manticore_site *s, const struct site_node
                                 struct dr_err *err)
 {
     const json_t *cluster = site_cluster(n, site_cluster_of(s, n, shard).text);
-    for (size_t i = 0; cluster != NULL && !site_has_all_writes(cluster) && i < s->node_count; i++) {
+    for (size_t i = 0; cluster != nullptr && !site_has_all_writes(cluster) && i < s->node_count;
+         i++) {
         if (s->node[i].is_down) {
             DR_TRY(note_everywhere(s, doubt_key(&s->node[i], shard).text, "yes", err));
         }
@@ -336,7 +338,7 @@ static enum dr_code await_loss(struct manticore_site *s, size_t shard, dr_mono_m
     const struct site_name cluster = site_cluster_of(s, n, shard);
     while (site_has_status(site_cluster(n, cluster.text), "primary") &&
            site_misses_member(s, n, cluster.text) && dr_mono_now() < end) {
-        (void)dr_wait_ms(NOTICE_STEP_MS, NULL, NULL);
+        (void)dr_wait_ms(NOTICE_STEP_MS, nullptr, nullptr);
         DR_TRY(site_refresh(s, err));
     }
     return note_doubts(s, n, shard, err);
@@ -356,14 +358,14 @@ enum dr_code site_notice(struct manticore_site *s, const struct dr_copies_comman
  * as dead if that fails. */
 static void fence_if_back(struct manticore_site *s, struct site_node *n)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (site_look(s, n, &why) == DR_OK && site_fence(s, n, &why) == DR_OK) {
         const enum dr_code ignored =
             site_send(n, &why, .verb = DR_MC_WAIT_UNUSED, .table = s->table.text);
         (void)ignored;
     }
     json_decref(n->facts);
-    n->facts = NULL;
+    n->facts = nullptr;
 }
 
 /* Other nodes may be dead as well. Their turn comes with their own `table node down`. */
@@ -373,12 +375,12 @@ enum dr_code site_down(struct manticore_site *s, const struct dr_copies_command 
     struct site_node *gone = site_find(s, c->source);
     bool is_complete = true;
     for (struct site_node *n = s->node; n < s->node + s->node_count; n++) {
-        is_complete = is_complete && (n->facts != NULL || n->is_down);
+        is_complete = is_complete && (n->facts != nullptr || n->is_down);
         if (n->is_down && site_is_stored_by(s, c)) {
             fence_if_back(s, n);
         }
     }
-    if (gone != NULL && gone->facts != NULL) {
+    if (gone != nullptr && gone->facts != nullptr) {
         DR_TRY(site_withdraw(s, gone, err));
     }
     DR_TRY(site_route(
@@ -450,7 +452,7 @@ enum dr_code site_evict(struct manticore_site *s, const struct dr_copies_command
                         struct dr_err *err)
 {
     struct site_node n = {.name = "the removed node", .url = c->url};
-    if (name_in(s->record, c->url) != NULL) {
+    if (name_in(s->record, c->url) != nullptr) {
         return site_is_in_state(s, "ready")
                    ? DR_OK
                    : dr_fail(err, DR_BUSY, "table %s is being changed", c->table);

@@ -93,7 +93,7 @@ static enum dr_code may_lock(const struct transfer *t, bool *out, struct dr_err 
         return DR_OK; /* no wrapper exists yet */
     }
     for (size_t i = 0; rc == DR_OK && *out && i < json_array_size(t->shards); i++) {
-        DR_AUTO(json) json_t *size = NULL;
+        DR_AUTO(json) json_t *size = nullptr;
         size_t shard = site_number_at(t->shards, i);
         if (!is_placed(t, shard)) {
             rc = site_ask(t->source, "size_of", site_shard(t->site, shard).text, &size, err);
@@ -109,7 +109,7 @@ static bool is_free(const struct transfer *t, const char *name)
     uint32_t knowing = 0;
     size_t ours = 0;
     for (uint32_t i = 0; i < t->members->count; i++) {
-        knowing += site_cluster(t->members->node[i], name) != NULL;
+        knowing += site_cluster(t->members->node[i], name) != nullptr;
     }
     for (size_t i = 0; i < json_array_size(t->shards); i++) {
         ours += strcmp(site_cluster_of(t->site, t->source, site_number_at(t->shards, i)).text,
@@ -132,7 +132,7 @@ static enum dr_code choose_cluster(const struct transfer *t, struct site_name *o
             dr_json_get_length(known, "tables") == 0) {
             continue; /* no recovery sees it, and the operation's last step deletes it */
         }
-        if (known != NULL) {
+        if (known != nullptr) {
             rc = site_need_quorum(t->site, t->source, out->text, err);
         }
         bool is_usable = is_free(t, out->text);
@@ -140,7 +140,7 @@ static enum dr_code choose_cluster(const struct transfer *t, struct site_name *o
         if (!is_usable && count_joined(t, out->text) == t->members->count) {
             DR_TRY(may_lock(t, &is_usable, err));
         } else if (!is_usable && count_joined(t, out->text) == 0 &&
-                   site_cluster(t->source, out->text) != NULL) {
+                   site_cluster(t->source, out->text) != nullptr) {
             return dr_fail(err, DR_BUSY, "the members of cluster %s are changing", out->text);
         }
         if (is_usable) {
@@ -209,7 +209,7 @@ static enum dr_code add_shard(const struct transfer *t, size_t shard, const char
                               struct dr_err *err)
 {
     for (uint32_t i = 0; i < t->members->count; i++) {
-        if (site_cluster(t->members->node[i], cluster) != NULL) {
+        if (site_cluster(t->members->node[i], cluster) != nullptr) {
             DR_TRY(site_drop_old(t->site, t->source, t->members->node[i], shard, err));
         }
     }
@@ -236,7 +236,7 @@ static enum dr_code add_all(const struct transfer *t, const char *cluster, struc
 static enum dr_code join(const struct transfer *t, struct site_node *n, const char *cluster,
                          struct dr_err *err)
 {
-    for (size_t i = 0; site_cluster(n, cluster) == NULL && i < json_array_size(t->shards); i++) {
+    for (size_t i = 0; site_cluster(n, cluster) == nullptr && i < json_array_size(t->shards); i++) {
         const size_t shard = site_number_at(t->shards, i);
         if (strcmp(site_cluster_of(t->site, t->source, shard).text, cluster) == 0) {
             DR_TRY(site_drop_old(t->site, t->source, n, shard, err));
@@ -284,7 +284,7 @@ static enum dr_code send_one_read_only(const struct transfer *t, size_t shard, c
                                        struct dr_err *err)
 {
     enum dr_code rc = add_read_only(t, shard, cluster, err);
-    enum dr_code accepted = site_accept_writes(t->site, rc == DR_OK ? err : NULL);
+    enum dr_code accepted = site_accept_writes(t->site, rc == DR_OK ? err : nullptr);
     return rc == DR_OK ? accepted : rc;
 }
 

@@ -20,7 +20,7 @@ static void add_final(struct table_plan_planner *p, const char *node, const char
                       const char *title)
 {
     table_plan_add_after(p, (int64_t)p->plan->step_count,
-                         table_plan_step(0, node, command, NULL, title));
+                         table_plan_step(0, node, command, nullptr, title));
 }
 
 static bool has_copy(struct table_plan_planner *p, uint32_t shard, uint32_t node)
@@ -82,7 +82,7 @@ static enum dr_code check_none_missing(const struct table_plan_planner *p, struc
 static bool is_definition(const char *statement)
 {
     static const char *const verbs[] = {"ALTER",  "CREATE",  "DROP", "GRANT",
-                                        "REVOKE", "COMMENT", NULL};
+                                        "REVOKE", "COMMENT", nullptr};
     return dr_sql_begins_with(statement, verbs);
 }
 
@@ -119,7 +119,7 @@ enum dr_code table_plan_exec(struct table_plan_planner *p, struct dr_err *err)
 
 enum dr_code table_plan_hold(struct table_plan_planner *p, struct dr_err *err)
 {
-    if (p->record == NULL) {
+    if (p->record == nullptr) {
         return table_plan_check_exists(p, err);
     }
     p->to = p->from;
@@ -181,7 +181,7 @@ static void add_update(struct table_plan_planner *p, int64_t after, const char *
     table_plan_add_after(
         p, after,
         table_plan_step(0, front, table_plan_command(p, TABLE_PLAN_WHOLE, .verb = DR_TC_FRONT),
-                        NULL, table_plan_text(p, "bring %s on %s up to date", p->table, front)));
+                        nullptr, table_plan_text(p, "bring %s on %s up to date", p->table, front)));
 }
 
 static enum dr_code plan_down(struct table_plan_planner *p, uint32_t node, struct dr_str *about,
@@ -231,7 +231,7 @@ static enum dr_code plan_up(struct table_plan_planner *p, uint32_t node, struct 
     }
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         uint32_t holder = table_plan_first_alive(p, s);
-        if (table_plan_seen(p, s, node) == NULL) {
+        if (table_plan_seen(p, s, node) == nullptr) {
             continue;
         }
         if (holder != node && (holder == UINT32_MAX || !has_copy(p, s, holder))) {
@@ -318,7 +318,7 @@ enum dr_code table_plan_for_node(struct dr_plan *plan, struct dr_err *err)
     const struct dr_table_job *job = plan->request->details;
     const json_t *tables = json_object_get(plan->extra, "tables");
     bool goes_down = job->what == DR_TABLE_NODE_DOWN;
-    struct dr_str about = {0};
+    struct dr_str about = {};
     enum dr_code rc = DR_OK;
     if (json_array_size(tables) == 0) {
         return dr_fail(err, DR_NOT_FOUND,

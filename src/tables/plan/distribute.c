@@ -69,15 +69,15 @@ static void add_make(const struct course *c, const char *node, const char *name,
 {
     json_t *entry =
         json_pack("{s:s,s:s*,s:s*}", "action", "make", "model", model, "model_node", model_node);
-    table_plan_add_command(c->p, STAGE_MAKE, node, plain_command(c, name, entry),
-                           drop_command(c, name),
-                           table_plan_text(c->p, "%s %s", model == NULL ? "record" : "make", name));
+    table_plan_add_command(
+        c->p, STAGE_MAKE, node, plain_command(c, name, entry), drop_command(c, name),
+        table_plan_text(c->p, "%s %s", model == nullptr ? "record" : "make", name));
 }
 
 static void add_drop(const struct course *c, uint32_t stage, const char *node, const char *name,
                      const char *title)
 {
-    table_plan_add_command(c->p, stage, node, drop_command(c, name), NULL,
+    table_plan_add_command(c->p, stage, node, drop_command(c, name), nullptr,
                            table_plan_text(c->p, "%s %s", title, name));
 }
 
@@ -91,7 +91,7 @@ static void add_detach(const struct course *c, bool is_early)
             dr_json_push(&list, json_incref(one));
         }
     }
-    c->p->plan->has_failed |= list == NULL;
+    c->p->plan->has_failed |= list == nullptr;
     if (json_array_size(list) > 0) {
         json_t *off = json_pack("{s:s,s:O}", "action", "detach", "obstacles", list);
         json_t *on = json_pack("{s:s,s:O}", "action", "attach", "obstacles", list);
@@ -144,8 +144,8 @@ static void add_distribution(const struct course *c)
     struct table_plan_planner *p = c->p;
     const uint64_t rows = dr_json_get_count(c->facts, "rows");
     table_plan_add_first(p);
-    add_make(c, c->home, p->table, NULL, NULL);
-    add_make(c, c->home, c->parked_plain.text, NULL, NULL);
+    add_make(c, c->home, p->table, nullptr, nullptr);
+    add_make(c, c->home, c->parked_plain.text, nullptr, nullptr);
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         add_make(c, p->node[p->to.holder[s][0]].name, table_plan_shard_name(p, s), p->table,
                  c->home);
@@ -159,7 +159,7 @@ static void add_distribution(const struct course *c)
             p, STAGE_CLOSE, p->node[p->to.holder[s][0]].name,
             table_plan_command(p, s, .verb = DR_TC_RETIRE,
                                .fence_ms = p->job->fence_ms / DR_SWAP_LOCK_SHARE),
-            NULL, table_plan_text(p, "stop noting changes of %s", table_plan_shard_name(p, s)));
+            nullptr, table_plan_text(p, "stop noting changes of %s", table_plan_shard_name(p, s)));
     }
     add_drop(c, STAGE_RETIRE_FRONT, c->home, c->parked_plain.text, "drop");
     add_drop(c, STAGE_RETIRE, c->home, p->table, "forget the ordinary table");
@@ -176,12 +176,12 @@ static void add_gathering(const struct course *c)
     }
     table_plan_add_first(p);
     add_make(c, c->home, c->parked_plain.text, first, p->node[p->from.holder[0][0]].name);
-    add_make(c, c->home, p->table, NULL, NULL);
+    add_make(c, c->home, p->table, nullptr, nullptr);
     add_passage(c, table_plan_text(p, "%.*s", (int)(strlen(first) - strlen("_s0")), first), rows);
     add_drop(c, STAGE_CLOSE, c->home, p->table, "stop noting changes of");
     if (p->front_count > 0) {
         table_plan_add_command(p, STAGE_RETIRE_FRONT, c->home, front_command(c, DR_TC_UNFRONT),
-                               NULL, "drop the router");
+                               nullptr, "drop the router");
     }
     add_drop(c, STAGE_RETIRE, c->home, c->parked_plain.text, "forget the name");
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
@@ -192,10 +192,10 @@ static void add_gathering(const struct course *c)
     }
     table_plan_add_last(p, STAGE_END);
     table_plan_add_command(p, STAGE_CLOSE_RECORD, DR_TABLE_CATALOG_NODE,
-                           table_plan_entry(p, "table_drop", json_object()), NULL,
+                           table_plan_entry(p, "table_drop", json_object()), nullptr,
                            "close the sharded table");
     table_plan_add_command(p, STAGE_FORGET, DR_TABLE_CATALOG_NODE,
-                           table_plan_entry(p, "table_remove", json_object()), NULL,
+                           table_plan_entry(p, "table_remove", json_object()), nullptr,
                            "forget the sharded table");
 }
 
@@ -204,7 +204,7 @@ static void add_gathering(const struct course *c)
 static enum dr_code check_names_free(struct table_plan_planner *p, struct dr_err *err)
 {
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
-        if (table_plan_seen(p, s, p->to.holder[s][0]) != NULL) {
+        if (table_plan_seen(p, s, p->to.holder[s][0]) != nullptr) {
             return dr_fail(err, DR_EXISTS, "%s: node %s has a table %s already", p->table,
                            p->node[p->to.holder[s][0]].name, table_plan_shard_name(p, s));
         }
@@ -215,7 +215,7 @@ static enum dr_code check_names_free(struct table_plan_planner *p, struct dr_err
 enum dr_code table_plan_distribute(struct table_plan_planner *p, struct dr_err *err)
 {
     const struct course c = course_of(p);
-    if (p->record != NULL) {
+    if (p->record != nullptr) {
         return dr_fail(err, DR_EXISTS, "the sharded table \"%s\" exists already (%s)", p->table,
                        dr_json_get_string(p->record, "state"));
     }

@@ -17,7 +17,7 @@ json_t *table_plan_layout(struct table_plan_planner *p, const char *stem,
         dr_json_push(&holders, table_plan_holders_json(p, l, s));
     }
     json_t *layout = json_pack("{s:s, s:o}", "stem", stem, "holders", holders);
-    p->plan->has_failed |= layout == NULL;
+    p->plan->has_failed |= layout == nullptr;
     return layout;
 }
 
@@ -55,7 +55,7 @@ void table_plan_transfer(struct table_plan_planner *p, uint32_t stage, json_t *f
                          const uint64_t *rows)
 {
     struct dr_table_command c = {.verb = DR_TC_SPREAD, .from_layout = from, .to_layout = to};
-    if (from == NULL || to == NULL) {
+    if (from == nullptr || to == nullptr) {
         p->plan->has_failed = true;
         return;
     }

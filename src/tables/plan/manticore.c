@@ -34,7 +34,7 @@ static const char *encode(struct table_plan_planner *p, struct dr_copies_command
 
 static json_t *checked(struct table_plan_planner *p, json_t *list)
 {
-    p->plan->has_failed |= list == NULL;
+    p->plan->has_failed |= list == nullptr;
     return list;
 }
 
@@ -54,7 +54,7 @@ static json_t *present_clusters(struct table_plan_planner *p)
         for (uint32_t i = 0; i < p->from.count[s]; i++) {
             const char *name = dr_copies_cluster(p->node[p->from.holder[s][i]].manticore,
                                                  manticore_plan_table_of(p, s));
-            if (name != NULL && !dr_record_lists(found, "names", name)) {
+            if (name != nullptr && !dr_record_lists(found, "names", name)) {
                 dr_json_push(&names, json_string(name));
             }
         }
@@ -68,7 +68,7 @@ static void add_on(struct table_plan_planner *p, uint32_t stage, const char *nod
     int64_t last = (int64_t)p->plan->step_count;
     int64_t added =
         table_plan_add_after(p, last, table_plan_step(stage, node, command, undo, title));
-    if (undo != NULL) {
+    if (undo != nullptr) {
         dr_plan_undo_after(p->plan, last, added);
     }
 }
@@ -77,7 +77,7 @@ static void add_on(struct table_plan_planner *p, uint32_t stage, const char *nod
 static bool leaves(const struct table_plan_planner *p, const struct table_plan_node *n,
                    bool is_undo)
 {
-    return is_undo ? p->record == NULL || n->is_new
+    return is_undo ? p->record == nullptr || n->is_new
                    : p->job->what == DR_TABLE_DROP || n->is_leaving;
 }
 
@@ -109,11 +109,12 @@ static void add_publish(struct table_plan_planner *p, bool is_on)
 
 static void add_ending(struct table_plan_planner *p)
 {
-    add(p, FINAL, tidy(p, false), NULL, "drop replaced copies and empty clusters");
+    add(p, FINAL, tidy(p, false), nullptr, "drop replaced copies and empty clusters");
     for (uint32_t n = 0; n < p->node_count; n++) {
         if (leaves(p, &p->node[n], false) && !p->node[n].is_alive) {
             struct dr_plan_step step = table_plan_step(
-                FINAL, DR_TABLE_CATALOG_NODE, table_plan_command(p, 0, .verb = DR_TC_GIVE_UP), NULL,
+                FINAL, DR_TABLE_CATALOG_NODE, table_plan_command(p, 0, .verb = DR_TC_GIVE_UP),
+                nullptr,
                 table_plan_text(p, "give up %s; cleaned when it is back", p->node[n].name));
             step.cleanup = COMMAND(p, .verb = DR_COPIES_EVICT, .url = p->node[n].url);
             table_plan_add_after(p, 0, step);
@@ -232,7 +233,7 @@ static enum dr_code plan_create(struct table_plan_planner *p, struct dr_err *err
 
 static void add_drop(struct table_plan_planner *p, const struct group *g)
 {
-    add(p, FINAL, COMMAND(p, .verb = DR_COPIES_DROP, .shards = json_incref(g->shards)), NULL,
+    add(p, FINAL, COMMAND(p, .verb = DR_COPIES_DROP, .shards = json_incref(g->shards)), nullptr,
         table_plan_text(p, "drop %s with all rows", g->title));
 }
 
@@ -345,8 +346,8 @@ static enum dr_code plan_rebalance(struct table_plan_planner *p, struct dr_err *
         }
     }
     if (has_dead) {
-        add_notice(p, WORK, NULL, tidy(p, true));
-        add_survivors(p, WORK, NULL, tidy(p, true));
+        add_notice(p, WORK, nullptr, tidy(p, true));
+        add_survivors(p, WORK, nullptr, tidy(p, true));
     }
     add_claim(p);
     for_each_group(p, manticore_plan_same_transfer, add_move);
@@ -374,11 +375,11 @@ static const char *change_in(const char *statement)
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         statement += strspn(statement, " \t\r\n");
         if (strncasecmp(statement, words[i], strlen(words[i])) != 0) {
-            return NULL;
+            return nullptr;
         }
         statement += strlen(words[i]);
     }
-    return strncasecmp(statement, "RENAME", strlen("RENAME")) == 0 ? NULL : statement;
+    return strncasecmp(statement, "RENAME", strlen("RENAME")) == 0 ? nullptr : statement;
 }
 
 static void add_alter(struct table_plan_planner *p, const struct group *g)
@@ -399,7 +400,7 @@ static void add_attach(struct table_plan_planner *p, const struct group *g)
 
 enum dr_code manticore_plan_exec(struct table_plan_planner *p, struct dr_err *err)
 {
-    if (change_in(p->job->statement) == NULL || change_in(p->job->undo) == NULL) {
+    if (change_in(p->job->statement) == nullptr || change_in(p->job->undo) == nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "on Manticore, --do and --undo must begin with ALTER TABLE {shard}, and "
                        "must not rename it");
@@ -421,27 +422,27 @@ enum dr_code manticore_plan_exec(struct table_plan_planner *p, struct dr_err *er
 
 void manticore_plan_adopt(struct table_plan_planner *p)
 {
-    add(p, 0, COMMAND(p, .verb = DR_COPIES_ADOPT), NULL, "record this data folder on the nodes");
+    add(p, 0, COMMAND(p, .verb = DR_COPIES_ADOPT), nullptr, "record this data folder on the nodes");
 }
 
 void manticore_plan_down(struct table_plan_planner *p, uint32_t node)
 {
-    add_down(p, 0, node, NULL);
-    add_notice(p, 0, p->node[node].manticore != NULL ? p->node[node].name : NULL, NULL);
+    add_down(p, 0, node, nullptr);
+    add_notice(p, 0, p->node[node].manticore != nullptr ? p->node[node].name : nullptr, nullptr);
 }
 
 void manticore_plan_survivors(struct table_plan_planner *p, uint32_t node)
 {
-    add_survivors(p, 0, p->node[node].manticore != NULL ? p->node[node].name : NULL, NULL);
+    add_survivors(p, 0, p->node[node].manticore != nullptr ? p->node[node].name : nullptr, nullptr);
 }
 
 void manticore_plan_up(struct table_plan_planner *p, uint32_t node)
 {
     const char *name = p->node[node].name;
-    add(p, 0, COMMAND(p, .verb = DR_COPIES_UP, .source = name), NULL,
+    add(p, 0, COMMAND(p, .verb = DR_COPIES_UP, .source = name), nullptr,
         table_plan_text(p, "drop the outdated copies of %s on %s", p->table, name));
-    add(p, 0, table_plan_entry(p, "table_up", json_pack("{s:s}", "node", name)), NULL,
+    add(p, 0, table_plan_entry(p, "table_up", json_pack("{s:s}", "node", name)), nullptr,
         table_plan_text(p, "let %s serve %s again", name, p->table));
-    add(p, 0, COMMAND(p, .verb = DR_COPIES_PUBLISH), NULL,
+    add(p, 0, COMMAND(p, .verb = DR_COPIES_PUBLISH), nullptr,
         table_plan_text(p, "publish %s on all nodes", p->table));
 }

@@ -22,8 +22,8 @@ const char *manticore_plan_table_of(struct table_plan_planner *p, uint32_t shard
 static enum dr_code check_names(struct table_plan_planner *p, uint32_t node, struct dr_err *err)
 {
     const struct table_plan_node *n = &p->node[node];
-    bool is_new = p->record == NULL || n->is_new;
-    bool is_claimed = json_object_get(dr_copies_notes(n->manticore, p->table), "uuid") != NULL;
+    bool is_new = p->record == nullptr || n->is_new;
+    bool is_claimed = json_object_get(dr_copies_notes(n->manticore, p->table), "uuid") != nullptr;
     if (is_new && dr_record_lists(n->manticore, "tables", p->table)) {
         return dr_fail(err, DR_EXISTS,
                        "node %s has a table %s already; if the node was removed while it was dead, "
@@ -75,7 +75,7 @@ static bool has_cluster(const struct table_plan_planner *p, const struct table_p
         bool fits = dr_starts_with(name, DR_MC_CLUSTER_PREFIX) &&
                     dr_json_get_length(cluster, "nodes_view") == members->count;
         for (uint32_t i = 0; fits && i < members->count; i++) {
-            fits = json_object_get(clusters_of(p, members->node[i]), name) != NULL;
+            fits = json_object_get(clusters_of(p, members->node[i]), name) != nullptr;
         }
         if (fits) {
             return true;
@@ -87,7 +87,7 @@ static bool has_cluster(const struct table_plan_planner *p, const struct table_p
 static bool may_lock(struct table_plan_planner *p, const json_t *shards, uint32_t source)
 {
     bool may = true;
-    for (size_t i = 0; may && p->record != NULL && i < json_array_size(shards); i++) {
+    for (size_t i = 0; may && p->record != nullptr && i < json_array_size(shards); i++) {
         may = dr_copies_fit_fence(table_plan_seen(p, manticore_plan_shard_at(shards, i), source),
                                   p->job->fence_ms);
     }
@@ -176,12 +176,12 @@ static enum dr_code check_ports(struct table_plan_planner *p, struct dr_err *err
 
 static void warn_of_updates(struct table_plan_planner *p)
 {
-    const struct table_plan_node *updating = NULL;
+    const struct table_plan_node *updating = nullptr;
     bool has_small = false, has_large = false;
-    for (uint32_t n = 0; p->record != NULL && n < p->node_count; n++) {
+    for (uint32_t n = 0; p->record != nullptr && n < p->node_count; n++) {
         updating = dr_copies_takes_updates(p->node[n].manticore) ? &p->node[n] : updating;
     }
-    if (updating == NULL) {
+    if (updating == nullptr) {
         return;
     }
     DR_AUTO(json) json_t *shards = manticore_plan_job_shards(p);

@@ -8,7 +8,7 @@
 static struct table_plan_nodes living(const struct table_plan_planner *p,
                                       const struct dr_layout_plan *l, uint32_t shard)
 {
-    struct table_plan_nodes set = {0};
+    struct table_plan_nodes set = {};
     for (uint32_t i = 0; shard < l->shard_count && i < l->count[shard]; i++) {
         if (p->node[l->holder[shard][i]].is_alive) {
             set.node[set.count++] = l->holder[shard][i];
@@ -53,7 +53,7 @@ struct manticore_plan_move manticore_plan_move_of(const struct table_plan_planne
                                     .to = living(p, &p->to, shard)};
     m.source = (struct table_plan_nodes){1, {m.to.node[0]}};
     m.members = m.to;
-    if (p->record != NULL) {
+    if (p->record != nullptr) {
         const struct table_plan_change c = table_plan_change_of(p, shard);
         m.fresh = c.fresh;
         m.source.node[0] = c.staying.count > 0 ? lowest(&c.staying) : m.from.node[0];
@@ -102,7 +102,7 @@ json_t *manticore_plan_job_shards(struct table_plan_planner *p)
             dr_json_push(&shards, json_integer(s));
         }
     }
-    p->plan->has_failed |= shards == NULL;
+    p->plan->has_failed |= shards == nullptr;
     return shards;
 }
 

@@ -8,15 +8,15 @@
 #define OPT_TABLE_JOB(give_up_key) \
     {"give-up", "AGE", "roll everything back if a step keeps failing this long", DR_OPT_DURATION, \
      .key = (give_up_key)}, \
-    {"dry-run", NULL, "only print the plan", .type = DR_OPT_FLAG}, \
-    {"rehearse", NULL, "run and undo every step, and check that nothing changed", \
+    {"dry-run", nullptr, "only print the plan", .type = DR_OPT_FLAG}, \
+    {"rehearse", nullptr, "run and undo every step, and check that nothing changed", \
      .type = DR_OPT_FLAG, .shown_as = "trial"}, \
     {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, .key = "note"}, \
     DR_OPTIONS_IDEMPOTENCY, \
     {"key", "TEXT", "the same as --idempotency-key", .type = DR_OPT_ALIAS}, \
     DR_OPTIONS_REPORT
 #define OPT_SMALL_JOB \
-    {"dry-run", NULL, "only print the plan", .type = DR_OPT_FLAG}, \
+    {"dry-run", nullptr, "only print the plan", .type = DR_OPT_FLAG}, \
     {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, .key = "note"}, \
     DR_OPTIONS_IDEMPOTENCY
 #define OPT_GRACE_PERIOD(help) \
@@ -46,10 +46,11 @@ static const struct dr_option create_options[] = {
     {"front", "[NAME=]URL", "a database that presents the shards as one table; may be repeated",
      DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true, .shown_as = "router"},
     OPT_ACCEPT,
-    {"if-not-exists", NULL, "do nothing if the table exists", DR_OPT_FLAG, .key = "if_not_exists"},
+    {"if-not-exists", nullptr, "do nothing if the table exists", DR_OPT_FLAG,
+     .key = "if_not_exists"},
     OPT_TABLE_JOB("timeout_s"),
     DR_OPTIONS_SPEED,
-    {0},
+    {},
 };
 
 static const struct dr_option rebalance_options[] = {
@@ -64,7 +65,7 @@ static const struct dr_option rebalance_options[] = {
     OPT_WRITE_PAUSE,
     OPT_TABLE_JOB("give_up_s"),
     DR_OPTIONS_SPEED,
-    {0},
+    {},
 };
 
 static const struct dr_option reshard_options[] = {
@@ -74,7 +75,7 @@ static const struct dr_option reshard_options[] = {
     OPT_WRITE_PAUSE,
     OPT_TABLE_JOB("give_up_s"),
     DR_OPTIONS_SPEED,
-    {0},
+    {},
 };
 
 /* clang-format off */
@@ -94,22 +95,23 @@ static const struct dr_option distribute_options[] = {
     {"shards", "N", "the number of shards, 1 to 3000", DR_OPT_U64, .key = "shards",
      .is_required = true},
     OPT_PLAIN_JOB,
-    {0},
+    {},
 };
 
 static const struct dr_option undistribute_options[] = {
     {"url", "URL", "the database that gets a table which has no router", DR_OPT_TEXT, .key = "url",
      .is_url = true},
     OPT_PLAIN_JOB,
-    {0},
+    {},
 };
 
 static const struct dr_option drop_options[] = {
     OPT_GRACE_PERIOD("wait this long before dropping it (default 1d)"),
-    {"if-exists", NULL, "do nothing if the table does not exist", DR_OPT_FLAG, .key = "if_exists"},
+    {"if-exists", nullptr, "do nothing if the table does not exist", DR_OPT_FLAG,
+     .key = "if_exists"},
     OPT_TABLE_JOB("give_up_s"),
     DR_OPTIONS_SPEED,
-    {0},
+    {},
 };
 
 static const struct dr_option exec_options[] = {
@@ -126,31 +128,31 @@ static const struct dr_option exec_options[] = {
      .key = "give_up_s"},
     OPT_SMALL_JOB,
     DR_OPTIONS_REPORT,
-    {0},
+    {},
 };
 
 static const struct dr_option grace_options[] = {
     {"for", "AGE", "how much longer, from now; 0s ends it", DR_OPT_DURATION, .key = "hold_s",
      .is_required = true},
     OPT_SMALL_JOB,
-    {0},
+    {},
 };
 
 static const struct dr_option failover_options[] = {
     {"url", "URL", "the node's new URL (default: its hosts that answer)", DR_OPT_TEXT, .key = "url",
      .is_url = true},
     OPT_SMALL_JOB,
-    {0},
+    {},
 };
 
-static const struct dr_option small_options[] = {OPT_SMALL_JOB, {0}};
+static const struct dr_option small_options[] = {OPT_SMALL_JOB, {}};
 
 /* --node NAME=URL or URL. A name has no colon, and a URL has one after its scheme. */
 static json_t *node_of(const char *text)
 {
     const char *equals = strchr(text, '=');
     const char *colon = strchr(text, ':');
-    if (equals != NULL && (colon == NULL || equals < colon)) {
+    if (equals != nullptr && (colon == nullptr || equals < colon)) {
         return json_pack("{s:s%,s:s}", "name", text, (size_t)(equals - text), "url", equals + 1);
     }
     return json_pack("{s:s}", "url", text);

@@ -53,7 +53,7 @@ static void read_nodes(struct table_plan_planner *p, const json_t *list)
         p->node[i].is_front = dr_json_get_flag(one, "is_front");
         p->front_count += p->node[i].is_front;
         if (!json_is_object(p->node[i].manticore)) {
-            p->node[i].manticore = NULL;
+            p->node[i].manticore = nullptr;
         }
     }
     p->node_count = (uint32_t)count;
@@ -78,7 +78,7 @@ static enum dr_code read_layout(struct table_plan_planner *p, struct dr_err *err
         uint32_t *row = dr_arena_alloc(p->plan->arena, ((size_t)copies + 1) * sizeof *row);
         for (uint32_t i = 0; i < copies; i++) {
             const char *name = json_string_value(json_array_get(holders, i));
-            row[i] = name == NULL ? UINT32_MAX : table_plan_find_node(p, name);
+            row[i] = name == nullptr ? UINT32_MAX : table_plan_find_node(p, name);
             if (row[i] == UINT32_MAX) {
                 return dr_fail(err, DR_CORRUPT,
                                "%s: the catalog puts shard %" PRIu32
@@ -100,8 +100,8 @@ enum dr_code table_plan_read_survey(struct table_plan_planner *p, const json_t *
     p->uuid = dr_json_get_string(extra, "uuid");
     p->engine = dr_json_get_string(extra, "engine");
     p->now = dr_json_get_integer(extra, "now");
-    p->record = json_is_object(record) ? record : NULL;
-    if (p->record != NULL) {
+    p->record = json_is_object(record) ? record : nullptr;
+    if (p->record != nullptr) {
         p->uuid = dr_json_get_string(record, "uuid");
         p->engine = dr_json_get_string(record, "engine");
         p->columns = dr_json_get_string(record, "columns");
@@ -109,14 +109,14 @@ enum dr_code table_plan_read_survey(struct table_plan_planner *p, const json_t *
         p->rf = (uint32_t)dr_json_get_integer(record, "rf");
     }
     read_nodes(p, json_object_get(extra, "nodes"));
-    return p->record != NULL ? read_layout(p, err) : DR_OK;
+    return p->record != nullptr ? read_layout(p, err) : DR_OK;
 }
 
 /* --- what may be planned --------------------------------------------------------------------- */
 
 enum dr_code table_plan_check_exists(const struct table_plan_planner *p, struct dr_err *err)
 {
-    if (p->record == NULL) {
+    if (p->record == nullptr) {
         return dr_fail(err, DR_NOT_FOUND,
                        "there is no sharded table \"%s\"; drover table status lists them",
                        p->table);
@@ -126,7 +126,7 @@ enum dr_code table_plan_check_exists(const struct table_plan_planner *p, struct 
 
 enum dr_code table_plan_check_ready(const struct table_plan_planner *p, struct dr_err *err)
 {
-    if (p->record == NULL) {
+    if (p->record == nullptr) {
         return table_plan_check_exists(p, err);
     }
     if (strcmp(dr_json_get_string(p->record, "state"), "ready") != 0) {
@@ -186,7 +186,7 @@ static enum dr_code mark_leaving(struct table_plan_planner *p, struct dr_err *er
 static enum dr_code check_fronts(const struct table_plan_planner *p, struct dr_err *err)
 {
     uint32_t staying = 0;
-    const char *flaw = NULL;
+    const char *flaw = nullptr;
     if (p->front_count == 0) {
         return DR_OK;
     }
@@ -195,7 +195,7 @@ static enum dr_code check_fronts(const struct table_plan_planner *p, struct dr_e
     }
     if (strcmp(p->engine, "postgres") != 0 && strcmp(p->engine, "mysql") != 0) {
         flaw = "a router needs PostgreSQL or MariaDB";
-    } else if (p->record != NULL && p->front_count == p->job->front_count) {
+    } else if (p->record != nullptr && p->front_count == p->job->front_count) {
         flaw =
             "it was created without a router, and a router would look for its rows in other shards";
     } else if (p->rf != 1) {
@@ -206,7 +206,7 @@ static enum dr_code check_fronts(const struct table_plan_planner *p, struct dr_e
         return dr_fail(err, DR_REFUSED, "%s: a table has at most %d routers", p->table,
                        DR_TABLE_NAMES_MAX);
     }
-    return flaw == NULL ? DR_OK : dr_fail(err, DR_REFUSED, "%s: %s", p->table, flaw);
+    return flaw == nullptr ? DR_OK : dr_fail(err, DR_REFUSED, "%s: %s", p->table, flaw);
 }
 
 static enum dr_code want_layout(struct table_plan_planner *p, struct dr_err *err)
@@ -244,9 +244,9 @@ static void describe_nodes(const struct table_plan_planner *p, struct dr_str *ou
     for (uint32_t n = 0; n < p->node_count; n++) {
         const struct table_plan_node *node = &p->node[n];
         dr_str_addf(out, "node %s%s%s\n", node->name,
-                    node->is_leaving                    ? " (leaves)"
-                    : node->is_new && p->record != NULL ? " (new)"
-                                                        : "",
+                    node->is_leaving                       ? " (leaves)"
+                    : node->is_new && p->record != nullptr ? " (new)"
+                                                           : "",
                     node->is_alive ? ""
                                    : ", does not answer: its copies are made anew from others");
         if (node->is_leaving && !node->is_alive) {
@@ -260,7 +260,7 @@ static void describe_nodes(const struct table_plan_planner *p, struct dr_str *ou
 
 static bool is_move(const struct table_plan_planner *p)
 {
-    return p->record != NULL && p->new_names == NULL;
+    return p->record != nullptr && p->new_names == nullptr;
 }
 
 /* Objects attached to the shard on the source that the new copy will lack, or NULL. */
@@ -269,17 +269,17 @@ static json_t *left_behind(struct table_plan_planner *p, uint32_t shard)
     const bool is_left =
         shard < p->from.shard_count && (!is_move(p) || table_plan_is_moved(p, shard));
     uint32_t source = is_left ? table_plan_first_alive(p, shard) : UINT32_MAX;
-    return source == UINT32_MAX ? NULL
+    return source == UINT32_MAX ? nullptr
                                 : json_object_get(table_plan_seen(p, shard, source), "attached");
 }
 
 static void describe(struct table_plan_planner *p)
 {
-    struct dr_str out = {0};
+    struct dr_str out = {};
     uint32_t shown = 0;
     dr_str_addf(&out, "\n%s tables, %" PRIu32 " shards, rf %" PRIu32 "\n", p->engine,
                 p->to.shard_count, p->rf);
-    if (p->new_names != NULL) {
+    if (p->new_names != nullptr) {
         dr_str_addf(&out, "%s replace the %" PRIu32 " current shards\n", p->new_names,
                     p->from.shard_count);
     }
@@ -309,7 +309,7 @@ static void describe(struct table_plan_planner *p)
                         json_string_value(json_array_get(left, i)));
         }
     }
-    if (p->record != NULL && shown == 0 &&
+    if (p->record != nullptr && shown == 0 &&
         (p->job->what == DR_TABLE_REBALANCE || p->job->what == DR_TABLE_RESHARD)) {
         dr_str_add(&out, "every shard stays where it is\n");
     }
@@ -319,7 +319,7 @@ static void describe(struct table_plan_planner *p)
 static enum dr_code make_facts(struct table_plan_planner *p, struct dr_err *err)
 {
     json_t *shards = json_array();
-    for (uint32_t s = 0; shards != NULL && s < p->to.shard_count; s++) {
+    for (uint32_t s = 0; shards != nullptr && s < p->to.shard_count; s++) {
         json_t *from = is_move(p) ? table_plan_holders_json(p, &p->from, s) : json_array();
         dr_json_push(&shards, json_pack("{s:i,s:o,s:o,s:O*}", "shard", (int)s, "from", from, "to",
                                         table_plan_holders_json(p, &p->to, s), "not_moved",
@@ -339,7 +339,7 @@ static enum dr_code make_facts(struct table_plan_planner *p, struct dr_err *err)
                         json_string(dr_url_redact(p->node[n].url, url, sizeof url)));
         }
     }
-    return p->plan->facts == NULL ? dr_fail_text(err) : DR_OK;
+    return p->plan->facts == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* --- the kinds ------------------------------------------------------------------------------- */
@@ -351,11 +351,11 @@ static const struct table_plan_engine *engine_of(const struct table_plan_planner
 
 static enum dr_code plan_create(struct table_plan_planner *p, struct dr_err *err)
 {
-    if (p->record != NULL && p->job->if_exists) {
+    if (p->record != nullptr && p->job->if_exists) {
         p->to = p->from;
         return DR_OK; /* nothing to do */
     }
-    if (p->record != NULL) {
+    if (p->record != nullptr) {
         return dr_fail(err, DR_EXISTS, "the sharded table \"%s\" exists already (%s)", p->table,
                        dr_json_get_string(p->record, "state"));
     }
@@ -391,7 +391,7 @@ static enum dr_code plan_rebalance(struct table_plan_planner *p, struct dr_err *
 static enum dr_code plan_drop(struct table_plan_planner *p, struct dr_err *err)
 {
     p->to = p->from;
-    if (p->record == NULL && p->job->if_exists) {
+    if (p->record == nullptr && p->job->if_exists) {
         return DR_OK;
     }
     DR_TRY(table_plan_check_ready(p, err));
@@ -421,7 +421,7 @@ static bool add_effects(struct table_plan_planner *p, const json_t *list, bool a
     DR_JSON_EACH (one, list) {
         const char *name = dr_json_get_string(one, "name");
         const char *effect = dr_json_get_string(one, "effect");
-        const bool has_option = !are_obstacles || json_object_get(one, "off") != NULL;
+        const bool has_option = !are_obstacles || json_object_get(one, "off") != nullptr;
         if (name[0] == '\0') {
             dr_warn(p->plan->warnings, DR_WARN_AFFECTS_APPLICATION, "%s", effect);
         } else if (has_option && dr_record_lists(p->plan->request->json, "accept", name)) {
@@ -468,7 +468,7 @@ enum dr_code table_plan(struct dr_plan *plan, struct dr_err *err)
         [DR_TABLE_UNDISTRIBUTE] = table_plan_undistribute,
     };
     const struct dr_table_job *job = plan->request->details;
-    if (job->named != NULL) {
+    if (job->named != nullptr) {
         return table_plan_for_node(plan, err);
     }
     struct table_plan_planner p = {.plan = plan,

@@ -75,7 +75,7 @@ static enum dr_code read_node(struct dr_request *r, const char *where, const jso
 {
     const char *url = json_is_string(j) ? json_string_value(j) : dr_json_get_text(j, "url");
     const char *name = dr_json_get_text(j, "name");
-    if (url == NULL || strlen(url) > NODE_URL_BYTES_MAX || dr_table_engine_of(url) == NULL) {
+    if (url == nullptr || strlen(url) > NODE_URL_BYTES_MAX || dr_table_engine_of(url) == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "%s: expected {\"url\": a sqlite:, mysql://, postgres:// or manticore:// "
                        "URL, \"name\": optional}",
@@ -88,7 +88,7 @@ static enum dr_code read_node(struct dr_request *r, const char *where, const jso
     }
     out->url = dr_arena_strdup(r->arena, url);
     out->name =
-        name != NULL ? dr_arena_strdup(r->arena, name) : dr_table_name_of_url(r->arena, url);
+        name != nullptr ? dr_arena_strdup(r->arena, name) : dr_table_name_of_url(r->arena, url);
     return check_node_name(where, out->name, err);
 }
 
@@ -115,7 +115,7 @@ static enum dr_code read_nodes(struct dr_jr *jr, struct dr_request *r, const cha
                                bool is_required, struct dr_err *err)
 {
     struct dr_table_job *t = r->details;
-    const json_t *array = NULL;
+    const json_t *array = nullptr;
     char where[PATH_BYTES];
     if (!dr_jr_array(jr, key, is_required, DR_TABLE_NODES_PER_JOB_MAX, &array)) {
         return jr->rc;
@@ -138,7 +138,7 @@ static enum dr_code read_nodes(struct dr_jr *jr, struct dr_request *r, const cha
 static enum dr_code read_fronts(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_table_job *t = r->details;
-    const json_t *array = NULL;
+    const json_t *array = nullptr;
     struct dr_table_job_node front;
     char where[PATH_BYTES];
     (void)dr_jr_array(jr, "fronts", false, DR_TABLE_NAMES_MAX, &array);
@@ -153,19 +153,19 @@ static enum dr_code read_fronts(struct dr_jr *jr, struct dr_request *r, struct d
 static enum dr_code read_remove(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_table_job *t = r->details;
-    const json_t *array = NULL;
+    const json_t *array = nullptr;
     if (!dr_jr_array(jr, "remove", false, DR_TABLE_NODES_PER_JOB_MAX, &array)) {
         return jr->rc;
     }
     t->remove = dr_arena_alloc(r->arena, (json_array_size(array) + 1) * sizeof *t->remove);
     for (size_t i = 0; i < json_array_size(array); i++) {
         const char *text = json_string_value(json_array_get(array, i));
-        if (text == NULL || text[0] == '\0') {
+        if (text == nullptr || text[0] == '\0') {
             return dr_fail(err, DR_INPUT, "%s.remove[%zu]: expected a node's name or URL", jr->path,
                            i);
         }
-        t->remove[i] = dr_table_engine_of(text) != NULL ? dr_table_name_of_url(r->arena, text)
-                                                        : dr_arena_strdup(r->arena, text);
+        t->remove[i] = dr_table_engine_of(text) != nullptr ? dr_table_name_of_url(r->arena, text)
+                                                           : dr_arena_strdup(r->arena, text);
         t->remove_count++;
     }
     return DR_OK;
@@ -173,23 +173,23 @@ static enum dr_code read_remove(struct dr_jr *jr, struct dr_request *r, struct d
 
 static bool is_for_manticore(struct dr_jr *jr)
 {
-    const json_t *nodes = NULL;
+    const json_t *nodes = nullptr;
     (void)dr_jr_array(jr, "nodes", false, DR_TABLE_NODES_PER_JOB_MAX, &nodes);
     const json_t *first = json_array_get(nodes, 0);
     const char *engine = dr_table_engine_of(
         json_is_string(first) ? json_string_value(first) : dr_json_get_string(first, "url"));
-    return engine != NULL && strcmp(engine, "manticore") == 0;
+    return engine != nullptr && strcmp(engine, "manticore") == 0;
 }
 
 /* Manticore quotes names only with backticks. What they enclose is checked as if it were bare. */
 static enum dr_code check_text(struct dr_jr *jr, struct dr_arena *a, const char *where,
                                const char *text)
 {
-    if (strchr(text, '`') == NULL || !is_for_manticore(jr)) {
+    if (strchr(text, '`') == nullptr || !is_for_manticore(jr)) {
         return dr_sql_check_expression(where, text, jr->err);
     }
     char *bare = dr_arena_strdup(a, text);
-    for (char *at = strchr(bare, '`'); at != NULL; at = strchr(at, '`')) {
+    for (char *at = strchr(bare, '`'); at != nullptr; at = strchr(at, '`')) {
         *at = ' ';
     }
     return dr_sql_check_expression(where, bare, jr->err);
@@ -199,7 +199,7 @@ static void read_text(struct dr_jr *jr, struct dr_request *r, const char *key, s
                       bool is_required, const char **out)
 {
     char where[PATH_BYTES];
-    const char *text = NULL;
+    const char *text = nullptr;
     *out = "";
     if (!dr_jr_string(jr, key, is_required, &text)) {
         return;
@@ -233,7 +233,7 @@ static void read_span(struct dr_jr *jr, const char *key, uint64_t unit_ms, uint6
 /* Reads the keys that dr_request_resolve has added to a stored job. */
 static void skip_resolved(struct dr_jr *jr)
 {
-    const json_t *ignored = NULL;
+    const json_t *ignored = nullptr;
     (void)dr_jr_any(jr, "operation", false, &ignored);
     (void)dr_jr_any(jr, "uuid", false, &ignored);
 }
@@ -270,7 +270,7 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
 
 static enum dr_code check_accepted(struct dr_jr *jr, struct dr_err *err)
 {
-    const json_t *array = NULL;
+    const json_t *array = nullptr;
     (void)dr_jr_array(jr, "accept", false, ACCEPTED_MAX, &array);
     for (size_t i = 0; i < json_array_size(array); i++) {
         if (!json_is_string(json_array_get(array, i))) {
@@ -327,12 +327,13 @@ static enum dr_code parse_reshard(struct dr_jr *jr, struct dr_request *r, struct
 static enum dr_code parse_plain(struct dr_jr *jr, struct dr_request *r, enum dr_table_what what,
                                 struct dr_err *err)
 {
-    const char *url = NULL;
+    const char *url = nullptr;
     jr->rc = parse_table(jr, r, what, err);
     read_switch_times(jr, r);
     if (dr_jr_string(jr, "url", what == DR_TABLE_DISTRIBUTE, &url)) {
-        const char *engine = strlen(url) > NODE_URL_BYTES_MAX ? NULL : dr_table_engine_of(url);
-        if (engine == NULL || (strcmp(engine, "mysql") != 0 && strcmp(engine, "postgres") != 0)) {
+        const char *engine = strlen(url) > NODE_URL_BYTES_MAX ? nullptr : dr_table_engine_of(url);
+        if (engine == nullptr ||
+            (strcmp(engine, "mysql") != 0 && strcmp(engine, "postgres") != 0)) {
             return dr_fail(err, DR_INPUT, "%s.url: expected a mysql:// or postgres:// URL",
                            jr->path);
         }
@@ -376,11 +377,11 @@ static enum dr_code parse_drop(struct dr_jr *jr, struct dr_request *r, struct dr
 static void read_statement(struct dr_jr *jr, struct dr_request *r, const char *key,
                            const char **out)
 {
-    const char *text = NULL;
+    const char *text = nullptr;
     if (!dr_jr_string(jr, key, true, &text)) {
         return;
     }
-    if (strlen(text) > EXTRA_BYTES_MAX || strstr(text, "{shard}") == NULL) {
+    if (strlen(text) > EXTRA_BYTES_MAX || strstr(text, "{shard}") == nullptr) {
         jr->rc = dr_fail(
             jr->err, DR_INPUT,
             "%s.%s: expected one statement of at most %d bytes, with {shard} for the table's name",
@@ -430,7 +431,7 @@ static enum dr_code parse_adopt(struct dr_jr *jr, struct dr_request *r, struct d
 static enum dr_code parse_node(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_table_job *t = r->details;
-    const char *name = NULL;
+    const char *name = nullptr;
     t->what = strcmp(r->kind->name, "table.node-down") == 0 ? DR_TABLE_NODE_DOWN : DR_TABLE_NODE_UP;
     t->give_up_s = TIMEOUT_S;
     r->archive_days = 0;
@@ -438,7 +439,8 @@ static enum dr_code parse_node(struct dr_jr *jr, struct dr_request *r, struct dr
     if (!dr_jr_string(jr, "node", true, &name)) {
         return jr->rc;
     }
-    if (name[0] == '\0' || strlen(name) > NODE_NAME_BYTES_MAX || dr_table_engine_of(name) != NULL) {
+    if (name[0] == '\0' || strlen(name) > NODE_NAME_BYTES_MAX ||
+        dr_table_engine_of(name) != nullptr) {
         return dr_fail(err, DR_INPUT,
                        "%s.node: expected a node's name, as drover table status shows it",
                        jr->path);
@@ -449,13 +451,13 @@ static enum dr_code parse_node(struct dr_jr *jr, struct dr_request *r, struct dr
 
 static enum dr_code parse_failover(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    const char *url = NULL;
+    const char *url = nullptr;
     struct dr_table_job *t = r->details;
     jr->rc = parse_node(jr, r, err);
     t->what = DR_TABLE_NODE_FAILOVER;
     t->give_up_s = FAILOVER_GIVE_UP_S;
     if (dr_jr_string(jr, "url", false, &url) &&
-        (strlen(url) > NODE_URL_BYTES_MAX || dr_table_engine_of(url) == NULL)) {
+        (strlen(url) > NODE_URL_BYTES_MAX || dr_table_engine_of(url) == nullptr)) {
         return dr_fail(err, DR_INPUT, "%s.url: expected a mysql:// or postgres:// URL", jr->path);
     }
     return jr->rc;
@@ -486,12 +488,12 @@ static enum dr_code resolve_table(struct dr_request *r, const struct dr_survey *
                                   struct dr_err *err)
 {
     static const char *const taken[] = {"operation", "uuid"};
-    DR_AUTO(json) json_t *extra = NULL;
-    const char *text = s->extra == NULL ? "{}" : s->extra;
+    DR_AUTO(json) json_t *extra = nullptr;
+    const char *text = s->extra == nullptr ? "{}" : s->extra;
     DR_TRY(dr_json_parse("survey", text, strlen(text), &extra, err));
     for (size_t i = 0; i < sizeof taken / sizeof taken[0]; i++) {
         json_t *value = json_object_get(extra, taken[i]);
-        if (value != NULL) {
+        if (value != nullptr) {
             DR_TRY(dr_json_set(r->json, taken[i], json_incref(value), err));
         }
     }
@@ -520,7 +522,7 @@ static const struct dr_option keys[] = {
     {.key = "do", .shown = 1, .traits = DR_KEY_IN_TARGET},
     {.key = "undo", .shown = 1, .traits = DR_KEY_IN_TARGET},
     {.key = "accept", .shown = 1, .traits = DR_KEY_IN_TARGET},
-    {0},
+    {},
 };
 
 #define TABLE_KIND                                                                                 \
@@ -627,5 +629,5 @@ static const struct dr_kind failover = {
 };
 
 const struct dr_kind *const dr_tables_kinds[] = {
-    &create, &rebalance, &reshard, &distribute, &undistribute, &drop, &exec,
-    &hold,   &adopt,     &down,    &up,         &failover,     NULL};
+    &create, &rebalance, &reshard, &distribute, &undistribute, &drop,  &exec,
+    &hold,   &adopt,     &down,    &up,         &failover,     nullptr};

@@ -60,12 +60,13 @@ static enum dr_code check_old_shards(struct table_plan_planner *p, struct dr_err
     }
     const char *fixed = json_string_value(json_array_get(
         json_object_get(table_plan_seen(p, 0, p->from.holder[0][0]), "fixed_names"), 0));
-    return fixed == NULL ? DR_OK
-                         : dr_fail(err, DR_REFUSED,
-                                   "%s: \"%s\" belongs to %s but is not named after it, so the new "
-                                   "shards could not each have their own; give it a name that "
-                                   "contains the shard's",
-                                   p->table, fixed, table_plan_shard_name(p, 0));
+    return fixed == nullptr
+               ? DR_OK
+               : dr_fail(err, DR_REFUSED,
+                         "%s: \"%s\" belongs to %s but is not named after it, so the new "
+                         "shards could not each have their own; give it a name that "
+                         "contains the shard's",
+                         p->table, fixed, table_plan_shard_name(p, 0));
 }
 
 /* Places the new shards as those of a new table. */
@@ -141,7 +142,7 @@ static void add_retirement(struct table_plan_planner *p, const json_t *to)
     for (uint32_t s = 0; s < p->to.shard_count; s++) {
         const char *name = name_in(p, to, s);
         table_plan_add_command(p, STAGE_CLOSE, p->node[p->to.holder[s][0]].name,
-                               table_plan_named(p, name, close), NULL,
+                               table_plan_named(p, name, close), nullptr,
                                table_plan_text(p, "stop noting changes of %s", name));
     }
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
@@ -149,7 +150,7 @@ static void add_retirement(struct table_plan_planner *p, const json_t *to)
             p, STAGE_RETIRE, p->node[p->from.holder[s][0]].name,
             table_plan_command(p, s, .verb = DR_TC_RETIRE, .fence_ms = p->job->fence_ms,
                                .drop = table_plan_names(p, p->from.holder[s], p->from.count[s])),
-            NULL, table_plan_text(p, "drop %s", table_plan_shard_name(p, s)));
+            nullptr, table_plan_text(p, "drop %s", table_plan_shard_name(p, s)));
     }
 }
 
@@ -181,7 +182,7 @@ static enum dr_code plan_change(struct table_plan_planner *p, uint32_t old_rf, s
     DR_AUTO(json) json_t *from = make_layout(p, generation, &p->from, old_rf);
     DR_AUTO(json)
     json_t *to = make_layout(p, generation % DR_TABLE_GENERATION_MAX + 1, &p->to, p->rf);
-    if (from == NULL || to == NULL) {
+    if (from == nullptr || to == nullptr) {
         return dr_fail_text(err);
     }
     const char *last = name_in(p, to, p->to.shard_count - 1);

@@ -24,18 +24,18 @@ static enum dr_code note_swap(void *has_swapped, const struct dr_step *s, bool *
 static bool is_elsewhere(const struct dr_retired *r, const char *table)
 {
     struct dr_store_identity own, holder;
-    DR_AUTO(json) json_t *map = NULL;
+    DR_AUTO(json) json_t *map = nullptr;
     uint64_t n = 0;
     if (!dr_parse_u64(strrchr(r->name, 's') + 1, &n) ||
-        dr_sharded_map(table, &map, NULL) != DR_OK) {
+        dr_sharded_map(table, &map, nullptr) != DR_OK) {
         return false;
     }
     const json_t *shard = json_array_get(json_object_get(map, "shards"), n);
     const char *url = json_string_value(json_array_get(json_object_get(shard, "urls"), 0));
-    return url == NULL || (!dr_url_is_same_location(url, r->url) &&
-                           dr_address_identify(r->url, NULL, &own, NULL) == DR_OK &&
-                           dr_address_identify(url, NULL, &holder, NULL) == DR_OK &&
-                           !dr_identity_shares_word(own.database, holder.database));
+    return url == nullptr || (!dr_url_is_same_location(url, r->url) &&
+                              dr_address_identify(r->url, nullptr, &own, nullptr) == DR_OK &&
+                              dr_address_identify(url, nullptr, &holder, nullptr) == DR_OK &&
+                              !dr_identity_shares_word(own.database, holder.database));
 }
 
 static enum dr_code ask_operation(void *arg, const struct dr_op *op, struct dr_err *err)
@@ -62,7 +62,7 @@ static enum dr_code ask_operation(void *arg, const struct dr_op *op, struct dr_e
 
 enum dr_code table_find_live(struct dr_retired *r, struct dr_err *err)
 {
-    return strcmp(r->url, DR_SHARDED_URL) == 0 || strstr(r->name, "_dr_") != NULL ||
+    return strcmp(r->url, DR_SHARDED_URL) == 0 || strstr(r->name, "_dr_") != nullptr ||
                    dr_sharded_stem_bytes(r->name) < strlen(r->name)
                ? (r->is_gone ? dr_each_op : dr_each_unsettled_op)(r->queue, ask_operation, r, err)
                : DR_OK;

@@ -64,7 +64,7 @@ static void drop_fronts(struct table_plan_planner *p)
         if (p->node[n].is_leaving || p->job->what == DR_TABLE_DROP) {
             table_plan_add_command(p, STAGE_RETIRE, p->node[n].name,
                                    table_plan_command(p, TABLE_PLAN_WHOLE, .verb = DR_TC_UNFRONT),
-                                   NULL,
+                                   nullptr,
                                    table_plan_text(p, "drop %s on %s", p->table, p->node[n].name));
         }
     }
@@ -163,7 +163,7 @@ static void add_move(struct table_plan_planner *p, uint32_t shard, int64_t *last
     const struct table_plan_nodes *fresh = &m.change.fresh;
     const char *name = table_plan_shard_name(p, shard);
     const char *source = p->node[m.source].name;
-    int64_t ensure[DR_TABLE_NAMES_MAX] = {0};
+    int64_t ensure[DR_TABLE_NAMES_MAX] = {};
     m.last = last_switch[m.source];
     for (uint32_t i = 0; i < fresh->count; i++) {
         m.last = last_switch[fresh->node[i]] > m.last ? last_switch[fresh->node[i]] : m.last;
@@ -223,7 +223,7 @@ static void add_retire(struct table_plan_planner *p, uint32_t shard)
             table_plan_command(p, shard, .verb = DR_TC_RETIRE, .uncapture = first,
                                .fence_ms = p->job->fence_ms,
                                .drop = table_plan_names(p, c.leaving.node, c.leaving.count)),
-            NULL, table_plan_text(p, "drop the replaced copies of shard %" PRIu32, shard));
+            nullptr, table_plan_text(p, "drop the replaced copies of shard %" PRIu32, shard));
     }
     for (uint32_t i = 0; i < c.dead.count; i++) {
         table_plan_add_give_up(p, STAGE_RETIRE, shard, c.dead.node[i]);
@@ -233,7 +233,7 @@ static void add_retire(struct table_plan_planner *p, uint32_t shard)
             continue;
         }
         if (p->node[n].is_alive) {
-            table_plan_add_command(p, STAGE_RETIRE, first, drop_command(p, shard, n), NULL,
+            table_plan_add_command(p, STAGE_RETIRE, first, drop_command(p, shard, n), nullptr,
                                    table_plan_text(p,
                                                    "drop what was left of shard %" PRIu32 " on %s",
                                                    shard, p->node[n].name));
@@ -286,7 +286,7 @@ static void plan_drop(struct table_plan_planner *p)
         for (uint32_t i = 0; i < p->from.count[s]; i++) {
             const char *node = p->node[p->from.holder[s][i]].name;
             table_plan_add_command(p, STAGE_RETIRE, node, drop_command(p, s, p->from.holder[s][i]),
-                                   NULL,
+                                   nullptr,
                                    table_plan_text(p, "drop %s on %s with its rows",
                                                    table_plan_shard_name(p, s), node));
         }

@@ -27,7 +27,7 @@ bool table_plan_is_moved(const struct table_plan_planner *p, uint32_t shard)
 
 struct table_plan_change table_plan_change_of(const struct table_plan_planner *p, uint32_t shard)
 {
-    struct table_plan_change c = {0};
+    struct table_plan_change c = {};
     for (uint32_t i = 0; i < p->to.count[shard]; i++) {
         uint32_t node = p->to.holder[shard][i];
         struct table_plan_nodes *list =
@@ -76,7 +76,7 @@ json_t *table_plan_holders_json(const struct table_plan_planner *p, const struct
 const char *table_plan_shard_name(struct table_plan_planner *p, uint32_t shard)
 {
     const json_t *known = json_array_get(json_object_get(p->record, "shards"), shard);
-    if (json_object_get(known, "table") != NULL) {
+    if (json_object_get(known, "table") != nullptr) {
         return dr_json_get_string(known, "table");
     }
     return shard == TABLE_PLAN_WHOLE
@@ -141,7 +141,7 @@ static void append(struct table_plan_planner *p, json_t *list, json_t *item)
 static json_t *node_json(const struct table_plan_node *node)
 {
     return json_pack("{s:s,s:s,s:o*}", "name", node->name, "url", node->url, "front",
-                     node->is_front ? json_true() : NULL);
+                     node->is_front ? json_true() : nullptr);
 }
 
 static json_t *reserve_fields(struct table_plan_planner *p)
@@ -191,7 +191,7 @@ static const struct frame {
     [DR_TABLE_REBALANCE] = {"table_begin", "table_cancel", "begin the rebalance", "table_end",
                             "end the rebalance", begin_fields},
     [DR_TABLE_DROP] = {"table_drop", "table_undrop", "close the table", "table_remove",
-                       "forget the table", NULL},
+                       "forget the table", nullptr},
     [DR_TABLE_EXEC] = {"table_begin", "table_cancel", "begin the change", "table_end",
                        "end the change", begin_fields},
     [DR_TABLE_RESHARD] = {"table_begin", "table_cancel", "begin the reshard", "table_end",
@@ -205,7 +205,7 @@ static const struct frame {
 void table_plan_add_first(struct table_plan_planner *p)
 {
     const struct frame *f = &frames[p->job->what];
-    json_t *fields = f->fields == NULL ? json_object() : f->fields(p);
+    json_t *fields = f->fields == nullptr ? json_object() : f->fields(p);
     table_plan_add_command(p, 0, DR_TABLE_CATALOG_NODE, table_plan_entry(p, f->first, fields),
                            table_plan_entry(p, f->undo, json_object()), f->first_title);
 }
@@ -214,7 +214,7 @@ void table_plan_add_last(struct table_plan_planner *p, uint32_t stage)
 {
     const struct frame *f = &frames[p->job->what];
     table_plan_add_command(p, stage, DR_TABLE_CATALOG_NODE,
-                           table_plan_entry(p, f->last, json_object()), NULL, f->last_title);
+                           table_plan_entry(p, f->last, json_object()), nullptr, f->last_title);
 }
 
 void table_plan_add_grace_period(struct table_plan_planner *p, uint32_t stage, const char *title)

@@ -58,19 +58,20 @@ struct stage {
 static enum dr_code add_text(struct dr_set *lines, const char *node, const char *what, json_t *j,
                              struct dr_err *err)
 {
-    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
-    DR_AUTO(free) char *line = text == NULL ? NULL : dr_asprintf("%s: %s %s", node, what, text);
+    DR_AUTO(free) char *text = j == nullptr ? nullptr : dr_json_text(j);
+    DR_AUTO(free)
+    char *line = text == nullptr ? nullptr : dr_asprintf("%s: %s %s", node, what, text);
     (void)dr_set_add_text(lines, line);
     json_decref(j);
-    return line == NULL ? dr_fail_text(err) : DR_OK;
+    return line == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* The record without its version counters, which a step and its undo both raise. */
 static enum dr_code print_catalog(struct stage *t, struct dr_set *lines, json_t **record_out,
                                   struct dr_err *err)
 {
-    json_t *record = NULL;
-    *record_out = NULL;
+    json_t *record = nullptr;
+    *record_out = nullptr;
     const struct dr_catalog_port *port = t->context->catalog;
     enum dr_code rc = port->read(port->arg, dr_request_target(t->p->request), &record, err);
     if (rc == DR_NOT_FOUND) {
@@ -103,13 +104,13 @@ static json_t *shard_json(const struct dr_shard_record *r, const struct dr_shard
 static enum dr_code print_shards(struct dr_store *s, const char *node, const json_t *catalog,
                                  struct dr_set *lines, struct dr_err *err)
 {
-    struct dr_shard_record *record = NULL;
+    struct dr_shard_record *record = nullptr;
     uint32_t count = 0;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BLOCK_BYTES);
     DR_TRY(dr_shard_records(s, a, &record, &count, err));
     for (uint32_t i = 0; i < count; i++) {
         const struct dr_shard_record *r = &record[i];
-        struct dr_shard_facts facts = {0};
+        struct dr_shard_facts facts = {};
         const struct dr_shard_id id = {
             .name = r->name, .table = r->table, .owner = r->owner, .operation = r->operation};
         DR_TRY(dr_shard_facts(s, &id, &facts, err));
@@ -124,7 +125,7 @@ static enum dr_code print_shards(struct dr_store *s, const char *node, const jso
 static enum dr_code print_clusters(struct dr_store *s, const char *node, struct dr_set *lines,
                                    struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     DR_TRY(dr_shard_node_facts(s, "{}", &facts, err));
     static const char *const lists[] = {"tables", "system_tables"};
     for (size_t n = 0; n < sizeof lists / sizeof lists[0]; n++) {
@@ -133,7 +134,7 @@ static enum dr_code print_clusters(struct dr_store *s, const char *node, struct 
             const char *table = json_string_value(json_array_get(list, i));
             const json_t *cluster = json_object_get(json_object_get(facts, "clusters"),
                                                     dr_copies_cluster(facts, table));
-            if (json_object_get(json_object_get(facts, "notes"), table) == NULL) {
+            if (json_object_get(json_object_get(facts, "notes"), table) == nullptr) {
                 DR_TRY(add_text(lines, node, lists[n],
                                 json_pack("{s:s, s:O*}", "name", table, "members",
                                           json_object_get(cluster, "size")),
@@ -147,12 +148,12 @@ static enum dr_code print_clusters(struct dr_store *s, const char *node, struct 
 static enum dr_code print_node(const json_t *node, bool is_manticore, const json_t *catalog,
                                struct dr_set *lines, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     const char *name = dr_json_get_string(node, "name");
     if (!dr_json_get_flag(node, "is_alive")) {
         return DR_OK; /* the plan does not touch it either */
     }
-    enum dr_code rc = dr_shard_open(dr_json_get_string(node, "url"), &s, NULL, err);
+    enum dr_code rc = dr_shard_open(dr_json_get_string(node, "url"), &s, nullptr, err);
     if (rc == DR_OK) {
         rc = is_manticore ? print_clusters(s, name, lines, err)
                           : print_shards(s, name, catalog, lines, err);
@@ -166,9 +167,9 @@ static enum dr_code print_node(const json_t *node, bool is_manticore, const json
 
 static enum dr_code print_fleet(struct stage *t, struct dr_set *lines, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *extra = NULL;
-    DR_AUTO(json) json_t *record = NULL;
-    const char *text = t->p->survey->extra == NULL ? "{}" : t->p->survey->extra;
+    DR_AUTO(json) json_t *extra = nullptr;
+    DR_AUTO(json) json_t *record = nullptr;
+    const char *text = t->p->survey->extra == nullptr ? "{}" : t->p->survey->extra;
     DR_TRY(dr_json_parse("the survey's facts", text, strlen(text), &extra, err));
     bool is_manticore = strcmp(dr_json_get_string(extra, "engine"), "manticore") == 0;
     const json_t *nodes = json_object_get(extra, "nodes");
@@ -185,7 +186,7 @@ static enum dr_code print_collection(const struct dr_collection *c, struct dr_se
     DR_TRY(add_text(lines, c->name, "collection",
                     json_pack("{s:I, s:b, s:s}", "rows", (json_int_t)c->rows_total, "triggers",
                               (int)c->has_triggers, "made",
-                              c->create_text == NULL ? "" : c->create_text),
+                              c->create_text == nullptr ? "" : c->create_text),
                     err));
     for (uint32_t i = 0; i < c->index_count; i++) {
         DR_TRY(add_text(
@@ -199,11 +200,11 @@ static enum dr_code print_collection(const struct dr_collection *c, struct dr_se
 /* For any other store, its survey of the database. */
 static enum dr_code print_store(struct stage *t, struct dr_set *lines, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
-    DR_AUTO(survey) struct dr_survey *survey = NULL;
+    struct dr_store *s = nullptr;
+    DR_AUTO(survey) struct dr_survey *survey = nullptr;
     const struct dr_request *r = t->p->request;
     DR_TRY(dr_store_open(r->store_url, &s, err));
-    enum dr_code rc = dr_store_survey(s, r->database, NULL, &survey, err);
+    enum dr_code rc = dr_store_survey(s, r->database, nullptr, &survey, err);
     for (uint32_t i = 0; rc == DR_OK && i < survey->collection_count; i++) {
         rc = print_collection(&survey->collection[i], lines, err);
     }
@@ -224,7 +225,7 @@ static json_t *lines_without(const struct dr_set *a, const struct dr_set *b)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < a->count; i++) {
-        const char *line = dr_set_key(a, i, NULL);
+        const char *line = dr_set_key(a, i, nullptr);
         if (!dr_set_has_text(b, line)) {
             (void)json_array_append_new(list, json_string(line));
         }
@@ -239,8 +240,8 @@ static enum dr_code request_of(void *arg, const char **text_out, struct dr_err *
 {
     struct stage *t = arg;
     enum dr_code rc = DR_OK;
-    if (t->request == NULL) {
-        rc = dr_queue_texts(t->queue, t->op_id, &t->request, NULL, NULL, err);
+    if (t->request == nullptr) {
+        rc = dr_queue_texts(t->queue, t->op_id, &t->request, nullptr, nullptr, err);
     }
     *text_out = t->request;
     return rc;
@@ -255,7 +256,7 @@ static enum dr_code still_mine(void *arg, struct dr_err *err)
 static enum dr_code run_batches(struct stage *t, struct dr_lease *l, struct dr_step_env *env,
                                 struct dr_step_run **run, struct dr_err *err)
 {
-    struct dr_step_report report = {0};
+    struct dr_step_report report = {};
     const struct dr_budget budget = {
         .items_max = BATCH_ITEMS, .bytes_max = batch_bytes, .ms_max = BATCH_MS};
     DR_TRY(dr_session_open(t->context, dr_runner_find(l->store_url, l->query), l->store_url,
@@ -278,7 +279,7 @@ static enum dr_code try_step(struct stage *t, struct dr_lease *l, struct dr_err 
                               .request = request_of,
                               .still_mine = still_mine,
                               .arg = t};
-    struct dr_step_run *run = NULL;
+    struct dr_step_run *run = nullptr;
     enum dr_code rc = run_batches(t, l, &env, &run, err);
     dr_step_end(run);
     dr_batch_destroy(env.batch);
@@ -299,7 +300,7 @@ static enum dr_code work_on(struct stage *t, struct dr_lease *l, struct dr_err *
             return rc;
         }
         l->needs_probe |= dr_code_retry(rc) == DR_RETRY_PROBE;
-        (void)dr_wait_ms(dr_backoff_ms(&backoff, tries, dr_random()), NULL, NULL);
+        (void)dr_wait_ms(dr_backoff_ms(&backoff, tries, dr_random()), nullptr, nullptr);
     }
     return rc;
 }
@@ -348,7 +349,7 @@ static enum dr_code finish(struct stage *t, struct dr_lease *l, enum dr_code did
  * leased: leasing it would be the point of no return. */
 static enum dr_code find_last_stage(struct stage *t, uint32_t *out, struct dr_err *err)
 {
-    struct dr_plan_iter *it = NULL;
+    struct dr_plan_iter *it = nullptr;
     struct dr_plan_step step;
     bool has = true;
     *out = UINT32_MAX;
@@ -356,7 +357,7 @@ static enum dr_code find_last_stage(struct stage *t, uint32_t *out, struct dr_er
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && has) {
         rc = dr_plan_next(it, &step, &has, err);
-        if (rc == DR_OK && has && step.rollback_query == NULL && step.stage < *out) {
+        if (rc == DR_OK && has && step.rollback_query == nullptr && step.stage < *out) {
             *out = step.stage;
         }
     }
@@ -368,7 +369,7 @@ static enum dr_code find_last_stage(struct stage *t, uint32_t *out, struct dr_er
 static enum dr_code one_forward(struct stage *t, uint32_t last_stage, bool *go_on,
                                 struct dr_err *why, struct dr_err *err)
 {
-    struct dr_lease l = {0};
+    struct dr_lease l = {};
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = dr_queue_op(t->queue, t->op_id, op, err);
     bool may = rc == DR_OK && op->desired_state == DR_DESIRED_RUN &&
@@ -397,7 +398,7 @@ static enum dr_code one_forward(struct stage *t, uint32_t last_stage, bool *go_o
     t->out->steps++;
     DR_ARRAY_GROW(t->step, t->count, t->room);
     t->step[t->count++] = (struct done_step){.id = id, .before = t->after_all};
-    t->after_all = (struct dr_set){0};
+    t->after_all = (struct dr_set){};
     return take_print(t, &t->after_all, err);
 }
 
@@ -424,23 +425,23 @@ static const struct dr_set *expected_now(const struct stage *t)
     for (uint32_t i = 0; i < t->count; i++) {
         if (!t->step[i].is_undone) {
             if (standing != i) {
-                return NULL;
+                return nullptr;
             }
             standing++;
         }
     }
     return standing < t->count   ? &t->step[standing].before
-           : t->is_print_partial ? NULL
+           : t->is_print_partial ? nullptr
                                  : &t->after_all;
 }
 
 static enum dr_code compare(struct stage *t, int64_t step_id, struct dr_err *err)
 {
-    DR_AUTO(set) struct dr_set now = {0};
+    DR_AUTO(set) struct dr_set now = {};
     uint32_t count = 0;
-    DR_AUTO(free) struct dr_step *step = NULL;
+    DR_AUTO(free) struct dr_step *step = nullptr;
     const struct dr_set *then = expected_now(t);
-    if (then == NULL) {
+    if (then == nullptr) {
         return DR_OK;
     }
     DR_TRY(take_print(t, &now, err));
@@ -459,7 +460,7 @@ static enum dr_code compare(struct stage *t, int64_t step_id, struct dr_err *err
 
 static enum dr_code one_back(struct stage *t, bool *go_on, struct dr_err *why, struct dr_err *err)
 {
-    struct dr_lease l = {0};
+    struct dr_lease l = {};
     DR_TRY(lease_one(t, &l, go_on, err));
     if (!*go_on) {
         return DR_OK;
@@ -512,7 +513,7 @@ static enum dr_code put_on_stage(struct stage *t, struct dr_err *err)
     enum dr_error_source ignored = DR_AT_NOTHING;
     const struct dr_job_put put = {.desired_state = DR_DESIRED_UNAPPROVED, .by = t->by};
     DR_TRY(dr_queue_own(t->queue, err));
-    DR_TRY(dr_job_store(t->queue, t->p, &put, &t->op_id, NULL, &ignored, err));
+    DR_TRY(dr_job_store(t->queue, t->p, &put, &t->op_id, nullptr, &ignored, err));
     DR_TRY(dr_queue_audit(t->queue, t->op_id, t->by, reason, err));
     return dr_queue_set_desired_state(t->queue, t->op_id, DR_DESIRED_RUN, t->by, reason, err);
 }
@@ -521,8 +522,8 @@ enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_context *context,
                          const struct dr_prepared *p, const char *by, int64_t *op_id_out,
                          struct dr_rehearsal *out, struct dr_err *err)
 {
-    struct dr_err forward = {0};
-    struct dr_err back = {0};
+    struct dr_err forward = {};
+    struct dr_err back = {};
     struct stage t = {.queue = q, .context = context, .p = p, .by = by, .out = out};
     *op_id_out = 0;
     *out = (struct dr_rehearsal){.differences = json_array()};
@@ -534,7 +535,7 @@ enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_context *context,
     *op_id_out = t.op_id;
     if (rc == DR_OK) {
         rc = go_forward(&t, &forward, err);
-        struct dr_err undo = {0};
+        struct dr_err undo = {};
         enum dr_code did = go_back(&t, &back, &undo); /* also after a failure */
         if (rc == DR_OK && did != DR_OK) {
             rc = did;
@@ -558,5 +559,5 @@ enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_context *context,
 void dr_rehearsal_fini(struct dr_rehearsal *r)
 {
     json_decref(r->differences);
-    *r = (struct dr_rehearsal){0};
+    *r = (struct dr_rehearsal){};
 }

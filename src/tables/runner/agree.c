@@ -14,7 +14,7 @@ static bool is_decided(enum dr_code rc)
 enum dr_code table_settle_proposals(struct fleet *f, json_t *entry, struct dr_err *err)
 {
     enum dr_code rc =
-        entry == NULL ? dr_fail_text(err) : f->catalog->change(f->catalog->arg, entry, err);
+        entry == nullptr ? dr_fail_text(err) : f->catalog->change(f->catalog->arg, entry, err);
     json_decref(entry);
     return is_decided(rc) ? DR_OK : rc;
 }
@@ -22,7 +22,7 @@ enum dr_code table_settle_proposals(struct fleet *f, json_t *entry, struct dr_er
 enum dr_code table_agree(struct fleet *f, json_t *entry, bool (*has_happened)(void *arg), void *arg,
                          bool *is_open_out, struct dr_err *err)
 {
-    enum dr_code rc = entry == NULL ? dr_fail_text(err) : DR_UNKNOWN;
+    enum dr_code rc = entry == nullptr ? dr_fail_text(err) : DR_UNKNOWN;
     dr_mono_ms until = dr_mono_now() + AGREE_MS;
     *is_open_out = false;
     while (rc == DR_UNKNOWN) {
@@ -42,7 +42,7 @@ enum dr_code table_agree(struct fleet *f, json_t *entry, bool (*has_happened)(vo
                          dr_json_get_string(entry, "name"));
         } else {
             rc = DR_UNKNOWN;
-            (void)dr_wait_ms(AGREE_PAUSE_MS, NULL, NULL);
+            (void)dr_wait_ms(AGREE_PAUSE_MS, nullptr, nullptr);
         }
     }
     json_decref(entry);

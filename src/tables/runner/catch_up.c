@@ -24,9 +24,9 @@ enum dr_code fleet_catch_up(struct fleet *f, const struct dr_shard_id *id, const
 {
     const struct dr_budget budget = {
         .items_max = BATCH_ROWS, .bytes_max = BATCH_BYTES, .ms_max = BATCH_MS};
-    struct dr_store *source = NULL;
+    struct dr_store *source = nullptr;
     struct dr_store *target[DR_TABLE_NAMES_MAX];
-    struct dr_shard_facts facts = {0};
+    struct dr_shard_facts facts = {};
     dr_mono_ms until = dr_mono_now() + TRY_MS;
     DR_TRY(fleet_open_node(f, id->table, source_node, &source, err));
     DR_TRY(fleet_note(f, source_node, dr_shard_state(source, id, &facts, err)));

@@ -66,7 +66,7 @@ static enum dr_code check_thing(const struct dr_table_command *c,
 static enum dr_code check_on(struct fleet *f, const struct dr_table_command *c, const char *node,
                              struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     struct dr_shard_facts facts;
     DR_TRY(fleet_open_node(f, c->shard.table, node, &s, err));
     DR_TRY(fleet_note(f, node, dr_shard_facts(s, &c->shard, &facts, err)));
@@ -87,7 +87,7 @@ static enum dr_code check_all_on(struct fleet *f, const struct dr_table_command 
 /* An entry that makes a record needs none; all others work on one. */
 static enum dr_code check_record(struct fleet *f, const json_t *entry, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
     if (strcmp(dr_json_get_string(entry, "op"), "table_reserve") == 0) {
         return DR_OK;
     }
@@ -149,11 +149,11 @@ static enum dr_code check_now(struct fleet *f, const struct dr_table_command *c,
 static enum dr_code check_other(struct fleet *f, const char *node, const char *text, bool is_now,
                                 struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     if (strcmp(node, DR_TABLE_CATALOG_NODE) == 0) {
         return dr_fail(err, DR_INPUT, "\"%.60s\" is not a command for the catalog", text);
     }
-    enum dr_code rc = fleet_open_node(f, NULL, node, &s, err);
+    enum dr_code rc = fleet_open_node(f, nullptr, node, &s, err);
     if (!is_now && (rc == DR_NOT_FOUND || rc == DR_UNREACHABLE)) {
         dr_err_clear(err);
         return DR_OK;
@@ -166,7 +166,7 @@ static enum dr_code check_other(struct fleet *f, const char *node, const char *t
 static enum dr_code check_copies(const char *text, struct dr_err *err)
 {
     struct dr_copies_command c;
-    DR_AUTO(json) json_t *root = NULL;
+    DR_AUTO(json) json_t *root = nullptr;
     return dr_copies_decode(text, &root, &c, err);
 }
 
@@ -174,7 +174,7 @@ enum dr_code fleet_check(void *impl, const char *node, const char *text, bool is
                          struct dr_err *err)
 {
     struct fleet *f = impl;
-    DR_AUTO(table_command) struct dr_table_command c = {0};
+    DR_AUTO(table_command) struct dr_table_command c = {};
     if (dr_copies_is_command(text)) {
         return check_copies(text, err);
     }
@@ -182,7 +182,7 @@ enum dr_code fleet_check(void *impl, const char *node, const char *text, bool is
         return fleet_creation_meets_down(f, node) ? DR_OK : check_other(f, node, text, is_now, err);
     }
     DR_TRY(dr_table_command_decode(text, &c, err));
-    if (c.shard.name != NULL) {
+    if (c.shard.name != nullptr) {
         DR_TRY(dr_shard_check_name(c.shard.name, err));
     }
     DR_TRY(fleet_check_place(&c, node, err));

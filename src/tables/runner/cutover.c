@@ -49,7 +49,7 @@ static bool are_holders(const json_t *holders, const struct dr_table_names *name
     }
     for (uint32_t i = 0; i < names->count; i++) {
         const char *name = json_string_value(json_array_get(holders, i));
-        if (name == NULL || strcmp(name, names->name[i]) != 0) {
+        if (name == nullptr || strcmp(name, names->name[i]) != 0) {
             return false;
         }
     }
@@ -60,7 +60,7 @@ static bool are_holders(const json_t *holders, const struct dr_table_names *name
  * become a holder again. */
 static struct dr_table_names living_of(const struct dr_table_command *c)
 {
-    struct dr_table_names living = {0};
+    struct dr_table_names living = {};
     for (uint32_t i = 0; i < c->from.count; i++) {
         if (!dr_table_names_has(&c->dead, c->from.name[i])) {
             living.name[living.count++] = c->from.name[i];
@@ -72,8 +72,8 @@ static struct dr_table_names living_of(const struct dr_table_command *c)
 static enum dr_code read_location(struct fleet *f, const struct dr_table_command *c,
                                   enum location *out, struct dr_err *err)
 {
-    json_t *record = NULL;
-    const json_t *holders = NULL;
+    json_t *record = nullptr;
+    const json_t *holders = nullptr;
     struct dr_table_names living = living_of(c);
     *out = LOCATION_FROM;
     DR_TRY(fleet_read_record(f, c->shard.table, &record, err));
@@ -126,7 +126,7 @@ static bool has_turned(void *arg)
 {
     const struct turn *t = arg;
     enum location location = LOCATION_FROM;
-    return read_location(t->f, t->c, &location, NULL) == DR_OK &&
+    return read_location(t->f, t->c, &location, nullptr) == DR_OK &&
            location == (t->is_back ? LOCATION_FROM : LOCATION_TO);
 }
 
@@ -149,7 +149,7 @@ static enum dr_code open_node(struct turn *t, const char *node, struct dr_store 
 static enum dr_code fence(struct turn *t, const char *node, bool is_on, uint32_t wait_ms,
                           struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     DR_TRY(open_node(t, node, &s, err));
     return fleet_note(t->f, node, dr_shard_fence(s, &t->c->shard, is_on, wait_ms, err));
 }
@@ -167,7 +167,7 @@ static struct dr_shard_id shard_in_time(const struct turn *t)
 
 static enum dr_code soft_drop(struct turn *t, const char *node, bool is_on, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     enum dr_code rc = open_node(t, node, &s, err);
     const struct dr_shard_id id = shard_in_time(t);
     return rc == DR_OK ? fleet_note(t->f, node, dr_shard_soft_drop(s, &id, is_on, err)) : rc;
@@ -175,7 +175,7 @@ static enum dr_code soft_drop(struct turn *t, const char *node, bool is_on, stru
 
 static enum dr_code capture(struct turn *t, const char *node, bool is_on, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     enum dr_code rc = open_node(t, node, &s, err);
     const struct dr_shard_id id = shard_in_time(t);
     return rc == DR_OK ? fleet_note(t->f, node, dr_shard_capture(s, &id, is_on, err)) : rc;
@@ -183,8 +183,8 @@ static enum dr_code capture(struct turn *t, const char *node, bool is_on, struct
 
 static enum dr_code is_captured(struct turn *t, const char *node, bool *out, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
-    struct dr_shard_facts facts = {0};
+    struct dr_store *s = nullptr;
+    struct dr_shard_facts facts = {};
     *out = false;
     DR_TRY(open_node(t, node, &s, err));
     enum dr_code rc = fleet_note(t->f, node, dr_shard_facts(s, &t->c->shard, &facts, err));
@@ -227,7 +227,7 @@ static enum dr_code meet(struct turn *t, struct dr_err *err)
             }
             DR_TRY(rc);
             /* The first log found; that of the first new holder only where there is no other. */
-            if (is_on && side == 0 && (t->source == NULL || t->is_source_first)) {
+            if (is_on && side == 0 && (t->source == nullptr || t->is_source_first)) {
                 t->is_source_first = strcmp(node, t->c->to.name[0]) == 0;
                 t->source = node;
             }
@@ -248,7 +248,7 @@ static bool has_new_holder(const struct dr_table_command *c)
 
 static enum dr_code choose_source(struct turn *t, struct dr_err *err)
 {
-    if (t->source == NULL && !t->is_back && has_new_holder(t->c)) {
+    if (t->source == nullptr && !t->is_back && has_new_holder(t->c)) {
         return dr_fail(err, DR_CONFLICT,
                        "shard %s: no holder captures its changes, so new holders cannot be known "
                        "to be complete",
@@ -262,7 +262,7 @@ static enum dr_code choose_source(struct turn *t, struct dr_err *err)
         for (uint32_t i = 0; i < both[side]->count; i++) {
             const char *node = both[side]->name[i];
             bool is_again = side == 1 && dr_table_names_has(&t->c->from, node);
-            bool is_source = t->source != NULL && strcmp(node, t->source) == 0;
+            bool is_source = t->source != nullptr && strcmp(node, t->source) == 0;
             if (!is_again && !is_source && !is_gone(t, node)) {
                 t->all[t->all_count++] = node;
             }
@@ -275,7 +275,7 @@ static enum dr_code choose_source(struct turn *t, struct dr_err *err)
 static struct dr_table_names arriving(const struct turn *t)
 {
     const struct dr_table_names *in_use = t->is_back ? &t->c->to : &t->c->from;
-    struct dr_table_names names = {0};
+    struct dr_table_names names = {};
     for (uint32_t i = 0; i < t->all_count; i++) {
         if (!dr_table_names_has(in_use, t->all[i])) {
             names.name[names.count++] = t->all[i];
@@ -287,7 +287,7 @@ static struct dr_table_names arriving(const struct turn *t)
 static enum dr_code catch_up(struct turn *t, struct dr_err *err)
 {
     const struct dr_table_names idle = arriving(t);
-    return t->source == NULL ? DR_OK : fleet_catch_up(t->f, &t->c->shard, t->source, &idle, err);
+    return t->source == nullptr ? DR_OK : fleet_catch_up(t->f, &t->c->shard, t->source, &idle, err);
 }
 
 /* ---- writes are held ---- */
@@ -325,11 +325,11 @@ static enum dr_code fence_all(struct turn *t, const struct dr_table_names *names
  * writer may have reached only some of them. */
 static enum dr_code follow_to_end(struct turn *t, struct dr_err *err)
 {
-    struct dr_store *source = NULL;
+    struct dr_store *source = nullptr;
     struct dr_store *target[ALL_MAX];
     uint64_t applied = 0;
     uint64_t log_left = 1;
-    if (t->source == NULL || t->all_count == 0) {
+    if (t->source == nullptr || t->all_count == 0) {
         return DR_OK;
     }
     DR_TRY(open_node(t, t->source, &source, err));
@@ -350,7 +350,7 @@ static enum dr_code follow_to_end(struct turn *t, struct dr_err *err)
 static enum dr_code read_digest(struct turn *t, const char *node, struct dr_shard_digest *out,
                                 struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     DR_TRY(open_node(t, node, &s, err));
     return fleet_note(t->f, node, dr_shard_digest(s, &t->c->shard, out, err));
 }
@@ -359,8 +359,8 @@ static enum dr_code read_digest(struct turn *t, const char *node, struct dr_shar
  * time allows. Rows that only it has stay, because the source may have been truncated. */
 static enum dr_code repair(struct turn *t, const char *node, struct dr_err *err)
 {
-    struct dr_store *source = NULL;
-    struct dr_store *target = NULL;
+    struct dr_store *source = nullptr;
+    struct dr_store *target = nullptr;
     DR_AUTO(free) struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
     bool is_end = false;
     DR_TRY(open_node(t, t->source, &source, err));
@@ -407,9 +407,9 @@ static enum dr_code compare_one(struct turn *t, const char *node,
 /* The first row of a new holder is the source's first row, or both have none. */
 static enum dr_code compare_begin(struct turn *t, const char *node, struct dr_err *err)
 {
-    struct dr_store *source = NULL;
-    struct dr_store *target = NULL;
-    struct dr_shard_compared seen = {0};
+    struct dr_store *source = nullptr;
+    struct dr_store *target = nullptr;
+    struct dr_shard_compared seen = {};
     struct dr_budget budget = {.items_max = 1, .bytes_max = BATCH_BYTES};
     uint32_t left = 0;
     if (dr_table_names_has(&t->c->from, node) && dr_table_names_has(&t->c->to, node)) {
@@ -434,10 +434,10 @@ static enum dr_code compare_begin(struct turn *t, const char *node, struct dr_er
 /* Checks that each future holder has the source's rows. */
 static enum dr_code compare(struct turn *t, const struct dr_table_names *names, struct dr_err *err)
 {
-    struct dr_shard_digest wanted = {0};
+    struct dr_shard_digest wanted = {};
     uint32_t left = 0;
     bool is_big = t->rows_most > FLEET_DIGEST_ROWS_MAX;
-    if (t->source == NULL) {
+    if (t->source == nullptr) {
         return DR_OK;
     }
     DR_TRY(is_big ? DR_OK : read_digest(t, t->source, &wanted, err));
@@ -666,7 +666,7 @@ static enum dr_code prepare_back(struct turn *t, struct dr_err *err)
 static enum dr_code rebuild_missing(struct turn *t, struct dr_err *err)
 {
     const struct dr_table_command *c = t->c;
-    struct dr_table_names left = {0};
+    struct dr_table_names left = {};
     for (uint32_t i = 0; i < c->from.count; i++) {
         if (is_leaving(t, c->from.name[i]) && !dr_table_names_has(&c->dead, c->from.name[i])) {
             left.name[left.count++] = c->from.name[i];
@@ -677,7 +677,7 @@ static enum dr_code rebuild_missing(struct turn *t, struct dr_err *err)
     DR_AUTO(json)
     json_t *old =
         json_pack("{s:s, s:[o]}", "table", c->shard.name, "holders", dr_table_names_json(&left));
-    if (current == NULL || old == NULL) {
+    if (current == nullptr || old == nullptr) {
         return dr_fail_text(err);
     }
     return table_rebuild_missing(t->f, &c->shard, current, old, err);

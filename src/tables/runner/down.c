@@ -10,7 +10,7 @@
 
 static struct dr_table_names living(const json_t *record, const struct dr_table_names *names)
 {
-    struct dr_table_names rest = {0};
+    struct dr_table_names rest = {};
     for (uint32_t i = 0; i < names->count; i++) {
         if (!dr_record_is_down(record, names->name[i])) {
             rest.name[rest.count++] = names->name[i];
@@ -26,7 +26,7 @@ static bool has_down(const json_t *record, const struct dr_table_names *names)
 
 static struct dr_table_names living_holders(const json_t *record, const char *shard)
 {
-    struct dr_table_names all = {0};
+    struct dr_table_names all = {};
     const json_t *holders = json_object_get(dr_record_shard(record, shard), "holders");
     for (; all.count < json_array_size(holders) && all.count < DR_TABLE_NAMES_MAX; all.count++) {
         all.name[all.count] = json_string_value(json_array_get(holders, all.count));
@@ -36,17 +36,17 @@ static struct dr_table_names living_holders(const json_t *record, const char *sh
 
 bool fleet_meets_down(struct fleet *f, const struct dr_table_command *c, const char *node)
 {
-    DR_AUTO(json) json_t *record = NULL;
-    struct dr_err ignored = {0}; /* the command itself meets the same failure */
+    DR_AUTO(json) json_t *record = nullptr;
+    struct dr_err ignored = {}; /* the command itself meets the same failure */
     bool takes_back_in = c->verb == DR_TC_CLEAN || c->verb == DR_TC_FRONT || c->verb == DR_TC_ADOPT;
     bool looks_itself =
         c->verb == DR_TC_SWITCH || c->verb == DR_TC_SWITCH_BACK || c->verb == DR_TC_PLAIN;
-    if (c->shard.table == NULL || takes_back_in || looks_itself ||
+    if (c->shard.table == nullptr || takes_back_in || looks_itself ||
         fleet_read_record(f, c->shard.table, &record, &ignored) != DR_OK) {
         return false;
     }
     return dr_record_is_down(record, node) ||
-           (c->source != NULL && dr_record_is_down(record, c->source)) ||
+           (c->source != nullptr && dr_record_is_down(record, c->source)) ||
            has_down(record, &c->from) || has_down(record, &c->to) || has_down(record, &c->drop);
 }
 
@@ -54,7 +54,7 @@ static enum dr_code retire(struct fleet *f, const json_t *record, struct dr_tabl
                            struct dr_err *err)
 {
     c.drop = living(record, &c.drop);
-    c.uncapture = NULL; /* the logs of all holders are closed anyway */
+    c.uncapture = nullptr; /* the logs of all holders are closed anyway */
     if (living_holders(record, c.shard.name).count == 0) {
         return DR_OK; /* the replaced copy may be all that is left */
     }
@@ -119,8 +119,8 @@ enum dr_code fleet_run_without_down(struct fleet *f, const struct dr_table_comma
 /* Such a step does not name its table, so every table that is held by an operation must agree. */
 bool fleet_creation_meets_down(struct fleet *f, const char *node)
 {
-    DR_AUTO(json) json_t *all = NULL;
-    struct dr_err ignored = {0}; /* the command itself meets the same failure */
+    DR_AUTO(json) json_t *all = nullptr;
+    struct dr_err ignored = {}; /* the command itself meets the same failure */
     size_t stored = 0;
     size_t meeting = 0;
     if (f->catalog->list(f->catalog->arg, &all, &ignored) != DR_OK) {
@@ -128,7 +128,7 @@ bool fleet_creation_meets_down(struct fleet *f, const char *node)
     }
     DR_JSON_EACH (record, all) {
         const char *state = dr_json_get_string(record, "state");
-        if (dr_record_node_url(record, node) != NULL && strcmp(state, "ready") != 0) {
+        if (dr_record_node_url(record, node) != nullptr && strcmp(state, "ready") != 0) {
             stored++;
             meeting += strcmp(dr_json_get_string(record, "engine"), "manticore") == 0 &&
                        strcmp(state, "making") == 0 && dr_record_is_down(record, node);

@@ -16,7 +16,7 @@ static void close_at(struct fleet *f, uint32_t i)
     dr_free(f->node[i].name);
     dr_free(f->node[i].url);
     f->node[i] = f->node[--f->node_count];
-    f->node[f->node_count] = (struct fleet_node){0};
+    f->node[f->node_count] = (struct fleet_node){};
 }
 
 /* A command uses far fewer nodes than the limit, so the oldest one is not in use. */
@@ -68,7 +68,7 @@ static enum dr_code open_url(struct fleet *f, const char *node, const char *url,
         close_oldest(f);
     }
     struct fleet_node *n = &f->node[f->node_count];
-    enum dr_code rc = dr_shard_open(url, &n->store, NULL, err);
+    enum dr_code rc = dr_shard_open(url, &n->store, nullptr, err);
     if (rc != DR_OK) {
         dr_wrap(err, "node %s", node);
         return rc;
@@ -87,13 +87,13 @@ void fleet_forget_record(struct fleet *f)
 {
     json_decref(f->seen.record);
     dr_free(f->seen.name);
-    f->seen = (struct fleet_table){0};
+    f->seen = (struct fleet_table){};
 }
 
 enum dr_code fleet_read_record(struct fleet *f, const char *table, json_t **out, struct dr_err *err)
 {
-    json_t *record = NULL;
-    *out = NULL;
+    json_t *record = nullptr;
+    *out = nullptr;
     fleet_forget_record(f);
     enum dr_code rc = f->catalog->read(f->catalog->arg, table, &record, err);
     if (rc != DR_OK) {
@@ -110,11 +110,11 @@ enum dr_code fleet_read_record(struct fleet *f, const char *table, json_t **out,
 static enum dr_code find_table_of(struct fleet *f, const char *node, char **table_out,
                                   struct dr_err *err)
 {
-    DR_AUTO(json) json_t *all = NULL;
-    *table_out = NULL;
+    DR_AUTO(json) json_t *all = nullptr;
+    *table_out = nullptr;
     DR_TRY(f->catalog->list(f->catalog->arg, &all, err));
     DR_JSON_EACH (one, all) {
-        if (dr_record_node_url(one, node) != NULL) {
+        if (dr_record_node_url(one, node) != nullptr) {
             *table_out = dr_strdup(dr_json_get_string(one, "name"));
             return DR_OK;
         }
@@ -126,15 +126,15 @@ static enum dr_code find_table_of(struct fleet *f, const char *node, char **tabl
 static enum dr_code open_by_record(struct fleet *f, const char *table, const char *node,
                                    struct dr_store **out, struct dr_err *err)
 {
-    json_t *record = NULL;
-    bool is_seen = f->seen.name != NULL && strcmp(f->seen.name, table) == 0;
-    const char *url = is_seen ? dr_record_node_url(f->seen.record, node) : NULL;
-    if (url == NULL) { /* not read yet, or the node was added since */
+    json_t *record = nullptr;
+    bool is_seen = f->seen.name != nullptr && strcmp(f->seen.name, table) == 0;
+    const char *url = is_seen ? dr_record_node_url(f->seen.record, node) : nullptr;
+    if (url == nullptr) { /* not read yet, or the node was added since */
         DR_TRY(fleet_read_record(f, table, &record, err));
         url = dr_record_node_url(record, node); /* which f->seen keeps */
         json_decref(record);
     }
-    if (url == NULL) {
+    if (url == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "table %s has no node \"%s\" in the catalog", table,
                        node);
     }
@@ -151,7 +151,7 @@ static enum dr_code claim(struct fleet *f, const char *table, struct dr_store *s
     while (n->store != store) {
         n++;
     }
-    if (f->catalog->data_dir == NULL || !dr_shard_is_supported(store) ||
+    if (f->catalog->data_dir == nullptr || !dr_shard_is_supported(store) ||
         strcmp(n->owner, uuid) == 0) {
         return DR_OK;
     }
@@ -176,22 +176,22 @@ static enum dr_code claim(struct fleet *f, const char *table, struct dr_store *s
 enum dr_code fleet_open_node(struct fleet *f, const char *table, const char *node,
                              struct dr_store **out, struct dr_err *err)
 {
-    DR_AUTO(free) char *found = NULL;
-    *out = NULL;
-    if (table == NULL && f->seen.record != NULL &&
-        dr_record_node_url(f->seen.record, node) != NULL) {
+    DR_AUTO(free) char *found = nullptr;
+    *out = nullptr;
+    if (table == nullptr && f->seen.record != nullptr &&
+        dr_record_node_url(f->seen.record, node) != nullptr) {
         return open_url(f, node, dr_record_node_url(f->seen.record, node), out, err);
     }
-    DR_TRY(table == NULL ? find_table_of(f, node, &found, err) : DR_OK);
-    DR_TRY(open_by_record(f, table == NULL ? found : table, node, out, err));
-    return table != NULL ? fleet_note(f, node, claim(f, table, *out, err)) : DR_OK;
+    DR_TRY(table == nullptr ? find_table_of(f, node, &found, err) : DR_OK);
+    DR_TRY(open_by_record(f, table == nullptr ? found : table, node, out, err));
+    return table != nullptr ? fleet_note(f, node, claim(f, table, *out, err)) : DR_OK;
 }
 
 enum dr_code fleet_publish(struct fleet *f, const struct dr_shard_id *id, const char *node,
                            struct dr_err *err)
 {
-    struct dr_store *s = NULL;
-    if (f->catalog->data_dir == NULL) {
+    struct dr_store *s = nullptr;
+    if (f->catalog->data_dir == nullptr) {
         return DR_OK;
     }
     fleet_forget_record(f);
@@ -217,7 +217,7 @@ static void close_fleet(void *impl)
 static enum dr_code open_fleet(const struct dr_context *context, struct dr_store *store,
                                void **impl_out, struct dr_err *err)
 {
-    if (context == NULL || context->catalog == NULL) {
+    if (context == nullptr || context->catalog == nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "sharded tables need the catalog, which this process does not have; use "
                        "drover table");
@@ -232,8 +232,8 @@ static enum dr_code open_fleet(const struct dr_context *context, struct dr_store
 /* The steps of such a node end without it, so its health must not hold them back. */
 static bool is_down_or_forgotten(struct fleet *f, const char *node)
 {
-    DR_AUTO(json) json_t *all = NULL;
-    struct dr_err ignored = {0};
+    DR_AUTO(json) json_t *all = nullptr;
+    struct dr_err ignored = {};
     bool is_down = false;
     bool is_known = false;
     if (f->catalog->list(f->catalog->arg, &all, &ignored) != DR_OK) {
@@ -241,7 +241,7 @@ static bool is_down_or_forgotten(struct fleet *f, const char *node)
     }
     for (size_t i = 0; i < json_array_size(all); i++) {
         is_down = is_down || dr_record_is_down(json_array_get(all, i), node);
-        is_known = is_known || dr_record_node_url(json_array_get(all, i), node) != NULL;
+        is_known = is_known || dr_record_node_url(json_array_get(all, i), node) != nullptr;
     }
     return is_down || !is_known;
 }
@@ -250,12 +250,12 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
                                 struct dr_err *err)
 {
     struct fleet *f = impl;
-    struct dr_store *store = NULL;
+    struct dr_store *store = nullptr;
     if (strcmp(node, DR_TABLE_CATALOG_NODE) == 0 || is_down_or_forgotten(f, node)) {
         *out = (struct dr_health){.is_ok = true, .valid_ms = HEALTH_VALID_MS};
         return DR_OK;
     }
-    enum dr_code rc = fleet_open_node(f, NULL, node, &store, err);
+    enum dr_code rc = fleet_open_node(f, nullptr, node, &store, err);
     if (rc == DR_OK) {
         rc = fleet_note(f, node, dr_store_health(store, FLEET_INNER_NODE, out, err));
     }
@@ -269,9 +269,9 @@ static enum dr_code begin_command(void *impl, struct dr_queue *queue, int64_t op
                                   struct dr_err *err)
 {
     struct fleet *f = impl;
-    struct dr_tuning tuning = {0};
+    struct dr_tuning tuning = {};
     const enum dr_code rc =
-        queue == NULL ? DR_OK : dr_steer_read_tuning(queue, op_id, &tuning, err);
+        queue == nullptr ? DR_OK : dr_steer_read_tuning(queue, op_id, &tuning, err);
     f->queue = queue;
     f->op_id = op_id;
     f->tuned_fence_ms = tuning.fence_ms;

@@ -29,7 +29,7 @@ static const json_t *first_front(const json_t *record)
             return json_array_get(nodes, i);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool is_new(const json_t *record, const json_t *node)
@@ -84,18 +84,18 @@ static struct dr_front describe(const json_t *record, const struct dr_shard_id *
 static enum dr_code act(struct fleet *f, const struct dr_shard_id *id, const char *node,
                         enum action action, dr_mono_ms wait_ms, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *record = NULL;
-    struct dr_store *s = NULL;
-    struct dr_store *model = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
+    struct dr_store *s = nullptr;
+    struct dr_store *model = nullptr;
     DR_TRY(fleet_read_record(f, id->table, &record, err));
     struct dr_front front = describe(record, id, node);
-    enum dr_code rc = front.tables == NULL || front.urls == NULL || front.node_urls == NULL
+    enum dr_code rc = front.tables == nullptr || front.urls == nullptr || front.node_urls == nullptr
                           ? dr_fail_nomem(err)
                           : fleet_open_node(f, id->table, node, &s, err);
     if (rc == DR_OK && action == MAKE) {
         /* A front that is there already needs no model. */
         if (fleet_open_node(f, id->table, first_holder(record, 0), &model, err) != DR_OK) {
-            model = NULL;
+            model = nullptr;
         }
     }
     if (rc != DR_OK) {
@@ -135,7 +135,7 @@ out:
 enum dr_code fleet_fronts_lock(struct fleet *f, const struct dr_shard_id *id, dr_mono_ms until,
                                struct dr_err *err)
 {
-    if (f->locked_record != NULL) {
+    if (f->locked_record != nullptr) {
         return DR_OK;
     }
     DR_TRY(fleet_read_record(f, id->table, &f->locked_record, err));
@@ -160,7 +160,7 @@ void fleet_fronts_unlock(struct fleet *f)
         }
     }
     json_decref(f->locked_record);
-    f->locked_record = NULL;
+    f->locked_record = nullptr;
     f->locked.count = 0;
 }
 
@@ -169,26 +169,27 @@ static const char *counting_front(const json_t *record)
 {
     const json_t *front = first_front(record);
     const char *engine = dr_table_engine_of(dr_json_get_string(front, "url"));
-    bool is_ready = engine != NULL && strcmp(engine, "mysql") == 0;
+    bool is_ready = engine != nullptr && strcmp(engine, "mysql") == 0;
     for (size_t i = 0; is_ready && i < dr_json_get_length(record, "shards"); i++) {
         is_ready = !dr_record_is_down(record, first_holder(record, i));
     }
-    return is_ready ? dr_json_get_string(front, "name") : NULL;
+    return is_ready ? dr_json_get_string(front, "name") : nullptr;
 }
 
 void fleet_fronts_start_counter(struct fleet *f, const struct dr_shard_id *id)
 {
-    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
     const dr_mono_ms began = dr_mono_now();
-    if (began < f->counter_rests_until || fleet_read_record(f, id->table, &record, NULL) != DR_OK) {
+    if (began < f->counter_rests_until ||
+        fleet_read_record(f, id->table, &record, nullptr) != DR_OK) {
         return;
     }
     const char *front = counting_front(record);
     struct dr_shard_id table = *id;
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     table.name = id->table;
-    if (front != NULL && fleet_open_node(f, id->table, front, &s, NULL) == DR_OK) {
-        (void)fleet_note(f, front, dr_front_start_counter(s, &table, NULL));
+    if (front != nullptr && fleet_open_node(f, id->table, front, &s, nullptr) == DR_OK) {
+        (void)fleet_note(f, front, dr_front_start_counter(s, &table, nullptr));
     }
     const dr_mono_ms took = dr_mono_now() - began;
     if (took >= (dr_mono_ms)DR_FRONT_COUNTER_WAIT_S * 1000) { /* a server hangs */
@@ -213,7 +214,7 @@ enum dr_code fleet_fronts_follow(struct fleet *f, const struct dr_table_command 
 static enum dr_code reach(struct fleet *f, const struct dr_shard_id *id, const char *front_name,
                           const json_t *node, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     const struct dr_front front = {.id = *id};
     enum dr_code rc = fleet_open_node(f, id->table, front_name, &s, err);
     if (rc == DR_OK) {
@@ -242,7 +243,7 @@ enum dr_code fleet_fronts_reach(struct fleet *f, const json_t *record, const str
 static enum dr_code facts_on(struct fleet *f, const struct dr_shard_id *id, const char *node,
                              const char *table, json_t **out, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     DR_TRY(fleet_open_node(f, id->table, node, &s, err));
     return fleet_note(f, node, dr_front_describe(s, table, out, err));
 }
@@ -252,7 +253,7 @@ static enum dr_code facts_on(struct fleet *f, const struct dr_shard_id *id, cons
 static enum dr_code match(struct fleet *f, const struct dr_shard_id *id, const json_t *front,
                           const char *node, const char *shard, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     DR_TRY(facts_on(f, id, node, shard, &facts, err));
     if (dr_front_compare(front, facts, false, err) != DR_OK) {
         dr_wrap(err,
@@ -268,7 +269,7 @@ static enum dr_code match(struct fleet *f, const struct dr_shard_id *id, const j
 static enum dr_code match_model(struct fleet *f, const struct dr_shard_id *id, const char *node,
                                 const char *model, const char *table, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     DR_TRY(facts_on(f, id, model, table, &facts, err));
     return match(f, id, facts, node, id->name, err);
 }
@@ -278,14 +279,14 @@ enum dr_code fleet_fronts_accept(struct fleet *f, const json_t *record,
                                  const struct dr_shard_id *id, const char *node, struct dr_err *err)
 {
     const json_t *holders = json_object_get(dr_record_shard(record, id->name), "holders");
-    const char *holder =
-        holders == NULL ? first_holder(record, 0) : json_string_value(json_array_get(holders, 0));
+    const char *holder = holders == nullptr ? first_holder(record, 0)
+                                            : json_string_value(json_array_get(holders, 0));
     const json_t *front = first_front(record);
-    if (front == NULL) {
+    if (front == nullptr) {
         return DR_OK;
     }
-    enum dr_code rc =
-        match_model(f, id, node, holder, holders == NULL ? shard_name(record, 0) : id->name, err);
+    enum dr_code rc = match_model(f, id, node, holder,
+                                  holders == nullptr ? shard_name(record, 0) : id->name, err);
     if (rc == DR_REFUSED) {
         dr_err_clear(err);
         return match_model(f, id, node, dr_json_get_string(front, "name"), id->table, err);
@@ -297,8 +298,8 @@ enum dr_code fleet_fronts_accept(struct fleet *f, const json_t *record,
 static enum dr_code check_new(struct fleet *f, const json_t *record, const struct dr_shard_id *id,
                               const char *name, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
-    DR_AUTO(set) struct dr_set compared = {0};
+    DR_AUTO(json) json_t *facts = nullptr;
+    DR_AUTO(set) struct dr_set compared = {};
     bool is_whole = true;
     DR_TRY(facts_on(f, id, name, table_of_front(id), &facts, err));
     for (size_t i = 0; i < dr_json_get_length(record, "shards"); i++) {
@@ -318,20 +319,20 @@ static enum dr_code complete_new(struct fleet *f, const json_t *record,
 {
     const json_t *nodes = json_object_get(record, "nodes");
     struct dr_front front = {.id = *id};
-    struct dr_store *s = NULL;
-    struct dr_store *model = NULL;
+    struct dr_store *s = nullptr;
+    struct dr_store *model = nullptr;
     DR_JSON_EACH (node, nodes) {
         if (!dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
             DR_TRY(reach(f, id, name, node, err));
-        } else if (model == NULL && is_front_in_use(node) && !is_new(record, node)) {
+        } else if (model == nullptr && is_front_in_use(node) && !is_new(record, node)) {
             DR_TRY(fleet_open_node(f, id->table, dr_json_get_string(node, "name"), &model, err));
         }
     }
     DR_TRY(check_new(f, record, id, name, err));
-    if (model != NULL) {
+    if (model != nullptr) {
         DR_TRY(fleet_open_node(f, id->table, name, &s, err));
     }
-    return model != NULL ? dr_front_copy_grants(s, &front, model, err) : DR_OK;
+    return model != nullptr ? dr_front_copy_grants(s, &front, model, err) : DR_OK;
 }
 
 static enum dr_code make_front(struct fleet *f, const struct dr_table_command *c, const char *node,
@@ -347,9 +348,9 @@ static enum dr_code make_front(struct fleet *f, const struct dr_table_command *c
     DR_TRY(act(f, &c->shard, node, POINT, 0, err));
     /* A physical backup has old sequences without being stale. A node that does not answer must not
      * stop the failover of another one. */
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (strcmp(dr_json_get_string(record, "state"), "ready") != 0 ||
-        act(f, &c->shard, node, ADVANCE, 0, &why) == DR_OK || f->queue == NULL) {
+        act(f, &c->shard, node, ADVANCE, 0, &why) == DR_OK || f->queue == nullptr) {
         return DR_OK;
     }
     dr_wrap(&why, "the sequences of %s were not compared with its rows", c->shard.table);

@@ -17,7 +17,7 @@ struct front_survey {
 
 static enum dr_code try_columns(struct front_survey *v, struct dr_store *node, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     enum dr_code rc = dr_front_try_columns(node, dr_json_get_string(v->request, "columns"),
                                            dr_json_get_string(v->request, "extra"), &facts, err);
     const json_t *loose = json_object_get(facts, "loose");
@@ -71,21 +71,21 @@ static enum dr_code look_at(struct front_survey *v, const json_t *node, bool is_
         strcmp(dr_json_get_string(v->record, "state"), "ready") == 0 &&
         (is_front ? strcmp(dr_json_get_string(v->request, "on_fronts"), "never") != 0
                   : dr_record_is_holder(v->record, shard, name));
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     if (!dr_json_get_flag(node, "is_alive") || (!is_new && !is_tried)) {
         return DR_OK;
     }
-    DR_TRY(dr_shard_open(dr_json_get_string(node, "url"), &s, NULL, err));
+    DR_TRY(dr_shard_open(dr_json_get_string(node, "url"), &s, nullptr, err));
     enum dr_code rc = DR_OK;
     if (is_tried) {
         rc = try_change(v, s, is_front ? v->id.table : shard, name, err);
     }
-    if (rc == DR_OK && is_first && !is_front && v->record == NULL &&
-        json_object_get(v->request, "columns") != NULL) {
+    if (rc == DR_OK && is_first && !is_front && v->record == nullptr &&
+        json_object_get(v->request, "columns") != nullptr) {
         rc = try_columns(v, s, err);
     }
     if (rc == DR_OK && is_new) {
-        rc = is_front ? dr_front_add_limits(s, v->record == NULL, v->limits, err)
+        rc = is_front ? dr_front_add_limits(s, v->record == nullptr, v->limits, err)
                       : warn_of_deadlocks(v, s, name, err);
     }
     dr_store_close(s);
@@ -99,18 +99,18 @@ static enum dr_code check_replication(struct front_survey *v, const json_t *node
     const char *name = dr_json_get_string(node, "name");
     const bool is_front = dr_json_get_flag(node, "is_front");
     const bool is_new = dr_json_get_flag(node, "is_new");
-    struct dr_replication_risk risk = {0};
-    struct dr_store *s = NULL;
+    struct dr_replication_risk risk = {};
+    struct dr_store *s = nullptr;
     if (!dr_json_get_flag(node, "is_alive") ||
         !(is_new || (is_front && strcmp(kind, "table.undistribute") == 0))) {
         return DR_OK;
     }
-    DR_TRY(dr_shard_open(dr_json_get_string(node, "url"), &s, NULL, err));
+    DR_TRY(dr_shard_open(dr_json_get_string(node, "url"), &s, nullptr, err));
     enum dr_code rc = dr_front_replication_risk(s, is_front && is_new,
                                                 strcmp(kind, "table.distribute") == 0, &risk, err);
     dr_store_close(s);
     DR_TRY(rc);
-    if (risk.effect == NULL) {
+    if (risk.effect == nullptr) {
         return DR_OK;
     }
     if (risk.is_known && !dr_record_lists(v->request, "accept", "replicas")) {
@@ -127,7 +127,7 @@ enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct d
     const char *engine = dr_json_get_string(survey, "engine");
     const json_t *record = json_object_get(survey, "record");
     struct front_survey v = {.request = request,
-                             .record = json_is_object(record) ? record : NULL,
+                             .record = json_is_object(record) ? record : nullptr,
                              .nodes = json_object_get(survey, "nodes"),
                              .id = {.table = dr_json_get_string(request, "table"),
                                     .owner = dr_json_get_string(survey, "uuid"),

@@ -35,25 +35,25 @@ static const char *holder_at(const json_t *layout, uint32_t shard, size_t copy)
 const char *table_layout_down_node(const json_t *record, const json_t *layout)
 {
     for (uint32_t s = 0; s < dr_layout_count(layout); s++) {
-        for (size_t i = 0; holder_at(layout, s, i) != NULL; i++) {
+        for (size_t i = 0; holder_at(layout, s, i) != nullptr; i++) {
             if (dr_record_is_down(record, holder_at(layout, s, i))) {
                 return holder_at(layout, s, i);
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum dr_code open_layout(struct transfer *t, const json_t *record, const json_t *layout,
                                 struct dr_shard_layout *out, struct dr_err *err)
 {
     const char *down = table_layout_down_node(record, layout);
-    if (down != NULL) {
+    if (down != nullptr) {
         return dr_fail(err, DR_REFUSED, "node %s is down; start the job again after the rollback",
                        down);
     }
     out->route =
-        strcmp(dr_json_get_string(record, "routing"), "front") == 0 ? NULL : dr_table_route;
+        strcmp(dr_json_get_string(record, "routing"), "front") == 0 ? nullptr : dr_table_route;
     out->shard_count = dr_layout_count(layout);
     out->shard = dr_arena_alloc(t->arena, out->shard_count * sizeof *out->shard);
     for (uint32_t s = 0; s < out->shard_count; s++) {
@@ -75,7 +75,7 @@ static enum dr_code open_layout(struct transfer *t, const json_t *record, const 
 /* close_transfer must follow in any case. */
 static enum dr_code open_transfer(struct transfer *t, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
     t->arena = dr_arena_create(ARENA_BYTES);
     DR_TRY(fleet_read_record(t->f, t->id->table, &record, err));
     if (strcmp(dr_json_get_string(record, "uuid"), t->id->owner) != 0 ||
@@ -90,7 +90,7 @@ static enum dr_code open_transfer(struct transfer *t, struct dr_err *err)
 static void note_layout(struct fleet *f, const json_t *layout, enum dr_code rc)
 {
     for (uint32_t s = 0; s < dr_layout_count(layout); s++) {
-        for (size_t i = 0; holder_at(layout, s, i) != NULL; i++) {
+        for (size_t i = 0; holder_at(layout, s, i) != nullptr; i++) {
             (void)fleet_note(f, holder_at(layout, s, i), rc);
         }
     }
@@ -119,7 +119,7 @@ static enum dr_code follow_round(const struct transfer *t, uint64_t entries_max,
                                  struct dr_err *err)
 {
     const struct dr_budget budget = {.items_max = entries_max, .bytes_max = BATCH_BYTES};
-    *out = (struct round){0};
+    *out = (struct round){};
     for (uint32_t s = 0; s < t->from.shard_count; s++) {
         struct dr_shard_spread x = {.from = &t->from, .to = &t->to, .shard = s, .budget = &budget};
         enum dr_code rc = dr_shard_spread_log(&x, &out->why);
@@ -198,8 +198,8 @@ static enum dr_code drain_and_compare(struct transfer *t, const struct dr_shard_
                                       dr_mono_ms until, struct dr_err *err)
 {
     struct round round = {.left = 1};
-    struct dr_cursor start = {0};
-    struct dr_shard_compared seen = {0};
+    struct dr_cursor start = {};
+    struct dr_shard_compared seen = {};
     DR_TRY(open_transfer(t, err));
     while (round.left > 0) {
         DR_TRY(check_time(id, until, err));
@@ -234,7 +234,7 @@ static enum dr_code verify_range(const struct transfer *t, const struct dr_budge
                                  struct dr_err *err)
 {
     uint64_t rows_of_shard = compared_rows(budget) / t->from.shard_count;
-    struct dr_shard_compared seen = {0};
+    struct dr_shard_compared seen = {};
     for (int tries = 0; tries < COMPARE_TRIES; tries++) {
         bool is_caught_up = false;
         DR_TRY(catch_up(t, dr_mono_now() + (dr_mono_ms)budget->ms_max, &is_caught_up, err));
@@ -265,7 +265,7 @@ static enum dr_code catch_up_and_analyze(const struct transfer *t, const struct 
     size_t count = 0;
     struct dr_shard_task *task = dr_shard_list_tasks(&t->to, t->arena, &count);
     DR_TRY(catch_up(t, dr_mono_now() + (dr_mono_ms)budget->ms_max, is_done_out, err));
-    return *is_done_out ? dr_shard_run_tasks(task, count, analyze_table, NULL, err) : DR_OK;
+    return *is_done_out ? dr_shard_run_tasks(task, count, analyze_table, nullptr, err) : DR_OK;
 }
 
 enum dr_code table_layout_batch(struct fleet *f, const struct dr_table_command *c,
@@ -301,7 +301,7 @@ enum dr_code table_layout_fill(struct fleet *f, const struct dr_shard_id *id, co
         t.to.shard[s].location += s == shard ? copy : 0;
     }
     for (uint32_t s = 0; rc == DR_OK && s < t.from.shard_count; s++) {
-        struct dr_cursor cursor = {0};
+        struct dr_cursor cursor = {};
         struct dr_shard_spread x = {.from = &t.from, .to = &t.to, .shard = s, .budget = &budget};
         while (rc == DR_OK && !x.is_end) {
             rc = dr_shard_spread(&x, &cursor, err);
@@ -359,7 +359,7 @@ static enum dr_code act_on_node(struct fleet *f, struct dr_shard_id id, const ch
                                 enum table_layout_action action, dr_mono_ms until,
                                 struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     const dr_mono_ms left = until - dr_mono_now();
     DR_TRY(check_time(&id, until, err));
     if (until != 0 || id.lock_ms == 0) {
@@ -379,13 +379,13 @@ enum dr_code table_layout_each(struct fleet *f, const struct dr_shard_id *id, co
     char name[DR_LAYOUT_NAME_BYTES];
     struct dr_shard_id one = *id;
     struct dr_err later;
-    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
     enum dr_code rc = fleet_read_record(f, id->table, &record, err);
     one.name = name;
     for (uint32_t s = 0; s < dr_layout_count(layout); s++) {
         dr_layout_name(layout, s, name);
         for (size_t i = 0;
-             (rc == DR_OK || goes_on) && holder_at(layout, s, i) != NULL && (i == 0 || !is_log);
+             (rc == DR_OK || goes_on) && holder_at(layout, s, i) != nullptr && (i == 0 || !is_log);
              i++) {
             const char *node = holder_at(layout, s, i);
             enum dr_code got =

@@ -42,16 +42,16 @@ static enum dr_code make(struct task *t, struct dr_store *s, struct dr_err *err)
     const struct dr_shard_id model = named(t, dr_json_get_string(t->c->entry, "model"));
     const char *model_node = dr_json_get_string(t->c->entry, "model_node");
     const bool is_plain = dr_plain_is_named(id);
-    struct dr_store *source = NULL;
-    DR_AUTO(json) json_t *definition = NULL;
+    struct dr_store *source = nullptr;
+    DR_AUTO(json) json_t *definition = nullptr;
     DR_TRY(model_node[0] == '\0' ? DR_OK : open_node(t, model_node, &source, err));
-    if (source != NULL) {
+    if (source != nullptr) {
         DR_TRY(fleet_note(t->f, model_node,
                           dr_plain_definition(source, &model, id->name, &definition, err)));
     }
     DR_TRY(dr_shard_ensure_as(s, id, dr_json_get_string(t->record, "columns"),
                               dr_json_get_string(t->record, "extra"), definition, err));
-    if (is_plain && definition != NULL) {
+    if (is_plain && definition != nullptr) {
         DR_TRY(dr_plain_name_indexes(s, id, err));
     }
     return DR_OK;
@@ -83,7 +83,7 @@ static enum dr_code drop_plain(struct task *t, struct dr_store *s, bool is_plain
 static enum dr_code is_on_record(struct dr_store *s, const struct dr_shard_id *id, bool *out,
                                  struct dr_err *err)
 {
-    struct dr_shard_record *record = NULL;
+    struct dr_shard_record *record = nullptr;
     uint32_t count = 0;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
     DR_TRY(dr_shard_records(s, a, &record, &count, err));
@@ -97,7 +97,7 @@ static enum dr_code is_on_record(struct dr_store *s, const struct dr_shard_id *i
 static enum dr_code drop(struct task *t, struct dr_store *s, struct dr_err *err)
 {
     const char *home_node = dr_json_get_string(t->c->entry, "home");
-    struct dr_store *home = NULL;
+    struct dr_store *home = nullptr;
     bool is_ours = false;
     bool is_plain = false;
     DR_TRY(is_on_record(s, &t->c->shard, &is_ours, err));
@@ -146,9 +146,9 @@ static enum dr_code check_unchanged(const struct passage *p, struct dr_err *err)
     const struct task *t = p->task;
     const struct dr_shard_id plain = named(t, p->swap.is_to_plain ? t->parked.text : t->id.table);
     const struct dr_shard_id shard = named(t, p->model_name);
-    DR_AUTO(json) json_t *one = NULL;
-    DR_AUTO(json) json_t *other = NULL;
-    DR_AUTO(json) json_t *obstacles = NULL;
+    DR_AUTO(json) json_t *one = nullptr;
+    DR_AUTO(json) json_t *other = nullptr;
+    DR_AUTO(json) json_t *obstacles = nullptr;
     DR_TRY(dr_plain_describe(p->swap.store, &plain, &one, err));
     DR_TRY(dr_plain_describe(p->swap.model, &shard, &other, err));
     if (!json_equal(json_object_get(one, "shape"), json_object_get(other, "shape"))) {
@@ -160,7 +160,7 @@ static enum dr_code check_unchanged(const struct passage *p, struct dr_err *err)
     }
     DR_JSON_EACH (found, obstacles) {
         if (json_string_length(json_object_get(found, "off")) > 0 ||
-            json_object_get(found, "off") == NULL) {
+            json_object_get(found, "off") == nullptr) {
             return dr_fail(err, DR_CONFLICT, "%s was given %s during the copy", t->id.table,
                            dr_json_get_string(found, "name"));
         }
@@ -173,7 +173,7 @@ static enum dr_code note_loss(const struct task *t, const char *what, struct dr_
     char text[DR_REASON_BYTES];
     (void)snprintf(text, sizeof text, "%s does not keep %s; add it again if you need it",
                    t->id.table, what);
-    return t->f->queue == NULL
+    return t->f->queue == nullptr
                ? DR_OK
                : dr_queue_note(t->f->queue, t->f->op_id, DR_NOTE_WARNING, text, err);
 }
@@ -197,9 +197,9 @@ static enum dr_code note_losses(const struct passage *p, struct dr_err *err)
     const struct task *t = p->task;
     const struct dr_swap *w = &p->swap;
     const struct dr_shard_id next = named(t, w->is_to_plain ? t->parked.text : p->model_name);
-    DR_AUTO(json) json_t *leaving = NULL;
-    DR_AUTO(json) json_t *coming = NULL;
-    DR_AUTO(json) json_t *obstacles = NULL;
+    DR_AUTO(json) json_t *leaving = nullptr;
+    DR_AUTO(json) json_t *coming = nullptr;
+    DR_AUTO(json) json_t *obstacles = nullptr;
     DR_TRY(dr_plain_describe(w->store, &t->id, &leaving, err));
     DR_TRY(dr_plain_describe(w->is_to_plain ? w->store : w->model, &next, &coming, err));
     DR_TRY(dr_plain_obstacles(w->store, &t->id, &obstacles, err));
@@ -211,7 +211,7 @@ static enum dr_code note_losses(const struct passage *p, struct dr_err *err)
     }
     DR_JSON_EACH (one, obstacles) {
         const json_t *off = json_object_get(one, "off");
-        if ((off == NULL || json_string_length(off) > 0) &&
+        if ((off == nullptr || json_string_length(off) > 0) &&
             !(t->has_front && dr_plain_is_carried(one))) {
             DR_TRY(note_loss(t, dr_json_get_string(one, "name"), err));
         }
@@ -255,7 +255,7 @@ static enum dr_code pass(struct passage *p, struct dr_err *err)
     if (p->swap.is_to_plain ? t->has_front : p->swap.is_undo) {
         DR_TRY(note_losses(p, err));
     }
-    DR_TRY(dr_shard_open(dr_record_node_url(t->record, t->node), &p->swap.second, NULL, err));
+    DR_TRY(dr_shard_open(dr_record_node_url(t->record, t->node), &p->swap.second, nullptr, err));
     enum dr_code rc = catch_up_and_swap(p, t, err);
     dr_store_close(p->swap.second);
     return rc;
@@ -297,7 +297,7 @@ static enum dr_code swap(struct task *t, struct dr_store *s, struct dr_err *err)
     p.swap.model_name = p.model_name;
     dr_layout_name(shards, 0, p.model_name);
     enum dr_code rc =
-        plain == NULL ? dr_fail_text(err) : dr_swap_is_plain(s, &t->id, &is_plain, err);
+        plain == nullptr ? dr_fail_text(err) : dr_swap_is_plain(s, &t->id, &is_plain, err);
     if (rc == DR_OK && is_plain != is_to_plain) {
         rc = pass(&p, err);
     }
@@ -334,7 +334,7 @@ static enum dr_code pass_point(const struct action *a, const char *suffix, struc
 
 static enum dr_code run_action(struct task *t, const struct action *a, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     if (a->run == drop && dr_record_is_down(t->record, t->node)) {
         return DR_OK;
     }
@@ -360,11 +360,11 @@ enum dr_code table_plain_run(struct fleet *f, const struct dr_table_command *c, 
                              struct dr_err *err)
 {
     struct task t = {.f = f, .c = c, .node = node, .id = c->shard};
-    const struct action *a = NULL;
+    const struct action *a = nullptr;
     for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
         a = strcmp(actions[i].name, dr_json_get_string(c->entry, "action")) == 0 ? &actions[i] : a;
     }
-    if (a == NULL) {
+    if (a == nullptr) {
         return dr_fail(err, DR_INPUT, "command.entry.action is not known");
     }
     t.id.name = t.id.table;

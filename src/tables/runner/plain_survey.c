@@ -30,7 +30,7 @@ static const char *url_in_schema(struct dr_arena *a, const json_t *request)
     const char *dot = strrchr(table, '.');
     const struct dr_url parts = dr_url_split(url, true);
     const char *schema = "";
-    if (dot == NULL || parts.hosts.at == NULL) {
+    if (dot == nullptr || parts.hosts.at == nullptr) {
         return url;
     }
     for (const char *at = table; at < dot; at++) {
@@ -38,17 +38,17 @@ static const char *url_in_schema(struct dr_arena *a, const json_t *request)
                                  schema, (unsigned char)*at);
     }
     if (strcmp(dr_table_engine_of(url), "postgres") == 0) {
-        return dr_arena_printf(a, "%s%cschema=%s", url, parts.options.at == NULL ? '?' : '&',
+        return dr_arena_printf(a, "%s%cschema=%s", url, parts.options.at == nullptr ? '?' : '&',
                                schema);
     }
     return dr_arena_printf(a, "%.*s/%s%s%s", (int)(parts.hosts.at + parts.hosts.len - url), url,
-                           schema, parts.options.at == NULL ? "" : "?",
-                           parts.options.at == NULL ? "" : parts.options.at);
+                           schema, parts.options.at == nullptr ? "" : "?",
+                           parts.options.at == nullptr ? "" : parts.options.at);
 }
 
 static const json_t *find_front(const json_t *nodes, const char *flag, size_t *count_out)
 {
-    const json_t *front = NULL;
+    const json_t *front = nullptr;
     *count_out = 0;
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         if (dr_json_get_flag(json_array_get(nodes, i), flag)) {
@@ -63,10 +63,10 @@ static enum dr_code check_gathering(const json_t *request, const json_t *record,
 {
     const char *table = dr_json_get_string(record, "name");
     const char *engine = dr_json_get_string(record, "engine");
-    const bool has_url = json_object_get(request, "url") != NULL;
+    const bool has_url = json_object_get(request, "url") != nullptr;
     size_t fronts = 0;
     (void)find_front(json_object_get(record, "nodes"), "front", &fronts);
-    const char *flaw = NULL;
+    const char *flaw = nullptr;
     if (strcmp(engine, "postgres") != 0 && strcmp(engine, "mysql") != 0) {
         flaw = "only a table on PostgreSQL or MariaDB can be gathered";
     } else if (fronts > 1) {
@@ -76,7 +76,7 @@ static enum dr_code check_gathering(const json_t *request, const json_t *record,
     } else if (fronts == 0 && !has_url) {
         flaw = "it has no router; name the database for the ordinary table with --url";
     }
-    return flaw == NULL ? DR_OK : dr_fail(err, DR_REFUSED, "%s: %s", table, flaw);
+    return flaw == nullptr ? DR_OK : dr_fail(err, DR_REFUSED, "%s: %s", table, flaw);
 }
 
 enum dr_code table_plain_new_node(struct dr_arena *a, const json_t *request, const json_t *record,
@@ -84,11 +84,11 @@ enum dr_code table_plain_new_node(struct dr_arena *a, const json_t *request, con
 {
     const bool is_front = is_kind(request, "table.distribute");
     *out = (struct dr_table_node){.is_front = is_front};
-    if (!is_plain_kind(request) || is_front != (record == NULL)) {
+    if (!is_plain_kind(request) || is_front != (record == nullptr)) {
         return DR_OK;
     }
     DR_TRY(is_front ? DR_OK : check_gathering(request, record, err));
-    if (json_object_get(request, "url") == NULL) {
+    if (json_object_get(request, "url") == nullptr) {
         return DR_OK;
     }
     out->url = url_in_schema(a, request);
@@ -103,8 +103,8 @@ enum dr_code table_plain_new_node(struct dr_arena *a, const json_t *request, con
 static enum dr_code check_node(const json_t *node, struct dr_store *front, const json_t *definition,
                                struct dr_err *err)
 {
-    struct dr_store *s = NULL;
-    enum dr_code rc = dr_shard_open(dr_json_get_string(node, "url"), &s, NULL, err);
+    struct dr_store *s = nullptr;
+    enum dr_code rc = dr_shard_open(dr_json_get_string(node, "url"), &s, nullptr, err);
     if (rc == DR_OK) {
         rc = dr_plain_check_node(s, front, definition, err);
     }
@@ -120,7 +120,7 @@ static enum dr_code check_node(const json_t *node, struct dr_store *front, const
 static bool can_all_be_accepted(const json_t *obstacles)
 {
     for (size_t i = 0; i < json_array_size(obstacles); i++) {
-        if (json_object_get(json_array_get(obstacles, i), "off") == NULL) {
+        if (json_object_get(json_array_get(obstacles, i), "off") == nullptr) {
             return false;
         }
     }
@@ -131,7 +131,7 @@ static enum dr_code check_shardable(struct dr_store *s, const struct dr_shard_id
                                     const json_t *survey, struct dr_err *err)
 {
     const json_t *nodes = json_object_get(survey, "nodes");
-    DR_AUTO(json) json_t *definition = NULL;
+    DR_AUTO(json) json_t *definition = nullptr;
     DR_TRY(dr_front_check_table(s, id->table, err));
     DR_TRY(dr_plain_definition(s, id, dr_shard_stem(id->table, "_dr_try").text, &definition, err));
     DR_JSON_EACH (node, nodes) {
@@ -146,11 +146,11 @@ static enum dr_code check_shardable(struct dr_store *s, const struct dr_shard_id
 static enum dr_code read_facts(struct dr_store *s, const struct dr_shard_id *id, const char *asked,
                                json_t **out, struct dr_err *err)
 {
-    json_t *obstacles = NULL;
+    json_t *obstacles = nullptr;
     const char *dot = strrchr(asked, '.');
     DR_TRY(dr_plain_describe(s, id, out, err));
     const char *schema = dr_json_get_string(*out, "schema");
-    if (dot != NULL &&
+    if (dot != nullptr &&
         (strlen(schema) != (size_t)(dot - asked) || strncmp(schema, asked, strlen(schema)) != 0)) {
         return dr_fail(err, DR_NOT_FOUND, "there is no table %s; %s is in %s", asked, id->table,
                        schema);
@@ -190,7 +190,7 @@ enum dr_code table_plain_survey(const json_t *request, json_t **survey, struct d
     const json_t *record = json_object_get(*survey, "record");
     size_t count = 0;
     const json_t *home = find_front(nodes, "is_front", &count);
-    home = home != NULL ? home : find_front(nodes, "is_new", &count);
+    home = home != nullptr ? home : find_front(nodes, "is_new", &count);
     const bool is_ready = json_is_object(record)
                               ? is_kind(request, "table.undistribute") &&
                                     strcmp(dr_json_get_string(record, "state"), "ready") == 0
@@ -198,9 +198,9 @@ enum dr_code table_plain_survey(const json_t *request, json_t **survey, struct d
     if (!is_ready || !dr_json_get_flag(home, "is_alive")) {
         return DR_OK; /* the planner says why */
     }
-    struct dr_store *s = NULL;
-    json_t *facts = NULL;
-    enum dr_code rc = dr_shard_open(dr_json_get_string(home, "url"), &s, NULL, err);
+    struct dr_store *s = nullptr;
+    json_t *facts = nullptr;
+    enum dr_code rc = dr_shard_open(dr_json_get_string(home, "url"), &s, nullptr, err);
     if (rc == DR_OK) {
         rc = look(s, request, *survey, home, &facts, err);
     }
@@ -212,5 +212,5 @@ enum dr_code table_plain_survey(const json_t *request, json_t **survey, struct d
     }
     dr_json_put(&facts, "node", json_string(dr_json_get_string(home, "name")));
     dr_json_put(survey, "plain", facts);
-    return *survey == NULL ? dr_fail_text(err) : DR_OK;
+    return *survey == nullptr ? dr_fail_text(err) : DR_OK;
 }

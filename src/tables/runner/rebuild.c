@@ -21,8 +21,8 @@ static enum dr_code make_table(const struct rebuild *r, struct dr_store *s,
 {
     char name[DR_LAYOUT_NAME_BYTES];
     struct dr_shard_id model = r->id;
-    struct dr_store *source = NULL;
-    DR_AUTO(json) json_t *definition = NULL;
+    struct dr_store *source = nullptr;
+    DR_AUTO(json) json_t *definition = nullptr;
     const char *node = json_string_value(json_array_get(dr_layout_holders(r->current, 0), 0));
     dr_layout_name(r->current, 0, name);
     model.name = name;
@@ -49,8 +49,8 @@ static enum dr_code rebuild(const struct rebuild *r, struct dr_store *s,
 
 static enum dr_code rebuild_on_node(const struct rebuild *r, const char *node, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
-    struct dr_shard_facts facts = {0};
+    struct dr_store *s = nullptr;
+    struct dr_shard_facts facts = {};
     struct dr_shard_id marked = r->id;
     bool is_partial = false;
     marked.operation = REBUILDING;

@@ -22,7 +22,7 @@ static bool is_dropping(const json_t *record, const struct dr_table_command *c)
 enum dr_code table_is_made_by(struct dr_store *s, const struct dr_shard_id *id, bool *out,
                               struct dr_err *err)
 {
-    struct dr_shard_record *r = NULL;
+    struct dr_shard_record *r = nullptr;
     uint32_t count = 0;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(4096);
     *out = false;
@@ -38,7 +38,7 @@ enum dr_code table_is_made_by(struct dr_store *s, const struct dr_shard_id *id, 
 enum dr_code fleet_is_in_use(struct dr_store *s, const struct dr_table_command *c,
                              const json_t *record, bool *out, struct dr_err *err)
 {
-    struct dr_shard_facts facts = {0};
+    struct dr_shard_facts facts = {};
     bool is_new = false;
     *out = false;
     DR_TRY(table_is_made_by(s, &c->shard, &is_new, err));
@@ -72,7 +72,7 @@ static enum dr_code check_retire(const json_t *record, const struct dr_table_com
  * table instead, which the steps that close their logs have checked. */
 static bool is_superseded(const json_t *record, const struct dr_table_command *c)
 {
-    return dr_record_shard(record, c->shard.name) == NULL;
+    return dr_record_shard(record, c->shard.name) == nullptr;
 }
 
 /* The tables of the earlier layout may then be all that is left of its rows. */
@@ -91,7 +91,7 @@ static bool has_lost_shard(const json_t *record)
 static enum dr_code close_log(struct fleet *f, const struct dr_table_command *c, const char *node,
                               struct dr_shard_facts *facts, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     DR_TRY(fleet_open_node(f, c->shard.table, node, &s, err));
     DR_TRY(dr_shard_state(s, &c->shard, facts, err));
     if (dr_shard_has_log(facts)) {
@@ -112,7 +112,7 @@ static enum dr_code close_logs(struct fleet *f, const json_t *record,
     bool is_safe = false;
     enum dr_code rc = DR_OK;
     DR_JSON_EACH (holder, json_object_get(dr_record_shard(record, c->shard.name), "holders")) {
-        struct dr_shard_facts facts = {0};
+        struct dr_shard_facts facts = {};
         const char *node = json_string_value(holder);
         rc = close_log(f, c, node, &facts, err);
         if (fleet_note(f, node, rc) != DR_OK) {
@@ -133,7 +133,7 @@ static enum dr_code close_logs(struct fleet *f, const json_t *record,
 static enum dr_code drop_all(struct dr_store *s, const struct dr_table_command *c,
                              const json_t *record, struct dr_err *err)
 {
-    struct dr_shard_facts facts = {0};
+    struct dr_shard_facts facts = {};
     bool is_in_use = false;
     enum dr_code rc = dr_shard_state(s, &c->shard, &facts, err);
     bool has_copy = rc == DR_OK && facts.exists && facts.is_owned;
@@ -152,7 +152,7 @@ static enum dr_code drop_all(struct dr_store *s, const struct dr_table_command *
 static enum dr_code retire_copy(struct fleet *f, const struct dr_table_command *c,
                                 const json_t *record, const char *node, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     DR_TRY(dr_fault_pass("fleet.retire.drop", err));
     if (!is_dropping(record, c)) {
         DR_TRY(fleet_publish(f, &c->shard, node, err));
@@ -163,17 +163,17 @@ static enum dr_code retire_copy(struct fleet *f, const struct dr_table_command *
 
 enum dr_code fleet_retire(struct fleet *f, const struct dr_table_command *c, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *record = NULL;
-    struct dr_store *s = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
+    struct dr_store *s = nullptr;
     DR_TRY(fleet_read_record(f, c->shard.table, &record, err));
     DR_TRY(check_retire(record, c, err));
     enum dr_code rc = DR_OK;
     if (rc == DR_OK && is_dropping(record, c) &&
-        (rc = table_guard_legal(f, c->shard.table, NULL, err)) == DR_REFUSED) {
+        (rc = table_guard_legal(f, c->shard.table, nullptr, err)) == DR_REFUSED) {
         rc = err->code = DR_BRAKED; /* until the hold is released */
     }
     DR_TRY(rc);
-    if (c->uncapture != NULL) {
+    if (c->uncapture != nullptr) {
         DR_TRY(fleet_open_node(f, c->shard.table, c->uncapture, &s, err));
         DR_TRY(fleet_note(f, c->uncapture, dr_shard_capture(s, &c->shard, false, err)));
     }
@@ -208,8 +208,8 @@ static enum dr_code clean_store(struct dr_store *s, const struct dr_table_comman
                                 const json_t *record, bool is_holder, struct dr_err *err)
 {
     bool is_ours = false;
-    bool is_same_table = record == NULL || is_of(record, "uuid", c->shard.owner);
-    bool is_quiet = record == NULL || is_of(record, "operation", "") ||
+    bool is_same_table = record == nullptr || is_of(record, "uuid", c->shard.owner);
+    bool is_quiet = record == nullptr || is_of(record, "operation", "") ||
                     is_of(record, "operation", c->shard.operation) || !is_same_table;
     if (is_holder) {
         return is_quiet ? reopen(s, c, record, err) : DR_OK;
@@ -225,7 +225,7 @@ static enum dr_code clean_store(struct dr_store *s, const struct dr_table_comman
 static enum dr_code clean_node(const struct dr_table_command *c, struct dr_store *s,
                                const json_t *record, bool is_holder, struct dr_err *err)
 {
-    if (c->command != NULL) {
+    if (c->command != nullptr) {
         return is_holder ? DR_OK : dr_store_command(s, FLEET_INNER_NODE, c->command, err);
     }
     return dr_shard_is_supported(s) ? clean_store(s, c, record, is_holder, err) : DR_OK;
@@ -260,8 +260,8 @@ static enum dr_code clean_opened(struct fleet *f, const struct dr_table_command 
 static enum dr_code clean_at_url(struct fleet *f, const struct dr_table_command *c,
                                  const json_t *record, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
-    DR_TRY(dr_shard_open(c->url, &s, NULL, err));
+    struct dr_store *s = nullptr;
+    DR_TRY(dr_shard_open(c->url, &s, nullptr, err));
     enum dr_code rc = clean_opened(f, c, record, s, err);
     dr_store_close(s);
     return rc;
@@ -270,7 +270,7 @@ static enum dr_code clean_at_url(struct fleet *f, const struct dr_table_command 
 static enum dr_code clean_by_name(struct fleet *f, const struct dr_table_command *c,
                                   const json_t *record, const char *node, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     bool is_holder =
         is_of(record, "uuid", c->shard.owner) && dr_record_is_holder(record, c->shard.name, node);
     DR_TRY(fleet_publish(f, &c->shard, node, err));
@@ -281,11 +281,11 @@ static enum dr_code clean_by_name(struct fleet *f, const struct dr_table_command
 enum dr_code fleet_clean(struct fleet *f, const struct dr_table_command *c, const char *node,
                          struct dr_err *err)
 {
-    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
     enum dr_code rc = fleet_read_record(f, c->shard.table, &record, err);
     if (rc == DR_OK || rc == DR_NOT_FOUND) { /* a table that is gone has no holders */
-        rc = c->url != NULL ? clean_at_url(f, c, record, err)
-                            : clean_by_name(f, c, record, node, err);
+        rc = c->url != nullptr ? clean_at_url(f, c, record, err)
+                               : clean_by_name(f, c, record, node, err);
     }
     return rc;
 }

@@ -22,7 +22,7 @@ static enum dr_code drop_empty(struct dr_store *s, const struct dr_table_command
         DR_TRY(dr_shard_facts(s, &c->shard, &facts, err));
     }
     if (facts.exists && facts.rows > 0) {
-        enum dr_code undone = dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, NULL);
+        enum dr_code undone = dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, nullptr);
         return dr_fail(err, DR_REFUSED, "shard %s holds %" PRIu64 " rows%s; use drover table drop",
                        c->shard.name, facts.rows,
                        undone == DR_OK ? "" : " and its writes are still paused");
@@ -47,7 +47,7 @@ static enum dr_code drop_ours(struct dr_store *s, const struct dr_table_command 
 static enum dr_code read_model(struct fleet *f, const struct dr_table_command *c, json_t **out,
                                struct dr_err *err)
 {
-    struct dr_store *source = NULL;
+    struct dr_store *source = nullptr;
     struct dr_shard_id model = c->shard;
     model.name = c->like;
     DR_TRY(fleet_open_node(f, c->shard.table, c->source, &source, err));
@@ -60,13 +60,13 @@ static enum dr_code ensure(struct fleet *f, struct dr_store *s, const char *node
                            const struct dr_table_command *c, struct dr_err *err)
 {
     DR_AUTO(json) json_t *record = json_incref(f->seen.record);
-    DR_AUTO(json) json_t *definition = NULL;
+    DR_AUTO(json) json_t *definition = nullptr;
     const json_t *holders = json_object_get(dr_record_shard(record, c->shard.name), "holders");
     bool is_move = strcmp(dr_json_get_string(record, "state"), "changing") == 0 &&
                    !dr_record_is_holder(record, c->shard.name, node);
-    enum dr_code rc = c->like == NULL ? DR_OK : read_model(f, c, &definition, err);
-    for (size_t i = 0; is_move && definition == NULL && i < json_array_size(holders); i++) {
-        struct dr_store *source = NULL;
+    enum dr_code rc = c->like == nullptr ? DR_OK : read_model(f, c, &definition, err);
+    for (size_t i = 0; is_move && definition == nullptr && i < json_array_size(holders); i++) {
+        struct dr_store *source = nullptr;
         const char *holder = json_string_value(json_array_get(holders, i));
         rc = fleet_open_node(f, c->shard.table, holder, &source, err);
         if (rc == DR_OK) {
@@ -90,9 +90,9 @@ static enum dr_code ensure(struct fleet *f, struct dr_store *s, const char *node
 static enum dr_code grace_until(struct fleet *f, const struct dr_table_command *c,
                                 struct dr_err *err)
 {
-    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
     dr_wall_ms now = dr_wall_now();
-    if (c->shard.table == NULL) {
+    if (c->shard.table == nullptr) {
         return dr_store_wait_until(c->until, now, err);
     }
     enum dr_code rc = fleet_read_record(f, c->shard.table, &record, err);
@@ -108,7 +108,7 @@ static enum dr_code grace_until(struct fleet *f, const struct dr_table_command *
             json_pack("{s:i,s:s,s:s,s:s,s:s,s:I,s:I}", "v", 1, "op", "table_hold", "name",
                       c->shard.table, "uuid", c->shard.owner, "operation", c->shard.operation,
                       "from", (json_int_t)noted, "until", (json_int_t)until);
-        rc = entry == NULL ? dr_fail_text(err) : f->catalog->change(f->catalog->arg, entry, err);
+        rc = entry == nullptr ? dr_fail_text(err) : f->catalog->change(f->catalog->arg, entry, err);
     }
     if (rc == DR_CONFLICT) {
         return DR_BUSY;
@@ -119,13 +119,13 @@ static enum dr_code grace_until(struct fleet *f, const struct dr_table_command *
 static enum dr_code adopt(struct fleet *f, const char *node, const struct dr_table_command *c,
                           struct dr_err *err)
 {
-    DR_AUTO(json) json_t *record = NULL;
-    struct dr_store *s = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
+    struct dr_store *s = nullptr;
     DR_TRY(dr_identity_adopt(f->catalog, err));
     const struct dr_identity self = dr_identity_of(f->catalog);
     DR_TRY(fleet_read_record(f, c->shard.table, &record, err));
     /* By the record just read, without asking whose the table is. */
-    DR_TRY(fleet_open_node(f, NULL, node, &s, err));
+    DR_TRY(fleet_open_node(f, nullptr, node, &s, err));
     return fleet_note(f, node, dr_shard_claim(s, &c->shard, self.text, err));
 }
 
@@ -135,20 +135,20 @@ static void forget_on_nodes(struct fleet *f, const json_t *entry)
     const char *table = dr_json_get_string(entry, "name");
     const char *uuid = dr_json_get_string(entry, "uuid");
     const struct dr_shard_id id = {.name = table, .table = table, .owner = uuid, .operation = uuid};
-    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
     const char *op = dr_json_get_string(entry, "op");
     const bool is_gone = strcmp(op, "table_remove") == 0 || strcmp(op, "table_release") == 0;
     if ((!is_gone && strcmp(op, "table_end") != 0) ||
-        fleet_read_record(f, table, &record, NULL) != DR_OK ||
+        fleet_read_record(f, table, &record, nullptr) != DR_OK ||
         strcmp(dr_json_get_string(record, "routing"), "front") != 0) {
         return;
     }
     DR_JSON_EACH (one, json_object_get(record, "nodes")) {
         const char *node = dr_json_get_string(one, "name");
-        struct dr_store *s = NULL;
+        struct dr_store *s = nullptr;
         if ((is_gone || dr_json_get_flag(one, "leaving")) && !dr_record_is_down(record, node) &&
-            fleet_open_node(f, NULL, node, &s, NULL) == DR_OK) {
-            (void)fleet_note(f, node, dr_shard_forget(s, &id, NULL));
+            fleet_open_node(f, nullptr, node, &s, nullptr) == DR_OK) {
+            (void)fleet_note(f, node, dr_shard_forget(s, &id, nullptr));
             fleet_close_node(f, node); /* which remembers the claim */
         }
     }
@@ -163,7 +163,7 @@ static enum dr_code drop_unless_needed(struct fleet *f, struct dr_store *s, cons
     const json_t *holders = json_object_get(dr_record_shard(record, c->shard.name), "holders");
     const char *first = json_string_value(json_array_get(holders, 0));
     bool is_needed = dr_record_is_holder(record, c->shard.name, node) ||
-                     (first != NULL && dr_record_is_down(record, first));
+                     (first != nullptr && dr_record_is_down(record, first));
     if (c->is_only_empty) {
         return drop_ours(s, c, err);
     }
@@ -174,7 +174,7 @@ static enum dr_code drop_unless_needed(struct fleet *f, struct dr_store *s, cons
 static enum dr_code run_on_node(struct fleet *f, const char *node, const struct dr_table_command *c,
                                 struct dr_err *err)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     DR_TRY(fleet_open_node(f, c->shard.table, node, &s, err));
     enum dr_code rc = DR_OK;
     if (c->verb == DR_TC_ENSURE) {
@@ -198,7 +198,7 @@ static enum dr_code publish(struct fleet *f, const char *node, const struct dr_t
                             struct dr_err *err)
 {
     enum dr_code rc = fleet_publish(f, &c->shard, node, err);
-    bool is_forgotten = rc == DR_NOT_FOUND && dr_record_node_url(f->seen.record, node) == NULL;
+    bool is_forgotten = rc == DR_NOT_FOUND && dr_record_node_url(f->seen.record, node) == nullptr;
     return is_forgotten ? DR_OK : rc;
 }
 
@@ -206,7 +206,7 @@ enum dr_code fleet_check_place(const struct dr_table_command *c, const char *nod
                                struct dr_err *err)
 {
     bool is_anywhere = c->verb == DR_TC_WAIT_UNTIL || c->verb == DR_TC_GIVE_UP ||
-                       (c->verb == DR_TC_CLEAN && c->url != NULL);
+                       (c->verb == DR_TC_CLEAN && c->url != nullptr);
     if (is_anywhere || (c->verb == DR_TC_CATALOG) == (strcmp(node, DR_TABLE_CATALOG_NODE) == 0)) {
         return DR_OK;
     }
@@ -321,8 +321,8 @@ static enum dr_code decode_and_run(struct fleet *f, const char *node, const char
 enum dr_code fleet_command(void *impl, const char *node, const char *text, struct dr_err *err)
 {
     struct fleet *f = impl;
-    DR_AUTO(table_command) struct dr_table_command c = {0};
-    struct dr_store *store = NULL;
+    DR_AUTO(table_command) struct dr_table_command c = {};
+    struct dr_store *store = nullptr;
     if (dr_copies_is_command(text)) {
         return dr_copies_run(f->catalog, text, err);
     }
@@ -330,7 +330,7 @@ enum dr_code fleet_command(void *impl, const char *node, const char *text, struc
         if (fleet_creation_meets_down(f, node)) {
             return fleet_create_without_down(node, text, err);
         }
-        DR_TRY(fleet_open_node(f, NULL, node, &store, err));
+        DR_TRY(fleet_open_node(f, nullptr, node, &store, err));
         return fleet_note(f, node, dr_store_command(store, FLEET_INNER_NODE, text, err));
     }
     enum dr_code rc = decode_and_run(f, node, text, &c, err);
@@ -350,7 +350,7 @@ static enum dr_code move_rows(struct fleet *f, const struct dr_table_command *c,
                               const struct dr_budget *budget, struct dr_cursor *cursor,
                               struct dr_step_report *out, struct dr_err *err)
 {
-    struct dr_store *source = NULL;
+    struct dr_store *source = nullptr;
     struct dr_store *target[DR_TABLE_NAMES_MAX];
     uint64_t left = 0;
     if (fleet_meets_down(f, c, c->source)) {
@@ -394,7 +394,7 @@ enum dr_code fleet_copy(void *impl, const struct dr_step_env *env, struct dr_lea
                         const struct dr_budget *budget, struct dr_cursor *cursor,
                         struct dr_step_report *out, struct dr_err *err)
 {
-    DR_AUTO(table_command) struct dr_table_command c = {0};
+    DR_AUTO(table_command) struct dr_table_command c = {};
     DR_TRY(dr_table_command_decode(lease->query, &c, err));
     const bool is_move = c.verb == DR_TC_COPY || c.verb == DR_TC_FOLLOW || c.verb == DR_TC_VERIFY;
     const bool is_spread =

@@ -77,7 +77,7 @@ static void put_unless_empty(json_t **object, const char *key, json_t *list)
 static enum dr_code add_shard(struct prober *p, struct dr_store *s, const char *name, json_t *into,
                               struct dr_err *err)
 {
-    struct dr_shard_facts facts = {0};
+    struct dr_shard_facts facts = {};
     const struct dr_shard_id id = {
         .name = name, .table = p->table, .owner = p->uuid, .operation = p->operation};
     DR_TRY(dr_shard_facts(s, &id, &facts, err));
@@ -89,7 +89,7 @@ static enum dr_code add_shard(struct prober *p, struct dr_store *s, const char *
                             "rows", (json_int_t)facts.rows, "bytes", (json_int_t)facts.bytes,
                             "captured", facts.is_captured, "fenced", facts.is_fenced);
     const bool is_reshard = strcmp(p->kind, "table.reshard") == 0;
-    json_t *found = NULL;
+    json_t *found = nullptr;
     enum dr_code rc = DR_OK;
     if (facts.exists && (is_reshard || strcmp(p->kind, "table.rebalance") == 0)) {
         rc = dr_shard_attachments(s, &id, &found, err);
@@ -104,14 +104,14 @@ static enum dr_code add_shard(struct prober *p, struct dr_store *s, const char *
 
 static bool is_listed(const json_t *list, const char *name)
 {
-    return dr_record_find(list, "name", name) != NULL;
+    return dr_record_find(list, "name", name) != nullptr;
 }
 
 /* Reads the node's records of this table and, for a new table, whatever already has its names. */
 static enum dr_code list_shards(struct prober *p, struct dr_store *s, json_t *into,
                                 struct dr_err *err)
 {
-    struct dr_shard_record *r = NULL;
+    struct dr_shard_record *r = nullptr;
     uint32_t count = 0;
     char name[SHARD_NAME_BYTES];
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(RECORDS_BLOCK_BYTES);
@@ -122,7 +122,7 @@ static enum dr_code list_shards(struct prober *p, struct dr_store *s, json_t *in
         }
     }
     json_int_t wanted =
-        p->is_create && p->record == NULL ? dr_json_get_integer(p->request, "shards") : 0;
+        p->is_create && p->record == nullptr ? dr_json_get_integer(p->request, "shards") : 0;
     for (json_int_t i = 0; i < wanted && i < NAMES_TRIED_MAX; i++) {
         (void)snprintf(name, sizeof name, "%s%d", dr_shard_stem(p->table, "_s").text, (int)i);
         DR_TRY(is_listed(into, name) ? DR_OK : add_shard(p, s, name, into, err));
@@ -134,11 +134,11 @@ static enum dr_code list_shards(struct prober *p, struct dr_store *s, json_t *in
 static enum dr_code ask_store(struct prober *p, struct dr_store *s, json_t *node,
                               struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     DR_TRY(dr_shard_node_facts(s, p->spec, &facts, err));
     bool is_adopt = strcmp(p->kind, "table.adopt") == 0;
     enum dr_code rc =
-        dr_copies_check_owner(is_adopt ? NULL : &p->identity, facts, p->table, p->uuid, err);
+        dr_copies_check_owner(is_adopt ? nullptr : &p->identity, facts, p->table, p->uuid, err);
     p->is_refused = rc == DR_REFUSED;
     json_t *shards = json_object_get(facts, "shards");
     DR_TRY(rc);
@@ -158,13 +158,13 @@ static enum dr_code look_at_former(struct prober *p, struct dr_store *s,
                                    const struct dr_shard_id *id, json_t *node, struct dr_err *err)
 {
     const char *url = dr_record_node_url(p->record, p->named);
-    struct dr_store *former = NULL;
-    struct dr_err why = {0};
-    DR_AUTO(free) char *before = NULL;
-    DR_AUTO(free) char *after = NULL;
+    struct dr_store *former = nullptr;
+    struct dr_err why = {};
+    DR_AUTO(free) char *before = nullptr;
+    DR_AUTO(free) char *after = nullptr;
     DR_TRY(dr_front_lineage(s, id, &after, err));
-    const bool answers = json_object_get(p->silent, url) == NULL &&
-                         dr_shard_open(url, &former, NULL, &why) == DR_OK &&
+    const bool answers = json_object_get(p->silent, url) == nullptr &&
+                         dr_shard_open(url, &former, nullptr, &why) == DR_OK &&
                          dr_front_lineage(former, id, &before, &why) == DR_OK;
     dr_store_close(former);
     if (why.code == DR_UNREACHABLE) {
@@ -193,7 +193,7 @@ static enum dr_code look_at_front(struct prober *p, struct dr_store *s, json_t *
     DR_TRY(dr_front_is_stale(s, &id, &is_stale, err));
     p->is_refused =
         is_stale && !dr_record_lists(p->request, "remove", name) &&
-        strstr("table.rebalance table.reshard table.exec table.undistribute", p->kind) != NULL;
+        strstr("table.rebalance table.reshard table.exec table.undistribute", p->kind) != nullptr;
     if (p->is_refused) {
         return dr_fail(err, DR_REFUSED,
                        "it is a stale copy of the router; run drover table node-up %s",
@@ -230,9 +230,9 @@ static enum dr_code look_at_sql(struct prober *p, struct dr_store *s, json_t *no
 
 static enum dr_code look_at(struct prober *p, const char *url, json_t *node, struct dr_err *err)
 {
-    struct dr_store *s = NULL;
-    DR_AUTO(secret) char *current = NULL;
-    if (json_object_get(p->silent, url) != NULL) {
+    struct dr_store *s = nullptr;
+    DR_AUTO(secret) char *current = nullptr;
+    if (json_object_get(p->silent, url) != nullptr) {
         return dr_fail(err, DR_UNREACHABLE, "%s", dr_json_get_string(p->silent, url));
     }
     enum dr_code rc = dr_shard_open(url, &s, &current, err);
@@ -268,7 +268,7 @@ static enum dr_code look_patiently(struct prober *p, const char *url, json_t *no
     enum dr_code rc = look_at(p, url, node, err);
     const dr_mono_ms end = dr_mono_now() + LEAVING_PATIENCE_MS;
     while (rc != DR_OK && is_leaving && !p->is_refused && dr_mono_now() < end) {
-        (void)dr_wait_ms(LEAVING_STEP_MS, NULL, NULL);
+        (void)dr_wait_ms(LEAVING_STEP_MS, nullptr, nullptr);
         (void)json_object_del(p->silent, url);
         (void)json_array_clear(json_object_get(node, "shards"));
         dr_err_clear(err);
@@ -283,19 +283,19 @@ static enum dr_code probe(struct prober *p, const char *name, const char *url, b
     const char *engine = dr_table_engine_of(url);
     struct dr_err why;
     dr_err_clear(&why);
-    if (engine == NULL || (p->engine != NULL && strcmp(engine, p->engine) != 0)) {
+    if (engine == nullptr || (p->engine != nullptr && strcmp(engine, p->engine) != 0)) {
         return dr_fail(err, DR_REFUSED,
                        "node %s: all nodes of a table are of one engine: sqlite, mysql, postgres "
                        "or manticore%s%s",
-                       name, p->engine == NULL ? "" : "; this one's is ",
-                       p->engine == NULL ? "" : p->engine);
+                       name, p->engine == nullptr ? "" : "; this one's is ",
+                       p->engine == nullptr ? "" : p->engine);
     }
     p->engine = engine;
     if (is_listed(p->nodes, name)) {
         return dr_fail(err, DR_EXISTS, "table %s has a node %s already", p->table, name);
     }
     json_t *node = json_pack("{s:s, s:s, s:b, s:[], s:o*}", "name", name, "url", url, "is_new",
-                             is_new, "shards", "is_front", is_front ? json_true() : NULL);
+                             is_new, "shards", "is_front", is_front ? json_true() : nullptr);
     DR_TRY(dr_json_add(p->nodes, node, err));
     bool is_left_out = dr_record_is_down(p->record, name) && strcmp(p->named, name) != 0 &&
                        strcmp(p->kind, "table.adopt") != 0;
@@ -319,7 +319,7 @@ static enum dr_code probe_job(struct prober *p, const char *key, struct dr_err *
         const char *url =
             json_is_string(one) ? json_string_value(one) : dr_json_get_string(one, "url");
         const char *given = dr_json_get_string(one, "name");
-        if (strchr(url, ':') == NULL) {
+        if (strchr(url, ':') == nullptr) {
             return dr_fail(err, DR_INPUT, "%s: \"%.64s\" is not the URL of a node", key, url);
         }
         const char *name = given[0] != '\0' ? given : dr_table_name_of_url(p->arena, url);
@@ -336,7 +336,7 @@ static enum dr_code probe_record(struct prober *p, struct dr_err *err)
 {
     DR_JSON_EACH (one, json_object_get(p->record, "nodes")) {
         const char *name = dr_json_get_string(one, "name");
-        bool is_given = fails_over(p, name) && json_object_get(p->request, "url") != NULL;
+        bool is_given = fails_over(p, name) && json_object_get(p->request, "url") != nullptr;
         DR_TRY(probe(p, name, dr_json_get_string(is_given ? p->request : one, "url"), false,
                      dr_json_get_flag(one, "front"), err));
     }
@@ -347,12 +347,12 @@ static enum dr_code probe_record(struct prober *p, struct dr_err *err)
 static json_t *copy_record(const json_t *record)
 {
     char shown[URL_BYTES];
-    json_t *copy = record == NULL ? json_null() : json_deep_copy(record);
+    json_t *copy = record == nullptr ? json_null() : json_deep_copy(record);
     DR_JSON_EACH (one, json_object_get(copy, "nodes")) {
         const char *url = dr_url_redact(dr_json_get_string(one, "url"), shown, sizeof shown);
         if (json_object_set_new(one, "url", json_string(url)) != 0) {
             json_decref(copy);
-            return NULL;
+            return nullptr;
         }
     }
     return copy;
@@ -395,25 +395,27 @@ static enum dr_code survey_table(struct prober *p, json_t **out, struct dr_err *
 {
     json_decref(p->nodes);
     p->nodes = json_array();
-    p->engine = NULL;
-    take_uuid(p->record != NULL ? p->record : p->request, "uuid", p->uuid);
+    p->engine = nullptr;
+    take_uuid(p->record != nullptr ? p->record : p->request, "uuid", p->uuid);
     DR_TRY(probe_record(p, err));
-    const bool is_made = p->is_create && p->record != NULL; /* its nodes may have changed since */
+    const bool is_made =
+        p->is_create && p->record != nullptr; /* its nodes may have changed since */
     if (!is_made) {
         DR_TRY(probe_job(p, p->is_create ? "nodes" : "add", err));
     }
     if (!is_made) {
         DR_TRY(probe_job(p, "fronts", err));
     }
-    struct dr_table_node home = {0};
+    struct dr_table_node home = {};
     DR_TRY(table_plain_new_node(p->arena, p->request, p->record, &home, err));
-    if (home.name != NULL) {
+    if (home.name != nullptr) {
         DR_TRY(probe(p, home.name, home.url, true, home.is_front, err));
     }
-    *out = json_pack("{s:s, s:s, s:I, s:s, s:o, s:O}", "operation", p->operation, "uuid", p->uuid,
-                     "now", (json_int_t)dr_wall_now(), "engine", p->engine == NULL ? "" : p->engine,
-                     "record", copy_record(p->record), "nodes", p->nodes);
-    if (*out == NULL) {
+    *out =
+        json_pack("{s:s, s:s, s:I, s:s, s:o, s:O}", "operation", p->operation, "uuid", p->uuid,
+                  "now", (json_int_t)dr_wall_now(), "engine", p->engine == nullptr ? "" : p->engine,
+                  "record", copy_record(p->record), "nodes", p->nodes);
+    if (*out == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(fleet_fronts_survey(p->request, *out, err));
@@ -423,22 +425,22 @@ static enum dr_code survey_table(struct prober *p, json_t **out, struct dr_err *
 /* {"tables": [the survey of each table that has the node]} */
 static enum dr_code survey_node(struct fleet *f, struct prober *p, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *all = NULL;
+    DR_AUTO(json) json_t *all = nullptr;
     *out = json_pack("{s:s, s:[]}", "operation", p->operation, "tables");
     enum dr_code rc =
-        *out == NULL ? dr_fail_text(err) : f->catalog->list(f->catalog->arg, &all, err);
+        *out == nullptr ? dr_fail_text(err) : f->catalog->list(f->catalog->arg, &all, err);
     for (size_t i = 0; rc == DR_OK && i < json_array_size(all); i++) {
-        json_t *one = NULL;
+        json_t *one = nullptr;
         p->record = json_array_get(all, i);
         p->table = dr_json_get_string(p->record, "name");
-        if (dr_record_node_url(p->record, p->named) != NULL) {
+        if (dr_record_node_url(p->record, p->named) != nullptr) {
             rc = survey_table(p, &one, err);
         }
-        if (one != NULL && json_array_append_new(json_object_get(*out, "tables"), one) != 0) {
+        if (one != nullptr && json_array_append_new(json_object_get(*out, "tables"), one) != 0) {
             rc = dr_fail_text(err);
         }
     }
-    p->record = NULL;
+    p->record = nullptr;
     p->table = p->named;
     return rc;
 }
@@ -468,12 +470,12 @@ static enum dr_code survey_job(struct fleet *f, struct prober *p, json_t **out, 
 static enum dr_code read_survey(void *impl, struct prober *p, const char *spec,
                                 struct dr_survey *survey, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = nullptr;
     DR_TRY(dr_json_parse("request", spec, strlen(spec), &p->request, err));
     DR_TRY(survey_job(impl, p, &extra, err));
     DR_AUTO(free) char *text = dr_json_text_in_order(extra);
-    survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-    if (survey->extra == NULL) {
+    survey->extra = text == nullptr ? nullptr : dr_arena_strdup(survey->arena, text);
+    if (survey->extra == nullptr) {
         return dr_fail_text(err);
     }
     fill(p, survey);
@@ -495,7 +497,7 @@ static enum dr_code survey_all(void *impl, const char *spec, struct dr_survey *s
 enum dr_code fleet_survey(void *impl, const char *spec, struct dr_survey **out, struct dr_err *err)
 {
     struct dr_survey *survey = dr_calloc(1, sizeof *survey);
-    *out = NULL;
+    *out = nullptr;
     survey->arena = dr_arena_create(RECORDS_BLOCK_BYTES);
     enum dr_code rc = survey_all(impl, spec, survey, err);
     if (rc != DR_OK) {

@@ -21,7 +21,7 @@ static bool is_in_use(const json_t *record, const json_t *layout)
 {
     char name[DR_LAYOUT_NAME_BYTES];
     dr_layout_name(layout, 0, name);
-    return dr_record_shard(record, name) != NULL;
+    return dr_record_shard(record, name) != nullptr;
 }
 
 static enum dr_code read_record(struct turn *t, struct dr_err *err)
@@ -41,7 +41,7 @@ static enum dr_code read_record(struct turn *t, struct dr_err *err)
 static bool has_turned(void *arg)
 {
     struct turn *t = arg;
-    return read_record(t, NULL) == DR_OK && is_in_use(t->record, t->to);
+    return read_record(t, nullptr) == DR_OK && is_in_use(t->record, t->to);
 }
 
 static json_t *make_entry(const struct turn *t, const json_t *from, const json_t *to)
@@ -186,8 +186,8 @@ static enum dr_code run_turn(struct turn *t, struct dr_err *err)
         return settle(t, err);
     }
     /* As in down.c, a switch is not taken back without one of its nodes. */
-    if (t->is_back && (table_layout_down_node(t->record, t->from) != NULL ||
-                       table_layout_down_node(t->record, t->to) != NULL)) {
+    if (t->is_back && (table_layout_down_node(t->record, t->from) != nullptr ||
+                       table_layout_down_node(t->record, t->to) != nullptr)) {
         return open_layout(t, t->from, err);
     }
     return turn_over(t, err);

@@ -38,7 +38,7 @@ struct verify {
 
 static enum dr_code find_fresh(struct verify *v, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
     DR_TRY(fleet_read_record(v->f, v->c->shard.table, &record, err));
     for (uint32_t i = 0; i < v->c->to.count; i++) {
         if (!dr_record_is_holder(record, v->c->shard.name, v->c->to.name[i])) {
@@ -97,7 +97,7 @@ static enum dr_code find_culprit(struct verify *v, const char **node_out, bool *
                                  struct dr_err *err)
 {
     DR_AUTO(free) struct dr_cursor *cursor = dr_calloc(1, sizeof *cursor);
-    *node_out = NULL;
+    *node_out = nullptr;
     *fresh_out = false;
     for (uint32_t i = 0; !*fresh_out && i < v->c->to.count; i++) {
         struct dr_shard_compared one;
@@ -106,7 +106,7 @@ static enum dr_code find_culprit(struct verify *v, const char **node_out, bool *
                                 err));
         if (one.is_different && !one.is_logged) {
             *fresh_out = is_fresh(v, v->target[i]);
-            *node_out = *node_out == NULL || *fresh_out ? v->c->to.name[i] : *node_out;
+            *node_out = *node_out == nullptr || *fresh_out ? v->c->to.name[i] : *node_out;
         }
     }
     return DR_OK;
@@ -131,10 +131,10 @@ static enum dr_code leave_to_cutover(struct verify *v, const char *node, struct 
 
 static enum dr_code judge(struct verify *v, struct dr_err *err)
 {
-    const char *node = NULL;
+    const char *node = nullptr;
     bool is_new = false;
     DR_TRY(find_culprit(v, &node, &is_new, err));
-    if (node == NULL) {
+    if (node == nullptr) {
         return DR_OK;
     }
     if (!is_new) {
@@ -161,7 +161,7 @@ static enum dr_code look_closer(struct verify *v, struct dr_err *err)
         DR_TRY(drain(v, err));
     }
     if (has_holders_in_use(v)) {
-        (void)dr_wait_ms((uint64_t)v->tries * PAUSE_MS, NULL, NULL);
+        (void)dr_wait_ms((uint64_t)v->tries * PAUSE_MS, nullptr, nullptr);
     }
     return v->tries >= TRIES_MAX ? judge(v, err) : DR_OK;
 }

@@ -58,7 +58,7 @@ static DR_UNUSED void nodes_control(struct nodes *n, const char *words)
                    words);
     FILE *f = popen(command, "r"); /* NOLINT(cert-env33-c) */
     assert_non_null(f);
-    while (fgets(line, sizeof line, f) != NULL) {
+    while (fgets(line, sizeof line, f) != nullptr) {
         nodes_note(n, line);
     }
     if (pclose(f) != 0) {
@@ -78,7 +78,7 @@ static DR_UNUSED void nodes_tell(struct nodes *n, const char *verb, int k, const
 static DR_UNUSED void nodes_hook(struct nodes *n, int k, const char *action, const char *match)
 {
     char text[512], address[MT_TEXT], answer[512];
-    int bytes = action == NULL /* clears all hooks */
+    int bytes = action == nullptr /* clears all hooks */
                     ? snprintf(text + 4, sizeof text - 4, "{\"op\":\"hook\"}")
                     : snprintf(text + 4, sizeof text - 4, "{\"op\":\"hook\",\"text\":\"%s:1:%s\"}",
                                action, match);
@@ -88,7 +88,7 @@ static DR_UNUSED void nodes_hook(struct nodes *n, int k, const char *action, con
     char *colon = strrchr(address, ':');
     assert_non_null(colon);
     *colon = '\0';
-    to.sin_port = htons((uint16_t)strtoul(colon + 1, NULL, 10));
+    to.sin_port = htons((uint16_t)strtoul(colon + 1, nullptr, 10));
     assert_int_equal(inet_pton(AF_INET, address, &to.sin_addr), 1);
     for (int i = 0; i < 4; i++) {
         text[i] = (char)(length >> 8 * i & 255);
@@ -104,7 +104,7 @@ static DR_UNUSED void nodes_hook(struct nodes *n, int k, const char *action, con
 static DR_UNUSED void store_open(struct nodes *n, int k)
 {
     char url[MT_TEXT + 32];
-    struct dr_err e = {0};
+    struct dr_err e = {};
     (void)snprintf(url, sizeof url, "manticore://%s", n->sql[k]);
     if (dr_store_open(url, &n->store[k], &e) != DR_OK) {
         fail_msg("%s", e.msg);
@@ -119,7 +119,7 @@ static DR_UNUSED int nodes_start(void **state)
     (void)snprintf(n->folder, sizeof n->folder, "/tmp/drover-manticore-XXXXXX");
     assert_non_null(mkdtemp(n->folder));
     (void)snprintf(words, sizeof words, "start %d %s --owner %d %s", MT_NODES, n->folder,
-                   (int)getpid(), *state == NULL ? "" : (const char *)*state);
+                   (int)getpid(), *state == nullptr ? "" : (const char *)*state);
     nodes_control(n, words);
     for (int k = 0; k < MT_NODES; k++) {
         store_open(n, k);
@@ -162,7 +162,7 @@ static DR_UNUSED enum dr_code give(struct nodes *n, int k, struct dr_err *e, con
 
 #define MUST(n, k, ...)                                                                            \
     do {                                                                                           \
-        struct dr_err e_ = {0};                                                                    \
+        struct dr_err e_ = {};                                                                     \
         if (give(n, k, &e_, __VA_ARGS__) != DR_OK) {                                               \
             fail_msg("%s:%d: %s", __FILE__, __LINE__, e_.msg);                                     \
         }                                                                                          \
@@ -170,7 +170,7 @@ static DR_UNUSED enum dr_code give(struct nodes *n, int k, struct dr_err *e, con
 
 #define FAILS(code, part, n, k, ...)                                                               \
     do {                                                                                           \
-        struct dr_err e_ = {0};                                                                    \
+        struct dr_err e_ = {};                                                                     \
         enum dr_code rc_ = give(n, k, &e_, __VA_ARGS__);                                           \
         if (rc_ != (code) || !text_names(e_.msg, part)) {                                          \
             fail_msg("%s:%d: wanted %s with \"%s\", got %s: %s", __FILE__, __LINE__,               \
@@ -184,13 +184,13 @@ static DR_UNUSED MYSQL *plain_open(const char *address)
 {
     char host[MT_TEXT];
     const char *colon = strrchr(address, ':');
-    MYSQL *m = mysql_init(NULL);
+    MYSQL *m = mysql_init(nullptr);
     assert_non_null(m);
     (void)snprintf(host, sizeof host, "%.*s", (int)(colon - address), address);
-    if (mysql_real_connect(m, host, "test", "", NULL, (unsigned)strtoul(colon + 1, NULL, 10), NULL,
-                           0) == NULL) {
+    if (mysql_real_connect(m, host, "test", "", nullptr, (unsigned)strtoul(colon + 1, nullptr, 10),
+                           nullptr, 0) == nullptr) {
         mysql_close(m);
-        return NULL;
+        return nullptr;
     }
     return m;
 }
@@ -202,7 +202,7 @@ static DR_UNUSED bool plain_do(MYSQL *m, const char *sql)
         return false;
     }
     MYSQL_RES *r = mysql_store_result(m);
-    if (r != NULL) {
+    if (r != nullptr) {
         mysql_free_result(r);
     }
     return mysql_errno(m) == 0;
@@ -219,11 +219,11 @@ static DR_UNUSED const char *plain_ask(struct nodes *n, int k, char *buf, size_t
         (void)snprintf(buf, bytes, "!%s", mysql_error(m));
     } else {
         MYSQL_RES *r = mysql_store_result(m);
-        MYSQL_ROW row = r == NULL ? NULL : mysql_fetch_row(r);
-        if (row != NULL && row[0] != NULL) {
+        MYSQL_ROW row = r == nullptr ? nullptr : mysql_fetch_row(r);
+        if (row != nullptr && row[0] != nullptr) {
             (void)snprintf(buf, bytes, "%s", row[0]);
         }
-        if (r != NULL) {
+        if (r != nullptr) {
             mysql_free_result(r);
         }
     }
@@ -236,7 +236,7 @@ static DR_UNUSED long count_of(struct nodes *n, int k, const char *table)
     char sql[256], buf[256];
     (void)snprintf(sql, sizeof sql, "SELECT count(*) FROM %s", table);
     (void)plain_ask(n, k, buf, sizeof buf, sql);
-    return buf[0] == '!' ? -1 : strtol(buf, NULL, 10);
+    return buf[0] == '!' ? -1 : strtol(buf, nullptr, 10);
 }
 
 static DR_UNUSED void must_sql(struct nodes *n, int k, const char *sql)
@@ -251,9 +251,9 @@ static DR_UNUSED void must_sql(struct nodes *n, int k, const char *sql)
 /* Facts of a node; json_decref. */
 static DR_UNUSED json_t *facts_of(struct nodes *n, int k)
 {
-    struct dr_survey *survey = NULL;
-    struct dr_err e = {0};
-    json_t *j = NULL;
+    struct dr_survey *survey = nullptr;
+    struct dr_err e = {};
+    json_t *j = nullptr;
     if (dr_store_survey_spec(n->store[k], "{\"table\":\"users\"}", &survey, &e) != DR_OK) {
         fail_msg("%s", e.msg);
     }

@@ -33,7 +33,7 @@ static void wait_rows(struct nodes *n, int k, long rows)
     dr_mono_ms end = dr_mono_now() + 60000;
     while (count_of(n, k, SHARD) != rows) {
         assert_true(dr_mono_now() < end);
-        (void)dr_wait_ms(20, NULL, NULL);
+        (void)dr_wait_ms(20, nullptr, nullptr);
     }
 }
 
@@ -44,13 +44,13 @@ static void wait_status(struct nodes *n, int k, const char *status)
         json_t *j = facts_of(n, k);
         const char *now = json_string_value(
             json_object_get(json_object_get(json_object_get(j, "clusters"), "users_s0"), "status"));
-        bool is_so = now != NULL && strcmp(now, status) == 0;
+        bool is_so = now != nullptr && strcmp(now, status) == 0;
         json_decref(j);
         if (is_so) {
             return;
         }
         assert_true(dr_mono_now() < end);
-        (void)dr_wait_ms(20, NULL, NULL);
+        (void)dr_wait_ms(20, nullptr, nullptr);
     }
 }
 
@@ -225,27 +225,27 @@ struct writer {
 static void *write_rows(void *arg)
 {
     struct writer *w = arg;
-    MYSQL *m = NULL;
+    MYSQL *m = nullptr;
     for (long id = w->first; !atomic_load(&w->is_over) && w->count < 20000; id++) {
         char sql[128];
-        m = m == NULL ? plain_open(w->n->sql[w->node]) : m;
+        m = m == nullptr ? plain_open(w->n->sql[w->node]) : m;
         (void)snprintf(sql, sizeof sql, "REPLACE INTO users (id, name) VALUES (%ld, 'w')", id);
-        if (m != NULL && plain_do(m, sql)) {
+        if (m != nullptr && plain_do(m, sql)) {
             w->acknowledged[w->count++] = id;
         } else {
             w->errors++;
-            if (m != NULL && mysql_errno(m) >= 2000) {
+            if (m != nullptr && mysql_errno(m) >= 2000) {
                 mysql_close(m);
-                m = NULL;
+                m = nullptr;
             }
-            (void)dr_wait_ms(1, NULL, NULL);
+            (void)dr_wait_ms(1, nullptr, nullptr);
         }
     }
-    if (m != NULL) {
+    if (m != nullptr) {
         mysql_close(m);
     }
     mysql_thread_end();
-    return NULL;
+    return nullptr;
 }
 
 static void expect_rows(struct nodes *n, int node, const struct writer *w)
@@ -280,7 +280,7 @@ static void publish(struct nodes *n, const char *parts)
 /* The queue repeats what is busy. */
 static void until_done(struct nodes *n, int k, const char *text)
 {
-    struct dr_err e = {0};
+    struct dr_err e = {};
     enum dr_code rc = DR_BUSY;
     for (int i = 0; rc == DR_BUSY && i < 100; i++) {
         rc = give(n, k, &e, "%s", text);
@@ -314,7 +314,7 @@ static void move_single(struct nodes *n, bool is_back)
         w[i].n = n;
         w[i].node = i;
         w[i].first = 1 + 1000000 * i;
-        assert_int_equal(pthread_create(&thread[i], NULL, write_rows, &w[i]), 0);
+        assert_int_equal(pthread_create(&thread[i], nullptr, write_rows, &w[i]), 0);
     }
     MUST(n, 0, "CREATE CLUSTER x 'x' as path");
     MUST(n, 0, "ALTER CLUSTER x ADD " SHARD);
@@ -333,7 +333,7 @@ static void move_single(struct nodes *n, bool is_back)
     MUST(n, 1 - from, "DELETE CLUSTER x");
     for (int i = 0; i < 2; i++) {
         atomic_store(&w[i].is_over, true);
-        (void)pthread_join(thread[i], NULL);
+        (void)pthread_join(thread[i], nullptr);
         assert_true(w[i].count > 0);
         expect_rows(n, 1 - from, &w[i]);
     }
@@ -410,7 +410,7 @@ static void *write_slowly(void *arg)
     struct nodes *n = arg;
     must_sql(n, 0, "INSERT INTO users (id, name) VALUES (7, 'slow')");
     mysql_thread_end();
-    return NULL;
+    return nullptr;
 }
 
 static bool is_inserting(void *arg)
@@ -421,8 +421,8 @@ static bool is_inserting(void *arg)
     assert_non_null(m);
     assert_int_equal(mysql_query(m, "SELECT * FROM @@system.sessions LIMIT 1000"), 0);
     MYSQL_RES *r = mysql_store_result(m);
-    for (MYSQL_ROW row; !is_found && (row = mysql_fetch_row(r)) != NULL;) {
-        is_found = strstr(row[mysql_num_fields(r) - 1], "INSERT") != NULL;
+    for (MYSQL_ROW row; !is_found && (row = mysql_fetch_row(r)) != nullptr;) {
+        is_found = strstr(row[mysql_num_fields(r) - 1], "INSERT") != nullptr;
     }
     mysql_free_result(r);
     mysql_close(m);
@@ -436,16 +436,16 @@ static void statements_on_the_old_wrapper_are_waited_for(void **state)
     make_pair(n);
     MUST(n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"users\"}");
     nodes_hook(n, 0, "hold", "^INSERT");
-    assert_int_equal(pthread_create(&thread, NULL, write_slowly, n), 0);
+    assert_int_equal(pthread_create(&thread, nullptr, write_slowly, n), 0);
     assert_true(dr_wait_ms(60000, is_inserting, n));
     FAILS(DR_BUSY, " 1 *users", n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"users\"}");
     /* Another table's name is not this one's, though it begins alike. */
     MUST(n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"user\"}");
     FAILS(DR_BUSY, " 1 *users", n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"users\"}");
-    nodes_hook(n, 0, NULL, NULL);
+    nodes_hook(n, 0, nullptr, nullptr);
     until_done(n, 0, "{\"manticore\":\"wait-unused\",\"table\":\"users\"}");
     assert_int_equal(count_of(n, 0, "users"), 1);
-    (void)pthread_join(thread, NULL);
+    (void)pthread_join(thread, nullptr);
     assert_int_equal(count_of(n, 1, SHARD), 1);
 }
 
@@ -476,10 +476,10 @@ static void pages_of_rows_are_all_compared(void **state)
 
 static void *bring_row(void *arg)
 {
-    (void)dr_wait_ms(500, NULL, NULL);
+    (void)dr_wait_ms(500, nullptr, nullptr);
     must_sql(arg, 1, "INSERT INTO " SHARD " (id, name) VALUES (7, 'a')");
     mysql_thread_end();
-    return NULL;
+    return nullptr;
 }
 
 /* Replication is not at once: what the other copy has a moment later is no difference. */
@@ -490,9 +490,9 @@ static void a_row_on_its_way_is_no_difference(void **state)
     make_pair(n);
     MUST(n, 0, "DELETE CLUSTER users_s0");
     must_sql(n, 0, "INSERT INTO " SHARD " (id, name) VALUES (7, 'a')");
-    assert_int_equal(pthread_create(&thread, NULL, bring_row, n), 0);
+    assert_int_equal(pthread_create(&thread, nullptr, bring_row, n), 0);
     MUST(n, 0, "{\"manticore\":\"same-count\",\"table\":\"" SHARD "\",\"node\":\"%s\"}", n->sql[1]);
-    (void)pthread_join(thread, NULL);
+    (void)pthread_join(thread, nullptr);
     must_sql(n, 1, "INSERT INTO " SHARD " (id, name) VALUES (8, 'b')");
     FAILS(DR_CONFLICT, "row 8*missing*first", n, 0,
           "{\"manticore\":\"same-count\",\"table\":\"" SHARD "\",\"node\":\"%s\"}", n->sql[1]);
@@ -506,10 +506,10 @@ static void *rewrite_row(void *arg)
         char sql[MT_TEXT];
         (void)snprintf(sql, sizeof sql, "REPLACE INTO " SHARD " (id, name) VALUES (7, '%d')", i);
         must_sql(arg, 1, sql);
-        (void)dr_wait_ms(20, NULL, NULL);
+        (void)dr_wait_ms(20, nullptr, nullptr);
     }
     mysql_thread_end();
-    return NULL;
+    return nullptr;
 }
 
 #define COMPARE                                                                                    \
@@ -523,7 +523,7 @@ static void a_row_that_keeps_changing_hides_no_other(void **state)
     MUST(n, 0, "DELETE CLUSTER users_s0");
     must_sql(n, 0, "INSERT INTO " SHARD " (id, name) VALUES (7, 'a')");
     atomic_store(&is_rewriting, true);
-    assert_int_equal(pthread_create(&thread, NULL, rewrite_row, n), 0);
+    assert_int_equal(pthread_create(&thread, nullptr, rewrite_row, n), 0);
     FAILS(DR_BUSY, SHARD, n, 0, COMPARE, n->sql[1], "false");
     MUST(n, 0, COMPARE, n->sql[1], "true");
     must_sql(n, 0, "INSERT INTO " SHARD " (id, name) VALUES (8, 'b')");
@@ -532,7 +532,7 @@ static void a_row_that_keeps_changing_hides_no_other(void **state)
     must_sql(n, 0, "DELETE FROM " SHARD " WHERE id = 7");
     FAILS(DR_CONFLICT, "row 7", n, 0, COMPARE, n->sql[1], "true");
     atomic_store(&is_rewriting, false);
-    (void)pthread_join(thread, NULL);
+    (void)pthread_join(thread, nullptr);
 }
 
 static void the_survey_tells_what_a_plan_needs(void **state)
@@ -577,7 +577,7 @@ static void a_check_changes_nothing_and_tells_what_is_missing(void **state)
 static void urls_are_taken_apart(void **state)
 {
     struct nodes *n = *state;
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     struct dr_err e;
     char url[512];
     static const char *const bad[] = {
@@ -593,7 +593,7 @@ static void urls_are_taken_apart(void **state)
                    n->sql[0]);
     assert_int_equal(dr_store_open(url, &s, &e), DR_OK);
     assert_null(strstr(s->shown_url, "crt"));
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     assert_int_equal(dr_store_survey_spec(s, "{}", &survey, &e), DR_OK);
     assert_non_null(strstr(survey->extra, "\"binary\":\"other:1\""));
     dr_survey_destroy(survey);
@@ -625,5 +625,5 @@ int main(void)
         TEST(a_check_changes_nothing_and_tells_what_is_missing),
         TEST(urls_are_taken_apart),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -86,7 +86,7 @@ static struct {
 static DR_UNUSED void *run_move(void *arg)
 {
     hanging_move.is_ok = mongoc_client_command_simple(
-        hanging_move.client, "admin", hanging_move.command, NULL, NULL, &hanging_move.error);
+        hanging_move.client, "admin", hanging_move.command, nullptr, nullptr, &hanging_move.error);
     return arg;
 }
 
@@ -98,7 +98,7 @@ static DR_UNUSED void begin_move(const char *ns, const char *find)
     hanging_move.command =
         parse(quote("{'moveChunk': '%s', 'find': %s, 'to': '%s', '_waitForDelete': true}", ns, find,
                     server.shard_name[1]));
-    assert_int_equal(pthread_create(&hanging_move.thread, NULL, run_move, NULL), 0);
+    assert_int_equal(pthread_create(&hanging_move.thread, nullptr, run_move, nullptr), 0);
     tell_on(server.shard[0], "admin",
             "{'waitForFailPoint': '" MOVE_FAIL_POINT "', 'timesEntered': %" PRId64
             ", 'maxTimeMS': 240000}",
@@ -108,10 +108,10 @@ static DR_UNUSED void begin_move(const char *ns, const char *find)
 static DR_UNUSED void finish_move(void)
 {
     (void)fail_point(server.shard[0], MOVE_FAIL_POINT, "'off'");
-    assert_int_equal(pthread_join(hanging_move.thread, NULL), 0);
+    assert_int_equal(pthread_join(hanging_move.thread, nullptr), 0);
     mongoc_client_destroy(hanging_move.client);
     bson_destroy(hanging_move.command);
-    hanging_move.command = NULL;
+    hanging_move.command = nullptr;
     if (!hanging_move.is_ok) {
         fail_msg("the move failed: %s", hanging_move.error.message);
     }
@@ -197,9 +197,9 @@ static DR_UNUSED void replace_old(const char *name, bson_t *reply, const char *c
     tell(OLD_CONFIG, "{'delete': '%s', 'deletes': [{'q': {}, 'limit': 0}]}", name);
     for (bson_iter_t it = first_batch(reply); next_document(&it, &doc);) {
         bson_t old = BSON_INITIALIZER;
-        bson_copy_to_excluding_noinit(&doc, &old, "timestamp", chunks_ns != NULL ? "uuid" : "",
-                                      NULL);
-        assert_true(chunks_ns == NULL || BSON_APPEND_UTF8(&old, "ns", chunks_ns));
+        bson_copy_to_excluding_noinit(&doc, &old, "timestamp", chunks_ns != nullptr ? "uuid" : "",
+                                      nullptr);
+        assert_true(chunks_ns == nullptr || BSON_APPEND_UTF8(&old, "ns", chunks_ns));
         bson_destroy(run_on(
             server.client, OLD_CONFIG,
             BCON_NEW("insert", BCON_UTF8(name), "documents", "[", BCON_DOCUMENT(&old), "]")));
@@ -212,10 +212,10 @@ static DR_UNUSED void replace_old(const char *name, bson_t *reply, const char *c
  * entry has no timestamp, and its chunks name it by ns. Stores read it with drover.configDb. */
 static DR_UNUSED void copy_as_old_metadata(const char *ns)
 {
-    replace_old("shards", ask("config", "{'find': 'shards'}"), NULL);
-    replace_old("databases", ask("config", "{'find': 'databases'}"), NULL);
+    replace_old("shards", ask("config", "{'find': 'shards'}"), nullptr);
+    replace_old("databases", ask("config", "{'find': 'databases'}"), nullptr);
     replace_old("collections",
-                ask("config", "{'find': 'collections', 'filter': {'_id': '%s'}}", ns), NULL);
+                ask("config", "{'find': 'collections', 'filter': {'_id': '%s'}}", ns), nullptr);
     replace_old("chunks", find_chunks(ns), ns);
 }
 
@@ -240,7 +240,7 @@ static DR_UNUSED void reset_cluster(const char *database)
         (void)stop_failing(server.shard[i]);
         (void)fail_point(server.shard[i], "suspendRangeDeletion", "'off'");
     }
-    if (hanging_move.command != NULL) {
+    if (hanging_move.command != nullptr) {
         finish_move();
     }
     drop_databases();

@@ -41,7 +41,7 @@ static DR_UNUSED const char *vquote(const char *format, va_list args)
     static char text[COMMAND_BYTES];
     int length = vsnprintf(text, sizeof text, format, args);
     assert_in_range(length, 1, sizeof text - 1);
-    for (char *at = strchr(text, '\''); at != NULL; at = strchr(at, '\'')) {
+    for (char *at = strchr(text, '\''); at != nullptr; at = strchr(at, '\'')) {
         *at = '"';
     }
     return text;
@@ -61,7 +61,7 @@ static DR_UNUSED bson_t *parse(const char *json)
 {
     bson_error_t e;
     bson_t *doc = bson_new_from_json((const uint8_t *)json, -1, &e);
-    if (doc == NULL) {
+    if (doc == nullptr) {
         fail_msg("%s: %s", json, e.message);
     }
     return doc;
@@ -70,12 +70,12 @@ static DR_UNUSED bson_t *parse(const char *json)
 /* Runs and destroys the command. Returns the caller's reply; any error fails the test. */
 static DR_UNUSED bson_t *run_on(mongoc_client_t *client, const char *db, bson_t *command)
 {
-    bson_error_t e = {0};
+    bson_error_t e = {};
     bson_t reply;
-    if (!mongoc_client_command_simple(client, db, command, NULL, &reply, &e) ||
+    if (!mongoc_client_command_simple(client, db, command, nullptr, &reply, &e) ||
         bson_has_field(&reply, "writeErrors")) {
-        fail_msg("%.300s: %s %.500s", bson_as_relaxed_extended_json(command, NULL), e.message,
-                 bson_as_relaxed_extended_json(&reply, NULL));
+        fail_msg("%.300s: %s %.500s", bson_as_relaxed_extended_json(command, nullptr), e.message,
+                 bson_as_relaxed_extended_json(&reply, nullptr));
     }
     bson_t *copy = bson_copy(&reply);
     bson_destroy(&reply);
@@ -90,9 +90,9 @@ static DR_UNUSED bson_t *run_on(mongoc_client_t *client, const char *db, bson_t 
 
 static DR_UNUSED bson_iter_t field_at(const bson_t *doc, const char *path)
 {
-    bson_iter_t it, found = {0};
+    bson_iter_t it, found = {};
     if (!bson_iter_init(&it, doc) || !bson_iter_find_descendant(&it, path, &found)) {
-        fail_msg("there is no %s in %.500s", path, bson_as_relaxed_extended_json(doc, NULL));
+        fail_msg("there is no %s in %.500s", path, bson_as_relaxed_extended_json(doc, nullptr));
     }
     return found;
 }
@@ -109,13 +109,13 @@ static DR_UNUSED int64_t take_number(bson_t *reply, const char *path)
 static DR_UNUSED const char *text_at(const bson_t *doc, const char *path)
 {
     bson_iter_t it = field_at(doc, path);
-    return bson_iter_utf8(&it, NULL);
+    return bson_iter_utf8(&it, nullptr);
 }
 
 /* Steps through an array of documents; *it starts as first_batch(). */
 static DR_UNUSED bool next_document(bson_iter_t *it, bson_t *doc_out)
 {
-    const uint8_t *data = NULL;
+    const uint8_t *data = nullptr;
     uint32_t bytes = 0;
     if (!bson_iter_next(it)) {
         return false;
@@ -161,12 +161,12 @@ static DR_UNUSED void append_filled(bson_t *doc, const bson_t *fields, int n)
     bson_iter_t it, inner;
     assert_true(BSON_APPEND_INT32(doc, "_id", n) && bson_iter_init(&it, fields));
     while (bson_iter_next(&it)) {
-        if (BSON_ITER_HOLDS_UTF8(&it) && strcmp(bson_iter_utf8(&it, NULL), "$n") == 0) {
+        if (BSON_ITER_HOLDS_UTF8(&it) && strcmp(bson_iter_utf8(&it, nullptr), "$n") == 0) {
             assert_true(BSON_APPEND_INT32(doc, bson_iter_key(&it), n));
         } else if (bson_iter_recurse(&it, &inner) && bson_iter_find(&inner, "$mod")) {
             assert_true(BSON_APPEND_INT32(doc, bson_iter_key(&it), n % bson_iter_int32(&inner)));
         } else {
-            assert_true(bson_append_iter(doc, NULL, 0, &it));
+            assert_true(bson_append_iter(doc, nullptr, 0, &it));
         }
     }
 }
@@ -244,7 +244,7 @@ static DR_UNUSED int64_t send_to_proxy(const char *json)
     char line[32];
     assert_true(dprintf(fileno(server.helper), "%s\n", json) > 0);
     assert_non_null(fgets(line, sizeof line, server.helper));
-    return strtoll(line, NULL, 10);
+    return strtoll(line, nullptr, 10);
 }
 
 #define proxy(...) send_to_proxy(quote(__VA_ARGS__))
@@ -274,7 +274,7 @@ static DR_UNUSED void start_helper(const char *kind, const char *first, const ch
         (void)dup2(ends[1], STDIN_FILENO);
         (void)dup2(ends[1], STDOUT_FILENO);
         (void)execlp("python3", "python3", DROVER_TESTS_DIR "/support/mongo_real.py", kind, first,
-                     second, (char *)NULL);
+                     second, (char *)nullptr);
         _exit(127);
     }
     (void)close(ends[1]);
@@ -289,7 +289,7 @@ static DR_UNUSED bool start_server(const char *what, const char *kind, const cha
 {
     char line[512], *at = line;
     start_helper(kind, first, second);
-    if (fgets(line, sizeof line, server.helper) == NULL) {
+    if (fgets(line, sizeof line, server.helper) == nullptr) {
         (void)fprintf(stderr, "no answer from mongo_real.py\n");
         exit(1);
     }
@@ -298,8 +298,8 @@ static DR_UNUSED bool start_server(const char *what, const char *kind, const cha
         return false;
     }
     mongoc_init();
-    mongoc_log_set_handler(NULL, NULL);
-    server.is_cluster = second != NULL;
+    mongoc_log_set_handler(nullptr, nullptr);
+    server.is_cluster = second != nullptr;
     server.shard_name[0] = first;
     server.shard_name[1] = second;
     server.port = (unsigned)strtoul(at, &at, 10);
@@ -322,7 +322,7 @@ static DR_UNUSED void stop_server(void)
         mongoc_client_destroy(server.shard[i]);
     }
     (void)fclose(server.helper);
-    (void)waitpid(server.pid, NULL, 0);
+    (void)waitpid(server.pid, nullptr, 0);
     memset(&server, 0, sizeof server);
 }
 
@@ -337,12 +337,14 @@ static DR_UNUSED int run_tests_on(const char *kind, struct CMUnitTest *tests, si
                                   char **argv)
 {
     bool is_cluster = strcmp(kind, "cluster") == 0;
-    bool is_there = start_server(program_invocation_short_name, kind, "a", is_cluster ? "b" : NULL);
+    bool is_there =
+        start_server(program_invocation_short_name, kind, "a", is_cluster ? "b" : nullptr);
     for (size_t i = 0; !is_there && i < count; i++) {
         tests[i] = (struct CMUnitTest){.name = tests[i].name, .test_func = skip_test};
     }
     cmocka_set_test_filter(argv[1]);
-    int failed = _cmocka_run_group_tests(program_invocation_short_name, tests, count, NULL, NULL);
+    int failed =
+        _cmocka_run_group_tests(program_invocation_short_name, tests, count, nullptr, nullptr);
     stop_server();
     return failed;
 }

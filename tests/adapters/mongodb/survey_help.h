@@ -23,14 +23,14 @@ static DR_UNUSED void close_store(void)
 {
     dr_store_close(store);
     dr_store_mongodb_ops()->close(impl);
-    store = NULL;
-    impl = NULL;
+    store = nullptr;
+    impl = nullptr;
 }
 
 static DR_UNUSED void open_store(const char *uri, const char *options)
 {
     char url[512];
-    void *opened = NULL;
+    void *opened = nullptr;
     (void)snprintf(url, sizeof url, "%s%s", uri, options);
     close_store();
     must(dr_store_open(url, &store, &err));
@@ -71,8 +71,8 @@ static DR_UNUSED void forget_survey(void)
 {
     dr_survey_destroy(survey);
     json_decref(extra);
-    survey = NULL;
-    extra = NULL;
+    survey = nullptr;
+    extra = nullptr;
 }
 
 static DR_UNUSED int stop(void **state)
@@ -88,7 +88,7 @@ static DR_UNUSED void look(const char *job)
 {
     forget_survey();
     must(dr_store_survey_spec(store, quote("%s", job), &survey, &err));
-    extra = json_loads(survey->extra, 0, NULL);
+    extra = json_loads(survey->extra, 0, nullptr);
     assert_non_null(extra);
 }
 
@@ -100,7 +100,7 @@ static DR_UNUSED const struct dr_collection *collection(const char *name)
         }
     }
     fail_msg("the survey has no %s", name);
-    return NULL;
+    return nullptr;
 }
 
 static DR_UNUSED const json_t *extra_of(const char *name)

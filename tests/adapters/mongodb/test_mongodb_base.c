@@ -28,7 +28,7 @@ static int make_arena(void **state)
 {
     (void)state;
     arena = dr_arena_create(4096);
-    return arena == NULL ? -1 : 0;
+    return arena == nullptr ? -1 : 0;
 }
 
 static int drop_arena(void **state)
@@ -42,7 +42,7 @@ static bson_t *parse(const char *text)
 {
     bson_error_t e;
     bson_t *doc = bson_new_from_json((const uint8_t *)text, -1, &e);
-    if (doc == NULL) {
+    if (doc == nullptr) {
         fail_msg("%s: %s", text, e.message);
     }
     return doc;
@@ -52,9 +52,9 @@ static bson_t *parse(const char *text)
 
 static void hashes_are_those_of_a_real_server(void **state)
 {
-    json_t *vectors = NULL;
+    json_t *vectors = nullptr;
     size_t i = 0;
-    json_t *one = NULL;
+    json_t *one = nullptr;
     (void)state;
     must(dr_json_load(DROVER_TESTS_DIR "/vectors/mongodb-hashed-keys.json", &vectors, &err));
     assert_true(json_array_size(vectors) >= 30);
@@ -91,7 +91,7 @@ static void a_missing_field_hashes_as_null(void **state)
     (void)state;
     bson_t *doc = parse("{\"k\": null}");
     assert_true(bson_iter_init_find(&it, doc, "k"));
-    assert_true(mongodb_hash(NULL) == mongodb_hash(&it));
+    assert_true(mongodb_hash(nullptr) == mongodb_hash(&it));
     bson_destroy(doc);
 }
 
@@ -371,7 +371,7 @@ static void a_password_comes_from_the_variable_that_the_url_names(void **state)
         {"mongodb://u:old@h,i/db?w=1&password_env=DROVER_TEST_PW&tls=true",
          "mongodb://u:a%40%2F%3F@h,i/db?w=1&tls=true"},
         {"mongodb://u:p@h/?w=1", "mongodb://u:p@h/?w=1"}};
-    char *uri = NULL;
+    char *uri = nullptr;
     (void)state;
     assert_int_equal(setenv("DROVER_TEST_PW", "a@/?", 1), 0);
     for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
@@ -419,10 +419,10 @@ static void no_message_or_shown_url_holds_a_secret(void **state)
     char shown[512];
     (void)state;
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
-        void *impl = NULL;
+        void *impl = nullptr;
         assert_int_not_equal(dr_store_mongodb_ops()->open(wrong[i], &impl, &err), DR_OK);
         assert_null(impl);
-        if (strstr(err.msg, "geheim") != NULL) {
+        if (strstr(err.msg, "geheim") != nullptr) {
             fail_msg("%s: %s", wrong[i], err.msg);
         }
     }
@@ -433,7 +433,7 @@ static void no_message_or_shown_url_holds_a_secret(void **state)
 
 static void an_address_where_nobody_listens_is_unreachable(void **state)
 {
-    void *impl = NULL;
+    void *impl = nullptr;
     (void)state;
     assert_int_equal(
         dr_store_mongodb_ops()->open(
@@ -484,8 +484,8 @@ static void errors_of_servers_say_what_may_be_done(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         bson_t *reply = parse(cases[i].reply);
-        enum dr_code read = mongodb_fail(NULL, NULL, reply, false, "do", &err);
-        enum dr_code written = mongodb_fail(NULL, NULL, reply, true, "do", &err);
+        enum dr_code read = mongodb_fail(nullptr, nullptr, reply, false, "do", &err);
+        enum dr_code written = mongodb_fail(nullptr, nullptr, reply, true, "do", &err);
         if (read != cases[i].read || written != cases[i].written) {
             fail_msg("%s: %s, %s", cases[i].reply, dr_code_name(read), dr_code_name(written));
         }
@@ -518,8 +518,8 @@ static void errors_of_the_driver_say_whether_a_write_may_have_happened(void **st
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         bson_error_t e = {.domain = cases[i].domain, .code = cases[i].code, .message = "said"};
         bson_t empty = BSON_INITIALIZER;
-        assert_int_equal(mongodb_fail(NULL, &e, NULL, false, "do", &err), cases[i].read);
-        assert_int_equal(mongodb_fail(NULL, &e, &empty, true, "do", &err), cases[i].written);
+        assert_int_equal(mongodb_fail(nullptr, &e, nullptr, false, "do", &err), cases[i].read);
+        assert_int_equal(mongodb_fail(nullptr, &e, &empty, true, "do", &err), cases[i].written);
         assert_has(err.msg, "said");
         bson_destroy(&empty);
     }
@@ -533,7 +533,7 @@ static void a_duplicate_key_is_told_without_the_key(void **state)
               "\"E11000 duplicate key error collection: d.c index: _id_ dup key: { "
               "_id: \\\"person@example.org\\\" }\"}]}");
     assert_int_equal(mongodb_reply_code(reply), 11000);
-    assert_int_equal(mongodb_fail(NULL, NULL, reply, true, "insert", &err), DR_EXISTS);
+    assert_int_equal(mongodb_fail(nullptr, nullptr, reply, true, "insert", &err), DR_EXISTS);
     assert_has(err.msg, "E11000");
     assert_null(strstr(err.msg, "person"));
     bson_destroy(reply);
@@ -546,7 +546,7 @@ static void a_discreet_process_withholds_what_the_server_said(void **state)
     bson_t *reply = parse("{\"ok\": 0, \"code\": 241, \"codeName\": \"ConversionFailure\", "
                           "\"errmsg\": \"Failed to parse number 'person@example.org'\"}");
     dr_redact_begin();
-    assert_int_not_equal(mongodb_fail(NULL, NULL, reply, false, "count", &err), DR_OK);
+    assert_int_not_equal(mongodb_fail(nullptr, nullptr, reply, false, "count", &err), DR_OK);
     assert_has(err.msg, "ConversionFailure");
     assert_null(strstr(err.msg, "person"));
     assert_true(dr_redact_reveal(&err));
@@ -558,15 +558,15 @@ static void a_discreet_process_withholds_what_the_server_said(void **state)
 
 static void expect_query(const char *filter, const char *expected)
 {
-    json_t *j = json_loads(filter, 0, NULL);
-    const struct dr_filter *f = NULL;
-    bson_t *query = NULL;
+    json_t *j = json_loads(filter, 0, nullptr);
+    const struct dr_filter *f = nullptr;
+    bson_t *query = nullptr;
     assert_non_null(j);
     must(dr_filter_parse(j, arena, &f, &err));
     must(mongodb_query_from_filter(f, &query, &err));
     bson_t *wanted = parse(expected);
-    char *is = bson_as_relaxed_extended_json(query, NULL);
-    char *should = bson_as_relaxed_extended_json(wanted, NULL);
+    char *is = bson_as_relaxed_extended_json(query, nullptr);
+    char *should = bson_as_relaxed_extended_json(wanted, nullptr);
     assert_string_equal(is, should);
     bson_free(is);
     bson_free(should);
@@ -599,24 +599,24 @@ static void a_filter_cannot_smuggle_an_operator_in(void **state)
     const struct dr_filter null = {
         .term_count = 1,
         .term = {{.field = "a", .op = DR_F_IN, .value_count = 1, .value = &nothing}}};
-    bson_t *query = NULL;
+    bson_t *query = nullptr;
     (void)state;
     assert_int_equal(mongodb_query_from_filter(&where, &query, &err), DR_INPUT);
     assert_null(query);
     assert_int_equal(mongodb_query_from_filter(&null, &query, &err), DR_INPUT);
-    assert_int_equal(mongodb_query_from_filter(&(struct dr_filter){0}, &query, &err), DR_REFUSED);
+    assert_int_equal(mongodb_query_from_filter(&(struct dr_filter){}, &query, &err), DR_REFUSED);
 }
 
 static void a_spec_gives_its_filter_in_the_order_it_was_written(void **state)
 {
-    struct mongodb_store s = {0};
-    const bson_t *query = NULL;
-    const bson_t *again = NULL;
+    struct mongodb_store s = {};
+    const bson_t *query = nullptr;
+    const bson_t *again = nullptr;
     struct dr_range r = {.spec =
                              "{\"filter\": {\"d\": {\"z\": 1, \"a\": {\"$numberLong\": \"2\"}}}}"};
     (void)state;
     must(mongodb_filter_use(&s, &r, &query, &err));
-    char *text = bson_as_canonical_extended_json(query, NULL);
+    char *text = bson_as_canonical_extended_json(query, nullptr);
     assert_string_equal(text, "{ \"d\" : { \"z\" : { \"$numberInt\" : \"1\" }, \"a\" : { "
                               "\"$numberLong\" : \"2\" } } }");
     bson_free(text);
@@ -635,7 +635,7 @@ static void a_spec_gives_its_filter_in_the_order_it_was_written(void **state)
 
 static void assert_converted(bson_t *doc, const char *expected)
 {
-    char *text = bson_as_relaxed_extended_json(doc, NULL);
+    char *text = bson_as_relaxed_extended_json(doc, nullptr);
     assert_string_equal(text, expected);
     bson_free(text);
     bson_destroy(doc);
@@ -651,9 +651,9 @@ static void type_and_regex_are_operators_unless_they_spell_a_value(void **state)
         "{ \"a\" : { \"$elemMatch\" : { \"$regex\" : \"^x\" } } }",
     };
     (void)state;
-    bson_t *doc = NULL;
+    bson_t *doc = nullptr;
     for (size_t i = 0; i < sizeof unchanged / sizeof unchanged[0]; i++) {
-        json_t *filter = json_loads(unchanged[i], 0, NULL);
+        json_t *filter = json_loads(unchanged[i], 0, nullptr);
         assert_int_equal(mongodb_filter_from_json(filter, &doc, &err), DR_OK);
         assert_converted(doc, unchanged[i]);
         assert_int_equal(mongodb_command_from_text(unchanged[i], &doc, &err), DR_OK);
@@ -700,5 +700,5 @@ int main(void)
         T(type_and_regex_are_operators_unless_they_spell_a_value),
         T(a_discreet_process_withholds_what_the_server_said),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -20,17 +20,17 @@ static const char every_type[] =
 
 static bson_t *parse(const char *json)
 {
-    bson_t *doc = bson_new_from_json((const uint8_t *)json, -1, NULL);
+    bson_t *doc = bson_new_from_json((const uint8_t *)json, -1, nullptr);
     assert_non_null(doc);
     return doc;
 }
 
 static void the_json_is_what_libbson_has_read(void **state)
 {
-    struct dr_str json = {0};
+    struct dr_str json = {};
     bson_t *doc = parse(every_type);
     (void)state;
-    assert_true(dr_document_ops(NULL)->add_json(bson_get_data(doc), doc->len, &json));
+    assert_true(dr_document_ops(nullptr)->add_json(bson_get_data(doc), doc->len, &json));
     assert_string_equal(json.data, every_type);
     dr_str_fini(&json);
     bson_destroy(doc);
@@ -38,9 +38,9 @@ static void the_json_is_what_libbson_has_read(void **state)
 
 static void assert_key(const char *json, const char *hex)
 {
-    struct dr_str key = {0}, text = {0};
+    struct dr_str key = {}, text = {};
     bson_t *doc = parse(json);
-    assert_true(dr_document_ops(NULL)->add_key(bson_get_data(doc), doc->len, &key));
+    assert_true(dr_document_ops(nullptr)->add_key(bson_get_data(doc), doc->len, &key));
     dr_json_write_hex(&text, key.data, key.len);
     assert_string_equal(text.data, hex);
     dr_str_fini(&key);
@@ -67,14 +67,15 @@ static bool ignore_key(void *arg, const void *key, size_t bytes)
 
 static void assert_json_or_refused(struct dr_document_filter *f, const void *data, size_t bytes)
 {
-    const struct dr_document_ops *ops = dr_document_ops(NULL);
-    struct dr_str text = {0};
+    const struct dr_document_ops *ops = dr_document_ops(nullptr);
+    struct dr_str text = {};
     (void)ops->filter_match(f, data, bytes);
     (void)ops->add_key(data, bytes, &text);
     for (int i = 0; i < 2; i++) {
         dr_str_clear(&text);
         if ((i == 0 ? ops->add_json : ops->add_id_json)(data, bytes, &text)) {
-            json_t *json = json_loadb(text.data, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+            json_t *json =
+                json_loadb(text.data, text.len, JSON_DECODE_ANY | JSON_ALLOW_NUL, nullptr);
             assert_non_null(json);
             json_decref(json);
         }
@@ -85,14 +86,14 @@ static void assert_json_or_refused(struct dr_document_filter *f, const void *dat
 static void a_changed_byte_gives_json_or_is_refused(void **state)
 {
     static const uint8_t values[] = {0, 1, 2, 3, 4, 5, 11, 12, 13, 15, 19, '"', 0x7f, 0x80, 0xff};
-    struct dr_document_filter *f = NULL;
+    struct dr_document_filter *f = nullptr;
     bson_t *doc = parse(every_type);
     json_t *filter = json_loads("{\"l.b\": 2, \"_id\": {\"eq\": {\"a\": [1.5, \"y\"]}},"
                                 " \"c\": {\"$code\": \"f\", \"$scope\": {}}}",
-                                0, NULL);
-    const struct dr_document_keys ids = {ignore_key, NULL};
+                                0, nullptr);
+    const struct dr_document_keys ids = {ignore_key, nullptr};
     (void)state;
-    assert_int_equal(dr_document_ops(NULL)->filter_create(filter, &ids, &f, NULL), DR_OK);
+    assert_int_equal(dr_document_ops(nullptr)->filter_create(filter, &ids, &f, nullptr), DR_OK);
     for (size_t at = 0; at < doc->len; at++) {
         for (size_t i = 0; i < sizeof values; i++) {
             uint8_t *copy = dr_memdup(bson_get_data(doc), doc->len);
@@ -101,7 +102,7 @@ static void a_changed_byte_gives_json_or_is_refused(void **state)
             dr_free(copy);
         }
     }
-    dr_document_ops(NULL)->filter_destroy(f);
+    dr_document_ops(nullptr)->filter_destroy(f);
     json_decref(filter);
     bson_destroy(doc);
 }
@@ -114,7 +115,7 @@ static void a_very_deep_document_is_given_as_bytes(void **state)
         LEVEL_BYTES = HEAD_BYTES + 1,
         BYTES = 5 + DEPTH * LEVEL_BYTES
     };
-    struct dr_str json = {0};
+    struct dr_str json = {};
     uint8_t *data = dr_calloc(1, BYTES);
     (void)state;
     for (size_t level = 0; level <= DEPTH; level++) {
@@ -124,7 +125,7 @@ static void a_very_deep_document_is_given_as_bytes(void **state)
             data[level * HEAD_BYTES + 5] = 'a';
         }
     }
-    assert_true(dr_document_ops(NULL)->add_json(data, BYTES, &json));
+    assert_true(dr_document_ops(nullptr)->add_json(data, BYTES, &json));
     assert_int_equal(json.len, strlen("{\"$bson\":\"\"}") + 2 * (size_t)BYTES);
     dr_str_fini(&json);
     dr_free(data);
@@ -138,5 +139,5 @@ int main(void)
         cmocka_unit_test(a_changed_byte_gives_json_or_is_refused),
         cmocka_unit_test(a_very_deep_document_is_given_as_bytes),
     };
-    return cmocka_run_group_tests_name("mongodb_documents", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("mongodb_documents", tests, nullptr, nullptr);
 }

@@ -117,7 +117,7 @@ static void a_database_that_is_not_there_is_not_found(void **state)
 {
     (void)state;
     start();
-    struct dr_survey *none = NULL;
+    struct dr_survey *none = nullptr;
     assert_int_equal(dr_store_survey_spec(store, "{\"database\": \"nil\"}", &none, &err),
                      DR_NOT_FOUND);
     assert_null(none);
@@ -226,7 +226,7 @@ static void a_running_move_is_seen_and_a_running_round_is_none(void **state)
     make_ranged();
     shard_collection("t", "other", "{'k': 1}");
     proxy("{'command': 'balancerStatus', 'set': {'mode': 'full', 'inBalancerRound': true}}");
-    assert_false(is_moving(NULL, what, sizeof what));
+    assert_false(is_moving(nullptr, what, sizeof what));
     look("{'database': 't'}");
     assert_true(json_is_true(json_object_get(json_object_get(extra, "balancer"), "is_running")));
     assert_int_equal(json_array_size(json_object_get(json_object_get(extra, "balancer"), "moving")),
@@ -235,7 +235,7 @@ static void a_running_move_is_seen_and_a_running_round_is_none(void **state)
     begin_move("t.other", "{'k': 0}");
     assert_true(is_moving("t.other", what, sizeof what));
     assert_has(what, "t.other");
-    assert_true(is_moving(NULL, what, sizeof what));
+    assert_true(is_moving(nullptr, what, sizeof what));
     assert_false(is_moving("t.r", what, sizeof what));
     look("{'database': 't'}");
     char *moving = json_dumps(json_object_get(json_object_get(extra, "balancer"), "moving"), 0);
@@ -290,16 +290,16 @@ static void missing_rights_are_reported_and_do_not_hide_a_move(void **state)
     start_with_proxy();
     reopen_as("4.4.1", 9); /* it reads config.locks too */
     deny_reading("config.migrations");
-    assert_int_equal(mongodb_is_moving(impl, NULL, &is, what, sizeof what, &err), DR_DENIED);
+    assert_int_equal(mongodb_is_moving(impl, nullptr, &is, what, sizeof what, &err), DR_DENIED);
     assert_has(err.msg, "migrations");
     struct dr_health health;
     assert_int_equal(dr_store_health(store, "a", &health, &err), DR_DENIED);
     assert_false(health.is_ok);
     deny_reading("config.locks");
-    assert_int_equal(mongodb_is_moving(impl, NULL, &is, what, sizeof what, &err), DR_DENIED);
+    assert_int_equal(mongodb_is_moving(impl, nullptr, &is, what, sizeof what, &err), DR_DENIED);
     tell("admin", "{'configureFailPoint': 'failCommand', 'mode': 'alwaysOn', 'data': "
                   "{'failCommands': ['currentOp', 'balancerStatus'], 'errorCode': 13}}");
-    must(mongodb_is_moving(impl, NULL, &is, what, sizeof what, &err));
+    must(mongodb_is_moving(impl, nullptr, &is, what, sizeof what, &err));
     assert_false(is);
     assert_has(what, "currentOp");
     tell("t", "{'insert': 'u', 'documents': [{'_id': 1}]}");
@@ -347,7 +347,7 @@ static void reads_go_to_primaries_and_writes_are_confirmed_by_the_majority(void 
 /* Its own server says whose shard it is; there orphaned documents show. */
 static void a_shard_past_its_router_is_refused(void **state)
 {
-    void *opened = NULL;
+    void *opened = nullptr;
     (void)state;
     assert_int_equal(dr_store_mongodb_ops()->open(server.shard_uri[0], &opened, &err), DR_REFUSED);
     assert_has(err.msg, "mongos");

@@ -86,7 +86,7 @@ static void *erase_range(void *arg)
             k->erased += w->tally.erased;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void two_workers_read_ahead_at_once(void **state)
@@ -98,10 +98,10 @@ static void two_workers_read_ahead_at_once(void **state)
         worker[i].range = make_collection(worker[i].w, names[i], 500);
     }
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(pthread_create(&worker[i].thread, NULL, erase_range, &worker[i]), 0);
+        assert_int_equal(pthread_create(&worker[i].thread, nullptr, erase_range, &worker[i]), 0);
     }
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(pthread_join(worker[i].thread, NULL), 0);
+        assert_int_equal(pthread_join(worker[i].thread, nullptr), 0);
     }
     for (int i = 0; i < 2; i++) {
         must(worker[i].w, worker[i].rc);

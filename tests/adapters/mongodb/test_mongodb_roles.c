@@ -18,7 +18,7 @@ static struct world *begin_as(const char *role)
 
 static void a_replica_set_is_one_node_with_its_own_name(void **state)
 {
-    void *opened = NULL;
+    void *opened = nullptr;
     char what[64];
     bool is_moving = true;
     struct dr_health health;
@@ -29,7 +29,7 @@ static void a_replica_set_is_one_node_with_its_own_name(void **state)
     assert_false(impl->is_router);
     assert_int_equal(impl->shard_count, 1);
     assert_string_equal(impl->shard[0].name, "a");
-    must(w, mongodb_is_moving(impl, NULL, &is_moving, what, sizeof what, &w->err));
+    must(w, mongodb_is_moving(impl, nullptr, &is_moving, what, sizeof what, &w->err));
     assert_false(is_moving);
     must(w, mongodb_health(impl, "a", &health, &w->err));
     assert_true(health.is_ok);
@@ -89,11 +89,11 @@ static void an_erase_without_the_right_is_denied(void **state)
 
 static void health_that_may_not_be_read_is_a_warning(void **state)
 {
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     struct dr_health health;
     (void)state;
     struct world *w = begin_as("readWrite");
-    must(w, dr_store_survey(w->s, "shop", NULL, &survey, &w->err));
+    must(w, dr_store_survey(w->s, "shop", nullptr, &survey, &w->err));
     assert_has(dr_warnings_join(survey->collection[0].warnings), "serverStatus");
     must(w, dr_store_health(w->s, "a", &health, &w->err));
     assert_true(health.is_ok);
@@ -104,7 +104,7 @@ static void health_that_may_not_be_read_is_a_warning(void **state)
 static void a_wrong_password_is_denied_and_not_shown(void **state)
 {
     char url[URI_BYTES];
-    struct dr_store *store = NULL;
+    struct dr_store *store = nullptr;
     struct dr_err err;
     (void)state;
     (void)snprintf(url, sizeof url, "mongodb://root:geheim@127.0.0.1:%u/", server.port);

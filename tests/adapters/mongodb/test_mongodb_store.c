@@ -65,7 +65,7 @@ static void list_chunks(const char *ns, struct chunk_list *out)
 {
     bson_t chunk;
     bson_t *reply = find_chunks(ns);
-    *out = (struct chunk_list){0};
+    *out = (struct chunk_list){};
     for (bson_iter_t it = first_batch(reply); next_document(&it, &chunk); out->count++) {
         assert_true(out->count < CHUNKS_MAX);
         out->from[out->count] = hash_bound(&chunk, "min.k");
@@ -476,7 +476,7 @@ static void an_index_is_walked_whatever_its_direction(void **state)
     struct dr_budget budget = budget_of(5, true);
     for (size_t i = 0; i < 3; i++) {
         r.index = bad[i];
-        enum dr_code rc = dr_store_scan(w->s, &r, &budget, NULL, w->batch, &w->err);
+        enum dr_code rc = dr_store_scan(w->s, &r, &budget, nullptr, w->batch, &w->err);
         assert_int_equal(dr_code_retry(rc), DR_RETRY_NEVER);
         assert_non_null(strstr(w->err.msg, bad[i]));
     }
@@ -584,7 +584,7 @@ static void views_and_system_collections_are_refused(void **state)
     static const char *const names[] = {"shop.window", "shop.system.views", "shop.ring"};
     for (size_t i = 0; i < 3; i++) {
         struct dr_range r = scan_range(w, names[i]);
-        enum dr_code rc = dr_store_scan(w->s, &r, &budget, NULL, w->batch, &w->err);
+        enum dr_code rc = dr_store_scan(w->s, &r, &budget, nullptr, w->batch, &w->err);
         assert_int_equal(rc, i == 2 ? DR_UNSUPPORTED : DR_REFUSED);
     }
     finish(w);
@@ -611,7 +611,7 @@ static void big_documents_are_sent_in_slices(void **state)
     struct dr_range r = key_range(w, "shop.big", DR_BY_SHARD_RANGE, "k", lowest(1), highest(1));
     struct dr_budget budget = budget_of(1000, true);
     budget.bytes_max = 5 * 1000 * 1000;
-    must(w, dr_store_scan(w->s, &r, &budget, NULL, w->batch, &w->err));
+    must(w, dr_store_scan(w->s, &r, &budget, nullptr, w->batch, &w->err));
     assert_int_equal(w->batch->count, 5); /* the budget's bytes end the batch */
     assert_true(w->batch->bytes <= budget.bytes_max);
     w->at = w->batch->after;
@@ -680,7 +680,7 @@ static char *dump(const char *ns)
                         collection_of(ns));
     bson_iter_t batch = field_at(reply, "cursor.firstBatch");
     bson_t *documents = BCON_NEW("documents", BCON_ITER(&batch));
-    char *text = bson_as_canonical_extended_json(documents, NULL);
+    char *text = bson_as_canonical_extended_json(documents, nullptr);
     (void)field_at(documents, "documents.99");
     bson_destroy(documents);
     bson_destroy(reply);

@@ -389,7 +389,7 @@ static void what_hurts_nobody_is_not_a_brake(void **state)
         const char *delay;
         const char
             *queue; /* from 7.0 on the number of tickets adapts, and only their queue counts */
-    } rows[] = {{"4.2.0", 8, "'slaveDelay': 3600", NULL},
+    } rows[] = {{"4.2.0", 8, "'slaveDelay': 3600", nullptr},
                 {"7.0.0", 21, "'secondaryDelaySecs': 3600", TICKETS ".queueLength"},
                 {"8.0.0", 25, "'secondaryDelaySecs': 3600", QUEUE_OF_8_0}};
     (void)state;
@@ -408,8 +408,8 @@ static void what_hurts_nobody_is_not_a_brake(void **state)
         set_lag(3600, "'hidden': true");
         expect_health("a", true, "", 0);
         set_status(TICKETS, "{'out': 128, 'totalTickets': 128}");
-        expect_health("a", rows[i].queue != NULL, "128", 5000);
-        if (rows[i].queue != NULL) {
+        expect_health("a", rows[i].queue != nullptr, "128", 5000);
+        if (rows[i].queue != nullptr) {
             set_status(rows[i].queue, "100");
             expect_health("a", false, "100", 5000);
         }
@@ -566,8 +566,8 @@ static void a_command_whose_answer_is_lost_is_unknown(void **state)
 static json_t *status_documents(void)
 {
     bson_t *found = ask("alcatraz", "{'find': 't_decomm_status_tracking', 'sort': {'shard': 1}}");
-    char *text = bson_as_relaxed_extended_json(found, NULL);
-    json_t *reply = json_loads(text, 0, NULL);
+    char *text = bson_as_relaxed_extended_json(found, nullptr);
+    json_t *reply = json_loads(text, 0, nullptr);
     json_t *list = json_incref(json_object_get(json_object_get(reply, "cursor"), "firstBatch"));
     json_decref(reply);
     bson_free(text);

@@ -280,7 +280,7 @@ static void a_document_whose_shard_key_changed_is_left(void **state)
         struct dr_range r = ranged(w, from, 500);
         read_first(w, &r, 50, with_values == 1);
         /* The server needs a retryable write for this, which the driver makes here. */
-        assert_true(mongoc_collection_update_one(c, query, update, NULL, NULL, NULL));
+        assert_true(mongoc_collection_update_one(c, query, update, nullptr, nullptr, nullptr));
         assert_probe(w, &r, 49, 0, 1);
         erase_batch(w, &r);
         assert_tally(w, 49, 0, 1);
@@ -329,7 +329,7 @@ static void a_lying_hash_is_said_and_never_erased(void **state)
     struct dr_budget budget = budget_of(1000, true);
     char wanted[32];
     (void)snprintf(wanted, sizeof wanted, "%lld", (long long)liar);
-    assert_int_equal(dr_store_scan(w->s, &high, &budget, NULL, w->batch, &w->err), DR_CORRUPT);
+    assert_int_equal(dr_store_scan(w->s, &high, &budget, nullptr, w->batch, &w->err), DR_CORRUPT);
     assert_non_null(strstr(w->err.msg, "shop.hashed"));
     assert_non_null(strstr(w->err.msg, wanted));
     /* Within its chunk, but out of order: a position made from it could skip others. */
@@ -338,7 +338,7 @@ static void a_lying_hash_is_said_and_never_erased(void **state)
     fill("shop.hashed", (int)liar, 1, "{'k': '$n'}");
     assert_int_equal(walk_all(w, &low, 1000) + walk_all(w, &high, 1000), 100);
     wrong = damage_index("a", "shop.hashed", liar, "k", INT64_MIN);
-    assert_int_equal(dr_store_scan(w->s, &low, &budget, NULL, w->batch, &w->err), DR_CORRUPT);
+    assert_int_equal(dr_store_scan(w->s, &low, &budget, nullptr, w->batch, &w->err), DR_CORRUPT);
     assert_int_equal(owned("shop.hashed"), 100);
     repair_index("a", "shop.hashed", liar, "k", wrong);
     finish(w);
@@ -410,7 +410,7 @@ static void nothing_counts_until_the_write_concern_is_met(void **state)
         assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_UNKNOWN);
         assert_int_equal(dr_store_restore(w->s, &r, w->batch, &w->tally, &w->err), DR_BUSY);
         reopen(w);
-        assert_int_equal(dr_store_scan(w->s, &r, &budget, NULL, w->batch, &w->err), DR_BUSY);
+        assert_int_equal(dr_store_scan(w->s, &r, &budget, nullptr, w->batch, &w->err), DR_BUSY);
         assert_int_equal(owned("shop.c"), 20);
         finish(w);
     }
@@ -461,7 +461,7 @@ static void errors_that_cannot_heal_are_never_repeated(void **state)
                        errors[i].code);
         (void)fail_command(server.client, ALWAYS, errors[i].command, data);
         enum dr_code rc = strcmp(errors[i].command, "find") == 0
-                              ? dr_store_scan(w->s, &r, &budget, NULL, w->batch, &w->err)
+                              ? dr_store_scan(w->s, &r, &budget, nullptr, w->batch, &w->err)
                               : try_erase(w, &r);
         assert_int_not_equal(rc, DR_OK);
         if (dr_code_retry(rc) != errors[i].retry) {
@@ -630,7 +630,7 @@ static void a_dropped_collection_is_stale_and_not_found(void **state)
     assert_restore(w, &r, 0, 0, 0);
     assert_int_equal(w->tally.misfits, 100);
     assert_int_equal(w->batch->item[0].reject->cause, DR_REJECT_TABLE_MISSING);
-    assert_int_equal(dr_store_scan(w->s, &r, &budget, NULL, w->batch, &w->err), DR_NOT_FOUND);
+    assert_int_equal(dr_store_scan(w->s, &r, &budget, nullptr, w->batch, &w->err), DR_NOT_FOUND);
     finish(w);
 }
 
@@ -647,7 +647,7 @@ static void another_shard_key_is_a_conflict(void **state)
     tell("admin", "{'shardCollection': 'shop.ranged', 'key': {'body': 1}}");
     fill("shop.ranged", 0, 1000, "{'k': '$n', 'body': 'text'}");
     assert_int_equal(try_erase(w, &r), DR_STALE);
-    assert_int_equal(dr_store_scan(w->s, &r, &budget, NULL, w->batch, &w->err), DR_CONFLICT);
+    assert_int_equal(dr_store_scan(w->s, &r, &budget, nullptr, w->batch, &w->err), DR_CONFLICT);
     renew_epoch(w, &r);
     struct dr_range scan = scan_range(w, "shop.ranged");
     assert_int_equal(dr_store_scan(w->s, &scan, &budget, &w->at, w->batch, &w->err), DR_CONFLICT);

@@ -28,7 +28,7 @@ struct world {
 static DR_UNUSED void reopen(struct world *w)
 {
     dr_store_close(w->s);
-    w->s = NULL;
+    w->s = nullptr;
     must(w, dr_store_open(w->url, &w->s, &w->err));
 }
 

@@ -20,7 +20,7 @@
 static json_t *with_quotes(const char *text)
 {
     DR_AUTO(free) char *copy = dr_strdup(text);
-    for (char *at = strpbrk(copy, "'`"); at != NULL; at = strpbrk(at + 1, "'`")) {
+    for (char *at = strpbrk(copy, "'`"); at != nullptr; at = strpbrk(at + 1, "'`")) {
         *at = *at == '`' ? '\'' : '"';
     }
     return json_string(copy);
@@ -28,10 +28,10 @@ static json_t *with_quotes(const char *text)
 
 static void assert_read(const char *text, const json_t *expected)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     DR_AUTO(json) json_t *given = with_quotes(text);
-    DR_AUTO(json) json_t *query = NULL;
-    if (dr_opensearch_read_query("query", given, "users", NULL, &query, &err) != DR_OK) {
+    DR_AUTO(json) json_t *query = nullptr;
+    if (dr_opensearch_read_query("query", given, "users", nullptr, &query, &err) != DR_OK) {
         fail_msg("%s: %s", text, err.msg);
     }
     if (!json_equal(query, expected)) {
@@ -42,11 +42,12 @@ static void assert_read(const char *text, const json_t *expected)
 /* The message must have `word`, which names the cause. */
 static void assert_refused(const char *text, const char *word)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     DR_AUTO(json) json_t *given = with_quotes(text);
-    json_t *query = NULL;
-    const enum dr_code rc = dr_opensearch_read_query("query", given, "users", NULL, &query, &err);
-    if (rc != DR_INPUT || query != NULL || strstr(err.msg, word) == NULL) {
+    json_t *query = nullptr;
+    const enum dr_code rc =
+        dr_opensearch_read_query("query", given, "users", nullptr, &query, &err);
+    if (rc != DR_INPUT || query != nullptr || strstr(err.msg, word) == nullptr) {
         fail_msg("%.200s: %s", text, err.msg);
     }
     assert_null(strstr(err.msg, "secret"));
@@ -211,7 +212,7 @@ static void test_ambiguous_and_malformed_texts_are_refused(void **state)
 
 static void assert_too_deep(const char *opening, const char *closing, int depth, const char *word)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (int i = 0; i < depth; i++) {
         dr_str_add(&text, opening);
     }
@@ -241,5 +242,5 @@ int main(void)
         cmocka_unit_test(test_what_narrows_a_request_is_never_dropped),
         cmocka_unit_test(test_ambiguous_and_malformed_texts_are_refused),
         cmocka_unit_test(test_depth_and_size_are_limited)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

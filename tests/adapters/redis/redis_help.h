@@ -66,35 +66,35 @@ static DR_UNUSED void must(enum dr_code rc)
 
 static DR_UNUSED void disconnect(struct server *v)
 {
-    if (v->c != NULL) {
+    if (v->c != nullptr) {
         redisFree(v->c);
-        v->c = NULL;
+        v->c = nullptr;
     }
 }
 
 static DR_UNUSED bool connect_raw(struct server *v)
 {
     static const struct timeval limit = {.tv_sec = 5};
-    if (v->c == NULL) {
+    if (v->c == nullptr) {
         v->c = redisConnectWithTimeout("127.0.0.1", v->port, limit);
     }
-    if (v->c != NULL && v->c->err != 0) {
+    if (v->c != nullptr && v->c->err != 0) {
         disconnect(v);
     }
-    return v->c != NULL;
+    return v->c != nullptr;
 }
 
 /* The reply is the caller's. NULL: the connection is gone. */
 static DR_UNUSED redisReply *raw(struct server *v, const char *format, ...)
 {
-    redisReply *reply = NULL;
+    redisReply *reply = nullptr;
     va_list args;
     va_start(args, format);
     if (connect_raw(v)) {
         reply = redisvCommand(v->c, format, args);
     }
     va_end(args);
-    if (reply == NULL) {
+    if (reply == nullptr) {
         disconnect(v);
     }
     return reply;
@@ -140,7 +140,7 @@ static DR_UNUSED const char *text_of(struct server *v, const char *format, ...)
     redisReply *reply = redisvCommand(v->c, format, args);
     va_end(args);
     assert_non_null(reply);
-    (void)snprintf(buf, sizeof buf, "%s", reply->str == NULL ? "(nil)" : reply->str);
+    (void)snprintf(buf, sizeof buf, "%s", reply->str == nullptr ? "(nil)" : reply->str);
     freeReplyObject(reply);
     return buf;
 }
@@ -151,8 +151,8 @@ static DR_UNUSED bool is_answering(void *arg)
 {
     struct server *v = arg;
     redisReply *reply = raw(v, "PING");
-    bool ok = reply != NULL && strstr(reply->str, "PONG") != NULL;
-    bool needs_password = reply != NULL && strstr(reply->str, "NOAUTH") != NULL;
+    bool ok = reply != nullptr && strstr(reply->str, "PONG") != nullptr;
+    bool needs_password = reply != nullptr && strstr(reply->str, "NOAUTH") != nullptr;
     freeReplyObject(reply);
     return ok || needs_password;
 }
@@ -160,7 +160,7 @@ static DR_UNUSED bool is_answering(void *arg)
 static DR_UNUSED const char *server_program(void)
 {
     const char *given = getenv("DROVER_TEST_REDIS_SERVER");
-    return chosen_program[0] != '\0' ? chosen_program : given != NULL ? given : "redis-server";
+    return chosen_program[0] != '\0' ? chosen_program : given != nullptr ? given : "redis-server";
 }
 
 /* The servers of this test will be Valkey's. Skips the test if Valkey is not installed. */
@@ -230,7 +230,7 @@ static DR_UNUSED struct server *start_server(const char *option, ...)
     assert_non_null(mkdtemp(v->folder));
     va_list args;
     va_start(args, option);
-    for (const char *o = option; o != NULL; o = va_arg(args, const char *)) {
+    for (const char *o = option; o != nullptr; o = va_arg(args, const char *)) {
         assert_true(v->option_count < 8);
         (void)snprintf(v->options[v->option_count++], sizeof v->options[0], "%s", o);
     }
@@ -245,7 +245,7 @@ static DR_UNUSED void kill_server(struct server *v)
     disconnect(v);
     if (v->pid > 0) {
         (void)kill(v->pid, SIGKILL);
-        (void)waitpid(v->pid, NULL, 0);
+        (void)waitpid(v->pid, nullptr, 0);
         v->pid = 0;
     }
 }
@@ -261,7 +261,7 @@ static DR_UNUSED int stop_servers(void **state)
 {
     char command[128];
     (void)state;
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     (void)dr_mem_fail_at(0);
     for (int i = 0; i < server_count; i++) {
         kill_server(&servers[i]);
@@ -276,12 +276,13 @@ static DR_UNUSED int stop_servers(void **state)
 static DR_UNUSED bool is_replica_online(void *arg)
 {
     const char *info = text_of(arg, "INFO");
-    return strstr(info, "state=online") != NULL && strstr(info, "rdb_bgsave_in_progress:0") != NULL;
+    return strstr(info, "state=online") != nullptr &&
+           strstr(info, "rdb_bgsave_in_progress:0") != nullptr;
 }
 
 static DR_UNUSED struct server *start_replica_of(struct server *primary)
 {
-    struct server *v = start_server("--repl-diskless-sync-delay", "0", NULL);
+    struct server *v = start_server("--repl-diskless-sync-delay", "0", nullptr);
     tell(primary, "CONFIG SET repl-diskless-sync-delay 0");
     tell(v, "REPLICAOF 127.0.0.1 %d", primary->port);
     assert_true(dr_wait_ms(WAIT_MS_MAX, is_replica_online, primary));
@@ -301,8 +302,8 @@ static DR_UNUSED bool is_cluster_whole(void *arg)
     (void)arg;
     for (int i = 0; i < server_count; i++) {
         const char *info = text_of(&servers[i], "CLUSTER INFO");
-        if (strstr(info, "cluster_state:ok") == NULL ||
-            strstr(info, "cluster_slots_assigned:16384") == NULL) {
+        if (strstr(info, "cluster_state:ok") == nullptr ||
+            strstr(info, "cluster_slots_assigned:16384") == nullptr) {
             return false;
         }
     }
@@ -314,14 +315,14 @@ static DR_UNUSED void start_cluster(void)
     static const int first[] = {0, 5461, 10923, 16384};
     for (int i = 0; i < 3; i++) {
         struct server *v =
-            start_server("--cluster-enabled", "yes", "--cluster-node-timeout", "2000", NULL);
+            start_server("--cluster-enabled", "yes", "--cluster-node-timeout", "2000", nullptr);
         tell(v, "CLUSTER SET-CONFIG-EPOCH %d", i + 1);
         tell(v, "CLUSTER ADDSLOTSRANGE %d %d", first[i], first[i + 1] - 1);
         if (i > 0) {
             tell(&servers[0], "CLUSTER MEET 127.0.0.1 %d", v->port);
         }
     }
-    assert_true(dr_wait_ms(WAIT_MS_MAX, is_cluster_whole, NULL));
+    assert_true(dr_wait_ms(WAIT_MS_MAX, is_cluster_whole, nullptr));
 }
 
 static DR_UNUSED struct server *owner_of(const char *key)
@@ -373,8 +374,8 @@ static DR_UNUSED void close_store(void)
 {
     dr_store_close(store);
     dr_batch_destroy(batch);
-    store = NULL;
-    batch = NULL;
+    store = nullptr;
+    batch = nullptr;
 }
 
 /* One December week of service s1, two applications, two metrics. */
@@ -391,8 +392,8 @@ static const char job_all_s1[] = JOB_ALL("[\"s1\"]", "");
 
 static DR_UNUSED uint64_t keys_in(const char *spec)
 {
-    json_t *j = NULL;
-    struct dr_keyseq *seq = NULL;
+    json_t *j = nullptr;
+    struct dr_keyseq *seq = nullptr;
     must(dr_json_parse("job", spec, strlen(spec), &j, &err));
     must(dr_keyseq_create(j, "job", &seq, &err));
     uint64_t n = dr_keyseq_count(seq);
@@ -422,10 +423,10 @@ static DR_UNUSED const char *nth_key(const char *spec, uint64_t n)
 {
     static char keys[4][DR_KEYSEQ_KEY_BYTES_MAX];
     static unsigned next;
-    json_t *j = NULL;
-    struct dr_keyseq *seq = NULL;
+    json_t *j = nullptr;
+    struct dr_keyseq *seq = nullptr;
     struct dr_keyseq_at pos;
-    const char *key = NULL;
+    const char *key = nullptr;
     size_t bytes = 0;
     must(dr_json_parse("job", spec, strlen(spec), &j, &err));
     must(dr_keyseq_create(j, "job", &seq, &err));
@@ -441,10 +442,10 @@ static DR_UNUSED const char *nth_key(const char *spec, uint64_t n)
 /* Set every `step`-th key of the sequence. Returns how many. */
 static DR_UNUSED uint64_t fill(struct server *v, const char *spec, uint64_t step)
 {
-    json_t *j = NULL;
-    struct dr_keyseq *seq = NULL;
+    json_t *j = nullptr;
+    struct dr_keyseq *seq = nullptr;
     struct dr_keyseq_at pos;
-    const char *key = NULL;
+    const char *key = nullptr;
     size_t bytes = 0;
     uint64_t set = 0;
     must(dr_json_parse("job", spec, strlen(spec), &j, &err));
@@ -458,7 +459,7 @@ static DR_UNUSED uint64_t fill(struct server *v, const char *spec, uint64_t step
         set++;
     }
     for (uint64_t i = 0; i < set; i++) {
-        void *reply = NULL;
+        void *reply = nullptr;
         assert_int_equal(redisGetReply(v->c, &reply), REDIS_OK);
         assert_int_equal(((redisReply *)reply)->type, REDIS_REPLY_STATUS);
         freeReplyObject(reply);
@@ -479,7 +480,7 @@ static DR_UNUSED void scan_one(const struct dr_range *r, uint64_t items, bool wi
 static DR_UNUSED struct dr_tally erase_all(const struct dr_range *r, uint64_t items,
                                            bool with_values)
 {
-    struct dr_tally sum = {0};
+    struct dr_tally sum = {};
     at.len = 0;
     for (int i = 0; i < 100000; i++) {
         scan_one(r, items, with_values);

@@ -93,7 +93,7 @@ static uint64_t migrate(uint32_t slot, struct server *from, struct server *to, i
 
 static void read_identity(char *out, size_t bytes)
 {
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     must(dr_store_survey_spec(store, job_s1, &survey, &err));
     const char *field = strstr(survey->extra, "\"servers\":");
     assert_non_null(field);
@@ -118,7 +118,7 @@ static void check_that_a_new_epoch_voids_the_proof(void)
 static void survey_shows_primaries_with_their_slots(void **state)
 {
     (void)state;
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     (void)set_up();
     uint64_t set = fill_each(1);
     char slot_set[] = "set_with_services_marked_for_deletion";
@@ -282,7 +282,7 @@ static void a_scan_under_which_slots_move_finds_everything(void **state)
     (void)set_up();
     uint64_t set = fill_each(1);
     uint32_t slot = slot_of(2);
-    struct dr_tally sum = {0};
+    struct dr_tally sum = {};
     const char *spec = spec_of(0, 3, "");
     struct dr_range r = by_scan(&servers[0], spec);
     const struct dr_budget budget = {.items_max = 20, .bytes_max = 1 << 20};
@@ -317,13 +317,13 @@ static bool is_acquainted(void *arg)
     (void)arg;
     for (int i = 0; i < server_count; i++) {
         const char *info = text_of(&servers[i], "CLUSTER INFO");
-        if (strstr(info, "cluster_known_nodes:4") == NULL ||
-            strstr(info, "cluster_current_epoch:3") == NULL ||
-            strstr(text_of(&servers[i], "CLUSTER NODES"), "handshake") != NULL) {
+        if (strstr(info, "cluster_known_nodes:4") == nullptr ||
+            strstr(info, "cluster_current_epoch:3") == nullptr ||
+            strstr(text_of(&servers[i], "CLUSTER NODES"), "handshake") != nullptr) {
             return false;
         }
     }
-    return is_cluster_whole(NULL);
+    return is_cluster_whole(nullptr);
 }
 
 /* All servers name the replica as the owner of the first slots. */
@@ -334,12 +334,12 @@ static bool has_failed_over(void *arg)
         const char *nodes = text_of(&servers[i], "CLUSTER NODES");
         const char *line = strstr(nodes, replica->name);
         const char *slots = strstr(nodes, " 0-5460");
-        if (line == NULL || slots == NULL || slots < line ||
+        if (line == nullptr || slots == nullptr || slots < line ||
             strcspn(line, "\n") < (size_t)(slots - line)) {
             return false;
         }
     }
-    return is_cluster_whole(NULL);
+    return is_cluster_whole(nullptr);
 }
 
 static void a_failover_to_a_replica_is_followed(void **state)
@@ -349,18 +349,18 @@ static void a_failover_to_a_replica_is_followed(void **state)
     (void)set_up();
     uint64_t set = fill_each(1);
     struct server *replica = start_server("--cluster-enabled", "yes", "--cluster-node-timeout",
-                                          "2000", "--repl-diskless-sync-delay", "0", NULL);
+                                          "2000", "--repl-diskless-sync-delay", "0", nullptr);
     tell(&servers[0], "CONFIG SET repl-diskless-sync-delay 0");
     tell(replica, "CLUSTER MEET 127.0.0.1 %d", servers[0].port);
     (void)cluster_id(&servers[0], id, sizeof id);
     dr_mono_ms start = dr_mono_now();
     for (bool is_known = false; !is_known && dr_mono_now() - start < WAIT_MS_MAX;) {
         redisReply *reply = raw(replica, "CLUSTER REPLICATE %s", id);
-        is_known = reply != NULL && reply->type == REDIS_REPLY_STATUS;
+        is_known = reply != nullptr && reply->type == REDIS_REPLY_STATUS;
         freeReplyObject(reply);
     }
     assert_true(dr_wait_ms(WAIT_MS_MAX, is_replica_online, &servers[0]));
-    assert_true(dr_wait_ms(WAIT_MS_MAX, is_acquainted, NULL));
+    assert_true(dr_wait_ms(WAIT_MS_MAX, is_acquainted, nullptr));
     struct dr_range r = by_scan(&servers[0], spec_of(0, 3, ""));
     scan_one(&r, 20, true);
     must(dr_store_erase(store, &r, batch, &tally, &err));
@@ -416,5 +416,5 @@ int main(void)
         T(a_scan_under_which_slots_move_finds_everything),
         T(a_failover_to_a_replica_is_followed),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -10,7 +10,7 @@ static struct redis_store *handle;
 static struct redis_node *connect_to(const struct server *v, const char *options)
 {
     char url[96];
-    void *impl = NULL;
+    void *impl = nullptr;
     (void)snprintf(url, sizeof url, "redis://%s%s", v->name, options);
     must(dr_store_redis_ops()->open(url, &impl, &err));
     handle = impl;
@@ -21,7 +21,7 @@ static struct redis_node *connect_to(const struct server *v, const char *options
 static int close_all(void **state)
 {
     dr_store_redis_ops()->close(handle);
-    handle = NULL;
+    handle = nullptr;
     return stop_servers(state);
 }
 
@@ -58,7 +58,7 @@ static bool is_alone_after_work(struct redis_node *n)
     const struct dr_item item = {.key = key, .key_len = sizeof key};
     struct redis_call call;
     redis_call_make(handle, &call, "EXISTS", &item, 1);
-    must(redis_exchange(handle, n->name, &call, 1, NULL, &err));
+    must(redis_exchange(handle, n->name, &call, 1, nullptr, &err));
     redis_calls_free(&call, 1);
     assert_true(dr_wait_ms(WAIT_MS_MAX, has_listened, n));
     return redis_pace_overlaps(handle, n);
@@ -67,7 +67,7 @@ static bool is_alone_after_work(struct redis_node *n)
 static void a_round_trip_holds_the_server_for_the_allowed_time(void **state)
 {
     (void)state;
-    struct redis_node *n = connect_to(start_server(NULL), "?hold_us=100");
+    struct redis_node *n = connect_to(start_server(nullptr), "?hold_us=100");
     assert_in_range(settle(n, 50, 1), 90, 105);
     assert_in_range(settle(n, 50, 4), 20, 30);
     assert_in_range(settle(n, 800, 4), 190, 205); /* a slow network hides more */
@@ -77,7 +77,7 @@ static void a_round_trip_holds_the_server_for_the_allowed_time(void **state)
 static void jitter_does_not_shrink_packets_but_overload_does(void **state)
 {
     (void)state;
-    struct redis_node *n = connect_to(start_server(NULL), "?hold_us=100");
+    struct redis_node *n = connect_to(start_server(nullptr), "?hold_us=100");
     assert_in_range(settle_with_jitter(n, 50, 150, 1), 65, 80);
     assert_in_range(settle_with_jitter(n, 50, 1000, 1), 16, 20);
 }
@@ -85,7 +85,7 @@ static void jitter_does_not_shrink_packets_but_overload_does(void **state)
 static void the_usual_round_trip_is_measured_after_many_packets(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     struct redis_node *n = connect_to(v, "");
     tell(v, "CONFIG RESETSTAT");
     for (int batches = 0; batches < 3; batches++) {
@@ -106,7 +106,7 @@ static void the_usual_round_trip_is_measured_after_many_packets(void **state)
 static void another_client_ends_the_fast_pace_for_a_while(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     struct redis_node *n = connect_to(v, "");
     assert_false(is_alone_after_work(n)); /* one reading says nothing */
     assert_true(is_alone_after_work(n));
@@ -124,7 +124,7 @@ static void another_client_ends_the_fast_pace_for_a_while(void **state)
 static void a_server_that_hides_its_traffic_counts_as_shared(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     struct redis_node *n = connect_to(v, "");
     tell(v, "ACL SETUSER default -info");
     for (int i = 0; i < 3; i++) {
@@ -140,14 +140,14 @@ static bool scan_a_range(const struct server *v, const struct redis_node *n)
     must(dr_batch_create(&batch, &err));
     must(redis_scan(handle, &range, &budget, &at, batch, &err));
     dr_batch_destroy(batch);
-    batch = NULL;
+    batch = nullptr;
     return redis_pace_overlaps(handle, n);
 }
 
 static void a_client_is_noticed_between_short_steps(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     struct redis_node *n = connect_to(v, "");
     const dr_mono_ms until = dr_mono_now() + WAIT_MS_MAX;
     while (!scan_a_range(v, n)) {
@@ -162,10 +162,10 @@ static void a_client_is_noticed_between_short_steps(void **state)
 static void a_rollback_notices_a_client_too(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     struct redis_node *n = connect_to(v, "");
     const struct dr_range range = by_scan(v, job_s1);
-    const struct dr_batch nothing = {0};
+    const struct dr_batch nothing = {};
     const dr_mono_ms until = dr_mono_now() + WAIT_MS_MAX;
     while (!scan_a_range(v, n)) {
         assert_true(dr_mono_now() < until);
@@ -185,7 +185,7 @@ static void test_a_discreet_process_withholds_quoted_keys(void **state)
                         "NOPERM User a has no permissions to access the 'zoe' key",
                         "NOPERM User a has no permissions to run the 'dump' command"};
     struct redis_node node = {.name = "n"};
-    struct dr_err why = {0};
+    struct dr_err why = {};
     (void)state;
     dr_redact_begin();
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
@@ -208,5 +208,5 @@ int main(void)
         T(a_rollback_notices_a_client_too),
         T(test_a_discreet_process_withholds_quoted_keys),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

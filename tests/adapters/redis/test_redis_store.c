@@ -34,7 +34,7 @@ static void open_refuses_a_broken_url_and_hides_the_password(void **state)
         "redis://h:1?socket=/s&sentinel_password=geheim",
     };
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        struct dr_store *s = NULL;
+        struct dr_store *s = nullptr;
         assert_int_equal(dr_store_open(bad[i], &s, &err), DR_INPUT);
         assert_null(s);
         assert_null(strstr(err.msg, "geheim"));
@@ -49,10 +49,10 @@ static void survey_names_servers_sizes_and_those_that_are_down(void **state)
 {
     (void)state;
     char url[128];
-    struct dr_survey *survey = NULL;
-    struct server *a = start_server(NULL);
-    struct server *b = start_server(NULL);
-    struct server *c = start_server(NULL);
+    struct dr_survey *survey = nullptr;
+    struct server *a = start_server(nullptr);
+    struct server *b = start_server(nullptr);
+    struct server *c = start_server(nullptr);
     tell(a, "SET x 1");
     tell(b, "MSET y 1 z 2");
     kill_server(c);
@@ -84,15 +84,15 @@ static void survey_reads_the_marked_set_of_all_servers(void **state)
 {
     (void)state;
     char url[128];
-    struct dr_survey *survey = NULL;
-    struct server *a = start_server(NULL);
-    struct server *b = start_server(NULL);
+    struct dr_survey *survey = nullptr;
+    struct server *a = start_server(nullptr);
+    struct server *b = start_server(nullptr);
     tell(a, "SADD set_with_services_marked_for_deletion s1 s2");
     tell(b, "SADD set_with_services_marked_for_deletion s2 s\"3");
     (void)snprintf(url, sizeof url, "redis://%s,%s", a->name, b->name);
     open_store(url);
     assert_has(extra_of("{\"marked\":true}", &survey), "\"s1\"");
-    json_t *extra = json_loads(survey->extra, 0, NULL);
+    json_t *extra = json_loads(survey->extra, 0, nullptr);
     assert_int_equal(json_array_size(json_object_get(extra, "marked")), 3);
     json_decref(extra);
     dr_survey_destroy(survey);
@@ -103,8 +103,8 @@ static void a_replica_a_wrong_password_and_a_missing_database_are_refused(void *
 {
     (void)state;
     char url[128];
-    struct dr_survey *survey = NULL;
-    struct server *primary = start_server(NULL);
+    struct dr_survey *survey = nullptr;
+    struct server *primary = start_server(nullptr);
     struct server *replica = start_replica_of(primary);
     open_on(replica);
     assert_int_equal(dr_store_survey_spec(store, job_s1, &survey, &err), DR_REFUSED);
@@ -138,8 +138,8 @@ static void a_replica_a_wrong_password_and_a_missing_database_are_refused(void *
 static void a_server_without_scan_is_told_and_its_scan_refused(void **state)
 {
     (void)state;
-    struct dr_survey *survey = NULL;
-    struct server *v = start_server("--rename-command", "SCAN", "", NULL);
+    struct dr_survey *survey = nullptr;
+    struct server *v = start_server("--rename-command", "SCAN", "", nullptr);
     uint64_t set = fill(v, job_s1, 3);
     open_on(v);
     assert_has(extra_of(job_s1, &survey), "\"scan\":false");
@@ -191,7 +191,7 @@ static void check_survivors(struct server *v)
 static void only_the_named_keys_are_erased_whatever_the_way(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     static const uint64_t sizes[] = {1000, 7};
     open_on(v);
     for (unsigned way = 0; way < 8; way++) {
@@ -226,7 +226,7 @@ static void types_that_are_asked_for_are_checked_without_values_too(void **state
 {
     (void)state;
     static const char spec[] = JOB("[\"s1\"]", ",\"types\":[\"string\"]");
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     set_survivors(v);
     tell(v, "SET %s 1", nth_key(spec, 0));
     open_on(v);
@@ -242,7 +242,7 @@ static void zero_values_takes_only_zeroes_and_looks_again(void **state)
 {
     (void)state;
     static const char spec[] = JOB_ALL("[\"s1\"]", ",\"zero_values\":true");
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     tell(v, "SET stats/{service:s1}/metric:m1/day:20191216 0");
     tell(v, "SET stats/{service:s1}/metric:m2/day:20191216 0");
     tell(v, "SET stats/{service:s1}/metric:m3/day:20191216 00");
@@ -267,10 +267,10 @@ static void zero_values_takes_only_zeroes_and_looks_again(void **state)
 static void scans_are_resumed_by_another_handle(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     uint64_t set = fill(v, job_s1, 1);
     uint64_t found = 0;
-    struct dr_cursor kept = {0};
+    struct dr_cursor kept = {};
     open_on(v);
     struct dr_range r = by_scan(v, job_all_s1);
     for (int i = 0; i < 10000; i++) { /* a page is re-read by each new handle: it is erased first */
@@ -294,7 +294,7 @@ static void scans_are_resumed_by_another_handle(void **state)
 static void a_restarted_server_is_scanned_from_the_start(void **state)
 {
     (void)state;
-    struct server *v = start_server("--appendonly", "yes", NULL);
+    struct server *v = start_server("--appendonly", "yes", nullptr);
     uint64_t set = fill(v, job_s1, 1);
     open_on(v);
     struct dr_range r = by_scan(v, job_all_s1);
@@ -323,7 +323,7 @@ static bool has_clock_expired(void *server)
 static void values_and_absolute_expiry_survive_undo(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     const char *binary = nth_key(job_s1, 0);
     const char *expiring = nth_key(job_s1, 1);
     const char *short_lived = nth_key(job_s1, 2);
@@ -367,7 +367,7 @@ static void restore_overwrites_only_when_asked(void **state)
 {
     (void)state;
     static const char spec[] = JOB("[\"s1\"]", ",\"overwrite\":true");
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     const char *key = nth_key(job_s1, 5);
     tell(v, "SET %s 1", key);
     open_on(v);
@@ -390,7 +390,7 @@ static const char job_dumped[] = JOB("[\"s1\"]", ",\"types\":[\"string\",\"hash\
 static void equal_contents_are_no_conflict_whatever_their_dump(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     tell(v, "HSET %s a 1 b 2", nth_key(job_s1, 1));
     tell(v, "HSET %s a 1 b 2", nth_key(job_s1, 2));
     open_on(v);
@@ -409,7 +409,7 @@ static void equal_contents_are_no_conflict_whatever_their_dump(void **state)
 static void strings_are_compared_with_and_without_scripts(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     open_on(v);
     struct dr_range r = by_keys(v, job_s1);
     for (int round = 0; round < 2; round++) {
@@ -434,7 +434,7 @@ static void strings_are_compared_with_and_without_scripts(void **state)
 static void a_full_server_gives_up_unchanged_keys_of_any_type(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     for (unsigned i = 0; i < 3; i++) {
         tell(v, "HSET %s a 1 b 2", nth_key(job_s1, i));
     }
@@ -460,7 +460,7 @@ static void generated_keys_go_only_if_they_are_strings_when_erased(void **state)
     static const char spec[] =
         "{\"selection_version\":2,\"services\":[\"s1\"],\"applications\":[\"a\"],"
         "\"metrics\":[\"m\"],\"from\":1576454400,\"to\":1576800000}";
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     open_on(v);
     struct dr_range r = by_keys(v, spec);
     for (int way = 0; way < 3; way++) {
@@ -472,7 +472,7 @@ static void generated_keys_go_only_if_they_are_strings_when_erased(void **state)
         if (way == 1) {
             dr_fault_arm("store.redis.erase.sent=error");
             assert_int_equal(dr_store_erase(store, &r, batch, &tally, &err), DR_UNKNOWN);
-            dr_fault_arm(NULL);
+            dr_fault_arm(nullptr);
         } else if (way == 2) { /* as after any refusal, each key is asked for its type */
             tell(v, "ACL SETUSER default -mget");
         }
@@ -488,12 +488,12 @@ static void a_spot_check_is_enough_until_the_server_is_replaced(void **state)
 {
     (void)state;
     char spec[1024];
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     const struct dr_budget check = {.items_max = 100000, .bytes_max = 1 << 20, .is_check = true};
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     tell(v, "DEBUG POPULATE 100001");
     open_on(v);
-    json_t *extra = json_loads(extra_of(job_s1, &survey), 0, NULL);
+    json_t *extra = json_loads(extra_of(job_s1, &survey), 0, nullptr);
     (void)snprintf(
         spec, sizeof spec, JOB("[\"s1\"]", ",\"planned_on\":{\"servers\":\"%s\"}"),
         json_string_value(json_object_get(json_object_get(extra, "planned_on"), "servers")));
@@ -522,7 +522,7 @@ static void a_spot_check_is_enough_until_the_server_is_replaced(void **state)
 static void a_payload_the_server_cannot_read_is_a_misfit_and_holds_back_no_other(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     tell(v, "MSET %s 1 %s 2", nth_key(job_s1, 5), nth_key(job_s1, 6));
     open_on(v);
     struct dr_range r = by_keys(v, job_dumped);
@@ -536,8 +536,8 @@ static void a_payload_the_server_cannot_read_is_a_misfit_and_holds_back_no_other
     assert_int_equal(batch->item[0].reject->cause, DR_REJECT_REFUSED);
     char version[32];
     const char *info = text_of(v, "INFO server");
-    const char *field = strstr(info, strstr(info, "valkey_version:") != NULL ? "valkey_version:"
-                                                                             : "redis_version:");
+    const char *field = strstr(info, strstr(info, "valkey_version:") != nullptr ? "valkey_version:"
+                                                                                : "redis_version:");
     assert_int_equal(sscanf(field, "%*[^:]:%31s", version), 1);
     assert_has(batch->item[0].reject->reason, version);
     assert_int_equal(number(v, "DBSIZE"), 1);
@@ -547,7 +547,7 @@ static void a_payload_the_server_cannot_read_is_a_misfit_and_holds_back_no_other
 static void what_changes_between_read_and_erase_is_left_alone(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     open_on(v);
     struct dr_range r = by_keys(v, job_s1);
     for (int reconnected = 0; reconnected < 2; reconnected++) {
@@ -587,7 +587,7 @@ static void a_batch_longer_than_the_watched_part_is_erased_whole(void **state)
     (void)state;
     static const char spec[] = "{\"services\":[\"s1\"],\"applications\":[\"a\"],\"metrics\":[\"m\"]"
                                ",\"users\":[],\"from\":1577836800,\"to\":1584748800}";
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     uint64_t set = fill(v, spec, 1);
     assert_true(set > 3000);
     open_on(v);
@@ -609,16 +609,16 @@ static void big_collections_are_shrunk_and_come_back_whole(void **state)
     (void)state;
     static const char spec[] =
         JOB("[\"s1\"]", ",\"types\":[\"list\",\"hash\",\"set\",\"zset\",\"stream\"]");
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     static const char *const add[] = {"RPUSH", "SADD", "HSET", "ZADD", "XADD"};
     for (int with_values = 0; with_values < 2; with_values++) {
         tell(v, "FLUSHALL");
         assert_true(connect_raw(v));
         for (int i = 0; i < 5; i++) {
             for (int k = 0; k < 30000; k++) {
-                const char *key = k == 0 ? nth_key(spec, (uint64_t)i) : NULL;
+                const char *key = k == 0 ? nth_key(spec, (uint64_t)i) : nullptr;
                 static char held[256];
-                if (key != NULL) {
+                if (key != nullptr) {
                     (void)snprintf(held, sizeof held, "%s", key);
                 }
                 int rc = i < 2 ? redisAppendCommand(v->c, "%s %s element-%032d", add[i], held, k)
@@ -629,7 +629,7 @@ static void big_collections_are_shrunk_and_come_back_whole(void **state)
                 assert_int_equal(rc, REDIS_OK);
             }
             for (int k = 0; k < 30000; k++) {
-                void *reply = NULL;
+                void *reply = nullptr;
                 assert_int_equal(redisGetReply(v->c, &reply), REDIS_OK);
                 freeReplyObject(reply);
             }
@@ -662,9 +662,9 @@ static void erased_keys_are_logged_with_their_values(void **state)
     (void)state;
     char spec[1024];
     char path[128];
-    char *log = NULL;
+    char *log = nullptr;
     size_t bytes = 0;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     struct stat st;
     (void)snprintf(path, sizeof path, "%s/erased.log", v->folder);
     (void)snprintf(spec, sizeof spec, JOB("[\"s1\"]", ",\"log_deleted\":\"%s\""), path);
@@ -718,5 +718,5 @@ int main(void)
         T(big_collections_are_shrunk_and_come_back_whole),
         T(erased_keys_are_logged_with_their_values),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -10,7 +10,7 @@
 static void a_lost_reply_is_unknown_and_probe_tells(void **state)
 {
     (void)state;
-    struct server *v = start_server("--appendonly", "yes", "--appendfsync", "always", NULL);
+    struct server *v = start_server("--appendonly", "yes", "--appendfsync", "always", nullptr);
     static const char *const points[] = {"store.redis.erase.sent=error",
                                          "store.redis.erase.acked=error"};
     open_on(v);
@@ -21,7 +21,7 @@ static void a_lost_reply_is_unknown_and_probe_tells(void **state)
         scan_one(&r, 100000, way & 1);
         dr_fault_arm(points[way >> 1]);
         assert_int_equal(dr_store_erase(store, &r, batch, &tally, &err), DR_UNKNOWN);
-        dr_fault_arm(NULL);
+        dr_fault_arm(nullptr);
         restart_server(v); /* what it had not read by then it never will */
         uint64_t left = (uint64_t)number(v, "DBSIZE");
         assert_true(left == 0 || way < 2);
@@ -41,7 +41,7 @@ static void a_lost_reply_is_unknown_and_probe_tells(void **state)
 static void a_killed_server_is_unreachable_and_work_goes_on_after_its_restart(void **state)
 {
     (void)state;
-    struct server *v = start_server("--appendonly", "yes", NULL);
+    struct server *v = start_server("--appendonly", "yes", nullptr);
     open_on(v);
     struct dr_range r = by_keys(v, job_s1);
     for (int with_values = 0; with_values < 2; with_values++) {
@@ -65,7 +65,7 @@ static void a_killed_server_is_unreachable_and_work_goes_on_after_its_restart(vo
 static void a_frozen_server_times_out(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     open_on(v);
     struct dr_range r = by_keys(v, job_s1);
     (void)fill(v, job_s1, 9);
@@ -83,8 +83,8 @@ static void a_frozen_server_times_out(void **state)
 static void a_demoted_primary_is_unreachable_and_not_written(void **state)
 {
     (void)state;
-    struct server *a = start_server(NULL);
-    struct server *b = start_server(NULL);
+    struct server *a = start_server(nullptr);
+    struct server *b = start_server(nullptr);
     uint64_t set = fill(a, job_s1, 4);
     open_on(a);
     struct dr_range r = by_keys(a, job_s1);
@@ -102,9 +102,9 @@ static void a_demoted_primary_is_unreachable_and_not_written(void **state)
 static void a_loading_server_is_busy(void **state)
 {
     (void)state;
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     struct server *v = start_server("--key-load-delay", "20000",
-                                    "--loading-process-events-interval-bytes", "1024", NULL);
+                                    "--loading-process-events-interval-bytes", "1024", nullptr);
     tell(v, "DEBUG POPULATE 2000 key 100");
     tell(v, "SAVE");
     kill_server(v);
@@ -126,7 +126,7 @@ static void a_loading_server_is_busy(void **state)
 static void commands_are_only_those_of_the_marked_set(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     open_on(v);
     must(dr_store_command(store, v->name,
                           "{\"action\":\"add_member\",\"set\":\"set\",\"member\":\"s 1\"}\n"
@@ -154,7 +154,7 @@ static void health_minds_forks_unless_told_but_not_full_memory(void **state)
 {
     (void)state;
     struct dr_health h;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     open_on(v);
     must(dr_store_health(store, v->name, &h, &err));
     assert_true(h.is_ok);
@@ -186,7 +186,7 @@ static void health_sees_a_replica_that_lags(void **state)
 {
     (void)state;
     struct dr_health h;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     struct server *replica = start_replica_of(v);
     open_on(v);
     must(dr_store_health(store, v->name, &h, &err));
@@ -213,13 +213,13 @@ static void a_replica_that_never_acknowledges_is_ignored(void **state)
     (void)state;
     char url[128];
     struct dr_health h;
-    struct server *v = start_server("--repl-diskless-sync", "no", NULL);
+    struct server *v = start_server("--repl-diskless-sync", "no", nullptr);
     redisContext *tap = redisConnect("127.0.0.1", v->port);
     assert_int_equal(write(tap->fd, "SYNC\r\n", 6), 6);
     dr_mono_ms start = dr_mono_now();
-    while (strstr(text_of(v, "INFO replication"), "state=online") == NULL) {
+    while (strstr(text_of(v, "INFO replication"), "state=online") == nullptr) {
         assert_true(dr_mono_now() - start < WAIT_MS_MAX);
-        (void)dr_wait_ms(20, NULL, NULL);
+        (void)dr_wait_ms(20, nullptr, nullptr);
     }
     tell(v, "SET ahead 1");
     (void)snprintf(url, sizeof url, "redis://%s?max_lag_bytes=1&max_ping_ms=0", v->name);
@@ -234,7 +234,7 @@ static void too_many_clients_is_worth_another_try(void **state)
 {
     (void)state;
     struct dr_health h;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     tell(v, "CONFIG SET maxclients 1");
     open_on(v);
     assert_int_equal(dr_code_retry(dr_store_health(store, v->name, &h, &err)), DR_RETRY_LATER);
@@ -247,12 +247,12 @@ static void too_many_clients_is_worth_another_try(void **state)
 
 static enum dr_code whole_round(const struct dr_range *r, bool with_values)
 {
-    struct dr_store *s = NULL;
-    struct dr_batch *b = NULL;
+    struct dr_store *s = nullptr;
+    struct dr_batch *b = nullptr;
     char url[64];
     uint64_t rows = 0;
     static struct dr_cursor from;
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     const struct dr_budget budget = {
         .items_max = 1000, .bytes_max = 1 << 24, .with_values = with_values};
     (void)snprintf(url, sizeof url, "redis://%s", r->node);
@@ -279,7 +279,7 @@ static enum dr_code whole_round(const struct dr_range *r, bool with_values)
 static void memory_that_runs_short_anywhere_is_said_and_nothing_leaks(void **state)
 {
     (void)state;
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     static const char spec[] = JOB("[\"s1\"]", ",\"types\":[\"string\",\"list\"]");
     for (int way = 0; way < 4; way++) {
         struct dr_range r = way & 1 ? by_scan(v, spec) : by_keys(v, spec);
@@ -306,7 +306,7 @@ static void a_hundred_thousand_keys_are_erased_at_speed(void **state)
     (void)state;
     static const char spec[] = "{\"services\":[\"s1\"],\"applications\":[\"a\",\"b\"],\"metrics\":"
                                "[\"m\",\"n\"],\"users\":[],\"from\":1483228800,\"to\":1494720000}";
-    struct server *v = start_server(NULL);
+    struct server *v = start_server(nullptr);
     open_on(v);
     for (int way = 0; way < 4; way++) {
         tell(v, "FLUSHALL");
@@ -343,5 +343,5 @@ int main(void)
         T(memory_that_runs_short_anywhere_is_said_and_nothing_leaks),
         T(a_hundred_thousand_keys_are_erased_at_speed),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

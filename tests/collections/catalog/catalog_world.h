@@ -29,8 +29,8 @@ struct world {
 static inline json_t *quoted(const char *text)
 {
     char *copy = dr_strdup(text);
-    json_t *j = NULL;
-    struct dr_err err = {0};
+    json_t *j = nullptr;
+    struct dr_err err = {};
     assert_non_null(copy);
     for (char *at = copy; *at != '\0'; at++) {
         *at = *at == '\'' ? '"' : *at;
@@ -46,9 +46,9 @@ static inline json_t *quoted(const char *text)
 /* Apply an entry; the answer's code. */
 static inline enum dr_code apply(struct world *w, const char *entry)
 {
-    struct dr_catalog *after = NULL;
+    struct dr_catalog *after = nullptr;
     struct dr_apply_result result;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     w->index++;
     assert_int_equal(dr_catalog_apply(w->c, w->index, entry, strlen(entry), &after, &result, &err),
                      DR_OK);
@@ -100,9 +100,9 @@ enum call { CREATE, UPDATE, CREATE_KEY, DROP_KEY, PROMOTE, CLUSTER, ALIASES, DEL
 static inline char *entry_text(struct world *w, enum call what, const char *name, const char *body,
                                enum dr_code *rc_out, struct dr_err *err)
 {
-    char *text = NULL;
+    char *text = nullptr;
     char uuid[DR_UUID_TEXT_BYTES];
-    json_t *j = body == NULL ? NULL : quoted(body);
+    json_t *j = body == nullptr ? nullptr : quoted(body);
     enum dr_code rc = DR_INTERNAL;
     (void)snprintf(uuid, sizeof uuid, "00000000-0000-4000-8000-%012llu",
                    (unsigned long long)w->index);
@@ -139,7 +139,7 @@ static inline char *entry_text(struct world *w, enum call what, const char *name
 
 static inline enum dr_code call(struct world *w, enum call what, const char *name, const char *body)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     enum dr_code rc = DR_OK;
     char *text = entry_text(w, what, name, body, &rc, &err);
     return made(w, rc, text, &err);
@@ -147,7 +147,7 @@ static inline enum dr_code call(struct world *w, enum call what, const char *nam
 
 static inline char *text_of(struct world *w, enum call what, const char *name, const char *body)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     enum dr_code rc = DR_OK;
     char *text = entry_text(w, what, name, body, &rc, &err);
     if (rc != DR_OK) {
@@ -160,18 +160,18 @@ static inline char *text_of(struct world *w, enum call what, const char *name, c
 static inline enum dr_code set_state(struct world *w, const char *name, uint32_t shard_id,
                                      uint64_t peer_id, enum dr_replica_state state)
 {
-    struct dr_err err = {0};
-    char *text = NULL;
+    struct dr_err err = {};
+    char *text = nullptr;
     enum dr_code rc =
-        dr_entry_replica_state(w->c, name, shard_id, peer_id, state, NULL, &text, &err);
+        dr_entry_replica_state(w->c, name, shard_id, peer_id, state, nullptr, &text, &err);
     return made(w, rc, text, &err);
 }
 
 static inline enum dr_code add_peer(struct world *w, uint64_t id, uint32_t format)
 {
     struct dr_peer p = {.id = id, .format = format, .version = "0.1.0"};
-    struct dr_err err = {0};
-    char *text = NULL;
+    struct dr_err err = {};
+    char *text = nullptr;
     (void)snprintf(p.uri, sizeof p.uri, "http://127.0.0.1:%llu/", 6000 + (unsigned long long)id);
     (void)snprintf(p.raft, sizeof p.raft, "127.0.0.1:%llu", 7000 + (unsigned long long)id);
     enum dr_code rc = dr_entry_peer(&p, &text, &err);
@@ -180,15 +180,15 @@ static inline enum dr_code add_peer(struct world *w, uint64_t id, uint32_t forma
 
 static inline enum dr_code remove_peer(struct world *w, uint64_t id, bool is_forced)
 {
-    struct dr_err err = {0};
-    char *text = NULL;
+    struct dr_err err = {};
+    char *text = nullptr;
     enum dr_code rc = dr_entry_remove_peer(w->c, id, is_forced, &text, &err);
     return made(w, rc, text, &err);
 }
 
 static inline void world_open(struct world *w, uint64_t peers)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     memset(w, 0, sizeof *w);
     assert_int_equal(dr_catalog_create(dr_tables_section(), &w->c, &err), DR_OK);
     for (uint64_t id = 1; id <= peers; id++) {
@@ -211,7 +211,7 @@ static inline const struct dr_collection_info *find(struct world *w, const char 
 
 static inline struct dr_shard_key text_key(const char *text)
 {
-    struct dr_shard_key key = {0};
+    struct dr_shard_key key = {};
     (void)snprintf(key.text, sizeof key.text, "%s", text);
     return key;
 }
@@ -219,7 +219,7 @@ static inline struct dr_shard_key text_key(const char *text)
 static inline uint64_t state_hash(const struct dr_catalog *c)
 {
     uint64_t hash = 0;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_catalog_hash(c, &hash, &err), DR_OK);
     return hash;
 }

@@ -13,14 +13,14 @@
 static json_t *turn_object_to_list(const json_t *object)
 {
     json_t *list = json_array();
-    const char *key = NULL;
-    const json_t *ids = NULL;
+    const char *key = nullptr;
+    const json_t *ids = nullptr;
     json_object_foreach((json_t *)object, key, ids)
     {
         json_t *one = json_pack("{s:s, s:O}", "key", key, "shard_ids", ids);
-        if (one == NULL || json_array_append_new(list, one) != 0) {
+        if (one == nullptr || json_array_append_new(list, one) != 0) {
             json_decref(list);
-            return NULL;
+            return nullptr;
         }
     }
     return list;
@@ -39,7 +39,7 @@ static enum dr_code check_mapping_entry(const char *path, const json_t *one, uin
                        path);
     }
     size_t i = 0;
-    const json_t *id = NULL;
+    const json_t *id = nullptr;
     json_array_foreach((json_t *)ids, i, id)
     {
         if (!json_is_integer(id) || json_integer_value(id) < 0 ||
@@ -58,7 +58,7 @@ static enum dr_code read_mapping(const char *path, json_t *raw, json_t **list_ou
 {
     *total = 0;
     json_t *list = json_is_object(raw) ? turn_object_to_list(raw) : json_incref(raw);
-    if (list == NULL) {
+    if (list == nullptr) {
         return dr_fail_nomem(err);
     }
     enum dr_code rc = DR_OK;
@@ -66,7 +66,7 @@ static enum dr_code read_mapping(const char *path, json_t *raw, json_t **list_ou
         rc = dr_fail(err, DR_CORRUPT, "%s: neither a list nor an object of shard keys", path);
     }
     size_t i = 0;
-    const json_t *one = NULL;
+    const json_t *one = nullptr;
     json_array_foreach(list, i, one)
     {
         if (rc == DR_OK) {
@@ -91,13 +91,13 @@ static enum dr_code judge_pair(const char *folder, const json_t *config, const j
     const json_t *method = json_object_get(json_object_get(config, "params"), "sharding_method");
     bool is_custom = json_is_string(method) && strcmp(json_string_value(method), "custom") == 0;
     const json_t *count = json_object_get(config, "shard_count");
-    if (config != NULL && (!json_is_object(json_object_get(config, "params")) ||
-                           !json_is_integer(count) || json_integer_value(count) < 0)) {
+    if (config != nullptr && (!json_is_object(json_object_get(config, "params")) ||
+                              !json_is_integer(count) || json_integer_value(count) < 0)) {
         return dr_fail(err, DR_CORRUPT, "%s/" CONFIG_NAME ": params or shard_count is missing",
                        folder);
     }
-    if (config == NULL) {
-        *is_half = *is_half || mapping != NULL;
+    if (config == nullptr) {
+        *is_half = *is_half || mapping != nullptr;
         return DR_OK;
     }
     json_int_t shards = json_integer_value(count);
@@ -121,12 +121,12 @@ static enum dr_code judge_against(const char *folder, const struct dr_collection
     json_t *want_config = dr_files_render_config(info);
     json_t *want_mapping = dr_files_render_mapping(info);
     enum dr_code rc = DR_OK;
-    if (want_config == NULL || want_mapping == NULL) {
+    if (want_config == nullptr || want_mapping == nullptr) {
         rc = dr_fail_nomem(err);
         goto out;
     }
     bool is_config_equal_now = dr_files_is_config_equal(config, want_config);
-    bool is_mapping_equal = mapping != NULL && json_equal(mapping, want_mapping);
+    bool is_mapping_equal = mapping != nullptr && json_equal(mapping, want_mapping);
     if (is_config_equal_now && !is_mapping_equal) {
         rc =
             dr_fail(err, DR_CORRUPT,
@@ -143,15 +143,15 @@ out:
 static enum dr_code check_folder(const char *root, const char *name, const struct dr_catalog *c,
                                  bool *is_half, struct dr_err *err)
 {
-    json_t *config = NULL;
-    json_t *raw = NULL;
-    json_t *mapping = NULL;
+    json_t *config = nullptr;
+    json_t *raw = nullptr;
+    json_t *mapping = nullptr;
     uint64_t total = 0;
     char *folder = dr_asprintf("%s/%s", root, name);
-    char *config_path = folder == NULL ? NULL : dr_asprintf("%s/%s", folder, CONFIG_NAME);
-    char *mapping_path = folder == NULL ? NULL : dr_asprintf("%s/%s", folder, MAPPING_NAME);
+    char *config_path = folder == nullptr ? nullptr : dr_asprintf("%s/%s", folder, CONFIG_NAME);
+    char *mapping_path = folder == nullptr ? nullptr : dr_asprintf("%s/%s", folder, MAPPING_NAME);
     enum dr_code rc = DR_OK;
-    if (config_path == NULL || mapping_path == NULL) {
+    if (config_path == nullptr || mapping_path == nullptr) {
         rc = dr_fail_nomem(err);
         goto out;
     }
@@ -159,14 +159,15 @@ static enum dr_code check_folder(const char *root, const char *name, const struc
     if (rc == DR_OK) {
         rc = dr_files_load_json(mapping_path, &raw, err);
     }
-    if (rc == DR_OK && raw != NULL) {
+    if (rc == DR_OK && raw != nullptr) {
         rc = read_mapping(mapping_path, raw, &mapping, &total, err);
     }
     if (rc == DR_OK) {
         rc = judge_pair(folder, config, mapping, total, is_half, err);
     }
-    const struct dr_collection_info *info = c == NULL ? NULL : dr_files_find_by_folder(c, name);
-    if (rc == DR_OK && info != NULL) {
+    const struct dr_collection_info *info =
+        c == nullptr ? nullptr : dr_files_find_by_folder(c, name);
+    if (rc == DR_OK && info != nullptr) {
         rc = judge_against(folder, info, config, mapping, is_half, err);
     }
 out:
@@ -187,8 +188,8 @@ static enum dr_code find_unwritten(const char *root, const struct dr_catalog *c,
     for (uint32_t i = 0; i < dr_catalog_collection_count(c) && rc == DR_OK; i++) {
         const struct dr_collection_info *info = dr_catalog_collection_at(c, i);
         char *name = dr_files_name_folder(info->name, info->uuid);
-        char *folder = name == NULL ? NULL : dr_asprintf("%s/%s", root, name);
-        if (folder == NULL) {
+        char *folder = name == nullptr ? nullptr : dr_asprintf("%s/%s", root, name);
+        if (folder == nullptr) {
             rc = dr_fail_nomem(err);
         } else if (access(folder, F_OK) != 0) {
             *is_half = true;
@@ -207,26 +208,26 @@ static enum dr_code dr_catalog_check_files(const char *dir, const struct dr_cata
 {
     *is_half_out = false;
     char *root = dr_asprintf("%s/%s", dir, "collections");
-    if (root == NULL) {
+    if (root == nullptr) {
         return dr_fail_nomem(err);
     }
     enum dr_code rc = DR_OK;
     DIR *d = opendir(root);
-    if (d == NULL && errno != ENOENT) {
+    if (d == nullptr && errno != ENOENT) {
         rc = dr_fail_errno(err, errno, "open folder", root);
         goto out;
     }
-    for (struct dirent *e = d == NULL ? NULL : readdir(d); e != NULL && rc == DR_OK;
+    for (struct dirent *e = d == nullptr ? nullptr : readdir(d); e != nullptr && rc == DR_OK;
          e = readdir(d)) {
         if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0) {
             rc = check_folder(root, e->d_name, c, is_half_out, err);
         }
     }
-    if (rc == DR_OK && c != NULL) {
+    if (rc == DR_OK && c != nullptr) {
         rc = find_unwritten(root, c, is_half_out, err);
     }
 out:
-    if (d != NULL) {
+    if (d != nullptr) {
         (void)closedir(d);
     }
     dr_free(root);

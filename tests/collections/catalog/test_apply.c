@@ -16,7 +16,7 @@ static void a_new_auto_collection_is_spread_over_the_peers(void **state)
     assert_int_equal(c->method, DR_SHARDING_AUTO);
     assert_false(c->is_method_given);
     assert_int_equal(c->shard_count, 6);
-    unsigned held[4] = {0};
+    unsigned held[4] = {};
     for (uint32_t i = 0; i < 6; i++) {
         assert_int_equal(c->shard[i].id, i);
         assert_false(c->shard[i].has_key);
@@ -142,11 +142,11 @@ static void what_was_asked_of_one_collection_is_not_done_to_its_successor(void *
     world_open(&w, 2);
     assert_int_equal(call(&w, CREATE, "c", "{}"), DR_OK);
     char *late[] = {
-        text_of(&w, DELETE, "c", NULL),
+        text_of(&w, DELETE, "c", nullptr),
         text_of(&w, UPDATE, "c", "{'params':{'replication_factor':2}}"),
-        text_of(&w, PROMOTE, "c", NULL),
+        text_of(&w, PROMOTE, "c", nullptr),
     };
-    assert_int_equal(call(&w, DELETE, "c", NULL), DR_OK);
+    assert_int_equal(call(&w, DELETE, "c", nullptr), DR_OK);
     assert_true(json_is_true(w.value));
     assert_int_equal(apply(&w, late[1]), DR_NOT_FOUND);
     assert_int_equal(call(&w, CREATE, "c", "{}"), DR_OK);
@@ -164,10 +164,10 @@ static void deleting_what_is_not_there_changes_nothing(void **state)
     (void)state;
     struct world w;
     world_open(&w, 1);
-    assert_int_equal(call(&w, DELETE, "none", NULL), DR_OK);
+    assert_int_equal(call(&w, DELETE, "none", nullptr), DR_OK);
     assert_false(w.changed);
     assert_true(json_is_false(w.value));
-    char *nothing = text_of(&w, DELETE, "c", NULL); /* and never deletes what came since */
+    char *nothing = text_of(&w, DELETE, "c", nullptr); /* and never deletes what came since */
     assert_int_equal(call(&w, CREATE, "c", "{}"), DR_OK);
     assert_int_equal(apply(&w, nothing), DR_CONFLICT);
     dr_free(nothing);
@@ -181,19 +181,19 @@ static void aliases_change_together_or_not_at_all(void **state)
     world_open(&w, 1);
     assert_int_equal(call(&w, CREATE, "one", "{}"), DR_OK);
     assert_int_equal(call(&w, CREATE, "two", "{}"), DR_OK);
-    assert_int_equal(call(&w, ALIASES, NULL,
+    assert_int_equal(call(&w, ALIASES, nullptr,
                           "{'actions':[{'create_alias':{'alias_name':'now','collection_name':'one'}"
                           "}]}"),
                      DR_OK);
     assert_string_equal(find(&w, "now")->name, "one");
     assert_int_equal(
-        call(&w, ALIASES, NULL,
+        call(&w, ALIASES, nullptr,
              "{'actions':[{'create_alias':{'alias_name':'now','collection_name':'two'}},"
              "{'delete_alias':{'alias_name':'never'}}]}"),
         DR_NOT_FOUND);
     assert_string_equal(find(&w, "now")->name, "one");
     assert_int_equal(
-        call(&w, ALIASES, NULL,
+        call(&w, ALIASES, nullptr,
              "{'actions':[{'create_alias':{'alias_name':'now','collection_name':'two'}},"
              "{'rename_alias':{'old_alias_name':'now','new_alias_name':'then'}}]}"),
         DR_OK);
@@ -201,11 +201,11 @@ static void aliases_change_together_or_not_at_all(void **state)
     assert_string_equal(find(&w, "then")->name, "two");
     assert_int_equal(call(&w, CREATE, "then", "{}"), DR_INPUT);
     assert_int_equal(
-        call(&w, ALIASES, NULL,
+        call(&w, ALIASES, nullptr,
              "{'actions':[{'create_alias':{'alias_name':'one','collection_name':'two'}}]}"),
         DR_EXISTS);
-    assert_int_equal(call(&w, DELETE, "then", NULL), DR_REFUSED); /* an alias does not delete */
-    assert_int_equal(call(&w, DELETE, "two", NULL), DR_OK);
+    assert_int_equal(call(&w, DELETE, "then", nullptr), DR_REFUSED); /* an alias does not delete */
+    assert_int_equal(call(&w, DELETE, "two", nullptr), DR_OK);
     assert_int_equal(dr_catalog_alias_count(w.c), 0); /* its alias went with it */
     world_close(&w);
 }
@@ -216,9 +216,9 @@ static void an_alias_made_for_a_deleted_collection_is_refused(void **state)
     struct world w;
     world_open(&w, 1);
     assert_int_equal(call(&w, CREATE, "c", "{}"), DR_OK);
-    char *late = text_of(&w, ALIASES, NULL,
+    char *late = text_of(&w, ALIASES, nullptr,
                          "{'actions':[{'create_alias':{'alias_name':'a','collection_name':'c'}}]}");
-    assert_int_equal(call(&w, DELETE, "c", NULL), DR_OK);
+    assert_int_equal(call(&w, DELETE, "c", nullptr), DR_OK);
     assert_int_equal(call(&w, CREATE, "c", "{}"), DR_OK);
     assert_int_equal(apply(&w, late), DR_NOT_FOUND);
     dr_free(late);
@@ -245,7 +245,7 @@ static void keys_get_shards_of_their_own(void **state)
     assert_int_equal(ring->shard_id[0], 1); /* native custom ids begin at 1 */
     assert_int_equal(ring->shard_id[1], 2);
     assert_int_equal(replica_state(&w, "c", 3, 2), DR_REPLICA_PARTIAL);
-    assert_null(dr_collection_ring(c, NULL));
+    assert_null(dr_collection_ring(c, nullptr));
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'eu'}"), DR_EXISTS);
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'7'}"), DR_OK); /* another key */
     assert_int_equal(find(&w, "c")->key_ring_count, 3);
@@ -381,8 +381,8 @@ static void peers_announce_themselves(void **state)
     assert_int_equal(remove_peer(&w, 3, false), DR_NOT_FOUND);
     /* What a removed peer still says of itself does not list it again. */
     struct dr_peer gone = {.id = 3, .format = 1, .uri = "http://127.0.0.1:6003", .version = "9"};
-    struct dr_err news_err = {0};
-    char *news = NULL;
+    struct dr_err news_err = {};
+    char *news = nullptr;
     enum dr_code news_rc = dr_entry_peer_news(&gone, &news, &news_err);
     assert_int_equal(made(&w, news_rc, news, &news_err), DR_NOT_FOUND);
     assert_null(dr_catalog_peer(w.c, 3));
@@ -433,5 +433,5 @@ int main(void)
         cmocka_unit_test(peers_announce_themselves),
         cmocka_unit_test(untouched_collections_are_shared_between_states),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -27,15 +27,15 @@ static void open_rich(struct world *w)
                    (int)from, (int)(from % 3 + 1));
     assert_int_equal(call(w, CLUSTER, "up", body), DR_OK);
     assert_int_equal(
-        call(w, ALIASES, NULL,
+        call(w, ALIASES, nullptr,
              "{'actions':[{'create_alias':{'alias_name':'a','collection_name':'up'}}]}"),
         DR_OK);
 }
 
 static char *encode(const struct dr_catalog *c, size_t *bytes)
 {
-    char *text = NULL;
-    struct dr_err err = {0};
+    char *text = nullptr;
+    struct dr_err err = {};
     assert_int_equal(dr_catalog_encode(c, &text, bytes, &err), DR_OK);
     assert_int_equal(strlen(text), *bytes);
     return text;
@@ -45,12 +45,12 @@ static void a_snapshot_comes_back_as_it_was(void **state)
 {
     (void)state;
     struct world w;
-    struct dr_err err = {0};
-    struct dr_catalog *back = NULL;
+    struct dr_err err = {};
+    struct dr_catalog *back = nullptr;
     size_t bytes = 0;
     open_rich(&w);
     char *text = encode(w.c, &bytes);
-    assert_int_equal(dr_catalog_decode(NULL, text, bytes, &back, &err), DR_OK);
+    assert_int_equal(dr_catalog_decode(nullptr, text, bytes, &back, &err), DR_OK);
     size_t again_bytes = 0;
     char *again = encode(back, &again_bytes);
     assert_string_equal(text, again);
@@ -86,9 +86,9 @@ static void the_text_has_sorted_keys(void **state)
 {
     (void)state;
     struct world w;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     size_t bytes = 0;
-    json_t *j = NULL;
+    json_t *j = nullptr;
     open_rich(&w);
     char *text = encode(w.c, &bytes);
     assert_int_equal(dr_json_parse("snapshot", text, bytes, &j, &err), DR_OK);
@@ -108,19 +108,19 @@ static void cut_or_flipped_texts_are_refused_or_another_sound_state(void **state
     open_rich(&w);
     char *text = encode(w.c, &bytes);
     for (size_t cut = 0; cut < bytes; cut++) {
-        struct dr_catalog *c = NULL;
-        struct dr_err err = {0};
-        assert_int_equal(dr_catalog_decode(NULL, text, cut, &c, &err), DR_CORRUPT);
+        struct dr_catalog *c = nullptr;
+        struct dr_err err = {};
+        assert_int_equal(dr_catalog_decode(nullptr, text, cut, &c, &err), DR_CORRUPT);
         assert_null(c);
         assert_names(err.msg, "snapshot");
     }
     unsigned refused = 0;
     for (size_t at = 0; at < bytes; at++) {
-        struct dr_catalog *c = NULL;
-        struct dr_err err = {0};
+        struct dr_catalog *c = nullptr;
+        struct dr_err err = {};
         char kept = text[at];
         text[at] = (char)(kept ^ (char)(1 + at % 7));
-        enum dr_code rc = dr_catalog_decode(NULL, text, bytes, &c, &err);
+        enum dr_code rc = dr_catalog_decode(nullptr, text, bytes, &c, &err);
         assert_true(rc == DR_OK || rc == DR_CORRUPT || rc == DR_UNSUPPORTED);
         refused += rc == DR_OK ? 0 : 1;
         dr_catalog_unref(c);
@@ -178,9 +178,9 @@ static void states_that_cannot_be_are_refused(void **state)
         bool is_good = i < sizeof good / sizeof good[0];
         json_t *j = quoted(is_good ? good[i] : bad[i - sizeof good / sizeof good[0]]);
         char *text = dr_json_text(j);
-        struct dr_catalog *c = NULL;
-        struct dr_err err = {0};
-        enum dr_code rc = dr_catalog_decode(NULL, text, strlen(text), &c, &err);
+        struct dr_catalog *c = nullptr;
+        struct dr_err err = {};
+        enum dr_code rc = dr_catalog_decode(nullptr, text, strlen(text), &c, &err);
         if (rc != (is_good ? DR_OK : DR_CORRUPT)) {
             print_error("%s\n%s\n", text, err.msg);
             fail();
@@ -195,9 +195,9 @@ static void a_newer_format_is_not_called_damage(void **state)
 {
     (void)state;
     static const char text[] = "{\"v\":4,\"whatever\":[]}";
-    struct dr_catalog *c = NULL;
-    struct dr_err err = {0};
-    assert_int_equal(dr_catalog_decode(NULL, text, strlen(text), &c, &err), DR_UNSUPPORTED);
+    struct dr_catalog *c = nullptr;
+    struct dr_err err = {};
+    assert_int_equal(dr_catalog_decode(nullptr, text, strlen(text), &c, &err), DR_UNSUPPORTED);
     assert_names(err.msg, "update");
 }
 
@@ -240,5 +240,5 @@ int main(void)
         cmocka_unit_test(a_newer_format_is_not_called_damage),
         cmocka_unit_test(what_is_kept_is_bounded),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

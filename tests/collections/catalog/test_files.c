@@ -32,14 +32,14 @@ static int make_folder(void **state)
     (void)state;
     last_index = 0;
     (void)snprintf(folder, sizeof folder, "/tmp/drover-files-XXXXXX");
-    return mkdtemp(folder) == NULL ? -1 : 0;
+    return mkdtemp(folder) == nullptr ? -1 : 0;
 }
 
 static int remove_folder(void **state)
 {
     (void)state;
     char command[96];
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     (void)dr_fault_io_at(0);
     (void)snprintf(command, sizeof command, "rm -rf '%s'", folder);
     return system(command) == 0 ? 0 : -1;
@@ -50,9 +50,9 @@ static int remove_folder(void **state)
 /* The state after this entry; releases the one before. */
 static struct dr_catalog *after_entry(struct dr_catalog *c, const char *entry)
 {
-    struct dr_catalog *next = NULL;
+    struct dr_catalog *next = nullptr;
     struct dr_apply_result result;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_catalog_apply(c, ++last_index, entry, strlen(entry), &next, &result, &err),
                      DR_OK);
     if (result.code != DR_OK) {
@@ -66,9 +66,9 @@ static struct dr_catalog *after_entry(struct dr_catalog *c, const char *entry)
 
 static struct dr_catalog *empty_state(void)
 {
-    struct dr_catalog *c = NULL;
-    struct dr_err err = {0};
-    assert_int_equal(dr_catalog_create(NULL, &c, &err), DR_OK);
+    struct dr_catalog *c = nullptr;
+    struct dr_err err = {};
+    assert_int_equal(dr_catalog_create(nullptr, &c, &err), DR_OK);
     return after_entry(c, "{\"v\":1,\"op\":\"peer\",\"id\":1,\"format\":1,\"uri\":\"http://h:1\","
                           "\"raft\":\"127.0.0.1:1\",\"version\":\"0.1.0\"}");
 }
@@ -109,7 +109,7 @@ static struct dr_catalog *without(struct dr_catalog *c, const char *name, const 
 
 static void write_states(const struct dr_catalog *before, const struct dr_catalog *after)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (dr_catalog_write_files(folder, before, after, &err) != DR_OK) {
         print_error("%s\n", err.msg);
         fail();
@@ -118,7 +118,7 @@ static void write_states(const struct dr_catalog *before, const struct dr_catalo
 
 static enum dr_code check(const struct dr_catalog *c, bool *is_half)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     enum dr_code rc = dr_catalog_check_files(folder, c, is_half, &err);
     if (rc != DR_OK && rc != DR_CORRUPT) {
         print_error("%s\n", err.msg);
@@ -142,11 +142,11 @@ static const char *path_of(const char *collection, const char *name)
 
 static void assert_file(const char *collection, const char *name, const char *part)
 {
-    char *text = NULL;
+    char *text = nullptr;
     size_t bytes = 0;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_file_load(path_of(collection, name), 65536, &text, &bytes, &err), DR_OK);
-    if (strstr(text, part) == NULL) {
+    if (strstr(text, part) == nullptr) {
         print_error("expected \"%s\" in \"%s\"\n", part, text);
         fail();
     }
@@ -155,7 +155,7 @@ static void assert_file(const char *collection, const char *name, const char *pa
 
 static void put_file(const char *collection, const char *name, const char *text)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     char *path = dr_strdup(path_of(collection, name));
     assert_int_equal(dr_dir_make(path_of(collection, "."), &err), DR_OK);
     assert_int_equal(dr_file_replace(path, text, strlen(text), &err), DR_OK);
@@ -210,7 +210,7 @@ static void a_repeat_writes_nothing(void **state)
     write_states(a, b);
     assert_int_equal(stat(path_of("docs", CONFIG), &first), 0);
     write_states(a, b);
-    write_states(NULL, b);
+    write_states(nullptr, b);
     assert_int_equal(stat(path_of("docs", CONFIG), &second), 0);
     assert_int_equal(first.st_ino, second.st_ino);
     dr_catalog_unref(a);
@@ -225,7 +225,7 @@ static void a_replayed_log_does_not_turn_files_back(void **state)
     struct dr_catalog *c = promoted(dr_catalog_ref(b), "docs", "u-1");
     write_states(a, b);
     write_states(b, c);
-    write_states(NULL, a); /* a restart: the state begins empty and comes back step by step */
+    write_states(nullptr, a); /* a restart: the state begins empty and comes back step by step */
     assert_true(is_there("docs"));
     write_states(a, b);
     assert_file("docs", CONFIG, "custom");
@@ -255,9 +255,9 @@ static void break_everywhere(const struct dr_catalog *before, const struct dr_ca
     (void)snprintf(command, sizeof command, "rm -rf '%s/collections'", folder);
     uint64_t n = 1;
     for (bool is_done = false; !is_done && n < OPERATIONS_MAX; n++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         assert_int_equal(system(command), 0);
-        write_states(NULL, before);
+        write_states(nullptr, before);
         if (is_crash) {
             pid_t pid = fork();
             if (pid == 0) {
@@ -274,9 +274,9 @@ static void break_everywhere(const struct dr_catalog *before, const struct dr_ca
             assert_int_equal(err.msg[0] == '\0', is_done);
         }
         bool is_half = false;
-        assert_int_equal(check(NULL, &is_half), DR_OK);
+        assert_int_equal(check(nullptr, &is_half), DR_OK);
         assert_int_equal(check(after, &is_half), DR_OK);
-        write_states(n % 2 == 0 ? before : NULL, after);
+        write_states(n % 2 == 0 ? before : nullptr, after);
         assert_whole(after);
     }
     assert_true(n > 3); /* there was something to break */
@@ -322,10 +322,10 @@ static void kill_at(const char *point, const struct dr_catalog *before,
     (void)snprintf(command, sizeof command, "rm -rf '%s/collections'", folder);
     (void)snprintf(spec, sizeof spec, "%s=kill", point);
     assert_int_equal(system(command), 0);
-    write_states(NULL, before);
+    write_states(nullptr, before);
     pid_t pid = fork();
     if (pid == 0) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         dr_fault_arm(spec);
         _exit(dr_catalog_write_files(folder, before, after, &err) == DR_OK ? 0 : 1);
     }
@@ -333,7 +333,7 @@ static void kill_at(const char *point, const struct dr_catalog *before,
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_true(WIFSIGNALED(status));
     *is_half = false;
-    assert_int_equal(check(NULL, is_half), DR_OK);
+    assert_int_equal(check(nullptr, is_half), DR_OK);
 }
 
 static void a_kill_between_mapping_and_config_is_seen_and_repaired(void **state)
@@ -363,7 +363,7 @@ static void a_kill_between_mapping_and_config_is_seen_and_repaired(void **state)
     write_states(c, d);
     assert_false(is_there("docs"));
     kill_at("catalog.mapping-removed", c, d, &is_half);
-    write_states(NULL, d);
+    write_states(nullptr, d);
     assert_false(is_there("docs"));
     struct dr_catalog *all[] = {a, b, c, d};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
@@ -379,8 +379,8 @@ static void both_forms_of_the_mapping_are_read(void **state)
     write_states(a, b);
     put_file("docs", MAPPING, "{\"default\":[0,1,2]}");
     assert_whole(b);
-    assert_whole(NULL);
-    write_states(NULL, b); /* rewritten in today's form */
+    assert_whole(nullptr);
+    write_states(nullptr, b); /* rewritten in today's form */
     assert_file("docs", MAPPING, "[{\"key\":\"default\",\"shard_ids\":[0,1,2]}]");
     dr_catalog_unref(a);
     dr_catalog_unref(b);
@@ -406,10 +406,10 @@ static void damage_is_named_and_rewritten(void **state)
     struct dr_catalog *a = empty_state();
     struct dr_catalog *b = promoted(with_auto(dr_catalog_ref(a), "docs", "u-1"), "docs", "u-1");
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        write_states(NULL, b);
+        write_states(nullptr, b);
         put_file("docs", rows[i].name, rows[i].text);
         assert_int_equal(check(b, &is_half), DR_CORRUPT);
-        write_states(NULL, b);
+        write_states(nullptr, b);
         assert_whole(b);
     }
     dr_catalog_unref(a);
@@ -425,7 +425,7 @@ static void files_of_others_are_left_alone(void **state)
     write_states(a, b);
     put_file("docs", "notes.txt", "mine");
     put_file("docs", MAPPING ".9-1.new", "left by a killed writer");
-    write_states(NULL, b);
+    write_states(nullptr, b);
     assert_int_not_equal(access(path_of("docs", MAPPING ".9-1.new"), F_OK), 0);
     write_states(b, c);
     assert_int_equal(access(path_of("docs", "notes.txt"), F_OK), 0);
@@ -447,7 +447,7 @@ static void odd_names_stay_inside_the_folder(void **state)
     assert_true(is_there("..."));
     assert_true(is_there("gr\xc3\xbc\xc3\x9f"));
     assert_whole(b);
-    write_states(NULL, b);
+    write_states(nullptr, b);
     assert_whole(b);
     struct dr_catalog *c = without(dr_catalog_ref(b), "%41", "u-1");
     write_states(b, c);
@@ -473,5 +473,5 @@ int main(void)
         TEST(files_of_others_are_left_alone),
         TEST(odd_names_stay_inside_the_folder),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -8,8 +8,9 @@ static uint32_t route_number(struct world *w, const char *name, uint64_t number)
     struct dr_point_id id = {.kind = DR_POINT_NUMBER, .number = number};
     uint32_t shard[2];
     uint32_t count = 0;
-    struct dr_err err = {0};
-    assert_int_equal(dr_route_point(find(w, name), NULL, &id, true, shard, 2, &count, &err), DR_OK);
+    struct dr_err err = {};
+    assert_int_equal(dr_route_point(find(w, name), nullptr, &id, true, shard, 2, &count, &err),
+                     DR_OK);
     assert_int_equal(count, 1);
     return shard[0];
 }
@@ -42,7 +43,7 @@ static void every_shard_and_replica_set_gets_the_key(void **state)
                             2 * sizeof(struct dr_replica));
     }
     assert_int_equal(c->key_ring_count, 1);
-    assert_null(dr_collection_ring(c, NULL)); /* the ring without a key is gone */
+    assert_null(dr_collection_ring(c, nullptr)); /* the ring without a key is gone */
     assert_ptr_equal(dr_collection_ring(c, &key)->ring, old->key_ring[0].ring);
     assert_int_equal(dr_collection_ring(c, &key)->shard_count, 5);
     assert_int_equal(old->method, DR_SHARDING_AUTO); /* who reads the old state goes on with it */
@@ -57,16 +58,16 @@ static void a_million_ids_keep_their_shard(void **state)
 {
     (void)state;
     struct world w;
-    struct dr_err err = {0};
-    char *text = NULL;
+    struct dr_err err = {};
+    char *text = nullptr;
     size_t bytes = 0;
     world_open(&w, 3);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':7}"), DR_OK);
     struct dr_catalog *before = dr_catalog_ref(w.c);
-    assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_OK);
+    assert_int_equal(call(&w, PROMOTE, "c", nullptr), DR_OK);
     assert_int_equal(dr_catalog_encode(w.c, &text, &bytes, &err), DR_OK);
     dr_catalog_unref(w.c);
-    assert_int_equal(dr_catalog_decode(NULL, text, bytes, &w.c, &err), DR_OK);
+    assert_int_equal(dr_catalog_decode(nullptr, text, bytes, &w.c, &err), DR_OK);
     dr_free(text);
     struct dr_shard_key key = text_key("default");
     const struct dr_ring *old = dr_catalog_find(before, "c")->key_ring[0].ring;
@@ -103,7 +104,7 @@ static void repeating_it_changes_nothing_and_another_key_is_refused(void **state
     assert_names(w.message, "\"a\"");
     assert_int_equal(call(&w, PROMOTE, "c", "{'default_shard_key':'a'}"), DR_OK);
     assert_false(w.changed);
-    assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_REFUSED); /* "default" is another key */
+    assert_int_equal(call(&w, PROMOTE, "c", nullptr), DR_REFUSED); /* "default" is another key */
     assert_true(state_hash(w.c) == hash);
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'z'}"), DR_OK);
     assert_int_equal(call(&w, PROMOTE, "c", "{'default_shard_key':'a'}"), DR_OK);
@@ -131,10 +132,10 @@ static void only_an_auto_collection_is_promoted(void **state)
     (void)state;
     struct world w;
     world_open(&w, 1);
-    assert_int_equal(call(&w, PROMOTE, "none", NULL), DR_NOT_FOUND);
+    assert_int_equal(call(&w, PROMOTE, "none", nullptr), DR_NOT_FOUND);
     assert_int_equal(call(&w, CREATE, "c", "{'sharding_method':'custom'}"), DR_OK);
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'default'}"), DR_OK);
-    assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_REFUSED);
+    assert_int_equal(call(&w, PROMOTE, "c", nullptr), DR_REFUSED);
     assert_names(w.message, "not in Auto sharding mode"); /* wording: prescribed */
     assert_int_equal(call(&w, CREATE, "a", "{}"), DR_OK);
     assert_int_equal(call(&w, PROMOTE, "a", "{'default_shard_key':''}"), DR_INPUT);
@@ -154,15 +155,15 @@ static void transfers_are_in_the_way_wherever_they_come_in_the_log(void **state)
     const char *transfer = find(&w, "c")->shard[0].replica[0].peer_id == 1
                                ? move
                                : "{'move_shard':{'shard_id':0,'from_peer_id':2,'to_peer_id':1}}";
-    char *late = text_of(&w, PROMOTE, "c", NULL);
+    char *late = text_of(&w, PROMOTE, "c", nullptr);
     char *late_move = text_of(&w, CLUSTER, "c", transfer);
     assert_int_equal(apply(&w, late_move), DR_OK);
     assert_int_equal(apply(&w, late), DR_CONFLICT); /* validated again when it is applied */
     assert_names(w.message, "transferred");
-    assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_CONFLICT);
+    assert_int_equal(call(&w, PROMOTE, "c", nullptr), DR_CONFLICT);
     assert_int_equal(find(&w, "c")->method, DR_SHARDING_AUTO);
     dr_free(late_move);
-    late_move = NULL;
+    late_move = nullptr;
     assert_int_equal(
         call(&w, CLUSTER, "c",
              transfer == move
@@ -187,7 +188,7 @@ static void resharding_is_in_the_way_at_every_stage(void **state)
     struct world w;
     world_open(&w, 2);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':2}"), DR_OK);
-    char *late = text_of(&w, PROMOTE, "c", NULL);
+    char *late = text_of(&w, PROMOTE, "c", nullptr);
     for (unsigned i = 0; i < 3; i++) {
         assert_int_equal(call(&w, CLUSTER, "c", step[i]), DR_OK);
         assert_int_equal(apply(&w, late), DR_CONFLICT);
@@ -196,7 +197,7 @@ static void resharding_is_in_the_way_at_every_stage(void **state)
     assert_int_equal(call(&w, CLUSTER, "c", "{'finish_resharding':{}}"), DR_OK);
     assert_int_equal(apply(&w, late), DR_CONFLICT); /* there is a shard it has not seen */
     assert_names(w.message, "`c`*shards");
-    assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_OK);
+    assert_int_equal(call(&w, PROMOTE, "c", nullptr), DR_OK);
     assert_int_equal(find(&w, "c")->shard_count, 3);
     dr_free(late);
     world_close(&w);
@@ -223,7 +224,7 @@ static void unsettled_replicas_are_in_the_way_and_dead_ones_are_not(void **state
         struct world w;
         world_open(&w, 2);
         assert_int_equal(call(&w, CREATE, "c", "{'shard_number':3,'replication_factor':2}"), DR_OK);
-        char *late = text_of(&w, PROMOTE, "c", NULL);
+        char *late = text_of(&w, PROMOTE, "c", nullptr);
         assert_int_equal(set_state(&w, "c", 2, 1, row[i].state), DR_OK);
         assert_int_equal(apply(&w, late), row[i].is_settled ? DR_OK : DR_CONFLICT);
         if (!row[i].is_settled) {
@@ -243,12 +244,12 @@ static void an_alias_switched_meanwhile_does_not_redirect_it(void **state)
     assert_int_equal(call(&w, CREATE, "one", "{}"), DR_OK);
     assert_int_equal(call(&w, CREATE, "two", "{}"), DR_OK);
     assert_int_equal(
-        call(&w, ALIASES, NULL,
+        call(&w, ALIASES, nullptr,
              "{'actions':[{'create_alias':{'alias_name':'now','collection_name':'one'}}]}"),
         DR_OK);
-    char *late = text_of(&w, PROMOTE, "now", NULL);
+    char *late = text_of(&w, PROMOTE, "now", nullptr);
     assert_int_equal(
-        call(&w, ALIASES, NULL,
+        call(&w, ALIASES, nullptr,
              "{'actions':[{'create_alias':{'alias_name':'now','collection_name':'two'}}]}"),
         DR_OK);
     assert_int_equal(apply(&w, late), DR_OK);
@@ -264,7 +265,7 @@ static void keys_can_be_made_after_it_and_not_before(void **state)
     struct world w;
     world_open(&w, 1);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':3}"), DR_OK);
-    char *promote = text_of(&w, PROMOTE, "c", NULL);
+    char *promote = text_of(&w, PROMOTE, "c", nullptr);
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'t'}"), DR_INPUT);
     assert_int_equal(apply(&w, promote), DR_OK);
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'default'}"), DR_EXISTS);
@@ -283,7 +284,7 @@ static void dropping_the_promoted_key_needs_a_word(void **state)
     struct world w;
     world_open(&w, 1);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':2}"), DR_OK);
-    assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_OK);
+    assert_int_equal(call(&w, PROMOTE, "c", nullptr), DR_OK);
     assert_int_equal(call(&w, DROP_KEY, "c", "{'shard_key':'default','confirm':true}"), DR_REFUSED);
     assert_names(w.message, "last");
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'t'}"), DR_OK);
@@ -294,7 +295,8 @@ static void dropping_the_promoted_key_needs_a_word(void **state)
     assert_int_equal(call(&w, DROP_KEY, "c", "{'shard_key':'default','confirm':1}"), DR_INPUT);
     assert_int_equal(call(&w, DROP_KEY, "c", "{'shard_key':'default','confirm':true}"), DR_OK);
     assert_false(find(&w, "c")->has_default_key);
-    assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_REFUSED); /* it is no promoted one any more */
+    assert_int_equal(call(&w, PROMOTE, "c", nullptr),
+                     DR_REFUSED); /* it is no promoted one any more */
     world_close(&w);
 }
 
@@ -305,10 +307,10 @@ static void a_peer_that_does_not_know_it_is_waited_for(void **state)
     world_open(&w, 2);
     assert_int_equal(add_peer(&w, 3, 0), DR_OK);
     assert_int_equal(call(&w, CREATE, "c", "{}"), DR_OK);
-    assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_REFUSED);
+    assert_int_equal(call(&w, PROMOTE, "c", nullptr), DR_REFUSED);
     assert_names(w.message, "peer 3");
     assert_int_equal(add_peer(&w, 3, 1), DR_OK);
-    assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_OK);
+    assert_int_equal(call(&w, PROMOTE, "c", nullptr), DR_OK);
     world_close(&w);
 }
 
@@ -333,11 +335,11 @@ static void a_damaged_entry_promotes_nothing(void **state)
     struct world w;
     world_open(&w, 1);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':2}"), DR_OK);
-    char *good = text_of(&w, PROMOTE, "c", NULL);
+    char *good = text_of(&w, PROMOTE, "c", nullptr);
     for (unsigned i = 0; i < 4; i++) {
         for (unsigned how = 0; how < 3; how++) {
-            struct dr_err err = {0};
-            json_t *entry = NULL;
+            struct dr_err err = {};
+            json_t *entry = nullptr;
             assert_int_equal(dr_json_parse("entry", good, strlen(good), &entry, &err), DR_OK);
             if (how == 0) {
                 (void)json_object_del(entry, field[i]);
@@ -375,7 +377,7 @@ static void a_peer_too_old_for_a_promoted_collection_is_not_let_in(void **state)
     assert_int_equal(add_peer(&w, 2, 0), DR_REFUSED);
     assert_int_equal(dr_catalog_peer(w.c, 2)->format, DR_CATALOG_FORMAT);
     assert_int_equal(add_peer(&w, 9, DR_CATALOG_FORMAT), DR_OK);
-    assert_int_equal(call(&w, DELETE, "c", NULL), DR_OK);
+    assert_int_equal(call(&w, DELETE, "c", nullptr), DR_OK);
     assert_int_equal(add_peer(&w, 8, 0), DR_OK);
     world_close(&w);
 }
@@ -399,5 +401,5 @@ int main(void)
         cmocka_unit_test(a_stock_client_reaches_it_by_the_cluster_call),
         cmocka_unit_test(a_damaged_entry_promotes_nothing),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

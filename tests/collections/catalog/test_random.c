@@ -68,7 +68,7 @@ static void draw_cluster(char *body, size_t bytes)
 static bool end_transfer(struct world *w, const char *name, char *body, size_t bytes)
 {
     const struct dr_collection_info *c = dr_catalog_find(w->c, name);
-    if (c == NULL || c->transfer_count == 0) {
+    if (c == nullptr || c->transfer_count == 0) {
         return false;
     }
     const struct dr_transfer *t = &c->transfer[draw(c->transfer_count)];
@@ -83,8 +83,8 @@ static char *draw_entry(struct world *w)
 {
     char body[256];
     const char *name = draw_name();
-    char *text = NULL;
-    struct dr_err err = {0};
+    char *text = nullptr;
+    struct dr_err err = {};
     enum dr_code rc = DR_OK;
     struct dr_peer p = {.id = draw(PEERS) + 1, .format = 1};
     switch (draw(14)) {
@@ -94,7 +94,7 @@ static char *draw_entry(struct world *w)
                        (unsigned)draw(4) + 1, (unsigned)draw(3) + 1, draw(3) ? "auto" : "custom");
         return entry_text(w, CREATE, name, body, &rc, &err);
     case 1:
-        return draw(6) ? NULL : entry_text(w, DELETE, name, NULL, &rc, &err);
+        return draw(6) ? nullptr : entry_text(w, DELETE, name, nullptr, &rc, &err);
     case 2:
         (void)snprintf(body, sizeof body, "{'params':{'replication_factor':%u,'p':%u}}",
                        (unsigned)draw(3) + 1, (unsigned)draw(3));
@@ -115,7 +115,7 @@ static char *draw_entry(struct world *w)
         (void)snprintf(body, sizeof body,
                        "{'actions':[{'create_alias':{'alias_name':'now','collection_name':'%s'}}]}",
                        name);
-        return entry_text(w, ALIASES, NULL, body, &rc, &err);
+        return entry_text(w, ALIASES, nullptr, body, &rc, &err);
     case 8:
         (void)snprintf(p.uri, sizeof p.uri, "http://p%u", (unsigned)draw(2));
         rc = dr_entry_peer(&p, &text, &err);
@@ -127,14 +127,14 @@ static char *draw_entry(struct world *w)
         return text;
     case 10:
         rc = dr_entry_replica_state(w->c, name, (uint32_t)draw(6), p.id,
-                                    (enum dr_replica_state)draw(DR_REPLICA_STATE_COUNT), NULL,
+                                    (enum dr_replica_state)draw(DR_REPLICA_STATE_COUNT), nullptr,
                                     &text, &err);
         return text;
     case 11:
         if (end_transfer(w, name, body, sizeof body)) {
             return entry_text(w, CLUSTER, name, body, &rc, &err);
         }
-        return NULL;
+        return nullptr;
     default:
         draw_cluster(body, sizeof body);
         return entry_text(w, CLUSTER, name, body, &rc, &err);
@@ -152,7 +152,7 @@ static void check_shards(const struct dr_collection_info *c)
         for (uint32_t k = 1; k < s->replica_count; k++) {
             assert_true(s->replica[k - 1].peer_id < s->replica[k].peer_id);
         }
-        const struct dr_key_ring *ring = dr_collection_ring(c, s->has_key ? &s->key : NULL);
+        const struct dr_key_ring *ring = dr_collection_ring(c, s->has_key ? &s->key : nullptr);
         assert_non_null(ring);
         bool is_in_ring = false;
         for (uint32_t k = 0; k < ring->shard_count; k++) {
@@ -162,9 +162,9 @@ static void check_shards(const struct dr_collection_info *c)
     }
     for (uint32_t i = 0; i < c->key_ring_count; i++) {
         in_rings += c->key_ring[i].shard_count;
-        bool is_moving = c->key_ring[i].next != NULL;
-        assert_true(!is_moving || c->resharding != NULL);
-        if (c->resharding == NULL) {
+        bool is_moving = c->key_ring[i].next != nullptr;
+        assert_true(!is_moving || c->resharding != nullptr);
+        if (c->resharding == nullptr) {
             assert_int_equal(dr_ring_shard_count(c->key_ring[i].ring), c->key_ring[i].shard_count);
         }
     }
@@ -181,7 +181,7 @@ static void check_state(struct world *w)
             assert_int_equal(c->key_ring_count, 1);
             assert_false(c->has_default_key);
         }
-        assert_true(!c->has_default_key || dr_collection_ring(c, &c->default_key) != NULL);
+        assert_true(!c->has_default_key || dr_collection_ring(c, &c->default_key) != nullptr);
         for (uint32_t k = 0; k < c->transfer_count; k++) {
             assert_non_null(dr_collection_shard(c, c->transfer[k].shard_id));
             assert_true(replica_state(w, c->name, c->transfer[k].shard_id, c->transfer[k].to) !=
@@ -197,12 +197,12 @@ static void check_state(struct world *w)
 
 static void restart(struct world *w)
 {
-    char *text = NULL;
+    char *text = nullptr;
     size_t bytes = 0;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_catalog_encode(w->c, &text, &bytes, &err), DR_OK);
     dr_catalog_unref(w->c);
-    assert_int_equal(dr_catalog_decode(NULL, text, bytes, &w->c, &err), DR_OK);
+    assert_int_equal(dr_catalog_decode(nullptr, text, bytes, &w->c, &err), DR_OK);
     dr_free(text);
 }
 
@@ -210,7 +210,7 @@ static unsigned run(uint64_t seed)
 {
     struct world a;
     struct world b;
-    char *kept = NULL; /* an entry made a while ago, applied late */
+    char *kept = nullptr; /* an entry made a while ago, applied late */
     unsigned changes = 0;
     unsigned late = 0;
     seed_now = seed;
@@ -218,7 +218,7 @@ static unsigned run(uint64_t seed)
     world_open(&b, 3);
     for (unsigned i = 0; i < STEPS; i++) {
         char *text = draw_entry(&a);
-        if (text == NULL) {
+        if (text == nullptr) {
             continue;
         }
         if (draw(8) == 0) { /* swap it for the kept one */
@@ -227,7 +227,7 @@ static unsigned run(uint64_t seed)
             text = other;
             late++;
         }
-        if (text == NULL) {
+        if (text == nullptr) {
             continue;
         }
         enum dr_code code = apply(&a, text);
@@ -255,8 +255,8 @@ static void peers_agree_whatever_the_log_holds(void **state)
 {
     (void)state;
     const char *given = getenv("DROVER_SEED");
-    if (given != NULL) {
-        assert_true(run(strtoull(given, NULL, 10)) > 0);
+    if (given != nullptr) {
+        assert_true(run(strtoull(given, nullptr, 10)) > 0);
         return;
     }
     for (uint64_t seed = 1; seed <= 4; seed++) {
@@ -270,5 +270,5 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(peers_agree_whatever_the_log_holds),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -45,8 +45,8 @@ static void one_entry_kills_many_replicas_but_never_the_last_copy(void **state)
 {
     (void)state;
     struct world w;
-    struct dr_err err = {0};
-    char *entry = NULL;
+    struct dr_err err = {};
+    char *entry = nullptr;
     json_t *ids = quoted("[0,1,2,99]");
     world_open(&w, 2);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':4,'replication_factor':2}"), DR_OK);
@@ -153,8 +153,8 @@ static void a_state_is_changed_only_from_what_was_expected(void **state)
 {
     (void)state;
     struct world w;
-    struct dr_err err = {0};
-    char *text = NULL;
+    struct dr_err err = {};
+    char *text = nullptr;
     enum dr_replica_state expected = DR_REPLICA_PARTIAL;
     world_open(&w, 2);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':1,'replication_factor':2}"), DR_OK);
@@ -324,8 +324,8 @@ static void points_move_between_shards_only_while_resharding(void **state)
 
 static void register_folder(struct world *w, uint64_t peer_id, uint64_t folder_id)
 {
-    struct dr_err err = {0};
-    char *text = NULL;
+    struct dr_err err = {};
+    char *text = nullptr;
     const struct dr_folder folder = {.cluster_id = 1, .id = folder_id, .generation = folder_id};
     enum dr_code rc = dr_entry_folder(peer_id, &folder, &text, &err);
     assert_int_equal(made(w, rc, text, &err), DR_OK);
@@ -389,5 +389,5 @@ int main(void)
         cmocka_unit_test(a_resharding_stops_at_any_stage_when_the_new_shard_is_lost),
         cmocka_unit_test(a_lost_source_does_not_make_a_resharding_look_complete),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

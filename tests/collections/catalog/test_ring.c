@@ -32,7 +32,7 @@ static uint64_t hash_number(uint64_t number)
 static struct dr_point_id read_id(const char *json, json_t **keep)
 {
     struct dr_point_id id;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_json_parse("id", json, strlen(json), keep, &err), DR_OK);
     assert_int_equal(dr_point_id_from_json(*keep, "id", &id, &err), DR_OK);
     return id;
@@ -40,8 +40,8 @@ static struct dr_point_id read_id(const char *json, json_t **keep)
 
 static struct dr_ring *make_ring(const uint32_t *shard_id, uint32_t count)
 {
-    struct dr_ring *r = NULL;
-    struct dr_err err = {0};
+    struct dr_ring *r = nullptr;
+    struct dr_err err = {};
     assert_int_equal(dr_ring_create(shard_id, count, &r, &err), DR_OK);
     assert_int_equal(dr_ring_shard_count(r), count);
     return r;
@@ -55,8 +55,8 @@ static void siphash_is_the_published_function(void **state)
     for (unsigned i = 0; i < sizeof bytes; i++) {
         bytes[i] = (uint8_t)i;
     }
-    assert_true(dr_siphash(NULL, 0) == UINT64_C(0x1e924b9d737700d7));
-    const uint8_t node_0_0[8] = {0};
+    assert_true(dr_siphash(nullptr, 0) == UINT64_C(0x1e924b9d737700d7));
+    const uint8_t node_0_0[8] = {};
     const uint8_t node_3_99[8] = {3, 0, 0, 0, 99, 0, 0, 0};
     assert_true(dr_siphash(node_0_0, 8) == UINT64_C(0xe849e8bb6ffe2567));
     assert_true(dr_siphash(node_3_99, 8) == UINT64_C(0x030542b471daac8b));
@@ -72,7 +72,7 @@ static void point_hashes_are_the_published_ones(void **state)
     assert_true(hash_number(1) == UINT64_C(0xcaf8f14cfc92c3f8));
     assert_true(hash_number(42) == UINT64_C(0x54aab59ae748bab9));
     assert_true(hash_number(UINT64_MAX) == UINT64_C(0x4baf9b1095e649bc));
-    json_t *keep = NULL;
+    json_t *keep = nullptr;
     struct dr_point_id id = read_id("\"550e8400-e29b-41d4-a716-446655440000\"", &keep);
     assert_true(dr_point_hash(&id) == UINT64_C(0xfcdcf225e1db2a90));
     json_decref(keep);
@@ -112,7 +112,7 @@ static const struct owner_row owner_table[] = {
 static void owners_are_those_of_the_table(void **state)
 {
     (void)state;
-    json_t *keep = NULL;
+    json_t *keep = nullptr;
     char quoted[64];
     (void)snprintf(quoted, sizeof quoted, "\"%s\"", sample_uuid);
     struct dr_point_id uuid = read_id(quoted, &keep);
@@ -275,16 +275,16 @@ static void a_ring_of_one_owns_all_and_an_empty_one_is_possible(void **state)
     assert_int_equal(dr_ring_owner(r, hash_number(123)), 77);
     assert_int_equal(dr_ring_owner(r, UINT64_MAX), 77);
     dr_ring_destroy(r);
-    dr_ring_destroy(make_ring(NULL, 0));
-    dr_ring_destroy(NULL);
+    dr_ring_destroy(make_ring(nullptr, 0));
+    dr_ring_destroy(nullptr);
 }
 
 static void an_id_twice_is_refused(void **state)
 {
     (void)state;
     const uint32_t twice[] = {3, 1, 3};
-    struct dr_ring *r = NULL;
-    struct dr_err err = {0};
+    struct dr_ring *r = nullptr;
+    struct dr_err err = {};
     assert_int_equal(dr_ring_create(twice, 3, &r, &err), DR_INPUT);
     assert_null(r);
     assert_non_null(strstr(err.msg, "3"));
@@ -320,7 +320,7 @@ static void shares_stay_within_a_third_of_even(void **state)
 {
     (void)state;
     uint32_t shard[8];
-    unsigned held[8] = {0};
+    unsigned held[8] = {};
     const unsigned ids = 400000;
     for (uint32_t i = 0; i < 8; i++) {
         shard[i] = i;
@@ -343,7 +343,7 @@ static void all_spellings_of_a_uuid_are_one_id(void **state)
                                            "\"urn:uuid:550e8400-e29b-41d4-a716-446655440000\"",
                                            "\"{550e8400-e29b-41d4-a716-446655440000}\""};
     for (unsigned i = 0; i < 4; i++) {
-        json_t *keep = NULL;
+        json_t *keep = nullptr;
         struct dr_point_id id = read_id(spelling[i], &keep);
         assert_int_equal(id.kind, DR_POINT_UUID);
         assert_true(dr_point_hash(&id) == UINT64_C(0xfcdcf225e1db2a90));
@@ -373,13 +373,13 @@ static void digits_are_a_number_and_the_rest_is_text(void **state)
         {"\"user:7\"", DR_POINT_TEXT, 0},
     };
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
-        json_t *keep = NULL;
+        json_t *keep = nullptr;
         struct dr_point_id id = read_id(row[i].json, &keep);
         assert_int_equal(id.kind, row[i].kind);
         assert_true(id.number == row[i].number);
         json_t *out = dr_point_id_to_json(&id); /* and it reads back as itself */
         struct dr_point_id again;
-        struct dr_err err = {0};
+        struct dr_err err = {};
         assert_int_equal(dr_point_id_from_json(out, "id", &again, &err), DR_OK);
         assert_true(again.kind == id.kind && dr_point_hash(&again) == dr_point_hash(&id));
         json_decref(out);
@@ -394,18 +394,18 @@ static void wrong_ids_and_keys_are_refused_with_their_place(void **state)
     static const char *const bad_key[] = {
         "-1", "1.5", "null", "\"\"", "\"a\\u0007b\"", "{}", "\"a\\u0085\"", "\"\\u007f\""};
     for (size_t i = 0; i < sizeof bad_id / sizeof bad_id[0]; i++) {
-        json_t *j = NULL;
+        json_t *j = nullptr;
         struct dr_point_id id;
-        struct dr_err err = {0};
+        struct dr_err err = {};
         assert_int_equal(dr_json_parse("id", bad_id[i], strlen(bad_id[i]), &j, &err), DR_OK);
         assert_int_equal(dr_point_id_from_json(j, "points[3].id", &id, &err), DR_INPUT);
         assert_non_null(strstr(err.msg, "points[3].id"));
         json_decref(j);
     }
     for (size_t i = 0; i < sizeof bad_key / sizeof bad_key[0]; i++) {
-        json_t *j = NULL;
+        json_t *j = nullptr;
         struct dr_shard_key key;
-        struct dr_err err = {0};
+        struct dr_err err = {};
         assert_int_equal(dr_json_parse("key", bad_key[i], strlen(bad_key[i]), &j, &err), DR_OK);
         assert_int_equal(dr_shard_key_from_json(j, "shard_key", &key, &err), DR_INPUT);
         assert_non_null(strstr(err.msg, "shard_key"));
@@ -416,7 +416,7 @@ static void wrong_ids_and_keys_are_refused_with_their_place(void **state)
     text[sizeof text - 1] = '\0';
     json_t *j = json_string(text);
     struct dr_shard_key key;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_shard_key_from_json(j, "shard_key", &key, &err), DR_INPUT);
     json_decref(j);
 }
@@ -429,7 +429,7 @@ static void a_number_and_its_digits_are_two_keys(void **state)
     struct dr_shard_key a;
     struct dr_shard_key b;
     char print[32];
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_shard_key_from_json(number, "k", &a, &err), DR_OK);
     assert_int_equal(dr_shard_key_from_json(text, "k", &b, &err), DR_OK);
     assert_true(dr_shard_key_compare(&a, &b) < 0 && dr_shard_key_compare(&b, &a) > 0);
@@ -466,5 +466,5 @@ int main(void)
         cmocka_unit_test(wrong_ids_and_keys_are_refused_with_their_place),
         cmocka_unit_test(a_number_and_its_digits_are_two_keys),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -16,11 +16,11 @@ struct answer {
 static struct answer route(struct world *w, const char *selector, bool is_write, bool is_all,
                            uint64_t number)
 {
-    struct answer a = {0};
+    struct answer a = {};
     struct dr_selector s;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_point_id id = {.kind = DR_POINT_NUMBER, .number = number};
-    json_t *j = selector == NULL ? NULL : quoted(selector);
+    json_t *j = selector == nullptr ? nullptr : quoted(selector);
     struct dr_arena *arena = dr_arena_create(1024);
     a.code = dr_selector_from_json(j, arena, &s, &err);
     if (a.code == DR_OK) {
@@ -56,13 +56,13 @@ static void an_auto_collection_has_one_way(void **state)
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':3}"), DR_OK);
     static const uint32_t owner[] = {2, 2, 2, 2, 2, 0, 2, 2, 0, 1}; /* of the published table */
     for (uint64_t i = 0; i < 10; i++) {
-        struct answer a = route(&w, NULL, i % 2 == 0, false, i);
+        struct answer a = route(&w, nullptr, i % 2 == 0, false, i);
         assert_int_equal(a.code, DR_OK);
         assert_int_equal(a.count, 1);
         assert_int_equal(a.shard[0], owner[i]);
     }
-    assert_int_equal(route_all(&w, NULL, false).count, 3);
-    assert_int_equal(route_all(&w, NULL, true).count, 3);
+    assert_int_equal(route_all(&w, nullptr, false).count, 3);
+    assert_int_equal(route_all(&w, nullptr, true).count, 3);
     struct answer a = route_point(&w, "'k'", true);
     assert_int_equal(a.code, DR_INPUT);
     assert_names(a.message, "Shard key \"k\" not found"); /* wording: Qdrant's */
@@ -76,14 +76,14 @@ static void without_keys_writes_are_refused_and_reads_find_nothing(void **state)
     struct world w;
     world_open(&w, 1);
     assert_int_equal(call(&w, CREATE, "c", "{'sharding_method':'custom'}"), DR_OK);
-    struct answer a = route_point(&w, NULL, true);
+    struct answer a = route_point(&w, nullptr, true);
     assert_int_equal(a.code, DR_INPUT);
     assert_names(a.message, "Shard key not specified"); /* wording: Qdrant's */
-    a = route_point(&w, NULL, false);
+    a = route_point(&w, nullptr, false);
     assert_int_equal(a.code, DR_OK);
     assert_int_equal(a.count, 0);
-    assert_int_equal(route_all(&w, NULL, false).count, 0);
-    assert_int_equal(route_all(&w, NULL, true).code, DR_INPUT);
+    assert_int_equal(route_all(&w, nullptr, false).count, 0);
+    assert_int_equal(route_all(&w, nullptr, true).code, DR_INPUT);
     world_close(&w);
 }
 
@@ -93,24 +93,24 @@ static void after_a_promotion_old_clients_go_on(void **state)
     struct world w;
     world_open(&w, 2);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':3}"), DR_OK);
-    uint32_t before = route_point(&w, NULL, true).shard[0];
-    assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_OK);
+    uint32_t before = route_point(&w, nullptr, true).shard[0];
+    assert_int_equal(call(&w, PROMOTE, "c", nullptr), DR_OK);
     for (unsigned is_write = 0; is_write < 2; is_write++) {
-        assert_int_equal(route_point(&w, NULL, is_write).shard[0], before);
+        assert_int_equal(route_point(&w, nullptr, is_write).shard[0], before);
         assert_int_equal(route_point(&w, "'default'", is_write).shard[0], before);
-        assert_int_equal(route_all(&w, NULL, is_write).count, 3);
+        assert_int_equal(route_all(&w, nullptr, is_write).count, 3);
     }
     assert_int_equal(route_point(&w, "'other'", true).code, DR_INPUT);
     assert_int_equal(call(&w, CREATE_KEY, "c", "{'shard_key':'eu','shards_number':1}"), DR_OK);
-    struct answer a = route_point(&w, NULL, true);
+    struct answer a = route_point(&w, nullptr, true);
     assert_int_equal(a.code, DR_INPUT);
     assert_names(a.message, "\"default\", \"eu\""); /* the list of what there is to choose */
-    assert_int_equal(route_all(&w, NULL, true).code, DR_INPUT);
-    a = route_point(&w, NULL, false); /* an id may live under each key */
+    assert_int_equal(route_all(&w, nullptr, true).code, DR_INPUT);
+    a = route_point(&w, nullptr, false); /* an id may live under each key */
     assert_int_equal(a.count, 2);
     assert_int_equal(a.shard[0], before);
     assert_int_equal(a.shard[1], 3);
-    assert_int_equal(route_all(&w, NULL, false).count, 4);
+    assert_int_equal(route_all(&w, nullptr, false).count, 4);
     assert_int_equal(route_point(&w, "'default'", true).shard[0], before);
     assert_int_equal(route_point(&w, "'eu'", true).shard[0], 3);
     world_close(&w);
@@ -147,7 +147,7 @@ static void a_selector_is_a_key_a_list_or_target_and_fallback(void **state)
                                       "{'target':['a'],'fallback':'b'}"};
     struct dr_arena *arena = dr_arena_create(1024);
     struct dr_selector s;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         char wrapped[128];
         (void)snprintf(wrapped, sizeof wrapped, "[%s]", bad[i]);
@@ -161,7 +161,7 @@ static void a_selector_is_a_key_a_list_or_target_and_fallback(void **state)
     }
     assert_int_equal(dr_selector_from_json(many, arena, &s, &err), DR_INPUT);
     json_decref(many);
-    assert_int_equal(dr_selector_from_json(NULL, arena, &s, &err), DR_OK);
+    assert_int_equal(dr_selector_from_json(nullptr, arena, &s, &err), DR_OK);
     assert_true(s.key_count == 0 && !s.has_fallback);
     dr_arena_destroy(arena);
 }
@@ -173,7 +173,7 @@ static void a_fallback_serves_while_the_target_does_not(void **state)
     struct world w;
     world_open(&w, 2);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':1}"), DR_OK);
-    assert_int_equal(call(&w, PROMOTE, "c", NULL), DR_OK);
+    assert_int_equal(call(&w, PROMOTE, "c", nullptr), DR_OK);
     assert_int_equal(route_point(&w, both, true).shard[0], 0);
     assert_int_equal(route_point(&w, "{'target':'t','fallback':'u'}", true).code, DR_NOT_FOUND);
     assert_int_equal(
@@ -218,8 +218,8 @@ static void resharding_up_is_seen_stage_by_stage(void **state)
             struct dr_point_id point = {.kind = DR_POINT_NUMBER, .number = id};
             uint64_t hash = dr_point_hash(&point);
             uint32_t old = dr_ring_owner(dr_catalog_find(start, "c")->key_ring[0].ring, hash);
-            uint32_t new = route(&after, NULL, true, false, id).shard[0];
-            struct answer a = route(&w, NULL, true, false, id);
+            uint32_t new = route(&after, nullptr, true, false, id).shard[0];
+            struct answer a = route(&w, nullptr, true, false, id);
             if (i < 2) {
                 assert_int_equal(a.count, old == new ? 1 : 2);
                 assert_int_equal(a.shard[0], old);
@@ -228,11 +228,11 @@ static void resharding_up_is_seen_stage_by_stage(void **state)
                 assert_true(a.count == 1 && a.shard[0] == new);
             }
             moved += old != new ? 1 : 0;
-            a = route(&w, NULL, false, false, id);
+            a = route(&w, nullptr, false, false, id);
             assert_true(a.count == 1 && a.shard[0] == (i == 0 ? old : new));
         }
-        assert_int_equal(route_all(&w, NULL, true).count, 4);
-        assert_int_equal(route_all(&w, NULL, false).count, i == 0 ? 3 : 4);
+        assert_int_equal(route_all(&w, nullptr, true).count, 4);
+        assert_int_equal(route_all(&w, nullptr, false).count, i == 0 ? 3 : 4);
     }
     assert_true(moved > 200);
     dr_catalog_unref(start);
@@ -247,22 +247,22 @@ static void resharding_down_hides_the_shard_that_goes(void **state)
     world_open(&w, 1);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':3}"), DR_OK);
     assert_int_equal(call(&w, CLUSTER, "c", "{'start_resharding':{'direction':'down'}}"), DR_OK);
-    struct answer a = route_point(&w, NULL, true); /* id 42 is of shard 2, or not */
-    assert_int_equal(route_all(&w, NULL, false).count, 3);
+    struct answer a = route_point(&w, nullptr, true); /* id 42 is of shard 2, or not */
+    assert_int_equal(route_all(&w, nullptr, false).count, 3);
     unsigned twice = 0;
     for (uint64_t id = 0; id < 200; id++) {
-        a = route(&w, NULL, true, false, id);
+        a = route(&w, nullptr, true, false, id);
         twice += a.count == 2 ? 1 : 0;
         assert_true(a.count == 1 || (a.shard[0] == 2 && a.shard[1] < 2));
     }
     assert_true(twice > 20);
     assert_int_equal(call(&w, CLUSTER, "c", "{'commit_read_hash_ring':{}}"), DR_OK);
-    assert_int_equal(route_all(&w, NULL, false).count, 2);
-    assert_int_equal(route_all(&w, NULL, true).count, 3);
+    assert_int_equal(route_all(&w, nullptr, false).count, 2);
+    assert_int_equal(route_all(&w, nullptr, true).count, 3);
     assert_int_equal(call(&w, CLUSTER, "c", "{'commit_write_hash_ring':{}}"), DR_OK);
-    assert_int_equal(route_all(&w, NULL, true).count, 2);
+    assert_int_equal(route_all(&w, nullptr, true).count, 2);
     for (uint64_t id = 0; id < 200; id++) {
-        a = route(&w, NULL, true, false, id);
+        a = route(&w, nullptr, true, false, id);
         assert_true(a.count == 1 && a.shard[0] < 2);
     }
     world_close(&w);
@@ -272,12 +272,13 @@ static void too_little_room_is_said_not_overrun(void **state)
 {
     (void)state;
     struct world w;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     uint32_t shard[3] = {7, 7, 7};
     uint32_t count = 9;
     world_open(&w, 1);
     assert_int_equal(call(&w, CREATE, "c", "{'shard_number':3}"), DR_OK);
-    assert_int_equal(dr_route_all(find(&w, "c"), NULL, false, shard, 2, &count, &err), DR_INTERNAL);
+    assert_int_equal(dr_route_all(find(&w, "c"), nullptr, false, shard, 2, &count, &err),
+                     DR_INTERNAL);
     assert_int_equal(count, 0);
     assert_int_equal(shard[2], 7);
     world_close(&w);
@@ -296,5 +297,5 @@ int main(void)
         cmocka_unit_test(resharding_down_hides_the_shard_that_goes),
         cmocka_unit_test(too_little_room_is_said_not_overrun),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -63,8 +63,8 @@ static inline void world_ask_one(struct world *w, uint64_t from, struct peer_cal
     if (atomic_load(&w->is_up[to])) {
         struct dr_cluster_reply reply;
         struct dr_err err;
-        json_t *sent = NULL;
-        json_t *got = NULL;
+        json_t *sent = nullptr;
+        json_t *got = nullptr;
         char *text = dr_json_text(call->body);
         assert_non_null(text);
         assert_int_equal(dr_json_parse_upto("question", text, strlen(text), 64u << 20, &sent, &err),
@@ -98,12 +98,12 @@ static inline void world_ask(void *arg, struct dr_cluster *from, struct peer_cal
     for (uint32_t i = 0; i < count; i++) {
         while (atomic_load(&w->are_writes_held) && strcmp(call[i].name, "points/write") == 0) {
             atomic_store(&w->has_held_write, true);
-            (void)dr_wait_ms(10, NULL, NULL);
+            (void)dr_wait_ms(10, nullptr, nullptr);
         }
         world_ask_one(w, from->id, &call[i]);
         const char *name = atomic_load(&w->lose_answer);
-        if (name != NULL && strcmp(name, call[i].name) == 0) {
-            atomic_store(&w->lose_answer, NULL);
+        if (name != nullptr && strcmp(name, call[i].name) == 0) {
+            atomic_store(&w->lose_answer, nullptr);
             call[i].failure = DR_HTTP_TIMEOUT;
         }
     }
@@ -118,7 +118,7 @@ __attribute__((constructor)) static void end_at_first_failure(void)
 
 static inline void world_start_peer(struct world *w, unsigned id)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     char join[32];
     (void)snprintf(join, sizeof join, "test://%u", id == 1 ? 2 : 1);
     const struct dr_cluster_config config = {.section = dr_tables_section(),
@@ -127,12 +127,12 @@ static inline void world_start_peer(struct world *w, unsigned id)
                                              .raft_listen = w->raft[id],
                                              .api_uri = w->uri[id],
                                              .is_bootstrap = id == 1,
-                                             .join_uri = id == 1 ? NULL : join,
+                                             .join_uri = id == 1 ? nullptr : join,
                                              .log = w->log,
                                              .metrics = w->metrics};
     w->tuning.ask = world_ask;
     w->tuning.ask_arg = w;
-    struct dr_cluster *c = NULL;
+    struct dr_cluster *c = nullptr;
     if (dr_cluster_start_tuned(&config, &w->tuning, &c, &err) != DR_OK) {
         print_error("peer %u: %s\n", id, err.msg);
         fail();
@@ -147,10 +147,10 @@ static inline void world_stop_peer(struct world *w, unsigned id)
     atomic_store(&w->is_cut[id], true);
     atomic_store(&w->is_up[id], false);
     while (atomic_load(&w->questions[id]) > 0) {
-        (void)dr_wait_ms(1, NULL, NULL);
+        (void)dr_wait_ms(1, nullptr, nullptr);
     }
     struct dr_cluster *c = w->peer[id];
-    w->peer[id] = NULL;
+    w->peer[id] = nullptr;
     dr_cluster_stop(c);
 }
 
@@ -162,7 +162,7 @@ static inline void world_stop_peer(struct world *w, unsigned id)
                 print_error("not in time: %s\n", #what);                                           \
                 fail();                                                                            \
             }                                                                                      \
-            (void)dr_wait_ms(10, NULL, NULL);                                                      \
+            (void)dr_wait_ms(10, nullptr, nullptr);                                                \
         }                                                                                          \
     } while (0)
 
@@ -213,7 +213,7 @@ static inline void world_start(struct world *w, unsigned peers)
     (void)snprintf(w->folder, sizeof w->folder, "/tmp/drover-cluster-XXXXXX");
     assert_non_null(mkdtemp(w->folder));
     dr_metrics_create(&w->metrics);
-    if (getenv("CLUSTER_TEST_LOG") != NULL) {
+    if (getenv("CLUSTER_TEST_LOG") != nullptr) {
         const struct dr_log_config log = {.level = DR_LOG_DEBUG};
         assert_int_equal(dr_log_create(&log, &w->log, &err), DR_OK);
     }
@@ -240,7 +240,7 @@ static inline void world_stop(struct world *w)
 {
     char command[96];
     for (unsigned i = 1; i <= WORLD_PEERS; i++) {
-        if (w->peer[i] != NULL) {
+        if (w->peer[i] != nullptr) {
             world_stop_peer(w, i);
         }
     }
@@ -261,8 +261,8 @@ static inline struct dr_cluster_reply ask(struct dr_cluster *c, dr_cluster_verb 
 {
     struct dr_cluster_reply reply;
     struct dr_err err;
-    json_t *j = NULL;
-    if (body != NULL) {
+    json_t *j = nullptr;
+    if (body != nullptr) {
         char *text = dr_strdup(body);
         for (char *at = text; *at != '\0'; at++) {
             *at = *at == '\'' ? '"' : *at;
@@ -284,10 +284,10 @@ static inline void want(struct dr_cluster *c, dr_cluster_verb *verb, const char 
 {
     struct dr_cluster_reply r = ask(c, verb, collection, body);
     if (r.class != DR_CLASS_OK) {
-        print_error("%s: %s\n", body == NULL ? "" : body, r.message);
+        print_error("%s: %s\n", body == nullptr ? "" : body, r.message);
         fail();
     }
-    if (result != NULL) {
+    if (result != nullptr) {
         char *text = json_dumps(r.result, JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY);
         for (char *at = text; *at != '\0'; at++) {
             *at = *at == '"' ? '\'' : *at;
@@ -304,7 +304,7 @@ static inline void refuse(struct dr_cluster *c, dr_cluster_verb *verb, const cha
 {
     struct dr_cluster_reply r = ask(c, verb, collection, body);
     if (r.class != cls || !text_names(r.message, part)) {
-        print_error("%s: class %d, \"%s\"; expected %d, \"%s\"\n", body == NULL ? "" : body,
+        print_error("%s: class %d, \"%s\"; expected %d, \"%s\"\n", body == nullptr ? "" : body,
                     (int)r.class, r.message, (int)cls, part);
         fail();
     }
@@ -378,8 +378,8 @@ static inline const char *replica_state(struct dr_cluster *c, const char *collec
     const char *name = "none";
     struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
-    const struct dr_shard *s = info == NULL ? NULL : dr_collection_shard(info, shard_id);
-    for (uint32_t i = 0; s != NULL && i < s->replica_count; i++) {
+    const struct dr_shard *s = info == nullptr ? nullptr : dr_collection_shard(info, shard_id);
+    for (uint32_t i = 0; s != nullptr && i < s->replica_count; i++) {
         if (s->replica[i].peer_id == peer_id) {
             name = dr_replica_state_name(s->replica[i].state);
         }

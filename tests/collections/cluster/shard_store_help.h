@@ -44,7 +44,7 @@ static inline enum dr_code try_open(struct shop *s, uint64_t peer_id, const char
                                     struct dr_err *err)
 {
     const struct shard_location location = {.dir = s->dir, .store = store, .peer_id = peer_id};
-    s->set = (struct shard_set){0};
+    s->set = (struct shard_set){};
     enum dr_code rc = dr_shards_init(&s->set, &location, err);
     if (rc != DR_OK) {
         dr_shards_fini(&s->set);
@@ -54,12 +54,12 @@ static inline enum dr_code try_open(struct shop *s, uint64_t peer_id, const char
 
 static inline const char *store_of(int kind)
 {
-    return kind == KIND_FILE ? NULL : server[kind].url;
+    return kind == KIND_FILE ? nullptr : server[kind].url;
 }
 
 static inline void open_shop(struct shop *s)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     sql_must(try_open(s, PEER, store_of(s->kind), &err), &err);
 }
 
@@ -123,7 +123,7 @@ static inline int end(void **state)
 {
     (void)state;
 #ifdef DROVER_FAULTS
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
 #endif
     close_shop(&shop);
     drop_dir(&shop);
@@ -149,8 +149,8 @@ static inline enum dr_code no(void *arg, struct dr_err *err)
 
 static inline struct shard_rows *take(uint32_t shard_id)
 {
-    struct dr_err err = {0};
-    struct shard_rows *r = NULL;
+    struct dr_err err = {};
+    struct shard_rows *r = nullptr;
     sql_must(dr_shards_take(&shop.set, uuid_a, shard_id, true, &r, &err), &err);
     assert_non_null(r);
     return r;
@@ -166,12 +166,12 @@ static inline enum dr_code try_put(struct shard_rows *r, uint64_t number, uint64
                                    const char *doc, struct dr_err *err)
 {
     const struct point_op op = op_of(number, version, doc);
-    return shard_write(r, &op, 1, yes, NULL, err);
+    return shard_write(r, &op, 1, yes, nullptr, err);
 }
 
 static inline void put(struct shard_rows *r, uint64_t number, uint64_t version, const char *doc)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     sql_must(try_put(r, number, version, doc, &err), &err);
 }
 
@@ -187,7 +187,7 @@ static inline bool see(void *arg, const struct point_row *row)
     struct seen *s = arg;
     json_t *id = dr_point_key_to_json(row->key, row->key_len);
     struct dr_point_id again;
-    assert_int_equal(dr_point_id_from_json(id, "id", &again, NULL), DR_OK);
+    assert_int_equal(dr_point_id_from_json(id, "id", &again, nullptr), DR_OK);
     assert_true(row->hash == dr_point_hash(&again));
     json_decref(id);
     assert_true(row->seq > 0);
@@ -196,14 +196,14 @@ static inline bool see(void *arg, const struct point_row *row)
     for (size_t i = 0; i < row->key_len; i++) {
         dr_str_addf(&s->text, "%02x", row->key[i]);
     }
-    dr_str_addf(&s->text, ":%" PRIu64 ":%s;", row->version, row->doc == NULL ? "-" : row->doc);
+    dr_str_addf(&s->text, ":%" PRIu64 ":%s;", row->version, row->doc == nullptr ? "-" : row->doc);
     return s->rows_max == 0 || s->rows < s->rows_max;
 }
 
 static inline char *all_of(struct shard_rows *r)
 {
-    struct dr_err err = {0};
-    struct seen s = {0};
+    struct dr_err err = {};
+    struct seen s = {};
     dr_str_init(&s.text);
     sql_must(dr_shard_walk_after(r, 0, see, &s, &err), &err);
     char *text = dr_str_take(&s.text);
@@ -221,13 +221,13 @@ static inline void want_all(struct shard_rows *r, const char *wanted)
 static inline void want_live(struct shard_rows *r, uint64_t from, unsigned rows_max,
                              const char *wanted)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct seen s = {.rows_max = rows_max};
     struct point_key key;
     const struct dr_point_id id = {.kind = DR_POINT_NUMBER, .number = from};
     dr_point_key_make(&id, &key);
     dr_str_init(&s.text);
-    sql_must(dr_shard_walk(r, from == 0 ? NULL : &key, see, &s, &err), &err);
+    sql_must(dr_shard_walk(r, from == 0 ? nullptr : &key, see, &s, &err), &err);
     assert_string_equal(dr_str_text(&s.text), wanted);
     dr_str_fini(&s.text);
 }
@@ -267,7 +267,7 @@ static inline int run_kind(int kind, const struct CMUnitTest *list, unsigned cou
         tests[i].name = name[kind][i];
         tests[i].initial_state = (void *)(intptr_t)kind; /* NOLINT */
     }
-    return _cmocka_run_group_tests(kind_name[kind], tests, count, NULL, NULL);
+    return _cmocka_run_group_tests(kind_name[kind], tests, count, nullptr, nullptr);
 }
 
 /* The list on every kind from `first` on that is built in; servers stay until stop_servers. */
@@ -294,4 +294,4 @@ static inline void stop_servers(void)
     }
 }
 
-#define PROMISE(what) {#what, what, begin, end, NULL}
+#define PROMISE(what) {#what, what, begin, end, nullptr}

@@ -11,13 +11,13 @@ static void create(const char *name)
 {
     want(w.peer[1], dr_cluster_create_collection, name, "{'shard_number':1,'replication_factor':3}",
          "true");
-    assert_true(put_points(w.peer[1], name, 1, 2, NULL));
+    assert_true(put_points(w.peer[1], name, 1, 2, nullptr));
 }
 
 /* What a writer leaves behind when it dies after this one replica. */
 static void write_only_at(unsigned peer, const char *name, uint64_t id, uint64_t version)
 {
-    struct dr_cluster_reply r = {0};
+    struct dr_cluster_reply r = {};
     const struct point_op op = {.id.number = id, .doc = "{}", .version = version};
     struct dr_catalog *cat = dr_cluster_catalog(w.peer[1]);
     json_t *body =
@@ -37,9 +37,9 @@ static int count_visible(enum dr_consistency consistency, uint64_t factor)
     struct dr_cluster_reply page;
     json_t *body = json_pack("{s:[i,i,i]}", "ids", 1, 2, 3);
     dr_points_get(w.peer[1], &who, "read", body, &got);
-    dr_points_scroll(w.peer[1], &who, "read", NULL, &page);
+    dr_points_scroll(w.peer[1], &who, "read", nullptr, &page);
     assert_int_equal(got.class, page.class);
-    assert_true(got.result == NULL ||
+    assert_true(got.result == nullptr ||
                 json_equal(got.result, json_object_get(page.result, "points")));
     int count = got.class == DR_CLASS_UNAVAILABLE ? -1 : (int)json_array_size(got.result);
     dr_cluster_reply_fini(&got);
@@ -73,9 +73,9 @@ static void *set_own_keys(void *arg)
         char body[64];
         (void)snprintf(body, sizeof body, "{'points':[1],'payload':{'%u-%u':1}}", (unsigned)c->id,
                        i);
-        want(c, dr_points_set_payload, "edit", body, NULL);
+        want(c, dr_points_set_payload, "edit", body, nullptr);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void partial_updates_through_different_peers_lose_nothing(void **state)
@@ -84,10 +84,10 @@ static void partial_updates_through_different_peers_lose_nothing(void **state)
     pthread_t thread[3];
     create("edit");
     for (unsigned i = 0; i < 3; i++) {
-        assert_int_equal(pthread_create(&thread[i], NULL, set_own_keys, w.peer[i + 1]), 0);
+        assert_int_equal(pthread_create(&thread[i], nullptr, set_own_keys, w.peer[i + 1]), 0);
     }
     for (unsigned i = 0; i < 3; i++) {
-        (void)pthread_join(thread[i], NULL);
+        (void)pthread_join(thread[i], nullptr);
     }
     for (unsigned i = 1; i <= 3; i++) {
         struct dr_cluster_reply r = ask(w.peer[i], dr_points_get, "edit", "{'ids':[1]}");
@@ -107,14 +107,14 @@ static void a_later_write_wins_although_its_peer_has_a_slow_clock(void **state)
     }
     struct dr_cluster *fast = w.peer[holder];
     dr_cluster_see_version(fast, dr_cluster_next_version(fast) + (UINT64_C(1) << 42)); /* an hour */
-    assert_true(put_points(fast, "clock", 1, 2, NULL));
-    want(w.peer[holder % 3 + 1], dr_points_delete, "clock", "{'points':[1]}", NULL);
+    assert_true(put_points(fast, "clock", 1, 2, nullptr));
+    want(w.peer[holder % 3 + 1], dr_points_delete, "clock", "{'points':[1]}", nullptr);
     assert_int_equal(count_points(fast, "clock", "{}"), 0);
 }
 
 static void *put_first_point(void *name)
 {
-    return put_points(w.peer[1], name, 1, 2, NULL) ? name : NULL;
+    return put_points(w.peer[1], name, 1, 2, nullptr) ? name : nullptr;
 }
 
 /* Returns when peer 1 has stored point 1 and the call to the next replica is held up. */
@@ -123,14 +123,14 @@ static pthread_t begin_held_write(const char *name)
     pthread_t thread;
     atomic_store(&w.has_held_write, false);
     atomic_store(&w.are_writes_held, true);
-    assert_int_equal(pthread_create(&thread, NULL, put_first_point, (void *)name), 0);
+    assert_int_equal(pthread_create(&thread, nullptr, put_first_point, (void *)name), 0);
     until(atomic_load(&w.has_held_write));
     return thread;
 }
 
 static void end_held_write(pthread_t thread)
 {
-    void *name = NULL;
+    void *name = nullptr;
     atomic_store(&w.are_writes_held, false);
     (void)pthread_join(thread, &name);
     assert_non_null(name);
@@ -183,7 +183,7 @@ static void a_write_reaches_a_copy_of_the_replica_that_missed_it(void **state)
 static void a_change_of_one_replica_makes_only_writes_to_its_shard_stale(void **state)
 {
     (void)state;
-    struct dr_cluster_reply r = {0};
+    struct dr_cluster_reply r = {};
     want(w.peer[1], dr_cluster_create_collection, "two",
          "{'shard_number':2,'replication_factor':3}", "true");
     struct dr_catalog *cat = dr_cluster_catalog(w.peer[1]);

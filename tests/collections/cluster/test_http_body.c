@@ -43,8 +43,8 @@ static void answer_peer(int fd, const char *head, const char *body)
     char name[64] = "";
     struct dr_cluster_reply r;
     struct dr_err err;
-    json_t *j = NULL;
-    if (strstr(head, "Authorization: Bearer secret\r\n") == NULL) {
+    json_t *j = nullptr;
+    if (strstr(head, "Authorization: Bearer secret\r\n") == nullptr) {
         send_answer(fd, 401, "no token");
         return;
     }
@@ -83,9 +83,9 @@ static void serve_connection(int fd)
     assert_non_null(buf);
     for (;;) {
         char *end = strstr(buf, "\r\n\r\n");
-        char *length = end == NULL ? NULL : strstr(buf, "Content-Length: ");
-        size_t body = length == NULL || length > end ? 0 : strtoul(length + 16, NULL, 10);
-        size_t whole = end == NULL ? SIZE_MAX : (size_t)(end + 4 - buf) + body;
+        char *length = end == nullptr ? nullptr : strstr(buf, "Content-Length: ");
+        size_t body = length == nullptr || length > end ? 0 : strtoul(length + 16, nullptr, 10);
+        size_t whole = end == nullptr ? SIZE_MAX : (size_t)(end + 4 - buf) + body;
         if (used >= whole) {
             end[2] = '\0';
             char *copy = dr_strndup(end + 4, body);
@@ -116,7 +116,7 @@ static void serve_connection(int fd)
 static void *serve_thread(void *arg)
 {
     serve_connection((int)(intptr_t)arg);
-    return NULL;
+    return nullptr;
 }
 
 static void *serve(void *arg)
@@ -127,17 +127,17 @@ static void *serve(void *arg)
     while (!atomic_load(&server.stop) && count < 64) {
         struct pollfd p = {.fd = server.fd, .events = POLLIN};
         if (poll(&p, 1, 50) > 0) {
-            int fd = accept(server.fd, NULL, NULL);
+            int fd = accept(server.fd, nullptr, nullptr);
             atomic_fetch_add(&server.accepted, 1);
-            if (pthread_create(&thread[count], NULL, serve_thread, (void *)(intptr_t)fd) == 0) {
+            if (pthread_create(&thread[count], nullptr, serve_thread, (void *)(intptr_t)fd) == 0) {
                 count++;
             }
         }
     }
     for (unsigned i = 0; i < count; i++) {
-        (void)pthread_join(thread[i], NULL);
+        (void)pthread_join(thread[i], nullptr);
     }
-    return NULL;
+    return nullptr;
 }
 
 static int start_server(void **state)
@@ -153,14 +153,14 @@ static int start_server(void **state)
         return -1;
     }
     server.port = ntohs(at.sin_port);
-    return pthread_create(&server.thread, NULL, serve, NULL);
+    return pthread_create(&server.thread, nullptr, serve, nullptr);
 }
 
 static int stop_server(void **state)
 {
     (void)state;
     atomic_store(&server.stop, true);
-    (void)pthread_join(server.thread, NULL);
+    (void)pthread_join(server.thread, nullptr);
     return close(server.fd);
 }
 
@@ -168,7 +168,7 @@ static struct dr_http_answer run_request(struct dr_http *h, const char *path, co
                                          size_t max, bool is_once)
 {
     struct dr_err err;
-    struct dr_http_answer a = {0};
+    struct dr_http_answer a = {};
     bool has = false;
     char url[64];
     (void)snprintf(url, sizeof url, "http://127.0.0.1:%u%s", server.port, path);
@@ -191,8 +191,8 @@ static void a_body_goes_and_comes_back_whole_up_to_its_limit(void **state)
 {
     (void)state;
     struct dr_err err;
-    struct dr_http *h = NULL;
-    const struct dr_http_config config = {0};
+    struct dr_http *h = nullptr;
+    const struct dr_http_config config = {};
     enum { LARGE = 2 << 20 };
     char *large = malloc(LARGE + 1);
     assert_non_null(large);
@@ -224,8 +224,8 @@ static void a_request_that_must_not_be_sent_twice_takes_no_kept_connection(void 
 {
     (void)state;
     struct dr_err err;
-    struct dr_http *h = NULL;
-    const struct dr_http_config config = {0};
+    struct dr_http *h = nullptr;
+    const struct dr_http_config config = {};
     assert_int_equal(dr_http_create(&config, &h, &err), DR_OK);
     for (unsigned i = 0; i < 3; i++) {
         dr_free(run_request(h, "/echo", "x", 10, false).body);
@@ -240,7 +240,7 @@ static void a_request_that_must_not_be_sent_twice_takes_no_kept_connection(void 
 
 static struct dr_cluster *start_alone(const char *dir, const char *token, const char *uri)
 {
-    struct dr_cluster *c = NULL;
+    struct dr_cluster *c = nullptr;
     struct dr_err err;
     const struct dr_cluster_config config = {.dir = dir, .api_uri = uri, .peer_token = token};
     assert_int_equal(dr_cluster_start(&config, &c, &err), DR_OK);
@@ -300,5 +300,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_question_to_a_peer_carries_the_token_and_brings_its_class,
                                         start_server, stop_server),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -7,15 +7,15 @@ enum { SHARDS = 4 };
 
 static void write_all(uint64_t number, uint64_t version, const char *doc)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct staged_write staged[SHARDS];
     const struct point_op op = op_of(number, version, doc);
-    if (shop.set.journal == NULL) {
+    if (shop.set.journal == nullptr) {
         sql_must(dr_journal_open(&shop.set, shop.dir, &err), &err);
     }
     for (uint32_t i = 0; i < SHARDS; i++) {
         staged[i] = (struct staged_write){.rows = take(i), .op = &op, .count = 1};
-        sql_must(dr_shard_stage(&staged[i], yes, NULL, &err), &err);
+        sql_must(dr_shard_stage(&staged[i], yes, nullptr, &err), &err);
     }
     sql_must(dr_shards_commit(&shop.set, staged, SHARDS, &err), &err);
     for (uint32_t i = 0; i < SHARDS; i++) {
@@ -25,13 +25,13 @@ static void write_all(uint64_t number, uint64_t version, const char *doc)
 
 static void want_replayed(enum dr_code code, const char *rows)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct shop after = {.kind = KIND_FILE};
     new_dir(&after);
     open_shop(&after);
     assert_int_equal(dr_journal_open(&after.set, shop.dir, &err), code);
     for (uint32_t i = 0; code == DR_OK && i < SHARDS; i++) {
-        struct shard_rows *r = NULL;
+        struct shard_rows *r = nullptr;
         sql_must(dr_shards_take(&after.set, uuid_a, i, true, &r, &err), &err);
         want_all(r, rows);
         dr_shards_give(&after.set, r);
@@ -45,7 +45,7 @@ static void committed_writes_outlive_the_shard_files(void **state)
     (void)state;
     write_all(1, 10, "new");
     write_all(1, 5, "old");
-    write_all(2, 11, NULL);
+    write_all(2, 11, nullptr);
     want_replayed(DR_OK, N1 ":10:new;" N2 ":11:-;");
 }
 
@@ -72,8 +72,8 @@ static void a_replay_that_fails_keeps_the_records(void **state)
     (void)state;
     write_all(1, 10, "a");
     dr_fault_arm("cluster.shard.statement@3=error");
-    want_replayed(DR_IO, NULL);
-    dr_fault_arm(NULL);
+    want_replayed(DR_IO, nullptr);
+    dr_fault_arm(nullptr);
     want_replayed(DR_OK, N1 ":10:a;");
 }
 #endif

@@ -28,7 +28,7 @@ static int open_folder(void **state)
 {
     (void)state;
     (void)snprintf(folder, sizeof folder, "/tmp/drover-port-XXXXXX");
-    return mkdtemp(folder) == NULL;
+    return mkdtemp(folder) == nullptr;
 }
 
 static int drop_folder(void **state)
@@ -43,7 +43,7 @@ static enum dr_code change(const struct dr_catalog_port *port, const char *entry
                            struct dr_err *err)
 {
     char text[2048];
-    json_t *j = NULL;
+    json_t *j = nullptr;
     (void)snprintf(text, sizeof text, "%s", entry);
     for (char *at = text; *at != '\0'; at++) {
         *at = *at == '\'' ? '"' : *at;
@@ -57,7 +57,7 @@ static enum dr_code change(const struct dr_catalog_port *port, const char *entry
 
 static void must_change(const struct dr_catalog_port *port, const char *entry)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (change(port, entry, &err) != DR_OK) {
         print_error("%s: %s\n", entry, err.msg);
         fail();
@@ -67,8 +67,8 @@ static void must_change(const struct dr_catalog_port *port, const char *entry)
 /* The holder of shard 0, "" when there is no such table. */
 static void read_holder(const struct dr_catalog_port *port, char *buf, size_t bytes)
 {
-    struct dr_err err = {0};
-    json_t *record = NULL;
+    struct dr_err err = {};
+    json_t *record = nullptr;
     enum dr_code rc = port->read(port->arg, "t", &record, &err);
     buf[0] = '\0';
     if (rc == DR_OK) {
@@ -89,8 +89,8 @@ static void read_holder(const struct dr_catalog_port *port, char *buf, size_t by
 static struct dr_cluster *start_alone(void)
 {
     char dir[96];
-    struct dr_err err = {0};
-    struct dr_cluster *c = NULL;
+    struct dr_err err = {};
+    struct dr_cluster *c = nullptr;
     (void)snprintf(dir, sizeof dir, "%s/cluster", folder);
     const struct dr_cluster_config config = {
         .section = dr_tables_section(), .dir = dir, .raft_id = 7, .is_bootstrap = true};
@@ -105,9 +105,9 @@ static void what_was_agreed_on_is_there_after_a_restart(void **state)
 {
     (void)state;
     struct dr_catalog_port port;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     char holder[32];
-    json_t *list = NULL;
+    json_t *list = nullptr;
     struct dr_cluster *c = start_alone();
     dr_cluster_port(c, &port);
     read_holder(&port, holder, sizeof holder);
@@ -134,7 +134,7 @@ static void refusals_come_through_with_their_reason(void **state)
 {
     (void)state;
     struct dr_catalog_port port;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_cluster *c = start_alone();
     dr_cluster_port(c, &port);
     must_change(&port, RESERVE);
@@ -151,40 +151,40 @@ static void refusals_come_through_with_their_reason(void **state)
 static void the_lazy_peer_starts_when_it_is_asked(void **state)
 {
     (void)state;
-    struct dr_port *p = NULL;
-    struct dr_err err = {0};
+    struct dr_port *p = nullptr;
+    struct dr_err err = {};
     char dir[96];
     char holder[32];
     (void)snprintf(dir, sizeof dir, "%s/cluster", folder);
-    assert_int_equal(dr_port_create(folder, NULL, &p, &err), DR_OK);
+    assert_int_equal(dr_port_create(folder, nullptr, &p, &err), DR_OK);
     assert_non_null(dr_port_catalog(p));
     assert_int_not_equal(access(dir, F_OK), 0); /* nothing yet */
     dr_port_destroy(p);
     assert_int_not_equal(access(dir, F_OK), 0);
-    assert_int_equal(dr_port_create(folder, NULL, &p, &err), DR_OK);
+    assert_int_equal(dr_port_create(folder, nullptr, &p, &err), DR_OK);
     must_change(dr_port_catalog(p), RESERVE);
     must_change(dr_port_catalog(p), READY);
     dr_port_destroy(p);
-    assert_int_equal(dr_port_create(folder, NULL, &p, &err), DR_OK);
+    assert_int_equal(dr_port_create(folder, nullptr, &p, &err), DR_OK);
     read_holder(dr_port_catalog(p), holder, sizeof holder);
     assert_string_equal(holder, "a");
     dr_port_destroy(p);
-    dr_port_destroy(NULL);
+    dr_port_destroy(nullptr);
 }
 
 /* `drover serve` may have been given an id: the folder says which. */
 static void the_lazy_peer_goes_on_as_the_one_the_folder_belongs_to(void **state)
 {
     (void)state;
-    struct dr_port *p = NULL;
-    struct dr_err err = {0};
+    struct dr_port *p = nullptr;
+    struct dr_err err = {};
     struct dr_catalog_port port;
     char holder[32];
     struct dr_cluster *c = start_alone();
     dr_cluster_port(c, &port);
     must_change(&port, RESERVE);
     dr_cluster_stop(c);
-    assert_int_equal(dr_port_create(folder, NULL, &p, &err), DR_OK);
+    assert_int_equal(dr_port_create(folder, nullptr, &p, &err), DR_OK);
     read_holder(dr_port_catalog(p), holder, sizeof holder);
     assert_string_equal(holder, "a");
     dr_port_destroy(p);
@@ -193,16 +193,16 @@ static void the_lazy_peer_goes_on_as_the_one_the_folder_belongs_to(void **state)
 static void the_folder_of_a_cluster_is_left_to_its_daemon(void **state)
 {
     (void)state;
-    struct dr_port *p = NULL;
-    struct dr_err err = {0};
-    json_t *list = NULL;
+    struct dr_port *p = nullptr;
+    struct dr_err err = {};
+    json_t *list = nullptr;
     char path[128];
     static const char peer[] = "{\"v\":1,\"id\":3,\"raft\":\"127.0.0.1:7010\"}";
     (void)snprintf(path, sizeof path, "%s/cluster", folder);
     assert_int_equal(dr_dir_make(path, &err), DR_OK);
     (void)snprintf(path, sizeof path, "%s/cluster/peer.json", folder);
     assert_int_equal(dr_file_replace(path, peer, strlen(peer), &err), DR_OK);
-    assert_int_equal(dr_port_create(folder, NULL, &p, &err), DR_OK);
+    assert_int_equal(dr_port_create(folder, nullptr, &p, &err), DR_OK);
     const struct dr_catalog_port *port = dr_port_catalog(p);
     assert_int_equal(port->list(port->arg, &list, &err), DR_REFUSED);
     assert_non_null(strstr(err.msg, "drover serve"));
@@ -216,9 +216,9 @@ static void the_folder_of_a_cluster_is_left_to_its_daemon(void **state)
 static void files_can_be_read_while_the_peer_runs_and_without_it(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_catalog_port port;
-    json_t *list = NULL;
+    json_t *list = nullptr;
     char path[128];
     assert_int_equal(dr_port_read_files(folder, &list, &err), DR_OK);
     assert_int_equal(json_array_size(list), 0);
@@ -252,10 +252,10 @@ static void an_old_peer_keeps_tables_out_of_the_log(void **state)
 {
     (void)state;
     struct dr_catalog_port port;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_peer old = {.id = 99, .format = DR_CATALOG_FORMAT_FIRST, .version = "0.0.1"};
-    struct proposal made = {0};
-    char *entry = NULL;
+    struct proposal made = {};
+    char *entry = nullptr;
     struct dr_cluster *c = start_alone();
     dr_cluster_port(c, &port);
     assert_int_equal(dr_entry_peer(&old, &entry, &err), DR_OK);
@@ -277,18 +277,18 @@ static void the_verbs_show_tables_and_where_rows_are(void **state)
     struct dr_catalog_port port;
     struct dr_cluster *c = start_alone();
     dr_cluster_port(c, &port);
-    want(c, dr_cluster_list_tables, NULL, NULL, "{'tables':[]}");
-    refuse(c, dr_cluster_get_table, "t", NULL, DR_CLASS_NOT_FOUND,
+    want(c, dr_cluster_list_tables, nullptr, nullptr, "{'tables':[]}");
+    refuse(c, dr_cluster_get_table, "t", nullptr, DR_CLASS_NOT_FOUND,
            "Not found: Table `t` doesn't exist!");
     refuse(c, dr_cluster_route_table, "t", "{'ids':[1]}", DR_CLASS_NOT_FOUND, "Not found: Table");
     must_change(&port, RESERVE);
     refuse(c, dr_cluster_route_table, "t", "{'ids':[1]}", DR_CLASS_UNAVAILABLE,
            "Shard temporarily unavailable: *`t`");
     must_change(&port, READY);
-    want(c, dr_cluster_list_tables, NULL, NULL,
+    want(c, dr_cluster_list_tables, nullptr, nullptr,
          "{'tables':[{'engine':'mysql','name':'t','nodes':2,'rf':1,'shards':3,'state':'ready',"
          "'uuid':'" U1 "','version':1}]}");
-    struct dr_cluster_reply r = ask(c, dr_cluster_get_table, "t", NULL);
+    struct dr_cluster_reply r = ask(c, dr_cluster_get_table, "t", nullptr);
     char *text = dr_json_text(r.result);
     assert_null(strstr(text, "secret"));
     assert_non_null(strstr(text, "\"table\":\"t_s2\""));
@@ -346,5 +346,5 @@ int main(void)
         T(the_verbs_show_tables_and_where_rows_are),
         T(every_peer_of_a_cluster_is_a_door),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

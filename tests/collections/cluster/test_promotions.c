@@ -24,11 +24,11 @@ static void want_class(struct dr_cluster *c, dr_cluster_verb *verb, const char *
 static void look(struct dr_cluster *c, const char *name, size_t n, const char *field, char *buf,
                  size_t bytes)
 {
-    struct dr_cluster_reply r = ask(c, dr_cluster_promotions, name, NULL);
+    struct dr_cluster_reply r = ask(c, dr_cluster_promotions, name, nullptr);
     const json_t *list = json_object_get(r.result, "promotions");
     const json_t *value = json_object_get(json_array_get(list, n), field);
-    char *text = value == NULL ? NULL : dr_json_text(value);
-    dr_copy_text(buf, bytes, text == NULL ? "" : text);
+    char *text = value == nullptr ? nullptr : dr_json_text(value);
+    dr_copy_text(buf, bytes, text == nullptr ? "" : text);
     dr_free(text);
     dr_cluster_reply_fini(&r);
 }
@@ -43,7 +43,7 @@ static void assert_says(struct dr_cluster *c, const char *name, size_t n, const 
 
 static size_t count_records(struct dr_cluster *c, const char *name)
 {
-    struct dr_cluster_reply r = ask(c, dr_cluster_promotions, name, NULL);
+    struct dr_cluster_reply r = ask(c, dr_cluster_promotions, name, nullptr);
     size_t count = json_array_size(json_object_get(r.result, "promotions"));
     dr_cluster_reply_fini(&r);
     return count;
@@ -86,9 +86,9 @@ static void the_record_is_the_same_after_a_restart(void **state)
     look(w.peer[1], "a", 1, "started", started, sizeof started);
     assert_true(strlen(error) > 20);
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(count_records(w.peer[1], NULL), 3);
+        assert_int_equal(count_records(w.peer[1], nullptr), 3);
         assert_int_equal(count_records(w.peer[1], "a"), 2);
-        assert_says(w.peer[1], NULL, 0, "collection", "\"none\"");
+        assert_says(w.peer[1], nullptr, 0, "collection", "\"none\"");
         assert_says(w.peer[1], "a", 0, "error", error);
         assert_says(w.peer[1], "a", 0, "phase", "\"failed\"");
         assert_says(w.peer[1], "a", 1, "phase", "\"done\"");
@@ -162,9 +162,9 @@ static void the_record_keeps_the_last_64(void **state)
         want_class(w.peer[1], dr_cluster_promote, "none", "{}", DR_CLASS_NOT_FOUND);
     }
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(count_records(w.peer[1], NULL), 64);
-        assert_says(w.peer[1], NULL, 0, "id", "70");
-        assert_says(w.peer[1], NULL, 63, "id", "7");
+        assert_int_equal(count_records(w.peer[1], nullptr), 64);
+        assert_says(w.peer[1], nullptr, 0, "id", "70");
+        assert_says(w.peer[1], nullptr, 63, "id", "7");
         restart();
     }
     char *path = record_path();
@@ -182,7 +182,7 @@ static void a_record_is_about_a_collection_and_not_about_a_name(void **state)
     want_class(w.peer[1], dr_cluster_promote, "a", "{}", DR_CLASS_OK);
     assert_says(w.peer[2], "a", 0, "phase", "\"done\""); /* although nobody asked it */
     assert_says(w.peer[2], "a", 0, "promoted", "true");
-    want_class(w.peer[1], dr_cluster_delete_collection, "a", NULL, DR_CLASS_OK);
+    want_class(w.peer[1], dr_cluster_delete_collection, "a", nullptr, DR_CLASS_OK);
     want_class(w.peer[1], dr_cluster_create_collection, "a", "{}", DR_CLASS_OK);
     want_class(w.peer[2], dr_cluster_promote, "a", "{\"default_shard_key\": \"new\"}", DR_CLASS_OK);
     /* Of peer 1's own record, which is about another collection of that name, and of the new one.
@@ -204,8 +204,8 @@ static enum dr_code pass_guard(void *arg, struct dr_err *err)
 /* A write that only this peer's replica has: its peer was cut off, and refused it in the end. */
 static void write_here_only(struct dr_cluster *c, uint32_t shard_id, uint64_t id)
 {
-    struct dr_err err = {0};
-    struct shard_rows *f = NULL;
+    struct dr_err err = {};
+    struct shard_rows *f = nullptr;
     struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct point_op op = {.id = {.kind = DR_POINT_NUMBER, .number = id},
                                 .doc = "{}",
@@ -213,7 +213,7 @@ static void write_here_only(struct dr_cluster *c, uint32_t shard_id, uint64_t id
     assert_int_equal(
         dr_shards_take(&c->shards, dr_catalog_find(cat, "a")->uuid, shard_id, true, &f, &err),
         DR_OK);
-    assert_int_equal(shard_write(f, &op, 1, pass_guard, NULL, &err), DR_OK);
+    assert_int_equal(shard_write(f, &op, 1, pass_guard, nullptr, &err), DR_OK);
     dr_shards_give(&c->shards, f);
     dr_catalog_unref(cat);
 }
@@ -229,9 +229,9 @@ static long long count_here(struct dr_cluster *c)
 
 static bool is_green(struct dr_cluster *c)
 {
-    struct dr_cluster_reply r = ask(c, dr_cluster_get_collection, "a", NULL);
+    struct dr_cluster_reply r = ask(c, dr_cluster_get_collection, "a", nullptr);
     const char *status = json_string_value(json_object_get(r.result, "status"));
-    bool is_so = status != NULL && strcmp(status, "green") == 0;
+    bool is_so = status != nullptr && strcmp(status, "green") == 0;
     dr_cluster_reply_fini(&r);
     return is_so;
 }
@@ -241,18 +241,19 @@ static void wait_green(struct dr_cluster *c)
     dr_mono_ms until = dr_mono_now() + SOON_MS;
     while (!is_green(c)) {
         assert_true(dr_mono_now() < until);
-        (void)dr_wait_ms(10, NULL, NULL);
+        (void)dr_wait_ms(10, nullptr, nullptr);
     }
 }
 
 static void declare_dead(struct dr_cluster *c, uint64_t peer_id)
 {
     struct proposal p;
-    struct dr_err err = {0};
-    char *entry = NULL;
+    struct dr_err err = {};
+    char *entry = nullptr;
     struct dr_catalog *cat = dr_cluster_catalog(c);
     assert_int_equal(
-        dr_entry_replica_state(cat, "a", 0, peer_id, DR_REPLICA_DEAD, NULL, &entry, &err), DR_OK);
+        dr_entry_replica_state(cat, "a", 0, peer_id, DR_REPLICA_DEAD, nullptr, &entry, &err),
+        DR_OK);
     dr_catalog_unref(cat);
     assert_int_equal(dr_propose(c, entry, 5000, &p, &err), DR_OK);
     assert_int_equal(p.result.code, DR_OK);
@@ -317,5 +318,5 @@ int main(void)
         cmocka_unit_test(a_copy_holds_what_its_source_holds_and_nothing_else),
         cmocka_unit_test(only_a_replica_in_recovery_is_emptied),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -24,10 +24,10 @@ static void the_higher_version_stays_whatever_the_order(void **state)
 
 static uint64_t winner_over(struct shard_rows *r, struct point_op first, struct point_op second)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const struct point_op op[] = {first, second};
     struct staged_write write = {.rows = r, .op = op, .count = 2};
-    sql_must(dr_shard_stage(&write, yes, NULL, &err), &err);
+    sql_must(dr_shard_stage(&write, yes, nullptr, &err), &err);
     return write.winner;
 }
 
@@ -35,8 +35,8 @@ static void a_write_learns_the_highest_version_that_beat_it(void **state)
 {
     (void)state;
     struct shard_rows *r = take(shard_a);
-    assert_int_equal(winner_over(r, op_of(1, 20, "a"), op_of(2, 30, NULL)), 0);
-    assert_int_equal(winner_over(r, op_of(1, 20, "a"), op_of(2, 30, NULL)), 0); /* repeated */
+    assert_int_equal(winner_over(r, op_of(1, 20, "a"), op_of(2, 30, nullptr)), 0);
+    assert_int_equal(winner_over(r, op_of(1, 20, "a"), op_of(2, 30, nullptr)), 0); /* repeated */
     assert_int_equal(winner_over(r, op_of(2, 29, "b"), op_of(1, 19, "b")), 30);
     assert_int_equal(winner_over(r, op_of(1, 19, "b"), op_of(2, 40, "b")), 20);
     assert_int_equal(winner_over(r, op_of(1, 19, "c"), op_of(3, 50, "c")), 20);
@@ -50,9 +50,9 @@ static void a_deletion_is_kept_and_wins_over_what_is_older(void **state)
     struct shard_rows *r = take(shard_a);
     put(r, 1, 10, "a");
     put(r, 2, 10, "b");
-    put(r, 1, 20, NULL);
+    put(r, 1, 20, nullptr);
     put(r, 1, 15, "late");
-    put(r, 3, 20, NULL); /* of what was never there */
+    put(r, 3, 20, nullptr); /* of what was never there */
     put(r, 3, 19, "late");
     want_all(r, N2 ":10:b;" N1 ":20:-;" N3 ":20:-;");
     want_live(r, 0, 0, N2 ":10:b;");
@@ -64,11 +64,11 @@ static void a_deletion_is_kept_and_wins_over_what_is_older(void **state)
 static void an_id_that_stands_twice_in_a_write_ends_with_its_highest_version(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct shard_rows *r = take(shard_a);
     const struct point_op op[] = {op_of(1, 10, "a"), op_of(2, 30, "b"), op_of(1, 12, "c"),
-                                  op_of(1, 11, "d"), op_of(2, 29, NULL)};
-    sql_must(shard_write(r, op, 5, yes, NULL, &err), &err);
+                                  op_of(1, 11, "d"), op_of(2, 29, nullptr)};
+    sql_must(shard_write(r, op, 5, yes, nullptr, &err), &err);
     want_live(r, 0, 0, N1 ":12:c;" N2 ":30:b;");
     dr_shards_give(&shop.set, r);
 }
@@ -76,7 +76,7 @@ static void an_id_that_stands_twice_in_a_write_ends_with_its_highest_version(voi
 static void a_write_whose_guard_says_no_does_nothing(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     bool was_asked = false;
     struct shard_rows *r = take(shard_a);
     const struct point_op op = op_of(1, 10, "a");
@@ -94,7 +94,7 @@ static void ids_and_documents_come_back_to_the_byte(void **state)
     static const char *const docs[] = {
         "", "{}", "{\"payload\":{\"a'b\":\"c\\\\d\\\"\\u0000 ? $1 %s ; -- x\"}}",
         "\xc3\xa4\xe2\x82\xac\xf0\x9f\x90\x91 \xef\xbf\xbf", "NULL"};
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct shard_rows *r = take(shard_a);
     memset(long_id, 'z', DR_POINT_TEXT_BYTES_MAX);
     const struct dr_point_id ids[] = {
@@ -105,16 +105,16 @@ static void ids_and_documents_come_back_to_the_byte(void **state)
         {.kind = DR_POINT_TEXT, .text = "A", .text_len = 1}};
     for (unsigned i = 0; i < 5; i++) {
         const struct point_op op = {.id = ids[i], .version = i + 1, .doc = docs[i]};
-        sql_must(shard_write(r, &op, 1, yes, NULL, &err), &err);
+        sql_must(shard_write(r, &op, 1, yes, nullptr, &err), &err);
     }
     char *big = dr_malloc(POINT_BYTES_MAX + 1);
     assert_non_null(big);
     memset(big, 'x', POINT_BYTES_MAX);
     big[POINT_BYTES_MAX] = '\0';
     const struct point_op bigs[] = {op_of(1, 1, big), op_of(2, 1, big), op_of(3, 1, "small")};
-    sql_must(shard_write(r, bigs, 3, yes, NULL, &err), &err);
+    sql_must(shard_write(r, bigs, 3, yes, nullptr, &err), &err);
     for (unsigned i = 0; i < 8; i++) {
-        struct seen s = {0};
+        struct seen s = {};
         struct point_key key;
         dr_str_init(&s.text);
         dr_point_key_make(i < 5 ? &ids[i] : &bigs[i - 5].id, &key);
@@ -132,13 +132,13 @@ static void ids_and_documents_come_back_to_the_byte(void **state)
 
 static void put_many(struct shard_rows *r, uint64_t first, unsigned count, uint64_t version)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct point_op *op = dr_calloc(count, sizeof *op);
     assert_non_null(op);
     for (unsigned i = 0; i < count; i++) {
         op[i] = op_of(first + i, version, "doc");
     }
-    sql_must(shard_write(r, op, count, yes, NULL, &err), &err);
+    sql_must(shard_write(r, op, count, yes, nullptr, &err), &err);
     dr_free(op);
 }
 
@@ -155,12 +155,12 @@ static bool expect_number(void *arg, const struct point_row *row)
 static void a_walk_has_every_point_in_order_from_where_it_begins(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct shard_rows *r = take(shard_a);
     put_many(r, 1001, 2000, 5); /* written last first */
     put_many(r, 1, 1000, 5);
     uint64_t next = 1;
-    sql_must(dr_shard_walk(r, NULL, expect_number, &next, &err), &err);
+    sql_must(dr_shard_walk(r, nullptr, expect_number, &next, &err), &err);
     assert_int_equal(next, 3001);
     want_live(r, 1500, 2, "0000000000000005dc:5:doc;0000000000000005dd:5:doc;");
     want_live(r, 3000, 0, "000000000000000bb8:5:doc;");
@@ -172,16 +172,16 @@ static void counting_and_cleaning_go_by_the_ring(void **state)
 {
     (void)state;
     static const uint32_t both[] = {0, 1};
-    struct dr_err err = {0};
-    struct dr_ring *ring = NULL;
+    struct dr_err err = {};
+    struct dr_ring *ring = nullptr;
     uint64_t mine = 0;
     uint64_t wanted = 0;
     struct shard_rows *r = take(1);
     sql_must(dr_ring_create(both, 2, &ring, &err), &err);
     const struct dr_key_ring key_ring = {.shard_count = 2, .shard_id = both, .ring = ring};
     put_many(r, 1, 1500, 5);
-    put(r, 2000, 5, NULL); /* long ago: it need not be remembered */
-    put(r, 2001, (uint64_t)dr_wall_now() << 20, NULL);
+    put(r, 2000, 5, nullptr); /* long ago: it need not be remembered */
+    put(r, 2001, (uint64_t)dr_wall_now() << 20, nullptr);
     for (uint64_t i = 1; i <= 1500; i++) {
         const struct dr_point_id id = {.kind = DR_POINT_NUMBER, .number = i};
         wanted += dr_ring_owner(ring, dr_point_hash(&id)) == 1;
@@ -190,12 +190,12 @@ static void counting_and_cleaning_go_by_the_ring(void **state)
     sql_must(dr_shard_count(r, ring, &mine, &err), &err);
     assert_int_equal(mine, wanted);
     sql_must(dr_shard_clean(r, &key_ring, &err), &err);
-    struct seen s = {0};
+    struct seen s = {};
     dr_str_init(&s.text);
     sql_must(dr_shard_walk_after(r, 0, see, &s, &err), &err);
     assert_int_equal(s.rows, wanted + 1);
     dr_str_fini(&s.text);
-    put(r, 3000, 6, NULL); /* clean for this ring already: not looked at again */
+    put(r, 3000, 6, nullptr); /* clean for this ring already: not looked at again */
     sql_must(dr_shard_clean(r, &key_ring, &err), &err);
     sql_must(dr_shard_walk_after(r, s.seq, see, &s, &err), &err);
     assert_int_equal(s.rows, wanted + 2);
@@ -209,9 +209,9 @@ static void numbers_are_never_given_again(void **state)
 {
     (void)state;
     static const uint32_t other[] = {2};
-    struct dr_err err = {0};
-    struct dr_ring *ring = NULL;
-    struct seen s = {0};
+    struct dr_err err = {};
+    struct dr_ring *ring = nullptr;
+    struct seen s = {};
     struct shard_rows *r = take(shard_a);
     put_many(r, 1, 10, 5);
     dr_str_init(&s.text);
@@ -237,8 +237,8 @@ static void numbers_are_never_given_again(void **state)
 static void what_was_written_is_there_after_a_restart_and_removed_is_gone(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    struct shard_rows *r = NULL;
+    struct dr_err err = {};
+    struct shard_rows *r = nullptr;
     struct shard_rows *second = take(3);
     sql_must(dr_shards_take(&shop.set, uuid_a, shard_a, false, &r, &err), &err);
     assert_null(r); /* nothing was written, so there is none */
@@ -281,17 +281,17 @@ static void *write_rounds(void *arg)
 {
     struct writer *w = arg;
     for (uint64_t round = 1; round <= ROUNDS; round++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         struct point_op op[IDS];
         for (uint64_t i = 0; i < IDS; i++) {
             uint64_t version = round * 2 + w->odd;
-            op[i] =
-                op_of(w->odd == 1 ? IDS - i : i + 1, version, (i + round) % 7 == 0 ? NULL : "doc");
+            op[i] = op_of(w->odd == 1 ? IDS - i : i + 1, version,
+                          (i + round) % 7 == 0 ? nullptr : "doc");
         }
-        sql_must(shard_write(w->r, op, IDS, yes, NULL, &err), &err);
+        sql_must(shard_write(w->r, op, IDS, yes, nullptr, &err), &err);
     }
     atomic_store(w->is_done, true);
-    return NULL;
+    return nullptr;
 }
 
 static bool note_version(void *arg, const struct point_row *row)
@@ -307,29 +307,29 @@ static bool note_version(void *arg, const struct point_row *row)
 static void two_write_at_once_and_who_follows_misses_nothing(void **state)
 {
     (void)state;
-    uint64_t version[256] = {0};
-    struct dr_err err = {0};
+    uint64_t version[256] = {};
+    struct dr_err err = {};
     pthread_t thread[2];
     atomic_bool is_done[2] = {false, false};
     struct shard_rows *r = take(shard_a);
     struct writer w[2] = {{r, 0, &is_done[0]}, {r, 1, &is_done[1]}};
     struct seen s = {.text = {.data = (char *)(void *)version}};
     for (unsigned i = 0; i < 2; i++) {
-        assert_int_equal(pthread_create(&thread[i], NULL, write_rounds, &w[i]), 0);
+        assert_int_equal(pthread_create(&thread[i], nullptr, write_rounds, &w[i]), 0);
     }
     for (bool is_last = false; !is_last;) {
         is_last = atomic_load(&is_done[0]) && atomic_load(&is_done[1]);
         sql_must(dr_shard_walk_after(r, s.seq, note_version, &s, &err), &err);
     }
     for (unsigned i = 0; i < 2; i++) {
-        assert_int_equal(pthread_join(thread[i], NULL), 0);
+        assert_int_equal(pthread_join(thread[i], nullptr), 0);
     }
     for (unsigned id = 1; id <= IDS; id++) {
         assert_true(version[id] == ROUNDS * 2 + 1);
     }
     char *all = all_of(r);
     unsigned rows = 0;
-    for (const char *c = all; (c = strstr(c, ":121:")) != NULL; c++) {
+    for (const char *c = all; (c = strstr(c, ":121:")) != nullptr; c++) {
         rows++;
     }
     assert_int_equal(rows, IDS);
@@ -348,7 +348,7 @@ static void *write_own_shard(void *arg)
         want_live(r, 0, 0, wanted);
         dr_shards_give(&shop.set, r);
     }
-    return NULL;
+    return nullptr;
 }
 
 static int64_t connections(int kind)
@@ -369,10 +369,10 @@ static void many_shards_share_few_connections(void **state)
     uint32_t id[16];
     for (uint32_t i = 0; i < 16; i++) {
         id[i] = i;
-        assert_int_equal(pthread_create(&thread[i], NULL, write_own_shard, &id[i]), 0);
+        assert_int_equal(pthread_create(&thread[i], nullptr, write_own_shard, &id[i]), 0);
     }
     for (uint32_t i = 0; i < 16; i++) {
-        assert_int_equal(pthread_join(thread[i], NULL), 0);
+        assert_int_equal(pthread_join(thread[i], nullptr), 0);
     }
     if (shop.kind != KIND_FILE) {
         assert_in_range(connections(shop.kind), 1, 8);
@@ -393,11 +393,11 @@ static void a_write_whose_nth_statement_fails_leaves_nothing_behind(void **state
     unsigned n = 0;
     while (rc != DR_OK) {
         char spec[64];
-        struct dr_err err = {0};
+        struct dr_err err = {};
         (void)snprintf(spec, sizeof spec, "cluster.shard.statement@%u=error", ++n);
         dr_fault_arm(spec);
-        rc = shard_write(r, op, 150, yes, NULL, &err);
-        dr_fault_arm(NULL);
+        rc = shard_write(r, op, 150, yes, nullptr, &err);
+        dr_fault_arm(nullptr);
         if (rc != DR_OK) {
             assert_int_equal(rc, DR_IO);
             want_all(r, N1 ":5:before;");
@@ -415,15 +415,15 @@ static void a_write_whose_nth_statement_fails_leaves_nothing_behind(void **state
 static void an_application_finds_the_table_and_no_secret(void **state)
 {
     (void)state;
-    char *store = NULL;
-    char *table = NULL;
+    char *store = nullptr;
+    char *table = nullptr;
     char wanted[TEXT_BYTES];
     struct shard_rows *r = take(shard_a);
     put(r, 1, 10, "a");
     dr_shards_give(&shop.set, r);
     dr_shards_locate(shop.set.store, uuid_a, shard_a, &store, &table);
     if (shop.kind == KIND_FILE) {
-        char *real = realpath(shop.dir, NULL);
+        char *real = realpath(shop.dir, nullptr);
         (void)snprintf(wanted, sizeof wanted, "sqlite:%s/shards/%s/4294967295.db", real, uuid_a);
         free(real);
         assert_string_equal(store, wanted);
@@ -458,17 +458,17 @@ static char *random_history(int kind)
     open_shop(s);
     struct shard_rows *r = take(shard_a);
     for (unsigned i = 0; i < 120; i++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         struct point_op op[90];
         unsigned count = 0;
         do {
             seed = seed * 6364136223846793005u + 1442695040888963407u;
             op[count++] = op_of((seed >> 33) % 60, 1 + (seed >> 40) % 500,
-                                (seed >> 50) % 3 == 0 ? NULL
+                                (seed >> 50) % 3 == 0 ? nullptr
                                 : (seed >> 51) % 2    ? "x"
                                                       : "y");
         } while (count < 90 && (seed >> 55) % 40 != 0);
-        sql_must(shard_write(r, op, count, yes, NULL, &err), &err);
+        sql_must(shard_write(r, op, count, yes, nullptr, &err), &err);
     }
     char *all = all_of(r);
     dr_shards_give(&s->set, r);
@@ -517,7 +517,7 @@ static const struct CMUnitTest of_stores[] = {
 int main(void)
 {
     int failed = run_kinds(KIND_FILE, of_all, sizeof of_all / sizeof of_all[0]);
-    failed += cmocka_run_group_tests(of_stores, NULL, NULL);
+    failed += cmocka_run_group_tests(of_stores, nullptr, nullptr);
     stop_servers();
     return failed;
 }

@@ -23,7 +23,7 @@ static void *write_steadily(void *arg)
 {
     struct steady *w = arg;
     while (!atomic_load(&w->is_over) && w->tried < 99999) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         unsigned id = ++w->tried;
         enum dr_code rc = try_put(w->r, id, 10, "doc", &err);
         w->is_confirmed[id] = rc == DR_OK;
@@ -37,17 +37,17 @@ static void *write_steadily(void *arg)
             assert_null(strstr(err.msg, "dr@ver"));
             assert_null(strstr(err.msg, "dr%40ver"));
             atomic_fetch_add(&w->failed, 1);
-            (void)dr_wait_ms(5, NULL, NULL);
+            (void)dr_wait_ms(5, nullptr, nullptr);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool until_more(atomic_uint *count, unsigned than)
 {
     dr_mono_ms end_at = dr_mono_now() + 20000;
     while (atomic_load(count) <= than && dr_mono_now() < end_at) {
-        (void)dr_wait_ms(5, NULL, NULL);
+        (void)dr_wait_ms(5, nullptr, nullptr);
     }
     return atomic_load(count) > than;
 }
@@ -67,26 +67,26 @@ static bool is_there[100000];
 static void a_killed_server_loses_nothing_confirmed_and_serves_again(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     pthread_t thread;
     steady = (struct steady){.r = take(shard_a)};
     memset(is_there, 0, sizeof is_there);
-    assert_int_equal(pthread_create(&thread, NULL, write_steadily, &steady), 0);
+    assert_int_equal(pthread_create(&thread, nullptr, write_steadily, &steady), 0);
     assert_true(until_more(&steady.confirmed, 50));
     sql_tell(&server[shop.kind], "crash");
     assert_true(until_more(&steady.failed, atomic_load(&steady.failed) + 3));
-    assert_int_equal(dr_shard_walk(steady.r, NULL, mark_number, is_there, &err), DR_UNREACHABLE);
+    assert_int_equal(dr_shard_walk(steady.r, nullptr, mark_number, is_there, &err), DR_UNREACHABLE);
     sql_tell(&server[shop.kind], "again");
     assert_true(until_more(&steady.confirmed, atomic_load(&steady.confirmed) + 20));
     atomic_store(&steady.is_over, true);
-    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(pthread_join(thread, nullptr), 0);
     memset(is_there, 0, sizeof is_there);
-    sql_must(dr_shard_walk(steady.r, NULL, mark_number, is_there, &err), &err);
+    sql_must(dr_shard_walk(steady.r, nullptr, mark_number, is_there, &err), &err);
     for (unsigned id = 1; id <= steady.tried; id++) {
         assert_true(is_there[id] || !steady.is_confirmed[id]);
         put(steady.r, id, 10, "doc"); /* repeated: whatever came of it, it is there once */
     }
-    struct seen s = {0};
+    struct seen s = {};
     dr_str_init(&s.text);
     sql_must(dr_shard_walk_after(steady.r, 0, see, &s, &err), &err);
     assert_int_equal(s.rows, steady.tried);
@@ -113,7 +113,7 @@ static void signal_children(pid_t pid, int signal_number)
 static void a_server_that_hangs_is_given_up_in_time(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct shard_rows *r = take(shard_a);
     put(r, 1, 10, "a");
     const pid_t pid = (pid_t)server[shop.kind].pid;
@@ -129,7 +129,7 @@ static void a_server_that_hangs_is_given_up_in_time(void **state)
     }
     dr_mono_ms end_at = dr_mono_now() + 20000;
     while ((rc = try_put(r, 1, 12, "c", &err)) != DR_OK && dr_mono_now() < end_at) {
-        (void)dr_wait_ms(20, NULL, NULL);
+        (void)dr_wait_ms(20, nullptr, nullptr);
     }
     sql_must(rc, &err);
     want_all(r, N1 ":12:c;");
@@ -139,7 +139,7 @@ static void a_server_that_hangs_is_given_up_in_time(void **state)
 static void a_peer_starts_without_its_database_and_finds_it_later(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct shard_rows *r = take(shard_a);
     put(r, 1, 10, "a");
     dr_shards_give(&shop.set, r);
@@ -153,7 +153,7 @@ static void a_peer_starts_without_its_database_and_finds_it_later(void **state)
     dr_mono_ms end_at = dr_mono_now() + 20000;
     while (dr_shards_take(&shop.set, uuid_a, shard_a, false, &r, &err) != DR_OK &&
            dr_mono_now() < end_at) {
-        (void)dr_wait_ms(20, NULL, NULL);
+        (void)dr_wait_ms(20, nullptr, nullptr);
     }
     assert_non_null(r);
     want_all(r, N1 ":10:a;");
@@ -166,7 +166,7 @@ static void a_peer_starts_without_its_database_and_finds_it_later(void **state)
 static void want_refused(struct shop *s, uint64_t peer_id, const char *store,
                          const char *message_text)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(try_open(s, peer_id, store, &err), DR_CONFLICT);
     if (!text_names(err.msg, message_text)) {
         fail_msg("\"%s\" is not in: %s", message_text, err.msg);
@@ -194,14 +194,14 @@ static void points_do_not_vanish_by_changing_the_store(void **state)
     put(r, 1, 10, "a");
     dr_shards_give(&shop.set, r);
     close_shop(&shop);
-    want_refused(&shop, PEER, NULL, "points-store.json*--points-store");
+    want_refused(&shop, PEER, nullptr, "points-store.json*--points-store");
     want_refused(&shop, PEER, "sqlite:", "points-store.json*--points-store");
     open_shop(&shop);
     r = take(shard_a);
     want_all(r, N1 ":10:a;");
     dr_shards_give(&shop.set, r);
     /* And the other way round. */
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct shop files = {.kind = KIND_FILE};
     new_dir(&files);
     open_shop(&files);
@@ -217,7 +217,7 @@ static void points_do_not_vanish_by_changing_the_store(void **state)
 static void an_emptied_database_is_not_taken_for_one_without_points(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct shard_rows *r = take(shard_a);
     put(r, 1, 10, "a");
     dr_shards_give(&shop.set, r);
@@ -235,7 +235,7 @@ static void an_emptied_database_is_not_taken_for_one_without_points(void **state
     (void)snprintf(sql, sizeof sql, "DROP TABLE %s", table_a);
     sql_do(db, sql);
     assert_int_equal(try_put(r, 2, 10, "b", &err), DR_NOT_FOUND);
-    struct shard_rows *again = NULL;
+    struct shard_rows *again = nullptr;
     assert_int_equal(dr_shards_take(&shop.set, uuid_a, shard_a, true, &again, &err), DR_NOT_FOUND);
     assert_non_null(strstr(err.msg, "drover_points_shards"));
     dr_shards_give(&shop.set, r);
@@ -252,7 +252,7 @@ static void an_address_that_is_none_is_refused_without_showing_it(void **state)
     static const char *const bad[] = {"postgres://u:secret@h:99999/d", "mongodb://u:secret@h/d",
                                       "sqlite:/elsewhere", "mysql://u:secret@h", ""};
     for (unsigned i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         struct shop s = {.kind = KIND_FILE};
         new_dir(&s);
         assert_int_equal(try_open(&s, PEER, bad[i], &err), DR_INPUT);
@@ -267,8 +267,8 @@ static void an_address_that_is_none_is_refused_without_showing_it(void **state)
 
 static enum dr_code apply_text(struct dr_catalog **c, uint64_t index, const char *entry)
 {
-    struct dr_err err = {0};
-    struct dr_catalog *after = NULL;
+    struct dr_err err = {};
+    struct dr_catalog *after = nullptr;
     struct dr_apply_result result;
     sql_must(dr_catalog_apply(*c, index, entry, strlen(entry), &after, &result, &err), &err);
     json_decref(result.value);
@@ -279,15 +279,15 @@ static enum dr_code apply_text(struct dr_catalog **c, uint64_t index, const char
 
 static void want_state(const struct dr_catalog *c, const char *wanted)
 {
-    struct dr_err err = {0};
-    struct dr_catalog *again = NULL;
-    char *text = NULL;
+    struct dr_err err = {};
+    struct dr_catalog *again = nullptr;
+    char *text = nullptr;
     size_t bytes = 0;
     uint64_t hash = 0;
     uint64_t hash_again = 1;
     sql_must(dr_catalog_encode(c, &text, &bytes, &err), &err);
     assert_string_equal(text, wanted);
-    sql_must(dr_catalog_decode(NULL, text, bytes, &again, &err), &err);
+    sql_must(dr_catalog_decode(nullptr, text, bytes, &again, &err), &err);
     sql_must(dr_catalog_hash(c, &hash, &err), &err);
     sql_must(dr_catalog_hash(again, &hash_again, &err), &err);
     assert_true(hash == hash_again);
@@ -298,11 +298,11 @@ static void want_state(const struct dr_catalog *c, const char *wanted)
 static void a_state_without_stores_is_as_it_was_and_one_with_them_comes_back(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    struct dr_catalog *c = NULL;
+    struct dr_err err = {};
+    struct dr_catalog *c = nullptr;
     struct dr_peer peer = {.id = 2, .format = 1, .uri = "http://b", .raft = "b:1", .version = "1"};
-    char *entry = NULL;
-    sql_must(dr_catalog_create(NULL, &c, &err), &err);
+    char *entry = nullptr;
+    sql_must(dr_catalog_create(nullptr, &c, &err), &err);
     assert_int_equal(apply_text(&c, 1,
                                 "{\"v\":1,\"op\":\"peer\",\"id\":2,\"uri\":\"http://b\","
                                 "\"raft\":\"b:1\",\"format\":1,\"version\":\"1\"}"),
@@ -347,7 +347,7 @@ int main(void)
 {
     int failed =
         run_kinds(KIND_MARIADB, of_databases, sizeof of_databases / sizeof of_databases[0]);
-    failed += cmocka_run_group_tests(of_the_choice, NULL, NULL);
+    failed += cmocka_run_group_tests(of_the_choice, nullptr, nullptr);
     stop_servers();
     return failed;
 }

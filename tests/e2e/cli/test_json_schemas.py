@@ -192,7 +192,7 @@ def the_schemas_and_the_other_readers_know_the_same_keys():
     for key in set(policy) - of_jobs:  # a refusal lists only the keys of the policy's kind
         said = refusal("policies", "probe.json", json.dumps({"policies": {"a": POLICY | {key: []}}}))
         assert f"policies.a.{key}: " in said, said
-    own = re.search(r'\{\s*("schedule",.*?)NULL', (ROOT / "src/management/policy/file.c").read_text(), re.S)
+    own = re.search(r'\{\s*("schedule",.*?)nullptr', (ROOT / "src/management/policy/file.c").read_text(), re.S)
     assert_same("policy", set(policy) - of_jobs, set(re.findall(r"\w+", own[1])))
 
 

@@ -20,7 +20,7 @@ static _Atomic long done;
 
 static bool is_ours(const char *path)
 {
-    return path != NULL && strstr(path, "/collections/") != NULL;
+    return path != nullptr && strstr(path, "/collections/") != nullptr;
 }
 
 static bool is_ours_fd(int fd)
@@ -40,9 +40,9 @@ static bool is_ours_fd(int fd)
 static bool is_due(void)
 {
     const char *path = getenv("CLUSTER_KILL");
-    FILE *f = path == NULL ? NULL : fopen(path, "r");
+    FILE *f = path == nullptr ? nullptr : fopen(path, "r");
     long n = 0;
-    if (f == NULL) {
+    if (f == nullptr) {
         return false;
     }
     int got = fscanf(f, "%ld", &n);

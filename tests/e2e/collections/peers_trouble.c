@@ -21,7 +21,7 @@ static bool has_trouble(const char *name)
 
 static bool is_cut(int fd)
 {
-    struct sockaddr_in to = {0};
+    struct sockaddr_in to = {};
     socklen_t bytes = sizeof to;
     char port[8];
     if (getpeername(fd, (struct sockaddr *)&to, &bytes) != 0 || to.sin_family != AF_INET) {
@@ -37,7 +37,7 @@ static bool is_cut(int fd)
 
 ssize_t send(int fd, const void *data, size_t bytes, int flags)
 {
-    return is_cut(fd) ? -1 : sendto(fd, data, bytes, flags, NULL, 0);
+    return is_cut(fd) ? -1 : sendto(fd, data, bytes, flags, nullptr, 0);
 }
 
 ssize_t write(int fd, const void *data, size_t bytes)

@@ -41,18 +41,18 @@ static DR_UNUSED void *pool_main(void *arg)
 {
     struct pool_run *r = arg;
     r->rc = dr_pool_run(&r->config, &r->err);
-    return NULL;
+    return nullptr;
 }
 
 static DR_UNUSED void start_run(struct pool_run *r)
 {
-    assert_int_equal(pthread_create(&r->thread, NULL, pool_main, r), 0);
+    assert_int_equal(pthread_create(&r->thread, nullptr, pool_main, r), 0);
 }
 
 /* Wait for an end that comes by itself. */
 static DR_UNUSED void join_run(struct pool_run *r)
 {
-    assert_int_equal(pthread_join(r->thread, NULL), 0);
+    assert_int_equal(pthread_join(r->thread, nullptr), 0);
     if (r->rc != DR_OK) {
         print_error("the pool: %s\n", r->err.msg);
         fail();
@@ -62,7 +62,7 @@ static DR_UNUSED void join_run(struct pool_run *r)
 static DR_UNUSED void stop_run(struct pool_run *r)
 {
     atomic_store(&r->stop, true);
-    assert_int_equal(pthread_join(r->thread, NULL), 0);
+    assert_int_equal(pthread_join(r->thread, nullptr), 0);
     assert_int_equal(r->rc, DR_STOPPED);
 }
 
@@ -100,7 +100,7 @@ static DR_UNUSED uint64_t await_op(struct bed *b, int64_t op, op_test fits, cons
                         o.request_reason);
             fail();
         }
-        (void)dr_wait_ms(3, NULL, NULL);
+        (void)dr_wait_ms(3, nullptr, nullptr);
     }
 }
 

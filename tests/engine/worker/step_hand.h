@@ -29,7 +29,7 @@ static DR_UNUSED enum dr_code ask_hand(void *arg, struct dr_err *err)
 {
     struct hand *h = arg;
     h->asked++;
-    if (h->meddle != NULL && h->asked == h->meddle_at) {
+    if (h->meddle != nullptr && h->asked == h->meddle_at) {
         h->meddle(h);
     }
     return h->answer == DR_OK ? DR_OK : dr_fail(err, h->answer, "no longer, says the test");
@@ -98,9 +98,9 @@ static DR_UNUSED enum dr_code all_batches(struct hand *h)
 
 static DR_UNUSED void finish(struct hand *h, enum dr_outcome outcome)
 {
-    struct dr_finish f = {.outcome = outcome, .error = outcome == DR_OUT_DONE ? NULL : "a test"};
+    struct dr_finish f = {.outcome = outcome, .error = outcome == DR_OUT_DONE ? nullptr : "a test"};
     dr_step_end(h->run);
-    h->run = NULL;
+    h->run = nullptr;
     MUST(h->b, dr_queue_finish(h->b->q, &h->lease, &f, true, &h->b->err));
     dr_lease_fini(&h->lease);
 }
@@ -110,9 +110,9 @@ static DR_UNUSED void crash(struct hand *h)
 {
     uint64_t moved = 0;
     dr_step_end(h->run);
-    h->run = NULL;
+    h->run = nullptr;
     dr_lease_fini(&h->lease);
-    (void)dr_wait_ms(5, NULL, NULL);
+    (void)dr_wait_ms(5, nullptr, nullptr);
     MUST(h->b, dr_queue_sweep(h->b->q, &moved, &h->b->err));
     assert_int_equal(moved, 1);
 }

@@ -17,7 +17,7 @@ enum { ROWS = 200, STORES = 3 };
 
 static enum dr_code parse_parts(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    const json_t *parts = NULL;
+    const json_t *parts = nullptr;
     (void)r;
     (void)err;
     (void)dr_jr_array(jr, "parts", true, STORES, &parts);
@@ -48,7 +48,7 @@ static enum dr_code open_runner(const struct dr_context *context, struct dr_stor
     (void)context;
     (void)store;
     (void)err;
-    *impl_out = NULL;
+    *impl_out = nullptr;
     return DR_OK;
 }
 
@@ -78,7 +78,7 @@ static enum dr_code batch(void *impl, const struct dr_step_env *env, struct dr_l
     (void)impl;
     (void)budget;
     (void)cursor;
-    return dr_child_batch(NULL, env, lease, report, NULL, err);
+    return dr_child_batch(nullptr, env, lease, report, nullptr, err);
 }
 
 static const struct dr_runner runner = {
@@ -111,19 +111,19 @@ static void make_family(struct family *f, const struct part part[STORES])
     json_t *parts = json_array();
     f->b = &f->bed[0];
     for (int i = 0; i < STORES; i++) {
-        make_bed(&f->bed[i], part[i].rules != NULL ? part[i].rules : "none", 1, 2, ROWS);
-        json_t *job = json_loads(part[i].more != NULL ? part[i].more : "{}", 0, NULL);
+        make_bed(&f->bed[i], part[i].rules != nullptr ? part[i].rules : "none", 1, 2, ROWS);
+        json_t *job = json_loads(part[i].more != nullptr ? part[i].more : "{}", 0, nullptr);
         json_object_update_missing_new(job, json_pack("{s:s, s:s, s:s}", "kind", "tenant.drop",
                                                       "store", f->bed[i].url, "database", "acme"));
         json_array_append_new(parts,
                               json_pack("[i, b, o]", part[i].stage, part[i].is_repeated, job));
     }
     json_t *job = json_pack("{s:s, s:s, s:o}", "kind", "parts", "database", "all", "parts", parts);
-    MUST(f->b, dr_job_prepare(&(struct dr_job_rules){0}, NULL, job, "job", &p, &error_source,
+    MUST(f->b, dr_job_prepare(&(struct dr_job_rules){}, nullptr, job, "job", &p, &error_source,
                               &f->b->err));
     MUST(f->b, dr_job_store(f->b->q, &p,
                             &(struct dr_job_put){.desired_state = DR_DESIRED_RUN, .by = "tester"},
-                            &f->op, NULL, &error_source, &f->b->err));
+                            &f->op, nullptr, &error_source, &f->b->err));
     dr_prepared_fini(&p);
 }
 
@@ -137,8 +137,8 @@ static void free_family(struct family *f)
 /* The newest child that works on store `i`; its id is 0 if there is none. */
 static struct dr_op child_of(struct family *f, int i)
 {
-    struct dr_op child = {0};
-    struct dr_op found = {0};
+    struct dr_op child = {};
+    struct dr_op found = {};
     do {
         MUST(f->b, dr_queue_next_child(f->b->q, f->op, 0, child.id, &child, &f->b->err));
         if (child.id != 0 && strcmp(child.store_url, f->bed[i].url) == 0) {
@@ -153,7 +153,7 @@ static void await_rows(const struct bed *b, uint64_t rows_max)
     const dr_mono_ms until = dr_mono_now() + PATIENCE_MS;
     while (rows_now(b) > rows_max) {
         assert_true(dr_mono_now() < until);
-        (void)dr_wait_ms(3, NULL, NULL);
+        (void)dr_wait_ms(3, nullptr, nullptr);
     }
 }
 
@@ -212,7 +212,7 @@ static void test_a_pool_for_one_operation_runs_only_its_family(void **state)
     struct family f;
     (void)state;
     make_family(&f, plain);
-    const int64_t other = put_drop(f.b, NULL);
+    const int64_t other = put_drop(f.b, nullptr);
     run_op(f.b, f.op);
     expect_all_gone(&f);
     assert_int_equal(op_now(f.b, other).started_at, 0);
@@ -229,7 +229,7 @@ static void test_a_blocked_child_blocks_only_later_stages(void **state)
     expect_status(f.b, f.op, DR_O_BLOCKED);
     assert_int_equal(rows_now(&f.bed[1]), 0);
     assert_int_equal(rows_now(&f.bed[2]), ROWS);
-    MUST(f.b, dr_queue_retry(f.b->q, f.op, 0, NULL, "tester", &count, &f.b->err));
+    MUST(f.b, dr_queue_retry(f.b->q, f.op, 0, nullptr, "tester", &count, &f.b->err));
     run_op(f.b, f.op);
     expect_all_gone(&f);
     free_family(&f);
@@ -242,7 +242,7 @@ static void test_retrying_a_child_frees_its_parent(void **state)
     (void)state;
     make_family(&f, (struct part[]){{.rules = "erase=denied@1+1"}, {.stage = 0}, {.stage = 1}});
     run_op(f.b, f.op);
-    MUST(f.b, dr_queue_retry(f.b->q, child_of(&f, 0).id, 0, NULL, "tester", &count, &f.b->err));
+    MUST(f.b, dr_queue_retry(f.b->q, child_of(&f, 0).id, 0, nullptr, "tester", &count, &f.b->err));
     run_op(f.b, f.op);
     expect_all_gone(&f);
     free_family(&f);
@@ -281,7 +281,7 @@ static void test_tuning_reaches_running_children(void **state)
     struct family f;
     struct pool_run r;
     (void)state;
-    make_family(&f, (struct part[]){{.more = "{\"tuning\": {\"rate\": 1}}"}, {0}, {.stage = 1}});
+    make_family(&f, (struct part[]){{.more = "{\"tuning\": {\"rate\": 1}}"}, {}, {.stage = 1}});
     make_run(&r, f.b, f.op);
     start_run(&r);
     await_rows(&f.bed[0], ROWS - 1);
@@ -297,7 +297,7 @@ static void test_the_limit_of_a_child_halts_its_parent(void **state)
     struct family f;
     (void)state;
     make_family(&f, (struct part[]){{.more = "{\"run_time\": 1, \"tuning\": {\"rate\": 1}}"},
-                                    {0},
+                                    {},
                                     {.stage = 1}});
     run_op(f.b, f.op);
     expect_status(f.b, f.op, DR_O_STOPPED);
@@ -316,7 +316,7 @@ static void test_a_repeated_step_erases_late_rows_and_brings_them_back(void **st
     struct pool_run r;
     (void)state;
     make_family(&f, (struct part[]){
-                        {.is_repeated = true, .rules = "survey=busy@2+100000"}, {0}, {.stage = 1}});
+                        {.is_repeated = true, .rules = "survey=busy@2+100000"}, {}, {.stage = 1}});
     make_run(&r, f.b, f.op);
     r.config.tries_max = 1000000;
     start_run(&r);
@@ -352,7 +352,7 @@ static void test_a_rollback_adds_up_its_children_and_can_run_again(void **state)
     struct family f;
     struct dr_rollback r;
     enum dr_error_source error_source;
-    json_t *preview = NULL;
+    json_t *preview = nullptr;
     int lines = 0;
     (void)state;
     make_family(&f, plain);
@@ -360,7 +360,7 @@ static void test_a_rollback_adds_up_its_children_and_can_run_again(void **state)
     put_row(&f.bed[1], 7, "taken");
     put_row(&f.bed[2], 8, "taken");
     const struct dr_op op = op_now(f.b, f.op);
-    MUST(f.b, dr_rollback_init(&r, f.b->q, NULL, &op, &(struct dr_rollback_request){0},
+    MUST(f.b, dr_rollback_init(&r, f.b->q, nullptr, &op, &(struct dr_rollback_request){},
                                &error_source, &f.b->err));
     MUST(f.b, dr_rollback_preview(&r, DR_RESTORE_DRY_RUN, &preview, &error_source, &f.b->err));
     const json_t *items = json_object_get(preview, "items");
@@ -385,7 +385,7 @@ static void test_a_rollback_that_a_child_blocks_goes_on_when_asked_again(void **
 {
     struct family f;
     (void)state;
-    make_family(&f, (struct part[]){{0}, {0}, {.stage = 1, .rules = "restore=denied@1+1"}});
+    make_family(&f, (struct part[]){{}, {}, {.stage = 1, .rules = "restore=denied@1+1"}});
     run_op(f.b, f.op);
     ask_rollback(&f, f.op, DR_OK);
     run_op(f.b, f.op);
@@ -410,7 +410,7 @@ static void test_archives_of_a_family_expire_together(void **state)
     assert_false(dr_registry_is_due(&child, parent.archive_until));
     assert_int_equal(dr_registry_expire(f.b->q, &child, "tester", &bytes, &f.b->err), DR_REFUSED);
     MUST(f.b, dr_registry_expire(f.b->q, &parent, "tester", &bytes, &f.b->err));
-    dr_registry_expire_on_time(f.b->q, 0, NULL);
+    dr_registry_expire_on_time(f.b->q, 0, nullptr);
     assert_true(op_now(f.b, child.id).is_archive_expired);
     MUST(f.b, dr_queue_forget_op(f.b->q, child.id, true, &may_go, &f.b->err));
     assert_false(may_go);
@@ -432,6 +432,6 @@ int main(void)
         cmocka_unit_test(test_a_rollback_that_a_child_blocks_goes_on_when_asked_again),
         cmocka_unit_test(test_archives_of_a_family_expire_together),
     };
-    dr_kinds_register((const struct dr_kind *[]){&parts_kind, NULL});
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    dr_kinds_register((const struct dr_kind *[]){&parts_kind, nullptr});
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

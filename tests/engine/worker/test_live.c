@@ -58,7 +58,7 @@ static void test_a_busy_range_ends_and_late_rows_are_reported(void **state)
     struct bed b;
     struct hand h;
     (void)state;
-    start(&b, &h, NULL, keep_writing);
+    start(&b, &h, nullptr, keep_writing);
     MUST(&b, all_batches(&h));
     expect_old_rows_gone(&b);
     hand_over(&h, DR_OUT_DONE);
@@ -101,7 +101,7 @@ static void test_a_skipped_row_is_not_forgotten_by_this_holder_or_the_next(void 
     for (int is_handed_over = 0; is_handed_over < 2; is_handed_over++) {
         struct bed b;
         struct hand h;
-        start(&b, &h, NULL, change_row_3_for_a_while);
+        start(&b, &h, nullptr, change_row_3_for_a_while);
         while (!h.report.is_done) {
             if (is_handed_over && h.asked < 12) {
                 hand_over(&h, DR_OUT_RELEASE);
@@ -118,7 +118,7 @@ static void test_an_old_row_that_cannot_be_erased_is_never_called_late(void **st
     struct bed b;
     struct hand h;
     (void)state;
-    start(&b, &h, NULL, change_row_3_always);
+    start(&b, &h, nullptr, change_row_3_always);
     assert_int_equal(all_batches(&h), DR_CONFLICT);
     end(&h);
 }
@@ -128,7 +128,7 @@ static void test_a_walk_that_is_interrupted_after_every_batch_ends(void **state)
     struct bed b;
     struct hand h;
     (void)state;
-    start(&b, &h, NULL, keep_writing);
+    start(&b, &h, nullptr, keep_writing);
     while (!h.report.is_done) {
         hand_over(&h, DR_OUT_RELEASE);
         MUST(&b, one_batch(&h));
@@ -147,7 +147,7 @@ static void test_a_row_that_moves_behind_the_cursor_is_erased(void **state)
     struct bed b;
     struct hand h;
     (void)state;
-    start(&b, &h, NULL, move_last_row_to_the_front);
+    start(&b, &h, nullptr, move_last_row_to_the_front);
     MUST(&b, all_batches(&h));
     assert_int_equal(rows_now(&b), 0);
     end(&h);
@@ -169,7 +169,7 @@ static void test_a_sweep_does_not_chase_a_fast_writer(void **state)
     struct bed b;
     struct hand h;
     (void)state;
-    start(&b, &h, NULL, outrun_the_walk);
+    start(&b, &h, nullptr, outrun_the_walk);
     MUST(&b, all_batches(&h));
     expect_old_rows_gone(&b);
     end(&h);
@@ -186,5 +186,5 @@ int main(void)
         cmocka_unit_test(test_a_row_that_moves_behind_the_cursor_is_erased),
         cmocka_unit_test(test_a_sweep_does_not_chase_a_fast_writer),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -55,7 +55,7 @@ static void start(struct desk *d, uint32_t interval_ms)
 static void stop(struct desk *d)
 {
     dr_mirror_stop(d->m);
-    d->m = NULL;
+    d->m = nullptr;
 }
 
 static void close_desk(struct desk *d)
@@ -112,8 +112,8 @@ struct hope {
 static bool has_part(void *arg)
 {
     const struct hope *h = arg;
-    char *state = dr_memory_published("mirror", h->d->spec, NULL);
-    bool has = state != NULL && strstr(state, h->part) != NULL;
+    char *state = dr_memory_published("mirror", h->d->spec, nullptr);
+    bool has = state != nullptr && strstr(state, h->part) != nullptr;
     dr_free(state);
     return has;
 }
@@ -122,8 +122,8 @@ static void expect_soon(struct desk *d, const char *part)
 {
     struct hope h = {d, part};
     if (!dr_wait_ms(PATIENCE_MS, has_part, &h)) {
-        char *state = dr_memory_published("mirror", d->spec, NULL);
-        print_error("waited for %s, there is %s\n", part, state == NULL ? "nothing" : state);
+        char *state = dr_memory_published("mirror", d->spec, nullptr);
+        print_error("waited for %s, there is %s\n", part, state == nullptr ? "nothing" : state);
         dr_free(state);
         fail();
     }
@@ -196,7 +196,7 @@ static void nothing_is_written_while_nothing_changes(void **state)
     (void)put_one(&d, "acme.orders");
     start(&d, 1);
     expect_soon(&d, "\"status\":\"pending\"");
-    (void)dr_wait_ms(QUIET_MS, NULL, NULL);
+    (void)dr_wait_ms(QUIET_MS, nullptr, nullptr);
     assert_int_equal(times_published("mirror", request), 1);
     close_desk(&d);
 }
@@ -303,7 +303,7 @@ static void a_store_that_stays_away_holds_up_nothing(void **state)
     expect_op(d.r, op, DR_O_DONE);
     stop(&d);
     const char *last = logged(&d);
-    for (const char *end = strchr(last, '\n'); end != NULL && end[1] != '\0';
+    for (const char *end = strchr(last, '\n'); end != nullptr && end[1] != '\0';
          end = strchr(last, '\n')) {
         last = end + 1;
     }
@@ -395,5 +395,5 @@ int main(void)
         cmocka_unit_test(a_rollback_after_the_end_is_written_too),
         cmocka_unit_test(the_newest_operation_has_the_last_word),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

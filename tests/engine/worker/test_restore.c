@@ -12,14 +12,14 @@ static int64_t erase_then_undo(struct bed *b, struct hand *h, const char *rules,
                                void (*meddle)(struct hand *h), unsigned meddle_at)
 {
     make_bed(b, rules, 1, 1, rows);
-    int64_t op = put_drop(b, NULL);
+    int64_t op = put_drop(b, nullptr);
     make_hand(h, b, 10);
     h->meddle = meddle;
     h->meddle_at = meddle_at;
     do_all(h);
     expect_status(b, op, DR_O_DONE);
     assert_int_equal(rows_now(b), 0);
-    h->meddle = NULL;
+    h->meddle = nullptr;
     desired_state(b, op, DR_DESIRED_ROLLBACK);
     for (;;) {
         take(h, LEASE_LONG_MS);
@@ -44,7 +44,7 @@ static void test_restoring_puts_every_row_back_byte_for_byte(void **state)
     struct bed b;
     struct hand h;
     (void)state;
-    (void)erase_then_undo(&b, &h, "none", 35, NULL, 0);
+    (void)erase_then_undo(&b, &h, "none", 35, nullptr, 0);
     MUST(&b, begin(&h));
     MUST(&b, all_batches(&h));
     assert_int_equal(dr_memory_checksum(b.name, ORDERS), b.sum);
@@ -59,13 +59,13 @@ static void test_restoring_again_changes_nothing(void **state)
     struct bed b;
     struct hand h;
     (void)state;
-    (void)erase_then_undo(&b, &h, "none", 35, NULL, 0);
+    (void)erase_then_undo(&b, &h, "none", 35, nullptr, 0);
     for (int i = 0; i < 3; i++) {
         h.lease.checkpoint.undo_position = 0; /* all frames from the start */
         MUST(&b, begin(&h));
         MUST(&b, all_batches(&h));
         dr_step_end(h.run);
-        h.run = NULL;
+        h.run = nullptr;
         assert_int_equal(dr_memory_checksum(b.name, ORDERS), b.sum);
         assert_int_equal(h.lease.checkpoint.undone, 35);
         assert_int_equal(h.lease.checkpoint.conflicts, 0);
@@ -78,7 +78,7 @@ static void test_a_row_written_meanwhile_is_left_alone_and_counted(void **state)
     struct bed b;
     struct hand h;
     (void)state;
-    (void)erase_then_undo(&b, &h, "none", 35, NULL, 0);
+    (void)erase_then_undo(&b, &h, "none", 35, nullptr, 0);
     put_row(&b, 7, "somebody else's by now");
     uint64_t theirs = dr_memory_checksum(b.name, ORDERS);
     MUST(&b, begin(&h));
@@ -140,14 +140,14 @@ static void test_a_lost_reply_while_restoring_is_made_good(void **state)
     for (size_t i = 0; i < 3; i++) {
         struct bed b;
         struct hand h;
-        int64_t op = erase_then_undo(&b, &h, rules[i], 35, NULL, 0);
+        int64_t op = erase_then_undo(&b, &h, rules[i], 35, nullptr, 0);
         MUST(&b, begin(&h));
         MUST(&b, one_batch(&h));
         enum dr_code rc = one_batch(&h);
         assert_int_equal(rc, i < 2 ? DR_UNKNOWN : DR_BUSY);
         finish(&h, i < 2 ? DR_OUT_UNKNOWN : DR_OUT_RETRY);
         uint64_t moved = 0;
-        (void)dr_wait_ms(2, NULL, NULL);
+        (void)dr_wait_ms(2, nullptr, nullptr);
         MUST(&b, dr_queue_sweep(b.q, &moved, &b.err));
         do_all(&h);
         expect_status(&b, op, DR_O_ROLLED_BACK);
@@ -164,7 +164,7 @@ static void test_a_batch_that_was_never_erased_is_not_counted_as_put_back(void *
     struct hand h;
     (void)state;
     make_bed(&b, "erase=busy@2;restore=busy@1", 1, 1, 35);
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     make_hand(&h, &b, 10);
     take(&h, LEASE_LONG_MS);
     MUST(&b, begin(&h));
@@ -189,7 +189,7 @@ static void test_a_lost_lease_stops_the_restore_before_it_writes(void **state)
     struct bed b;
     struct hand h;
     (void)state;
-    (void)erase_then_undo(&b, &h, "none", 35, NULL, 0);
+    (void)erase_then_undo(&b, &h, "none", 35, nullptr, 0);
     MUST(&b, begin(&h));
     h.answer = DR_LOST;
     assert_int_equal(one_batch(&h), DR_LOST);
@@ -205,11 +205,11 @@ enum damage { MISSING, SHORT, FLIPPED, DAMAGES };
 
 static void damage_archive(const struct hand *h, enum damage damage, char *path, size_t bytes)
 {
-    struct dr_archive_reader *reader = NULL;
+    struct dr_archive_reader *reader = nullptr;
     uint8_t byte = 0;
     const struct dr_archive_location location = dr_registry_step_location(h->b->q, &h->lease);
     (void)archive_of(h, path, bytes);
-    MUST(h->b, dr_archive_read_open(&location, &(struct dr_archive_known){0}, &reader, &h->b->err));
+    MUST(h->b, dr_archive_read_open(&location, &(struct dr_archive_known){}, &reader, &h->b->err));
     const struct dr_archive_frame last =
         dr_archive_frame_at(reader, dr_archive_frame_count(reader) - 1);
     const off_t at = (off_t)(last.offset + last.bytes) - 20;
@@ -241,7 +241,7 @@ static void test_damage_costs_only_the_frames_that_it_hits(void **state)
         struct hand h;
         char path[4096];
         const uint64_t lost = damage == MISSING ? 35 : 5;
-        (void)erase_then_undo(&b, &h, "none", 35, NULL, 0);
+        (void)erase_then_undo(&b, &h, "none", 35, nullptr, 0);
         damage_archive(&h, (enum damage)damage, path, sizeof path);
         MUST(&b, begin(&h));
         MUST(&b, all_batches(&h));
@@ -260,7 +260,7 @@ static void test_erasing_does_not_go_on_over_a_damaged_archive(void **state)
         struct hand h;
         char path[4096];
         make_bed(&b, "none", 1, 1, 35);
-        (void)put_drop(&b, NULL);
+        (void)put_drop(&b, nullptr);
         make_hand(&h, &b, 10);
         take(&h, LEASE_LONG_MS);
         MUST(&b, begin(&h));
@@ -280,13 +280,13 @@ static void test_a_chunk_that_lives_elsewhere_is_not_restored_to_its_old_node(vo
     struct hand h;
     (void)state;
     make_bed(&b, "none", 2, 2, 20);
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, nullptr);
     make_hand(&h, &b, 10);
     take(&h, LEASE_LONG_MS);
     MUST(&b, begin(&h));
     MUST(&b, all_batches(&h));
     dr_step_end(h.run);
-    h.run = NULL;
+    h.run = nullptr;
     struct dr_bound from = bound_at(&b, 0);
     assert_int_equal(dr_memory_move_chunk(b.name, ORDERS, &from, "s2"), DR_OK);
     h.lease.is_undo = true;
@@ -334,14 +334,14 @@ static void make_lease(struct hand *h, enum dr_step_kind kind, bool is_undo, con
                        const char *rollback)
 {
     dr_step_end(h->run);
-    h->run = NULL;
+    h->run = nullptr;
     dr_lease_fini(&h->lease);
     h->lease = (struct dr_lease){.step_id = 9, .op_id = 9, .token = 1, .is_undo = is_undo};
     h->lease.kind = kind;
     h->lease.node = dr_strdup("s1");
     h->lease.store_url = dr_strdup(h->b->url);
     h->lease.query = dr_strdup(query);
-    h->lease.rollback_query = rollback == NULL ? NULL : dr_strdup(rollback);
+    h->lease.rollback_query = rollback == nullptr ? nullptr : dr_strdup(rollback);
 }
 
 static void test_a_command_is_run_and_undone_by_its_counterpart(void **state)
@@ -398,7 +398,7 @@ static void test_steps_drover_does_not_understand_are_refused(void **state)
     } cases[] = {
         {DR_STEP_KIND_COUNT, false, "x", "y", DR_UNSUPPORTED, ""},
         {77, false, "x", "y", DR_UNSUPPORTED, ""},
-        {DR_STEP_COMMAND, true, "x", NULL, DR_REFUSED, "rollback"},
+        {DR_STEP_COMMAND, true, "x", nullptr, DR_REFUSED, "rollback"},
         {DR_STEP_COMMAND, true, "x", "{\"do\": \"magic\"}", DR_INPUT, "\"magic\""},
         {DR_STEP_COMMAND, true, "x", "{ \"do\" : \"magic\"}", DR_INPUT, "\"magic\""},
         {DR_STEP_COMMAND, true, "x", "{\"do\":", DR_INPUT, "rollback"},
@@ -442,7 +442,7 @@ static void test_a_step_that_archived_nothing_is_undone_without_a_file(void **st
     struct hand h;
     (void)state;
     make_bed(&b, "none", 1, 1, 5);
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, nullptr);
     make_hand(&h, &b, 10);
     take(&h, LEASE_LONG_MS);
     h.lease.is_undo = true;
@@ -462,7 +462,7 @@ static void test_short_memory_anywhere_loses_no_item_and_no_count(void **state)
         struct bed b;
         struct hand h;
         make_bed(&b, "none", 1, 1, 15);
-        int64_t op = put_drop(&b, NULL);
+        int64_t op = put_drop(&b, nullptr);
         make_hand(&h, &b, 10);
         take(&h, 1);
         (void)dr_mem_fail_at(n);
@@ -506,5 +506,5 @@ int main(void)
         cmocka_unit_test(test_a_step_that_archived_nothing_is_undone_without_a_file),
         cmocka_unit_test(test_short_memory_anywhere_loses_no_item_and_no_count),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

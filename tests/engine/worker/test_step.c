@@ -15,7 +15,7 @@ static void test_erasing_a_range_takes_all_of_it_and_nothing_else(void **state)
     struct hand h;
     (void)state;
     make_bed(&b, "none", 2, 4, 100); /* chunks of 25; the first step is [MIN, 25) on s1 */
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, nullptr);
     make_hand(&h, &b, 10);
     take(&h, LEASE_LONG_MS);
     MUST(&b, begin(&h));
@@ -36,7 +36,7 @@ static void test_erasing_a_range_takes_all_of_it_and_nothing_else(void **state)
 static uint64_t items_in_archive(const struct hand *h)
 {
     struct dr_archive_summary found;
-    MUST(h->b, verify_archive(&h->env.archive, &(struct dr_archive_known){0}, &found, &h->b->err));
+    MUST(h->b, verify_archive(&h->env.archive, &(struct dr_archive_known){}, &found, &h->b->err));
     return found.items;
 }
 
@@ -53,7 +53,7 @@ static void test_every_item_is_in_the_archive_before_it_is_gone(void **state)
     struct hand h;
     (void)state;
     make_bed(&b, "none", 1, 1, 50);
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, nullptr);
     make_hand(&h, &b, 10);
     h.meddle = count_archive;
     h.meddle_at = 1;
@@ -77,7 +77,7 @@ static void test_a_row_changed_between_read_and_erase_is_taken_by_the_next_pass(
     struct hand h;
     (void)state;
     make_bed(&b, "none", 1, 1, 20);
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, nullptr);
     make_hand(&h, &b, 10);
     h.meddle = change_row_3;
     h.meddle_at = 1;
@@ -101,7 +101,7 @@ static void test_passes_go_on_until_one_finds_nothing(void **state)
     struct hand h;
     (void)state;
     make_bed(&b, "none", 1, 1, 20);
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, nullptr);
     make_hand(&h, &b, 10);
     take(&h, LEASE_LONG_MS);
     MUST(&b, begin(&h));
@@ -138,7 +138,7 @@ static void test_rows_that_change_all_the_time_end_the_step_with_the_reason(void
     struct hand h;
     (void)state;
     make_bed(&b, "none", 1, 1, 5);
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, nullptr);
     make_hand(&h, &b, 10);
     h.meddle = change_all;
     h.meddle_at = 1;
@@ -157,18 +157,18 @@ static void test_rows_that_change_all_the_time_end_the_step_with_the_reason(void
 static void test_keys_that_are_rewritten_in_every_pass_leave_a_note_with_a_code(void **state)
 {
     const struct dr_range range = {.is_live = true};
-    struct dr_checkpoint mark = {0};
-    struct dr_step_report report = {0};
-    struct dr_batch *batch = NULL;
+    struct dr_checkpoint mark = {};
+    struct dr_step_report report = {};
+    struct dr_batch *batch = nullptr;
     struct passes passes;
     (void)state;
-    assert_int_equal(dr_batch_create(&batch, NULL), DR_OK);
-    assert_int_equal(dr_batch_add(batch, "key", 3, "value", 5, NULL), DR_OK);
+    assert_int_equal(dr_batch_create(&batch, nullptr), DR_OK);
+    assert_int_equal(dr_batch_add(batch, "key", 3, "value", 5, nullptr), DR_OK);
     dr_passes_init(&passes, &mark, true);
     for (int pass = 0; pass < 100 && !report.is_done; pass++) {
         assert_int_equal(report.note_code, DR_NOTE_PLAIN);
         dr_passes_note(&passes, batch, &(struct dr_tally){.changed = 1});
-        assert_int_equal(dr_passes_advance(&passes, &range, true, &mark, &report, NULL), DR_OK);
+        assert_int_equal(dr_passes_advance(&passes, &range, true, &mark, &report, nullptr), DR_OK);
     }
     assert_true(report.is_done);
     assert_non_null(report.note);
@@ -183,7 +183,7 @@ static void test_a_new_epoch_with_the_chunk_in_its_place_goes_on(void **state)
     struct hand h;
     (void)state;
     make_bed(&b, "none", 2, 4, 100);
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, nullptr);
     assert_int_equal(dr_memory_bump_epoch(b.name, ORDERS), DR_OK);
     make_hand(&h, &b, 10);
     take(&h, LEASE_LONG_MS);
@@ -209,7 +209,7 @@ static void test_a_chunk_that_moved_away_ends_the_step_with_nothing_erased(void 
     struct hand h;
     (void)state;
     make_bed(&b, "none", 2, 4, 100);
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, nullptr);
     make_hand(&h, &b, 10);
     move_first_chunk(&h);
     take(&h, LEASE_LONG_MS);
@@ -225,7 +225,7 @@ static void test_a_chunk_that_moves_between_two_batches_ends_the_step(void **sta
     struct hand h;
     (void)state;
     make_bed(&b, "none", 2, 4, 100);
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, nullptr);
     make_hand(&h, &b, 10);
     take(&h, LEASE_LONG_MS);
     MUST(&b, begin(&h));
@@ -244,7 +244,7 @@ static void test_a_chunk_that_moves_between_read_and_erase_loses_nothing(void **
     struct hand h;
     (void)state;
     make_bed(&b, "none", 2, 4, 100);
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, nullptr);
     make_hand(&h, &b, 10);
     h.meddle = move_first_chunk;
     h.meddle_at = 1;
@@ -267,7 +267,7 @@ static void test_a_stale_answer_erases_nothing_and_the_next_try_all(void **state
     struct hand h;
     (void)state;
     make_bed(&b, "erase=stale@2", 1, 1, 30);
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, nullptr);
     make_hand(&h, &b, 10);
     take(&h, LEASE_LONG_MS);
     MUST(&b, begin(&h));
@@ -276,7 +276,7 @@ static void test_a_stale_answer_erases_nothing_and_the_next_try_all(void **state
     assert_int_equal(h.lease.checkpoint.done, 10);
     finish(&h, DR_OUT_RETRY);
     uint64_t moved = 0;
-    (void)dr_wait_ms(2, NULL, NULL);
+    (void)dr_wait_ms(2, nullptr, nullptr);
     MUST(&b, dr_queue_sweep(b.q, &moved, &b.err));
     take(&h, LEASE_LONG_MS);
     MUST(&b, begin(&h));
@@ -306,7 +306,7 @@ static void lose_a_reply(const char *rules, const char *more, enum dr_outcome ou
         assert_int_equal(rc, DR_UNKNOWN);
         finish(&h, outcome);
         uint64_t moved = 0;
-        (void)dr_wait_ms(2, NULL, NULL);
+        (void)dr_wait_ms(2, nullptr, nullptr);
         MUST(&b, dr_queue_sweep(b.q, &moved, &b.err));
         take(&h, LEASE_LONG_MS);
         MUST(&b, begin(&h));
@@ -324,9 +324,9 @@ static void lose_a_reply(const char *rules, const char *more, enum dr_outcome ou
 static void test_a_lost_reply_is_resolved_by_probing(void **state)
 {
     (void)state;
-    lose_a_reply("erase=unknown_done@2", NULL, DR_OUT_UNKNOWN);
-    lose_a_reply("erase=unknown_not_done@2", NULL, DR_OUT_UNKNOWN);
-    lose_a_reply("erase=unknown_done@2", NULL, DR_OUT_RETRY);
+    lose_a_reply("erase=unknown_done@2", nullptr, DR_OUT_UNKNOWN);
+    lose_a_reply("erase=unknown_not_done@2", nullptr, DR_OUT_UNKNOWN);
+    lose_a_reply("erase=unknown_done@2", nullptr, DR_OUT_RETRY);
 }
 
 static void test_a_lost_reply_of_an_irreversible_step_is_counted_too(void **state)
@@ -342,7 +342,7 @@ static void test_a_probe_that_fails_is_repeated_before_anything_else(void **stat
     struct hand h;
     (void)state;
     make_bed(&b, "erase=unknown_done@1;probe=busy@1+1", 1, 1, 30);
-    (void)put_drop(&b, NULL);
+    (void)put_drop(&b, nullptr);
     make_hand(&h, &b, 10);
     take(&h, 1);
     MUST(&b, begin(&h));
@@ -392,7 +392,7 @@ static void die_at(struct hand *h, enum place place, int batches_before)
         break;
     }
     enum dr_code rc = one_batch(h);
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     assert_int_equal(rc, place < AFTER_ERASE ? DR_IO : DR_OK);
     if (place == AFTER_SAVE) {
         MUST(h->b, dr_queue_save(h->b->q, &h->lease, 1, true, &h->b->err));
@@ -408,7 +408,7 @@ static void test_dying_anywhere_in_a_batch_loses_no_item_and_no_count(void **sta
             struct bed b;
             struct hand h;
             make_bed(&b, "none", 1, 1, 35);
-            int64_t op = put_drop(&b, NULL);
+            int64_t op = put_drop(&b, nullptr);
             make_hand(&h, &b, 10);
             die_at(&h, (enum place)place, before);
             do_all(&h);
@@ -436,7 +436,7 @@ static void test_rolling_back_right_after_dying_restores_all_and_counts_right(vo
             struct bed b;
             struct hand h;
             make_bed(&b, "none", 1, 1, 35);
-            int64_t op = put_drop(&b, NULL);
+            int64_t op = put_drop(&b, nullptr);
             make_hand(&h, &b, 10);
             die_at(&h, (enum place)place, before);
             uint64_t gone = 35 - rows_now(&b);
@@ -460,7 +460,7 @@ static void test_dying_while_restoring_is_made_good_with_exact_counts(void **sta
         struct bed b;
         struct hand h;
         make_bed(&b, "none", 1, 1, 35);
-        int64_t op = put_drop(&b, NULL);
+        int64_t op = put_drop(&b, nullptr);
         make_hand(&h, &b, 10);
         do_all(&h);
         desired_state(&b, op, DR_DESIRED_ROLLBACK);
@@ -497,7 +497,7 @@ static void test_a_lost_lease_stops_the_batch_before_it_erases(void **state)
         struct bed b;
         struct hand h;
         make_bed(&b, "none", 1, 1, 20);
-        int64_t op = put_drop(&b, NULL);
+        int64_t op = put_drop(&b, nullptr);
         make_hand(&h, &b, 10);
         take(&h, 1);
         MUST(&b, begin(&h));
@@ -535,5 +535,5 @@ int main(void)
         cmocka_unit_test(test_dying_while_restoring_is_made_good_with_exact_counts),
         cmocka_unit_test(test_a_lost_lease_stops_the_batch_before_it_erases),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

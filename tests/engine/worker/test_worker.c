@@ -17,7 +17,7 @@ static void test_an_operation_runs_to_its_end_and_back(void **state)
     struct bed b;
     (void)state;
     make_bed(&b, "none", 4, 8, 400);
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     run_op(&b, op);
     expect_status(&b, op, DR_O_DONE);
     struct dr_op o = op_now(&b, op);
@@ -34,8 +34,8 @@ static void test_a_run_for_all_ends_when_nothing_is_left_to_do(void **state)
     struct bed b;
     (void)state;
     make_bed(&b, "none", 2, 2, 40);
-    int64_t first = put_drop(&b, NULL);
-    int64_t second = put_drop(&b, NULL);
+    int64_t first = put_drop(&b, nullptr);
+    int64_t second = put_drop(&b, nullptr);
     int64_t held = put_job(&b, &(struct job){.desired_state = DR_DESIRED_UNAPPROVED});
     run_op(&b, 0);
     expect_status(&b, first, DR_O_DONE);
@@ -68,7 +68,7 @@ static void test_nodes_work_at_once_but_each_does_one_step_at_a_time(void **stat
                 assert_string_not_equal(s[i].node, s[k].node);
             }
         }
-        (void)dr_wait_ms(2, NULL, NULL);
+        (void)dr_wait_ms(2, nullptr, nullptr);
     }
     join_run(&r);
     assert_in_range(most, 2, 4);
@@ -93,7 +93,7 @@ static void test_per_node_lets_a_node_do_more_at_once(void **state)
             tune(&b, op, "{\"per_node\": 3, \"rate\": 0}", 0);
         }
         most = count > most ? count : most;
-        (void)dr_wait_ms(2, NULL, NULL);
+        (void)dr_wait_ms(2, nullptr, nullptr);
     }
     join_run(&r);
     assert_in_range(most, 2, 3);
@@ -117,7 +117,7 @@ static void test_pause_resume_stop_and_rollback_bite_within_seconds(void **state
     desired_state(&b, op, DR_DESIRED_PAUSE);
     assert_in_range(await_status(&b, op, DR_O_PAUSED), 0, 3000);
     uint64_t left = rows_now(&b);
-    (void)dr_wait_ms(400, NULL, NULL);
+    (void)dr_wait_ms(400, nullptr, nullptr);
     assert_int_equal(rows_now(&b), left);
     assert_int_equal(op_now(&b, op).items_done, 4000 - left);
     desired_state(&b, op, DR_DESIRED_RUN);
@@ -165,7 +165,7 @@ static void test_a_run_for_one_operation_leaves_the_others_queued(void **state)
     (void)state;
     make_bed(&b, "none", 2, 4, 100);
     int64_t other = put_job(&b, &(struct job){.desired_state = DR_DESIRED_RUN, .priority = 50});
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     run_op(&b, op);
     expect_status(&b, op, DR_O_DONE);
     expect_status(&b, other, DR_O_QUEUED);
@@ -208,7 +208,7 @@ static void test_a_slow_operation_shares_its_threads_with_another_store(void **s
     await_done(&b, slow, 10);
     struct bed same_queue = other;
     same_queue.q = b.q;
-    (void)await_status(&b, put_drop(&same_queue, NULL), DR_O_DONE);
+    (void)await_status(&b, put_drop(&same_queue, nullptr), DR_O_DONE);
     assert_int_equal(rows_now(&other), 0);
     assert_int_equal(op_now(&b, slow).count[DR_S_PROCESSED], 0);
     stop_run(&r);
@@ -225,7 +225,7 @@ static void test_a_sick_node_is_waited_for_and_the_reason_told(void **state)
     struct pool_run r;
     (void)state;
     make_bed(&b, "none", 2, 4, 100);
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     assert_int_equal(dr_memory_set_health(b.name, "s1", false, "replication lag 31 s, limit 10 s"),
                      DR_OK);
     make_run(&r, &b, op);
@@ -236,7 +236,7 @@ static void test_a_sick_node_is_waited_for_and_the_reason_told(void **state)
     assert_string_equal(op_now(&b, op).waiting_brake, "other");
     await_done(&b, op, 50); /* the other node goes on */
     assert_int_equal(dr_memory_count(b.name, ORDERS, "s1"), 50);
-    assert_int_equal(dr_memory_set_health(b.name, "s1", true, NULL), DR_OK);
+    assert_int_equal(dr_memory_set_health(b.name, "s1", true, nullptr), DR_OK);
     join_run(&r);
     expect_status(&b, op, DR_O_DONE);
     assert_string_equal(op_now(&b, op).waiting, "");
@@ -253,7 +253,7 @@ static void test_nothing_is_leased_in_quiet_hours_and_the_reason_told(void **sta
     make_run(&r, &b, op);
     start_run(&r);
     (void)await_op(&b, op, is_waiting_for, &(enum dr_cause){DR_CAUSE_QUIET_HOURS});
-    (void)dr_wait_ms(200, NULL, NULL);
+    (void)dr_wait_ms(200, nullptr, nullptr);
     struct dr_op o = op_now(&b, op);
     assert_int_equal(o.count[DR_S_LEASED], 0);
     assert_int_equal(rows_now(&b), 100);
@@ -274,7 +274,7 @@ static void test_the_rate_is_not_exceeded(void **state)
     dr_mono_ms begin = dr_mono_now();
     start_run(&r);
     await_done(&b, op, 1);
-    (void)dr_wait_ms(1500, NULL, NULL);
+    (void)dr_wait_ms(1500, nullptr, nullptr);
     stop_run(&r);
     double seconds = (double)(dr_mono_now() - begin) / 1000.0;
     uint64_t most = (uint64_t)(200.0 * seconds) + 4 * 51; /* a slice of each thread ahead of time */
@@ -303,7 +303,7 @@ static void test_max_items_stops_exactly_there_and_a_raise_goes_on(void **state)
     struct bed b;
     (void)state;
     make_bed(&b, "none", 4, 8, 400);
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     tune(&b, op, "{\"max_items\": 101, \"batch_items_max\": 7}", 0);
     run_op(&b, op);
     expect_status(&b, op, DR_O_PAUSED);
@@ -329,7 +329,7 @@ static void test_max_items_holds_when_replies_are_lost(void **state)
     struct bed b;
     (void)state;
     make_bed(&b, "erase=unknown_done@1+5", 4, 8, 400);
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     tune(&b, op, "{\"max_items\": 100, \"batch_items_max\": 7}", 0);
     run_op(&b, op);
     expect_status(&b, op, DR_O_PAUSED);
@@ -470,5 +470,5 @@ int main(void)
         cmocka_unit_test(test_a_temporary_index_is_removed_however_the_operation_ends),
         cmocka_unit_test(test_a_stop_in_the_middle_can_be_rolled_back_completely),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -19,7 +19,7 @@ static void test_passing_failures_are_retried_until_it_is_done(void **state)
         struct bed b;
         make_bed(&b, rules[i], 2, 4, 100);
         assert_int_equal(dr_memory_bump_epoch(b.name, ORDERS), DR_OK);
-        int64_t op = put_drop(&b, NULL);
+        int64_t op = put_drop(&b, nullptr);
         run_op(&b, op);
         expect_status(&b, op, DR_O_DONE);
         assert_int_equal(op_now(&b, op).items_done, 100);
@@ -35,7 +35,7 @@ static void test_why_it_is_being_retried_is_told(void **state)
     struct dr_step s[1];
     (void)state;
     make_bed(&b, "scan=unreachable@1", 1, 1, 20);
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     make_run(&r, &b, op);
     r.config.retry_first_ms = r.config.retry_max_ms = 12000; /* the time to look at it */
     start_run(&r);
@@ -56,11 +56,11 @@ static void test_one_node_that_fails_for_long_does_not_hold_up_the_others(void *
     struct pool_run r;
     (void)state;
     make_bed(&b, "none", 2, 4, 100);
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     dr_memory_remove(b.name); /* every call is unreachable now */
     make_run(&r, &b, op);
     start_run(&r);
-    (void)dr_wait_ms(400, NULL, NULL);
+    (void)dr_wait_ms(400, nullptr, nullptr);
     assert_int_equal(op_now(&b, op).count[DR_S_FAILED], 0); /* however many tries */
     lay_out(&b);
     join_run(&r);
@@ -78,7 +78,7 @@ static void test_a_permanent_failure_sets_one_step_aside_and_the_others_finish(v
     uint64_t count = 0;
     (void)state;
     make_bed(&b, "erase=denied@1", 2, 8, 160);
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     run_op(&b, op);
     expect_status(&b, op, DR_O_BLOCKED);
     assert_int_equal(steps_now(&b, op, DR_S_FAILED, s, 8), 1);
@@ -86,7 +86,7 @@ static void test_a_permanent_failure_sets_one_step_aside_and_the_others_finish(v
     assert_int_equal(op_now(&b, op).count[DR_S_PROCESSED], 7);
     assert_int_equal(op_now(&b, op).items_done, 140);
     assert_int_equal(rows_now(&b), 20);
-    MUST(&b, dr_queue_retry(b.q, op, 0, NULL, "tester@here", &count, &b.err));
+    MUST(&b, dr_queue_retry(b.q, op, 0, nullptr, "tester@here", &count, &b.err));
     assert_int_equal(count, 1);
     run_op(&b, op);
     expect_status(&b, op, DR_O_DONE);
@@ -103,7 +103,7 @@ static void test_a_blocked_look_in_passing_does_not_end_the_run(void **state)
     struct pool_run r;
     (void)state;
     make_bed(&b, "erase=denied@1;health=bad@2+20", 1, 4, 80); /* a second of nothing leased */
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     make_run(&r, &b, op);
     r.config.threads = 1;
     MUST(&b, dr_pool_run(&r.config, &b.err));
@@ -123,7 +123,7 @@ static void test_a_broken_read_is_given_up_only_after_so_many_tries(void **state
         struct dr_step s[1];
         (void)snprintf(rules, sizeof rules, "scan=io@1+%d", failures - 1);
         make_bed(&b, rules, 1, 1, 20);
-        int64_t op = put_drop(&b, NULL);
+        int64_t op = put_drop(&b, nullptr);
         run_op(&b, op);
         expect_status(&b, op, failures < 3 ? DR_O_DONE : DR_O_BLOCKED);
         if (failures == 3) {
@@ -141,7 +141,7 @@ static void test_failures_of_the_node_do_not_count_as_tries_of_a_step(void **sta
     struct pool_run r;
     (void)state;
     make_bed(&b, "scan=unreachable@1+5;scan=io@7", 1, 6, 60);
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     make_run(&r, &b, op);
     r.config.tries_max = 6;
     r.config.threads = 1;
@@ -170,14 +170,14 @@ static void test_a_rollback_that_fails_is_set_aside_and_can_be_redriven(void **s
     uint64_t count = 0;
     (void)state;
     make_bed(&b, "restore=denied@1", 1, 4, 100);
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     run_op(&b, op);
     expect_status(&b, op, DR_O_DONE);
     desired_state(&b, op, DR_DESIRED_ROLLBACK);
     run_op(&b, op);
     expect_status(&b, op, DR_O_ROLLBACK_BLOCKED);
     assert_int_equal(rows_now(&b), 75);
-    MUST(&b, dr_queue_retry(b.q, op, 0, NULL, "tester@here", &count, &b.err));
+    MUST(&b, dr_queue_retry(b.q, op, 0, nullptr, "tester@here", &count, &b.err));
     assert_int_equal(count, 1);
     run_op(&b, op);
     expect_status(&b, op, DR_O_ROLLED_BACK);
@@ -218,7 +218,7 @@ static void test_a_long_batch_keeps_its_lease(void **state)
     struct dr_step s[2];
     (void)state;
     make_bed(&b, "scan=delay:1600@1", 1, 1, 20);
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     make_run(&r, &b, op);
     r.config.lease_ms = 1000;
     MUST(&b, dr_pool_run(&r.config, &b.err));
@@ -240,7 +240,7 @@ static void test_a_slow_cleanup_costs_no_other_step_its_lease(void **state)
     struct bed same_queue = other;
     same_queue.q = b.q;
     (void)put_job(&same_queue, &(struct job){.desired_state = DR_DESIRED_RUN, .indexes = 1});
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     make_run(&r, &b, 0);
     r.config.lease_ms = 3000;
     MUST(&b, dr_pool_run(&r.config, &b.err));
@@ -260,9 +260,9 @@ static void test_a_step_over_which_workers_die_is_set_aside(void **state)
     uint64_t back = 0;
     (void)state;
     make_bed(&b, "none", 1, 1, 20);
-    int64_t op = put_drop(&b, NULL);
+    int64_t op = put_drop(&b, nullptr);
     for (int i = 0; i < 3; i++) { /* tries_max is 3; closing the queue is what dying looks like */
-        struct dr_lease lease = {0};
+        struct dr_lease lease = {};
         uint32_t count = 0;
         MUST(&b, dr_queue_lease(b.q, &rules, &lease, 1, &count, &b.err));
         assert_int_equal(count, 1);
@@ -277,7 +277,7 @@ static void test_a_step_over_which_workers_die_is_set_aside(void **state)
     assert_int_equal(steps_now(&b, op, DR_S_FAILED, s, 1), 1);
     assert_int_equal(s[0].last_error_code, DR_CONFLICT);
     assert_has(s[0].last_error, "3");
-    MUST(&b, dr_queue_retry(b.q, op, 0, NULL, "test", &back, &b.err));
+    MUST(&b, dr_queue_retry(b.q, op, 0, nullptr, "test", &back, &b.err));
     assert_int_equal(back, 1);
     run_op(&b, op);
     expect_status(&b, op, DR_O_DONE);
@@ -339,5 +339,5 @@ int main(void)
         cmocka_unit_test(test_a_slow_cleanup_costs_no_other_step_its_lease),
         cmocka_unit_test(test_a_step_over_which_workers_die_is_set_aside),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

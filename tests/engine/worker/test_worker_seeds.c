@@ -131,5 +131,5 @@ int main(void)
         cmocka_unit_test(test_whatever_faults_come_it_ends_with_exact_counts_and_goes_back),
         cmocka_unit_test(test_whatever_faults_come_a_rollback_in_the_middle_restores_all),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

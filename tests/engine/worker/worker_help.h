@@ -97,7 +97,7 @@ static DR_UNUSED void put_row(const struct bed *b, int64_t id, const char *note)
 
 static DR_UNUSED uint64_t rows_now(const struct bed *b)
 {
-    return dr_memory_count(b->name, ORDERS, NULL);
+    return dr_memory_count(b->name, ORDERS, nullptr);
 }
 
 static DR_UNUSED void lay_out(struct bed *b)
@@ -200,9 +200,9 @@ struct job {
 static DR_UNUSED int64_t put_plan(struct bed *b, const struct dr_request *r, const struct job *job,
                                   const char *text)
 {
-    struct dr_store *store = NULL;
-    struct dr_survey *survey = NULL;
-    struct dr_plan *plan = NULL;
+    struct dr_store *store = nullptr;
+    struct dr_survey *survey = nullptr;
+    struct dr_plan *plan = nullptr;
     struct steps steps = {.indexes = job->indexes};
     int64_t op = 0;
     MUST(b, dr_store_open(b->plain, &store, &b->err));
@@ -237,11 +237,12 @@ static DR_UNUSED int64_t put_plan(struct bed *b, const struct dr_request *r, con
 static DR_UNUSED int64_t put_job(struct bed *b, const struct job *job)
 {
     char text[2048];
-    json_t *j = NULL;
-    struct dr_request *r = NULL;
-    (void)snprintf(
-        text, sizeof text, "{\"kind\": \"%s\", \"store\": \"%s\", \"database\": \"acme\"%s}",
-        job->kind == NULL ? "tenant.drop" : job->kind, b->url, job->more == NULL ? "" : job->more);
+    json_t *j = nullptr;
+    struct dr_request *r = nullptr;
+    (void)snprintf(text, sizeof text,
+                   "{\"kind\": \"%s\", \"store\": \"%s\", \"database\": \"acme\"%s}",
+                   job->kind == nullptr ? "tenant.drop" : job->kind, b->url,
+                   job->more == nullptr ? "" : job->more);
     MUST(b, dr_json_parse("job", text, strlen(text), &j, &b->err));
     MUST(b, dr_request_parse(j, "job", &r, &b->err));
     int64_t op = put_plan(b, r, job, text);

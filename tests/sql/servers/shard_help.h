@@ -30,7 +30,7 @@ static DR_UNUSED struct dr_shard_id id_of(const char *name)
 
 static DR_UNUSED struct dr_store *open_place(int k, int place)
 {
-    struct dr_store *s = NULL;
+    struct dr_store *s = nullptr;
     sql_must(dr_store_open(url[k][place], &s, &err), &err);
     return s;
 }
@@ -93,7 +93,7 @@ static DR_UNUSED struct dr_budget budget_of(uint64_t items)
 static DR_UNUSED uint64_t copy_all(int k, const struct dr_shard_id *id, uint64_t items)
 {
     struct dr_budget b = budget_of(items);
-    struct dr_cursor cursor = {0};
+    struct dr_cursor cursor = {};
     struct dr_store *to[] = {store[k][TARGET]};
     uint64_t total = 0;
     bool is_end = false;
@@ -130,8 +130,8 @@ static DR_UNUSED uint64_t follow_all(int k, const struct dr_shard_id *id, uint64
 
 static DR_UNUSED void assert_equal_contents(int k, const struct dr_shard_id *id)
 {
-    struct dr_shard_digest a = {0};
-    struct dr_shard_digest b = {0};
+    struct dr_shard_digest a = {};
+    struct dr_shard_digest b = {};
     MUST(k, dr_shard_digest(store[k][SOURCE], id, &a, &err));
     MUST(k, dr_shard_digest(store[k][TARGET], id, &b, &err));
     if (a.rows != b.rows || strcmp(a.text, b.text) != 0) {

@@ -50,10 +50,10 @@ static DR_UNUSED void sql_note(struct sql_server *s, const char *line)
         }
     }
     if (strncmp(line, "PORT=", 5) == 0) {
-        s->port = (int)strtol(line + 5, NULL, 10);
+        s->port = (int)strtol(line + 5, nullptr, 10);
     }
     if (strncmp(line, "PID=", 4) == 0) {
-        s->pid = strtol(line + 4, NULL, 10);
+        s->pid = strtol(line + 4, nullptr, 10);
     }
 }
 
@@ -66,7 +66,7 @@ static DR_UNUSED void sql_control(struct sql_server *s, const char *words)
     (void)snprintf(command, sizeof command, "'%s' %s", sql_script(script, sizeof script), words);
     FILE *f = popen(command, "r"); /* NOLINT(cert-env33-c) */
     assert_non_null(f);
-    while (fgets(line, sizeof line, f) != NULL) {
+    while (fgets(line, sizeof line, f) != nullptr) {
         sql_note(s, line);
     }
     if (pclose(f) != 0) {
@@ -77,7 +77,7 @@ static DR_UNUSED void sql_control(struct sql_server *s, const char *words)
 /* Whether MySQL stands in for MariaDB; see support/on_mysql.sh. */
 static DR_UNUSED bool sql_is_on_mysql(void)
 {
-    return getenv("DROVER_TEST_ON_MYSQL") != NULL;
+    return getenv("DROVER_TEST_ON_MYSQL") != nullptr;
 }
 
 /* `options` are more options for the server, or "". */
@@ -85,7 +85,7 @@ static DR_UNUSED void sql_start_with(struct sql_server *s, const char *kind, con
 {
     char words[SQL_COMMAND_BYTES / 2];
     kind = sql_is_on_mysql() && strcmp(kind, "mariadb") == 0 ? "mysql" : kind;
-    *s = (struct sql_server){0};
+    *s = (struct sql_server){};
     (void)snprintf(s->folder, sizeof s->folder, "/tmp/drover-sql-XXXXXX");
     assert_non_null(mkdtemp(s->folder));
     (void)snprintf(s->kind, sizeof s->kind, "%s", kind);
@@ -114,7 +114,7 @@ static DR_UNUSED void sql_stop(struct sql_server *s)
         sql_tell(s, "stop");
         (void)rmdir(s->folder);
     }
-    *s = (struct sql_server){0};
+    *s = (struct sql_server){};
 }
 
 /* ---- statements that must work ---- */
@@ -128,8 +128,8 @@ static DR_UNUSED void sql_must(enum dr_code rc, const struct dr_err *e)
 
 static DR_UNUSED struct dr_sqldb *sql_open(const char *url)
 {
-    struct dr_err e = {0};
-    struct dr_sqldb *db = NULL;
+    struct dr_err e = {};
+    struct dr_sqldb *db = nullptr;
     sql_must(dr_sqldb_open(url, &db, &e), &e);
     assert_non_null(db);
     return db;
@@ -139,8 +139,8 @@ static DR_UNUSED struct dr_sqldb *sql_open(const char *url)
 static DR_UNUSED void sql_add_for_mysql(const char *sql, struct dr_str *out)
 {
     static const char start[] = " seq_";
-    for (const char *at; (at = strstr(sql, start)) != NULL;) {
-        char *end = NULL;
+    for (const char *at; (at = strstr(sql, start)) != nullptr;) {
+        char *end = nullptr;
         long first = strtol(at + strlen(start), &end, 10);
         long last = strtol(end + strlen("_to_"), &end, 10);
         dr_str_addf(out,
@@ -154,12 +154,13 @@ static DR_UNUSED void sql_add_for_mysql(const char *sql, struct dr_str *out)
 
 static DR_UNUSED void sql_do(struct dr_sqldb *db, const char *sql)
 {
-    struct dr_err e = {0};
-    struct dr_str own = {0};
+    struct dr_err e = {};
+    struct dr_str own = {};
     if (dr_sqldb_info(db)->is_mysql) {
         sql_add_for_mysql(sql, &own);
     }
-    enum dr_code rc = dr_sqldb_exec(db, own.len > 0 ? dr_str_text(&own) : sql, NULL, 0, NULL, &e);
+    enum dr_code rc =
+        dr_sqldb_exec(db, own.len > 0 ? dr_str_text(&own) : sql, nullptr, 0, nullptr, &e);
     dr_str_fini(&own);
     if (rc != DR_OK) {
         fail_msg("%s: %s: %s", sql, dr_code_name(rc), e.msg);
@@ -169,18 +170,18 @@ static DR_UNUSED void sql_do(struct dr_sqldb *db, const char *sql)
 /* First value of the first row as a number; INT64_MIN for NULL or no row. */
 static DR_UNUSED int64_t sql_number(struct dr_sqldb *db, const char *sql)
 {
-    struct dr_err e = {0};
+    struct dr_err e = {};
     struct dr_arena *a = dr_arena_create(4096);
     struct dr_value v;
     bool is_found = false;
     assert_non_null(a);
-    enum dr_code rc = dr_sqldb_value(db, sql, NULL, 0, a, &v, &is_found, &e);
+    enum dr_code rc = dr_sqldb_value(db, sql, nullptr, 0, a, &v, &is_found, &e);
     if (rc != DR_OK) {
         fail_msg("%s: %s: %s", sql, dr_code_name(rc), e.msg);
     }
     int64_t n = !is_found             ? INT64_MIN
                 : v.type == DR_V_INT  ? v.i
-                : v.type == DR_V_TEXT ? strtoll(v.data, NULL, 10)
+                : v.type == DR_V_TEXT ? strtoll(v.data, nullptr, 10)
                                       : INT64_MIN;
     dr_arena_destroy(a);
     return n;
@@ -193,7 +194,7 @@ static DR_UNUSED bool sql_kill(struct dr_sqldb *admin, bool is_pg, int64_t sessi
     const dr_mono_ms until = dr_mono_now() + 60000;
     (void)snprintf(sql, sizeof sql,
                    is_pg ? "SELECT pg_terminate_backend(%" PRId64 ")" : "KILL %" PRId64, session);
-    if (dr_sqldb_exec(admin, sql, NULL, 0, NULL, NULL) != DR_OK) {
+    if (dr_sqldb_exec(admin, sql, nullptr, 0, nullptr, nullptr) != DR_OK) {
         return false;
     }
     (void)snprintf(sql, sizeof sql,
@@ -203,7 +204,7 @@ static DR_UNUSED bool sql_kill(struct dr_sqldb *admin, bool is_pg, int64_t sessi
                    session);
     while (sql_number(admin, sql) != 0) {
         assert_true(dr_mono_now() < until);
-        (void)dr_wait_ms(10, NULL, NULL);
+        (void)dr_wait_ms(10, nullptr, nullptr);
     }
     return true;
 }

@@ -293,13 +293,13 @@ static void test_a_trigger_that_drops_or_refuses_rows(void **state)
 /* The rows after it would otherwise be written outside of any transaction. */
 static void test_a_trigger_that_ends_the_transaction_is_an_error(void **state)
 {
-    const char *letters = NULL;
+    const char *letters = nullptr;
     (void)state;
     run("CREATE TABLE t (id INTEGER PRIMARY KEY);; INSERT INTO t VALUES (1), (2), (3)");
     struct frame f = purge("t", "1 = 1");
     run("CREATE VIRTUAL TABLE u USING fts5(a);; CREATE TRIGGER feed AFTER INSERT ON t BEGIN"
         " INSERT INTO u VALUES (1); SELECT RAISE(ROLLBACK, 'no') WHERE NEW.id = 2; END");
-    assert_int_not_equal(try_load(&f, 1, (struct options){0}, &letters), DR_OK);
+    assert_int_not_equal(try_load(&f, 1, (struct options){}, &letters), DR_OK);
     assert_int_equal(number("SELECT count(*) FROM t"), 0);
 }
 

@@ -35,9 +35,9 @@ static DR_UNUSED DR_PRINTF(2, 3) void run_on(struct dr_sqldb *where, const char 
     va_start(args, fmt);
     assert_true(vsnprintf(sql, sizeof sql, fmt, args) < (int)sizeof sql);
     va_end(args);
-    for (char *at = sql, *end = sql; end != NULL; at = end + (end == NULL ? 0 : 2)) {
+    for (char *at = sql, *end = sql; end != nullptr; at = end + (end == nullptr ? 0 : 2)) {
         end = strstr(at, ";;");
-        if (end != NULL) {
+        if (end != nullptr) {
             *end = '\0';
         }
         sql_do(where, at);
@@ -119,9 +119,9 @@ static DR_UNUSED int end_case(void **state)
     dr_sqldb_rollback(db);
     dr_sqldb_rollback(admin);
     dr_sql_loader_destroy(loader);
-    loader = NULL;
+    loader = nullptr;
     json_decref(differences);
-    differences = NULL;
+    differences = nullptr;
     dr_arena_destroy(arena);
     if (is(SQLITE)) {
         run("DROP TABLE IF EXISTS c;; DROP TABLE IF EXISTS t;; DROP TABLE IF EXISTS u");
@@ -146,7 +146,7 @@ static DR_UNUSED enum dr_code keep_row(void *arg, const struct dr_value *v, uint
                                        struct dr_err *e)
 {
     struct frame *f = arg;
-    struct dr_str bytes = {0};
+    struct dr_str bytes = {};
     dr_values_encode(v, count, &bytes);
     DR_ARRAY_GROW_IN(arena, f->row, f->count, f->room);
     dr_sql_row_decode(&f->shape, dr_arena_memdup(arena, bytes.data, bytes.len), bytes.len, arena,
@@ -158,16 +158,16 @@ static DR_UNUSED enum dr_code keep_row(void *arg, const struct dr_value *v, uint
 /* Reads the rows in the order of their first column, and leaves them in the table. */
 static DR_UNUSED struct frame read_frame(const char *table, const char *where)
 {
-    struct dr_sql_table *t = NULL;
-    struct frame f = {0};
-    struct dr_str sql = {0};
+    struct dr_sql_table *t = nullptr;
+    struct frame f = {};
+    struct dr_str sql = {};
     sql_must(dr_sql_table_describe(db, dr_sqldb_info(db)->schema, table, &t, &err), &err);
     json_t *entry = dr_sql_table_json(t);
     sql_must(dr_sql_shape_parse(entry, arena, &f.shape, &err), &err);
     dr_str_add(&sql, "SELECT ");
     dr_sql_table_add_reads(t, &sql);
     dr_str_addf(&sql, " FROM %s WHERE %s ORDER BY 1", table, where);
-    sql_must(dr_sqldb_query(db, sql.data, NULL, 0, keep_row, &f, &err), &err);
+    sql_must(dr_sqldb_query(db, sql.data, nullptr, 0, keep_row, &f, &err), &err);
     json_decref(entry);
     dr_str_fini(&sql);
     dr_sql_table_destroy(t);
@@ -194,7 +194,7 @@ static DR_UNUSED void forget_types(struct frame *f)
 static DR_UNUSED enum dr_code add_to_digest(void *arg, const struct dr_value *v, uint32_t count,
                                             struct dr_err *e)
 {
-    struct dr_str bytes = {0};
+    struct dr_str bytes = {};
     dr_values_encode(v, count, &bytes);
     *(uint64_t *)arg += dr_fnv1a(DR_FNV_START, bytes.data, bytes.len);
     dr_str_fini(&bytes);
@@ -205,7 +205,7 @@ static DR_UNUSED enum dr_code add_to_digest(void *arg, const struct dr_value *v,
 static DR_UNUSED uint64_t digest(const char *sql)
 {
     uint64_t sum = 0;
-    sql_must(dr_sqldb_query(db, sql, NULL, 0, add_to_digest, &sum, &err), &err);
+    sql_must(dr_sqldb_query(db, sql, nullptr, 0, add_to_digest, &sum, &err), &err);
     return sum;
 }
 
@@ -235,11 +235,11 @@ static DR_UNUSED char letter_of(const struct dr_sql_row *row)
 static DR_UNUSED enum dr_code try_load(struct frame *f, size_t count, struct options o,
                                        const char **letters_out)
 {
-    struct dr_sqldb *connection = o.as != NULL ? o.as : db;
+    struct dr_sqldb *connection = o.as != nullptr ? o.as : db;
     struct dr_sql_part part[4];
-    char *fit_text = dr_arena_strdup(arena, o.fit == NULL ? "{}" : o.fit);
+    char *fit_text = dr_arena_strdup(arena, o.fit == nullptr ? "{}" : o.fit);
     size_t rows = 0;
-    for (char *at = strchr(fit_text, '\''); at != NULL; at = strchr(at, '\'')) {
+    for (char *at = strchr(fit_text, '\''); at != nullptr; at = strchr(at, '\'')) {
         *at = '"';
     }
     for (size_t n = 0; n < count; n++) {
@@ -250,7 +250,7 @@ static DR_UNUSED enum dr_code try_load(struct frame *f, size_t count, struct opt
     }
     json_decref(differences);
     differences = json_array();
-    json_t *fit = json_loads(fit_text, 0, NULL);
+    json_t *fit = json_loads(fit_text, 0, nullptr);
     assert_non_null(fit);
     const struct dr_restore restore = {.mode = o.mode, .fit = fit, .differences = differences};
     const struct dr_sql_load l = {.part = part,
@@ -279,7 +279,7 @@ static DR_UNUSED enum dr_code try_load(struct frame *f, size_t count, struct opt
 
 static DR_UNUSED const char *load_all(struct frame *f, size_t count, struct options o)
 {
-    const char *letters = NULL;
+    const char *letters = nullptr;
     sql_must(try_load(f, count, o, &letters), &err);
     return letters;
 }
@@ -304,7 +304,7 @@ static DR_UNUSED const char *differed(void)
         const char *column = json_string_value(json_object_get(d, "column"));
         text = dr_arena_printf(arena, "%s%s%s:%s%s", text, i > 0 ? " " : "",
                                json_string_value(json_object_get(d, "kind")),
-                               column == NULL ? "" : column,
+                               column == nullptr ? "" : column,
                                json_is_true(json_object_get(d, "settled")) ? "" : "!");
     }
     return text;
@@ -338,7 +338,7 @@ static DR_UNUSED int run_cases(const struct rows_case *c, size_t count, const ch
     for (unsigned e = 0; e < 4; e++) {
         size_t chosen = 0;
         engine = 1U << e;
-        if (only != NULL && strcmp(only, names[e]) != 0) {
+        if (only != nullptr && strcmp(only, names[e]) != 0) {
             continue;
         }
         if (is(MYSQL) && !has_mysql()) {
@@ -348,7 +348,7 @@ static DR_UNUSED int run_cases(const struct rows_case *c, size_t count, const ch
         for (size_t i = 0; i < count; i++) {
             if (is(c[i].engines)) {
                 tests[chosen++] =
-                    (struct CMUnitTest){c[i].name, c[i].test, begin_case, end_case, NULL};
+                    (struct CMUnitTest){c[i].name, c[i].test, begin_case, end_case, nullptr};
             }
         }
         failed += _cmocka_run_group_tests(names[e], tests, chosen, start_engine, stop_engine);

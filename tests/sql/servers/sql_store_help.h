@@ -60,7 +60,7 @@ static DR_UNUSED int stop_both(void **state)
 
 #define assert_says(s, text)                                                                       \
     do {                                                                                           \
-        if (strstr((s)->err.msg, text) == NULL) {                                                  \
+        if (strstr((s)->err.msg, text) == nullptr) {                                               \
             fail_msg("%s: \"%s\" is not in: %s", (s)->kind, text, (s)->err.msg);                   \
         }                                                                                          \
     } while (0)
@@ -88,7 +88,7 @@ static DR_UNUSED void reopen(struct side *s, const char *options)
 {
     char url[SQL_URL_BYTES * 3];
     dr_store_close(s->store);
-    s->store = NULL;
+    s->store = nullptr;
     (void)snprintf(url, sizeof url, "%s%s%s", s->server.admin_url, options[0] == '\0' ? "" : "?",
                    options);
     assert_ok(s, dr_store_open(url, &s->store, &s->err));
@@ -112,7 +112,7 @@ static DR_UNUSED int done(void **state)
 {
     struct side *s = *state;
     dr_store_close(s->store);
-    s->store = NULL;
+    s->store = nullptr;
     dr_batch_destroy(s->batch);
     dr_arena_destroy(s->arena);
     return 0;
@@ -125,7 +125,7 @@ static DR_UNUSED struct dr_range range_of(struct side *s, const char *table, con
 {
     struct dr_range r = {.node = "main", .access = DR_BY_SCAN, .spec = spec};
     r.collection = dr_arena_printf(s->arena, "shop.%s", table);
-    r.is_spec_of_request = spec != NULL;
+    r.is_spec_of_request = spec != nullptr;
     assert_non_null(r.collection);
     assert_ok(s, dr_store_epoch(s->store, r.collection, &r.epoch, &s->err));
     return r;
@@ -133,8 +133,8 @@ static DR_UNUSED struct dr_range range_of(struct side *s, const char *table, con
 
 static DR_UNUSED const struct dr_filter *filter_of(struct side *s, const char *json)
 {
-    json_t *j = NULL;
-    const struct dr_filter *f = NULL;
+    json_t *j = nullptr;
+    const struct dr_filter *f = nullptr;
     assert_ok(s, dr_json_parse("filter", json, strlen(json), &j, &s->err));
     assert_ok(s, dr_filter_parse(j, s->arena, &f, &s->err));
     json_decref(j);
@@ -146,7 +146,7 @@ static DR_UNUSED void read_some(struct side *s, const struct dr_range *r, uint64
 {
     struct dr_budget b = {
         .items_max = items, .bytes_max = 1 << 26, .ms_max = 60000, .with_values = with_values};
-    assert_ok(s, dr_store_scan(s->store, r, &b, NULL, s->batch, &s->err));
+    assert_ok(s, dr_store_scan(s->store, r, &b, nullptr, s->batch, &s->err));
 }
 
 /* All items, over as many batches as it takes; the number of rows given. */
@@ -161,7 +161,7 @@ static DR_UNUSED uint64_t walk(struct side *s, const struct dr_range *r, uint64_
     do {
         assert_ok(s, dr_store_scan(s->store, r, &b, at, s->batch, &s->err));
         rows += s->batch->count;
-        for (uint64_t i = 0; see != NULL && i < s->batch->count; i++) {
+        for (uint64_t i = 0; see != nullptr && i < s->batch->count; i++) {
             see(arg, &s->batch->item[i]);
         }
         *at = s->batch->after;

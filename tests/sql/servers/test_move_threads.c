@@ -16,13 +16,13 @@ static struct dr_context context;
 
 static int64_t run_job(struct bed *b, json_t *job)
 {
-    const struct dr_job_rules rules = {0};
+    const struct dr_job_rules rules = {};
     const struct dr_job_put put = {.desired_state = DR_DESIRED_RUN, .by = "tester@here"};
     struct dr_prepared p;
     enum dr_error_source error_source;
     int64_t op = 0;
     MUST(b, dr_job_prepare(&rules, &context, job, "job", &p, &error_source, &b->err));
-    MUST(b, dr_job_store(b->q, &p, &put, &op, NULL, &error_source, &b->err));
+    MUST(b, dr_job_store(b->q, &p, &put, &op, nullptr, &error_source, &b->err));
     dr_prepared_fini(&p);
     run_op(b, op);
     return op;
@@ -69,7 +69,7 @@ static void test_batches_that_are_sent_ahead_come_back(void **state)
     int64_t op = run_job(&b, json_pack("{s:s, s:s, s:s, s:s, s:b, s:{s:i}}", "kind", "sql.purge",
                                        "store", server.url, "table", "sent", "where", "id <= 900",
                                        "allow_scan", 1, "tuning", "batch_items_max", 50));
-    context.archive_url = NULL;
+    context.archive_url = nullptr;
 
     assert_int_equal(op_now(&b, op).items_done, 900);
     desired_state(&b, op, DR_DESIRED_ROLLBACK);
@@ -132,7 +132,7 @@ static void test_relayed_batches_are_counted_once_and_come_back(void **state)
                                        "sql.purge", "store", url, "table", "relayed", "where",
                                        "id <= 24000", "tuning", "batch_items_min", 1000,
                                        "batch_items_max", 1000, "batch_target_ms", 60000));
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
 
     assert_true(count_deleting_sessions() >= 3);
     assert_int_equal(op_now(&b, op).items_done, 24000);

@@ -62,20 +62,21 @@ static enum dr_code write_one(struct writer *w, struct dr_sqldb *c, uint32_t i, 
                        (long long)v, id_at(w, i));
         *to = v;
     }
-    return dr_sqldb_exec(c, sql, NULL, 0, NULL, e);
+    return dr_sqldb_exec(c, sql, nullptr, 0, nullptr, e);
 }
 
 /* Transactions of one to three changes. */
 static int write_on(void *arg)
 {
     struct writer *w = arg;
-    struct dr_err e = {0};
+    struct dr_err e = {};
     struct dr_sqldb *c = w->connection;
     int64_t before[IDS_EACH];
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && !atomic_load(&is_over)) {
         memcpy(before, w->value, sizeof before);
-        (void)dr_wait_ms(3, NULL, NULL); /* or the log would grow faster than it is followed */
+        (void)dr_wait_ms(3, nullptr,
+                         nullptr); /* or the log would grow faster than it is followed */
         rc = dr_sqldb_begin(c, &e);
         for (uint32_t n = 1 + roll(w, 3); rc == DR_OK && n > 0; n--) {
             uint32_t i = roll(w, IDS_EACH);
@@ -92,7 +93,7 @@ static int write_on(void *arg)
             memcpy(w->value, before, sizeof before);
         }
         w->is_fenced = rc == DR_NOT_FOUND || /* held already */
-                       (rc == DR_CONFLICT && strstr(e.msg, "drover: shard moved") != NULL);
+                       (rc == DR_CONFLICT && strstr(e.msg, "drover: shard moved") != nullptr);
         if (rc == DR_BUSY) {
             rc = DR_OK; /* it waited too long, and goes on with the next transaction */
         }
@@ -149,7 +150,7 @@ static int kill_on(void *arg)
     while (!atomic_load(&is_over)) {
         unsigned before = atomic_load(&passed);
         ms = ms * 7 % 131 + 40;
-        (void)dr_wait_ms(ms, NULL, NULL);
+        (void)dr_wait_ms(ms, nullptr, nullptr);
         while (!dr_wait_ms(1000, has_passed, &before)) {
         }
         atomic_fetch_add(&x->kills, kill_session(x, c));
@@ -182,7 +183,7 @@ static void copy_on(int k, const struct dr_shard_id *id)
 {
     struct dr_store *to[] = {store[k][TARGET]};
     struct dr_budget b = budget_of(150);
-    struct dr_cursor cursor = {0};
+    struct dr_cursor cursor = {};
     uint64_t n = 0;
     bool is_end = false;
     while (!is_end) {
@@ -285,11 +286,11 @@ static void move_with(int k, bool is_killing)
     UNTIL_DONE(k, dr_shard_soft_drop(store[k][SOURCE], &id, false, &err));
     UNTIL_DONE(k, dr_shard_soft_drop(store[k][SOURCE], &id, true, &err));
     for (int i = 0; i < WRITERS; i++) {
-        (void)thrd_join(thread[i], NULL);
+        (void)thrd_join(thread[i], nullptr);
     }
     atomic_store(&is_over, true);
     if (is_killing) {
-        (void)thrd_join(thread[WRITERS], NULL);
+        (void)thrd_join(thread[WRITERS], nullptr);
         for (int place = 0; place < PLACES; place++) { /* the test's own sessions were hit too */
             dr_sqldb_close(db[k][place]);
             db[k][place] = sql_open(url[k][place]);

@@ -11,9 +11,9 @@ static bool are_equal(int k, const struct dr_shard_id *id, int from, int to, uin
                       uint64_t *rows_out)
 {
     struct dr_budget b = budget_of(items);
-    struct dr_cursor cursor = {0};
+    struct dr_cursor cursor = {};
     struct dr_store *target[] = {store[k][to]};
-    struct dr_shard_compared one = {0};
+    struct dr_shard_compared one = {};
     *rows_out = 0;
     for (int calls = 0; !one.is_end && !one.is_different; calls++) {
         assert_true(calls < 10000);
@@ -79,8 +79,8 @@ static void every_type_arrives_byte_for_byte(void **state)
     struct dr_shard_id id = id_of("t_all");
     (void)state;
     for (int k = 0; k < KINDS; k++) {
-        struct dr_shard_digest before = {0};
-        struct dr_shard_digest after = {0};
+        struct dr_shard_digest before = {};
+        struct dr_shard_digest after = {};
         char columns[2048];
         (void)snprintf(columns, sizeof columns, "%s", columns_all[k]);
         for (char *c = columns; *c != '\0'; c++) {
@@ -122,13 +122,13 @@ static void what_is_not_ours_is_never_touched(void **state)
 {
     struct dr_shard_id id = id_of("t_own");
     struct dr_shard_id other = id;
-    struct dr_shard_facts f = {0};
+    struct dr_shard_facts f = {};
     other.owner = "99999999-aaaa-4bbb-8ccc-000000000009";
     (void)state;
     for (int k = 0; k < KINDS; k++) {
         struct dr_store *s = store[k][SOURCE];
         struct dr_store *to[] = {store[k][TARGET]};
-        struct dr_cursor cursor = {0};
+        struct dr_cursor cursor = {};
         struct dr_budget b = budget_of(10);
         uint64_t n = 0;
         bool is_end = false;
@@ -173,7 +173,7 @@ static void copy_writes_only_into_what_its_operation_made(void **state)
     (void)state;
     for (int k = 0; k < KINDS; k++) {
         struct dr_store *to[] = {store[k][TARGET]};
-        struct dr_cursor cursor = {0};
+        struct dr_cursor cursor = {};
         struct dr_budget b = budget_of(10);
         uint64_t n = 0;
         bool is_end = false;
@@ -200,13 +200,13 @@ static void unfit_tables_are_refused_and_removed(void **state)
     static const char *const unfit[] = {
         "a INT", "id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES parent (id)"};
     struct dr_shard_id id = id_of("t_unfit");
-    struct dr_shard_facts f = {0};
+    struct dr_shard_facts f = {};
     (void)state;
     for (int k = 0; k < KINDS; k++) {
         struct dr_store *s = store[k][SOURCE];
         sql_do(db[k][SOURCE], "CREATE TABLE parent (id INT PRIMARY KEY)");
         for (size_t i = 0; i < 2; i++) {
-            struct dr_shard_record *r = NULL;
+            struct dr_shard_record *r = nullptr;
             uint32_t count = 0;
             struct dr_arena *a = dr_arena_create(1024);
             GETS(k, dr_shard_ensure(s, &id, unfit[i], "", &err), DR_REFUSED);
@@ -250,7 +250,7 @@ static void a_fence_refuses_every_write_but_drovers(void **state)
         {"TRUNCATE t_fence",
          "INSERT INTO t_fence VALUES (1, 'r', 0) ON CONFLICT (id) DO UPDATE SET n = 5"}};
     struct dr_shard_id id = id_of("t_fence");
-    struct dr_shard_facts f = {0};
+    struct dr_shard_facts f = {};
     (void)state;
     for (int k = 0; k < KINDS; k++) {
         ensure_both(k, &id, plain);
@@ -264,8 +264,9 @@ static void a_fence_refuses_every_write_but_drovers(void **state)
         }
         for (size_t i = 0; i < 5; i++) {
             const char *sql = i < 3 ? writes[i] : own[k][i - 3];
-            GETS(k, dr_sqldb_exec(db[k][TARGET], sql, NULL, 0, NULL, &err), DR_CONFLICT);
-            assert_int_equal(dr_sqldb_exec(db[k][TARGET], sql, NULL, 0, NULL, &err), DR_CONFLICT);
+            GETS(k, dr_sqldb_exec(db[k][TARGET], sql, nullptr, 0, nullptr, &err), DR_CONFLICT);
+            assert_int_equal(dr_sqldb_exec(db[k][TARGET], sql, nullptr, 0, nullptr, &err),
+                             DR_CONFLICT);
             assert_non_null(strstr(err.msg, "drover: shard moved, ask the catalog"));
         }
         assert_int_equal(sql_number(db[k][TARGET], "SELECT SUM(n) FROM t_fence"), 1);
@@ -275,7 +276,7 @@ static void a_fence_refuses_every_write_but_drovers(void **state)
         assert_equal_contents(k, &id);
         GETS(k, dr_store_command(store[k][TARGET], "main", "DROP TABLE t_nothing_there", &err),
              DR_OK);
-        GETS(k, dr_sqldb_exec(db[k][TARGET], writes[1], NULL, 0, NULL, &err), DR_CONFLICT);
+        GETS(k, dr_sqldb_exec(db[k][TARGET], writes[1], nullptr, 0, nullptr, &err), DR_CONFLICT);
         MUST(k, dr_shard_fence(store[k][TARGET], &id, false, 1000, &err));
         MUST(k, dr_shard_fence(store[k][TARGET], &id, false, 1000, &err));
         sql_do(db[k][TARGET], writes[1]);
@@ -286,7 +287,7 @@ static void a_fence_refuses_every_write_but_drovers(void **state)
 static void a_fence_gives_up_under_a_long_transaction_and_leaves_nothing(void **state)
 {
     struct dr_shard_id id = id_of("t_wait");
-    struct dr_shard_facts f = {0};
+    struct dr_shard_facts f = {};
     (void)state;
     for (int k = 0; k < KINDS; k++) {
         struct dr_store *s = store[k][SOURCE];
@@ -317,7 +318,7 @@ static void a_fence_gives_up_under_a_long_transaction_and_leaves_nothing(void **
 static void held_tables_are_out_of_use_and_come_back(void **state)
 {
     struct dr_shard_id id = id_of("t_hold");
-    struct dr_shard_facts f = {0};
+    struct dr_shard_facts f = {};
     (void)state;
     for (int k = 0; k < KINDS; k++) {
         struct dr_store *s = store[k][SOURCE];
@@ -376,9 +377,9 @@ static const char *const key_values[KINDS][5] = {
 static bool is_all_logged(int k, const struct dr_shard_id *id, uint64_t items, int *different_out)
 {
     struct dr_budget b = budget_of(items);
-    struct dr_cursor cursor = {0};
+    struct dr_cursor cursor = {};
     struct dr_store *target[] = {store[k][TARGET]};
-    struct dr_shard_compared one = {0};
+    struct dr_shard_compared one = {};
     *different_out = 0;
     for (int calls = 0; !one.is_end; calls++) {
         assert_true(calls < 1000);
@@ -450,8 +451,8 @@ static void a_comparison_by_ranges_finds_what_differs(void **state)
         "DELETE FROM t_key WHERE b = 50",
         "DELETE FROM t_key WHERE b = 99",
         "DELETE FROM t_key WHERE b >= 0",
-        NULL, /* -1 and 1000 are inserted */
-        NULL,
+        nullptr, /* -1 and 1000 are inserted */
+        nullptr,
     };
     (void)state;
     for (int k = 0; k < KINDS; k++) {
@@ -475,8 +476,8 @@ static void a_comparison_by_ranges_finds_what_differs(void **state)
                 assert_true(are_equal(k, &id, SOURCE, TARGET, c == 0 ? 1 : 13, &rows));
                 assert_int_equal(rows, 100);
                 (void)snprintf(sql, sizeof sql, insert, key_values[k][i], n, n);
-                sql_do(db[k][TARGET], changes[c] == NULL ? sql : changes[c]);
-                expect_difference(k, &id, changes[c] == NULL ? sql : changes[c]);
+                sql_do(db[k][TARGET], changes[c] == nullptr ? sql : changes[c]);
+                expect_difference(k, &id, changes[c] == nullptr ? sql : changes[c]);
             }
             drop_both(k, &id);
         }
@@ -491,7 +492,7 @@ static void unique_values_may_change_hands(void **state)
     for (int k = 0; k < KINDS; k++) {
         struct dr_store *to[] = {store[k][TARGET]};
         struct dr_budget b = budget_of(2);
-        struct dr_cursor cursor = {0};
+        struct dr_cursor cursor = {};
         uint64_t n = 0;
         bool is_end = false;
         ensure_both(k, &id, "id INT PRIMARY KEY, name VARCHAR(20) UNIQUE, m INT, UNIQUE (m, name)");
@@ -525,7 +526,7 @@ static void entries_of_a_long_transaction_are_not_passed_over(void **state)
     (void)state;
     for (int k = 0; k < KINDS; k++) {
         struct dr_sqldb *other = sql_open(url[k][SOURCE]);
-        struct dr_shard_facts f = {0};
+        struct dr_shard_facts f = {};
         ensure_both(k, &id, plain);
         MUST(k, dr_shard_capture(store[k][SOURCE], &id, true, &err));
         sql_do(db[k][SOURCE], "INSERT INTO t_long VALUES (1, 'a', 1), (2, 'b', 2)");
@@ -581,8 +582,8 @@ static void a_truncate_is_noticed(void **state)
     struct dr_shard_id id = id_of("t_trunc");
     (void)state;
     for (int k = 0; k < KINDS; k++) {
-        struct dr_shard_digest a = {0};
-        struct dr_shard_digest b = {0};
+        struct dr_shard_digest a = {};
+        struct dr_shard_digest b = {};
         ensure_both(k, &id, plain);
         MUST(k, dr_shard_capture(store[k][SOURCE], &id, true, &err));
         sql_do(db[k][SOURCE], "INSERT INTO t_trunc VALUES (1, 'a', 1), (2, 'b', 2)");
@@ -604,7 +605,7 @@ static void budgets_are_kept_and_several_targets_served(void **state)
     for (int k = 0; k < KINDS; k++) {
         struct dr_store *to[] = {store[k][TARGET], store[k][SECOND]};
         struct dr_budget b = {.items_max = 1000, .bytes_max = 100000, .ms_max = 1000};
-        struct dr_cursor cursor = {0};
+        struct dr_cursor cursor = {};
         struct dr_shard_digest d[3];
         uint64_t total = 0;
         bool is_end = false;
@@ -669,7 +670,7 @@ static void records_tell_what_is_here(void **state)
     struct dr_shard_id id = id_of("t_rec");
     (void)state;
     for (int k = 0; k < KINDS; k++) {
-        struct dr_shard_record *r = NULL;
+        struct dr_shard_record *r = nullptr;
         uint32_t count = 0;
         struct dr_arena *a = dr_arena_create(1024);
         MUST(k, dr_shard_ensure(store[k][SOURCE], &id, plain, "", &err));
@@ -697,7 +698,7 @@ struct look {
 static int read_facts(void *arg)
 {
     struct look *l = arg;
-    return (int)dr_shard_facts(l->store, &l->id, &l->facts, NULL);
+    return (int)dr_shard_facts(l->store, &l->id, &l->facts, nullptr);
 }
 
 static void a_log_that_is_dropped_while_it_is_counted_is_gone(void **state)
@@ -739,7 +740,7 @@ static void a_statement_keeps_its_question_marks(void **state)
         "SELECT right(E'it''s \\'why?', 4) WHERE '[\"k\"]'::jsonb ?| array['k']",
         "SELECT $q$why?$q$ AS a$$b$ /* /* */ it's */ WHERE '[\"k\"]'::jsonb ? 'k'",
     };
-    struct admin_script x = admin_begin(store[PG][SOURCE], NULL, &err);
+    struct admin_script x = admin_begin(store[PG][SOURCE], nullptr, &err);
     (void)state;
     for (size_t i = 0; i < sizeof statements / sizeof *statements; i++) {
         assert_string_equal(admin_at(admin_query(&x, statements[i]), 0), "why?");

@@ -15,9 +15,9 @@ static void every_target_is_compared(void **state)
     (void)state;
     for (int k = 0; k < KINDS; k++) {
         struct dr_budget b = budget_of(100);
-        struct dr_cursor cursor = {0};
+        struct dr_cursor cursor = {};
         struct dr_store *to[] = {store[k][TARGET], store[k][SECOND]};
-        struct dr_shard_compared one = {0};
+        struct dr_shard_compared one = {};
         for (int p = 0; p < PLACES; p++) {
             MUST(k, dr_shard_ensure(store[k][p], &id, plain, "", &err));
             sql_do(db[k][p], "INSERT INTO t_two VALUES (1, 'a', 1), (2, 'b', 2), (3, NULL, 3)");
@@ -25,7 +25,7 @@ static void every_target_is_compared(void **state)
         MUST(k, dr_shard_compare(store[k][SOURCE], to, 2, &id, &b, &cursor, &one, &err));
         assert_true(one.is_end && !one.is_different && one.rows == 3);
         sql_do(db[k][SECOND], "UPDATE t_two SET name = '' WHERE id = 3");
-        cursor = (struct dr_cursor){0};
+        cursor = (struct dr_cursor){};
         b.items_max = 2;
         MUST(k, dr_shard_compare(store[k][SOURCE], to, 2, &id, &b, &cursor, &one, &err));
         assert_true(!one.is_end && !one.is_different && one.rows == 2);
@@ -75,15 +75,15 @@ static enum dr_code spread_all(const struct layouts *l)
 {
     const struct dr_budget b = budget_of(100);
     struct dr_shard_spread x = {.from = &l->from, .to = &l->to, .budget = &b};
-    return dr_shard_spread(&x, &(struct dr_cursor){0}, &err);
+    return dr_shard_spread(&x, &(struct dr_cursor){}, &err);
 }
 
 enum verdict { SAME, LATE, DIFFERENT };
 
 static enum verdict compare_all(int k, const struct layouts *l, uint64_t rows_max)
 {
-    struct dr_cursor cursor = {0};
-    struct dr_shard_compared seen = {0};
+    struct dr_cursor cursor = {};
+    struct dr_shard_compared seen = {};
     enum verdict verdict = SAME;
     while (!seen.is_end && verdict != DIFFERENT) {
         MUST(k, dr_shard_compare_layouts(&l->from, &l->to, rows_max, &cursor, &seen, &err));

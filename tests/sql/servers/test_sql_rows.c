@@ -109,7 +109,7 @@ static void test_row_security_that_hides_or_refuses_rows(void **state)
 
 static void test_a_missing_privilege_is_an_error(void **state)
 {
-    const char *letters = NULL;
+    const char *letters = nullptr;
     (void)state;
     run("CREATE TABLE t (id INT PRIMARY KEY);; INSERT INTO t SELECT n FROM %s", numbers(50));
     struct frame f = purge("t", "1 = 1");
@@ -274,7 +274,7 @@ static void test_children_follow_their_parents(void **state)
     f[1].row[2].is_held = true;
     expect("Rp. RK.", load_all(f, 2, (struct options){.follows_parents = true}));
     f[1].row[2].is_held = false;
-    expect("SRR SKR", load_all(f, 2, (struct options){0}));
+    expect("SRR SKR", load_all(f, 2, (struct options){}));
 }
 
 /* ---- trouble ---- */
@@ -297,7 +297,7 @@ static void test_a_table_without_transactions(void **state)
 
 static void test_a_held_lock_or_a_lost_connection_is_an_error(void **state)
 {
-    const char *letters = NULL;
+    const char *letters = nullptr;
     (void)state;
     run("CREATE TABLE t (id INT PRIMARY KEY);; INSERT INTO t SELECT n FROM %s", numbers(50));
     struct frame f = purge("t", "1 = 1");
@@ -328,7 +328,7 @@ static void test_a_malformed_row_or_schema_is_noticed(void **state)
 {
     struct dr_sql_shape shape;
     struct dr_sql_row row;
-    struct dr_str bytes = {0};
+    struct dr_str bytes = {};
     (void)state;
     json_t *entry =
         json_pack("{s:s, s:s, s:[{s:s}]}", "schema", "s", "table", "t", "columns", "name", "a");
@@ -393,5 +393,5 @@ int main(int count, char **argument)
         CASE(test_a_trigger_that_drops_or_refuses_rows, SERVERS),
         CASE(test_a_full_text_index_is_kept_up_to_date, SQLITE),
     };
-    return run_cases(cases, sizeof cases / sizeof cases[0], count > 1 ? argument[1] : NULL);
+    return run_cases(cases, sizeof cases / sizeof cases[0], count > 1 ? argument[1] : nullptr);
 }

@@ -71,7 +71,7 @@ static void see_id(void *arg, const struct dr_item *item)
     struct seen *s = arg;
     struct dr_value v;
     uint32_t count = 0;
-    assert_int_equal(dr_values_decode(item->key, item->key_len, &v, 1, &count, NULL), DR_OK);
+    assert_int_equal(dr_values_decode(item->key, item->key_len, &v, 1, &count, nullptr), DR_OK);
     s->ids |= UINT64_C(1) << v.i;
 }
 
@@ -92,13 +92,13 @@ static const struct dr_value *find_field(void *arg, const char *field)
             return &o->row[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void fill_oracle(struct oracle *o)
 {
     static const char *const texts[F_ROWS] = {"abc",       "ABC",           "abc ", "",  "\xc3\xa4",
-                                              "a\xcc\x88", "it's \\ \"x\"", "Z",    "b", NULL};
+                                              "a\xcc\x88", "it's \\ \"x\"", "Z",    "b", nullptr};
     static const int64_t ints[F_ROWS] = {5, -5, 0, 9007199254740993, INT64_MAX, INT64_MIN, 6,
                                          7, 55, 0};
     static const double reals[F_ROWS] = {0.5,   -1,     9007199254740992.0,    9007199254740994.0,
@@ -112,7 +112,7 @@ static void fill_oracle(struct oracle *o)
         o->v[i][0] = sql_int(i);
         o->v[i][1] = is_last ? null : sql_int(ints[i]);
         o->v[i][2] = is_last ? null : (struct dr_value){.type = DR_V_REAL, .r = reals[i]};
-        o->v[i][3] = texts[i] == NULL ? null : sql_text(texts[i]);
+        o->v[i][3] = texts[i] == nullptr ? null : sql_text(texts[i]);
         o->v[i][4] = is_last ? null : sql_blob(blob, (size_t)(i % 4));
     }
 }
@@ -129,11 +129,11 @@ static void filters_mean_the_same_as_on_our_side(void **state)
              "bytea)");
     for (int i = 0; i < F_ROWS; i++) {
         assert_ok(s, dr_sqldb_exec(s->db, "INSERT INTO shop.f VALUES (?, ?, ?, ?, ?)", o.v[i],
-                                   F_COLUMNS, NULL, &s->err));
+                                   F_COLUMNS, nullptr, &s->err));
     }
-    struct dr_range r = range_of(s, "f", NULL);
+    struct dr_range r = range_of(s, "f", nullptr);
     for (size_t k = 0; k < sizeof filters / sizeof filters[0]; k++) {
-        struct seen seen = {0};
+        struct seen seen = {};
         uint64_t wanted = 0;
         r.filter = filter_of(s, filters[k]);
         (void)walk(s, &r, 3, see_id, &seen);
@@ -177,10 +177,10 @@ static void filters_know_dates_decimals_and_booleans(void **state)
         {"{\"e\": {\"ge\": \"b\"}}", 1},
         {"{\"u\": {\"gt\": -1}}", 2},
     };
-    struct dr_range r = range_of(s, "f", NULL);
+    struct dr_range r = range_of(s, "f", nullptr);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         r.filter = filter_of(s, cases[i].json);
-        uint64_t rows = walk(s, &r, 5, NULL, NULL);
+        uint64_t rows = walk(s, &r, 5, nullptr, nullptr);
         if (rows != cases[i].rows) {
             fail_msg("%s: %s: %d rows", s->kind, cases[i].json, (int)rows);
         }
@@ -191,7 +191,7 @@ static void filters_know_dates_decimals_and_booleans(void **state)
 
 static json_t *survey_extra(struct side *s, const char *spec, struct dr_survey **survey)
 {
-    json_t *extra = NULL;
+    json_t *extra = nullptr;
     assert_ok(s, dr_store_survey_spec(s->store, spec, survey, &s->err));
     assert_non_null((*survey)->extra);
     assert_ok(s,
@@ -202,7 +202,7 @@ static json_t *survey_extra(struct side *s, const char *spec, struct dr_survey *
 static void a_survey_shows_key_plan_and_bound(void **state)
 {
     struct side *s = *state;
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     make_numbers(s, "w", 5000);
     run(s, "ANALYZE %s shop.w", s->is_pg ? "" : "TABLE");
     json_t *x = survey_extra(s, "{\"table\": \"w\", \"database\": \"shop\", \"where\": \"n = 3\"}",
@@ -244,7 +244,7 @@ static void a_survey_shows_key_plan_and_bound(void **state)
 static void whole_partitions_are_advised(void **state)
 {
     struct side *s = *state;
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     run(s,
         "CREATE TABLE shop.p (id int NOT NULL, d int NOT NULL, PRIMARY KEY (d, id)) PARTITION BY "
         "RANGE (d)%s",
@@ -267,13 +267,13 @@ static void whole_partitions_are_advised(void **state)
     dr_survey_destroy(survey);
     struct dr_range r =
         range_of(s, "p", "{\"table\": \"p\", \"where\": \"d < 12\", \"last_key\": [19, 19]}");
-    assert_int_equal(walk(s, &r, 5, NULL, NULL), 12);
+    assert_int_equal(walk(s, &r, 5, nullptr, nullptr), 12);
     read_some(s, &r, 100, true);
     assert_int_equal(erase(s, &r).erased, 12);
     assert_int_equal(rows_of(s, "p"), 8);
     assert_int_equal(restore(s, &r).restored, 12);
     /* The parts are no tables of their own. */
-    assert_ok(s, dr_store_survey(s->store, "shop", NULL, &survey, &s->err));
+    assert_ok(s, dr_store_survey(s->store, "shop", nullptr, &survey, &s->err));
     assert_int_equal(survey->collection_count, 1);
     dr_survey_destroy(survey);
 }
@@ -281,7 +281,7 @@ static void whole_partitions_are_advised(void **state)
 static void cascades_and_triggers_are_told_and_refused(void **state)
 {
     struct side *s = *state;
-    struct dr_survey *survey = NULL;
+    struct dr_survey *survey = nullptr;
     struct dr_tally tally;
     run(s, "CREATE TABLE shop.a (id int PRIMARY KEY)");
     run(s,
@@ -300,7 +300,7 @@ static void cascades_and_triggers_are_told_and_refused(void **state)
     run(s, "INSERT INTO shop.b VALUES (1, 1)");
     run(s, "INSERT INTO shop.d VALUES (1)");
     run(s, "CREATE VIEW shop.e AS SELECT id FROM shop.d");
-    assert_ok(s, dr_store_survey(s->store, "shop", NULL, &survey, &s->err));
+    assert_ok(s, dr_store_survey(s->store, "shop", nullptr, &survey, &s->err));
     assert_int_equal(survey->collection_count, 5);
     const struct dr_collection *c = survey->collection;
     assert_true(!c[0].keeps_parents && c[0].has_reference);
@@ -319,7 +319,7 @@ static void cascades_and_triggers_are_told_and_refused(void **state)
     dr_survey_destroy(survey);
     static const char *const refused[] = {"a", "d"};
     for (int i = 0; i < 2; i++) {
-        struct dr_range r = range_of(s, refused[i], NULL);
+        struct dr_range r = range_of(s, refused[i], nullptr);
         read_some(s, &r, 10, true);
         assert_fails(s, DR_REFUSED, dr_store_erase(s->store, &r, s->batch, &tally, &s->err));
         assert_int_equal(rows_of(s, refused[i]), 1);
@@ -352,7 +352,7 @@ static void a_take_needs_its_archive_its_budget_and_its_epoch(void **state)
     struct side *s = *state;
     enum dr_code answer = DR_FULL;
     make_numbers(s, "w", 300);
-    struct dr_range r = range_of(s, "w", NULL);
+    struct dr_range r = range_of(s, "w", nullptr);
     read_some(s, &r, 10, true);
     struct dr_cursor from = s->batch->after;
     const struct dr_budget budget = {
@@ -384,7 +384,7 @@ static void a_changed_definition_is_stale_but_an_index_is_not(void **state)
     struct dr_tally tally;
     uint64_t epoch = 0;
     make_numbers(s, "w", 20);
-    struct dr_range r = range_of(s, "w", NULL);
+    struct dr_range r = range_of(s, "w", nullptr);
     assert_int_equal(r.epoch >> 63, 0);
     read_some(s, &r, 5, true);
     run(s, "CREATE INDEX w_n ON shop.w (n)");
@@ -398,14 +398,14 @@ static void a_changed_definition_is_stale_but_an_index_is_not(void **state)
     run(s, "ALTER TABLE shop.w DROP COLUMN n");
     assert_fails(s, DR_STALE, dr_store_erase(s->store, &r, s->batch, &tally, &s->err));
     assert_int_equal(rows_of(s, "w"), 15);
-    assert_int_equal(walk(s, &r, 4, NULL, NULL), 15); /* a walk goes on with what is there */
+    assert_int_equal(walk(s, &r, 4, nullptr, nullptr), 15); /* a walk goes on with what is there */
 }
 
 static void tables_are_dropped_empty_and_made_again_alike(void **state)
 {
     struct side *s = *state;
-    struct dr_survey *survey = NULL;
-    struct dr_survey *again = NULL;
+    struct dr_survey *survey = nullptr;
+    struct dr_survey *again = nullptr;
     run(s, "CREATE TABLE shop.base (id int PRIMARY KEY)");
     run_each(
         s,
@@ -422,7 +422,7 @@ static void tables_are_dropped_empty_and_made_again_alike(void **state)
         run(s, "CREATE INDEX x_e ON shop.x (lower(s))");
     }
     run(s, "INSERT INTO shop.x (s) VALUES ('one'), ('two')");
-    assert_ok(s, dr_store_survey(s->store, "shop", NULL, &survey, &s->err));
+    assert_ok(s, dr_store_survey(s->store, "shop", nullptr, &survey, &s->err));
     const struct dr_collection *c = &survey->collection[1];
     assert_null(dr_warnings_join(c->warnings));
     assert_non_null(c->create_text);
@@ -432,7 +432,7 @@ static void tables_are_dropped_empty_and_made_again_alike(void **state)
     assert_ok(s, dr_store_command(s->store, "main", c->drop_text, &s->err));
     assert_ok(s, dr_store_command(s->store, "main", c->create_text, &s->err));
     assert_ok(s, dr_store_command(s->store, "main", c->create_text, &s->err));
-    assert_ok(s, dr_store_survey(s->store, "shop", NULL, &again, &s->err));
+    assert_ok(s, dr_store_survey(s->store, "shop", nullptr, &again, &s->err));
     assert_string_equal(again->collection[1].create_text, c->create_text);
     assert_int_equal(again->collection[1].epoch, c->epoch);
     assert_int_equal(again->collection[1].index_count, c->index_count);
@@ -484,10 +484,10 @@ static void each_brake_is_judged_by_its_limit(void **state)
           .slot_bytes = 1 << 20,
           .horizon_age = 500,
           .lock_waits = SQL_STORE_LOCK_WAITS_MAX},
-         NULL,
+         nullptr,
          DR_BRAKE_OTHER},
         {{.lag_s = -1, .history = -1, .slot_bytes = -1, .horizon_age = -1, .lock_waits = -1},
-         NULL,
+         nullptr,
          DR_BRAKE_OTHER},
         {{.is_read_only = true}, "", DR_BRAKE_READ_ONLY},
         {{.is_replica_down = true, .replica = "r1"}, "r1", DR_BRAKE_REPLICA_DOWN},
@@ -501,9 +501,9 @@ static void each_brake_is_judged_by_its_limit(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct dr_health health;
         sql_store_judge(&cases[i].v, &limits, &health);
-        assert_int_equal(health.is_ok, cases[i].named == NULL);
+        assert_int_equal(health.is_ok, cases[i].named == nullptr);
         assert_true(health.valid_ms > 0);
-        if (cases[i].named != NULL) {
+        if (cases[i].named != nullptr) {
             assert_non_null(strstr(health.reason, cases[i].named));
             assert_int_equal(health.brake, cases[i].brake);
             assert_true(health.wait_hint_ms > 0);
@@ -609,7 +609,7 @@ static void a_replica_that_cannot_be_asked_is_a_reason_to_wait(void **state)
     assert_false(health.is_ok);
     assert_non_null(strstr(health.reason, "127.0.0.1:1"));
     assert_null(strstr(health.reason, "secret"));
-    struct dr_store *bad = NULL;
+    struct dr_store *bad = nullptr;
     char url[SQL_URL_BYTES * 2];
     (void)snprintf(url, sizeof url, "%s?drover.maxLags=3", s->server.admin_url);
     assert_fails(s, DR_INPUT, dr_store_open(url, &bad, &s->err));
@@ -643,12 +643,12 @@ struct client {
 /* Answers once it is connected, and again after the burst that each byte asks for. */
 static void serve_bursts(const char *url, const char *sql, int socket)
 {
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     char byte = 0;
-    bool is_good = dr_sqldb_open(url, &db, NULL) == DR_OK;
+    bool is_good = dr_sqldb_open(url, &db, nullptr) == DR_OK;
     while (is_good && write(socket, &byte, 1) == 1 && read(socket, &byte, 1) == 1) {
         for (int i = 0; is_good && i < BURST_STATEMENTS; i++) {
-            is_good = dr_sqldb_exec(db, sql, NULL, 0, NULL, NULL) == DR_OK;
+            is_good = dr_sqldb_exec(db, sql, nullptr, 0, nullptr, nullptr) == DR_OK;
         }
     }
     _exit(0);
@@ -674,7 +674,7 @@ static struct client start_client(const struct side *s, const char *sql)
 static void stop_client(const struct client *c)
 {
     (void)close(c->socket);
-    assert_int_equal(waitpid(c->pid, NULL, 0), c->pid);
+    assert_int_equal(waitpid(c->pid, nullptr, 0), c->pid);
 }
 
 /* Reads the health, after a burst of `busy` unless that is NULL. */
@@ -682,7 +682,7 @@ static bool has_clients(struct side *s, const struct client *busy)
 {
     struct dr_health health;
     char byte = 0;
-    if (busy != NULL) {
+    if (busy != nullptr) {
         assert_int_equal(write(busy->socket, &byte, 1), 1);
         assert_int_equal(read(busy->socket, &byte, 1), 1);
     }
@@ -693,7 +693,7 @@ static bool has_clients(struct side *s, const struct client *busy)
 
 static void await_clients(struct side *s, const struct client *busy)
 {
-    for (int i = 0; has_clients(s, busy) != (busy != NULL); i++) {
+    for (int i = 0; has_clients(s, busy) != (busy != nullptr); i++) {
         assert_true(i < READINGS_MAX);
     }
 }
@@ -703,17 +703,17 @@ static void only_a_busy_session_of_another_process_is_a_client(void **state)
     struct side *s = *state;
     const struct client c = start_client(s, "SELECT 1");
     make_numbers(s, "t", 1);
-    (void)has_clients(s, NULL); /* the client has only just logged in */
+    (void)has_clients(s, nullptr); /* the client has only just logged in */
     for (int i = 0; i < READINGS; i++) {
         for (int n = 0; n < 30; n++) {
             assert_ok(s, dr_sqldb_begin(s->db, &s->err));
             run(s, "UPDATE shop.t SET n = n + 1");
             assert_ok(s, dr_sqldb_commit(s->db, &s->err));
         }
-        assert_false(has_clients(s, NULL));
+        assert_false(has_clients(s, nullptr));
     }
     await_clients(s, &c);
-    await_clients(s, NULL);
+    await_clients(s, nullptr);
 
     reopen(s, "drover.holdBack=0");
     for (int i = 0; i < READINGS; i++) {
@@ -730,10 +730,10 @@ static void a_login_that_sees_no_sessions_notices_writers(void **state)
     run(s, "CREATE ROLE blind LOGIN PASSWORD 'blind'");
     (void)snprintf(url, sizeof url, "postgres://blind:blind@127.0.0.1:%d/drover", s->server.port);
     dr_store_close(s->store);
-    s->store = NULL;
+    s->store = nullptr;
     assert_ok(s, dr_store_open(url, &s->store, &s->err));
     await_clients(s, &c);
-    await_clients(s, NULL);
+    await_clients(s, nullptr);
     stop_client(&c);
 }
 

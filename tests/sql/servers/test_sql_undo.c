@@ -24,7 +24,7 @@ static void dump_table(struct side *s, const char *table, const char *order, str
     char text[160];
     dr_str_init(&d.text);
     (void)snprintf(text, sizeof text, "SELECT * FROM shop.%s ORDER BY %s", table, order);
-    assert_ok(s, dr_sqldb_query(s->db, text, NULL, 0, take_dump, &d, &s->err));
+    assert_ok(s, dr_sqldb_query(s->db, text, nullptr, 0, take_dump, &d, &s->err));
     *out = d.text;
 }
 
@@ -33,7 +33,7 @@ static void assert_round_trip(struct side *s, const char *table, const char *ord
 {
     struct dr_str before;
     struct dr_str after;
-    struct dr_range r = range_of(s, table, NULL);
+    struct dr_range r = range_of(s, table, nullptr);
     int64_t rows = rows_of(s, table);
     dump_table(s, table, order, &before);
     read_some(s, &r, 1000, true);
@@ -152,9 +152,9 @@ static void computed_columns_are_computed_again(void **state)
                                   &count, &s->err));
     assert_int_equal(count, s->is_pg ? 6 : 5); /* all but a virtual column */
     /* A filter may speak of a computed column all the same. */
-    struct dr_range r = range_of(s, "g", NULL);
+    struct dr_range r = range_of(s, "g", nullptr);
     r.filter = filter_of(s, "{\"p\": 15}");
-    assert_int_equal(walk(s, &r, 10, NULL, NULL), 1);
+    assert_int_equal(walk(s, &r, 10, nullptr, nullptr), 1);
 }
 
 static void keys_of_many_types_come_back(void **state)
@@ -214,9 +214,9 @@ static void keys_of_many_types_come_back(void **state)
             s->is_pg ? postgres[i] : mariadb[i]);
         run(s, "INSERT INTO shop.%s (k) VALUES %s", table,
             s->is_pg ? postgres_values[i] : mariadb_values[i]);
-        struct dr_range r = range_of(s, table, NULL);
+        struct dr_range r = range_of(s, table, nullptr);
         int64_t rows = rows_of(s, table);
-        assert_int_equal(walk(s, &r, 1, NULL, NULL), rows);
+        assert_int_equal(walk(s, &r, 1, nullptr, nullptr), rows);
         assert_round_trip(s, table, "k");
     }
 }
@@ -226,7 +226,7 @@ static void a_new_column_gets_its_default_and_a_lost_one_is_a_misfit(void **stat
     struct side *s = *state;
     struct dr_tally tally;
     make_numbers(s, "w", 10);
-    struct dr_range r = range_of(s, "w", NULL);
+    struct dr_range r = range_of(s, "w", nullptr);
     read_some(s, &r, 10, true);
     assert_int_equal(erase(s, &r).erased, 10);
     run(s, "ALTER TABLE shop.w ADD COLUMN extra int DEFAULT 42");
@@ -246,7 +246,7 @@ static void another_row_in_the_way_is_a_conflict_and_stays(void **state)
     struct side *s = *state;
     run(s, "CREATE TABLE shop.u (id int PRIMARY KEY, code int, CONSTRAINT u_code UNIQUE (code))");
     run(s, "INSERT INTO shop.u VALUES (1, 10), (2, 20), (3, 30), (4, 40)");
-    struct dr_range r = range_of(s, "u", NULL);
+    struct dr_range r = range_of(s, "u", nullptr);
     read_some(s, &r, 10, true);
     assert_int_equal(erase(s, &r).erased, 4);
     run(s, "INSERT INTO shop.u VALUES (1, 11), (9, 20), (4, 40)");
@@ -266,7 +266,7 @@ static void a_missing_parent_holds_back_only_its_child(void **state)
            "shop.p (id))");
     run(s, "INSERT INTO shop.p VALUES (1), (2)");
     run(s, "INSERT INTO shop.c VALUES (1, 1), (2, 2)");
-    struct dr_range r = range_of(s, "c", NULL);
+    struct dr_range r = range_of(s, "c", nullptr);
     read_some(s, &r, 10, true);
     assert_int_equal(erase(s, &r).erased, 2);
     run(s, "DELETE FROM shop.p WHERE id = 2");
@@ -281,8 +281,8 @@ static void add_format_1_row(struct side *s, int64_t id, const char *text, int64
 {
     const struct dr_value row[] = {sql_int(2),  sql_text("id"), sql_text("t"),
                                    sql_int(id), sql_text(text), sql_int(twins)};
-    struct dr_str key = {0};
-    struct dr_str value = {0};
+    struct dr_str key = {};
+    struct dr_str value = {};
     dr_values_encode(&row[3], 1, &key);
     dr_values_encode(row, twins > 0 ? 6 : 5, &value);
     assert_ok(s, dr_batch_add(s->batch, key.data, key.len, value.data, value.len, &s->err));
@@ -295,7 +295,7 @@ static void rows_of_format_1_are_probed_restored_and_checked(void **state)
     struct side *s = *state;
     run(s, "CREATE TABLE shop.old (added int DEFAULT 7, t varchar(5), id int PRIMARY KEY)");
     run(s, "INSERT INTO shop.old (id, t) VALUES (1, 'one'), (2, 'other')");
-    struct dr_range r = range_of(s, "old", NULL);
+    struct dr_range r = range_of(s, "old", nullptr);
     add_format_1_row(s, 1, "one", 0);
     add_format_1_row(s, 2, "two", 0);
     add_format_1_row(s, 3, "three", 0);
@@ -311,7 +311,7 @@ static void rows_of_format_1_are_probed_restored_and_checked(void **state)
 
     run(s, "CREATE TABLE shop.bag (id int, t varchar(5))");
     run(s, "INSERT INTO shop.bag VALUES (1, 'twin')");
-    r = range_of(s, "bag", NULL);
+    r = range_of(s, "bag", nullptr);
     dr_batch_reset(s->batch);
     add_format_1_row(s, 1, "twin", 1);
     add_format_1_row(s, 1, "twin", 0);
@@ -337,17 +337,17 @@ static void large_rows_and_many_columns_come_back(void **state)
         "INSERT INTO shop.big (id, body) SELECT i, repeat('\xc3\xa9', 60000) FROM "
         "generate_series(1, 200) i");
     assert_round_trip(s, "big", "id"); /* 24 MB: several statements */
-    struct dr_range r = range_of(s, "big", NULL);
+    struct dr_range r = range_of(s, "big", nullptr);
     struct dr_budget b = {
         .items_max = 1000, .bytes_max = 1 << 20, .ms_max = 60000, .with_values = true};
-    assert_ok(s, dr_store_scan(s->store, &r, &b, NULL, s->batch, &s->err));
+    assert_ok(s, dr_store_scan(s->store, &r, &b, nullptr, s->batch, &s->err));
     assert_true(s->batch->count > 1 && s->batch->bytes <= 1 << 20 && !s->batch->is_end);
 }
 
 static struct dr_store_identity identify(struct side *s, const char *url, const char *database)
 {
     struct dr_store_identity identity;
-    struct dr_store *store = NULL;
+    struct dr_store *store = nullptr;
     const char *named =
         dr_arena_printf(s->arena, "%.*s/%s", (int)(strrchr(url, '/') - url), url, database);
     assert_ok(s, dr_store_open(named, &store, &s->err));

@@ -23,17 +23,17 @@ static void compound_keys_are_walked_once_in_every_batch_size(void **state)
                 a, i % 7, 9007199 + i, i, a, i % 7, 1000 + i);
         }
     }
-    struct dr_range r = range_of(s, "c", NULL);
+    struct dr_range r = range_of(s, "c", nullptr);
     static const uint64_t sizes[] = {1, 2, 3, 7, 64, 1000};
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
-        assert_int_equal(walk(s, &r, sizes[i], NULL, NULL), 200);
+        assert_int_equal(walk(s, &r, sizes[i], nullptr, nullptr), 200);
     }
     read_some(s, &r, 50, true);
     assert_int_equal(erase(s, &r).erased, 50);
     assert_int_equal(rows_of(s, "c"), 150);
     assert_int_equal(probe(s, &r).absent, 50);
     assert_int_equal(restore(s, &r).restored, 50);
-    assert_int_equal(walk(s, &r, 9, NULL, NULL), 200);
+    assert_int_equal(walk(s, &r, 9, nullptr, nullptr), 200);
 }
 
 static void text_keys_follow_their_own_collation(void **state)
@@ -52,15 +52,15 @@ static void text_keys_follow_their_own_collation(void **state)
     int count = 0;
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         char text[128];
-        struct dr_err e = {0};
+        struct dr_err e = {};
         (void)snprintf(text, sizeof text, "INSERT INTO shop.t VALUES ('%s', 1)", keys[i]);
-        enum dr_code rc = dr_sqldb_exec(s->db, text, NULL, 0, NULL, &e);
+        enum dr_code rc = dr_sqldb_exec(s->db, text, nullptr, 0, nullptr, &e);
         assert_true(rc == DR_OK || rc == DR_EXISTS); /* "aa" and "aB" may be one key */
         count += rc == DR_OK;
     }
-    struct dr_range r = range_of(s, "t", NULL);
+    struct dr_range r = range_of(s, "t", nullptr);
     for (uint64_t size = 1; size < 12; size++) {
-        assert_int_equal(walk(s, &r, size, NULL, NULL), count);
+        assert_int_equal(walk(s, &r, size, nullptr, nullptr), count);
     }
     /* The same key in other letters is another row than the one that was read. */
     read_some(s, &r, 100, true);
@@ -87,18 +87,18 @@ static void an_index_with_nulls_gives_each_row_once(void **state)
         }
         run(s, "INSERT INTO shop.n VALUES (%d, %s, %s)", i, a, b);
     }
-    struct dr_range r = range_of(s, "n", NULL);
+    struct dr_range r = range_of(s, "n", nullptr);
     r.access = DR_BY_INDEX;
     r.index = "n_ab";
     for (uint64_t size = 1; size < 20; size += 3) {
-        assert_int_equal(walk(s, &r, size, NULL, NULL), 60);
+        assert_int_equal(walk(s, &r, size, nullptr, nullptr), 60);
     }
     struct dr_range keyed = range_of(s, "n",
                                      "{\"table\": \"n\", \"database\": \"shop\", \"key\": "
                                      "[\"a\", \"b\"], \"where\": \"id >= 0\"}");
-    assert_int_equal(walk(s, &keyed, 7, NULL, NULL), 60);
+    assert_int_equal(walk(s, &keyed, 7, nullptr, nullptr), 60);
     keyed.spec = "{\"table\": \"n\", \"key\": [\"a\", \"b\", \"id\"], \"where\": \"id >= 0\"}";
-    assert_int_equal(walk(s, &keyed, 7, NULL, NULL), 60);
+    assert_int_equal(walk(s, &keyed, 7, nullptr, nullptr), 60);
 }
 
 static void the_best_strict_unique_index_names_the_rows(void **state)
@@ -108,13 +108,13 @@ static void the_best_strict_unique_index_names_the_rows(void **state)
     run(s, "CREATE UNIQUE INDEX u_b ON shop.u (b)"); /* nullable: names nothing */
     struct dr_range r = {.node = "main", .collection = "shop.u", .access = DR_BY_SCAN};
     struct dr_budget b = {.items_max = 9, .bytes_max = 1 << 20, .ms_max = 1000};
-    assert_fails(s, DR_UNSUPPORTED, dr_store_scan(s->store, &r, &b, NULL, s->batch, &s->err));
+    assert_fails(s, DR_UNSUPPORTED, dr_store_scan(s->store, &r, &b, nullptr, s->batch, &s->err));
     assert_says(s, "shop.u");
     run(s, "CREATE UNIQUE INDEX u_cd ON shop.u (c, d)");
     run(s, "CREATE UNIQUE INDEX u_a ON shop.u (a)");
     run(s, "INSERT INTO shop.u VALUES (1, NULL, 1, 1), (2, NULL, 1, 2), (3, 5, 2, 2)");
     reopen(s, "");
-    r = range_of(s, "u", NULL);
+    r = range_of(s, "u", nullptr);
     read_some(s, &r, 10, true);
     assert_int_equal(s->batch->count, 3);
     struct dr_value key[2];
@@ -134,7 +134,7 @@ static void rows_without_a_key_go_one_by_one_when_allowed(void **state)
            "'x')");
     struct dr_range r = range_of(
         s, "k", "{\"table\": \"k\", \"where\": \"a = 1 OR a = 2\", \"allow_no_key\": true}");
-    assert_int_equal(walk(s, &r, 2, NULL, NULL), 5); /* it ends although nothing is erased */
+    assert_int_equal(walk(s, &r, 2, nullptr, nullptr), 5); /* it ends although nothing is erased */
     read_some(s, &r, 2, true);
     struct dr_tally tally = erase(s, &r);
     assert_int_equal(tally.erased, 2);
@@ -156,7 +156,7 @@ static void a_changed_row_stays_and_its_neighbours_go(void **state)
 {
     struct side *s = *state;
     make_numbers(s, "w", 30);
-    struct dr_range r = range_of(s, "w", NULL);
+    struct dr_range r = range_of(s, "w", nullptr);
     read_some(s, &r, 20, true);
     run(s, "UPDATE shop.w SET t = 'other' WHERE id = 7");
     run(s, "DELETE FROM shop.w WHERE id = 8");
@@ -172,7 +172,7 @@ static void a_row_that_came_between_is_not_taken(void **state)
     struct side *s = *state;
     make_numbers(s, "w", 30);
     run(s, "DELETE FROM shop.w WHERE id = 5");
-    struct dr_range r = range_of(s, "w", NULL);
+    struct dr_range r = range_of(s, "w", nullptr);
     read_some(s, &r, 20, true);
     run(s, "INSERT INTO shop.w VALUES (5, 5, 'new')");
     assert_int_equal(erase(s, &r).erased, 20);
@@ -183,7 +183,7 @@ static void locked_rows_are_skipped_and_met_again(void **state)
 {
     struct side *s = *state;
     make_numbers(s, "w", 30);
-    struct dr_range r = range_of(s, "w", NULL);
+    struct dr_range r = range_of(s, "w", nullptr);
     struct dr_sqldb *other = sql_open(s->server.admin_url);
     for (int with_values = 0; with_values < 2; with_values++) {
         read_some(s, &r, 10, with_values != 0);
@@ -217,7 +217,7 @@ static void a_lock_that_cannot_be_had_is_busy_and_nothing_is_erased(void **state
     }
     run(s, "INSERT INTO shop.l VALUES (1, 1), (2, 2)");
     reopen(s, "read_timeout=3");
-    struct dr_range r = range_of(s, "l", NULL);
+    struct dr_range r = range_of(s, "l", nullptr);
     read_some(s, &r, 10, true);
     struct dr_sqldb *other = sql_open(s->server.admin_url);
     struct dr_tally tally;
@@ -245,7 +245,7 @@ static void two_sessions_that_deadlock_are_busy_not_broken(void **state)
         "CREATE TABLE shop.q (id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES shop.p (id))");
     run(s, "INSERT INTO shop.p VALUES (1), (2), (3)");
     reopen(s, "read_timeout=3");
-    struct dr_range r = range_of(s, "p", NULL);
+    struct dr_range r = range_of(s, "p", nullptr);
     read_some(s, &r, 10, true);
     struct dr_sqldb *other = sql_open(s->server.admin_url);
     struct dr_tally tally;
@@ -281,9 +281,9 @@ static void kill_others(struct side *s)
 static void a_dead_connection_is_opened_again(void **state)
 {
     struct side *s = *state;
-    struct dr_tally tally = {0};
+    struct dr_tally tally = {};
     make_numbers(s, "w", 30);
-    struct dr_range r = range_of(s, "w", NULL);
+    struct dr_range r = range_of(s, "w", nullptr);
     read_some(s, &r, 10, true);
     for (int i = 0; i < 4; i++) {
         kill_others(s);
@@ -295,7 +295,7 @@ static void a_dead_connection_is_opened_again(void **state)
         }
         assert_int_equal(rows_of(s, "w"), i % 2 == 0 ? 20 : 30);
     }
-    assert_int_equal(walk(s, &r, 7, NULL, NULL), 30);
+    assert_int_equal(walk(s, &r, 7, nullptr, nullptr), 30);
 }
 
 #ifdef DROVER_FAULTS
@@ -307,13 +307,13 @@ static void an_erase_that_fails_halfway_erases_nothing(void **state)
     static const char *const points[] = {"store.sql.erase.begun=error",
                                          "store.sql.erase.deleted=error"};
     make_numbers(s, "w", 30);
-    struct dr_range r = range_of(s, "w", NULL);
+    struct dr_range r = range_of(s, "w", nullptr);
     struct dr_tally tally;
     for (size_t i = 0; i < 2; i++) {
         read_some(s, &r, 10, true);
         dr_fault_arm(points[i]);
         assert_fails(s, DR_IO, dr_store_erase(s->store, &r, s->batch, &tally, &s->err));
-        dr_fault_arm(NULL);
+        dr_fault_arm(nullptr);
         assert_int_equal(tally.erased, 0);
         assert_int_equal(rows_of(s, "w"), 30);
     }
@@ -323,16 +323,16 @@ static void a_lost_commit_is_unknown_and_a_probe_tells(void **state)
 {
     struct side *s = *state;
     make_numbers(s, "w", 30);
-    struct dr_range r = range_of(s, "w", NULL);
+    struct dr_range r = range_of(s, "w", nullptr);
     struct dr_tally tally;
     read_some(s, &r, 10, true);
     dr_fault_arm("store.sql.erase.committed=error");
     assert_fails(s, DR_UNKNOWN, dr_store_erase(s->store, &r, s->batch, &tally, &s->err));
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     assert_int_equal(probe(s, &r).absent, 10);
     dr_fault_arm("store.sql.restore.committed=error");
     assert_fails(s, DR_UNKNOWN, dr_store_restore(s->store, &r, s->batch, &tally, &s->err));
-    dr_fault_arm(NULL);
+    dr_fault_arm(nullptr);
     assert_int_equal(restore(s, &r).same, 10);
     assert_int_equal(rows_of(s, "w"), 30);
 }
@@ -343,12 +343,12 @@ static void a_server_that_crashed_is_unreachable_and_comes_back(void **state)
 {
     struct side *s = *state;
     make_numbers(s, "w", 30);
-    struct dr_range r = range_of(s, "w", NULL);
+    struct dr_range r = range_of(s, "w", nullptr);
     struct dr_tally tally;
     struct dr_health health;
     read_some(s, &r, 10, true);
     dr_sqldb_close(s->db);
-    s->db = NULL;
+    s->db = nullptr;
     sql_tell(&s->server, "halt");
     enum dr_code rc = dr_store_erase(s->store, &r, s->batch, &tally, &s->err);
     assert_true(rc == DR_UNREACHABLE || rc == DR_UNKNOWN);
@@ -382,7 +382,7 @@ static void a_condition_selects_with_subqueries_and_quotes(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct dr_range r = range_of(s, "w", cases[i].spec);
         uint64_t rows = 0;
-        assert_int_equal(walk(s, &r, 3, NULL, NULL), cases[i].rows);
+        assert_int_equal(walk(s, &r, 3, nullptr, nullptr), cases[i].rows);
         assert_ok(s, dr_store_count(s->store, &r, &rows, &s->err));
         assert_int_equal(rows, cases[i].rows);
     }
@@ -421,11 +421,11 @@ static void an_expression_cannot_leave_its_parentheses(void **state)
     struct dr_budget b = {.items_max = 9, .bytes_max = 1 << 20, .ms_max = 1000};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         char spec[256];
-        struct dr_survey *survey = NULL;
+        struct dr_survey *survey = nullptr;
         (void)snprintf(spec, sizeof spec,
                        "{\"table\": \"w\", \"database\": \"shop\", \"where\": \"%s\"}", bad[i]);
         struct dr_range r = range_of(s, "w", spec);
-        enum dr_code rc = dr_store_scan(s->store, &r, &b, NULL, s->batch, &s->err);
+        enum dr_code rc = dr_store_scan(s->store, &r, &b, nullptr, s->batch, &s->err);
         if (rc != DR_INPUT && rc != DR_REFUSED) {
             fail_msg("%s: %s gave %s", s->kind, bad[i], dr_code_name(rc));
         }
@@ -446,14 +446,14 @@ static void rows_behind_the_last_key_are_not_walked(void **state)
     struct dr_range r =
         range_of(s, "c", "{\"table\": \"c\", \"where\": \"x = 0\", \"last_key\": [1, 4]}");
     for (uint64_t size = 1; size < 17; size += 5) {
-        assert_int_equal(walk(s, &r, size, NULL, NULL), 15);
+        assert_int_equal(walk(s, &r, size, nullptr, nullptr), 15);
     }
     read_some(s, &r, 100, false);
     assert_int_equal(erase(s, &r).erased, 15);
     assert_int_equal(rows_of(s, "c"), 15);
     r.spec = "{\"table\": \"c\", \"where\": \"x = 0\", \"last_key\": [1, 4, 5, 6]}";
     struct dr_budget b = {.items_max = 9, .bytes_max = 1 << 20, .ms_max = 1000};
-    assert_fails(s, DR_INPUT, dr_store_scan(s->store, &r, &b, NULL, s->batch, &s->err));
+    assert_fails(s, DR_INPUT, dr_store_scan(s->store, &r, &b, nullptr, s->batch, &s->err));
 }
 
 int main(void)

@@ -97,10 +97,10 @@ static enum dr_code note_row(void *arg, const struct dr_value *value, uint32_t c
     for (uint32_t i = 0; i < count && i < 32; i++) {
         show(&value[i], s->text[i], sizeof s->text[i]);
     }
-    if (s->data == NULL && count > 0) {
+    if (s->data == nullptr && count > 0) {
         s->first = value[0];
-        s->data = dr_memdup(value[0].data == NULL ? "" : value[0].data, value[0].len);
-        s->first.data = value[0].data == NULL ? NULL : s->data;
+        s->data = dr_memdup(value[0].data == nullptr ? "" : value[0].data, value[0].len);
+        s->first.data = value[0].data == nullptr ? nullptr : s->data;
     }
     return DR_OK;
 }
@@ -108,7 +108,7 @@ static enum dr_code note_row(void *arg, const struct dr_value *value, uint32_t c
 static void look(struct dr_sqldb *db, const char *sql, const struct dr_value *param, uint32_t count,
                  struct seen *s)
 {
-    *s = (struct seen){0};
+    *s = (struct seen){};
     enum dr_code rc = dr_sqldb_query(db, sql, param, count, note_row, s, &err);
     if (rc != DR_OK) {
         fail_msg("%s: %s: %s", sql, dr_code_name(rc), err.msg);
@@ -186,13 +186,13 @@ static const struct sample mariadb_samples[] = {
     {"VARCHAR(20) CHARACTER SET latin1", "_latin1 x'fc80'", "text \xc3\xbc\xe2\x82\xac"},
     {"VARCHAR(20)", "''", "text "},
     {"TEXT", "'a''b\\\\c\"d?e'", "text a'b\\c\"d?e"},
-    {"LONGTEXT", "REPEAT('x', 300)", NULL},
+    {"LONGTEXT", "REPEAT('x', 300)", nullptr},
     {"BINARY(4)", "x'00ff'", "blob 00ff0000"},
     {"VARBINARY(8)", "x'0000'", "blob 0000"},
     {"VARBINARY(8)", "''", "blob "},
     {"BLOB", "x'00ff5c27223f00'", "blob 00ff5c27223f00"},
     {"TINYBLOB", "x'ff'", "blob ff"},
-    {"LONGBLOB", "REPEAT(x'00c3', 70000)", NULL},
+    {"LONGBLOB", "REPEAT(x'00c3', 70000)", nullptr},
     {"BIT(1)", "b'1'", "blob 01"},
     {"BIT(9)", "b'100000001'", "blob 0101"},
     {"BIT(64)", "0xffffffffffffffff", "blob ffffffffffffffff"},
@@ -245,14 +245,14 @@ static const struct sample postgres_samples[] = {
     {"interval", "'178000000 years'", "text 178000000 years"},
     {"text", "E'a''b\\\\c\"d?e\\nf'", "text a'b\\c\"d?e\nf"},
     {"text", "''", "text "},
-    {"text", "repeat('x', 300)", NULL},
+    {"text", "repeat('x', 300)", nullptr},
     {"varchar(20)", "U&'\\+01F600'", "text \xf0\x9f\x98\x80"},
     {"char(5)", "'ab'", "text ab   "},
     {"\"char\"", "'x'", "text x"},
     {"name", "'pg_class'", "text pg_class"},
     {"bytea", "'\\x00ff5c27'", "blob 00ff5c27"},
     {"bytea", "''", "blob "},
-    {"bytea", "decode(repeat('00c3', 70000), 'hex')", NULL},
+    {"bytea", "decode(repeat('00c3', 70000), 'hex')", nullptr},
     {"bit(9)", "B'100000001'", "text 100000001"},
     {"bit varying(70)", "B'01'", "text 01"},
     {"uuid", "'123e4567-e89b-12d3-a456-426614174000'", "text 123e4567-e89b-12d3-a456-426614174000"},
@@ -292,9 +292,9 @@ static void check_sample(struct dr_sqldb *db, const struct sample *x)
     sql_do(db, sql);
     (void)snprintf(sql, sizeof sql, "INSERT INTO there VALUES (%s)", x->literal);
     sql_do(db, sql);
-    look(db, "SELECT v FROM there", NULL, 0, &a);
+    look(db, "SELECT v FROM there", nullptr, 0, &a);
     assert_int_equal(a.rows, 1);
-    if (x->seen != NULL && strcmp(a.text[0], x->seen) != 0) {
+    if (x->seen != nullptr && strcmp(a.text[0], x->seen) != 0) {
         fail_msg("%s %s: got \"%s\", expected \"%s\"", x->type, x->literal, a.text[0], x->seen);
     }
     /* MySQL keeps the types of a prepared statement's parameters, so each type has its own. */
@@ -307,7 +307,7 @@ static void check_sample(struct dr_sqldb *db, const struct sample *x)
         fail_msg("%s %s: %s", x->type, x->literal, err.msg);
     }
     assert_int_equal(affected, 1);
-    look(db, "SELECT v FROM back", NULL, 0, &b);
+    look(db, "SELECT v FROM back", nullptr, 0, &b);
     assert_int_equal(a.first.type, b.first.type);
     if (dr_value_compare(&a.first, &b.first) != 0) {
         fail_msg("%s: \"%s\" came back as \"%s\"", x->type, a.text[0], b.text[0]);
@@ -329,7 +329,7 @@ static void every_mariadb_type_goes_there_and_back_exactly(void **state)
         const struct sample *x = &mariadb_samples[i];
         bool is_only_mariadb = strcmp(x->type, "UUID") == 0 || strncmp(x->type, "INET", 4) == 0 ||
                                strcmp(x->type, "JSON") == 0 ||
-                               strstr(x->literal, "838:59:59.0") != NULL;
+                               strstr(x->literal, "838:59:59.0") != nullptr;
         if (!sql_is_on_mysql() || !is_only_mariadb) {
             check_sample(conn[DR_SQL_MARIADB], x);
         }
@@ -362,7 +362,7 @@ static void large_values_come_whole_between_small_ones(void **state)
                                        : "CREATE TABLE big (i INT PRIMARY KEY, v bytea)");
         for (int i = 0; i < 6; i++) {
             struct dr_value p[] = {sql_int(i), sql_blob(data, (size_t)sizes[i])};
-            sql_must(dr_sqldb_exec(db, "INSERT INTO big VALUES (?, ?)", p, 2, NULL, &err), &err);
+            sql_must(dr_sqldb_exec(db, "INSERT INTO big VALUES (?, ?)", p, 2, nullptr, &err), &err);
         }
         for (int i = 0; i < 6; i++) {
             struct seen s;
@@ -370,7 +370,7 @@ static void large_values_come_whole_between_small_ones(void **state)
             look(db, "SELECT v FROM big WHERE i >= ? ORDER BY i", p, 1, &s);
             assert_int_equal(s.rows, 6 - i);
             assert_int_equal(s.first.len, sizes[i]);
-            assert_memory_equal(s.first.data == NULL ? data : s.first.data, data, s.first.len);
+            assert_memory_equal(s.first.data == nullptr ? data : s.first.data, data, s.first.len);
             dr_free(s.data);
         }
         dr_free(data);
@@ -403,7 +403,7 @@ static void names_are_quoted_with_double_quotes_in_both(void **state)
         dr_str_init(&sql);
         dr_str_add(&sql, "SELECT 7 AS ");
         dr_sql_quote_name(&sql, "we\"i`rd'; -- na\\me?");
-        assert_sees(conn[d], dr_str_text(&sql), NULL, 0, "int 7");
+        assert_sees(conn[d], dr_str_text(&sql), nullptr, 0, "int 7");
         dr_str_fini(&sql);
     }
 }
@@ -413,20 +413,20 @@ static void wrong_parameters_are_refused(void **state)
     (void)state;
     for (int d = 0; d < 2; d++) {
         struct dr_value v[] = {sql_int(1), {.type = DR_V_MAX}, {.type = DR_V_TAGGED}};
-        struct seen s = {0};
+        struct seen s = {};
         assert_int_equal(dr_sqldb_query(conn[d], "SELECT ?", v, 2, note_row, &s, &err), DR_INPUT);
         assert_int_equal(dr_sqldb_query(conn[d], "SELECT ?", v, 0, note_row, &s, &err), DR_INPUT);
         assert_int_equal(dr_sqldb_query(conn[d], "SELECT ?", &v[1], 1, note_row, &s, &err),
                          DR_INPUT);
         assert_int_equal(dr_sqldb_query(conn[d], "SELECT ?", &v[2], 1, note_row, &s, &err),
                          DR_INPUT);
-        assert_int_equal(dr_sqldb_exec(conn[d], "SELECT 1; SELECT 2", NULL, 0, NULL, &err),
+        assert_int_equal(dr_sqldb_exec(conn[d], "SELECT 1; SELECT 2", nullptr, 0, nullptr, &err),
                          DR_INPUT);
         assert_int_equal(s.rows, 0);
-        assert_sees(conn[d], "SELECT 1", NULL, 0, "int 1"); /* and the connection is well */
+        assert_sees(conn[d], "SELECT 1", nullptr, 0, "int 1"); /* and the connection is well */
     }
     struct dr_value nul = {.type = DR_V_TEXT, .data = "a\0b", .len = 3};
-    struct seen s = {0};
+    struct seen s = {};
     assert_int_equal(
         dr_sqldb_query(conn[DR_SQL_POSTGRES], "SELECT ?::text", &nul, 1, note_row, &s, &err),
         DR_INPUT);
@@ -440,7 +440,7 @@ static void affected_rows_are_the_matched_ones_in_both(void **state)
         struct dr_value one = sql_int(1);
         sql_do(conn[d], "DROP TABLE IF EXISTS n");
         sql_do(conn[d], "CREATE TABLE n (a INT)");
-        sql_must(dr_sqldb_exec(conn[d], "INSERT INTO n VALUES (1), (1), (2)", NULL, 0, &n, &err),
+        sql_must(dr_sqldb_exec(conn[d], "INSERT INTO n VALUES (1), (1), (2)", nullptr, 0, &n, &err),
                  &err);
         assert_int_equal(n, 3);
         sql_must(dr_sqldb_exec(conn[d], "UPDATE n SET a = 1 WHERE a = ?", &one, 1, &n, &err), &err);
@@ -470,11 +470,11 @@ static void a_row_function_that_stops_leaves_the_connection_usable(void **state)
                               ? "WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s "
                                 "WHERE n < 320) SELECT a.n FROM s a, s b"
                               : "SELECT * FROM generate_series(1, 3000000)";
-        assert_int_equal(dr_sqldb_query(conn[d], sql, NULL, 0, stop_at_third, &rows, &err),
+        assert_int_equal(dr_sqldb_query(conn[d], sql, nullptr, 0, stop_at_third, &rows, &err),
                          DR_STOPPED);
         assert_string_equal(err.msg, "enough");
         assert_int_equal(rows, 3);
-        assert_sees(conn[d], "SELECT 5", NULL, 0, "int 5");
+        assert_sees(conn[d], "SELECT 5", nullptr, 0, "int 5");
     }
 }
 
@@ -483,7 +483,7 @@ static enum dr_code take_status(void *arg, const struct dr_value *value, uint32_
 {
     char text[32];
     (void)snprintf(text, sizeof text, "%.*s", (int)value[1].len, (const char *)value[1].data);
-    *(int64_t *)arg = strtoll(text, NULL, 10);
+    *(int64_t *)arg = strtoll(text, nullptr, 10);
     return DR_OK;
 }
 
@@ -504,7 +504,7 @@ static void statements_beyond_the_prepared_ones_still_work(void **state)
     }
     int64_t prepared = INT64_MAX;
     sql_must(dr_sqldb_query(conn[DR_SQL_MARIADB], "SHOW GLOBAL STATUS LIKE 'Prepared_stmt_count'",
-                            NULL, 0, take_status, &prepared, &err),
+                            nullptr, 0, take_status, &prepared, &err),
              &err);
     assert_true(prepared <= 16);
 }
@@ -516,10 +516,10 @@ static void a_changed_table_is_read_with_its_new_columns(void **state)
         sql_do(conn[d], "DROP TABLE IF EXISTS c");
         sql_do(conn[d], "CREATE TABLE c (a INT)");
         sql_do(conn[d], "INSERT INTO c VALUES (1)");
-        assert_sees(conn[d], "SELECT a FROM c", NULL, 0, "int 1");
+        assert_sees(conn[d], "SELECT a FROM c", nullptr, 0, "int 1");
         sql_do(conn[d], d == DR_SQL_MARIADB ? "ALTER TABLE c MODIFY a VARCHAR(9)"
                                             : "ALTER TABLE c ALTER a TYPE varchar(9)");
-        assert_sees(conn[d], "SELECT a FROM c", NULL, 0, "text 1");
+        assert_sees(conn[d], "SELECT a FROM c", nullptr, 0, "text 1");
     }
 }
 
@@ -530,16 +530,16 @@ static void one_value_is_the_first_of_the_first_row(void **state)
         struct dr_arena *a = dr_arena_create(1024);
         struct dr_value v;
         bool is_found = false;
-        sql_must(dr_sqldb_value(conn[d], "SELECT 'x', 1 UNION ALL SELECT 'y', 2", NULL, 0, a, &v,
+        sql_must(dr_sqldb_value(conn[d], "SELECT 'x', 1 UNION ALL SELECT 'y', 2", nullptr, 0, a, &v,
                                 &is_found, &err),
                  &err);
         assert_true(is_found && v.type == DR_V_TEXT && v.len == 1);
         assert_memory_equal(v.data, "x", 2);
-        sql_must(dr_sqldb_value(conn[d], "SELECT 1 FROM (SELECT 1 AS a) t WHERE a = 2", NULL, 0, a,
-                                &v, &is_found, &err),
+        sql_must(dr_sqldb_value(conn[d], "SELECT 1 FROM (SELECT 1 AS a) t WHERE a = 2", nullptr, 0,
+                                a, &v, &is_found, &err),
                  &err);
         assert_false(is_found);
-        sql_must(dr_sqldb_value(conn[d], "SELECT NULL", NULL, 0, a, &v, &is_found, &err), &err);
+        sql_must(dr_sqldb_value(conn[d], "SELECT NULL", nullptr, 0, a, &v, &is_found, &err), &err);
         assert_true(is_found && v.type == DR_V_NULL);
         dr_arena_destroy(a);
     }
@@ -559,10 +559,10 @@ static void the_session_says_what_it_is(void **state)
     assert_string_equal(p->schema, "public");
     assert_false(m->is_read_only || p->is_read_only);
     assert_sees(conn[DR_SQL_MARIADB],
-                m->is_mysql ? "SELECT @@transaction_isolation" : "SELECT @@tx_isolation", NULL, 0,
-                "text READ-COMMITTED");
-    assert_sees(conn[DR_SQL_MARIADB], "SELECT @@time_zone", NULL, 0, "text +00:00");
-    assert_sees(conn[DR_SQL_POSTGRES], "SHOW transaction_isolation", NULL, 0,
+                m->is_mysql ? "SELECT @@transaction_isolation" : "SELECT @@tx_isolation", nullptr,
+                0, "text READ-COMMITTED");
+    assert_sees(conn[DR_SQL_MARIADB], "SELECT @@time_zone", nullptr, 0, "text +00:00");
+    assert_sees(conn[DR_SQL_POSTGRES], "SHOW transaction_isolation", nullptr, 0,
                 "text read committed");
 }
 
@@ -572,19 +572,20 @@ static void a_file_of_the_client_is_not_given_to_the_server(void **state)
     sql_do(conn[DR_SQL_MARIADB], "CREATE TABLE IF NOT EXISTS f (a TEXT)");
     enum dr_code rc =
         dr_sqldb_exec(conn[DR_SQL_MARIADB], "LOAD DATA LOCAL INFILE '/etc/hostname' INTO TABLE f",
-                      NULL, 0, NULL, &err);
+                      nullptr, 0, nullptr, &err);
     assert_int_not_equal(rc, DR_OK);
     assert_int_equal(sql_number(conn[DR_SQL_MARIADB], "SELECT COUNT(*) FROM f"), 0);
-    rc = dr_sqldb_exec(conn[DR_SQL_POSTGRES], "COPY (SELECT 1) TO STDOUT", NULL, 0, NULL, &err);
+    rc = dr_sqldb_exec(conn[DR_SQL_POSTGRES], "COPY (SELECT 1) TO STDOUT", nullptr, 0, nullptr,
+                       &err);
     assert_int_equal(rc, DR_UNSUPPORTED);
-    assert_sees(conn[DR_SQL_POSTGRES], "SELECT 1", NULL, 0, "int 1");
+    assert_sees(conn[DR_SQL_POSTGRES], "SELECT 1", nullptr, 0, "int 1");
 }
 
 /* ---- the catalog ---- */
 
 static void add_description(struct dr_sqldb *db, const char *name, struct dr_str *out)
 {
-    struct dr_sql_table *t = NULL;
+    struct dr_sql_table *t = nullptr;
     sql_must(dr_sql_table_read(db, dr_sqldb_info(db)->schema, name,
                                DR_SQL_FOR_GUARDS | DR_SQL_PRIVILEGES, &t, &err),
              &err);
@@ -604,7 +605,7 @@ static void tables_are_described_together_as_they_are_alone(void **state)
 {
     static const char *const names[] = {"tw", "TW", "t-w?", "cut"};
     struct dr_sqldb *db = conn[DR_SQL_MARIADB];
-    struct dr_str alone = {0}, together = {0};
+    struct dr_str alone = {}, together = {};
     (void)state;
     sql_do(db, "CREATE TABLE tw (id int PRIMARY KEY)");
     sql_do(db, "CREATE TABLE TW (a int, b int) PARTITION BY HASH (a) PARTITIONS 3");
@@ -642,7 +643,7 @@ static void one_forbidden_column_is_found_among_many_tables(void **state)
     dr_sqldb_catalog_expect(db, "closed", names[0]);
     dr_sqldb_catalog_expect(db, "closed", names[1]);
     for (size_t i = 0; i < 2; i++) {
-        struct dr_sql_table *t = NULL;
+        struct dr_sql_table *t = nullptr;
         sql_must(dr_sql_table_read(db, "closed", names[i], DR_SQL_FOR_GUARDS, &t, &err), &err);
         assert_int_equal(t->has_unreadable_column, i);
         dr_sql_table_destroy(t);
@@ -666,7 +667,7 @@ static void a_later_part_notices_every_migration(void **state)
         "CREATE TABLE kept_heir () INHERITS (kept)",
         "REVOKE INSERT ON kept FROM drover",
         "ALTER TABLE kept DISABLE ROW LEVEL SECURITY"};
-    struct dr_str seen[2] = {{0}};
+    struct dr_str seen[2] = {{}};
     (void)state;
     sql_do(conn[DR_SQL_POSTGRES], "CREATE TABLE kept (id int PRIMARY KEY)");
     sql_do(conn[DR_SQL_POSTGRES], "CREATE POLICY p ON kept FOR INSERT WITH CHECK (true)");
@@ -689,7 +690,7 @@ static void a_stamp_is_never_newer_than_the_description(void **state)
     dr_sqldb_spare_use(true);
     for (int d = 0; d < 2; d++) {
         const char *schema = dr_sqldb_info(conn[d])->schema;
-        struct dr_str seen = {0};
+        struct dr_str seen = {};
         uint64_t stamp = 0, now = 0;
         sql_do(conn[d], "CREATE TABLE early (a int)");
         sql_do(conn[d], "CREATE TABLE late (a int)");
@@ -704,7 +705,7 @@ static void a_stamp_is_never_newer_than_the_description(void **state)
         add_description(conn[d], "late", &seen);
         dr_sqldb_catalog_end();
         sql_must(dr_sql_table_stamp(conn[d], schema, "late", &now, &err), &err);
-        assert_true(stamp != now || strstr(seen.data, "late 2 ") != NULL);
+        assert_true(stamp != now || strstr(seen.data, "late 2 ") != nullptr);
         dr_str_fini(&seen);
     }
     dr_sqldb_spare_use(false);

@@ -45,7 +45,7 @@ static enum dr_code judge_session(const void *arg, struct dr_sqldb *db, struct d
 
 static struct dr_sqldb *open_guarded(int dialect, const struct dr_sqldb_guards *guards)
 {
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     sql_must(dr_sqldb_open_guarded(server[dialect].url, guards, &db, &err), &err);
     return db;
 }
@@ -58,16 +58,16 @@ struct commit {
 static void *commit_main(void *arg)
 {
     struct commit *commit = arg;
-    commit->rc = dr_sqldb_commit(commit->db, NULL);
-    return NULL;
+    commit->rc = dr_sqldb_commit(commit->db, nullptr);
+    return nullptr;
 }
 
 static enum dr_code commit_on_another_thread(struct dr_sqldb *db)
 {
     pthread_t thread;
     struct commit commit = {.db = db};
-    assert_int_equal(pthread_create(&thread, NULL, commit_main, &commit), 0);
-    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(pthread_create(&thread, nullptr, commit_main, &commit), 0);
+    assert_int_equal(pthread_join(thread, nullptr), 0);
     return commit.rc;
 }
 
@@ -94,7 +94,7 @@ static void a_connection_that_the_gate_refuses_is_not_opened(void **state)
     for (int d = 0; d < SERVERS; d++) {
         const struct dr_sqldb_gate gate = {server[d].url, judge_session, &verdict};
         const struct dr_sqldb_guards guards = {.gate = &gate};
-        struct dr_sqldb *db = NULL;
+        struct dr_sqldb *db = nullptr;
 
         assert_int_equal(dr_sqldb_open_guarded(server[d].url, &guards, &db, &err), DR_REFUSED);
 
@@ -111,7 +111,7 @@ static void the_session_after_a_lost_one_must_pass_the_gate(void **state)
         const struct dr_sqldb_gate gate = {server[d].url, judge_session, &verdict};
         const struct dr_sqldb_guards guards = {.gate = &gate};
         struct dr_sqldb *db = open_guarded(d, &guards);
-        assert_int_not_equal(dr_sqldb_exec(db, end_session[d], NULL, 0, NULL, &err), DR_OK);
+        assert_int_not_equal(dr_sqldb_exec(db, end_session[d], nullptr, 0, nullptr, &err), DR_OK);
         verdict = DR_REFUSED;
 
         assert_int_equal(dr_sqldb_begin(db, &err), DR_REFUSED);
@@ -134,9 +134,9 @@ static void the_gate_ignores_other_databases(void **state)
 
 static void a_busy_lender_passes_its_guards_on(void **state)
 {
-    const struct dr_sqldb_guards guards = {0};
+    const struct dr_sqldb_guards guards = {};
     struct dr_sqldb *lender = open_guarded(DR_SQL_POSTGRES, &guards);
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     sql_must(dr_sqldb_begin(lender, &err), &err);
 
     sql_must(dr_sqldb_borrow(lender, server[DR_SQL_POSTGRES].url, &db, &err), &err);
@@ -150,7 +150,7 @@ static void a_busy_lender_passes_its_guards_on(void **state)
 static void a_transaction_counts_its_round_trips(void **state)
 {
     for (int d = 0; d < SERVERS; d++) {
-        struct dr_sqldb_trips trips = {0};
+        struct dr_sqldb_trips trips = {};
         const struct dr_sqldb_guards guards = {.trips = &trips};
         struct dr_sqldb *db = open_guarded(d, &guards);
 

@@ -130,7 +130,7 @@ static void a_borrowed_connection_comes_back_idle_and_in_utc(void **state)
                                          "SELECT extract(timezone FROM now())::int"};
     (void)state;
     for (int d = 0; d < 2; d++) {
-        struct dr_sqldb *borrowed = NULL;
+        struct dr_sqldb *borrowed = nullptr;
         struct dr_sqldb *db = sql_open(server[d].url);
         sql_must(dr_sqldb_borrow(db, server[d].url, &borrowed, &err), &err);
         assert_ptr_equal(borrowed, db);
@@ -174,8 +174,7 @@ static void a_prepared_query_sees_migrations_and_survives_a_reset(void **state)
     db = sql_open(url);
     assert_int_equal(read_epoch(db, "moving"), after);
     for (char name[] = "A"; name[0] <= 'A' + SQLDB_PREPARED_MAX + 2; name[0]++) {
-        assert_int_equal(dr_sql_table_epoch(db, "public", name, &(uint64_t){0}, &err),
-                         DR_NOT_FOUND);
+        assert_int_equal(dr_sql_table_epoch(db, "public", name, &(uint64_t){}, &err), DR_NOT_FOUND);
     }
     assert_int_equal(read_epoch(db, "moving"), after);
     dr_sqldb_close(db);

@@ -92,11 +92,11 @@ static bool is_encrypted(int d, struct dr_sqldb *db)
     if (d == DR_SQL_POSTGRES) {
         return sql_number(db, "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()") == 1;
     }
-    struct dr_err e = {0};
+    struct dr_err e = {};
     bool has_cipher = false;
-    sql_must(
-        dr_sqldb_query(db, "SHOW STATUS LIKE 'Ssl_cipher'", NULL, 0, take_cipher, &has_cipher, &e),
-        &e);
+    sql_must(dr_sqldb_query(db, "SHOW STATUS LIKE 'Ssl_cipher'", nullptr, 0, take_cipher,
+                            &has_cipher, &e),
+             &e);
     return has_cipher;
 }
 
@@ -119,7 +119,7 @@ static void each_mode_accepts_what_it_should(void **state)
     (void)state;
     for (int d = 0; d < 2; d++) {
         for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-            struct dr_sqldb *db = NULL;
+            struct dr_sqldb *db = nullptr;
             char *url = cases[i].ca[0] == '\0'
                             ? dr_asprintf("%s?ssl-mode=%s", server[d].url, cases[i].mode)
                             : dr_asprintf("%s?sslmode=%s&ssl-ca=%s/%s.pem", server[d].url,
@@ -141,7 +141,7 @@ static void another_name_than_the_certificates_is_refused(void **state)
 {
     (void)state;
     for (int d = 0; d < 2; d++) {
-        struct dr_sqldb *db = NULL;
+        struct dr_sqldb *db = nullptr;
         char *url = dr_asprintf("%s://drover:dr%%40ver%%3A1%%2F2%%25@localhost:%d/drover"
                                 "?sslmode=verify-full&ssl-ca=%s/ca.pem",
                                 d == DR_SQL_MARIADB ? "mysql" : "postgres", server[d].port, folder);
@@ -171,7 +171,7 @@ static void an_idle_encrypted_connection_is_alive_until_killed(void **state)
         dr_mono_ms until = dr_mono_now() + 10000;
         while (dr_sqldb_is_alive(db)) {
             assert_true(dr_mono_now() < until);
-            (void)dr_wait_ms(10, NULL, NULL);
+            (void)dr_wait_ms(10, nullptr, nullptr);
         }
         assert_int_not_equal(sql_number(db, who), id);
         assert_true(is_encrypted(d, db));

@@ -53,7 +53,7 @@ static struct dr_sqldb *open_with(int d, const char *options)
 
 static enum dr_code run(struct dr_sqldb *db, const char *sql)
 {
-    return dr_sqldb_exec(db, sql, NULL, 0, NULL, &err);
+    return dr_sqldb_exec(db, sql, nullptr, 0, nullptr, &err);
 }
 
 static enum dr_code drop_row(void *arg, const struct dr_value *value, uint32_t count,
@@ -68,7 +68,7 @@ static enum dr_code drop_row(void *arg, const struct dr_value *value, uint32_t c
 
 static enum dr_code ask(struct dr_sqldb *db, const char *sql)
 {
-    return dr_sqldb_query(db, sql, NULL, 0, drop_row, NULL, &err);
+    return dr_sqldb_query(db, sql, nullptr, 0, drop_row, nullptr, &err);
 }
 
 static void expect(int d, enum dr_code got, enum dr_code wanted, const char *what)
@@ -117,14 +117,14 @@ struct side {
 static void *run_side(void *arg)
 {
     struct side *s = arg;
-    s->rc = dr_sqldb_exec(s->db, s->sql, NULL, 0, NULL, &s->err);
-    return NULL;
+    s->rc = dr_sqldb_exec(s->db, s->sql, nullptr, 0, nullptr, &s->err);
+    return nullptr;
 }
 
 static void start_side(struct side *s, struct dr_sqldb *db, const char *sql)
 {
     *s = (struct side){.db = db, .sql = sql};
-    assert_int_equal(pthread_create(&s->thread, NULL, run_side, s), 0);
+    assert_int_equal(pthread_create(&s->thread, nullptr, run_side, s), 0);
 }
 
 static void wait_running(int d, int64_t id)
@@ -142,7 +142,7 @@ static void wait_running(int d, int64_t id)
         id);
     while (sql_number(admin[d], sql) == 0) {
         assert_true(dr_mono_now() < until);
-        (void)dr_wait_ms(10, NULL, NULL);
+        (void)dr_wait_ms(10, nullptr, nullptr);
     }
 }
 
@@ -283,7 +283,7 @@ static void a_deadlock_is_busy_and_ends_the_transaction(void **state)
         if (rc == DR_OK) { /* b goes on, for a was chosen to die */
             sql_must(dr_sqldb_commit(b, &err), &err);
         }
-        assert_int_equal(pthread_join(side.thread, NULL), 0);
+        assert_int_equal(pthread_join(side.thread, nullptr), 0);
         assert_true((rc == DR_BUSY) != (side.rc == DR_BUSY));
         assert_true((rc == DR_OK) != (side.rc == DR_OK));
         struct dr_sqldb *loser = rc == DR_BUSY ? b : a;
@@ -368,7 +368,7 @@ static void a_connection_killed_within_a_statement_is_unknown_or_unreachable(voi
             start_side(&side, db, slow[d]);
             wait_running(d, id);
             kill_session(d, id);
-            assert_int_equal(pthread_join(side.thread, NULL), 0);
+            assert_int_equal(pthread_join(side.thread, nullptr), 0);
             err = side.err;
             expect(d, side.rc, with_transaction ? DR_UNREACHABLE : DR_UNKNOWN, slow[d]);
             assert_int_equal(side.err.code, side.rc);
@@ -438,7 +438,7 @@ static void a_stopped_server_is_unreachable_and_found_again(void **state)
     (void)state;
     for (int d = 0; d < 2; d++) {
         struct dr_sqldb *db = open_with(d, "");
-        struct dr_sqldb *second = NULL;
+        struct dr_sqldb *second = nullptr;
         make_table(d, "(1, 1)");
         sql_tell(&server[d], "crash");
         assert_false(dr_sqldb_is_alive(db));
@@ -492,7 +492,7 @@ static void opening_fails_by_name_and_without_the_password(void **state)
             {dr_asprintf("drover:s3cret"), DR_INPUT},
         };
         for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-            struct dr_sqldb *db = NULL;
+            struct dr_sqldb *db = nullptr;
             expect(d, dr_sqldb_open(cases[i].url, &db, &err), cases[i].code, cases[i].url);
             assert_null(db);
             assert_true(strlen(err.msg) > 10);

@@ -25,7 +25,7 @@ static int open_arena(void **state)
 {
     (void)state;
     arena = dr_arena_create(1 << 16);
-    return arena == NULL;
+    return arena == nullptr;
 }
 
 static int close_arena(void **state)
@@ -48,7 +48,7 @@ static void add_holder(struct dr_layout_plan *p, uint32_t shard, uint32_t node)
 
 static struct dr_layout_plan empty_layout(void)
 {
-    struct dr_layout_plan p = {0};
+    struct dr_layout_plan p = {};
     p.count = dr_arena_alloc(arena, 4096 * sizeof(uint32_t));
     p.holder = dr_arena_alloc(arena, 4096 * sizeof(uint32_t *));
     return p;
@@ -127,7 +127,7 @@ static const struct {
 static struct dr_layout_plan place_new(uint32_t nodes, uint32_t shards, uint32_t rf)
 {
     struct dr_layout_plan p;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_placement_new(nodes, shards, rf, arena, &p, &err), DR_OK);
     return p;
 }
@@ -184,7 +184,7 @@ static void more_copies_than_nodes_are_refused(void **state)
 {
     (void)state;
     struct dr_layout_plan p;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_placement_new(2, 4, 3, arena, &p, &err), DR_REFUSED);
     assert_non_null(strstr(err.msg, "nodes"));
     assert_int_equal(dr_placement_new(0, 4, 1, arena, &p, &err), DR_INPUT);
@@ -230,7 +230,7 @@ static const struct {
     {"losing the empty node", "[0][][1]", ".x.", 1, "[0][][1]"},
     {"no loss", "[0][][1]", "...", 1, "[0][][1]"},
     {"rf1 2n S4, the second goes", "[0,2][1,3]", ".-", 1, "[0,1,2,3][]"},
-    {"rf1 2n S4, the second dies with the only copies", "[0,2][1,3]", ".x", 1, NULL},
+    {"rf1 2n S4, the second dies with the only copies", "[0,2][1,3]", ".x", 1, nullptr},
     /* UtilNewNodeTest */
     {"no new nodes", "[0,2][1,3]", "..", 1, "[0,2][1,3]"},
     {"rf3 from 2 nodes + 1", "[0,1][0,1]", "..+", 3, "[0,1][0,1][0,1]"},
@@ -243,9 +243,9 @@ static const struct {
     {"rf2, only one left", "[0,1,2,3][0,1,2,3]", ".x", 2, "[0,1,2,3][]"},
     {"rf2, no failure", "[0,1,3][1,2,3][0,2]", "...", 2, "[0,1,3][1,2,3][0,2]"},
     /* All at once would leave a shard without anybody who had it. */
-    {"rf2, both holders leave", "[0][0][][]", "--..", 2, NULL},
-    {"rf2, one holder leaves, one dies", "[0][0][][]", "-x..", 2, NULL},
-    {"nobody is left", "[0][0]", "xx", 2, NULL},
+    {"rf2, both holders leave", "[0][0][][]", "--..", 2, nullptr},
+    {"rf2, one holder leaves, one dies", "[0][0][][]", "-x..", 2, nullptr},
+    {"nobody is left", "[0][0]", "xx", 2, nullptr},
 };
 
 static void changes_are_those_the_reference_has_where_it_is_right(void **state)
@@ -254,12 +254,12 @@ static void changes_are_those_the_reference_has_where_it_is_right(void **state)
     for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
         struct question q = read_nodes(changes[i].nodes);
         struct dr_layout_plan after;
-        struct dr_err err = {0};
+        struct dr_err err = {};
         uint32_t named = 0;
         struct dr_layout_plan now = layout(changes[i].now, &named);
         enum dr_code rc = dr_placement_change(&now, q.nodes, q.may_contain, q.is_alive,
                                               changes[i].rf, arena, &after, &err);
-        if (changes[i].after == NULL) {
+        if (changes[i].after == nullptr) {
             assert_int_equal(rc, DR_REFUSED);
             assert_true(err.msg[0] != '\0');
             continue;
@@ -277,7 +277,7 @@ static void refusals_name_the_shard(void **state)
     (void)state;
     struct question q = read_nodes("..--");
     struct dr_layout_plan after;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     uint32_t named = 0;
     struct dr_layout_plan now = layout("[0][0][1][1]", &named);
     assert_int_equal(
@@ -295,7 +295,7 @@ static uint64_t moves_of(uint32_t nodes, uint32_t shards, uint32_t rf, uint32_t 
 {
     bool yes[NODES_MAX];
     struct dr_layout_plan after;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct dr_layout_plan now = place_new(nodes, shards, rf);
     memset(yes, 1, sizeof yes);
     assert_int_equal(dr_placement_change(&now, nodes + added, yes, yes, rf, arena, &after, &err),
@@ -321,7 +321,7 @@ static void no_shard_loses_all_its_holders_to_new_ones(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         bool yes[NODES_MAX];
         struct dr_layout_plan after;
-        struct dr_err err = {0};
+        struct dr_err err = {};
         struct dr_layout_plan now = place_new(cases[i][0], cases[i][1], cases[i][2]);
         memset(yes, 1, sizeof yes);
         assert_int_equal(dr_placement_change(&now, cases[i][0] + cases[i][3], yes, yes, cases[i][2],
@@ -342,7 +342,7 @@ static void the_first_holder_stays_first_where_it_stays(void **state)
     (void)state;
     struct dr_layout_plan now = empty_layout();
     struct dr_layout_plan after;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     struct question q = read_nodes(".x..");
     add_holder(&now, 0, 2);
     add_holder(&now, 0, 1);
@@ -530,13 +530,13 @@ static void small_changes_are_the_best_there_are(void **state)
     for (uint32_t i = 0; i < 4000; i++) {
         struct made_up m = make_up(5, 5, 3);
         struct dr_layout_plan after;
-        struct dr_err err = {0};
+        struct dr_err err = {};
         enum dr_code rc = dr_placement_change(&m.now, m.q.nodes, m.q.may_contain, m.q.is_alive,
                                               m.rf, arena, &after, &err);
         assert_int_equal(rc, is_possible(&m) ? DR_OK : DR_REFUSED);
         if (rc == DR_OK) {
             struct search f = {.m = &m, .best_moves = UINT32_MAX, .best_spread = UINT32_MAX};
-            uint32_t load[NODES_MAX] = {0};
+            uint32_t load[NODES_MAX] = {};
             uint32_t open = count_open(&m);
             f.target = m.rf < open ? m.rf : open;
             check_layout(&m, &after);
@@ -571,7 +571,7 @@ static void large_changes_keep_all_promises(void **state)
         struct made_up m = make_up(12, i % 50 == 0 ? 900 : 60, 4);
         struct dr_layout_plan after;
         struct dr_layout_plan again;
-        struct dr_err err = {0};
+        struct dr_err err = {};
         enum dr_code rc = dr_placement_change(&m.now, m.q.nodes, m.q.may_contain, m.q.is_alive,
                                               m.rf, arena, &after, &err);
         assert_int_equal(rc, is_possible(&m) ? DR_OK : DR_REFUSED);
@@ -585,7 +585,7 @@ static void large_changes_keep_all_promises(void **state)
             assert_int_equal(dr_placement_change(&after, m.q.nodes, m.q.may_contain, m.q.is_alive,
                                                  m.rf, arena, &again, &err),
                              DR_OK);
-            uint32_t load[NODES_MAX] = {0};
+            uint32_t load[NODES_MAX] = {};
             for (uint32_t n = 0; n < m.q.nodes; n++) {
                 load[n] = load_of(&after, n);
             }

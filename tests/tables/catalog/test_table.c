@@ -55,10 +55,10 @@ static const struct dr_table_info *table(void)
 
 static void check_round_trip(const struct dr_catalog *c)
 {
-    struct dr_err err = {0};
-    struct dr_catalog *back = NULL;
-    char *text = NULL;
-    char *again = NULL;
+    struct dr_err err = {};
+    struct dr_catalog *back = nullptr;
+    char *text = nullptr;
+    char *again = nullptr;
     size_t bytes = 0;
     size_t again_bytes = 0;
     assert_int_equal(dr_catalog_encode(c, &text, &bytes, &err), DR_OK);
@@ -519,7 +519,7 @@ static void rows_go_where_the_rule_says(void **state)
     }
     /* The check value of CRC-32 is 0xcbf43926; one shard takes all, none is out of range. */
     assert_int_equal(dr_table_route(1, "123456789", 9), 0);
-    uint32_t count[7] = {0};
+    uint32_t count[7] = {};
     for (uint32_t id = 0; id < 70000; id++) {
         char text[16];
         int bytes = snprintf(text, sizeof text, "key-%u", id);
@@ -542,9 +542,9 @@ static void a_state_without_tables_has_the_text_it_always_had(void **state)
     static const char bare[] = "{\"aliases\":[],\"collections\":[],\"index\":1,\"peers\":"
                                "[{\"format\":1,\"id\":5,\"raft\":\"\",\"uri\":\"\",\"version\":"
                                "\"0.1.0\"}],\"v\":1}";
-    struct dr_err err = {0};
-    struct dr_catalog *c = NULL;
-    char *text = NULL;
+    struct dr_err err = {};
+    struct dr_catalog *c = nullptr;
+    char *text = nullptr;
     size_t bytes = 0;
     assert_int_equal(dr_catalog_decode(dr_tables_section(), bare, strlen(bare), &c, &err), DR_OK);
     assert_int_equal(dr_catalog_encode(c, &text, &bytes, &err), DR_OK);
@@ -575,8 +575,8 @@ static void old_peers_are_seen_before_they_meet_a_table(void **state)
 static void damaged_snapshots_are_refused_not_believed(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
-    char *text = NULL;
+    struct dr_err err = {};
+    char *text = nullptr;
     size_t bytes = 0;
     uint32_t refused = 0;
     make_ready();
@@ -585,7 +585,7 @@ static void damaged_snapshots_are_refused_not_believed(void **state)
     for (size_t i = 0; i < bytes; i++) {
         static const char instead[] = {'0', '9', '"', ',', ']', '}', 'x', '\\'};
         for (size_t k = 0; k < sizeof instead; k++) {
-            struct dr_catalog *c = NULL;
+            struct dr_catalog *c = nullptr;
             char before = text[i];
             text[i] = instead[k];
             enum dr_code rc = dr_catalog_decode(dr_tables_section(), text, bytes, &c, &err);
@@ -599,7 +599,7 @@ static void damaged_snapshots_are_refused_not_believed(void **state)
             }
             dr_catalog_unref(c);
         }
-        struct dr_catalog *cut = NULL;
+        struct dr_catalog *cut = nullptr;
         assert_int_not_equal(dr_catalog_decode(dr_tables_section(), text, i, &cut, &err), DR_OK);
     }
     assert_true(refused > bytes);
@@ -670,9 +670,9 @@ static void replicas_that_apply_the_same_are_the_same(void **state)
         assert_int_equal(w.changed, other.changed);
         changes += w.changed;
         if (i % 7 == 0) { /* one of the two starts from a snapshot now and then */
-            struct dr_err err = {0};
-            struct dr_catalog *back = NULL;
-            char *text = NULL;
+            struct dr_err err = {};
+            struct dr_catalog *back = nullptr;
+            char *text = nullptr;
             size_t bytes = 0;
             assert_int_equal(dr_catalog_encode(other.c, &text, &bytes, &err), DR_OK);
             assert_int_equal(dr_catalog_decode(dr_tables_section(), text, bytes, &back, &err),
@@ -728,5 +728,5 @@ int main(void)
         T(damaged_snapshots_are_refused_not_believed),
         T(replicas_that_apply_the_same_are_the_same),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

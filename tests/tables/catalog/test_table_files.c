@@ -54,7 +54,7 @@ static char folder[64];
 
 static void write_files(const struct dr_catalog *before)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     if (dr_catalog_write_files(folder, before, w.c, &err) != DR_OK) {
         print_error("%s\n", err.msg);
         fail();
@@ -64,8 +64,8 @@ static void write_files(const struct dr_catalog *before)
 static json_t *read_file(void)
 {
     char path[128];
-    struct dr_err err = {0};
-    json_t *j = NULL;
+    struct dr_err err = {};
+    json_t *j = nullptr;
     (void)snprintf(path, sizeof path, "%s/tables/t.json", folder);
     if (access(path, F_OK) == 0) {
         assert_int_equal(dr_json_load(path, &j, &err), DR_OK);
@@ -82,7 +82,7 @@ static void each_table_has_a_file_for_its_owner_alone(void **state)
     (void)snprintf(folder, sizeof folder, "/tmp/drover-table-XXXXXX");
     assert_non_null(mkdtemp(folder));
     (void)snprintf(path, sizeof path, "%s/tables/t.json", folder);
-    write_files(NULL);
+    write_files(nullptr);
     struct dr_catalog *before = dr_catalog_ref(w.c);
     must(RESERVE("t", U1, OP1));
     write_files(before);
@@ -100,7 +100,7 @@ static void each_table_has_a_file_for_its_owner_alone(void **state)
     struct dr_catalog *old = dr_catalog_ref(w.c);
     must(MOVE("table_ready", "t", U1, OP1));
     write_files(old);
-    struct dr_err err = {0};
+    struct dr_err err = {};
     assert_int_equal(dr_catalog_write_files(folder, w.c, old, &err), DR_OK);
     file = read_file();
     assert_string_equal(
@@ -114,7 +114,7 @@ static void each_table_has_a_file_for_its_owner_alone(void **state)
     (void)snprintf(own, sizeof own, "%s/tables/README", folder);
     assert_int_equal(dr_file_replace(own, "x", 1, &err), DR_OK);
     assert_int_equal(dr_file_replace(path, "{ half", 6, &err), DR_OK);
-    write_files(NULL);
+    write_files(nullptr);
     assert_int_not_equal(access(stray, F_OK), 0);
     assert_int_equal(access(own, F_OK), 0);
     file = read_file();
@@ -135,12 +135,12 @@ static void each_table_has_a_file_for_its_owner_alone(void **state)
 static void a_write_that_fails_leaves_the_old_file(void **state)
 {
     (void)state;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     char command[160];
     (void)snprintf(folder, sizeof folder, "/tmp/drover-table-XXXXXX");
     assert_non_null(mkdtemp(folder));
     must(RESERVE("t", U1, OP1));
-    write_files(NULL);
+    write_files(nullptr);
     struct dr_catalog *before = dr_catalog_ref(w.c);
     must(MOVE("table_ready", "t", U1, OP1));
     enum dr_code rc = DR_IO;
@@ -178,14 +178,14 @@ static void a_replayed_log_does_not_bring_back_a_dropped_table(void **state)
         must(MOVE("table_release", "t", U1, OP1));
         write_files(made);
 
-        assert_int_equal(dr_catalog_write_files(folder, NULL, empty, NULL), DR_OK);
-        assert_int_equal(dr_catalog_write_files(folder, empty, made, NULL), DR_OK);
+        assert_int_equal(dr_catalog_write_files(folder, nullptr, empty, nullptr), DR_OK);
+        assert_int_equal(dr_catalog_write_files(folder, empty, made, nullptr), DR_OK);
 
         assert_int_not_equal(access(path, F_OK), 0);
         dr_catalog_unref(made);
         dr_catalog_unref(empty);
     }
-    write_files(NULL); /* a snapshot after the drop leaves nothing of it */
+    write_files(nullptr); /* a snapshot after the drop leaves nothing of it */
     (void)snprintf(path, sizeof path, "%s/tables", folder);
     assert_int_equal(rmdir(path), 0);
     (void)snprintf(path, sizeof path, "rm -r %s", folder);
@@ -201,5 +201,5 @@ int main(void)
         T(a_write_that_fails_leaves_the_old_file),
         T(a_replayed_log_does_not_bring_back_a_dropped_table),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

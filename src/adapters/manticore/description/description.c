@@ -7,7 +7,7 @@
 #include "adapters/manticore/manticore_store.h"
 
 static const struct dr_store_exemption exemptions[] = {
-    {"items", "drover manages its tables, and never reads or deletes their rows"}, {0}};
+    {"items", "drover manages its tables, and never reads or deletes their rows"}, {}};
 
 const struct dr_store_description dr_manticore_description = {
     .name = "manticore",

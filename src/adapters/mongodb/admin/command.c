@@ -12,7 +12,7 @@ enum { WHAT_BYTES = 256, UNAUTHORIZED = 13, SHARD_NOT_FOUND = 70 };
 
 static bool is_one_of(const char *name, const char *const *list)
 {
-    for (; *list != NULL; list++) {
+    for (; *list != nullptr; list++) {
         if (strcasecmp(name, *list) == 0) {
             return true;
         }
@@ -24,9 +24,9 @@ static bool is_one_of(const char *name, const char *const *list)
 static bool is_done_already(const char *name, const bson_t *reply)
 {
     static const char *const makes[] = {"create", "createIndexes", "shardCollection",
-                                        "enableSharding", NULL};
+                                        "enableSharding", nullptr};
     static const char *const removes[] = {"drop", "dropIndexes", "deleteIndexes", "dropDatabase",
-                                          NULL};
+                                          nullptr};
     int32_t code = mongodb_reply_code(reply);
     const char *message_text = mongodb_text(reply, "errmsg");
     if (bson_has_field(reply, "writeConcernError")) {
@@ -34,11 +34,11 @@ static bool is_done_already(const char *name, const bson_t *reply)
     }
     if (is_one_of(name, makes)) {
         return code == 48 || code == 68 || code == 23 ||
-               strstr(message_text, "already exists") != NULL ||
-               strstr(message_text, "already enabled") != NULL;
+               strstr(message_text, "already exists") != nullptr ||
+               strstr(message_text, "already enabled") != nullptr;
     }
     return is_one_of(name, removes) &&
-           (code == 26 || code == 27 || strstr(message_text, "ns not found") != NULL);
+           (code == 26 || code == 27 || strstr(message_text, "ns not found") != nullptr);
 }
 
 /* A primary shard that is no longer available must not keep documents from coming back. */
@@ -53,7 +53,7 @@ static bool takes_write_concern(const char *name)
 {
     static const char *const list[] = {"create",       "createIndexes", "drop",   "dropIndexes",
                                        "dropDatabase", "collMod",       "insert", "update",
-                                       "delete",       "findAndModify", NULL};
+                                       "delete",       "findAndModify", nullptr};
     return is_one_of(name, list);
 }
 
@@ -78,7 +78,7 @@ enum dr_code mongodb_run_command(struct mongodb_store *s, const char *database, 
     if (!mongodb_is_true(&reply, "ok") || bson_has_field(&reply, "writeErrors") ||
         bson_has_field(&reply, "writeConcernError")) {
         if (!is_done_already(name, &reply) && !is_place_gone(given, &reply)) {
-            return mongodb_fail(s, NULL, &reply, true, what, err);
+            return mongodb_fail(s, nullptr, &reply, true, what, err);
         }
     }
     return DR_OK;
@@ -105,7 +105,7 @@ enum dr_code mongodb_dispatch(struct mongodb_store *s, const char *database, con
 static enum dr_code run_document(struct mongodb_store *s, const char *database, const char *text,
                                  struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *command = NULL;
+    DR_AUTO(bson) bson_t *command = nullptr;
     DR_TRY(mongodb_command_from_text(text, &command, err));
     return mongodb_dispatch(s, database, command, err);
 }
@@ -113,11 +113,11 @@ static enum dr_code run_document(struct mongodb_store *s, const char *database, 
 enum dr_code mongodb_is_empty(struct mongodb_store *s, bool *is_empty_out, struct dr_err *err)
 {
     bson_t query = BSON_INITIALIZER;
-    DR_AUTO(bson) bson_t *found = NULL;
+    DR_AUTO(bson) bson_t *found = nullptr;
     DR_AUTO(bson) bson_t *opts = BCON_NEW("projection", "{", "_id", BCON_INT32(1), "}");
     enum dr_code rc =
         mongodb_find_one(s, s->coll.database, s->coll.name, &query, opts, &found, err);
-    *is_empty_out = found == NULL;
+    *is_empty_out = found == nullptr;
     return rc;
 }
 
@@ -125,14 +125,14 @@ enum dr_code mongodb_is_empty(struct mongodb_store *s, bool *is_empty_out, struc
 static enum dr_code check_fingerprints(struct mongodb_store *s, const char *planned,
                                        struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *listed = NULL;
-    DR_AUTO(bson) bson_t *indexes = NULL;
-    DR_AUTO(str) struct dr_str now = {0};
+    DR_AUTO(bson) bson_t *listed = nullptr;
+    DR_AUTO(bson) bson_t *indexes = nullptr;
+    DR_AUTO(str) struct dr_str now = {};
     DR_TRY(mongodb_read_definition(s, &listed, &indexes, err));
     mongodb_print_fingerprints(&s->coll, listed, indexes, &now);
     for (const char *word = dr_str_text(&now); *word != '\0';) {
         size_t bytes = strcspn(word, " ");
-        if (memmem(planned, strlen(planned), word, bytes) == NULL) {
+        if (memmem(planned, strlen(planned), word, bytes) == nullptr) {
             return dr_fail(
                 err, DR_REFUSED,
                 "mongodb: the indexes, options or shard key of %s changed after planning, "
@@ -157,7 +157,7 @@ static enum dr_code drop_if_empty(struct mongodb_store *s, const char *ns, const
         return dr_fail(err, DR_REFUSED, "mongodb: %s is a %s and is not dropped", ns,
                        s->coll.kind == MONGODB_VIEW ? "view" : "system collection");
     }
-    DR_TRY(fingerprints == NULL ? DR_OK : check_fingerprints(s, fingerprints, err));
+    DR_TRY(fingerprints == nullptr ? DR_OK : check_fingerprints(s, fingerprints, err));
     DR_TRY(mongodb_is_empty(s, &is_empty, err));
     if (!is_empty) {
         return dr_fail(
@@ -173,7 +173,7 @@ static enum dr_code drop_if_empty(struct mongodb_store *s, const char *ns, const
 static enum dr_code drop_database_if_empty(struct mongodb_store *s, const char *database,
                                            struct dr_err *err)
 {
-    static const char *const built_in[] = {"admin", "config", "local", NULL};
+    static const char *const built_in[] = {"admin", "config", "local", nullptr};
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     bson_t list;
     bson_iter_t it;
@@ -200,12 +200,12 @@ enum dr_code mongodb_command(void *impl, const char *node, const struct dr_store
                              struct dr_err *err)
 {
     (void)node; /* the router knows where; commands concern the whole collection */
-    for (const struct dr_store_command *c = first; c != NULL; c = c->next) {
+    for (const struct dr_store_command *c = first; c != nullptr; c = c->next) {
         if (c->action == DR_DO_DOCUMENT) {
             DR_TRY(run_document(impl, c->schema, c->document, err));
         } else if (c->action == DR_DO_DROP_DATABASE) {
             DR_TRY(drop_database_if_empty(impl, c->schema, err));
-        } else if (c->action == DR_DO_DROP_TABLE && c->schema != NULL) {
+        } else if (c->action == DR_DO_DROP_TABLE && c->schema != nullptr) {
             DR_AUTO(free) char *ns = dr_asprintf("%s.%s", c->schema, c->table);
             DR_TRY(drop_if_empty(impl, ns, c->statement, err));
         } else {

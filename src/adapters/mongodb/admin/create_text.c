@@ -13,8 +13,8 @@
 static enum dr_code add_line(struct dr_str *to, const char *database, const bson_t *command,
                              struct dr_err *err)
 {
-    char *text = bson_as_canonical_extended_json(command, NULL); /* keeps the types of numbers */
-    if (text == NULL) {
+    char *text = bson_as_canonical_extended_json(command, nullptr); /* keeps the types of numbers */
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     dr_store_command_encode(
@@ -32,7 +32,7 @@ static enum dr_code add_create(struct dr_str *to, const struct mongodb_coll *c,
     double version = 0;
     BSON_APPEND_UTF8(&command, "create", c->name);
     if (mongodb_document(listed, "options", &options)) {
-        bson_copy_to_excluding_noinit(&options, &command, "uuid", "autoIndexId", "create", NULL);
+        bson_copy_to_excluding_noinit(&options, &command, "uuid", "autoIndexId", "create", nullptr);
     }
     if (mongodb_number(listed, "idIndex.v", &version) && version < 2) {
         BCON_APPEND(&command, "idIndex", "{", "v", BCON_INT32((int32_t)version), "key", "{", "_id",
@@ -47,10 +47,10 @@ static void append_index(bson_t *list, uint32_t number, const bson_t *index, boo
 {
     bson_t one;
     char text[16];
-    const char *key = NULL;
+    const char *key = nullptr;
     (void)bson_uint32_to_string(number, &key, text, sizeof text);
     bson_append_document_begin(list, key, -1, &one);
-    bson_copy_to_excluding_noinit(index, &one, "ns", NULL);
+    bson_copy_to_excluding_noinit(index, &one, "ns", nullptr);
     if (has_default && !bson_has_field(index, "collation")) {
         BCON_APPEND(&one, "collation", "{", "locale", "simple", "}");
     }
@@ -119,7 +119,7 @@ static bool is_shard_key_unique(const bson_t *indexes, const struct mongodb_coll
     bson_t index;
     bson_t key;
     (void)bson_iter_init(&it, indexes);
-    while (c->pattern != NULL && mongodb_next_document(&it, &index)) {
+    while (c->pattern != nullptr && mongodb_next_document(&it, &index)) {
         if (mongodb_is_true(&index, "unique") && mongodb_document(&index, "key", &key) &&
             bson_equal(&key, c->pattern)) {
             return true;
@@ -155,13 +155,13 @@ static enum dr_code add_chunk(void *arg, const bson_t *chunk, struct dr_err *err
 /* Zones come last, or the balancer would start moving the same chunks. */
 static enum dr_code add_layout(struct dr_str *to, struct mongodb_store *s, struct dr_err *err)
 {
-    static const struct dr_bound open = {0};
+    static const struct dr_bound open = {};
     struct layout_text t = {.ns = s->coll.ns, .to = to};
-    const bson_t *zone = NULL;
+    const bson_t *zone = nullptr;
     DR_TRY(mongodb_chunks(s, &open, &open, add_chunk, &t, err));
     enum dr_code rc = DR_OK;
     DR_AUTO(bson) bson_t *query = BCON_NEW("ns", BCON_UTF8(t.ns));
-    mongoc_cursor_t *cursor = mongodb_find(s->config, s->config_db, "tags", query, NULL);
+    mongoc_cursor_t *cursor = mongodb_find(s->config, s->config_db, "tags", query, nullptr);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &zone)) {
         rc = add_range(&t, "updateZoneKeyRange", zone, "zone", mongodb_text(zone, "tag"), err);
     }
@@ -186,7 +186,7 @@ enum dr_code mongodb_create_text(struct mongodb_store *s, const bson_t *listed,
                                  const char **out, struct dr_err *err)
 {
     const struct mongodb_coll *c = &s->coll;
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     if (with_layout && s->is_router && !s->is_config_hidden &&
         mongodb_dialect(s)->has_primary_shard) {
         DR_TRY(add_database(&text, s, err));
@@ -231,7 +231,7 @@ void mongodb_print_fingerprints(const struct mongodb_coll *c, const bson_t *list
     if (mongodb_document(listed, "options", &part)) {
         print_fingerprint(&part, out);
     }
-    if (c->pattern != NULL) {
+    if (c->pattern != nullptr) {
         print_fingerprint(c->pattern, out);
     }
     (void)bson_iter_init(&it, indexes);

@@ -23,7 +23,7 @@ static enum dr_code count_gap(struct counter *n, struct dr_err *err)
     const struct mongodb_coll *c = &n->s->coll;
     bson_t reply;
     double documents = 0;
-    if (n->from == NULL || n->upto == NULL) {
+    if (n->from == nullptr || n->upto == nullptr) {
         return DR_OK;
     }
     DR_AUTO(bson)
@@ -45,7 +45,7 @@ static enum dr_code take_chunk(void *arg, const bson_t *chunk, struct dr_err *er
     if (strcmp(mongodb_text(chunk, "shard"), n->shard->name) == 0) {
         return count_gap(n, err);
     }
-    if (n->from == NULL) {
+    if (n->from == nullptr) {
         n->from = mongodb_copy_part(chunk, "min");
     }
     mongodb_clear_doc(&n->upto);
@@ -55,7 +55,7 @@ static enum dr_code take_chunk(void *arg, const bson_t *chunk, struct dr_err *er
 
 static enum dr_code count_gaps(struct mongodb_store *s, struct counter *n, struct dr_err *err)
 {
-    static const struct dr_bound open = {0};
+    static const struct dr_bound open = {};
     DR_TRY(mongodb_chunks(s, &open, &open, take_chunk, n, err));
     return count_gap(n, err);
 }
@@ -91,7 +91,7 @@ enum dr_code mongodb_count_orphans(struct mongodb_store *s, uint64_t *count_out,
 static enum dr_code run_cleanup(struct mongodb_store *s, struct mongodb_shard *shard,
                                 uint64_t orphans, struct dr_err *err)
 {
-    bson_t *from = NULL;
+    bson_t *from = nullptr;
     enum dr_code rc = DR_OK;
     uint32_t ranges = 0;
     do {
@@ -99,12 +99,12 @@ static enum dr_code run_cleanup(struct mongodb_store *s, struct mongodb_shard *s
         DR_AUTO(bson)
         bson_t *command =
             BCON_NEW("cleanupOrphaned", BCON_UTF8(s->coll.ns), "maxTimeMS", BCON_INT32(CLEANUP_MS));
-        if (from != NULL) {
+        if (from != nullptr) {
             BSON_APPEND_DOCUMENT(command, "startingFromKey", from);
         }
         rc = mongodb_run_on_shard(s, shard, "admin", command, &reply, err);
         if (mongodb_reply_code(&reply) == TIME_EXPIRED ||
-            strstr(mongodb_text(&reply, "errmsg"), "exceeded time limit") != NULL) {
+            strstr(mongodb_text(&reply, "errmsg"), "exceeded time limit") != nullptr) {
             rc = dr_fail(err, DR_BRAKED, "%s: shard %s has yet to delete %" PRIu64 " orphans%s",
                          s->coll.ns, shard->name, orphans,
                          mongodb_dialect(s)->cleanup_deletes
@@ -113,7 +113,7 @@ static enum dr_code run_cleanup(struct mongodb_store *s, struct mongodb_shard *s
         }
         mongodb_clear_doc(&from);
         from = mongodb_copy_part(&reply, "stoppedAtKey");
-    } while (rc == DR_OK && from != NULL && ++ranges < RANGES_MAX);
+    } while (rc == DR_OK && from != nullptr && ++ranges < RANGES_MAX);
     mongodb_clear_doc(&from);
     return rc;
 }

@@ -91,12 +91,12 @@ enum dr_code mongodb_place_range(struct mongodb_store *s, const bson_t *command,
 {
     struct placement p = {.s = s, .shard = mongodb_text(command, "toShard")};
     DR_TRY(mongodb_learn_shards(s, err));
-    if (mongodb_shard_find(s, p.shard) == NULL) {
+    if (mongodb_shard_find(s, p.shard) == nullptr) {
         return DR_OK; /* the range of a removed shard stays where it is */
     }
     p.min = mongodb_copy_part(command, "min");
     p.max = mongodb_copy_part(command, "max");
-    enum dr_code rc = p.min != NULL && p.max != NULL
+    enum dr_code rc = p.min != nullptr && p.max != nullptr
                           ? location(&p, err)
                           : dr_fail(err, DR_INPUT, "mongodb: moveRange needs min and max");
     mongodb_clear_doc(&p.min);

@@ -25,22 +25,22 @@ static void close_location(struct location *p)
     if (p->is_own) {
         mongoc_client_destroy(p->client);
     }
-    *p = (struct location){0};
+    *p = (struct location){};
 }
 
 static enum dr_code parse_store_url(const char *store, struct mongodb_url *parts,
                                     struct dr_err *err)
 {
-    DR_AUTO(secret) char *resolved = NULL;
+    DR_AUTO(secret) char *resolved = nullptr;
     DR_TRY(dr_named_resolve(store, &resolved, err));
-    return mongodb_url_parse(resolved != NULL ? resolved : store, parts, err);
+    return mongodb_url_parse(resolved != nullptr ? resolved : store, parts, err);
 }
 
 static enum dr_code connect_location(struct mongodb_store *s, const char *store, struct location *p,
                                      struct dr_err *err)
 {
     struct mongodb_url parts;
-    if (store == NULL) {
+    if (store == nullptr) {
         p->client = s->client;
         return DR_OK;
     }
@@ -58,12 +58,12 @@ static enum dr_code connect_location(struct mongodb_store *s, const char *store,
 static enum dr_code open_location(struct mongodb_store *s, const char *spec, struct location *p,
                                   struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
-    *p = (struct location){0};
+    DR_AUTO(json) json_t *job = nullptr;
+    *p = (struct location){};
     DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
     const char *database = dr_json_get_text(job, "status_database");
     const char *tenant = dr_json_get_text(job, "database");
-    if (database == NULL || tenant == NULL) {
+    if (database == nullptr || tenant == nullptr) {
         return DR_OK;
     }
     dr_copy_text(p->database, sizeof p->database, database);
@@ -91,12 +91,12 @@ static enum dr_code append_update(const struct location *p, const json_t *entry,
     const char *status = dr_json_get_text(entry, "status");
     size_t tenant_bytes = strlen(p->tenant);
     char text[16];
-    const char *key = NULL;
+    const char *key = nullptr;
     bson_t update;
     bson_t query;
     bson_t change;
     bson_t set;
-    if (collection == NULL || node == NULL || status == NULL) {
+    if (collection == nullptr || node == nullptr || status == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "status documents: an entry without collection, node or status");
     }
@@ -132,7 +132,7 @@ static enum dr_code send_updates(struct mongodb_store *s, const struct location 
                                  const json_t *entries, size_t from, size_t upto,
                                  struct dr_err *err)
 {
-    bson_error_t e = {0};
+    bson_error_t e = {};
     DR_AUTO(document) bson_t command = BSON_INITIALIZER;
     bson_t updates;
     bson_t wc;
@@ -149,11 +149,11 @@ static enum dr_code send_updates(struct mongodb_store *s, const struct location 
     BSON_APPEND_UTF8(&wc, "w", "majority");
     bson_append_document_end(&command, &wc);
     DR_TRY(rc);
-    bool is_ok =
-        mongoc_client_write_command_with_opts(p->client, p->database, &command, NULL, &reply, &e);
+    bool is_ok = mongoc_client_write_command_with_opts(p->client, p->database, &command, nullptr,
+                                                       &reply, &e);
     if (mongodb_reply_code(&reply) == DUPLICATE_KEY) { /* the other upsert came first */
         bson_destroy(&reply);
-        is_ok = mongoc_client_write_command_with_opts(p->client, p->database, &command, NULL,
+        is_ok = mongoc_client_write_command_with_opts(p->client, p->database, &command, nullptr,
                                                       &reply, &e);
     }
     if (!is_ok || bson_has_field(&reply, "writeErrors") ||
@@ -167,9 +167,9 @@ enum dr_code mongodb_publish(void *impl, const char *spec, const char *state, st
 {
     struct mongodb_store *s = impl;
     struct location p;
-    DR_AUTO(json) json_t *entries = NULL;
+    DR_AUTO(json) json_t *entries = nullptr;
     DR_TRY(open_location(s, spec, &p, err));
-    if (p.client == NULL) {
+    if (p.client == nullptr) {
         return DR_OK;
     }
     enum dr_code rc = dr_json_parse("status", state, strlen(state), &entries, err);
@@ -200,7 +200,7 @@ static enum dr_code add_completed(const bson_t *doc, json_t *out, struct dr_err 
         dr_copy_text(at, sizeof at, mongodb_text(doc, "last_updated"));
     }
     json_t *shards = json_object_get(out, collection);
-    if (shards == NULL) {
+    if (shards == nullptr) {
         shards = json_object();
         DR_TRY(dr_json_set(out, collection, shards, err));
     }
@@ -211,13 +211,13 @@ enum dr_code mongodb_completed(struct mongodb_store *s, const char *spec, json_t
                                struct dr_err *err)
 {
     struct location p;
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     DR_TRY(open_location(s, spec, &p, err));
-    if (p.client == NULL) {
+    if (p.client == nullptr) {
         return DR_OK;
     }
     DR_AUTO(bson) bson_t *query = BCON_NEW("status", BCON_UTF8("completed"));
-    mongoc_cursor_t *cursor = mongodb_find(p.client, p.database, p.collection, query, NULL);
+    mongoc_cursor_t *cursor = mongodb_find(p.client, p.database, p.collection, query, nullptr);
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && mongoc_cursor_next(cursor, &doc)) {
         rc = add_completed(doc, out, err);

@@ -151,7 +151,7 @@ static void append_condition(const struct eraser *e, const uint32_t *pick, uint3
 {
     bson_t expr, args, literal, list, key, value;
     if (!e->with_values) {
-        if (e->query != NULL) {
+        if (e->query != nullptr) {
             (void)bson_append_array_begin(query, "$and", -1, &list);
             (void)bson_append_document(&list, "0", 1, e->query);
             (void)bson_append_array_end(query, &list);
@@ -165,7 +165,7 @@ static void append_condition(const struct eraser *e, const uint32_t *pick, uint3
     (void)bson_append_array_begin(&literal, "$literal", -1, &list);
     for (uint32_t i = 0; i < count; i++) {
         char digits[16];
-        const char *name = NULL;
+        const char *name = nullptr;
         item_docs(e, pick[i], &key, &value);
         (void)bson_uint32_to_string(i, &name, digits, sizeof digits);
         (void)bson_append_document(&list, name, -1, &value);
@@ -183,7 +183,7 @@ static void append_in(const struct eraser *e, const uint32_t *pick, uint32_t cou
     bson_t in, list, key, before, value;
     bson_iter_t it, last;
     char digits[16];
-    const char *name = NULL;
+    const char *name = nullptr;
     uint32_t listed = 0;
     (void)bson_append_document_begin(query, field, -1, &in);
     (void)bson_append_array_begin(&in, "$in", -1, &list);
@@ -222,7 +222,7 @@ void mongodb_append_key_match(const bson_t *key, bson_t *query)
     (void)bson_iter_init(&it, key);
     while (bson_iter_next(&it)) {
         if (strcmp(bson_iter_key(&it), "_id") == 0) {
-            (void)bson_append_iter(query, NULL, 0, &it);
+            (void)bson_append_iter(query, nullptr, 0, &it);
         } else {
             (void)bson_append_document_begin(query, bson_iter_key(&it), -1, &equal);
             (void)bson_append_iter(&equal, "$eq", 3, &it);
@@ -264,7 +264,7 @@ static bool append_span(const struct eraser *e, const uint32_t *pick, uint32_t c
 {
     const char *field = e->s->coll.key[0];
     bson_iter_t first, last;
-    if (!e->with_values || e->query != NULL || e->is_retry || count < 2 ||
+    if (!e->with_values || e->query != nullptr || e->is_retry || count < 2 ||
         e->range->access != DR_BY_SHARD_RANGE || e->s->coll.key_count != 1 ||
         !find_field(e, pick[0], field, &first) || !find_field(e, pick[count - 1], field, &last) ||
         !mongodb_has_plain_order(&first) ||
@@ -281,7 +281,7 @@ static void append_statement(const struct eraser *e, const uint32_t *pick, uint3
 {
     bson_t statement, query, key, value;
     char digits[16];
-    const char *name = NULL;
+    const char *name = nullptr;
     (void)bson_uint32_to_string(n, &name, digits, sizeof digits);
     (void)bson_append_document_begin(statements, name, -1, &statement);
     (void)bson_append_document_begin(&statement, "q", -1, &query);
@@ -338,8 +338,8 @@ static uint32_t statement_count(const struct eraser *e, const uint32_t *pick, ui
 static uint32_t count_neighbors(const struct eraser *e, const uint32_t *pick, uint32_t count)
 {
     uint32_t n = e->is_spread ? 0 : count;
-    while (e->owner != NULL && n < count && n < MONGODB_STATEMENT_ITEMS && e->owner[pick[n]] != 0 &&
-           e->owner[pick[n]] == e->owner[pick[0]]) {
+    while (e->owner != nullptr && n < count && n < MONGODB_STATEMENT_ITEMS &&
+           e->owner[pick[n]] != 0 && e->owner[pick[n]] == e->owner[pick[0]]) {
         n++;
     }
     return n;
@@ -356,7 +356,7 @@ static int compare_owners(const void *a, const void *b, void *arg)
 static bson_t *make_command(const struct eraser *e, const uint32_t *pick, uint32_t count,
                             uint32_t *named_out)
 {
-    uint64_t filter_bytes = e->with_values || e->query == NULL ? 0 : e->query->len;
+    uint64_t filter_bytes = e->with_values || e->query == nullptr ? 0 : e->query->len;
     bson_t *command = bson_new();
     bson_t statements;
     uint32_t n = 0, at = 0;
@@ -456,7 +456,7 @@ static enum dr_code erase_slice(struct eraser *e, uint64_t from, uint64_t upto,
                                 struct dr_tally *tally, struct dr_err *err)
 {
     uint32_t pick[SLICE_ITEMS];
-    uint8_t seen[SLICE_ITEMS] = {0};
+    uint8_t seen[SLICE_ITEMS] = {};
     uint32_t count = (uint32_t)(upto - from);
     uint32_t left = count;
     uint64_t before = e->erased, erased = 0, gone = 0;
@@ -465,7 +465,7 @@ static enum dr_code erase_slice(struct eraser *e, uint64_t from, uint64_t upto,
     }
     for (int round = 0; left > 0 && round < ROUNDS_MAX; round++) {
         e->is_retry = round > 0;
-        if (e->owner != NULL) {
+        if (e->owner != nullptr) {
             qsort_r(pick, left, sizeof *pick, compare_owners, e->owner);
         }
         for (uint32_t at = 0, named = 0; at < left; at += named) {
@@ -488,14 +488,14 @@ enum dr_code mongodb_erase(void *impl, const struct dr_range *range, const struc
                            struct dr_tally *tally, struct dr_err *err)
 {
     struct eraser e = {
-        .s = impl, .range = range, .batch = batch, .with_values = batch->item[0].value != NULL};
-    struct dr_tally sum = {0};
+        .s = impl, .range = range, .batch = batch, .with_values = batch->item[0].value != nullptr};
+    struct dr_tally sum = {};
     if (batch->count > UINT32_MAX) {
         return dr_fail(err, DR_INPUT, "%s: a batch of more than four billion items",
                        range->collection);
     }
     enum dr_code rc = prepare(&e, err);
-    if (rc != DR_OK || range->mask != NULL) {
+    if (rc != DR_OK || range->mask != nullptr) {
         dr_free(e.owner);
         return rc == DR_OK ? mongodb_mask_erase(e.s, range, batch, tally, err) : rc;
     }

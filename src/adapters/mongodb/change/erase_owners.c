@@ -29,7 +29,7 @@ static enum dr_code take_chunk(void *arg, const bson_t *chunk, struct dr_err *er
     struct sweep *w = arg;
     const struct mongodb_shard *shard = mongodb_shard_find(w->s, mongodb_text(chunk, "shard"));
     bson_t min, max;
-    if (shard == NULL || !mongodb_document(chunk, "min", &min) ||
+    if (shard == nullptr || !mongodb_document(chunk, "min", &min) ||
         !mongodb_document(chunk, "max", &max)) {
         return DR_STOPPED;
     }

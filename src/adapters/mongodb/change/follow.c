@@ -40,7 +40,7 @@ static bool claim_turn(const char *node, dr_mono_ms ms)
 /* Was the last change of s->coll one of its key, and not a drop? */
 static enum dr_code ask_changelog(struct mongodb_store *s, bool *is_rekeyed_out, struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *last = NULL;
+    DR_AUTO(bson) bson_t *last = nullptr;
     *is_rekeyed_out = s->rekeyed_epoch == s->coll.epoch;
     if (*is_rekeyed_out) {
         return DR_OK;
@@ -53,7 +53,7 @@ static enum dr_code ask_changelog(struct mongodb_store *s, bool *is_rekeyed_out,
                              "details.newState", "committing", "}", "]");
     DR_AUTO(bson) bson_t *opts = BCON_NEW("sort", "{", "time", BCON_INT32(-1), "}");
     enum dr_code rc = mongodb_find_one(s, "config", "changelog", query, opts, &last, err);
-    *is_rekeyed_out = last != NULL && dr_starts_with(mongodb_text(last, "what"), "re");
+    *is_rekeyed_out = last != nullptr && dr_starts_with(mongodb_text(last, "what"), "re");
     s->rekeyed_epoch = *is_rekeyed_out ? s->coll.epoch : 0;
     return rc;
 }
@@ -69,7 +69,7 @@ static void widen(struct dr_range *r)
     r->access = DR_BY_INDEX;
     r->index = "_id_";
     r->key_count = 0;
-    r->from = r->upto = (struct dr_bound){0};
+    r->from = r->upto = (struct dr_bound){};
 }
 
 static enum dr_code mongodb_follow(struct mongodb_store *s, const struct dr_range *planned,
@@ -86,7 +86,7 @@ static enum dr_code mongodb_follow(struct mongodb_store *s, const struct dr_rang
                           : mongodb_coll_use(s, planned->collection, err);
     bool is_whole = c->kind == MONGODB_SHARDED &&
                     strcmp(planned->node, MONGODB_WHOLE_CLUSTER) == 0 &&
-                    mongodb_shard_find(s, planned->node) == NULL;
+                    mongodb_shard_find(s, planned->node) == nullptr;
     if (rc == DR_OK && c->is_there && !has_its_key(s, planned)) {
         rc = ask_changelog(s, &is_whole, err);
     }
@@ -100,7 +100,7 @@ static enum dr_code scan_whole(struct mongodb_store *s, const struct dr_range *w
                                const struct dr_budget *budget, const struct dr_cursor *from,
                                struct dr_batch *batch, struct dr_err *err)
 {
-    static const struct dr_cursor start = {0};
+    static const struct dr_cursor start = {};
     if (!claim_turn(whole->node, TURN_MS)) {
         return dr_fail(err, DR_BUSY, "%s has a new shard key, so its steps run one after another",
                        whole->collection);
@@ -154,7 +154,7 @@ enum dr_code mongodb_follow_erase(void *impl, const struct dr_range *range,
     struct dr_range now;
     enum dr_code rc = mongodb_follow(impl, range, &now, err);
     if (rc == DR_OK) {
-        rc = mongodb_is_measurement(&batch->item[0]) && range->mask == NULL
+        rc = mongodb_is_measurement(&batch->item[0]) && range->mask == nullptr
                  ? mongodb_series_erase(impl, &now, batch, tally, err)
                  : mongodb_erase(impl, &now, batch, tally, err);
     }
@@ -171,7 +171,7 @@ enum dr_code mongodb_follow_count(void *impl, const struct dr_range *range, uint
     struct dr_range now;
     bool has_any = true;
     DR_TRY(mongodb_follow(s, range, &now, err));
-    if (s->holds != NULL && s->holds->is_inverted) {
+    if (s->holds != nullptr && s->holds->is_inverted) {
         DR_TRY(mongodb_legal_concerns(s, range->collection, &has_any, err));
     }
     return has_any ? mongodb_count(s, &now, rows_out, err) : DR_OK;

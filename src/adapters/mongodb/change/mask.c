@@ -42,8 +42,8 @@ static enum dr_code create(struct mongodb_store *s, const struct dr_range *range
     m->masker.keys = range->mask_keys;
     m->masker.has_same_key = dr_mask_has_same_key(range, batch);
     m->arena = dr_arena_create(BLOCK_BYTES);
-    DR_AUTO(json) json_t *mask = json_loads(range->mask, 0, NULL);
-    if (json_object_get(mask, "$elements") != NULL) {
+    DR_AUTO(json) json_t *mask = json_loads(range->mask, 0, nullptr);
+    if (json_object_get(mask, "$elements") != nullptr) {
         m->masker.elements = bson_new();
         DR_TRY(mongodb_append_json(m->masker.elements, "only", json_object_get(mask, "$elements"),
                                    err));
@@ -55,13 +55,13 @@ static void forget_documents(struct masking *m)
 {
     for (uint32_t k = 0; k < m->count; k++) {
         bson_destroy(m->now[k]);
-        m->now[k] = NULL;
+        m->now[k] = nullptr;
     }
 }
 
 static enum dr_code destroy(struct masking *m, enum dr_code rc)
 {
-    if (m == NULL) {
+    if (m == nullptr) {
         return rc;
     }
     forget_documents(m);
@@ -104,16 +104,16 @@ static enum dr_code note_refusals(struct masking *m, const bson_t *reply, struct
     bson_t error;
     if (!mongodb_is_true(reply, "ok") || bson_has_field(reply, "writeConcernError")) {
         DR_AUTO(document) bson_t general = BSON_INITIALIZER;
-        bson_copy_to_excluding_noinit(reply, &general, "writeErrors", NULL);
-        return mongodb_fail(m->s, NULL, &general, true, "update", err);
+        bson_copy_to_excluding_noinit(reply, &general, "writeErrors", nullptr);
+        return mongodb_fail(m->s, nullptr, &general, true, "update", err);
     }
     const bool has_errors = mongodb_list(reply, "writeErrors", &it);
     while (has_errors && mongodb_next_document(&it, &error)) {
         double n = -1;
         const int32_t code = mongodb_reply_code(&error);
         if (!mongodb_number(&error, "index", &n) || n < 0 || n >= m->waiting_count ||
-            (code != DUPLICATE && mongodb_refusal_reason(code) == NULL)) {
-            return mongodb_fail(m->s, NULL, &error, true, "update", err);
+            (code != DUPLICATE && mongodb_refusal_reason(code) == nullptr)) {
+            return mongodb_fail(m->s, nullptr, &error, true, "update", err);
         }
         m->refusal[m->waiting[(uint32_t)n]] = code;
     }
@@ -156,7 +156,7 @@ static enum dr_code add_update(struct masking *m, uint32_t k, const bson_t *docu
     enum dr_code rc = is_full ? send_waiting(m, err) : DR_OK;
     bson_t statement, query, key;
     char digits[16];
-    const char *name = NULL;
+    const char *name = nullptr;
     (void)bson_uint32_to_string(m->waiting_count, &name, digits, sizeof digits);
     (void)bson_init_static(&key, item->key, item->key_len);
     (void)bson_append_document_begin(m->updates, name, -1, &statement);
@@ -171,7 +171,7 @@ static enum dr_code add_update(struct masking *m, uint32_t k, const bson_t *docu
         if (BSON_ITER_HOLDS_UNDEFINED(&it)) {
             (void)bson_append_null(&missing, bson_iter_key(&it), -1);
         } else {
-            (void)bson_append_iter(&values, NULL, 0, &it);
+            (void)bson_append_iter(&values, nullptr, 0, &it);
         }
     }
     (void)bson_append_document_begin(&statement, "u", -1, &query);
@@ -195,7 +195,7 @@ static enum dr_code add_update(struct masking *m, uint32_t k, const bson_t *docu
 static bool is_masked(struct masking *m, uint32_t k)
 {
     DR_AUTO(document) bson_t unused = BSON_INITIALIZER;
-    return m->now[k] != NULL &&
+    return m->now[k] != nullptr &&
            mongodb_mask_compare(&m->masker, item_at(m, k), m->now[k], &unused).masked > 0;
 }
 
@@ -205,7 +205,7 @@ static enum dr_code refuse(const struct masking *m, uint32_t k, struct dr_err *e
     const struct dr_item *item = item_at(m, k);
     bson_t key;
     (void)bson_init_static(&key, item->key, item->key_len);
-    char *shown = bson_as_relaxed_extended_json(&key, NULL);
+    char *shown = bson_as_relaxed_extended_json(&key, nullptr);
     enum dr_code rc = dr_fail(
         err, DR_REFUSED, "%s: the document %.200s cannot be masked: %s (error %d)", m->s->coll.ns,
         dr_redact(shown),
@@ -247,7 +247,7 @@ static enum dr_code mask_slice(struct masking *m, struct dr_tally *tally, struct
     uint64_t left = m->count - m->matched;
     for (uint32_t k = 0; k < m->count; k++) {
         item_at(m, k)->has_stayed = m->matched == 0 || !is_masked(m, k);
-        if (left > 0 && (m->now[k] == NULL || !m->is_sent[k])) {
+        if (left > 0 && (m->now[k] == nullptr || !m->is_sent[k])) {
             tally->absent++;
             left--;
         }
@@ -260,8 +260,8 @@ enum dr_code mongodb_mask_erase(struct mongodb_store *s, const struct dr_range *
                                 const struct dr_batch *batch, struct dr_tally *tally,
                                 struct dr_err *err)
 {
-    struct masking *m = NULL;
-    struct dr_tally sum = {0};
+    struct masking *m = nullptr;
+    struct dr_tally sum = {};
     enum dr_code rc = create(s, range, batch, &m, err);
     while (rc == DR_OK && next_slice(m)) {
         rc = mask_slice(m, &sum, err);
@@ -275,14 +275,14 @@ enum dr_code mongodb_mask_probe(struct mongodb_store *s, const struct dr_range *
                                 const struct dr_batch *batch, struct dr_tally *tally,
                                 struct dr_err *err)
 {
-    struct masking *m = NULL;
+    struct masking *m = nullptr;
     enum dr_code rc = create(s, range, batch, &m, err);
     while (rc == DR_OK && next_slice(m)) {
         rc = fetch(m, err);
         for (uint32_t k = 0; rc == DR_OK && k < m->count; k++) {
             struct dr_item *item = item_at(m, k);
             const bool is_same =
-                m->now[k] != NULL && m->now[k]->len == item->value_len &&
+                m->now[k] != nullptr && m->now[k]->len == item->value_len &&
                 memcmp(bson_get_data(m->now[k]), item->value, item->value_len) == 0;
             item->has_stayed = !is_masked(m, k);
             *(is_same ? &tally->same : item->has_stayed ? &tally->changed : &tally->absent) += 1;
@@ -298,7 +298,7 @@ static enum dr_code settle(struct masking *m, struct mongodb_restorer *r, uint32
 {
     char reason[MONGODB_REASON_BYTES];
     const int32_t code = m->refusal[k];
-    if (m->now[k] == NULL) {
+    if (m->now[k] == nullptr) {
         return mongodb_restorer_reject(r, m->from + k, DR_REJECT_GONE,
                                        "the document has been deleted, or has another shard key",
                                        err);
@@ -310,7 +310,7 @@ static enum dr_code settle(struct masking *m, struct mongodb_restorer *r, uint32
                               : mongodb_refusal_reason(code),
             err);
     }
-    if (overwritten == NULL) {
+    if (overwritten == nullptr) {
         *(m->is_sent[k] ? &r->tally.restored : &r->tally.same) += 1;
         return DR_OK;
     }
@@ -324,15 +324,15 @@ static enum dr_code settle(struct masking *m, struct mongodb_restorer *r, uint32
 static enum dr_code find_held_by(struct masking *m, const struct dr_legal_hold *hold,
                                  const struct dr_batch *keys, struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *query = NULL;
+    DR_AUTO(bson) bson_t *query = nullptr;
     uint8_t seen[MONGODB_STATEMENT_ITEMS];
     const enum dr_code rc = mongodb_legal_query(m->s, hold, &query, err);
     const bool is_unknown = rc == DR_REFUSED;
-    if (!is_unknown && (rc != DR_OK || query == NULL)) {
+    if (!is_unknown && (rc != DR_OK || query == nullptr)) {
         return rc;
     }
     const struct dr_reject reject =
-        dr_reject_held(hold->name, is_unknown ? err->msg : NULL, m->batch->arena);
+        dr_reject_held(hold->name, is_unknown ? err->msg : nullptr, m->batch->arena);
     dr_err_clear(err);
     DR_TRY(is_unknown ? DR_OK : mongodb_look(m->s, keys, 0, keys->count, query, seen, err));
     for (uint32_t k = 0; k < m->count; k++) {
@@ -355,7 +355,8 @@ static enum dr_code find_held(struct masking *m, struct dr_err *err)
     for (uint32_t k = 0; k < m->count; k++) {
         keys.item[k] = (struct dr_item){item_at(m, k)->key, .key_len = item_at(m, k)->key_len};
     }
-    for (const struct dr_legal_hold *hold = m->s->holds->first; hold != NULL; hold = hold->next) {
+    for (const struct dr_legal_hold *hold = m->s->holds->first; hold != nullptr;
+         hold = hold->next) {
         DR_TRY(find_held_by(m, hold, &keys, err));
     }
     return DR_OK;
@@ -381,13 +382,13 @@ static enum dr_code undo_round(struct masking *m, struct mongodb_restorer *r,
     *is_done_out = true;
     for (uint32_t k = 0; k < m->count; k++) {
         DR_AUTO(document) bson_t set = BSON_INITIALIZER;
-        if (m->now[k] != NULL && m->refusal[k] == 0 && item_at(m, k)->reject == NULL) {
+        if (m->now[k] != nullptr && m->refusal[k] == 0 && item_at(m, k)->reject == nullptr) {
             const struct mongodb_mask_state state =
                 mongodb_mask_compare(&m->masker, item_at(m, k), m->now[k], &set);
             overwritten[k] = state.overwritten;
             const bool is_due = state.masked > 0 && state.is_same_document;
-            const bool is_changed = state.overwritten != NULL && !m->is_sent[k];
-            if (m->held[k].hold != NULL && (is_due || is_changed)) {
+            const bool is_changed = state.overwritten != nullptr && !m->is_sent[k];
+            if (m->held[k].hold != nullptr && (is_due || is_changed)) {
                 DR_TRY(reject_held(m, r, k, err));
             } else if (is_due) {
                 m->is_sent[k] = true;
@@ -401,7 +402,7 @@ static enum dr_code undo_round(struct masking *m, struct mongodb_restorer *r,
 
 static enum dr_code undo_slice(struct masking *m, struct mongodb_restorer *r, struct dr_err *err)
 {
-    const char *overwritten[MONGODB_STATEMENT_ITEMS] = {0};
+    const char *overwritten[MONGODB_STATEMENT_ITEMS] = {};
     struct dr_err invalid;
     bson_t document;
     bool is_done = false;
@@ -417,7 +418,7 @@ static enum dr_code undo_slice(struct masking *m, struct mongodb_restorer *r, st
         DR_TRY(undo_round(m, r, overwritten, &is_done, err));
     }
     for (uint32_t k = 0; k < m->count; k++) {
-        DR_TRY(item_at(m, k)->reject != NULL ? DR_OK : settle(m, r, k, overwritten[k], err));
+        DR_TRY(item_at(m, k)->reject != nullptr ? DR_OK : settle(m, r, k, overwritten[k], err));
     }
     return DR_OK;
 }
@@ -425,7 +426,7 @@ static enum dr_code undo_slice(struct masking *m, struct mongodb_restorer *r, st
 enum dr_code mongodb_mask_restore(struct mongodb_restorer *r, const struct dr_range *range,
                                   struct dr_err *err)
 {
-    struct masking *m = NULL;
+    struct masking *m = nullptr;
     enum dr_code rc = create(r->s, range, r->batch, &m, err);
     if (rc == DR_OK && !r->is_dry) {
         rc = mongodb_confirm_writes(r->s, err);

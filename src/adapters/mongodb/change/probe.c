@@ -10,7 +10,7 @@ enum dr_code mongodb_probe(void *impl, const struct dr_range *range, const struc
                            struct dr_tally *tally, struct dr_err *err)
 {
     struct mongodb_store *s = impl;
-    const bson_t *query = NULL;
+    const bson_t *query = nullptr;
     uint8_t seen[MONGODB_STATEMENT_ITEMS];
     if (batch->count > 0 && mongodb_is_measurement(&batch->item[0])) {
         return mongodb_series_probe(s, range, batch, tally, err);
@@ -19,12 +19,12 @@ enum dr_code mongodb_probe(void *impl, const struct dr_range *range, const struc
     DR_TRY(mongodb_coll_use(s, range->collection, err));
     /* Without an archive the step has waited as long as it can, and must count the batch now. Only
      * the filter then shows whether a document has changed. */
-    if (batch->count > 0 && batch->item[0].value != NULL) {
+    if (batch->count > 0 && batch->item[0].value != nullptr) {
         DR_TRY(mongodb_confirm_writes(s, err));
     } else {
         DR_TRY(mongodb_filter_use(s, range, &query, err));
     }
-    if (range->mask != NULL) {
+    if (range->mask != nullptr) {
         return mongodb_mask_probe(s, range, batch, tally, err);
     }
     for (uint64_t from = 0, upto = 0; from < batch->count; from = upto) {

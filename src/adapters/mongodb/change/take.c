@@ -161,7 +161,7 @@ static enum dr_code delete_span(const struct span *p, struct dr_take *take, stru
         take->count = mongodb_number(&reply, "n", &erased) && erased > 0 ? (uint64_t)erased : 0;
     } else {
         mongodb_doubt_writes();
-        if (rc == DR_UNKNOWN && take->await_outcome != NULL) {
+        if (rc == DR_UNKNOWN && take->await_outcome != nullptr) {
             take->await_outcome(take->arg);
         }
         take->count = count_gone(p, query);
@@ -173,11 +173,11 @@ static enum dr_code delete_span(const struct span *p, struct dr_take *take, stru
 static enum dr_code take_span(struct span *p, struct dr_take *take, struct dr_err *err)
 {
     DR_TRY(find_start(p, take, err));
-    if (p->pattern == NULL) {
+    if (p->pattern == nullptr) {
         return DR_OK;
     }
     DR_TRY(find_end(p, take->budget->items_max, err));
-    if (p->upto == NULL) {
+    if (p->upto == nullptr) {
         return DR_OK;
     }
     take->batch->looked = take->budget->items_max;
@@ -191,9 +191,9 @@ enum dr_code mongodb_take(void *impl, const struct dr_range *range, struct dr_ta
                           struct dr_err *err)
 {
     struct span p = {.s = impl, .range = range};
-    const bson_t *filter = NULL;
+    const bson_t *filter = nullptr;
     DR_TRY(mongodb_filter_use(p.s, range, &filter, err));
-    if (filter != NULL || range->mask != NULL || !is_worth_trying(p.s, range, take)) {
+    if (filter != nullptr || range->mask != nullptr || !is_worth_trying(p.s, range, take)) {
         return DR_OK;
     }
     enum dr_code rc = take_span(&p, take, err);

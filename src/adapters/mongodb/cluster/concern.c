@@ -65,8 +65,9 @@ static enum dr_code check_config(const struct mongodb_shard *shard, const bson_t
                        "data; use \"majority\" or a smaller number",
                        w, shard->name, members, members == 1 ? "" : "s");
     }
-    if (mode != NULL && !(mongodb_document(config, "config.settings.getLastErrorModes", &modes) &&
-                          bson_has_field(&modes, mode))) {
+    if (mode != nullptr &&
+        !(mongodb_document(config, "config.settings.getLastErrorModes", &modes) &&
+          bson_has_field(&modes, mode))) {
         return dr_fail(err, DR_REFUSED,
                        "mongodb: the write concern \"%.64s\" can never be met: %s does not define "
                        "it in settings.getLastErrorModes",
@@ -82,7 +83,7 @@ enum dr_code mongodb_check_concern(struct mongodb_store *s, struct mongodb_shard
     DR_AUTO(document) bson_t config = BSON_INITIALIZER;
     int32_t w = mongoc_write_concern_get_w(given_concern(s));
     const char *mode = mongoc_write_concern_get_wtag(given_concern(s));
-    if (w <= 1 && mode == NULL) {
+    if (w <= 1 && mode == nullptr) {
         return DR_OK;
     }
     if (s->is_standalone) {
@@ -146,7 +147,7 @@ static enum dr_code note_first_id(void *arg, const bson_t *chunk, struct dr_err 
 /* Where ranges of _id decide the shard, each shard is addressed by an _id that it owns. */
 static enum dr_code confirm_by_chunks(struct mongodb_store *s, struct dr_err *err)
 {
-    static const struct dr_bound open = {0};
+    static const struct dr_bound open = {};
     DR_AUTO(document) bson_t ids = BSON_INITIALIZER;
     bson_iter_t it;
     enum dr_code rc = mongodb_chunks(s, &open, &open, note_first_id, &ids, err);
@@ -161,7 +162,7 @@ static enum dr_code confirm_by_chunks(struct mongodb_store *s, struct dr_err *er
 /* Elsewhere a range of _id goes to all shards, and costs each one index lookup. */
 static enum dr_code confirm_by_broadcast(struct mongodb_store *s, struct dr_err *err)
 {
-    bson_oid_t low = {{0}};
+    bson_oid_t low = {{}};
     bson_oid_t high = {{[11] = 1}};
     DR_AUTO(bson) bson_t *on_id = BCON_NEW("$gt", BCON_OID(&low), "$lt", BCON_OID(&high));
     return delete_nothing(s, on_id, err);

@@ -18,14 +18,14 @@ static bool has_open_bounds(const bson_t *stage)
         !BSON_ITER_HOLDS_UTF8(&interval)) {
         return false;
     }
-    const char *text = bson_iter_utf8(&interval, NULL);
+    const char *text = bson_iter_utf8(&interval, nullptr);
     return strcmp(text, "[MinKey, MaxKey]") == 0 || strcmp(text, "[MaxKey, MinKey]") == 0;
 }
 
 static void note_stage(struct mongodb_explained *f, const bson_t *stage)
 {
     const char *kind = mongodb_text(stage, "stage");
-    const char *name = strcmp(kind, "IDHACK") == 0 || strstr(kind, "CLUSTERED_IXSCAN") != NULL
+    const char *name = strcmp(kind, "IDHACK") == 0 || strstr(kind, "CLUSTERED_IXSCAN") != nullptr
                            ? "_id_"
                            : mongodb_text(stage, "indexName");
     if (strcmp(kind, "COLLSCAN") == 0) {
@@ -47,7 +47,7 @@ static void read_stages(const bson_iter_t *at, unsigned depth, struct mongodb_ex
         return;
     }
     uint32_t bytes = 0;
-    const uint8_t *data = NULL;
+    const uint8_t *data = nullptr;
     bson_t doc;
     if (BSON_ITER_HOLDS_DOCUMENT(at)) {
         bson_iter_document(at, &bytes, &data);
@@ -66,19 +66,19 @@ enum dr_code mongodb_explain(struct mongodb_store *s, const bson_t *query, const
     enum { TIME_EXCEEDED = 50 };
     bson_t reply, planner;
     bson_iter_t it;
-    *out = (struct mongodb_explained){0};
+    *out = (struct mongodb_explained){};
     DR_AUTO(bson)
     bson_t *find = BCON_NEW("find", BCON_UTF8(s->coll.name), "filter", BCON_DOCUMENT(query));
-    if (hint != NULL) {
+    if (hint != nullptr) {
         BSON_APPEND_UTF8(find, "hint", hint);
     }
-    if (sort != NULL) {
+    if (sort != nullptr) {
         BSON_APPEND_DOCUMENT(find, "sort", sort);
     }
     mongodb_append_collation(&s->coll, find);
     DR_AUTO(bson)
     bson_t *command = BCON_NEW("explain", BCON_DOCUMENT(find), "verbosity", "queryPlanner");
-    if (hint == NULL) {
+    if (hint == nullptr) {
         BSON_APPEND_INT32(command, "maxTimeMS", TRIAL_MS);
     }
     enum dr_code rc = mongodb_run(s, s->coll.database, command, false, false, &reply,
@@ -86,7 +86,7 @@ enum dr_code mongodb_explain(struct mongodb_store *s, const bson_t *query, const
     if (rc == DR_OK && mongodb_document(&reply, "queryPlanner", &planner) &&
         bson_iter_init_find(&it, &planner, "winningPlan")) {
         read_stages(&it, 0, out);
-    } else if (hint == NULL && mongodb_reply_code(&reply) == TIME_EXCEEDED) {
+    } else if (hint == nullptr && mongodb_reply_code(&reply) == TIME_EXCEEDED) {
         rc = DR_OK;
     }
     bson_destroy(&reply);
@@ -104,7 +104,7 @@ bool mongodb_index_is_ordered(const bson_t *index)
     bson_iter_t it;
     bool is_plain = mongodb_document(index, "key", &key) && bson_iter_init(&it, &key);
     while (is_plain && bson_iter_next(&it)) {
-        is_plain = BSON_ITER_HOLDS_NUMBER(&it) && strstr(bson_iter_key(&it), "$**") == NULL;
+        is_plain = BSON_ITER_HOLDS_NUMBER(&it) && strstr(bson_iter_key(&it), "$**") == nullptr;
     }
     return is_plain && !mongodb_is_true(index, "hidden");
 }
@@ -131,9 +131,9 @@ bool mongodb_index_by_name(const bson_t *indexes, const char *name, bson_t *out)
 enum dr_code mongodb_index_narrows(struct mongodb_store *s, const bson_t *query,
                                    const bson_t *index, bool *does_out, struct dr_err *err)
 {
-    struct mongodb_explained f = {0};
+    struct mongodb_explained f = {};
     enum dr_code rc = mongodb_index_is_ordered(index)
-                          ? mongodb_explain(s, query, mongodb_text(index, "name"), NULL, &f, err)
+                          ? mongodb_explain(s, query, mongodb_text(index, "name"), nullptr, &f, err)
                           : DR_OK;
     *does_out = rc == DR_OK && mongodb_is_narrowed(&f);
     return rc;
@@ -151,7 +151,7 @@ enum dr_code mongodb_index_covers(struct mongodb_store *s, const bson_t *query, 
     DR_TRY(mongodb_index_narrows(s, query, index, does_out, err));
     enum dr_code rc = DR_OK;
     if (!*does_out) { /* $exists on a sparse index has no bounds, and needs none */
-        rc = mongodb_explain(s, query, NULL, NULL, &f, err);
+        rc = mongodb_explain(s, query, nullptr, nullptr, &f, err);
         *does_out =
             rc == DR_OK && is_single(&f) && strcmp(f.index, mongodb_text(index, "name")) == 0;
     }
@@ -165,13 +165,13 @@ static const char *find_other(struct mongodb_store *s, const bson_t *query, cons
     bson_t index;
     (void)bson_iter_init(&it, indexes);
     while (mongodb_next_document(&it, &index)) {
-        struct dr_err ignored = {0};
+        struct dr_err ignored = {};
         bool does = false;
         if (mongodb_index_narrows(s, query, &index, &does, &ignored) == DR_OK && does) {
             return mongodb_text(&index, "name");
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum dr_code mongodb_index_choose(struct mongodb_store *s, const bson_t *query,
@@ -180,15 +180,15 @@ enum dr_code mongodb_index_choose(struct mongodb_store *s, const bson_t *query,
 {
     struct mongodb_explained f;
     bson_t index;
-    *out = (struct mongodb_choice){0};
-    DR_TRY(mongodb_explain(s, query, NULL, NULL, &f, err));
+    *out = (struct mongodb_choice){};
+    DR_TRY(mongodb_explain(s, query, nullptr, nullptr, &f, err));
     bool is_listed = is_single(&f) && mongodb_index_by_name(indexes, f.index, &index);
     if (is_listed && mongodb_index_is_ordered(&index)) {
         out->index = mongodb_text(&index, "name");
     } else if (!f.has_scan) {
         out->index = find_other(s, query, indexes);
     }
-    if (out->index != NULL) {
+    if (out->index != nullptr) {
         (void)snprintf(out->why, sizeof out->why, "explain shows index %.64s", out->index);
     } else if (!is_single(&f)) {
         (void)snprintf(out->why, sizeof out->why, "explain shows no %sindex for the filter",

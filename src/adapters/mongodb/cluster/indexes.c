@@ -6,13 +6,13 @@
 
 enum dr_code mongodb_read_indexes(struct mongodb_store *s, bson_t *out, struct dr_err *err)
 {
-    const bson_t *index = NULL;
+    const bson_t *index = nullptr;
     char text[16];
-    const char *key = NULL;
+    const char *key = nullptr;
     uint32_t count = 0;
     mongoc_collection_t *c =
         mongoc_client_get_collection(s->client, s->coll.database, s->coll.name);
-    mongoc_cursor_t *cursor = mongoc_collection_find_indexes_with_opts(c, NULL);
+    mongoc_cursor_t *cursor = mongoc_collection_find_indexes_with_opts(c, nullptr);
     mongoc_collection_destroy(c);
     while (mongoc_cursor_next(cursor, &index)) {
         (void)bson_uint32_to_string(count++, &key, text, sizeof text);
@@ -30,14 +30,14 @@ enum dr_code mongodb_read_definition(struct mongodb_store *s, bson_t **listed_ou
     DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("listCollections", BCON_INT32(1), "filter", "{", "name", BCON_UTF8(c->name), "}");
-    *listed_out = NULL;
+    *listed_out = nullptr;
     DR_TRY(mongodb_run(s, c->database, command, false, false, &reply, "list collections", err));
     *listed_out =
-        mongodb_document(&reply, "cursor.firstBatch.0", &listed) ? bson_copy(&listed) : NULL;
-    if (*listed_out == NULL) {
+        mongodb_document(&reply, "cursor.firstBatch.0", &listed) ? bson_copy(&listed) : nullptr;
+    if (*listed_out == nullptr) {
         return dr_fail(err, DR_STALE, "mongodb: %s has just been dropped or renamed", c->ns);
     }
-    if (indexes_out == NULL) {
+    if (indexes_out == nullptr) {
         return DR_OK;
     }
     *indexes_out = bson_new();
@@ -64,7 +64,7 @@ static bool can_walk(const struct mongodb_coll *c, const bson_t *index, const bs
     bson_iter_t a;
     bool is_fit = begins_with(key, c->pattern, &a);
     while (is_fit && bson_iter_next(&a)) {
-        is_fit = BSON_ITER_HOLDS_NUMBER(&a) && strstr(bson_iter_key(&a), "$**") == NULL;
+        is_fit = BSON_ITER_HOLDS_NUMBER(&a) && strstr(bson_iter_key(&a), "$**") == nullptr;
     }
     return is_fit && !bson_has_field(index, "collation") &&
            !bson_has_field(index, "partialFilterExpression") && !mongodb_is_true(index, "sparse") &&
@@ -76,11 +76,11 @@ const char *mongodb_find_key_index(const struct mongodb_coll *c, const bson_t *i
 {
     bson_iter_t it;
     bson_t index, key;
-    const char *name = NULL;
+    const char *name = nullptr;
     (void)bson_iter_init(&it, indexes);
     while (mongodb_next_document(&it, &index)) {
         if (mongodb_document(&index, "key", &key) && can_walk(c, &index, &key) &&
-            (name == NULL || bson_count_keys(&key) < bson_count_keys(key_out))) {
+            (name == nullptr || bson_count_keys(&key) < bson_count_keys(key_out))) {
             name = mongodb_text(&index, "name");
             (void)mongodb_document(&index, "key", key_out);
         }
@@ -128,15 +128,15 @@ enum dr_code mongodb_key_hint_use(struct mongodb_store *s, struct dr_err *err)
     const struct mongodb_coll *c = &s->coll;
     DR_AUTO(document) bson_t indexes = BSON_INITIALIZER;
     bson_t found;
-    if (c->kind != MONGODB_SHARDED || (s->key_hint != NULL && s->key_hint_epoch == c->epoch)) {
+    if (c->kind != MONGODB_SHARDED || (s->key_hint != nullptr && s->key_hint_epoch == c->epoch)) {
         return DR_OK;
     }
     DR_TRY(mongodb_read_indexes(s, &indexes, err));
     const char *name = mongodb_find_key_index(c, &indexes, &found);
-    const bson_t *key = name != NULL ? &found : c->pattern;
+    const bson_t *key = name != nullptr ? &found : c->pattern;
     bson_destroy(s->key_hint);
     bson_destroy(s->key_padding);
-    s->key_hint = name != NULL && count_indexes_on(&indexes, key) > 1
+    s->key_hint = name != nullptr && count_indexes_on(&indexes, key) > 1
                       ? BCON_NEW("hint", BCON_UTF8(name))
                       : BCON_NEW("hint", BCON_DOCUMENT(key));
     s->key_padding = make_padding(c, key);
@@ -155,13 +155,13 @@ void mongodb_append_key_hint(const struct mongodb_store *s, bson_t *to)
 
 enum dr_code mongodb_read_collation(struct mongodb_store *s, bson_t **out, struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *listed = NULL;
+    DR_AUTO(bson) bson_t *listed = nullptr;
     bson_t collation;
-    *out = NULL;
+    *out = nullptr;
     if (s->coll.kind != MONGODB_SHARDED && s->coll.is_there) {
-        DR_TRY(mongodb_read_definition(s, &listed, NULL, err));
+        DR_TRY(mongodb_read_definition(s, &listed, nullptr, err));
         *out = mongodb_document(listed, "options.collation", &collation) ? bson_copy(&collation)
-                                                                         : NULL;
+                                                                         : nullptr;
     }
     return DR_OK;
 }

@@ -32,7 +32,7 @@ static uint64_t mix_field(uint64_t h, const bson_t *doc, const char *field)
 static enum dr_code take_name(struct mongodb_coll *c, const char *ns, struct dr_err *err)
 {
     const char *dot = strchr(ns, '.');
-    size_t database_bytes = dot == NULL ? 0 : (size_t)(dot - ns);
+    size_t database_bytes = dot == nullptr ? 0 : (size_t)(dot - ns);
     if (database_bytes == 0 || dot[1] == '\0' || database_bytes >= sizeof c->database ||
         strlen(ns) >= sizeof c->ns) {
         return dr_fail(err, DR_INPUT,
@@ -100,11 +100,11 @@ static enum dr_code find_chunks(struct mongodb_store *s, const bson_t *entry, bs
     }
     c->has_uuid = may_be_uuid && bson_has_field(entry, "timestamp");
     DR_TRY(newest_chunk(s, newest, err));
-    if (*newest == NULL && may_be_uuid) {
+    if (*newest == nullptr && may_be_uuid) {
         c->has_uuid = !c->has_uuid;
         DR_TRY(newest_chunk(s, newest, err));
     }
-    if (*newest == NULL) {
+    if (*newest == nullptr) {
         return dr_fail(err, DR_STALE,
                        "mongodb: %s is sharded but has no chunks: it is being dropped or made at "
                        "this moment, or drover.configUri names another cluster",
@@ -117,7 +117,7 @@ static enum dr_code use_sharded(struct mongodb_store *s, const bson_t *entry, co
                                 struct dr_err *err)
 {
     struct mongodb_coll *c = &s->coll;
-    DR_AUTO(bson) bson_t *newest = NULL;
+    DR_AUTO(bson) bson_t *newest = nullptr;
     DR_TRY(take_key(c, key, err));
     DR_TRY(find_chunks(s, entry, &newest, err));
     c->is_there = true;
@@ -138,7 +138,7 @@ static enum dr_code use_sharded(struct mongodb_store *s, const bson_t *entry, co
         }
         c->key_count = 0;
         bson_destroy(c->pattern);
-        c->pattern = NULL;
+        c->pattern = nullptr;
         c->sharding = DR_UNSHARDED;
         c->kind = MONGODB_PLAIN;
         c->epoch = dr_fnv1a_text(h, c->primary) >> 1;
@@ -171,10 +171,10 @@ enum dr_code mongodb_read_primary(struct mongodb_store *s, char *to, size_t to_b
         dr_copy_text(to, to_bytes, s->shard[0].name);
         return DR_OK;
     }
-    DR_AUTO(bson) bson_t *found = NULL;
+    DR_AUTO(bson) bson_t *found = nullptr;
     DR_AUTO(bson) bson_t *query = BCON_NEW("_id", BCON_UTF8(s->coll.database));
-    enum dr_code rc = mongodb_find_one(s, "config", "databases", query, NULL, &found, err);
-    dr_copy_text(to, to_bytes, found == NULL ? "" : mongodb_text(found, "primary"));
+    enum dr_code rc = mongodb_find_one(s, "config", "databases", query, nullptr, &found, err);
+    dr_copy_text(to, to_bytes, found == nullptr ? "" : mongodb_text(found, "primary"));
     return rc;
 }
 
@@ -188,7 +188,7 @@ static enum dr_code use_listed(struct mongodb_store *s, struct dr_err *err)
     bson_iter_t it;
     bson_iter_t first;
     uint32_t bytes = 0;
-    const uint8_t *data = NULL;
+    const uint8_t *data = nullptr;
     DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("listCollections", BCON_INT32(1), "filter", "{", "name", BCON_UTF8(c->name), "}");
@@ -216,15 +216,15 @@ static enum dr_code use_listed(struct mongodb_store *s, struct dr_err *err)
 
 static enum dr_code read_layout(struct mongodb_store *s, const char *ns, struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *entry = NULL;
+    DR_AUTO(bson) bson_t *entry = nullptr;
     bson_t key;
     DR_TRY(take_name(&s->coll, ns, err));
-    assert(s->coll.name != NULL);
+    assert(s->coll.name != nullptr);
     if (s->is_router && !s->is_config_hidden) {
         DR_AUTO(bson) bson_t *query = BCON_NEW("_id", BCON_UTF8(s->coll.ns));
-        DR_TRY(mongodb_find_one(s, "config", "collections", query, NULL, &entry, err));
+        DR_TRY(mongodb_find_one(s, "config", "collections", query, nullptr, &entry, err));
     }
-    DR_TRY(entry != NULL && !mongodb_is_true(entry, "dropped") &&
+    DR_TRY(entry != nullptr && !mongodb_is_true(entry, "dropped") &&
                    mongodb_document(entry, "key", &key)
                ? use_sharded(s, entry, &key, err)
                : use_listed(s, err));
@@ -278,7 +278,7 @@ mongodb_chunks(struct mongodb_store *s, const struct dr_bound *from, const struc
                struct dr_err *err)
 {
     DR_AUTO(document) bson_t query = BSON_INITIALIZER;
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     enum dr_code rc = DR_OK;
     append_owner(&s->coll, &query);
     if (!append_bound(&query, "min", "$lt", upto, &s->coll) ||
@@ -323,22 +323,22 @@ static enum dr_code is_one_chunk(struct mongodb_store *s, const struct dr_range 
                                  struct dr_err *err)
 {
     DR_AUTO(document) bson_t query = BSON_INITIALIZER;
-    DR_AUTO(bson) bson_t *found = NULL;
+    DR_AUTO(bson) bson_t *found = nullptr;
     enum dr_code rc = DR_OK;
     append_owner(&s->coll, &query);
     if (r->from.parts > 0 && r->upto.parts > 0 &&
         append_bound(&query, "min", "$eq", &r->from, &s->coll) &&
         append_bound(&query, "max", "$gte", &r->upto, &s->coll)) {
-        rc = mongodb_find_one(s, "config", "chunks", &query, NULL, &found, err);
+        rc = mongodb_find_one(s, "config", "chunks", &query, nullptr, &found, err);
     }
-    *out = found != NULL;
+    *out = found != nullptr;
     return rc;
 }
 
 enum dr_code mongodb_shards_of_range(struct mongodb_store *s, const struct dr_range *r,
                                      uint32_t *count_out, struct dr_err *err)
 {
-    struct shard_set set = {0};
+    struct shard_set set = {};
     *count_out = 1;
     if (s->coll.kind != MONGODB_SHARDED) {
         return DR_OK;
@@ -381,12 +381,12 @@ enum dr_code mongodb_check_key(const struct mongodb_coll *c, const struct dr_ran
 enum dr_code mongodb_node_use(struct mongodb_store *s, const char *node, struct dr_err *err)
 {
     /* The login may have gained or lost the right to read the metadata since the plan was made. */
-    if (mongodb_shard_find(s, node) != NULL || s->is_config_hidden ||
+    if (mongodb_shard_find(s, node) != nullptr || s->is_config_hidden ||
         (s->is_router && strcmp(node, MONGODB_WHOLE_CLUSTER) == 0)) {
         return DR_OK;
     }
     DR_TRY(mongodb_learn_shards(s, err));
-    if (mongodb_shard_find(s, node) == NULL) {
+    if (mongodb_shard_find(s, node) == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "this cluster has no shard \"%.100s\"", node);
     }
     return DR_OK;
@@ -436,7 +436,7 @@ enum dr_code mongodb_describe_batch(const struct mongodb_coll *c, struct dr_batc
         json_pack("{s:s, s:s, s:[{s:s, s:s, s:o, s:[], s:s*}]}", "engine", "mongodb", "encoding",
                   "bson", "tables", "schema", c->database, "table", c->name, "key", key, "columns",
                   "uuid", mongodb_uuid_text(&c->uuid, uuid));
-    DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
-    batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
-    return batch->schema == NULL ? dr_fail_text(err) : DR_OK;
+    DR_AUTO(free) char *text = schema == nullptr ? nullptr : dr_json_text_in_order(schema);
+    batch->schema = text == nullptr ? nullptr : dr_arena_strdup(batch->arena, text);
+    return batch->schema == nullptr ? dr_fail_text(err) : DR_OK;
 }

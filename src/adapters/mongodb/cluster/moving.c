@@ -17,10 +17,10 @@ static enum dr_code each_document(struct mongodb_store *s, const char *collectio
                                   void (*read)(const bson_t *doc, struct mongodb_move *out),
                                   take_move take, void *arg, struct dr_err *err)
 {
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     char what[160];
     enum dr_code rc = DR_OK;
-    mongoc_cursor_t *cursor = mongodb_find(s->config, s->config_db, collection, query, NULL);
+    mongoc_cursor_t *cursor = mongodb_find(s->config, s->config_db, collection, query, nullptr);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &doc)) {
         struct mongodb_move move;
         read(doc, &move);
@@ -59,7 +59,7 @@ static enum dr_code each_lock(struct mongodb_store *s, take_move take, void *arg
 
 static bool contains(const char *text, const char *word)
 {
-    return strcasestr(text, word) != NULL;
+    return strcasestr(text, word) != nullptr;
 }
 
 /* Returns false if the operation is not a migration. */
@@ -106,7 +106,7 @@ static enum dr_code each_operation(struct mongodb_store *s, take_move take, void
         struct mongodb_move move;
         bson_t op;
         uint32_t bytes = 0;
-        const uint8_t *data = NULL;
+        const uint8_t *data = nullptr;
         if (!BSON_ITER_HOLDS_DOCUMENT(&it)) {
             continue;
         }
@@ -121,7 +121,7 @@ static enum dr_code each_operation(struct mongodb_store *s, take_move take, void
 enum dr_code mongodb_each_move(struct mongodb_store *s, take_move take, void *arg, char *note,
                                size_t note_bytes, struct dr_err *err)
 {
-    struct dr_err own = {0};
+    struct dr_err own = {};
     DR_AUTO(document) bson_t all = BSON_INITIALIZER;
     note[0] = '\0';
     if (!s->is_router || s->is_config_hidden) {
@@ -163,7 +163,7 @@ struct search {
 /* The threads of a move name no collection, but the donor's command does while the move lasts. */
 static bool concerns(const struct search *f, const struct mongodb_move *move)
 {
-    return f->ns == NULL || (move->ns[0] != '\0' && strcmp(move->ns, f->ns) == 0);
+    return f->ns == nullptr || (move->ns[0] != '\0' && strcmp(move->ns, f->ns) == 0);
 }
 
 static enum dr_code match_move(void *arg, const struct mongodb_move *move, struct dr_err *err)

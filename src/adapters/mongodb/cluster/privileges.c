@@ -14,7 +14,7 @@ static bool covers(const bson_t *privilege, const char *database, const char *co
     if (mongodb_is_true(privilege, "resource.anyResource")) {
         return true;
     }
-    if (database == NULL) {
+    if (database == nullptr) {
         return mongodb_is_true(privilege, "resource.cluster");
     }
     bool is_any_database = its_database[0] == '\0' && strcmp(database, "config") != 0;
@@ -28,7 +28,7 @@ static bool has_action(const bson_t *privilege, const char *action)
     bson_iter_t it;
     bool has_list = mongodb_list(privilege, "actions", &it);
     while (has_list && bson_iter_next(&it)) {
-        const char *name = BSON_ITER_HOLDS_UTF8(&it) ? bson_iter_utf8(&it, NULL) : "";
+        const char *name = BSON_ITER_HOLDS_UTF8(&it) ? bson_iter_utf8(&it, nullptr) : "";
         if (strcmp(name, action) == 0 || strcmp(name, "anyAction") == 0) {
             return true;
         }
@@ -41,7 +41,7 @@ bool mongodb_login_may(const bson_t *login, const char *action, const char *data
 {
     bson_iter_t it;
     bson_t privilege;
-    if (login == NULL || !mongodb_list(login, "authInfo.authenticatedUserPrivileges", &it)) {
+    if (login == nullptr || !mongodb_list(login, "authInfo.authenticatedUserPrivileges", &it)) {
         return true;
     }
     while (mongodb_next_document(&it, &privilege)) {
@@ -61,7 +61,7 @@ bool mongodb_login_is_enforced(struct mongodb_store *s, const bson_t *login)
 {
     struct dr_err denied;
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
-    if (mongodb_login_may(login, "hostInfo", NULL, NULL)) {
+    if (mongodb_login_may(login, "hostInfo", nullptr, nullptr)) {
         return true;
     }
     return mongodb_ask(s, "hostInfo", &reply, &denied) != DR_OK;
@@ -77,14 +77,14 @@ enum dr_code mongodb_read_login(struct mongodb_store *s, bson_t **out, struct dr
         mongodb_run(s, "admin", command, false, true, &reply, "connectionStatus", err);
     *out = rc == DR_OK && bson_has_field(&reply, "authInfo.authenticatedUsers.0")
                ? bson_copy(&reply)
-               : NULL;
+               : nullptr;
     return rc;
 }
 
 static enum dr_code ask_may(struct mongodb_store *s, const char *action, bool *may_out,
                             struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *login = NULL;
+    DR_AUTO(bson) bson_t *login = nullptr;
     enum dr_code rc = mongodb_read_login(s, &login, err);
     *may_out = mongodb_login_may_here(s, login, action) || !mongodb_login_is_enforced(s, login);
     return rc;
@@ -99,7 +99,7 @@ enum dr_code mongodb_may_bypass_validation(struct mongodb_store *s, bool *may_ou
 enum dr_code mongodb_may_drop_database(struct mongodb_store *s, const char *database, bool *may_out,
                                        struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *login = NULL;
+    DR_AUTO(bson) bson_t *login = nullptr;
     DR_TRY(mongodb_read_login(s, &login, err));
     *may_out = mongodb_login_may(login, "dropDatabase", database, "") ||
                !mongodb_login_is_enforced(s, login);

@@ -27,21 +27,21 @@ static bool has_unclear_password(const char *text)
 {
     const struct dr_url_part password = dr_url_split(text, true).password;
     return dr_url_has_stray_password(text) ||
-           (password.at != NULL && memchr(password.at, '@', password.len) != NULL);
+           (password.at != nullptr && memchr(password.at, '@', password.len) != nullptr);
 }
 
 static enum dr_code parse_uri(const char *text, const char *what, mongoc_uri_t **out,
                               struct dr_err *err)
 {
     bson_error_t e;
-    DR_AUTO(secret) char *whole = NULL;
-    *out = NULL;
-    DR_AUTO(secret) char *resolved = NULL;
+    DR_AUTO(secret) char *whole = nullptr;
+    *out = nullptr;
+    DR_AUTO(secret) char *resolved = nullptr;
     DR_TRY(dr_named_resolve(text, &resolved, err));
-    const bool is_unclear = has_unclear_password(resolved != NULL ? resolved : text);
-    DR_TRY(mongodb_url_add_password(resolved != NULL ? resolved : text, &whole, err));
-    *out = is_unclear ? NULL : mongoc_uri_new_with_error(whole, &e);
-    if (*out == NULL) { /* the library's text may quote parts of the URI, so it is not shown */
+    const bool is_unclear = has_unclear_password(resolved != nullptr ? resolved : text);
+    DR_TRY(mongodb_url_add_password(resolved != nullptr ? resolved : text, &whole, err));
+    *out = is_unclear ? nullptr : mongoc_uri_new_with_error(whole, &e);
+    if (*out == nullptr) { /* the library's text may quote parts of the URI, so it is not shown */
         return dr_fail(err, DR_INPUT,
                        "mongodb: %s is not a valid URI; write "
                        "mongodb://[user:password@]host:port[,host:port...]/[database][?options] "
@@ -58,7 +58,7 @@ static enum dr_code parse_uri(const char *text, const char *what, mongoc_uri_t *
     if (!bson_has_field(options, MONGOC_URI_SOCKETTIMEOUTMS)) {
         mongoc_uri_set_option_as_int32(*out, MONGOC_URI_SOCKETTIMEOUTMS, SOCKET_MS);
     }
-    if (mongoc_uri_get_appname(*out) == NULL) {
+    if (mongoc_uri_get_appname(*out) == nullptr) {
         mongoc_uri_set_appname(*out, "drover");
     }
     return DR_OK;
@@ -67,10 +67,10 @@ static enum dr_code parse_uri(const char *text, const char *what, mongoc_uri_t *
 /* The library keeps this login. If it is refused later, the worker opens the store again. */
 static enum dr_code set_login(mongoc_uri_t *uri, const char *what, struct dr_err *err)
 {
-    DR_AUTO(login) struct dr_login login = {0};
+    DR_AUTO(login) struct dr_login login = {};
     DR_TRY(dr_login_read(mongoc_uri_get_username(uri), mongoc_uri_get_password(uri), &login, err));
-    if ((login.user != NULL && !mongoc_uri_set_username(uri, login.user)) ||
-        (login.password != NULL && !mongoc_uri_set_password(uri, login.password))) {
+    if ((login.user != nullptr && !mongoc_uri_set_username(uri, login.user)) ||
+        (login.password != nullptr && !mongoc_uri_set_password(uri, login.password))) {
         return dr_fail(err, DR_INPUT, "mongodb: the login for %s is not valid UTF-8", what);
     }
     return DR_OK;
@@ -80,11 +80,11 @@ enum dr_code mongodb_connect(const char *text, const char *what, mongoc_client_t
                              struct dr_err *err)
 {
     bson_error_t e;
-    mongoc_uri_t *uri = NULL;
-    *out = NULL;
+    mongoc_uri_t *uri = nullptr;
+    *out = nullptr;
     DR_TRY(parse_uri(text, what, &uri, err));
     const mongoc_write_concern_t *wc = mongoc_uri_get_write_concern(uri);
-    if (wc != NULL && !mongoc_write_concern_is_acknowledged(wc)) {
+    if (wc != nullptr && !mongoc_write_concern_is_acknowledged(wc)) {
         mongoc_uri_destroy(uri);
         return dr_fail(err, DR_INPUT,
                        "mongodb: %s asks for w=0, so no erase would ever be confirmed; use "
@@ -98,7 +98,7 @@ enum dr_code mongodb_connect(const char *text, const char *what, mongoc_client_t
     }
     *out = mongoc_client_new_from_uri_with_error(uri, &e);
     mongoc_uri_destroy(uri);
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail(err, DR_INPUT, "mongodb: %s cannot be used: %.300s", what, e.message);
     }
     (void)mongoc_client_set_error_api(*out, MONGOC_ERROR_API_VERSION_2);
@@ -138,13 +138,13 @@ enum dr_code mongodb_run(struct mongodb_store *s, const char *database, const bs
                          bool is_write, bool accepts_errors, bson_t *reply, const char *what,
                          struct dr_err *err)
 {
-    bson_error_t e = {0};
-    const char *name = NULL;
+    bson_error_t e = {};
+    const char *name = nullptr;
     mongoc_client_t *client = client_for(s, database, &name);
     bool is_ok =
-        is_write
-            ? mongoc_client_write_command_with_opts(client, name, command, NULL, reply, &e)
-            : mongoc_client_read_command_with_opts(client, name, command, NULL, NULL, reply, &e);
+        is_write ? mongoc_client_write_command_with_opts(client, name, command, nullptr, reply, &e)
+                 : mongoc_client_read_command_with_opts(client, name, command, nullptr, nullptr,
+                                                        reply, &e);
     if (bson_has_field(reply, "ok") && (accepts_errors || (is_ok && is_reply_ok(reply)))) {
         return DR_OK;
     }
@@ -171,7 +171,7 @@ static mongoc_cursor_t *find(mongoc_client_t *client, const char *database, cons
 mongoc_cursor_t *mongodb_find(mongoc_client_t *client, const char *database, const char *collection,
                               const bson_t *query, const bson_t *opts)
 {
-    return find(client, database, collection, query, opts, NULL);
+    return find(client, database, collection, query, opts, nullptr);
 }
 
 mongoc_cursor_t *mongodb_find_on_primary(mongoc_client_t *client, const char *database,
@@ -188,7 +188,7 @@ enum dr_code mongodb_cursor_status(const struct mongodb_store *s, mongoc_cursor_
                                    const char *what, struct dr_err *err)
 {
     bson_error_t e;
-    const bson_t *reply = NULL;
+    const bson_t *reply = nullptr;
     return mongoc_cursor_error_document(cursor, &e, &reply)
                ? mongodb_fail(s, &e, reply, false, what, err)
                : DR_OK;
@@ -207,13 +207,13 @@ enum dr_code mongodb_find_one(struct mongodb_store *s, const char *database, con
                               struct dr_err *err)
 {
     DR_AUTO(document) bson_t limited = BSON_INITIALIZER;
-    const bson_t *doc = NULL;
-    const char *name = NULL;
+    const bson_t *doc = nullptr;
+    const char *name = nullptr;
     char what[MONGODB_NS_BYTES + 32];
-    *out = NULL;
+    *out = nullptr;
     mongoc_client_t *client = client_for(s, database, &name);
-    if (opts != NULL) {
-        bson_copy_to_excluding_noinit(opts, &limited, "limit", NULL);
+    if (opts != nullptr) {
+        bson_copy_to_excluding_noinit(opts, &limited, "limit", nullptr);
     }
     BSON_APPEND_INT64(&limited, "limit", 1);
     mongoc_cursor_t *cursor = mongodb_find(client, name, collection, query, &limited);
@@ -233,7 +233,7 @@ static void fini_shards(struct mongodb_store *s)
         }
     }
     dr_free(s->shard);
-    s->shard = NULL;
+    s->shard = nullptr;
     s->shard_count = 0;
 }
 
@@ -253,7 +253,7 @@ static enum dr_code add_shard(struct mongodb_store *s, struct mongodb_shard *fre
     to->host = dr_strdup(host);
     (*count)++;
     struct mongodb_shard *old = mongodb_shard_find(s, name);
-    if (old != NULL && strcmp(old->host, host) == 0) {
+    if (old != nullptr && strcmp(old->host, host) == 0) {
         to->direct = old->direct;
         to->is_direct_tried = old->is_direct_tried;
         to->is_written = old->is_written;
@@ -261,7 +261,7 @@ static enum dr_code add_shard(struct mongodb_store *s, struct mongodb_shard *fre
         to->has_history = old->has_history;
         to->is_out_of_reach = old->is_out_of_reach;
         dr_copy_text(to->why_unreadable, sizeof to->why_unreadable, old->why_unreadable);
-        old->direct = NULL;
+        old->direct = nullptr;
     }
     return DR_OK;
 }
@@ -271,7 +271,7 @@ static enum dr_code read_shards(struct mongodb_store *s, struct mongodb_shard *f
 {
     DR_AUTO(document) bson_t query = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *opts = BCON_NEW("sort", "{", "_id", BCON_INT32(1), "}");
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     enum dr_code rc = DR_OK;
     mongoc_cursor_t *cursor = mongodb_find(s->config, s->config_db, "shards", &query, opts);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &doc)) {
@@ -313,7 +313,7 @@ struct mongodb_shard *mongodb_shard_find(struct mongodb_store *s, const char *na
             return &s->shard[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Credentials and TLS as the store's URL has them; hosts, set and short limits of its own. */
@@ -322,24 +322,24 @@ static mongoc_uri_t *direct_uri(const struct mongodb_store *s, const struct mong
     static const char *const kept[] = {"tls", "ssl", "authsource", "authmechanism", "compressors"};
     const mongoc_uri_t *main_uri = mongoc_client_get_uri(s->client);
     const char *slash = strchr(shard->host, '/');
-    const char *hosts = slash == NULL ? shard->host : slash + 1;
-    char *text = slash == NULL ? dr_asprintf("mongodb://%s/", hosts)
-                               : dr_asprintf("mongodb://%s/?replicaSet=%.*s", hosts,
-                                             (int)(slash - shard->host), shard->host);
+    const char *hosts = slash == nullptr ? shard->host : slash + 1;
+    char *text = slash == nullptr ? dr_asprintf("mongodb://%s/", hosts)
+                                  : dr_asprintf("mongodb://%s/?replicaSet=%.*s", hosts,
+                                                (int)(slash - shard->host), shard->host);
     mongoc_uri_t *uri = mongoc_uri_new(text);
     bson_iter_t it;
     dr_free(text);
-    if (uri == NULL) {
-        return NULL;
+    if (uri == nullptr) {
+        return nullptr;
     }
-    if (mongoc_uri_get_username(main_uri) != NULL) {
+    if (mongoc_uri_get_username(main_uri) != nullptr) {
         (void)mongoc_uri_set_username(uri, mongoc_uri_get_username(main_uri));
         (void)mongoc_uri_set_auth_source(uri, mongoc_uri_get_auth_source(main_uri));
     }
-    if (mongoc_uri_get_password(main_uri) != NULL) {
+    if (mongoc_uri_get_password(main_uri) != nullptr) {
         (void)mongoc_uri_set_password(uri, mongoc_uri_get_password(main_uri));
     }
-    if (mongoc_uri_get_auth_mechanism(main_uri) != NULL) {
+    if (mongoc_uri_get_auth_mechanism(main_uri) != nullptr) {
         (void)mongoc_uri_set_auth_mechanism(uri, mongoc_uri_get_auth_mechanism(main_uri));
     }
     (void)bson_iter_init(&it, mongoc_uri_get_options(main_uri));
@@ -352,7 +352,7 @@ static mongoc_uri_t *direct_uri(const struct mongodb_store *s, const struct mong
         if (is_kept && BSON_ITER_HOLDS_BOOL(&it)) {
             (void)mongoc_uri_set_option_as_bool(uri, key, bson_iter_bool(&it));
         } else if (is_kept && BSON_ITER_HOLDS_UTF8(&it)) {
-            (void)mongoc_uri_set_option_as_utf8(uri, key, bson_iter_utf8(&it, NULL));
+            (void)mongoc_uri_set_option_as_utf8(uri, key, bson_iter_utf8(&it, nullptr));
         }
     }
     mongoc_uri_set_option_as_int32(uri, MONGOC_URI_SERVERSELECTIONTIMEOUTMS, DIRECT_SELECTION_MS);
@@ -369,8 +369,8 @@ mongoc_client_t *mongodb_shard_direct(struct mongodb_store *s, struct mongodb_sh
     }
     shard->is_direct_tried = true;
     mongoc_uri_t *uri = direct_uri(s, shard);
-    shard->direct = uri == NULL ? NULL : mongoc_client_new_from_uri(uri);
-    if (shard->direct == NULL) {
+    shard->direct = uri == nullptr ? nullptr : mongoc_client_new_from_uri(uri);
+    if (shard->direct == nullptr) {
         (void)snprintf(shard->why_unreadable, sizeof shard->why_unreadable,
                        "shard %.64s: no connection can be made to %.128s", shard->name,
                        shard->host);
@@ -385,9 +385,9 @@ enum dr_code mongodb_run_on_shard(struct mongodb_store *s, struct mongodb_shard 
                                   const char *database, const bson_t *command, bson_t *reply,
                                   struct dr_err *err)
 {
-    bson_error_t e = {0};
+    bson_error_t e = {};
     char what[MONGODB_NAME_BYTES + 16];
-    if (mongodb_shard_direct(s, shard) == NULL) {
+    if (mongodb_shard_direct(s, shard) == nullptr) {
         bson_init(reply);
         return dr_fail(err, DR_UNREACHABLE, "mongodb: %s", shard->why_unreadable);
     }
@@ -395,7 +395,7 @@ enum dr_code mongodb_run_on_shard(struct mongodb_store *s, struct mongodb_shard 
         bson_init(reply);
         return dr_fail(err, DR_DENIED, "mongodb: shard %s does not accept the login", shard->name);
     }
-    if (mongoc_client_command_simple(shard->direct, database, command, NULL, reply, &e)) {
+    if (mongoc_client_command_simple(shard->direct, database, command, nullptr, reply, &e)) {
         return DR_OK;
     }
     mongodb_note_login_error(s, shard, &e);
@@ -417,13 +417,13 @@ static enum dr_code learn_version(struct mongodb_store *s, struct dr_err *err)
 static enum dr_code refuse_shard(struct mongodb_store *s, struct dr_err *err)
 {
     struct dr_err own;
-    DR_AUTO(bson) bson_t *found = NULL;
+    DR_AUTO(bson) bson_t *found = nullptr;
     DR_AUTO(bson) bson_t *query = BCON_NEW("_id", BCON_UTF8("shardIdentity"));
-    enum dr_code rc = mongodb_find_one(s, "admin", "system.version", query, NULL, &found, &own);
+    enum dr_code rc = mongodb_find_one(s, "admin", "system.version", query, nullptr, &found, &own);
     if (rc != DR_OK && rc != DR_DENIED) {
         return dr_fail_as(err, rc, &own);
     }
-    if (found == NULL) {
+    if (found == nullptr) {
         return DR_OK; /* a plain replica set, or the login may not check */
     }
     return dr_fail(err, DR_REFUSED,
@@ -492,8 +492,8 @@ static enum dr_code connect_all(struct mongodb_store *s, struct mongodb_url *par
     DR_TRY(mongodb_connect(parts->uri, "the store's URL", &s->client, err));
     s->config = s->client;
     DR_TRY(mongodb_connect(parts->uri, "the store's URL", &s->walker, err));
-    if (parts->config_uri != NULL) {
-        s->config = NULL;
+    if (parts->config_uri != nullptr) {
+        s->config = nullptr;
         DR_TRY(mongodb_connect(parts->config_uri, "drover.configUri", &s->config, err));
     }
     return learn_kind(s, err);
@@ -502,11 +502,11 @@ static enum dr_code connect_all(struct mongodb_store *s, struct mongodb_url *par
 enum dr_code mongodb_open(const char *url, void **impl_out, struct dr_err *err)
 {
     struct mongodb_url parts;
-    *impl_out = NULL;
+    *impl_out = nullptr;
     DR_TRY(mongodb_url_parse(url, &parts, err));
     struct mongodb_store *s = dr_calloc(1, sizeof *s);
     s->config_db = parts.config_db;
-    parts.config_db = NULL;
+    parts.config_db = nullptr;
     s->rebalance_ms = parts.rebalance_ms;
     s->scratch = dr_arena_create(SCRATCH_BLOCK_BYTES);
     enum dr_code rc = connect_all(s, &parts, err);
@@ -522,7 +522,7 @@ enum dr_code mongodb_open(const char *url, void **impl_out, struct dr_err *err)
 void mongodb_close(void *impl)
 {
     DR_AUTO(free) struct mongodb_store *s = impl;
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     mongodb_coll_fini(&s->coll);

@@ -194,14 +194,14 @@ static const char *find_text(const bson_t *reply, const char *path)
     bson_iter_t found;
     return bson_iter_init(&it, reply) && bson_iter_find_descendant(&it, path, &found) &&
                    BSON_ITER_HOLDS_UTF8(&found)
-               ? bson_iter_utf8(&found, NULL)
-               : NULL;
+               ? bson_iter_utf8(&found, nullptr)
+               : nullptr;
 }
 
 int32_t mongodb_reply_code(const bson_t *reply)
 {
     int32_t code = 0;
-    if (reply != NULL && !find_number(reply, "code", &code)) {
+    if (reply != nullptr && !find_number(reply, "code", &code)) {
         (void)find_number(reply, "writeErrors.0.code", &code);
     }
     return code;
@@ -209,23 +209,23 @@ int32_t mongodb_reply_code(const bson_t *reply)
 
 static bool has_answer(const bson_t *reply)
 {
-    return reply != NULL && bson_has_field(reply, "ok");
+    return reply != nullptr && bson_has_field(reply, "ok");
 }
 
 static enum dr_code decide(const bson_error_t *e, const bson_t *reply, bool is_write)
 {
     int32_t number = mongodb_reply_code(reply);
-    DR_TRY(e == NULL || e->code == 0 || has_answer(reply) ? DR_OK : code_of_driver(e, is_write));
-    if (reply != NULL && (mongoc_error_has_label(reply, "RetryableWriteError") ||
-                          mongoc_error_has_label(reply, "RetryableError") ||
-                          mongoc_error_has_label(reply, "SystemOverloadedError"))) {
+    DR_TRY(e == nullptr || e->code == 0 || has_answer(reply) ? DR_OK : code_of_driver(e, is_write));
+    if (reply != nullptr && (mongoc_error_has_label(reply, "RetryableWriteError") ||
+                             mongoc_error_has_label(reply, "RetryableError") ||
+                             mongoc_error_has_label(reply, "SystemOverloadedError"))) {
         return is_write ? DR_UNKNOWN : DR_UNREACHABLE;
     }
-    if (number == 0 && reply != NULL && bson_has_field(reply, "writeConcernError")) {
+    if (number == 0 && reply != nullptr && bson_has_field(reply, "writeConcernError")) {
         return DR_UNKNOWN; /* done, but not confirmed */
     }
-    number = number == 0 && e != NULL ? (int32_t)e->code : number;
-    if (e != NULL && e->domain == MONGOC_ERROR_CURSOR) {
+    number = number == 0 && e != nullptr ? (int32_t)e->code : number;
+    if (e != nullptr && e->domain == MONGOC_ERROR_CURSOR) {
         return number == MONGOC_ERROR_CURSOR_INVALID_CURSOR ? DR_BUSY
                                                             : code_of_number(number, is_write);
     }
@@ -239,7 +239,7 @@ static void copy_message(char *to, size_t to_bytes, const char *from)
     dr_copy_text(to, to_bytes, from);
     for (size_t i = 0; i < sizeof quotes / sizeof quotes[0]; i++) {
         char *cut = strstr(to, quotes[i]);
-        if (cut != NULL) {
+        if (cut != nullptr) {
             *cut = '\0';
         }
     }
@@ -284,39 +284,39 @@ enum dr_code mongodb_fail(const struct mongodb_store *s, const bson_error_t *e, 
                           bool is_write, const char *what, struct dr_err *err)
 {
     char text[TEXT_BYTES];
-    const char *message_text = NULL;
+    const char *message_text = nullptr;
     enum dr_code rc = decide(e, reply, is_write);
-    if (e != NULL) {
+    if (e != nullptr) {
         (void)dr_password_note_login(code_of_driver(e, is_write));
     }
-    if (reply != NULL) {
+    if (reply != nullptr) {
         message_text = find_text(reply, "errmsg");
         message_text =
-            message_text != NULL ? message_text : find_text(reply, "writeErrors.0.errmsg");
+            message_text != nullptr ? message_text : find_text(reply, "writeErrors.0.errmsg");
         message_text =
-            message_text != NULL ? message_text : find_text(reply, "writeConcernError.errmsg");
+            message_text != nullptr ? message_text : find_text(reply, "writeConcernError.errmsg");
     }
-    if (message_text == NULL && e != NULL && e->message[0] != '\0') {
+    if (message_text == nullptr && e != nullptr && e->message[0] != '\0') {
         message_text = e->message;
     }
-    copy_message(text, sizeof text, message_text == NULL ? "no reason given" : message_text);
+    copy_message(text, sizeof text, message_text == nullptr ? "no reason given" : message_text);
     int32_t number = mongodb_reply_code(reply);
     /* A query's script can fail with any number, so no number shows that a message is harmless. */
-    const bool is_of_server = number != 0 || (e != NULL && e->domain == MONGOC_ERROR_SERVER);
+    const bool is_of_server = number != 0 || (e != nullptr && e->domain == MONGOC_ERROR_SERVER);
     bson_iter_t it, found;
-    const bool is_duplicate = reply != NULL && bson_iter_init(&it, reply) &&
+    const bool is_duplicate = reply != nullptr && bson_iter_init(&it, reply) &&
                               bson_iter_find_descendant(&it, "writeErrors.0.keyPattern", &found);
     const char *shown = is_of_server && !is_duplicate ? dr_redact(text) : text;
     char named[sizeof text];
     if (shown != text) {
-        const char *name = reply == NULL ? NULL : find_text(reply, "codeName");
-        (void)snprintf(named, sizeof named, "%.64s: %s", name != NULL ? name : dr_code_text(rc),
+        const char *name = reply == nullptr ? nullptr : find_text(reply, "codeName");
+        (void)snprintf(named, sizeof named, "%.64s: %s", name != nullptr ? name : dr_code_text(rc),
                        shown);
         shown = named;
     }
     if (number != 0) {
         (void)dr_fail(err, rc, "mongodb: %s: %s (error %d)%s", what, shown, number, remedy_of(rc));
-    } else if (reply != NULL && bson_has_field(reply, "writeConcernError")) {
+    } else if (reply != nullptr && bson_has_field(reply, "writeConcernError")) {
         (void)dr_fail(err, rc, "mongodb: %s: the write concern is not met yet: %s", what, shown);
     } else {
         (void)dr_fail(err, rc, "mongodb: %s: %s%s", what, shown, remedy_of(rc));
@@ -330,7 +330,7 @@ enum dr_code mongodb_fail_partly(enum dr_code rc, uint64_t erased, struct dr_err
         return rc;
     }
     dr_wrap(err, "%llu documents were deleted, then", (unsigned long long)erased);
-    if (err != NULL) {
+    if (err != nullptr) {
         err->code = DR_UNKNOWN;
     }
     return DR_UNKNOWN;

@@ -41,8 +41,8 @@ bool mongodb_is_login_rejected(const struct mongodb_store *s, const struct mongo
 static bool is_rejection(const bson_error_t *e)
 {
     return e->domain == MONGOC_ERROR_CLIENT && e->code == MONGOC_ERROR_CLIENT_AUTHENTICATE &&
-           (strstr(e->message, "Authentication failed") != NULL ||
-            strstr(e->message, "Could not find user") != NULL);
+           (strstr(e->message, "Authentication failed") != nullptr ||
+            strstr(e->message, "Could not find user") != nullptr);
 }
 
 void mongodb_note_login_error(const struct mongodb_store *s, const struct mongodb_shard *shard,

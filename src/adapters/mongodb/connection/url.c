@@ -20,7 +20,7 @@ static bool is_mongodb_uri(const char *text)
 static bool is_database_name(const char *text)
 {
     return text[0] != '\0' && strlen(text) < MONGODB_NAME_BYTES &&
-           strpbrk(text, "/\\. \"$") == NULL;
+           strpbrk(text, "/\\. \"$") == nullptr;
 }
 
 /* Give `value` to the option `name` (behind "drover."). Takes over nothing. */
@@ -29,7 +29,7 @@ static enum dr_code take_option(struct mongodb_url *u, const char *name, const c
 {
     char **text = strcmp(name, "configUri") == 0  ? &u->config_uri
                   : strcmp(name, "configDb") == 0 ? &u->config_db
-                                                  : NULL;
+                                                  : nullptr;
     if (strcmp(name, "rebalanceCheck") == 0) {
         return dr_parse_duration_ms(value, &u->rebalance_ms) && u->rebalance_ms > 0 &&
                        u->rebalance_ms <= DAY_MS
@@ -38,7 +38,7 @@ static enum dr_code take_option(struct mongodb_url *u, const char *name, const c
                              "mongodb URL: drover.rebalanceCheck takes a duration from 1ms to one "
                              "day, for example 300 (seconds) or 5m");
     }
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "mongodb URL: no option drover.%.64s; there are drover.configUri, "
                        "drover.configDb and drover.rebalanceCheck",
@@ -73,7 +73,7 @@ static enum dr_code take_part(struct mongodb_url *u, const char *part, size_t by
     }
     DR_AUTO(free) char *copy = dr_strndup(part + prefix_bytes, bytes - prefix_bytes);
     char *value = strchr(copy, '=');
-    if (value == NULL) {
+    if (value == nullptr) {
         return dr_fail(err, DR_INPUT, "mongodb URL: an option drover.* has no value");
     }
     *value++ = '\0';
@@ -86,7 +86,7 @@ static enum dr_code take_part(struct mongodb_url *u, const char *part, size_t by
 enum dr_code mongodb_url_parse(const char *url, struct mongodb_url *out, struct dr_err *err)
 {
     *out = (struct mongodb_url){.rebalance_ms = MONGODB_REBALANCE_S * UINT64_C(1000)};
-    DR_AUTO(str) struct dr_str rest = {0};
+    DR_AUTO(str) struct dr_str rest = {};
     bool has_rest = false;
     enum dr_code rc = DR_OK;
     if (!is_mongodb_uri(url)) {
@@ -102,7 +102,7 @@ enum dr_code mongodb_url_parse(const char *url, struct mongodb_url *out, struct 
         mongodb_url_fini(out);
         return rc;
     }
-    if (out->config_db == NULL) {
+    if (out->config_db == nullptr) {
         out->config_db = dr_strdup("config");
     }
     out->uri = dr_str_take(&rest);
@@ -114,7 +114,7 @@ void mongodb_url_fini(struct mongodb_url *u)
     dr_free(u->uri);
     dr_free(u->config_uri);
     dr_free(u->config_db);
-    *u = (struct mongodb_url){0};
+    *u = (struct mongodb_url){};
 }
 
 /* ---- password_env ---- */
@@ -126,7 +126,7 @@ static enum dr_code split_options(struct dr_url_part options, struct dr_str *oth
     while (options.len > 0) {
         const struct dr_url_part option = dr_url_next(&options, '&');
         struct dr_url_part value = option;
-        if (dr_url_part_is(dr_url_next(&value, '='), "password_env") && value.at != NULL) {
+        if (dr_url_part_is(dr_url_next(&value, '='), "password_env") && value.at != nullptr) {
             DR_TRY(dr_url_decode(value, name_out, err));
         } else {
             dr_str_addc(others, others->len > 0 ? '&' : '?');
@@ -141,13 +141,13 @@ static enum dr_code print_with_password(const char *uri, const char *name, struc
 {
     const struct dr_url url = dr_url_split(uri, true);
     const char *password = getenv(name);
-    if (password == NULL) {
+    if (password == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "mongodb URL: password_env names the environment variable %.64s, but it is "
                        "not set",
                        name);
     }
-    if (url.user.len == 0 || url.hosts.at == NULL) {
+    if (url.user.len == 0 || url.hosts.at == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "mongodb URL: password_env needs a user, as in mongodb://USER@HOST/");
     }
@@ -162,12 +162,12 @@ static enum dr_code print_with_password(const char *uri, const char *name, struc
 
 enum dr_code mongodb_url_add_password(const char *uri, char **out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str others = {0};
-    DR_AUTO(str) struct dr_str whole = {0};
-    DR_AUTO(free) char *name = NULL;
-    *out = NULL;
+    DR_AUTO(str) struct dr_str others = {};
+    DR_AUTO(str) struct dr_str whole = {};
+    DR_AUTO(free) char *name = nullptr;
+    *out = nullptr;
     DR_TRY(split_options(dr_url_split(uri, true).options, &others, &name, err));
-    if (name != NULL) {
+    if (name != nullptr) {
         DR_TRY(print_with_password(uri, name, &whole, err));
         dr_str_add(&whole, dr_str_text(&others));
     } else {

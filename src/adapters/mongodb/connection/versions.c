@@ -60,7 +60,7 @@ static const struct mongodb_dialect dialects[] = {
 static bool is_newer(const struct mongodb_dialect *d, const struct mongodb_store *s)
 {
     return d->wire > s->wire ||
-           (d->wire == s->wire && d->since != NULL && strverscmp(d->since, s->version) > 0);
+           (d->wire == s->wire && d->since != nullptr && strverscmp(d->since, s->version) > 0);
 }
 
 const struct mongodb_dialect *mongodb_dialect(const struct mongodb_store *s)

@@ -23,7 +23,7 @@ struct state {
 static const struct dr_document_ops *find_ops(struct dr_err *err)
 {
     const struct dr_document_ops *ops = dr_document_ops(err);
-    if (ops == NULL) {
+    if (ops == nullptr) {
         dr_wrap(err, "cannot read MongoDB documents");
     }
     return ops;
@@ -36,11 +36,11 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
     const char *database = dr_json_get_text(entry, "schema");
     const char *name = dr_json_get_text(entry, "table");
     const char *whole = dr_json_get_text(context, "collection");
-    if (schema == NULL && whole != NULL && strchr(whole, '.') != NULL) {
+    if (schema == nullptr && whole != nullptr && strchr(whole, '.') != nullptr) {
         name = strchr(whole, '.') + 1;
         database = dr_arena_printf(a, "%.*s", (int)strcspn(whole, "."), whole);
     }
-    if (database == NULL || name == NULL) {
+    if (database == nullptr || name == nullptr) {
         return dr_fail(err, DR_CORRUPT, "the archive does not name the documents' collection");
     }
     *out = (struct dr_archived_table){.kind = DR_ARCHIVED_DOCUMENT, .engine = "mongodb"};
@@ -50,8 +50,8 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
 
 static bool add_key(const struct dr_archive_item *item, struct dr_str *out)
 {
-    const struct dr_document_ops *ops = dr_document_ops(NULL);
-    return ops != NULL && ops->add_key(item->key, item->key_len, out);
+    const struct dr_document_ops *ops = dr_document_ops(nullptr);
+    return ops != nullptr && ops->add_key(item->key, item->key_len, out);
 }
 
 static bool take_key(void *keys, const void *key, size_t bytes)
@@ -62,14 +62,14 @@ static bool take_key(void *keys, const void *key, size_t bytes)
 static enum dr_code parse_key(const char *text, struct rows_keys *keys, struct dr_err *err)
 {
     const struct dr_document_ops *ops = find_ops(err);
-    return ops == NULL ? DR_UNSUPPORTED
-                       : ops->parse_key(text, &(struct dr_document_keys){take_key, keys}, err);
+    return ops == nullptr ? DR_UNSUPPORTED
+                          : ops->parse_key(text, &(struct dr_document_keys){take_key, keys}, err);
 }
 
 static void destroy(void *state)
 {
     struct state *s = state;
-    if (s != NULL) {
+    if (s != nullptr) {
         s->ops->filter_destroy(s->filter);
         dr_str_fini(&s->json[ID]);
         dr_str_fini(&s->json[DOCUMENT]);
@@ -81,14 +81,14 @@ static enum dr_code create(const json_t *filter, struct rows_keys *hints, void *
                            struct dr_err *err)
 {
     const struct dr_document_ops *ops = find_ops(err);
-    *state_out = NULL;
-    if (ops == NULL) {
+    *state_out = nullptr;
+    if (ops == nullptr) {
         return DR_UNSUPPORTED;
     }
     struct state *s = dr_calloc(1, sizeof *s);
     const struct dr_document_keys ids = {take_key, hints};
     s->ops = ops;
-    enum dr_code rc = filter == NULL ? DR_OK : ops->filter_create(filter, &ids, &s->filter, err);
+    enum dr_code rc = filter == nullptr ? DR_OK : ops->filter_create(filter, &ids, &s->filter, err);
     if (rc != DR_OK) {
         destroy(s);
         return rc;
@@ -102,8 +102,8 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
 {
     struct state *s = state;
     const bool is_match =
-        s->filter == NULL || s->ops->filter_match(s->filter, item->value, item->value_len);
-    s->item = is_match ? item : NULL;
+        s->filter == nullptr || s->ops->filter_match(s->filter, item->value, item->value_len);
+    s->item = is_match ? item : nullptr;
     return DR_OK;
 }
 
@@ -111,9 +111,9 @@ static enum dr_code next(void *state, const struct dr_value **value_out, struct 
 {
     struct state *s = state;
     const struct dr_archive_item *item = s->item;
-    *value_out = NULL;
-    s->item = NULL;
-    if (item == NULL) {
+    *value_out = nullptr;
+    s->item = nullptr;
+    if (item == nullptr) {
         return DR_OK;
     }
     dr_str_clear(&s->json[ID]);
@@ -133,7 +133,7 @@ static enum dr_code next(void *state, const struct dr_value **value_out, struct 
 static enum dr_code finish(void *state, struct dr_err *err)
 {
     const struct state *s = state;
-    return s->filter == NULL ? DR_OK : s->ops->filter_check(s->filter, err);
+    return s->filter == nullptr ? DR_OK : s->ops->filter_check(s->filter, err);
 }
 
 const struct rows_decoder rows_mongodb_decoder = {

@@ -14,15 +14,15 @@ extern const struct dr_store_holds dr_mongodb_holds;
 
 static json_t *read_query(const json_t *filter, dr_wall_ms at)
 {
-    json_t *query = NULL;
-    return dr_mongosh_read("filter", filter, at, &query, NULL) == DR_OK ? query : NULL;
+    json_t *query = nullptr;
+    return dr_mongosh_read("filter", filter, at, &query, nullptr) == DR_OK ? query : nullptr;
 }
 
 static json_t *join_filters(const json_t *a, const json_t *b, bool is_negated, dr_wall_ms now)
 {
     json_t *part =
         is_negated ? json_pack("{s:[o]}", "$nor", read_query(b, now)) : read_query(b, now);
-    return a == NULL ? part : json_pack("{s:[o, o]}", "$and", read_query(a, now), part);
+    return a == nullptr ? part : json_pack("{s:[o, o]}", "$and", read_query(a, now), part);
 }
 
 static json_t *create_collection(const char *name)

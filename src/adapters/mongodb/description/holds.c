@@ -6,8 +6,8 @@
 /* The other words of an identity depend on the login. */
 static bool lacks_lasting_id(const char *url_a, const char *a, const char *url_b, const char *b)
 {
-    return (strstr(a, "mongodb-set:") == NULL || strstr(b, "mongodb-set:") == NULL) &&
-           (strstr(a, "mongodb-cluster:") == NULL || strstr(b, "mongodb-cluster:") == NULL);
+    return (strstr(a, "mongodb-set:") == nullptr || strstr(b, "mongodb-set:") == nullptr) &&
+           (strstr(a, "mongodb-cluster:") == nullptr || strstr(b, "mongodb-cluster:") == nullptr);
 }
 
 static enum dr_code read_filter(const json_t *given, const char *table, json_t **out,

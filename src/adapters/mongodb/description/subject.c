@@ -14,7 +14,8 @@ static json_t *any_case_json(const char *text, struct dr_str *pattern)
 {
     dr_str_clear(pattern);
     for (dr_str_addc(pattern, '^'); *text != '\0'; text++) {
-        dr_str_addf(pattern, "%s%c", strchr("\\^$.|?*+()[]{}", *text) != NULL ? "\\" : "", *text);
+        dr_str_addf(pattern, "%s%c", strchr("\\^$.|?*+()[]{}", *text) != nullptr ? "\\" : "",
+                    *text);
     }
     dr_str_add(pattern, "\\z");
     return json_pack("{s:{s:s, s:s}}", "$regularExpression", "pattern", pattern->data, "options",
@@ -26,7 +27,7 @@ static json_t *mongodb_condition(const struct dr_subject_selection *sel, uint32_
                                  size_t upto)
 {
     const struct dr_subject_term *t = &sel->lookup->term[term];
-    DR_AUTO(str) struct dr_str form = {0};
+    DR_AUTO(str) struct dr_str form = {};
     json_t *list = json_array();
     for (size_t n = from; n < upto; n++) {
         const char *text = dr_subject_text(sel, n, term);
@@ -53,7 +54,7 @@ static json_t *mongodb_condition(const struct dr_subject_selection *sel, uint32_
 static json_t *mongodb_filter(const struct dr_subject_selection *sel)
 {
     const struct dr_subject_lookup *l = sel->lookup;
-    if (l == NULL) {
+    if (l == nullptr) {
         return json_pack("{s:{s:o}}", "_id", "$in", dr_subject_keys(sel));
     }
     DR_AUTO(json) json_t *list = json_array();
@@ -76,9 +77,9 @@ static json_t *mongodb_filter(const struct dr_subject_selection *sel)
 
 static json_t *candidates_json(const struct dr_subject_probe *probe)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     DR_AUTO(json) json_t *list = json_array();
-    bool is_any = probe->values == NULL;
+    bool is_any = probe->values == nullptr;
     DR_JSON_MEMBERS (value, given, probe->values) {
         int64_t number = 0;
         is_any |= value[0] == '\\'; /* bytes */
@@ -110,7 +111,7 @@ static json_t *elements_json(const struct dr_subject_selection *sel)
         json_t *all = json_object();
         for (uint32_t i = 0; i < sel->lookup->term_count; i++) {
             const char *field = sel->lookup->term[i].field;
-            if (strncmp(field, array, bytes) == 0 && strchr(".", field[bytes]) != NULL) {
+            if (strncmp(field, array, bytes) == 0 && strchr(".", field[bytes]) != nullptr) {
                 dr_json_put(&all, field + bytes + (field[bytes] == '.'),
                             mongodb_condition(sel, i, n, n + step));
             }
@@ -126,7 +127,7 @@ static json_t *select_job(const struct dr_subject_selection *sel)
                             sel->is_masking ? "mongodb.mask" : "mongodb.purge", "database",
                             sel->place->database, "collections", sel->place->table, "filter",
                             mongodb_filter(sel), "exact_types", true);
-    if (sel->is_masking && sel->place->elements != NULL) {
+    if (sel->is_masking && sel->place->elements != nullptr) {
         dr_json_put(&job, "elements", elements_json(sel));
     }
     return job;
@@ -137,7 +138,7 @@ static json_t *scan_job(const struct dr_subject_scan *scan)
     DR_AUTO(json) json_t *all = json_pack("{s:{s:b}}", "_id", "$exists", true), *any = json_array();
     for (size_t i = 0; i < scan->probe_count; i++) {
         const char *path = scan->probe[i].path; /* a filter cannot name every field */
-        dr_json_push(&any, path[0] == '\0' || strchr(path, '$') != NULL
+        dr_json_push(&any, path[0] == '\0' || strchr(path, '$') != nullptr
                                ? json_incref(all)
                                : json_pack("{s:o}", path, candidates_json(&scan->probe[i])));
     }

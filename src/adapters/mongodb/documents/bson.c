@@ -43,7 +43,7 @@ static void tag_raw(const bson_iter_t *it, struct dr_arena *a, enum dr_tag tag,
 {
     size_t bytes = 0;
     const uint8_t *raw = mongodb_value_bytes(it, &bytes);
-    make_tagged(a, tag, NULL, 0, raw, bytes, out);
+    make_tagged(a, tag, nullptr, 0, raw, bytes, out);
 }
 
 static void tag_other(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out)
@@ -58,7 +58,7 @@ static void tag_date(const bson_iter_t *it, struct dr_arena *a, struct dr_value 
 {
     uint8_t bytes[LONG_BYTES];
     put_u64(bytes, (uint64_t)bson_iter_date_time(it) ^ UINT64_C(1) << 63);
-    make_tagged(a, DR_TAG_DATE, NULL, 0, bytes, sizeof bytes, out);
+    make_tagged(a, DR_TAG_DATE, nullptr, 0, bytes, sizeof bytes, out);
 }
 
 static void tag_timestamp(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out)
@@ -68,14 +68,14 @@ static void tag_timestamp(const bson_iter_t *it, struct dr_arena *a, struct dr_v
     uint32_t counter = 0;
     bson_iter_timestamp(it, &seconds, &counter);
     put_u64(bytes, (uint64_t)seconds << 32 | counter);
-    make_tagged(a, DR_TAG_TIMESTAMP, NULL, 0, bytes, sizeof bytes, out);
+    make_tagged(a, DR_TAG_TIMESTAMP, nullptr, 0, bytes, sizeof bytes, out);
 }
 
 static void tag_binary(const bson_iter_t *it, struct dr_arena *a, struct dr_value *out)
 {
     bson_subtype_t kind = BSON_SUBTYPE_BINARY;
     uint32_t n = 0;
-    const uint8_t *data = NULL;
+    const uint8_t *data = nullptr;
     bson_iter_binary(it, &kind, &n, &data);
     uint8_t head[BINARY_HEAD] = {(uint8_t)(n >> 24), (uint8_t)(n >> 16), (uint8_t)(n >> 8),
                                  (uint8_t)n, (uint8_t)kind};
@@ -163,8 +163,8 @@ static bool append_raw(bson_t *to, const char *field, uint8_t type, const uint8_
     size_t total = 4 + 1 + 1 + bytes + 1; /* length, type, empty name, value, end */
     bson_t doc;
     bson_iter_t it;
-    DR_AUTO(free) uint8_t *buffer = total > INT32_MAX ? NULL : dr_try_malloc(total);
-    if (buffer == NULL) {
+    DR_AUTO(free) uint8_t *buffer = total > INT32_MAX ? nullptr : dr_try_malloc(total);
+    if (buffer == nullptr) {
         return false;
     }
     for (unsigned i = 0; i < 4; i++) {
@@ -280,11 +280,11 @@ bool mongodb_find_path(const bson_t *doc, const char *path, bson_iter_t *out)
     }
     for (;;) {
         const char *dot = strchr(path, '.');
-        size_t bytes = dot == NULL ? strlen(path) : (size_t)(dot - path);
+        size_t bytes = dot == nullptr ? strlen(path) : (size_t)(dot - path);
         if (!bson_iter_find_w_len(&it, path, (int)bytes)) {
             return false;
         }
-        if (dot == NULL) {
+        if (dot == nullptr) {
             *out = it;
             return true;
         }
@@ -302,7 +302,7 @@ static bool append_list(bson_t *to, const char *field, const struct dr_term *t, 
     bson_t list;
     bool is_ok = bson_append_array_begin(to, field, -1, &list);
     char number[16];
-    const char *key = NULL;
+    const char *key = nullptr;
     for (uint32_t i = 0; is_ok && i < t->value_count; i++) {
         (void)bson_uint32_to_string(i, &key, number, sizeof number);
         is_ok = mongodb_value_append(&list, key, &t->value[i]);
@@ -371,7 +371,7 @@ static enum dr_code check_term(const struct dr_term *t, struct dr_err *err)
 enum dr_code mongodb_query_from_filter(const struct dr_filter *f, bson_t **out, struct dr_err *err)
 {
     DR_AUTO(bson) bson_t *query = bson_new();
-    *out = NULL;
+    *out = nullptr;
     for (uint32_t i = 0; i < f->term_count; i++) {
         DR_TRY(check_term(&f->term[i], err));
         if (!is_first_of_field(f, i)) {
@@ -394,6 +394,6 @@ enum dr_code mongodb_query_from_filter(const struct dr_filter *f, bson_t **out, 
         return dr_fail(err, DR_REFUSED, "an empty filter matches all");
     }
     *out = query;
-    query = NULL;
+    query = nullptr;
     return DR_OK;
 }

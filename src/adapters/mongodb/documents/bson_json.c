@@ -13,9 +13,9 @@ static bool is_operator(const json_t *j, const char *name, bool is_filter)
 {
     const json_t *regex = json_object_get(j, "$regex");
     bool is_value = is_filter && json_is_string(regex) && strcmp(name, "$elemMatch") != 0 &&
-                    json_object_size(j) == (json_object_get(j, "$options") != NULL ? 2U : 1U);
-    return (regex != NULL && !is_value) ||
-           (json_object_get(j, "$type") != NULL && json_object_get(j, "$binary") == NULL);
+                    json_object_size(j) == (json_object_get(j, "$options") != nullptr ? 2U : 1U);
+    return (regex != nullptr && !is_value) ||
+           (json_object_get(j, "$type") != nullptr && json_object_get(j, "$binary") == nullptr);
 }
 
 static bool has_operator(const json_t *j, const char *name, bool is_filter)
@@ -34,17 +34,17 @@ static enum dr_code parse(const char *text, bson_t **out, struct dr_err *err)
 {
     bson_error_t e;
     *out = bson_new_from_json((const uint8_t *)text, -1, &e);
-    return *out == NULL ? dr_fail(err, DR_INPUT, "not valid extended JSON: %.300s", e.message)
-                        : DR_OK;
+    return *out == nullptr ? dr_fail(err, DR_INPUT, "not valid extended JSON: %.300s", e.message)
+                           : DR_OK;
 }
 
 enum dr_code mongodb_append_json(bson_t *to, const char *name, const json_t *j, struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *doc = NULL;
+    DR_AUTO(bson) bson_t *doc = nullptr;
     bson_iter_t it;
     DR_AUTO(json) json_t *wrapped = json_pack("{s:O}", "value", j);
-    DR_AUTO(free) char *text = wrapped == NULL ? NULL : dr_json_text_in_order(wrapped);
-    if (text == NULL) {
+    DR_AUTO(free) char *text = wrapped == nullptr ? nullptr : dr_json_text_in_order(wrapped);
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(parse(text, &doc, err));
@@ -73,8 +73,8 @@ static enum dr_code append_value(bson_t *to, const char *name, const json_t *j, 
 
 static enum dr_code append_members(bson_t *to, const json_t *j, bool is_filter, struct dr_err *err)
 {
-    const char *key = NULL;
-    json_t *member = NULL;
+    const char *key = nullptr;
+    json_t *member = nullptr;
     json_object_foreach((json_t *)j, key, member)
     {
         DR_TRY(append_value(to, key, member, is_filter, err));
@@ -93,7 +93,7 @@ static enum dr_code convert(const json_t *j, bool is_filter, bson_t **out, struc
     enum dr_code rc = append_members(*out, j, is_filter, err);
     if (rc != DR_OK) {
         bson_destroy(*out);
-        *out = NULL;
+        *out = nullptr;
         dr_wrap(err, "%s", is_filter ? "filter" : "mongodb: a command");
     }
     return rc;
@@ -106,6 +106,6 @@ enum dr_code mongodb_filter_from_json(const json_t *filter, bson_t **out, struct
 
 enum dr_code mongodb_command_from_text(const char *text, bson_t **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *j = json_loads(text, JSON_ALLOW_NUL, NULL);
+    DR_AUTO(json) json_t *j = json_loads(text, JSON_ALLOW_NUL, nullptr);
     return json_is_object(j) ? convert(j, false, out, err) : parse(text, out, err);
 }

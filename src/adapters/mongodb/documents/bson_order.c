@@ -110,7 +110,7 @@ static struct mongodb_decimal decimal_of_double(double r)
             d.coefficient = d.coefficient * 10 + (unsigned)(*at - '0');
         }
     }
-    d.exponent = (int)strtol(*at == 'e' ? at + 1 : "0", NULL, 10) - (MONGODB_DECIMAL_DIGITS - 1);
+    d.exponent = (int)strtol(*at == 'e' ? at + 1 : "0", nullptr, 10) - (MONGODB_DECIMAL_DIGITS - 1);
     return d;
 }
 
@@ -246,9 +246,9 @@ static int compare_documents(const bson_iter_t *a, const bson_iter_t *b)
 
 static int compare_scopes(const bson_iter_t *a, const bson_iter_t *b)
 {
-    uint32_t bytes[2] = {0};
-    uint32_t scope_bytes[2] = {0};
-    const uint8_t *scope[2] = {NULL};
+    uint32_t bytes[2] = {};
+    uint32_t scope_bytes[2] = {};
+    const uint8_t *scope[2] = {nullptr};
     bson_t a_doc;
     bson_t b_doc;
     bson_iter_t a_it;
@@ -270,8 +270,8 @@ static int compare_binaries(const bson_iter_t *a, const bson_iter_t *b)
     bson_subtype_t b_kind = BSON_SUBTYPE_BINARY;
     uint32_t a_bytes = 0;
     uint32_t b_bytes = 0;
-    const uint8_t *x = NULL;
-    const uint8_t *y = NULL;
+    const uint8_t *x = nullptr;
+    const uint8_t *y = nullptr;
     bson_iter_binary(a, &a_kind, &a_bytes, &x);
     bson_iter_binary(b, &b_kind, &b_bytes, &y);
     int order = compare_u64(a_bytes, b_bytes);
@@ -281,8 +281,8 @@ static int compare_binaries(const bson_iter_t *a, const bson_iter_t *b)
 
 static int compare_regexes(const bson_iter_t *a, const bson_iter_t *b)
 {
-    const char *a_options = NULL;
-    const char *b_options = NULL;
+    const char *a_options = nullptr;
+    const char *b_options = nullptr;
     const char *x = bson_iter_regex(a, &a_options);
     const char *y = bson_iter_regex(b, &b_options);
     int order = strcmp(x, y);
@@ -291,8 +291,8 @@ static int compare_regexes(const bson_iter_t *a, const bson_iter_t *b)
 
 static int compare_timestamps(const bson_iter_t *a, const bson_iter_t *b)
 {
-    uint32_t at[2] = {0};
-    uint32_t counter[2] = {0};
+    uint32_t at[2] = {};
+    uint32_t counter[2] = {};
     bson_iter_timestamp(a, &at[0], &counter[0]);
     bson_iter_timestamp(b, &at[1], &counter[1]);
     int order = compare_u64(at[0], at[1]);

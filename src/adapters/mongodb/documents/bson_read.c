@@ -16,7 +16,7 @@ static bool find(const bson_t *doc, const char *path, bson_iter_t *out)
 const char *mongodb_text(const bson_t *doc, const char *path)
 {
     bson_iter_t it;
-    return find(doc, path, &it) && BSON_ITER_HOLDS_UTF8(&it) ? bson_iter_utf8(&it, NULL) : "";
+    return find(doc, path, &it) && BSON_ITER_HOLDS_UTF8(&it) ? bson_iter_utf8(&it, nullptr) : "";
 }
 
 bool mongodb_is_true(const bson_t *doc, const char *path)
@@ -39,7 +39,7 @@ bool mongodb_document(const bson_t *doc, const char *path, bson_t *out)
 {
     bson_iter_t it;
     uint32_t bytes = 0;
-    const uint8_t *data = NULL;
+    const uint8_t *data = nullptr;
     if (!find(doc, path, &it)) {
         return false;
     }
@@ -48,7 +48,7 @@ bool mongodb_document(const bson_t *doc, const char *path, bson_t *out)
     } else if (BSON_ITER_HOLDS_ARRAY(&it)) {
         bson_iter_array(&it, &bytes, &data);
     }
-    return data != NULL && bson_init_static(out, data, bytes);
+    return data != nullptr && bson_init_static(out, data, bytes);
 }
 
 bool mongodb_list(const bson_t *doc, const char *path, bson_iter_t *out)
@@ -61,7 +61,7 @@ bool mongodb_next_document(bson_iter_t *it, bson_t *out)
 {
     while (bson_iter_next(it)) {
         uint32_t bytes = 0;
-        const uint8_t *data = NULL;
+        const uint8_t *data = nullptr;
         if (BSON_ITER_HOLDS_DOCUMENT(it)) {
             bson_iter_document(it, &bytes, &data);
             return bson_init_static(out, data, bytes);
@@ -94,7 +94,7 @@ const char *mongodb_uuid_text(const bson_value_t *value, char to[MONGODB_UUID_TE
 {
     if (value->value_type != BSON_TYPE_BINARY ||
         value->value.v_binary.data_len != MONGODB_UUID_TEXT_BYTES / 2) {
-        return NULL;
+        return nullptr;
     }
     for (size_t i = 0; i < MONGODB_UUID_TEXT_BYTES / 2; i++) {
         (void)snprintf(to + 2 * i, 3, "%02x", value->value.v_binary.data[i]);
@@ -105,18 +105,18 @@ const char *mongodb_uuid_text(const bson_value_t *value, char to[MONGODB_UUID_TE
 void mongodb_clear_doc(bson_t **doc)
 {
     bson_destroy(*doc);
-    *doc = NULL;
+    *doc = nullptr;
 }
 
 bson_t *mongodb_copy_part(const bson_t *doc, const char *name)
 {
     bson_iter_t it;
     bson_t part;
-    const uint8_t *data = NULL;
+    const uint8_t *data = nullptr;
     uint32_t length = 0;
     if (!bson_iter_init_find(&it, doc, name) || !BSON_ITER_HOLDS_DOCUMENT(&it)) {
-        return NULL;
+        return nullptr;
     }
     bson_iter_document(&it, &length, &data);
-    return bson_init_static(&part, data, length) ? bson_copy(&part) : NULL;
+    return bson_init_static(&part, data, length) ? bson_copy(&part) : nullptr;
 }

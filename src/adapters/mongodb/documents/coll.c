@@ -11,7 +11,7 @@ void mongodb_coll_fini(struct mongodb_coll *c)
     if (c->uuid.value_type != 0) {
         bson_value_destroy(&c->uuid);
     }
-    *c = (struct mongodb_coll){0};
+    *c = (struct mongodb_coll){};
 }
 
 void mongodb_append_collation(const struct mongodb_coll *c, bson_t *to)

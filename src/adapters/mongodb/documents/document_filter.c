@@ -38,7 +38,7 @@ struct dr_document_filter {
 
 static bool find_operator(const char *name, enum dr_filter_op *out)
 {
-    for (size_t i = 0; name != NULL && i < sizeof operators / sizeof operators[0]; i++) {
+    for (size_t i = 0; name != nullptr && i < sizeof operators / sizeof operators[0]; i++) {
         if (strcmp(name, operators[i].name) == 0 || strcmp(name, operators[i].native) == 0) {
             *out = operators[i].op;
             return true;
@@ -57,7 +57,7 @@ static enum dr_code fail_operator(const char *name, struct dr_err *err)
     return dr_fail(err, DR_INPUT,
                    "unknown comparison \"%.64s\"; use one of eq ne lt le gt ge in is_null, and a "
                    "dotted path for a nested field",
-                   name == NULL ? "" : name);
+                   name == nullptr ? "" : name);
 }
 
 static enum dr_code add_value(struct term *t, const json_t *value, struct dr_err *err)
@@ -73,7 +73,7 @@ static enum dr_code add_value(struct term *t, const json_t *value, struct dr_err
         if (BSON_ITER_HOLDS_REGEX(&it)) {
             return dr_fail(err, DR_INPUT, "regular expressions are not supported");
         }
-        if (BSON_ITER_HOLDS_DOCUMENT(&it) && name != NULL && name[0] == '$' &&
+        if (BSON_ITER_HOLDS_DOCUMENT(&it) && name != nullptr && name[0] == '$' &&
             strcmp(name, "$ref") != 0) {
             return fail_operator(name, err);
         }
@@ -111,7 +111,7 @@ static enum dr_code add_field(struct dr_document_filter *f, const char *path, co
 {
     enum dr_filter_op op = DR_F_EQ;
     const char *name = first_name(j);
-    json_t *value = NULL;
+    json_t *value = nullptr;
     if (path[0] == '\0' || path[0] == '$') {
         return dr_fail(err, DR_INPUT, "this is not the name of a field");
     }
@@ -119,7 +119,7 @@ static enum dr_code add_field(struct dr_document_filter *f, const char *path, co
         return add_term(f, path, DR_F_IS_NULL, json_true(), err);
     }
     if (!find_operator(name, &op)) {
-        const bool is_value = !json_is_object(j) || (name != NULL && name[0] == '$');
+        const bool is_value = !json_is_object(j) || (name != nullptr && name[0] == '$');
         return is_value ? add_term(f, path, DR_F_EQ, j, err) : fail_operator(name, err);
     }
     json_object_foreach((json_t *)j, name, value)
@@ -134,7 +134,7 @@ static enum dr_code add_field(struct dr_document_filter *f, const char *path, co
 
 static void filter_destroy(struct dr_document_filter *f)
 {
-    for (uint32_t i = 0; f != NULL && i < f->term_count; i++) {
+    for (uint32_t i = 0; f != nullptr && i < f->term_count; i++) {
         bson_destroy(f->term[i].meanings);
     }
     dr_free(f);
@@ -169,7 +169,7 @@ static enum dr_code filter_create(const json_t *json, const struct dr_document_k
     enum dr_code rc = read_filter(*out, json, ids, err);
     if (rc != DR_OK) {
         filter_destroy(*out);
-        *out = NULL;
+        *out = nullptr;
     }
     return rc;
 }
@@ -203,8 +203,8 @@ static bool is_hit(struct term *t, const bson_iter_t *value)
 {
     bson_iter_t wanted;
     const bool is_null_test = t->op == DR_F_IS_NULL || t->op == DR_F_NOT_NULL;
-    t->has_field = t->has_field || value != NULL;
-    if (value == NULL || BSON_ITER_HOLDS_NULL(value)) {
+    t->has_field = t->has_field || value != nullptr;
+    if (value == nullptr || BSON_ITER_HOLDS_NULL(value)) {
         return is_null_test || t->op == DR_F_NE;
     }
     if (!BSON_ITER_HOLDS_ARRAY(value)) {
@@ -234,7 +234,7 @@ static bool find_in_value(struct term *t, const bson_iter_t *value, const char *
     if (!is_array || !has_children) {
         return *rest == '\0'  ? is_hit(t, value)
                : has_children ? find_in_document(t, &child, rest + 1)
-                              : is_hit(t, NULL);
+                              : is_hit(t, nullptr);
     }
     bool is_found = *rest == '\0' && is_hit(t, value);
     const size_t name_bytes = *rest == '\0' ? 0 : strcspn(rest + 1, ".");
@@ -258,7 +258,7 @@ static bool find_in_document(struct term *t, bson_iter_t *members, const char *p
 {
     const size_t bytes = strcspn(path, ".");
     return bson_iter_find_w_len(members, path, (int)bytes) ? find_in_value(t, members, path + bytes)
-                                                           : is_hit(t, NULL);
+                                                           : is_hit(t, nullptr);
 }
 
 /* A malformed document matches, so that the caller goes on to report it. */
@@ -267,7 +267,7 @@ static bool filter_match(struct dr_document_filter *f, const void *document, siz
     bson_t doc;
     bson_iter_t members;
     bool is_match = true;
-    if (document == NULL || !bson_init_static(&doc, document, bytes) ||
+    if (document == nullptr || !bson_init_static(&doc, document, bytes) ||
         !bson_iter_init(&members, &doc)) {
         return true;
     }
@@ -292,8 +292,8 @@ static const char *type_name(bson_type_t type)
         [BSON_TYPE_TIMESTAMP] = "timestamps", [BSON_TYPE_INT64] = "numbers",
         [BSON_TYPE_DECIMAL128] = "numbers",
     };
-    return type < sizeof names / sizeof names[0] && names[type] != NULL ? names[type]
-                                                                        : "another type";
+    return type < sizeof names / sizeof names[0] && names[type] != nullptr ? names[type]
+                                                                           : "another type";
 }
 
 static enum dr_code filter_check(const struct dr_document_filter *f, struct dr_err *err)

@@ -47,9 +47,9 @@ static enum outcome write_by_library(const bson_iter_t *it, struct dr_str *out)
     size_t bytes = 0;
     char *json = bson_append_iter(&wrapped, "", 0, it)
                      ? bson_as_canonical_extended_json(&wrapped, &bytes)
-                     : NULL;
+                     : nullptr;
     const size_t wrapping = strlen(opening) + strlen(closing);
-    const bool is_written = json != NULL && bytes > wrapping && dr_is_utf8(json, bytes);
+    const bool is_written = json != nullptr && bytes > wrapping && dr_is_utf8(json, bytes);
     if (is_written) {
         add_compact(json + strlen(opening), bytes - wrapping, out);
     }
@@ -78,7 +78,7 @@ static void write_binary(const bson_iter_t *it, struct dr_str *out)
     enum { CHUNK_GROUPS = 1024 };
     unsigned char text[4 * CHUNK_GROUPS + 1];
     bson_subtype_t subtype = BSON_SUBTYPE_BINARY;
-    const uint8_t *data = NULL;
+    const uint8_t *data = nullptr;
     uint32_t bytes = 0;
     bson_iter_binary(it, &subtype, &bytes, &data);
     dr_str_add(out, "{\"$binary\":{\"base64\":\"");
@@ -97,7 +97,7 @@ static enum outcome write_document(const uint8_t *data, size_t bytes, unsigned d
 {
     bson_t doc;
     bson_iter_t it;
-    return data != NULL && bson_init_static(&doc, data, bytes) && bson_iter_init(&it, &doc)
+    return data != nullptr && bson_init_static(&doc, data, bytes) && bson_iter_init(&it, &doc)
                ? write_members(&it, false, depth, out)
                : MALFORMED;
 }
@@ -105,7 +105,7 @@ static enum outcome write_document(const uint8_t *data, size_t bytes, unsigned d
 static enum outcome write_code_with_scope(const bson_iter_t *it, unsigned depth, struct dr_str *out)
 {
     uint32_t bytes = 0, scope_bytes = 0;
-    const uint8_t *scope = NULL;
+    const uint8_t *scope = nullptr;
     const char *code = bson_iter_codewscope(it, &bytes, &scope_bytes, &scope);
     dr_str_add(out, "{\"$code\":");
     enum outcome outcome = write_text(code, bytes, out);
@@ -121,7 +121,7 @@ static enum outcome write_value(const bson_iter_t *it, unsigned depth, struct dr
 {
     bson_iter_t child;
     uint32_t bytes = 0;
-    const char *text = NULL;
+    const char *text = nullptr;
     switch (bson_iter_type(it)) {
     case BSON_TYPE_DOCUMENT:
     case BSON_TYPE_ARRAY:
@@ -206,7 +206,7 @@ bool mongodb_document_add_id_json(const void *document, size_t bytes, struct dr_
     const size_t from = out->len;
     bson_t doc;
     bson_iter_t id;
-    if (document == NULL || !bson_init_static(&doc, document, bytes)) {
+    if (document == nullptr || !bson_init_static(&doc, document, bytes)) {
         return false;
     }
     if (!bson_iter_init_find(&id, &doc, "_id")) {

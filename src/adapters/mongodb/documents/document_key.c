@@ -59,7 +59,7 @@ static bool add_field(const void *document, size_t bytes, const char *field, str
 {
     bson_t doc;
     bson_iter_t id;
-    return document != NULL && bson_init_static(&doc, document, bytes) &&
+    return document != nullptr && bson_init_static(&doc, document, bytes) &&
            bson_iter_init_find(&id, &doc, field) && add_canonical(&id, 0, out);
 }
 
@@ -77,7 +77,7 @@ double mongodb_document_count_attached(const void *document, size_t bytes)
 {
     bson_t file;
     double length = 0, size = 0;
-    return document != NULL && bson_init_static(&file, document, bytes) &&
+    return document != nullptr && bson_init_static(&file, document, bytes) &&
                    mongodb_number(&file, "length", &length) &&
                    mongodb_number(&file, "chunkSize", &size) && size > 0
                ? length / size
@@ -87,7 +87,7 @@ double mongodb_document_count_attached(const void *document, size_t bytes)
 enum dr_code mongodb_give_keys(const bson_t *list, const struct dr_document_keys *keys,
                                struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     bson_iter_t it;
     bool is_ok = bson_iter_init(&it, list);
     while (is_ok && bson_iter_next(&it)) {
@@ -138,7 +138,7 @@ enum dr_code mongodb_append_meanings(bson_t *to, const json_t *value, struct dr_
     if (json_is_string(value) && strlen(json_string_value(value)) == json_string_length(value)) {
         append_spelled(to, json_string_value(value));
     } else if (json_is_real(value)) {
-        DR_AUTO(str) struct dr_str text = {0};
+        DR_AUTO(str) struct dr_str text = {};
         dr_json_write_real(&text, json_real_value(value));
         if (!append_decimal(to, dr_str_text(&text))) {
             return dr_fail_text(err);
@@ -150,8 +150,8 @@ enum dr_code mongodb_append_meanings(bson_t *to, const json_t *value, struct dr_
 /* A string in quotes and an object are exact. Any other text may also be a string. */
 static enum dr_code append_key_meanings(bson_t *to, const char *text, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *json = json_loads(text, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
-    enum dr_code rc = json == NULL ? DR_OK : mongodb_append_json(to, "", json, err);
+    DR_AUTO(json) json_t *json = json_loads(text, JSON_DECODE_ANY | JSON_ALLOW_NUL, nullptr);
+    enum dr_code rc = json == nullptr ? DR_OK : mongodb_append_json(to, "", json, err);
     if (!json_is_string(json) && !json_is_object(json)) {
         BSON_APPEND_UTF8(to, "", text);
         append_spelled(to, text);

@@ -93,7 +93,7 @@ static void add_scope(EVP_MD_CTX *ctx, const bson_iter_t *it, unsigned depth)
 {
     uint32_t code_bytes = 0;
     uint32_t scope_bytes = 0;
-    const uint8_t *scope = NULL;
+    const uint8_t *scope = nullptr;
     bson_t doc;
     bson_iter_t child;
     const char *code = bson_iter_codewscope(it, &code_bytes, &scope_bytes, &scope);
@@ -137,15 +137,15 @@ int64_t mongodb_hash(const bson_iter_t *it)
 {
     uint8_t md5[EVP_MAX_MD_SIZE];
     EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-    int is_ok = ctx != NULL && EVP_DigestInit_ex(ctx, EVP_md5(), NULL);
+    int is_ok = ctx != nullptr && EVP_DigestInit_ex(ctx, EVP_md5(), nullptr);
     assert(is_ok == 1); /* hashed keys cannot be checked without MD5 */
     add_u32(ctx, 0);
-    if (it == NULL) {
+    if (it == nullptr) {
         add_u32(ctx, (uint32_t)mongodb_canonical(BSON_TYPE_NULL));
     } else {
         add_element(ctx, it, false, 0);
     }
-    is_ok = EVP_DigestFinal_ex(ctx, md5, NULL);
+    is_ok = EVP_DigestFinal_ex(ctx, md5, nullptr);
     assert(is_ok == 1);
     EVP_MD_CTX_free(ctx);
     return (int64_t)dr_get_le(md5, 8);

@@ -58,8 +58,8 @@ static bool is_identical(const bson_iter_t *a, const bson_iter_t *b)
 static bool has_text(const bson_iter_t *it, const char *text)
 {
     uint32_t bytes = 0;
-    const char *own = BSON_ITER_HOLDS_UTF8(it) ? bson_iter_utf8(it, &bytes) : NULL;
-    return own != NULL && bytes == strlen(text) && memcmp(own, text, bytes) == 0;
+    const char *own = BSON_ITER_HOLDS_UTF8(it) ? bson_iter_utf8(it, &bytes) : nullptr;
+    return own != nullptr && bytes == strlen(text) && memcmp(own, text, bytes) == 0;
 }
 
 static bool is_replaced(const struct dr_mask *mask, const bson_iter_t *it)
@@ -137,7 +137,7 @@ static void visit_value(struct visit *v, const struct position *p)
         (void)bson_append_iter(v->set, dr_str_text(&v->masker->path), -1, &p->value);
         v->state.masked++;
         v->state.is_same_document = v->state.is_same_document || v->mask->kind != DR_MASK_NULL;
-    } else if (v->state.overwritten == NULL) {
+    } else if (v->state.overwritten == nullptr) {
         v->state.overwritten = v->mask->name;
     }
 }
@@ -148,7 +148,7 @@ static void visit_value(struct visit *v, const struct position *p)
 static bool equals(const bson_iter_t *it, const bson_iter_t *wanted)
 {
     if (BSON_ITER_HOLDS_REGEX(wanted) && BSON_ITER_HOLDS_UTF8(it)) {
-        const char *at = bson_iter_regex(wanted, NULL), *text = bson_iter_utf8(it, NULL);
+        const char *at = bson_iter_regex(wanted, nullptr), *text = bson_iter_utf8(it, nullptr);
         for (at += *at == '^';
              *text != '\0' && tolower((uint8_t)*text) == tolower((uint8_t)at[*at == '\\']);
              text++) {
@@ -189,7 +189,7 @@ static bool meets(const bson_iter_t *it, const char *path, const bson_iter_t *co
 /* How far `rest` lies after the array of the chosen elements, in the mask's name; 1 without any. */
 static long past_array(const struct visit *v, const char *rest)
 {
-    if (v->masker->elements == NULL) {
+    if (v->masker->elements == nullptr) {
         return 1;
     }
     const long walked = rest - v->mask->name - (*rest != '\0'); /* without the last dot */
@@ -240,7 +240,7 @@ static bool has_kept_others(const struct mongodb_masker *m, const char *path, si
     bool has_kept = true;
     while (has_kept && bson_iter_next(&field)) {
         bson_iter_t other = *now;
-        has_kept = (m->elements != NULL && BSON_ITER_HOLDS_ARRAY(&field)) ||
+        has_kept = (m->elements != nullptr && BSON_ITER_HOLDS_ARRAY(&field)) ||
                    is_masked_field(&m->masks, path, bytes, bson_iter_key(&field)) ||
                    (bson_iter_find(&other, bson_iter_key(&field)) && is_identical(&field, &other));
     }
@@ -326,7 +326,7 @@ static void visit_time(struct visit *v, const struct position *start)
 {
     struct position p = *start;
     const char *name = v->mask->name;
-    const int64_t at = v->masker->keys != NULL ? v->masker->keys->now_ms : 0;
+    const int64_t at = v->masker->keys != nullptr ? v->masker->keys->now_ms : 0;
     const bool was_there = bson_iter_find(&p.value, name);
     const bool is_set = p.is_there && bson_iter_find(&p.now, name) && !BSON_ITER_HOLDS_NULL(&p.now);
     if (was_there && !BSON_ITER_HOLDS_NULL(&p.value)) {
@@ -344,7 +344,7 @@ static void visit_time(struct visit *v, const struct position *start)
 static char *fill_template(const char *template, const bson_iter_t *document)
 {
     DR_AUTO(json) json_t *pieces = dr_mask_pieces(template);
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (size_t i = 0; i < json_array_size(pieces); i++) {
         const char *piece = json_string_value(json_array_get(pieces, i));
         bson_iter_t start = *document, it;
@@ -355,7 +355,7 @@ static char *fill_template(const char *template, const bson_iter_t *document)
         } else if (BSON_ITER_HOLDS_NUMBER(&it)) {
             dr_str_addf(&text, "%" PRId64, bson_iter_as_int64(&it));
         } else {
-            dr_str_add(&text, dr_or_empty(bson_iter_utf8(&it, NULL)));
+            dr_str_add(&text, dr_or_empty(bson_iter_utf8(&it, nullptr)));
         }
     }
     return dr_str_take(&text);
@@ -364,19 +364,19 @@ static char *fill_template(const char *template, const bson_iter_t *document)
 struct mongodb_mask_state mongodb_mask_compare(struct mongodb_masker *m, const struct dr_item *item,
                                                const bson_t *now, bson_t *set)
 {
-    struct visit v = {.masker = m, .item = item, .set = set, .is_comparing = now != NULL};
-    struct position start = {0};
+    struct visit v = {.masker = m, .item = item, .set = set, .is_comparing = now != nullptr};
+    struct position start = {};
     if (!bson_iter_init_from_data(&start.value, item->value, item->value_len)) {
         return v.state;
     }
-    start.is_there = now != NULL && bson_iter_init(&start.now, now);
+    start.is_there = now != nullptr && bson_iter_init(&start.now, now);
     for (const struct dr_mask *mask = m->masks.mask; mask < m->masks.mask + m->masks.count;
          mask++) {
         DR_AUTO(free)
         char *text =
-            mask->kind == DR_MASK_TEMPLATE ? fill_template(mask->text, &start.value) : NULL;
+            mask->kind == DR_MASK_TEMPLATE ? fill_template(mask->text, &start.value) : nullptr;
         const struct dr_mask filled = {mask->name, DR_MASK_TEXT, .text = text};
-        v.mask = text != NULL ? &filled : mask;
+        v.mask = text != nullptr ? &filled : mask;
         if (mask->kind == DR_MASK_NOW) {
             visit_time(&v, &start);
             continue;
@@ -385,14 +385,14 @@ struct mongodb_mask_state mongodb_mask_compare(struct mongodb_masker *m, const s
         struct position at = start;
         visit_field(&v, &at, v.mask->name);
     }
-    v.state.is_same_document = v.state.is_same_document || v.state.overwritten == NULL ||
+    v.state.is_same_document = v.state.is_same_document || v.state.overwritten == nullptr ||
                                has_kept_others(m, "", 0, &start.value, &start.now);
     return v.state;
 }
 
 void mongodb_mask_changes(struct mongodb_masker *m, const struct dr_item *item, bson_t *set)
 {
-    (void)mongodb_mask_compare(m, item, NULL, set);
+    (void)mongodb_mask_compare(m, item, nullptr, set);
 }
 
 /* ---- a masked copy ---- */
@@ -438,7 +438,7 @@ void mongodb_document_add_cleared(const void *document, size_t bytes, const json
                                   struct dr_str *out)
 {
     bson_t set = BSON_INITIALIZER, copy = BSON_INITIALIZER;
-    DR_AUTO(str) struct dr_str path = {0};
+    DR_AUTO(str) struct dr_str path = {};
     bson_iter_t it;
     for (size_t i = 0; i < json_array_size(paths); i++) {
         (void)bson_append_null(&set, json_string_value(json_array_get(paths, i)), -1);
@@ -456,7 +456,7 @@ void mongodb_document_add_cleared(const void *document, size_t bytes, const json
 /* Matches every string that the mask replaces. */
 static json_t *make_pattern(const struct dr_mask *mask)
 {
-    DR_AUTO(str) struct dr_str quoted = {0};
+    DR_AUTO(str) struct dr_str quoted = {};
     if (dr_mask_makes_token(mask)) {
         return json_sprintf("^(?!%s[%s]{%d})", DR_MASK_PREFIX, DR_MASK_ALPHABET,
                             DR_MASK_DIGITS_MIN);
@@ -539,7 +539,7 @@ static json_t *query_unmasked(const struct dr_masks *masks, size_t skipped)
 json_t *mongodb_mask_query(const struct dr_masks *masks, const json_t *elements)
 {
     const char *array = dr_json_get_text(elements, "array");
-    if (array == NULL || strcmp(array, masks->mask[0].name) == 0) {
+    if (array == nullptr || strcmp(array, masks->mask[0].name) == 0) {
         return query_unmasked(masks, 0);
     }
     return json_pack("{s:[{s:{s:{s:O, s:[o]}}}, {s:{s:{s:s}}, s:[o]}]}", "$or", array, "$elemMatch",

@@ -24,8 +24,8 @@ enum dr_code mongodb_gridfs_read_ids(struct mongodb_store *s, const char *ns, co
                                      bson_t *ids, struct dr_err *err)
 {
     char database[MONGODB_NS_BYTES], digits[16];
-    const bson_t *doc = NULL;
-    const char *key = NULL;
+    const bson_t *doc = nullptr;
+    const char *key = nullptr;
     bson_iter_t it;
     const char *field = dr_glob_match("*.chunks", ns) ? "files_id" : "_id";
     size_t dot = strcspn(ns, ".");
@@ -111,7 +111,7 @@ static enum dr_code aim_at_chunks(struct mongodb_store *s, const char *ns, struc
     const struct mongodb_coll by_file = {.pattern = BCON_NEW("files_id", BCON_INT32(1))};
     const char *index = mongodb_find_key_index(&by_file, &indexes, &key);
     out->collection = dr_arena_strdup(a, ns);
-    out->index = dr_arena_strdup(a, index != NULL ? index : "_id_");
+    out->index = dr_arena_strdup(a, index != nullptr ? index : "_id_");
     out->epoch = s->coll.epoch;
     bson_destroy(by_file.pattern);
     bson_destroy(&indexes);
@@ -123,7 +123,7 @@ static bool selects(const char *job, const char *ns)
     const struct dr_json_span all =
         dr_json_scan_member(dr_json_scan_value(job, strlen(job)), "selections");
     return strcmp(job, DR_DOCUMENT_WITH_ATTACHED) == 0 ||
-           dr_json_scan_member(all, strchr(ns, '.') + 1).at != NULL;
+           dr_json_scan_member(all, strchr(ns, '.') + 1).at != nullptr;
 }
 
 enum dr_code mongodb_gridfs_attached(void *impl, const struct dr_range *range,
@@ -131,7 +131,7 @@ enum dr_code mongodb_gridfs_attached(void *impl, const struct dr_range *range,
                                      struct dr_range *out, struct dr_err *err)
 {
     char chunks[MONGODB_NS_BYTES];
-    if (range->spec == NULL || range->mask != NULL ||
+    if (range->spec == nullptr || range->mask != nullptr ||
         !mongodb_gridfs_sibling(strchr(range->collection, '.') + 1, ".files", "", chunks) ||
         !mongodb_gridfs_sibling(range->collection, ".files", ".chunks", chunks) ||
         !selects(range->spec, chunks)) {
@@ -142,13 +142,13 @@ enum dr_code mongodb_gridfs_attached(void *impl, const struct dr_range *range,
                                               dr_document_is_attached(batch->schema));
     const enum dr_code rc =
         only_orphans ? mongodb_gridfs_spare(impl, range->collection, query, err) : DR_OK;
-    char *text = bson_as_canonical_extended_json(query, NULL);
+    char *text = bson_as_canonical_extended_json(query, nullptr);
     *out = (struct dr_range){
         .node = range->node,
         .access = DR_BY_INDEX,
-        .spec = text == NULL ? NULL : dr_arena_printf(batch->arena, "{\"filter\":%s}", text)};
+        .spec = text == nullptr ? nullptr : dr_arena_printf(batch->arena, "{\"filter\":%s}", text)};
     bson_free(text);
     DR_TRY(rc);
-    return out->spec == NULL ? dr_fail_text(err)
-                             : aim_at_chunks(impl, chunks, batch->arena, out, err);
+    return out->spec == nullptr ? dr_fail_text(err)
+                                : aim_at_chunks(impl, chunks, batch->arena, out, err);
 }

@@ -36,7 +36,7 @@ enum dr_code mongodb_legal_look_up(struct mongodb_store *s, const char *database
         BCON_NEW("listCollections", BCON_INT32(1), "filter", "{", "name", BCON_UTF8(name), "}");
     enum dr_code rc =
         mongodb_run(s, database, command, false, true, &reply, "list collections", err);
-    *out = (struct mongodb_legal_entry){0};
+    *out = (struct mongodb_legal_entry){};
     if (rc == DR_OK && mongodb_list(&reply, "cursor.firstBatch", &it)) {
         *out = mongodb_next_document(&it, &listed)
                    ? mongodb_legal_entry_of(&listed)
@@ -66,7 +66,7 @@ enum dr_code mongodb_legal_count(struct mongodb_store *s, const char *database, 
 {
     bson_t *command = BCON_NEW("aggregate", BCON_UTF8(name), "pipeline", "[", "{", "$match",
                                BCON_DOCUMENT(query), "}", "{", "$count", "n", "}", "]");
-    if (collation != NULL) {
+    if (collation != nullptr) {
         BCON_APPEND(command, "collation", "{", "locale", BCON_UTF8(collation), "}");
     }
     return mongodb_legal_add_result(s, database, command, sum, err);
@@ -81,7 +81,7 @@ enum dr_code mongodb_legal_check_collation(struct mongodb_store *s,
     if (!e->has_collation || (c->kind != MONGODB_SHARDED && c->kind != MONGODB_TIMESERIES)) {
         return DR_OK;
     }
-    DR_TRY(mongodb_legal_count(s, c->database, c->name, query, NULL, &collated, err));
+    DR_TRY(mongodb_legal_count(s, c->database, c->name, query, nullptr, &collated, err));
     DR_TRY(mongodb_legal_count(s, c->database, c->name, query, "simple", &exact, err));
     return exact == collated
                ? DR_OK
@@ -96,7 +96,7 @@ enum dr_code mongodb_legal_check_collation(struct mongodb_store *s,
 static bool is_uuid(const char *text)
 {
     uint8_t uuid[DR_UUID_BYTES];
-    return strchr(text, '-') != NULL && dr_uuid_parse(text, strlen(text), uuid);
+    return strchr(text, '-') != nullptr && dr_uuid_parse(text, strlen(text), uuid);
 }
 
 /* The same id in its other type, or NULL: as text, or as an ObjectId, UUID or integer. */
@@ -105,19 +105,19 @@ static json_t *twin_of(const json_t *id)
     const char *text = json_string_value(id),
                *type = json_object_iter_key(json_object_iter((json_t *)id));
     char digits[KEY_BYTES * 2];
-    if (text == NULL) {
+    if (text == nullptr) {
         return json_is_integer(id) ? json_sprintf("%" JSON_INTEGER_FORMAT, json_integer_value(id))
-               : type != NULL && dr_is_listed(type, "$oid $uuid $numberLong $numberInt")
+               : type != nullptr && dr_is_listed(type, "$oid $uuid $numberLong $numberInt")
                    ? json_incref(json_object_get(id, type))
-                   : NULL;
+                   : nullptr;
     }
-    const long long number = strtoll(text, NULL, 10);
+    const long long number = strtoll(text, nullptr, 10);
     (void)snprintf(digits, sizeof digits, "%lld", number);
     return strcmp(digits, text) == 0 ? json_integer(number)
            : strlen(text) == 2 * sizeof(bson_oid_t) && bson_oid_is_valid(text, strlen(text))
                ? json_pack("{s:s}", "$oid", text)
            : is_uuid(text) ? json_pack("{s:s}", "$uuid", text)
-                           : NULL;
+                           : nullptr;
 }
 
 /* Lets each equality that is not negated match the twins of its values too. */
@@ -136,10 +136,10 @@ static void add_twins(json_t *query)
         for (size_t i = json_array_size(list); i-- > 0;) {
             (void)json_array_append_new(list, twin_of(json_array_get(list, i)));
         }
-        json_t *twin = list != NULL ? NULL : twin_of(equal != NULL ? equal : value);
-        if (twin != NULL && equal == NULL) {
+        json_t *twin = list != nullptr ? nullptr : twin_of(equal != nullptr ? equal : value);
+        if (twin != nullptr && equal == nullptr) {
             (void)json_object_set_new(query, key, json_pack("{s:[O, o]}", "$in", value, twin));
-        } else if (twin != NULL &&
+        } else if (twin != nullptr &&
                    json_object_set_new(value, "$in", json_pack("[O, o]", equal, twin)) == 0) {
             (void)json_object_del(value, "$eq");
         }
@@ -149,10 +149,11 @@ static void add_twins(json_t *query)
 enum dr_code mongodb_legal_query_of(const struct dr_legal_hold *hold, bson_t **out,
                                     struct dr_err *err)
 {
-    DR_AUTO(json) json_t *filter = hold->filter == NULL ? NULL : json_loads(hold->filter, 0, NULL);
-    *out = json_object_size(filter) == 0 ? bson_new() : NULL;
+    DR_AUTO(json)
+    json_t *filter = hold->filter == nullptr ? nullptr : json_loads(hold->filter, 0, nullptr);
+    *out = json_object_size(filter) == 0 ? bson_new() : nullptr;
     add_twins(filter);
-    return *out != NULL ? DR_OK : mongodb_filter_from_json(filter, out, err);
+    return *out != nullptr ? DR_OK : mongodb_filter_from_json(filter, out, err);
 }
 
 /* ---- the holds on one collection ---- */
@@ -177,19 +178,19 @@ static enum dr_code add_hold(struct target *t, const struct dr_legal_hold *hold,
 {
     const char *uuid = hold->oid;
     const bool is_direct = dr_legal_names(hold, t->database, t->name) ||
-                           (uuid != NULL && strcmp(uuid, t->entry.uuid) == 0);
+                           (uuid != nullptr && strcmp(uuid, t->entry.uuid) == 0);
     const bool is_file = t->files[0] != '\0' &&
                          dr_legal_names(hold, t->database, t->files + strlen(t->database) + 1);
-    struct mongodb_legal_entry own = {0};
-    bson_t *query = NULL;
+    struct mongodb_legal_entry own = {};
+    bson_t *query = nullptr;
     enum dr_code rc = is_direct || is_file ? mongodb_legal_query_of(hold, &query, err) : DR_OK;
     if (rc == DR_OK && !is_direct && is_file) {
         rc = mongodb_gridfs_chunks_of(t->s, t->files, query, err);
     }
-    if (query != NULL) {
+    if (query != nullptr) {
         add_query(t, query);
         bson_destroy(query);
-    } else if (rc == DR_OK && hold->is_certain && dr_legal_names(hold, t->database, NULL)) {
+    } else if (rc == DR_OK && hold->is_certain && dr_legal_names(hold, t->database, nullptr)) {
         rc = mongodb_legal_look_up(t->s, t->database, hold->table, &own, err);
     }
     return !own.is_missing ? rc
@@ -220,9 +221,9 @@ static enum dr_code begin_target(struct mongodb_store *s, const char *ns, struct
 static enum dr_code find_holds(struct mongodb_store *s, const char *ns, struct target *t,
                                struct dr_err *err)
 {
-    const struct dr_legal_hold *first = s->holds != NULL ? s->holds->first : NULL;
+    const struct dr_legal_hold *first = s->holds != nullptr ? s->holds->first : nullptr;
     DR_TRY(begin_target(s, ns, t, err));
-    for (const struct dr_legal_hold *hold = first; hold != NULL; hold = hold->next) {
+    for (const struct dr_legal_hold *hold = first; hold != nullptr; hold = hold->next) {
         DR_TRY(add_hold(t, hold, err));
     }
     return DR_OK;
@@ -230,7 +231,7 @@ static enum dr_code find_holds(struct mongodb_store *s, const char *ns, struct t
 
 static bson_t *join(const bson_t *query, const char *op, const bson_t *held)
 {
-    return query == NULL
+    return query == nullptr
                ? BCON_NEW(op, BCON_ARRAY(held))
                : BCON_NEW("$and", "[", BCON_DOCUMENT(query), "{", op, BCON_ARRAY(held), "}", "]");
 }
@@ -263,13 +264,13 @@ enum dr_code mongodb_legal_query(struct mongodb_store *s, const struct dr_legal_
                                  bson_t **out, struct dr_err *err)
 {
     struct target t;
-    *out = NULL;
+    *out = nullptr;
     enum dr_code rc = begin_target(s, s->coll.ns, &t, err);
     if (rc == DR_OK) {
         rc = add_hold(&t, hold, err);
     }
     if (rc == DR_OK && !bson_empty(&t.held)) {
-        *out = join(NULL, "$or", &t.held);
+        *out = join(nullptr, "$or", &t.held);
         rc = mongodb_legal_check_collation(s, &t.entry, *out, DR_REFUSED, err);
     }
     bson_destroy(&t.held);
@@ -283,10 +284,10 @@ enum dr_code mongodb_legal_survey(struct mongodb_store *s, const bson_t *query,
     enum dr_code rc = find_holds(s, s->coll.ns, &t, err);
     if (rc == DR_OK && !bson_empty(&t.held)) {
         DR_AUTO(bson) bson_t *held = join(query, "$or", &t.held);
-        rc = mongodb_legal_count(s, t.database, t.name, held, NULL, &c->rows_held, err);
+        rc = mongodb_legal_count(s, t.database, t.name, held, nullptr, &c->rows_held, err);
     }
     if (rc == DR_OK && !bson_empty(&t.held)) {
-        DR_AUTO(bson) bson_t *held = join(NULL, "$or", &t.held);
+        DR_AUTO(bson) bson_t *held = join(nullptr, "$or", &t.held);
         rc = mongodb_legal_check_collation(s, &t.entry, held, DR_REFUSED, err);
     }
     bson_destroy(&t.held);

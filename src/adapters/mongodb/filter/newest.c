@@ -58,12 +58,12 @@ enum dr_code mongodb_newest_count(struct mongodb_store *s, const struct dr_age *
                                   const json_t *among, const bson_t *query, bson_t *reply,
                                   struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *first = NULL;
-    DR_AUTO(bson) bson_t *ranking = NULL;
+    DR_AUTO(bson) bson_t *first = nullptr;
+    DR_AUTO(bson) bson_t *ranking = nullptr;
     DR_AUTO(json) json_t *stage = ranking_stage(&age->newest);
     DR_AUTO(free) char *time = dr_asprintf("$%s", age->has_limit ? age->column : age->newest.by);
     bson_init(reply);
-    if (stage == NULL) {
+    if (stage == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(mongodb_filter_from_json(among, &first, err));
@@ -85,7 +85,7 @@ enum dr_code mongodb_newest_count(struct mongodb_store *s, const struct dr_age *
 
 void mongodb_newest_destroy(struct mongodb_newest *n)
 {
-    if (n == NULL) {
+    if (n == nullptr) {
         return;
     }
     for (size_t i = 0; i < PARENTS_KEPT; i++) {
@@ -101,10 +101,10 @@ void mongodb_newest_destroy(struct mongodb_newest *n)
 enum dr_code mongodb_newest_open(struct mongodb_store *s, const struct dr_range *r,
                                  struct mongodb_newest **out, struct dr_err *err)
 {
-    struct dr_age *age = NULL;
-    DR_AUTO(json) json_t *job = NULL;
-    *out = NULL;
-    if (r->spec == NULL || !dr_json_scan_has_key(r->spec, "keep_newest")) {
+    struct dr_age *age = nullptr;
+    DR_AUTO(json) json_t *job = nullptr;
+    *out = nullptr;
+    if (r->spec == nullptr || !dr_json_scan_has_key(r->spec, "keep_newest")) {
         return DR_OK;
     }
     struct mongodb_newest *n = *out = dr_calloc(1, sizeof *n);
@@ -112,7 +112,7 @@ enum dr_code mongodb_newest_open(struct mongodb_store *s, const struct dr_range 
     DR_TRY(dr_json_parse("job", r->spec, strlen(r->spec), &job, err));
     DR_TRY(dr_age_of_job(job, n->arena, &age, err));
     const json_t *among = json_object_get(json_object_get(job, "among"), s->coll.name);
-    if (age == NULL || json_object_size(among) == 0) {
+    if (age == nullptr || json_object_size(among) == 0) {
         return dr_fail(err, DR_CORRUPT, "the stored job does not say which documents to rank");
     }
     n->rule = &age->newest;
@@ -135,7 +135,7 @@ static enum dr_code find_parent(struct mongodb_store *s, struct mongodb_newest *
     struct parent *p =
         &n->parent[dr_fnv1a(DR_FNV_START, bson_get_data(query), query->len) % PARENTS_KEPT];
     *out = p;
-    if (p->query != NULL && bson_equal(p->query, query)) {
+    if (p->query != nullptr && bson_equal(p->query, query)) {
         bson_destroy(query);
         return DR_OK;
     }
@@ -176,23 +176,23 @@ static enum dr_code ask_collation(struct mongodb_store *s, const struct mongodb_
     DR_AUTO(bson)
     bson_t *opts = BCON_NEW("skip", BCON_INT64((int64_t)n->rule->count - 1), "projection", "{",
                             "_id", BCON_INT32(1), "}");
-    DR_AUTO(bson) bson_t *found = NULL;
+    DR_AUTO(bson) bson_t *found = nullptr;
     DR_TRY(mongodb_find_one(s, s->coll.database, s->coll.name, newer, opts, &found, err));
-    *is_kept_out = found == NULL;
+    *is_kept_out = found == nullptr;
     return DR_OK;
 }
 
 enum dr_code mongodb_newest_keeps(struct mongodb_store *s, struct mongodb_newest *n,
                                   const bson_t *doc, bool *is_kept_out, struct dr_err *err)
 {
-    const struct parent *p = NULL;
-    *is_kept_out = n != NULL;
-    DR_TRY(n == NULL ? DR_OK : find_parent(s, n, doc, &p, err));
-    if (p != NULL && p->last != NULL) {
+    const struct parent *p = nullptr;
+    *is_kept_out = n != nullptr;
+    DR_TRY(n == nullptr ? DR_OK : find_parent(s, n, doc, &p, err));
+    if (p != nullptr && p->last != nullptr) {
         const int order = compare_field(doc, p->last, n->rule->by);
         *is_kept_out = (order != 0 ? order : compare_field(doc, p->last, "_id")) >= 0;
     }
-    return p != NULL && !*is_kept_out && n->collation != NULL
+    return p != nullptr && !*is_kept_out && n->collation != nullptr
                ? ask_collation(s, n, p, doc, is_kept_out, err)
                : DR_OK;
 }

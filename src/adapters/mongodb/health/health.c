@@ -61,13 +61,13 @@ static void check_server(const struct mongodb_dialect *d, const struct mongodb_s
     }
     bson_t pool;
     double used = 0, total = 0, queued = 0;
-    if (d->write_tickets != NULL && mongodb_document(status, d->write_tickets, &pool) &&
+    if (d->write_tickets != nullptr && mongodb_document(status, d->write_tickets, &pool) &&
         mongodb_number(&pool, "out", &used) && mongodb_number(&pool, "totalTickets", &total) &&
         total > 0 && used * 100 > total * TICKETS_PERCENT_MAX) {
         say(out, DR_BRAKE_WRITE_TICKETS, shard, "%.0f of %.0f write tickets are in use, limit %d%%",
             used, total, TICKETS_PERCENT_MAX);
     }
-    if (d->write_queue != NULL && mongodb_number(status, d->write_queue, &queued) &&
+    if (d->write_queue != nullptr && mongodb_number(status, d->write_queue, &queued) &&
         queued > QUEUED_WRITES_MAX) {
         say(out, DR_BRAKE_WRITE_QUEUE, shard, "%.0f writes wait for tickets, limit %d", queued,
             QUEUED_WRITES_MAX);
@@ -89,7 +89,7 @@ static bool is_exempt(const struct mongodb_dialect *d, const bson_t *config, con
 {
     bson_iter_t it;
     bson_t member;
-    bool has_members = config != NULL && mongodb_list(config, "config.members", &it);
+    bool has_members = config != nullptr && mongodb_list(config, "config.members", &it);
     while (has_members && mongodb_next_document(&it, &member)) {
         if (strcmp(mongodb_text(&member, "host"), host) == 0) {
             return mongodb_is_true(&member, "hidden") || mongodb_is_true(&member, d->member_delay);
@@ -147,11 +147,11 @@ static void check_members(struct mongodb_store *s, struct mongodb_shard *shard,
 {
     const struct mongodb_dialect *d = mongodb_dialect(s);
     bson_t config;
-    if (lag_ms(d, status, NULL) <= LAG_MS_MAX) {
+    if (lag_ms(d, status, nullptr) <= LAG_MS_MAX) {
         return;
     }
     bool has_config = ask_shard(s, shard, "replSetGetConfig", &config);
-    int64_t lag = lag_ms(d, status, has_config ? &config : NULL);
+    int64_t lag = lag_ms(d, status, has_config ? &config : nullptr);
     if (lag > LAG_MS_MAX) {
         say(out, DR_BRAKE_REPLICA_LAG, shard, "a secondary lags by %.1f s, limit %d s",
             (double)lag / 1000, LAG_MS_MAX / 1000);
@@ -163,7 +163,7 @@ void mongodb_shard_health(struct mongodb_store *s, struct mongodb_shard *shard,
                           struct dr_health *out)
 {
     bson_t reply;
-    if (mongodb_shard_direct(s, shard) == NULL || dr_mono_now() < shard->denied_until) {
+    if (mongodb_shard_direct(s, shard) == nullptr || dr_mono_now() < shard->denied_until) {
         return;
     }
     shard->why_unreadable[0] = '\0';
@@ -197,9 +197,9 @@ static void check_other_shards(struct mongodb_store *s, const char *node, struct
 
 static enum dr_code note_written(struct mongodb_store *s, const char *name, struct dr_err *err)
 {
-    enum dr_code rc = mongodb_shard_find(s, name) != NULL ? DR_OK : mongodb_learn_shards(s, err);
+    enum dr_code rc = mongodb_shard_find(s, name) != nullptr ? DR_OK : mongodb_learn_shards(s, err);
     struct mongodb_shard *shard = mongodb_shard_find(s, name);
-    if (shard != NULL) {
+    if (shard != nullptr) {
         shard->is_written = true;
     }
     return rc;
@@ -229,12 +229,12 @@ static enum dr_code find_written(struct mongodb_store *s, const struct dr_range 
 static enum dr_code hash_range(const struct dr_range *r, uint64_t *out, struct dr_err *err)
 {
     struct dr_range location = *r;
-    location.filter = NULL;
-    location.spec = NULL;
+    location.filter = nullptr;
+    location.spec = nullptr;
     DR_AUTO(json) json_t *j = dr_range_to_json(&location);
-    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
-    enum dr_code rc = text == NULL ? dr_fail_text(err) : DR_OK;
-    *out = text == NULL ? 0 : dr_fnv1a(DR_FNV_START, text, strlen(text)) | 1;
+    DR_AUTO(free) char *text = j == nullptr ? nullptr : dr_json_text(j);
+    enum dr_code rc = text == nullptr ? dr_fail_text(err) : DR_OK;
+    *out = text == nullptr ? 0 : dr_fnv1a(DR_FNV_START, text, strlen(text)) | 1;
     return rc;
 }
 
@@ -280,7 +280,7 @@ enum dr_code mongodb_health(void *impl, const char *node, struct dr_health *out,
         rc = mongodb_is_moving(s, s->coll.ns, &is_moving, what, sizeof what, err);
     }
     if (rc != DR_OK) {
-        *out = (struct dr_health){0}; /* no reading means wait */
+        *out = (struct dr_health){}; /* no reading means wait */
         return rc;
     }
     if (is_moving) {
@@ -293,7 +293,7 @@ enum dr_code mongodb_health(void *impl, const char *node, struct dr_health *out,
         return DR_OK;
     }
     struct mongodb_shard *shard = mongodb_shard_find(s, node);
-    if (shard != NULL) {
+    if (shard != nullptr) {
         mongodb_shard_health(s, shard, out);
     }
     check_other_shards(s, node, out);

@@ -19,7 +19,7 @@ enum {
 static void add_word(char *words, const char *prefix, const char *text)
 {
     size_t used = strlen(words);
-    if (text != NULL && text[0] != '\0' &&
+    if (text != nullptr && text[0] != '\0' &&
         used + strlen(prefix) + strlen(text) + 2 <= DR_STORE_IDENTITY_BYTES) {
         (void)snprintf(words + used, DR_STORE_IDENTITY_BYTES - used, "%s%s%s", used > 0 ? " " : "",
                        prefix, text);
@@ -98,8 +98,8 @@ static enum dr_code add_cluster(struct mongodb_store *s, char *words, struct dr_
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     /* Not through drover.configUri, which may be left over from another cluster. */
     DR_AUTO(bson) bson_t *command = BCON_NEW("find", "version");
-    if (mongoc_client_read_command_with_opts(s->client, "config", command, NULL, NULL, &reply,
-                                             NULL)) {
+    if (mongoc_client_read_command_with_opts(s->client, "config", command, nullptr, nullptr, &reply,
+                                             nullptr)) {
         add_id(words, "mongodb-cluster:", &reply, "cursor.firstBatch.0.clusterId");
     }
     return words[0] != '\0' ? DR_OK : add_own_collections(s, words, err);
@@ -123,7 +123,7 @@ static void add_members(const bson_t *hello, const char *list, char *hosts)
     bson_iter_t it;
     bool has_list = mongodb_list(hello, list, &it);
     while (has_list && bson_iter_next(&it)) {
-        add_word(hosts, "", BSON_ITER_HOLDS_UTF8(&it) ? bson_iter_utf8(&it, NULL) : "");
+        add_word(hosts, "", BSON_ITER_HOLDS_UTF8(&it) ? bson_iter_utf8(&it, nullptr) : "");
     }
 }
 
@@ -160,7 +160,7 @@ static void add_shard_history(struct mongodb_store *s, const char *node, char *h
     struct dr_err unreadable;
     bson_t hello;
     struct mongodb_shard *shard = mongodb_shard_find(s, node);
-    if (shard == NULL || shard->is_out_of_reach) {
+    if (shard == nullptr || shard->is_out_of_reach) {
         return;
     }
     DR_AUTO(bson) bson_t *command = BCON_NEW("isMaster", BCON_INT32(1));
@@ -201,13 +201,13 @@ enum dr_code mongodb_identify(void *impl, const char *node, struct dr_store_iden
     if (rc == DR_OK) {
         rc = learn_deployment(s, &hello, out, err);
     }
-    if (mongoc_uri_get_srv_hostname(mongoc_client_get_uri(s->client)) != NULL) {
+    if (mongoc_uri_get_srv_hostname(mongoc_client_get_uri(s->client)) != nullptr) {
         out->hosts[0] = '\0'; /* DNS names the members, and such a URL takes no port */
     }
     DR_TRY(rc);
-    if (node != NULL && s->is_router) {
+    if (node != nullptr && s->is_router) {
         add_shard_history(s, node, out->history);
-    } else if (node != NULL) {
+    } else if (node != nullptr) {
         add_history(&hello, out->history);
     }
     return DR_OK;

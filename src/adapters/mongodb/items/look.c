@@ -13,8 +13,8 @@ enum { ITEM_OVERHEAD_BYTES = 64 };
 
 static bool is_valid_doc(const void *data, size_t length, bson_t *out)
 {
-    return data != NULL && bson_init_static(out, data, length) &&
-           bson_validate(out, BSON_VALIDATE_NONE, NULL);
+    return data != nullptr && bson_init_static(out, data, length) &&
+           bson_validate(out, BSON_VALIDATE_NONE, nullptr);
 }
 
 enum dr_code mongodb_item_key(const struct mongodb_coll *c, const struct dr_item *item, bson_t *out,
@@ -127,7 +127,7 @@ static void note_item(struct look *look, const struct named *n, const bson_t *do
         bool is_same =
             item->value_len == doc->len && memcmp(item->value, bson_get_data(doc), doc->len) == 0;
         *seen = is_same ? MONGODB_SEEN_SAME : MONGODB_SEEN_CHANGED;
-        if (look->copy != NULL) {
+        if (look->copy != nullptr) {
             bson_destroy(look->copy[n->at]);
             look->copy[n->at] = bson_copy(doc);
         }
@@ -159,7 +159,7 @@ static void note_doc(struct look *look, const bson_t *doc, bool is_first)
 static enum dr_code name_items(struct look *look, bson_t *ids, struct dr_err *err)
 {
     char digits[16];
-    const char *name = NULL;
+    const char *name = nullptr;
     bson_t key;
     bson_iter_t it;
     for (uint32_t i = 0; i < look->count; i++) {
@@ -196,11 +196,11 @@ static enum dr_code find_ids(struct look *look, const bson_t *ids, const bson_t 
     DR_AUTO(document) bson_t filter = BSON_INITIALIZER;
     DR_AUTO(document) bson_t opts = BSON_INITIALIZER;
     bson_t part;
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     (void)bson_append_document_begin(&filter, "_id", -1, &part);
     (void)bson_append_array(&part, "$in", -1, ids);
     (void)bson_append_document_end(&filter, &part);
-    if (query != NULL) {
+    if (query != nullptr) {
         (void)bson_append_array_begin(&filter, "$and", -1, &part);
         (void)bson_append_document(&part, "0", 1, query);
         (void)bson_append_array_end(&filter, &part);
@@ -231,27 +231,27 @@ static enum dr_code look_up(struct mongodb_store *s, const struct dr_batch *batc
                         .count = (uint32_t)(upto - from),
                         .seen = seen,
                         .copy = copy,
-                        .with_values = batch->item[from].value != NULL};
+                        .with_values = batch->item[from].value != nullptr};
     DR_AUTO(document) bson_t ids = BSON_INITIALIZER;
     memset(seen, MONGODB_SEEN_NOTHING, look.count);
     DR_AUTO(free) void *named = dr_calloc(look.count, sizeof *look.named);
     look.named = named;
     DR_TRY(name_items(&look, &ids, err));
     /* Without values, one find checks existence and a second checks the filter. */
-    bool is_twice = !look.with_values && query != NULL;
-    DR_TRY(find_ids(&look, &ids, NULL, is_twice, err));
+    bool is_twice = !look.with_values && query != nullptr;
+    DR_TRY(find_ids(&look, &ids, nullptr, is_twice, err));
     return is_twice ? find_ids(&look, &ids, query, false, err) : DR_OK;
 }
 
 enum dr_code mongodb_look(struct mongodb_store *s, const struct dr_batch *batch, uint64_t from,
                           uint64_t upto, const bson_t *query, uint8_t *seen, struct dr_err *err)
 {
-    return look_up(s, batch, from, upto, query, seen, NULL, err);
+    return look_up(s, batch, from, upto, query, seen, nullptr, err);
 }
 
 enum dr_code mongodb_fetch(struct mongodb_store *s, const struct dr_batch *batch, uint64_t from,
                            uint64_t upto, bson_t **out, struct dr_err *err)
 {
     uint8_t seen[MONGODB_STATEMENT_ITEMS];
-    return look_up(s, batch, from, upto, NULL, seen, out, err);
+    return look_up(s, batch, from, upto, nullptr, seen, out, err);
 }

@@ -8,8 +8,8 @@ enum { LOCATION_CODE_MIN = 10000 };
 
 static json_t *hex_key(const struct dr_item *item)
 {
-    DR_AUTO(str) struct dr_str hex = {0};
-    dr_str_add_hex(&hex, item->key, item->key == NULL ? 0 : item->key_len);
+    DR_AUTO(str) struct dr_str hex = {};
+    dr_str_add_hex(&hex, item->key, item->key == nullptr ? 0 : item->key_len);
     return json_pack("{s:s}", "bson", dr_str_text(&hex));
 }
 
@@ -17,19 +17,19 @@ static json_t *hex_key(const struct dr_item *item)
 static json_t *key_json(const struct dr_item *item)
 {
     bson_t key;
-    char *text = item->key != NULL && bson_init_static(&key, item->key, item->key_len)
-                     ? bson_as_relaxed_extended_json(&key, NULL)
-                     : NULL;
-    json_t *json = text == NULL ? NULL : json_loads(text, JSON_ALLOW_NUL, NULL);
+    char *text = item->key != nullptr && bson_init_static(&key, item->key, item->key_len)
+                     ? bson_as_relaxed_extended_json(&key, nullptr)
+                     : nullptr;
+    json_t *json = text == nullptr ? nullptr : json_loads(text, JSON_ALLOW_NUL, nullptr);
     bson_free(text);
-    return json != NULL ? json : hex_key(item);
+    return json != nullptr ? json : hex_key(item);
 }
 
 enum dr_code mongodb_restorer_reject(struct mongodb_restorer *r, uint64_t at,
                                      enum dr_reject_cause cause, const char *reason,
                                      struct dr_err *err)
 {
-    if (r->batch->item[at].reject != NULL) {
+    if (r->batch->item[at].reject != nullptr) {
         return DR_OK;
     }
     if (dr_reject_disposition(cause) == DR_DISPOSITION_CONFLICT) {
@@ -53,7 +53,7 @@ void mongodb_restorer_sweep(struct mongodb_restorer *r, bool drops_same)
 {
     uint32_t kept = 0;
     for (uint32_t k = 0; k < r->count; k++) {
-        if (r->batch->item[r->at[k]].reject == NULL &&
+        if (r->batch->item[r->at[k]].reject == nullptr &&
             !(drops_same && r->seen[k] == MONGODB_SEEN_SAME)) {
             r->at[kept] = r->at[k];
             r->item[kept++] = r->item[k];
@@ -92,11 +92,11 @@ void mongodb_restorer_append(const struct mongodb_restorer *r, const bool *only,
 {
     bson_t list, doc;
     char digits[16];
-    const char *key = NULL;
+    const char *key = nullptr;
     uint32_t listed = 0;
     (void)bson_append_array_begin(to, name, -1, &list);
     for (uint32_t k = 0; k < r->count; k++) {
-        if (only == NULL || only[k]) {
+        if (only == nullptr || only[k]) {
             mongodb_restorer_document(r, k, &doc);
             (void)bson_uint32_to_string(listed++, &key, digits, sizeof digits);
             (void)bson_append_document(&list, key, -1, &doc);
@@ -136,7 +136,7 @@ enum dr_code mongodb_restorer_match(struct mongodb_restorer *r, const bson_t *fi
                                     struct dr_err *err)
 {
     const struct mongodb_coll *c = &r->s->coll;
-    const bson_t *found = NULL;
+    const bson_t *found = nullptr;
     uint32_t k = 0;
     if (!mongodb_restorer_has_picked(r)) {
         return DR_OK;
@@ -145,7 +145,7 @@ enum dr_code mongodb_restorer_match(struct mongodb_restorer *r, const bson_t *fi
     mongoc_collection_t *collection =
         mongoc_client_get_collection(r->s->client, c->database, c->name);
     mongoc_cursor_t *cursor =
-        mongoc_collection_aggregate(collection, MONGOC_QUERY_NONE, pipeline, NULL, NULL);
+        mongoc_collection_aggregate(collection, MONGOC_QUERY_NONE, pipeline, nullptr, nullptr);
     mongoc_collection_destroy(collection);
     for (; mongoc_cursor_next(cursor, &found); k++) { /* they come in the order they were sent */
         for (; k < r->count && !(r->is_picked[k] && has_id_of(r, k, found)); k++) {
@@ -189,5 +189,5 @@ const char *mongodb_refusal_reason(int32_t code)
     }
     return code >= LOCATION_CODE_MIN && !mongodb_is_known_error(code)
                ? "an index or the shard key does not accept one of its values"
-               : NULL;
+               : nullptr;
 }

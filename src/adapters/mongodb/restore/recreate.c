@@ -39,9 +39,9 @@ static void differ(const struct recreation *r, const char *what, const char *nam
     (void)vsnprintf(reason, sizeof reason, fmt, args);
     va_end(args);
     DR_AUTO(json) json_t *key = json_pack("{s:s}", what, name);
-    DR_AUTO(free) char *text = key == NULL ? NULL : dr_json_text(key);
+    DR_AUTO(free) char *text = key == nullptr ? nullptr : dr_json_text(key);
     const struct dr_reject reject = {
-        .cause = DR_REJECT_DEFINITION, .key = text == NULL ? "null" : text, .reason = reason};
+        .cause = DR_REJECT_DEFINITION, .key = text == nullptr ? "null" : text, .reason = reason};
     r->how->differ(r->how->arg, r->archived_ns, &reject);
 }
 
@@ -123,9 +123,9 @@ static const char *print_field(const bson_t *doc, const char *field, char *to, s
 {
     bson_iter_t it;
     DR_AUTO(document) bson_t one = BSON_INITIALIZER;
-    bool is_set = bson_iter_init_find(&it, doc, field) && bson_append_iter(&one, NULL, 0, &it);
-    char *text = is_set ? bson_as_relaxed_extended_json(&one, NULL) : NULL;
-    dr_copy_text(to, to_bytes, text != NULL ? text : "not set");
+    bool is_set = bson_iter_init_find(&it, doc, field) && bson_append_iter(&one, nullptr, 0, &it);
+    char *text = is_set ? bson_as_relaxed_extended_json(&one, nullptr) : nullptr;
+    dr_copy_text(to, to_bytes, text != nullptr ? text : "not set");
     bson_free(text);
     return to;
 }
@@ -157,7 +157,7 @@ static enum dr_code add_options(struct recreation *r, const bson_t *wanted, cons
         if (is_unset(found, is_of_validator ? "validator" : fields[i]) &&
             !is_same_field(wanted, found, fields[i]) &&
             bson_iter_init_find(&it, wanted, fields[i])) {
-            (void)bson_append_iter(command, NULL, 0, &it);
+            (void)bson_append_iter(command, nullptr, 0, &it);
         }
     }
     if (bson_count_keys(command) > 1) {
@@ -168,8 +168,8 @@ static enum dr_code add_options(struct recreation *r, const bson_t *wanted, cons
 
 static enum dr_code read_options(struct recreation *r, bson_t **out, struct dr_err *err)
 {
-    bson_t *listed = NULL, options;
-    enum dr_code rc = mongodb_read_definition(r->s, &listed, NULL, err);
+    bson_t *listed = nullptr, options;
+    enum dr_code rc = mongodb_read_definition(r->s, &listed, nullptr, err);
     *out = rc == DR_OK && mongodb_document(listed, "options", &options) ? bson_copy(&options)
                                                                         : bson_new();
     bson_destroy(listed);
@@ -179,9 +179,9 @@ static enum dr_code read_options(struct recreation *r, bson_t **out, struct dr_e
 static enum dr_code create_collection(struct recreation *r, const bson_t *command,
                                       struct dr_err *err)
 {
-    struct dr_err why = {0};
-    DR_AUTO(bson) bson_t *before = NULL;
-    DR_AUTO(bson) bson_t *after = NULL;
+    struct dr_err why = {};
+    DR_AUTO(bson) bson_t *before = nullptr;
+    DR_AUTO(bson) bson_t *after = nullptr;
     if (!r->s->coll.is_there) {
         DR_TRY(mongodb_run_command(r->s, r->s->coll.database, command, err));
     }
@@ -231,7 +231,7 @@ static void check_index(const struct recreation *r, const bson_t *wanted, const 
 static enum dr_code create_index(struct recreation *r, const bson_t *wanted, bool has_collation,
                                  struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     DR_AUTO(document) bson_t indexes = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *index = bson_copy(wanted);
     if (has_collation && !bson_has_field(index, "collation")) {
@@ -250,7 +250,7 @@ static enum dr_code create_index(struct recreation *r, const bson_t *wanted, boo
 static enum dr_code create_indexes(struct recreation *r, const bson_t *command, struct dr_err *err)
 {
     bson_iter_t it;
-    bson_t index, *options = NULL;
+    bson_t index, *options = nullptr;
     enum dr_code rc = read_options(r, &options, err);
     bool has_list = mongodb_list(command, "indexes", &it);
     while (rc == DR_OK && has_list && mongodb_next_document(&it, &index)) {
@@ -298,7 +298,7 @@ static enum dr_code shard_collection(struct recreation *r, const bson_t *command
 static enum dr_code lay_out(struct recreation *r, const char *database, const bson_t *command,
                             const char *what, const char *name, struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (!r->has_shard_key) {
         return DR_OK;
     }
@@ -350,7 +350,7 @@ static enum dr_code make_part(struct recreation *r, const struct part *part, con
     DR_AUTO(bson)
     bson_t *command =
         BCON_NEW(part->command, BCON_UTF8(part->names_database ? r->ns : r->s->coll.name));
-    bson_copy_to_excluding_noinit(stored, command, part->command, NULL);
+    bson_copy_to_excluding_noinit(stored, command, part->command, nullptr);
     return part->make(r, command, err);
 }
 
@@ -367,7 +367,7 @@ static enum dr_code find_name(struct recreation *r, const char *database, const 
 static enum dr_code run_one(struct recreation *r, const char *database, const bson_t *command,
                             struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     const char *name = mongodb_command_name(command);
     DR_TRY(strcmp(name, "create") == 0 ? find_name(r, database, command, err) : DR_OK);
     if (strcmp(name, "enableSharding") == 0) { /* shardCollection shows whether it was needed */
@@ -389,13 +389,13 @@ enum dr_code mongodb_recreate(void *impl, const struct dr_store_command *first,
                               const struct dr_recreate *how, struct dr_err *err)
 {
     struct recreation r = {.s = impl, .how = how};
-    for (const struct dr_store_command *c = first; c != NULL; c = c->next) {
+    for (const struct dr_store_command *c = first; c != nullptr; c = c->next) {
         struct dr_store_command alone = *c;
-        DR_AUTO(bson) bson_t *command = NULL;
-        alone.next = NULL;
+        DR_AUTO(bson) bson_t *command = nullptr;
+        alone.next = nullptr;
         DR_TRY(c->action == DR_DO_DOCUMENT ? mongodb_command_from_text(c->document, &command, err)
-                                           : mongodb_command(impl, NULL, &alone, err));
-        if (command != NULL) {
+                                           : mongodb_command(impl, nullptr, &alone, err));
+        if (command != nullptr) {
             DR_TRY(run_one(&r, c->schema, command, err));
         }
     }

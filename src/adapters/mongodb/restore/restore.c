@@ -146,7 +146,7 @@ static bson_t *make_command(const struct mongodb_restorer *r, const struct inser
         BSON_APPEND_VALUE(command, "collectionUUID", &c->uuid);
     }
     mongodb_append_write_concern(r->s, command);
-    mongodb_restorer_append(r, NULL, "documents", command);
+    mongodb_restorer_append(r, nullptr, "documents", command);
     return command;
 }
 
@@ -156,24 +156,24 @@ static enum dr_code note_refusals(struct mongodb_restorer *r, const bson_t *repl
 {
     bson_iter_t it;
     bson_t error;
-    DR_AUTO(bson) bson_t *general = NULL;
+    DR_AUTO(bson) bson_t *general = nullptr;
     if (!mongodb_is_true(reply, "ok") || bson_has_field(reply, "writeConcernError")) {
         general = bson_new();
-        bson_copy_to_excluding_noinit(reply, general, "writeErrors", NULL);
+        bson_copy_to_excluding_noinit(reply, general, "writeErrors", nullptr);
     }
     bool has_errors = mongodb_list(reply, "writeErrors", &it);
-    while (general == NULL && has_errors && mongodb_next_document(&it, &error)) {
+    while (general == nullptr && has_errors && mongodb_next_document(&it, &error)) {
         double k = -1;
         int32_t code = mongodb_reply_code(&error);
         if (!mongodb_number(&error, "index", &k) || k < 0 || k >= r->count ||
-            (!is_duplicate(code) && mongodb_refusal_reason(code) == NULL)) {
+            (!is_duplicate(code) && mongodb_refusal_reason(code) == nullptr)) {
             general = bson_copy(&error);
         } else {
             r->refusal[(uint32_t)k] = code;
             r->is_id_taken[(uint32_t)k] = bson_has_field(&error, "keyPattern._id");
         }
     }
-    return general == NULL ? DR_OK : mongodb_fail(r->s, NULL, general, true, "insert", err);
+    return general == nullptr ? DR_OK : mongodb_fail(r->s, nullptr, general, true, "insert", err);
 }
 
 /* For a server that replaces empty timestamps in any case. */
@@ -301,7 +301,7 @@ static enum dr_code restore_batch(struct mongodb_restorer *r, const struct dr_ra
                                   struct dr_err *err)
 {
     char why_not[MONGODB_REASON_BYTES];
-    enum dr_restore_mode mode = range->restore == NULL ? DR_RESTORE_WRITE : range->restore->mode;
+    enum dr_restore_mode mode = range->restore == nullptr ? DR_RESTORE_WRITE : range->restore->mode;
     DR_TRY(mongodb_restorer_aim(r, range, why_not, err));
     if (mode == DR_RESTORE_COMPARE) {
         return DR_OK;
@@ -313,7 +313,7 @@ static enum dr_code restore_batch(struct mongodb_restorer *r, const struct dr_ra
         return DR_OK;
     }
     r->is_dry = mode == DR_RESTORE_DRY_RUN;
-    if (range->mask != NULL) {
+    if (range->mask != nullptr) {
         return mongodb_mask_restore(r, range, err);
     }
     DR_TRY(r->is_dry ? mongodb_check_may_insert(r->s, err) : mongodb_confirm_writes(r->s, err));
@@ -331,7 +331,7 @@ enum dr_code mongodb_restore(void *impl, const struct dr_range *range, const str
                              struct dr_tally *tally, struct dr_err *err)
 {
     for (uint64_t i = 0; i < batch->count; i++) {
-        if (batch->item[i].value == NULL) {
+        if (batch->item[i].value == nullptr) {
             return dr_fail(err, DR_INPUT, "%s: items read without their values cannot be put back",
                            range->collection);
         }

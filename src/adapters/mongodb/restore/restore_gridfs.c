@@ -11,12 +11,12 @@ static enum dr_code is_complete(struct mongodb_store *s, const char *files_ns,
                                 const bson_iter_t *id, bool *is_out, struct dr_err *err)
 {
     const struct mongodb_coll *c = &s->coll;
-    bson_t *file = NULL, *query = BCON_NEW("_id", "{", "$eq", BCON_ITER(id), "}");
+    bson_t *file = nullptr, *query = BCON_NEW("_id", "{", "$eq", BCON_ITER(id), "}");
     double length = 0, size = 0, count = 0;
     enum dr_code rc =
-        mongodb_find_one(s, c->database, strchr(files_ns, '.') + 1, query, NULL, &file, err);
+        mongodb_find_one(s, c->database, strchr(files_ns, '.') + 1, query, nullptr, &file, err);
     *is_out = false;
-    if (file != NULL && mongodb_number(file, "length", &length) &&
+    if (file != nullptr && mongodb_number(file, "length", &length) &&
         mongodb_number(file, "chunkSize", &size) && size > 0) {
         DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
         DR_AUTO(bson)

@@ -138,8 +138,8 @@ static enum dr_code read_room(struct mongodb_store *s, struct room *out, struct 
 enum dr_code mongodb_reject_overflow(struct mongodb_restorer *r, struct dr_err *err)
 {
     char reason[MONGODB_REASON_BYTES];
-    struct room room = {0};
-    struct mongodb_unwritten none = {0};
+    struct room room = {};
+    struct mongodb_unwritten none = {};
     struct mongodb_unwritten *added = r->is_dry ? &r->s->unwritten : &none;
     if (r->count == 0 || !mongodb_is_true(r->listed, "options.capped")) {
         return DR_OK;

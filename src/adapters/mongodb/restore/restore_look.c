@@ -76,7 +76,7 @@ static enum dr_code scan(struct mongodb_restorer *r, const char *field, struct s
                          struct dr_err *err)
 {
     const struct mongodb_coll *c = &r->s->coll;
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     int64_t limit = (int64_t)r->count * SPAN_SLACK;
     DR_AUTO(bson)
     bson_t *filter =
@@ -103,7 +103,7 @@ static enum dr_code scan_span(struct mongodb_restorer *r, struct dr_err *err)
         r->s->scattered_epoch == c->epoch) {
         return DR_OK;
     }
-    DR_AUTO(set) struct dr_set latest = {0};
+    DR_AUTO(set) struct dr_set latest = {};
     struct span p = {.latest = &latest}; /* the heap would not align its iterators */
     if (!find_ends(r, field, &p)) {
         return DR_OK;
@@ -122,7 +122,7 @@ static enum dr_code look_up_rest(struct mongodb_restorer *r, struct dr_err *err)
         }
     }
     enum dr_code rc =
-        rest.count == 0 ? DR_OK : mongodb_look(r->s, &rest, 0, rest.count, NULL, seen, err);
+        rest.count == 0 ? DR_OK : mongodb_look(r->s, &rest, 0, rest.count, nullptr, seen, err);
     for (uint32_t k = 0, n = 0; rc == DR_OK && k < r->count && n < rest.count; k++) {
         if (r->seen[k] != MONGODB_SEEN_SAME) {
             r->seen[k] = seen[n++];

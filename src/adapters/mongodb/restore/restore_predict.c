@@ -74,14 +74,14 @@ static enum dr_code predict_shard_key(struct mongodb_restorer *r, struct dr_err 
 
 static bool is_of_type(const bson_iter_t *part, const char *type)
 {
-    return BSON_ITER_HOLDS_UTF8(part) && strcmp(bson_iter_utf8(part, NULL), type) == 0;
+    return BSON_ITER_HOLDS_UTF8(part) && strcmp(bson_iter_utf8(part, nullptr), type) == 0;
 }
 
 /* The server's error code, or 0. */
 static int32_t check_arrays(const bson_t *doc, const bson_t *index)
 {
     bson_iter_t part;
-    const char *first = NULL;
+    const char *first = nullptr;
     size_t first_bytes = 0;
     bool has_key = mongodb_list(index, "key", &part);
     while (has_key && bson_iter_next(&part)) {
@@ -93,7 +93,7 @@ static int32_t check_arrays(const bson_t *doc, const bson_t *index)
         if (BSON_ITER_HOLDS_UTF8(&part) && !is_of_type(&part, "hashed")) {
             return 0; /* geospatial and text indexes have other rules */
         }
-        if (bytes > 0 && first != NULL &&
+        if (bytes > 0 && first != nullptr &&
             (bytes != first_bytes || memcmp(path, first, bytes) != 0)) {
             return MONGODB_PARALLEL_ARRAYS;
         }
@@ -128,7 +128,7 @@ struct question {
 static void collect(const bson_iter_t *value, const char *path, bson_t *values)
 {
     char digits[16];
-    const char *name = NULL;
+    const char *name = nullptr;
     bson_iter_t inner;
     size_t bytes = strcspn(path, ".");
     if (BSON_ITER_HOLDS_ARRAY(value) && bson_iter_recurse(value, &inner)) {
@@ -184,14 +184,14 @@ static bool append_geometry(const bson_t *doc, const char *path, bson_t *clause)
 static void append_clauses(const struct question *q, uint32_t from, uint32_t upto, bson_t *clauses)
 {
     char digits[16];
-    const char *name = NULL;
+    const char *name = nullptr;
     uint32_t count = 0;
     for (uint32_t k = from; k < upto; k++) {
         bson_t doc, clause = BSON_INITIALIZER;
         mongodb_restorer_document(q->r, k, &doc);
         if (q->r->is_picked[k] &&
-            (q->geometry != NULL ? append_geometry(&doc, q->geometry, &clause)
-                                 : append_unique_values(&doc, q->index, &clause))) {
+            (q->geometry != nullptr ? append_geometry(&doc, q->geometry, &clause)
+                                    : append_unique_values(&doc, q->index, &clause))) {
             (void)bson_uint32_to_string(count++, &name, digits, sizeof digits);
             (void)bson_append_document(clauses, name, -1, &clause);
         }
@@ -206,7 +206,7 @@ static bson_t *make_find(const struct question *q, const bson_t *clauses)
     bson_t *command =
         BCON_NEW("find", BCON_UTF8(q->r->s->coll.name), "limit", BCON_INT32(1), "singleBatch",
                  BCON_BOOL(true), "projection", "{", "_id", BCON_INT32(1), "}");
-    if (q->geometry != NULL) {
+    if (q->geometry != nullptr) {
         BCON_APPEND(filter, "_id", "{", "$in", "[", "]", "}");
     } else if (mongodb_document(q->index, "partialFilterExpression", &part)) {
         BCON_APPEND(filter, "$and", "[", BCON_DOCUMENT(&part), "]");
@@ -236,10 +236,10 @@ static enum dr_code ask(const struct question *q, uint32_t from, uint32_t upto, 
     DR_AUTO(bson) bson_t *command = make_find(q, &clauses);
     enum dr_code rc =
         mongodb_run(s, s->coll.database, command, false, true, &reply, s->coll.ns, err);
-    *has_fault_out = q->geometry != NULL ? mongodb_reply_code(&reply) == BAD_VALUE
-                                         : bson_has_field(&reply, "cursor.firstBatch.0");
+    *has_fault_out = q->geometry != nullptr ? mongodb_reply_code(&reply) == BAD_VALUE
+                                            : bson_has_field(&reply, "cursor.firstBatch.0");
     if (rc == DR_OK && !*has_fault_out && !mongodb_is_true(&reply, "ok")) {
-        rc = mongodb_fail(s, NULL, &reply, false, s->coll.ns, err);
+        rc = mongodb_fail(s, nullptr, &reply, false, s->coll.ns, err);
     }
     return rc;
 }
@@ -257,9 +257,9 @@ static enum dr_code find_faults(const struct question *q, uint32_t from, uint32_
         DR_TRY(find_faults(q, from, middle, err));
         return find_faults(q, middle, upto, err);
     }
-    return q->geometry != NULL ? reject_as(q->r, from, MONGODB_BAD_GEOMETRY, err)
-                               : mongodb_restorer_reject_taken(
-                                     q->r, from, !mongodb_is_true(q->index, "unique"), err);
+    return q->geometry != nullptr ? reject_as(q->r, from, MONGODB_BAD_GEOMETRY, err)
+                                  : mongodb_restorer_reject_taken(
+                                        q->r, from, !mongodb_is_true(q->index, "unique"), err);
 }
 
 static enum dr_code predict_faults(struct mongodb_restorer *r, const bson_t *index,

@@ -13,19 +13,20 @@ static bool has_uuid(const bson_t *listed, const char *wanted)
     char uuid[MONGODB_UUID_TEXT_BYTES];
     bson_iter_t it;
     return mongodb_find_path(listed, "info.uuid", &it) &&
-           mongodb_uuid_text(bson_iter_value(&it), uuid) != NULL && strcmp(uuid, wanted) == 0;
+           mongodb_uuid_text(bson_iter_value(&it), uuid) != nullptr && strcmp(uuid, wanted) == 0;
 }
 
 /* A renamed collection keeps its UUID. `name` stays "" if none has the archived one. */
 static void find_renamed(const struct mongodb_restorer *r, char name[MONGODB_NS_BYTES])
 {
-    const bson_t *listed = NULL;
-    json_t *schema = r->batch->schema == NULL ? NULL : json_loads(r->batch->schema, 0, NULL);
+    const bson_t *listed = nullptr;
+    json_t *schema =
+        r->batch->schema == nullptr ? nullptr : json_loads(r->batch->schema, 0, nullptr);
     const char *uuid =
         dr_json_get_text(json_array_get(json_object_get(schema, "tables"), 0), "uuid");
-    if (uuid != NULL) {
+    if (uuid != nullptr) {
         mongoc_database_t *d = mongoc_client_get_database(r->s->client, r->s->coll.database);
-        mongoc_cursor_t *cursor = mongoc_database_find_collections_with_opts(d, NULL);
+        mongoc_cursor_t *cursor = mongoc_database_find_collections_with_opts(d, nullptr);
         while (name[0] == '\0' && mongoc_cursor_next(cursor, &listed)) {
             dr_copy_text(name, MONGODB_NS_BYTES,
                          has_uuid(listed, uuid) ? mongodb_text(listed, "name") : "");
@@ -49,7 +50,7 @@ static struct dr_fit_location location_of(const char *ns, const json_t *fit,
     const char *dot = strchr(ns, '.');
     (void)snprintf(database, MONGODB_NS_BYTES, "%.*s", (int)strcspn(ns, "."), ns);
     return (struct dr_fit_location){
-        .fit = fit, .schema = database, .table = dot == NULL ? ns : dot + 1};
+        .fit = fit, .schema = database, .table = dot == nullptr ? ns : dot + 1};
 }
 
 enum dr_code mongodb_coll_use_renamed(struct mongodb_store *s, const char *ns, const json_t *fit,
@@ -58,13 +59,13 @@ enum dr_code mongodb_coll_use_renamed(struct mongodb_store *s, const char *ns, c
     char database[MONGODB_NS_BYTES], renamed[2 * MONGODB_NS_BYTES];
     const struct dr_fit_location location = location_of(ns, fit, database);
     const char *name = dr_fit_table_name(&location);
-    if (name == NULL) {
+    if (name == nullptr) {
         return mongodb_coll_use(s, ns, err);
     }
     /* Names of collections may contain dots, so "a.b" is first looked for in the same database. */
     (void)snprintf(renamed, sizeof renamed, "%s.%s", database, name);
     DR_TRY(mongodb_coll_use(s, renamed, err));
-    if (s->coll.is_there || strchr(name, '.') == NULL) {
+    if (s->coll.is_there || strchr(name, '.') == nullptr) {
         return DR_OK;
     }
     DR_TRY(mongodb_coll_use(s, name, err));
@@ -115,7 +116,7 @@ enum dr_code mongodb_restorer_aim(struct mongodb_restorer *r, const struct dr_ra
                                   char why_not[MONGODB_REASON_BYTES], struct dr_err *err)
 {
     const struct mongodb_coll *c = &r->s->coll;
-    const json_t *fit = range->restore == NULL ? NULL : range->restore->fit;
+    const json_t *fit = range->restore == nullptr ? nullptr : range->restore->fit;
     why_not[0] = '\0';
     r->location = location_of(range->collection, fit, r->database);
     DR_TRY(mongodb_node_use(r->s, range->node, err));

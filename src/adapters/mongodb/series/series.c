@@ -14,7 +14,7 @@ enum { SLICE_BYTES = 4 * 1024 * 1024 };
 /* A sum over the fields, so that their order does not matter. */
 static void hash_document(const bson_t *doc, uint8_t out[MONGODB_SERIES_HASH_BYTES])
 {
-    XXH128_hash_t sum = {0};
+    XXH128_hash_t sum = {};
     XXH128_canonical_t bytes;
     bson_iter_t it;
     (void)bson_iter_init(&it, doc);
@@ -29,7 +29,7 @@ static void hash_document(const bson_t *doc, uint8_t out[MONGODB_SERIES_HASH_BYT
 
 static bool find_part(const struct dr_item *item, const char *name, bson_iter_t *out)
 {
-    return item->key != NULL && bson_iter_init_from_data(out, item->key, item->key_len) &&
+    return item->key != nullptr && bson_iter_init_from_data(out, item->key, item->key_len) &&
            bson_iter_find(out, name);
 }
 
@@ -45,7 +45,7 @@ enum dr_code mongodb_series_create(struct mongodb_store *s, const struct dr_batc
     struct mongodb_series *t = *out = dr_calloc(1, sizeof *t);
     t->s = s;
     t->batch = batch;
-    DR_TRY(mongodb_read_definition(s, &t->listed, NULL, err));
+    DR_TRY(mongodb_read_definition(s, &t->listed, nullptr, err));
     t->time_field = mongodb_text(t->listed, "options.timeseries.timeField");
     t->meta_field = mongodb_text(t->listed, "options.timeseries.metaField");
     return t->time_field[0] != '\0'
@@ -57,16 +57,16 @@ static void forget_found(struct mongodb_series *t)
 {
     for (uint32_t k = 0; k < t->count; k++) {
         bson_destroy(t->item[k].found);
-        t->item[k].found = NULL;
+        t->item[k].found = nullptr;
         t->item[k].copies = 0;
     }
     bson_destroy(t->other_fields);
-    t->other_fields = NULL;
+    t->other_fields = nullptr;
 }
 
 void mongodb_series_destroy(struct mongodb_series *t)
 {
-    if (t != NULL) {
+    if (t != nullptr) {
         forget_found(t);
         bson_destroy(t->query);
         bson_destroy(t->listed);
@@ -93,7 +93,7 @@ static int order_by_hash(const void *a, const void *b)
 static void note_other(struct mongodb_series *t, const bson_t *doc)
 {
     bson_iter_t it;
-    t->other_fields = t->other_fields == NULL ? bson_new() : t->other_fields;
+    t->other_fields = t->other_fields == nullptr ? bson_new() : t->other_fields;
     (void)bson_iter_init(&it, doc);
     while (bson_iter_next(&it)) {
         bson_iter_t known;
@@ -128,7 +128,7 @@ static void note_document(struct mongodb_series *t, const bson_t *doc)
 enum dr_code mongodb_series_look(struct mongodb_series *t, struct dr_err *err)
 {
     const struct mongodb_coll *c = &t->s->coll;
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     DR_AUTO(bson) bson_t *opts = BCON_NEW("readConcern", "{", "level", "local", "}");
     mongodb_series_append_collation(t, opts);
     forget_found(t);
@@ -152,7 +152,7 @@ static void append_list(const struct mongodb_series *t, uint64_t from, const cha
                          !BSON_ITER_HOLDS_REGEX(&it) && !BSON_ITER_HOLDS_UNDEFINED(&it);
          k++) {
         char digits[16];
-        const char *name = NULL;
+        const char *name = nullptr;
         if (k == 0 || mongodb_compare(&it, &last) != 0) {
             (void)bson_uint32_to_string(n++, &name, digits, sizeof digits);
             (void)bson_append_iter(&list, name, -1, &it);
@@ -180,14 +180,14 @@ static bool may_follow(const struct dr_item *before, const struct dr_item *item)
 static bool read_key(const struct dr_item *item, struct mongodb_measurement *out, int64_t *ms_out)
 {
     bson_iter_t hash, copy, time;
-    const uint8_t *bytes = NULL;
+    const uint8_t *bytes = nullptr;
     uint32_t length = 0;
     if (!find_part(item, "$hash", &hash) || !find_part(item, "$copy", &copy) ||
         !find_part(item, "$time", &time) || !BSON_ITER_HOLDS_DATE_TIME(&time) ||
         bson_iter_int32(&copy) < 1) {
         return false;
     }
-    bson_iter_binary(&hash, NULL, &length, &bytes);
+    bson_iter_binary(&hash, nullptr, &length, &bytes);
     if (length != sizeof out->hash) {
         return false;
     }
@@ -281,7 +281,7 @@ static void number_copies(struct mongodb_series *t, struct dr_batch *batch)
 enum dr_code mongodb_series_name(struct mongodb_store *s, struct dr_batch *batch, bool keeps_values,
                                  struct dr_err *err)
 {
-    DR_AUTO(series) struct mongodb_series *t = NULL;
+    DR_AUTO(series) struct mongodb_series *t = nullptr;
     DR_TRY(mongodb_series_create(s, batch, &t, err));
     for (uint64_t i = 0; i < batch->count; i++) {
         set_key(t, batch, i, 1);
@@ -292,7 +292,7 @@ enum dr_code mongodb_series_name(struct mongodb_store *s, struct dr_batch *batch
     }
     for (uint64_t i = 0; !keeps_values && i < batch->count; i++) {
         batch->bytes -= batch->item[i].value_len;
-        batch->item[i].value = NULL;
+        batch->item[i].value = nullptr;
         batch->item[i].value_len = 0;
     }
     return DR_OK;

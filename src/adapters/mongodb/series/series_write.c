@@ -59,9 +59,9 @@ static bool require_field(const struct mongodb_series *t, const bson_t *doc, con
                           bson_t *list)
 {
     char digits[16];
-    const char *name = NULL;
+    const char *name = nullptr;
     bson_iter_t v;
-    if (field[0] == '\0' || field[0] == '$' || strchr(field, '.') != NULL) {
+    if (field[0] == '\0' || field[0] == '$' || strchr(field, '.') != nullptr) {
         return false;
     }
     char *path = bson_strdup_printf("$%s", field);
@@ -110,11 +110,11 @@ static enum dr_code erase_slice(struct mongodb_series *t, uint64_t *erased, stru
     for (uint32_t k = 0; k < t->count; k++) {
         was_there[k] = is_there(&t->item[k]);
         present += was_there[k];
-        if (was_there[k] && t->other_fields != NULL) {
+        if (was_there[k] && t->other_fields != nullptr) {
             DR_TRY(delete_one(t, t->item[k].found, erased, err));
         }
     }
-    if (present > 0 && t->other_fields == NULL) {
+    if (present > 0 && t->other_fields == nullptr) {
         DR_TRY(send_delete(t, t->query, 0, erased, err));
     }
     if (*erased - before > present) {
@@ -139,7 +139,7 @@ static enum dr_code erase_slices(struct mongodb_store *s, const struct dr_range 
                                  const struct dr_batch *batch, struct dr_tally *sum,
                                  uint64_t *erased, struct dr_err *err)
 {
-    DR_AUTO(series) struct mongodb_series *t = NULL;
+    DR_AUTO(series) struct mongodb_series *t = nullptr;
     DR_TRY(use_series(s, range, err));
     if (!s->coll.is_there || s->coll.epoch != range->epoch) {
         return dr_fail(err, DR_STALE, "%s has changed; nothing was deleted", range->collection);
@@ -156,7 +156,7 @@ enum dr_code mongodb_series_erase(struct mongodb_store *s, const struct dr_range
                                   const struct dr_batch *batch, struct dr_tally *tally,
                                   struct dr_err *err)
 {
-    struct dr_tally sum = {0};
+    struct dr_tally sum = {};
     uint64_t erased = 0;
     enum dr_code rc = erase_slices(s, range, batch, &sum, &erased, err);
     if (rc != DR_OK) {
@@ -170,13 +170,13 @@ enum dr_code mongodb_series_probe(struct mongodb_store *s, const struct dr_range
                                   const struct dr_batch *batch, struct dr_tally *tally,
                                   struct dr_err *err)
 {
-    DR_AUTO(series) struct mongodb_series *t = NULL;
+    DR_AUTO(series) struct mongodb_series *t = nullptr;
     DR_TRY(use_series(s, range, err));
     if (s->coll.kind != MONGODB_TIMESERIES) {
         tally->absent = batch->count;
         return DR_OK;
     }
-    if (batch->item[0].value != NULL) {
+    if (batch->item[0].value != nullptr) {
         DR_TRY(mongodb_confirm_writes(s, err));
     }
     DR_TRY(mongodb_series_create(s, batch, &t, err));
@@ -200,7 +200,7 @@ static const char *find_obstacle(const struct mongodb_series *t,
     double expiry_s = 0;
     bson_iter_t it;
     if (!bson_init_static(doc, item->value, item->value_len) ||
-        !bson_validate(doc, BSON_VALIDATE_NONE, NULL) || m->copy - m->copies > COPIES_MAX) {
+        !bson_validate(doc, BSON_VALIDATE_NONE, nullptr) || m->copy - m->copies > COPIES_MAX) {
         return "it is not a valid measurement";
     }
     if (!bson_iter_init_find(&it, doc, t->time_field) || !BSON_ITER_HOLDS_DATE_TIME(&it)) {
@@ -210,7 +210,7 @@ static const char *find_obstacle(const struct mongodb_series *t,
                    (double)bson_iter_date_time(&it) < (double)dr_wall_now() - expiry_s * 1000
                ? "it has expired, and the time series would delete it again; raise "
                  "expireAfterSeconds with collMod, then run the rollback again"
-               : NULL;
+               : nullptr;
 }
 
 static enum dr_code insert(const struct mongodb_series *t, const bson_t *documents,
@@ -231,16 +231,16 @@ static enum dr_code restore_slice(struct mongodb_restorer *r, struct mongodb_ser
     bson_t doc;
     for (uint32_t k = 0, n = 0, copies = 0; k < t->count; k++) {
         const struct mongodb_measurement *m = &t->item[k];
-        const char *why_not = is_there(m) ? NULL : find_obstacle(t, m, &doc);
+        const char *why_not = is_there(m) ? nullptr : find_obstacle(t, m, &doc);
         copies = k > 0 && memcmp(m->hash, m[-1].hash, sizeof m->hash) == 0 ? copies : m->copies;
         r->tally.same += is_there(m);
-        is_sent[k] = !is_there(m) && why_not == NULL;
-        if (why_not != NULL) {
+        is_sent[k] = !is_there(m) && why_not == nullptr;
+        if (why_not != nullptr) {
             DR_TRY(mongodb_restorer_reject(r, m->at, DR_REJECT_REFUSED, why_not, err));
         }
         for (; is_sent[k] && copies < m->copy; copies++) {
             char digits[16];
-            const char *name = NULL;
+            const char *name = nullptr;
             (void)bson_uint32_to_string(n++, &name, digits, sizeof digits);
             BSON_APPEND_DOCUMENT(&documents, name, &doc);
         }
@@ -263,7 +263,7 @@ static enum dr_code restore_slice(struct mongodb_restorer *r, struct mongodb_ser
 
 enum dr_code mongodb_series_restore(struct mongodb_restorer *r, struct dr_err *err)
 {
-    DR_AUTO(series) struct mongodb_series *t = NULL;
+    DR_AUTO(series) struct mongodb_series *t = nullptr;
     DR_TRY(mongodb_series_create(r->s, r->batch, &t, err));
     for (uint64_t from = 0; from < r->batch->count; from += t->count) {
         DR_TRY(mongodb_series_open(t, from, err));

@@ -58,8 +58,8 @@ static void note_values(bson_iter_t *it, const char *parent, unsigned depth, boo
                 note_values(&inner, path, depth + 1, contains_list, is_in_list || contains_list,
                             fields);
             }
-        } else if ((known != NULL ? !BSON_ITER_HOLDS_NULL(it)
-                                  : json_object_size(*fields) < FIELDS_MAX) &&
+        } else if ((known != nullptr ? !BSON_ITER_HOLDS_NULL(it)
+                                     : json_object_size(*fields) < FIELDS_MAX) &&
                    bson_utf8_validate(path, strlen(path), false)) {
             const json_int_t seen = json_integer_value(json_array_get(known, 1)) |
                                     (is_in_list ? 1U << DR_TIME_UNKNOWN : times_of(path, it));
@@ -74,7 +74,7 @@ static enum dr_code sample(struct mongodb_store *s, int direction, json_t **fiel
                            struct dr_err *err)
 {
     bson_iter_t it;
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     const bson_t everything = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *options = BCON_NEW("limit", BCON_INT64(DR_OUTLINE_SAMPLE_ROWS));
     if (direction < 0) {
@@ -86,7 +86,7 @@ static enum dr_code sample(struct mongodb_store *s, int direction, json_t **fiel
         note_values(&it, "", 0, false, false, fields);
     }
     DR_TRY(mongodb_cursor_end(s, cursor, DR_OK, s->coll.ns, err));
-    return *fields == NULL ? dr_fail_text(err) : DR_OK;
+    return *fields == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static bool leads_an_index(const bson_t *indexes, const char *path)
@@ -121,7 +121,7 @@ static enum dr_code add_collection(struct mongodb_store *s, json_t *tables, stru
 {
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     double rows = 0, bytes = 0;
-    struct dr_err ignored = {0}; /* the sizes only decide the order */
+    struct dr_err ignored = {}; /* the sizes only decide the order */
     DR_AUTO(json) json_t *fields = json_object();
     DR_AUTO(bson) bson_t *indexes = bson_new();
     DR_AUTO(bson) bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
@@ -168,7 +168,7 @@ static void test_link(struct mongodb_store *s, json_t *link)
     // clang-format on
     double sampled = 0, found = 0;
     if (mongodb_run(s, dr_json_get_text(link, "database"), command, false, false, &reply,
-                    "aggregate", &(struct dr_err){0}) == DR_OK) {
+                    "aggregate", &(struct dr_err){}) == DR_OK) {
         (void)mongodb_number(&reply, "cursor.firstBatch.0.sampled", &sampled);
         (void)mongodb_number(&reply, "cursor.firstBatch.0.found", &found);
         (void)json_object_set_new(link, "sampled", json_integer((json_int_t)sampled));
@@ -181,18 +181,18 @@ enum dr_code mongodb_outline(void *impl, const char *database, json_t *tables, s
     struct mongodb_store *s = impl;
     char ns[MONGODB_NS_BYTES];
     bson_error_t e;
-    if (database == NULL) {
+    if (database == nullptr) {
         for (size_t i = 0; i < json_array_size(tables); i++) {
             test_link(s, json_array_get(tables, i));
         }
         return DR_OK;
     }
     mongoc_database_t *d = mongoc_client_get_database(s->client, database);
-    char **names = mongoc_database_get_collection_names_with_opts(d, NULL, &e);
+    char **names = mongoc_database_get_collection_names_with_opts(d, nullptr, &e);
     enum dr_code rc =
-        names == NULL ? mongodb_fail(s, &e, NULL, false, "list collections", err) : DR_OK;
-    for (char **name = names; rc == DR_OK && name != NULL && *name != NULL && !dr_outline_is_late();
-         name++) {
+        names == nullptr ? mongodb_fail(s, &e, nullptr, false, "list collections", err) : DR_OK;
+    for (char **name = names;
+         rc == DR_OK && name != nullptr && *name != nullptr && !dr_outline_is_late(); name++) {
         (void)snprintf(ns, sizeof ns, "%s.%s", database, *name);
         rc = mongodb_coll_use(s, ns, err);
         if (rc == DR_OK && s->coll.is_there && s->coll.kind != MONGODB_VIEW &&

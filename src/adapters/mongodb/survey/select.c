@@ -31,7 +31,7 @@ struct selector {
 /* Takes `value`. */
 static enum dr_code append_to(json_t *object, const char *key, json_t *value, struct dr_err *err)
 {
-    if (json_object_get(object, key) == NULL) {
+    if (json_object_get(object, key) == nullptr) {
         (void)json_object_set_new(object, key, json_array());
     }
     return dr_json_add(json_object_get(object, key), value, err);
@@ -54,7 +54,7 @@ enum dr_code mongodb_scope_warn(struct mongodb_scope *c, json_t *warning, struct
 
 enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field, struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     struct dr_candidates names = {.wanted = field};
     DR_TRY(mongodb_sample_names(c->s, &names, err));
     if (names.has_wanted) { /* it is null */
@@ -62,7 +62,7 @@ enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field, str
     }
     /* A purge by age may have deleted all documents that had the field. */
     bool is_plausible = false;
-    if (c->age != NULL && dr_is_same_text(field, c->age->column)) {
+    if (c->age != nullptr && dr_is_same_text(field, c->age->column)) {
         DR_TRY(mongodb_is_indexed(c->s, field, &is_plausible, err));
         is_plausible |=
             c->age->type != DR_TIME_UNKNOWN ||
@@ -83,11 +83,11 @@ enum dr_code mongodb_scope_compare(struct mongodb_scope *c, const char *field, j
                                    struct dr_err *err)
 {
     DR_AUTO(json) json_t *no_array = json_pack("{s:{s:s}}", "$not", "$type", "array");
-    bool is_ok = condition != NULL &&
+    bool is_ok = condition != nullptr &&
                  (strcmp(field, "_id") == 0 || json_object_update(condition, no_array) == 0) &&
                  json_object_set(c->query, field, condition) == 0;
     enum dr_code rc = is_ok ? DR_OK : dr_fail_text(err);
-    for (const char *dot = strchr(field, '.'); rc == DR_OK && dot != NULL;
+    for (const char *dot = strchr(field, '.'); rc == DR_OK && dot != nullptr;
          dot = strchr(dot + 1, '.')) {
         rc = mongodb_scope_require(c, json_pack("{s%:O}", field, (size_t)(dot - field), no_array),
                                    err);
@@ -100,13 +100,13 @@ static enum dr_code add_filter(struct selector *w, struct mongodb_scope *c, cons
                                struct dr_err *err)
 {
     struct dr_collection fitted = {.name = w->s->coll.ns};
-    DR_AUTO(bson) bson_t *unused = NULL;
-    json_t *query = NULL;
+    DR_AUTO(bson) bson_t *unused = nullptr;
+    json_t *query = nullptr;
     if (dr_json_get_flag(w->job, "exact_types")) {
         return mongodb_scope_require(c, json_deep_copy(filter), err);
     }
     DR_TRY(mongodb_fit_native(w->s, filter, w->arena, &fitted, &unused, err));
-    if (fitted.filter_error != NULL) {
+    if (fitted.filter_error != nullptr) {
         return dr_fail(err, DR_INPUT, "%s: %s", fitted.name, fitted.filter_error);
     }
     DR_TRY(dr_json_parse("filter", fitted.filter_text, strlen(fitted.filter_text), &query, err));
@@ -118,17 +118,17 @@ static enum dr_code add_filter(struct selector *w, struct mongodb_scope *c, cons
 static bool is_there(const struct selector *w, const char *name)
 {
     char **one = w->names;
-    while (*one != NULL && strcmp(*one, name) != 0) {
+    while (*one != nullptr && strcmp(*one, name) != 0) {
         one++;
     }
-    return *one != NULL;
+    return *one != nullptr;
 }
 
 /* Counts the documents without a time among those of the tenant and the filter (or NULL). */
 static void count_undated(const struct mongodb_scope *c, json_t *tenant, json_t *filter)
 {
     enum { COUNT_MS_MAX = 2000 };
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     double count = 0;
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(json)
@@ -148,7 +148,7 @@ static void count_undated(const struct mongodb_scope *c, json_t *tenant, json_t 
 static enum dr_code add_conditions(struct selector *w, struct mongodb_scope *c, struct dr_err *err)
 {
     const json_t *filter = json_object_get(w->job, "filter");
-    if (json_object_get(w->job, "tenant_field") != NULL) {
+    if (json_object_get(w->job, "tenant_field") != nullptr) {
         DR_TRY(mongodb_scope_tenant(c, err));
     }
     if (c->is_left_out) {
@@ -161,16 +161,16 @@ static enum dr_code add_conditions(struct selector *w, struct mongodb_scope *c, 
     }
     /* The ranking needs the filter without the age. Otherwise the age is first, as the best field
      * for a temporary index. */
-    const bool is_ranked = w->age != NULL && w->age->newest.count > 0;
+    const bool is_ranked = w->age != nullptr && w->age->newest.count > 0;
     DR_AUTO(json) json_t *tenant = json_deep_copy(c->query);
-    if (w->age != NULL && !is_ranked) {
+    if (w->age != nullptr && !is_ranked) {
         DR_TRY(mongodb_scope_age(c, err));
     }
-    if (filter != NULL) {
+    if (filter != nullptr) {
         DR_TRY(add_filter(w, c, filter, err));
     }
-    if (w->age != NULL && w->age->has_limit && w->options->is_routine) {
-        const json_t *terms = filter != NULL ? json_object_get(c->query, "$and") : NULL;
+    if (w->age != nullptr && w->age->has_limit && w->options->is_routine) {
+        const json_t *terms = filter != nullptr ? json_object_get(c->query, "$and") : nullptr;
         count_undated(c, tenant, json_array_get(terms, json_array_size(terms) - 1));
     }
     if (is_ranked) {
@@ -216,12 +216,12 @@ static enum dr_code add_collection(struct selector *w, const char *name, struct 
         return dr_fail_text(err);
     }
     enum dr_code rc = DR_OK;
-    if (json_object_get(w->job, "mask") != NULL) {
+    if (json_object_get(w->job, "mask") != nullptr) {
         DR_TRY(mongodb_mask_scope(c, w->arena, err));
     } else if (mongodb_gridfs_sibling(name, ".files", ".chunks", chunks) && is_there(w, chunks)) {
-        json_t *query = NULL;
+        json_t *query = nullptr;
         rc = mongodb_gridfs_choose(c, &query, err);
-        if (query != NULL &&
+        if (query != nullptr &&
             (json_object_set_new(w->queries, chunks, query) != 0 ||
              json_object_set_new(w->facts, chunks, json_pack("{s:s}", "chunks_of", name)) != 0)) {
             return dr_fail_text(err);
@@ -275,7 +275,7 @@ static enum dr_code visit(struct selector *w, const char *name, bool is_named, s
         return dr_json_set(w->facts, name, facts, err);
     }
     struct dr_candidates names = {.wanted = name};
-    for (char **other = w->names; *other != NULL; other++) {
+    for (char **other = w->names; *other != nullptr; other++) {
         dr_candidates_add(&names, *other);
     }
     return !c->is_there ? dr_fail(err, DR_NOT_FOUND, "%s: no such collection%s", ns,
@@ -290,7 +290,7 @@ static enum dr_code visit_all(struct selector *w, struct dr_err *err)
     for (size_t i = 0; i < json_array_size(named); i++) {
         DR_TRY(visit(w, json_string_value(json_array_get(named, i)), true, err));
     }
-    for (char **name = w->names; named == NULL && *name != NULL; name++) {
+    for (char **name = w->names; named == nullptr && *name != nullptr; name++) {
         DR_TRY(visit(w, *name, false, err));
     }
     if (w->fitting > 0) {
@@ -315,7 +315,7 @@ static enum dr_code fix_cutoff(struct selector *w, struct dr_err *err)
     }
     w->is_secondary = mongodb_is_true(&reply, "secondary");
     DR_TRY(dr_age_of_job(w->job, w->arena, &w->age, err));
-    if (w->age != NULL) {
+    if (w->age != nullptr) {
         dr_age_fix(w->age, dr_wall_now(), w->now_s * DR_SECOND_MS);
     }
     return DR_OK;
@@ -325,13 +325,13 @@ static enum dr_code list_names(struct selector *w, struct dr_err *err)
 {
     bson_error_t e;
     mongoc_database_t *d = mongoc_client_get_database(w->s->client, w->database);
-    w->names = mongoc_database_get_collection_names_with_opts(d, NULL, &e);
+    w->names = mongoc_database_get_collection_names_with_opts(d, nullptr, &e);
     mongoc_database_destroy(d);
-    if (w->names == NULL) {
-        return mongodb_fail(w->s, &e, NULL, false, "list collections", err);
+    if (w->names == nullptr) {
+        return mongodb_fail(w->s, &e, nullptr, false, "list collections", err);
     }
-    return w->names[0] != NULL ||
-                   (w->options->is_routine && json_object_get(w->job, "collections") != NULL)
+    return w->names[0] != nullptr ||
+                   (w->options->is_routine && json_object_get(w->job, "collections") != nullptr)
                ? DR_OK
                : dr_fail(err, DR_NOT_FOUND,
                          "mongodb: there is no database %s, or it has no collections", w->database);
@@ -354,13 +354,13 @@ enum dr_code mongodb_select(struct mongodb_store *s, const json_t *job,
         rc = stages[i](&w, err);
     }
     *out = rc != DR_OK
-               ? NULL
+               ? nullptr
                : json_pack("{s:O, s:O, s:O, s:I}", "queries", w.queries, "facts", w.facts, "job",
-                           job, "now_ms", (json_int_t)(w.age == NULL ? 0 : w.age->now));
+                           job, "now_ms", (json_int_t)(w.age == nullptr ? 0 : w.age->now));
     bson_strfreev(w.names);
     json_decref(w.queries);
     json_decref(w.facts);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && *out == nullptr ? dr_fail_text(err) : rc;
 }
 
 enum dr_code mongodb_selection_use(const struct mongodb_store *s, const json_t *selection,
@@ -370,10 +370,10 @@ enum dr_code mongodb_selection_use(const struct mongodb_store *s, const json_t *
     const json_t *query = json_object_get(json_object_get(selection, "queries"), s->coll.name);
     const json_t *facts = json_object_get(json_object_get(selection, "facts"), s->coll.name);
     DR_AUTO(free) char *text = dr_json_text_in_order(query);
-    c->filter_text = text == NULL ? NULL : dr_arena_strdup(a, text);
-    c->has_reference = json_object_get(facts, "chunks_of") != NULL;
-    return c->filter_text == NULL ? dr_fail_text(err)
-                                  : mongodb_filter_from_json(query, query_out, err);
+    c->filter_text = text == nullptr ? nullptr : dr_arena_strdup(a, text);
+    c->has_reference = json_object_get(facts, "chunks_of") != nullptr;
+    return c->filter_text == nullptr ? dr_fail_text(err)
+                                     : mongodb_filter_from_json(query, query_out, err);
 }
 
 bool mongodb_selection_describe(const json_t *selection, json_t *extra)

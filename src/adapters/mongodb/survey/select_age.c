@@ -109,7 +109,7 @@ static enum dr_code settle(struct mongodb_scope *c, const struct mongodb_sample 
     enum dr_time_type *out = &form_out->type;
     const char *ns = c->s->coll.ns;
     const char *field = c->age->column;
-    const bool is_separate = json_object_get(c->job, "field") != NULL;
+    const bool is_separate = json_object_get(c->job, "field") != nullptr;
     const char *key = is_separate ? "field_type" : "older_than.type";
     bool is_id = strcmp(field, "_id") == 0;
     mongodb_sample_print(sample, seen, sizeof seen);
@@ -164,7 +164,7 @@ static json_t *digits_json(const struct form *form, int64_t seconds)
 {
     char text[DR_AGE_TEXT_BYTES];
     (void)dr_age_digits_text(seconds, form->digits, text);
-    return form->are_digits_text ? json_string(text) : json_integer(strtoll(text, NULL, 10));
+    return form->are_digits_text ? json_string(text) : json_integer(strtoll(text, nullptr, 10));
 }
 
 /* Digits have no zone. */
@@ -273,7 +273,7 @@ static enum dr_code add_range(struct mongodb_scope *c, const struct form *form, 
     const int64_t cutoff_s = age->cutoff < 0 ? 0 : age->cutoff / DR_SECOND_MS;
     const int64_t slack_s = type == DR_TIME_TEXT ? 2 * DAY_S : 0; /* for its offset */
     json_t *earlier = json_object_get(c->query, age->column);
-    if (earlier != NULL) {
+    if (earlier != nullptr) {
         DR_TRY(mongodb_scope_require(c, json_pack("{s:O}", age->column, earlier), err));
     }
     json_t *first =

@@ -7,19 +7,19 @@
 static json_t *ids_to_json(const bson_t *ids)
 {
     DR_AUTO(bson) bson_t *wrapped = BCON_NEW("$in", BCON_ARRAY(ids));
-    char *text = bson_as_canonical_extended_json(wrapped, NULL);
-    json_t *in = text == NULL ? NULL : json_loads(text, 0, NULL);
+    char *text = bson_as_canonical_extended_json(wrapped, nullptr);
+    json_t *in = text == nullptr ? nullptr : json_loads(text, 0, nullptr);
     bson_free(text);
     return in;
 }
 
 enum dr_code mongodb_gridfs_choose(struct mongodb_scope *c, json_t **chunks_out, struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *query = NULL;
+    DR_AUTO(bson) bson_t *query = nullptr;
     DR_AUTO(document) bson_t ids = BSON_INITIALIZER;
-    DR_AUTO(json) json_t *in = NULL;
+    DR_AUTO(json) json_t *in = nullptr;
     const char *ns = c->s->coll.ns;
-    *chunks_out = NULL;
+    *chunks_out = nullptr;
     DR_TRY(mongodb_filter_from_json(c->query, &query, err));
     DR_TRY(mongodb_gridfs_read_ids(c->s, ns, query, &ids, err));
     if (bson_count_keys(&ids) > MONGODB_FILES_MAX) {
@@ -34,7 +34,7 @@ enum dr_code mongodb_gridfs_choose(struct mongodb_scope *c, json_t **chunks_out,
     } else {
         in = ids_to_json(&ids);
         *chunks_out = json_pack("{s:O}", "files_id", in);
-        if (*chunks_out == NULL) {
+        if (*chunks_out == nullptr) {
             return dr_fail_text(err);
         }
         DR_TRY(mongodb_scope_require(c, json_pack("{s:O}", "_id", in), err));

@@ -12,20 +12,20 @@ static enum dr_code warn_of_order(struct mongodb_scope *c, const struct mongodb_
 {
     const char *field = c->age->newest.by;
     const uint32_t texts = by->count[MONGODB_IS_TEXT], dates = by->count[MONGODB_IS_DATE];
-    DR_AUTO(bson) bson_t *collation = NULL;
+    DR_AUTO(bson) bson_t *collation = nullptr;
     DR_TRY(texts > 0 ? mongodb_read_collation(c->s, &collation, err) : DR_OK);
     const char *why = (texts > 0 && texts < by->total) || (dates > 0 && dates < by->total)
                           ? "has several types, and only the one that sorts last is ranked"
-                      : collation != NULL
+                      : collation != nullptr
                           ? "is text, and a document stays if either its bytes or the "
                             "collation put it among the newest"
-                          : NULL;
-    return why == NULL ? DR_OK
-                       : mongodb_scope_warn(c,
-                                            dr_warning_json(DR_WARN_AMBIGUOUS_INPUT,
-                                                            json_sprintf("%s of %s %s", field,
-                                                                         c->s->coll.ns, why)),
-                                            err);
+                          : nullptr;
+    return why == nullptr ? DR_OK
+                          : mongodb_scope_warn(c,
+                                               dr_warning_json(DR_WARN_AMBIGUOUS_INPUT,
+                                                               json_sprintf("%s of %s %s", field,
+                                                                            c->s->coll.ns, why)),
+                                               err);
 }
 
 static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
@@ -75,12 +75,12 @@ static enum dr_code require_plain(struct mongodb_scope *c, const char *field, js
 static json_t *upper_end(const bson_t *top, const char *by)
 {
     bson_iter_t it;
-    if (top == NULL || !mongodb_find_path(top, by, &it)) {
+    if (top == nullptr || !mongodb_find_path(top, by, &it)) {
         return json_pack("{s:[]}", "$in");
     }
     DR_AUTO(bson) bson_t *end = BCON_NEW("$lte", BCON_ITER(&it));
-    char *text = bson_as_canonical_extended_json(end, NULL);
-    json_t *j = text == NULL ? NULL : json_loads(text, JSON_ALLOW_NUL, NULL);
+    char *text = bson_as_canonical_extended_json(end, nullptr);
+    json_t *j = text == nullptr ? nullptr : json_loads(text, JSON_ALLOW_NUL, nullptr);
     bson_free(text);
     return j;
 }
@@ -88,8 +88,8 @@ static json_t *upper_end(const bson_t *top, const char *by)
 enum dr_code mongodb_scope_newest(struct mongodb_scope *c, struct dr_err *err)
 {
     const struct dr_newest *rule = &c->age->newest;
-    DR_AUTO(bson) bson_t *query = NULL;
-    DR_AUTO(bson) bson_t *top = NULL;
+    DR_AUTO(bson) bson_t *query = nullptr;
+    DR_AUTO(bson) bson_t *top = nullptr;
     DR_TRY(guard(c, err));
     for (uint32_t i = 0; i <= rule->per_count; i++) {
         DR_TRY(require_plain(c, i < rule->per_count ? rule->per[i] : rule->by,

@@ -19,7 +19,7 @@ static dr_wall_ms time_of(const struct dr_age *age, enum dr_time_type type, cons
         return dr_age_read_digits(age, mongodb_digits_of(v, buf), dr_age_offset_here_s(age->now));
     }
     if (BSON_ITER_HOLDS_UTF8(v)) {
-        return dr_age_read_text(age, bson_iter_utf8(v, NULL), dr_age_offset_here_s(age->now));
+        return dr_age_read_text(age, bson_iter_utf8(v, nullptr), dr_age_offset_here_s(age->now));
     }
     if (BSON_ITER_HOLDS_OID(v)) {
         return (dr_wall_ms)bson_oid_get_time_t(bson_iter_oid(v)) * DR_SECOND_MS;
@@ -41,7 +41,7 @@ static struct dr_age_span span_of(const struct dr_age *age, const bson_t *doc)
         return age->span;
     }
     if (BSON_ITER_HOLDS_UTF8(&v)) {
-        tenant = bson_iter_utf8(&v, NULL);
+        tenant = bson_iter_utf8(&v, nullptr);
     } else if (BSON_ITER_HOLDS_OID(&v)) {
         bson_oid_to_string(bson_iter_oid(&v), buf);
     } else if (BSON_ITER_HOLDS_NUMBER(&v)) {
@@ -61,14 +61,14 @@ static struct dr_age_span span_of(const struct dr_age *age, const bson_t *doc)
 static void find_oldest(struct mongodb_store *s, struct dr_age *age, enum dr_time_type type,
                         const bson_t *query)
 {
-    struct dr_err ignored = {0};
-    DR_AUTO(bson) bson_t *doc = NULL;
+    struct dr_err ignored = {};
+    DR_AUTO(bson) bson_t *doc = nullptr;
     bson_iter_t v;
     bson_t *opts = BCON_NEW("sort", "{", age->column, BCON_INT32(1), "}", "maxTimeMS",
                             BCON_INT32(OLDEST_MS_MAX));
     mongodb_append_collation(&s->coll, opts);
     if (mongodb_find_one(s, s->coll.database, s->coll.name, query, opts, &doc, &ignored) == DR_OK &&
-        doc != NULL && mongodb_find_path(doc, age->column, &v)) {
+        doc != nullptr && mongodb_find_path(doc, age->column, &v)) {
         dr_age_note_oldest(age, time_of(age, type, &v), span_of(age, doc));
     }
     bson_destroy(opts);
@@ -114,12 +114,12 @@ enum dr_code mongodb_selection_measure(struct mongodb_store *s, const json_t *se
                                        struct dr_err *err)
 {
     json_t *facts = json_object_get(json_object_get(selection, "facts"), s->coll.name);
-    struct dr_age *age = NULL;
-    if (json_object_get(facts, "where") == NULL) { /* the chunks of files */
+    struct dr_age *age = nullptr;
+    if (json_object_get(facts, "where") == nullptr) { /* the chunks of files */
         return DR_OK;
     }
     DR_TRY(dr_age_of_job(json_object_get(selection, "job"), a, &age, err));
-    if (age == NULL) {
+    if (age == nullptr) {
         return DR_OK;
     }
     dr_age_fix(age, dr_json_get_integer(selection, "now_ms"), 0);

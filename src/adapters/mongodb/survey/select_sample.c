@@ -37,7 +37,7 @@ static enum mongodb_shape shape_of(const bson_iter_t *v, int64_t now_s)
     }
     if (BSON_ITER_HOLDS_DECIMAL128(v) && bson_iter_decimal128(v, &decimal)) {
         bson_decimal128_to_string(&decimal, text);
-        return shape_of_number(strtod(text, NULL));
+        return shape_of_number(strtod(text, nullptr));
     }
     if (BSON_ITER_HOLDS_OID(v)) {
         int64_t made_s = (int64_t)bson_oid_get_time_t(bson_iter_oid(v));
@@ -59,7 +59,7 @@ static enum mongodb_shape shape_of(const bson_iter_t *v, int64_t now_s)
 const char *mongodb_digits_of(const bson_iter_t *v, char buf[DR_AGE_TEXT_BYTES])
 {
     if (BSON_ITER_HOLDS_UTF8(v)) {
-        return bson_iter_utf8(v, NULL);
+        return bson_iter_utf8(v, nullptr);
     }
     buf[0] = '\0';
     if (BSON_ITER_HOLDS_NUMBER(v)) {
@@ -75,10 +75,10 @@ static void count_value(const bson_iter_t *v, int64_t now_s, struct mongodb_samp
     const bool is_text = BSON_ITER_HOLDS_UTF8(v);
     out->count[shape_of(v, now_s)]++;
     out->total++;
-    if (dr_age_read_digits(&(struct dr_age){0}, digits, 0) != 0) {
+    if (dr_age_read_digits(&(struct dr_age){}, digits, 0) != 0) {
         out->digits[is_text][strlen(digits) == DR_AGE_MOMENT_DIGITS]++;
     } else if (is_text) {
-        out->times_in_text += dr_parse_instant(digits, &(dr_wall_ms){0});
+        out->times_in_text += dr_parse_instant(digits, &(dr_wall_ms){});
         out->blank_texts += digits[0] == '\0';
     } else if (BSON_ITER_HOLDS_NUMBER(v)) {
         out->microseconds += dr_time_guess(bson_iter_as_double(v)) == DR_TIME_MICROSECONDS;
@@ -126,12 +126,12 @@ static enum dr_code has_more_than(struct mongodb_store *s, int32_t count, bool *
                                   struct dr_err *err)
 {
     bson_t all = BSON_INITIALIZER;
-    DR_AUTO(bson) bson_t *found = NULL;
+    DR_AUTO(bson) bson_t *found = nullptr;
     DR_AUTO(bson)
     bson_t *opts =
         BCON_NEW("skip", BCON_INT64(count), "projection", "{", "_id", BCON_INT32(1), "}");
     enum dr_code rc = mongodb_find_one(s, s->coll.database, s->coll.name, &all, opts, &found, err);
-    *has_out = found != NULL;
+    *has_out = found != nullptr;
     return rc;
 }
 
@@ -155,7 +155,7 @@ enum dr_code mongodb_sample_field(struct mongodb_store *s, const char *field, in
                                   struct mongodb_sample *out, struct dr_err *err)
 {
     bool has_index = false;
-    *out = (struct mongodb_sample){0};
+    *out = (struct mongodb_sample){};
     DR_TRY(count_values(s, BCON_NEW("$sample", "{", "size", BCON_INT32(SAMPLE_DOCUMENTS), "}"),
                         field, now_s, out, err));
     if (out->total > 0) {
@@ -177,17 +177,17 @@ enum dr_code mongodb_sample_field(struct mongodb_store *s, const char *field, in
 enum dr_code mongodb_search_field(struct mongodb_store *s, const char *field, int64_t now_s,
                                   struct mongodb_sample *sample, struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *found = NULL;
+    DR_AUTO(bson) bson_t *found = nullptr;
     bson_iter_t v;
     DR_AUTO(bson) bson_t *query = BCON_NEW(field, "{", "$ne", BCON_NULL, "}");
     enum dr_code rc =
         s->coll.kind == MONGODB_TIMESERIES
-            ? mongodb_find_one(s, s->coll.database, s->coll.name, query, NULL, &found, err)
+            ? mongodb_find_one(s, s->coll.database, s->coll.name, query, nullptr, &found, err)
             : mongodb_find_match(s, query, true, &found, err);
     sample->is_partial = false;
-    if (found != NULL && mongodb_find_path(found, field, &v)) {
+    if (found != nullptr && mongodb_find_path(found, field, &v)) {
         count_value(&v, now_s, sample);
-    } else if (found != NULL) {
+    } else if (found != nullptr) {
         sample->count[MONGODB_IS_ARRAY]++;
         sample->total++;
     }
@@ -198,7 +198,7 @@ static void add_names(bson_iter_t *it, const char *parent, int depth, struct dr_
 {
     while (bson_iter_next(it)) {
         bson_iter_t child;
-        DR_AUTO(str) struct dr_str path = {0};
+        DR_AUTO(str) struct dr_str path = {};
         dr_str_addf(&path, "%s%s%s", parent, depth > 0 ? "." : "", bson_iter_key(it));
         dr_candidates_add(names, dr_str_text(&path));
         if (depth < NAMED_DEPTH && BSON_ITER_HOLDS_DOCUMENT(it) && bson_iter_recurse(it, &child)) {

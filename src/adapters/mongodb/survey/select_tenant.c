@@ -15,7 +15,7 @@
 static bool read_integer(const char *text, json_int_t *out)
 {
     char again[32];
-    *out = strtoll(text, NULL, 10);
+    *out = strtoll(text, nullptr, 10);
     (void)snprintf(again, sizeof again, "%" JSON_INTEGER_FORMAT, *out);
     return strcmp(again, text) == 0;
 }
@@ -24,8 +24,8 @@ static bool is_hex(const char *text, const char *pattern)
 {
     bool is_ok = strlen(text) == strlen(pattern);
     for (size_t i = 0; is_ok && pattern[i] != '\0'; i++) {
-        is_ok =
-            pattern[i] == '-' ? text[i] == '-' : strchr("0123456789abcdefABCDEF", text[i]) != NULL;
+        is_ok = pattern[i] == '-' ? text[i] == '-'
+                                  : strchr("0123456789abcdefABCDEF", text[i]) != nullptr;
     }
     return is_ok;
 }
@@ -67,13 +67,14 @@ static enum dr_code leave_out(struct mongodb_scope *c, const char *field,
 enum dr_code mongodb_warn_of_spellings(struct mongodb_scope *c, const struct mongodb_sample *sample,
                                        struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *collation = NULL;
+    DR_AUTO(bson) bson_t *collation = nullptr;
     double strength = 0;
     DR_TRY(sample->count[MONGODB_IS_TEXT] > 0 ? mongodb_read_collation(c->s, &collation, err)
                                               : DR_OK);
-    if (collation != NULL && ((mongodb_number(collation, "strength", &strength) && strength <= 2) ||
-                              mongodb_is_true(collation, "numericOrdering") ||
-                              strcmp(mongodb_text(collation, "alternate"), "shifted") == 0)) {
+    if (collation != nullptr &&
+        ((mongodb_number(collation, "strength", &strength) && strength <= 2) ||
+         mongodb_is_true(collation, "numericOrdering") ||
+         strcmp(mongodb_text(collation, "alternate"), "shifted") == 0)) {
         json_t *text = json_sprintf("the collation of %s ignores case or other differences, so a "
                                     "tenant's value also selects other spellings",
                                     c->s->coll.ns);

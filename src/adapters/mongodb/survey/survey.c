@@ -52,15 +52,15 @@ struct work {
 
 static bool is_wanted(const struct work *w, const char *name)
 {
-    if (w->selection != NULL) {
-        return json_object_get(json_object_get(w->selection, "queries"), name) != NULL;
+    if (w->selection != nullptr) {
+        return json_object_get(json_object_get(w->selection, "queries"), name) != nullptr;
     }
-    if (w->only == NULL || json_array_size(w->only) == 0) {
+    if (w->only == nullptr || json_array_size(w->only) == 0) {
         return true;
     }
     DR_JSON_EACH (one, w->only) {
         const char *text = json_string_value(one);
-        if (text != NULL && strcmp(text, name) == 0) {
+        if (text != nullptr && strcmp(text, name) == 0) {
             return true;
         }
     }
@@ -87,11 +87,11 @@ static int compare_listed(const void *a, const void *b)
 
 static enum dr_code list_collections(struct work *w, struct dr_err *err)
 {
-    const bson_t *entry = NULL;
+    const bson_t *entry = nullptr;
     bool is_any = false;
     enum dr_code rc = DR_OK;
     mongoc_database_t *d = mongoc_client_get_database(w->s->client, w->survey->database);
-    mongoc_cursor_t *cursor = mongoc_database_find_collections_with_opts(d, NULL);
+    mongoc_cursor_t *cursor = mongoc_database_find_collections_with_opts(d, nullptr);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &entry)) {
         is_any = true;
         if (is_wanted(w, mongodb_text(entry, "name"))) {
@@ -101,7 +101,7 @@ static enum dr_code list_collections(struct work *w, struct dr_err *err)
     rc = mongodb_cursor_end(w->s, cursor, rc, "list collections", err);
     mongoc_database_destroy(d);
     DR_TRY(rc);
-    if (!is_any && w->selection == NULL) {
+    if (!is_any && w->selection == nullptr) {
         return dr_fail(err, DR_NOT_FOUND,
                        "mongodb: there is no database %s, or it has no collections",
                        w->survey->database);
@@ -128,7 +128,7 @@ static void fill_index(const bson_t *index, struct dr_arena *a, struct dr_index 
     }
     while (bson_iter_next(&it) && to->field_count < DR_KEY_PARTS_MAX) {
         to->is_partial = to->is_partial || !BSON_ITER_HOLDS_NUMBER(&it) ||
-                         strstr(bson_iter_key(&it), "$**") != NULL;
+                         strstr(bson_iter_key(&it), "$**") != nullptr;
         to->field[to->field_count++] = dr_arena_strdup(a, bson_iter_key(&it));
     }
 }
@@ -147,7 +147,7 @@ static enum dr_code fill_indexes(struct work *w, const bson_t *indexes, struct d
         struct dr_index *x = &list[to->index_count++];
         bool serves = false;
         fill_index(&index, a, x);
-        if (x->is_partial && w->neutral != NULL) {
+        if (x->is_partial && w->neutral != nullptr) {
             DR_TRY(mongodb_index_narrows(w->s, w->query, &index, &serves, err));
             x->is_partial = !serves;
         }
@@ -172,16 +172,16 @@ static const char *why_not(const struct mongodb_store *s, const bson_t *indexes)
     case MONGODB_CAPPED:
         return !mongodb_dialect(s)->deletes_from_capped
                    ? "a capped collection deletes no documents before MongoDB 5.0.7; drop it"
-                   : NULL;
+                   : nullptr;
     case MONGODB_SHARDED:
-        return mongodb_find_key_index(&s->coll, indexes, &key) != NULL
-                   ? NULL
+        return mongodb_find_key_index(&s->coll, indexes, &key) != nullptr
+                   ? nullptr
                    : "no complete index begins with the shard key, so chunks cannot be scanned; "
                      "create an index on the shard key";
     case MONGODB_PLAIN:
         break;
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *kind_name(enum mongodb_kind kind)
@@ -237,9 +237,9 @@ static enum dr_code fill_unsharded(struct work *w, const struct mongodb_use *use
                        w->s->config_db, w->survey->database);
     }
     *chunk = (struct dr_chunk){.node = dr_arena_strdup(a, primary),
-                               .rows = use != NULL ? use->matched : to->rows_total,
-                               .bytes = use != NULL ? 0 : to->bytes_total,
-                               .is_rows_known = use == NULL || use->sampled == 0};
+                               .rows = use != nullptr ? use->matched : to->rows_total,
+                               .bytes = use != nullptr ? 0 : to->bytes_total,
+                               .is_rows_known = use == nullptr || use->sampled == 0};
     to->chunk = chunk;
     to->chunk_count = 1;
     return DR_OK;
@@ -269,9 +269,9 @@ static enum dr_code fill_sharded(struct work *w, const struct mongodb_use *use, 
     struct mongodb_chunk_request request = {
         .query = w->query,
         .is_pruned =
-            use != NULL && (use->use == MONGODB_USE_RANGE || use->use == MONGODB_USE_HASHED),
+            use != nullptr && (use->use == MONGODB_USE_RANGE || use->use == MONGODB_USE_HASHED),
         .has_collation = has_collation,
-        .wants_sizes = use == NULL && w->wants_sizes,
+        .wants_sizes = use == nullptr && w->wants_sizes,
         .is_patient = w->insists_on_sizes};
     to->sharding = c->sharding;
     to->key_count = c->key_count;
@@ -283,13 +283,13 @@ static enum dr_code fill_sharded(struct work *w, const struct mongodb_use *use, 
         dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO,
                 "it has too many chunks for a rollback to restore chunks and zones");
     }
-    if (use == NULL) {
+    if (use == nullptr) {
         sum_chunks(to);
     }
     if (to->chunk_count == 1 && !to->chunk[0].is_rows_known) {
         struct dr_chunk one = to->chunk[0];
-        one.rows = use != NULL ? use->matched : to->rows_total;
-        one.is_rows_known = use != NULL ? use->sampled == 0 : to->rows_total > 0;
+        one.rows = use != nullptr ? use->matched : to->rows_total;
+        one.is_rows_known = use != nullptr ? use->sampled == 0 : to->rows_total > 0;
         to->chunk = dr_arena_memdup(w->survey->arena, &one, sizeof one);
     }
     return DR_OK;
@@ -303,21 +303,21 @@ static enum dr_code add_extra(struct work *w, const char *name, const char *not_
     const struct mongodb_coll *c = &w->s->coll;
     json_t *entry =
         json_pack("{s:s, s:b}", "kind", kind_name(c->kind), "no_balance", (int)c->is_no_balance);
-    bool is_ok = entry != NULL;
-    if (is_ok && not_why != NULL) {
+    bool is_ok = entry != nullptr;
+    if (is_ok && not_why != nullptr) {
         is_ok = json_object_set_new(entry, "why_not", json_string(not_why)) == 0;
     }
-    json_t *done = w->completed == NULL ? NULL : json_object_get(w->completed, name);
-    if (is_ok && done != NULL) {
+    json_t *done = w->completed == nullptr ? nullptr : json_object_get(w->completed, name);
+    if (is_ok && done != nullptr) {
         is_ok = json_object_set(entry, "completed", done) == 0;
     }
-    if (is_ok && use != NULL) {
+    if (is_ok && use != nullptr) {
         json_t *filter =
             json_pack("{s:s, s:s, s:b, s:I}", "use", mongodb_use_name(use), "why", use->why,
                       "has_index", (int)use->has_index, "matched", (json_int_t)use->matched);
-        is_ok =
-            filter != NULL && (use->index[0] == '\0' ||
-                               json_object_set_new(filter, "index", json_string(use->index)) == 0);
+        is_ok = filter != nullptr &&
+                (use->index[0] == '\0' ||
+                 json_object_set_new(filter, "index", json_string(use->index)) == 0);
         is_ok = is_ok && (use->sampled == 0 ||
                           json_object_set_new(filter, "at_least",
                                               json_integer((json_int_t)use->at_least)) == 0);
@@ -330,10 +330,10 @@ static enum dr_code add_extra(struct work *w, const char *name, const char *not_
 static enum dr_code fit_query(struct work *w, struct dr_collection *to, struct dr_err *err)
 {
     struct dr_arena *a = w->survey->arena;
-    bson_t *query = NULL;
-    DR_TRY(w->selection != NULL ? mongodb_selection_use(w->s, w->selection, a, to, &query, err)
-           : w->neutral != NULL ? mongodb_fit_neutral(w->s, w->neutral, a, to, &query, err)
-                                : mongodb_fit_native(w->s, w->native, a, to, &query, err));
+    bson_t *query = nullptr;
+    DR_TRY(w->selection != nullptr ? mongodb_selection_use(w->s, w->selection, a, to, &query, err)
+           : w->neutral != nullptr ? mongodb_fit_neutral(w->s, w->neutral, a, to, &query, err)
+                                   : mongodb_fit_native(w->s, w->native, a, to, &query, err));
     bson_destroy(w->fitted);
     w->query = w->fitted = query;
     return DR_OK;
@@ -344,19 +344,19 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
                               struct dr_warnings *warnings, struct dr_err *err)
 {
     bson_t options;
-    struct dr_err own = {0};
+    struct dr_err own = {};
     bool has_collation =
         mongodb_document(listed, "options", &options) && bson_has_field(&options, "collation");
     if (read_stats(w, &to->rows_total, &to->bytes_total, &own) != DR_OK) {
         dr_warn(warnings, DR_WARN_COUNT_FAILED, "%s",
                 own.msg); /* the job can run without a total */
     }
-    if (w->query != NULL || w->selection != NULL) {
+    if (w->query != nullptr || w->selection != nullptr) {
         DR_TRY(fit_query(w, to, err));
     }
     if (w->s->coll.kind == MONGODB_TIMESERIES) {
         DR_TRY(mongodb_series_count(w->s, w->query, to, use, err));
-    } else if (w->query != NULL) {
+    } else if (w->query != nullptr) {
         const struct mongodb_count_request request = {.query = w->query,
                                                       .indexes = indexes,
                                                       .has_collation = has_collation,
@@ -375,17 +375,17 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
                            "matches a different number of documents under the collection's "
                            "collation; list each spelling with $in or $nin, or use $regex";
     }
-    const struct mongodb_use *chosen = w->query == NULL ? NULL : use;
+    const struct mongodb_use *chosen = w->query == nullptr ? nullptr : use;
     DR_TRY(mongodb_legal_survey(w->s, w->query, to, err));
     use->matched -= to->rows_held < use->matched ? to->rows_held : use->matched;
-    if (w->selection != NULL) {
+    if (w->selection != nullptr) {
         DR_TRY(mongodb_selection_measure(w->s, w->selection, w->survey->arena, w->query,
                                          w->may_scan, use, to, err));
     }
     DR_TRY(w->s->coll.kind == MONGODB_SHARDED
                ? fill_sharded(w, chosen, has_collation, to, warnings, err)
                : fill_unsharded(w, chosen, to, err));
-    to->rows_matched = chosen == NULL ? to->rows_total : chosen->matched;
+    to->rows_matched = chosen == nullptr ? to->rows_total : chosen->matched;
     to->rows_total = to->rows_total < to->rows_matched ? to->rows_matched : to->rows_total;
     return DR_OK;
 }
@@ -400,7 +400,7 @@ static const char *find_ttl_index(const bson_t *indexes)
             return mongodb_text(&index, "name");
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Adds what deleting leaves behind to the collection's entry in `extra`. */
@@ -410,7 +410,7 @@ static enum dr_code add_remains(struct work *w, const bson_t *indexes, struct dr
     int bad = json_object_update_new(entry, json_pack("{s:I, s:s*}", "storage_bytes",
                                                       (json_int_t)w->storage_bytes, "ttl_index",
                                                       find_ttl_index(indexes)));
-    if (w->s->coll.kind == MONGODB_SHARDED && w->query == NULL && !w->may_drop) {
+    if (w->s->coll.kind == MONGODB_SHARDED && w->query == nullptr && !w->may_drop) {
         struct dr_err why = {.msg = "chunks are not measured"};
         uint64_t orphans = 0;
         bool is_counted = w->wants_sizes && mongodb_count_orphans(w->s, &orphans, &why) == DR_OK;
@@ -429,7 +429,7 @@ static enum dr_code fill_texts(struct work *w, const bson_t *listed, const bson_
     bool with_layout = w->may_drop && to->chunk_count <= MONGODB_PLACED_CHUNKS_MAX;
     enum dr_code rc =
         mongodb_create_text(w->s, listed, indexes, with_layout, a, &to->create_text, err);
-    DR_AUTO(str) struct dr_str fingerprints = {0};
+    DR_AUTO(str) struct dr_str fingerprints = {};
     if (w->may_drop && w->is_undoable) {
         mongodb_print_fingerprints(c, listed, indexes, &fingerprints);
     }
@@ -459,7 +459,7 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
 {
     struct mongodb_store *s = w->s;
     struct dr_arena *a = w->survey->arena;
-    struct mongodb_use use = {0};
+    struct mongodb_use use = {};
     struct dr_warnings *warnings = dr_warnings_create(a);
     DR_AUTO(document) bson_t indexes = BSON_INITIALIZER;
     bool is_series = s->coll.kind == MONGODB_TIMESERIES && w->takes_series &&
@@ -474,13 +474,13 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
     if (has_documents) {
         DR_TRY(fill_contents(w, listed, &indexes, &use, to, warnings, err));
     }
-    const char *not_why = is_series ? NULL : why_not(s, &indexes);
-    DR_TRY(
-        add_extra(w, s->coll.name, not_why, has_documents && w->query != NULL ? &use : NULL, err));
+    const char *not_why = is_series ? nullptr : why_not(s, &indexes);
+    DR_TRY(add_extra(w, s->coll.name, not_why,
+                     has_documents && w->query != nullptr ? &use : nullptr, err));
     if (has_documents) {
         DR_TRY(add_remains(w, &indexes, err));
     }
-    if (not_why != NULL && s->coll.kind != MONGODB_VIEW && s->coll.kind != MONGODB_SYSTEM) {
+    if (not_why != nullptr && s->coll.kind != MONGODB_VIEW && s->coll.kind != MONGODB_SYSTEM) {
         dr_warn(warnings, DR_WARN_ITEMS_STAY, "%s", not_why);
     }
     to->warnings = warnings;
@@ -517,7 +517,7 @@ static enum dr_code fill_nodes(struct work *w, struct dr_err *err)
     struct mongodb_store *s = w->s;
     DR_TRY(mongodb_learn_shards(s, err));
     w->survey->node = dr_arena_alloc(w->survey->arena, (s->shard_count + 1) * sizeof(char *));
-    for (uint32_t i = 0; w->survey->node != NULL && i < s->shard_count; i++) {
+    for (uint32_t i = 0; w->survey->node != nullptr && i < s->shard_count; i++) {
         struct dr_health unused = {.is_ok = true};
         w->survey->node[i] = dr_arena_strdup(w->survey->arena, s->shard[i].name);
         w->survey->node_count++;
@@ -564,11 +564,11 @@ static enum dr_code note_move(void *arg, const struct mongodb_move *move, struct
 /* A balancer round is not a migration. Without the privilege to ask, the mode is "unknown". */
 static enum dr_code read_balancer(struct work *w, json_t **out, struct dr_err *err)
 {
-    struct dr_err own = {0};
+    struct dr_err own = {};
     char note[256];
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(json) json_t *moving = json_array();
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(mongodb_each_move(w->s, note_move, moving, note, sizeof note, err));
     if (w->s->is_router) {
         DR_AUTO(bson) bson_t *command = BCON_NEW("balancerStatus", BCON_INT32(1));
@@ -586,8 +586,8 @@ static enum dr_code read_balancer(struct work *w, json_t **out, struct dr_err *e
                                     : "off",
                   "is_running", (int)mongodb_is_true(&reply, "inBalancerRound"), "moving", moving);
     const char *message_text = own.msg[0] != '\0' ? own.msg : note;
-    if (*out == NULL || (message_text[0] != '\0' &&
-                         json_object_set_new(*out, "note", json_string(message_text)) != 0)) {
+    if (*out == nullptr || (message_text[0] != '\0' &&
+                            json_object_set_new(*out, "note", json_string(message_text)) != 0)) {
         return dr_fail_text(err);
     }
     return DR_OK;
@@ -603,31 +603,31 @@ static enum dr_code finish_extra(struct work *w, json_t *balancer, struct dr_err
     json_t *extra = json_pack("{s:s, s:i, s:b, s:O, s:O, s:b}", "version", w->s->version, "wire",
                               w->s->wire, "is_router", (int)w->s->is_router, "balancer", balancer,
                               "collections", w->collections, "is_drop_denied", !has_right);
-    bool is_ok =
-        extra != NULL && (w->selection == NULL || mongodb_selection_describe(w->selection, extra));
+    bool is_ok = extra != nullptr &&
+                 (w->selection == nullptr || mongodb_selection_describe(w->selection, extra));
     for (uint32_t i = 0; is_ok && i < w->s->shard_count; i++) {
         const struct mongodb_shard *shard = &w->s->shard[i];
         json_t *all = json_object_get(extra, "unreadable");
         if (shard->why_unreadable[0] == '\0') {
             continue;
         }
-        if (all == NULL) {
+        if (all == nullptr) {
             all = json_object();
             is_ok = json_object_set_new(extra, "unreadable", all) == 0;
         }
         is_ok =
             is_ok && json_object_set_new(all, shard->name, json_string(shard->why_unreadable)) == 0;
     }
-    DR_AUTO(free) char *text = is_ok ? dr_json_text(extra) : NULL;
-    w->survey->extra = text == NULL ? NULL : dr_arena_strdup(w->survey->arena, text);
-    return w->survey->extra == NULL ? dr_fail_text(err) : DR_OK;
+    DR_AUTO(free) char *text = is_ok ? dr_json_text(extra) : nullptr;
+    w->survey->extra = text == nullptr ? nullptr : dr_arena_strdup(w->survey->arena, text);
+    return w->survey->extra == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code run_stages(struct work *w, struct dr_err *err)
 {
     static enum dr_code (*const stages[])(struct work *, struct dr_err *) = {
         fill_nodes, list_collections, survey_all, check_concerns};
-    DR_AUTO(json) json_t *balancer = NULL;
+    DR_AUTO(json) json_t *balancer = nullptr;
     DR_TRY(read_balancer(w, &balancer, err));
     for (size_t i = 0; i < sizeof stages / sizeof stages[0]; i++) {
         DR_TRY(stages[i](w, err));
@@ -653,16 +653,16 @@ static enum dr_code run_survey(struct work *w, struct dr_err *err)
 enum dr_code mongodb_survey(void *impl, const char *database, const struct dr_filter *filter,
                             struct dr_survey *survey, struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *query = NULL;
+    DR_AUTO(bson) bson_t *query = nullptr;
     struct work w = {.s = impl,
                      .survey = survey,
                      .neutral = filter,
                      .wants_sizes = true,
-                     .may_drop = filter == NULL};
-    if (survey->database == NULL) {
+                     .may_drop = filter == nullptr};
+    if (survey->database == nullptr) {
         survey->database = dr_arena_strdup(survey->arena, database);
     }
-    if (filter != NULL) {
+    if (filter != nullptr) {
         DR_TRY(mongodb_query_from_filter(filter, &query, err));
     }
     w.query = query;
@@ -674,12 +674,12 @@ enum dr_code mongodb_survey_spec(void *impl, const char *spec, struct dr_survey 
 {
     struct work w = {.s = impl, .survey = survey};
     const struct dr_range whole = {.spec = spec};
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     DR_AUTO(json) json_t *completed = json_object();
-    DR_AUTO(json) json_t *selection = NULL;
+    DR_AUTO(json) json_t *selection = nullptr;
     DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
     const char *database = dr_json_get_text(job, "database");
-    if (database == NULL) {
+    if (database == nullptr) {
         return dr_fail(err, DR_INPUT, "job: no database is named");
     }
     survey->database = dr_arena_strdup(survey->arena, database);

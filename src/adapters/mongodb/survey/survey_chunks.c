@@ -47,7 +47,7 @@ static enum dr_code grow(struct table *t, struct dr_err *err)
 
 static const char *node_name(struct table *t, const char *shard)
 {
-    if (t->node == NULL || strcmp(t->node, shard) != 0) {
+    if (t->node == nullptr || strcmp(t->node, shard) != 0) {
         t->node = dr_arena_strdup(t->a, shard);
     }
     return t->node;
@@ -128,7 +128,7 @@ static enum dr_code ask_size(struct table *t, struct dr_chunk *chunk, struct dr_
 static enum dr_code ask_sizes(struct table *t, struct dr_err *err)
 {
     for (uint64_t i = 0; i < t->count; i++) {
-        struct dr_err own = {0};
+        struct dr_err own = {};
         enum dr_code rc = t->are_sizes_denied ? DR_DENIED : ask_size(t, &t->chunk[i], &own);
         if (rc == DR_NOMEM) {
             return dr_fail_nomem(err);
@@ -161,7 +161,7 @@ static void warn(const struct table *t, struct dr_warnings *warnings)
 static enum dr_code read_chunks(struct table *t, struct dr_collection *to,
                                 struct dr_warnings *warnings, struct dr_err *err)
 {
-    static const struct dr_bound open = {0};
+    static const struct dr_bound open = {};
     DR_TRY(mongodb_chunks(t->s, &open, &open, take_chunk, t, err));
     if (t->request->wants_sizes) {
         DR_TRY(ask_sizes(t, err));

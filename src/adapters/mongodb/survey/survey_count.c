@@ -59,7 +59,7 @@ static bool can_scan(const struct mongodb_store *s, const bson_t *indexes)
 {
     bson_t key;
     return s->coll.kind != MONGODB_SHARDED ||
-           mongodb_find_key_index(&s->coll, indexes, &key) != NULL;
+           mongodb_find_key_index(&s->coll, indexes, &key) != nullptr;
 }
 
 static bson_t *oldest_stages(uint64_t size)
@@ -86,7 +86,7 @@ static enum dr_code find_among(struct mongodb_store *s, bson_t *stages, const bs
     enum dr_code rc =
         aggregate(s, stages, query, BCON_NEW("$limit", BCON_INT32(1)), false, &reply, err);
     *out = rc == DR_OK && mongodb_document(&reply, "cursor.firstBatch.0", &doc) ? bson_copy(&doc)
-                                                                                : NULL;
+                                                                                : nullptr;
     bson_destroy(&reply);
     return rc;
 }
@@ -98,7 +98,7 @@ static enum dr_code search(struct mongodb_store *s, const bson_t *query, const b
     struct mongodb_choice choice;
     enum dr_code rc = mongodb_index_choose(s, query, indexes, &choice, err);
     t->items_max = 1;
-    return rc == DR_OK && (choice.index != NULL || (may_scan && can_scan(s, indexes)))
+    return rc == DR_OK && (choice.index != nullptr || (may_scan && can_scan(s, indexes)))
                ? mongodb_walk_tally(s, query, choice.index, t, err)
                : rc;
 }
@@ -107,18 +107,18 @@ enum dr_code mongodb_find_match(struct mongodb_store *s, const bson_t *query, bo
                                 bson_t **out, struct dr_err *err)
 {
     DR_TRY(find_among(s, oldest_stages(MONGODB_WINDOW_ITEMS), query, out, err));
-    if (*out != NULL || s->coll.kind == MONGODB_TIMESERIES) {
+    if (*out != nullptr || s->coll.kind == MONGODB_TIMESERIES) {
         return DR_OK;
     }
     DR_AUTO(document) bson_t indexes = BSON_INITIALIZER;
     struct mongodb_tally t = {.until = is_thorough ? 0 : dr_mono_now() + SEARCH_MS, .first = out};
     DR_TRY(mongodb_read_indexes(s, &indexes, err));
     DR_TRY(search(s, query, &indexes, is_thorough, &t, err));
-    if (*out == NULL && !t.is_complete) {
+    if (*out == nullptr && !t.is_complete) {
         DR_TRY(find_among(s, newest_stages(), query, out, err));
     }
-    if (*out == NULL && !t.is_complete) {
-        struct dr_err ignored = {0}; /* see SAMPLE_TRIES */
+    if (*out == nullptr && !t.is_complete) {
+        struct dr_err ignored = {}; /* see SAMPLE_TRIES */
         (void)find_among(s, sample_stages(GLANCE_ITEMS), query, out, &ignored);
     }
     return DR_OK;
@@ -226,7 +226,7 @@ enum dr_code mongodb_count_matches(struct mongodb_store *s,
                               .items_max = is_large ? COUNT_ITEMS_MAX : UINT64_MAX};
     enum dr_code rc = DR_OK;
     if (can_walk && (out->use != MONGODB_USE_SCAN || request->may_scan || !is_large)) {
-        rc = mongodb_walk_tally(s, request->query, out->has_index ? out->index : NULL, &t, err);
+        rc = mongodb_walk_tally(s, request->query, out->has_index ? out->index : nullptr, &t, err);
     }
     out->matched = t.count;
     return rc != DR_OK || t.is_complete ? rc : estimate(s, request, out, err);

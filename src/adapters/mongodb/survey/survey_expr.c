@@ -30,7 +30,7 @@ static void find_paths(bson_iter_t *it, bool is_in_expr, unsigned depth, struct 
     while (depth < DEPTH_MAX && bson_iter_next(it)) {
         bson_iter_t child;
         const char *key = bson_iter_key(it);
-        const char *text = BSON_ITER_HOLDS_UTF8(it) ? bson_iter_utf8(it, NULL) : "";
+        const char *text = BSON_ITER_HOLDS_UTF8(it) ? bson_iter_utf8(it, nullptr) : "";
         if (strcmp(key, "$literal") == 0) {
             continue;
         }
@@ -47,14 +47,14 @@ enum dr_code mongodb_warn_of_missing(struct mongodb_store *s,
                                      const struct mongodb_count_request *request,
                                      struct dr_warnings *warnings, struct dr_err *err)
 {
-    struct fields f = {0};
+    struct fields f = {};
     bson_iter_t it;
     if (bson_iter_init(&it, request->query)) {
         find_paths(&it, false, 0, &f);
     }
     for (uint32_t i = 0; i < f.count; i++) {
         char number[32];
-        struct mongodb_use use = {0};
+        struct mongodb_use use = {};
         struct mongodb_count_request lacking = *request;
         DR_AUTO(bson)
         bson_t *query = BCON_NEW("$and", "[", BCON_DOCUMENT(request->query), "{", f.name[i], "{",

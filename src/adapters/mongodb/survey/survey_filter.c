@@ -143,7 +143,7 @@ static void look_at(const bson_t *query, const char *field, bool has_collation,
                     take_comparison take, void *arg)
 {
     bson_iter_t it;
-    if (query != NULL && bson_iter_init(&it, query)) {
+    if (query != nullptr && bson_iter_init(&it, query)) {
         (void)each_comparison(&it, field, has_collation, 0, take, arg);
     }
 }
@@ -288,14 +288,14 @@ enum dr_code mongodb_use_choose(struct mongodb_store *s,
                                 const struct mongodb_count_request *request,
                                 struct mongodb_use *out, struct dr_err *err)
 {
-    struct found f = {0};
+    struct found f = {};
     struct mongodb_choice choice;
-    *out = (struct mongodb_use){0};
+    *out = (struct mongodb_use){};
     DR_TRY(mongodb_index_choose(s, request->query, request->indexes, &choice, err));
     if (s->coll.kind == MONGODB_SHARDED) {
         look_at(request->query, s->coll.key[0], request->has_collation, note_comparison, &f);
     }
-    out->has_index = choice.index != NULL;
+    out->has_index = choice.index != nullptr;
     dr_copy_text(out->index, sizeof out->index, out->has_index ? choice.index : "");
     decide(&s->coll, &f, choice.why, out);
     return mongodb_count_matches(s, request, out, err);

@@ -32,7 +32,7 @@ static struct dr_field_type type_of(bson_type_t type)
             return types[i].type;
         }
     }
-    return (struct dr_field_type){DR_FIELD_ANY, NULL};
+    return (struct dr_field_type){DR_FIELD_ANY, nullptr};
 }
 
 /* The type of a field in one document; the others are only asked when a value disagrees. */
@@ -61,18 +61,18 @@ static bool disagrees(const struct field *f, struct dr_field_type own)
 static enum dr_code learn_type(struct mongodb_store *s, struct field *f, struct dr_field_type own,
                                bool is_brief, struct dr_err *err)
 {
-    bson_t *doc = NULL;
+    bson_t *doc = nullptr;
     bson_iter_t it;
     enum dr_code rc = DR_OK;
     if (!f->is_sampled && !(is_brief && f->is_searched)) {
         rc = find_one(s, BCON_NEW(f->name, "{", "$ne", BCON_NULL, "}"), is_brief, &doc, err);
-        if (doc != NULL && mongodb_find_path(doc, f->name, &it)) {
+        if (doc != nullptr && mongodb_find_path(doc, f->name, &it)) {
             f->type = type_of(bson_iter_type(&it));
         }
-        f->is_sampled = doc != NULL || !is_brief;
+        f->is_sampled = doc != nullptr || !is_brief;
         f->is_searched = true;
         bson_destroy(doc);
-        doc = NULL;
+        doc = nullptr;
     }
     DR_TRY(rc);
     if (f->is_confirmed || !disagrees(f, own)) {
@@ -85,7 +85,7 @@ static enum dr_code learn_type(struct mongodb_store *s, struct field *f, struct 
                            BCON_UTF8(f->type.name), "}", "}", "}", "{", f->name, "{", "$type",
                            BCON_UTF8(own.name), "}", "}", "]"),
                   false, &doc, err);
-    if (doc != NULL) {
+    if (doc != nullptr) {
         f->type.class = DR_FIELD_ANY;
     }
     bson_destroy(doc);
@@ -215,7 +215,7 @@ static enum dr_code fit_operand(struct rewrite *w, struct location at, const jso
     DR_TRY(dr_filter_fit_value(at.field->name, at.op, &at.field->type, w->arena, &v, err));
     *out = at.field->type.class == DR_FIELD_BOOL ? json_boolean(json_integer_value(j) != 0)
                                                  : dr_value_to_json(&v);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* Is it a value that is neither a string nor a number, and not an object of operators? */
@@ -225,12 +225,12 @@ static bool is_typed(const json_t *j)
         "$date",      "$oid",        "$uuid",         "$binary",        "$timestamp",
         "$numberInt", "$numberLong", "$numberDouble", "$numberDecimal", "$regularExpression"};
     const char *first = json_object_iter_key(json_object_iter((json_t *)j));
-    for (size_t i = 0; first != NULL && i < sizeof keys / sizeof keys[0]; i++) {
+    for (size_t i = 0; first != nullptr && i < sizeof keys / sizeof keys[0]; i++) {
         if (strcmp(first, keys[i]) == 0) {
             return true;
         }
     }
-    return json_is_boolean(j) || (first != NULL && first[0] != '$');
+    return json_is_boolean(j) || (first != nullptr && first[0] != '$');
 }
 
 static enum dr_code check_operand(struct rewrite *w, struct field *f, const json_t *j,
@@ -285,41 +285,42 @@ static enum dr_code rewrite(struct rewrite *w, struct location at, json_t *j, js
     enum dr_code rc = DR_OK;
     const char *date = dr_json_get_text(j, "$date");
     dr_wall_ms unused = 0;
-    *out = NULL;
-    if (date != NULL && !dr_parse_instant(date, &unused)) { /* libbson moves on to the next month */
+    *out = nullptr;
+    if (date != nullptr &&
+        !dr_parse_instant(date, &unused)) { /* libbson moves on to the next month */
         return dr_fail(err, DR_INPUT, "the date \"%.64s\" does not exist", date);
     }
-    if (at.field != NULL && is_typed(j)) {
+    if (at.field != nullptr && is_typed(j)) {
         rc = check_operand(w, at.field, j, err);
     }
-    if (at.field != NULL && (json_is_string(j) || json_is_number(j))) {
+    if (at.field != nullptr && (json_is_string(j) || json_is_number(j))) {
         return fit_operand(w, at, j, out, err);
     }
     if (at.kind == IN_EXPRESSION && json_is_string(j) &&
         strcmp(json_string_value(j), "$$NOW") == 0) {
-        rc = w->now == NULL ? read_clock(w, err) : DR_OK;
+        rc = w->now == nullptr ? read_clock(w, err) : DR_OK;
         *out = json_incref(w->now);
         return rc;
     }
     DR_TRY(rc);
-    if (at.kind == IN_FIELD && json_object_get(j, "$regex") != NULL) {
+    if (at.kind == IN_FIELD && json_object_get(j, "$regex") != nullptr) {
         DR_TRY(check_typed(w->store, at.field, BSON_TYPE_REGEX, err));
     }
-    json_t *changed = NULL;
-    bool is_list = at.field == NULL || at.op == DR_F_IN;
+    json_t *changed = nullptr;
+    bool is_list = at.field == nullptr || at.op == DR_F_IN;
     for (size_t i = 0; rc == DR_OK && is_list && i < json_array_size(j); i++) {
         rc = rewrite(w, at, json_array_get(j, i), &changed, err);
-        if (changed != NULL) {
+        if (changed != nullptr) {
             (void)json_array_set_new(j, i, changed);
         }
     }
-    for (void *it = json_object_iter(j); rc == DR_OK && it != NULL;
+    for (void *it = json_object_iter(j); rc == DR_OK && it != nullptr;
          it = json_object_iter_next(j, it)) {
         struct field field = {.name = json_object_iter_key(it)};
         struct location inner = enter_member(at, &field);
         inner.is_negated = at.is_negated || negates(field.name);
         rc = rewrite(w, inner, json_object_iter_value(it), &changed, err);
-        if (changed != NULL) {
+        if (changed != nullptr) {
             (void)json_object_iter_set_new(j, it, changed);
         }
     }
@@ -331,17 +332,17 @@ enum dr_code mongodb_fit_native(struct mongodb_store *s, const json_t *filter, s
 {
     struct rewrite w = {.store = s, .arena = a};
     DR_AUTO(json) json_t *copy = json_deep_copy(filter);
-    json_t *unused = NULL;
-    if (copy == NULL) {
+    json_t *unused = nullptr;
+    if (copy == nullptr) {
         return dr_fail_text(err);
     }
     enum dr_code rc = rewrite(&w, (struct location){.kind = IN_QUERY}, copy, &unused, err);
     rc = dr_filter_keep_error(rc, a, c, err);
     DR_AUTO(free) char *text = dr_json_text_in_order(copy);
-    c->filter_text = text == NULL ? NULL : dr_arena_strdup(a, text);
+    c->filter_text = text == nullptr ? nullptr : dr_arena_strdup(a, text);
     if (rc == DR_OK) {
-        rc = c->filter_text == NULL ? dr_fail_text(err)
-                                    : mongodb_filter_from_json(copy, query_out, err);
+        rc = c->filter_text == nullptr ? dr_fail_text(err)
+                                       : mongodb_filter_from_json(copy, query_out, err);
     }
     json_decref(w.now);
     return rc;

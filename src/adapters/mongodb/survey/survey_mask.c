@@ -38,7 +38,7 @@ static enum dr_code check_path(const struct mongodb_coll *c, const struct dr_mas
         }
         part += strcspn(part, ".");
     } while (*part++ != '\0');
-    if (m->kind == DR_MASK_NOW && strchr(m->name, '.') != NULL) {
+    if (m->kind == DR_MASK_NOW && strchr(m->name, '.') != nullptr) {
         return refuse(c, m, "now needs a field at the top of the document", err);
     }
     bool is_key = overlaps(m->name, "_id");
@@ -72,7 +72,7 @@ static bool skips_null(const bson_t *index, const char *field)
 static enum dr_code check_index(const struct mongodb_coll *c, const struct dr_masks *masks,
                                 const bson_t *index, struct dr_err *err)
 {
-    const struct dr_mask *equal = NULL;
+    const struct dr_mask *equal = nullptr;
     char why[MONGODB_REASON_BYTES];
     bson_iter_t it;
     const bool is_unique = mongodb_is_true(index, "unique") && mongodb_list(index, "key", &it);
@@ -86,7 +86,7 @@ static enum dr_code check_index(const struct mongodb_coll *c, const struct dr_ma
             if (m->kind == DR_MASK_NULL || is_inside
                     ? skips_null(index, field) || (is_inside && mongodb_is_true(index, "sparse"))
                     : dr_mask_makes_token(m) ||
-                          (m->kind == DR_MASK_TEMPLATE && strstr(m->text, "{_id}") != NULL)) {
+                          (m->kind == DR_MASK_TEMPLATE && strstr(m->text, "{_id}") != nullptr)) {
                 return DR_OK;
             }
             equal = m;
@@ -95,7 +95,7 @@ static enum dr_code check_index(const struct mongodb_coll *c, const struct dr_ma
     (void)snprintf(why, sizeof why,
                    "masked documents would be equal in the unique index %.200s; use random",
                    mongodb_text(index, "name"));
-    return equal == NULL ? DR_OK : refuse(c, equal, why, err);
+    return equal == nullptr ? DR_OK : refuse(c, equal, why, err);
 }
 
 static enum dr_code check_indexes(struct mongodb_store *s, const struct dr_masks *masks,
@@ -133,7 +133,7 @@ static enum dr_code note_absence(struct mongodb_scope *c, const struct dr_mask *
 {
     bool is_there = true;
     DR_TRY(m->kind != DR_MASK_NOW ? find_field(c, m->name, &is_there, err) : DR_OK);
-    DR_AUTO(json) json_t *pieces = m->kind == DR_MASK_TEMPLATE ? dr_mask_pieces(m->text) : NULL;
+    DR_AUTO(json) json_t *pieces = m->kind == DR_MASK_TEMPLATE ? dr_mask_pieces(m->text) : nullptr;
     for (size_t i = 1; is_there && i < json_array_size(pieces); i += 2) {
         DR_TRY(find_field(c, json_string_value(json_array_get(pieces, i)), &is_there, err));
         DR_TRY(is_there ? DR_OK
@@ -149,7 +149,7 @@ static enum dr_code note_absence(struct mongodb_scope *c, const struct dr_mask *
 enum dr_code mongodb_mask_scope(struct mongodb_scope *c, struct dr_arena *a, struct dr_err *err)
 {
     const struct mongodb_coll *coll = &c->s->coll;
-    struct dr_masks masks = {0};
+    struct dr_masks masks = {};
     if (coll->kind != MONGODB_PLAIN && coll->kind != MONGODB_SHARDED) {
         return dr_fail(err, DR_REFUSED,
                        "%s is %s, whose documents cannot be masked; delete them instead", coll->ns,
@@ -175,7 +175,7 @@ static enum dr_code try_masks(struct mongodb_restorer *r, struct dr_masks masks,
                               const bson_t *validator, bool *is_valid_out, struct dr_err *err)
 {
     struct mongodb_masker masker = {.masks = masks};
-    bson_t *masked[SAMPLE_ITEMS] = {0};
+    bson_t *masked[SAMPLE_ITEMS] = {};
     for (uint32_t k = 0; k < r->count; k++) {
         masked[k] = bson_new();
         mongodb_mask_copy(&masker, &r->batch->item[r->at[k]], masked[k]);
@@ -215,7 +215,7 @@ static enum dr_code keep_valid(struct mongodb_restorer *r, const bson_t *validat
 static enum dr_code check_sample(struct mongodb_restorer *r, const struct dr_range *range,
                                  const bson_t *validator, struct dr_err *err)
 {
-    struct dr_masks masks = {0};
+    struct dr_masks masks = {};
     bool is_valid = true;
     DR_TRY(dr_masks_read(range->mask, r->batch->arena, &masks, err));
     DR_TRY(keep_valid(r, validator, err));
@@ -243,11 +243,11 @@ static enum dr_code check_validator(struct mongodb_store *s, const struct dr_ran
                                             .ms_max = SEARCH_MS,
                                             .with_values = true,
                                             .is_sample = true};
-    static const struct dr_cursor start = {0};
+    static const struct dr_cursor start = {};
     struct dr_err unread; /* the plan may have yet to create its index */
     bson_t validator;
     DR_TRY(mongodb_coll_use(s, range->collection, err));
-    DR_TRY(mongodb_read_definition(s, &r->listed, NULL, err));
+    DR_TRY(mongodb_read_definition(s, &r->listed, nullptr, err));
     r->s = s;
     r->batch = batch;
     if (mongodb_active_validator(r->listed, &validator) &&
@@ -260,7 +260,7 @@ static enum dr_code check_validator(struct mongodb_store *s, const struct dr_ran
 enum dr_code mongodb_mask_check(struct mongodb_store *s, const struct dr_range *range,
                                 struct dr_err *err)
 {
-    DR_AUTO(batch) struct dr_batch *batch = NULL;
+    DR_AUTO(batch) struct dr_batch *batch = nullptr;
     DR_AUTO(free) struct mongodb_restorer *r = dr_calloc(1, sizeof *r);
     DR_TRY(dr_batch_create(&batch, err));
     enum dr_code rc = check_validator(s, range, batch, r, err);

@@ -28,5 +28,5 @@ enum dr_code mongodb_series_count(struct mongodb_store *s, const bson_t *query,
         .why = "a time series: the server skips buckets by time and meta value"};
     to->is_counted = true;
     DR_TRY(count(s, &all, &to->rows_total, err));
-    return query == NULL ? DR_OK : count(s, query, &use->matched, err);
+    return query == nullptr ? DR_OK : count(s, query, &use->matched, err);
 }

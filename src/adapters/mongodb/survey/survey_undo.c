@@ -48,7 +48,7 @@ static const char *find_missing_for_drop(const struct promise *p)
         return "createIndex (role readWrite)";
     }
     if (s->coll.kind != MONGODB_SHARDED) {
-        return NULL;
+        return nullptr;
     }
     if (!mongodb_login_may_here(s, p->login, "enableSharding")) {
         return "enableSharding (role clusterManager)";
@@ -59,7 +59,7 @@ static const char *find_missing_for_drop(const struct promise *p)
     }
     return s->coll.is_no_balance && !mongodb_login_may(p->login, "update", "config", "collections")
                ? "update on config.collections (role clusterManager)"
-               : NULL;
+               : nullptr;
 }
 
 /* Looks for a selected document that the validator rejects, for a few seconds at most. */
@@ -69,7 +69,7 @@ static enum dr_code find_invalid(struct promise *p, const bson_t *validator, con
     const struct mongodb_coll *c = &p->s->coll;
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *filter = BCON_NEW("$nor", "[", BCON_DOCUMENT(validator), "]");
-    if (query != NULL) {
+    if (query != nullptr) {
         BCON_APPEND(filter, "$and", "[", BCON_DOCUMENT(query), "]");
     }
     DR_AUTO(bson)
@@ -88,21 +88,21 @@ static enum dr_code find_invalid(struct promise *p, const bson_t *validator, con
 static enum dr_code find_missing(struct promise *p, const struct dr_range *range, bool is_recreated,
                                  struct dr_err *err)
 {
-    static const struct dr_bound open = {0};
+    static const struct dr_bound open = {};
     struct mongodb_store *s = p->s;
-    const bson_t *query = NULL;
+    const bson_t *query = nullptr;
     bson_t validator;
     DR_TRY(mongodb_coll_use(s, range->collection, err));
     DR_TRY(mongodb_read_definition(s, &p->listed, &p->indexes, err));
     if (is_recreated && s->coll.kind == MONGODB_SHARDED) {
         DR_TRY(mongodb_chunks(s, &open, &open, count_chunk, p, err));
     }
-    const bool is_mask = range->mask != NULL;
+    const bool is_mask = range->mask != nullptr;
     p->missing = !mongodb_login_may_here(s, p->login, is_mask ? "update" : "insert")
                      ? (is_mask ? "update (role readWrite)" : "insert (role readWrite)")
                  : is_recreated ? find_missing_for_drop(p)
-                                : NULL;
-    if (p->missing != NULL || !mongodb_active_validator(p->listed, &validator) ||
+                                : nullptr;
+    if (p->missing != nullptr || !mongodb_active_validator(p->listed, &validator) ||
         mongodb_login_may_here(s, p->login, "bypassDocumentValidation")) {
         return DR_OK;
     }
@@ -115,10 +115,10 @@ enum dr_code mongodb_check_undo(void *impl, const struct dr_range *range,
 {
     struct promise p = {.s = impl};
     enum dr_code rc = check->is_erased ? DR_OK : mongodb_read_login(p.s, &p.login, err);
-    if (rc == DR_OK && p.login != NULL) {
+    if (rc == DR_OK && p.login != nullptr) {
         rc = find_missing(&p, range, check->is_recreated, err);
     }
-    if (rc == DR_OK && p.missing != NULL && mongodb_login_is_enforced(p.s, p.login)) {
+    if (rc == DR_OK && p.missing != nullptr && mongodb_login_is_enforced(p.s, p.login)) {
         DR_AUTO(free)
         char *lack =
             dr_asprintf("a rollback needs the privilege %s, which the login lacks; grant it, or "
@@ -126,7 +126,7 @@ enum dr_code mongodb_check_undo(void *impl, const struct dr_range *range,
                         p.missing);
         dr_warn(check->warnings, DR_WARN_INCOMPLETE_UNDO, "%s", lack);
         /* A login that only reads can still show the plan. */
-        const char *action = range->mask != NULL ? "update" : "remove";
+        const char *action = range->mask != nullptr ? "update" : "remove";
         if (!mongodb_login_may_here(p.s, p.login, action)) {
             dr_warn(check->warnings, DR_WARN_MISSING_PRIVILEGE,
                     "the real run needs the privilege %s (role readWrite)", action);
@@ -134,7 +134,7 @@ enum dr_code mongodb_check_undo(void *impl, const struct dr_range *range,
             rc = dr_fail(err, DR_REFUSED, "%s: %s", range->collection, lack);
         }
     }
-    if (rc == DR_OK && range->mask != NULL && !check->is_erased) {
+    if (rc == DR_OK && range->mask != nullptr && !check->is_erased) {
         rc = mongodb_mask_check(p.s, range, err);
     }
     bson_destroy(p.login);

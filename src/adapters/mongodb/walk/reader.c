@@ -29,7 +29,7 @@ struct mongodb_reader *mongodb_reader_create(mongoc_cursor_t *cursor)
 /* Moves one document from the cursor to the ring. */
 static void fetch(struct mongodb_reader *r)
 {
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     r->is_drained = !mongoc_cursor_next(r->cursor, &doc);
     if (!r->is_drained) {
         r->ahead[(r->first + r->count++) % AHEAD_ITEMS_MAX] = bson_copy(doc);
@@ -48,7 +48,7 @@ static bson_t *pop(struct mongodb_reader *r)
 
 void mongodb_reader_destroy(struct mongodb_reader *r)
 {
-    if (r == NULL) {
+    if (r == nullptr) {
         return;
     }
     while (r->count > 0) {
@@ -74,7 +74,7 @@ const bson_t *mongodb_reader_next(struct mongodb_reader *r)
     if (r->count == 0 && !r->is_drained) {
         fetch(r);
     }
-    r->current = r->count > 0 ? pop(r) : NULL;
+    r->current = r->count > 0 ? pop(r) : nullptr;
     return r->current;
 }
 
@@ -99,22 +99,22 @@ static void *prefetch_main(void *arg)
     while (wants_more(arg)) {
         fetch(arg);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* If no thread can be started, the next scan reads the documents itself. */
 void mongodb_reader_prefetch(struct mongodb_reader *r, uint64_t count)
 {
-    if (r != NULL) {
+    if (r != nullptr) {
         r->wanted = count < AHEAD_ITEMS_MAX ? (uint32_t)count : AHEAD_ITEMS_MAX;
-        r->has_thread = wants_more(r) && pthread_create(&r->thread, NULL, prefetch_main, r) == 0;
+        r->has_thread = wants_more(r) && pthread_create(&r->thread, nullptr, prefetch_main, r) == 0;
     }
 }
 
 void mongodb_reader_wait(struct mongodb_reader *r)
 {
-    if (r != NULL && r->has_thread) {
-        (void)pthread_join(r->thread, NULL);
+    if (r != nullptr && r->has_thread) {
+        (void)pthread_join(r->thread, nullptr);
         r->has_thread = false;
     }
 }

@@ -28,7 +28,7 @@ enum { REPLY_ITEMS_MAX = 2000, COUNT_ITEMS_MAX = 10000, LIVE_TRIES = 2 };
 static void close_cursor(struct mongodb_walk *w)
 {
     mongodb_reader_destroy(w->reader);
-    w->reader = NULL;
+    w->reader = nullptr;
     mongodb_clear_doc(&w->leg_from);
     mongodb_clear_doc(&w->leg_upto);
     w->is_window = false;
@@ -36,7 +36,7 @@ static void close_cursor(struct mongodb_walk *w)
 
 static void walk_destroy(struct mongodb_walk *w)
 {
-    if (w != NULL) {
+    if (w != nullptr) {
         close_cursor(w);
         mongodb_sieve_destroy(w->sieve);
         mongodb_newest_destroy(w->newest);
@@ -51,30 +51,30 @@ void mongodb_live_close(struct mongodb_store *s)
 {
     mongodb_reader_destroy(s->live.reader);
     mongodb_sieve_destroy(s->live.sieve);
-    s->live.sieve = NULL;
+    s->live.sieve = nullptr;
     mongodb_clear_doc(&s->live.leg_from);
     mongodb_clear_doc(&s->live.leg_upto);
     dr_free(s->live.range_text);
-    s->live.reader = NULL;
-    s->live.range_text = NULL;
+    s->live.reader = nullptr;
+    s->live.range_text = nullptr;
     s->live.after.len = 0;
 }
 
 static void end_leg(struct mongodb_walk *w)
 {
-    if (w->sieve != NULL) {
+    if (w->sieve != nullptr) {
         close_cursor(w);
         mongodb_sieve_end_window(w);
         return;
     }
     DR_AUTO(bson) bson_t *missed = mongodb_walk_missed_key(w);
-    w->is_end = missed == NULL && ((!w->has_legs && !w->is_window) || w->leg_upto == NULL);
+    w->is_end = missed == nullptr && ((!w->has_legs && !w->is_window) || w->leg_upto == nullptr);
     w->looked += w->is_window ? MONGODB_WINDOW_ITEMS : 0;
     /* An index with further fields may have returned some documents of the missed key. */
-    bool is_reached = missed != NULL && w->at.kind == MONGODB_AT_KEY &&
+    bool is_reached = missed != nullptr && w->at.kind == MONGODB_AT_KEY &&
                       mongodb_key_compare(w->at.key, missed) == 0;
     if (!w->is_end && !is_reached) {
-        mongodb_position_jump(&w->at, missed != NULL ? missed : w->leg_upto);
+        mongodb_position_jump(&w->at, missed != nullptr ? missed : w->leg_upto);
     }
     close_cursor(w);
 }
@@ -83,9 +83,9 @@ static void end_leg(struct mongodb_walk *w)
  * a window when time is up. */
 static enum dr_code next_doc(struct mongodb_walk *w, const bson_t **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     while (!w->is_end) {
-        if (w->reader == NULL) {
+        if (w->reader == nullptr) {
             if (w->looked >= MONGODB_WINDOW_ITEMS && w->until > 0 && dr_mono_now() >= w->until &&
                 !w->must_find) {
                 break;
@@ -96,8 +96,8 @@ static enum dr_code next_doc(struct mongodb_walk *w, const bson_t **out, struct 
             }
         }
         *out = mongodb_reader_next(w->reader);
-        if (*out != NULL) {
-            w->looked += w->sieve == NULL ? 1 : 0;
+        if (*out != nullptr) {
+            w->looked += w->sieve == nullptr ? 1 : 0;
             return DR_OK;
         }
         DR_TRY(mongodb_reader_status(w->reader, w->s, err));
@@ -116,7 +116,7 @@ static enum dr_code fail_lying(const struct mongodb_walk *w, const bson_t *doc, 
     if (bson_iter_init_find(&it, doc, "_id")) {
         (void)bson_append_iter(&id, "_id", 3, &it);
     }
-    char *text = bson_as_relaxed_extended_json(&id, NULL);
+    char *text = bson_as_relaxed_extended_json(&id, nullptr);
     enum dr_code rc =
         dr_fail(err, DR_CORRUPT,
                 "%s: the document %.200s %s; rebuild that index (validate tells more) before "
@@ -134,8 +134,8 @@ static enum dr_code check_order(struct mongodb_walk *w, const bson_t *doc, const
     if (!w->is_sharded) {
         return DR_OK;
     }
-    bool is_in = (w->leg_from == NULL || mongodb_key_compare(key, w->leg_from) >= 0) &&
-                 (w->leg_upto == NULL || mongodb_key_compare(key, w->leg_upto) < 0);
+    bool is_in = (w->leg_from == nullptr || mongodb_key_compare(key, w->leg_from) >= 0) &&
+                 (w->leg_upto == nullptr || mongodb_key_compare(key, w->leg_upto) < 0);
     if (!is_in) {
         return fail_lying(w, doc,
                           w->s->coll.sharding == DR_SHARDED_HASHED
@@ -172,7 +172,7 @@ static void make_item_key(const struct mongodb_coll *c, const bson_t *doc, bson_
 static void advance(struct mongodb_walk *w, const bson_t *key, bool is_single, uint64_t id_hash)
 {
     w->must_find = false;
-    if (w->sieve != NULL) {
+    if (w->sieve != nullptr) {
         mongodb_sieve_advance(w, id_hash);
         return;
     }
@@ -198,7 +198,7 @@ static enum dr_code give_doc(struct mongodb_walk *w, const bson_t *doc, struct d
     bool is_single = true, is_kept = false;
     uint64_t id_hash = mongodb_id_hash(doc);
     *is_given_out = *is_full_out = false;
-    if (w->pattern != NULL && !mongodb_walk_is_sieved(w)) {
+    if (w->pattern != nullptr && !mongodb_walk_is_sieved(w)) {
         bson_destroy(&index_key);
         is_single = mongodb_index_key(w->pattern, doc, false, &index_key);
         DR_TRY(check_order(w, doc, &index_key, err));
@@ -213,7 +213,7 @@ static enum dr_code give_doc(struct mongodb_walk *w, const bson_t *doc, struct d
         w->must_find = must_find;
         return DR_OK;
     }
-    if (batch != NULL) {
+    if (batch != nullptr) {
         bson_destroy(&key);
         make_item_key(&w->s->coll, doc, &key);
         uint32_t value_len = w->with_values ? doc->len : 0;
@@ -222,7 +222,7 @@ static enum dr_code give_doc(struct mongodb_walk *w, const bson_t *doc, struct d
             return DR_OK;
         }
         DR_TRY(dr_batch_add(batch, bson_get_data(&key), key.len,
-                            w->with_values ? bson_get_data(doc) : NULL, value_len, err));
+                            w->with_values ? bson_get_data(doc) : nullptr, value_len, err));
     }
     *is_given_out = true;
     advance(w, &index_key, is_single, id_hash);
@@ -234,54 +234,56 @@ static enum dr_code give_doc(struct mongodb_walk *w, const bson_t *doc, struct d
 static char *range_text(const struct mongodb_walk *w)
 {
     DR_AUTO(json) json_t *j = dr_range_to_json(w->range);
-    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
-    return text == NULL ? NULL
-                        : dr_asprintf("%s %s %s", w->with_values ? "values" : "keys", text,
-                                      w->range->spec == NULL ? "" : w->range->spec);
+    DR_AUTO(free) char *text = j == nullptr ? nullptr : dr_json_text(j);
+    return text == nullptr ? nullptr
+                           : dr_asprintf("%s %s %s", w->with_values ? "values" : "keys", text,
+                                         w->range->spec == nullptr ? "" : w->range->spec);
 }
 
 /* Keeps the cursor open for a scan that continues at exactly this position. */
 static void keep_live(struct mongodb_walk *w, const struct dr_cursor *after)
 {
     struct mongodb_live *live = &w->s->live;
-    char *text = (w->reader == NULL && w->sieve == NULL) || w->is_end ? NULL : range_text(w);
-    if (text == NULL) {
+    char *text =
+        (w->reader == nullptr && w->sieve == nullptr) || w->is_end ? nullptr : range_text(w);
+    if (text == nullptr) {
         return;
     }
     live->range_text = text;
     live->reader = w->reader;
     live->sieve = w->sieve;
-    w->sieve = NULL;
+    w->sieve = nullptr;
     live->epoch = w->s->coll.epoch;
     live->after = *after;
     live->leg_from = w->leg_from;
     live->leg_upto = w->leg_upto;
     live->is_window = w->is_window;
-    w->reader = NULL;
-    w->leg_from = w->leg_upto = NULL;
+    w->reader = nullptr;
+    w->leg_from = w->leg_upto = nullptr;
 }
 
 bool mongodb_live_is_at(const struct mongodb_store *s, const struct dr_cursor *position)
 {
-    return s->live.range_text != NULL && position != NULL && s->live.after.len == position->len &&
+    return s->live.range_text != nullptr && position != nullptr &&
+           s->live.after.len == position->len &&
            memcmp(s->live.after.data, position->data, position->len) == 0;
 }
 
 static void take_live(struct mongodb_walk *w, const struct dr_cursor *from)
 {
     struct mongodb_live *live = &w->s->live;
-    DR_AUTO(free) char *text = mongodb_live_is_at(w->s, from) ? range_text(w) : NULL;
+    DR_AUTO(free) char *text = mongodb_live_is_at(w->s, from) ? range_text(w) : nullptr;
     bool is_ours =
-        text != NULL && strcmp(text, live->range_text) == 0 && live->epoch == w->s->coll.epoch;
+        text != nullptr && strcmp(text, live->range_text) == 0 && live->epoch == w->s->coll.epoch;
     if (is_ours) {
         w->reader = live->reader;
         w->sieve = live->sieve;
-        live->sieve = NULL;
+        live->sieve = nullptr;
         w->leg_from = live->leg_from;
         w->leg_upto = live->leg_upto;
         w->is_window = live->is_window;
-        live->reader = NULL;
-        live->leg_from = live->leg_upto = NULL;
+        live->reader = nullptr;
+        live->leg_from = live->leg_upto = nullptr;
     }
     mongodb_live_close(w->s);
 }
@@ -290,7 +292,7 @@ static void take_live(struct mongodb_walk *w, const struct dr_cursor *from)
 static enum dr_code check_position(const struct mongodb_walk *w, struct dr_err *err)
 {
     bson_iter_t part, it;
-    bool is_same = w->at.kind != MONGODB_AT_KEY || w->pattern != NULL;
+    bool is_same = w->at.kind != MONGODB_AT_KEY || w->pattern != nullptr;
     if (w->at.kind == MONGODB_AT_KEY && is_same) {
         is_same = bson_count_keys(w->pattern) == bson_count_keys(w->at.key);
         (void)bson_iter_init(&part, w->pattern);
@@ -317,7 +319,7 @@ static enum dr_code walk_prepare(struct mongodb_store *s, const struct dr_range 
 static enum dr_code walk_create(struct mongodb_store *s, const struct dr_range *range,
                                 bool with_values, struct mongodb_walk **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(mongodb_node_use(s, range->node, err));
     DR_TRY(mongodb_coll_use(s, range->collection, err));
     if (!s->coll.is_there) {
@@ -344,22 +346,22 @@ static enum dr_code fill_batch(struct mongodb_walk *w, const struct dr_budget *b
                                struct dr_batch *batch, struct dr_err *err)
 {
     dr_mono_ms begun = dr_mono_now();
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     bool is_full = false, is_given = false;
     w->until = begun + (dr_mono_ms)(budget->ms_max < UINT32_MAX ? budget->ms_max : UINT32_MAX);
     while (!is_full && batch->count < budget->items_max) {
         DR_TRY(next_doc(w, &doc, err));
-        if (doc == NULL) {
+        if (doc == nullptr) {
             break;
         }
         DR_TRY(give_doc(w, doc, batch, budget->bytes_max, &is_given, &is_full, err));
         if (is_full) {
             mongodb_reader_unread(w->reader);
-            w->looked -= w->sieve == NULL ? 1 : 0;
+            w->looked -= w->sieve == nullptr ? 1 : 0;
         }
         const bool has_moved =
             batch->count > 0 ||
-            (w->newest != NULL && !mongodb_walk_is_sieved(w) && w->looked > w->at.id_count);
+            (w->newest != nullptr && !mongodb_walk_is_sieved(w) && w->looked > w->at.id_count);
         if (has_moved && (uint64_t)(dr_mono_now() - begun) >= budget->ms_max) {
             break;
         }
@@ -380,9 +382,9 @@ static enum dr_code scan_walk(struct mongodb_store *s, struct mongodb_walk *w,
     }
     DR_TRY(mongodb_confirm_writes(s, err));
     take_live(w, from);
-    *was_live_out = w->reader != NULL || w->sieve != NULL;
+    *was_live_out = w->reader != nullptr || w->sieve != nullptr;
     w->must_find = mongodb_walk_is_sieved(w) && !*was_live_out && w->at.kind != MONGODB_AT_START;
-    if (w->reader != NULL) {
+    if (w->reader != nullptr) {
         mongodb_reader_resize(w->reader, w->reply_items);
     }
     w->reply_items += w->at.id_count; /* a new cursor returns these again */
@@ -406,7 +408,7 @@ static enum dr_code scan_once(struct mongodb_store *s, const struct dr_range *ra
                               const struct dr_budget *budget, const struct dr_cursor *from,
                               struct dr_batch *batch, bool *was_live_out, struct dr_err *err)
 {
-    struct mongodb_walk *w = NULL;
+    struct mongodb_walk *w = nullptr;
     *was_live_out = false;
     enum dr_code rc = walk_create(s, range, budget->with_values, &w, err);
     if (rc != DR_OK) {
@@ -444,7 +446,7 @@ static enum dr_code count_by_server(struct mongodb_walk *w, uint64_t *rows_out, 
     static const bson_t everything = BSON_INITIALIZER;
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     bson_iter_t it;
-    const bson_t *query = w->query == NULL ? &everything : w->query;
+    const bson_t *query = w->query == nullptr ? &everything : w->query;
     DR_AUTO(bson)
     bson_t *command = BCON_NEW("aggregate", BCON_UTF8(c->name), "pipeline", "[", "{", "$match",
                                BCON_DOCUMENT(query), "}", "{", "$group", "{", "_id", BCON_NULL, "n",
@@ -462,20 +464,20 @@ static enum dr_code count_by_server(struct mongodb_walk *w, uint64_t *rows_out, 
 static enum dr_code count_by_walk(struct mongodb_walk *w, struct mongodb_tally *t,
                                   struct dr_err *err)
 {
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     bool is_given = false, is_full = false;
     enum dr_code rc = DR_OK;
     w->until = t->until;
     w->reply_items = t->items_max < COUNT_ITEMS_MAX ? (uint32_t)t->items_max : COUNT_ITEMS_MAX;
     while (rc == DR_OK && t->count < t->items_max) {
         rc = next_doc(w, &doc, err);
-        if (rc != DR_OK || doc == NULL) {
+        if (rc != DR_OK || doc == nullptr) {
             break;
         }
-        if (t->first != NULL && *t->first == NULL) {
+        if (t->first != nullptr && *t->first == nullptr) {
             *t->first = bson_copy(doc);
         }
-        rc = give_doc(w, doc, NULL, 0, &is_given, &is_full, err);
+        rc = give_doc(w, doc, nullptr, 0, &is_given, &is_full, err);
         t->count += is_given ? 1 : 0;
         if (t->until > 0 && t->count % COUNT_ITEMS_MAX == 0 && dr_mono_now() >= t->until) {
             break;
@@ -490,7 +492,7 @@ enum dr_code mongodb_walk_tally(struct mongodb_store *s, const bson_t *query, co
 {
     const struct mongodb_coll *c = &s->coll;
     struct dr_range range = {.collection = c->ns, .access = DR_BY_INDEX, .index = index};
-    if (index == NULL) {
+    if (index == nullptr) {
         range.access = c->kind != MONGODB_SHARDED         ? DR_BY_SCAN
                        : c->sharding == DR_SHARDED_HASHED ? DR_BY_SHARD_HASHED
                                                           : DR_BY_SHARD_RANGE;
@@ -502,7 +504,7 @@ enum dr_code mongodb_walk_tally(struct mongodb_store *s, const bson_t *query, co
     w->s = s;
     w->range = &range;
     w->query = query;
-    w->with_values = t->first != NULL;
+    w->with_values = t->first != nullptr;
     enum dr_code rc = mongodb_walk_choose(w, err);
     if (rc == DR_OK) {
         rc = count_by_walk(w, t, err);
@@ -514,11 +516,11 @@ enum dr_code mongodb_walk_tally(struct mongodb_store *s, const bson_t *query, co
 enum dr_code mongodb_count(void *impl, const struct dr_range *range, uint64_t *rows_out,
                            struct dr_err *err)
 {
-    struct mongodb_walk *w = NULL;
+    struct mongodb_walk *w = nullptr;
     *rows_out = 0;
     DR_TRY(walk_create(impl, range, false, &w, err));
     enum dr_code rc = DR_OK;
-    if (w->pattern == NULL) {
+    if (w->pattern == nullptr) {
         rc = count_by_server(w, rows_out, err);
     } else {
         struct mongodb_tally t = {.items_max = UINT64_MAX};

@@ -19,7 +19,7 @@ static_assert(HEAD_BYTES + 4 + KEY_BYTES_MAX + 5 + 8 * MONGODB_IDS_MAX <= DR_CUR
 void mongodb_position_fini(struct mongodb_position *p)
 {
     bson_destroy(p->key);
-    p->key = NULL;
+    p->key = nullptr;
     p->kind = MONGODB_AT_START;
     p->id_count = 0;
     p->given = 0;
@@ -44,7 +44,7 @@ static enum dr_code decode_key(const struct dr_cursor *from, struct mongodb_posi
     uint64_t key_bytes = dr_get_le(from->data + HEAD_BYTES, 4);
     if (key_bytes > KEY_BYTES_MAX || from->len < at + key_bytes + 5 ||
         !bson_init_static(&key, from->data + at, (size_t)key_bytes) ||
-        !bson_validate(&key, BSON_VALIDATE_NONE, NULL) || bson_count_keys(&key) == 0) {
+        !bson_validate(&key, BSON_VALIDATE_NONE, nullptr) || bson_count_keys(&key) == 0) {
         return fail_damaged(err);
     }
     at += key_bytes;
@@ -66,7 +66,7 @@ enum dr_code mongodb_position_decode(const struct dr_cursor *from, struct mongod
                                      struct dr_err *err)
 {
     mongodb_position_fini(out);
-    if (from == NULL || from->len == 0) {
+    if (from == nullptr || from->len == 0) {
         return DR_OK;
     }
     if (from->len < HEAD_BYTES || from->len > DR_CURSOR_BYTES_MAX || from->data[0] != VERSION) {
@@ -174,7 +174,7 @@ bool mongodb_position_has(const struct mongodb_position *p, const bson_t *key, u
 bool mongodb_is_hashed(const bson_iter_t *pattern_part)
 {
     return BSON_ITER_HOLDS_UTF8(pattern_part) &&
-           strcmp(bson_iter_utf8(pattern_part, NULL), "hashed") == 0;
+           strcmp(bson_iter_utf8(pattern_part, nullptr), "hashed") == 0;
 }
 
 /* Is there an array anywhere on the path, its end included? */
@@ -187,14 +187,14 @@ static bool has_array(const bson_t *doc, const char *path)
     }
     for (;;) {
         const char *dot = strchr(name, '.');
-        int length = dot == NULL ? (int)strlen(name) : (int)(dot - name);
+        int length = dot == nullptr ? (int)strlen(name) : (int)(dot - name);
         if (!bson_iter_find_w_len(&it, name, length)) {
             return false;
         }
         if (BSON_ITER_HOLDS_ARRAY(&it)) {
             return true;
         }
-        if (dot == NULL || !bson_iter_recurse(&it, &child)) {
+        if (dot == nullptr || !bson_iter_recurse(&it, &child)) {
             return false;
         }
         it = child;
@@ -216,7 +216,7 @@ bool mongodb_index_key(const bson_t *pattern, const bson_t *doc, bool is_flat, b
             is_single = false;
         }
         if (mongodb_is_hashed(&part)) {
-            (void)bson_append_int64(out, path, -1, mongodb_hash(is_there ? &it : NULL));
+            (void)bson_append_int64(out, path, -1, mongodb_hash(is_there ? &it : nullptr));
         } else if (is_there) {
             (void)bson_append_iter(out, path, -1, &it);
         } else {

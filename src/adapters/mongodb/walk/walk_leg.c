@@ -13,7 +13,7 @@ enum { PATHS_MAX = 2 * DR_KEY_PARTS_MAX + 33 };
 
 bool mongodb_walk_is_sieved(const struct mongodb_walk *w)
 {
-    return w->range->access == DR_BY_INDEX && w->query != NULL;
+    return w->range->access == DR_BY_INDEX && w->query != nullptr;
 }
 
 /* Whether an index with holes covers the filter is checked when a cursor is opened. */
@@ -32,7 +32,7 @@ static enum dr_code find_index(struct mongodb_walk *w, struct dr_err *err)
                        "%s: the index %s is hidden, or has no order of values; plan again",
                        r->collection, r->index);
     }
-    if (mongodb_index_has_holes(&index) && w->query == NULL) {
+    if (mongodb_index_has_holes(&index) && w->query == nullptr) {
         return dr_fail(err, DR_CONFLICT,
                        "%s: the index %s is sparse or partial, so a scan of it would miss "
                        "documents; plan again",
@@ -76,7 +76,7 @@ enum dr_code mongodb_walk_choose(struct mongodb_walk *w, struct dr_err *err)
     if (w->range->access == DR_BY_INDEX) {
         enum dr_code rc = find_index(w, err);
         w->has_positions =
-            rc == DR_OK && w->has_positions && w->query == NULL && is_ascending(w->pattern);
+            rc == DR_OK && w->has_positions && w->query == nullptr && is_ascending(w->pattern);
         return rc;
     }
     if (is_by_key) {
@@ -85,7 +85,7 @@ enum dr_code mongodb_walk_choose(struct mongodb_walk *w, struct dr_err *err)
     if (c->kind == MONGODB_TIMESERIES) {
         return DR_OK;
     }
-    w->is_sharded = c->kind == MONGODB_SHARDED && c->pattern != NULL;
+    w->is_sharded = c->kind == MONGODB_SHARDED && c->pattern != nullptr;
     w->has_positions = true;
     w->pattern = w->is_sharded ? bson_copy(c->pattern) : BCON_NEW("_id", BCON_INT32(1));
     w->has_legs = w->is_sharded && (!is_by_key || has_hashed_part(w->pattern));
@@ -106,18 +106,18 @@ static enum dr_code take_chunk(void *arg, const bson_t *chunk, struct dr_err *er
     struct leg_search *search = arg;
     bson_iter_t it;
     const char *shard = bson_iter_init_find(&it, chunk, "shard") && BSON_ITER_HOLDS_UTF8(&it)
-                            ? bson_iter_utf8(&it, NULL)
+                            ? bson_iter_utf8(&it, nullptr)
                             : "";
     if (search->w->range->access == DR_BY_SCAN && strcmp(shard, search->w->range->node) != 0) {
         return DR_OK;
     }
     search->min = mongodb_copy_part(chunk, "min");
     search->max = mongodb_copy_part(chunk, "max");
-    if (search->min == NULL || search->max == NULL) {
+    if (search->min == nullptr || search->max == nullptr) {
         return dr_fail(err, DR_CORRUPT, "%s: config.chunks has a chunk without bounds",
                        search->w->range->collection);
     }
-    if (search->from == NULL || mongodb_key_compare(search->max, search->from) > 0) {
+    if (search->from == nullptr || mongodb_key_compare(search->max, search->from) > 0) {
         return DR_STOPPED;
     }
     mongodb_clear_doc(&search->min);
@@ -141,19 +141,19 @@ static bool is_all_of(const bson_t *bound, bson_type_t type)
  * has a last leg of its own, which is read by equality. */
 static bool is_top_leg(const struct mongodb_walk *w)
 {
-    return w->leg_from != NULL && is_all_of(w->leg_from, BSON_TYPE_MAXKEY);
+    return w->leg_from != nullptr && is_all_of(w->leg_from, BSON_TYPE_MAXKEY);
 }
 
 static bool has_min(const struct mongodb_walk *w)
 {
-    return w->leg_from != NULL && !is_all_of(w->leg_from, BSON_TYPE_MINKEY) && !is_top_leg(w);
+    return w->leg_from != nullptr && !is_all_of(w->leg_from, BSON_TYPE_MINKEY) && !is_top_leg(w);
 }
 
 bson_t *mongodb_walk_missed_key(const struct mongodb_walk *w)
 {
     bson_iter_t it;
-    if (w->leg_upto != NULL || !has_min(w) || !w->has_positions || has_hashed_part(w->pattern)) {
-        return NULL;
+    if (w->leg_upto != nullptr || !has_min(w) || !w->has_positions || has_hashed_part(w->pattern)) {
+        return nullptr;
     }
     bson_t *key = bson_new();
     (void)bson_iter_init(&it, w->pattern);
@@ -166,14 +166,14 @@ bson_t *mongodb_walk_missed_key(const struct mongodb_walk *w)
 /* The later of two lower bounds; takes both over. NULL is open. */
 static bson_t *later_of(bson_t *a, bson_t *b)
 {
-    bool is_a = b == NULL || (a != NULL && mongodb_key_compare(a, b) >= 0);
+    bool is_a = b == nullptr || (a != nullptr && mongodb_key_compare(a, b) >= 0);
     mongodb_clear_doc(is_a ? &b : &a);
     return is_a ? a : b;
 }
 
 static bson_t *earlier_of(bson_t *a, bson_t *b)
 {
-    bool is_a = b == NULL || (a != NULL && mongodb_key_compare(a, b) <= 0);
+    bool is_a = b == nullptr || (a != nullptr && mongodb_key_compare(a, b) <= 0);
     mongodb_clear_doc(is_a ? &b : &a);
     return is_a ? a : b;
 }
@@ -182,7 +182,7 @@ static enum dr_code bound_doc(const struct mongodb_walk *w, const struct dr_boun
                               bson_t **out, struct dr_err *err)
 {
     DR_AUTO(document) bson_t doc = BSON_INITIALIZER;
-    *out = NULL;
+    *out = nullptr;
     if (bound->parts == 0) {
         return DR_OK;
     }
@@ -209,8 +209,8 @@ static enum dr_code cut_leg(struct mongodb_walk *w, struct dr_err *err)
         rc = DR_OK;
         w->leg_from = later_of(w->leg_from, search.min);
         w->leg_upto = earlier_of(w->leg_upto, search.max);
-        search.min = search.max = NULL;
-        w->is_end = w->leg_upto != NULL && mongodb_key_compare(w->leg_from, w->leg_upto) >= 0;
+        search.min = search.max = nullptr;
+        w->is_end = w->leg_upto != nullptr && mongodb_key_compare(w->leg_from, w->leg_upto) >= 0;
     }
     mongodb_clear_doc(&search.min);
     mongodb_clear_doc(&search.max);
@@ -220,7 +220,7 @@ static enum dr_code cut_leg(struct mongodb_walk *w, struct dr_err *err)
 /* Where to read from here: the bounds of the range and the position, and of a chunk for a leg. */
 static enum dr_code set_leg(struct mongodb_walk *w, struct dr_err *err)
 {
-    bson_t *lowest = NULL;
+    bson_t *lowest = nullptr;
     enum dr_code rc = DR_OK;
     bool is_bound = w->is_sharded && w->range->access != DR_BY_SCAN;
     mongodb_clear_doc(&w->leg_from);
@@ -231,13 +231,13 @@ static enum dr_code set_leg(struct mongodb_walk *w, struct dr_err *err)
     if (rc == DR_OK && is_bound) {
         rc = bound_doc(w, &w->range->upto, &w->leg_upto, err);
     }
-    bson_t *reached = w->at.kind == MONGODB_AT_KEY ? bson_copy(w->at.key) : NULL;
+    bson_t *reached = w->at.kind == MONGODB_AT_KEY ? bson_copy(w->at.key) : nullptr;
     w->leg_from = later_of(reached, lowest);
     if (rc == DR_OK && w->has_legs && !is_top_leg(w)) {
         rc = cut_leg(w, err);
     }
     /* MaxKey belongs to the last chunk, but `max` is exclusive, so leave the end open. */
-    if (w->leg_upto != NULL && is_all_of(w->leg_upto, BSON_TYPE_MAXKEY)) {
+    if (w->leg_upto != nullptr && is_all_of(w->leg_upto, BSON_TYPE_MAXKEY)) {
         mongodb_clear_doc(&w->leg_upto);
     }
     return rc;
@@ -272,10 +272,10 @@ static void append_projection(const struct mongodb_walk *w, bson_t *opts)
     const struct mongodb_coll *c = &w->s->coll;
     bson_t fields;
     uint32_t count = 1;
-    if (c->kind == MONGODB_SHARDED && c->pattern != NULL) {
+    if (c->kind == MONGODB_SHARDED && c->pattern != nullptr) {
         collect_paths(c->pattern, path, &count);
     }
-    if (w->pattern != NULL) {
+    if (w->pattern != nullptr) {
         collect_paths(w->pattern, path, &count);
     }
     (void)bson_append_document_begin(opts, "projection", -1, &fields);
@@ -308,7 +308,7 @@ mongoc_cursor_t *mongodb_walk_find(const struct mongodb_walk *w, const bson_t *q
     const struct mongodb_coll *c = &w->s->coll;
     /* Secondaries, and the read concern "available", would show orphans. */
     BCON_APPEND(opts, "readConcern", "{", "level", "local", "}");
-    if (!with_values && w->newest == NULL) {
+    if (!with_values && w->newest == nullptr) {
         append_projection(w, opts);
     }
     mongodb_append_collation(c, opts);
@@ -319,7 +319,7 @@ mongoc_cursor_t *mongodb_walk_find(const struct mongodb_walk *w, const bson_t *q
 static mongoc_cursor_t *find_here(const struct mongodb_walk *w, int64_t skip)
 {
     static const bson_t everything = BSON_INITIALIZER;
-    bool is_all = w->query == NULL || skip > 0;
+    bool is_all = w->query == nullptr || skip > 0;
     DR_AUTO(document) bson_t opts = BSON_INITIALIZER;
     if (skip > 0) {
         (void)bson_append_int64(&opts, "skip", -1, skip);
@@ -327,7 +327,7 @@ static mongoc_cursor_t *find_here(const struct mongodb_walk *w, int64_t skip)
     } else {
         (void)bson_append_int64(&opts, "batchSize", -1, w->reply_items);
     }
-    if (w->pattern != NULL) {
+    if (w->pattern != nullptr) {
         if (w->range->access == DR_BY_INDEX) {
             BSON_APPEND_UTF8(&opts, "hint", w->range->index);
         } else {
@@ -340,15 +340,15 @@ static mongoc_cursor_t *find_here(const struct mongodb_walk *w, int64_t skip)
     if (has_min(w)) {
         append_bound(w, "min", w->leg_from, &opts);
     }
-    if (w->leg_upto != NULL) {
+    if (w->leg_upto != nullptr) {
         append_bound(w, "max", w->leg_upto, &opts);
     }
     const bson_t *query = is_all ? &everything : w->query;
     bson_t *top = is_top_leg(w)
                       ? BCON_NEW("$and", "[", BCON_DOCUMENT(w->leg_from), BCON_DOCUMENT(query), "]")
-                      : NULL;
+                      : nullptr;
     mongoc_cursor_t *cursor =
-        mongodb_walk_find(w, top != NULL ? top : query, w->with_values && skip == 0, &opts);
+        mongodb_walk_find(w, top != nullptr ? top : query, w->with_values && skip == 0, &opts);
     bson_destroy(top);
     return cursor;
 }
@@ -356,13 +356,13 @@ static mongoc_cursor_t *find_here(const struct mongodb_walk *w, int64_t skip)
 /* Ends the leg after one window of keys, unless fewer are left or all are equal. */
 static enum dr_code cut_window(struct mongodb_walk *w, struct dr_err *err)
 {
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     DR_AUTO(document) bson_t key = BSON_INITIALIZER;
     mongoc_cursor_t *cursor = find_here(w, MONGODB_WINDOW_ITEMS);
     if (mongoc_cursor_next(cursor, &doc)) {
         bson_destroy(&key);
         (void)mongodb_index_key(w->pattern, doc, false, &key);
-        if (w->leg_from == NULL || mongodb_key_compare(&key, w->leg_from) > 0) {
+        if (w->leg_from == nullptr || mongodb_key_compare(&key, w->leg_from) > 0) {
             mongodb_clear_doc(&w->leg_upto);
             w->leg_upto = bson_copy(&key);
             w->is_window = true;
@@ -377,7 +377,7 @@ enum dr_code mongodb_walk_open(struct mongodb_walk *w, struct dr_err *err)
         return mongodb_sieve_open(w, err);
     }
     DR_TRY(set_leg(w, err));
-    if (!w->is_end && w->query != NULL && w->has_positions && !is_top_leg(w)) {
+    if (!w->is_end && w->query != nullptr && w->has_positions && !is_top_leg(w)) {
         DR_TRY(cut_window(w, err));
     }
     if (!w->is_end) {

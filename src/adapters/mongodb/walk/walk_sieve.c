@@ -26,7 +26,7 @@ struct mongodb_sieve {
 
 void mongodb_sieve_destroy(struct mongodb_sieve *v)
 {
-    if (v != NULL) {
+    if (v != nullptr) {
         mongoc_cursor_destroy(v->candidates);
         bson_destroy(v->order);
         bson_destroy(v->last_key);
@@ -100,7 +100,7 @@ static bool is_range_of_one_type(const bson_iter_t *term)
 static void push(bson_t *list, uint32_t at, const bson_t *doc)
 {
     char digits[16];
-    const char *name = NULL;
+    const char *name = nullptr;
     (void)bson_uint32_to_string(at, &name, digits, sizeof digits);
     (void)bson_append_document(list, name, -1, doc);
 }
@@ -108,7 +108,7 @@ static void push(bson_t *list, uint32_t at, const bson_t *doc)
 static void push_term(bson_t *list, const bson_iter_t *term)
 {
     DR_AUTO(document) bson_t doc = BSON_INITIALIZER;
-    (void)bson_append_iter(&doc, NULL, 0, term);
+    (void)bson_append_iter(&doc, nullptr, 0, term);
     push(list, bson_count_keys(list), &doc);
 }
 
@@ -135,14 +135,14 @@ static void keep_prefix(struct terms *t, const bson_t *pattern, struct loose *l)
                 is_range = is_range || is_range_of_one_type(&t->at[i].it);
             }
         }
-        l->field = is_range && !goes_on ? bson_iter_key(&part) : NULL;
+        l->field = is_range && !goes_on ? bson_iter_key(&part) : nullptr;
     }
 }
 
 static bool is_in_condition(const bson_iter_t *term, const bson_t *condition)
 {
     bson_iter_t it;
-    return condition != NULL && bson_iter_init_find(&it, condition, bson_iter_key(term)) &&
+    return condition != nullptr && bson_iter_init_find(&it, condition, bson_iter_key(term)) &&
            mongodb_compare(&it, term) == 0;
 }
 
@@ -157,7 +157,7 @@ static bool keep_branches(const bson_iter_t *term, const bson_t *pattern, struct
     bool is_bound = bson_iter_recurse(term, &it);
     for (uint32_t i = 0; is_bound && mongodb_next_document(&it, &branch); i++) {
         struct loose inner = {.terms = bson_new()};
-        loosen(&branch, pattern, NULL, false, &inner);
+        loosen(&branch, pattern, nullptr, false, &inner);
         is_bound = !bson_empty(inner.terms);
         l->is_wider = l->is_wider || inner.is_wider;
         DR_AUTO(bson) bson_t *all = BCON_NEW("$and", BCON_ARRAY(inner.terms));
@@ -176,7 +176,7 @@ static bool keep_branches(const bson_iter_t *term, const bson_t *pattern, struct
 static void loosen(const bson_t *query, const bson_t *pattern, const bson_t *condition,
                    bool may_branch, struct loose *l)
 {
-    struct terms t = {0};
+    struct terms t = {};
     collect_terms(query, 0, &t);
     keep_prefix(&t, pattern, l);
     for (uint32_t i = 0; i < t.count; i++) {
@@ -218,11 +218,11 @@ static bool can_fetch_by_id(const struct mongodb_walk *w, const bson_t *index)
 static void open_candidates(struct mongodb_walk *w, bson_t *terms, bson_t *order)
 {
     bson_iter_t from;
-    const char *field = order != NULL && bson_iter_init(&from, order) && bson_iter_next(&from)
+    const char *field = order != nullptr && bson_iter_init(&from, order) && bson_iter_next(&from)
                             ? bson_iter_key(&from)
-                            : NULL;
+                            : nullptr;
     w->sieve = dr_calloc(1, sizeof *w->sieve);
-    if (field != NULL && w->at.kind == MONGODB_AT_KEY &&
+    if (field != nullptr && w->at.kind == MONGODB_AT_KEY &&
         bson_iter_init_find(&from, w->at.key, field)) {
         DR_AUTO(bson) bson_t *rest = BCON_NEW(field, "{", "$gte", BCON_ITER(&from), "}");
         push(terms, bson_count_keys(terms), rest);
@@ -232,7 +232,7 @@ static void open_candidates(struct mongodb_walk *w, bson_t *terms, bson_t *order
     DR_AUTO(bson)
     bson_t *opts =
         BCON_NEW("hint", BCON_UTF8(w->range->index), "batchSize", BCON_INT32(MONGODB_WINDOW_ITEMS));
-    if (field != NULL) {
+    if (field != nullptr) {
         BSON_APPEND_DOCUMENT(opts, "sort", order);
     }
     w->sieve->order = order;
@@ -246,14 +246,14 @@ static enum dr_code choose_sieve(struct mongodb_walk *w, const bson_t *index, st
     struct mongodb_explained f;
     struct loose l = {.terms = bson_new()};
     bool is_partial = mongodb_document(index, "partialFilterExpression", &condition);
-    loosen(w->query, w->pattern, is_partial ? &condition : NULL, true, &l);
+    loosen(w->query, w->pattern, is_partial ? &condition : nullptr, true, &l);
     bool is_whole = !l.is_wider || bson_empty(l.terms); /* $expr may have bounds of its own */
     if (is_partial) {
         push(l.terms, bson_count_keys(l.terms), &condition);
     }
     DR_AUTO(bson)
     bson_t *query = is_whole ? bson_copy(w->query) : BCON_NEW("$and", BCON_ARRAY(l.terms));
-    bson_t *order = is_whole || l.field == NULL ? NULL : BCON_NEW(l.field, BCON_INT32(1));
+    bson_t *order = is_whole || l.field == nullptr ? nullptr : BCON_NEW(l.field, BCON_INT32(1));
     enum dr_code rc = mongodb_explain(w->s, query, w->range->index, order, &f, err);
     if (!mongodb_is_narrowed(&f)) {
         bson_reinit(l.terms); /* every document of the index is a candidate */
@@ -274,7 +274,7 @@ static enum dr_code choose_sieve(struct mongodb_walk *w, const bson_t *index, st
 static enum dr_code read_window(struct mongodb_walk *w, bson_t *ids, struct dr_err *err)
 {
     struct mongodb_sieve *v = w->sieve;
-    const bson_t *doc = NULL;
+    const bson_t *doc = nullptr;
     bson_iter_t it;
     bson_t key;
     bool is_full = false;
@@ -282,7 +282,7 @@ static enum dr_code read_window(struct mongodb_walk *w, bson_t *ids, struct dr_e
     v->count = 0;
     while (!is_full && mongoc_cursor_next(v->candidates, &doc)) {
         char digits[16];
-        const char *name = NULL;
+        const char *name = nullptr;
         if (bson_iter_init_find(&it, doc, "_id")) {
             (void)bson_uint32_to_string(v->count++, &name, digits, sizeof digits);
             (void)bson_append_iter(ids, name, -1, &it);
@@ -294,8 +294,8 @@ static enum dr_code read_window(struct mongodb_walk *w, bson_t *ids, struct dr_e
         return mongodb_cursor_status(w->s, v->candidates, w->range->collection, err);
     }
     v->last_id = mongodb_id_hash(doc);
-    if (v->order != NULL) {
-        v->last_key = mongodb_index_key(v->order, doc, false, &key) ? bson_copy(&key) : NULL;
+    if (v->order != nullptr) {
+        v->last_key = mongodb_index_key(v->order, doc, false, &key) ? bson_copy(&key) : nullptr;
         bson_destroy(&key);
     }
     return DR_OK;
@@ -326,13 +326,13 @@ static enum dr_code open_window(struct mongodb_walk *w, struct dr_err *err)
 enum dr_code mongodb_sieve_open(struct mongodb_walk *w, struct dr_err *err)
 {
     bson_t index;
-    if (w->sieve == NULL && mongodb_index_by_name(w->indexes, w->range->index, &index)) {
+    if (w->sieve == nullptr && mongodb_index_by_name(w->indexes, w->range->index, &index)) {
         DR_TRY(check_cover(w, &index, err));
         if (can_fetch_by_id(w, &index)) {
             DR_TRY(choose_sieve(w, &index, err));
         }
     }
-    if (w->sieve != NULL) {
+    if (w->sieve != nullptr) {
         return open_window(w, err);
     }
     open_reader(w, w->query, BCON_NEW("hint", BCON_UTF8(w->range->index)));
@@ -359,7 +359,7 @@ void mongodb_sieve_end_window(struct mongodb_walk *w)
     const struct mongodb_sieve *v = w->sieve;
     w->is_end = v->is_drained;
     w->looked += v->count;
-    if (v->last_key != NULL &&
+    if (v->last_key != nullptr &&
         (w->at.kind != MONGODB_AT_KEY || mongodb_key_compare(v->last_key, w->at.key) != 0)) {
         w->must_find = false;
         mongodb_position_jump(&w->at, v->last_key);

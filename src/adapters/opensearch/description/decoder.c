@@ -14,7 +14,7 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
     const json_t *entry = dr_json_at(schema, "tables/0");
     const char *engine = dr_json_get_text(entry, "schema"),
                *name = dr_json_get_text(entry, "table");
-    if (engine == NULL || name == NULL) {
+    if (engine == nullptr || name == nullptr) {
         return dr_fail(err, DR_CORRUPT, "the archive does not name the documents' index");
     }
     *out =
@@ -27,13 +27,13 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
 static bool add_key(const struct dr_archive_item *item, struct dr_str *out)
 {
     struct dr_json_span id;
-    if (!dr_json_scan_next(&(struct dr_json_span){item->key, item->key_len}, NULL, &id) ||
+    if (!dr_json_scan_next(&(struct dr_json_span){item->key, item->key_len}, nullptr, &id) ||
         id.at[0] != '"') {
         return false;
     }
-    DR_AUTO(json) json_t *decoded = memchr(id.at, '\\', id.len) ? dr_json_of_span(id) : NULL;
-    dr_str_addn(out, decoded != NULL ? json_string_value(decoded) : id.at + 1,
-                decoded != NULL ? json_string_length(decoded) : id.len - 2);
+    DR_AUTO(json) json_t *decoded = memchr(id.at, '\\', id.len) ? dr_json_of_span(id) : nullptr;
+    dr_str_addn(out, decoded != nullptr ? json_string_value(decoded) : id.at + 1,
+                decoded != nullptr ? json_string_length(decoded) : id.len - 2);
     return true;
 }
 

@@ -18,12 +18,12 @@ static const struct dr_store_exemption exemptions[] = {
     {"collections", "an index that its lifecycle policy has deleted counts as empty"},
     {"drops", "an index is dropped as a partition is"},
     {"memory-errors", "a reply that does not fit into memory counts as a lost reply"},
-    {0}};
+    {}};
 
 static enum dr_code read_hold_filter(const json_t *given, const char *table, json_t **out,
                                      struct dr_err *err)
 {
-    return dr_opensearch_read_query("query", given, table, NULL, out, err);
+    return dr_opensearch_read_query("query", given, table, nullptr, out, err);
 }
 
 static const struct dr_store_holds holds = {"table filter", .shown_keys = "index query",
@@ -33,14 +33,15 @@ static const struct dr_store_holds holds = {"table filter", .shown_keys = "index
 /* A policy keeps its query as it was written. */
 static json_t *join_filters(const json_t *a, const json_t *b, bool is_negated, dr_wall_ms now)
 {
-    struct dr_err ignored = {0};
-    DR_AUTO(json) json_t *first = NULL;
-    DR_AUTO(json) json_t *second = NULL;
-    if (a != NULL && dr_opensearch_read_query("query", a, NULL, NULL, &first, &ignored) != DR_OK) {
-        return NULL;
+    struct dr_err ignored = {};
+    DR_AUTO(json) json_t *first = nullptr;
+    DR_AUTO(json) json_t *second = nullptr;
+    if (a != nullptr &&
+        dr_opensearch_read_query("query", a, nullptr, nullptr, &first, &ignored) != DR_OK) {
+        return nullptr;
     }
-    if (dr_opensearch_read_query("query", b, NULL, NULL, &second, &ignored) != DR_OK) {
-        return NULL;
+    if (dr_opensearch_read_query("query", b, nullptr, nullptr, &second, &ignored) != DR_OK) {
+        return nullptr;
     }
     return json_pack("{s:{s:[O*], s:O}}", "bool", "filter", first, is_negated ? "must_not" : "must",
                      second);
@@ -49,7 +50,7 @@ static json_t *join_filters(const json_t *a, const json_t *b, bool is_negated, d
 #ifdef DROVER_STORE_OPENSEARCH
 #define OPS dr_store_opensearch_ops
 #else
-#define OPS NULL
+#define OPS nullptr
 #endif
 
 #define SEARCH(word, its_title)                                                                    \

@@ -6,19 +6,19 @@
 /* Also true for JSON that is malformed or has lost its outer braces. */
 static bool looks_like_json(const char *text)
 {
-    return text[0] == '{' || text[0] == '[' || (text[0] == '"' && strchr(text, '{') != NULL);
+    return text[0] == '{' || text[0] == '[' || (text[0] == '"' && strchr(text, '{') != nullptr);
 }
 
 static enum dr_code read_json(const struct pasted_reader *r, const char *text, json_t **out)
 {
-    DR_AUTO(json) json_t *object = NULL;
+    DR_AUTO(json) json_t *object = nullptr;
     DR_TRY(pasted_parse_json(text, &object, r->err));
     return pasted_read_object(r, object, out);
 }
 
 static enum dr_code read_text(struct pasted_reader *r, const json_t *given, json_t **out)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     const size_t bytes = json_string_length(given);
     if (bytes > DR_JSON_BYTES_MAX) {
         return dr_fail(r->err, DR_INPUT, "the text is longer than %d bytes", DR_JSON_BYTES_MAX);
@@ -46,7 +46,7 @@ enum dr_code dr_opensearch_read_query(const char *where, const json_t *given, co
 {
     struct pasted_reader r = {.index = index, .warnings = warnings, .err = err};
     enum dr_code rc;
-    *out = NULL;
+    *out = nullptr;
     if (json_is_string(given)) {
         rc = read_text(&r, given, out);
     } else {

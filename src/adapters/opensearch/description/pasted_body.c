@@ -28,7 +28,7 @@ static bool is_neutral(const char *key, const json_t *value)
 {
     const char *text = json_string_value(value);
     if (strcmp(key, "preference") == 0) {
-        return text != NULL && text[0] != '_'; /* "_shards:0" narrows */
+        return text != nullptr && text[0] != '_'; /* "_shards:0" narrows */
     }
     const bool is_zero = json_is_integer(value) && json_integer_value(value) == 0;
     return strcmp(key, "from") == 0 && (is_zero || dr_is_same_text(text, "0"));
@@ -82,10 +82,11 @@ static enum dr_code check_runtime_fields(const json_t *fields, const json_t *que
 {
     DR_AUTO(free) char *printed = dr_json_text(query);
     const char *text = dr_or_empty(printed);
-    const bool may_use_any = strchr(text, '*') != NULL || strstr(text, "query_string") != NULL ||
-                             strstr(text, "multi_match") != NULL;
+    const bool may_use_any = strchr(text, '*') != nullptr ||
+                             strstr(text, "query_string") != nullptr ||
+                             strstr(text, "multi_match") != nullptr;
     DR_JSON_MEMBERS (name, ignored, fields) {
-        if (may_use_any || strstr(text, name) != NULL) {
+        if (may_use_any || strstr(text, name) != nullptr) {
             return dr_fail(err, DR_INPUT,
                            "the query may use %.64s from the request's runtime_mappings; select by "
                            "fields of the index, and remove runtime_mappings",
@@ -116,13 +117,13 @@ static json_t *combine_clauses(const json_t *body)
 {
     const json_t *query = json_object_get(body, "query");
     const json_t *post_filter = json_object_get(body, "post_filter");
-    while (json_object_size(query) == 1 && json_object_get(query, "query") != NULL) {
+    while (json_object_size(query) == 1 && json_object_get(query, "query") != nullptr) {
         query = json_object_get(query, "query");
     }
-    if (!is_clause(query) || (post_filter != NULL && !is_clause(post_filter))) {
-        return NULL;
+    if (!is_clause(query) || (post_filter != nullptr && !is_clause(post_filter))) {
+        return nullptr;
     }
-    if (post_filter == NULL) {
+    if (post_filter == nullptr) {
         return json_deep_copy(query);
     }
     return dr_json_form("{'bool': {'filter': [%j, %j]}}", query, post_filter);
@@ -130,13 +131,13 @@ static json_t *combine_clauses(const json_t *body)
 
 enum dr_code pasted_read_body(const struct pasted_reader *r, const json_t *body, json_t **out)
 {
-    if (json_object_get(body, "query") == NULL) {
+    if (json_object_get(body, "query") == nullptr) {
         return dr_fail(r->err, DR_INPUT,
                        "the request has no query; add one, as in "
                        "{\"query\": {\"term\": {\"tenant\": 42}}}");
     }
     DR_AUTO(json) json_t *query = combine_clauses(body);
-    if (query == NULL) {
+    if (query == nullptr) {
         return fail_clause(r->err);
     }
     DR_JSON_MEMBERS (key, value, body) {

@@ -13,13 +13,13 @@ static const char *skip_comment(const char *at)
     if (*at == '#' || dr_starts_with(at, "//")) {
         return at + strcspn(at, "\n");
     }
-    const char *end = dr_starts_with(at, "/*") ? strstr(at + 2, "*/") : NULL;
-    return end != NULL ? end + 2 : at;
+    const char *end = dr_starts_with(at, "/*") ? strstr(at + 2, "*/") : nullptr;
+    return end != nullptr ? end + 2 : at;
 }
 
 const char *pasted_skip_comments(const char *at)
 {
-    const char *before = NULL;
+    const char *before = nullptr;
     while (at != before) {
         before = at;
         at = skip_comment(pasted_skip_blanks(at));
@@ -36,7 +36,7 @@ bool pasted_begins_with_command(const char *text, const char *commands)
         }
         const char *after = text + command.len;
         const char *next = pasted_skip_blanks(after);
-        return next > after && strchr(":<>", *next) == NULL;
+        return next > after && strchr(":<>", *next) == nullptr;
     }
     return false;
 }
@@ -51,7 +51,7 @@ static enum dr_code copy_long_string(const char **at, struct dr_str *json, struc
 {
     const char *start = *at + strlen(triple_quote);
     const char *end = strstr(start, triple_quote);
-    if (end == NULL) {
+    if (end == nullptr) {
         return dr_fail(err, DR_INPUT, "the JSON has a string in triple quotes that is not closed");
     }
     if (end[strlen(triple_quote)] == '"') {
@@ -59,7 +59,7 @@ static enum dr_code copy_long_string(const char **at, struct dr_str *json, struc
                        "the JSON has four quotes in a row; put a space before the last three");
     }
     DR_AUTO(json) json_t *string = json_stringn(start, (size_t)(end - start));
-    if (string == NULL) {
+    if (string == nullptr) {
         return dr_fail_text(err);
     }
     dr_json_append(json, string);
@@ -89,14 +89,14 @@ static enum dr_code copy_token(const char **at, struct dr_str *json, struct dr_e
         return dr_fail(err, DR_INPUT, "the text has several requests; give one of them");
     }
     end = *start == '"' ? pasted_skip_phrase(start) : start + 1;
-    *at = end != NULL ? end : start + strlen(start);
+    *at = end != nullptr ? end : start + strlen(start);
     dr_str_addn(json, start, (size_t)(*at - start));
     return DR_OK;
 }
 
 enum dr_code pasted_parse_json(const char *text, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str json = {0};
+    DR_AUTO(str) struct dr_str json = {};
     for (const char *at = text; *at != '\0';) {
         DR_TRY(copy_token(&at, &json, err));
     }
@@ -126,7 +126,7 @@ static size_t count_url_bytes(const char *url)
 
 enum dr_code pasted_read_console(struct pasted_reader *r, const char *text, json_t **out)
 {
-    if (strstr(text, "${") != NULL) {
+    if (strstr(text, "${") != nullptr) {
         return dr_fail(r->err, DR_INPUT,
                        "the request has a variable of Dev Tools; replace ${...} by its value");
     }

@@ -30,12 +30,12 @@ static bool is_escape(const char *at, char quote)
     if (at[0] != '\\' || at[1] == '\0' || quote == '\'') {
         return false;
     }
-    return quote == '\0' || strchr("\"\\$`\n", at[1]) != NULL;
+    return quote == '\0' || strchr("\"\\$`\n", at[1]) != nullptr;
 }
 
 static bool is_for_shell(char c, char quote)
 {
-    return quote != '\'' && strchr(quote == '"' ? "$`" : "$`|&;<>()", c) != NULL;
+    return quote != '\'' && strchr(quote == '"' ? "$`" : "$`|&;<>()", c) != nullptr;
 }
 
 /* Sets `word` to the next word without its quotes, and moves *cursor to the one after it. */
@@ -44,7 +44,7 @@ static enum dr_code read_word(const char **cursor, struct dr_str *word, struct d
     const char *at = *cursor;
     char quote = '\0';
     dr_str_clear(word);
-    for (; *at != '\0' && (quote != '\0' || strchr(PASTED_BLANKS, *at) == NULL); at++) {
+    for (; *at != '\0' && (quote != '\0' || strchr(PASTED_BLANKS, *at) == nullptr); at++) {
         if (is_escape(at, quote)) {
             at++;
             dr_str_addn(word, at, *at == '\n' ? 0 : 1);
@@ -94,7 +94,7 @@ static bool is_harmless_header(const char *header)
 static enum dr_code read_option(const char *word, const char **cursor, struct command *c,
                                 struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str value = {0};
+    DR_AUTO(str) struct dr_str value = {};
     const size_t name_bytes = word[1] == '-' ? strlen(word) : strnlen(word, 2);
     DR_AUTO(free) char *name = dr_strndup(word, name_bytes);
     dr_str_add(&value, word + name_bytes);
@@ -123,8 +123,8 @@ static enum dr_code set_url(struct command *c, const char *word, struct dr_err *
 
 enum dr_code pasted_read_curl(struct pasted_reader *r, const char *text, json_t **out)
 {
-    DR_AUTO(command) struct command c = {0};
-    DR_AUTO(str) struct dr_str buffer = {0};
+    DR_AUTO(command) struct command c = {};
+    DR_AUTO(str) struct dr_str buffer = {};
     for (const char *at = skip_separators(text + strlen("curl")); *at != '\0';) {
         DR_TRY(read_word(&at, &buffer, r->err));
         const char *word = dr_str_text(&buffer);

@@ -42,7 +42,7 @@ static void dr_auto_literal(struct literal *l)
 static bool is_keyword(const char *at, const char *keyword)
 {
     const size_t bytes = strlen(keyword);
-    return strncasecmp(at, keyword, bytes) == 0 && strchr(PASTED_BLANKS "(", at[bytes]) != NULL;
+    return strncasecmp(at, keyword, bytes) == 0 && strchr(PASTED_BLANKS "(", at[bytes]) != nullptr;
 }
 
 static bool is_any_keyword(const char *at)
@@ -71,7 +71,7 @@ static bool take_keyword(struct parser *p, const char *keyword)
 
 static void add_character(struct literal *l, char c)
 {
-    if (strchr(PASTED_BLANKS "\r+-=&|><!(){}[]^\"~*?:\\/", c) != NULL) {
+    if (strchr(PASTED_BLANKS "\r+-=&|><!(){}[]^\"~*?:\\/", c) != nullptr) {
         dr_str_addc(&l->pattern, '\\');
     }
     dr_str_addc(&l->pattern, c);
@@ -83,10 +83,10 @@ static enum dr_code read_escape(struct parser *p, struct literal *l)
 {
     static const char letters[] = "trn", blanks[] = "\t\r\n";
     const char next = p->at[1];
-    const char *letter = next != '\0' ? strchr(letters, next) : NULL;
-    if (letter != NULL) {
+    const char *letter = next != '\0' ? strchr(letters, next) : nullptr;
+    if (letter != nullptr) {
         add_character(l, blanks[letter - letters]);
-    } else if (next != '\0' && strchr(l->is_quoted ? "\\\"" : SPECIALS, next) != NULL) {
+    } else if (next != '\0' && strchr(l->is_quoted ? "\\\"" : SPECIALS, next) != nullptr) {
         add_character(l, next);
     } else {
         return pasted_fail_at(p->at, "put the value in double quotes, and double this backslash",
@@ -103,7 +103,7 @@ static enum dr_code read_literal(struct parser *p, struct literal *l)
     l->is_quoted = *p->at == '"';
     const char *ends = l->is_quoted ? "\"" : PASTED_BLANKS "():<>\"{}";
     p->at += l->is_quoted;
-    while (strchr(ends, *p->at) == NULL) {
+    while (strchr(ends, *p->at) == nullptr) {
         if (*p->at == '\\') {
             DR_TRY(read_escape(p, l));
         } else if (*p->at == '*' && !l->is_quoted) {
@@ -142,18 +142,18 @@ static bool is_time_without_zone(const char *value)
         return false;
     }
     const char *time = date + strlen("2024-01-31");
-    return strchr("T ", time[0]) != NULL && time[strspn(time, "T 0123456789:.,")] == '\0';
+    return strchr("T ", time[0]) != nullptr && time[strspn(time, "T 0123456789:.,")] == '\0';
 }
 
 static bool has_lucene_operator(const char *word)
 {
     const bool is_regex = word[0] == '/' && word[1] != '\0' && word[strlen(word) - 1] == '/';
-    return is_regex || word[0] == '[' || strpbrk(word, "?~^") != NULL;
+    return is_regex || word[0] == '[' || strpbrk(word, "?~^") != nullptr;
 }
 
 static bool is_end_of_value(const char *at)
 {
-    return strchr(")}", *at) != NULL || is_keyword(at, "and") || is_keyword(at, "or");
+    return strchr(")}", *at) != nullptr || is_keyword(at, "and") || is_keyword(at, "or");
 }
 
 /* Like read_literal, for a value that has one meaning. */
@@ -161,7 +161,7 @@ static enum dr_code read_value(struct parser *p, struct literal *l)
 {
     DR_TRY(read_literal(p, l));
     const char *text = dr_str_text(&l->text);
-    const char *problem = NULL;
+    const char *problem = nullptr;
     if (!l->is_quoted && has_lucene_operator(text)) {
         problem = "KQL reads this as plain text, and Lucene as a pattern or range; put it in "
                   "double quotes, or use Lucene's syntax with AND, OR and NOT in capitals";
@@ -174,12 +174,12 @@ static enum dr_code read_value(struct parser *p, struct literal *l)
         problem = "a search bar reads this time in the browser's zone, and the server in UTC; "
                   "write it as in \"2024-01-31T00:00:00Z\", or use the query DSL";
     }
-    return problem == NULL ? DR_OK : pasted_fail_at(l->start, problem, p->err);
+    return problem == nullptr ? DR_OK : pasted_fail_at(l->start, problem, p->err);
 }
 
 static enum dr_code read_match(struct parser *p, const char *field, json_t **out)
 {
-    DR_AUTO(literal) struct literal value = {0};
+    DR_AUTO(literal) struct literal value = {};
     DR_TRY(read_value(p, &value));
     const char *pattern = dr_str_text(&value.pattern);
     if (!value.has_wildcard) {
@@ -195,7 +195,7 @@ static enum dr_code read_match(struct parser *p, const char *field, json_t **out
 
 static enum dr_code read_range(struct parser *p, const char *field, const char *bound, json_t **out)
 {
-    DR_AUTO(literal) struct literal value = {0};
+    DR_AUTO(literal) struct literal value = {};
     DR_TRY(read_value(p, &value));
     if (value.has_wildcard) {
         return pasted_fail_at(value.start, "a bound cannot have a wildcard", p->err);
@@ -213,28 +213,28 @@ static const char *take_comparison(struct parser *p)
             return names[i][1];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Sets `field` to the full name of the field at p->at, and moves past it. */
 static enum dr_code read_field(struct parser *p, const char *path, struct dr_str *field)
 {
-    DR_AUTO(literal) struct literal name = {0};
+    DR_AUTO(literal) struct literal name = {};
     DR_TRY(read_literal(p, &name));
     const char *text = dr_str_text(&name.text);
-    const char *problem = NULL;
-    if (*p->at == '\0' || strchr(":<>", *p->at) == NULL || text[0] == '\0') {
+    const char *problem = nullptr;
+    if (*p->at == '\0' || strchr(":<>", *p->at) == nullptr || text[0] == '\0') {
         problem = "this would search every field; write FIELD: VALUE";
-    } else if (strchr(text, '*') != NULL) {
+    } else if (strchr(text, '*') != nullptr) {
         problem = "name each field, without wildcards";
-    } else if (strchr("+-!", text[0]) != NULL || strcmp(text, "_exists_") == 0) {
+    } else if (strchr("+-!", text[0]) != nullptr || strcmp(text, "_exists_") == 0) {
         problem = "this is Lucene's syntax, which needs AND, OR and NOT in capitals; KQL has `not` "
                   "and `FIELD: *`";
     }
-    if (problem != NULL) {
+    if (problem != nullptr) {
         return pasted_fail_at(name.start, problem, p->err);
     }
-    if (path != NULL) {
+    if (path != nullptr) {
         dr_str_addf(field, "%s.", path);
     }
     dr_str_add(field, text);
@@ -250,7 +250,7 @@ static enum dr_code read_any(struct parser *p, struct scope scope, json_t **out)
 static enum dr_code read_group(struct parser *p, struct scope scope, const char *closing,
                                json_t **out)
 {
-    DR_AUTO(json) json_t *inner = NULL;
+    DR_AUTO(json) json_t *inner = nullptr;
     const char *start = p->at;
     if (++scope.depth > PASTED_GROUP_DEPTH_MAX) {
         return pasted_fail_at(start, "the parentheses are nested too deeply", p->err);
@@ -265,7 +265,7 @@ static enum dr_code read_group(struct parser *p, struct scope scope, const char 
 
 static enum dr_code read_nested(struct parser *p, struct scope scope, json_t **out)
 {
-    DR_AUTO(json) json_t *inner = NULL;
+    DR_AUTO(json) json_t *inner = nullptr;
     DR_TRY(read_group(p, scope, "}", &inner));
     *out = dr_json_form("{'nested': {'path': %s, 'query': %j}}", scope.path, inner);
     return DR_OK;
@@ -273,16 +273,16 @@ static enum dr_code read_nested(struct parser *p, struct scope scope, json_t **o
 
 static enum dr_code read_condition(struct parser *p, struct scope scope, json_t **out)
 {
-    DR_AUTO(str) struct dr_str field = {0};
+    DR_AUTO(str) struct dr_str field = {};
     if (take_sign(p, "(")) {
         return read_group(p, scope, ")", out);
     }
-    if (scope.field != NULL) {
+    if (scope.field != nullptr) {
         return read_match(p, scope.field, out);
     }
     DR_TRY(read_field(p, scope.path, &field));
     const char *bound = take_comparison(p);
-    if (bound != NULL) {
+    if (bound != nullptr) {
         return read_range(p, field.data, bound, out);
     }
     (void)take_sign(p, ":");
@@ -296,7 +296,7 @@ static enum dr_code read_condition(struct parser *p, struct scope scope, json_t 
 
 static enum dr_code read_negation(struct parser *p, struct scope scope, json_t **out)
 {
-    DR_AUTO(json) json_t *inner = NULL;
+    DR_AUTO(json) json_t *inner = nullptr;
     if (!take_keyword(p, "not")) {
         return read_condition(p, scope, out);
     }
@@ -318,7 +318,7 @@ static enum dr_code read_all(struct parser *p, struct scope scope, json_t **out)
 {
     DR_AUTO(json) json_t *clauses = json_array();
     do {
-        json_t *clause = NULL;
+        json_t *clause = nullptr;
         DR_TRY(read_negation(p, scope, &clause));
         DR_TRY(dr_json_add(clauses, clause, p->err));
     } while (take_keyword(p, "and"));
@@ -330,7 +330,7 @@ static enum dr_code read_any(struct parser *p, struct scope scope, json_t **out)
 {
     DR_AUTO(json) json_t *clauses = json_array();
     do {
-        json_t *clause = NULL;
+        json_t *clause = nullptr;
         DR_TRY(read_all(p, scope, &clause));
         DR_TRY(dr_json_add(clauses, clause, p->err));
     } while (take_keyword(p, "or"));
@@ -356,8 +356,8 @@ static unsigned measure_depth(const json_t *value)
 enum dr_code pasted_read_kql(const char *text, json_t **out, struct dr_err *err)
 {
     struct parser p = {pasted_skip_blanks(text), err};
-    DR_AUTO(json) json_t *query = NULL;
-    DR_TRY(read_any(&p, (struct scope){0}, &query));
+    DR_AUTO(json) json_t *query = nullptr;
+    DR_TRY(read_any(&p, (struct scope){}, &query));
     if (*p.at != '\0') {
         return pasted_fail_at(p.at, "expected `and`, `or`, or the end of the text", err);
     }

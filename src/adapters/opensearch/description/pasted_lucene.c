@@ -29,7 +29,7 @@ static size_t count_term_bytes(const char *term)
     if (*at == '+' || *at == '-') {
         return 0;
     }
-    while (strchr(PASTED_BLANKS "!():^[]\"{}~/", *at) == NULL) {
+    while (strchr(PASTED_BLANKS "!():^[]\"{}~/", *at) == nullptr) {
         at += *at == '\\' && at[1] != '\0' ? 2 : 1;
     }
     return (size_t)(at - term);
@@ -53,7 +53,7 @@ static bool take_operator(struct scanner *s, const char *name)
 
 static void note_doubt(struct scanner *s, const char *at)
 {
-    if (s->doubtful == NULL) {
+    if (s->doubtful == nullptr) {
         s->doubtful = at;
     }
 }
@@ -66,7 +66,8 @@ static enum occurrence take_modifier(struct scanner *s, bool has_field)
     if (take_operator(s, "NOT")) {
         return PROHIBITED;
     }
-    if (sign == '\0' || strchr("+-!", sign) == NULL || strchr(PASTED_BLANKS, s->at[1]) != NULL) {
+    if (sign == '\0' || strchr("+-!", sign) == nullptr ||
+        strchr(PASTED_BLANKS, s->at[1]) != nullptr) {
         return OPTIONAL;
     }
     if (has_field) {
@@ -90,7 +91,7 @@ static bool differs_in_kql(const char *value, const char *end)
             continue;
         }
         at++;
-        const bool differs = is_phrase ? *at != '"' && *at != '\\' : strchr("tnru", *at) != NULL;
+        const bool differs = is_phrase ? *at != '"' && *at != '\\' : strchr("tnru", *at) != nullptr;
         if (differs) {
             return true;
         }
@@ -117,8 +118,8 @@ static const char *skip_value(struct scanner *s)
         return pasted_skip_until(start + 1, "/");
     }
     const char *end = *start == '"' ? pasted_skip_phrase(start) : start + count_term_bytes(start);
-    if (end == NULL || end == start || is_operator(start)) {
-        return NULL;
+    if (end == nullptr || end == start || is_operator(start)) {
+        return nullptr;
     }
     s->is_surely_lucene |= *start == '<' || *start == '>';
     if (differs_in_kql(start, end)) {
@@ -134,7 +135,7 @@ static enum dr_code finish_value(struct scanner *s, const char *start)
         note_doubt(s, start);
         s->at += 1 + strspn(s->at + 1, "0123456789.");
     }
-    if (strchr(PASTED_BLANKS ")", *s->at) == NULL) {
+    if (strchr(PASTED_BLANKS ")", *s->at) == nullptr) {
         return pasted_fail_at(start, "put a value with special characters in double quotes",
                               s->err);
     }
@@ -149,7 +150,7 @@ static enum dr_code take_field(struct scanner *s, bool *has_field)
     if (bytes == 0 || *next != ':') {
         return DR_OK;
     }
-    if (memchr(s->at, '*', bytes) != NULL) {
+    if (memchr(s->at, '*', bytes) != nullptr) {
         return pasted_fail_at(s->at, "name each field, without wildcards", s->err);
     }
     s->is_surely_lucene |= is_term(s->at, "_exists_");
@@ -175,7 +176,7 @@ static enum dr_code check_clause(struct scanner *s, bool has_field, unsigned dep
         return finish_value(s, start);
     }
     const char *end = skip_value(s);
-    if (end == NULL) {
+    if (end == nullptr) {
         return pasted_fail_at(start, "expected FIELD:VALUE, as in status:\"closed\"", s->err);
     }
     if (!has_field) {
@@ -217,7 +218,7 @@ static const char *find_ambiguity(const struct group *g)
     const unsigned optional = g->count[OPTIONAL];
     if (g->or_count == 0) {
         const bool has_loose_clause = optional > 1 || (optional == 1 && g->count[REQUIRED] > 0);
-        return has_loose_clause ? missing_operator : NULL;
+        return has_loose_clause ? missing_operator : nullptr;
     }
     if (g->has_and) {
         return "AND beside OR needs parentheses; write (a AND b) OR c, or a AND (b OR c)";
@@ -226,14 +227,14 @@ static const char *find_ambiguity(const struct group *g)
         return "Lucene reads a OR NOT b as a AND NOT b, and + and - likewise; write a OR (NOT b), "
                "or a AND NOT b, and put a negative number in double quotes";
     }
-    return g->or_count + 1 < g->clause_count ? missing_operator : NULL;
+    return g->or_count + 1 < g->clause_count ? missing_operator : nullptr;
 }
 
 /* Moves to the closing parenthesis, or to the end of the text. */
 // NOLINTNEXTLINE(misc-no-recursion): at most PASTED_GROUP_DEPTH_MAX deep
 static enum dr_code check_group(struct scanner *s, bool has_field, unsigned depth)
 {
-    struct group g = {0};
+    struct group g = {};
     const char *start = pasted_skip_blanks(s->at);
     if (depth > PASTED_GROUP_DEPTH_MAX) {
         return pasted_fail_at(start, "the parentheses are nested too deeply", s->err);
@@ -245,7 +246,7 @@ static enum dr_code check_group(struct scanner *s, bool has_field, unsigned dept
         s->at = pasted_skip_blanks(s->at);
     } while (*s->at != '\0' && *s->at != ')');
     const char *ambiguity = find_ambiguity(&g);
-    return ambiguity == NULL ? DR_OK : pasted_fail_at(start, ambiguity, s->err);
+    return ambiguity == nullptr ? DR_OK : pasted_fail_at(start, ambiguity, s->err);
 }
 
 enum dr_code pasted_read_lucene(const char *text, bool may_be_kql, json_t **out, struct dr_err *err)
@@ -255,7 +256,7 @@ enum dr_code pasted_read_lucene(const char *text, bool may_be_kql, json_t **out,
     if (*s.at != '\0') {
         return pasted_fail_at(s.at, "this parenthesis was not opened", err);
     }
-    if (may_be_kql && s.doubtful != NULL && !s.is_surely_lucene) {
+    if (may_be_kql && s.doubtful != nullptr && !s.is_surely_lucene) {
         return pasted_fail_at(s.doubtful,
                               "Lucene reads this as a pattern, an operator or an escape, and KQL "
                               "as plain text; for plain text use double quotes and double each "

@@ -16,7 +16,7 @@ static enum dr_code skip_host(const struct pasted_reader *r, const char **url)
         return DR_OK;
     }
     const size_t bytes = strcspn(host, "/?");
-    if (memchr(host, '@', bytes) != NULL) {
+    if (memchr(host, '@', bytes) != nullptr) {
         return dr_fail(r->err, DR_INPUT, "remove the login from the request's URL");
     }
     dr_warn(r->warnings, DR_WARN_AMBIGUOUS_INPUT,
@@ -30,7 +30,7 @@ static enum dr_code check_index(const struct pasted_reader *r, char *named)
     if (!dr_percent_decode(named)) {
         return dr_fail(r->err, DR_INPUT, "the request's index has an invalid %% escape");
     }
-    if (r->index != NULL && strcmp(named, r->index) != 0) {
+    if (r->index != nullptr && strcmp(named, r->index) != 0) {
         return dr_fail(r->err, DR_INPUT,
                        "the request is for %.200s, but the index is %.200s; name the same in both",
                        named, r->index);
@@ -47,7 +47,7 @@ static enum dr_code check_path(struct pasted_reader *r, const char *method, char
         path[bytes - 1] = '\0';
     }
     char *slash = strchr(path, '/');
-    const char *endpoint = slash != NULL ? slash + 1 : path;
+    const char *endpoint = slash != nullptr ? slash + 1 : path;
     const bool has_method = strcasecmp(method, "GET") == 0 || strcasecmp(method, "POST") == 0;
     if (!has_method || !dr_is_listed(endpoint, "_search _async_search _count _delete_by_query")) {
         return dr_fail(r->err, DR_INPUT,
@@ -56,7 +56,7 @@ static enum dr_code check_path(struct pasted_reader *r, const char *method, char
                        method, endpoint);
     }
     r->is_delete = strcmp(endpoint, "_delete_by_query") == 0;
-    if (slash == NULL) {
+    if (slash == nullptr) {
         return DR_OK;
     }
     *slash = '\0';
@@ -67,18 +67,18 @@ static enum dr_code check_path(struct pasted_reader *r, const char *method, char
 static enum dr_code add_parameter(struct dr_url_part pair, json_t *parameters, struct dr_err *err)
 {
     DR_AUTO(free) char *name = dr_strndup(pair.at, pair.len);
-    for (char *plus = strchr(name, '+'); plus != NULL; plus = strchr(plus, '+')) {
+    for (char *plus = strchr(name, '+'); plus != nullptr; plus = strchr(plus, '+')) {
         *plus = ' ';
     }
     char *value = name + strcspn(name, "=");
     if (*value == '=') {
         *value++ = '\0';
     }
-    if (strpbrk(value, ";#") != NULL || !dr_percent_decode(value)) {
+    if (strpbrk(value, ";#") != nullptr || !dr_percent_decode(value)) {
         return dr_fail(err, DR_INPUT, "percent-encode each ;, # and %% in the parameter %.64s",
                        name);
     }
-    if (json_object_get(parameters, name) != NULL) {
+    if (json_object_get(parameters, name) != nullptr) {
         return dr_fail(err, DR_INPUT, "the request has the parameter %.64s twice", name);
     }
     return dr_json_set(parameters, name, json_string(value), err);
@@ -106,8 +106,8 @@ static enum dr_code read_parameters(const struct pasted_reader *r, const char *t
 /* Makes the parameter q the query of `body`. */
 static enum dr_code add_query_string(const char *text, json_t *body, struct dr_err *err)
 {
-    json_t *query = NULL;
-    if (json_object_get(body, "query") != NULL) {
+    json_t *query = nullptr;
+    if (json_object_get(body, "query") != nullptr) {
         return dr_fail(err, DR_INPUT,
                        "the request has one query in ?q= and another in its body; keep one");
     }
@@ -129,7 +129,7 @@ enum dr_code pasted_read_request(struct pasted_reader *r, const char *method, co
                                  const char *body, json_t **out)
 {
     DR_AUTO(json) json_t *parameters = json_object();
-    DR_AUTO(json) json_t *object = NULL;
+    DR_AUTO(json) json_t *object = nullptr;
     DR_TRY(skip_host(r, &url));
     const size_t path_bytes = strcspn(url, "?");
     DR_AUTO(free) char *path = dr_strndup(url, path_bytes);
@@ -139,7 +139,7 @@ enum dr_code pasted_read_request(struct pasted_reader *r, const char *method, co
     }
     DR_TRY(parse_body(body, &object, r->err));
     const char *search = dr_json_get_text(parameters, "q");
-    if (search != NULL) {
+    if (search != nullptr) {
         DR_TRY(add_query_string(search, object, r->err));
     }
     return pasted_read_body(r, object, out);

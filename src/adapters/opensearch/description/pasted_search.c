@@ -21,14 +21,14 @@ struct signs {
 const char *pasted_skip_until(const char *at, const char *ends)
 {
     for (; *at != '\0'; at++) {
-        if (strchr(ends, *at) != NULL) {
+        if (strchr(ends, *at) != nullptr) {
             return at + 1;
         }
         if (*at == '\\' && at[1] != '\0') {
             at++;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const char *pasted_skip_phrase(const char *quote)
@@ -78,9 +78,9 @@ static enum dr_code skip_token(const char **cursor, struct dr_err *err)
     const char *at = start;
     if (*start == '"') {
         *cursor = pasted_skip_phrase(start);
-        return *cursor != NULL ? DR_OK : pasted_fail_at(start, "the quote is not closed", err);
+        return *cursor != nullptr ? DR_OK : pasted_fail_at(start, "the quote is not closed", err);
     }
-    for (; strchr(ends, *at) == NULL; at++) {
+    for (; strchr(ends, *at) == nullptr; at++) {
         if (*start == '\'' || is_lookalike(at)) {
             return pasted_fail_at(
                 start, "retype this with plain spaces, and values in plain double quotes", err);
@@ -103,7 +103,7 @@ static bool is_kql_operator(const char *word)
 static void note_token(const char *token, const char *after, struct signs *signs)
 {
     const char *next = pasted_skip_blanks(after);
-    const bool may_be_field = strchr(":(", token[0]) == NULL && !dr_is_listed(token, "+ - !");
+    const bool may_be_field = strchr(":(", token[0]) == nullptr && !dr_is_listed(token, "+ - !");
     if (dr_is_listed(token, "AND OR NOT && ||")) {
         signs->has_lucene_operator = true;
     } else if (is_kql_operator(token) || (may_be_field && (*next == '<' || *next == '>'))) {
@@ -138,7 +138,7 @@ static bool is_kql(const struct signs *signs)
 
 enum dr_code pasted_read_search(const char *text, bool is_lucene, json_t **out, struct dr_err *err)
 {
-    struct signs signs = {0};
+    struct signs signs = {};
     if (strlen(text) > SEARCH_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "the text is longer than %d bytes; use a terms query",
                        SEARCH_BYTES_MAX);
@@ -163,21 +163,21 @@ enum dr_code pasted_read_search(const char *text, bool is_lucene, json_t **out, 
 
 bool dr_opensearch_is_explicit(const char *text)
 {
-    DR_AUTO(json) json_t *query = NULL;
-    return pasted_read_search(text, true, &query, &(struct dr_err){0}) == DR_OK;
+    DR_AUTO(json) json_t *query = nullptr;
+    return pasted_read_search(text, true, &query, &(struct dr_err){}) == DR_OK;
 }
 
 json_t *dr_opensearch_translate(const char *text)
 {
     static const char *const only_lucene[] = {"_exists_", " -", "(-", ":-"};
-    json_t *query = NULL;
-    bool is_common = text[0] != '-' && strpbrk(text, "[]{}~^/?*!+&|<>=\\\t\n") == NULL;
+    json_t *query = nullptr;
+    bool is_common = text[0] != '-' && strpbrk(text, "[]{}~^/?*!+&|<>=\\\t\n") == nullptr;
     for (size_t i = 0; i < sizeof only_lucene / sizeof only_lucene[0]; i++) {
-        is_common = is_common && strstr(text, only_lucene[i]) == NULL;
+        is_common = is_common && strstr(text, only_lucene[i]) == nullptr;
     }
     if (!is_common || !dr_opensearch_is_explicit(text) ||
-        pasted_read_kql(text, &query, &(struct dr_err){0}) != DR_OK) {
-        return NULL;
+        pasted_read_kql(text, &query, &(struct dr_err){}) != DR_OK) {
+        return nullptr;
     }
     return query;
 }

@@ -47,12 +47,12 @@ static enum dr_code guard_job(struct dr_plan *p, struct dr_err *err)
         all.rows_matched += c->rows_matched;
         all.rows_held += c->rows_held;
         has_closed |= !c->is_counted;
-        if (c->chunk_count > 0 || c->create_text != NULL) {
+        if (c->chunk_count > 0 || c->create_text != nullptr) {
             p->total -= c->rows_total; /* its part adds that */
         }
     }
     p->total += all.rows_total;
-    if (query != NULL) {
+    if (query != nullptr) {
         dr_plan_add_scope(p, "where", "%s", dr_plan_json_text(p, json_incref(query)));
     }
     if (!has_closed || all.rows_matched + all.rows_held < all.rows_total) {
@@ -80,21 +80,21 @@ static enum dr_code tell_undo(struct dr_plan *p, const char *index, const json_t
             "%s has no _source to archive; set ‹irreversible›: true to delete without an undo",
             index);
     }
-    if (loss != NULL && !p->request->allow_misfits) {
+    if (loss != nullptr && !p->request->allow_misfits) {
         return DR_REFUSE_WITHOUT(DR_CONSENT_MISFITS, err,
                                  "a rollback could not restore %s exactly, because %s; set "
                                  "‹allow_misfits›: true to accept that",
                                  index, loss);
     }
-    dr_warn(loss != NULL ? p->warnings : NULL, DR_WARN_INCOMPLETE_UNDO,
+    dr_warn(loss != nullptr ? p->warnings : nullptr, DR_WARN_INCOMPLETE_UNDO,
             "documents of %s will not come back exactly, because %s", p->target, loss);
-    if (stream != NULL && dr_json_get_flag(planned, "drops")) {
+    if (stream != nullptr && dr_json_get_flag(planned, "drops")) {
         dr_warn(p->warnings, DR_WARN_REMARK,
                 "a rollback writes the documents of dropped indices to the newest index of %s, "
                 "where retention starts again",
                 stream);
     }
-    dr_warn(dr_json_get_flag(planned, "external_versions") ? p->warnings : NULL, DR_WARN_REMARK,
+    dr_warn(dr_json_get_flag(planned, "external_versions") ? p->warnings : nullptr, DR_WARN_REMARK,
             "a rollback keeps the external versions, and may wait for index.gc_deletes");
     return DR_OK;
 }
@@ -104,7 +104,7 @@ static void add_drop(struct dr_plan *p, struct dr_plan_part *part, struct dr_ran
     struct dr_plan_step step = dr_walk_step(p, DR_STEP_ERASE, part->first_stage + DR_STAGE_PREPARE);
     const bool is_counted = part->surveyed->is_counted;
     const char *index = range.node;
-    struct dr_step_texts texts = {0};
+    struct dr_step_texts texts = {};
     step.title = dr_plan_text(p, "drop index %s%s", index, is_counted ? "" : " if it is due");
     step.node = range.node = dr_plan_text(p, DR_OPENSEARCH_WHOLE "%s", index);
     step.estimated = part->estimated;
@@ -165,7 +165,7 @@ static void add_command(struct dr_plan *p, struct dr_plan_part *part, bool is_on
 
 void search_finish_part(struct dr_plan *p, struct dr_plan_part *part)
 {
-    if (json_object_get(entry_of(p, part->surveyed), "lock") != NULL) {
+    if (json_object_get(entry_of(p, part->surveyed), "lock") != nullptr) {
         add_command(p, part, true);
     }
 }
@@ -183,13 +183,13 @@ enum dr_code search_plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
     part->strategy = DR_BY_INDEXED;
     part->why = "scans each shard by sequence number";
     part->is_estimate_known = c->is_counted;
-    if (lock != NULL) {
+    if (lock != nullptr) {
         part->first_stage = STAGES * (uint32_t)(c - p->survey->collection + 1);
         add_command(p, part, false);
         dr_plan_add_scope(p, "unlocks", "%s %s, and afterwards %s it",
                           describe_command(lock, false), index, describe_command(lock, true));
     }
-    if (c->create_text != NULL) {
+    if (c->create_text != nullptr) {
         add_drop(p, part, *range);
     }
     if (p->request->irreversible || (c->is_counted && c->rows_matched == 0)) {

@@ -16,10 +16,10 @@
 static enum dr_code store_job(const struct dr_jr *jr, const json_t *given, struct dr_request *r,
                               struct dr_err *err)
 {
-    json_t *query = NULL;
+    json_t *query = nullptr;
     r->json = json_deep_copy(jr->object);
     (void)json_object_del(r->json, "query");
-    if (given == NULL) {
+    if (given == nullptr) {
         return DR_OK;
     }
     const char *where = dr_arena_printf(r->arena, "%s.query", jr->path);
@@ -29,10 +29,10 @@ static enum dr_code store_job(const struct dr_jr *jr, const json_t *given, struc
 
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    const json_t *query = NULL;
+    const json_t *query = nullptr;
     bool drops = false;
     dr_request_read_name(jr, "index", r->arena, &r->target);
-    (void)dr_jr_object(jr, "planned", false, &(const json_t *){NULL}); /* surveys replace it */
+    (void)dr_jr_object(jr, "planned", false, &(const json_t *){nullptr}); /* surveys replace it */
     (void)dr_jr_bool(jr, "drop_indices", false, &drops);
     (void)dr_jr_bool(jr, "lift_blocks", false, &(bool){false});
     (void)dr_jr_bool(jr, "open_closed", false, &(bool){false});
@@ -40,17 +40,17 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     jr->rc = jr->rc != DR_OK ? jr->rc : dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_PLAIN_TYPES, err);
     (void)dr_jr_spelling(jr, "query", "filter"); /* refuses a job with both */
     const bool has_filter = dr_jr_any(jr, "filter", false, &query);
-    (void)dr_jr_any(jr, "query", !has_filter && r->age == NULL, &query);
+    (void)dr_jr_any(jr, "query", !has_filter && r->age == nullptr, &query);
     DR_TRY(jr->rc);
     r->database = dr_or_empty(dr_url_engine(r->store_url));
-    if (strchr("_-,", r->target[0]) != NULL || strpbrk(r->target, " <>:\\/\"?#|") != NULL ||
-        strstr(r->target, ",,") != NULL || dr_is_listed(r->target, ". ..")) {
+    if (strchr("_-,", r->target[0]) != nullptr || strpbrk(r->target, " <>:\\/\"?#|") != nullptr ||
+        strstr(r->target, ",,") != nullptr || dr_is_listed(r->target, ". ..")) {
         return dr_fail(err, DR_INPUT,
                        "%s.index: expected indices, aliases, data streams or patterns with *, "
                        "separated by commas",
                        jr->path);
     }
-    if (drops && r->age == NULL) {
+    if (drops && r->age == nullptr) {
         return dr_fail(err, DR_INPUT, "%s.drop_indices: needs ‹older_than›", jr->path);
     }
     r->guarded = (struct dr_names){.count = 1, .name = &r->target};
@@ -67,7 +67,7 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
 /* A protected index is refused whether or not it has documents that are due tonight. */
 static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = nullptr;
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     const json_t *names = json_object_get(extra, "names");
     r->guarded = (struct dr_names){
@@ -76,16 +76,16 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
         r->guarded.name[r->guarded.count++] = dr_arena_strdup(r->arena, name);
     }
     /* An erasure goes on with its other places, and is then not verified. */
-    if (dr_json_get_text(extra, "obstacle") != NULL && !r->is_erasing) {
+    if (dr_json_get_text(extra, "obstacle") != nullptr && !r->is_erasing) {
         return dr_fail(err, DR_REFUSED, "%s", dr_json_get_text(extra, "obstacle"));
     }
     dr_warnings_add_json(r->warnings, json_object_get(extra, "warnings"));
     json_t *planned = json_object_get(extra, "planned");
-    if (r->age != NULL) {
+    if (r->age != nullptr) {
         const enum dr_time_type type = (enum dr_time_type)dr_json_get_integer(extra, "time_type");
         dr_age_fix(r->age, dr_json_get_integer(planned, "now_ms"), 0);
         dr_age_note_oldest(r->age, dr_json_get_integer(extra, "oldest_ms"), r->age->span);
-        r->age->reading = type > DR_TIME_DATE ? dr_time_type_words(type) : NULL;
+        r->age->reading = type > DR_TIME_DATE ? dr_time_type_words(type) : nullptr;
     }
     return dr_json_set(r->json, "planned", json_incref(planned), err);
 }
@@ -100,23 +100,23 @@ static const struct dr_option options[] = {
      DR_OPT_QUERY, .key = "filter", .shown = 2, .traits = DR_KEY_SELECTS, .shown_as = "query",
      .safe_edit = DR_EDIT_MORE_MEMBERS},
     DR_OPTIONS_OLDER_THAN,
-    {"drop-indices", NULL, "archive and drop the indices that the age covers whole", DR_OPT_FLAG,
+    {"drop-indices", nullptr, "archive and drop the indices that the age covers whole", DR_OPT_FLAG,
      .key = "drop_indices", .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_TURN_OFF},
-    {"lift-blocks", NULL, "lift an index's write block for the purge, and set it again",
+    {"lift-blocks", nullptr, "lift an index's write block for the purge, and set it again",
      DR_OPT_FLAG, .key = "lift_blocks", .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_TURN_OFF},
-    {"open-closed", NULL,
+    {"open-closed", nullptr,
      "open a closed index for the purge, and close it again unless it is dropped", DR_OPT_FLAG,
      .key = "open_closed", .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_TURN_OFF},
-    {"allow-misfits", NULL, "also take rows that a rollback could not put back", DR_OPT_FLAG,
+    {"allow-misfits", nullptr, "also take rows that a rollback could not put back", DR_OPT_FLAG,
      .key = "allow_misfits", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF,
      .shown_as = "allow-rejected"},
-    {"whole-collection", NULL, "allow a selection of every document", DR_OPT_FLAG,
+    {"whole-collection", nullptr, "allow a selection of every document", DR_OPT_FLAG,
      .key = "whole_collection", .shown_as = "allow-all"},
     DR_OPTIONS_ERASE,
-    {0},
+    {},
 };
 
-static const struct dr_option keys[] = {{.key = "query", .traits = DR_KEY_SELECTS}, {0}};
+static const struct dr_option keys[] = {{.key = "query", .traits = DR_KEY_SELECTS}, {}};
 
 #define EXAMPLES(name)                                                                             \
     "Count old logs:\ndrover " name " purge --url " name                                           \

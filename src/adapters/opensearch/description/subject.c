@@ -20,36 +20,36 @@ static json_t *condition(const struct dr_subject_selection *sel, uint32_t term, 
         dr_json_push(&values, json_string(dr_subject_text(sel, n, term)));
     }
     return json_pack("{s:{s:s, s:o, s:b}}", DR_OPENSEARCH_EQUALS, "field",
-                     t->field != NULL ? t->field : "_id", "values", values, "ignores_case",
+                     t->field != nullptr ? t->field : "_id", "values", values, "ignores_case",
                      t->ignores_case);
 }
 
 /* An id alone could be somebody else's, in another index or under another routing. */
 static json_t *name_document(const char *key)
 {
-    DR_AUTO(json) json_t *parts = json_loads(dr_or_empty(key), JSON_ALLOW_NUL, NULL);
+    DR_AUTO(json) json_t *parts = json_loads(dr_or_empty(key), JSON_ALLOW_NUL, nullptr);
     json_t *routing = json_array_get(parts, 2);
     return json_pack("{s:{s:[{s:{s:O}}, {s:{s:O}}], s:o}}", "bool", "filter", "term", "_id",
                      json_array_get(parts, 0), "term", "_index", json_array_get(parts, 1),
-                     routing != NULL ? "must" : "must_not",
-                     routing != NULL ? json_pack("{s:{s:O}}", "term", "_routing", routing)
-                                     : json_pack("{s:{s:s}}", "exists", "field", "_routing"));
+                     routing != nullptr ? "must" : "must_not",
+                     routing != nullptr ? json_pack("{s:{s:O}}", "term", "_routing", routing)
+                                        : json_pack("{s:{s:s}}", "exists", "field", "_routing"));
 }
 
 static json_t *select_job(const struct dr_subject_selection *sel)
 {
-    const uint32_t varying = sel->lookup != NULL ? dr_subject_count_varying(sel->lookup) : 0;
+    const uint32_t varying = sel->lookup != nullptr ? dr_subject_count_varying(sel->lookup) : 0;
     const size_t step = varying == 1 ? sel->upto - sel->from : 1;
     json_t *any = json_array(), *constant = json_array();
     for (size_t n = sel->from; n < sel->upto; n += step) {
         json_t *all =
-            sel->lookup != NULL ? json_array() : name_document(dr_subject_text(sel, n, 1));
+            sel->lookup != nullptr ? json_array() : name_document(dr_subject_text(sel, n, 1));
         for (uint32_t i = 0; i < varying; i++) {
             dr_json_push(&all, condition(sel, i, n, n + step));
         }
         dr_json_push(&any, json_pack("{s:{s:o}}", "bool", "filter", all));
     }
-    for (uint32_t i = varying; sel->lookup != NULL && i < sel->lookup->term_count; i++) {
+    for (uint32_t i = varying; sel->lookup != nullptr && i < sel->lookup->term_count; i++) {
         dr_json_push(&constant, condition(sel, i, 0, 1));
     }
     return json_pack("{s:s+, s:s, s:{s:{s:o, s:i, s:o}}}", "kind", dr_url_engine(sel->place->url),
@@ -81,8 +81,8 @@ static bool join_jobs(json_t *job, const json_t *other)
 
 static json_t *values_of(const struct dr_subject_probe *probe)
 {
-    DR_AUTO(str) struct dr_str text = {0};
-    json_t *values = probe->values != NULL ? json_object() : json_null();
+    DR_AUTO(str) struct dr_str text = {};
+    json_t *values = probe->values != nullptr ? json_object() : json_null();
     DR_JSON_MEMBERS (folded, given, probe->values) {
         dr_json_put(&values, dr_or_empty(json_string_value(given)),
                     probe->is_id ? json_null() : json_string(dr_subject_fragment(folded, &text)));
@@ -125,16 +125,16 @@ static enum dr_code add_purged(void *arg, const struct dr_op *op, struct dr_err 
 {
     const struct aliases *a = arg;
     const struct dr_store_description *store = dr_store_describe(op->store_url);
-    DR_AUTO(free) char *text = NULL;
-    if (store == NULL || store->holds != dr_store_describe(a->url)->holds ||
-        dr_encryption_request(a->queue, op->id, &text, &(struct dr_err){0}) != DR_OK) {
+    DR_AUTO(free) char *text = nullptr;
+    if (store == nullptr || store->holds != dr_store_describe(a->url)->holds ||
+        dr_encryption_request(a->queue, op->id, &text, &(struct dr_err){}) != DR_OK) {
         return DR_OK; /* the job of a final erasure is gone, and so is its archive */
     }
-    DR_AUTO(json) json_t *job = json_loads(text, JSON_ALLOW_NUL, NULL);
+    DR_AUTO(json) json_t *job = json_loads(text, JSON_ALLOW_NUL, nullptr);
     DR_JSON_MEMBERS (index, planned, dr_json_at(job, "planned/indices")) {
         DR_JSON_MEMBERS (name, ignored, json_object_get(planned, "names")) {
             (void)dr_set_add_text(a->names,
-                                  dr_opensearch_names(a->expression, name) ? index : NULL);
+                                  dr_opensearch_names(a->expression, name) ? index : nullptr);
         }
     }
     return DR_OK;
@@ -145,14 +145,14 @@ static enum dr_code find_aliases(struct dr_queue *q, const char *url, const char
                                  struct dr_set *names, struct dr_err *err)
 {
     DR_AUTO(json) json_t *job = dr_json_form("{'index': %s, 'filter': {'match_none': {}}}", name);
-    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = nullptr;
     DR_AUTO(free) char *spec = dr_json_text(job);
-    DR_AUTO(survey) struct dr_survey *survey = NULL;
-    struct dr_store *store = NULL;
-    struct dr_err ignored = {0};
-    if (spec != NULL && dr_store_open(url, &store, &ignored) == DR_OK &&
+    DR_AUTO(survey) struct dr_survey *survey = nullptr;
+    struct dr_store *store = nullptr;
+    struct dr_err ignored = {};
+    if (spec != nullptr && dr_store_open(url, &store, &ignored) == DR_OK &&
         dr_store_survey_spec(store, spec, &survey, &ignored) == DR_OK) {
-        extra = json_loads(survey->extra, JSON_ALLOW_NUL, NULL);
+        extra = json_loads(survey->extra, JSON_ALLOW_NUL, nullptr);
     }
     dr_store_close(store);
     DR_JSON_MEMBERS (own, value, json_object_get(extra, "names")) {

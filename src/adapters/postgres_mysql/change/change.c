@@ -23,7 +23,7 @@ void sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b)
 {
     bool has_doubles = false;
     c->batch = b;
-    c->arena = c->arena != NULL ? c->arena : dr_arena_create(CHANGE_BLOCK_BYTES);
+    c->arena = c->arena != nullptr ? c->arena : dr_arena_create(CHANGE_BLOCK_BYTES);
     c->sorted = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->sorted);
     c->state = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->state);
     c->is_double = dr_arena_alloc(c->arena, b->count + 1);
@@ -71,7 +71,7 @@ enum dr_code sql_store_decode_keys(struct sql_store_change *c, struct dr_err *er
     c->has_values = true;
     for (uint64_t i = 0; i < count; i++) {
         const struct dr_item *item = &c->batch->item[i];
-        c->has_values = c->has_values && item->value != NULL;
+        c->has_values = c->has_values && item->value != nullptr;
         if (t->key_count != 0) {
             DR_TRY(sql_store_key_decode(t, item, &c->key[i * t->key_count], err));
         }
@@ -93,7 +93,7 @@ enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const
                                    struct dr_err *err)
 {
     *c = (struct sql_store_change){.store = impl, .range = r, .batch = batch, .tally = tally};
-    *tally = (struct dr_tally){0};
+    *tally = (struct dr_tally){};
     c->arena = dr_arena_create(CHANGE_BLOCK_BYTES);
     DR_TRY(sql_store_find_node(r->node, err));
     DR_TRY(plan_change(c, err));
@@ -204,8 +204,8 @@ static enum dr_code mark_rest(struct sql_store_change *c, const uint64_t *pick, 
     bool is_selected = condition == SELECTED_ROW;
     bool is_first = true;
     struct token m = {.change = c, .state = state};
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
-    q.zone = is_selected ? c->walk.spec.zone : NULL;
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, nullptr, err);
+    q.zone = is_selected ? c->walk.spec.zone : nullptr;
     dr_str_add(&q.text, "SELECT ");
     sql_store_add_read_key(&q, c->table);
     sql_store_add_from_key(&q, c->table);
@@ -237,8 +237,8 @@ static enum dr_code look_at_some(struct sql_store_change *c, const uint64_t *pic
     bool is_first = true;
     bool is_locking = look == SQL_STORE_LOOK_LOCK;
     c->unexpected_rows = 0;
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
-    q.zone = c->has_values ? NULL : c->walk.spec.zone;
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, nullptr, err);
+    q.zone = c->has_values ? nullptr : c->walk.spec.zone;
     sql_store_add_look(c, &q);
     sql_store_add_from_key(&q, c->table);
     sql_store_add_and(&q, &is_first);
@@ -326,8 +326,8 @@ static enum dr_code probe_keys(struct sql_store_change *c, struct dr_err *err)
 enum dr_code sql_store_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                              struct dr_tally *tally, struct dr_err *err)
 {
-    DR_AUTO(change) struct sql_store_change c = {0};
-    if (batch->count > 0 && batch->item[0].value != NULL) {
+    DR_AUTO(change) struct sql_store_change c = {};
+    if (batch->count > 0 && batch->item[0].value != nullptr) {
         return sql_store_probe_rows(impl, r, batch, tally, err);
     }
     enum dr_code rc = sql_store_change_init(&c, impl, r, batch, tally, err);
@@ -335,7 +335,7 @@ enum dr_code sql_store_probe(void *impl, const struct dr_range *r, const struct 
         rc = c.table->key_count == 0 ? sql_store_keyless_probe(&c, err) : probe_keys(&c, err);
     }
     if (rc != DR_OK) {
-        *tally = (struct dr_tally){0};
+        *tally = (struct dr_tally){};
         sql_store_table_forget(impl, r->collection);
     }
     return rc;

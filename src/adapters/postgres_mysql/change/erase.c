@@ -39,7 +39,7 @@ static uint64_t smaller(uint64_t a, uint64_t b)
 /* Refuses a DELETE whose triggers or cascades the job has not allowed. */
 static enum dr_code guard_delete(const struct sql_store_change *c, struct dr_err *err)
 {
-    if (c->range->mask != NULL) {
+    if (c->range->mask != nullptr) {
         return DR_OK;
     }
     return dr_sql_guard_delete(c->table->described, c->range->allows_triggers, !c->walk.may_cascade,
@@ -68,7 +68,7 @@ static enum dr_code explain_failure(struct sql_store_change *c, enum dr_code rc,
     if (!may_be_stale) {
         return rc;
     }
-    struct dr_err why = {0};
+    struct dr_err why = {};
     const enum dr_code checked = check_epoch(c, &why);
     if (checked == DR_STALE) {
         return dr_fail_as(err, DR_STALE, &why);
@@ -91,10 +91,10 @@ enum dr_code sql_store_transact(struct sql_store_change *c, struct dr_sql_transa
         dr_free(c->store->last_table);
         c->store->last_table = dr_strdup(c->range->collection);
     }
-    if (c->tally != NULL) {
+    if (c->tally != nullptr) {
         const bool can_roll_back =
             c->table->is_transactional && !c->table->described->has_foreign_partition;
-        c->tally->is_undone = t->is_undone && t->before_commit == NULL && can_roll_back;
+        c->tally->is_undone = t->is_undone && t->before_commit == nullptr && can_roll_back;
     }
     if (c->is_abandoned) {
         dr_err_clear(err);
@@ -119,11 +119,11 @@ static const char *zone_of_triggers(const struct sql_store_change *c)
 
 bool sql_store_may_delete_by_expression(const struct sql_store_change *c)
 {
-    if (zone_of_triggers(c) != NULL) {
+    if (zone_of_triggers(c) != nullptr) {
         return false;
     }
     const char *zone = c->walk.spec.zone;
-    if (zone == NULL || strcmp(zone, c->store->info->zone) == 0) {
+    if (zone == nullptr || strcmp(zone, c->store->info->zone) == 0) {
         return true;
     }
     /* An index on a virtual column makes a DELETE compute it too. */
@@ -165,7 +165,7 @@ static enum dr_code delete_span(struct sql_store_change *c, struct dr_err *err)
     dr_str_addf(&q.text, "DELETE FROM %s", c->table->from);
     sql_store_add_span(c, &q, &is_first);
     sql_store_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
-    DR_TRY(dr_sql_send(&q, NULL, NULL));
+    DR_TRY(dr_sql_send(&q, nullptr, nullptr));
     return sql_store_abandon_if(c, q.count != c->batch->count);
 }
 
@@ -220,8 +220,8 @@ static enum dr_code delete_and_compare(struct sql_store_change *c, struct dr_err
     const bool as_span = sql_store_is_span(c);
     const bool has_selection = as_span || must_repeat_selection(c);
     const uint64_t per_statement = as_span ? count : sql_store_keys_each(c);
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
-    q.zone = has_selection ? c->walk.spec.zone : NULL;
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, nullptr, err);
+    q.zone = has_selection ? c->walk.spec.zone : nullptr;
     c->unexpected_rows = 0;
     for (uint64_t from = 0; from < count; from += per_statement) {
         const uint64_t rows = smaller(count - from, per_statement);
@@ -258,7 +258,7 @@ static enum dr_code delete_first(void *arg, struct dr_err *err)
 /* Where deleting first is the only way, it waits longer. */
 static unsigned first_wait_ms(const struct sql_store_change *c)
 {
-    return sql_store_lock_obstacle(c->table) == NULL ? SQL_STORE_BRIEF_MS : SQL_STORE_PATIENT_MS;
+    return sql_store_lock_obstacle(c->table) == nullptr ? SQL_STORE_BRIEF_MS : SQL_STORE_PATIENT_MS;
 }
 
 /* ---- rows by their keys ---- */
@@ -278,13 +278,13 @@ static bool has_given_way(const struct sql_store_change *c, enum dr_code rc)
 static enum dr_code delete_some(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                 struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, nullptr, err);
     q.zone = zone_of_triggers(c);
     sql_store_add_delete(c, &q);
     dr_str_add(&q.text, " WHERE ");
     sql_store_add_keys(&q, c->table, c->key, pick, 0, count);
     sql_store_add_delete_order(&q, c->table, count);
-    const enum dr_code rc = dr_sql_send(&q, NULL, NULL);
+    const enum dr_code rc = dr_sql_send(&q, nullptr, nullptr);
     c->has_yielded = has_given_way(c, rc);
     DR_TRY(rc);
     if (q.count != count) {
@@ -301,7 +301,7 @@ enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *p
                                    struct dr_err *err)
 {
     assert(dr_sql_is_guarded());
-    if (c->range->mask != NULL) {
+    if (c->range->mask != nullptr) {
         return sql_store_mask_same(c, pick, count, err);
     }
     const uint64_t per_statement = sql_store_keys_each(c);
@@ -354,7 +354,7 @@ static enum dr_code change_picked(void *arg, struct dr_err *err)
     mark_undeleted(c);
     const struct dr_commit_hooks hooks = dr_range_hooks(c->range);
     const bool needs_notice = c->table->is_transactional || c->range->is_moved;
-    if (hooks.before_partial_commit == NULL || !needs_notice) {
+    if (hooks.before_partial_commit == nullptr || !needs_notice) {
         return DR_OK;
     }
     return hooks.before_partial_commit(hooks.arg, err);
@@ -362,7 +362,7 @@ static enum dr_code change_picked(void *arg, struct dr_err *err)
 
 static bool has_commit_hook(const struct sql_store_change *c)
 {
-    return dr_range_hooks(c->range).before_commit != NULL;
+    return dr_range_hooks(c->range).before_commit != nullptr;
 }
 
 /* Sets has_stayed, which the hook reads. */
@@ -453,12 +453,12 @@ static enum dr_code retry_locked(struct sql_store_change *c, uint64_t *pick, str
     const dr_mono_ms until = dr_mono_now() + UNLOCKED_RETRY_MS;
     for (int i = 0; i < LOCK_TRIES_MAX && count > 0; i++) {
         bool has_yielded = false;
-        (void)dr_wait_ms((uint64_t)LOCK_WAIT_MS << i, NULL, NULL);
+        (void)dr_wait_ms((uint64_t)LOCK_WAIT_MS << i, nullptr, nullptr);
         for (uint64_t from = 0; from < count; from += group_rows) {
             if (c->table->skips_locks && dr_mono_now() > until) {
                 return DR_OK; /* each try waits for a moment; the next pass finds the rest */
             }
-            struct dr_err why = {0};
+            struct dr_err why = {};
             const uint64_t rows = smaller(count - from, group_rows);
             const enum dr_code rc = try_erase(c, pick + from, rows, RETRY, &why);
             if (rc != DR_OK) {
@@ -522,7 +522,8 @@ static enum dr_code rehearse_keys(struct sql_store_change *c, struct dr_err *err
     const uint64_t count = c->batch->count;
     /* For a plain DELETE on PostgreSQL the short lock timeout is enough, and locking first would
      * need the UPDATE privilege. */
-    const bool must_lock = !c->store->is_pg || c->walk.checks_references || c->range->mask != NULL;
+    const bool must_lock =
+        !c->store->is_pg || c->walk.checks_references || c->range->mask != nullptr;
     for (uint64_t i = 0; i < count; i++) {
         c->state[i] = SQL_STORE_SAME;
     }
@@ -536,7 +537,7 @@ static enum dr_code rehearse_keys(struct sql_store_change *c, struct dr_err *err
 enum dr_code sql_store_delete_for_rehearsal(struct sql_store *s, const struct dr_range *r,
                                             const struct dr_batch *batch, struct dr_err *err)
 {
-    DR_AUTO(change) struct sql_store_change c = {0};
+    DR_AUTO(change) struct sql_store_change c = {};
     struct dr_tally unused;
     DR_TRY(sql_store_change_init(&c, s, r, batch, &unused, err));
     DR_TRY(guard_delete(&c, err));
@@ -551,7 +552,7 @@ static enum dr_code erase_batch(struct sql_store *s, const struct dr_range *r,
                                 const struct dr_batch *batch, struct dr_tally *tally,
                                 struct dr_err *err)
 {
-    DR_AUTO(change) struct sql_store_change c = {0};
+    DR_AUTO(change) struct sql_store_change c = {};
     enum dr_code rc = sql_store_change_init(&c, s, r, batch, tally, err);
     DR_TRY(explain_failure(&c, rc, err));
     DR_TRY(guard_delete(&c, err));
@@ -560,7 +561,7 @@ static enum dr_code erase_batch(struct sql_store *s, const struct dr_range *r,
     if (c.has_values) {
         DR_TRY(sql_store_select_restorable(s, &c.walk, err));
     }
-    if (dr_range_hooks(r).may_commit != NULL) {
+    if (dr_range_hooks(r).may_commit != nullptr) {
         return erase_all_or_nothing(&c, err);
     }
     if (c.table->key_count == 0) {

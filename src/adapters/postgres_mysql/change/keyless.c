@@ -30,11 +30,11 @@ struct sql_store_ahead {
 void sql_store_forget_lists(struct sql_store *s)
 {
     dr_key_list_fini(&s->keys);
-    if (s->ahead != NULL) {
+    if (s->ahead != nullptr) {
         dr_batch_destroy(s->ahead->rows);
         dr_free(s->ahead->later);
         dr_free(s->ahead);
-        s->ahead = NULL;
+        s->ahead = nullptr;
     }
 }
 
@@ -102,7 +102,7 @@ static void add_same_row(struct dr_sql_script *q, const struct sql_store_table *
 {
     for (uint32_t i = 0; i < t->column_count; i++) {
         const struct sql_store_column *c = &t->column[i];
-        if (c->read == NULL) {
+        if (c->read == nullptr) {
             continue;
         }
         sql_store_add_and(q, is_first);
@@ -136,19 +136,19 @@ static enum dr_code delete_one(struct sql_store_change *c, const struct dr_value
 {
     bool is_first = true;
     const char *from = c->table->from;
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, nullptr, err);
     dr_str_addf(&q.text, "DELETE FROM %s", from);
     if (c->store->is_pg) { /* without a lock, only xmin reveals an update that it has waited for */
         const char *version =
             c->table->skips_locks ? "tableoid, ctid, xmin::text" : "tableoid, ctid";
         dr_str_add(&q.text, " WHERE ");
-        if (c->table->time != NULL) {
+        if (c->table->time != nullptr) {
             sql_store_add_equal(&q, c->table->time, &row[c->table->time->archived_at]);
             dr_str_add(&q.text, " AND ");
         }
         dr_str_addf(&q.text, "(%s) = (SELECT %s FROM %s", version, version, from);
     }
-    if (position != NULL) {
+    if (position != nullptr) {
         sql_store_add_and(&q, &is_first);
         dr_str_add(&q.text, "ctid = ?::tid");
         const struct dr_value ctid = ctid_of(position);
@@ -157,7 +157,7 @@ static enum dr_code delete_one(struct sql_store_change *c, const struct dr_value
     add_same_row(&q, c->table, row, &is_first);
     /* The row is compared as text in UTC. It equals a selected row in every column, so an
      * expression of another zone is not asked again. */
-    if (c->walk.spec.zone == NULL) {
+    if (c->walk.spec.zone == nullptr) {
         sql_store_add_selection(&q, &c->walk, &is_first);
     }
     DR_TRY(dr_sql_exec(&q, " LIMIT 1%s%s", q.is_pg ? sql_store_lock_words(c) : "",
@@ -173,14 +173,14 @@ static enum dr_code delete_one(struct sql_store_change *c, const struct dr_value
 static const struct dr_item *find_ahead(const struct sql_store_change *c, uint64_t i)
 {
     const struct sql_store_ahead *a = c->store->ahead;
-    if (a == NULL || a->upto - a->from != c->batch->count) {
-        return NULL;
+    if (a == nullptr || a->upto - a->from != c->batch->count) {
+        return nullptr;
     }
     const struct dr_item *item = &c->batch->item[i];
     const struct dr_item *seen = &a->rows->item[a->from + i];
     return seen->key_len == item->key_len && memcmp(seen->key, item->key, item->key_len) == 0
                ? seen
-               : NULL;
+               : nullptr;
 }
 
 static struct dr_value *make_row(const struct sql_store_change *c)
@@ -192,7 +192,7 @@ static enum dr_code count_identical(struct sql_store_change *c, const struct dr_
                                     int64_t *out, struct dr_err *err)
 {
     bool is_first = true;
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, nullptr, err);
     dr_str_addf(&q.text, "SELECT count(*) FROM %s", c->table->from);
     add_same_row(&q, c->table, stored, &is_first);
     *out = dr_sql_send_number(&q);
@@ -202,10 +202,10 @@ static enum dr_code count_identical(struct sql_store_change *c, const struct dr_
 /* Narrows a statement on a hypertable to the times of the batch. */
 static void add_batch_times(struct dr_sql_script *q, const struct sql_store_change *c)
 {
-    struct dr_sql_times times = {0};
+    struct dr_sql_times times = {};
     struct dr_value *row = make_row(c);
-    for (uint64_t i = 0; c->table->time != NULL && i < c->batch->count; i++) {
-        if (decode_row(c, &c->batch->item[i], row, &(struct dr_err){0}) != DR_OK) {
+    for (uint64_t i = 0; c->table->time != nullptr && i < c->batch->count; i++) {
+        if (decode_row(c, &c->batch->item[i], row, &(struct dr_err){}) != DR_OK) {
             return;
         }
         dr_sql_times_add(&times, &row[c->table->time->archived_at]);
@@ -217,11 +217,11 @@ static void add_batch_times(struct dr_sql_script *q, const struct sql_store_chan
  * planner, which would otherwise read a whole table instead. */
 static bool add_positions(struct dr_sql_script *q, const struct sql_store_change *c)
 {
-    DR_AUTO(str) struct dr_str ctids = {0};
-    DR_AUTO(str) struct dr_str positions = {0};
+    DR_AUTO(str) struct dr_str ctids = {};
+    DR_AUTO(str) struct dr_str positions = {};
     for (uint64_t i = 0; i < c->batch->count; i++) {
         const struct dr_item *seen = find_ahead(c, i);
-        if (seen == NULL) {
+        if (seen == nullptr) {
             return false;
         }
         const struct dr_value ctid = ctid_of(seen);
@@ -266,20 +266,20 @@ static enum dr_code match_deleted(void *arg, const struct dr_value *value, uint3
 static enum dr_code delete_by_positions(struct sql_store_change *c, bool *is_done_out,
                                         struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, nullptr, err);
     dr_str_addf(&q.text, "DELETE FROM %s", c->table->from);
     if (!add_positions(&q, c)) {
         return DR_OK;
     }
     add_batch_times(&q, c);
-    if (c->walk.spec.zone == NULL) { /* as in delete_one */
+    if (c->walk.spec.zone == nullptr) { /* as in delete_one */
         sql_store_add_selection(&q, &c->walk, &(bool){false});
     }
     dr_str_add(&q.text, " RETURNING ");
     sql_store_add_archived(&q, c->table);
     DR_TRY(dr_sql_command(&q, "SAVEPOINT drover_batch"));
     DR_TRY(dr_sql_limit_lock_waits(q.db, SQL_STORE_PATIENT_MS, err));
-    struct deletion d = {0};
+    struct deletion d = {};
     for (uint64_t i = 0; i < c->batch->count; i++) {
         ++*dr_set_put(&d.awaited, c->batch->item[i].key, c->batch->item[i].key_len);
     }
@@ -287,7 +287,7 @@ static enum dr_code delete_by_positions(struct sql_store_change *c, bool *is_don
     *is_done_out = dr_sql_ok(&q) && q.count == c->batch->count && d.matched == q.count;
     dr_set_fini(&d.awaited);
     dr_str_fini(&d.text);
-    dr_sql_command(&q, *is_done_out ? NULL : "ROLLBACK TO drover_batch");
+    dr_sql_command(&q, *is_done_out ? nullptr : "ROLLBACK TO drover_batch");
     return dr_sql_command(&q, "RELEASE drover_batch");
 }
 
@@ -295,7 +295,7 @@ enum dr_code sql_store_keyless_delete(void *change, struct dr_err *err)
 {
     struct sql_store_change *c = change;
     assert(dr_sql_is_guarded());
-    if (c->range->mask != NULL) {
+    if (c->range->mask != nullptr) {
         return sql_store_mask_keyless(c, err);
     }
     struct dr_value *row = make_row(c);
@@ -304,14 +304,14 @@ enum dr_code sql_store_keyless_delete(void *change, struct dr_err *err)
         DR_TRY(delete_by_positions(c, &are_all_deleted, err));
     }
     for (uint64_t i = 0; i < c->batch->count; i++) {
-        const struct dr_item *position = c->store->is_pg ? find_ahead(c, i) : NULL;
+        const struct dr_item *position = c->store->is_pg ? find_ahead(c, i) : nullptr;
         uint64_t affected = are_all_deleted;
         DR_TRY(decode_row(c, &c->batch->item[i], row, err));
-        if (affected == 0 && position != NULL) {
+        if (affected == 0 && position != nullptr) {
             DR_TRY(delete_one(c, row, position, &affected, err));
         }
         if (affected == 0) {
-            DR_TRY(delete_one(c, row, NULL, &affected, err));
+            DR_TRY(delete_one(c, row, nullptr, &affected, err));
         }
         int64_t left = 0; /* a policy may let this login read a row, and not delete it */
         if (affected == 0 && c->table->described->has_row_security) {
@@ -333,11 +333,11 @@ enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *
     enum dr_code rc = sql_store_transact(c, &t, err);
     for (int i = 1; rc == DR_BUSY && c->table->skips_locks && i < UNLOCKED_TRIES_MAX; i++) {
         dr_err_clear(err); /* the row's holder may have been waiting for one of ours */
-        *c->tally = (struct dr_tally){0};
+        *c->tally = (struct dr_tally){};
         rc = sql_store_transact(c, &t, err);
     }
     DR_TRY(rc);
-    if (c->tally->erased == c->batch->count && find_ahead(c, 0) != NULL) {
+    if (c->tally->erased == c->batch->count && find_ahead(c, 0) != nullptr) {
         c->store->ahead->is_erased = true;
     }
     return DR_OK;
@@ -377,7 +377,7 @@ static enum dr_code take_ahead(void *arg, const struct dr_value *value, uint32_t
     dr_str_clear(&r->text);
     dr_values_encode(value, stored, &r->text);
     return dr_batch_add(r->ahead->rows, r->text.data, r->text.len,
-                        count > stored ? value[stored].data : NULL,
+                        count > stored ? value[stored].data : nullptr,
                         count > stored ? value[stored].len : 0, err);
 }
 
@@ -485,7 +485,7 @@ static enum dr_code hand_out(struct sql_store_ahead *a, const struct dr_budget *
         if (batch->count > 0 && batch->bytes + row->key_len + value_len > budget->bytes_max) {
             break;
         }
-        DR_TRY(dr_batch_add(batch, row->key, row->key_len, budget->with_values ? row->key : NULL,
+        DR_TRY(dr_batch_add(batch, row->key, row->key_len, budget->with_values ? row->key : nullptr,
                             value_len, err));
     }
     return DR_OK;
@@ -509,8 +509,8 @@ static bool decode_cursor(const struct dr_cursor *from, uint32_t fields, struct 
     struct dr_value v[WINDOW_FIELDS];
     uint32_t count = 0;
     const bool is_good =
-        from != NULL && from->len > 0 &&
-        dr_values_decode(from->data, from->len, v, fields, &count, NULL) == DR_OK &&
+        from != nullptr && from->len > 0 &&
+        dr_values_decode(from->data, from->len, v, fields, &count, nullptr) == DR_OK &&
         count == fields && v[RETURNED].type == DR_V_INT && v[SELECTED].type == DR_V_INT &&
         v[RETURNED].i >= 0 && v[SELECTED].i >= 0;
     if (is_good) {
@@ -528,7 +528,7 @@ static enum dr_code enter_table(struct sql_store *s, const struct sql_store_walk
     if (decode_cursor(from, COUNT_FIELDS, p)) {
         return DR_OK;
     }
-    if (from != NULL && from->len > 0 && w->table->time == NULL) {
+    if (from != nullptr && from->len > 0 && w->table->time == nullptr) {
         return dr_fail(err, DR_CORRUPT, "%s: the cursor is damaged or belongs to another scan",
                        w->table->shown);
     }
@@ -564,7 +564,7 @@ static enum dr_code enter_window(struct sql_store *s, const struct sql_store_wal
 /* Sets the batch's cursor, and whether it is the last. */
 static void leave_batch(const struct sql_store_ahead *a, struct progress *p, struct dr_batch *batch)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     p->field[RETURNED].i += (int64_t)batch->count;
     const bool is_over = (a->rows->is_end && a->upto == a->rows->count) ||
                          p->field[RETURNED].i >= p->field[SELECTED].i;
@@ -602,9 +602,10 @@ static enum dr_code scan(struct sql_store *s, const struct dr_range *r,
     const struct dr_sql_times window = {
         .first = p.field[FIRST_TIME], .last = p.field[LAST_TIME], .is_bounded = p.has_window};
     const struct sql_store_ahead *old = s->ahead;
-    bool is_fresh = old != NULL && old->token != 0 && old->token == dr_key_list_token(r, from) &&
+    bool is_fresh = old != nullptr && old->token != 0 && old->token == dr_key_list_token(r, from) &&
                     old->has_window == p.has_window && old->epoch == w->table->epoch &&
-                    old->upto < old->rows->count && (!budget->with_values || old->later != NULL) &&
+                    old->upto < old->rows->count &&
+                    (!budget->with_values || old->later != nullptr) &&
                     (old->is_erased || !old->has_twins);
     if (!is_fresh) {
         DR_TRY(read_ahead(s, w, &window, budget, err));

@@ -12,8 +12,8 @@ enum { TRIGGER_BEFORE_ROW = 3, TRIGGER_DELETE = 8, TRIGGER_UPDATE = 16 }; /* in 
 /* A trigger or rule that skips a cascade's change also skips the server's check of the snapshot. */
 static bool may_hide_cascade(struct dr_sql_script *q, const struct sql_store_child *child)
 {
-    if (child->rule == NULL || !child->is_readable) {
-        return child->rule != NULL;
+    if (child->rule == nullptr || !child->is_readable) {
+        return child->rule != nullptr;
     }
     const int type = TRIGGER_BEFORE_ROW |
                      (strcmp(child->rule, "cascade") == 0 ? TRIGGER_DELETE : TRIGGER_UPDATE);
@@ -33,7 +33,7 @@ enum dr_code sql_store_ask_locking(struct sql_store *s, struct sql_store_table *
     if (t->is_locking_known) {
         return DR_OK;
     }
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, nullptr, err);
     dr_sql_bind_text(&q, t->quoted);
     t->may_lock =
         !q.is_pg || dr_sql_number(&q, "SELECT has_any_column_privilege(?::text, 'UPDATE')") != 0;
@@ -50,7 +50,7 @@ enum dr_code sql_store_ask_locking(struct sql_store *s, struct sql_store_table *
 const char *sql_store_lock_obstacle(const struct sql_store_table *t)
 {
     return t->may_lock || t->skips_locks
-               ? NULL
+               ? nullptr
                : "because of triggers or rules, its rows must be locked; grant "
                  "this login UPDATE on any one of its columns";
 }
@@ -63,7 +63,7 @@ enum dr_code sql_store_replace_locks(const struct sql_store_change *c, struct dr
                    ? DR_OK
                    : dr_fail(err, DR_DENIED, "%s: %s", t->shown, sql_store_lock_obstacle(t));
     }
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, nullptr, err);
     dr_sql_exec(&q, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
     if (c->walk.checks_references) { /* a new child must fail the DELETE, not the COMMIT */
         dr_sql_exec(&q, "SET CONSTRAINTS ALL IMMEDIATE");

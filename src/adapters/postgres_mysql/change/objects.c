@@ -21,7 +21,7 @@ static enum dr_code note_column(struct sql_store *s, const struct sql_store_tabl
                                 const struct dr_batch *batch, uint32_t at, json_t *column,
                                 struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str oids = {0};
+    DR_AUTO(str) struct dr_str oids = {};
     DR_AUTO(free) struct dr_value *row = dr_calloc(t->archived_count + 1, sizeof *row);
     DR_AUTO(json) json_t *existing = json_array();
     dr_str_add(&oids, "{0");
@@ -32,7 +32,7 @@ static enum dr_code note_column(struct sql_store *s, const struct sql_store_tabl
         dr_str_addf(&oids, ",%" PRId64, dr_sql_int(&row[at]));
     }
     dr_str_addc(&oids, '}');
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, err);
     dr_sql_bind_text(&x, oids.data);
     const struct dr_sql_rows found =
         dr_sql_query(&x, "SELECT oid::int8 FROM pg_catalog.pg_largeobject_metadata"
@@ -50,19 +50,19 @@ static enum dr_code note_column(struct sql_store *s, const struct sql_store_tabl
 static enum dr_code note_objects(struct sql_store *s, const struct sql_store_table *t,
                                  struct dr_batch *batch, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *schema = NULL;
+    DR_AUTO(json) json_t *schema = nullptr;
     size_t bytes = strlen(t->schema_text);
     DR_TRY(dr_json_parse_upto("schema", t->schema_text, bytes, bytes, &schema, err));
     for (uint32_t i = 0; i < t->column_count; i++) {
         const struct sql_store_column *c = &t->column[i];
-        if (c->is_oid && c->read != NULL) {
+        if (c->is_oid && c->read != nullptr) {
             DR_TRY(note_column(s, t, batch, c->archived_at,
                                json_array_get(columns_of(schema), c->archived_at), err));
         }
     }
     DR_AUTO(free) char *text = dr_json_text_in_order(schema);
-    batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
-    return batch->schema == NULL ? dr_fail_text(err) : DR_OK;
+    batch->schema = text == nullptr ? nullptr : dr_arena_strdup(batch->arena, text);
+    return batch->schema == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code sql_store_set_schema(struct sql_store *s, const struct sql_store_table *t,
@@ -89,14 +89,14 @@ static int compare_oids(const void *oid, const void *row)
 static enum dr_code reject_by_column(struct sql_store *s, struct dr_sql_batch *b, uint32_t at,
                                      const json_t *list, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, err);
     const char *reason =
         dr_arena_printf(b->arena,
                         "the large object that column %s points to has been removed; restore the "
                         "object from a backup, then roll back again",
                         b->shape.column[at].name);
     DR_AUTO(free) char *text = dr_json_text(list);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     dr_sql_bind_text(&x, text);
@@ -107,7 +107,7 @@ static enum dr_code reject_by_column(struct sql_store *s, struct dr_sql_batch *b
     for (uint64_t i = 0; lost.count > 0 && i < b->batch->count; i++) {
         int64_t oid = b->row[i].outcome == DR_ROW_PENDING ? dr_sql_int(&b->row[i].value[at]) : 0;
         if (bsearch(&oid, lost.at, lost.count, sizeof(struct dr_sql_cell *), compare_oids) !=
-            NULL) {
+            nullptr) {
             dr_sql_batch_reject(b, i, DR_REJECT_REFUSED, reason);
         }
     }
@@ -118,8 +118,8 @@ enum dr_code sql_store_reject_lost_objects(struct sql_store *s, struct dr_sql_ba
                                            struct dr_err *err)
 {
     const struct dr_restore *restore = b->range->restore;
-    const struct dr_fit_location position = {restore == NULL ? NULL : restore->fit, b->shape.schema,
-                                             b->shape.table, NULL};
+    const struct dr_fit_location position = {restore == nullptr ? nullptr : restore->fit,
+                                             b->shape.schema, b->shape.table, nullptr};
     for (uint32_t at = 0; s->is_pg && at < b->shape.column_count; at++) {
         const json_t *list = json_object_get(json_array_get(columns_of(b->schema), at), list_name);
         if (json_array_size(list) > 0 && !dr_fit_drops(&position, b->shape.column[at].name)) {

@@ -56,7 +56,7 @@ static void decode_format_1(struct dr_sql_batch *b)
         const struct dr_item *item = &b->batch->item[i];
         uint32_t count = 0;
         bool is_read =
-            dr_values_decode(item->value, item->value_len, v, VALUES_MAX, &count, NULL) == DR_OK;
+            dr_values_decode(item->value, item->value_len, v, VALUES_MAX, &count, nullptr) == DR_OK;
         uint32_t columns = is_read ? count_columns(v, count) : 0;
         if (columns > 0 && b->shape.column_count == 0) {
             take_names(b, v + 1, columns);
@@ -76,15 +76,15 @@ enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
                                   const struct dr_range *range, const struct dr_batch *batch,
                                   struct dr_err *err)
 {
-    const char *schema = NULL;
-    const char *table = NULL;
-    s->loader = s->loader != NULL ? s->loader : dr_sql_loader_create(s->db);
+    const char *schema = nullptr;
+    const char *table = nullptr;
+    s->loader = s->loader != nullptr ? s->loader : dr_sql_loader_create(s->db);
     dr_sql_loader_obey(s->loader, dr_sql_legal_gate(s->holds));
     *b = dr_sql_batch(s->loader, range, batch);
     DR_TRY(sql_store_find_node(range->node, err));
     DR_TRY(sql_store_split_name(range->collection, b->arena, &schema, &table, err));
     DR_TRY(dr_sql_batch_decode(b, schema, table, err));
-    if (batch->schema == NULL) {
+    if (batch->schema == nullptr) {
         decode_format_1(b);
     }
     return DR_OK;
@@ -98,11 +98,11 @@ static enum dr_code restore_rows(struct sql_store *s, const struct dr_range *ran
 {
     static const struct dr_sql_restorer restorer = {
         "store.sql.restore.begun", "store.sql.restore.inserted", "store.sql.restore.committed"};
-    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
+    DR_AUTO(sql_batch) struct dr_sql_batch b = {};
     DR_TRY(sql_store_batch_init(&b, s, range, batch, err));
     if (dr_sql_batch_mode(&b) != DR_RESTORE_COMPARE) {
         DR_TRY(dr_sqldb_begin(s->db, err));
-        DR_TRY(range->mask == NULL ? sql_store_reject_lost_objects(s, &b, err) : DR_OK);
+        DR_TRY(range->mask == nullptr ? sql_store_reject_lost_objects(s, &b, err) : DR_OK);
     }
     return dr_sql_batch_restore(&b, &restorer, s->db, tally, err);
 }
@@ -111,7 +111,7 @@ static enum dr_code restore_at_once(struct sql_store *s, const struct dr_range *
                                     const struct dr_batch *batch, struct dr_tally *tally,
                                     struct dr_err *err)
 {
-    *tally = (struct dr_tally){0};
+    *tally = (struct dr_tally){};
     const enum dr_code rc = restore_rows(s, range, batch, tally, err);
     dr_sqldb_rollback(s->db);
     return rc;
@@ -141,12 +141,12 @@ static void group_rows(struct pieces *p)
 {
     const struct dr_sql_batch *b = p->whole;
     const uint64_t count = b->batch->count;
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     p->row = dr_arena_alloc(b->arena, count * sizeof *p->row);
     p->item = dr_arena_alloc(b->arena, count * sizeof *p->item);
     for (uint64_t i = 0; i < count; i++) {
         p->row[i] = (struct grouped_row){i, i};
-        if (b->shape.key.count == 0 && b->row[i].value != NULL) {
+        if (b->shape.key.count == 0 && b->row[i].value != nullptr) {
             dr_str_clear(&text);
             dr_values_encode(b->row[i].value, b->shape.column_count, &text);
             p->row[i].group = dr_fnv1a(DR_FNV_START, text.data, text.len);
@@ -168,7 +168,7 @@ static struct dr_batch cut_piece(const struct pieces *p, uint64_t from)
             piece.bytes + p->item[i].value_len > p->store->restored_bytes_max) {
             break;
         }
-        p->item[i].reject = NULL;
+        p->item[i].reject = nullptr;
         piece.bytes += p->item[i].value_len;
         piece.count++;
     }
@@ -183,8 +183,8 @@ static void reject_as_too_large(struct pieces *p, uint64_t from, uint64_t upto, 
         .reason = dr_arena_printf(a, "it is too large for one transaction: %s", why)};
     for (uint64_t i = from; i < upto; i++) {
         const struct dr_value *value = p->whole->row[p->row[i].index].value;
-        const char *key = value == NULL ? NULL : dr_sql_row_key(&p->whole->shape, value, a);
-        reject.key = key != NULL ? key : "{}";
+        const char *key = value == nullptr ? nullptr : dr_sql_row_key(&p->whole->shape, value, a);
+        reject.key = key != nullptr ? key : "{}";
         p->item[i].reject = dr_arena_memdup(a, &reject, sizeof reject);
     }
 }
@@ -193,11 +193,11 @@ static void reject_as_too_large(struct pieces *p, uint64_t from, uint64_t upto, 
  * is rejected if it cannot be split. */
 static enum dr_code restore_each_piece(struct pieces *p, struct dr_tally *sum, struct dr_err *err)
 {
-    *sum = (struct dr_tally){0};
+    *sum = (struct dr_tally){};
     for (uint64_t from = 0; from < p->whole->batch->count;) {
         const struct dr_batch piece = cut_piece(p, from);
         struct dr_tally tally;
-        struct dr_err why = {0};
+        struct dr_err why = {};
         const enum dr_code rc = restore_at_once(p->store, p->whole->range, &piece, &tally, &why);
         if (rc == DR_NOMEM && p->row[from].group != p->row[from + piece.count - 1].group) {
             p->store->restored_bytes_max = piece.bytes / 2;
@@ -223,7 +223,7 @@ static enum dr_code restore_in_pieces(struct sql_store *s, const struct dr_range
                                       const struct dr_batch *batch, struct dr_tally *tally,
                                       struct dr_err *err)
 {
-    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
+    DR_AUTO(sql_batch) struct dr_sql_batch b = {};
     struct pieces p = {.store = s, .whole = &b};
     uint64_t restored = 0, left = batch->count, left_before = 0;
     DR_TRY(sql_store_batch_init(&b, s, range, batch, err));
@@ -247,7 +247,8 @@ enum dr_code sql_store_restore(void *impl, const struct dr_range *range,
                                struct dr_err *err)
 {
     struct sql_store *s = impl;
-    const bool is_comparing = range->restore != NULL && range->restore->mode == DR_RESTORE_COMPARE;
+    const bool is_comparing =
+        range->restore != nullptr && range->restore->mode == DR_RESTORE_COMPARE;
     if (s->restored_bytes_max == 0 || is_comparing) {
         const enum dr_code rc = restore_at_once(s, range, batch, tally, err);
         if (rc != DR_NOMEM || is_comparing) {
@@ -263,7 +264,7 @@ enum dr_code sql_store_restore(void *impl, const struct dr_range *range,
 
 static enum dr_code mask_rows(struct sql_store_change *c, bool is_locked, struct dr_err *err)
 {
-    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
+    DR_AUTO(sql_batch) struct dr_sql_batch b = {};
     DR_TRY(sql_store_batch_init(&b, c->store, c->range, c->batch, err));
     return dr_sql_mask_apply(&b, is_locked, err);
 }
@@ -271,7 +272,7 @@ static enum dr_code mask_rows(struct sql_store_change *c, bool is_locked, struct
 enum dr_code sql_store_mask_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                  struct dr_err *err)
 {
-    if (c->range->updated != NULL) {
+    if (c->range->updated != nullptr) {
         return sql_store_update_same(c, err);
     }
     for (uint64_t i = 0; i < c->batch->count; i++) {
@@ -296,7 +297,7 @@ enum dr_code sql_store_probe_rows(struct sql_store *s, const struct dr_range *ra
                                   const struct dr_batch *batch, struct dr_tally *tally,
                                   struct dr_err *err)
 {
-    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
+    DR_AUTO(sql_batch) struct dr_sql_batch b = {};
     DR_TRY(sql_store_batch_init(&b, s, range, batch, err));
     DR_TRY(dr_sqldb_begin(s->db, err));
     const enum dr_code rc = dr_sql_batch_probe(&b, s->db, tally, err);

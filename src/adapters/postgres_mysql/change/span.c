@@ -20,7 +20,7 @@ bool sql_store_is_plain_batch(const struct sql_store_change *c)
     if (c->table->key_count == 0 || c->batch->count <= 1 || !c->table->is_transactional) {
         return false;
     }
-    if (c->walk.checks_references || c->range->mask != NULL) {
+    if (c->walk.checks_references || c->range->mask != nullptr) {
         return false;
     }
     return sql_store_may_delete_by_expression(c) && !has_duplicate_keys(c);

@@ -53,7 +53,7 @@ static bool can_lock_without_waiting(const struct sql_store *s)
 static bool has_side_effects(const struct sql_store_change *c)
 {
     const struct sql_store_table *t = c->table;
-    if (c->range->mask != NULL) {
+    if (c->range->mask != nullptr) {
         return dr_sql_table_fires(t->described, DR_SQL_ON_UPDATE);
     }
     return dr_sql_table_fires(t->described, DR_SQL_ON_DELETE) || t->described->has_hidden_cascade ||
@@ -64,7 +64,7 @@ static bool is_takeable(const struct sql_store_change *c)
 {
     const struct sql_store *s = c->store;
     const struct sql_store_table *t = c->table;
-    const bool follows_index = c->walk.index != NULL && !c->walk.is_listed;
+    const bool follows_index = c->walk.index != nullptr && !c->walk.is_listed;
     if (!follows_index || !t->is_transactional || t->epoch != c->range->epoch) {
         return false;
     }
@@ -74,7 +74,7 @@ static bool is_takeable(const struct sql_store_change *c)
     if (has_side_effects(c)) {
         return false;
     }
-    if (c->range->mask == NULL && !sql_store_may_delete_by_expression(c)) {
+    if (c->range->mask == nullptr && !sql_store_may_delete_by_expression(c)) {
         return false;
     }
     /* Under row security, DELETE would silently skip the rows that this login may only read. */
@@ -116,7 +116,7 @@ static bool plan_take(struct taking *x)
     if (!is_takeable(c) || begins_pass) {
         return false;
     }
-    const enum dr_code rc = sql_store_position_read(&c->walk, x->take->from, &x->position, NULL);
+    const enum dr_code rc = sql_store_position_read(&c->walk, x->take->from, &x->position, nullptr);
     if (rc != DR_OK) {
         return false; /* the scan reports a damaged cursor */
     }
@@ -125,7 +125,7 @@ static bool plan_take(struct taking *x)
     x->is_inside = x->position.count == 0;
     /* In InnoDB a DELETE also locks the rows that its subquery reads. */
     const bool would_lock_more = !c->store->is_pg && sql_store_has_subquery(&c->walk);
-    x->locks_first = c->range->mask != NULL || !sql_store_can_delete_first(c->store, c->table) ||
+    x->locks_first = c->range->mask != nullptr || !sql_store_can_delete_first(c->store, c->table) ||
                      would_lock_more;
     x->returns_rows = true;
     locate_key(x);
@@ -226,7 +226,7 @@ static enum dr_code keep_row(void *arg, const struct dr_value *value, uint32_t c
         return DR_STOPPED;
     }
     return dr_batch_add(batch, c->key_text.data, c->key_text.len,
-                        c->has_values ? c->text.data : NULL, c->text.len, err);
+                        c->has_values ? c->text.data : nullptr, c->text.len, err);
 }
 
 static void add_returned(struct taking *x, struct dr_sql_script *q)
@@ -269,7 +269,7 @@ static enum dr_code take_span(struct taking *x, struct dr_err *err)
         return dr_sql_each(&q, keep_row, x, " FOR UPDATE NOWAIT");
     }
     if (!x->returns_rows) {
-        DR_TRY(dr_sql_send(&q, NULL, NULL));
+        DR_TRY(dr_sql_send(&q, nullptr, nullptr));
         x->unreturned = q.count;
         return q.count > x->rows_max ? DR_STOPPED : DR_OK;
     }
@@ -307,7 +307,7 @@ static bool is_bounded(const struct taking *x)
 {
     const char *where = x->change.walk.spec.where;
     return x->has_end || level_of(x) > 0 ||
-           (where != NULL && dr_sql_has_name(where, span_column(x)->name));
+           (where != nullptr && dr_sql_has_name(where, span_column(x)->name));
 }
 
 /* Without an archive only the first rows of a long span return their keys: after a lost COMMIT they
@@ -341,7 +341,7 @@ static enum dr_code take_witnesses(struct taking *x, struct dr_err *err)
  * much of a batch on planning. Writes the batch's cursor early, and sets x->is_announced. */
 static void announce_end(struct taking *x)
 {
-    const bool is_wanted = x->take->after_reading != NULL && x->change.table->time != NULL;
+    const bool is_wanted = x->take->after_reading != nullptr && x->change.table->time != nullptr;
     if (!is_wanted || x->locks_first || !x->has_end || x->is_inside) {
         return;
     }
@@ -392,7 +392,7 @@ static enum dr_code change_locked(struct taking *x, struct dr_err *err)
 {
     struct sql_store_change *c = &x->change;
     const struct dr_batch *batch = x->take->batch;
-    if (x->take->after_reading != NULL) {
+    if (x->take->after_reading != nullptr) {
         x->take->after_reading(x->take->arg);
     }
     c->batch = batch;
@@ -553,10 +553,10 @@ enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take
                             struct dr_err *err)
 {
     struct dr_range range = *r;
-    range.updated = dr_mask_is_update(r->mask) ? take->batch : NULL;
+    range.updated = dr_mask_is_update(r->mask) ? take->batch : nullptr;
     enum dr_code rc = take_unread(impl, &range, take, err);
     /* A take that was begun early only tries the shortcut. */
-    const bool may_scan = range.updated != NULL && take->after_reading == NULL;
+    const bool may_scan = range.updated != nullptr && take->after_reading == nullptr;
     if (rc == DR_OK && take->count == 0 && may_scan) {
         rc = take_scanned(impl, &range, take, err);
     }

@@ -20,7 +20,7 @@ static const char *join_condition(struct dr_sql_script *q, const struct dr_purge
                                   const char *table)
 {
     if (!spec->reads_other_rows || !dr_sql_has_name(spec->assignments, "select")) {
-        return NULL;
+        return nullptr;
     }
     return q->info->is_mysql && dr_sql_reads_table(spec->where, table)
                ? dr_sql_format(q, "SELECT v FROM (SELECT (%s\n) IS TRUE v) drover_row", spec->where)
@@ -31,7 +31,7 @@ enum dr_code sql_store_update_same(struct sql_store_change *c, struct dr_err *er
 {
     const struct sql_store_table *t = c->table;
     const struct sql_store_column *first = &t->column[t->key[0]];
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, nullptr, err);
     uint64_t *same = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *same);
     const bool is_integer = t->key_count == 1 && first->class == SQL_STORE_INT && !first->is_bool;
     const struct dr_purge_spec *spec = &c->walk.spec;
@@ -48,7 +48,7 @@ enum dr_code sql_store_update_same(struct sql_store_change *c, struct dr_err *er
                               .key = c->key,
                               .pick = same,
                               .keys_max = sql_store_keys_each(c),
-                              .integer_key = is_integer ? first->quoted : NULL,
+                              .integer_key = is_integer ? first->quoted : nullptr,
                               .add_keys = add_keys,
                               .arg = t};
     for (uint64_t i = 0; i < c->batch->count; i++) {
@@ -62,9 +62,9 @@ enum dr_code sql_store_update_same(struct sql_store_change *c, struct dr_err *er
  * is only reached by queueing for it. That holds no other lock. */
 static enum dr_code await_row(struct sql_store_change *c, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, nullptr, err);
     DR_TRY(dr_sql_limit_lock_waits(q.db, 1000, err));
-    q.setting.enter = q.is_pg ? NULL
+    q.setting.enter = q.is_pg ? nullptr
                               : "SET @drover_wait = @@innodb_lock_wait_timeout, "
                                 "innodb_lock_wait_timeout = 1";
     q.setting.leave = "SET innodb_lock_wait_timeout = @drover_wait";

@@ -20,7 +20,7 @@ enum { PASSWD_BYTES = 4096 };
 
 static bool lacks_galera_uuid(const char *words)
 {
-    return dr_starts_with(words, "mariadb:") && strchr(words, '-') == NULL;
+    return dr_starts_with(words, "mariadb:") && strchr(words, '-') == nullptr;
 }
 
 const struct dr_store_description dr_mysql_description = {
@@ -45,20 +45,20 @@ const struct dr_store_description dr_mysql_description = {
 static const char *find_libpq_password(void)
 {
     char path[PATH_MAX], buf[PASSWD_BYTES];
-    struct passwd user, *found = NULL;
-    DR_AUTO(secret) char *text = NULL;
+    struct passwd user, *found = nullptr;
+    DR_AUTO(secret) char *text = nullptr;
     (void)getpwuid_r(geteuid(), &user, buf, sizeof buf, &found);
     const char *home = dr_or_empty(getenv("HOME"))[0] != '\0' ? getenv("HOME")
-                       : found != NULL                        ? found->pw_dir
+                       : found != nullptr                     ? found->pw_dir
                                                               : "";
     (void)snprintf(path, sizeof path, "%s/.pgpass", home);
     const char *given = getenv("PGPASSFILE");
-    const char *file = given != NULL && given[0] != '\0' ? given : path;
-    const bool has_wildcard =
-        access(file, R_OK) == 0 && (dr_text_load(file, DR_YAML_BYTES_MAX, &text, NULL) != DR_OK ||
-                                    dr_starts_with(text, "*:") || strstr(text, "\n*:") != NULL);
+    const char *file = given != nullptr && given[0] != '\0' ? given : path;
+    const bool has_wildcard = access(file, R_OK) == 0 &&
+                              (dr_text_load(file, DR_YAML_BYTES_MAX, &text, nullptr) != DR_OK ||
+                               dr_starts_with(text, "*:") || strstr(text, "\n*:") != nullptr);
     const bool has_service = dr_or_empty(getenv("PGSERVICE"))[0] != '\0';
-    return has_service || has_wildcard ? "the password of PGSERVICE or of a * in .pgpass" : NULL;
+    return has_service || has_wildcard ? "the password of PGSERVICE or of a * in .pgpass" : nullptr;
 }
 
 const struct dr_store_description dr_postgres_description = {

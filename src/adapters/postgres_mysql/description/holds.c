@@ -6,10 +6,11 @@
 /* A word of MySQL ends with the URL's database, but a job can name any other of that server. */
 static bool shares_server(const char *a, const char *b)
 {
-    for (struct dr_url_part rest = {a, strlen(a)}; rest.at != NULL;) {
+    for (struct dr_url_part rest = {a, strlen(a)}; rest.at != nullptr;) {
         const struct dr_url_part word = dr_url_next(&rest, ' ');
         const char *colon = memrchr(word.at, ':', word.len);
-        if (colon != NULL && memmem(b, strlen(b), word.at, (size_t)(colon - word.at) + 1) != NULL) {
+        if (colon != nullptr &&
+            memmem(b, strlen(b), word.at, (size_t)(colon - word.at) + 1) != nullptr) {
             return true;
         }
     }

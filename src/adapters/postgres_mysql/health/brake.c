@@ -65,7 +65,7 @@ void sql_store_judge(const struct sql_store_vitals *v, const struct sql_store *l
     } else if (v->is_vacuuming) {
         (void)snprintf(out->reason, sizeof out->reason,
                        "vacuum runs on %s; deleting resumes when it has finished",
-                       limits->last_table == NULL ? "the table" : limits->last_table);
+                       limits->last_table == nullptr ? "the table" : limits->last_table);
         brake(out, DR_BRAKE_VACUUM, WAIT_MS);
     } else if (v->lock_waits > SQL_STORE_LOCK_WAITS_MAX) {
         (void)snprintf(out->reason, sizeof out->reason,

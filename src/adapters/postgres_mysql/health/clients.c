@@ -21,7 +21,7 @@ static const char postgres_sql[] =
 
 enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, err);
     struct sql_store_clients *last = &s->clients;
     x.is_repeated = last->are_certain;
     struct dr_sql_rows rows;
@@ -35,7 +35,7 @@ enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, 
     const int64_t own = (int64_t)dr_sqldb_own_activity(x.dialect);
     const int64_t activity = v[x.is_pg ? 0 : 1].number - own;
     const int64_t passed_ms = now - last->read_at;
-    const int64_t idle_ms = x.is_pg && v[1].text != NULL ? v[1].number : INT64_MAX;
+    const int64_t idle_ms = x.is_pg && v[1].text != nullptr ? v[1].number : INT64_MAX;
     const int64_t least =
         ACTIVE_MIN + passed_ms * ACTIVE_PER_S / 1000 + (own - last->own) / OWN_SHARE;
     const bool are_idle = idle_ms < 0 || (idle_ms >= RECENT_MS && idle_ms != INT64_MAX);
@@ -61,10 +61,10 @@ enum dr_code sql_store_ping(void *impl, uint64_t *waiters_out, struct dr_err *er
         "'Lock' OR wait_event = 'DataFileRead') AND usesysid IS NOT NULL AND application_name <> "
         "current_setting('application_name')";
     struct sql_store *s = impl;
-    if (waiters_out == NULL || (s->blind & SQL_STORE_BRAKE_WAITS) != 0) {
-        return dr_sqldb_exec(s->db, "SELECT 1", NULL, 0, NULL, err);
+    if (waiters_out == nullptr || (s->blind & SQL_STORE_BRAKE_WAITS) != 0) {
+        return dr_sqldb_exec(s->db, "SELECT 1", nullptr, 0, nullptr, err);
     }
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, err);
     x.is_repeated = true;
     struct dr_sql_rows rows;
     dr_sql_probe(&x,

@@ -37,10 +37,10 @@ static struct reading read_vital(struct sql_store *s, struct dr_sql_script *x, u
                                  const char *sql)
 {
     const struct dr_sql_rows rows = read_rows(s, x, brake, sql);
-    struct reading worst = {NULL, -1};
+    struct reading worst = {nullptr, -1};
     for (size_t i = 0; i < rows.count; i++) {
         const struct dr_sql_cell *v = rows.at[i];
-        if (v[1].value.type != DR_V_NULL && (worst.name == NULL || v[1].number > worst.value)) {
+        if (v[1].value.type != DR_V_NULL && (worst.name == nullptr || v[1].number > worst.value)) {
             worst = (struct reading){dr_sql_cell(&rows, i, 0), v[1].number};
         }
     }
@@ -159,8 +159,8 @@ static const char waits_sql[] =
 
 static void read_vacuum(struct sql_store *s, struct dr_sql_script *x, struct sql_store_vitals *out)
 {
-    const char *schema = NULL;
-    const char *name = NULL;
+    const char *schema = nullptr;
+    const char *name = nullptr;
     x->rc = sql_store_split_name(s->last_table, x->arena, &schema, &name, x->err);
     for (int i = 0; dr_sql_ok(x) && i < 2; i++) {
         dr_sql_bind_text(x, dr_sql_table_name(x, schema, name));
@@ -183,10 +183,10 @@ static bool read_postgres(struct sql_store *s, struct dr_sql_script *x,
     s->blind |= v[SHOWS_SIZES].number == 0 ? SQL_STORE_BRAKE_SIZE : 0U;
     const struct reading slot = read_vital(s, x, SQL_STORE_BRAKE_SLOTS, slots_sql);
     out->slot_bytes = slot.value;
-    dr_copy_text(out->slot, sizeof out->slot, slot.name != NULL ? slot.name : "");
+    dr_copy_text(out->slot, sizeof out->slot, slot.name != nullptr ? slot.name : "");
     out->horizon_age = read_vital(s, x, SQL_STORE_BRAKE_HORIZON, horizon_sql).value;
     out->lock_waits = read_vital(s, x, SQL_STORE_BRAKE_WAITS, waits_sql).value;
-    if (s->last_table != NULL && dr_sql_ok(x)) {
+    if (s->last_table != nullptr && dr_sql_ok(x)) {
         read_vacuum(s, x, out);
     }
     return v[IS_AURORA].number != 0;
@@ -210,7 +210,7 @@ static int64_t read_standby_lag_s(struct standbys *all, struct dr_sql_script *x)
         return LAG_HIDDEN;
     }
     dr_sql_bind_int(x, all->written);
-    if (!dr_sql_probe(x, standby_lag_sql, &rows) || rows.at[0][0].text == NULL) {
+    if (!dr_sql_probe(x, standby_lag_sql, &rows) || rows.at[0][0].text == nullptr) {
         return LAG_HIDDEN;
     }
     const int64_t delay_s = rows.at[0][1].number;
@@ -288,10 +288,10 @@ static void read_aurora(struct standbys *all, struct dr_sql_script *x, unsigned 
 static enum dr_code ask_replica(struct sql_store_replica *r, struct standbys *all,
                                 struct dr_err *err)
 {
-    if (r->db == NULL) {
+    if (r->db == nullptr) {
         DR_TRY(dr_sqldb_open_replica(all->store->db, r->url, &r->db, err));
     }
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(r->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(r->db, nullptr, err);
     all->lag_s = x.is_pg ? read_standby_lag_s(all, &x) : read_slave_lag_s(&x);
     if (all->lag_s == LAG_HIDDEN && dr_sql_is_aurora(&x)) {
         read_aurora(all, &x, NAMED_REPLICA);
@@ -304,7 +304,7 @@ static enum dr_code ask_replica(struct sql_store_replica *r, struct standbys *al
 static void read_replica(struct sql_store_replica *r, struct standbys *all)
 {
     struct sql_store_vitals *out = all->out;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     all->lag_s = LAG_STOPPED;
     const enum dr_code rc = ask_replica(r, all, &err);
     const int64_t lag_s = all->lag_s;
@@ -323,7 +323,7 @@ enum dr_code sql_store_read_vitals(struct sql_store *s, struct sql_store_vitals 
 {
     *out = (struct sql_store_vitals){
         .lag_s = -1, .history = -1, .slot_bytes = -1, .horizon_age = -1, .lock_waits = -1};
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, err);
     struct standbys all = {.store = s, .out = out};
     x.is_repeated = s->clients.are_certain;
     const bool is_aurora = (s->is_pg ? read_postgres : read_mariadb)(s, &x, out);
@@ -349,7 +349,7 @@ enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *ou
 {
     struct sql_store *s = impl;
     struct sql_store_vitals vitals;
-    *out = (struct dr_health){0};
+    *out = (struct dr_health){};
     DR_TRY(sql_store_find_node(node, err));
     DR_TRY(sql_store_read_vitals(s, &vitals, err));
     sql_store_judge(&vitals, s, out);
@@ -375,7 +375,7 @@ void sql_store_add_blind(const struct sql_store *s, struct dr_warnings *warnings
         {SQL_STORE_BRAKE_IDENTITY,
          "the server's full identity (which takes " DR_IDENTITY_GRANT ")"},
     };
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         if ((s->blind & all[i].brake) != 0) {
             dr_str_addf(&names, "%s%s", names.len > 0 ? ", " : "", all[i].text);

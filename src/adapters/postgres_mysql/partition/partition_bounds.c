@@ -78,14 +78,14 @@ const char **partition_split(struct dr_partition *p, const char *at)
         at = skip_item(from, p->x.dialect);
         item[i] = dr_sql_format(&p->x, "%.*s", (int)(at - from), from);
     }
-    item[count] = NULL;
+    item[count] = nullptr;
     return item;
 }
 
 /* The values in the parentheses after `words`; none if the bound begins otherwise. */
 static const char **values_after(struct dr_partition *p, const char *bound, const char *words)
 {
-    const bool is_there = bound != NULL && dr_starts_with(bound, words);
+    const bool is_there = bound != nullptr && dr_starts_with(bound, words);
     return partition_split(p, is_there ? bound + strlen(words) : "");
 }
 
@@ -106,7 +106,7 @@ static const char **upper_values(struct dr_partition *p, const char *bound)
 
 static struct key find_key(const struct dr_sql_table *t, const char *text)
 {
-    for (size_t i = 0; text != NULL && i < sizeof keys / sizeof *keys; i++) {
+    for (size_t i = 0; text != nullptr && i < sizeof keys / sizeof *keys; i++) {
         for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
             if (t->dialect == DR_SQL_POSTGRES ? strcmp(text, c->quoted) == 0
                                               : dr_sql_has_shape(text, keys[i].shape, c->name)) {
@@ -114,7 +114,7 @@ static struct key find_key(const struct dr_sql_table *t, const char *text)
             }
         }
     }
-    return (struct key){0};
+    return (struct key){};
 }
 
 static bool is_time(const struct dr_sql_column *c)
@@ -127,9 +127,10 @@ static bool is_time(const struct dr_sql_column *c)
 static const char *to_value(struct dr_partition *p, const struct key *k, const char *bound)
 {
     const struct dr_sql_column *c = k->column;
-    struct dr_str text = {0};
-    if (bound == NULL || strcasecmp(bound, "MINVALUE") == 0 || strcasecmp(bound, "MAXVALUE") == 0) {
-        return NULL;
+    struct dr_str text = {};
+    if (bound == nullptr || strcasecmp(bound, "MINVALUE") == 0 ||
+        strcasecmp(bound, "MAXVALUE") == 0) {
+        return nullptr;
     }
     for (const char *at = k->inverse; *at != '\0'; at++) {
         dr_str_addn(&text, *at == '@' ? bound : at, *at == '@' ? strlen(bound) : 1);
@@ -138,9 +139,9 @@ static const char *to_value(struct dr_partition *p, const struct key *k, const c
                        : c->logical == DR_LOGICAL_DATE ? "DATE"
                        : c->logical == DR_LOGICAL_TIME ? "TIME(6)"
                        : is_time(c)                    ? "DATETIME(6)"
-                                                       : NULL;
+                                                       : nullptr;
     const char *value = dr_sql_keep(&p->x, &text);
-    return type == NULL ? value : dr_sql_format(&p->x, "CAST(%s AS %s)", value, type);
+    return type == nullptr ? value : dr_sql_format(&p->x, "CAST(%s AS %s)", value, type);
 }
 
 /* The value just below, or NULL if the type has no such thing. */
@@ -148,14 +149,15 @@ static const char *value_below(struct dr_partition *p, const struct dr_sql_colum
                                const char *value)
 {
     const bool is_pg = p->store->is_pg;
-    const bool has_fraction = is_pg ? strstr(c->type, "(0)") == NULL : strchr(c->type, '(') != NULL;
+    const bool has_fraction =
+        is_pg ? strstr(c->type, "(0)") == nullptr : strchr(c->type, '(') != nullptr;
     const char *unit = c->logical == DR_LOGICAL_DATE ? "DAY"
                        : has_fraction                ? "MICROSECOND"
                                                      : "SECOND";
     if (c->logical == DR_LOGICAL_INTEGER || (is_pg && c->logical == DR_LOGICAL_DATE)) {
         return dr_sql_format(&p->x, "%s - 1", value);
     }
-    return !is_time(c) ? NULL
+    return !is_time(c) ? nullptr
            : is_pg     ? dr_sql_format(&p->x, "%s - INTERVAL '1 %s'", value, unit)
                        : dr_sql_format(&p->x, "%s - INTERVAL 1 %s", value, unit);
 }
@@ -169,22 +171,22 @@ static bool read_span(struct dr_partition *p, const struct key *k, const struct 
     const char **upper = upper_values(p, e->bound);
     const char **lower = is_pg ? values_after(p, e->bound, "FOR VALUES FROM ")
                                : values_after(p, e->below, "VALUES LESS THAN ");
-    if (listed[0] != NULL ? strcmp(k->inverse, "@") != 0 : !upper[0]) {
+    if (listed[0] != nullptr ? strcmp(k->inverse, "@") != 0 : !upper[0]) {
         return false;
     }
     out->column = k->column->name;
-    out->is_list = listed[0] != NULL;
+    out->is_list = listed[0] != nullptr;
     out->listed = listed;
-    for (const char **value = listed; *value != NULL; value++) {
+    for (const char **value = listed; *value != nullptr; value++) {
         *value = to_value(p, k, *value);
     }
     out->low = to_value(p, k, lower[0]);
     out->high = to_value(p, k, upper[0]);
     /* With further columns, rows may have the first value of the upper bound. */
-    if (out->high != NULL && (upper[1] == NULL || strcmp(upper[1], "MINVALUE") == 0)) {
+    if (out->high != nullptr && (upper[1] == nullptr || strcmp(upper[1], "MINVALUE") == 0)) {
         const char *below = value_below(p, k->column, out->high);
-        out->is_high_open = below == NULL;
-        out->high = below == NULL ? out->high : below;
+        out->is_high_open = below == nullptr;
+        out->high = below == nullptr ? out->high : below;
     }
     return true;
 }
@@ -196,8 +198,8 @@ static bool ask_is_zero(struct dr_partition *p)
 {
     p->x.zone = p->spec.zone;
     const int64_t number = dr_sql_send_number(&p->x);
-    p->x.zone = NULL;
-    return !partition_ignore_error(p, NULL) && dr_sql_ok(&p->x) && number == 0;
+    p->x.zone = nullptr;
+    return !partition_ignore_error(p, nullptr) && dr_sql_ok(&p->x) && number == 0;
 }
 
 /* The values get the column's type and collation from the first, empty branch of the union. */
@@ -208,14 +210,14 @@ static enum dr_code holds(void *arg, const char *column, const char *const *valu
     struct dr_partition *p = arg;
     dr_str_addf(&p->x.text, "SELECT count(*) FROM (SELECT %s FROM %s WHERE FALSE",
                 dr_sql_name(&p->x, column), p->table->quoted);
-    for (; *values != NULL; values++) {
+    for (; *values != nullptr; values++) {
         dr_str_addf(&p->x.text, " UNION ALL SELECT %s", *values);
     }
     dr_str_addf(&p->x.text, ") AS %s WHERE CASE WHEN ", dr_sql_name(&p->x, p->table->name));
     dr_sql_add_where(&p->x.text, condition);
     dr_str_add(&p->x.text, " THEN FALSE ELSE TRUE END");
     *out = ask_is_zero(p);
-    if (*out && constant != NULL) {
+    if (*out && constant != nullptr) {
         dr_str_add(&p->x.text, "SELECT ");
         dr_sql_add_where(&p->x.text, constant);
         dr_str_add(&p->x.text, " IS NULL");
@@ -228,18 +230,18 @@ static enum dr_code holds(void *arg, const char *column, const char *const *valu
 static const char *find_use(struct dr_partition *p, const struct key *k,
                             const struct dr_sql_span *span)
 {
-    const char *const high[] = {span->high, NULL};
+    const char *const high[] = {span->high, nullptr};
     bool is_past = true;
-    if (!span->is_list && span->high == NULL) {
+    if (!span->is_list && span->high == nullptr) {
         return "it has no upper bound";
     }
     if (is_time(k->column)) {
         const char *now = k->column->logical == DR_LOGICAL_DATE ? "CURRENT_DATE" : "now()";
         p->x.rc = holds(p, span->column, span->is_list ? span->listed : high,
-                        dr_sql_format(&p->x, "%s < %s", k->column->quoted, now), NULL, &is_past,
+                        dr_sql_format(&p->x, "%s < %s", k->column->quoted, now), nullptr, &is_past,
                         p->x.err);
     }
-    return is_past ? NULL : "it takes the rows of the present or the future";
+    return is_past ? nullptr : "it takes the rows of the present or the future";
 }
 
 static struct dr_sql_whole_partition *add_whole(struct search *s, const char *name)
@@ -261,21 +263,21 @@ static bool take(struct search *s, const struct partition_entry *e, enum method 
 {
     struct dr_partition *p = &s->p;
     p->is_emptied = method == EMPTY;
-    const char *obstacle = NULL;
+    const char *obstacle = nullptr;
     uint64_t unexpected_rows = 0;
     uint64_t rows = 0;
     DR_AUTO(json) json_t *definition = p->dialect->define(p, e->id, &obstacle);
     p->definition = definition;
-    if (obstacle == NULL && definition == NULL) {
+    if (obstacle == nullptr && definition == nullptr) {
         obstacle = "its definition cannot be read";
     }
-    if (obstacle == NULL) {
+    if (obstacle == nullptr) {
         rows = partition_count(p, &unexpected_rows);
         obstacle = unexpected_rows > 0
                        ? dr_sql_format(&p->x, "%" PRIu64 " of its rows must stay", unexpected_rows)
                        : partition_find_read_obstacle(p, rows);
     }
-    if (obstacle != NULL) {
+    if (obstacle != nullptr) {
         keep(s, e->name, obstacle);
     } else {
         DR_AUTO(json)
@@ -283,12 +285,12 @@ static bool take(struct search *s, const struct partition_entry *e, enum method 
                                  "definition", definition);
         DR_AUTO(free) char *text = dr_json_text(step);
         struct dr_sql_whole_partition *whole = add_whole(s, e->name);
-        s->has_bad_text |= text == NULL;
+        s->has_bad_text |= text == nullptr;
         whole->text = dr_arena_strdup(s->arena, dr_or_empty(text));
         whole->rows = rows;
         whole->is_emptied = p->is_emptied;
     }
-    return obstacle == NULL;
+    return obstacle == nullptr;
 }
 
 /* Its rows, up to SMALL_ROWS, if all are selected. Otherwise 0, also if the server cannot evaluate
@@ -300,7 +302,7 @@ static int64_t count_if_selected(struct dr_partition *p, const struct partition_
         rows = dr_sql_number(&p->x, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d) drover_rows",
                              e->rows, SMALL_ROWS);
     }
-    (void)partition_ignore_error(p, NULL);
+    (void)partition_ignore_error(p, nullptr);
     return rows;
 }
 
@@ -331,7 +333,7 @@ static void search_level(struct search *s, const char *id, const struct dr_sql_s
                          int depth)
 {
     struct dr_partition *p = &s->p;
-    struct partition_level level = {0};
+    struct partition_level level = {};
     size_t taken = 0;
     p->dialect->list(p, id, &level);
     const struct key k = find_key(p->table, level.key);
@@ -342,18 +344,18 @@ static void search_level(struct search *s, const char *id, const struct dr_sql_s
         const struct partition_entry *e = &level.entry[i];
         struct dr_sql_span span = {.outer = outer};
         struct dr_sql_cover cover = {.holds = holds, .arg = p, .is_mariadb = !p->store->is_pg};
-        const bool has_span = k.column != NULL && read_span(p, &k, e, &span);
+        const bool has_span = k.column != nullptr && read_span(p, &k, e, &span);
         bool is_covered = false;
         if (has_span && dr_sql_ok(&p->x)) {
             p->x.rc = dr_sql_covers(&cover, p->spec.where, &span, &is_covered, p->x.err);
         }
-        const char *use = is_covered ? find_use(p, &k, &span) : NULL;
+        const char *use = is_covered ? find_use(p, &k, &span) : nullptr;
         if (!is_covered && e->has_partitions && depth < LEVELS_MAX) {
             search_level(s, e->id, has_span ? &span : outer, depth + 1);
-        } else if (is_covered && use == NULL && taken + 1 < level.count) {
+        } else if (is_covered && use == nullptr && taken + 1 < level.count) {
             taken += take(s, e, cover.is_indirect || cover.is_mariadb ? RECHECK_AND_DROP : DROP);
         } else if (!try_emptying(s, e) && is_covered) {
-            keep(s, e->name, use != NULL ? use : "it is the last partition");
+            keep(s, e->name, use != nullptr ? use : "it is the last partition");
         }
     }
 }
@@ -365,8 +367,8 @@ static const char *find_detached(struct dr_partition *p)
         p,
         "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE "
         "table_name LIKE 'drover!_detached!_%' ESCAPE '!' ORDER BY 1 LIMIT 1",
-        NULL, NULL);
-    return rows.count == 0 ? NULL : dr_sql_cell(&rows, 0, 0);
+        nullptr, nullptr);
+    return rows.count == 0 ? nullptr : dr_sql_cell(&rows, 0, 0);
 }
 
 enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_store_walk *w,
@@ -381,13 +383,13 @@ enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_s
     search.p.walked = w->table;
     search.p.spec = w->spec;
     partition_load_table(&search.p);
-    if (w->table->legal.held != NULL || w->table->legal.reader != NULL) {
+    if (w->table->legal.held != nullptr || w->table->legal.reader != nullptr) {
         out->why_none = "the table is under a legal hold";
     } else if (search.p.x.rc == DR_OK) {
-        search_level(&search, NULL, NULL, 0);
+        search_level(&search, nullptr, nullptr, 0);
     }
     const char *detached = find_detached(&search.p);
-    out->detached = detached == NULL ? NULL : dr_arena_strdup(a, detached);
+    out->detached = detached == nullptr ? nullptr : dr_arena_strdup(a, detached);
     const enum dr_code rc =
         search.has_bad_text && search.p.x.rc == DR_OK ? dr_fail_text(err) : search.p.x.rc;
     partition_fini(&search.p);

@@ -22,7 +22,7 @@ struct layout {
 
 static const char *table_name(const struct dr_partition *p)
 {
-    return p->successor != NULL ? p->successor : dr_json_get_string(p->definition, "table");
+    return p->successor != nullptr ? p->successor : dr_json_get_string(p->definition, "table");
 }
 
 static const char *partition_name(struct dr_partition *p)
@@ -39,7 +39,7 @@ static const char *piece_name(struct dr_partition *p, size_t i)
 {
     const char *name =
         json_string_value(json_array_get(json_object_get(p->definition, "pieces"), i));
-    return dr_sql_name(&p->x, name == NULL ? "" : name);
+    return dr_sql_name(&p->x, name == nullptr ? "" : name);
 }
 
 static const char *staged_name(struct dr_partition *p, size_t i)
@@ -51,17 +51,18 @@ static const char *staged_name(struct dr_partition *p, size_t i)
 /* A line break inside a comment or a default is shown as an escape. */
 static struct layout read_layout(struct dr_partition *p, const char *table)
 {
-    static const char *none[] = {NULL};
+    static const char *none[] = {nullptr};
     const struct dr_sql_rows shown =
-        partition_ask(p, dr_sql_format(&p->x, "SHOW CREATE TABLE %s", table), NULL, NULL);
+        partition_ask(p, dr_sql_format(&p->x, "SHOW CREATE TABLE %s", table), nullptr, nullptr);
     const char *text = dr_sql_cell(&shown, 0, 1);
     const char *body = strstr(text, " (\n");
-    const char *options = body == NULL ? NULL : strstr(body, "\n) ");
-    const char *clause = options == NULL ? NULL : strchr(options + 1, '\n');
-    const char *list = clause == NULL ? NULL : strstr(clause, "\n(PARTITION ");
-    return list == NULL ? (struct layout){"", none}
-                        : (struct layout){dr_sql_format(&p->x, "%.*s", (int)(clause - body), body),
-                                          partition_split(p, list + 1)};
+    const char *options = body == nullptr ? nullptr : strstr(body, "\n) ");
+    const char *clause = options == nullptr ? nullptr : strchr(options + 1, '\n');
+    const char *list = clause == nullptr ? nullptr : strstr(clause, "\n(PARTITION ");
+    return list == nullptr
+               ? (struct layout){"", none}
+               : (struct layout){dr_sql_format(&p->x, "%.*s", (int)(clause - body), body),
+                                 partition_split(p, list + 1)};
 }
 
 /* What follows the name in a partition's definition, or NULL if it has another name. */
@@ -74,13 +75,13 @@ static const char *skip_name(struct dr_partition *p, const char *definition, con
             return definition + strlen(head);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *find_definition(struct dr_partition *p, const struct layout *l, const char *name)
 {
     const char **at = l->partitions;
-    while (*at != NULL && skip_name(p, *at, name) == NULL) {
+    while (*at != nullptr && skip_name(p, *at, name) == nullptr) {
         at++;
     }
     return *at;
@@ -101,20 +102,20 @@ static void list(struct dr_partition *p, const char *id, struct partition_level 
                       p->table->schema, p->table->name);
     const char **key = partition_split(p, dr_sql_format(&p->x, "(%s)", dr_sql_cell(&rows, 0, 1)));
     const bool is_range = dr_starts_with(dr_sql_cell(&rows, 0, 2), "RANGE");
-    out->key = key[0] != NULL && (key[1] == NULL || is_range) ? key[0] : NULL;
+    out->key = key[0] != nullptr && (key[1] == nullptr || is_range) ? key[0] : nullptr;
     out->entry = dr_arena_alloc(p->x.arena, (rows.count + 1) * sizeof *out->entry);
     const char **definition = l.partitions;
-    for (size_t i = 0; out->entry != NULL && i < rows.count; i++) {
+    for (size_t i = 0; out->entry != nullptr && i < rows.count; i++) {
         const char *name = dr_sql_cell(&rows, i, 0);
-        const char *bound = *definition == NULL ? NULL : skip_name(p, *definition++, name);
+        const char *bound = *definition == nullptr ? nullptr : skip_name(p, *definition++, name);
         const char *from =
             dr_sql_format(&p->x, "%s PARTITION (%s)", p->table->quoted, dr_sql_name(&p->x, name));
         out->entry[out->count++] =
             (struct partition_entry){.name = name,
                                      .id = name,
                                      .rows = from,
-                                     .bound = bound == NULL ? "" : bound,
-                                     .below = i > 0 ? out->entry[i - 1].bound : NULL};
+                                     .bound = bound == nullptr ? "" : bound,
+                                     .below = i > 0 ? out->entry[i - 1].bound : nullptr};
     }
 }
 
@@ -123,7 +124,7 @@ static bool may_run(struct dr_partition *p, const char *sql)
 {
     dr_sql_run(&p->x, "%s", sql);
     const bool is_denied = p->x.rc == DR_DENIED;
-    (void)partition_ignore_error(p, NULL);
+    (void)partition_ignore_error(p, nullptr);
     return !is_denied;
 }
 
@@ -135,7 +136,7 @@ static bool has_instant_columns(struct dr_partition *p)
         "SELECT 1 FROM information_schema.INNODB_TABLES t WHERE LOCATE(CONCAT(?, '/', ?, '#p#'), "
         "t.NAME) = 1 AND (INSTANT_COLS > 0 /*!80029 OR TOTAL_ROW_VERSIONS > 0 */) LIMIT 1",
         p->table->schema, p->table->name);
-    return !partition_ignore_error(p, NULL) && rows.count > 0;
+    return !partition_ignore_error(p, nullptr) && rows.count > 0;
 }
 
 /* MariaDB's exchange waits for itself if a third table is locked, as those of triggers are. */
@@ -149,7 +150,7 @@ static const char *find_obstacle(struct dr_partition *p)
     const struct dr_sql_table *t = p->table;
     const char *absent = dr_sql_format(&p->x, "%s.drover_detached", dr_sql_name(&p->x, t->schema));
     const struct dr_sql_rows galera =
-        partition_ask(p, "SHOW VARIABLES LIKE 'wsrep\\_on'", NULL, NULL);
+        partition_ask(p, "SHOW VARIABLES LIKE 'wsrep\\_on'", nullptr, nullptr);
     if (strcmp(dr_sql_cell(&galera, 0, 1), "ON") == 0) {
         return "Galera cannot lock the table on all nodes";
     }
@@ -172,7 +173,7 @@ static const char *find_obstacle(struct dr_partition *p)
         return "MySQL cannot detach it after an instant ADD or DROP COLUMN; rebuild the table with "
                "OPTIMIZE TABLE";
     }
-    return NULL;
+    return nullptr;
 }
 
 static json_t *define(struct dr_partition *p, const char *id, const char **obstacle_out)
@@ -205,20 +206,21 @@ static const char *piece_source(struct dr_partition *p, size_t i)
 
 static const char *source(struct dr_partition *p, size_t i)
 {
-    return i >= count_pieces(p)                ? NULL
+    return i >= count_pieces(p)                ? nullptr
            : p->state == DR_PARTITION_ATTACHED ? piece_source(p, i)
                                                : staged_name(p, i);
 }
 
 static bool has_rows(struct dr_partition *p, const char *from)
 {
-    return partition_ask(p, dr_sql_format(&p->x, "SELECT 1 FROM %s LIMIT 1", from), NULL, NULL)
+    return partition_ask(p, dr_sql_format(&p->x, "SELECT 1 FROM %s LIMIT 1", from), nullptr,
+                         nullptr)
                .count > 0;
 }
 
 static bool is_missing(struct dr_partition *p)
 {
-    return p->x.rc == DR_NOT_FOUND && partition_ignore_error(p, NULL);
+    return p->x.rc == DR_NOT_FOUND && partition_ignore_error(p, nullptr);
 }
 
 static bool has_holds(struct dr_partition *p)
@@ -240,7 +242,7 @@ static bool has_partition(struct dr_partition *p)
 {
     const struct layout l = read_layout(p, table_name(p));
     return !is_missing(p) &&
-           find_definition(p, &l, dr_json_get_string(p->definition, "id")) != NULL;
+           find_definition(p, &l, dr_json_get_string(p->definition, "id")) != nullptr;
 }
 
 static void find(struct dr_partition *p)
@@ -257,10 +259,10 @@ static void make_staging_tables(struct dr_partition *p)
 {
     static const char named[] = "\n  CONSTRAINT ";
     const char *at = read_layout(p, table_name(p)).body;
-    struct dr_str body = {0};
-    for (const char *name; p->store->info->is_mysql && (name = strstr(at, named)) != NULL;) {
+    struct dr_str body = {};
+    for (const char *name; p->store->info->is_mysql && (name = strstr(at, named)) != nullptr;) {
         const char *check = strstr(name, " CHECK (");
-        if (check == NULL) {
+        if (check == nullptr) {
             break;
         }
         dr_str_addn(&body, at, (size_t)(name - at));
@@ -282,7 +284,7 @@ static void lock(struct dr_partition *p, const char *table, const char *other)
                           "@drover_row_wait = @@innodb_lock_wait_timeout, "
                           "innodb_lock_wait_timeout = 1");
     }
-    const char *all = other == NULL ? table : dr_sql_format(&p->x, "%s WRITE, %s", table, other);
+    const char *all = other == nullptr ? table : dr_sql_format(&p->x, "%s WRITE, %s", table, other);
     const bool has_timer = dr_sql_ok(&p->x) && !p->store->info->is_mysql;
     dr_sql_run(&p->x, "LOCK TABLES %s WRITE%s", all, has_timer ? " NOWAIT" : "");
     if (has_timer && dr_sql_ignore_error(&p->x, DR_BUSY)) {
@@ -313,11 +315,11 @@ static void unlock(struct dr_partition *p)
 static void drop(struct dr_partition *p)
 {
     if (p->state != DR_PARTITION_DETACHED && has_holds(p)) {
-        struct dr_str others = {0};
+        struct dr_str others = {};
         for (size_t i = 1; i < count_pieces(p); i++) {
             dr_str_addf(&others, "%s%s", i > 1 ? " WRITE, " : "", staged_name(p, i));
         }
-        lock(p, staged_name(p, 0), others.len == 0 ? NULL : dr_sql_keep(&p->x, &others));
+        lock(p, staged_name(p, 0), others.len == 0 ? nullptr : dr_sql_keep(&p->x, &others));
         if (has_staged_rows(p)) {
             dr_sql_fail(&p->x, DR_BUSY, "an earlier try has detached it meanwhile");
         }
@@ -334,10 +336,10 @@ static uint64_t read_counter(struct dr_partition *p, const char *table)
 {
     static const char option[] = " AUTO_INCREMENT=";
     const struct dr_sql_rows shown =
-        partition_ask(p, dr_sql_format(&p->x, "SHOW CREATE TABLE %s", table), NULL, NULL);
+        partition_ask(p, dr_sql_format(&p->x, "SHOW CREATE TABLE %s", table), nullptr, nullptr);
     const char *options = strstr(dr_sql_cell(&shown, 0, 1), "\n) ");
-    const char *at = options == NULL ? NULL : strstr(options, option);
-    return at == NULL ? 0 : strtoull(at + strlen(option), NULL, 10);
+    const char *at = options == nullptr ? nullptr : strstr(options, option);
+    return at == nullptr ? 0 : strtoull(at + strlen(option), nullptr, 10);
 }
 
 /* A table's counter is the highest of its partitions', and would leave with that partition. This
@@ -421,16 +423,16 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
 {
     const char *own = dr_json_get_string(p->definition, "partition");
     const char *bound = skip_name(p, own, dr_json_get_string(p->definition, "id"));
-    const bool is_range = bound != NULL && dr_starts_with(bound, "VALUES LESS THAN");
-    struct partition_level level = {0};
+    const bool is_range = bound != nullptr && dr_starts_with(bound, "VALUES LESS THAN");
+    struct partition_level level = {};
     bool is_made = false;
     partition_load_table(p);
     if (!dr_sql_ok(&p->x)) {
         (void)partition_ignore_error(p, difference);
         return;
     }
-    list(p, NULL, &level);
-    lock(p, table_name(p), NULL); /* behind a long reader, the rows would be copied in vain */
+    list(p, nullptr, &level);
+    lock(p, table_name(p), nullptr); /* behind a long reader, the rows would be copied in vain */
     const uint64_t counter = read_counter(p, table_name(p));
     dr_sql_run(&p->x, "UNLOCK TABLES");
     for (size_t i = 0; !is_made && i < level.count; i++) {
@@ -441,14 +443,14 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
                              &p->x,
                              "ALTER TABLE %s REORGANIZE PARTITION %s INTO (%s, PARTITION %s %s)",
                              table_name(p), name, own, name, e->bound));
-            is_made = !partition_ignore_error(p, NULL);
+            is_made = !partition_ignore_error(p, nullptr);
         }
     }
     if (!is_made) {
         dr_sql_run(&p->x, "ALTER TABLE %s ADD PARTITION (%s)", table_name(p), own);
     }
     if (read_counter(p, table_name(p)) < counter) {
-        lock(p, table_name(p), NULL);
+        lock(p, table_name(p), nullptr);
         spread_counter(p, counter);
     }
     unlock(p);

@@ -31,9 +31,9 @@ static const char *member(const struct dr_partition *p, const char *key)
 static void list(struct dr_partition *p, const char *id, struct partition_level *out)
 {
     const struct dr_sql_rows rows =
-        partition_ask(p, partition_list_sql, id != NULL ? id : p->table->quoted, NULL);
+        partition_ask(p, partition_list_sql, id != nullptr ? id : p->table->quoted, nullptr);
     const char *key = dr_sql_cell(&rows, 0, 4);
-    out->key = key[0] == '\0' ? NULL : dr_sql_name(&p->x, key);
+    out->key = key[0] == '\0' ? nullptr : dr_sql_name(&p->x, key);
     out->entry = dr_arena_alloc(p->x.arena, (rows.count + 1) * sizeof *out->entry);
     for (size_t i = 0; i < rows.count; i++) {
         out->entry[out->count++] =
@@ -47,23 +47,23 @@ static void list(struct dr_partition *p, const char *id, struct partition_level 
 
 static json_t *define(struct dr_partition *p, const char *id, const char **obstacle_out)
 {
-    struct dr_sql_rows obstacle = partition_ask(p, partition_obstacles_sql, id, NULL);
+    struct dr_sql_rows obstacle = partition_ask(p, partition_obstacles_sql, id, nullptr);
     if (obstacle.count == 0 && p->is_emptied) {
-        obstacle = partition_ask(p, partition_swap_obstacles_sql, id, NULL);
+        obstacle = partition_ask(p, partition_swap_obstacles_sql, id, nullptr);
     }
-    const struct dr_sql_rows rows = partition_ask(p, partition_definition_sql, id, NULL);
-    *obstacle_out = obstacle.count == 0 ? NULL : dr_sql_cell(&obstacle, 0, 0);
+    const struct dr_sql_rows rows = partition_ask(p, partition_definition_sql, id, nullptr);
+    *obstacle_out = obstacle.count == 0 ? nullptr : dr_sql_cell(&obstacle, 0, 0);
     json_t *out =
         json_pack("{s:s, s:[], s:[], s:[], s:[]}", "id", id, "create", "fit", "attach", "triggers");
-    for (size_t i = 0; out != NULL && i < rows.count; i++) {
+    for (size_t i = 0; out != nullptr && i < rows.count; i++) {
         const char *key = dr_sql_cell(&rows, i, 0);
         json_t *lines = json_object_get(out, key);
         json_t *line = json_string(dr_sql_cell(&rows, i, 1));
-        if (lines == NULL) {
+        if (lines == nullptr) {
             dr_json_put(&out, key, line);
         } else if (json_array_append_new(lines, line) != 0) {
             json_decref(out);
-            out = NULL;
+            out = nullptr;
         }
     }
     if (dr_json_get_length(out, "triggers") == 0) { /* as in older plans */
@@ -79,7 +79,7 @@ static const char *staged_name(struct dr_partition *p)
 
 static const char *source(struct dr_partition *p, size_t i)
 {
-    return i > 0 ? NULL : p->state == DR_PARTITION_ATTACHED ? member(p, "id") : staged_name(p);
+    return i > 0 ? nullptr : p->state == DR_PARTITION_ATTACHED ? member(p, "id") : staged_name(p);
 }
 
 static void look(struct dr_partition *p)
@@ -103,7 +103,7 @@ static void find(struct dr_partition *p)
     look(p);
     if (p->state == DR_PARTITION_ATTACHED) {
         dr_sql_run(&p->x, "SELECT FROM %s LIMIT 0", member(p, "id"));
-        (void)partition_ignore_error(p, NULL);
+        (void)partition_ignore_error(p, nullptr);
         look(p);
     }
 }
@@ -135,14 +135,14 @@ static struct parent find_parent(struct dr_partition *p)
 {
     const struct dr_sql_rows inner = partition_ask(
         p, "SELECT 1 FROM pg_catalog.pg_class WHERE oid = to_regclass(?::text) AND relispartition",
-        member(p, "parent"), NULL);
+        member(p, "parent"), nullptr);
     const char *name =
-        p->successor != NULL && inner.count == 0 ? p->successor : member(p, "parent");
+        p->successor != nullptr && inner.count == 0 ? p->successor : member(p, "parent");
     const struct dr_sql_rows key =
         partition_ask(p,
                       "SELECT pg_get_constraintdef(oid) FROM pg_catalog.pg_constraint WHERE "
                       "conrelid = to_regclass(?::text) AND contype = 'p'",
-                      name, NULL);
+                      name, nullptr);
     return (struct parent){name, dr_sql_cell(&key, 0, 0)};
 }
 
@@ -169,11 +169,11 @@ static void run_lines(struct dr_partition *p, const struct parent *parent, const
     const json_t *lines = json_object_get(p->definition, key);
     for (size_t i = 0; dr_sql_ok(&p->x) && i < json_array_size(lines); i++) {
         const char *line = json_string_value(json_array_get(lines, i));
-        if (difference != NULL) {
+        if (difference != nullptr) {
             dr_sql_run(&p->x, "SAVEPOINT drover_fit");
         }
-        dr_sql_run(&p->x, "%s", line == NULL ? "" : update_line(p, parent, line));
-        if (difference != NULL) {
+        dr_sql_run(&p->x, "%s", line == nullptr ? "" : update_line(p, parent, line));
+        if (difference != nullptr) {
             const bool has_failed = partition_ignore_error(p, difference);
             dr_sql_run(&p->x, "%s SAVEPOINT drover_fit", has_failed ? "ROLLBACK TO" : "RELEASE");
         }
@@ -189,7 +189,7 @@ static void revoke_defaults(struct dr_partition *p)
         "THEN 'PUBLIC' ELSE a.grantee::regrole::text END) FROM pg_catalog.pg_class c, "
         "aclexplode(c.relacl) a WHERE a.grantee <> c.relowner AND format('%s.%I', "
         "c.relnamespace::regnamespace, c.relname) IN (SELECT jsonb_array_elements_text(?::jsonb))",
-        member(p, "tables"), NULL);
+        member(p, "tables"), nullptr);
     for (size_t i = 0; i < rows.count; i++) {
         dr_sql_run(&p->x, "%s", dr_sql_cell(&rows, i, 0));
     }
@@ -220,7 +220,7 @@ static void follow_parent(struct dr_partition *p, const char *parent, struct dr_
 /* A partition cannot be attached while the default partition has rows that belong in it. */
 static void take_from_default(struct dr_partition *p, const char *parent)
 {
-    const struct dr_sql_rows found = partition_ask(p, partition_default_sql, parent, NULL);
+    const struct dr_sql_rows found = partition_ask(p, partition_default_sql, parent, nullptr);
     const char *columns = dr_sql_cell(&found, 0, 1);
     if (found.count > 0) {
         dr_sql_run(&p->x,
@@ -235,11 +235,11 @@ static void take_from_default(struct dr_partition *p, const char *parent)
 static void check_subscribers(struct dr_partition *p, const char *parent)
 {
     const struct dr_sql_rows name =
-        partition_ask(p, "SELECT n[1], n[2] FROM parse_ident(?::text) n", member(p, "id"), NULL);
+        partition_ask(p, "SELECT n[1], n[2] FROM parse_ident(?::text) n", member(p, "id"), nullptr);
     if (dr_sql_ok(&p->x)) {
-        p->x.rc =
-            dr_dest_check_subscribers(p->store->db, dr_sql_cell(&name, 0, 0),
-                                      dr_sql_cell(&name, 0, 1), parent, p->x.arena, NULL, p->x.err);
+        p->x.rc = dr_dest_check_subscribers(p->store->db, dr_sql_cell(&name, 0, 0),
+                                            dr_sql_cell(&name, 0, 1), parent, p->x.arena, nullptr,
+                                            p->x.err);
     }
 }
 
@@ -251,14 +251,14 @@ static void attach(struct dr_partition *p, const char *parent)
 
 static void remake(struct dr_partition *p, struct dr_err *difference)
 {
-    struct dr_err part = {0};
+    struct dr_err part = {};
     const struct parent parent = find_parent(p);
     check_subscribers(p, parent.name);
     begin(p, LOCK_MS);
-    run_lines(p, &parent, "create", NULL);
+    run_lines(p, &parent, "create", nullptr);
     revoke_defaults(p);
     run_lines(p, &parent, "fit", &part);
-    run_lines(p, &parent, "attach", NULL);
+    run_lines(p, &parent, "attach", nullptr);
     follow_parent(p, parent.name, &part);
     take_from_default(p, parent.name);
     attach(p, parent.name);
@@ -273,11 +273,11 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
 static void attach_empty(struct dr_partition *p)
 {
     const struct parent parent = {member(p, "parent"), ""};
-    run_lines(p, &parent, "create", NULL);
+    run_lines(p, &parent, "create", nullptr);
     revoke_defaults(p);
-    run_lines(p, &parent, "fit", NULL);
+    run_lines(p, &parent, "fit", nullptr);
     attach(p, parent.name);
-    run_lines(p, &parent, "triggers", NULL);
+    run_lines(p, &parent, "triggers", nullptr);
     partition_check_definition(p);
 }
 

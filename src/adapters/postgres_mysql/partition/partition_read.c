@@ -78,7 +78,7 @@ static void load_cursor(struct reading *r, const struct dr_cursor *from)
 {
     struct dr_value v[FIELDS + 1];
     uint32_t count = 0;
-    if (dr_values_decode(from->data, from->len, v, FIELDS + 1, &count, NULL) != DR_OK ||
+    if (dr_values_decode(from->data, from->len, v, FIELDS + 1, &count, nullptr) != DR_OK ||
         count != FIELDS + 1) {
         return; /* it starts again, and the number of rows will not match the archive's */
     }
@@ -108,7 +108,7 @@ static void save_cursor(struct reading *r, struct dr_cursor *to)
 
 static struct dr_sql_rows ask_pages(struct dr_partition *p)
 {
-    return partition_ask(p, partition_pages_sql, p->dialect->source(p, 0), NULL);
+    return partition_ask(p, partition_pages_sql, p->dialect->source(p, 0), nullptr);
 }
 
 /* " WHERE a >= 1 AND (a > 1 OR (a = 1 AND (b > 2)))" */
@@ -118,7 +118,7 @@ static void add_after_key(const struct reading *r, struct dr_str *sql)
     struct dr_value v[KEY_PARTS_MAX];
     uint32_t count = 0;
     if (dr_values_decode(dr_str_text(&r->last_key), r->last_key.len, v, r->key_count, &count,
-                         NULL) != DR_OK) {
+                         nullptr) != DR_OK) {
         return;
     }
     for (uint32_t k = 0; k < count; k++) {
@@ -194,7 +194,7 @@ static void select_rows(struct dr_partition *p, const char *from, const struct r
     dr_str_add(&p->x.text, "SELECT ");
     dr_sql_table_add_reads(p->table, &p->x.text);
     dr_str_addf(&p->x.text, " FROM %s AS drover_rows", from);
-    if (next != NULL) {
+    if (next != nullptr) {
         add_next_rows(next, &p->x.text);
     }
     dr_sql_send(&p->x, row, arg);
@@ -237,7 +237,7 @@ static bool read_some(struct reading *r)
     const char *from = p->dialect->source(p, r->field[SOURCE]);
     r->rows = r->bytes = r->digest = 0;
     r->is_full = false;
-    if (from == NULL) {
+    if (from == nullptr) {
         return false;
     }
     select_rows(p, from, r, take_row, r);
@@ -275,11 +275,11 @@ static enum dr_code take_hash(void *arg, const struct dr_value *v, uint32_t coun
 
 static void count_twins(struct dr_partition *p)
 {
-    struct hashes h = {0};
+    struct hashes h = {};
     size_t room = p->twin_count;
     const char *from;
-    for (size_t i = 0; (from = p->dialect->source(p, i)) != NULL; i++) {
-        select_rows(p, from, NULL, take_hash, &h);
+    for (size_t i = 0; (from = p->dialect->source(p, i)) != nullptr; i++) {
+        select_rows(p, from, nullptr, take_hash, &h);
     }
     if (h.count > 0) {
         qsort(h.at, h.count, sizeof *h.at, dr_compare_uint64);
@@ -314,17 +314,17 @@ static void note_twins(struct dr_partition *p, struct dr_batch *batch)
     struct dr_value *room = dr_arena_alloc(batch->arena, (columns + 1) * sizeof *room);
     for (uint64_t i = 0; i < batch->count; i++) {
         struct partition_twin *twin = find_twin(p, &batch->item[i]);
-        if (twin != NULL) {
+        if (twin != nullptr) {
             twin->in_batch++;
         }
     }
     for (uint64_t i = 0; dr_sql_ok(&p->x) && i < batch->count; i++) {
         struct partition_twin *twin = find_twin(p, &batch->item[i]);
-        if (twin != NULL && twin->in_batch > 0 && twin->in_batch < twin->count) {
+        if (twin != nullptr && twin->in_batch > 0 && twin->in_batch < twin->count) {
             p->x.rc = dr_sql_batch_note_twins(batch, i, (int64_t)(twin->count - twin->in_batch),
                                               room, columns, p->x.err);
         }
-        if (twin != NULL) {
+        if (twin != nullptr) {
             twin->in_batch = 0;
         }
     }
@@ -337,7 +337,7 @@ const char *partition_find_read_obstacle(struct dr_partition *p, uint64_t rows)
     return p->table->key.count == 0 && rows > KEYLESS_ROWS_MAX
                ? dr_sql_format(&p->x, "the table has no key, and it has over %d rows",
                                KEYLESS_ROWS_MAX)
-               : NULL;
+               : nullptr;
 }
 
 static void start_pages(struct reading *r)
@@ -372,9 +372,9 @@ void partition_read(struct dr_partition *p, const struct dr_budget *budget,
     if (dr_sql_ok(&p->x) && p->twin_count > 0) {
         note_twins(p, batch);
     }
-    if (dr_sql_ok(&p->x) && p->schema_text == NULL) {
+    if (dr_sql_ok(&p->x) && p->schema_text == nullptr) {
         p->schema_text = dr_sql_batch_schema(p->store->db, p->table, p->x.arena);
-        p->x.rc = p->schema_text == NULL ? dr_fail_text(p->x.err) : DR_OK;
+        p->x.rc = p->schema_text == nullptr ? dr_fail_text(p->x.err) : DR_OK;
     }
     if (dr_sql_ok(&p->x)) {
         batch->schema = dr_arena_strdup(batch->arena, p->schema_text);
@@ -395,7 +395,7 @@ static bool has_same_pages(struct dr_partition *p, const uint64_t *read)
                       "SELECT count(*), count(*) FILTER (WHERE age(xmin) BETWEEN 0 AND "
                       "(SELECT age('%" PRIu32 "'::xid))) FROM %s",
                       (uint32_t)read[HORIZON], p->dialect->source(p, 0)),
-        NULL, NULL);
+        nullptr, nullptr);
     const bool is_old = partition_number(&counted, 1) == 0 &&
                         partition_number(&pages, 1) - read[HORIZON] < TRANSACTIONS_MAX;
     return partition_number(&pages, 0) == read[FILES] &&
@@ -419,7 +419,7 @@ bool partition_is_same(struct dr_partition *p, const struct dr_cursor *cursor, u
     /* A column may have been added while the rows were read. */
     const char *schema_text = p->schema_text;
     dr_sql_table_destroy(p->table);
-    p->table = NULL;
+    p->table = nullptr;
     partition_load_table(p);
     if (!dr_sql_ok(&p->x)) {
         return false;
@@ -427,14 +427,14 @@ bool partition_is_same(struct dr_partition *p, const struct dr_cursor *cursor, u
     p->schema_text = dr_sql_batch_schema(p->store->db, p->table, p->x.arena);
     load_cursor(&read, cursor);
     begin_reading(&again);
-    bool is_same = read.field[ROWS] == rows && p->schema_text != NULL &&
-                   (schema_text == NULL || strcmp(schema_text, p->schema_text) == 0);
+    bool is_same = read.field[ROWS] == rows && p->schema_text != nullptr &&
+                   (schema_text == nullptr || strcmp(schema_text, p->schema_text) == 0);
     if (is_same && again.is_by_page) {
         is_same = has_same_pages(p, read.field);
     } else if (is_same) {
         const char *from; /* a plain scan also finds the rows that the batches have skipped */
-        for (size_t i = 0; (from = p->dialect->source(p, i)) != NULL; i++) {
-            select_rows(p, from, NULL, sum_row, &again);
+        for (size_t i = 0; (from = p->dialect->source(p, i)) != nullptr; i++) {
+            select_rows(p, from, nullptr, sum_row, &again);
         }
         is_same = again.rows == rows && again.digest == read.field[DIGEST];
     }

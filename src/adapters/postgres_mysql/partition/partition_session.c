@@ -16,7 +16,7 @@ struct dr_sql_rows partition_ask(struct dr_partition *p, const char *sql, const 
                                  const char *b)
 {
     const char *const param[] = {a, b};
-    for (size_t i = 0; i < 2 && param[i] != NULL; i++) {
+    for (size_t i = 0; i < 2 && param[i] != nullptr; i++) {
         dr_sql_bind_text(&p->x, param[i]);
     }
     return dr_sql_query(&p->x, "%s", sql);
@@ -34,7 +34,7 @@ bool partition_ignore_error(struct dr_partition *p, struct dr_err *why)
     if (dr_sql_ok(&p->x) || (dr_code_retry(p->x.rc) != DR_RETRY_NEVER && p->x.rc != DR_IO)) {
         return false;
     }
-    if (why != NULL && why->code == DR_OK) {
+    if (why != nullptr && why->code == DR_OK) {
         *why = *p->x.err;
     }
     return dr_sql_ignore_error(&p->x, p->x.rc);
@@ -46,7 +46,8 @@ static void add_is_unselected(struct dr_partition *p)
     p->x.zone = p->spec.zone;
     dr_str_add(&p->x.text, "(");
     dr_sql_add_where(&p->x.text, p->spec.where);
-    dr_str_addf(&p->x.text, " AND %s) IS NOT TRUE", p->restorable == NULL ? "TRUE" : p->restorable);
+    dr_str_addf(&p->x.text, " AND %s) IS NOT TRUE",
+                p->restorable == nullptr ? "TRUE" : p->restorable);
 }
 
 bool partition_has_unselected(struct dr_partition *p, const char *from)
@@ -55,7 +56,7 @@ bool partition_has_unselected(struct dr_partition *p, const char *from)
                 dr_sql_name(&p->x, p->table->name));
     add_is_unselected(p);
     const bool is_found = dr_sql_number(&p->x, " LIMIT 1") != 0;
-    p->x.zone = NULL;
+    p->x.zone = nullptr;
     return is_found;
 }
 
@@ -82,19 +83,19 @@ uint64_t partition_count(struct dr_partition *p, uint64_t *unexpected_rows_out)
 {
     uint64_t rows = 0;
     const char *from;
-    for (size_t i = 0; (from = p->dialect->source(p, i)) != NULL; i++) {
+    for (size_t i = 0; (from = p->dialect->source(p, i)) != nullptr; i++) {
         struct dr_sql_script *x = &p->x;
         dr_str_add(&x->text, "SELECT count(*)");
-        if (unexpected_rows_out != NULL) {
+        if (unexpected_rows_out != nullptr) {
             dr_str_add(&x->text, ", count(CASE WHEN ");
             add_is_unselected(p);
             dr_str_add(&x->text, " THEN 1 END)");
         }
         const struct dr_sql_rows counted =
             dr_sql_query(x, " FROM %s AS %s", from, dr_sql_name(x, p->table->name));
-        x->zone = NULL;
+        x->zone = nullptr;
         rows += partition_number(&counted, 0);
-        if (unexpected_rows_out != NULL) {
+        if (unexpected_rows_out != nullptr) {
             *unexpected_rows_out += partition_number(&counted, 1);
         }
     }
@@ -108,7 +109,7 @@ void partition_init(struct dr_partition *p, struct sql_store *s, const char *col
 {
     *p = (struct dr_partition){.store = s,
                                .dialect = s->is_pg ? &partition_postgres : &partition_mariadb,
-                               .x = dr_sql_script(s->db, NULL, err),
+                               .x = dr_sql_script(s->db, nullptr, err),
                                .collection = collection};
 }
 
@@ -123,16 +124,18 @@ void partition_fini(struct dr_partition *p)
 void partition_load_table(struct dr_partition *p)
 {
     struct sql_store_walk w = {.table = p->walked};
-    if (!dr_sql_ok(&p->x) || p->table != NULL) {
+    if (!dr_sql_ok(&p->x) || p->table != nullptr) {
         return;
     }
-    p->x.rc = p->walked != NULL ? DR_OK
-                                : sql_store_table_get(p->store, p->collection, &w.table, p->x.err);
+    p->x.rc = p->walked != nullptr
+                  ? DR_OK
+                  : sql_store_table_get(p->store, p->collection, &w.table, p->x.err);
     if (dr_sql_ok(&p->x)) {
         p->x.rc = sql_store_select_restorable(p->store, &w, p->x.err);
     }
     if (dr_sql_ok(&p->x)) {
-        p->restorable = w.restorable == NULL ? NULL : dr_sql_format(&p->x, "%s", w.restorable);
+        p->restorable =
+            w.restorable == nullptr ? nullptr : dr_sql_format(&p->x, "%s", w.restorable);
         p->x.rc = dr_sql_table_describe(p->store->db, w.table->schema, w.table->name, &p->table,
                                         p->x.err);
     }
@@ -148,7 +151,7 @@ static void begin_call(struct dr_partition *p, struct dr_err *err)
 
 static void close_partition(struct dr_partition *p)
 {
-    if (p != NULL) {
+    if (p != nullptr) {
         partition_fini(p);
         dr_free(p);
     }
@@ -180,8 +183,8 @@ static enum dr_code open_partition(void *impl, const struct dr_range *range, con
     struct dr_partition *p = dr_malloc(sizeof *p);
     partition_init(p, s, range->collection, err);
     const enum dr_code rc = read_plan(p, range, owner, err);
-    *out = rc == DR_OK ? p : NULL;
-    close_partition(rc == DR_OK ? NULL : p);
+    *out = rc == DR_OK ? p : nullptr;
+    close_partition(rc == DR_OK ? nullptr : p);
     return rc;
 }
 
@@ -196,14 +199,14 @@ static enum dr_code find_partition(struct dr_partition *p, enum dr_partition_sta
 
 void partition_check_definition(struct dr_partition *p)
 {
-    const char *obstacle = NULL;
+    const char *obstacle = nullptr;
     json_t *now = p->dialect->define(p, dr_json_get_string(p->definition, "id"), &obstacle);
     /* That member describes other tables, and plans of earlier versions lack it. */
     (void)json_object_del(now, "inherited");
     (void)json_object_set(now, "inherited", json_object_get(p->definition, "inherited"));
-    if (dr_sql_ok(&p->x) && (obstacle != NULL || !json_equal(now, p->definition))) {
+    if (dr_sql_ok(&p->x) && (obstacle != nullptr || !json_equal(now, p->definition))) {
         dr_sql_fail(&p->x, DR_REFUSED, "%s",
-                    obstacle != NULL ? obstacle : "its definition changed after planning");
+                    obstacle != nullptr ? obstacle : "its definition changed after planning");
     }
     json_decref(now);
 }
@@ -213,7 +216,7 @@ static enum dr_code inspect_partition(struct dr_partition *p, uint64_t *rows_out
 {
     const bool is_attached = p->state == DR_PARTITION_ATTACHED;
     const bool must_recheck =
-        dr_json_get_flag(p->planned, "recheck") || (!is_attached && rows_out == NULL);
+        dr_json_get_flag(p->planned, "recheck") || (!is_attached && rows_out == nullptr);
     uint64_t unexpected_rows = 0;
     uint64_t rows = 0;
     begin_call(p, err);
@@ -221,10 +224,11 @@ static enum dr_code inspect_partition(struct dr_partition *p, uint64_t *rows_out
     if (dr_sql_ok(&p->x) && is_attached) {
         partition_check_definition(p);
     }
-    if (dr_sql_ok(&p->x) && (must_recheck || rows_out != NULL)) {
-        rows = partition_count(p, must_recheck && p->spec.where != NULL ? &unexpected_rows : NULL);
+    if (dr_sql_ok(&p->x) && (must_recheck || rows_out != nullptr)) {
+        rows = partition_count(p, must_recheck && p->spec.where != nullptr ? &unexpected_rows
+                                                                           : nullptr);
     }
-    if (dr_sql_ok(&p->x) && rows_out != NULL) {
+    if (dr_sql_ok(&p->x) && rows_out != nullptr) {
         *rows_out = rows - unexpected_rows;
     }
     if (!dr_sql_ok(&p->x) || unexpected_rows == 0) {
@@ -268,7 +272,7 @@ static enum dr_code explain_wait(struct dr_partition *p, const char *action)
 
 static enum dr_code detach_partition(struct dr_partition *p, struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     begin_call(p, err);
     p->dialect->detach(p);
     return partition_ignore_error(p, &why) ? dr_fail_as(err, DR_REFUSED, &why)
@@ -285,20 +289,20 @@ static enum dr_code drop_partition(struct dr_partition *p, struct dr_err *err)
 static enum dr_code follow_table(struct dr_partition *p, const json_t *fit, struct dr_err *err)
 {
     struct dr_fit_location old = {.fit = fit};
-    struct dr_sql_table *t = NULL;
+    struct dr_sql_table *t = nullptr;
     enum dr_code rc = sql_store_split_name(p->collection, p->x.arena, &old.schema, &old.table, err);
-    const char *name = rc == DR_OK ? dr_fit_table_name(&old) : NULL;
+    const char *name = rc == DR_OK ? dr_fit_table_name(&old) : nullptr;
     const char *schema = old.schema;
-    if (name == NULL) {
+    if (name == nullptr) {
         return rc;
     }
     begin_call(p, err);
     p->x.rc = dr_sql_table_describe(p->store->db, schema, name, &t, err);
     if (p->x.rc == DR_NOT_FOUND &&
-        sql_store_split_name(name, p->x.arena, &schema, &name, NULL) == DR_OK) {
+        sql_store_split_name(name, p->x.arena, &schema, &name, nullptr) == DR_OK) {
         p->x.rc = dr_sql_table_describe(p->store->db, schema, name, &t, err);
     }
-    if (!partition_ignore_error(p, NULL) && t != NULL) {
+    if (!partition_ignore_error(p, nullptr) && t != nullptr) {
         dr_sql_table_destroy(p->table);
         p->table = t;
         p->successor = t->quoted;

@@ -13,7 +13,7 @@ enum { ROWS_FIRST = 5000, ROW_BYTES_GUESS = 1024, ROUNDS_MAX = 64 };
 enum dr_code sql_shard_cursor_read(const struct dr_cursor *cursor, const struct sql_shard_table *t,
                                    const char **text_out, bool *found_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *list = NULL;
+    DR_AUTO(json) json_t *list = nullptr;
     *found_out = cursor->len > 0;
     if (cursor->len == 0) {
         return DR_OK;
@@ -24,7 +24,7 @@ enum dr_code sql_shard_cursor_read(const struct dr_cursor *cursor, const struct 
     }
     for (uint32_t i = 0; i < t->key_count; i++) {
         const char *text = json_string_value(json_array_get(list, i));
-        if (text == NULL) {
+        if (text == nullptr) {
             return dr_fail(err, DR_CORRUPT, "the cursor holds no text");
         }
         text_out[i] = dr_arena_strdup(t->arena, text);
@@ -36,13 +36,13 @@ enum dr_code sql_shard_cursor_write(const struct sql_shard_table *t, const char 
                                     struct dr_cursor *cursor, struct dr_err *err)
 {
     DR_AUTO(json) json_t *list = json_array();
-    DR_AUTO(free) char *out = NULL;
+    DR_AUTO(free) char *out = nullptr;
     for (uint32_t i = 0; i < t->key_count; i++) {
         if (json_array_append_new(list, json_string(text[i])) != 0) {
             return dr_fail(err, DR_UNSUPPORTED, "a key of %s is not UTF-8 text", t->quoted);
         }
     }
-    if ((out = dr_json_text(list)) == NULL) {
+    if ((out = dr_json_text(list)) == nullptr) {
         return dr_fail_text(err);
     }
     if (strlen(out) > DR_CURSOR_BYTES_MAX) {
@@ -144,7 +144,7 @@ uint64_t sql_shard_plan_rows(struct sql_store *s, const struct dr_shard_id *id,
 {
     struct sql_store_pace *p = &s->pace;
     if (strcmp(p->name, id->name) != 0) {
-        *p = (struct sql_store_pace){0};
+        *p = (struct sql_store_pace){};
         dr_copy_text(p->name, sizeof p->name, id->name);
     }
     uint64_t row_bytes = p->row_bytes == 0 ? ROW_BYTES_GUESS : p->row_bytes;
@@ -170,7 +170,7 @@ static enum dr_code copy_batch(struct batch *b, const struct dr_budget *budget, 
 {
     bool is_staged = false;
     for (int round = 0; round < ROUNDS_MAX; round++) {
-        *piped = (struct dr_sqldb_piped){0};
+        *piped = (struct dr_sqldb_piped){};
         DR_TRY(round == 0 ? DR_OK : sql_shard_move_again(b->m, err));
         DR_TRY(make_range(b, rows, err));
         const enum dr_code rc =
@@ -212,7 +212,7 @@ enum dr_code sql_shard_copy(void *source, void *const *target, uint32_t target_c
 {
     struct sql_shard_move m;
     struct batch b = {.m = &m};
-    struct dr_sqldb_piped piped = {0};
+    struct dr_sqldb_piped piped = {};
     dr_mono_ms begun = dr_mono_now();
     enum dr_code rc = sql_shard_move_begin(&m, source, target, target_count, id, true, err);
     if (rc == DR_OK) {

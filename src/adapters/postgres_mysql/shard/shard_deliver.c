@@ -12,7 +12,7 @@ static void add_key(struct dr_sql_script *x, const struct sql_shard_table *t,
                     const struct shard_line *line)
 {
     const char *at = line->values;
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (uint32_t i = 0; i < t->key_count; i++) {
         at = shard_read_field(at, &text);
         if (t->key_count > 1) {
@@ -29,13 +29,14 @@ enum dr_code shard_deliver_keys(struct sql_shard_move *m, struct sql_store *to,
     const bool is_composite = m->table.key_count > 1;
     DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, err);
     const char *location = sql_shard_location(&x, "", m->id->name);
-    while (keys != NULL) {
+    while (keys != nullptr) {
         /* A scan would wait for the rows that other steps are writing. */
         dr_str_addf(&x.text,
                     x.is_pg ? "DELETE FROM %s WHERE %s%s("
                             : "DELETE t FROM %s t FORCE INDEX (PRIMARY) WHERE %s%s(",
                     location, is_composite ? "" : m->table.keys, is_composite ? "" : " IN ");
-        for (int n = 0; keys != NULL && n < (is_composite ? COMPOSITE_KEYS_MAX : KEYS_MAX); n++) {
+        for (int n = 0; keys != nullptr && n < (is_composite ? COMPOSITE_KEYS_MAX : KEYS_MAX);
+             n++) {
             dr_str_add(&x.text, n == 0 ? "" : is_composite ? " OR " : ", ");
             add_key(&x, &m->table, keys);
             keys = keys->next;
@@ -50,7 +51,7 @@ enum dr_code shard_deliver_keys(struct sql_shard_move *m, struct sql_store *to,
 static void add_next_lines(void *arg, struct dr_str *out)
 {
     const struct shard_line **line = arg;
-    for (; *line != NULL && out->len < PIECE_BYTES; *line = (*line)->next) {
+    for (; *line != nullptr && out->len < PIECE_BYTES; *line = (*line)->next) {
         dr_str_addn(out, (*line)->values, (size_t)((*line)->upto - (*line)->values));
     }
 }
@@ -105,14 +106,14 @@ static void add_values(struct dr_str *sql, const struct shard_line *line, struct
 static enum dr_code insert_values(struct sql_store *to, const char *head,
                                   const struct shard_line *line, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(to->db, NULL, err);
-    DR_AUTO(str) struct dr_str field = {0};
-    while (line != NULL) {
-        for (; line != NULL && x.text.len < PIECE_BYTES; line = line->next) {
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(to->db, nullptr, err);
+    DR_AUTO(str) struct dr_str field = {};
+    while (line != nullptr) {
+        for (; line != nullptr && x.text.len < PIECE_BYTES; line = line->next) {
             dr_str_add(&x.text, x.text.len == 0 ? head : ",");
             add_values(&x.text, line, &field);
         }
-        DR_TRY(dr_sql_send(&x, NULL, NULL));
+        DR_TRY(dr_sql_send(&x, nullptr, nullptr));
     }
     return DR_OK;
 }
@@ -125,7 +126,7 @@ static enum dr_code load_mariadb(struct sql_shard_move *m, struct sql_store *to,
     const struct shard_line *first = rows->first[shard];
     uint64_t affected = 0;
     uint64_t count = 0;
-    for (const struct shard_line *line = first; line != NULL; line = line->next) {
+    for (const struct shard_line *line = first; line != nullptr; line = line->next) {
         count++;
     }
     enum dr_code rc = feed(

@@ -87,9 +87,9 @@ enum dr_code sql_shard_digest(void *impl, const struct dr_shard_id *id, struct d
     struct sql_store *s = impl;
     struct sql_shard_thing shard;
     struct sql_shard_table t;
-    struct dr_shard_sum sum = {0};
+    struct dr_shard_sum sum = {};
     struct sql_shard_range piece = {.has_upto = true};
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, err);
     DR_TRY(sql_shard_need(&x, id, SQL_SHARD, false, &shard));
     DR_TRY(sql_shard_table_load(&x, id->name, &t));
     while (piece.has_upto) {
@@ -143,7 +143,7 @@ static bool has_more_rows(struct side *x)
 
 static enum dr_code load_side(struct side *x)
 {
-    x->sql = dr_sql_script(x->s->db, NULL, &x->err);
+    x->sql = dr_sql_script(x->s->db, nullptr, &x->err);
     DR_TRY(sql_shard_need(&x->sql, x->id, SQL_SHARD, false, &x->shard));
     return sql_shard_table_load(&x->sql, x->id->name, &x->table);
 }
@@ -160,7 +160,7 @@ static void *target_main(void *arg)
     if (dr_sql_ok(&x->sql) && !x->is_over) {
         sum_side(x);
     }
-    return NULL;
+    return nullptr;
 }
 
 static void load_targets(struct comparing *c)
@@ -181,13 +181,13 @@ static void sum_all(struct comparing *c)
 {
     for (uint32_t i = 0; i < c->target_count; i++) {
         struct side *x = &c->target[i];
-        x->has_thread = pthread_create(&x->thread, NULL, target_main, x) == 0;
+        x->has_thread = pthread_create(&x->thread, nullptr, target_main, x) == 0;
     }
     sum_side(&c->source);
     for (uint32_t i = 0; i < c->target_count; i++) {
         struct side *x = &c->target[i];
         if (x->has_thread) {
-            (void)pthread_join(x->thread, NULL);
+            (void)pthread_join(x->thread, nullptr);
         } else {
             (void)target_main(x);
         }
@@ -212,7 +212,7 @@ static enum dr_code judge_target(const struct comparing *c, struct side *x, bool
 
 static struct dr_str print_key(const char *const *part, uint32_t count)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (uint32_t i = 0; i < count; i++) {
         dr_str_addf(&text, "%s%s", i > 0 ? ", " : "(", part[i]);
     }

@@ -45,7 +45,7 @@ static enum dr_code raise_fence(struct dr_sql_script *x, const struct dr_shard_i
     if (sql_shard_find_triggers(x, id->name, SQL_SHARD_FENCE) == SQL_SHARD_ALL) {
         return x->rc;
     }
-    return sql_shard_trigger_set(x, id, id->name, SQL_SHARD_FENCE, true, NULL, wait_ms);
+    return sql_shard_trigger_set(x, id, id->name, SQL_SHARD_FENCE, true, nullptr, wait_ms);
 }
 
 static enum dr_code lift_fence(struct dr_sql_script *x, const struct dr_shard_id *id,
@@ -54,10 +54,10 @@ static enum dr_code lift_fence(struct dr_sql_script *x, const struct dr_shard_id
     /* Triggers of version 0.1 do not read the row. */
     const int64_t legacy = dr_sql_number(x, OBEYING_TRIGGERS, id->name, false);
     if (legacy > 0) {
-        return sql_shard_trigger_set(x, id, id->name, SQL_SHARD_FENCE, false, NULL, wait_ms);
+        return sql_shard_trigger_set(x, id, id->name, SQL_SHARD_FENCE, false, nullptr, wait_ms);
     }
     DR_TRY(set_lifted(x, id->name, true, wait_ms));
-    sql_shard_trigger_set(x, id, id->name, SQL_SHARD_FENCE, false, NULL,
+    sql_shard_trigger_set(x, id, id->name, SQL_SHARD_FENCE, false, nullptr,
                           sql_shard_lock_ms(id) / TIDY_SHARE);
     dr_sql_ignore_error(x, DR_BUSY);
     return x->rc;
@@ -76,10 +76,11 @@ enum dr_code shard_arm_fence(void *impl, const struct dr_shard_id *id, struct dr
     if (s->is_pg) {
         return sql_shard_fence(s, id, false, sql_shard_lock_ms(id), err);
     }
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, err);
     DR_TRY(set_lifted(&x, id->name, true, sql_shard_lock_ms(id)));
     if (sql_shard_find_triggers(&x, id->name, SQL_SHARD_FENCE) == SQL_SHARD_NONE) {
-        sql_shard_trigger_set(&x, id, id->name, SQL_SHARD_FENCE, true, NULL, sql_shard_lock_ms(id));
+        sql_shard_trigger_set(&x, id, id->name, SQL_SHARD_FENCE, true, nullptr,
+                              sql_shard_lock_ms(id));
     }
     return x.rc;
 }

@@ -48,7 +48,7 @@ static enum dr_code take_mariadb(struct dr_sql_script *x, struct shard_entries *
 
 enum dr_code shard_entries_take(struct shard_entries *x, uint64_t entries_max, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->m->source->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->m->source->db, nullptr, err);
     return sql.is_pg ? take_postgres(&sql, x, entries_max) : take_mariadb(&sql, x, entries_max);
 }
 
@@ -57,7 +57,7 @@ enum dr_code shard_entries_forget(const struct shard_entries *x, struct dr_err *
     if (x->m->source->is_pg || x->entries == 0) {
         return DR_OK;
     }
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->m->source->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->m->source->db, nullptr, err);
     return dr_sql_exec(
         &sql, "DELETE drover_l FROM %s AS drover_l FORCE INDEX (PRIMARY) WHERE drover_id IN (%s)",
         x->log, dr_str_text(&x->ids));
@@ -65,7 +65,7 @@ enum dr_code shard_entries_forget(const struct shard_entries *x, struct dr_err *
 
 enum dr_code shard_entries_left(const struct shard_entries *x, uint64_t *out, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->m->source->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->m->source->db, nullptr, err);
     *out = dr_sql_count(&sql, "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x", x->log,
                         LEFT_EXACT_MAX);
     return sql.rc;
@@ -111,7 +111,7 @@ static enum dr_code make_keys_table(struct sql_shard_move *m, struct sql_store *
                                     struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, err);
-    DR_AUTO(str) struct dr_str keys = {0};
+    DR_AUTO(str) struct dr_str keys = {};
     sql_shard_add_definitions(&keys, &m->table);
     if (!to->is_pg) {
         DR_TRY(dr_sql_exec(&x, "DROP TEMPORARY TABLE IF EXISTS \"" SQL_SHARD_KEYS "%s\"",
@@ -127,8 +127,8 @@ static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
 {
     struct sql_shard_move *m = x->m;
     const char *into[DR_SHARD_TARGETS_MAX];
-    DR_AUTO(str) struct dr_str select = {0};
-    struct dr_sqldb_piped piped = {0};
+    DR_AUTO(str) struct dr_str select = {};
+    struct dr_sqldb_piped piped = {};
     for (uint32_t i = 0; i < m->target_count; i++) {
         into[i] = dr_arena_printf(m->arena, "%s\"" SQL_SHARD_KEYS "%s\"",
                                   m->source->is_pg ? "pg_temp." : "", m->id->name);
@@ -148,7 +148,7 @@ static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
 static enum dr_code clear_target(struct sql_shard_move *m, struct sql_store *to, bool is_truncated,
                                  struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str join = {0};
+    DR_AUTO(str) struct dr_str join = {};
     DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, err);
     const char *location = sql_shard_location(&x, "", m->id->name);
     if (is_truncated) {
@@ -170,7 +170,7 @@ static enum dr_code send_rows(struct shard_entries *x, struct dr_err *err)
 {
     struct sql_shard_move *m = x->m;
     const char *into[DR_SHARD_TARGETS_MAX];
-    DR_AUTO(str) struct dr_str select = {0};
+    DR_AUTO(str) struct dr_str select = {};
     for (uint32_t i = 0; i < m->target_count; i++) {
         DR_AUTO(script) struct dr_sql_script to = sql_shard_script(m, m->target[i], err);
         into[i] = to.is_pg ? dr_sql_format(&to, "pg_temp.\"" SQL_SHARD_ROWS "%s\"", m->id->name)
@@ -190,7 +190,7 @@ static enum dr_code send_rows(struct shard_entries *x, struct dr_err *err)
 
 static enum dr_code take_and_send(struct shard_entries *x, uint64_t entries_max, struct dr_err *err)
 {
-    x->piped = (struct dr_sqldb_piped){0};
+    x->piped = (struct dr_sqldb_piped){};
     DR_TRY(x->m->source->is_pg ? dr_sqldb_begin(x->m->source->db, err) : DR_OK);
     DR_TRY(shard_entries_take(x, entries_max, err));
     if (x->entries == 0 || x->m->target_count == 0) {

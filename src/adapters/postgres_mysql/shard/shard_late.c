@@ -56,9 +56,9 @@ enum dr_code shard_list_range(struct dr_sql_script *x, const struct sql_shard_ta
                               uint64_t rows_max, struct dr_shard_rows *out)
 {
     struct taker taker = {.rows = out, .key_count = t->key_count};
-    dr_str_add(&x->text, log == NULL ? "SELECT " : "SELECT DISTINCT ");
+    dr_str_add(&x->text, log == nullptr ? "SELECT " : "SELECT DISTINCT ");
     add_key_texts(&x->text, t);
-    if (log == NULL) {
+    if (log == nullptr) {
         sql_shard_add_row_hash(x, t);
         dr_str_addf(&x->text, x->is_pg ? " FROM ONLY %s t" : " FROM %s FORCE INDEX (PRIMARY)",
                     t->quoted);
@@ -66,7 +66,7 @@ enum dr_code shard_list_range(struct dr_sql_script *x, const struct sql_shard_ta
         dr_str_addf(&x->text, "0 FROM %s", log);
     }
     sql_shard_add_range(x, t, range);
-    if (log != NULL && x->is_pg && (range->has_after || range->has_upto)) {
+    if (log != nullptr && x->is_pg && (range->has_after || range->has_upto)) {
         dr_str_add(&x->text, " OR drover_kind = 't'");
     }
     dr_sql_each(x, take_row, &taker, " LIMIT %" PRIu64, rows_max);
@@ -79,10 +79,10 @@ static enum dr_code read_side(void *arg, uint32_t side, struct dr_shard_rows *ou
 {
     const struct sides *x = arg;
     const struct sql_shard_look_at *n = &x->node[side < x->node_count ? side : 0];
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(n->s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(n->s->db, nullptr, err);
     struct sql_shard_thing log;
     if (side < x->node_count) {
-        return shard_list_range(&sql, n->t, NULL, x->range, DR_SHARD_ROWS_MAX + 1, out);
+        return shard_list_range(&sql, n->t, nullptr, x->range, DR_SHARD_ROWS_MAX + 1, out);
     }
     DR_TRY(sql_shard_look(&sql, x->id, SQL_SHARD_LOGGED, false, &log));
     return log.exists && log.is_ours

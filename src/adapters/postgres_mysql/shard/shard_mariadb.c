@@ -50,7 +50,7 @@ static void describe(struct dr_arena *a, struct sql_shard_column *c, const char 
     } else if (dr_is_listed(type, times) || dr_is_listed(type, addresses)) {
         c->kind = SQL_SHARD_QUOTED;
         c->key_text = dr_arena_printf(a, "CAST(%s AS CHAR)", q);
-    } else if (charset != NULL) {
+    } else if (charset != nullptr) {
         c->before = dr_arena_printf(a, "_%s x'", charset);
         c->behind = dr_arena_printf(a, "' COLLATE %s", collation);
     }
@@ -66,9 +66,9 @@ static void take_column(struct dr_sql_script *x, const struct dr_sql_cell *v,
                                    .key_at = (uint32_t)v[6].number,
                                    .is_generated = v[5].number != 0};
     /* A TIMESTAMP without NULL would set itself to the current time. */
-    c->definition = charset == NULL ? dr_sql_format(x, "%s NULL", v[2].text)
-                                    : dr_sql_format(x, "%s CHARACTER SET %s COLLATE %s NULL",
-                                                    v[2].text, charset, collation);
+    c->definition = charset == nullptr ? dr_sql_format(x, "%s NULL", v[2].text)
+                                       : dr_sql_format(x, "%s CHARACTER SET %s COLLATE %s NULL",
+                                                       v[2].text, charset, collation);
     describe(x->arena, c, v[1].text, charset, collation);
 }
 
@@ -185,7 +185,7 @@ static enum dr_code make_trigger(struct dr_sql_script *x, const struct dr_shard_
                     id->owner, id->name);
     }
     dr_str_add(&x->text, "END");
-    return dr_sql_send(x, NULL, NULL);
+    return dr_sql_send(x, nullptr, nullptr);
 }
 
 struct found {
@@ -195,7 +195,7 @@ struct found {
 static struct found find_triggers(struct dr_sql_script *x, const char *table,
                                   enum sql_shard_trigger what)
 {
-    struct found found = {0};
+    struct found found = {};
     const struct dr_sql_rows rows = dr_sql_query(
         x,
         "SELECT TRIGGER_NAME, EVENT_MANIPULATION FROM information_schema.TRIGGERS "
@@ -218,9 +218,9 @@ static enum dr_code change_triggers(struct dr_sql_script *x, const struct dr_sha
                                     const struct sql_shard_table *t, const struct found *f)
 {
     for (int e = 0; e < EVENTS; e++) {
-        if (is_on && f->name[e] == NULL) {
+        if (is_on && f->name[e] == nullptr) {
             DR_TRY(make_trigger(x, id, location, what, e, t));
-        } else if (!is_on && f->name[e] != NULL) {
+        } else if (!is_on && f->name[e] != nullptr) {
             const char *trigger = sql_shard_location(x, "", f->name[e]);
             DR_TRY(dr_sql_exec(x, "DROP TRIGGER IF EXISTS %s", trigger));
         }
@@ -232,10 +232,10 @@ static enum dr_code change_triggers(struct dr_sql_script *x, const struct dr_sha
 static void forget_made(struct dr_sqldb *db, const char *table, enum sql_shard_trigger what,
                         const struct found *before)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, NULL);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, nullptr);
     const struct found now = dr_sqldb_is_alive(db) ? find_triggers(&x, table, what) : *before;
     for (int e = 0; e < EVENTS; e++) {
-        if (now.name[e] != NULL && before->name[e] == NULL) {
+        if (now.name[e] != nullptr && before->name[e] == nullptr) {
             dr_sql_exec(&x, "DROP TRIGGER IF EXISTS %s", sql_shard_location(&x, "", now.name[e]));
         }
     }
@@ -253,7 +253,7 @@ static enum dr_code lock_table(struct dr_sql_script *x, const char *location,
         if (!dr_sql_ignore_error(x, DR_BUSY)) {
             return x->rc;
         }
-        (void)dr_wait_ms(1, NULL, NULL);
+        (void)dr_wait_ms(1, nullptr, nullptr);
     }
     return sql_shard_exec_within(x, wait_ms, dr_sql_format(x, "LOCK TABLES %s WRITE", location));
 }

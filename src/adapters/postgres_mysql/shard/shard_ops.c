@@ -15,7 +15,7 @@ enum { ROWS_EXACT_MAX = 1000000, MADE_OF_BYTES = 40 };
 
 static struct dr_sql_script begin_ddl(const struct sql_store *s, struct dr_err *err)
 {
-    struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    struct dr_sql_script x = dr_sql_script(s->db, nullptr, err);
     if (x.is_pg) {
         dr_sql_begin(&x);
     }
@@ -37,7 +37,7 @@ static enum dr_code close_table(struct dr_sql_script *x, const char *table, cons
 
 static void hash_columns(const char *columns, const char *extra, char *out)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     dr_str_addf(&text, "%s\n%s", columns, extra);
     XXH128_hash_t h = XXH3_128bits(dr_str_text(&text), text.len);
     (void)snprintf(out, MADE_OF_BYTES, "%016llx%016llx", (unsigned long long)h.high64,
@@ -61,7 +61,7 @@ static enum dr_code run_definition(struct dr_sql_script *x, const json_t *defini
 static enum dr_code create_table(struct dr_sql_script *x, const struct dr_shard_id *id,
                                  const struct sql_shard_thing *t, const struct recipe *r)
 {
-    if (r->definition != NULL) {
+    if (r->definition != nullptr) {
         return dr_sql_run(x, "%s", json_string_value(json_array_get(r->definition, 0)));
     }
     if (!x->is_pg) {
@@ -86,7 +86,7 @@ static enum dr_code check_table(struct dr_sql_script *x, const struct dr_shard_i
     }
     const char *flaw =
         x->is_pg ? sql_shard_flaw_postgres(x, id->name) : sql_shard_flaw_mariadb(x, id->name);
-    if (flaw != NULL) {
+    if (flaw != nullptr) {
         return dr_sql_fail(x, DR_REFUSED, "%s cannot be a shard: %s", now.quoted, flaw);
     }
     return sql_shard_table_load(x, id->name, &table);
@@ -100,26 +100,26 @@ static enum dr_code ensure_inside(struct dr_sql_script *x, const struct dr_shard
     hash_columns(r->columns, r->extra, made_of);
     DR_TRY(sql_shard_records_table(x));
     DR_TRY(sql_shard_look(x, id, SQL_SHARD, x->is_pg, &t));
-    if (dr_plain_is_named(id) && r->definition == NULL && (t.owner == NULL || t.is_ours)) {
+    if (dr_plain_is_named(id) && r->definition == nullptr && (t.owner == nullptr || t.is_ours)) {
         return sql_shard_record_put(x, id, SQL_SHARD, made_of);
     }
     if (t.exists && t.is_ours) {
         /* MariaDB may have been interrupted before the grants, which can be repeated. */
         return strcmp(t.made_of, made_of) == 0
-                   ? run_definition(x, x->is_pg ? NULL : r->definition, 1)
+                   ? run_definition(x, x->is_pg ? nullptr : r->definition, 1)
                    : dr_sql_fail(x, DR_CONFLICT, "%s is there already, made of other columns",
                                  t.quoted);
     }
-    if (t.exists || (t.owner != NULL && !t.is_ours)) {
+    if (t.exists || (t.owner != nullptr && !t.is_ours)) {
         return dr_sql_fail(x, DR_EXISTS, "%s is there already and not ours (owner on record: %s)",
-                           t.quoted, t.owner == NULL ? "none" : t.owner);
+                           t.quoted, t.owner == nullptr ? "none" : t.owner);
     }
     DR_TRY(sql_shard_record_put(x, id, SQL_SHARD, made_of));
     const bool is_made = create_table(x, id, &t, r) == DR_OK;
     run_definition(x, r->definition, 1);
     check_table(x, id);
     if (!x->is_pg && !dr_sql_ok(x) && x->rc != DR_UNKNOWN && x->rc != DR_UNREACHABLE) {
-        DR_AUTO(script) struct dr_sql_script undo = dr_sql_script(x->db, x->arena, NULL);
+        DR_AUTO(script) struct dr_sql_script undo = dr_sql_script(x->db, x->arena, nullptr);
         if (is_made) {
             dr_sql_exec(&undo, "DROP TABLE IF EXISTS %s", t.quoted);
         }
@@ -142,7 +142,7 @@ static enum dr_code shard_ensure(void *impl, const struct dr_shard_id *id, const
             "SELECT (to_regclass(quote_ident(current_schema()) || '.drover_shards') IS NULL)::int "
             "FROM pg_advisory_xact_lock(hashtext('drover_shards'))") != 0;
     ensure_inside(&x, id, &(struct recipe){columns, extra, definition});
-    if (x.is_pg && definition != NULL && dr_plain_is_named(id)) { /* by the front's readers */
+    if (x.is_pg && definition != nullptr && dr_plain_is_named(id)) { /* by the front's readers */
         close_table(&x, id->name, id->table);
     }
     if (is_first) {
@@ -200,7 +200,7 @@ enum dr_code sql_shard_trigger_set(struct dr_sql_script *x, const struct dr_shar
 static enum dr_code create_log(struct dr_sql_script *x, const struct dr_shard_id *id,
                                const struct sql_shard_thing *log, const struct sql_shard_table *t)
 {
-    DR_AUTO(str) struct dr_str keys = {0};
+    DR_AUTO(str) struct dr_str keys = {};
     sql_shard_add_definitions(&keys, t);
     if (x->is_pg) {
         DR_TRY(dr_sql_exec(
@@ -240,7 +240,7 @@ static enum dr_code capture_on(struct dr_sql_script *x, const struct dr_shard_id
     DR_TRY(sql_shard_look(x, &log_id, SQL_SHARD_LOGGED, false, &log));
     DR_TRY(sql_shard_table_load(x, id->name, &t));
     const bool is_all = sql_shard_find_triggers(x, id->name, SQL_SHARD_CAPTURE) == SQL_SHARD_ALL;
-    if (!log.is_ours && (log.exists || log.owner != NULL)) {
+    if (!log.is_ours && (log.exists || log.owner != nullptr)) {
         return dr_sql_fail(x, DR_EXISTS, "%s is there already and not ours", log.quoted);
     }
     DR_TRY(sql_shard_record_put(x, &log_id, SQL_SHARD_LOGGED, ""));
@@ -269,10 +269,10 @@ static enum dr_code capture_off(struct dr_sql_script *x, const struct dr_shard_i
 {
     const struct dr_shard_id log_id = log_id_of(id);
     struct sql_shard_thing shard;
-    struct sql_shard_thing log = {0};
+    struct sql_shard_thing log = {};
     DR_TRY(sql_shard_look(x, id, SQL_SHARD, false, &shard));
     DR_TRY(sql_shard_look(x, &log_id, SQL_SHARD_LOGGED, false, &log));
-    if (log.owner == NULL) {
+    if (log.owner == nullptr) {
         return DR_OK;
     }
     if (!log.is_ours) {
@@ -283,7 +283,7 @@ static enum dr_code capture_off(struct dr_sql_script *x, const struct dr_shard_i
     }
     if (shard.exists && shard.is_ours &&
         sql_shard_find_triggers(x, id->name, SQL_SHARD_CAPTURE) != SQL_SHARD_NONE) {
-        DR_TRY(sql_shard_trigger_set(x, &log_id, id->name, SQL_SHARD_CAPTURE, false, NULL,
+        DR_TRY(sql_shard_trigger_set(x, &log_id, id->name, SQL_SHARD_CAPTURE, false, nullptr,
                                      sql_shard_lock_ms(id)));
     }
     if (log.exists) {
@@ -316,8 +316,9 @@ static enum dr_code fence_inside(struct dr_sql_script *x, const struct dr_shard_
         !dr_sql_ok(x)) {
         return x->rc;
     }
-    return x->is_pg ? sql_shard_trigger_set(x, id, id->name, SQL_SHARD_FENCE, is_on, NULL, wait_ms)
-                    : sql_shard_fence_mariadb(x, id, is_on, wait_ms);
+    return x->is_pg
+               ? sql_shard_trigger_set(x, id, id->name, SQL_SHARD_FENCE, is_on, nullptr, wait_ms)
+               : sql_shard_fence_mariadb(x, id, is_on, wait_ms);
 }
 
 enum dr_code sql_shard_fence(void *impl, const struct dr_shard_id *id, bool is_on, uint32_t wait_ms,
@@ -354,7 +355,7 @@ static enum dr_code soft_drop_inside(struct dr_sql_script *x, const struct dr_sh
                                      bool is_on)
 {
     struct sql_shard_thing from;
-    struct sql_shard_thing to = {0};
+    struct sql_shard_thing to = {};
     struct sql_shard_thing log;
     enum sql_shard_role from_role = is_on ? SQL_SHARD : SQL_SHARD_IS_SOFT_DROPPED;
     enum sql_shard_role to_role = is_on ? SQL_SHARD_IS_SOFT_DROPPED : SQL_SHARD;
@@ -364,7 +365,7 @@ static enum dr_code soft_drop_inside(struct dr_sql_script *x, const struct dr_sh
         return sql_shard_record_drop(x, id, from_role); /* done already, perhaps not to its end */
     }
     DR_TRY(sql_shard_need(x, id, from_role, false, &from));
-    if (to.exists || (to.owner != NULL && !to.is_ours)) {
+    if (to.exists || (to.owner != nullptr && !to.is_ours)) {
         return dr_sql_fail(x, DR_EXISTS, "%s is there already; drop it first", to.quoted);
     }
     if (is_on) {
@@ -395,17 +396,17 @@ static enum dr_code drop_inside(struct dr_sql_script *x, const struct dr_shard_i
                                 bool is_soft_dropped)
 {
     struct sql_shard_thing t;
-    struct sql_shard_thing log = {0};
+    struct sql_shard_thing log = {};
     enum sql_shard_role role = is_soft_dropped ? SQL_SHARD_IS_SOFT_DROPPED : SQL_SHARD;
     DR_TRY(sql_shard_look(x, id, role, x->is_pg, &t));
     if (!is_soft_dropped) {
         DR_TRY(sql_shard_look(x, id, SQL_SHARD_LOGGED, x->is_pg, &log));
     }
-    if ((t.exists || t.owner != NULL) && !t.is_ours) {
+    if ((t.exists || t.owner != nullptr) && !t.is_ours) {
         return dr_sql_fail(x, DR_REFUSED, "%s is not on record as ours; it is left alone",
                            t.quoted);
     }
-    if ((log.exists || log.owner != NULL) && !log.is_ours) {
+    if ((log.exists || log.owner != nullptr) && !log.is_ours) {
         return dr_sql_fail(x, DR_REFUSED, "%s is not on record as ours; it is left alone",
                            log.quoted);
     }
@@ -467,7 +468,7 @@ static enum dr_code shard_facts(void *impl, const struct dr_shard_id *id,
     struct sql_shard_thing shard;
     struct sql_shard_thing soft_dropped;
     struct sql_shard_thing log;
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, err);
     DR_TRY(sql_shard_look(&x, id, SQL_SHARD, false, &shard));
     DR_TRY(sql_shard_look(&x, id, SQL_SHARD_IS_SOFT_DROPPED, false, &soft_dropped));
     DR_TRY(sql_shard_look(&x, &log_id, SQL_SHARD_LOGGED, false, &log));

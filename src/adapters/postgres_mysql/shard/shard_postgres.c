@@ -179,7 +179,7 @@ static enum dr_code make_function(struct dr_sql_script *x, const struct dr_shard
     } else {
         add_fence_body(&x->text, id);
     }
-    return dr_sql_send(x, NULL, NULL);
+    return dr_sql_send(x, nullptr, nullptr);
 }
 
 /* They may still be there, switched off. */

@@ -54,8 +54,8 @@ static void look_at_table(struct dr_sql_script *x, const char *owner, struct sql
                  : "SELECT TABLE_COMMENT FROM information_schema.TABLES WHERE "
                    "TABLE_SCHEMA = %s AND TABLE_NAME = %s",
         dr_sql_literal(x, x->info->schema), dr_sql_literal(x, t->table));
-    t->exists = comment != NULL;
-    t->is_stamped = comment != NULL && dr_starts_with(comment, stamp) &&
+    t->exists = comment != nullptr;
+    t->is_stamped = comment != nullptr && dr_starts_with(comment, stamp) &&
                     (comment[strlen(stamp)] == '\0' || comment[strlen(stamp)] == ' ');
 }
 
@@ -80,7 +80,7 @@ enum dr_code sql_shard_look(struct dr_sql_script *x, const struct dr_shard_id *i
     }
     look_at_table(x, id->owner, out);
     out->is_stamped |= role == SQL_SHARD && dr_plain_is_named(id); /* its comment is the user's */
-    out->is_ours = out->owner != NULL && strcmp(out->owner, id->owner) == 0 &&
+    out->is_ours = out->owner != nullptr && strcmp(out->owner, id->owner) == 0 &&
                    (!out->exists || out->is_stamped);
     return x->rc;
 }
@@ -98,7 +98,7 @@ enum dr_code sql_shard_need(struct dr_sql_script *x, const struct dr_shard_id *i
                              "table %s is not on record as made for owner %s%s; it is left "
                              "alone",
                              out->quoted, id->owner,
-                             out->owner != NULL && strcmp(out->owner, id->owner) == 0
+                             out->owner != nullptr && strcmp(out->owner, id->owner) == 0
                                  ? " (its comment was changed)"
                                  : "");
 }
@@ -144,7 +144,7 @@ enum dr_code sql_shard_records(void *impl, struct dr_arena *a, struct dr_shard_r
 {
     const struct sql_store *s = impl;
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, a, err);
-    struct dr_sql_rows rows = {0};
+    struct dr_sql_rows rows = {};
     if (has_records(&x)) {
         rows = dr_sql_query(
             &x,

@@ -43,7 +43,7 @@ static bool needs_key(const struct dr_shard_spread *x)
 
 static bool needs_router(const struct dr_shard_spread *x, const struct sql_shard_move *m)
 {
-    return needs_key(x) && x->to->shard_count > 1 && x->to->route == NULL && !m->source->is_pg;
+    return needs_key(x) && x->to->shard_count > 1 && x->to->route == nullptr && !m->source->is_pg;
 }
 
 /* The first field of each line. */
@@ -53,16 +53,16 @@ static const char *route_field(const struct dr_shard_spread *x, const struct sql
     if (!needs_key(x)) {
         return "0";
     }
-    if (x->to->route == NULL && m->source->is_pg) {
+    if (x->to->route == nullptr && m->source->is_pg) {
         return dr_arena_printf(m->arena, PARTITION_HASH, key->quoted);
     }
-    if (x->to->route == NULL || m->source->is_pg) {
+    if (x->to->route == nullptr || m->source->is_pg) {
         return key->key_text;
     }
     if (key->kind == SQL_SHARD_PLAIN) { /* without ZEROFILL's padding */
         return dr_arena_printf(m->arena, "%s + 0", key->quoted);
     }
-    return strstr(key->definition, " CHARACTER SET ") == NULL
+    return strstr(key->definition, " CHARACTER SET ") == nullptr
                ? key->quoted
                : dr_arena_printf(m->arena, "CONVERT(%s USING utf8mb4)", key->quoted);
 }
@@ -72,8 +72,8 @@ const char *shard_route_filter(const struct dr_shard_spread *x, const struct sql
     if (!dr_shard_spread_merges(x)) {
         return "true";
     }
-    return x->from->route != NULL
-               ? NULL
+    return x->from->route != nullptr
+               ? nullptr
                : dr_arena_printf(m->arena,
                                  "mod(mod(" PARTITION_HASH
                                  " + 2::numeric ^ 64 + %lld, 2::numeric ^ 64), %u) = %u",
@@ -84,7 +84,7 @@ const char *shard_route_filter(const struct dr_shard_spread *x, const struct sql
 static uint32_t shard_of(const struct dr_shard_layout *layout, const struct shard_line *line,
                          struct dr_str *key)
 {
-    if (layout->route == NULL) {
+    if (layout->route == nullptr) {
         const struct dr_value hash = {
             .type = DR_V_TEXT, .data = line->at, .len = (size_t)(line->values - line->at)};
         return (uint32_t)((sql_shard_hash_of(&hash) + PARTITION_ADDEND) % layout->shard_count);
@@ -114,7 +114,7 @@ enum dr_code shard_route_prepare(const struct dr_shard_spread *x, const struct s
         return DR_OK;
     }
     const struct sql_shard_move router = router_location(x, m);
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(router.source->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(router.source->db, nullptr, err);
     return dr_sql_exec(
         &sql,
         "CREATE TABLE IF NOT EXISTS \"" SQL_SHARD_ROUTER "%s\" (n INT NOT NULL, k %s) "
@@ -136,7 +136,7 @@ static enum dr_code take_partition(void *arg, const struct dr_value *v, uint32_t
 static enum dr_code fill_router(struct dr_sql_script *x, const struct sql_shard_move *m,
                                 const struct shard_packet *p, size_t *at)
 {
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     const size_t upto = *at + ROUTED_KEYS_MAX < p->count ? *at + ROUTED_KEYS_MAX : p->count;
     dr_sql_exec(x, "DELETE FROM \"" SQL_SHARD_ROUTER "%s\"", m->id->name);
     dr_str_addf(&x->text, "INSERT INTO \"" SQL_SHARD_ROUTER "%s\" VALUES ", m->id->name);
@@ -146,14 +146,14 @@ static enum dr_code fill_router(struct dr_sql_script *x, const struct sql_shard_
         shard_add_literal(x, m->table.key[0], dr_str_text(&key));
         dr_str_addc(&x->text, ')');
     }
-    return dr_sql_send(x, NULL, NULL);
+    return dr_sql_send(x, nullptr, nullptr);
 }
 
 static enum dr_code ask_router(const struct dr_shard_spread *x, const struct sql_shard_move *m,
                                struct shard_packet *p, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(m->source->db, NULL, err);
-    DR_AUTO(str) struct dr_str query = {0};
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(m->source->db, nullptr, err);
+    DR_AUTO(str) struct dr_str query = {};
     for (uint32_t s = 0; s < x->to->shard_count; s++) {
         dr_str_addf(&query, "%sSELECT n, %u FROM \"" SQL_SHARD_ROUTER "%s\" PARTITION (p%u)",
                     s > 0 ? " UNION ALL " : "", s, m->id->name, s);
@@ -188,7 +188,7 @@ static void split_lines(struct shard_packet *p)
 static enum dr_code route_lines(const struct dr_shard_spread *x, const struct sql_shard_move *m,
                                 struct shard_packet *p, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     if (needs_router(x, m)) {
         const struct sql_shard_move router = router_location(x, m);
         return ask_router(x, &router, p, err);
@@ -224,7 +224,7 @@ enum dr_code shard_packet_read(const struct dr_shard_spread *x, const struct sql
                                        .has_generated = m->table.has_generated,
                                        .bytes_max = bytes_max,
                                        .lines = &out->text};
-    DR_TRY(dr_sqldb_pipe(m->source->db, NULL, NULL, 0, &pipe, &out->piped, err));
+    DR_TRY(dr_sqldb_pipe(m->source->db, nullptr, nullptr, 0, &pipe, &out->piped, err));
     if (out->piped.is_over) {
         return DR_OK;
     }
@@ -236,9 +236,9 @@ enum dr_code shard_packet_read(const struct dr_shard_spread *x, const struct sql
 enum dr_code shard_packet_check(const struct dr_shard_spread *x, const struct sql_shard_move *m,
                                 const struct shard_packet *p, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     const bool is_hashed = m->source->is_pg && x->to->shard_count > 1;
-    const bool is_known = dr_shard_spread_merges(x) && (x->from->route != NULL || is_hashed);
+    const bool is_known = dr_shard_spread_merges(x) && (x->from->route != nullptr || is_hashed);
     for (size_t i = 0; is_known && i < p->count; i++) {
         uint32_t shard = shard_of(x->from, &p->line[i], &key);
         if (shard != x->shard) {
@@ -253,5 +253,5 @@ void shard_packet_fini(struct shard_packet *p)
     dr_str_fini(&p->text);
     dr_free(p->line);
     dr_free((void *)p->first);
-    *p = (struct shard_packet){0};
+    *p = (struct shard_packet){};
 }

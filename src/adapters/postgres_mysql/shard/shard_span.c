@@ -21,7 +21,7 @@ static enum dr_code open_view(const struct dr_shard_location *p, struct dr_shard
 {
     const struct sql_store *s = p->impl;
     v->sql = dr_sql_script(s->db, span->arena, err);
-    if (span->shape == NULL) {
+    if (span->shape == nullptr) {
         DR_TRY(sql_shard_table_load(&v->sql, p->id.name, &v->table));
         span->shape = dr_arena_memdup(span->arena, &v->table, sizeof v->table);
     }
@@ -37,7 +37,7 @@ static enum dr_code open_view(const struct dr_shard_location *p, struct dr_shard
 static enum dr_code narrow(const struct dr_shard_location *p, struct dr_shard_span *span,
                            uint64_t rows_max, struct dr_err *err)
 {
-    DR_AUTO(view) struct view v = {0};
+    DR_AUTO(view) struct view v = {};
     DR_TRY(open_view(p, span, &v, err));
     DR_TRY(shard_narrow_range(&v.sql, &v.table, rows_max, &v.range));
     return v.range.has_upto ? sql_shard_cursor_write(&v.table, v.range.upto, &span->upto, err)
@@ -53,7 +53,7 @@ static bool is_hashed(const struct view *v)
 static enum dr_code sum(const struct dr_shard_location *p, struct dr_shard_span *span,
                         struct dr_shard_sum *total, struct dr_err *err)
 {
-    DR_AUTO(view) struct view v = {0};
+    DR_AUTO(view) struct view v = {};
     DR_TRY(open_view(p, span, &v, err));
     return shard_sum_range(&v.sql, &v.table, is_hashed(&v), &v.range, total);
 }
@@ -68,8 +68,8 @@ static enum dr_code sum_unlogged(const struct dr_shard_location *p, struct dr_sh
                                  struct dr_shard_sum *total, struct dr_str *keys,
                                  struct dr_err *err)
 {
-    DR_AUTO(view) struct view v = {0};
-    DR_AUTO(str) struct dr_str list = {0};
+    DR_AUTO(view) struct view v = {};
+    DR_AUTO(str) struct dr_str list = {};
     struct dr_sql_script *x = &v.sql;
     DR_TRY(open_view(p, span, &v, err));
     if (!x->is_pg || keys->len > LOGGED_BYTES_MAX) {
@@ -97,7 +97,7 @@ static enum dr_code sum_keys(const struct dr_shard_location *p, struct dr_shard_
                              const struct dr_str *keys, struct dr_shard_sum *total,
                              struct dr_err *err)
 {
-    DR_AUTO(view) struct view v = {0};
+    DR_AUTO(view) struct view v = {};
     DR_TRY(open_view(p, span, &v, err));
     v.sql.is_verbatim = true;
     shard_add_sums(&v.sql, &v.table, is_hashed(&v), "", &v.range);
@@ -109,10 +109,10 @@ static enum dr_code sum_keys(const struct dr_shard_location *p, struct dr_shard_
 static enum dr_code list(const struct dr_shard_location *p, struct dr_shard_span *span, bool is_log,
                          uint64_t rows_max, struct dr_shard_rows *rows, struct dr_err *err)
 {
-    DR_AUTO(view) struct view v = {0};
+    DR_AUTO(view) struct view v = {};
     DR_TRY(open_view(p, span, &v, err));
     const char *log = sql_shard_location(&v.sql, SQL_SHARD_LOG, dr_shard_short_name(&p->id).text);
-    return shard_list_range(&v.sql, &v.table, is_log ? log : NULL, &v.range, rows_max, rows);
+    return shard_list_range(&v.sql, &v.table, is_log ? log : nullptr, &v.range, rows_max, rows);
 }
 
 static void print(const struct dr_cursor *cursor, struct dr_str *out)

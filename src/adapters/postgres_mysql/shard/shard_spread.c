@@ -69,7 +69,7 @@ static void unlock_nodes(const struct batch *b)
         struct sql_store *node = b->node[i];
         dr_sqldb_rollback(node->db);
         if (!node->is_pg && dr_sqldb_is_alive(node->db)) { /* else both are gone already */
-            DR_AUTO(script) struct dr_sql_script x = sql_shard_script(&b->m, node, NULL);
+            DR_AUTO(script) struct dr_sql_script x = sql_shard_script(&b->m, node, nullptr);
             dr_sql_exec(&x, "DO RELEASE_LOCK(CONCAT(%s, %d)), @drover_pass := NULL", b->lock,
                         node == b->m.source);
         }
@@ -139,7 +139,7 @@ static enum dr_code read_range(struct batch *b, uint64_t rows, struct dr_err *er
 
 static enum dr_code read_logged(struct batch *b, uint64_t entries, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str from = {0};
+    DR_AUTO(str) struct dr_str from = {};
     DR_TRY(shard_entries_take(&b->taken, entries, err));
     if (b->taken.entries == 0) {
         return DR_OK;
@@ -160,7 +160,7 @@ static enum dr_code repeat_truncate(const struct dr_shard_spread *spread,
     DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, m->target[0], err);
     const char *filter = shard_route_filter(spread, m);
     const char *location = sql_shard_location(&x, "", m->id->name);
-    if (filter == NULL) {
+    if (filter == nullptr) {
         return dr_fail(
             err, DR_CONFLICT,
             "the shard was truncated, which cannot be repeated on shards that have other rows too");
@@ -190,7 +190,7 @@ static enum dr_code deliver(const struct batch *b, struct sql_shard_move *m, uin
     if (b->keys.count > 0) {
         DR_TRY(shard_deliver_keys(m, m->target[0], b->keys.first[shard], err));
     }
-    return b->rows.count > 0 && b->rows.first[shard] != NULL
+    return b->rows.count > 0 && b->rows.first[shard] != nullptr
                ? shard_deliver_rows(m, m->target[0], &b->rows, shard,
                                     b->is_second_try && b->may_displace, err)
                : DR_OK;
@@ -221,7 +221,7 @@ static enum dr_code write_all(struct batch *b, struct dr_err *err)
     struct dr_shard_task *task = dr_shard_list_tasks(b->x->to, b->m.arena, &count);
     const bool is_alone = b->x->from->shard_count == 1;
     /* A front gives out the numbers itself, and MariaDB's counters follow the rows. */
-    const bool has_numbers = b->m.source->is_pg && b->x->to->route != NULL && !b->range.has_upto;
+    const bool has_numbers = b->m.source->is_pg && b->x->to->route != nullptr && !b->range.has_upto;
     DR_TRY(is_alone ? dr_shard_run_tasks(task, count, write_location, b, err) : DR_OK);
     for (size_t i = 0; i < count; i++) {
         DR_TRY(is_alone ? DR_OK : write_location(b, &task[i], err));
@@ -246,7 +246,7 @@ static enum dr_code try_batch(struct batch *b, uint64_t items, struct dr_err *er
     for (uint32_t i = 0; i < b->node_count; i++) {
         DR_TRY(lock_node(b, b->node[i], err));
     }
-    DR_TRY(b->taken.log == NULL ? read_range(b, items, err) : read_logged(b, items, err));
+    DR_TRY(b->taken.log == nullptr ? read_range(b, items, err) : read_logged(b, items, err));
     return b->rows.piped.is_over ? DR_OK : write_all(b, err);
 }
 
@@ -293,7 +293,7 @@ static void dr_auto_spread_batch(struct batch *b)
 
 enum dr_code shard_spread(struct dr_shard_spread *x, struct dr_cursor *cursor, struct dr_err *err)
 {
-    DR_AUTO(spread_batch) struct batch b = {0};
+    DR_AUTO(spread_batch) struct batch b = {};
     struct dr_budget budget = *x->budget;
     const dr_mono_ms begun = dr_mono_now();
     budget.bytes_max =
@@ -317,7 +317,7 @@ enum dr_code shard_spread(struct dr_shard_spread *x, struct dr_cursor *cursor, s
 
 enum dr_code shard_spread_log(struct dr_shard_spread *x, struct dr_err *err)
 {
-    DR_AUTO(spread_batch) struct batch b = {0};
+    DR_AUTO(spread_batch) struct batch b = {};
     const uint64_t entries =
         x->budget->items_max < ENTRIES_MAX ? x->budget->items_max : ENTRIES_MAX;
     x->items = 0;

@@ -7,8 +7,8 @@
 
 static enum dr_code make_lists(struct dr_sql_script *x, struct sql_shard_table *t)
 {
-    DR_AUTO(str) struct dr_str columns = {0};
-    DR_AUTO(str) struct dr_str select = {0};
+    DR_AUTO(str) struct dr_str columns = {};
+    DR_AUTO(str) struct dr_str select = {};
     for (uint32_t i = 0; i < t->column_count; i++) {
         const struct sql_shard_column *c = &t->column[i];
         if (c->key_at > 0 && c->key_at <= SQL_SHARD_KEYS_MAX) {
@@ -24,7 +24,7 @@ static enum dr_code make_lists(struct dr_sql_script *x, struct sql_shard_table *
     t->columns = dr_sql_keep(x, &columns);
     t->select = dr_sql_keep(x, &select);
     for (uint32_t i = 0; i < t->key_count; i++) {
-        if (t->key[i] == NULL) {
+        if (t->key[i] == nullptr) {
             return dr_sql_fail(x, DR_REFUSED, "%s: the primary key cannot be read", t->quoted);
         }
         dr_str_addf(&columns, "%s%s", i > 0 ? ", " : "", t->key[i]->quoted);

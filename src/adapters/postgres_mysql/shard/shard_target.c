@@ -25,7 +25,7 @@ static enum dr_code begin_target(struct sql_shard_move *m, struct sql_store *to,
         return x.rc;
     }
     /* A copy could overwrite newer rows, so it never goes to a shard that takes writes. */
-    if (m->operation != NULL && strcmp(t.operation, m->operation) != 0 &&
+    if (m->operation != nullptr && strcmp(t.operation, m->operation) != 0 &&
         sql_shard_find_triggers(&x, m->id->name, SQL_SHARD_FENCE) != SQL_SHARD_ALL) {
         dr_sql_fail(&x, DR_REFUSED,
                     "target %s was made by operation %s, not by this one: its rows are in use",
@@ -59,7 +59,7 @@ enum dr_code sql_shard_move_begin(struct sql_shard_move *m, void *source, void *
                                  .target_count = target_count,
                                  .id = id,
                                  .arena = dr_arena_create(ARENA_BYTES),
-                                 .operation = is_copy ? id->operation : NULL};
+                                 .operation = is_copy ? id->operation : nullptr};
     assert(target_count <= DR_SHARD_TARGETS_MAX);
     for (uint32_t i = 0; i < target_count; i++) {
         m->target[i] = target[i];
@@ -95,12 +95,12 @@ void sql_shard_move_end(struct sql_shard_move *m)
         dr_sqldb_rollback(to->db);
         /* A new connection has no such variable; PostgreSQL's went with the transaction. */
         if (!to->is_pg && dr_sqldb_is_alive(to->db)) {
-            DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, NULL);
+            DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, nullptr);
             dr_sql_command(&x, "SET @drover_pass = NULL");
         }
     }
     dr_arena_destroy(m->arena);
-    m->arena = NULL;
+    m->arena = nullptr;
 }
 
 enum dr_code sql_shard_pipe(struct sql_shard_move *m, const char *select, const char *columns,
@@ -128,7 +128,7 @@ static enum dr_code advance_sequence(struct sql_shard_move *m, const struct sql_
     const char *sequence = dr_sql_string(
         &x, "SELECT pg_catalog.pg_get_serial_sequence(%s, %s)",
         dr_sql_literal(&x, sql_shard_location(&x, "", m->id->name)), dr_sql_literal(&x, column));
-    if (sequence != NULL) {
+    if (sequence != nullptr) {
         dr_sql_number(&x,
                       "SELECT pg_catalog.setval(p.seqrelid::regclass, %s) FROM "
                       "pg_catalog.pg_sequence p, %s q WHERE p.seqrelid = '%s'::regclass "
@@ -145,10 +145,10 @@ static enum dr_code sync_sequences(struct sql_shard_move *m, struct dr_err *err)
     for (uint32_t i = 0; i < m->table.column_count; i++) {
         const struct sql_shard_column *c = &m->table.column[i];
         const char *last =
-            c->sequence == NULL
-                ? NULL
+            c->sequence == nullptr
+                ? nullptr
                 : dr_sql_string(&x, "SELECT last_value::text FROM %s WHERE is_called", c->sequence);
-        for (uint32_t k = 0; last != NULL && k < m->target_count; k++) {
+        for (uint32_t k = 0; last != nullptr && k < m->target_count; k++) {
             DR_TRY(advance_sequence(m, m->target[k], c->name, last, err));
         }
     }
@@ -205,8 +205,8 @@ enum dr_code sql_shard_stage_make(struct sql_shard_move *m, struct sql_store *to
 static enum dr_code clear_unique(struct dr_sql_script *x, const struct sql_shard_move *m,
                                  const char *location, const struct sql_shard_unique *u)
 {
-    DR_AUTO(str) struct dr_str join = {0};
-    const char *where = u->where == NULL ? "true" : u->where;
+    DR_AUTO(str) struct dr_str join = {};
+    const char *where = u->where == nullptr ? "true" : u->where;
     for (uint32_t i = 1; i <= u->count; i++) {
         dr_str_addf(&join, "%sa.drover_e%u = b.drover_e%u", i > 1 ? " AND " : "", i, i);
     }
@@ -221,7 +221,7 @@ static enum dr_code clear_unique(struct dr_sql_script *x, const struct sql_shard
 enum dr_code sql_shard_stage_apply(struct sql_shard_move *m, struct sql_store *to, bool is_own_keys,
                                    struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str join = {0};
+    DR_AUTO(str) struct dr_str join = {};
     DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, err);
     const char *location = sql_shard_location(&x, "", m->id->name);
     sql_shard_add_join(&join, &m->table, "t", "k");

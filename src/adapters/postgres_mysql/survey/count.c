@@ -31,7 +31,7 @@ static void add_short_count(struct dr_sql_script *q, const struct sql_store_tabl
 /* False if the server gave no answer. */
 static bool ask(struct dr_sql_script *q, bool is_brief, int64_t *out)
 {
-    q->rc = is_brief ? dr_sql_undo_check_begin(q->db, NULL) : DR_OK;
+    q->rc = is_brief ? dr_sql_undo_check_begin(q->db, nullptr) : DR_OK;
     *out = dr_sql_send_number(q);
     if (is_brief) {
         dr_sql_undo_check_end(q->db);
@@ -73,7 +73,7 @@ static enum dr_extent find_exception(struct sql_store *s, const struct sql_store
         if (look == FROM_LAST && w->table->key_count == 0) {
             continue;
         }
-        DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, NULL);
+        DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, nullptr);
         write_look(&q, w, look, add_terms, is_negated);
         const bool misses_nulls = !is_at_end(look) && is_negated;
         if (ask(&q, look != ANYWHERE, &found) && (found != 0 || !misses_nulls)) {
@@ -97,9 +97,9 @@ static enum dr_code count_all(struct sql_store *s, const struct sql_store_walk *
                               struct dr_collection *c, struct dr_err *err)
 {
     bool is_first = false;
-    bool is_scan = w->spec.where == NULL ||
+    bool is_scan = w->spec.where == nullptr ||
                    (!w->table->is_partitioned && !dr_sql_has_name(w->spec.where, "select"));
-    for (uint32_t i = 0; is_scan && w->spec.where != NULL && i < w->table->index_count; i++) {
+    for (uint32_t i = 0; is_scan && w->spec.where != nullptr && i < w->table->index_count; i++) {
         const struct dr_index *x = &w->table->index[i].shown;
         is_scan = !x->is_partial && !dr_sql_has_name(w->spec.where, x->field[0]);
     }
@@ -119,10 +119,10 @@ static enum dr_code count_all(struct sql_store *s, const struct sql_store_walk *
 /* PostgreSQL's planner also knows a table that has grown or was never analyzed. */
 static uint64_t estimate_rows(struct dr_sql_script *q, const struct sql_store_table *t)
 {
-    const char *plan = q->is_pg ? dr_sql_string(q, "EXPLAIN SELECT FROM %s", t->from) : NULL;
-    const char *found = plan == NULL ? NULL : strstr(plan, " rows=");
+    const char *plan = q->is_pg ? dr_sql_string(q, "EXPLAIN SELECT FROM %s", t->from) : nullptr;
+    const char *found = plan == nullptr ? nullptr : strstr(plan, " rows=");
     const int64_t rows =
-        found == NULL ? t->rows_estimate : strtoll(found + strlen(" rows="), NULL, 10);
+        found == nullptr ? t->rows_estimate : strtoll(found + strlen(" rows="), nullptr, 10);
     return rows > 0 ? (uint64_t)rows : 0;
 }
 
@@ -134,7 +134,7 @@ static enum dr_code estimate_total(struct sql_store *s, const struct sql_store_w
     const uint64_t selected = c->rows_matched + c->rows_held;
     const uint64_t least = selected < c->rows_total ? c->rows_total : selected + 1;
     const uint64_t most = COUNTED_PER_SELECTED * selected;
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, nullptr, err);
     uint64_t rows = estimate_rows(&q, w->table);
     c->is_total_estimated = true;
     const bool may_matter =
@@ -154,10 +154,12 @@ enum dr_code sql_store_count_selected(struct sql_store *s, const struct sql_stor
                                       const struct sql_store_index *x, struct dr_collection *c,
                                       struct dr_err *err)
 {
-    const bool is_none = w->spec.written != NULL && strcmp(w->spec.written, DR_PURGE_NO_ROW) == 0;
-    const bool is_scan = x == NULL && !w->spec.is_slice && !is_none;
+    const bool is_none =
+        w->spec.written != nullptr && strcmp(w->spec.written, DR_PURGE_NO_ROW) == 0;
+    const bool is_scan = x == nullptr && !w->spec.is_slice && !is_none;
     DR_TRY(sql_store_count_held(s, w, &c->rows_held, err));
-    if (is_scan && (!w->table->is_partitioned || w->spec.where == NULL)) { /* else it may prune */
+    if (is_scan &&
+        (!w->table->is_partitioned || w->spec.where == nullptr)) { /* else it may prune */
         return count_all(s, w, c, err);
     }
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
@@ -165,7 +167,7 @@ enum dr_code sql_store_count_selected(struct sql_store *s, const struct sql_stor
     add_short_count(&q, w->table, DR_SMALL_ITEMS_MAX + 1);
     dr_str_add(&q.text, "), ");
     struct sql_store_walk any_index = *w;
-    any_index.index = NULL;
+    any_index.index = nullptr;
     sql_store_add_count(s, &q, &any_index, x, false);
     DR_TRY(dr_sql_send(&q, take_counts, c));
     if (c->rows_total <= DR_SMALL_ITEMS_MAX) {
@@ -182,7 +184,7 @@ void sql_store_probe_selected(struct sql_store *s, const struct sql_store_walk *
                               struct dr_collection *c)
 {
     int64_t rows = 0;
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, NULL);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, nullptr, nullptr);
     add_short_count(&q, w->table, DR_SMALL_ITEMS_MAX + 1);
     const bool is_answered = ask(&q, false, &rows);
     const bool is_small = is_answered && rows <= DR_SMALL_ITEMS_MAX;

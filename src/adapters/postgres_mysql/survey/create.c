@@ -138,13 +138,13 @@ static struct dr_sql_rows ask(struct dr_sql_script *x, const struct sql_store_ta
 static const char *join(struct dr_sql_script *x, struct dr_sql_rows rows, uint32_t column,
                         const char *between)
 {
-    struct dr_str all = {0};
+    struct dr_str all = {};
     for (size_t i = 0; i < rows.count; i++) {
         const char *text = rows.at[i][column].text;
-        if (text != NULL && between == NULL) {
+        if (text != nullptr && between == nullptr) {
             dr_store_command_encode(
                 &(struct dr_store_command){.action = DR_DO_STATEMENT, .statement = text}, &all);
-        } else if (text != NULL) {
+        } else if (text != nullptr) {
             dr_str_addf(&all, "%s%s", all.len > 0 ? between : "", text);
         }
     }
@@ -164,15 +164,15 @@ static void create_postgres(struct dr_sql_script *x, const struct sql_store_tabl
     const char *columns = join(x, ask(x, t, line_sql), 0, next_line);
     const char *constraints = join(x, ask(x, t, constraint_sql), 0, next_line);
     const struct dr_sql_rows tail = ask(x, t, tail_sql);
-    const char *indexes = join(x, ask(x, t, index_sql), 0, NULL);
-    const char *foreign_keys = join(x, ask(x, t, foreign_key_sql), 0, NULL);
-    dr_str_add(out, join(x, sequences, 0, NULL));
+    const char *indexes = join(x, ask(x, t, index_sql), 0, nullptr);
+    const char *foreign_keys = join(x, ask(x, t, foreign_key_sql), 0, nullptr);
+    dr_str_add(out, join(x, sequences, 0, nullptr));
     add_table(t,
               dr_sql_format(x, "CREATE %sTABLE %s (\n    %s%s%s)%s", dr_sql_cell(&tail, 0, 1),
                             t->quoted, columns, constraints[0] != '\0' ? next_line : "",
                             constraints, dr_sql_cell(&tail, 0, 0)),
               out);
-    const char *const after[] = {join(x, sequences, 1, NULL), indexes, foreign_keys};
+    const char *const after[] = {join(x, sequences, 1, nullptr), indexes, foreign_keys};
     for (size_t i = 0; i < sizeof after / sizeof after[0]; i++) {
         dr_str_addf(out, "%s%s", after[i][0] != '\0' ? "\n" : "", after[i]);
     }
@@ -182,13 +182,13 @@ enum dr_code sql_store_create_text(struct sql_store *s, const struct sql_store_t
                                    struct dr_arena *a, const char **out,
                                    struct dr_warnings *warnings, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, err);
+    DR_AUTO(str) struct dr_str text = {};
     if (s->is_pg) {
         create_postgres(&x, t, &text, warnings);
     } else {
         create_mariadb(&x, t, &text);
     }
-    *out = dr_sql_ok(&x) && text.len > 0 ? dr_arena_strdup(a, text.data) : NULL;
+    *out = dr_sql_ok(&x) && text.len > 0 ? dr_arena_strdup(a, text.data) : nullptr;
     return x.rc;
 }

@@ -19,7 +19,7 @@ static void make_query(struct dr_sql_script *q, const struct sql_store_walk *w,
     q->must_not_sort = w->spec.must_not_sort;
     q->returns_columns = false; /* it returns the plan */
     sql_store_add_from(q, w);
-    if (at != NULL) {
+    if (at != nullptr) {
         const struct sql_store_position after = {.at = {at[0]}, .count = 1};
         (void)sql_store_add_behind(q, w, &after, 0, &is_first);
     }
@@ -75,15 +75,15 @@ static enum dr_code take_step(void *arg, const struct dr_value *v, uint32_t coun
         return DR_OK; /* the first step is the table's own, subqueries follow */
     }
     const struct dr_value *type = step.type, *key = step.key, *rows = step.rows, *note = step.note;
-    bool is_sorted = note->len == 0 || memmem(note->data, note->len, "filesort", 8) == NULL;
-    bool is_key = r->walk->index != NULL && dr_sql_is(key, r->walk->index->shown.name);
+    bool is_sorted = note->len == 0 || memmem(note->data, note->len, "filesort", 8) == nullptr;
+    bool is_key = r->walk->index != nullptr && dr_sql_is(key, r->walk->index->shown.name);
     r->is_read = true;
     r->out->uses_index = is_key && is_sorted && !dr_sql_is(type, "ALL");
     r->out->estimate = rows->type == DR_V_NULL ? -1 : dr_sql_int(rows);
     r->out->cost = is_whole(type) ? INT64_MAX - 1 : r->out->estimate;
     /* The index is forced, so it is the only possible key: listed if it gives a range at all. */
     r->out->is_narrowed =
-        r->walk->index != NULL && dr_sql_is(step.possible_keys, r->walk->index->shown.name);
+        r->walk->index != nullptr && dr_sql_is(step.possible_keys, r->walk->index->shown.name);
     const char *how = dr_sql_is(type, "ALL")     ? "full table scan"
                       : dr_sql_is(type, "index") ? "index scan in order"
                       : dr_sql_is(type, "range") ? "index range scan"
@@ -143,7 +143,7 @@ struct finding {
 static bool is_node(const json_t *plan, const char *type)
 {
     const char *node = dr_json_get_text(plan, "Node Type");
-    return node != NULL && strcmp(node, type) == 0;
+    return node != nullptr && strcmp(node, type) == 0;
 }
 
 static double cost_of(const json_t *plan)
@@ -155,17 +155,18 @@ static const json_t *main_child(const json_t *plan)
 {
     DR_JSON_EACH (child, json_object_get(plan, "Plans")) {
         const char *as = dr_json_get_text(child, "Parent Relationship");
-        if (as != NULL && dr_is_listed(as, "Outer Member child children")) { /* also custom scans */
+        if (as != nullptr &&
+            dr_is_listed(as, "Outer Member child children")) { /* also custom scans */
             return child;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Follows the outer side of the plan; subqueries are not part of the walk. */
 static void read_plan(const json_t *plan, struct finding *f)
 {
-    for (int depth = 0; plan != NULL && depth < 32; depth++) {
+    for (int depth = 0; plan != nullptr && depth < 32; depth++) {
         /* An incremental sort only orders rows that are equal in the index. */
         f->has_sort = f->has_sort || is_node(plan, "Sort");
         f->scan = dr_json_get_text(plan, "Node Type");
@@ -181,37 +182,37 @@ static void read_plan(const json_t *plan, struct finding *f)
 static enum dr_code parse_plan(const struct dr_value *v, json_t **out, struct dr_err *err)
 {
     DR_AUTO(json)
-    json_t *answer = v->type == DR_V_TEXT ? json_loadb(v->data, v->len, 0, NULL) : NULL;
+    json_t *answer = v->type == DR_V_TEXT ? json_loadb(v->data, v->len, 0, nullptr) : nullptr;
     *out = json_incref(json_object_get(json_array_get(answer, 0), "Plan"));
-    return *out != NULL ? DR_OK
-                        : dr_fail(err, DR_INPUT, "the server's answer to EXPLAIN is not JSON");
+    return *out != nullptr ? DR_OK
+                           : dr_fail(err, DR_INPUT, "the server's answer to EXPLAIN is not JSON");
 }
 
 static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t count,
                               struct dr_err *err)
 {
     struct reading *r = arg;
-    struct finding f = {0};
-    DR_AUTO(json) json_t *plan = NULL;
+    struct finding f = {};
+    DR_AUTO(json) json_t *plan = nullptr;
     DR_TRY(parse_plan(v, &plan, err));
     read_plan(plan, &f);
-    const char *name = r->walk->index == NULL ? NULL : r->walk->index->shown.name;
+    const char *name = r->walk->index == nullptr ? nullptr : r->walk->index->shown.name;
     /* A partitioned table is walked by the indexes of its partitions, which have other names. */
-    bool is_key = f.index != NULL && name != NULL &&
+    bool is_key = f.index != nullptr && name != nullptr &&
                   (strcmp(f.index, name) == 0 || r->walk->table->is_partitioned);
     /* A front asks its shards for rows in the order of their primary key. */
-    const bool is_front = name != NULL && dr_starts_with(name, "drover_key_") && f.scan != NULL &&
-                          strcmp(f.scan, "Foreign Scan") == 0;
+    const bool is_front = name != nullptr && dr_starts_with(name, "drover_key_") &&
+                          f.scan != nullptr && strcmp(f.scan, "Foreign Scan") == 0;
     r->out->uses_index = (is_key || is_front) && !f.has_sort;
     r->out->is_narrowed =
         is_key &&
         (r->walk->ref_count == 0 ||
-         (f.condition != NULL && dr_sql_has_name(f.condition, r->walk->index->shown.field[0])));
-    r->out->has_other_index = !is_key && f.index != NULL;
+         (f.condition != nullptr && dr_sql_has_name(f.condition, r->walk->index->shown.field[0])));
+    r->out->has_other_index = !is_key && f.index != nullptr;
     r->out->cost = dr_sql_int(&(struct dr_value){.type = DR_V_REAL, .r = f.cost});
     r->out->estimate = f.rows;
-    (void)snprintf(r->out->plan, sizeof r->out->plan, "%s%s%s%s", f.scan == NULL ? "?" : f.scan,
-                   f.index == NULL ? "" : " on ", f.index == NULL ? "" : f.index,
+    (void)snprintf(r->out->plan, sizeof r->out->plan, "%s%s%s%s", f.scan == nullptr ? "?" : f.scan,
+                   f.index == nullptr ? "" : " on ", f.index == nullptr ? "" : f.index,
                    f.has_sort ? ", then a sort" : "");
     return DR_OK;
 }
@@ -234,7 +235,7 @@ static void count_scans(const json_t *plan, const struct sql_store_table *table,
     const json_t *plans = json_object_get(plan, "Plans");
     if (is_scan_of(plan, table)) {
         *all += 1;
-        *whole += json_object_get(plan, "Index Cond") == NULL &&
+        *whole += json_object_get(plan, "Index Cond") == nullptr &&
                   !is_node(plan, "Bitmap Heap Scan") && cost_of(plan) <= most;
     }
     for (size_t i = 0; i < json_array_size(plans); i++) {
@@ -247,7 +248,7 @@ static enum dr_code take_unforced(void *arg, const struct dr_value *v, uint32_t 
 {
     const struct join *j = arg;
     uint32_t all = 0, whole = 0;
-    DR_AUTO(json) json_t *plan = NULL;
+    DR_AUTO(json) json_t *plan = nullptr;
     DR_TRY(parse_plan(v, &plan, err));
     count_scans(plan, j->table, 4 * cost_of(plan), &all, &whole);
     *j->out = all > 0 && whole == 0 ? dr_json_get_integer(plan, "Plan Rows") : *j->out;
@@ -270,7 +271,7 @@ static enum dr_code ask_postgres_forced(struct sql_store *s, const struct sql_st
                                         const struct dr_value *at, struct sql_store_explained *out,
                                         struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, err);
     DR_TRY(dr_sql_begin(&x));
     dr_sql_bind_text(&x, w->ref_count > 0 ? "enable_bitmapscan" : "enable_indexscan");
     dr_sql_bind_text(&x, w->ref_count > 0 ? "enable_sort" : "enable_indexonlyscan");
@@ -284,7 +285,7 @@ static enum dr_code ask_postgres_forced(struct sql_store *s, const struct sql_st
 /* At most the rows of such a slice are read and sorted, whatever step a plan begins with. */
 static bool names_keys(const struct sql_store_walk *w)
 {
-    return w->spec.is_slice && w->index != NULL && w->index->is_strict;
+    return w->spec.is_slice && w->index != nullptr && w->index->is_strict;
 }
 
 /* The planner prefers to scan a small table, so ask how it would read a large one. */
@@ -296,7 +297,7 @@ static enum dr_code explain_postgres(struct sql_store *s, const struct sql_store
     if (out->uses_index || w->table->rows_estimate >= SMALL_TABLE_ROWS || names_keys(w)) {
         return DR_OK;
     }
-    struct sql_store_explained large = {0};
+    struct sql_store_explained large = {};
     DR_TRY(ask_postgres_forced(s, w, at, &large, err));
     if (large.uses_index) {
         large.estimate = out->estimate;
@@ -333,8 +334,8 @@ enum dr_code sql_store_try_index(struct sql_store *s, const struct sql_store_wal
                                    .ref_count = w->is_listed ? 0 : x->shown.field_count};
     memcpy(tried.ref, x->column, sizeof x->column);
     *out = (struct sql_store_explained){.estimate = -1};
-    return s->is_pg ? ask_postgres_forced(s, &tried, NULL, out, err)
-                    : explain_mariadb(s, &tried, NULL, out, err);
+    return s->is_pg ? ask_postgres_forced(s, &tried, nullptr, out, err)
+                    : explain_mariadb(s, &tried, nullptr, out, err);
 }
 
 enum dr_code sql_store_try_unforced(struct sql_store *s, const struct sql_store_walk *w,
@@ -346,7 +347,7 @@ enum dr_code sql_store_try_unforced(struct sql_store *s, const struct sql_store_
     struct join j = {w->table, s->info->is_mysql, 1, out};
     *out = INT64_MAX;
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, &unforced, err);
-    make_query(&q, &unforced, NULL, s->is_pg ? "EXPLAIN (FORMAT JSON)" : "EXPLAIN");
+    make_query(&q, &unforced, nullptr, s->is_pg ? "EXPLAIN (FORMAT JSON)" : "EXPLAIN");
     return dr_sql_send(&q, s->is_pg ? take_unforced : take_joined, &j);
 }
 
@@ -359,10 +360,10 @@ enum dr_code sql_store_find_listing(struct sql_store *s, const struct sql_store_
     listed.is_listed = true;
     for (uint32_t i = 0; rc == DR_OK && i < w->table->index_count; i++) {
         const struct sql_store_index *x = &w->table->index[i];
-        struct sql_store_explained tried = {0};
+        struct sql_store_explained tried = {};
         /* Without its first column, all of an ordinary index would be read. */
         if (x->shown.is_partial ||
-            (w->spec.where != NULL && dr_sql_has_name(w->spec.where, x->shown.field[0]))) {
+            (w->spec.where != nullptr && dr_sql_has_name(w->spec.where, x->shown.field[0]))) {
             rc = sql_store_try_index(s, &listed, x, &tried, err);
         }
         if (tried.is_narrowed && tried.cost < least) {
@@ -377,10 +378,10 @@ enum dr_code sql_store_survey_listing(struct sql_store *s, struct sql_store_tabl
                                       struct dr_arena *a, struct dr_collection *c,
                                       struct dr_err *err)
 {
-    const struct sql_store_index *x = NULL;
+    const struct sql_store_index *x = nullptr;
     const struct sql_store_walk w = {.table = t, .filter = c->filter};
     enum dr_code rc =
-        t->key_count == 0 && t->by_enum == NULL ? DR_OK : sql_store_find_listing(s, &w, &x, err);
-    c->serving_index = x == NULL ? NULL : dr_arena_strdup(a, x->shown.name);
+        t->key_count == 0 && t->by_enum == nullptr ? DR_OK : sql_store_find_listing(s, &w, &x, err);
+    c->serving_index = x == nullptr ? nullptr : dr_arena_strdup(a, x->shown.name);
     return rc;
 }

@@ -31,13 +31,13 @@ static enum dr_code run_rehearsal(void *arg, struct dr_err *err)
     struct sql_store *s = r->change.store;
     enum dr_code rc = sql_store_delete_for_rehearsal(s, &r->range, r->batch, err);
     /* A trigger may also keep a row without an error, as one that only marks it as deleted. */
-    const bool is_kept = r->fires && r->range.mask == NULL && rc == DR_CONFLICT &&
+    const bool is_kept = r->fires && r->range.mask == nullptr && rc == DR_CONFLICT &&
                          dr_sqldb_refusal(s->db).kind != DR_REFUSAL_PARENT;
     r->is_vetoed = is_kept || dr_sql_trial_is_veto(s->db, rc);
     if (rc == DR_OK && r->fires) {
         rc = dr_sql_trial_end_purge(s->db, err);
     }
-    r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != NULL);
+    r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != nullptr);
     DR_TRY(rc);
     DR_TRY(sql_store_batch_init(&r->rows, s, &r->range, r->batch, err));
     DR_TRY(dr_sql_batch_rehearse(&r->rows, r->fires, r->check, err));
@@ -63,7 +63,7 @@ static const char *name_obstacle(const struct rehearsal *r, enum dr_code rc)
         return "the server is read-only";
     }
     if (r->is_deleted || rc == DR_NOMEM || rc == DR_UNREACHABLE) {
-        return NULL;
+        return nullptr;
     }
     return rc == DR_CONFLICT && !r->fires ? "other rows refer to its first rows"
                                           : "its first rows cannot be changed now";
@@ -75,14 +75,14 @@ static enum dr_code study_table(struct rehearsal *r, struct dr_arena *a, struct 
     const struct sql_store_table *t = r->change.table;
     struct dr_undo_check *check = r->check;
     const unsigned events =
-        r->range.mask != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE | DR_SQL_ON_INSERT;
-    struct dr_sql_trial trial = {0};
+        r->range.mask != nullptr ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE | DR_SQL_ON_INSERT;
+    struct dr_sql_trial trial = {};
     DR_TRY(dr_sql_trial_study(r->change.store->db, t->described, events,
                               check->has_consent && r->range.allows_triggers, a, &trial, err));
     for (size_t i = 0; i < trial.emptied_count; i++) {
         dr_sql_trial_tell_loss(&trial, t->name, trial.emptied[i], check->warnings, a);
     }
-    if (t->key_count == 0 && t->by_enum == NULL &&
+    if (t->key_count == 0 && t->by_enum == nullptr &&
         t->rows_estimate > DR_REHEARSED_KEYLESS_ROWS_MAX) {
         trial = (struct dr_sql_trial){.obstacle = DR_OBSTACLE_KEYLESS};
     }
@@ -105,14 +105,14 @@ static enum dr_code judge(struct rehearsal *r, enum dr_code rc, struct dr_err *e
     if (r->is_vetoed && check->is_first) {
         return dr_sql_trial_refuse_veto(r->range.collection, err);
     }
-    if (obstacle != NULL) {
+    if (obstacle != nullptr) {
         if (obstacle[0] != '\0') {
             dr_copy_text(check->obstacle, sizeof check->obstacle, obstacle);
         }
         dr_err_clear(err);
         return DR_OK;
     }
-    if (r->rows.loader != NULL && dr_sql_trial_has_failed(rc)) {
+    if (r->rows.loader != nullptr && dr_sql_trial_has_failed(rc)) {
         const struct dr_err cause = *err;
         dr_err_clear(err);
         const struct dr_reject reject = {DR_REJECT_REFUSED, .reason = cause.msg};

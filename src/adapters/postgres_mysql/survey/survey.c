@@ -32,7 +32,7 @@ static void copy_indexes(const struct sql_store_table *t, struct dr_arena *a,
 
 static void warn_of_table(const struct sql_store_table *t, struct dr_warnings *warnings)
 {
-    if (t->key_count == 0 && t->by_enum == NULL && t->time == NULL && !t->is_view) {
+    if (t->key_count == 0 && t->by_enum == nullptr && t->time == nullptr && !t->is_view) {
         dr_warn(warnings, DR_WARN_SLOW,
                 "has no usable key: its rows can only be deleted one at a time");
     }
@@ -62,17 +62,18 @@ enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, 
     out->sight = t->described->sight;
     out->has_triggers = dr_sql_table_fires_users(t->described, DR_SQL_ON_DELETE);
     for (uint32_t i = 0; i < t->child_count; i++) {
-        out->has_reference = out->has_reference || !t->child[i].is_self || t->child[i].rule != NULL;
+        out->has_reference =
+            out->has_reference || !t->child[i].is_self || t->child[i].rule != nullptr;
     }
     /* Statistics of small tables fluctuate, and a repeated survey must give the same result. */
     out->bytes_total = t->bytes / BYTES_STEP * BYTES_STEP;
-    if (t->legal.refusal != NULL) {
+    if (t->legal.refusal != nullptr) {
         out->refusal = dr_arena_strdup(a, t->legal.refusal);
         out->withheld = dr_withheld_copy(t->legal.withheld, a);
     }
     warn_of_table(t, warnings);
     out->shard_of =
-        t->described->shard_of == NULL ? NULL : dr_arena_strdup(a, t->described->shard_of);
+        t->described->shard_of == nullptr ? nullptr : dr_arena_strdup(a, t->described->shard_of);
     copy_indexes(t, a, out);
     dr_sql_obstacles(t->described, a, &out->obstacles);
     if (t->is_view || t->is_system) {
@@ -102,9 +103,9 @@ static enum dr_code soften(enum dr_code rc, struct dr_warnings *warnings, struct
 static enum dr_code count_table(struct sql_store *s, struct sql_store_table *t,
                                 const struct dr_filter *filter, uint64_t *out, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, nullptr, err);
     dr_str_addf(&q.text, "SELECT count(*) FROM %s", t->from);
-    if (filter != NULL) {
+    if (filter != nullptr) {
         dr_str_add(&q.text, " WHERE ");
         sql_store_add_filter(&q, t, filter);
     }
@@ -114,19 +115,19 @@ static enum dr_code count_table(struct sql_store *s, struct sql_store_table *t,
 
 static const char *missing_field(const struct sql_store_table *t, const struct dr_filter *f)
 {
-    for (uint32_t i = 0; f != NULL && i < f->term_count; i++) {
+    for (uint32_t i = 0; f != nullptr && i < f->term_count; i++) {
         if (sql_store_column_find(t, f->term[i].field) < 0) {
             return f->term[i].field;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Only the server knows which texts it reads as a time. MariaDB makes NULL of any other. */
 static enum dr_code check_time(struct sql_store *s, const struct sql_store_column *c,
                                const struct dr_value *v, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, nullptr, err);
     bool is_time_of_day = strcspn(c->type, "(") == strlen("time") && c->type[0] == 't';
     dr_str_addf(&q.text, "SELECT count(CAST(? AS %s))",
                 s->is_pg         ? c->type
@@ -174,21 +175,21 @@ static enum dr_code count_rows(struct sql_store *s, struct sql_store_table *t, s
 {
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
     const char *missing = missing_field(t, filter);
-    c->missing_field = missing == NULL ? NULL : dr_arena_strdup(a, missing);
-    DR_TRY(filter != NULL && missing == NULL ? fit_filter(s, t, filter, a, c, err) : DR_OK);
+    c->missing_field = missing == nullptr ? nullptr : dr_arena_strdup(a, missing);
+    DR_TRY(filter != nullptr && missing == nullptr ? fit_filter(s, t, filter, a, c, err) : DR_OK);
     const struct sql_store_walk w = {.table = t, .filter = c->filter};
     enum dr_code rc =
-        filter != NULL && missing == NULL ? sql_store_filter_check(t, filter, err) : DR_OK;
+        filter != nullptr && missing == nullptr ? sql_store_filter_check(t, filter, err) : DR_OK;
     if (rc != DR_OK) {
         c->selected = DR_EXTENT_UNKNOWN;
         return soften(rc, warnings, err);
     }
-    rc = count_table(s, t, NULL, &c->rows_total, err);
+    rc = count_table(s, t, nullptr, &c->rows_total, err);
     c->rows_matched = c->rows_total;
-    if (missing != NULL) {
+    if (missing != nullptr) {
         dr_warn(warnings, DR_WARN_NOT_FOUND, "has no field \"%s\"", missing);
         c->rows_matched = 0;
-    } else if (rc == DR_OK && filter != NULL) {
+    } else if (rc == DR_OK && filter != nullptr) {
         rc = count_table(s, t, c->filter, &c->rows_matched, err);
         if (rc == DR_OK) {
             rc = sql_store_survey_listing(s, t, a, c, err);
@@ -243,12 +244,12 @@ static enum dr_code survey_relatives(struct sql_store *s, struct sql_store_table
                                      struct dr_collection *c, struct dr_warnings *warnings,
                                      struct dr_err *err)
 {
-    struct sql_store_walk w = {.table = t->by_enum != NULL ? t->by_enum : t,
-                               .filter = c->filter != NULL ? c->filter : filter};
-    struct dr_sql_references references = {0};
+    struct sql_store_walk w = {.table = t->by_enum != nullptr ? t->by_enum : t,
+                               .filter = c->filter != nullptr ? c->filter : filter};
+    struct dr_sql_references references = {};
     sql_store_plan_references(&w);
     enum dr_code rc = sql_store_survey_relatives(s, &w, c, err);
-    c->keeps_parents = c->keeps_parents && filter != NULL;
+    c->keeps_parents = c->keeps_parents && filter != nullptr;
     const bool was_probed = c->selected == DR_EXTENT_PART || c->selected == DR_EXTENT_ALL;
     if (rc == DR_OK && w.checks_references && (c->rows_matched > 0 || was_probed)) {
         rc = sql_store_survey_references(s, &w, c, a, &references, warnings, err);
@@ -262,18 +263,18 @@ static enum dr_code examine_table(struct sql_store *s, const char *name,
                                   struct dr_collection *c, struct dr_warnings *warnings,
                                   struct dr_err *err)
 {
-    struct sql_store_table *t = NULL;
+    struct sql_store_table *t = nullptr;
     sql_store_table_forget(s, name);
     DR_TRY(sql_store_table_get(s, name, &t, err));
     DR_TRY(sql_store_describe(s, t, true, survey->arena, c, warnings, err));
     if (t->is_view) {
         return DR_OK;
     }
-    if (!t->is_system && survey->only == NULL) {
+    if (!t->is_system && survey->only == nullptr) {
         DR_TRY(sql_store_create_text(s, t, survey->arena, &c->create_text, warnings, err));
     }
     DR_TRY(count_rows(s, t, survey->arena, filter, c, warnings, err));
-    return c->missing_field == NULL && c->filter_error == NULL
+    return c->missing_field == nullptr && c->filter_error == nullptr
                ? survey_relatives(s, t, survey->arena, filter, c, warnings, err)
                : DR_OK;
 }
@@ -283,7 +284,7 @@ enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_
 {
     struct sql_store *s = impl;
     struct sql_store_vitals vitals;
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, nullptr, err);
     size_t count = 0;
     static const char *const main_node = "main";
     survey->node = dr_arena_memdup(survey->arena, &main_node, sizeof(const char *));
@@ -293,12 +294,12 @@ enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_
     DR_TRY(sql_store_read_vitals(s, &vitals, err)); /* finds the brakes that cannot be read */
     survey->collection = dr_arena_alloc(survey->arena, (count + 1) * sizeof *survey->collection);
     for (size_t i = 0; i < count; i++) {
-        if (survey->only != NULL && strcmp(name[i] + strlen(database) + 1, survey->only) != 0) {
+        if (survey->only != nullptr && strcmp(name[i] + strlen(database) + 1, survey->only) != 0) {
             continue;
         }
         struct dr_warnings *warnings = dr_warnings_create(survey->arena);
         struct dr_collection *c = &survey->collection[survey->collection_count];
-        *c = (struct dr_collection){0};
+        *c = (struct dr_collection){};
         const enum dr_code rc = examine_table(s, name[i], filter, survey, c, warnings, err);
         sql_store_add_blind(s, warnings);
         if (rc == DR_NOT_FOUND) { /* dropped while we looked */

@@ -36,7 +36,7 @@ static enum dr_code take_end(void *arg, const struct dr_value *v, uint32_t count
 static enum dr_code read_end(struct sql_store *s, const struct sql_store_walk *w, bool is_last,
                              struct end *out, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, nullptr, err);
     dr_str_add(&q.text, "SELECT ");
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_addf(&q.text, "%s%s", i == 0 ? "" : ", ", w->table->column[w->ref[i]].quoted);
@@ -87,7 +87,7 @@ static enum dr_code is_whole_partition(struct sql_store *s, const struct sql_sto
                                        const json_t *partition, bool *out, struct dr_err *err)
 {
     const struct sql_store_table *t = w->table;
-    DR_AUTO(str) struct dr_str from = {0};
+    DR_AUTO(str) struct dr_str from = {};
     if (s->is_pg) {
         dr_str_addf(&from, " FROM %s AS ", dr_json_get_text(partition, "table"));
         dr_sql_quote_name(&from, t->name);
@@ -121,7 +121,7 @@ static enum dr_code add_partition_advice(struct sql_store *s, const struct sql_s
         const json_t *one = json_array_get(partitions, i);
         const char *name = dr_json_get_text(one, "name");
         bool is_whole = false;
-        DR_TRY(name == NULL ? DR_OK : is_whole_partition(s, w, one, &is_whole, err));
+        DR_TRY(name == nullptr ? DR_OK : is_whole_partition(s, w, one, &is_whole, err));
         if (is_whole) {
             dr_str_addf(advice, "%s%s",
                         advice->len == 0 ? "the condition selects every row of partition " : ", ",
@@ -156,7 +156,7 @@ static enum dr_code survey_tree(struct sql_store *s, const struct sql_store_walk
                                 struct dr_survey *survey, struct dr_err *err)
 {
     const struct sql_store_table *t = w->table;
-    struct dr_sql_tree tree = {0};
+    struct dr_sql_tree tree = {};
     bool is_first = true;
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
     add_selected_keys(&q, w, &is_first);
@@ -174,7 +174,7 @@ static enum dr_code survey_tree(struct sql_store *s, const struct sql_store_walk
         }
         survey->sql->references.column =
             dr_arena_strdup(survey->arena, k->child_column[k->columns.count - 1]);
-        tree.ignores_loops = s->is_pg || t->child[i].rule != NULL; /* see references.c */
+        tree.ignores_loops = s->is_pg || t->child[i].rule != nullptr; /* see references.c */
         is_first = true;
         dr_str_add(&q.text, "SELECT ");
         add_key_of(&q, t, "drover_child");
@@ -234,15 +234,16 @@ static enum dr_code report(const struct sql_store *s, const struct facts *f,
         out->first_column = i == 0 ? out->key : out->first_column;
     }
     for (const struct sql_store_child *k = t->child; k < t->child + t->child_count; k++) {
-        if (k->rule != NULL) {
+        if (k->rule != nullptr) {
             dr_sql_survey_list(&out->cascades,
                                dr_arena_printf(a, "%s (on delete %s)", k->name, k->rule), a);
         }
     }
     out->dialect = s->is_pg ? "postgres" : s->info->is_mysql ? "mysql" : "mariadb";
-    out->key_index = f->walk.index == NULL ? NULL : dr_arena_strdup(a, f->walk.index->shown.name);
+    out->key_index =
+        f->walk.index == nullptr ? nullptr : dr_arena_strdup(a, f->walk.index->shown.name);
     out->plan = dr_arena_strdup(a, f->explained.plan[0] != '\0' ? f->explained.plan : "?");
-    out->advice = f->advice.len > 0 ? dr_arena_strdup(a, f->advice.data) : NULL;
+    out->advice = f->advice.len > 0 ? dr_arena_strdup(a, f->advice.data) : nullptr;
     out->is_unique = f->is_unique;
     out->is_by_key = f->walk.is_by_key;
     out->uses_index = f->explained.uses_index;
@@ -252,8 +253,8 @@ static enum dr_code report(const struct sql_store *s, const struct facts *f,
     json_t *stored = json_pack("{s:o, s:o}", "key", key, "last_key", list_values(&f->last));
     DR_TRY(dr_stored_moment_put(stored, &f->moment, err));
     DR_AUTO(free) char *text = dr_json_text(stored);
-    survey->extra = text == NULL ? NULL : dr_arena_strdup(a, text);
-    return text == NULL ? dr_fail_text(err) : DR_OK;
+    survey->extra = text == nullptr ? nullptr : dr_arena_strdup(a, text);
+    return text == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* ---- gathering ---- */
@@ -285,13 +286,13 @@ static enum dr_code explain_both(struct sql_store *s, struct facts *f, struct dr
 {
     struct sql_store_explained first;
     const struct sql_store_index *x = f->walk.index;
-    f->is_unique = x != NULL && (x->is_strict || x->shown.name == f->walk.table->key_index);
+    f->is_unique = x != nullptr && (x->is_strict || x->shown.name == f->walk.table->key_index);
     if (f->walk.is_listed) {
         f->explained = (struct sql_store_explained){
             .plan = "one query lists the keys", .uses_index = true, .estimate = -1};
         return DR_OK;
     }
-    DR_TRY(sql_store_explain(s, &f->walk, NULL, &first, err));
+    DR_TRY(sql_store_explain(s, &f->walk, nullptr, &first, err));
     f->explained = first;
     if (f->first.count > 0 && f->walk.ref_count > 0) {
         DR_TRY(sql_store_explain(s, &f->walk, f->first.value, &f->explained, err));
@@ -350,7 +351,7 @@ static enum dr_code find_serving(struct sql_store *s, const struct sql_store_wal
             continue;
         }
         DR_TRY(sql_store_try_index(s, w, x, &tried, err));
-        if (tried.is_narrowed && (out->serving == NULL || tried.cost < out->cost ||
+        if (tried.is_narrowed && (out->serving == nullptr || tried.cost < out->cost ||
                                   (tried.cost == out->cost && x == w->index))) {
             out->cost = tried.cost;
             out->serving = x;
@@ -368,14 +369,14 @@ static enum dr_code prefer_key(struct sql_store *s, const struct sql_store_walk 
     struct sql_store_explained key;
     bool is_first = true;
     *out = true;
-    if (!s->is_pg || other->serving == NULL || other->serving == w->index) {
+    if (!s->is_pg || other->serving == nullptr || other->serving == w->index) {
         return DR_OK;
     }
     DR_TRY(sql_store_try_index(s, w, w->index, &key, err));
     if (key.cost <= other->cost) {
         return DR_OK;
     }
-    DR_AUTO(str) struct dr_str columns = {0};
+    DR_AUTO(str) struct dr_str columns = {};
     for (uint32_t i = 0; i < other->serving->shown.field_count; i++) {
         dr_str_addf(&columns, "%s%s", i == 0 ? "" : ", ",
                     w->table->column[other->serving->column[i]].quoted);
@@ -408,7 +409,7 @@ static enum dr_code change_index(struct sql_store *s, struct facts *f,
                                  const struct sql_store_index *x, struct dr_err *err)
 {
     f->moment.last_row = list_values(&f->last);
-    if (f->moment.last_row == NULL) {
+    if (f->moment.last_row == nullptr) {
         return dr_fail_text(err);
     }
     f->walk.spec.last_row = f->walk.spec.last;
@@ -431,12 +432,12 @@ static enum dr_code try_unforced(struct sql_store *s, const struct sql_store_wal
                                  struct dr_err *err)
 {
     const int64_t all = w->table->rows_estimate;
-    const int64_t walked = other->serving == NULL || other->cost > all ? all : other->cost;
+    const int64_t walked = other->serving == nullptr || other->cost > all ? all : other->cost;
     int64_t rows = INT64_MAX;
-    if (walked > DR_SMALL_ITEMS_MAX && other->listing == NULL && w->index != NULL &&
+    if (walked > DR_SMALL_ITEMS_MAX && other->listing == nullptr && w->index != nullptr &&
         !w->spec.is_slice && !w->spec.drops_partitions &&
-        ((other->serving == NULL && dr_sql_has_name(w->spec.where, "select")) ||
-         (other->serving == NULL && w->spec.where != NULL && s->is_pg &&
+        ((other->serving == nullptr && dr_sql_has_name(w->spec.where, "select")) ||
+         (other->serving == nullptr && w->spec.where != nullptr && s->is_pg &&
           w->table->is_partitioned) ||
          (!s->is_pg && dr_sql_has_name(w->spec.where, "or")))) {
         DR_TRY(sql_store_try_unforced(s, w, &rows, err));
@@ -454,7 +455,7 @@ static void list_by(struct facts *f, const struct sql_store_index *x)
     f->is_unique = false;
     f->explained.uses_index = true;
     dr_copy_text(f->explained.plan, sizeof f->explained.plan, "one query lists the rows");
-    f->moment.listed_index = x == NULL ? "" : dr_arena_strdup(f->arena, x->shown.name);
+    f->moment.listed_index = x == nullptr ? "" : dr_arena_strdup(f->arena, x->shown.name);
 }
 
 /* PostgreSQL guesses that few rows match an expression it has no statistics for, and would read and
@@ -463,8 +464,8 @@ static enum dr_code forbid_sorting(struct sql_store *s, struct facts *f, uint64_
                                    struct dr_err *err)
 {
     bool is_sort_cheap = f->serves && rows_matched <= DR_SQL_SORTED_ROWS_MAX;
-    if (!s->is_pg || !f->moment.is_present || f->walk.index == NULL || !f->walk.index->is_strict ||
-        f->explained.uses_index || is_sort_cheap) {
+    if (!s->is_pg || !f->moment.is_present || f->walk.index == nullptr ||
+        !f->walk.index->is_strict || f->explained.uses_index || is_sort_cheap) {
         return DR_OK;
     }
     f->walk.spec.must_not_sort = true;
@@ -478,62 +479,64 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f,
                                 struct dr_err *err)
 {
     struct sql_store_walk *w = &f->walk;
-    struct choice other = {0};
+    struct choice other = {};
     f->has_own_last = w->spec.last.parts > 0;
     bool is_key_given = w->spec.key_count > 0 || f->has_own_last;
-    DR_TRY(w->spec.written == NULL ? DR_OK : sql_store_fix_moment(s, w, survey, &f->moment, err));
-    w->spec.listed_index = NULL; /* of an earlier plan */
+    DR_TRY(w->spec.written == nullptr ? DR_OK
+                                      : sql_store_fix_moment(s, w, survey, &f->moment, err));
+    w->spec.listed_index = nullptr; /* of an earlier plan */
     DR_TRY(sql_store_walk_by_spec(w, err));
-    if (w->spec.written != NULL && strcmp(w->spec.written, DR_PURGE_NO_ROW) == 0) {
+    if (w->spec.written != nullptr && strcmp(w->spec.written, DR_PURGE_NO_ROW) == 0) {
         f->explained =
             (struct sql_store_explained){.plan = "no row is selected", .uses_index = true};
-        return count_rows(s, f, NULL, c, err);
+        return count_rows(s, f, nullptr, c, err);
     }
     DR_TRY(read_ends(s, f, err));
     DR_TRY(explain_both(s, f, err));
-    if (w->index == NULL && w->table->time != NULL && w->spec.where != NULL &&
+    if (w->index == nullptr && w->table->time != nullptr && w->spec.where != nullptr &&
         dr_sql_has_name(w->spec.where, w->table->time->name)) {
         f->serves = true; /* the server reads only the chunks of those times */
         return count_rows(s, f, sql_store_find_time_index(w->table), c, err);
     }
-    if (f->moment.is_present && w->index != NULL) {
+    if (f->moment.is_present && w->index != nullptr) {
         DR_TRY(find_serving(s, w, is_key_given, &other, err));
     }
     const bool may_list = !is_key_given || w->is_listed || f->explained.has_other_index;
-    if (f->moment.is_present && other.serving == NULL && may_list) {
+    if (f->moment.is_present && other.serving == nullptr && may_list) {
         DR_TRY(sql_store_find_listing(s, w, &other.listing, err));
     }
     bool is_shorter = false;
     if (f->moment.is_present && !is_key_given) {
         DR_TRY(try_unforced(s, w, &other, &is_shorter, err));
     }
-    const struct sql_store_index *finding = other.serving != NULL ? other.serving : other.listing;
+    const struct sql_store_index *finding =
+        other.serving != nullptr ? other.serving : other.listing;
     DR_TRY(count_rows(s, f, is_shorter ? w->index : finding, c, err));
     if (is_shorter && c->chunk[0].is_rows_known) {
         if (c->rows_matched <= UNFORCED_ROWS_MAX &&
             !dr_sql_is_many(c->rows_matched, c->rows_total)) {
-            list_by(f, NULL);
+            list_by(f, nullptr);
             return DR_OK;
         }
-        if (finding == NULL) { /* it is a scan after all, whose consent needs an exact total */
+        if (finding == nullptr) { /* it is a scan after all, whose consent needs an exact total */
             c->is_total_estimated = ((struct dr_chunk *)c->chunk)->is_rows_known = false;
-            DR_TRY(count_rows(s, f, NULL, c, err));
+            DR_TRY(count_rows(s, f, nullptr, c, err));
         }
     }
-    f->lacks_index = finding == NULL && !is_key_given && !w->spec.drops_partitions;
+    f->lacks_index = finding == nullptr && !is_key_given && !w->spec.drops_partitions;
     bool is_key_best = false;
     if (!is_key_given && f->explained.uses_index &&
         dr_sql_is_many(c->rows_matched, c->rows_total)) {
         DR_TRY(prefer_key(s, w, &other, &is_key_best, err));
     }
-    f->serves = !is_key_best && other.serving != NULL;
+    f->serves = !is_key_best && other.serving != nullptr;
     if (f->serves && other.serving != w->index) {
         DR_TRY(change_index(s, f, other.serving, err));
     }
-    if (is_key_best && other.serving != NULL && other.serving != w->index) {
+    if (is_key_best && other.serving != nullptr && other.serving != w->index) {
         note_finding(s, f, other.serving);
     }
-    if (!is_key_best && other.listing != NULL) {
+    if (!is_key_best && other.listing != nullptr) {
         list_by(f, other.listing);
     }
     DR_TRY(forbid_sorting(s, f, c->rows_matched, err));
@@ -547,7 +550,7 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f,
 
 static void hint_at_quotes(enum dr_code rc, const char *where, struct dr_err *err)
 {
-    if (rc == DR_NOT_FOUND && where != NULL && strchr(where, '"') != NULL) {
+    if (rc == DR_NOT_FOUND && where != nullptr && strchr(where, '"') != nullptr) {
         dr_wrap(err, "where: double quotes enclose names; write strings in single quotes");
     }
 }
@@ -558,13 +561,13 @@ static enum dr_code recall_vitals(struct sql_store *s, struct sql_store_vitals *
 {
     json_t *notes = dr_sqldb_catalog_notes(s->db);
     const json_t *note = json_object_get(notes, "vitals");
-    if (note != NULL) {
+    if (note != nullptr) {
         memcpy(out, json_string_value(json_array_get(note, 0)), sizeof *out);
         s->blind |= (unsigned)json_integer_value(json_array_get(note, 1));
         return DR_OK;
     }
     DR_TRY(sql_store_read_vitals(s, out, err));
-    if (notes != NULL) {
+    if (notes != nullptr) {
         (void)json_object_set_new(notes, "vitals",
                                   json_pack("[o, i]",
                                             json_stringn_nocheck((const char *)out, sizeof *out),
@@ -598,10 +601,10 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     struct dr_range r = {.node = "main", .access = DR_BY_SCAN, .spec = text};
     struct dr_collection *c = dr_arena_alloc(a, sizeof *c);
     DR_TRY(dr_purge_spec_parse(text, s->info->schema, s->info->dialect, a, &spec, err));
-    if (spec.collection == NULL) {
+    if (spec.collection == nullptr) {
         return dr_fail(err, DR_INPUT, "the request names no table");
     }
-    *c = (struct dr_collection){0};
+    *c = (struct dr_collection){};
     r.collection = spec.collection;
     survey->collection = c;
     survey->collection_count = 1;
@@ -611,20 +614,20 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     survey->database = dr_arena_strdup(a, f->walk.table->schema);
     if (f->walk.table->rows_estimate > WATCHED_ROWS_MIN && s->may_yield > 0 &&
         s->clients.read_at == 0) {
-        DR_TRY(sql_store_read_clients(s, &(struct dr_health){0}, err));
+        DR_TRY(sql_store_read_clients(s, &(struct dr_health){}, err));
     }
     DR_TRY(sql_store_survey_hypertable(s, &f->walk, f->warnings, err));
-    survey->sql->needs_no_key = f->walk.table->time != NULL;
+    survey->sql->needs_no_key = f->walk.table->time != nullptr;
     const enum dr_code rc = survey_walk(s, f, survey, c, err);
     hint_at_quotes(rc, spec.written, err);
     DR_TRY(rc);
     DR_TRY(sql_store_survey_relatives(s, &f->walk, c, err));
     DR_TRY(sql_store_ask_locking(s, f->walk.table, err));
-    if (sql_store_lock_obstacle(f->walk.table) != NULL) {
+    if (sql_store_lock_obstacle(f->walk.table) != nullptr) {
         dr_warn(f->warnings, DR_WARN_MISSING_PRIVILEGE, "%s",
                 sql_store_lock_obstacle(f->walk.table));
     }
-    const bool has_where = f->walk.spec.where != NULL;
+    const bool has_where = f->walk.spec.where != nullptr;
     survey->sql->may_cascade = f->walk.may_cascade;
     if (!f->walk.may_cascade) {
         DR_TRY(sql_store_survey_references(s, &f->walk, c, a, &survey->sql->references, f->warnings,
@@ -661,7 +664,7 @@ enum dr_code sql_store_survey_spec(void *impl, const char *spec, struct dr_surve
     static const char *const main_node = "main";
     survey->node = dr_arena_memdup(survey->arena, &main_node, sizeof(const char *));
     survey->node_count = 1;
-    survey->sql = dr_arena_memdup(survey->arena, &(struct dr_sql_survey){0}, sizeof *survey->sql);
+    survey->sql = dr_arena_memdup(survey->arena, &(struct dr_sql_survey){}, sizeof *survey->sql);
     f.warnings = dr_warnings_create(survey->arena);
     const enum dr_code rc = gather(s, spec, &f, survey, err);
     dr_str_fini(&f.advice);

@@ -43,7 +43,7 @@ static enum dr_code count_selected(struct checking *k, const char *prefix, const
     DR_TRY(sql_store_walk_plan(k->store, &scan, k->table.arena, &w, err));
     sql_store_walk_sparse(&w);
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(k->store, &w, err);
-    w.index = k->check->is_erased && !w.is_by_key ? w.index : NULL; /* it finds few rows now */
+    w.index = k->check->is_erased && !w.is_by_key ? w.index : nullptr; /* it finds few rows now */
     dr_str_add(&q.text, "SELECT count(*) FROM (SELECT 1");
     sql_store_add_from(&q, &w);
     dr_str_addf(&q.text, " WHERE %s%s", prefix, condition);
@@ -59,7 +59,7 @@ static enum dr_code check_erased(struct checking *k, struct dr_err *err)
     int64_t rows = 0;
     DR_TRY(sql_store_table_get(k->store, k->range.collection, &w.table, err));
     DR_TRY(sql_store_select_restorable(k->store, &w, err)); /* as the walk knew it */
-    if (w.restorable == NULL) {
+    if (w.restorable == nullptr) {
         return DR_OK;
     }
     /* Copies, because counting may load the table again. */
@@ -84,7 +84,7 @@ static enum dr_code may_meet(struct checking *k, const char *prefix, const char 
 {
     int64_t rows = 0;
     *out = false;
-    if (condition == NULL) {
+    if (condition == nullptr) {
         return DR_OK;
     }
     enum dr_code rc = dr_sql_undo_check_begin(k->store->db, err);
@@ -135,15 +135,15 @@ static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
 
 static enum dr_code check_planned(struct checking *k, struct dr_err *err)
 {
-    const char *obstacle = NULL;
+    const char *obstacle = nullptr;
     enum dr_code rc =
         dr_sql_undo_check_privileges(&k->table, k->check->is_recreated, &obstacle, err);
-    if (obstacle != NULL) {
+    if (obstacle != nullptr) {
         dr_copy_text(k->check->obstacle, sizeof k->check->obstacle, obstacle);
     }
     DR_TRY(rc);
     DR_TRY(add_warnings(k, err));
-    if (obstacle == NULL && k->check->may_rehearse) {
+    if (obstacle == nullptr && k->check->may_rehearse) {
         DR_TRY(sql_store_rehearse(k->store, &k->range, k->check, err));
     }
     return DR_OK;
@@ -163,9 +163,9 @@ enum dr_code sql_store_check_undo(void *impl, const struct dr_range *range,
     struct checking k = {
         .store = s, .range = *range, .check = check, .table = {.db = s->db, .arena = a}};
     DR_TRY(sql_store_split_name(range->collection, a, &k.table.schema, &k.table.table, err));
-    enum dr_code rc = check->is_erased      ? check_erased(&k, err)
-                      : range->mask != NULL ? check_masks(&k, err)
-                                            : check_planned(&k, err);
+    enum dr_code rc = check->is_erased         ? check_erased(&k, err)
+                      : range->mask != nullptr ? check_masks(&k, err)
+                                               : check_planned(&k, err);
     if (rc == DR_UNKNOWN) { /* nothing here is committed */
         const struct dr_err lost = *err;
         rc = dr_fail_as(err, DR_UNREACHABLE, &lost);

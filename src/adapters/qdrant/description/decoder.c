@@ -20,7 +20,7 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
     const json_t *entry = json_array_get(json_object_get(schema, "tables"), 0);
     const char *database = dr_json_get_text(entry, "schema");
     const char *name = dr_json_get_text(entry, "table");
-    if (database == NULL || name == NULL) {
+    if (database == nullptr || name == nullptr) {
         return dr_fail(err, DR_CORRUPT, "the archive does not name the points' collection");
     }
     *out = (struct dr_archived_table){.kind = DR_ARCHIVED_JSON, .engine = "qdrant"};
@@ -66,9 +66,10 @@ static enum dr_code create(const json_t *filter, struct rows_keys *hints, void *
 {
     static const struct rows_json_layout layout = {columns, COLUMNS, "point", "payload",
                                                    .own_fields = "id shard_key"};
-    *state_out = NULL;
-    if (json_object_get(filter, "must") != NULL || json_object_get(filter, "should") != NULL ||
-        json_object_get(filter, "must_not") != NULL) {
+    *state_out = nullptr;
+    if (json_object_get(filter, "must") != nullptr ||
+        json_object_get(filter, "should") != nullptr ||
+        json_object_get(filter, "must_not") != nullptr) {
         return dr_fail(err, DR_INPUT,
                        "filter: archived points are filtered by payload fields, as in "
                        "{\"tenant\": \"acme\"}");

@@ -19,13 +19,13 @@ static const struct dr_store_exemption exemptions[] = {
     {"memory-errors", "a reply that does not fit into memory counts as a lost reply"},
     {"checked-cursors", "a cursor is an id, and a shortened id is another id"},
     {"selective-probes", "a lookup by id takes no filter"},
-    {0}};
+    {}};
 
 static json_t *join_filters(const json_t *a, const json_t *b, bool is_negated, dr_wall_ms now)
 {
     json_t *part =
         is_negated ? json_pack("{s:[o]}", "must_not", json_deep_copy(b)) : json_deep_copy(b);
-    return a == NULL ? part : json_pack("{s:[o, o]}", "must", json_deep_copy(a), part);
+    return a == nullptr ? part : json_pack("{s:[o, o]}", "must", json_deep_copy(a), part);
 }
 
 const struct dr_store_description dr_qdrant_description = {

@@ -32,20 +32,20 @@ struct dr_qdrant_purge {
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_qdrant_purge *d = r->details;
-    const json_t *filter = NULL;
-    const char *ignored = NULL;
+    const json_t *filter = nullptr;
+    const char *ignored = nullptr;
     dr_request_read_name(jr, "collection", r->arena, &d->collection);
     (void)dr_jr_string(jr, "resolved", false, &ignored); /* every survey replaces it */
-    (void)dr_jr_object(jr, "planned_filter", false, &(const json_t *){NULL});
+    (void)dr_jr_object(jr, "planned_filter", false, &(const json_t *){nullptr});
     (void)dr_jr_bool(jr, "ids_repeat", false, &(bool){false});
     jr->rc = dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_PLAIN_TYPES, err);
-    (void)dr_jr_object(jr, "filter", r->age == NULL, &filter);
+    (void)dr_jr_object(jr, "filter", r->age == nullptr, &filter);
     DR_TRY(jr->rc);
     const char *path = dr_arena_printf(r->arena, "%s.filter", jr->path);
     r->database = DR_QDRANT_DATABASE;
     r->target = d->collection;
     r->collections = (struct dr_names){.count = 1, .name = &d->collection};
-    return filter == NULL ? DR_OK : dr_qdrant_filter_check(filter, path, NULL, err);
+    return filter == nullptr ? DR_OK : dr_qdrant_filter_check(filter, path, nullptr, err);
 }
 
 /* ---- "older_than" becomes a part of the filter, stored as "planned_filter" ---- */
@@ -87,14 +87,14 @@ static json_t *range_json(const char *field, enum dr_time_type type, int64_t fro
 static enum dr_code find_point(const struct aging *a, json_t *request, json_t **out,
                                struct dr_err *err)
 {
-    DR_AUTO(json) json_t *result = NULL;
+    DR_AUTO(json) json_t *result = nullptr;
     dr_json_put(&request, "limit", json_integer(1));
     dr_json_put(&request, "with_payload", json_true());
-    DR_AUTO(free) char *body = request == NULL ? NULL : dr_json_text(request);
+    DR_AUTO(free) char *body = request == nullptr ? nullptr : dr_json_text(request);
     const struct dr_qdrant_call call = {
         .method = "POST", .collection = a->collection, .path = "/points/scroll", .body = body};
     enum dr_code rc =
-        body == NULL ? dr_fail_text(err) : dr_qdrant_ask(a->client, &call, &result, err);
+        body == nullptr ? dr_fail_text(err) : dr_qdrant_ask(a->client, &call, &result, err);
     *out = json_incref(json_array_get(json_object_get(result, "points"), 0));
     json_decref(request);
     return rc;
@@ -112,7 +112,7 @@ static const json_t *value_at(const json_t *payload, const char *path)
 static enum dr_code probe(struct aging *a, json_t *condition, enum dr_time_type type,
                           unsigned *seen, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *point = NULL;
+    DR_AUTO(json) json_t *point = nullptr;
     if (type == DR_TIME_TEXT ? a->refuses_texts : a->refuses_numbers) {
         json_decref(condition);
         return DR_OK;
@@ -120,7 +120,8 @@ static enum dr_code probe(struct aging *a, json_t *condition, enum dr_time_type 
     enum dr_code rc =
         find_point(a, json_pack("{s:{s:[o]}}", "filter", "must", condition), &point, err);
     const json_t *value = value_at(json_object_get(point, "payload"), a->age->column);
-    if (point != NULL && !(type == DR_TIME_TEXT ? json_is_number(value) : json_is_string(value))) {
+    if (point != nullptr &&
+        !(type == DR_TIME_TEXT ? json_is_number(value) : json_is_string(value))) {
         *seen |= 1U << type;
         a->has_days |= json_string_length(value) == DAY_BYTES;
     }
@@ -129,12 +130,13 @@ static enum dr_code probe(struct aging *a, json_t *condition, enum dr_time_type 
 
 static enum dr_code read_index(struct aging *a, struct dr_err *err)
 {
-    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {0};
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {};
     const enum dr_code rc = dr_qdrant_describe(a->client, a->collection, &c, err);
     const json_t *index =
         json_object_get(json_object_get(c.info, "payload_schema"), a->age->column);
     const char *type = dr_json_get_text(index, "data_type");
-    if (type != NULL && json_is_false(json_object_get(c.strict, "unindexed_filtering_retrieve"))) {
+    if (type != nullptr &&
+        json_is_false(json_object_get(c.strict, "unindexed_filtering_retrieve"))) {
         a->refuses_numbers = strcmp(type, "datetime") == 0;
         a->refuses_texts = strcmp(type, "integer") == 0 || strcmp(type, "float") == 0;
     }
@@ -146,7 +148,7 @@ static enum dr_code choose_type(struct aging *a, struct dr_err *err)
 {
     struct dr_age *age = a->age;
     const char *field = age->column;
-    DR_AUTO(json) json_t *point = NULL;
+    DR_AUTO(json) json_t *point = nullptr;
     unsigned seen = 0;
     age->type = age->type == DR_TIME_DATE ? DR_TIME_TEXT : age->type;
     DR_TRY(probe(
@@ -163,12 +165,12 @@ static enum dr_code choose_type(struct aging *a, struct dr_err *err)
         DR_TRY(find_point(a, json_object(), &point, err));
     }
     json_t *payload = json_object_get(point, "payload");
-    for (void *at = json_object_iter(payload); at != NULL;
+    for (void *at = json_object_iter(payload); at != nullptr;
          at = json_object_iter_next(payload, at)) {
         dr_candidates_add(&a->names, json_object_iter_key(at));
     }
     /* The job may have deleted all points that had a value. */
-    if (point != NULL && (a->is_routine || !dr_candidates_show_typo(&a->names))) {
+    if (point != nullptr && (a->is_routine || !dr_candidates_show_typo(&a->names))) {
         json_decref(point);
         DR_TRY(
             find_point(a,
@@ -176,9 +178,9 @@ static enum dr_code choose_type(struct aging *a, struct dr_err *err)
                                  "is_empty", "key", field, "key", field, "range", "lte",
                                  time_json(a->refuses_numbers ? DR_TIME_TEXT : DR_TIME_SECONDS, 0)),
                        &point, err));
-        a->lacks_field = point == NULL && !a->names.has_wanted;
+        a->lacks_field = point == nullptr && !a->names.has_wanted;
     }
-    if (point != NULL) {
+    if (point != nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "no point has a plausible time in %s; check the name, or set "
                        "‹older_than.type› if it is right%s",
@@ -214,9 +216,9 @@ static json_t *midnight_json(const struct aging *a)
 static bool see_midnight(void *arg, struct dr_json_span point)
 {
     struct aging *a = arg;
-    DR_AUTO(json) json_t *payload = NULL;
+    DR_AUTO(json) json_t *payload = nullptr;
     a->has_last_day =
-        dr_qdrant_parse(dr_json_scan_member(point, "payload"), &payload, NULL) != DR_OK ||
+        dr_qdrant_parse(dr_json_scan_member(point, "payload"), &payload, nullptr) != DR_OK ||
         json_string_length(value_at(payload, a->age->column)) <= DAY_BYTES;
     return !a->has_last_day;
 }
@@ -227,14 +229,14 @@ static enum dr_code find_last_day(struct aging *a, struct dr_err *err)
         return DR_OK;
     }
     DR_AUTO(json) json_t *filter = json_pack("{s:o}", "must", midnight_json(a));
-    DR_AUTO(free) char *text = filter == NULL ? NULL : dr_json_text(filter);
+    DR_AUTO(free) char *text = filter == nullptr ? nullptr : dr_json_text(filter);
     const struct dr_qdrant_walk w = {a->collection,
-                                     {text, text == NULL ? 0 : strlen(text)},
+                                     {text, text == nullptr ? 0 : strlen(text)},
                                      .page_points = PAGE_POINTS,
                                      .with_payload = true,
                                      .visit = see_midnight,
                                      .arg = a};
-    return text == NULL ? dr_fail_text(err) : dr_qdrant_walk(a->client, &w, err);
+    return text == nullptr ? dr_fail_text(err) : dr_qdrant_walk(a->client, &w, err);
 }
 
 /* A list would match by any of its values. */
@@ -254,8 +256,8 @@ static json_t *make_filter(const struct aging *a, json_t *own)
 /* Without a payload index Qdrant cannot order the points, and it stays unknown. */
 static void find_oldest(const struct aging *a, json_t *filter)
 {
-    struct dr_err ignored = {0};
-    DR_AUTO(json) json_t *point = NULL;
+    struct dr_err ignored = {};
+    DR_AUTO(json) json_t *point = nullptr;
     if (find_point(a, json_pack("{s:O, s:s}", "filter", filter, "order_by", a->age->column), &point,
                    &ignored) == DR_OK) {
         const double value = json_number_value(json_object_get(point, "order_value"));
@@ -306,7 +308,7 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
                            struct dr_survey **out, struct dr_err *err)
 {
     (void)json_object_del(r->json, "planned_filter");
-    DR_TRY(r->age == NULL ? DR_OK : settle_age(r, store, err));
+    DR_TRY(r->age == nullptr ? DR_OK : settle_age(r, store, err));
     return dr_request_survey_by_spec(r, store, out, err);
 }
 
@@ -315,7 +317,7 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
 static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
     struct dr_qdrant_purge *d = r->details;
-    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = nullptr;
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     d->resolved = dr_arena_strdup(r->arena, dr_json_get_text(extra, "resolved"));
     r->guarded = (struct dr_names){.count = 1, .name = &d->resolved};
@@ -346,14 +348,15 @@ static enum dr_code choose_strategy(struct dr_plan *p, struct dr_plan_part *part
     const struct dr_collection *c = part->surveyed;
     const char *field =
         json_string_value(json_array_get(json_object_get(p->extra, "unindexed"), 0));
-    part->strategy = field == NULL ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
-    part->why = field == NULL ? "every field of the filter has a payload index"
-                              : dr_plan_text(p, "%s has no payload index", field);
-    if (field == NULL) {
+    part->strategy = field == nullptr ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
+    part->why = field == nullptr ? "every field of the filter has a payload index"
+                                 : dr_plan_text(p, "%s has no payload index", field);
+    if (field == nullptr) {
         return DR_OK;
     }
     const struct dr_qdrant_purge *d = p->request->details;
-    const bool is_age = p->request->age != NULL && dr_is_same_text(field, p->request->age->column);
+    const bool is_age =
+        p->request->age != nullptr && dr_is_same_text(field, p->request->age->column);
     const char *request = dr_plan_text(
         p, "PUT /collections/%s/index %s", d->resolved,
         dr_plan_json_text(p, json_pack("{s:s, s:s}", "field_name", field, "field_schema",
@@ -375,13 +378,13 @@ static enum dr_code plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
     const struct dr_collection *c = part->surveyed;
     DR_TRY(choose_strategy(p, part, err));
     const char *lossy = dr_json_get_text(p->extra, "lossy");
-    if (lossy != NULL && !p->request->irreversible && c->rows_matched > 0) {
+    if (lossy != nullptr && !p->request->irreversible && c->rows_matched > 0) {
         return dr_fail(err, DR_REFUSED,
                        "%s: a rollback would change vectors of the datatype %s; set "
                        "‹irreversible›: true to purge without an archive",
                        p->target, lossy);
     }
-    if (lossy != NULL && !p->request->irreversible) {
+    if (lossy != nullptr && !p->request->irreversible) {
         dr_warn(p->warnings, DR_WARN_NOT_CHECKED,
                 "vectors of the datatype %s cannot be restored, so a run with points to "
                 "delete needs --irreversible",
@@ -406,7 +409,7 @@ static enum dr_code plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
                 d->other_fields);
     }
     json_t *filter = json_object_get(p->request->json, "filter");
-    if (filter != NULL) {
+    if (filter != nullptr) {
         dr_plan_add_scope(p, "where", "%s", dr_plan_json_text(p, json_incref(filter)));
     }
     return DR_OK;
@@ -420,15 +423,15 @@ static const struct dr_option options[] = {
     {"filter", "JSON", "the points to delete, as a filter of Qdrant", DR_OPT_JSON, .key = "filter",
      .shown = 2, .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_MORE_MEMBERS},
     DR_OPTIONS_OLDER_THAN,
-    {"whole-collection", NULL, "allow a filter that matches every point", DR_OPT_FLAG,
+    {"whole-collection", nullptr, "allow a filter that matches every point", DR_OPT_FLAG,
      .key = "whole_collection", .shown_as = "allow-all"},
     DR_OPTIONS_ERASE,
-    {0},
+    {},
 };
 
 static const struct dr_option keys[] = {
     {.key = "resolved", .traits = DR_KEY_HASHED},
-    {0},
+    {},
 };
 
 const struct dr_store_purge dr_qdrant_purge = {

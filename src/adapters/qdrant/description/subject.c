@@ -21,15 +21,16 @@ enum { SPELLINGS_MAX = 256, READ_POINTS_MAX = 10000 };
 static enum dr_code plan_purge(const struct dr_subject_place *p, json_t *filter,
                                struct dr_prepared *out)
 {
-    static const struct dr_job_rules no_rules = {0};
-    struct dr_err err = {0};
+    static const struct dr_job_rules no_rules = {};
+    struct dr_err err = {};
     enum dr_error_source error_source = DR_AT_NOTHING;
     json_t *job = json_pack("{s:s, s:s, s:s, s:o, s:b, s:b, s:b}", "kind", "qdrant.purge", "store",
                             p->url, "collection", p->table, "filter", filter, "allow_scan", true,
                             "whole_collection", true, "irreversible", true);
-    *out = (struct dr_prepared){0};
-    return job == NULL ? DR_NOMEM
-                       : dr_job_prepare(&no_rules, NULL, job, "job", out, &error_source, &err);
+    *out = (struct dr_prepared){};
+    return job == nullptr
+               ? DR_NOMEM
+               : dr_job_prepare(&no_rules, nullptr, job, "job", out, &error_source, &err);
 }
 
 /* A filter that selects next to nothing with "must", and everything else with "must_not". */
@@ -42,8 +43,8 @@ static json_t *nil_point(const char *clause)
 
 static size_t name_bytes(const char *path)
 {
-    const char *quote = path[0] == '"' ? strchr(path + 1, '"') : NULL;
-    return quote != NULL ? (size_t)(quote + 1 - path) : strcspn(path, ".[");
+    const char *quote = path[0] == '"' ? strchr(path + 1, '"') : nullptr;
+    return quote != nullptr ? (size_t)(quote + 1 - path) : strcspn(path, ".[");
 }
 
 /* The path itself comes first. */
@@ -65,8 +66,8 @@ static json_t *list_spellings(const char *path)
 // NOLINTNEXTLINE(misc-no-recursion): once for each part of the path
 static bool has_value(const json_t *value, const char *path)
 {
-    if (value == NULL || *path == '\0') {
-        return value != NULL && !json_is_null(value);
+    if (value == nullptr || *path == '\0') {
+        return value != nullptr && !json_is_null(value);
     }
     if (*path == '[') {
         const char *rest = path + strcspn(path, "]");
@@ -85,14 +86,14 @@ static bool has_value(const json_t *value, const char *path)
 static enum dr_code find_use(void *spellings, const struct dr_batch *batch, struct dr_rows *rows,
                              struct dr_err *err)
 {
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     for (;;) {
         DR_TRY(dr_rows_next(rows, &row, err));
-        if (row == NULL) {
+        if (row == nullptr) {
             return DR_OK;
         }
         DR_AUTO(json) json_t *point = dr_cell_row_json(row);
-        if (point == NULL) {
+        if (point == nullptr) {
             return DR_NOMEM;
         }
         DR_JSON_EACH (one, spellings) {
@@ -109,9 +110,10 @@ static enum dr_code find_use(void *spellings, const struct dr_batch *batch, stru
 static bool are_unused(const struct dr_subject_place *p, const char *lacked, json_t *spellings)
 {
     struct dr_prepared job;
-    struct dr_err err = {0};
-    json_t *filter = lacked == NULL ? nil_point("must_not")
-                                    : json_pack("{s:{s:{s:s}}}", "must", "is_empty", "key", lacked);
+    struct dr_err err = {};
+    json_t *filter = lacked == nullptr
+                         ? nil_point("must_not")
+                         : json_pack("{s:{s:{s:s}}}", "must", "is_empty", "key", lacked);
     const bool is_unused = plan_purge(p, filter, &job) == DR_OK &&
                            dr_plan_estimated(job.plan) <= READ_POINTS_MAX &&
                            dr_sample_each(&job, true, find_use, spellings, &err) == DR_OK;
@@ -123,7 +125,7 @@ static bool are_unused(const struct dr_subject_place *p, const char *lacked, jso
 static bool excludes_others(const char *spelling)
 {
     const char *list = strchr(spelling, '[');
-    return list == NULL || strchr(list, '.') == strrchr(list, '.');
+    return list == nullptr || strchr(list, '.') == strrchr(list, '.');
 }
 
 /* The first spelling that can be searched is always used. Its index narrows down the questions
@@ -132,10 +134,10 @@ static json_t *spell_path(const struct dr_subject_place *p, const char *path, st
 {
     DR_AUTO(json) json_t *all = list_spellings(path);
     if (json_array_size(all) <= 1) {
-        return NULL;
+        return nullptr;
     }
     json_t *used = json_array(), *refused = json_array();
-    const char *lacked = NULL;
+    const char *lacked = nullptr;
     bool is_settled = false;
     for (size_t i = 0; !is_settled && i < json_array_size(all); i++) {
         json_t *one = json_array_get(all, i);
@@ -143,7 +145,7 @@ static json_t *spell_path(const struct dr_subject_place *p, const char *path, st
         struct dr_prepared job;
         json_t *filter =
             json_pack("{s:{s:{s:O}}}", is_first ? "must" : "must_not", "is_empty", "key", one);
-        if (lacked != NULL) {
+        if (lacked != nullptr) {
             dr_json_put(&filter, "must", json_pack("{s:{s:s}}", "is_empty", "key", lacked));
         }
         if (plan_purge(p, filter, &job) != DR_OK) {
@@ -180,7 +182,7 @@ static enum dr_code list_reshards(struct dr_queue *q, json_t **list, struct dr_e
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = dr_queue_ops(q, op.id, &op, 1, &count, err)) == DR_OK &&
            count > 0) {
-        DR_AUTO(json) json_t *summary = NULL;
+        DR_AUTO(json) json_t *summary = nullptr;
         if (strcmp(op.kind, "qdrant.reshard") == 0 && op.started_at != 0 &&
             op.status != DR_O_ROLLED_BACK) {
             rc = dr_job_read_summary(q, op.id, &summary, err);
@@ -192,7 +194,7 @@ static enum dr_code list_reshards(struct dr_queue *q, json_t **list, struct dr_e
                                          (json_int_t)(op.status == DR_O_DONE ? 0 : op.id)));
         }
     }
-    return rc == DR_OK && *list == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && *list == nullptr ? dr_fail_text(err) : rc;
 }
 
 /* Adds each collection that a chain of reshards or aliases connects with one in `names`, with its
@@ -221,7 +223,7 @@ static enum dr_code resolve(struct dr_arena *arena, const struct dr_subject_plac
     struct dr_prepared job;
     const enum dr_code rc = plan_purge(p, nil_point("must"), &job);
     const json_t *name =
-        job.request == NULL ? NULL : json_object_get(job.request->json, "resolved");
+        job.request == nullptr ? nullptr : json_object_get(job.request->json, "resolved");
     *name_out = json_is_string(name) ? dr_arena_strdup(arena, json_string_value(name)) : p->table;
     dr_prepared_fini(&job);
     return rc;
@@ -233,15 +235,15 @@ static enum dr_code find_copies(struct dr_queue *q, const struct dr_subject_map 
 {
     DR_AUTO(json) json_t *reshards = json_array();
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_NAME_BYTES);
-    DR_AUTO(set) struct dr_set relatives = {0}, mapped = {0};
+    DR_AUTO(set) struct dr_set relatives = {}, mapped = {};
     struct dr_subject_place copy = *place;
-    const char *name = NULL;
+    const char *name = nullptr;
     DR_TRY(list_reshards(q, &reshards, err));
     for (uint32_t i = 0; json_array_size(reshards) > 0 && i < map->place_count; i++) {
         if (strcmp(map->place[i]->url, place->url) == 0) {
             (void)resolve(arena, map->place[i], &name);
             (void)dr_set_add_text(&mapped, name);
-            (void)dr_set_add_text(&relatives, map->place[i] == place ? name : NULL);
+            (void)dr_set_add_text(&relatives, map->place[i] == place ? name : nullptr);
         }
     }
     add_relatives(reshards, &relatives);
@@ -271,14 +273,14 @@ static enum dr_code list_purged(struct dr_queue *q, const char *url, struct dr_s
     uint32_t count = 0;
     enum dr_code rc = DR_OK;
     while ((rc = dr_queue_ops(q, op.id, &op, 1, &count, err)) == DR_OK && count > 0) {
-        DR_AUTO(free) char *text = NULL;
+        DR_AUTO(free) char *text = nullptr;
         if (strcmp(op.kind, "qdrant.purge") != 0 ||
-            dr_encryption_request(q, op.id, &text, &(struct dr_err){0}) != DR_OK) {
+            dr_encryption_request(q, op.id, &text, &(struct dr_err){}) != DR_OK) {
             continue; /* the job of a final erasure is gone, and so is its archive */
         }
-        DR_AUTO(json) json_t *job = json_loads(text, 0, NULL);
+        DR_AUTO(json) json_t *job = json_loads(text, 0, nullptr);
         (void)dr_set_add_text(used, dr_json_get_text(job, "collection"));
-        if (dr_json_get_text(job, "resolved") != NULL &&
+        if (dr_json_get_text(job, "resolved") != nullptr &&
             dr_url_is_same_location(op.store_url, url)) {
             add_pair(pairs, dr_json_get_string(job, "collection"),
                      dr_json_get_string(job, "resolved"));
@@ -294,15 +296,15 @@ static enum dr_code find_aliases(struct dr_queue *q, const char *url, const char
 {
     DR_AUTO(json) json_t *pairs = json_array();
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_NAME_BYTES);
-    DR_AUTO(set) struct dr_set used = {0};
+    DR_AUTO(set) struct dr_set used = {};
     (void)dr_set_add_text(&used, name);
     (void)dr_set_add_text(names, name);
     DR_TRY(list_reshards(q, &pairs, err));
     DR_TRY(list_purged(q, url, &used, &pairs, err));
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc != DR_UNREACHABLE && i < used.count; i++) {
-        const struct dr_subject_place place = {.url = url, .table = dr_set_key(&used, i, NULL)};
-        const char *today = NULL;
+        const struct dr_subject_place place = {.url = url, .table = dr_set_key(&used, i, nullptr)};
+        const char *today = nullptr;
         rc = resolve(arena, &place, &today);
         add_pair(&pairs, place.table, today);
     }
@@ -320,7 +322,7 @@ static void add_matches(const struct dr_subject_selection *sel, const char *fiel
     for (size_t i = 0; i == 0 || i < json_array_size(spellings); i++) {
         const char *key = json_string_value(json_array_get(spellings, i));
         dr_json_push(any,
-                     json_pack("{s:s, s:O}", "key", key != NULL ? key : field, "match", match));
+                     json_pack("{s:s, s:O}", "key", key != nullptr ? key : field, "match", match));
     }
     json_decref(match);
 }
@@ -336,11 +338,11 @@ static json_t *qdrant_condition(const struct dr_subject_selection *sel, uint32_t
         const char *text = dr_subject_text(sel, n, term);
         int64_t number = 0;
         if (dr_subject_may_be(t, DR_SUBJECT_INTEGER, text) && dr_parse_i64(text, &number) &&
-            (t->field != NULL || number >= 0)) {
+            (t->field != nullptr || number >= 0)) {
             dr_json_push(&lists[0], json_integer(number));
         }
-        if (t->field == NULL ? dr_subject_may_be(t, DR_SUBJECT_UUID, text)
-                             : t->piece_count > 1 || t->type != DR_SUBJECT_INTEGER) {
+        if (t->field == nullptr ? dr_subject_may_be(t, DR_SUBJECT_UUID, text)
+                                : t->piece_count > 1 || t->type != DR_SUBJECT_INTEGER) {
             dr_json_push(&lists[1], json_string(text));
         }
     }
@@ -349,9 +351,9 @@ static json_t *qdrant_condition(const struct dr_subject_selection *sel, uint32_t
             add_matches(sel, t->field,
                         json_pack("{s:b}", "value", dr_subject_text(sel, from, term)[0] == 't'),
                         &any);
-        } else if (t->field != NULL && json_array_size(lists[i]) > 0) {
+        } else if (t->field != nullptr && json_array_size(lists[i]) > 0) {
             add_matches(sel, t->field, json_pack("{s:O}", "any", lists[i]), &any);
-        } else if (lists[i] == NULL || json_array_size(lists[i]) > 0) {
+        } else if (lists[i] == nullptr || json_array_size(lists[i]) > 0) {
             dr_json_push(&any, json_pack("{s:O}", "has_id", lists[i]));
         }
         json_decref(lists[i]);
@@ -365,7 +367,7 @@ static json_t *qdrant_condition(const struct dr_subject_selection *sel, uint32_t
 
 static json_t *qdrant_filter(const struct dr_subject_selection *sel)
 {
-    if (sel->lookup == NULL) {
+    if (sel->lookup == nullptr) {
         return json_pack("{s:[{s:o}]}", "must", "has_id", dr_subject_keys(sel));
     }
     const uint32_t varying = dr_subject_count_varying(sel->lookup);
@@ -383,7 +385,7 @@ static json_t *qdrant_filter(const struct dr_subject_selection *sel)
     for (uint32_t i = varying; i < sel->lookup->term_count; i++) {
         dr_json_push(&all, qdrant_condition(sel, i, 0, 1));
     }
-    json_t *spared = sel->spared != NULL ? json_pack("{s:O}", "has_id", sel->spared) : NULL;
+    json_t *spared = sel->spared != nullptr ? json_pack("{s:O}", "has_id", sel->spared) : nullptr;
     return json_pack("{s:o, s:o*}", "must", all, "must_not", spared);
 }
 

@@ -29,10 +29,11 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
                              struct dr_archived_table *out, struct dr_err *err)
 {
     const json_t *entry = json_array_get(json_object_get(schema, "tables"), 0);
-    const char *name = json_string_value(schema != NULL ? json_object_get(entry, "table")
-                                                        : json_object_get(context, "collection"));
+    const char *name =
+        json_string_value(schema != nullptr ? json_object_get(entry, "table")
+                                            : json_object_get(context, "collection"));
     *out = (struct dr_archived_table){.kind = DR_ARCHIVED_KEY, .engine = "redis"};
-    rows_make_shape("", name == NULL ? "stats" : name, columns, COLUMNS, a, &out->shape);
+    rows_make_shape("", name == nullptr ? "stats" : name, columns, COLUMNS, a, &out->shape);
     return DR_OK;
 }
 
@@ -46,10 +47,10 @@ static bool add_key(const struct dr_archive_item *item, struct dr_str *out)
 static enum dr_code parse_key(const char *text, struct rows_keys *keys, struct dr_err *err)
 {
     struct dr_value key = {.data = text, .len = strlen(text)};
-    DR_AUTO(arena) struct dr_arena *a = NULL;
-    DR_AUTO(json) json_t *json = text[0] == '{' ? json_loads(text, 0, NULL) : NULL;
+    DR_AUTO(arena) struct dr_arena *a = nullptr;
+    DR_AUTO(json) json_t *json = text[0] == '{' ? json_loads(text, 0, nullptr) : nullptr;
     enum dr_code rc = DR_OK;
-    if (json_object_get(json, "$blob") != NULL || json_object_get(json, "$text") != NULL) {
+    if (json_object_get(json, "$blob") != nullptr || json_object_get(json, "$text") != nullptr) {
         a = dr_arena_create(ARENA_BYTES);
         rc = dr_value_from_json(json, a, &key, err);
     }
@@ -64,7 +65,7 @@ static enum dr_code parse_key(const char *text, struct rows_keys *keys, struct d
 static void destroy(void *state)
 {
     struct state *s = state;
-    if (s != NULL) {
+    if (s != nullptr) {
         keys_filter_destroy(s->filter);
         keys_value_fini(&s->value);
         dr_str_fini(&s->json);
@@ -78,13 +79,13 @@ static enum dr_code create(const json_t *filter, struct rows_keys *hints, void *
 {
     struct state *s = dr_calloc(1, sizeof *s);
     enum dr_code rc = DR_OK;
-    if (filter != NULL) {
+    if (filter != nullptr) {
         rc = keys_filter_create(filter, hints, &s->filter, err);
     }
     if (rc != DR_OK) {
         destroy(s);
     }
-    *state_out = rc == DR_OK ? s : NULL;
+    *state_out = rc == DR_OK ? s : nullptr;
     return rc;
 }
 
@@ -115,7 +116,7 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
     bool is_match = true;
     s->has_more = false;
     DR_TRY(keys_value_open(&s->value, item, parts, err));
-    if (s->filter != NULL) {
+    if (s->filter != nullptr) {
         DR_TRY(keys_filter_match(s->filter, key, &s->value, &is_match, err));
     }
     if (!is_match) {
@@ -134,7 +135,7 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
 static enum dr_code next(void *state, const struct dr_value **value_out, struct dr_err *err)
 {
     struct state *s = state;
-    *value_out = NULL;
+    *value_out = nullptr;
     if (!s->has_more) {
         return DR_OK;
     }

@@ -17,7 +17,7 @@ static const struct dr_store_exemption exemptions[] = {
     {"exact-cursors", "SCAN resumes only at the start of a page"},
     {"exact-bytes", "the size of a small value is known only after reading it"},
     {"selective-probes", "only the script that deletes checks the conditions again"},
-    {0}};
+    {}};
 
 const struct dr_store_description dr_redis_description = {
     .name = "redis",

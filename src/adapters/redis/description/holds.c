@@ -19,10 +19,10 @@ static bool shares_redis_port(const char *url_a, const char *identity_a, const c
 {
     struct dr_url_part x = dr_url_split(url_a, true).hosts;
     const struct dr_url_part others = dr_url_split(url_b, true).hosts;
-    bool is_shared = x.at == NULL || others.at == NULL;
-    while (!is_shared && x.at != NULL) {
+    bool is_shared = x.at == nullptr || others.at == nullptr;
+    while (!is_shared && x.at != nullptr) {
         const uint32_t port = next_redis_port(&x);
-        for (struct dr_url_part y = others; !is_shared && y.at != NULL;) {
+        for (struct dr_url_part y = others; !is_shared && y.at != nullptr;) {
             is_shared = next_redis_port(&y) == port;
         }
     }

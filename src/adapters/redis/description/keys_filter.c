@@ -129,9 +129,9 @@ static bool give_hints(const struct keys_filter *f, struct rows_keys *hints)
 enum dr_code keys_filter_create(const json_t *json, struct rows_keys *hints,
                                 struct keys_filter **out, struct dr_err *err)
 {
-    const struct dr_filter *given = NULL;
+    const struct dr_filter *given = nullptr;
     struct keys_filter *f = dr_calloc(1, sizeof *f);
-    *out = NULL;
+    *out = nullptr;
     f->arena = dr_arena_create(ARENA_BYTES);
     f->prefix_bytes = NUMBER_BYTES_MAX;
     enum dr_code rc = dr_filter_parse(json, f->arena, &given, err);
@@ -151,7 +151,7 @@ enum dr_code keys_filter_create(const json_t *json, struct rows_keys *hints,
 
 void keys_filter_destroy(struct keys_filter *f)
 {
-    if (f != NULL) {
+    if (f != nullptr) {
         dr_arena_destroy(f->arena);
         dr_str_fini(&f->prefix);
         dr_free(f);
@@ -192,8 +192,8 @@ static void note_member(struct keys_filter *f, const struct dr_span *name, struc
 {
     for (struct term *t = f->term; t < f->term + f->term_count; t++) {
         if (t->column == VALUE &&
-            (t->field == NULL || (name != NULL && name->bytes == strlen(t->field) &&
-                                  memcmp(name->at, t->field, name->bytes) == 0))) {
+            (t->field == nullptr || (name != nullptr && name->bytes == strlen(t->field) &&
+                                     memcmp(name->at, t->field, name->bytes) == 0))) {
             note_string(t, text);
         }
     }
@@ -207,7 +207,7 @@ static void note_element(struct keys_filter *f, enum keys_kind kind, struct dr_e
     } else if (kind == KEYS_HASH) {
         note_member(f, &first, dr_element_string(e));
     } else if (kind != KEYS_STREAM) {
-        note_member(f, NULL, first);
+        note_member(f, nullptr, first);
     } else {
         while (first.bytes > 0 && e->strings.bytes > 0) {
             const struct dr_span name = dr_element_string(e);
@@ -229,11 +229,11 @@ static enum dr_code note_value(struct keys_filter *f, struct keys_value *v, stru
         }
     }
     if (v->kind == KEYS_STRING) {
-        note_member(f, NULL, (struct dr_span){dr_str_text(&f->prefix), f->prefix.len});
+        note_member(f, nullptr, (struct dr_span){dr_str_text(&f->prefix), f->prefix.len});
     }
     for (struct term *t = f->term; t < f->term + f->term_count; t++) {
         const bool is_null_test = t->op == DR_F_IS_NULL || t->op == DR_F_NOT_NULL;
-        if (t->column == VALUE && t->field == NULL && is_null_test) { /* also an empty stream */
+        if (t->column == VALUE && t->field == nullptr && is_null_test) { /* also an empty stream */
             t->has_value = v->kind != KEYS_UNKNOWN;
         }
     }

@@ -52,7 +52,7 @@ static void write_field(struct dr_str *out, struct dr_element *e)
 {
     const struct dr_span name = dr_element_string(e);
     const bool has_expiry = e->string_count > 2;
-    if (dr_is_utf8(name.at, name.bytes) && memchr(name.at, 0, name.bytes) == NULL &&
+    if (dr_is_utf8(name.at, name.bytes) && memchr(name.at, 0, name.bytes) == nullptr &&
         !starts_with(name, "$text") && !starts_with(name, "$dump")) {
         dr_json_write_string(out, name.at, name.bytes);
     } else {

@@ -45,13 +45,13 @@ enum dr_code keys_value_open(struct keys_value *v, const struct dr_archive_item 
     static const uint32_t counts[] = {[KEYS_DUMP_FORM] = DUMP_VALUES,
                                       [KEYS_PLAIN_FORM] = PLAIN_VALUES,
                                       [KEYS_BIG_FORM] = BIG_VALUES};
-    struct dr_value value[BIG_VALUES] = {0};
+    struct dr_value value[BIG_VALUES] = {};
     uint32_t count = 0;
     v->parts = parts;
     v->form = KEYS_NO_FORM;
     v->type = (struct dr_span){"", 0};
     v->expires_ms = -1;
-    if (item->value == NULL) {
+    if (item->value == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_values_decode(item->value, item->value_len, value, BIG_VALUES, &count, err));
@@ -74,20 +74,20 @@ enum dr_code keys_value_open(struct keys_value *v, const struct dr_archive_item 
 
 enum dr_code keys_value_rewind(struct keys_value *v, struct dr_err *err)
 {
-    const char *type = NULL;
+    const char *type = nullptr;
     v->text = v->piece = (struct dr_span){"", 0};
     v->pieces_read = 0;
     v->kind = keys_kind_of(v->type);
     if (v->form == KEYS_DUMP_FORM) {
         rdb_open(&v->rdb, v->payload, &v->buffer, &type);
-        v->kind = type == NULL ? KEYS_DUMP : keys_kind_of((struct dr_span){type, strlen(type)});
-        v->text = type == NULL ? v->payload : v->rdb.rest;
+        v->kind = type == nullptr ? KEYS_DUMP : keys_kind_of((struct dr_span){type, strlen(type)});
+        v->text = type == nullptr ? v->payload : v->rdb.rest;
         return DR_OK;
     }
     if (v->form == KEYS_PLAIN_FORM) {
         v->text = v->payload;
     } else if (v->form == KEYS_NO_FORM ||
-               (v->part_count > 0 && (v->parts == NULL || v->parts->get == NULL))) {
+               (v->part_count > 0 && (v->parts == nullptr || v->parts->get == nullptr))) {
         v->kind = KEYS_UNKNOWN;
     }
     return v->kind == KEYS_DUMP ? fail_malformed(err) : DR_OK;
@@ -156,14 +156,14 @@ void keys_value_fini(struct keys_value *v)
 bool keys_parse_number(struct dr_span text, struct dr_value *out)
 {
     char copy[NUMBER_BYTES_MAX];
-    char *end = NULL;
+    char *end = nullptr;
     if (text.bytes == 0 || text.bytes >= sizeof copy || isspace((unsigned char)text.at[0])) {
         return false;
     }
     memcpy(copy, text.at, text.bytes);
     copy[text.bytes] = '\0';
     *out = (struct dr_value){.type = DR_V_REAL, .r = strtod(copy, &end)};
-    if (end != copy + text.bytes || isnan(out->r) || strpbrk(copy, "xX") != NULL) {
+    if (end != copy + text.bytes || isnan(out->r) || strpbrk(copy, "xX") != nullptr) {
         return false;
     }
     out->type = dr_parse_i64(copy, &out->i) ? DR_V_INT : DR_V_REAL;

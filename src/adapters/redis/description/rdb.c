@@ -58,7 +58,7 @@ static const struct rdb_layout *find_layout(struct dr_span payload)
 {
     const uint8_t *at = (const uint8_t *)payload.at;
     if (payload.bytes <= FOOTER_BYTES) {
-        return NULL;
+        return nullptr;
     }
     const bool is_valkey = dr_get_le(at + payload.bytes - FOOTER_BYTES, 2) >= VALKEY_VERSION_MIN;
     for (size_t i = 0; i < sizeof layouts / sizeof layouts[0]; i++) {
@@ -67,7 +67,7 @@ static const struct rdb_layout *find_layout(struct dr_span payload)
             return &layouts[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Adds a third string to the element that begins at `start`. */
@@ -178,12 +178,12 @@ static void check_nodes(struct rdb_reader *r, struct dr_str *piece)
 void rdb_open(struct rdb_reader *r, struct dr_span payload, struct dr_str *piece,
               const char **type_out)
 {
-    *type_out = NULL;
+    *type_out = nullptr;
     r->layout = find_layout(payload);
     r->start_count = 0;
     r->rest = (struct dr_span){"", 0};
     dr_str_clear(&r->unpacked);
-    if (r->layout == NULL) {
+    if (r->layout == nullptr) {
         return;
     }
     const bool is_string = r->layout == &layouts[0];
@@ -193,7 +193,7 @@ void rdb_open(struct rdb_reader *r, struct dr_span payload, struct dr_str *piece
         r->rest = rdb_take_string(&r->in, &r->unpacked);
     }
     check_nodes(r, piece);
-    *type_out = !r->in.is_broken && r->in.at == r->in.end ? r->layout->type : NULL;
+    *type_out = !r->in.is_broken && r->in.at == r->in.end ? r->layout->type : nullptr;
     if (!is_string) {
         begin_value(r, payload);
     }

@@ -63,7 +63,7 @@ uint64_t rdb_take_number(struct rdb_input *in)
 /* LZF is a sequence of literal runs, and of copies from the last 8 KiB of the output. */
 static bool decompress(struct dr_span packed, uint64_t bytes, struct dr_str *out)
 {
-    char match[LZF_MATCH_BYTES_MAX] = {0};
+    char match[LZF_MATCH_BYTES_MAX] = {};
     struct rdb_input in = {(const uint8_t *)packed.at, (const uint8_t *)packed.at + packed.bytes,
                            bytes > RDB_UNPACKED_BYTES_MAX};
     while (in.at < in.end && !in.is_broken && out->len < bytes) {

@@ -191,7 +191,7 @@ static void write_group(struct group_writer *w)
 void rdb_add_stream_state(struct rdb_reader *r, unsigned version, struct dr_str *piece)
 {
     struct group_writer w = {.r = r, .version = version};
-    struct stream_id max_deleted = {0};
+    struct stream_id max_deleted = {};
     uint64_t added = rdb_take_number(&r->in); /* the length, as a server assumes for version 1 */
     const struct stream_id last = take_id(&r->in);
     if (version >= 2) {

@@ -8,12 +8,12 @@
 
 static json_t *select_job(const struct dr_subject_selection *sel)
 {
-    const bool is_list = sel->lookup == NULL || sel->lookup->by == DR_SUBJECT_BY_KEY;
+    const bool is_list = sel->lookup == nullptr || sel->lookup->by == DR_SUBJECT_BY_KEY;
     json_t *list = json_array();
     for (size_t n = sel->from; n < sel->upto; n++) {
         const char *text = dr_subject_text(sel, n, 0);
-        DR_AUTO(str) struct dr_str quoted = {0};
-        if (sel->lookup != NULL && text[0] == '"') {
+        DR_AUTO(str) struct dr_str quoted = {};
+        if (sel->lookup != nullptr && text[0] == '"') {
             dr_redis_name_add_quoted(text, strlen(text), &quoted);
         }
         dr_json_push(&list, json_string(quoted.len > 0 ? quoted.data : text));

@@ -33,7 +33,7 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
 {
     const json_t *entry = json_array_get(json_object_get(schema, "tables"), 0);
     const char *bucket = dr_json_get_text(entry, "table");
-    if (bucket == NULL) {
+    if (bucket == nullptr) {
         return dr_fail(err, DR_CORRUPT, "the archive does not name the objects' bucket");
     }
     *out = (struct dr_archived_table){.kind = DR_ARCHIVED_OBJECT, .engine = "s3"};
@@ -63,7 +63,7 @@ static void forget_item(struct state *s)
 static void destroy(void *state)
 {
     struct state *s = state;
-    if (s != NULL) {
+    if (s != nullptr) {
         forget_item(s);
         dr_arena_destroy(s->arena);
         dr_free(s);
@@ -83,10 +83,11 @@ static enum dr_code create(const json_t *filter, struct rows_keys *hints, void *
                            struct dr_err *err)
 {
     struct state *s = dr_calloc(1, sizeof *s);
-    *state_out = NULL;
+    *state_out = nullptr;
     s->arena = dr_arena_create(ARENA_BYTES);
-    enum dr_code rc = filter == NULL ? DR_OK : dr_filter_parse(filter, s->arena, &s->filter, err);
-    for (uint32_t i = 0; rc == DR_OK && s->filter != NULL && i < s->filter->term_count; i++) {
+    enum dr_code rc =
+        filter == nullptr ? DR_OK : dr_filter_parse(filter, s->arena, &s->filter, err);
+    for (uint32_t i = 0; rc == DR_OK && s->filter != nullptr && i < s->filter->term_count; i++) {
         if (find_column(s->filter->term[i].field) > VERSIONS) {
             rc = dr_fail(err, DR_INPUT,
                          "filter: objects are filtered by key, bytes, content_type and versions");
@@ -108,9 +109,9 @@ static const struct dr_value *give_value(void *arg, const char *field)
 
 static struct dr_value text_value(const char *text)
 {
-    return (struct dr_value){.type = text == NULL ? DR_V_NULL : DR_V_TEXT,
+    return (struct dr_value){.type = text == nullptr ? DR_V_NULL : DR_V_TEXT,
                              .data = text,
-                             .len = text == NULL ? 0 : strlen(text)};
+                             .len = text == nullptr ? 0 : strlen(text)};
 }
 
 static enum dr_code start(void *state, const struct dr_archive_item *item,
@@ -118,7 +119,7 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
 {
     struct state *s = state;
     forget_item(s);
-    if ((s->history = dr_objects_history(item->value, item->value_len)) == NULL) {
+    if ((s->history = dr_objects_history(item->value, item->value_len)) == nullptr) {
         return dr_fail(err, DR_CORRUPT, "an archived object is malformed");
     }
     size_t at = json_array_size(s->history) - 1;
@@ -128,8 +129,8 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
     const json_t *version = json_array_get(s->history, at);
     const json_t *headers = json_object_get(version, "headers"),
                  *tags = json_object_get(version, "tags");
-    if ((json_is_object(headers) && (s->headers = dr_json_text(headers)) == NULL) ||
-        (json_is_object(tags) && (s->tags = dr_json_text(tags)) == NULL)) {
+    if ((json_is_object(headers) && (s->headers = dr_json_text(headers)) == nullptr) ||
+        (json_is_object(tags) && (s->tags = dr_json_text(tags)) == nullptr)) {
         return dr_fail_text(err);
     }
     s->row[KEY] = (struct dr_value){.type = DR_V_TEXT, .data = item->key, .len = item->key_len};
@@ -140,14 +141,14 @@ static enum dr_code start(void *state, const struct dr_archive_item *item,
         (struct dr_value){.type = DR_V_INT, .i = (int64_t)json_array_size(s->history)};
     s->row[HEADERS] = text_value(s->headers);
     s->row[TAGS] = text_value(s->tags);
-    s->has_row = s->filter == NULL || dr_filter_match(s->filter, give_value, s);
+    s->has_row = s->filter == nullptr || dr_filter_match(s->filter, give_value, s);
     return DR_OK;
 }
 
 static enum dr_code next(void *state, const struct dr_value **value_out, struct dr_err *err)
 {
     struct state *s = state;
-    *value_out = s->has_row ? s->row : NULL;
+    *value_out = s->has_row ? s->row : nullptr;
     s->has_row = false;
     return DR_OK;
 }

@@ -18,7 +18,7 @@ static const struct dr_store_exemption exemptions[] = {
     {"memory-errors", "a reply that does not fit into memory counts as a lost reply"},
     {"checked-cursors", "a cursor is a name, and a shortened name is another name"},
     {"exact-bytes", "a listing gives the size of the contents, but not of the headers"},
-    {0}};
+    {}};
 
 const struct dr_store_description dr_s3_description = {
     .name = "s3",

@@ -35,7 +35,7 @@ static const char *after_scheme(const char *url)
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_s3_purge *d = r->details;
-    const json_t *ignored = NULL;
+    const json_t *ignored = nullptr;
     (void)dr_jr_array(jr, "keys", false, DR_OBJECTS_LISTED_MAX, &ignored);
     (void)dr_jr_array(jr, "prefixes", false, DR_OBJECTS_LISTED_MAX, &ignored);
     (void)dr_jr_any(jr, "before_ms", false, &ignored); /* every plan replaces these three */
@@ -57,7 +57,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
 {
     const struct dr_s3_purge *d = r->details;
-    return d->selection.entry->text[0] != '\0' || r->age != NULL || r->whole_collection
+    return d->selection.entry->text[0] != '\0' || r->age != nullptr || r->whole_collection
                ? DR_OK
                : dr_fail(err, DR_REFUSED,
                          "no objects are named; give ‹prefixes›, ‹keys› or ‹older_than›, or "
@@ -68,17 +68,17 @@ static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
 static const char *find_archives(const struct dr_request *r, const struct dr_context *context)
 {
     const struct dr_s3_purge *d = r->details;
-    if (context == NULL || context->archive_url == NULL) {
-        return NULL;
+    if (context == nullptr || context->archive_url == nullptr) {
+        return nullptr;
     }
     const char *location = after_scheme(context->archive_url);
     const size_t bytes = strcspn(location, "/");
     if (bytes != strlen(d->bucket) || strncmp(location, d->bucket, bytes) != 0) {
-        return NULL;
+        return nullptr;
     }
     location += bytes + strspn(location + bytes, "/");
-    return location[0] == '\0' && context->queue != NULL ? dr_queue_installation(context->queue)
-                                                         : location;
+    return location[0] == '\0' && context->queue != nullptr ? dr_queue_installation(context->queue)
+                                                            : location;
 }
 
 static enum dr_code spare_archives(struct dr_request *r, const char *location, struct dr_err *err)
@@ -106,21 +106,21 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
     (void)json_object_del(r->json, "spared");
     (void)json_object_del(r->json, "planned_on");
     (void)json_object_del(r->json, "before_ms");
-    if (r->age != NULL) {
+    if (r->age != nullptr) {
         dr_age_fix(r->age, r->planned_at, 0);
         DR_TRY(dr_json_set(r->json, "before_ms", json_integer(r->age->cutoff), err));
     }
-    return archives == NULL ? DR_OK : spare_archives(r, archives, err);
+    return archives == nullptr ? DR_OK : spare_archives(r, archives, err);
 }
 
 static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = nullptr;
     r->may_select_all = true;
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     DR_TRY(
         dr_json_set(r->json, "planned_on", json_incref(json_object_get(extra, "planned_on")), err));
-    if (r->age != NULL && s->collection->rows_matched > 0) {
+    if (r->age != nullptr && s->collection->rows_matched > 0) {
         dr_age_note_oldest(r->age, dr_json_get_integer(extra, "oldest_ms"), r->age->span);
     }
     return DR_OK;
@@ -138,7 +138,7 @@ static void narrow(const struct dr_request *r, const struct dr_collection *c, ui
 
 static void show_entries(struct dr_plan *p, const struct dr_objects_selection *s, bool is_prefix)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     size_t count = 0;
     for (size_t i = 0; i < s->count; i++) {
         const char *name = s->entry[i].text;
@@ -166,7 +166,7 @@ static void add_scope(struct dr_plan *p, const struct dr_s3_purge *d)
     dr_plan_add_scope(p, "server", "%s", endpoint[0] == '\0' ? "Amazon S3" : endpoint);
     show_entries(p, &d->selection, true);
     show_entries(p, &d->selection, false);
-    if (spared != NULL) {
+    if (spared != nullptr) {
         dr_plan_add_scope(p, "except", "drover's archives in %s", spared);
     }
     const json_int_t others = dr_json_get_integer(p->extra, "of_archives");
@@ -186,7 +186,7 @@ static void warn_if_emptied(struct dr_plan *p, const struct dr_collection *c)
 {
     const struct dr_s3_purge *d = p->request->details;
     struct dr_collection named = *c;
-    if (p->request->age == NULL || json_object_get(p->request->json, "keys") != NULL) {
+    if (p->request->age == nullptr || json_object_get(p->request->json, "keys") != nullptr) {
         return;
     }
     named.name = dr_plan_text(p, "s3://%s/%s%s", d->bucket, d->selection.entry->text,
@@ -240,10 +240,10 @@ static const struct dr_option options[] = {
      .type = DR_OPT_TEXT},
     {"older-than", "AGE", "only objects that were last changed before this: 30d, 6mo, 7y",
      DR_OPT_TEXT, .key = "older_than.age", .shown = 2, .traits = DR_KEY_SELECTS},
-    {"whole-collection", NULL, "allow a purge of every object of the bucket", DR_OPT_FLAG,
+    {"whole-collection", nullptr, "allow a purge of every object of the bucket", DR_OPT_FLAG,
      .key = "whole_collection", .shown_as = "allow-all"},
     DR_OPTIONS_ERASE,
-    {0},
+    {},
 };
 
 /* Adds the lines of the option's file to the job's list. */
@@ -251,15 +251,15 @@ static enum dr_code add_file(struct dr_draft *d, const char *option, const char 
                              struct dr_err *err)
 {
     const char *path = dr_json_get_text(d->given, option);
-    DR_AUTO(free) char *text = NULL;
-    if (path == NULL) {
+    DR_AUTO(free) char *text = nullptr;
+    if (path == nullptr) {
         return DR_OK;
     }
     json_t *list = json_object_get(d->job, key);
-    list = list != NULL ? json_incref(list) : json_array();
+    list = list != nullptr ? json_incref(list) : json_array();
     enum dr_code rc = dr_draft_load_list(path, &text, err);
     char *rest = text;
-    for (const char *line = NULL; rc == DR_OK && (line = strsep(&rest, "\n")) != NULL;) {
+    for (const char *line = nullptr; rc == DR_OK && (line = strsep(&rest, "\n")) != nullptr;) {
         if (line[0] != '\0') {
             dr_json_push(&list, json_string(line));
         }

@@ -4,7 +4,7 @@
 
 static json_t *select_job(const struct dr_subject_selection *sel)
 {
-    const bool is_list = sel->lookup == NULL || sel->lookup->by == DR_SUBJECT_BY_KEY;
+    const bool is_list = sel->lookup == nullptr || sel->lookup->by == DR_SUBJECT_BY_KEY;
     json_t *list = json_array();
     for (size_t n = sel->from; n < sel->upto; n++) {
         dr_json_push(&list, json_string(dr_subject_text(sel, n, 0)));

@@ -11,7 +11,7 @@ static const struct dr_store_exemption exemptions[] = {
     {"commands drops", "only table jobs change the shards"},
     {"checked-cursors", "an unknown cursor means a reshard, and the walk starts again"},
     {"collections", "without a map there is no shard to ask, so a restore fails as a whole"},
-    {0}};
+    {}};
 
 const struct dr_store_description dr_sharded_description = {
     .name = "catalog",

@@ -23,8 +23,8 @@
 enum { DAY_BYTES = 10, WHAT_BYTES = 256, WHEN_BYTES = 40, BACKUP_BYTES_MAX = 1024 * 1024 * 1024 };
 
 const struct dr_option dr_cli_finalize_options[] = {
-    {"due", NULL, "all erasures whose undo period has ended", .type = DR_OPT_FLAG},
-    {0},
+    {"due", nullptr, "all erasures whose undo period has ended", .type = DR_OPT_FLAG},
+    {},
 };
 
 const struct dr_option dr_cli_replay_options[] = {
@@ -33,19 +33,19 @@ const struct dr_option dr_cli_replay_options[] = {
      .key = "since"},
     {"finish", "OP", "only erase what legal holds kept from this erasure", DR_OPT_U64,
      .key = "finish"},
-    {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},
+    {"dry-run", nullptr, "only show the plan", .type = DR_OPT_FLAG},
     {"archive-days", "DAYS", "keep what was erased this long (default 30)", DR_OPT_DAYS,
      .key = "archive_days"},
     {"note", "TEXT", "a remark for the certificate", DR_OPT_TEXT, .key = "note"},
     DR_OPTION_REQUIRE_VERIFIED,
     DR_OPTIONS_SPEED,
-    {0},
+    {},
 };
 
 const struct dr_option dr_cli_settle_options[] = {
     {"reason", "TEXT", "what was done, or why nothing is needed; do not name the person",
      DR_OPT_TEXT, .is_required = true, .shown_as = "note"},
-    {0},
+    {},
 };
 
 /* ---- list ---- */
@@ -53,7 +53,7 @@ const struct dr_option dr_cli_settle_options[] = {
 static void add_day(const json_t *record, const char *key, struct dr_str *cell)
 {
     const char *when = dr_json_get_text(record, key);
-    dr_str_addf(cell, "%.*s", DAY_BYTES, when != NULL ? when : "-");
+    dr_str_addf(cell, "%.*s", DAY_BYTES, when != nullptr ? when : "-");
 }
 
 /* Returns a text for dr_free, or NULL if there is nothing to say. */
@@ -65,12 +65,12 @@ static char *describe_settlement(const json_t *record)
             "not settled; erase again, or use drover subject settle %lld --note TEXT",
             dr_json_get_integer(record, "operation"));
     }
-    if (dr_json_get_text(record, "settled_by") != NULL) {
+    if (dr_json_get_text(record, "settled_by") != nullptr) {
         return dr_asprintf("settled by %s on %.*s: %s", dr_json_get_string(record, "settled_by"),
                            DAY_BYTES, dr_json_get_string(record, "settled_at"),
                            dr_json_get_string(record, "settled_note"));
     }
-    return later != 0 ? dr_asprintf("settled by erasure %lld, which is verified", later) : NULL;
+    return later != 0 ? dr_asprintf("settled by erasure %lld, which is verified", later) : nullptr;
 }
 
 static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
@@ -93,7 +93,7 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
     add_day(record, "done_at", &cell[5]);
     add_day(record, "final_at", &cell[6]);
     for (size_t i = 0; i < sizeof notes / sizeof notes[0]; i++) {
-        if (notes[i] != NULL) {
+        if (notes[i] != nullptr) {
             dr_str_add(&cell[7], "  ");
             dr_print_cell(&cell[7], notes[i], 0, false);
             dr_str_addc(&cell[7], '\n');
@@ -113,7 +113,7 @@ static enum dr_code put_list(const struct dr_cli *c, json_t *list, const char *n
                                                {.head = "due"},
                                                {.head = "done"},
                                                {.head = "final"}};
-    struct dr_str out = {0};
+    struct dr_str out = {};
     if (c->is_json) {
         return dr_cli_put_json(json_pack("{s:o}", "erasures", list), err);
     }
@@ -136,15 +136,15 @@ static enum dr_code read_identity(const struct dr_cli *c, json_t **out, struct d
         return dr_fail(err, DR_USAGE, "name the person as IDENTITY=VALUE, such as email=...");
     }
     *out = json_pack("{s#:s}", word, (int)name_bytes, word + name_bytes + 1);
-    return *out == NULL ? dr_fail(err, DR_USAGE, "the identity is not valid UTF-8") : DR_OK;
+    return *out == nullptr ? dr_fail(err, DR_USAGE, "the identity is not valid UTF-8") : DR_OK;
 }
 
 enum dr_code dr_cli_subject_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *identity = NULL;
-    json_t *list = NULL;
+    DR_AUTO(json) json_t *identity = nullptr;
+    json_t *list = nullptr;
     DR_TRY(c->word_count > 0 ? read_identity(c, &identity, err) : DR_OK);
-    if (identity != NULL && c->served != NULL) {
+    if (identity != nullptr && c->served != nullptr) {
         DR_TRY(dr_access_check_person_lookup(c->served->call, err));
     }
     DR_TRY(dr_cli_queue(c, true, err));
@@ -172,10 +172,10 @@ static enum dr_code note_closed(void *arg, const struct dr_op *op, uint64_t byte
                                 const struct dr_err *failure, struct dr_err *err)
 {
     struct closing *x = arg;
-    if (failure != NULL && x->failure.code == DR_OK) {
+    if (failure != nullptr && x->failure.code == DR_OK) {
         x->failure = *failure;
     }
-    return failure != NULL ? DR_OK : add_record(x->queue, op->id, x->list, err);
+    return failure != nullptr ? DR_OK : add_record(x->queue, op->id, x->list, err);
 }
 
 static enum dr_code finalize_due(struct dr_cli *c, json_t *list, struct dr_err *err)
@@ -195,7 +195,7 @@ static enum dr_code finalize_one(struct dr_cli *c, json_t *list, struct dr_err *
     char what[WHAT_BYTES];
     char when[WHEN_BYTES];
     char items[DR_SHOW_ITEMS_BYTES];
-    struct dr_erasure e = {0};
+    struct dr_erasure e = {};
     struct dr_op op;
     DR_TRY(dr_cli_op(c, &op, err));
     DR_TRY(dr_queue_erasure(c->queue, op.id, &e, err));
@@ -243,11 +243,11 @@ static bool fill_task(void *list, uint64_t row, struct dr_str *cell)
     dr_str_add(&cell[2],
                dr_json_get_text_or(task, "task",
                                    dr_json_get_text_or(task, "error", "its party will be called")));
-    if (sent != NULL) {
+    if (sent != nullptr) {
         DR_AUTO(secret) char *text = dr_json_text_in_order(sent);
         dr_str_addf(&cell[3], "  %s\n", text);
     }
-    if (dr_json_get_text(task, "waits_because") != NULL) {
+    if (dr_json_get_text(task, "waits_because") != nullptr) {
         dr_str_add(&cell[3], "  NOT YET: ");
         dr_print_cell(&cell[3], dr_json_get_text(task, "waits_because"), 0, false);
         dr_str_addc(&cell[3], '\n');
@@ -257,7 +257,7 @@ static bool fill_task(void *list, uint64_t row, struct dr_str *cell)
 
 static enum dr_code read_tasks(struct dr_cli *c, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *erasures = NULL;
+    DR_AUTO(json) json_t *erasures = nullptr;
     struct dr_op op;
     if (c->word_count > 0) {
         DR_TRY(dr_cli_need(c, DR_ROLE_ROWS, "showing identifiers", err));
@@ -265,7 +265,7 @@ static enum dr_code read_tasks(struct dr_cli *c, json_t **out, struct dr_err *er
         DR_TRY(dr_erasure_tasks(c->queue, op.id, true, out, err));
         return dr_cli_audit_rows(c, op.id, err);
     }
-    DR_TRY(dr_erasure_list(c->queue, NULL, &erasures, err));
+    DR_TRY(dr_erasure_list(c->queue, nullptr, &erasures, err));
     *out = json_pack("{s:[], s:[]}", "tasks", "waiting_tasks");
     DR_JSON_EACH (erasure, erasures) {
         DR_JSON_MEMBERS (name, list, *out) {
@@ -280,8 +280,8 @@ enum dr_code dr_cli_subject_tasks(struct dr_cli *c, int *exit_out, struct dr_err
     static const struct dr_column columns[] = {{.head = "operation", .is_number = true},
                                                {.head = "entry"},
                                                {.head = "task", .is_prose = true}};
-    DR_AUTO(json) json_t *lists = NULL;
-    struct dr_str out = {0};
+    DR_AUTO(json) json_t *lists = nullptr;
+    struct dr_str out = {};
     DR_TRY(dr_cli_queue(c, true, err));
     DR_TRY(read_tasks(c, &lists, err));
     if (c->is_json) {
@@ -332,14 +332,14 @@ enum dr_code dr_cli_subject_settle(struct dr_cli *c, int *exit_out, struct dr_er
 
 enum dr_code dr_cli_subject_replay(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    const char *path = dr_args_text(c->args, "map", NULL);
+    const char *path = dr_args_text(c->args, "map", nullptr);
     DR_AUTO(json)
     json_t *job = json_pack("{s:s, s:b}", "kind", dr_subject_service()->kind->name, "replay", true);
     DR_TRY(dr_cli_add_options(c, job, err));
-    if (path != NULL) {
+    if (path != nullptr) {
         DR_TRY(dr_review_add_map(job, path, err));
     }
-    if (c->server == NULL) {
+    if (c->server == nullptr) {
         DR_TRY(dr_cli_queue(c, true, err));
     }
     return dr_cli_run_job(c, job, "job", exit_out, err);
@@ -359,13 +359,13 @@ static enum dr_code put_count(const struct dr_cli *c, const char *verb, uint64_t
 
 enum dr_code dr_cli_subject_backup(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *all = NULL;
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *all = nullptr;
+    DR_AUTO(free) char *text = nullptr;
     DR_TRY(dr_cli_queue(c, true, err));
     DR_TRY(dr_erasure_export(c->queue, &all, err));
     text = dr_json_text_in_order(all);
     c->error_source = DR_AT_NOTHING;
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_file_replace(c->word[0], text, strlen(text), err));
@@ -375,8 +375,8 @@ enum dr_code dr_cli_subject_backup(struct dr_cli *c, int *exit_out, struct dr_er
 
 enum dr_code dr_cli_subject_import(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *all = NULL;
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *all = nullptr;
+    DR_AUTO(free) char *text = nullptr;
     size_t bytes = 0;
     uint64_t added = 0;
     c->error_source = DR_AT_NOTHING;

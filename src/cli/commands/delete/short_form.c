@@ -24,7 +24,7 @@ static enum dr_code load_config(const char *path, json_t **out, struct dr_err *e
 
 static enum dr_code check_required(const struct dr_cli *c, struct dr_err *err)
 {
-    for (const struct dr_option *o = c->command->options; o->name != NULL; o++) {
+    for (const struct dr_option *o = c->command->options; o->name != nullptr; o++) {
         if (o->is_required && !dr_args_has(c->args, o->name)) {
             return dr_fail(err, DR_USAGE, "drover %s needs --%s; see drover help %s",
                            c->command->name, dr_option_shown(o), c->command->name);
@@ -40,16 +40,16 @@ static enum dr_code build_job(const struct dr_cli *c, struct dr_draft *d, struct
                ? load_config(dr_args_text(c->args, "config", ""), &d->config, err)
                : check_required(c, err));
     DR_TRY(dr_cli_fill_job(c, d->given, d->job, err));
-    json_t *words = NULL;
+    json_t *words = nullptr;
     if (form->takes_words) {
         DR_TRY(dr_cli_take_words(c, &words, err));
     }
-    if (form->name_key != NULL &&
+    if (form->name_key != nullptr &&
         json_object_set_new(d->job, form->name_key,
                             form->takes_words ? words : json_string(c->word[0])) != 0) {
         return dr_fail(err, DR_INPUT, "the %s's name is not valid UTF-8", form->name_key);
     }
-    return form->finish != NULL ? form->finish(d, err) : DR_OK;
+    return form->finish != nullptr ? form->finish(d, err) : DR_OK;
 }
 
 /* Opens the log that the configuration file names, before there is anything to log. */
@@ -59,7 +59,7 @@ static enum dr_code open_log(struct dr_cli *c, const struct dr_draft *d, struct 
         c->log_level = d->log_level;
         c->is_log_level_given = true;
     }
-    if (d->log_file == NULL) {
+    if (d->log_file == nullptr) {
         return DR_OK;
     }
     const char *before = c->config.log_file;
@@ -76,12 +76,12 @@ static void say_start(struct dr_cli *c, const json_t *job)
     char when[WHEN_BYTES];
     const char *store = dr_json_get_text(job, "store");
     const char *database = dr_json_get_text(job, "database");
-    if (database != NULL) { /* not checked yet: it may be the URL, in the wrong option */
+    if (database != nullptr) { /* not checked yet: it may be the URL, in the wrong option */
         database = dr_secret_hide(database, strlen(database), name, sizeof name);
     }
     dr_cli_say(c, "%s of %s on %s: %s, started %s", c->command->kind->form->title,
-               database == NULL ? "?" : database,
-               dr_url_redact(store == NULL ? "?" : store, url, sizeof url),
+               database == nullptr ? "?" : database,
+               dr_url_redact(store == nullptr ? "?" : store, url, sizeof url),
                c->is_dry_run ? "dry run, nothing is touched" : "LIVE",
                dr_show_when(dr_wall_now(), when, sizeof when));
 }
@@ -107,16 +107,16 @@ static enum dr_code run_draft(struct dr_cli *c, const struct dr_draft *d, int *e
     const dr_mono_ms begin = dr_mono_now();
     c->is_dry_run = d->is_dry_run;
     dr_cli_hide_urls(c->args); /* the job has its own copies */
-    if (form->is_detached && c->server != NULL && !c->is_dry_run) {
+    if (form->is_detached && c->server != nullptr && !c->is_dry_run) {
         return dr_cli_submit_there(c, d->job, "job", err);
     }
-    if (form->title == NULL) {
+    if (form->title == nullptr) {
         return dr_cli_run_job(c, d->job, "job", exit_out, err);
     }
     say_start(c, d->job);
     enum dr_code rc = dr_cli_run_job(c, d->job, "job", exit_out, err);
     say_end(c, begin, rc, *exit_out);
-    if (rc != DR_OK && d->log_file != NULL) { /* the caller prints the error on the screen */
+    if (rc != DR_OK && d->log_file != nullptr) { /* the caller prints the error on the screen */
         (void)snprintf(event, sizeof event, "%s failed", form->title);
         dr_log_err(c->log, DR_LOG_ERROR, event, err);
     }
@@ -127,13 +127,13 @@ static enum dr_code answer_or_run(struct dr_cli *c, const struct dr_draft *d, in
                                   struct dr_err *err)
 {
     const struct dr_form *form = c->command->kind->form;
-    DR_AUTO(str) struct dr_str text = {0};
-    DR_AUTO(json) json_t *answer = NULL;
-    if (form->answer != NULL) {
+    DR_AUTO(str) struct dr_str text = {};
+    DR_AUTO(json) json_t *answer = nullptr;
+    if (form->answer != nullptr) {
         dr_cli_hide_urls(c->args);
         DR_TRY(form->answer(d, &answer, &text, err));
     }
-    if (answer == NULL) {
+    if (answer == nullptr) {
         DR_TRY(run_draft(c, d, exit_out, err));
     } else if (c->is_json) {
         DR_TRY(dr_cli_put_json(json_incref(answer), err));

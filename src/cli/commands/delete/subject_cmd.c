@@ -23,18 +23,19 @@ static const char *const formats[FORMAT_COUNT] = {"json", "html"};
 static enum dr_code search(struct dr_cli *c, enum dr_subject_detail detail, json_t **people_out,
                            json_t **out, struct dr_err *err)
 {
-    DR_AUTO(subject_map) struct dr_subject_map *map = NULL;
-    DR_AUTO(json) json_t *words = NULL;
-    DR_AUTO(json) json_t *given = NULL;
+    DR_AUTO(subject_map) struct dr_subject_map *map = nullptr;
+    DR_AUTO(json) json_t *words = nullptr;
+    DR_AUTO(json) json_t *given = nullptr;
     DR_TRY(dr_cli_take_words(c, &words, err));
-    DR_TRY(dr_subject_people_given(words, dr_args_text(c->args, "people-from", NULL), &given, err));
-    DR_TRY(dr_subject_map_load(dr_args_text(c->args, "map", NULL), &map, err));
-    DR_TRY(dr_subject_people_read(map, given, dr_args_text(c->args, "identity", NULL), people_out,
-                                  err));
+    DR_TRY(
+        dr_subject_people_given(words, dr_args_text(c->args, "people-from", nullptr), &given, err));
+    DR_TRY(dr_subject_map_load(dr_args_text(c->args, "map", nullptr), &map, err));
+    DR_TRY(dr_subject_people_read(map, given, dr_args_text(c->args, "identity", nullptr),
+                                  people_out, err));
     if (detail == DR_SUBJECT_ITEMS && json_array_size(*people_out) > 1) {
         return dr_fail(err, DR_USAGE, "a report is about one person; give each identity once");
     }
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (dr_cli_queue(c, true, &why) != DR_OK && why.code != DR_NOT_FOUND) {
         dr_cli_warn("earlier archives are not searched: %s", why.msg);
     }
@@ -45,7 +46,7 @@ static enum dr_code search(struct dr_cli *c, enum dr_subject_detail detail, json
 static void warn(const struct dr_cli *c, const json_t *found)
 {
     const json_t *warnings = json_object_get(found, "warnings");
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     dr_subject_print_not_found(found, &text);
     if (text.len > 0) {
         dr_cli_say(c, "%s", text.data);
@@ -59,9 +60,9 @@ static void warn(const struct dr_cli *c, const json_t *found)
 
 static enum dr_code find(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *people = NULL;
-    DR_AUTO(json) json_t *found = NULL;
-    struct dr_str text = {0};
+    DR_AUTO(json) json_t *people = nullptr;
+    DR_AUTO(json) json_t *found = nullptr;
+    struct dr_str text = {};
     DR_TRY(search(c, DR_SUBJECT_COUNTS, &people, &found, err));
     if (c->is_json) {
         return dr_cli_put_json(json_incref(found), err);
@@ -122,7 +123,7 @@ static enum dr_code write_files(struct dr_cli *c, const json_t *report, const ch
     }
     DR_TRY(dr_dir_make(folder, err));
     for (size_t i = 0; i < FORMAT_COUNT; i++) {
-        DR_AUTO(str) struct dr_str text = {0};
+        DR_AUTO(str) struct dr_str text = {};
         DR_TRY(render(report, formats[i], &text, err));
         DR_TRY(write_new(path[i], &text, err));
     }
@@ -136,11 +137,11 @@ static enum dr_code write_files(struct dr_cli *c, const json_t *report, const ch
 static enum dr_code export_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     char when[WHEN_BYTES];
-    const char *folder = dr_args_text(c->args, "output", NULL);
+    const char *folder = dr_args_text(c->args, "output", nullptr);
     const char *format = dr_args_text(c->args, "format", formats[0]);
-    DR_AUTO(json) json_t *people = NULL;
-    DR_AUTO(json) json_t *found = NULL;
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(json) json_t *people = nullptr;
+    DR_AUTO(json) json_t *found = nullptr;
+    DR_AUTO(str) struct dr_str text = {};
     if (strcmp(format, formats[0]) != 0 && strcmp(format, formats[1]) != 0) {
         return dr_fail(err, DR_USAGE, "--format is json or html");
     }
@@ -151,8 +152,8 @@ static enum dr_code export_report(struct dr_cli *c, int *exit_out, struct dr_err
                                json_object_get(found, "places"));
     (void)json_object_set(report, "outside", json_object_get(found, "outside"));
     warn(c, found);
-    DR_TRY(report == NULL ? dr_fail_text(err) : dr_cli_audit_rows(c, 0, err));
-    if (folder != NULL) {
+    DR_TRY(report == nullptr ? dr_fail_text(err) : dr_cli_audit_rows(c, 0, err));
+    if (folder != nullptr) {
         return write_files(c, report, folder, err);
     }
     DR_TRY(render(report, format, &text, err));
@@ -160,12 +161,12 @@ static enum dr_code export_report(struct dr_cli *c, int *exit_out, struct dr_err
     return DR_OK;
 }
 
-static const struct dr_option find_options[] = {DR_OPTIONS_SUBJECT, {0}};
+static const struct dr_option find_options[] = {DR_OPTIONS_SUBJECT, {}};
 static const struct dr_option export_options[] = {
     DR_OPTION_MAP,
     {"output", "FOLDER", "write report.json and report.html there", .type = DR_OPT_TEXT},
     {"format", "json|html", "what to print without --output (default json)", .type = DR_OPT_TEXT},
-    {0},
+    {},
 };
 
 const struct dr_command dr_cli_subject_find_command = {

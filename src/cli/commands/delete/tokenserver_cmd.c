@@ -37,7 +37,7 @@ struct given {
 static const char *read_variable(const char *name)
 {
     const char *value = getenv(name);
-    return value != NULL && value[0] != '\0' ? value : NULL;
+    return value != nullptr && value[0] != '\0' ? value : nullptr;
 }
 
 static enum dr_code read_secret_file(const char *path, char **out, struct dr_err *err)
@@ -58,23 +58,23 @@ static enum dr_code read_secret_file(const char *path, char **out, struct dr_err
 
 static enum dr_code take_secret(const struct dr_cli *c, struct given *g, struct dr_err *err)
 {
-    const char *file = dr_args_text(c->args, "secret-file", NULL);
+    const char *file = dr_args_text(c->args, "secret-file", nullptr);
     const char *variable = getenv("DROVER_SECRET");
-    const char *word = c->word_count > 0 ? c->word[0] : NULL;
-    if (word != NULL && file != NULL) {
+    const char *word = c->word_count > 0 ? c->word[0] : nullptr;
+    if (word != nullptr && file != nullptr) {
         return dr_fail(err, DR_USAGE, "give the secret once: as SECRET or by --secret-file");
     }
-    if (file != NULL) {
+    if (file != nullptr) {
         return read_secret_file(file, &g->secret, err);
     }
-    const char *text = word != NULL ? word : variable;
-    if (text == NULL || text[0] == '\0') {
+    const char *text = word != nullptr ? word : variable;
+    if (text == nullptr || text[0] == '\0') {
         return dr_fail(err, DR_USAGE,
                        "the master secret is missing: name a file with --secret-file, set "
                        "$DROVER_SECRET, or give it as SECRET");
     }
     g->secret = dr_strdup(text);
-    if (word != NULL) {
+    if (word != nullptr) {
         dr_cli_hide_word(word);
     }
     return DR_OK;
@@ -82,16 +82,16 @@ static enum dr_code take_secret(const struct dr_cli *c, struct given *g, struct 
 
 static enum dr_code take_database(const struct dr_cli *c, struct given *g, struct dr_err *err)
 {
-    const char *option = dr_args_text(c->args, "database", NULL);
-    const char *text = option != NULL ? option : getenv("SYNC_TOKENSERVER__DATABASE_URL");
-    if (text == NULL || text[0] == '\0') {
+    const char *option = dr_args_text(c->args, "database", nullptr);
+    const char *text = option != nullptr ? option : getenv("SYNC_TOKENSERVER__DATABASE_URL");
+    if (text == nullptr || text[0] == '\0') {
         return dr_fail(err, DR_USAGE,
                        "no database: give --url or set $SYNC_TOKENSERVER__DATABASE_URL, "
                        "such as mysql://user:password@host/tokenserver");
     }
     g->database_url = dr_strdup(text);
     /* A stored secret often ends with a newline. */
-    for (size_t n = strlen(text); n > 0 && strchr(" \t\r\n", text[n - 1]) != NULL; n--) {
+    for (size_t n = strlen(text); n > 0 && strchr(" \t\r\n", text[n - 1]) != nullptr; n--) {
         g->database_url[n - 1] = '\0';
     }
     dr_cli_hide_urls(c->args);
@@ -116,7 +116,7 @@ static enum dr_code take_options(const struct dr_args *a, struct dr_tokenserver_
     o->is_oneshot = dr_args_has(a, "oneshot");
     o->is_dry_run = dr_args_has(a, "dryrun");
     o->is_forced = dr_args_has(a, "force");
-    o->override_node = dr_args_text(a, "override_node", NULL);
+    o->override_node = dr_args_text(a, "override_node", nullptr);
     o->has_range_start = dr_args_has(a, "range_start");
     o->range_start = dr_args_i64(a, "range_start", 0);
     o->has_range_end = dr_args_has(a, "range_end");
@@ -127,8 +127,8 @@ static enum dr_code take_options(const struct dr_args *a, struct dr_tokenserver_
     o->breaker_s = dr_args_u64(a, "breaker-rest", o->breaker_s);
     o->uses_proxy_variables = true;
     const char *spanner = read_variable("SYNC_TOKENSERVER__SPANNER_NODE_ID");
-    o->has_spanner_node = spanner != NULL;
-    if (spanner != NULL && !dr_parse_i64(spanner, &o->spanner_node_id)) {
+    o->has_spanner_node = spanner != nullptr;
+    if (spanner != nullptr && !dr_parse_i64(spanner, &o->spanner_node_id)) {
         return dr_fail(err, DR_INPUT, "$SYNC_TOKENSERVER__SPANNER_NODE_ID is not a number");
     }
     if (o->max_per_loop == 0 || o->request_timeout_s == 0 || o->requests_max == 0 ||
@@ -161,7 +161,7 @@ static enum dr_log_level choose_level(const struct dr_cli *c)
         return c->log_level;
     }
     const char *name = read_variable("PYTHON_LOG");
-    for (size_t i = 0; name != NULL && i < sizeof levels / sizeof levels[0]; i++) {
+    for (size_t i = 0; name != nullptr && i < sizeof levels / sizeof levels[0]; i++) {
         if (strcasecmp(name, levels[i].name) == 0) {
             return levels[i].level;
         }
@@ -185,11 +185,11 @@ static void make_statsd(const struct dr_cli *c, struct dr_log *log, struct dr_st
     const char *host = dr_args_text(c->args, "metric_host", read_variable("SYNC_STATSD_HOST"));
     const char *text = read_variable("SYNC_STATSD_PORT");
     uint64_t port = dr_args_u64(c->args, "metric_port", STATSD_PORT);
-    if (text != NULL && !dr_args_has(c->args, "metric_port") &&
+    if (text != nullptr && !dr_args_has(c->args, "metric_port") &&
         (!dr_parse_u64(text, &port) || port == 0 || port > PORT_MAX)) {
         dr_log(log, DR_LOG_WARN, "$SYNC_STATSD_PORT is not a port; no metrics are sent", "value=%s",
                text);
-        host = NULL;
+        host = nullptr;
     }
     dr_statsd_create(host, (uint16_t)port, "tokenserver", out);
 }
@@ -199,13 +199,13 @@ static void make_statsd(const struct dr_cli *c, struct dr_log *log, struct dr_st
 static const char *choose_authorities(const struct dr_args *a, struct dr_log *log)
 {
     static const char *const names[] = {"REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "SSL_CERT_FILE"};
-    const char *path = dr_args_text(a, "ca-file", NULL);
-    for (size_t i = 0; path == NULL && i < sizeof names / sizeof names[0]; i++) {
+    const char *path = dr_args_text(a, "ca-file", nullptr);
+    for (size_t i = 0; path == nullptr && i < sizeof names / sizeof names[0]; i++) {
         path = read_variable(names[i]);
-        if (path != NULL && access(path, R_OK) != 0) {
+        if (path != nullptr && access(path, R_OK) != 0) {
             dr_log(log, DR_LOG_WARN, "cannot read certificate authorities", "variable=%s file=%s",
                    names[i], path);
-            path = NULL;
+            path = nullptr;
         }
     }
     return path;
@@ -224,7 +224,7 @@ static enum dr_code look_at_holds(struct hold_watch *w)
 {
     enum { LOOK_EVERY_MS = 100 };
     struct dr_cli *c = w->cli;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     int64_t version = 0;
     if (w->why.code != DR_OK || dr_mono_now() < w->next_look) {
         return w->why.code;
@@ -234,7 +234,7 @@ static enum dr_code look_at_holds(struct hold_watch *w)
         rc = dr_legal_hold_version(c->queue, &version, &err);
     }
     if (rc == DR_OK && version != w->version) {
-        rc = dr_legal_hold_guard_sql_table(c->queue, w->url, NULL, NULL, "users", &err);
+        rc = dr_legal_hold_guard_sql_table(c->queue, w->url, nullptr, nullptr, "users", &err);
     }
     c->error_source = DR_AT_STORE;
     w->version = version;
@@ -305,7 +305,7 @@ static void log_unit_warnings(const struct dr_args *a, struct dr_log *log)
 static enum dr_code purge_watching(struct dr_cli *c, const struct given *g,
                                    struct dr_tokenserver *purge, struct dr_err *err)
 {
-    struct dr_tokenserver_result result = {0};
+    struct dr_tokenserver_result result = {};
     struct hold_watch watch = {.cli = c, .url = g->database_url};
     enum dr_code rc = DR_OK;
     dr_cli_become_graceful(c);
@@ -322,14 +322,14 @@ static enum dr_code purge_watching(struct dr_cli *c, const struct given *g,
 
 static enum dr_code run_purge(struct dr_cli *c, struct given *g, int *exit_out, struct dr_err *err)
 {
-    struct dr_log *log = NULL;
-    struct dr_statsd *statsd = NULL;
-    struct dr_tokenserver *purge = NULL;
+    struct dr_log *log = nullptr;
+    struct dr_statsd *statsd = nullptr;
+    struct dr_tokenserver *purge = nullptr;
     DR_TRY(make_log(c, &log, err));
     log_unit_warnings(c->args, log);
     g->options.ca_file = choose_authorities(c->args, log);
     make_statsd(c, log, &statsd);
-    if (g->options.override_node != NULL && !g->options.is_forced) {
+    if (g->options.override_node != nullptr && !g->options.is_forced) {
         dr_log_event(log, DR_LOG_WARN, "--override_node does nothing without --force");
     }
     c->error_source = DR_AT_STORE;
@@ -352,7 +352,7 @@ static void dr_auto_given(struct given *g)
 
 static enum dr_code purge_records(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(given) struct given g = {0};
+    DR_AUTO(given) struct given g = {};
     dr_tokenserver_options_default(&g.options);
     DR_TRY(take_options(c->args, &g.options, err));
     DR_TRY(take_secret(c, &g, err));
@@ -383,22 +383,22 @@ static const struct dr_option purge_options[] = {
      .is_optparse = true},
     {"request-timeout", "DURATION", "time limit for one request to a node (default 60s)",
      .type = DR_OPT_DURATION, .is_optparse = true},
-    {"oneshot", NULL, "exit after one run", .type = DR_OPT_FLAG, .is_optparse = true},
-    {"dryrun", NULL, "only log what would be done", .type = DR_OPT_FLAG, .is_optparse = true,
+    {"oneshot", nullptr, "exit after one run", .type = DR_OPT_FLAG, .is_optparse = true},
+    {"dryrun", nullptr, "only log what would be done", .type = DR_OPT_FLAG, .is_optparse = true,
      .shown_as = "dry-run"},
-    {"force", NULL, "also purge records whose node is down", .type = DR_OPT_FLAG,
+    {"force", nullptr, "also purge records whose node is down", .type = DR_OPT_FLAG,
      .is_optparse = true},
     {"override_node", "URL", "with --force: the node that has the copied data", .type = DR_OPT_TEXT,
      .is_optparse = true},
     {"range_start", "UID", "only records above this uid", .type = DR_OPT_I64, .is_optparse = true},
     {"range_end", "UID", "only records below this uid", .type = DR_OPT_I64, .is_optparse = true},
-    {"human_logs", NULL, "log plain text instead of JSON", .type = DR_OPT_FLAG,
+    {"human_logs", nullptr, "log plain text instead of JSON", .type = DR_OPT_FLAG,
      .is_optparse = true},
     {"metric_host", "HOST", "statsd server (default $SYNC_STATSD_HOST)", .type = DR_OPT_TEXT,
      .is_optparse = true},
     {"metric_port", "PORT", "its UDP port (default $SYNC_STATSD_PORT, else 8125)",
      .type = DR_OPT_U64, .is_optparse = true},
-    {"verbose", NULL, "log every record; also -v, -vv", DR_OPT_FLAG, .is_many = true,
+    {"verbose", nullptr, "log every record; also -v, -vv", DR_OPT_FLAG, .is_many = true,
      .is_optparse = true},
     {"concurrency", "N", "concurrent requests in total (default 16)", .type = DR_OPT_U64},
     {"per-node", "N", "concurrent requests to one node (default 4)", .type = DR_OPT_U64},
@@ -406,7 +406,7 @@ static const struct dr_option purge_options[] = {
      .type = DR_OPT_U64},
     {"breaker-rest", "DURATION", "length of the first suspension (default 60s)",
      .type = DR_OPT_DURATION},
-    {0},
+    {},
 };
 
 const struct dr_command dr_cli_tokenserver_command = {

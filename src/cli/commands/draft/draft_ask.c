@@ -19,7 +19,7 @@ static void add_samples(const json_t *samples, struct dr_str *out)
         dr_str_add(out, "    ");
         for (size_t i = 0; i < json_array_size(row); i++) {
             const char *value = json_string_value(json_array_get(row, i));
-            if (value != NULL) {
+            if (value != nullptr) {
                 const bool is_long = dr_print_width(value) > VALUE_WIDTH;
                 dr_str_add(out, "  ");
                 dr_print_cell(out, json_string_value(json_array_get(columns, i)), 0, false);
@@ -33,7 +33,7 @@ static void add_samples(const json_t *samples, struct dr_str *out)
 
 static void show(const struct dr_draft_question *q)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     dr_str_addf(&text, "\nQuestions left: %zu\n", q->left);
     dr_help_fill(q->text, "", LINE_WIDTH, &text);
     DR_JSON_EACH (link, q->links) {
@@ -50,11 +50,11 @@ static void show(const struct dr_draft_question *q)
 /* False at the end of the input. */
 static bool read_answer(char answer[ANSWER_BYTES])
 {
-    if (fgets(answer, ANSWER_BYTES, stdin) == NULL) {
+    if (fgets(answer, ANSWER_BYTES, stdin) == nullptr) {
         (void)fputc('\n', stderr);
         return false;
     }
-    if (strchr(answer, '\n') == NULL) { /* the rest of a long line is no further answer */
+    if (strchr(answer, '\n') == nullptr) { /* the rest of a long line is no further answer */
         int c = getchar();
         while (c != '\n' && c != EOF) {
             c = getchar();
@@ -121,7 +121,7 @@ enum dr_code dr_cli_ask_about_links(void *has_ended, const struct dr_draft_quest
         out->sharing = erases ? DR_SUBJECT_SHARED_ERASE : DR_SUBJECT_SHARED_KEEP;
     }
     if (*is_at_end) { /* the questions that are left stay in the map */
-        *out = (struct dr_draft_answer){0};
+        *out = (struct dr_draft_answer){};
     }
     return DR_OK;
 }

@@ -29,22 +29,22 @@ enum { TABLES_DEFAULT = 20, FILES_MAX = 256 };
 const struct dr_option dr_cli_policy_suggest_options[] = {
     OPT_SOURCE,
     {"limit", "N", "look at the N largest tables (default 20)", .type = DR_OPT_U64},
-    {0},
+    {},
 };
 
 #define OPT_OUTPUT {"output", "FILE", "write the map to this new file", .type = DR_OPT_TEXT}
 
 const struct dr_option dr_cli_subject_map_options[] = {
     OPT_SOURCE,
-    {"ask", NULL, "ask the questions in turn, with samples of rows", .type = DR_OPT_FLAG},
+    {"ask", nullptr, "ask the questions in turn, with samples of rows", .type = DR_OPT_FLAG},
     OPT_OUTPUT,
-    {0},
+    {},
 };
 
 const struct dr_option dr_cli_subject_convert_options[] = {
     {"map", "FILE", "the old map (default: the data folder's)", .type = DR_OPT_TEXT},
     OPT_OUTPUT,
-    {0},
+    {},
 };
 
 const struct dr_option dr_cli_subject_check_options[] = {
@@ -56,12 +56,12 @@ const struct dr_option dr_cli_subject_check_options[] = {
      .type = DR_OPT_TEXT},
     {"fail-on", "TYPE", "fail for warnings of this type, or for all; may be repeated", DR_OPT_TEXT,
      .is_many = true},
-    {0},
+    {},
 };
 
 const struct dr_option dr_cli_subject_review_options[] = {
     {"map", "FILE", "the map (default: the data folder's)", .type = DR_OPT_TEXT},
-    {0},
+    {},
 };
 
 enum dr_code dr_cli_schema(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -74,7 +74,7 @@ enum dr_code dr_cli_schema(struct dr_cli *c, int *exit_out, struct dr_err *err)
     };
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(c->word[0], names[i]) == 0) {
-            json_t *schema = NULL;
+            json_t *schema = nullptr;
             DR_TRY(dr_schema_create((enum dr_schema)i, &schema, err));
             return dr_cli_put_json(schema, err);
         }
@@ -87,8 +87,8 @@ enum dr_code dr_cli_schema(struct dr_cli *c, int *exit_out, struct dr_err *err)
  * again after them. */
 static enum dr_code check_output(const struct dr_cli *c, struct dr_err *err)
 {
-    const char *path = dr_args_text(c->args, "output", NULL);
-    if (path == NULL) {
+    const char *path = dr_args_text(c->args, "output", nullptr);
+    if (path == nullptr) {
         return DR_OK;
     }
     int fd = -1;
@@ -103,7 +103,7 @@ static enum dr_code check_output(const struct dr_cli *c, struct dr_err *err)
 
 static void say_written(const struct dr_cli *c, const char *path)
 {
-    DR_AUTO(str) struct dr_str word = {0};
+    DR_AUTO(str) struct dr_str word = {};
     dr_shell_add_word(&word, path);
     dr_cli_say(c, "wrote %s; read it, and then run drover subject review --map %s", path,
                word.data);
@@ -112,24 +112,24 @@ static void say_written(const struct dr_cli *c, const char *path)
 /* With --json, the draft is there both as text and as the values that it holds. */
 static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, struct dr_err *err)
 {
-    const char *path = dr_args_text(c->args, "output", NULL);
+    const char *path = dr_args_text(c->args, "output", nullptr);
     if (check_output(c, err) != DR_OK) {
         if (!c->is_json) {
             dr_cli_put_text(text); /* so that the answers are not lost */
         }
         return err->code;
     }
-    if (path != NULL) {
+    if (path != nullptr) {
         DR_TRY(dr_file_replace(path, text->data, text->len, err));
         say_written(c, path);
     }
     if (!c->is_json) {
-        if (path == NULL) {
+        if (path == nullptr) {
             dr_cli_put_text(text);
         }
         return DR_OK;
     }
-    struct dr_yaml *file = NULL;
+    struct dr_yaml *file = nullptr;
     DR_TRY(dr_yaml_parse("draft.yaml", dr_str_text(text), &file, err));
     const enum dr_code rc = dr_cli_put_json(
         json_pack("{s:s, s:O}", "text", dr_str_text(text), "file", dr_yaml_root(file)), err);
@@ -139,16 +139,16 @@ static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, struc
 
 static enum dr_code plan_draft(const struct dr_job_rules *rules, json_t *keys, struct dr_err *err)
 {
-    json_t *job = NULL;
-    DR_AUTO(prepared) struct dr_prepared prepared = {0};
+    json_t *job = nullptr;
+    DR_AUTO(prepared) struct dr_prepared prepared = {};
     enum dr_error_source error_source;
     DR_TRY(dr_policy_job(&(struct dr_policy){.keys = keys}, &job, err));
-    return dr_policy_prepare(rules, NULL, job, true, &prepared, &error_source, err);
+    return dr_policy_prepare(rules, nullptr, job, true, &prepared, &error_source, err);
 }
 
 static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     const uint64_t limit = dr_args_u64(c->args, "limit", TABLES_DEFAULT);
     if (!dr_args_has(c->args, "url")) {
         return dr_fail(err, DR_USAGE, "drover %s needs --url", c->command->name);
@@ -158,11 +158,11 @@ static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
     }
     DR_AUTO(secret) char *url = dr_strdup(dr_args_text(c->args, "url", ""));
     const struct dr_draft_source source = {url,
-                                           .database = dr_args_text(c->args, "database", NULL)};
+                                           .database = dr_args_text(c->args, "database", nullptr)};
     const struct dr_draft_judge judge = {&c->config.rules, plan_draft};
     bool has_ended = false;
     const struct dr_draft_asker terminal = {dr_cli_ask_about_links, &has_ended};
-    const struct dr_draft_asker *asker = dr_args_has(c->args, "ask") ? &terminal : NULL;
+    const struct dr_draft_asker *asker = dr_args_has(c->args, "ask") ? &terminal : nullptr;
     dr_cli_hide_urls(c->args);
     DR_TRY(check_output(c, err));
     c->error_source = DR_AT_STORE;
@@ -183,10 +183,10 @@ enum dr_code dr_cli_subject_map(struct dr_cli *c, int *exit_out, struct dr_err *
 
 enum dr_code dr_cli_subject_convert(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(subject_map) struct dr_subject_map *map = NULL;
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(subject_map) struct dr_subject_map *map = nullptr;
+    DR_AUTO(str) struct dr_str text = {};
     c->error_source = DR_AT_NOTHING;
-    DR_TRY(dr_subject_map_load(dr_args_text(c->args, "map", NULL), &map, err));
+    DR_TRY(dr_subject_map_load(dr_args_text(c->args, "map", nullptr), &map, err));
     if (dr_subject_map_has_links(map)) {
         return dr_fail(err, DR_INPUT, "%s has version 3 already", map->name);
     }
@@ -199,16 +199,16 @@ enum dr_code dr_cli_subject_convert(struct dr_cli *c, int *exit_out, struct dr_e
 static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_query *query,
                                  int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
-    DR_AUTO(str) struct dr_str warnings = {0};
-    DR_AUTO(json) json_t *result = NULL;
+    DR_AUTO(str) struct dr_str text = {};
+    DR_AUTO(str) struct dr_str warnings = {};
+    DR_AUTO(json) json_t *result = nullptr;
     dr_cli_hide_urls(c->args);
     c->error_source = DR_AT_STORE;
     DR_TRY(dr_draft_check_maps(query, &result, &text, &warnings, err));
-    for (char *rest = warnings.data; rest != NULL && rest[0] != '\0';) {
+    for (char *rest = warnings.data; rest != nullptr && rest[0] != '\0';) {
         dr_cli_warn("%s", strsep(&rest, "\n"));
     }
-    if (query->schemas != NULL && dr_json_get_length(result, "findings") == 0) {
+    if (query->schemas != nullptr && dr_json_get_length(result, "findings") == 0) {
         c->error_source = DR_AT_NOTHING;
         DR_TRY(dr_draft_save_review(query->map[0]->name, query->schemas, err));
         dr_str_addf(&text, "recorded as reviewed in %s" DR_REVIEW_SUFFIX "\n", query->map[0]->name);
@@ -236,40 +236,40 @@ static enum dr_code check_maps(struct dr_cli *c, struct dr_subject_map **map,
     DR_AUTO(json) json_t *fail_on = json_array();
     struct dr_coverage_query query = {.map = map, .source = source, .fail_on = fail_on};
     c->error_source = DR_AT_NOTHING;
-    for (uint32_t i = 0; dr_args_nth(c->args, "fail-on", i) != NULL; i++) {
+    for (uint32_t i = 0; dr_args_nth(c->args, "fail-on", i) != nullptr; i++) {
         const char *type = dr_args_nth(c->args, "fail-on", i);
         if (!dr_is_listed(type, DR_SUBJECT_FINDING_TYPES)) {
             return dr_fail(err, DR_USAGE, "--fail-on must be one of: " DR_SUBJECT_FINDING_TYPES);
         }
         DR_TRY(dr_json_add(fail_on, json_string(type), err));
     }
-    for (uint32_t i = 0; i == 0 || dr_args_nth(c->args, "map", i) != NULL; i++) {
+    for (uint32_t i = 0; i == 0 || dr_args_nth(c->args, "map", i) != nullptr; i++) {
         DR_TRY(dr_subject_map_load_whole(dr_args_nth(c->args, "map", i), &map[query.map_count++],
                                          err));
     }
-    for (uint32_t i = 0; dr_args_nth(c->args, "url", i) != NULL; i++) {
+    for (uint32_t i = 0; dr_args_nth(c->args, "url", i) != nullptr; i++) {
         source[i].url = dr_strdup(dr_args_nth(c->args, "url", i));
-        source[query.source_count++].database = dr_args_text(c->args, "database", NULL);
+        source[query.source_count++].database = dr_args_text(c->args, "database", nullptr);
     }
     return put_findings(c, &query, exit_out, err);
 }
 
 enum dr_code dr_cli_subject_review(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(subject_map) struct dr_subject_map *map = NULL;
+    DR_AUTO(subject_map) struct dr_subject_map *map = nullptr;
     DR_AUTO(json) json_t *schemas = json_object();
     c->error_source = DR_AT_NOTHING;
-    DR_TRY(dr_subject_map_load_whole(dr_args_text(c->args, "map", NULL), &map, err));
+    DR_TRY(dr_subject_map_load_whole(dr_args_text(c->args, "map", nullptr), &map, err));
     const struct dr_coverage_query query = {.map = &map, .map_count = 1, .schemas = schemas};
     return put_findings(c, &query, exit_out, err);
 }
 
 enum dr_code dr_cli_subject_check(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct dr_subject_map *map[FILES_MAX] = {0};
-    struct dr_draft_source source[FILES_MAX] = {0};
-    if (dr_args_nth(c->args, "map", FILES_MAX) != NULL ||
-        dr_args_nth(c->args, "url", FILES_MAX) != NULL) {
+    struct dr_subject_map *map[FILES_MAX] = {};
+    struct dr_draft_source source[FILES_MAX] = {};
+    if (dr_args_nth(c->args, "map", FILES_MAX) != nullptr ||
+        dr_args_nth(c->args, "url", FILES_MAX) != nullptr) {
         return dr_fail(err, DR_USAGE, "--map and --url may each be given %d times", FILES_MAX);
     }
     const enum dr_code rc = check_maps(c, map, source, exit_out, err);

@@ -62,7 +62,7 @@ static void note_damage(struct segments *s, const struct dr_err *why)
 static enum dr_code check_key(struct segments *s, const struct dr_op *op, bool *is_lost_out,
                               struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     const enum dr_code rc =
         op->archive_until == 0 ? DR_OK : dr_encryption_check(s->c->queue, op, &why);
     *is_lost_out = rc == DR_CORRUPT;
@@ -81,7 +81,7 @@ static bool is_as_listed(const struct dr_inventory *v, const struct dr_archive_o
 {
     const struct dr_archive_object *found = dr_archive_objects_find(&v->found, expected->id);
     return dr_remote_is_repository(&v->location.repository) && expected->has_checksum &&
-           found != NULL && found->bytes == expected->bytes;
+           found != nullptr && found->bytes == expected->bytes;
 }
 
 /* Damage is reported and counted. Other errors end the command. */
@@ -116,7 +116,7 @@ static enum dr_code check_segments(struct segments *s, const struct dr_inventory
 
 static enum dr_code check_op(struct segments *s, const struct dr_op *op, struct dr_err *err)
 {
-    DR_AUTO(inventory) struct dr_inventory v = {0};
+    DR_AUTO(inventory) struct dr_inventory v = {};
     s->c->error_source = DR_AT_ARCHIVE;
     DR_TRY(dr_inventory_take(s->c->queue, op, &v, err));
     bool is_lost = false;
@@ -186,7 +186,7 @@ static enum dr_code add_line(struct segments *all, json_t *archive, const struct
     char bytes[COUNT_BYTES];
     char when[WHEN_BYTES];
     all->files += s->files;
-    if (all->list != NULL || archive == NULL) {
+    if (all->list != nullptr || archive == nullptr) {
         return dr_json_add(all->list, archive, err);
     }
     struct dr_str *cell = all->table->cell;
@@ -214,7 +214,7 @@ static bool is_worth_opening(const struct segments *all, const struct dr_census_
     char key[COUNT_BYTES];
     (void)snprintf(key, sizeof key, "%" PRId64 "/0", e->folder.location.op_id);
     return e->folder.segments.count > e->expected.count ||
-           json_object_get(json_object_get(all->checked, "damaged"), key) != NULL;
+           json_object_get(json_object_get(all->checked, "damaged"), key) != nullptr;
 }
 
 static void take_entry(struct segments *s, const struct dr_census_entry *e)
@@ -230,7 +230,7 @@ static void take_entry(struct segments *s, const struct dr_census_entry *e)
 
 static bool folds_parts(const struct segments *all)
 {
-    return all->list == NULL && !dr_history_is_filtered(&all->filter);
+    return all->list == nullptr && !dr_history_is_filtered(&all->filter);
 }
 
 /* Parts are newer than their parent, so they come first. Returns whether `op` needs no line. For a
@@ -256,14 +256,14 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
     struct segments *all = arg;
     struct segments s = {.c = all->c};
     if (op->is_irreversible || op->is_archive_expired ||
-        json_object_get(all->unreachable, op->origin.archive_url) != NULL) {
+        json_object_get(all->unreachable, op->origin.archive_url) != nullptr) {
         return DR_OK;
     }
     const struct dr_census_entry *e =
-        all->census == NULL ? NULL : dr_census_find(all->census, op->id);
-    if (e != NULL && !is_worth_opening(all, e)) {
+        all->census == nullptr ? nullptr : dr_census_find(all->census, op->id);
+    if (e != nullptr && !is_worth_opening(all, e)) {
         take_entry(&s, e);
-    } else if (all->census == NULL || op->archive_until != 0 || op->ended_at == 0) {
+    } else if (all->census == nullptr || op->archive_until != 0 || op->ended_at == 0) {
         DR_TRY(check_op(&s, op, err));
     }
     if (fold_part(all, op, &s) || s.files == 0) {
@@ -308,20 +308,20 @@ static enum dr_code choose_ops(struct segments *all, struct dr_id_set *ids, stru
 
 static enum dr_code list_ops(struct segments *all, struct dr_err *err)
 {
-    DR_AUTO(census) struct dr_census census = {0};
-    DR_AUTO(id_set) struct dr_id_set ids = {0};
+    DR_AUTO(census) struct dr_census census = {};
+    DR_AUTO(id_set) struct dr_id_set ids = {};
     DR_TRY(choose_ops(all, &ids, err));
     DR_TRY(dr_census_take(all->c->queue, &ids, &census, err));
     const enum dr_code ignored =
-        dr_queue_load_document(all->c->queue, DR_DOCUMENT_ARCHIVE_CHECK, &all->checked, NULL);
+        dr_queue_load_document(all->c->queue, DR_DOCUMENT_ARCHIVE_CHECK, &all->checked, nullptr);
     (void)ignored;
-    all->census = census.count > OPENED_MAX ? &census : NULL;
+    all->census = census.count > OPENED_MAX ? &census : nullptr;
     all->unreachable = census.unreachable;
     all->folded = json_object();
     const enum dr_code rc = dr_each_op_in(all->c->queue, &ids, list_op, all, err);
     json_decref(all->folded);
-    all->census = NULL;
-    all->unreachable = NULL;
+    all->census = nullptr;
+    all->unreachable = nullptr;
     json_decref(all->checked);
     DR_TRY(rc);
     if (census.failure.code != DR_OK) { /* after the archives in other places */
@@ -352,11 +352,11 @@ static enum dr_code list_unknown_archive(struct segments *all,
 {
     struct segments s = {
         .c = all->c, .is_unknown = true, .is_encrypted = dr_uid_is_encrypted(location->op_uid)};
-    DR_AUTO(inventory) struct dr_inventory v = {0};
+    DR_AUTO(inventory) struct dr_inventory v = {};
     DR_TRY(dr_inventory_take_bare(location, &v, err));
     const struct dr_op op = op_of_manifest(v.manifest.facts);
     bool is_match = false;
-    DR_TRY(dr_history_matches(NULL, &all->filter, &op, &is_match, err));
+    DR_TRY(dr_history_matches(nullptr, &all->filter, &op, &is_match, err));
     DR_TRY(is_match ? check_segments(&s, &v, true, err) : DR_OK);
     if (s.files > 0) {
         const char *status = dr_json_get_string(v.manifest.facts, "status");
@@ -370,8 +370,8 @@ static enum dr_code list_bucket(struct segments *all, struct dr_err *err)
 {
     struct dr_cli *c = all->c;
     struct dr_bare_archives found;
-    DR_AUTO(set) struct dr_set uids = {0};
-    if (c->queue != NULL) {
+    DR_AUTO(set) struct dr_set uids = {};
+    if (c->queue != nullptr) {
         DR_TRY(dr_queue_uids_with_files(c->queue, &uids, err));
     }
     c->error_source = DR_AT_NOTHING;
@@ -384,7 +384,7 @@ static enum dr_code list_bucket(struct segments *all, struct dr_err *err)
         const struct dr_past_op past = {.uid = found.at[i].op_uid,
                                         .put = {.kind = "", .target = ""}};
         int64_t op_id = 0;
-        rc = c->queue == NULL ? DR_OK : dr_queue_find_past(c->queue, &past, &op_id, err);
+        rc = c->queue == nullptr ? DR_OK : dr_queue_find_past(c->queue, &past, &op_id, err);
         if (rc == DR_OK && op_id == 0) {
             rc = list_unknown_archive(all, &found.at[i], err);
         }
@@ -396,9 +396,9 @@ static enum dr_code list_bucket(struct segments *all, struct dr_err *err)
 enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op = {.id = 0};
-    DR_AUTO(cli_table) struct dr_cli_table table = {0};
+    DR_AUTO(cli_table) struct dr_cli_table table = {};
     struct segments all = {.c = c, .table = &table};
-    const bool has_bucket = c->word_count == 0 && c->context.archive_url != NULL;
+    const bool has_bucket = c->word_count == 0 && c->context.archive_url != nullptr;
     DR_TRY(dr_cli_read_filter_or_op(c, &all.filter, err));
     enum dr_code rc = c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err);
     if (rc != DR_OK && !(rc == DR_NOT_FOUND && has_bucket)) {
@@ -411,7 +411,9 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
         dr_cli_table_init(&table, list_columns, sizeof list_columns / sizeof list_columns[0]);
     }
     DR_AUTO(json) json_t *list = all.list;
-    DR_TRY(op.id != 0 ? list_op(&all, &op, err) : c->queue != NULL ? list_ops(&all, err) : DR_OK);
+    DR_TRY(op.id != 0            ? list_op(&all, &op, err)
+           : c->queue != nullptr ? list_ops(&all, err)
+                                 : DR_OK);
     rc = has_bucket && !all.is_cut ? list_bucket(&all, err) : DR_OK;
     dr_cli_table_finish(&table);
     DR_TRY(rc);
@@ -423,7 +425,7 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
     } else if (all.files == 0) {
         dr_cli_say(c, "no archives");
     }
-    return list != NULL ? dr_cli_put_json(json_incref(list), err) : DR_OK;
+    return list != nullptr ? dr_cli_put_json(json_incref(list), err) : DR_OK;
 }
 
 static enum dr_code verify_child(void *arg, const struct dr_op *child, struct dr_err *err)
@@ -479,10 +481,11 @@ static enum dr_code count_expiry(void *arg, const struct dr_op *op, uint64_t byt
                                  const struct dr_err *failure, struct dr_err *err)
 {
     struct expiry *x = arg;
-    if (failure != NULL && x->failure.code == DR_OK) {
+    if (failure != nullptr && x->failure.code == DR_OK) {
         x->failure = *failure;
     }
-    x->count += failure == NULL && (bytes > 0 || !(op->is_archive_expired || op->is_irreversible));
+    x->count +=
+        failure == nullptr && (bytes > 0 || !(op->is_archive_expired || op->is_irreversible));
     x->bytes += bytes;
     return DR_OK;
 }
@@ -546,7 +549,7 @@ static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
     uint64_t bytes = 0;
     x->c->error_source = DR_AT_DATA;
     DR_TRY(dr_registry_expire(x->c->queue, &op, x->c->who, &bytes, err));
-    return count_expiry(x, &op, bytes, NULL, err);
+    return count_expiry(x, &op, bytes, nullptr, err);
 }
 
 enum dr_code dr_cli_archive_expire(struct dr_cli *c, int *exit_out, struct dr_err *err)

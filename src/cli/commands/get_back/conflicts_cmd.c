@@ -21,5 +21,5 @@ enum dr_code dr_cli_archive_conflicts(struct dr_cli *c, int *exit_out, struct dr
         return dr_fail(err, DR_REFUSED, "the list of operation %lld has expired with its archive",
                        (long long)op.id);
     }
-    return dr_conflicts_each(c->queue, op.id, print_line, NULL, err);
+    return dr_conflicts_each(c->queue, op.id, print_line, nullptr, err);
 }

@@ -27,7 +27,7 @@ static bool take_digit(struct reader *r, char digit)
         return true;
     }
     r->length_bytes = 0;
-    r->piece_bytes = strtoul(r->length, NULL, 16);
+    r->piece_bytes = strtoul(r->length, nullptr, 16);
     r->has_ended = r->piece_bytes == 0;
     return strspn(r->length, "0123456789abcdef") == LENGTH_DIGITS;
 }
@@ -57,15 +57,15 @@ static bool take(void *arg, const char *data, size_t bytes)
 static enum dr_code make_body(const struct dr_download *d, json_t **out, struct dr_err *err)
 {
     const struct dr_archive_view *look = d->look;
-    json_t *filter = NULL;
+    json_t *filter = nullptr;
     char since[WHEN_BYTES];
     char until[WHEN_BYTES];
     *out = json_pack(
         "{s:s, s:b, s:b, s:b, s:s*, s:s*, s:s*}", "format", d->options->format, "exact",
         (int)d->options->is_exact, "allow_damage", 1, "framed", 1, "table", look->table, "since",
-        look->from != 0 ? dr_wall_text(look->from, since, sizeof since) : NULL, "until",
-        look->upto != 0 ? dr_wall_text(look->upto - 1, until, sizeof until) : NULL);
-    if (look->filter != NULL) {
+        look->from != 0 ? dr_wall_text(look->from, since, sizeof since) : nullptr, "until",
+        look->upto != 0 ? dr_wall_text(look->upto - 1, until, sizeof until) : nullptr);
+    if (look->filter != nullptr) {
         DR_TRY(dr_json_parse("filter", look->filter, strlen(look->filter), &filter, err));
         dr_json_put(out, "filter", filter);
     }
@@ -76,8 +76,8 @@ static enum dr_code make_body(const struct dr_download *d, json_t **out, struct 
         }
         dr_json_put(out, "keys", keys);
     }
-    return *out == NULL ? dr_fail(err, DR_USAGE, "arguments for a daemon must be valid UTF-8")
-                        : DR_OK;
+    return *out == nullptr ? dr_fail(err, DR_USAGE, "arguments for a daemon must be valid UTF-8")
+                           : DR_OK;
 }
 
 enum dr_code dr_cli_download(struct dr_cli *c, const struct dr_download *download,
@@ -85,10 +85,10 @@ enum dr_code dr_cli_download(struct dr_cli *c, const struct dr_download *downloa
 {
     char path[PATH_BYTES];
     int64_t op_id = download->op_id;
-    DR_AUTO(json) json_t *body = NULL;
-    DR_AUTO(json) json_t *answer = NULL;
+    DR_AUTO(json) json_t *body = nullptr;
+    DR_AUTO(json) json_t *answer = nullptr;
     struct reader r = {.download = download};
-    *summary_out = NULL;
+    *summary_out = nullptr;
     DR_TRY(op_id != 0 ? DR_OK : dr_cli_id(c, 0, &op_id, err));
     DR_TRY(make_body(download, &body, err));
     (void)snprintf(path, sizeof path, "/operations/%lld/archive/export", (long long)op_id);

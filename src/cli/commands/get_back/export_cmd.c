@@ -69,8 +69,8 @@ static void add_printable(const char *text, size_t bytes, struct dr_str *out)
 static void warn(void *arg, const char *message)
 {
     struct job *job = arg;
-    DR_AUTO(str) struct dr_str line = {0};
-    if (job->c->server != NULL && dr_json_lists(job->warnings, message)) {
+    DR_AUTO(str) struct dr_str line = {};
+    if (job->c->server != nullptr && dr_json_lists(job->warnings, message)) {
         return; /* the list and each download of an operation repeat it */
     }
     add_printable(message, strlen(message), &line);
@@ -81,7 +81,7 @@ static void warn(void *arg, const char *message)
 static void warn_of_missing_key(struct job *job, const char *key)
 {
     char message[DR_ERR_BYTES];
-    if (key != NULL && !job->has_several) {
+    if (key != nullptr && !job->has_several) {
         (void)snprintf(message, sizeof message, "no exported row has the key %.200s", key);
         warn(job, message);
     }
@@ -90,7 +90,7 @@ static void warn_of_missing_key(struct job *job, const char *key)
 /* Makes an error of the output give the exit code for files, and not that for a database. */
 static enum dr_code at_output(struct job *job, enum dr_code rc)
 {
-    if (rc != DR_OK && job->bucket == NULL) {
+    if (rc != DR_OK && job->bucket == nullptr) {
         job->c->error_source = DR_AT_DATA;
     }
     return rc == DR_NOT_FOUND ? DR_IO : rc;
@@ -99,7 +99,7 @@ static enum dr_code at_output(struct job *job, enum dr_code rc)
 /* Called once the export has opened, so that a mistake leaves no empty folder. */
 static enum dr_code create_file(struct job *job, struct sink *sink, struct dr_err *err)
 {
-    if (sink->partial == NULL || sink->fd >= 0) {
+    if (sink->partial == nullptr || sink->fd >= 0) {
         return DR_OK;
     }
     DR_TRY(at_output(job, dr_dir_make(sink->folder, err)));
@@ -110,7 +110,7 @@ static enum dr_code create_file(struct job *job, struct sink *sink, struct dr_er
 static enum dr_code write_piece(struct sink *sink, const char *data, size_t bytes,
                                 struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str shown = {0};
+    DR_AUTO(str) struct dr_str shown = {};
     for (; sink->is_in_header && bytes > 0; data++, bytes--) {
         sink->is_quoted ^= *data == '"';
         sink->is_in_header = sink->is_quoted || *data != '\n';
@@ -120,7 +120,7 @@ static enum dr_code write_piece(struct sink *sink, const char *data, size_t byte
         data = shown.data;
         bytes = shown.len;
     }
-    enum dr_code rc = sink->upload != NULL
+    enum dr_code rc = sink->upload != nullptr
                           ? dr_s3_upload_write(sink->upload, data, bytes, err)
                           : dr_file_write_all(sink->fd, sink->name, data, bytes, err);
     sink->bytes += bytes;
@@ -146,7 +146,7 @@ static void take_gaps(struct job *job, json_t *gaps)
 static void close_archive(struct job *job)
 {
     DR_AUTO(json)
-    json_t *gaps = job->archive.rows != NULL ? dr_archive_view_gaps(job->archive.rows) : NULL;
+    json_t *gaps = job->archive.rows != nullptr ? dr_archive_view_gaps(job->archive.rows) : nullptr;
     take_gaps(job, gaps);
     dr_archive_view_query_fini(&job->query);
     dr_cli_close_rows(&job->archive);
@@ -171,12 +171,12 @@ static enum dr_code write_fetched(void *arg, const char *data, size_t bytes, str
 static enum dr_code fetch_export(struct job *job, const char *table, struct sink *sink,
                                  struct dr_err *err)
 {
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = nullptr;
     struct dr_archive_view look = job->archive.look;
     const struct dr_download download = {job->op_id, &look, &job->options, write_fetched, sink};
     look.from = job->filter.from;
     look.upto = job->filter.upto;
-    look.table = table != NULL ? table : look.table;
+    look.table = table != nullptr ? table : look.table;
     DR_TRY(create_file(job, sink, err));
     enum dr_code rc = dr_cli_download(job->c, &download, &summary, err);
     sink->rows += dr_json_get_count(summary, "rows");
@@ -193,7 +193,7 @@ static enum dr_code write_export(struct job *job, struct dr_export *x, struct si
 {
     DR_TRY(create_file(job, sink, err));
     for (;;) {
-        const void *data = NULL;
+        const void *data = nullptr;
         size_t bytes = 0;
         enum dr_code rc = dr_export_next(x, &data, &bytes, err);
         if (atomic_load(&job->c->stop->is_asked)) {
@@ -214,7 +214,7 @@ static enum dr_code write_export(struct job *job, struct dr_export *x, struct si
 static enum dr_code write_query(struct job *job, const struct dr_rows_query *query,
                                 struct sink *sink, struct dr_err *err)
 {
-    struct dr_export *x = NULL;
+    struct dr_export *x = nullptr;
     DR_TRY(dr_export_open(job->archive.rows, query, &job->options, &x, err));
     const enum dr_code rc = write_export(job, x, sink, err);
     dr_export_close(x);
@@ -225,7 +225,7 @@ static enum dr_code write_part(struct job *job, const json_t *part, struct sink 
                                struct dr_err *err)
 {
     const int64_t op_id = job->has_several ? dr_json_get_integer(part, "id") : job->op_id;
-    if (job->c->server != NULL) {
+    if (job->c->server != nullptr) {
         job->op_id = op_id;
         return fetch_export(job, dr_json_get_string(part, "table"), sink, err);
     }
@@ -252,7 +252,7 @@ static enum dr_code fill_file(struct job *job, const json_t *file, struct sink *
                               struct dr_err *err)
 {
     const char *text = dr_json_get_text(file, "text");
-    if (text != NULL) {
+    if (text != nullptr) {
         DR_TRY(create_file(job, sink, err));
         return at_output(job, write_piece(sink, text, strlen(text), err));
     }
@@ -270,7 +270,7 @@ static enum dr_code check_one_file(const struct job *job, struct dr_err *err)
     const char *format = job->options.format;
     const json_t *first = json_array_get(job->layout, 0);
     const json_t *second = json_array_get(job->layout, 1);
-    if (second != NULL && !dr_export_contains_several_tables(format)) {
+    if (second != nullptr && !dr_export_contains_several_tables(format)) {
         return json_equal(json_object_get(first, "table"), json_object_get(second, "table"))
                    ? dr_fail(
                          err, DR_INPUT,
@@ -300,11 +300,11 @@ static enum dr_code export_to_output(struct job *job, struct dr_err *err)
         job->rows = sink.rows;
         return DR_OK;
     }
-    if (job->c->server != NULL) {
-        return fetch_export(job, NULL, &sink, err);
+    if (job->c->server != nullptr) {
+        return fetch_export(job, nullptr, &sink, err);
     }
     const enum dr_code rc = write_query(job, &job->query, &sink, err);
-    if (rc == DR_INPUT && job->query.table == NULL && job->query.filter == NULL &&
+    if (rc == DR_INPUT && job->query.table == nullptr && job->query.filter == nullptr &&
         job->query.key_count == 0 && dr_rows_table_count(job->archive.rows) > 1 &&
         !dr_export_contains_several_tables(job->options.format)) {
         dr_wrap(err, "choose --table NAME or --output FOLDER");
@@ -359,7 +359,7 @@ static enum dr_code fill_and_name(struct job *job, const json_t *file, struct si
 static enum dr_code write_file(struct job *job, const json_t *file, struct sink *sink,
                                struct dr_err *err)
 {
-    if (job->bucket != NULL) {
+    if (job->bucket != nullptr) {
         return write_object(job, file, sink, err);
     }
     const char *name = strrchr(sink->name, '/') + 1;
@@ -373,7 +373,7 @@ static enum dr_code write_file(struct job *job, const json_t *file, struct sink 
         (void)close(sink->fd);
         (void)unlink(partial);
     }
-    sink->folder = sink->partial = NULL;
+    sink->folder = sink->partial = nullptr;
     DR_TRY(rc);
     return at_output(job, dr_dir_sync(folder, err));
 }
@@ -383,7 +383,7 @@ static enum dr_code check_free(struct job *job, const json_t *file, const char *
 {
     struct stat found;
     uint64_t bytes = 0;
-    if (job->bucket == NULL) {
+    if (job->bucket == nullptr) {
         return lstat(path, &found) == 0 ? refuse_existing(path, err) : DR_OK;
     }
     enum dr_code rc = dr_s3_stat(job->bucket, name_in_bucket(job, path), 0, &bytes, err);
@@ -405,7 +405,7 @@ static enum dr_code export_file(struct job *job, const json_t *file, const char 
         dr_json_push(&ids, dr_json_share(part, "id"));
     }
     DR_TRY(write_file(job, file, &sink, err));
-    if (json_object_get(file, "text") != NULL) {
+    if (json_object_get(file, "text") != nullptr) {
         return DR_OK;
     }
     job->rows += sink.rows;
@@ -414,7 +414,7 @@ static enum dr_code export_file(struct job *job, const json_t *file, const char 
                            dr_json_get_string(file, "table"), "action",
                            dr_json_get_string(file, "action"), "path", dr_show_text_json(path),
                            "rows", (json_int_t)sink.rows, "bytes", (json_int_t)sink.bytes,
-                           "operations", job->has_several ? ids : NULL));
+                           "operations", job->has_several ? ids : nullptr));
     if (!job->c->is_json) {
         (void)printf("%s: %s row%s, %s", path, dr_human_count(sink.rows, rows, sizeof rows),
                      sink.rows == 1 ? "" : "s", dr_human_bytes(sink.bytes, bytes, sizeof bytes));
@@ -435,7 +435,7 @@ typedef enum dr_code file_fn(struct job *job, const json_t *file, const char *pa
 
 static enum dr_code for_each_file(struct job *job, file_fn *visit, struct dr_err *err)
 {
-    const char *folder = job->bucket != NULL ? dr_s3_url(job->bucket) : job->folder;
+    const char *folder = job->bucket != nullptr ? dr_s3_url(job->bucket) : job->folder;
     DR_JSON_EACH (file, job->layout) {
         DR_AUTO(free)
         char *path = dr_asprintf("%s%s%s", folder, folder[strlen(folder) - 1] == '/' ? "" : "/",
@@ -473,9 +473,10 @@ static enum dr_code list_archives(struct job *job, struct dr_err *err)
     if (job->has_several) {
         return dr_cli_export_choose(job->c, &job->filter, &job->options, &job->archives, err);
     }
-    DR_AUTO(json) json_t *one = NULL;
+    DR_AUTO(json) json_t *one = nullptr;
     DR_TRY(dr_cli_export_describe(job->archive.rows, &job->query, &job->options,
-                                  job->folder != NULL && dr_remote_is_url(job->folder), &one, err));
+                                  job->folder != nullptr && dr_remote_is_url(job->folder), &one,
+                                  err));
     job->archives = json_pack("[O]", one);
     return DR_OK;
 }
@@ -488,13 +489,13 @@ static enum dr_code list_for_client(struct job *job, struct dr_err *err)
                                     : json_incref(json_array_get(job->archives, 0));
     dr_json_put(&list, "warnings", json_incref(job->warnings));
     job->c->served->export = list;
-    return list == NULL ? dr_fail_text(err) : DR_OK;
+    return list == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code fetch_list(struct job *job, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *body = NULL;
-    DR_AUTO(json) json_t *output = NULL;
+    DR_AUTO(json) json_t *body = nullptr;
+    DR_AUTO(json) json_t *output = nullptr;
     int exit_code = 0;
     DR_TRY(dr_cli_call_body(job->c, &body, err));
     DR_TRY(dr_cli_call(job->c, body, &output, &exit_code, err));
@@ -507,12 +508,12 @@ static enum dr_code fetch_list(struct job *job, struct dr_err *err)
 
 static bool has_several_actions(const json_t *archives)
 {
-    const char *first = NULL;
+    const char *first = nullptr;
     DR_JSON_EACH (archive, archives) {
         if (dr_json_get_length(archive, "tables") == 0) {
             continue;
         }
-        if (first != NULL && strcmp(first, dr_cli_export_action(archive)) != 0) {
+        if (first != nullptr && strcmp(first, dr_cli_export_action(archive)) != 0) {
             return true;
         }
         first = dr_cli_export_action(archive);
@@ -540,8 +541,8 @@ static void warn_of_changed_rows(struct job *job)
  * Otherwise they get a warning, unless the user has named just their operations. */
 static enum dr_code lay_out(struct job *job, bool is_binary, struct dr_err *err)
 {
-    DR_TRY(job->c->server != NULL ? fetch_list(job, err) : list_archives(job, err));
-    const bool has_files = job->folder != NULL;
+    DR_TRY(job->c->server != nullptr ? fetch_list(job, err) : list_archives(job, err));
+    const bool has_files = job->folder != nullptr;
     const bool is_bucket = has_files && dr_remote_is_url(job->folder);
     const bool is_period = job->c->word_count == 0;
     const bool is_mixed = has_several_actions(job->archives);
@@ -551,7 +552,7 @@ static enum dr_code lay_out(struct job *job, bool is_binary, struct dr_err *err)
     if (!layout.sets_changes_apart && (is_mixed || is_period)) {
         warn_of_changed_rows(job);
     }
-    DR_JSON_EACH (archive, job->folder == NULL ? job->archives : NULL) {
+    DR_JSON_EACH (archive, job->folder == nullptr ? job->archives : nullptr) {
         (void)json_object_del(archive, "companions");
     }
     return dr_cli_export_lay_out(job->archives, job->options.format, layout, &job->layout, err);
@@ -566,17 +567,17 @@ static enum dr_code check_options(struct job *job, bool *is_binary_out, struct d
         return dr_fail(err, DR_USAGE,
                        "drover archive export needs OP or PATH, or options such as --since 7d");
     }
-    if (job->c->word_count > 0 && job->filter.store != NULL) {
+    if (job->c->word_count > 0 && job->filter.store != nullptr) {
         return dr_fail(err, DR_USAGE, "--store chooses operations, so it cannot follow OP or PATH");
     }
     if (dr_export_check_format(job->options.format, is_binary_out, err) != DR_OK) {
         dr_wrap(err, "--format");
         return DR_USAGE;
     }
-    if (job->folder != NULL && job->folder[0] == '\0') {
+    if (job->folder != nullptr && job->folder[0] == '\0') {
         return dr_fail(err, DR_USAGE, "--output needs the name of a folder");
     }
-    if (*is_binary_out && job->folder == NULL && job->c->served == NULL &&
+    if (*is_binary_out && job->folder == nullptr && job->c->served == nullptr &&
         isatty(STDOUT_FILENO) != 0) {
         return dr_fail(err, DR_USAGE,
                        "%s is a binary format; redirect it to a file, or add --output FOLDER",
@@ -590,7 +591,7 @@ static void warn_of_returns(struct job *job)
 {
     struct dr_op op;
     const int64_t op_id = dr_json_get_integer(job->archive.about, "operation");
-    if (job->archive.bare.count == 0 && dr_queue_op(job->c->queue, op_id, &op, NULL) == DR_OK) {
+    if (job->archive.bare.count == 0 && dr_queue_op(job->c->queue, op_id, &op, nullptr) == DR_OK) {
         dr_cli_export_warn_of_returns(job->c, &op, &job->options);
     }
 }
@@ -600,18 +601,18 @@ static enum dr_code run_job(struct job *job, struct dr_err *err)
     struct dr_cli *c = job->c;
     bool is_binary = false;
     DR_TRY(check_options(job, &is_binary, err));
-    if (c->server != NULL) {
+    if (c->server != nullptr) {
         dr_cli_read_look(c, &job->archive);
     } else if (!job->has_several) {
         DR_TRY(dr_cli_open_rows(c, &job->archive, err));
         DR_TRY(read_query(job, err));
         warn_of_returns(job);
     }
-    if (c->served != NULL) {
+    if (c->served != nullptr) {
         return list_for_client(job, err);
     }
-    DR_TRY(job->folder != NULL || job->has_several ? lay_out(job, is_binary, err) : DR_OK);
-    DR_TRY(job->folder == NULL ? export_to_output(job, err) : export_to_folder(job, err));
+    DR_TRY(job->folder != nullptr || job->has_several ? lay_out(job, is_binary, err) : DR_OK);
+    DR_TRY(job->folder == nullptr ? export_to_output(job, err) : export_to_folder(job, err));
     close_archive(job);
     if (job->has_several && job->rows == 0) {
         dr_cli_say(c, "no archived row matches");
@@ -628,7 +629,7 @@ enum dr_code dr_cli_archive_export(struct dr_cli *c, int *exit_out, struct dr_er
                                   .is_exact = dr_args_has(c->args, "exact"),
                                   .warn = warn,
                                   .warn_arg = &job},
-                      .folder = strcmp(output, "-") == 0 ? NULL : output,
+                      .folder = strcmp(output, "-") == 0 ? nullptr : output,
                       .files = json_array(),
                       .warnings = json_array(),
                       .gaps = json_array()};

@@ -28,7 +28,7 @@ static enum dr_code add_names(const struct dr_rows *rows, const struct dr_rows_q
 {
     struct dr_manifest manifest;
     dr_wall_ms created_at = 0;
-    DR_AUTO(str) struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {};
     const struct dr_archive_location *location = dr_rows_location(rows);
     const enum dr_code rc = dr_manifest_load(location, &manifest, err);
     const char *created = dr_json_get_string(manifest.facts, "created_at");
@@ -67,8 +67,8 @@ enum dr_code dr_cli_export_describe(struct dr_rows *rows, const struct dr_rows_q
                                     const struct dr_export_options *options, bool needs_names,
                                     json_t **out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str name = {0};
-    DR_AUTO(json) json_t *companions = NULL;
+    DR_AUTO(str) struct dr_str name = {};
+    DR_AUTO(json) json_t *companions = nullptr;
     DR_AUTO(json) json_t *tables = json_array();
     *out = json_pack("{s:b, s:s, s:s}", "empty", dr_rows_table_count(rows) == 0, "day", "",
                      "operation", "");
@@ -88,14 +88,14 @@ enum dr_code dr_cli_export_describe(struct dr_rows *rows, const struct dr_rows_q
     }
     dr_json_put(out, "tables", json_incref(tables));
     dr_json_put(out, "companions", json_incref(companions));
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 void dr_cli_export_warn_of_returns(struct dr_cli *c, const struct dr_op *op,
                                    const struct dr_export_options *options)
 {
     DR_AUTO(free) char *warning = dr_returns_warning(c->queue, op);
-    if (warning != NULL) {
+    if (warning != nullptr) {
         options->warn(options->warn_arg, warning);
     }
 }
@@ -107,16 +107,16 @@ enum dr_code dr_cli_export_open(struct dr_cli *c, int64_t op_id, struct dr_cli_r
                                 struct dr_err *err)
 {
     struct dr_op op;
-    const struct dr_archived_table *table = NULL;
-    struct dr_err ignored = {0};
+    const struct dr_archived_table *table = nullptr;
+    struct dr_err ignored = {};
     dr_cli_read_look(c, out);
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     c->error_source = DR_AT_NOTHING;
     DR_TRY(dr_archive_view_open(c->queue, &op, &out->rows, err));
-    if (out->look.table != NULL && dr_history_names_table(out->look.table, op.target) &&
+    if (out->look.table != nullptr && dr_history_names_table(out->look.table, op.target) &&
         dr_rows_find_table(out->rows, out->look.table, &table, &ignored) != DR_OK) {
         out->look.table =
-            dr_rows_table_count(out->rows) == 1 ? dr_rows_table_at(out->rows, 0)->shown : NULL;
+            dr_rows_table_count(out->rows) == 1 ? dr_rows_table_at(out->rows, 0)->shown : nullptr;
     }
     return DR_OK;
 }
@@ -140,7 +140,7 @@ DR_PRINTF(2, 3) static void warn(const struct choice *x, const char *fmt, ...)
 
 static bool is_search(const struct dr_archive_view *look)
 {
-    return look->table == NULL && (look->filter != NULL || look->key_count > 0);
+    return look->table == nullptr && (look->filter != nullptr || look->key_count > 0);
 }
 
 /* As in archive find, a filter without a table asks every table that has its columns. */
@@ -149,11 +149,11 @@ static enum dr_code describe_each_table(struct choice *x, struct dr_rows *rows,
                                         struct dr_err *err)
 {
     for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
-        DR_AUTO(json) json_t *one = NULL;
+        DR_AUTO(json) json_t *one = nullptr;
         query.table = dr_rows_table_at(rows, i);
         dr_err_clear(err);
         const enum dr_code rc = dr_cli_export_describe(rows, &query, x->options, true, &one, err);
-        if (rc == DR_OK && *out == NULL) {
+        if (rc == DR_OK && *out == nullptr) {
             *out = json_incref(one);
         } else if (rc == DR_OK) {
             (void)json_array_extend(json_object_get(*out, "tables"),
@@ -164,7 +164,7 @@ static enum dr_code describe_each_table(struct choice *x, struct dr_rows *rows,
             return rc;
         }
     }
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return DR_INPUT;
     }
     dr_err_clear(err);
@@ -174,7 +174,7 @@ static enum dr_code describe_each_table(struct choice *x, struct dr_rows *rows,
 static enum dr_code describe_op(struct choice *x, const struct dr_op *op, struct dr_cli_rows *r,
                                 json_t **out, struct dr_err *err)
 {
-    DR_AUTO(look_query) struct dr_rows_query query = {0};
+    DR_AUTO(look_query) struct dr_rows_query query = {};
     DR_TRY(dr_cli_export_open(x->c, op->id, r, err));
     r->look.from = x->filter->from;
     r->look.upto = x->filter->upto;
@@ -189,10 +189,10 @@ static enum dr_code describe_op(struct choice *x, const struct dr_op *op, struct
 /* A column may be missing in some archives, as in those of other tables. */
 static enum dr_code add_op(struct choice *x, const struct dr_op *op, struct dr_err *err)
 {
-    struct dr_cli_rows r = {0};
-    DR_AUTO(json) json_t *archive = NULL;
+    struct dr_cli_rows r = {};
+    DR_AUTO(json) json_t *archive = nullptr;
     const enum dr_code rc = describe_op(x, op, &r, &archive, err);
-    const bool is_misfit = r.rows != NULL && (rc == DR_INPUT || rc == DR_NOT_FOUND);
+    const bool is_misfit = r.rows != nullptr && (rc == DR_INPUT || rc == DR_NOT_FOUND);
     const bool is_expected = is_search(&r.look) && x->c->word_count == 0;
     dr_cli_close_rows(&r);
     if (is_misfit) {
@@ -244,7 +244,7 @@ static enum dr_code add_matches(struct choice *x, struct dr_err *err)
 
 static enum dr_code add_named(struct choice *x, struct dr_err *err)
 {
-    DR_AUTO(set) struct dr_set seen = {0};
+    DR_AUTO(set) struct dr_set seen = {};
     for (uint32_t i = x->c->word_count; i-- > 0;) {
         struct dr_op op;
         if (!dr_parse_i64(x->c->word[i], &op.id)) {
@@ -342,9 +342,9 @@ static json_t *add_file(struct layout *l, const json_t *archive, const char *nam
                            l->format);
     }
     l->is_inside = l->is_inside && name[0] != '\0' && !dr_starts_with(path, "../") &&
-                   strstr(path, "/../") == NULL;
+                   strstr(path, "/../") == nullptr;
     json_t *file = json_pack("{s:s}", "path", path);
-    return json_array_append_new(l->files, file) == 0 ? file : NULL;
+    return json_array_append_new(l->files, file) == 0 ? file : nullptr;
 }
 
 static void add_table(struct layout *l, const json_t *archive, const json_t *table)
@@ -354,9 +354,9 @@ static void add_table(struct layout *l, const json_t *archive, const json_t *tab
     DR_AUTO(free)
     char *group = dr_asprintf("%s %s", l->sets_changes_apart ? action : "",
                               dr_json_get_text_or(table, "group", name));
-    json_t *file = l->is_by_day ? NULL : json_object_get(l->by_group, group);
+    json_t *file = l->is_by_day ? nullptr : json_object_get(l->by_group, group);
     l->is_inside = l->is_inside && strlen(name) > strlen(l->format);
-    if (file == NULL && l->is_inside) {
+    if (file == nullptr && l->is_inside) {
         file = add_file(l, archive, name, true);
         (void)json_object_set(file, "table", json_object_get(table, "table"));
         (void)json_object_set_new(file, "action", json_string(action));
@@ -379,7 +379,7 @@ enum dr_code dr_cli_export_lay_out(const json_t *archives, const char *format,
                        layout.sets_changes_apart,
                        *out = json_array(),
                        json_object(),
-                       .is_inside = archives != NULL};
+                       .is_inside = archives != nullptr};
     DR_JSON_EACH (archive, archives) {
         l.is_inside = l.is_inside && json_is_array(json_object_get(archive, "tables"));
         DR_JSON_EACH (table, json_object_get(archive, "tables")) {

@@ -53,7 +53,7 @@ static void print_table(json_t *answer)
                                                {.head = "ITEMS", .is_number = true},
                                                {.head = "KEPT UNTIL", .drop_order = 2},
                                                {.head = "STORE", .drop_order = 1}};
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     dr_print_columns(columns, sizeof columns / sizeof columns[0],
                      dr_json_get_length(answer, "archives"), fill_row, answer, &out);
     dr_str_addf(&out, "\n%lld %s, %lld known already, %lld failed\n",
@@ -65,7 +65,7 @@ static void print_table(json_t *answer)
 
 static void print_remark(const char *prefix, const json_t *remark)
 {
-    DR_AUTO(str) struct dr_str line = {0};
+    DR_AUTO(str) struct dr_str line = {};
     dr_print_cell(&line, dr_json_get_text_or(remark, "message", "-"), 0, false);
     dr_cli_print_error("%s%s", prefix, dr_str_text(&line));
 }
@@ -114,7 +114,7 @@ static enum dr_exit exit_of(const json_t *answer)
 static enum dr_code open_queue(struct dr_cli *c, struct dr_import *request, struct dr_err *err)
 {
     struct dr_bare_archives found;
-    const char *path = request->path != NULL ? request->path : c->data_dir;
+    const char *path = request->path != nullptr ? request->path : c->data_dir;
     enum dr_code rc = dr_bare_archives_find(path, &found, err);
     dr_bare_archives_fini(&found);
     if (rc != DR_OK && (rc != DR_NOT_FOUND || !dr_legal_hold_has_copies(path))) {
@@ -136,7 +136,7 @@ enum dr_code dr_cli_archive_import(struct dr_cli *c, int *exit_out, struct dr_er
                                 .archive_url = c->context.archive_url,
                                 .by = c->who,
                                 .is_dry_run = dr_args_has(c->args, "dry-run")};
-    DR_AUTO(json) json_t *answer = NULL;
+    DR_AUTO(json) json_t *answer = nullptr;
     DR_TRY(open_queue(c, &request, err));
     DR_TRY(dr_registry_import(c->queue, &request, &answer, err));
     const json_t *list = json_object_get(answer, "archives");

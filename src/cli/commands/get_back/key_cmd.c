@@ -38,13 +38,14 @@ static enum dr_code read_note(const struct dr_cli *c, struct dr_err *err)
         return DR_OK;
     }
     DR_TRY(dr_json_load(path, &note, err));
-    if (json_object_get(note, "key_file") == NULL &&
-        json_object_size(note) + json_array_size(note) > (json_object_get(note, "key") != NULL)) {
+    if (json_object_get(note, "key_file") == nullptr &&
+        json_object_size(note) + json_array_size(note) >
+            (json_object_get(note, "key") != nullptr)) {
         json_decref(note); /* another program's */
-        note = NULL;
+        note = nullptr;
         return DR_OK;
     }
-    if (noted("key_file") == NULL || noted("key") == NULL) {
+    if (noted("key_file") == nullptr || noted("key") == nullptr) {
         return dr_fail(err, DR_INPUT, "%s: is damaged; remove it, and name the key with --key-file",
                        path);
     }
@@ -56,27 +57,28 @@ enum dr_code dr_cli_keyring_init(struct dr_cli *c, struct dr_err *err)
     const char *variable = getenv("DROVER_KEY_FILE");
     const char *named =
         dr_args_text(c->args, "key-file",
-                     variable != NULL && variable[0] != '\0' ? variable : c->config.key_file);
-    if (named != NULL && (named[0] == '\0' || strstr(named, "drover-secret-") != NULL)) {
+                     variable != nullptr && variable[0] != '\0' ? variable : c->config.key_file);
+    if (named != nullptr && (named[0] == '\0' || strstr(named, "drover-secret-") != nullptr)) {
         return dr_fail(err, DR_USAGE,
                        "--key-file and $DROVER_KEY_FILE need the path of a file, or none");
     }
     const enum dr_code rc = read_note(c, err);
-    const bool is_off = named != NULL && strcmp(named, "none") == 0;
-    const char *path = named != NULL ? named : noted("key_file");
-    dr_keyring_set(&(struct dr_key_settings){.key_file = is_off ? NULL : path,
-                                             .recipients = c->config.recipients,
-                                             .made_key_id = noted("key"),
-                                             .is_file_remembered = named == NULL && path != NULL,
-                                             .is_off = is_off});
+    const bool is_off = named != nullptr && strcmp(named, "none") == 0;
+    const char *path = named != nullptr ? named : noted("key_file");
+    dr_keyring_set(
+        &(struct dr_key_settings){.key_file = is_off ? nullptr : path,
+                                  .recipients = c->config.recipients,
+                                  .made_key_id = noted("key"),
+                                  .is_file_remembered = named == nullptr && path != nullptr,
+                                  .is_off = is_off});
     return rc;
 }
 
 void dr_cli_keyring_fini(void)
 {
-    dr_keyring_set(&(struct dr_key_settings){0});
+    dr_keyring_set(&(struct dr_key_settings){});
     json_decref(note);
-    note = NULL;
+    note = nullptr;
 }
 
 static enum dr_code write_note(const struct dr_cli *c, const char *key_file,
@@ -84,12 +86,12 @@ static enum dr_code write_note(const struct dr_cli *c, const char *key_file,
 {
     char path[PATH_MAX];
     DR_AUTO(json) json_t *j = json_pack("{s:s, s:s}", "key_file", key_file, "key", key->id);
-    DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text_in_order(j);
-    if (text == NULL) {
+    DR_AUTO(free) char *text = j == nullptr ? nullptr : dr_json_text_in_order(j);
+    if (text == nullptr) {
         return dr_fail(err, DR_INPUT, "the path of a key file must be UTF-8");
     }
     DR_TRY(dr_dir_make(c->data_dir, err));
-    if (text != NULL) {
+    if (text != nullptr) {
         DR_TRY(dr_file_replace(note_path(c, path), text, strlen(text), err));
     }
     return DR_OK;
@@ -121,8 +123,8 @@ static enum dr_code choose_path(char path[PATH_MAX], struct dr_err *err)
 {
     const char *config = getenv("XDG_CONFIG_HOME");
     const char *home = getenv("HOME");
-    const bool has_config = config != NULL && config[0] == '/';
-    if (!has_config && (home == NULL || home[0] != '/')) {
+    const bool has_config = config != nullptr && config[0] == '/';
+    if (!has_config && (home == nullptr || home[0] != '/')) {
         return dr_fail(err, DR_USAGE,
                        "there is no home folder for the key; use drover key create FILE");
     }
@@ -152,7 +154,7 @@ static void advise(const struct dr_cli *c, const char *path, bool is_noted)
         dr_cli_say(c, "%s keeps using %s; name the new file with --key-file.", c->data_dir,
                    noted("key_file"));
     }
-    if (realpath(c->data_dir, folder) != NULL && dr_starts_with(path, folder) &&
+    if (realpath(c->data_dir, folder) != nullptr && dr_starts_with(path, folder) &&
         path[strlen(folder)] == '/') {
         dr_cli_warn("the key is inside the data folder, so whoever copies that "
                     "folder can read its archives");
@@ -169,17 +171,18 @@ enum dr_code dr_cli_key_create(struct dr_cli *c, int *exit_out, struct dr_err *e
     if (is_recovery && c->word_count == 0) {
         return dr_fail(err, DR_USAGE, "drover key create --recovery needs a FILE");
     }
-    if (path != NULL && (path[0] == '\0' || strcmp(path, "-") == 0 || strcmp(path, "none") == 0)) {
+    if (path != nullptr &&
+        (path[0] == '\0' || strcmp(path, "-") == 0 || strcmp(path, "none") == 0)) {
         return dr_fail(err, DR_USAGE, "drover key create needs the path of a new file");
     }
-    if (path == NULL) {
+    if (path == nullptr) {
         DR_TRY(choose_path(chosen, err));
     }
-    path = path == NULL ? chosen : path;
-    const bool is_noted = !is_recovery && (note == NULL || access(noted("key_file"), F_OK) != 0);
+    path = path == nullptr ? chosen : path;
+    const bool is_noted = !is_recovery && (note == nullptr || access(noted("key_file"), F_OK) != 0);
     c->error_source = DR_AT_DATA;
     DR_TRY(dr_key_file_create(path, &key, err));
-    path = realpath(path, full) != NULL ? full : path;
+    path = realpath(path, full) != nullptr ? full : path;
     dr_cli_say(c, "The key %s is in %s.", key.id, path);
     DR_TRY(is_noted ? write_note(c, path, &key, err) : DR_OK);
     advise(c, path, is_noted);
@@ -205,7 +208,7 @@ static void add_row(json_t **rows, json_t *counts, const char *id, const struct 
     char text[DR_PUBLIC_KEY_TEXT_BYTES];
     dr_json_push(rows, json_pack("{s:s, s:s, s:I, s:s?}", "id", id, "role", role, "operations",
                                  dr_json_get_integer(counts, id), "public_key",
-                                 key == NULL ? NULL : dr_public_key_text(key, text)));
+                                 key == nullptr ? nullptr : dr_public_key_text(key, text)));
     (void)json_object_del(counts, id);
 }
 
@@ -251,20 +254,20 @@ static void print_rows(const struct dr_cli *c, json_t *rows)
 
 enum dr_code dr_cli_key_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *counts = NULL;
+    DR_AUTO(json) json_t *counts = nullptr;
     DR_AUTO(json) json_t *rows = json_array();
-    struct dr_err why = {0};
+    struct dr_err why = {};
     DR_TRY(dr_cli_queue_if_any(c, err));
-    if (c->queue != NULL) {
+    if (c->queue != nullptr) {
         DR_TRY(dr_registry_count_keys(c->queue, &counts, err));
     }
-    if (dr_keyring_settings().key_file != NULL && add_own_rows(&rows, counts, &why) != DR_OK) {
+    if (dr_keyring_settings().key_file != nullptr && add_own_rows(&rows, counts, &why) != DR_OK) {
         dr_cli_warn("%s", why.msg);
     }
-    while (rows != NULL && json_object_size(counts) > 0) {
-        add_row(&rows, counts, json_object_iter_key(json_object_iter(counts)), NULL, "other");
+    while (rows != nullptr && json_object_size(counts) > 0) {
+        add_row(&rows, counts, json_object_iter_key(json_object_iter(counts)), nullptr, "other");
     }
-    if (c->is_json || rows == NULL) {
+    if (c->is_json || rows == nullptr) {
         return dr_cli_put_json(json_incref(rows), err);
     }
     print_rows(c, rows);
@@ -276,7 +279,7 @@ enum dr_code dr_cli_key_list(struct dr_cli *c, int *exit_out, struct dr_err *err
 static enum dr_code reseal(struct dr_cli *c, struct dr_resealing *r, struct dr_err *err)
 {
     r->by = c->who;
-    DR_TRY(c->queue == NULL ? DR_OK : dr_registry_reseal(c->queue, r, err));
+    DR_TRY(c->queue == nullptr ? DR_OK : dr_registry_reseal(c->queue, r, err));
     if (c->is_json) {
         json_t *j = key_json(&r->added.at[0], dr_keyring_settings().key_file);
         dr_json_put(&j, "resealed", json_integer((json_int_t)r->changed));
@@ -298,14 +301,15 @@ static enum dr_code reseal(struct dr_cli *c, struct dr_resealing *r, struct dr_e
 static bool is_noted_file(const char *path)
 {
     char full[PATH_MAX];
-    return note != NULL && realpath(path, full) != NULL && strcmp(full, noted("key_file")) == 0;
+    return note != nullptr && realpath(path, full) != nullptr &&
+           strcmp(full, noted("key_file")) == 0;
 }
 
 /* The old keys stay in the file, so a crash at any point leaves every archive readable. */
 enum dr_code dr_cli_key_rotate(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     const char *path = dr_keyring_settings().key_file;
-    struct dr_resealing r = {0};
+    struct dr_resealing r = {};
     struct dr_public_keys old;
     struct dr_public_key key;
     DR_AUTO(json) json_t *removed = json_array();
@@ -313,7 +317,7 @@ enum dr_code dr_cli_key_rotate(struct dr_cli *c, int *exit_out, struct dr_err *e
     for (size_t i = 0; i < old.count; i++) {
         dr_json_push(&removed, json_string(old.at[i].id));
     }
-    if (removed == NULL) {
+    if (removed == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_cli_queue_if_any(c, err));
@@ -330,7 +334,7 @@ static enum dr_code read_added(const struct dr_cli *c, struct dr_public_keys *ad
 {
     const char *text;
     DR_TRY(dr_keyring_recipients(added, err));
-    for (uint32_t i = 0; (text = dr_args_nth(c->args, "recipient", i)) != NULL; i++) {
+    for (uint32_t i = 0; (text = dr_args_nth(c->args, "recipient", i)) != nullptr; i++) {
         struct dr_public_key key;
         DR_TRY(dr_public_key_parse("--recipient", text, &key, err));
         DR_TRY(dr_public_keys_add(added, &key, err));
@@ -343,30 +347,30 @@ static enum dr_code read_revoked(const struct dr_cli *c, const struct dr_public_
                                  json_t **ids, struct dr_err *err)
 {
     const char *id;
-    DR_AUTO(json) json_t *counts = NULL;
+    DR_AUTO(json) json_t *counts = nullptr;
     if (dr_args_has(c->args, "revoke")) {
         DR_TRY(dr_registry_count_keys(c->queue, &counts, err));
     }
-    for (uint32_t i = 0; (id = dr_args_nth(c->args, "revoke", i)) != NULL; i++) {
+    for (uint32_t i = 0; (id = dr_args_nth(c->args, "revoke", i)) != nullptr; i++) {
         if (dr_public_keys_have(added, id)) {
             return dr_fail(err, DR_REFUSED,
                            "--revoke: the key %s is in use; rotate it, or take it out of "
                            "encryption.recipients first",
                            id);
         }
-        if (json_object_get(counts, id) == NULL) {
+        if (json_object_get(counts, id) == nullptr) {
             return dr_fail(
                 err, DR_NOT_FOUND,
                 "--revoke: no archive has a key with that id; drover key list shows them");
         }
         dr_json_push(ids, json_string(id));
     }
-    return *ids == NULL ? dr_fail_text(err) : DR_OK;
+    return *ids == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_cli_key_reseal(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct dr_resealing r = {0};
+    struct dr_resealing r = {};
     DR_AUTO(json) json_t *removed = json_array();
     DR_TRY(read_added(c, &r.added, err));
     DR_TRY(dr_args_has(c->args, "revoke") ? dr_cli_queue(c, true, err)

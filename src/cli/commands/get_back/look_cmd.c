@@ -15,8 +15,8 @@ enum { ROWS_SHOWN_DEFAULT = 20, HITS_SHOWN_DEFAULT = 100, COUNT_BYTES = 32 };
 void dr_cli_read_look(const struct dr_cli *c, struct dr_cli_rows *out)
 {
     *out = (struct dr_cli_rows){.key = dr_calloc(c->args->given_count + 1, sizeof *out->key)};
-    out->look = (struct dr_archive_view){.table = dr_args_text(c->args, "table", NULL),
-                                         .filter = dr_args_text(c->args, "filter", NULL),
+    out->look = (struct dr_archive_view){.table = dr_args_text(c->args, "table", nullptr),
+                                         .filter = dr_args_text(c->args, "filter", nullptr),
                                          .key = out->key,
                                          .wants_cells = !c->is_json};
     for (uint32_t i = 0; i < c->args->given_count; i++) {
@@ -44,7 +44,7 @@ static enum dr_code keep_number(struct dr_bare_archives *list, const char *path,
 /* An archive can be read without a queue, but one that is there knows who was erased. */
 static enum dr_code try_queue(struct dr_cli *c, struct dr_err *err)
 {
-    enum dr_code rc = c->queue != NULL ? DR_OK : dr_cli_queue(c, true, err);
+    enum dr_code rc = c->queue != nullptr ? DR_OK : dr_cli_queue(c, true, err);
     if (rc != DR_OK && rc != DR_NOMEM) {
         if (rc != DR_NOT_FOUND) {
             dr_cli_warn("erased people are not left out: %s", err->msg);
@@ -81,7 +81,7 @@ static enum dr_code open_folder(struct dr_cli *c, const char *path, int64_t op_i
 static enum dr_code open_operation(struct dr_cli *c, struct dr_cli_rows *r, struct dr_err *err)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     struct dr_op op;
     const enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK) {
@@ -93,8 +93,8 @@ static enum dr_code open_operation(struct dr_cli *c, struct dr_cli_rows *r, stru
         DR_TRY(dr_archive_view_open(c->queue, &op, &r->rows, err));
         return dr_cli_audit_rows(c, op.id, err);
     }
-    if (rc == DR_NOT_FOUND && c->queue == NULL && dr_cli_id(c, 0, &op.id, &ignored) == DR_OK) {
-        if (c->context.archive_url != NULL) {
+    if (rc == DR_NOT_FOUND && c->queue == nullptr && dr_cli_id(c, 0, &op.id, &ignored) == DR_OK) {
+        if (c->context.archive_url != nullptr) {
             dr_err_clear(err);
             return open_folder(c, c->context.archive_url, op.id, r, err);
         }
@@ -113,7 +113,7 @@ enum dr_code dr_cli_open_rows(struct dr_cli *c, struct dr_cli_rows *out, struct 
     dr_cli_read_look(c, out);
     DR_TRY(word[strspn(word, "0123456789")] == '\0' ? open_operation(c, out, err)
                                                     : open_folder(c, word, 0, out, err));
-    return out->about == NULL ? dr_fail_text(err) : DR_OK;
+    return out->about == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 void dr_cli_close_rows(struct dr_cli_rows *r)
@@ -122,19 +122,19 @@ void dr_cli_close_rows(struct dr_cli_rows *r)
     dr_bare_archives_fini(&r->bare);
     json_decref(r->about);
     dr_free(r->key);
-    *r = (struct dr_cli_rows){0};
+    *r = (struct dr_cli_rows){};
 }
 
 enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err)
 {
-    enum dr_code rc = gaps == NULL ? dr_fail_text(err) : DR_OK;
-    DR_AUTO(str) struct dr_str text = {0};
+    enum dr_code rc = gaps == nullptr ? dr_fail_text(err) : DR_OK;
+    DR_AUTO(str) struct dr_str text = {};
     (void)fflush(stdout);
     DR_JSON_EACH (gap, gaps) {
         const json_t *op = json_object_get(gap, "operation");
         const char *code = dr_json_get_text(gap, "code");
         dr_str_clear(&text);
-        if (op != NULL) {
+        if (op != nullptr) {
             dr_str_addf(&text, "operation %lld: ", (long long)json_integer_value(op));
         }
         dr_cli_add_visible(json_object_get(gap, "message"), &text);
@@ -198,7 +198,7 @@ static void put_row(json_t *row)
 
 static void put_head(struct showing *s)
 {
-    struct dr_str out = {0};
+    struct dr_str out = {};
     s->is_begun = true;
     if (s->c->is_json) {
         (void)fputs("{", stdout);
@@ -218,7 +218,7 @@ static void put_head(struct showing *s)
 
 static void put_page(struct showing *s, const json_t *rows)
 {
-    struct dr_str out = {0};
+    struct dr_str out = {};
     if (!s->is_begun) {
         put_head(s);
     }
@@ -236,7 +236,7 @@ static void put_page(struct showing *s, const json_t *rows)
 
 static enum dr_code show_pages(struct showing *s, struct dr_archive_view look, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *page = NULL;
+    DR_AUTO(json) json_t *page = nullptr;
     do {
         DR_AUTO(json) json_t *last = page;
         look.limit = s->left;
@@ -244,8 +244,8 @@ static enum dr_code show_pages(struct showing *s, struct dr_archive_view look, s
         DR_TRY(dr_archive_view_rows(s->source->rows, &look, &page, err));
         put_page(s, json_object_get(page, "rows"));
         look.after = dr_json_get_text(page, "next");
-    } while (look.after != NULL && s->left > 0 && ferror(stdout) == 0);
-    s->has_more = look.after != NULL;
+    } while (look.after != nullptr && s->left > 0 && ferror(stdout) == 0);
+    s->has_more = look.after != nullptr;
     return DR_OK;
 }
 
@@ -253,8 +253,8 @@ static enum dr_code show_pages(struct showing *s, struct dr_archive_view look, s
 static enum dr_code show_rows(struct showing *s, struct dr_err *err)
 {
     struct dr_archive_view look = s->source->look;
-    look.after = dr_args_text(s->c->args, "after", NULL);
-    if (look.table != NULL || look.filter != NULL || look.key_count > 0 ||
+    look.after = dr_args_text(s->c->args, "after", nullptr);
+    if (look.table != nullptr || look.filter != nullptr || look.key_count > 0 ||
         dr_rows_has_parts(s->source->rows)) {
         return show_pages(s, look, err);
     }
@@ -301,7 +301,7 @@ static enum dr_code show(struct showing *s, struct dr_err *err)
 
 enum dr_code dr_cli_archive_show(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct dr_cli_rows source = {0};
+    struct dr_cli_rows source = {};
     const uint64_t limit = dr_args_u64(c->args, "limit", ROWS_SHOWN_DEFAULT);
     struct showing s = {.c = c, .source = &source, .left = limit == 0 ? UINT64_MAX : limit};
     const enum dr_code rc = show(&s, err);
@@ -318,7 +318,7 @@ static void add_return(const json_t *returned, struct dr_str *out)
                                                {"failed", "not put back by"},
                                                {"copied", "not put back, but copied elsewhere by"},
                                                {"unknown", "perhaps put back by"}};
-    if (returned == NULL) { /* an archive without its queue */
+    if (returned == nullptr) { /* an archive without its queue */
         return;
     }
     dr_str_add(out, json_is_null(returned) ? "not put back" : "");
@@ -330,9 +330,9 @@ static void add_return(const json_t *returned, struct dr_str *out)
                         dr_json_get_integer(returned, "operation"));
         }
     }
-    dr_str_add(out, dr_json_get_text(returned, "at") != NULL ? " at " : "");
+    dr_str_add(out, dr_json_get_text(returned, "at") != nullptr ? " at " : "");
     dr_cli_add_visible(json_object_get(returned, "at"), out);
-    dr_str_add(out, dr_json_get_text(returned, "reason") != NULL ? ", because " : "");
+    dr_str_add(out, dr_json_get_text(returned, "reason") != nullptr ? ", because " : "");
     dr_cli_add_visible(json_object_get(returned, "reason"), out);
     dr_str_addc(out, '\n');
 }
@@ -354,7 +354,7 @@ static void add_hit(const json_t *hit, struct dr_str *out)
     }
     dr_str_add(out, "by ");
     add_about(hit, out);
-    dr_str_add(out, dr_json_get_text(hit, "started_by") != NULL ? ", started by " : "");
+    dr_str_add(out, dr_json_get_text(hit, "started_by") != nullptr ? ", started by " : "");
     dr_cli_add_visible(json_object_get(hit, "started_by"), out);
     dr_str_addc(out, '\n');
     add_return(json_object_get(hit, "returned"), out);
@@ -367,7 +367,7 @@ static void print_hits(const json_t *result)
     const json_int_t searched = dr_json_get_integer(result, "searched");
     const json_int_t others = dr_json_get_integer(result, "without_archive");
     const json_int_t pruned = dr_json_get_integer(result, "pruned_items");
-    struct dr_str out = {0};
+    struct dr_str out = {};
     for (size_t i = 0; i < json_array_size(found); i++) {
         add_hit(json_array_get(found, i), &out);
     }
@@ -406,7 +406,7 @@ static enum dr_code search(struct dr_cli *c, struct dr_cli_rows *r, json_t **out
     }
     c->error_source = DR_AT_NOTHING;
     dr_err_clear(err);
-    const char *own = c->context.archive_url != NULL ? c->context.archive_url : c->data_dir;
+    const char *own = c->context.archive_url != nullptr ? c->context.archive_url : c->data_dir;
     DR_TRY(dr_bare_archives_find(c->word_count > 0 ? c->word[0] : own, &r->bare, err));
     DR_TRY(try_queue(c, err));
     return dr_archive_view_find_bare(c->queue, &r->bare, &r->look, out, err);
@@ -420,13 +420,13 @@ static bool names_operation(const char *word)
 
 static enum dr_code find(struct dr_cli *c, struct dr_cli_rows *r, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *result = NULL;
+    DR_AUTO(json) json_t *result = nullptr;
     r->look.limit = dr_args_u64(c->args, "limit", HITS_SHOWN_DEFAULT);
-    r->look.value = dr_args_text(c->args, "value", NULL);
-    if (r->look.value != NULL && r->look.value[0] == '\0') {
+    r->look.value = dr_args_text(c->args, "value", nullptr);
+    if (r->look.value != nullptr && r->look.value[0] == '\0') {
         return dr_fail(err, DR_USAGE, "--value must not be empty");
     }
-    if (r->look.key_count == 0 && r->look.filter == NULL && r->look.value == NULL) {
+    if (r->look.key_count == 0 && r->look.filter == nullptr && r->look.value == nullptr) {
         return dr_fail(err, DR_USAGE,
                        "drover archive find needs COLUMN=VALUE, --key or --filter; to search every "
                        "column, use --value");

@@ -36,8 +36,8 @@ static enum dr_code read_request(const struct dr_args *a, json_t *given,
                                  struct dr_rollback_request *out, struct dr_err *err)
 {
     const uint64_t to = dr_args_u64(a, "to", 0);
-    const char *url = dr_args_text(a, "url", NULL);
-    const char *dest = dr_args_text(a, "dest", NULL);
+    const char *url = dr_args_text(a, "url", nullptr);
+    const char *dest = dr_args_text(a, "dest", nullptr);
     *out = (struct dr_rollback_request){.resets_fit = dr_args_has(a, "reset-options"),
                                         .is_same_database = dr_args_has(a, "same-database"),
                                         .keeps_dest = dr_args_has(a, "keep-dest"),
@@ -47,14 +47,14 @@ static enum dr_code read_request(const struct dr_args *a, json_t *given,
         return dr_fail(err, DR_USAGE,
                        "--to-step: expected the number of a step; drover steps OP lists them");
     }
-    if (out->is_same_database && url == NULL) {
+    if (out->is_same_database && url == nullptr) {
         return dr_fail(err, DR_USAGE, "--same-database needs --url");
     }
     DR_TRY(dr_json_set(given, "fit", json_object(), err));
-    if (url != NULL && json_object_set_new(given, "store", json_string(url)) != 0) {
+    if (url != nullptr && json_object_set_new(given, "store", json_string(url)) != 0) {
         return dr_fail(err, DR_USAGE, "--url: is not valid UTF-8");
     }
-    if (dest != NULL && json_object_set_new(given, "dest", json_string(dest)) != 0) {
+    if (dest != nullptr && json_object_set_new(given, "dest", json_string(dest)) != 0) {
         return dr_fail(err, DR_USAGE, "--dest: is not valid UTF-8");
     }
     dr_cli_hide_urls(a);
@@ -70,8 +70,8 @@ static enum dr_code read_request(const struct dr_args *a, json_t *given,
 static enum dr_code dry_run(struct dr_cli *c, const struct dr_rollback *r, int *exit_out,
                             struct dr_err *err)
 {
-    DR_AUTO(json) json_t *preview = NULL;
-    struct dr_str out = {0};
+    DR_AUTO(json) json_t *preview = nullptr;
+    struct dr_str out = {};
     DR_TRY(dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->error_source, err));
     *exit_out = dr_json_get_flag(preview, "complete") ? DR_EXIT_DONE : DR_EXIT_BLOCKED;
     if (c->is_json) {
@@ -86,9 +86,9 @@ static enum dr_code dry_run(struct dr_cli *c, const struct dr_rollback *r, int *
  * not prevent the desired state. Rows that need an option are never written without it. */
 static void show_differences(const struct dr_cli *c, const struct dr_rollback *r)
 {
-    DR_AUTO(json) json_t *preview = NULL;
-    DR_AUTO(str) struct dr_str lines = {0};
-    struct dr_err ignored = {0};
+    DR_AUTO(json) json_t *preview = nullptr;
+    DR_AUTO(str) struct dr_str lines = {};
+    struct dr_err ignored = {};
     enum dr_error_source error_source = DR_AT_NOTHING;
     if (dr_op_status_is_resting(r->op.status) && r->op.items_done > 0 &&
         dr_rollback_preview(r, DR_RESTORE_COMPARE, &preview, &error_source, &ignored) == DR_OK) {
@@ -100,7 +100,7 @@ static void show_differences(const struct dr_cli *c, const struct dr_rollback *r
 /* Also with --quiet, since a script would otherwise take these items to be back. */
 static void say_later(const json_t *causes, int64_t op_id)
 {
-    DR_AUTO(str) struct dr_str line = {0};
+    DR_AUTO(str) struct dr_str line = {};
     dr_rollback_print_later(causes, op_id, &line);
     dr_cli_write(dr_str_text(&line), stderr);
 }
@@ -109,7 +109,7 @@ static void say_later(const json_t *causes, int64_t op_id)
 static enum dr_code is_all_back(struct dr_cli *c, const struct dr_rollback *r, bool *is_out,
                                 struct dr_err *err)
 {
-    DR_AUTO(json) json_t *preview = NULL;
+    DR_AUTO(json) json_t *preview = nullptr;
     enum dr_code rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->error_source, err);
     *is_out = dr_json_get_flag(preview, "complete") &&
               dr_json_get_integer(json_object_get(preview, "items"), "missing") == 0;
@@ -144,10 +144,10 @@ static enum dr_code is_needless(struct dr_cli *c, const struct dr_rollback *r, b
  * nothing and the purge never runs at the rollback's rate. */
 static enum dr_code throttle_undo(struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *whole = NULL;
-    DR_AUTO(json) json_t *changes = NULL;
+    DR_AUTO(json) json_t *whole = nullptr;
+    DR_AUTO(json) json_t *changes = nullptr;
     DR_TRY(dr_cli_tuning_options(c, &changes, err));
-    if (changes != NULL) {
+    if (changes != nullptr) {
         DR_TRY(dr_steer_tune(c->queue, op_id, changes, "rollback", c->who, &whole, err));
     }
     return DR_OK;
@@ -175,7 +175,7 @@ static void count_cause(void *causes, const json_t *line)
 enum dr_code dr_cli_conclude_rollback(struct dr_cli *c, int64_t op_id, int *exit_out,
                                       struct dr_err *err)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     DR_AUTO(json) json_t *causes = json_object();
     DR_TRY(dr_cli_conclude(c, op_id, true, exit_out, err));
     if (dr_conflicts_each(c->queue, op_id, count_cause, causes, &ignored) == DR_OK) {
@@ -215,13 +215,13 @@ static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, int
         r, c->who, reason.text[0] == '\0' && r->is_stop ? "stop --rollback" : reason.text, err));
     DR_TRY(throttle_undo(c, op->id, err));
     DR_TRY(dr_cli_undo_to_the_end(c, op, err));
-    return c->served == NULL ? dr_cli_conclude_rollback(c, op->id, exit_out, err) : DR_OK;
+    return c->served == nullptr ? dr_cli_conclude_rollback(c, op->id, exit_out, err) : DR_OK;
 }
 
 static enum dr_code run(struct dr_cli *c, bool is_stop, int *exit_out, struct dr_err *err)
 {
     struct dr_rollback_request request;
-    DR_AUTO(rollback) struct dr_rollback r = {0};
+    DR_AUTO(rollback) struct dr_rollback r = {};
     struct dr_op op;
     DR_AUTO(json) json_t *given = json_object();
     DR_TRY(read_request(c->args, given, &request, err));
@@ -244,27 +244,27 @@ enum dr_code dr_cli_stop_now(struct dr_cli *c, int *exit_out, struct dr_err *err
 
 static bool has_any(const struct dr_args *a, const char *const *name, const char **found_out)
 {
-    while (*name != NULL && !dr_args_has(a, *name)) {
+    while (*name != nullptr && !dr_args_has(a, *name)) {
         name++;
     }
     *found_out = *name;
-    return *name != NULL;
+    return *name != nullptr;
 }
 
 enum dr_code dr_cli_archive_restore(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    static const char *const of_restore[] = {"table", "filter", "key", "into", NULL};
+    static const char *const of_restore[] = {"table", "filter", "key", "into", nullptr};
     static const char *const of_rollback[] = {"to",   "reset-options", "throttled",  "reason",
-                                              "dest", "keep-dest",     "undo-later", NULL};
-    const char *chosen = NULL;
-    const char *other = NULL;
+                                              "dest", "keep-dest",     "undo-later", nullptr};
+    const char *chosen = nullptr;
+    const char *other = nullptr;
     uint32_t used = 0;
     if (!has_any(c->args, of_restore, &chosen)) {
-        if (c->server == NULL) {
+        if (c->server == nullptr) {
             return dr_cli_rollback(c, exit_out, err);
         }
         c->command = dr_command_find((const char *[]){"rollback"}, 1, &used);
-        return dr_cli_forward(c, NULL, exit_out, err);
+        return dr_cli_forward(c, nullptr, exit_out, err);
     }
     if (has_any(c->args, of_rollback, &other)) {
         return dr_fail(err, DR_USAGE, "--%s is for a rollback, and cannot be used with --%s",

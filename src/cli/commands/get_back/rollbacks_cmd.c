@@ -24,8 +24,7 @@ static json_t *run_json(const struct dr_rollback_run *r)
                      dr_show_text_json(dr_encryption_conceal(r->first_error)));
 }
 
-static const struct dr_column columns[] = {{.is_number = true}, {0}, {0}, {0}, {0},
-                                           {.is_prose = true}};
+static const struct dr_column columns[] = {{.is_number = true}, {}, {}, {}, {}, {.is_prose = true}};
 
 static void add_row(const struct dr_rollback_run *r, struct dr_cli_table *table)
 {
@@ -53,17 +52,17 @@ enum dr_code dr_cli_rollbacks(struct dr_cli *c, int *exit_out, struct dr_err *er
 {
     struct dr_op op = {.id = 0};
     DR_AUTO(free) struct dr_rollback_run *run = dr_calloc(RUNS_PAGE, sizeof *run);
-    DR_AUTO(json) json_t *list = c->is_json ? json_array() : NULL;
+    DR_AUTO(json) json_t *list = c->is_json ? json_array() : nullptr;
     uint32_t count = RUNS_PAGE;
     int64_t before = 0;
-    DR_AUTO(cli_table) struct dr_cli_table table = {0};
+    DR_AUTO(cli_table) struct dr_cli_table table = {};
     dr_cli_table_init(&table, columns, sizeof columns / sizeof columns[0]);
     DR_TRY(c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err));
     while (count == RUNS_PAGE) {
         DR_TRY(dr_queue_rollbacks(c->queue, op.id, before, run, RUNS_PAGE, &count, err));
         for (uint32_t i = 0; i < count; i++) {
             before = run[i].id;
-            if (list == NULL) {
+            if (list == nullptr) {
                 add_row(&run[i], &table);
             } else {
                 DR_TRY(dr_json_add(list, run_json(&run[i]), err));
@@ -71,8 +70,8 @@ enum dr_code dr_cli_rollbacks(struct dr_cli *c, int *exit_out, struct dr_err *er
         }
     }
     dr_cli_table_finish(&table);
-    if (list == NULL && before == 0) {
+    if (list == nullptr && before == 0) {
         dr_cli_say(c, "there have been no rollbacks");
     }
-    return list != NULL ? dr_cli_put_json(json_incref(list), err) : DR_OK;
+    return list != nullptr ? dr_cli_put_json(json_incref(list), err) : DR_OK;
 }

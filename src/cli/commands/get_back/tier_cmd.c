@@ -15,12 +15,12 @@ enum { NUMBER_BYTES = 32, PROBLEMS_SHOWN_MAX = 50 };
 
 const struct dr_option dr_cli_tier_options[] = {
     {"table", "NAME", "only this table", .type = DR_OPT_TEXT},
-    {"files", NULL, "list each file", .type = DR_OPT_FLAG},
-    {"verify", NULL, "also read each file, and compare its checksums", .type = DR_OPT_FLAG},
-    {"repair", NULL, "first write missing and changed files again", .type = DR_OPT_FLAG},
+    {"files", nullptr, "list each file", .type = DR_OPT_FLAG},
+    {"verify", nullptr, "also read each file, and compare its checksums", .type = DR_OPT_FLAG},
+    {"repair", nullptr, "first write missing and changed files again", .type = DR_OPT_FLAG},
     {"sql", "duckdb|athena|trino", "only print the statements that make the tables known there",
      .type = DR_OPT_TEXT},
-    {0},
+    {},
 };
 
 /* ---- printing ---- */
@@ -44,7 +44,7 @@ static bool fill_table(void *list, uint64_t row, struct dr_str *cell)
     dr_str_add(&cell[6], dr_json_get_text_or(table, "keep", "forever"));
     dr_str_add(&cell[7], dr_json_get_string(table, "by"));
     if (!dr_json_has_text(table, "by", "none")) {
-        dr_str_addf(&cell[7], " of %s", time != NULL ? time : "the parent");
+        dr_str_addf(&cell[7], " of %s", time != nullptr ? time : "the parent");
     }
     return true;
 }
@@ -106,7 +106,7 @@ static void print_place(const json_t *tier, const struct dr_tier_question *quest
 
 static void print_sql(const json_t *tiers)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     DR_JSON_EACH (tier, tiers) {
         DR_JSON_EACH (table, json_object_get(tier, "tables")) {
             dr_str_add(&text, dr_json_get_string(table, "sql"));
@@ -118,7 +118,7 @@ static void print_sql(const json_t *tiers)
 static void print_tiers(const json_t *tiers, const struct dr_tier_question *question)
 {
     static const char none[] = "no cold tiers; drover sql purge --tier-to writes one";
-    if (question->dialect != NULL) {
+    if (question->dialect != nullptr) {
         if (json_array_size(tiers) == 0) {
             dr_cli_warn("%s", none);
         }
@@ -141,12 +141,12 @@ static void print_tiers(const json_t *tiers, const struct dr_tier_question *ques
 static enum dr_code read_question(const struct dr_cli *c, char place[DR_TIER_PLACE_BYTES],
                                   struct dr_tier_question *out, struct dr_err *err)
 {
-    *out = (struct dr_tier_question){.table = dr_args_text(c->args, "table", NULL),
+    *out = (struct dr_tier_question){.table = dr_args_text(c->args, "table", nullptr),
                                      .lists_files = dr_args_has(c->args, "files"),
                                      .reads_files = dr_args_has(c->args, "verify"),
-                                     .dialect = dr_args_text(c->args, "sql", NULL)};
-    out->skips_check = out->dialect != NULL;
-    if (out->dialect != NULL && !dr_is_listed(out->dialect, DR_TIER_DIALECTS)) {
+                                     .dialect = dr_args_text(c->args, "sql", nullptr)};
+    out->skips_check = out->dialect != nullptr;
+    if (out->dialect != nullptr && !dr_is_listed(out->dialect, DR_TIER_DIALECTS)) {
         return dr_fail(err, DR_USAGE, "--sql: expected duckdb, athena or trino");
     }
     if (c->word_count == 0) {
@@ -163,7 +163,7 @@ static enum dr_code repair(const struct dr_cli *c, const struct dr_tier_question
                            uint64_t *lost_rows, struct dr_err *err)
 {
     const struct dr_tier_question which = {question->place, question->table, .skips_check = true};
-    DR_AUTO(json) json_t *tiers = NULL;
+    DR_AUTO(json) json_t *tiers = nullptr;
     DR_TRY(dr_tier_report(c->queue, &which, &tiers, err));
     DR_JSON_EACH (tier, tiers) {
         DR_TRY(dr_tier_repair(c->queue, dr_json_get_string(tier, "place"), c->who, lost_rows, err));
@@ -179,7 +179,7 @@ enum dr_code dr_cli_tier(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     char place[DR_TIER_PLACE_BYTES];
     struct dr_tier_question question;
-    DR_AUTO(json) json_t *tiers = NULL;
+    DR_AUTO(json) json_t *tiers = nullptr;
     uint64_t lost_rows = 0;
     DR_TRY(read_question(c, place, &question, err));
     DR_TRY(dr_cli_queue_if_any(c, err));

@@ -33,7 +33,7 @@ static struct dr_option add_options[] = {
     {"query", "QUERY", ": the documents that match, as in a purge", DR_OPT_QUERY, .key = "query"},
     {"where", "EXPRESSION", "SQL: the rows for which this is true or NULL", DR_OPT_TEXT,
      .key = "where"},
-    {"with-children", NULL, "SQL: also the rows that refer to those, on any level", DR_OPT_FLAG,
+    {"with-children", nullptr, "SQL: also the rows that refer to those, on any level", DR_OPT_FLAG,
      .key = "with_children"},
     {"filter", "QUERY", ": the documents or points that match", DR_OPT_QUERY, .key = "filter"},
     {"match", "PATTERN", ": the keys that match, such as 'user:42:*'; may be repeated", DR_OPT_TEXT,
@@ -42,31 +42,31 @@ static struct dr_option add_options[] = {
      .key = "prefixes", .is_many = true},
     {"key", "KEY", ": the key or object with this name; may be repeated", DR_OPT_TEXT,
      .key = "keys", .is_many = true},
-    {0},
+    {},
 };
 const struct dr_option dr_cli_legal_list_options[] = {
-    {"all", NULL, "also show the holds that were released", .type = DR_OPT_FLAG},
-    {0},
+    {"all", nullptr, "also show the holds that were released", .type = DR_OPT_FLAG},
+    {},
 };
 const struct dr_option dr_cli_legal_release_options[] = {
     {"reason", "TEXT", "why the hold ends, for the record", .type = DR_OPT_TEXT,
      .shown_as = "note"},
-    {0},
+    {},
 };
 
 const struct dr_option *dr_cli_legal_add_options(void)
 {
-    for (struct dr_option *o = add_options; o->name != NULL; o++) {
-        struct dr_str text = {0}; /* kept until the process ends */
-        const char *last = NULL;
+    for (struct dr_option *o = add_options; o->name != nullptr; o++) {
+        struct dr_str text = {}; /* kept until the process ends */
+        const char *last = nullptr;
         for (const struct dr_store_description *const *s = dr_store_descriptions();
-             o->help[0] == ':' && *s != NULL; s++) {
-            if ((*s)->holds != NULL && dr_is_listed(o->key, dr_legal_shown_keys((*s)->holds))) {
+             o->help[0] == ':' && *s != nullptr; s++) {
+            if ((*s)->holds != nullptr && dr_is_listed(o->key, dr_legal_shown_keys((*s)->holds))) {
                 dr_str_addf(&text, "%s%s", text.len > 0 ? ", " : "", dr_or_empty(last));
                 last = (*s)->title;
             }
         }
-        if (last != NULL) {
+        if (last != nullptr) {
             dr_str_addf(&text, "%s%s%s", text.len > 0 ? " and " : "", last, o->help);
             o->help = text.data;
         }
@@ -76,17 +76,17 @@ const struct dr_option *dr_cli_legal_add_options(void)
 
 static enum dr_code check_address(struct dr_cli *c, const char *url, struct dr_err *err)
 {
-    const bool is_missing = url == NULL && c->word_count == 1;
+    const bool is_missing = url == nullptr && c->word_count == 1;
     if (is_missing || !dr_args_has(c->args, "reason")) {
         return dr_fail(err, DR_USAGE,
                        "drover legal-hold add needs --%s; see drover help legal-hold add",
                        is_missing ? "url or a person" : "note");
     }
-    if (url != NULL && (c->word_count > 1 || dr_args_has(c->args, "map"))) {
+    if (url != nullptr && (c->word_count > 1 || dr_args_has(c->args, "map"))) {
         return dr_fail(err, DR_USAGE,
                        "with --url, choose rows by --where; to hold a person, leave out --url");
     }
-    if (c->served != NULL && dr_url_is_relative(url)) {
+    if (c->served != nullptr && dr_url_is_relative(url)) {
         return dr_fail(err, DR_USAGE, "with a daemon, --url needs an absolute path on its machine");
     }
     return DR_OK;
@@ -102,7 +102,7 @@ static void put_warnings(const json_t *record)
 
 static void print_added(struct dr_cli *c, const json_t *record)
 {
-    struct dr_str out = {0};
+    struct dr_str out = {};
     put_warnings(record);
     dr_str_addf(&out, "legal hold %s is in force: ", dr_json_get_text(record, "name"));
     dr_print_count(&out, dr_json_get_count(record, "items"));
@@ -114,7 +114,7 @@ static void print_added(struct dr_cli *c, const json_t *record)
 
 static enum dr_code open_state(struct dr_cli *c, struct dr_err *err)
 {
-    const bool is_new = dr_cli_queue(c, true, &(struct dr_err){0}) == DR_NOT_FOUND;
+    const bool is_new = dr_cli_queue(c, true, &(struct dr_err){}) == DR_NOT_FOUND;
     DR_TRY(dr_cli_queue(c, false, err));
     if (is_new) {
         dr_cli_warn("this command has created the state in %s; jobs with another --data "
@@ -126,20 +126,20 @@ static enum dr_code open_state(struct dr_cli *c, struct dr_err *err)
 
 enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
     DR_AUTO(json) json_t *request = json_pack("{s:s}", "name", c->word[0]);
-    if (request == NULL) {
+    if (request == nullptr) {
         return dr_fail(err, DR_INPUT, "the name is not valid UTF-8");
     }
-    DR_TRY(check_address(c, dr_args_text(c->args, "url", NULL), err));
+    DR_TRY(check_address(c, dr_args_text(c->args, "url", nullptr), err));
     DR_TRY(dr_cli_add_options(c, request, err));
     if (c->word_count > 1) {
-        DR_AUTO(json) json_t *words = NULL, *person = NULL;
+        DR_AUTO(json) json_t *words = nullptr, *person = nullptr;
         DR_TRY(dr_cli_take_words(c, &words, err));
         (void)json_array_remove(words, 0);
-        DR_TRY(dr_subject_people_given(words, NULL, &person, err));
+        DR_TRY(dr_subject_people_given(words, nullptr, &person, err));
         (void)json_object_update_new(request, json_pack("{s:O, s:s*}", "person", person, "map",
-                                                        dr_args_text(c->args, "map", NULL)));
+                                                        dr_args_text(c->args, "map", nullptr)));
     }
     DR_TRY(open_state(c, err));
     c->error_source = DR_AT_STORE;
@@ -160,8 +160,8 @@ static void add_event(const json_t *record, const char *what, const char *by, co
     const char *why = dr_json_get_text(record, reason);
     dr_str_addf(out, "    %s %.16s UTC by ", what, dr_json_get_text(record, at));
     dr_print_cell(out, dr_json_get_text(record, by), 0, false);
-    dr_str_add(out, why != NULL ? ": " : "");
-    dr_print_cell(out, why != NULL ? why : "", 0, false);
+    dr_str_add(out, why != nullptr ? ": " : "");
+    dr_print_cell(out, why != nullptr ? why : "", 0, false);
     dr_str_addc(out, '\n');
 }
 
@@ -198,11 +198,11 @@ static void print_list(json_t *list)
 
 enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *list = NULL;
+    DR_AUTO(json) json_t *list = nullptr;
     enum dr_code rc = dr_cli_queue(c, true, err);
     if (rc == DR_NOT_FOUND) {
         dr_cli_say(c, "nothing is stored in %s yet",
-                   c->state_url != NULL ? "the state" : c->data_dir);
+                   c->state_url != nullptr ? "the state" : c->data_dir);
         list = json_array();
     } else {
         DR_TRY(rc);
@@ -217,9 +217,9 @@ enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *e
 
 enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(json) json_t *record = nullptr;
     DR_TRY(dr_cli_queue(c, true, err));
-    DR_TRY(dr_legal_hold_release(c->queue, c->word[0], dr_args_text(c->args, "reason", NULL),
+    DR_TRY(dr_legal_hold_release(c->queue, c->word[0], dr_args_text(c->args, "reason", nullptr),
                                  c->who, &record, err));
     dr_erasure_remind(c->queue, record);
     put_warnings(record);

@@ -29,11 +29,11 @@ enum dr_code dr_cli_policy_load(struct dr_cli *c, json_t *mistakes, struct dr_po
     const bool is_named = dr_command_is(c->command, "policy check") && c->word_count > 0;
     const char *given = is_named ? c->word[0] : c->config.policies;
     DR_AUTO(free)
-    char *path = given != NULL ? dr_strdup(given) : dr_policy_default_path(c->data_dir);
-    *out = NULL;
+    char *path = given != nullptr ? dr_strdup(given) : dr_policy_default_path(c->data_dir);
+    *out = nullptr;
     c->error_source = DR_AT_NOTHING;
     enum dr_code rc = dr_policy_load(path, &c->config.rules, mistakes, out, err);
-    if (rc == DR_NOT_FOUND && given == NULL) {
+    if (rc == DR_NOT_FOUND && given == nullptr) {
         (void)dr_fail(err, rc,
                       "%s: there is no policy file; write one (docs/guides/policies.md), or name "
                       "it with --policies FILE",
@@ -51,10 +51,10 @@ static enum dr_code load_needed(struct dr_cli *c, json_t *mistakes, struct dr_po
 
 static bool has_daemon(struct dr_cli *c)
 {
-    DR_AUTO(json) json_t *list = NULL;
+    DR_AUTO(json) json_t *list = nullptr;
     dr_queue_owner(c->queue, &c->owner);
     bool has = !dr_queue_is_shared(c->queue) && c->owner.is_daemon;
-    if (dr_queue_is_shared(c->queue) && dr_queue_daemons(c->queue, &list, NULL) == DR_OK) {
+    if (dr_queue_is_shared(c->queue) && dr_queue_daemons(c->queue, &list, nullptr) == DR_OK) {
         DR_JSON_EACH (one, list) {
             has = has || (dr_json_get_flag(one, "alive") &&
                           strcmp(dr_json_get_string(one, "role"), "serve") == 0);
@@ -76,8 +76,8 @@ static enum dr_code record_draft(const struct dr_policy_set *set, struct dr_cli_
 {
     const char *parent = getenv("TMPDIR");
     (void)snprintf(look->dir, sizeof look->dir, "%s/drover-XXXXXX",
-                   parent != NULL && parent[0] != '\0' ? parent : "/tmp");
-    if (mkdtemp(look->dir) == NULL) {
+                   parent != nullptr && parent[0] != '\0' ? parent : "/tmp");
+    if (mkdtemp(look->dir) == nullptr) {
         look->dir[0] = '\0';
         return dr_fail(err, DR_IO, "cannot make a temporary folder; set $TMPDIR");
     }
@@ -89,23 +89,24 @@ static enum dr_code record_draft(const struct dr_policy_set *set, struct dr_cli_
  * that the queue does not know is a draft. */
 static enum dr_code open_state(struct dr_cli *c, struct dr_cli_look *look, struct dr_err *err)
 {
-    DR_AUTO(policy_set) struct dr_policy_set *set = NULL;
-    struct dr_err why = {0};
-    if (c->served != NULL) {
+    DR_AUTO(policy_set) struct dr_policy_set *set = nullptr;
+    struct dr_err why = {};
+    if (c->served != nullptr) {
         c->error_source = DR_AT_DATA;
         return DR_OK;
     }
-    const enum dr_code loaded = dr_cli_policy_load(c, NULL, &set, &why);
-    bool is_real = look == NULL || c->config.policies == NULL;
-    enum dr_code rc = dr_cli_queue(c, set == NULL || !is_real, err);
-    if ((rc == DR_NOT_FOUND && set == NULL) ||
-        (loaded == DR_NOT_FOUND && c->config.policies != NULL)) {
+    const enum dr_code loaded = dr_cli_policy_load(c, nullptr, &set, &why);
+    bool is_real = look == nullptr || c->config.policies == nullptr;
+    enum dr_code rc = dr_cli_queue(c, set == nullptr || !is_real, err);
+    if ((rc == DR_NOT_FOUND && set == nullptr) ||
+        (loaded == DR_NOT_FOUND && c->config.policies != nullptr)) {
         c->error_source = DR_AT_NOTHING;
         rc = dr_fail_as(err, DR_INPUT, &why);
     } else if (rc == DR_NOT_FOUND && !is_real) {
         dr_err_clear(err);
         rc = record_draft(set, look, err);
-    } else if (rc == DR_OK && set != NULL && (dr_args_has(c->args, "policies") || !has_daemon(c))) {
+    } else if (rc == DR_OK && set != nullptr &&
+               (dr_args_has(c->args, "policies") || !has_daemon(c))) {
         if (is_real || (rc = dr_policy_is_recorded(c->queue, set, &is_real, err)) == DR_OK) {
             rc = is_real ? record(c->queue, set, err) : record_draft(set, look, err);
         }
@@ -117,9 +118,9 @@ static enum dr_code open_state(struct dr_cli *c, struct dr_cli_look *look, struc
 
 enum dr_code dr_cli_policy_look(struct dr_cli *c, struct dr_cli_look *out, struct dr_err *err)
 {
-    *out = (struct dr_cli_look){0};
+    *out = (struct dr_cli_look){};
     const enum dr_code rc = open_state(c, out, err);
-    out->queue = c->queue != NULL ? c->queue : out->draft;
+    out->queue = c->queue != nullptr ? c->queue : out->draft;
     if (rc != DR_OK) {
         dr_cli_policy_look_fini(out);
     }
@@ -143,7 +144,7 @@ void dr_cli_policy_look_fini(struct dr_cli_look *look)
 
 enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(policy_set) struct dr_policy_set *set = NULL;
+    DR_AUTO(policy_set) struct dr_policy_set *set = nullptr;
     DR_AUTO(json) json_t *mistakes = json_array();
     DR_AUTO(json) json_t *names = json_array();
     bool has_guess = false;
@@ -153,7 +154,7 @@ enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err 
         *exit_out = DR_EXIT_INPUT;
         rc = DR_OK;
     }
-    for (size_t i = 0; set != NULL && i < set->count; i++) {
+    for (size_t i = 0; set != nullptr && i < set->count; i++) {
         dr_json_push(&names, json_string(set->at[i].name));
         has_guess = has_guess || set->at[i].job[0] == '\0';
     }
@@ -162,10 +163,10 @@ enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err 
                       "against every kind of store; --config FILE names them");
     }
     if (rc == DR_OK && c->is_json) {
-        rc = dr_cli_put_json(json_pack("{s:b, s:O, s:O}", "valid", set != NULL, "policies", names,
-                                       "mistakes", mistakes),
+        rc = dr_cli_put_json(json_pack("{s:b, s:O, s:O}", "valid", set != nullptr, "policies",
+                                       names, "mistakes", mistakes),
                              err);
-    } else if (set != NULL) {
+    } else if (set != nullptr) {
         (void)printf("%s: %zu %s, no mistakes\n", set->path, set->count,
                      set->count == 1 ? "policy" : "policies");
     }
@@ -215,7 +216,7 @@ static void add_remark(struct dr_str *lines, const char *label, const char *text
 static void mark_interrupted(const struct dr_cli *c, json_t *row)
 {
     json_t *last = json_object_get(row, "last_run");
-    json_t *run = last != NULL ? last : row;
+    json_t *run = last != nullptr ? last : row;
     if (json_is_null(json_object_get(run, "ended_at")) && dr_cli_mark_interrupted(c, run) &&
         dr_json_has_text(row, "state", "running")) {
         (void)json_object_set_new(row, "state", json_string(DR_SHOW_INTERRUPTED));
@@ -229,10 +230,10 @@ static enum dr_code print_answer(struct dr_cli *c, json_t *answer, const char *k
 {
     json_t *list = json_object_get(answer, key);
     size_t count = 0;
-    if (c->is_json || answer == NULL) {
+    if (c->is_json || answer == nullptr) {
         return dr_cli_put_json(answer, err);
     }
-    while (columns[count].head != NULL) {
+    while (columns[count].head != nullptr) {
         count++;
     }
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -253,19 +254,19 @@ static enum dr_code plan_policy(struct dr_cli *c, const struct dr_policy *policy
                                 struct dr_prepared *p, json_t **summary_out, char **objection_out,
                                 struct dr_err *err)
 {
-    json_t *job = NULL;
+    json_t *job = nullptr;
     c->error_source = DR_AT_NOTHING;
     DR_TRY(dr_policy_job(policy, &job, err));
     DR_TRY(dr_policy_prepare(&c->config.rules, &c->context, job, true, p, &c->error_source, err));
     DR_TRY(dr_plan_to_json(p->plan, false, summary_out, err));
-    if (c->queue != NULL && !dr_job_is_nothing_due(p)) {
+    if (c->queue != nullptr && !dr_job_is_nothing_due(p)) {
         DR_TRY(dr_policy_predict(c->queue, &c->config.rules, &c->context, policy, p, objection_out,
                                  err));
     }
     if (c->is_json || c->word_count != 1) {
         return DR_OK;
     }
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     const enum dr_code rc = dr_plan_print(p->plan, true, 0, &text, err);
     (void)printf("%s\n", dr_str_text(&text));
     return rc;
@@ -274,8 +275,8 @@ static enum dr_code plan_policy(struct dr_cli *c, const struct dr_policy *policy
 /* Unlike `why`, this has room for all refusals. */
 static json_t *error_json(enum dr_code rc, const struct dr_err *why, const json_t *refusals)
 {
-    DR_AUTO(str) struct dr_str message = {0};
-    if (refusals == NULL || dr_refusals_are_listed(refusals)) {
+    DR_AUTO(str) struct dr_str message = {};
+    if (refusals == nullptr || dr_refusals_are_listed(refusals)) {
         dr_str_add(&message, why->msg);
     } else {
         dr_refusals_print(refusals, &message);
@@ -287,11 +288,11 @@ static json_t *error_json(enum dr_code rc, const struct dr_err *why, const json_
 /* A failure is part of the answer. NULL on a failure. */
 static json_t *plan_json(struct dr_cli *c, const struct dr_policy *policy, int *exit_out)
 {
-    struct dr_err why = {0};
-    json_t *summary = NULL;
+    struct dr_err why = {};
+    json_t *summary = nullptr;
     json_t *error = json_null();
-    DR_AUTO(free) char *objection = NULL;
-    DR_AUTO(prepared) struct dr_prepared p = {0};
+    DR_AUTO(free) char *objection = nullptr;
+    DR_AUTO(prepared) struct dr_prepared p = {};
     const enum dr_code rc = plan_policy(c, policy, &p, &summary, &objection, &why);
     if (rc != DR_OK) {
         *exit_out = *exit_out != DR_EXIT_DONE ? *exit_out : (int)dr_exit_of(rc, c->error_source);
@@ -310,7 +311,7 @@ static bool fill_plan(void *list, uint64_t row, struct dr_str *cell)
     dr_str_add(&cell[1],
                json_is_object(plan) ? dr_kinds_shown(dr_json_get_string(plan, "kind")) : "-");
     dr_str_add(&cell[2], json_is_object(plan) ? dr_json_get_string(plan, "target") : "-");
-    add_count(&cell[3], json_is_false(json_object_get(plan, "estimate_known")) ? NULL : plan,
+    add_count(&cell[3], json_is_false(json_object_get(plan, "estimate_known")) ? nullptr : plan,
               "estimated");
     add_count(&cell[4], plan, "held");
     add_time(&cell[5], plan, "cutoff", p, true);
@@ -335,17 +336,18 @@ enum dr_code dr_cli_policy_plan(struct dr_cli *c, int *exit_out, struct dr_err *
                                                {.head = "HELD", .is_number = true, .drop_order = 3},
                                                {.head = "CUTOFF", .drop_order = 4},
                                                {.head = "OLDEST", .drop_order = 2},
-                                               {0}};
-    DR_AUTO(policy_set) struct dr_policy_set *set = NULL;
-    DR_TRY(load_needed(c, NULL, &set, err));
+                                               {}};
+    DR_AUTO(policy_set) struct dr_policy_set *set = nullptr;
+    DR_TRY(load_needed(c, nullptr, &set, err));
     for (uint32_t i = 0; i < c->word_count; i++) {
-        if (dr_policy_find(set, c->word[i]) == NULL) {
+        if (dr_policy_find(set, c->word[i]) == nullptr) {
             return dr_policy_fail_unknown(c->word[i], err);
         }
     }
     DR_TRY(dr_cli_queue_if_any(c, err));
     json_t *list = json_array();
-    for (size_t i = 0; list != NULL && i < (c->word_count > 0 ? c->word_count : set->count); i++) {
+    for (size_t i = 0; list != nullptr && i < (c->word_count > 0 ? c->word_count : set->count);
+         i++) {
         const struct dr_policy *p =
             c->word_count > 0 ? dr_policy_find(set, c->word[i]) : &set->at[i];
         dr_json_push(&list, plan_json(c, p, exit_out));
@@ -403,17 +405,17 @@ static void add_measurement(json_t *policy, const json_t *plan)
 /* Replaces what the last runs have found, in the answer only. */
 static enum dr_code measure(struct dr_cli *c, const json_t *list, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(policy_set) struct dr_policy_set *set = NULL;
-    DR_TRY(load_needed(c, NULL, &set, err));
+    DR_AUTO(policy_set) struct dr_policy_set *set = nullptr;
+    DR_TRY(load_needed(c, nullptr, &set, err));
     for (size_t i = 0; i < json_array_size(list); i++) {
         const struct dr_policy *p =
             dr_policy_find(set, dr_json_get_string(json_array_get(list, i), "name"));
-        DR_AUTO(json) json_t *planned = p != NULL ? plan_json(c, p, exit_out) : NULL;
+        DR_AUTO(json) json_t *planned = p != nullptr ? plan_json(c, p, exit_out) : nullptr;
         const json_t *error = json_object_get(planned, "error");
         if (json_is_object(error)) {
             dr_cli_print_error("policy %s: %s", dr_json_get_string(planned, "name"),
                                dr_json_get_string(error, "message"));
-        } else if (planned != NULL) {
+        } else if (planned != nullptr) {
             add_measurement(json_array_get(list, i), json_object_get(planned, "plan"));
         }
     }
@@ -424,14 +426,14 @@ static enum dr_code measure(struct dr_cli *c, const json_t *list, int *exit_out,
 static enum dr_code list_policies(struct dr_cli *c, const struct dr_cli_look *look, json_t **out,
                                   struct dr_err *err)
 {
-    if (look->draft == NULL) {
+    if (look->draft == nullptr) {
         return dr_policy_list(look->queue, out, err);
     }
     DR_TRY(dr_policy_list(look->draft, out, err));
     json_t *list = json_object_get(*out, "policies");
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *drafted = json_array_get(list, i);
-        DR_AUTO(json) json_t *real = NULL;
+        DR_AUTO(json) json_t *real = nullptr;
         const enum dr_code rc =
             dr_policy_show(look->queue, dr_json_get_string(drafted, "name"), &real, err);
         DR_TRY(rc == DR_NOT_FOUND ? DR_OK : rc);
@@ -455,7 +457,7 @@ static bool is_unattended(const struct dr_cli *c, const json_t *list)
         }
     }
     return json_array_size(list) > 0 &&
-           (c->queue == NULL || !dr_queue_is_owned(c->queue, holder, sizeof holder));
+           (c->queue == nullptr || !dr_queue_is_owned(c->queue, holder, sizeof holder));
 }
 
 enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -469,8 +471,8 @@ enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *
         {.head = "OVERDUE", .is_number = true},
         {.head = "NEXT RUN"},
         {.head = "ZONE", .drop_order = 2},
-        {0}};
-    DR_AUTO(json) json_t *answer = NULL;
+        {}};
+    DR_AUTO(json) json_t *answer = nullptr;
     struct dr_cli_look look;
     DR_TRY(dr_cli_policy_look(c, &look, err));
     const enum dr_code rc = list_policies(c, &look, &answer, err);
@@ -518,13 +520,13 @@ enum dr_code dr_cli_policy_runs(struct dr_cli *c, int *exit_out, struct dr_err *
                                                {.head = "ITEMS", .is_number = true},
                                                {.head = "HELD", .is_number = true, .drop_order = 3},
                                                {.head = "OPERATION", .is_number = true},
-                                               {0}};
+                                               {}};
     const uint64_t limit = dr_args_u64(c->args, "limit", RUNS_DEFAULT);
     const struct dr_policy_runs_query query = {
-        .name = c->word_count > 0 ? c->word[0] : NULL,
+        .name = c->word_count > 0 ? c->word[0] : nullptr,
         .limit = limit == 0 || limit > DR_POLICY_RUNS_LISTED_MAX ? DR_POLICY_RUNS_LISTED_MAX
                                                                  : (uint32_t)limit};
-    json_t *answer = NULL;
+    json_t *answer = nullptr;
     struct dr_cli_look look;
     DR_TRY(dr_cli_policy_look(c, &look, err));
     const enum dr_code rc = dr_policy_runs(look.queue, &query, &answer, err);
@@ -536,7 +538,7 @@ enum dr_code dr_cli_policy_runs(struct dr_cli *c, int *exit_out, struct dr_err *
 
 static void say_state(const struct dr_cli *c, const json_t *policy)
 {
-    DR_AUTO(str) struct dr_str next = {0};
+    DR_AUTO(str) struct dr_str next = {};
     const char *name = dr_json_get_string(policy, "name");
     const json_t *run = json_object_get(policy, "last_run");
     const json_int_t op_id = dr_json_get_integer(run, "operation");
@@ -568,9 +570,9 @@ static enum dr_code steer(struct dr_cli *c, enum dr_policy_verb verb, const char
     const struct dr_policy_order order = {.verb = verb,
                                           .name = name,
                                           .by = c->who,
-                                          .reason = dr_args_text(c->args, "reason", NULL),
+                                          .reason = dr_args_text(c->args, "reason", nullptr),
                                           .approval_id = approval_id};
-    json_t *policy = NULL;
+    json_t *policy = nullptr;
     DR_TRY(dr_policy_steer(c->queue, &order, &policy, err));
     say_state(c, policy);
     dr_json_push(changed, policy);
@@ -585,14 +587,14 @@ static enum dr_code conclude(struct dr_cli *c, json_t *changed, struct dr_err *e
 /* --all leaves what a rollback has suspended: each of those needs a decision of its own. */
 static enum dr_code pause_or_resume(struct dr_cli *c, enum dr_policy_verb verb, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *all = NULL;
+    DR_AUTO(json) json_t *all = nullptr;
     if (dr_args_has(c->args, "all") == (c->word_count > 0)) {
         return dr_fail(err, DR_USAGE, "drover %s needs either a policy's name or --all",
                        c->command->name);
     }
     DR_AUTO(json) json_t *changed = json_array();
-    DR_TRY(open_state(c, NULL, err));
-    DR_TRY(c->word_count > 0 ? steer(c, verb, c->word[0], NULL, &changed, err)
+    DR_TRY(open_state(c, nullptr, err));
+    DR_TRY(c->word_count > 0 ? steer(c, verb, c->word[0], nullptr, &changed, err)
                              : dr_policy_list(c->queue, &all, err));
     const json_t *list = json_object_get(all, "policies");
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -601,7 +603,7 @@ static enum dr_code pause_or_resume(struct dr_cli *c, enum dr_policy_verb verb, 
         if (strcmp(cause, DR_HALT_ROLLBACK) == 0) {
             dr_cli_say(c, "policy %s stays suspended after its rollback; resume it by name", name);
         } else if ((cause[0] == '\0') == (verb == DR_POLICY_PAUSE)) {
-            DR_TRY(steer(c, verb, name, NULL, &changed, err));
+            DR_TRY(steer(c, verb, name, nullptr, &changed, err));
         }
     }
     return conclude(c, changed, err);
@@ -623,9 +625,9 @@ static void say_differences(const char *sign, json_t *job, const json_t *other)
 {
     DR_JSON_MEMBERS (key, value, job) {
         char *text = json_equal(value, json_object_get(other, key)) != 0
-                         ? NULL
+                         ? nullptr
                          : json_dumps(value, JSON_ENCODE_ANY);
-        if (text != NULL) {
+        if (text != nullptr) {
             (void)fprintf(stderr, "  %s %s: %s\n", sign, key, text);
         }
         free(text);
@@ -651,19 +653,19 @@ static enum dr_code decide(struct dr_cli *c, enum dr_policy_verb verb, struct dr
 {
     char name[DR_NAME_BYTES];
     const char *at = strchr(c->word[0], '@');
-    DR_AUTO(json) json_t *policy = NULL;
+    DR_AUTO(json) json_t *policy = nullptr;
     DR_AUTO(json) json_t *changed = json_array();
     (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(c->word[0], "@"), c->word[0]);
-    DR_TRY(open_state(c, NULL, err));
+    DR_TRY(open_state(c, nullptr, err));
     DR_TRY(dr_policy_show(c->queue, name, &policy, err));
     const json_t *approval = json_object_get(policy, "approval");
     approval = json_is_object(approval) ? approval : json_object_get(policy, "edit");
     const char *id = dr_json_get_string(approval, "id");
     if (verb == DR_POLICY_APPROVE && json_is_object(approval) &&
-        (at == NULL || strcmp(at + 1, id) == 0)) {
+        (at == nullptr || strcmp(at + 1, id) == 0)) {
         DR_TRY(ask(c, name, approval, err));
     }
-    DR_TRY(steer(c, verb, name, at != NULL ? at + 1 : id, &changed, err));
+    DR_TRY(steer(c, verb, name, at != nullptr ? at + 1 : id, &changed, err));
     return conclude(c, changed, err);
 }
 

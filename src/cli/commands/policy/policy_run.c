@@ -75,8 +75,8 @@ static enum dr_exit exit_of_run(const json_t *run)
 
 static void warn_of_plan(const struct dr_cli *c, const char *prefix, int64_t op_id)
 {
-    DR_AUTO(json) json_t *summary = NULL;
-    struct dr_err ignored = {0};
+    DR_AUTO(json) json_t *summary = nullptr;
+    struct dr_err ignored = {};
     if (op_id != 0 && dr_job_read_summary(c->queue, op_id, &summary, &ignored) == DR_OK) {
         dr_cli_warn_of_plan(c, summary, prefix);
     }
@@ -91,8 +91,8 @@ static void say_run(const struct dr_cli *c, const json_t *run)
     const char *reason = dr_json_get_string(run, "reason");
     const long long op_id = dr_json_get_integer(run, "operation");
     struct dr_op op;
-    if (dr_queue_op(c->queue, op_id, &op, NULL) != DR_OK) {
-        op = (struct dr_op){0};
+    if (dr_queue_op(c->queue, op_id, &op, nullptr) != DR_OK) {
+        op = (struct dr_op){};
     }
     (void)snprintf(prefix, sizeof prefix, "policy %s: ", name);
     warn_of_plan(c, prefix, op_id);
@@ -101,8 +101,8 @@ static void say_run(const struct dr_cli *c, const json_t *run)
         dr_cli_warn("policy %s: legal holds keep %s; see drover legal-hold list", name,
                     dr_show_items(&op, dr_json_get_count(run, "held"), items));
     }
-    DR_AUTO(json) json_t *p = NULL;
-    if (op_id != 0 && dr_policy_show(c->queue, name, &p, NULL) == DR_OK &&
+    DR_AUTO(json) json_t *p = nullptr;
+    if (op_id != 0 && dr_policy_show(c->queue, name, &p, nullptr) == DR_OK &&
         dr_policy_has_trouble(p, DR_POLICY_BEHIND)) {
         dr_cli_warn("%sfalling behind: %s", prefix, dr_json_get_string(p, "falling_behind"));
     }
@@ -116,8 +116,8 @@ static void say_run(const struct dr_cli *c, const json_t *run)
                    dr_kinds_words(op.kind)->done, op_id,
                    has_status(run, "stopped") ? "; its run time is over, the next run does the rest"
                                               : "");
-        DR_AUTO(str) struct dr_str space = {0};
-        dr_space_print(c->queue, NULL, &op, prefix, &space);
+        DR_AUTO(str) struct dr_str space = {};
+        dr_space_print(c->queue, nullptr, &op, prefix, &space);
         dr_cli_write(c->is_quiet || c->is_json ? "" : dr_str_text(&space), stderr);
         dr_cli_say_undo(c, &op);
     } else if (has_status(run, "waiting")) {
@@ -140,7 +140,7 @@ static enum dr_code report(struct dr_cli *c, json_t *runs, int *exit_out, struct
         *exit_out =
             *exit_out != DR_EXIT_DONE ? *exit_out : (int)exit_of_run(json_array_get(runs, i));
     }
-    if (c->is_json || runs == NULL) {
+    if (c->is_json || runs == nullptr) {
         return dr_cli_put_json(json_pack("{s:o}", "runs", runs), err);
     }
     if (json_array_size(runs) == 0 && *exit_out == DR_EXIT_DONE) {
@@ -153,7 +153,7 @@ static enum dr_code report(struct dr_cli *c, json_t *runs, int *exit_out, struct
 static enum dr_code read_run(struct dr_cli *c, int64_t id, json_t **out, struct dr_err *err)
 {
     const struct dr_policy_runs_query query = {.before = id + 1, .limit = 1};
-    DR_AUTO(json) json_t *answer = NULL;
+    DR_AUTO(json) json_t *answer = nullptr;
     enum dr_code rc = dr_policy_runs(c->queue, &query, &answer, err);
     *out = json_incref(json_array_get(json_object_get(answer, "runs"), 0));
     return rc;
@@ -162,7 +162,7 @@ static enum dr_code read_run(struct dr_cli *c, int64_t id, json_t **out, struct 
 static enum dr_code ask_for_run(struct dr_cli *c, int64_t *id_out, struct dr_err *err)
 {
     const struct dr_policy_order order = {.verb = DR_POLICY_RUN, .name = c->word[0], .by = c->who};
-    DR_AUTO(json) json_t *policy = NULL;
+    DR_AUTO(json) json_t *policy = nullptr;
     enum dr_code rc = dr_policy_steer(c->queue, &order, &policy, err);
     *id_out = dr_json_get_integer(json_object_get(policy, "last_run"), "id");
     return rc;
@@ -173,10 +173,10 @@ static enum dr_code ask_for_run(struct dr_cli *c, int64_t *id_out, struct dr_err
 enum dr_code dr_cli_policy_conclude(struct dr_cli *c, int64_t op_id, int *exit_out,
                                     struct dr_err *err)
 {
-    const struct dr_policy_runs_query query = {.name = c->word_count > 0 ? c->word[0] : NULL,
+    const struct dr_policy_runs_query query = {.name = c->word_count > 0 ? c->word[0] : nullptr,
                                                .limit = RUNS_SEARCHED};
-    DR_AUTO(json) json_t *answer = NULL;
-    json_t *run = NULL;
+    DR_AUTO(json) json_t *answer = nullptr;
+    json_t *run = nullptr;
     DR_TRY(dr_policy_runs(c->queue, &query, &answer, err));
     const json_t *list = json_object_get(answer, "runs");
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -184,7 +184,7 @@ enum dr_code dr_cli_policy_conclude(struct dr_cli *c, int64_t op_id, int *exit_o
                   ? json_array_get(list, i)
                   : run;
     }
-    if (run == NULL) {
+    if (run == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "operation %lld is not a recent run of this policy",
                        (long long)op_id);
     }
@@ -195,7 +195,7 @@ enum dr_code dr_cli_policy_conclude(struct dr_cli *c, int64_t op_id, int *exit_o
 static enum dr_code run_for_client(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     const dr_mono_ms begin = dr_mono_now();
-    DR_AUTO(json) json_t *run = NULL;
+    DR_AUTO(json) json_t *run = nullptr;
     int64_t id = 0;
     if (c->word_count == 0) {
         return dr_fail(err, DR_USAGE,
@@ -207,8 +207,8 @@ static enum dr_code run_for_client(struct dr_cli *c, int *exit_out, struct dr_er
            (has_status(run, "planning") ||
             (has_status(run, "queued") && dr_mono_now() - begin < QUEUED_MS_MAX))) {
         json_decref(run);
-        run = NULL;
-        (void)dr_wait_ms(OWNER_POLL_MS, NULL, NULL);
+        run = nullptr;
+        (void)dr_wait_ms(OWNER_POLL_MS, nullptr, nullptr);
         DR_TRY(read_run(c, id, &run, err));
     }
     if (!has_status(run, "running")) {
@@ -283,7 +283,7 @@ static enum dr_code work_in_folder(struct session *s, int64_t op_id, struct dr_e
     struct dr_op op;
     dr_queue_owner(c->queue, &c->owner);
     s->has_seen_daemon = s->has_seen_daemon || c->owner.is_daemon;
-    if (c->owner.is_daemon || dr_queue_is_neighbours(c->queue, op_id, NULL)) {
+    if (c->owner.is_daemon || dr_queue_is_neighbours(c->queue, op_id, nullptr)) {
         return DR_BUSY;
     }
     if (s->has_seen_daemon) { /* taking over would keep it from restarting */
@@ -309,7 +309,7 @@ static enum dr_code work_on_shared_state(struct session *s, const json_t *active
 {
     char owner[DR_NAME_BYTES];
     const int64_t op_id = dr_json_get_integer(active, "operation");
-    struct dr_op op = {0};
+    struct dr_op op = {};
     DR_TRY(dr_queue_owner_of(s->c->queue, op_id, owner, err));
     DR_TRY(dr_queue_op(s->c->queue, op_id, &op, err));
     if (owner[0] != '\0' || dr_op_status_is_resting(op.status)) {
@@ -356,7 +356,7 @@ static enum dr_code work(struct session *s, struct dr_err *err)
             rc = DR_STOPPED;
             break;
         }
-        (void)dr_wait_ms(POLL_MS, NULL, NULL);
+        (void)dr_wait_ms(POLL_MS, nullptr, nullptr);
     }
     return rc;
 }
@@ -367,7 +367,7 @@ static void halt_runs(struct session *s)
     struct dr_cli *c = s->c;
     DR_JSON_EACH (one, s->progress.active) {
         const int64_t op_id = dr_json_get_integer(one, "operation");
-        struct dr_err said = {0};
+        struct dr_err said = {};
         if (!is_mine(s, dr_json_get_integer(one, "run")) || !dr_cli_is_taken_over(c, op_id)) {
             continue;
         }
@@ -385,12 +385,12 @@ static void halt_runs(struct session *s)
 static enum dr_code end_interrupted(struct session *s, struct dr_err *err)
 {
     struct dr_cli *c = s->c;
-    DR_AUTO(str) struct dr_str stops = {0};
+    DR_AUTO(str) struct dr_str stops = {};
     bool has_paused = false;
     halt_runs(s);
     DR_JSON_EACH (one, s->progress.active) {
         const int64_t op_id = dr_json_get_integer(one, "operation");
-        struct dr_op op = {0};
+        struct dr_op op = {};
         if (op_id == 0 || !is_mine(s, dr_json_get_integer(one, "run"))) {
             continue;
         }
@@ -415,13 +415,13 @@ static enum dr_code end_interrupted(struct session *s, struct dr_err *err)
 static enum dr_code find_postponed(struct session *s, const struct dr_policy_set *set,
                                    int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *all = NULL;
+    DR_AUTO(json) json_t *all = nullptr;
     enum dr_code rc = dr_policy_list(s->c->queue, &all, err);
     DR_JSON_EACH (policy, json_object_get(all, "policies")) {
         const json_t *run = json_object_get(policy, "last_run");
         const char *name = dr_json_get_string(policy, "name");
         dr_wall_ms at = 0;
-        if (dr_policy_find(set, name) == NULL) {
+        if (dr_policy_find(set, name) == nullptr) {
             continue;
         }
         if (dr_policy_has_trouble(policy, DR_POLICY_SUSPENDED)) {
@@ -452,7 +452,7 @@ static void maintain(struct session *s)
     }
     dr_cli_maintain_archives(c);
     if (json_object_size(json_object_get(c->config.json, "notify")) > 0 &&
-        dr_cli_share(c, NULL) == DR_OK) {
+        dr_cli_share(c, nullptr) == DR_OK) {
         dr_notifier_stop(dr_notifier_start(c->queue, c->config.json, c->log));
     }
 }
@@ -470,7 +470,7 @@ static enum dr_code run_set(struct session *s, const struct dr_policy_set *set, 
                                                    .log = c->log,
                                                    .set = set,
                                                    .due_at = now,
-                                                   .name = is_due ? NULL : c->word[0]};
+                                                   .name = is_due ? nullptr : c->word[0]};
     int64_t id = 0;
     DR_TRY(dr_policy_sync(c->queue, set, &sight, err));
     if (!is_due) {
@@ -489,13 +489,14 @@ static enum dr_code run_set(struct session *s, const struct dr_policy_set *set, 
 /* A wrong file becomes an alert too, if there is a state to keep it. */
 static enum dr_code load_for_run(struct dr_cli *c, struct dr_policy_set **out, struct dr_err *err)
 {
-    enum dr_code rc = dr_cli_policy_load(c, NULL, out, err);
-    if (rc == DR_INPUT && c->word_count == 0 && dr_cli_queue(c, true, NULL) == DR_OK) {
-        const enum dr_code ignored = dr_policy_note_wrong_file(c->queue, NULL, err->msg, NULL);
+    enum dr_code rc = dr_cli_policy_load(c, nullptr, out, err);
+    if (rc == DR_INPUT && c->word_count == 0 && dr_cli_queue(c, true, nullptr) == DR_OK) {
+        const enum dr_code ignored =
+            dr_policy_note_wrong_file(c->queue, nullptr, err->msg, nullptr);
         (void)ignored;
     }
     c->error_source = DR_AT_NOTHING;
-    if (rc == DR_OK && c->word_count > 0 && dr_policy_find(*out, c->word[0]) == NULL) {
+    if (rc == DR_OK && c->word_count > 0 && dr_policy_find(*out, c->word[0]) == nullptr) {
         return dr_policy_fail_unknown(c->word[0], err);
     }
     return rc == DR_NOT_FOUND ? DR_INPUT : rc;
@@ -510,11 +511,11 @@ static void dr_auto_session(struct session *s)
 
 enum dr_code dr_cli_policy_run(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(policy_set) struct dr_policy_set *set = NULL;
+    DR_AUTO(policy_set) struct dr_policy_set *set = nullptr;
     if (dr_args_has(c->args, "due") == (c->word_count > 0)) {
         return dr_fail(err, DR_USAGE, "drover policy run needs either a policy's name or --due");
     }
-    if (c->served != NULL) {
+    if (c->served != nullptr) {
         return run_for_client(c, exit_out, err);
     }
     DR_TRY(load_for_run(c, &set, err));
@@ -525,7 +526,7 @@ enum dr_code dr_cli_policy_run(struct dr_cli *c, int *exit_out, struct dr_err *e
     DR_TRY(run_set(&s, set, exit_out, err));
     DR_AUTO(json) json_t *runs = json_array();
     for (size_t i = 0; i < json_array_size(s.mine); i++) {
-        json_t *run = NULL;
+        json_t *run = nullptr;
         DR_TRY(read_run(c, json_integer_value(json_array_get(s.mine, i)), &run, err));
         dr_json_push(&runs, run);
     }

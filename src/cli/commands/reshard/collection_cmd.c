@@ -15,7 +15,7 @@ enum { KEY_TEXT_BYTES = 300 };
 /* "/collections/NAME" and what follows it. */
 static void make_path(const struct dr_cli *c, const char *behind, char **out)
 {
-    struct dr_str path = {0};
+    struct dr_str path = {};
     uint64_t timeout = dr_args_u64(c->args, "timeout", 0);
     dr_str_add(&path, "/collections/");
     dr_str_add_percent(&path, c->word[0]);
@@ -30,8 +30,8 @@ static void make_path(const struct dr_cli *c, const char *behind, char **out)
 static enum dr_code ask(struct dr_cli *c, const char *method, const char *behind,
                         const json_t *body, json_t **result_out, struct dr_err *err)
 {
-    DR_AUTO(free) char *path = NULL;
-    *result_out = NULL;
+    DR_AUTO(free) char *path = nullptr;
+    *result_out = nullptr;
     make_path(c, behind, &path);
     return dr_cli_remote(c, method, path, body, result_out, err);
 }
@@ -74,8 +74,8 @@ static enum dr_code conclude(struct dr_cli *c, json_t *result, const char *sente
 
 enum dr_code dr_cli_collection_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *result = NULL;
-    DR_TRY(dr_cli_remote(c, "GET", "/collections", NULL, &result, err));
+    DR_AUTO(json) json_t *result = nullptr;
+    DR_TRY(dr_cli_remote(c, "GET", "/collections", nullptr, &result, err));
     if (c->is_json) {
         return dr_cli_put_json(json_incref(result), err);
     }
@@ -104,20 +104,20 @@ static enum dr_code add_number(const struct dr_cli *c, const char *option, const
 
 static enum dr_code fill_create(const struct dr_cli *c, json_t *body, struct dr_err *err)
 {
-    const char *method = dr_args_text(c->args, "sharding-method", NULL);
-    const char *vectors = dr_args_text(c->args, "vectors", NULL);
-    json_t *parsed = NULL;
+    const char *method = dr_args_text(c->args, "sharding-method", nullptr);
+    const char *vectors = dr_args_text(c->args, "vectors", nullptr);
+    json_t *parsed = nullptr;
     DR_TRY(add_number(c, "shard-number", "shard_number", body, err));
     DR_TRY(add_number(c, "replication-factor", "replication_factor", body, err));
     DR_TRY(add_number(c, "write-consistency", "write_consistency_factor", body, err));
-    if (method != NULL) {
+    if (method != nullptr) {
         if (strcmp(method, "auto") != 0 && strcmp(method, "custom") != 0) {
             return dr_fail(err, DR_USAGE, "--sharding-method must be auto or custom, not \"%.40s\"",
                            method);
         }
         DR_TRY(dr_json_set(body, "sharding_method", json_string(method), err));
     }
-    if (vectors != NULL) {
+    if (vectors != nullptr) {
         DR_TRY(dr_json_parse("--vectors", vectors, strlen(vectors), &parsed, err));
         DR_TRY(dr_json_set(body, "vectors", parsed, err));
     }
@@ -126,7 +126,7 @@ static enum dr_code fill_create(const struct dr_cli *c, json_t *body, struct dr_
 
 enum dr_code dr_cli_collection_create(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *result = NULL;
+    json_t *result = nullptr;
     DR_AUTO(json) json_t *body = json_object();
     DR_TRY(fill_create(c, body, err));
     DR_TRY(ask(c, "PUT", "", body, &result, err));
@@ -141,11 +141,11 @@ static void print_shards(const json_t *list, const char *peer_label, long long o
     char key[KEY_TEXT_BYTES];
     DR_JSON_EACH (shard, list) {
         const json_t *k = json_object_get(shard, "shard_key");
-        bool is_local = json_object_get(shard, "peer_id") == NULL;
+        bool is_local = json_object_get(shard, "peer_id") == nullptr;
         (void)printf("  shard %-6lld %s %-16lld %-20s %s\n", dr_json_get_integer(shard, "shard_id"),
                      peer_label, is_local ? own_peer : dr_json_get_integer(shard, "peer_id"),
                      dr_json_get_text_or(shard, "state", "?"),
-                     k != NULL ? print_key(k, key, sizeof key) : "-");
+                     k != nullptr ? print_key(k, key, sizeof key) : "-");
     }
 }
 
@@ -171,13 +171,13 @@ static void print_show(const char *name, const json_t *info, const json_t *clust
 
 enum dr_code dr_cli_collection_show(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *info = NULL;
-    DR_AUTO(json) json_t *cluster = NULL;
-    DR_AUTO(json) json_t *promotions = NULL;
-    DR_TRY(ask(c, "GET", "", NULL, &info, err));
-    DR_TRY(ask(c, "GET", "/cluster", NULL, &cluster, err));
+    DR_AUTO(json) json_t *info = nullptr;
+    DR_AUTO(json) json_t *cluster = nullptr;
+    DR_AUTO(json) json_t *promotions = nullptr;
+    DR_TRY(ask(c, "GET", "", nullptr, &info, err));
+    DR_TRY(ask(c, "GET", "/cluster", nullptr, &cluster, err));
     if (c->is_json) {
-        DR_TRY(ask(c, "GET", "/sharding/promotions", NULL, &promotions, err));
+        DR_TRY(ask(c, "GET", "/sharding/promotions", nullptr, &promotions, err));
         DR_TRY(dr_cli_put_json(json_pack("{s:O, s:O, s:O}", "info", info, "cluster", cluster,
                                          "promotions", promotions),
                                err));
@@ -192,11 +192,11 @@ enum dr_code dr_cli_collection_show(struct dr_cli *c, int *exit_out, struct dr_e
 
 enum dr_code dr_cli_collection_delete(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *result = NULL;
+    json_t *result = nullptr;
     DR_TRY(dr_cli_confirm(
         c, "This permanently deletes the collection with all its points, on every peer.",
         c->word[0], err));
-    DR_TRY(ask(c, "DELETE", "", NULL, &result, err));
+    DR_TRY(ask(c, "DELETE", "", nullptr, &result, err));
     if (json_is_false(result)) {
         json_decref(result);
         return dr_fail(err, DR_NOT_FOUND, "there is no collection \"%s\"", c->word[0]);
@@ -221,14 +221,14 @@ static enum dr_code print_promoted(struct dr_cli *c, json_t *result, struct dr_e
 
 enum dr_code dr_cli_collection_promote(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *result = NULL;
-    const char *key = dr_args_text(c->args, "default-shard-key", NULL);
+    json_t *result = nullptr;
+    const char *key = dr_args_text(c->args, "default-shard-key", nullptr);
     DR_TRY(dr_cli_confirm(c, "This turns auto sharding into custom sharding. There is no way back.",
                           c->word[0], err));
     DR_AUTO(json)
     json_t *body =
-        key != NULL ? json_pack("{s:o}", "default_shard_key", key_of(key)) : json_object();
-    if (body == NULL) {
+        key != nullptr ? json_pack("{s:o}", "default_shard_key", key_of(key)) : json_object();
+    if (body == nullptr) {
         return dr_fail(err, DR_USAGE, "--default-shard-key is not valid UTF-8");
     }
     DR_TRY(ask(c, "POST", "/sharding/promote_to_custom", body, &result, err));
@@ -245,9 +245,9 @@ static void print_routes(const json_t *list)
         const json_t *shard_key = json_object_get(route, "shard_key");
         (void)printf(
             "%s: shard %lld%s%s\n", print_key(json_object_get(route, "id"), key, sizeof key),
-            dr_json_get_integer(route, "shard_id"), shard_key != NULL ? " of key " : "",
-            shard_key != NULL ? print_key(shard_key, (char[KEY_TEXT_BYTES]){0}, KEY_TEXT_BYTES)
-                              : "");
+            dr_json_get_integer(route, "shard_id"), shard_key != nullptr ? " of key " : "",
+            shard_key != nullptr ? print_key(shard_key, (char[KEY_TEXT_BYTES]){}, KEY_TEXT_BYTES)
+                                 : "");
         DR_JSON_EACH (replica, json_object_get(route, "replicas")) {
             (void)printf("  peer %-16lld %-20s %s\n", dr_json_get_integer(replica, "peer_id"),
                          dr_json_get_text_or(replica, "state", "?"),
@@ -258,19 +258,19 @@ static void print_routes(const json_t *list)
 
 enum dr_code dr_cli_collection_route(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *result = NULL;
-    json_t *ids = NULL;
-    const char *key = dr_args_text(c->args, "shard-key", NULL);
+    DR_AUTO(json) json_t *result = nullptr;
+    json_t *ids = nullptr;
+    const char *key = dr_args_text(c->args, "shard-key", nullptr);
     DR_TRY(dr_cli_ids(c, &ids, err));
     int rc_json = 0;
     for (size_t i = 0; rc_json == 0 && i < json_array_size(ids); i++) {
         rc_json = json_array_set_new(ids, i, key_of(json_string_value(json_array_get(ids, i))));
     }
     DR_AUTO(json) json_t *body = json_pack("{s:o}", "ids", ids);
-    if (rc_json == 0 && body != NULL && key != NULL) {
+    if (rc_json == 0 && body != nullptr && key != nullptr) {
         rc_json = json_object_set_new(body, "shard_key", key_of(key));
     }
-    if (rc_json != 0 || body == NULL) {
+    if (rc_json != 0 || body == nullptr) {
         return dr_fail(err, DR_USAGE, "an id or key is not valid UTF-8");
     }
     DR_TRY(ask(c, "POST", "/route", body, &result, err));
@@ -286,9 +286,9 @@ enum dr_code dr_cli_collection_route(struct dr_cli *c, int *exit_out, struct dr_
 
 static enum dr_code create_key(struct dr_cli *c, const char *key, struct dr_err *err)
 {
-    json_t *result = NULL;
+    json_t *result = nullptr;
     DR_AUTO(json) json_t *body = json_pack("{s:o}", "shard_key", key_of(key));
-    if (body == NULL) {
+    if (body == nullptr) {
         return dr_fail(err, DR_USAGE, "--create is not valid UTF-8");
     }
     DR_TRY(add_number(c, "shards", "shards_number", body, err));
@@ -298,15 +298,15 @@ static enum dr_code create_key(struct dr_cli *c, const char *key, struct dr_err 
 
 static enum dr_code drop_key(struct dr_cli *c, const char *key, struct dr_err *err)
 {
-    json_t *result = NULL;
+    json_t *result = nullptr;
     bool is_promoted = dr_args_has(c->args, "confirm-drop-promoted");
     DR_TRY(
         dr_cli_confirm(c, "This permanently deletes the shard key with all its points.", key, err));
     DR_AUTO(json) json_t *body = json_pack("{s:o}", "shard_key", key_of(key));
-    if (body != NULL && is_promoted) {
+    if (body != nullptr && is_promoted) {
         (void)json_object_set_new(body, "confirm_drop_promoted", json_true());
     }
-    if (body == NULL) {
+    if (body == nullptr) {
         return dr_fail(err, DR_USAGE, "--drop is not valid UTF-8");
     }
     DR_TRY(ask(c, "POST", "/shards/delete", body, &result, err));
@@ -316,19 +316,19 @@ static enum dr_code drop_key(struct dr_cli *c, const char *key, struct dr_err *e
 enum dr_code dr_cli_collection_keys(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     char text[KEY_TEXT_BYTES];
-    DR_AUTO(json) json_t *result = NULL;
-    const char *create = dr_args_text(c->args, "create", NULL);
-    const char *drop = dr_args_text(c->args, "drop", NULL);
-    if (create != NULL && drop != NULL) {
+    DR_AUTO(json) json_t *result = nullptr;
+    const char *create = dr_args_text(c->args, "create", nullptr);
+    const char *drop = dr_args_text(c->args, "drop", nullptr);
+    if (create != nullptr && drop != nullptr) {
         return dr_fail(err, DR_USAGE, "give --create or --drop, not both");
     }
-    if (create != NULL) {
+    if (create != nullptr) {
         return create_key(c, create, err);
     }
-    if (drop != NULL) {
+    if (drop != nullptr) {
         return drop_key(c, drop, err);
     }
-    DR_TRY(ask(c, "GET", "/shards", NULL, &result, err));
+    DR_TRY(ask(c, "GET", "/shards", nullptr, &result, err));
     if (c->is_json) {
         return dr_cli_put_json(json_incref(result), err);
     }

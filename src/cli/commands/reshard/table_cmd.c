@@ -73,21 +73,21 @@ static const json_t *find(const json_t *list, const char *name)
             return one;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* A daemon returns full details for one table, but only summaries in the list. */
 static enum dr_code read_there(struct dr_cli *c, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str path = {0};
-    DR_AUTO(json) json_t *answer = NULL;
+    DR_AUTO(str) struct dr_str path = {};
+    DR_AUTO(json) json_t *answer = nullptr;
     bool is_one = c->word_count > 0;
-    *out = NULL;
+    *out = nullptr;
     dr_str_add(&path, is_one ? "/tables/" : "/tables");
     dr_str_add_percent(&path, is_one ? c->word[0] : "");
-    DR_TRY(dr_cli_remote(c, "GET", dr_str_text(&path), NULL, &answer, err));
+    DR_TRY(dr_cli_remote(c, "GET", dr_str_text(&path), nullptr, &answer, err));
     *out = is_one ? json_pack("[O]", answer) : json_incref(json_object_get(answer, "tables"));
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail(err, DR_INTERNAL, "the daemon's answer lists no tables");
     }
     return DR_OK;
@@ -95,7 +95,7 @@ static enum dr_code read_there(struct dr_cli *c, json_t **out, struct dr_err *er
 
 static enum dr_code read_tables(struct dr_cli *c, json_t **out, struct dr_err *err)
 {
-    if (c->server != NULL) {
+    if (c->server != nullptr) {
         return read_there(c, out, err);
     }
     c->error_source = DR_AT_DATA;
@@ -106,7 +106,7 @@ static enum dr_code show(struct dr_cli *c, const json_t *list, struct dr_err *er
 {
     if (c->word_count > 0) {
         const json_t *t = find(list, c->word[0]);
-        if (t == NULL) {
+        if (t == nullptr) {
             return dr_fail(err, DR_NOT_FOUND,
                            "there is no sharded table \"%s\"; drover table status lists them",
                            c->word[0]);
@@ -137,7 +137,7 @@ static enum dr_code show(struct dr_cli *c, const json_t *list, struct dr_err *er
 
 enum dr_code dr_cli_table_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *list = NULL;
+    DR_AUTO(json) json_t *list = nullptr;
     DR_TRY(read_tables(c, &list, err));
     c->error_source = DR_AT_NOTHING;
     return show(c, list, err);
@@ -147,12 +147,12 @@ enum dr_code dr_cli_table_status(struct dr_cli *c, int *exit_out, struct dr_err 
 static enum dr_code route_here(struct dr_cli *c, const json_t *ids, json_t **out,
                                struct dr_err *err)
 {
-    DR_AUTO(json) json_t *list = NULL;
+    DR_AUTO(json) json_t *list = nullptr;
     const enum dr_code rc = read_tables(c, &list, err);
     c->error_source = DR_AT_NOTHING;
     DR_TRY(rc);
     const json_t *t = find(list, c->word[0]);
-    if (t == NULL) {
+    if (t == nullptr) {
         return dr_fail(err, DR_NOT_FOUND,
                        "there is no sharded table \"%s\"; drover table status lists them",
                        c->word[0]);
@@ -179,13 +179,13 @@ static enum dr_code route_here(struct dr_cli *c, const json_t *ids, json_t **out
 static enum dr_code route_there(struct dr_cli *c, const json_t *ids, json_t **out,
                                 struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str path = {0};
+    DR_AUTO(str) struct dr_str path = {};
     DR_AUTO(json) json_t *body = json_pack("{s:O}", "ids", ids);
     dr_str_add(&path, "/tables/");
     dr_str_add_percent(&path, c->word[0]);
     dr_str_add(&path, "/route");
-    return body == NULL ? dr_fail_text(err)
-                        : dr_cli_remote(c, "POST", dr_str_text(&path), body, out, err);
+    return body == nullptr ? dr_fail_text(err)
+                           : dr_cli_remote(c, "POST", dr_str_text(&path), body, out, err);
 }
 
 static const char *holder_text(const json_t *holder)
@@ -195,11 +195,11 @@ static const char *holder_text(const json_t *holder)
 
 enum dr_code dr_cli_table_route(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *answer = NULL;
-    DR_AUTO(json) json_t *ids = NULL;
+    DR_AUTO(json) json_t *answer = nullptr;
+    DR_AUTO(json) json_t *ids = nullptr;
     DR_TRY(dr_cli_ids(c, &ids, err));
-    DR_TRY(c->server != NULL ? route_there(c, ids, &answer, err)
-                             : route_here(c, ids, &answer, err));
+    DR_TRY(c->server != nullptr ? route_there(c, ids, &answer, err)
+                                : route_here(c, ids, &answer, err));
     if (c->is_json) {
         return dr_cli_put_json(json_incref(answer), err);
     }

@@ -23,7 +23,7 @@ static void note_kept(void *arg, const struct dr_op *op, const char *cause, cons
 {
     struct dr_cli_expired *x = arg;
     DR_AUTO(free) char *id = dr_asprintf("%lld", (long long)op->id);
-    if (json_object_get(x->removed, id) == NULL) {
+    if (json_object_get(x->removed, id) == nullptr) {
         dr_json_put(&x->kept, id,
                     json_pack("{s:I, s:s, s:o}", "operation", (json_int_t)op->id, "cause", cause,
                               "message", dr_show_text_json(why)));
@@ -35,7 +35,7 @@ static enum dr_code note_removal(void *arg, const struct dr_op *op, uint64_t byt
 {
     struct dr_cli_expired *x = arg;
     DR_AUTO(free) char *id = dr_asprintf("%lld", (long long)op->id);
-    if (failure != NULL) {
+    if (failure != nullptr) {
         x->failure = x->failure.code == DR_OK ? *failure : x->failure;
         note_kept(x, op, "failed", failure->msg);
     } else if (bytes > 0 || !(op->is_archive_expired || op->is_irreversible)) {
@@ -72,7 +72,7 @@ enum dr_code dr_cli_cleanup_erasures(struct dr_cli *c, struct dr_cli_expired *x,
 static enum dr_code note_due(void *arg, const struct dr_op *op, uint64_t bytes,
                              const struct dr_err *failure, struct dr_err *err)
 {
-    if (failure != NULL) {
+    if (failure != nullptr) {
         note_kept(arg, op, "failed", failure->msg);
     } else if (!op->is_irreversible) {
         note_kept(arg, op, "not_asked", "drover cleanup --archives removes it");

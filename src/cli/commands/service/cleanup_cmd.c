@@ -25,7 +25,7 @@ struct tally {
 static enum dr_code do_cleanup(struct dr_cli *c, const struct dr_cleanup *one, struct tally *t,
                                struct dr_err *err)
 {
-    struct dr_err failure = {0};
+    struct dr_err failure = {};
     enum dr_code rc = dr_job_clean_up(c->queue, &c->context, one, &failure);
     if (rc == DR_OK) {
         t->done++;
@@ -35,7 +35,7 @@ static enum dr_code do_cleanup(struct dr_cli *c, const struct dr_cleanup *one, s
         dr_cli_print_error("cleanup of operation %lld on %s: %s", (long long)one->op_id, one->node,
                            failure.msg);
     }
-    return dr_queue_cleanup_done(c->queue, one->id, rc == DR_OK ? NULL : failure.msg, err);
+    return dr_queue_cleanup_done(c->queue, one->id, rc == DR_OK ? nullptr : failure.msg, err);
 }
 
 static void list_cleanup(const struct dr_cleanup *one, bool is_due)
@@ -81,7 +81,7 @@ static enum dr_code may_clean(struct dr_cli *c, bool is_dry_run, bool *may_out, 
     if (is_dry_run) {
         return DR_OK;
     }
-    if (c->served != NULL) {
+    if (c->served != nullptr) {
         dr_cli_say(c, "the daemon removes leftovers in the database by itself");
         *may_out = false;
         return DR_OK;
@@ -107,8 +107,8 @@ static enum dr_code accept_database(struct dr_cli *c, struct dr_err *err)
 
 enum dr_code dr_cli_cleanup(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct tally t = {0};
-    DR_AUTO(cli_expired) struct dr_cli_expired expired = {0};
+    struct tally t = {};
+    DR_AUTO(cli_expired) struct dr_cli_expired expired = {};
     bool may = false;
     bool is_dry_run = dr_args_has(c->args, "dry-run");
     uint64_t age_ms = older_than_ms_default;

@@ -53,7 +53,7 @@ static void print_table(struct dr_cli *c, json_t *list)
 
 enum dr_code dr_cli_daemons(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *list = NULL;
+    DR_AUTO(json) json_t *list = nullptr;
     DR_TRY(dr_cli_queue(c, true, err));
     DR_TRY(dr_queue_daemons(c->queue, &list, err));
     if (c->is_json) {

@@ -19,7 +19,7 @@
  * not be, so the catalog itself is opened when possible. */
 static const struct dr_context *context_of(struct dr_cli *c)
 {
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     if (dr_cli_open_catalog(c, true, &ignored) != DR_OK) {
         dr_cli_view_catalog(c);
     }
@@ -28,7 +28,7 @@ static const struct dr_context *context_of(struct dr_cli *c)
 
 static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *done = NULL;
+    DR_AUTO(json) json_t *done = nullptr;
     DR_TRY(dr_cli_own(c, err));
     DR_TRY(dr_cli_open_catalog(c, false, err));
     DR_TRY(dr_health_recover(c->queue, &c->context, r, c->who, dr_args_text(c->args, "keep", ""),
@@ -81,7 +81,7 @@ static enum dr_code accept_restore(struct dr_cli *c, struct dr_err *err)
 enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_health_rules rules;
-    DR_AUTO(health_report) struct dr_health_report report = {0};
+    DR_AUTO(health_report) struct dr_health_report report = {};
     bool recovers = dr_args_has(c->args, "recover");
     if (!recovers && dr_args_has(c->args, "keep")) {
         return dr_fail(err, DR_USAGE, "--keep needs --recover");
@@ -95,7 +95,7 @@ enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
     }
     DR_TRY(dr_health_look(c->queue, context_of(c), &rules, &report, err));
     if (!c->is_json) {
-        struct dr_str out = {0};
+        struct dr_str out = {};
         dr_health_print(&report, &out);
         dr_cli_put_text(&out);
     } else if (!recovers) {
@@ -124,11 +124,11 @@ static enum dr_code rules_of(struct dr_cli *c, struct dr_alert_rules *rules, str
 enum dr_code dr_cli_alerts_rules(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_alert_rules rules;
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     DR_TRY(rules_of(c, &rules, err));
     dr_alerts_prometheus(&rules, &out);
     if (c->is_json) {
-        struct dr_yaml *document = NULL;
+        struct dr_yaml *document = nullptr;
         DR_TRY(dr_yaml_parse("rules", dr_str_text(&out), &document, err));
         json_t *groups = json_incref(dr_yaml_root(document));
         dr_yaml_destroy(document);
@@ -165,7 +165,7 @@ static enum dr_code put_alerts(struct dr_cli *c, const struct dr_alert *alert, b
     if (c->is_json) {
         return dr_cli_put_json(json_incref(list), err);
     }
-    static const struct dr_column columns[] = {{0}, {0}, {.is_prose = true}};
+    static const struct dr_column columns[] = {{}, {}, {.is_prose = true}};
     dr_cli_put_columns(columns, sizeof columns / sizeof columns[0], list, fill_alert);
     return DR_OK;
 }
@@ -179,7 +179,7 @@ static enum dr_code look_for_alerts(struct dr_cli *c, struct dr_health_report *o
     DR_TRY(dr_cli_queue(c, true, err));
     dr_cli_catch_up_history(c);
     const enum dr_code rc = dr_health_look(c->queue, context_of(c), &rules, out, err);
-    if (c->served == NULL) {
+    if (c->served == nullptr) {
         dr_cli_close_folder(c); /* a hook may run drover */
     }
     DR_TRY(rc);
@@ -189,7 +189,7 @@ static enum dr_code look_for_alerts(struct dr_cli *c, struct dr_health_report *o
 static void send_alerts(struct dr_cli *c, const struct dr_alert_rules *rules, enum dr_code state_rc,
                         const struct dr_health_report *report)
 {
-    DR_AUTO(health_report) struct dr_health_report host = {0};
+    DR_AUTO(health_report) struct dr_health_report host = {};
     struct dr_alerter *alerter = dr_alerter_create_for_host(c->data_dir, rules, c->log);
     dr_health_look_at_host(c->queue, c->data_dir, state_rc, &host);
     dr_alerter_look(alerter, &host);
@@ -204,9 +204,9 @@ static void send_alerts(struct dr_cli *c, const struct dr_alert_rules *rules, en
 void dr_cli_alert_lost_state(struct dr_cli *c, enum dr_code rc)
 {
     struct dr_alert_rules rules;
-    struct dr_err ignored = {0};
+    struct dr_err ignored = {};
     if (rules_of(c, &rules, &ignored) == DR_OK && dr_cli_log(c, DR_LOG_WARN, &ignored) == DR_OK) {
-        send_alerts(c, &rules, rc, NULL);
+        send_alerts(c, &rules, rc, nullptr);
     }
 }
 
@@ -214,14 +214,14 @@ void dr_cli_alert_lost_state(struct dr_cli *c, enum dr_code rc)
 enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_alert_rules rules;
-    DR_AUTO(health_report) struct dr_health_report report = {0};
+    DR_AUTO(health_report) struct dr_health_report report = {};
     struct dr_alert alert[DR_ALERT_COUNT];
     bool any = false;
     DR_TRY(rules_of(c, &rules, err));
     const enum dr_code rc = look_for_alerts(c, &report, err);
     /* The log's disk may be the one that has failed. */
-    const enum dr_code log_rc = dr_cli_log(c, DR_LOG_WARN, rc == DR_OK ? err : &(struct dr_err){0});
-    if (!c->is_dry_run && c->served == NULL && rc != DR_STOPPED) { /* a daemon sends its own */
+    const enum dr_code log_rc = dr_cli_log(c, DR_LOG_WARN, rc == DR_OK ? err : &(struct dr_err){});
+    if (!c->is_dry_run && c->served == nullptr && rc != DR_STOPPED) { /* a daemon sends its own */
         send_alerts(c, &rules, rc, &report);
     }
     DR_TRY(rc);
@@ -247,7 +247,7 @@ static bool fill_test_result(void *list, uint64_t row, struct dr_str *cell)
 enum dr_code dr_cli_alerts_test(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_alert_rules rules;
-    DR_AUTO(json) json_t *result = NULL;
+    DR_AUTO(json) json_t *result = nullptr;
     DR_TRY(rules_of(c, &rules, err));
     DR_TRY(dr_alerts_test(&rules.hooks, c->data_dir, c->who, &result, err));
     if (!dr_json_get_flag(result, "accepted")) {
@@ -256,7 +256,7 @@ enum dr_code dr_cli_alerts_test(struct dr_cli *c, int *exit_out, struct dr_err *
     if (c->is_json) {
         return dr_cli_put_json(json_incref(result), err);
     }
-    static const struct dr_column columns[] = {{0}, {0}, {0}, {.is_prose = true}};
+    static const struct dr_column columns[] = {{}, {}, {}, {.is_prose = true}};
     dr_cli_put_columns(columns, sizeof columns / sizeof columns[0],
                        json_object_get(result, "messages"), fill_test_result);
     return DR_OK;
@@ -277,7 +277,7 @@ uint32_t dr_cli_cleanup_parts(const struct dr_args *a)
         for (uint32_t n = 0; n < a->given_count; n++) { /* the global --state has a URL */
             const struct dr_given *given = &a->given[n];
             const bool is_part =
-                given->text == NULL && strcmp(given->option->name, parts[i].option) == 0;
+                given->text == nullptr && strcmp(given->option->name, parts[i].option) == 0;
             what |= is_part ? parts[i].what : 0;
         }
     }
@@ -328,7 +328,7 @@ enum dr_code dr_cli_cleanup_named(struct dr_cli *c, uint32_t what, int *exit_out
                                   struct dr_err *err)
 {
     struct dr_cleanup_ages ages;
-    DR_AUTO(json) json_t *done = NULL;
+    DR_AUTO(json) json_t *done = nullptr;
     uint64_t age_ms = 0;
     dr_cleanup_ages_default(&ages);
     if (dr_args_has(c->args, "older-than") &&

@@ -35,7 +35,7 @@ static const char *given_of(const struct dr_args *a, const char *const *names, s
             return names[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 #ifdef DROVER_RAFT
@@ -44,7 +44,7 @@ static const uint64_t raft_id_max = UINT64_C(1) << 53; /* exact in every client'
 static bool ends_with_port_0(const char *listen)
 {
     const char *colon = strrchr(listen, ':');
-    return colon != NULL && strcmp(colon, ":0") == 0;
+    return colon != nullptr && strcmp(colon, ":0") == 0;
 }
 
 static bool is_any_address(const char *listen)
@@ -56,11 +56,11 @@ static enum dr_code check_peer_options(const struct dr_args *a, struct dr_err *e
 {
     static const char *const of_peers[] = {"raft-secret-file", "raft-open", "raft-id",
                                            "bootstrap",        "join",      "peer-token-file"};
-    const char *raft = dr_args_text(a, "raft-listen", NULL);
+    const char *raft = dr_args_text(a, "raft-listen", nullptr);
     const char *lonely = given_of(a, of_peers, sizeof of_peers / sizeof of_peers[0]);
     const char *listen = dr_args_text(a, "listen", DR_SERVE_LISTEN);
     uint64_t id = dr_args_u64(a, "raft-id", 1);
-    if (raft == NULL && lonely != NULL) {
+    if (raft == nullptr && lonely != nullptr) {
         return dr_fail(err, DR_USAGE, "--%s is for a peer of a cluster: give --raft-listen too",
                        lonely);
     }
@@ -80,12 +80,12 @@ static enum dr_code check_peer_options(const struct dr_args *a, struct dr_err *e
         return dr_fail(err, DR_USAGE, "--raft-id must be a number from 1 to %llu",
                        (unsigned long long)raft_id_max);
     }
-    if (raft != NULL && dr_args_has(a, "tokens") && !dr_args_has(a, "peer-token-file")) {
+    if (raft != nullptr && dr_args_has(a, "tokens") && !dr_args_has(a, "peer-token-file")) {
         return dr_fail(err, DR_USAGE,
                        "--tokens with --raft-listen needs --peer-token-file: other peers "
                        "authenticate with it");
     }
-    if (raft != NULL && !dr_args_has(a, "api-uri") &&
+    if (raft != nullptr && !dr_args_has(a, "api-uri") &&
         (ends_with_port_0(listen) || is_any_address(listen))) {
         return dr_fail(err, DR_USAGE,
                        "--listen %s does not say how other peers reach this API: give --api-url "
@@ -98,16 +98,16 @@ static enum dr_code check_peer_options(const struct dr_args *a, struct dr_err *e
 /* Reads the Raft secret from the file or the environment, if there is a Raft listener. */
 static enum dr_code read_raft_secret(const struct dr_args *a, char **out, struct dr_err *err)
 {
-    const char *file = dr_args_text(a, "raft-secret-file", NULL);
+    const char *file = dr_args_text(a, "raft-secret-file", nullptr);
     const char *text = getenv("DROVER_RAFT_SECRET");
-    *out = NULL;
+    *out = nullptr;
     if (!dr_args_has(a, "raft-listen")) {
         return DR_OK;
     }
-    if (file != NULL) {
+    if (file != nullptr) {
         return dr_cli_read_token("raft-secret-file", file, out, err);
     }
-    if (text == NULL || text[0] == '\0') {
+    if (text == nullptr || text[0] == '\0') {
         return dr_args_has(a, "tls-cert")
                    ? dr_fail(err, DR_USAGE,
                              "--tls-cert with --raft-listen needs --raft-secret-file: the key for "
@@ -132,9 +132,9 @@ static enum dr_code read_raft_secret(const struct dr_args *a, char **out, struct
 /* The URL of the points' store, which leaves the process list at once. NULL: not given. */
 static void take_points_store(const struct dr_args *a, char **out)
 {
-    const char *given = dr_args_text(a, "points-store", NULL);
-    *out = NULL;
-    if (given == NULL) {
+    const char *given = dr_args_text(a, "points-store", nullptr);
+    *out = nullptr;
+    if (given == nullptr) {
         return;
     }
     *out = dr_strdup(given);
@@ -147,9 +147,9 @@ static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, stru
     char dir[PATH_BYTES];
     char uri[URI_BYTES];
     const struct dr_args *a = c->args;
-    const char *raft = dr_args_text(a, "raft-listen", NULL);
-    DR_AUTO(secret) char *secret = NULL;
-    DR_AUTO(secret) char *points_store = NULL;
+    const char *raft = dr_args_text(a, "raft-listen", nullptr);
+    DR_AUTO(secret) char *secret = nullptr;
+    DR_AUTO(secret) char *points_store = nullptr;
     int length = snprintf(dir, sizeof dir, "%s/cluster", c->data_dir);
     if (length < 0 || (size_t)length >= sizeof dir) {
         return dr_fail(err, DR_INPUT, "--data: the path is too long");
@@ -166,12 +166,13 @@ static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, stru
         .raft_secret = secret,
         .is_raft_open = dr_args_has(a, "raft-open"),
         .is_raft_tls = dr_args_has(a, "tls-cert"),
-        .ca_file = dr_args_text(a, "tls-ca", NULL),
+        .ca_file = dr_args_text(a, "tls-ca", nullptr),
         .api_uri = dr_args_text(a, "api-uri", uri),
-        .is_bootstrap = raft == NULL || dr_args_has(a, "bootstrap"), /* alone: a cluster of one */
-        .peer_uris = dr_args_text(a, "peers", NULL),
+        .is_bootstrap =
+            raft == nullptr || dr_args_has(a, "bootstrap"), /* alone: a cluster of one */
+        .peer_uris = dr_args_text(a, "peers", nullptr),
         .data_dir = c->data_dir,
-        .join_uri = dr_args_text(a, "join", NULL),
+        .join_uri = dr_args_text(a, "join", nullptr),
         .peer_token = peer_token,
         .points_store = points_store,
         .log = c->log,
@@ -190,7 +191,7 @@ static enum dr_code check_peer_options(const struct dr_args *a, struct dr_err *e
 {
     size_t count = sizeof catalog_options / sizeof catalog_options[0];
     const char *given = given_of(a, catalog_options, count);
-    if (given != NULL) {
+    if (given != nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "--%s: %s", given,
                        dr_build_advice(strcmp(given, "grpc-listen") == 0 ? "grpc" : "raft"));
     }
@@ -200,7 +201,7 @@ static enum dr_code check_peer_options(const struct dr_args *a, struct dr_err *e
 static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, struct dr_metrics *m,
                                   struct dr_cluster **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     return DR_OK;
 }
 
@@ -213,7 +214,7 @@ static enum dr_code check_options(const struct dr_cli *c, uint64_t threads, stru
 {
     size_t count = sizeof catalog_options / sizeof catalog_options[0];
     const char *given = given_of(c->args, catalog_options, count);
-    if (c->serve == NULL) {
+    if (c->serve == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "%s (drover work --forever needs no API)",
                        dr_build_advice("api"));
     }
@@ -225,7 +226,7 @@ static enum dr_code check_options(const struct dr_cli *c, uint64_t threads, stru
                        "--allow-rows is for a daemon without --tokens; give a token the role rows "
                        "instead, as in read+rows:NAME:TOKEN");
     }
-    if (dr_args_has(c->args, "no-catalog") && given != NULL) {
+    if (dr_args_has(c->args, "no-catalog") && given != nullptr) {
         return dr_fail(err, DR_USAGE, "--%s cannot be used with --no-catalog",
                        dr_option_shown(dr_option_find(c->command->options, given)));
     }
@@ -238,7 +239,7 @@ static enum dr_code read_allowed_hosts(const struct dr_args *a, json_t **names_o
 {
     const char *name;
     *names_out = json_array();
-    for (uint32_t n = 0; (name = dr_args_nth(a, "allow-host", n)) != NULL; n++) {
+    for (uint32_t n = 0; (name = dr_args_nth(a, "allow-host", n)) != nullptr; n++) {
         if (dr_config_check_host("--allow-host", name, err) != DR_OK) {
             return DR_USAGE;
         }
@@ -252,14 +253,14 @@ static enum dr_code read_allowed_hosts(const struct dr_args *a, json_t **names_o
 static enum dr_code own_folder(struct dr_cli *c, bool *has_catalog_out, struct dr_err *err)
 {
     const size_t count = sizeof catalog_options / sizeof catalog_options[0];
-    struct dr_err lack = {0};
+    struct dr_err lack = {};
     *has_catalog_out = !dr_args_has(c->args, "no-catalog");
     const enum dr_code rc = dr_cli_queue(c, false, err);
     if (rc == DR_UNREACHABLE || rc == DR_DENIED) { /* a supervisor would restart it unheard */
         dr_cli_alert_lost_state(c, rc);
     }
     DR_TRY(rc);
-    if (!dr_queue_is_shared(c->queue) || given_of(c->args, catalog_options, count) != NULL) {
+    if (!dr_queue_is_shared(c->queue) || given_of(c->args, catalog_options, count) != nullptr) {
         DR_TRY(dr_cli_own_folder(c, err));
     } else if (*has_catalog_out) {
         *has_catalog_out = dr_cli_own_folder(c, &lack) == DR_OK;
@@ -275,17 +276,17 @@ static enum dr_code own_folder(struct dr_cli *c, bool *has_catalog_out, struct d
 static enum dr_code read_tls(const struct dr_args *a, char **cert_out, char **key_out,
                              struct dr_err *err)
 {
-    const char *cert = dr_args_text(a, "tls-cert", NULL);
-    const char *key = dr_args_text(a, "tls-key", NULL);
-    const char *ca = dr_args_text(a, "tls-ca", NULL);
+    const char *cert = dr_args_text(a, "tls-cert", nullptr);
+    const char *key = dr_args_text(a, "tls-key", nullptr);
+    const char *ca = dr_args_text(a, "tls-ca", nullptr);
     size_t bytes = 0;
-    if ((cert == NULL) != (key == NULL)) {
+    if ((cert == nullptr) != (key == nullptr)) {
         return dr_fail(err, DR_USAGE, "--tls-cert and --tls-key must be given together");
     }
-    if (ca != NULL && access(ca, R_OK) != 0) {
+    if (ca != nullptr && access(ca, R_OK) != 0) {
         return dr_fail(err, DR_INPUT, "--tls-ca %s cannot be read", ca);
     }
-    if (cert == NULL) {
+    if (cert == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_file_load(cert, PEM_BYTES_MAX, cert_out, &bytes, err));
@@ -301,9 +302,9 @@ struct access {
 /* *out is the caller's, also on failure. */
 static enum dr_code read_access(const struct dr_args *a, struct access *out, struct dr_err *err)
 {
-    const char *token_file = dr_args_text(a, "peer-token-file", NULL);
+    const char *token_file = dr_args_text(a, "peer-token-file", nullptr);
     DR_TRY(read_allowed_hosts(a, &out->allowed_hosts, err));
-    if (token_file != NULL) {
+    if (token_file != nullptr) {
         DR_TRY(dr_cli_read_token("peer-token-file", token_file, &out->peer_token, err));
     }
     return read_tls(a, &out->tls_cert, &out->tls_key, err);
@@ -326,14 +327,14 @@ static void on_hangup(int number)
 
 enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(access) struct access given = {0};
-    struct dr_metrics *metrics = NULL;
-    struct dr_cluster *cluster = NULL;
-    struct dr_catalog_port port = {0};
+    DR_AUTO(access) struct access given = {};
+    struct dr_metrics *metrics = nullptr;
+    struct dr_cluster *cluster = nullptr;
+    struct dr_catalog_port port = {};
     bool has_catalog = false;
     uint64_t threads = dr_args_u64(c->args, "threads", c->config.threads);
     (void)sigaction(SIGHUP, &(struct sigaction){.sa_handler = on_hangup, .sa_flags = SA_RESTART},
-                    NULL);
+                    nullptr);
     dr_sqldb_skip_default_files();
     DR_AUTO(secret)
     char *points_url = dr_strdup(dr_args_text(c->args, "points-store", "")); /* argv gets wiped */
@@ -348,7 +349,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         goto out;
     }
     c->error_source = DR_AT_NOTHING;
-    if (cluster != NULL) {
+    if (cluster != nullptr) {
         dr_cluster_port(cluster, &port);
         port.data_dir = c->data_dir;
         (void)dr_identity_of(&port); /* marks a peer's folder before anyone can copy it */
@@ -360,10 +361,10 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         .log = c->log,
         .config = &c->config,
         .listen = dr_args_text(c->args, "listen", DR_SERVE_LISTEN),
-        .tokens_path = dr_args_text(c->args, "tokens", NULL),
+        .tokens_path = dr_args_text(c->args, "tokens", nullptr),
         .allowed_hosts = given.allowed_hosts,
         .allows_rows = dr_args_has(c->args, "allow-rows"),
-        .api_uri = dr_args_text(c->args, "api-uri", NULL),
+        .api_uri = dr_args_text(c->args, "api-uri", nullptr),
         .threads = (uint32_t)threads,
         .context = &c->context,
         .ask_stop = &c->stop->is_asked,
@@ -373,7 +374,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         .points_url = points_url,
         .cluster = cluster,
         .peer_token = given.peer_token,
-        .grpc_listen = dr_args_text(c->args, "grpc-listen", NULL),
+        .grpc_listen = dr_args_text(c->args, "grpc-listen", nullptr),
         .metrics = metrics,
         .tls_cert = given.tls_cert,
         .tls_key = given.tls_key,
@@ -381,7 +382,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     };
     rc = c->serve(&serve, err);
 out:
-    c->context.catalog = NULL;
+    c->context.catalog = nullptr;
     stop_cluster(cluster);
     dr_metrics_destroy(metrics);
     return rc;

@@ -19,10 +19,10 @@ enum {
 
 /* All other global options concern the client's machine. */
 static const struct dr_option client_options[] = {
-    {"json", NULL, "", .type = DR_OPT_FLAG},
-    {"quiet", NULL, "", .type = DR_OPT_FLAG},
-    {"yes", NULL, "", .type = DR_OPT_FLAG},
-    {0},
+    {"json", nullptr, "", .type = DR_OPT_FLAG},
+    {"quiet", nullptr, "", .type = DR_OPT_FLAG},
+    {"yes", nullptr, "", .type = DR_OPT_FLAG},
+    {},
 };
 
 struct request {
@@ -61,7 +61,7 @@ static enum dr_code parse_arguments(struct request *r, struct dr_err *err)
     r->argv = dr_calloc(count + 1, sizeof *r->argv);
     for (r->argc = 1; (size_t)r->argc <= count; r->argc++) {
         const char *text = json_string_value(json_array_get(r->arguments, (size_t)r->argc - 1));
-        if (text == NULL) {
+        if (text == nullptr) {
             return dr_fail(err, DR_INPUT, "body.arguments[%d]: must be a text", r->argc - 1);
         }
         r->argv[r->argc] = dr_strdup(text);
@@ -119,9 +119,9 @@ static enum dr_code check_way(const struct request *r, struct dr_err *err)
     const struct dr_cli *c = &r->cli;
     const enum dr_way way = c->command->reach.way;
     const char *why_local = dr_reach_why_local(c);
-    if (why_local != NULL || way == DR_WAY_ROUTE) {
+    if (why_local != nullptr || way == DR_WAY_ROUTE) {
         return dr_fail(err, DR_USAGE, "a daemon does not run drover %s: %s", c->command->name,
-                       why_local != NULL ? why_local : "it has routes of its own");
+                       why_local != nullptr ? why_local : "it has routes of its own");
     }
     if (dr_args_has(c->args, "rehearse")) {
         return dr_fail(err, DR_USAGE,
@@ -137,7 +137,7 @@ static enum dr_code check_way(const struct request *r, struct dr_err *err)
     }
     const bool needs_job =
         way == DR_WAY_JOB && !dr_cli_names_operation(c) && r->stored_id == 0 && r->ended_id == 0;
-    if (needs_job != (r->job != NULL)) {
+    if (needs_job != (r->job != nullptr)) {
         return dr_fail(err, DR_INPUT, "body.job: %s",
                        needs_job ? "is missing" : "is not used by this command");
     }
@@ -160,8 +160,9 @@ static enum dr_code run(struct request *r, int *exit_out, struct dr_err *err)
     if ((reach->is_heavy || c->is_dry_run) && !dr_cli_names_operation(c)) {
         DR_TRY(call->take_turn(call->call, err));
     }
-    return r->job != NULL ? dr_cli_plan_for_client(c, (json_t *)r->job, r->job_name, exit_out, err)
-                          : c->command->action(c, exit_out, err);
+    return r->job != nullptr
+               ? dr_cli_plan_for_client(c, (json_t *)r->job, r->job_name, exit_out, err)
+               : c->command->action(c, exit_out, err);
 }
 
 static ssize_t collect(void *arg, const char *data, size_t bytes)
@@ -179,14 +180,14 @@ static enum dr_code run_collecting(struct request *r, int *exit_out, struct dr_e
     const cookie_io_functions_t functions = {.write = collect};
     FILE *out = fopencookie(&r->served.out, "w", functions);
     FILE *messages = fopencookie(&r->served.messages, "w", functions);
-    if (out == NULL || messages == NULL) {
+    if (out == nullptr || messages == nullptr) {
         dr_mem_exit();
     }
     dr_cli_redirect(out, messages);
     dr_layout_set_line_width((size_t)r->line_width);
     enum dr_code rc = run(r, exit_out, err);
     dr_layout_set_line_width(0);
-    dr_cli_redirect(NULL, NULL);
+    dr_cli_redirect(nullptr, nullptr);
     const bool is_cut = fflush(out) != 0 || ferror(out) != 0;
     (void)fclose(out);
     if (is_cut) {
@@ -206,18 +207,18 @@ static enum dr_code run_collecting(struct request *r, int *exit_out, struct dr_e
 static json_t *text_json(struct dr_str *text)
 {
     json_t *j = json_string(dr_str_text(text));
-    for (size_t at = 0; j == NULL && at < text->len;) {
+    for (size_t at = 0; j == nullptr && at < text->len;) {
         const unsigned char first = (unsigned char)text->data[at];
         const size_t bytes = first < 0xc0 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
         json_t *one =
-            first < 0x80 || at + bytes > text->len ? NULL : json_stringn(text->data + at, bytes);
-        if (one == NULL && first >= 0x80) {
+            first < 0x80 || at + bytes > text->len ? nullptr : json_stringn(text->data + at, bytes);
+        if (one == nullptr && first >= 0x80) {
             text->data[at] = '?';
         }
-        at += one != NULL ? bytes : 1;
+        at += one != nullptr ? bytes : 1;
         json_decref(one);
     }
-    return j != NULL ? j : json_string(dr_str_text(text));
+    return j != nullptr ? j : json_string(dr_str_text(text));
 }
 
 static json_t *output_json(struct dr_served *s, int exit_code)
@@ -237,14 +238,14 @@ static enum dr_code answer(struct request *r, const json_t *body, json_t **out, 
     const enum dr_code rc = run_collecting(r, &exit_code, err);
     *out =
         output_json(&r->served, rc == DR_OK ? exit_code : (int)dr_exit_of(rc, r->cli.error_source));
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return rc == DR_OK && *out == nullptr ? dr_fail_text(err) : rc;
 }
 
 enum dr_code dr_cli_serve_command(const struct dr_command_call *call, json_t **out,
                                   struct dr_err *err)
 {
     DR_AUTO(free) struct request *r = dr_calloc(1, sizeof *r);
-    *out = NULL;
+    *out = nullptr;
     r->job_name = "job";
     borrow_context(call, r);
     const enum dr_code rc = answer(r, call->body, out, err);

@@ -70,8 +70,8 @@ enum dr_code dr_cli_state_migrate(struct dr_cli *c, int *exit_out, struct dr_err
 {
     struct dr_migration m = {
         .archive_url = c->context.archive_url, .by = c->who, .is_dry_run = c->is_dry_run};
-    json_t *result = NULL;
-    if (c->state_url == NULL) {
+    json_t *result = nullptr;
+    if (c->state_url == nullptr) {
         return dr_fail(err, DR_USAGE,
                        "drover state migrate needs --state postgres://HOST/DATABASE and --archive "
                        "s3://BUCKET/PREFIX");

@@ -15,8 +15,8 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
     const char *url = dr_json_get_text(store, "url");
     const char *error = dr_json_get_text(store, "error");
     dr_str_add(&cell[0], dr_json_get_text(store, "name"));
-    dr_str_add(&cell[1], url == NULL ? "-" : url);
-    dr_str_add(&cell[2], error == NULL ? "ok" : error);
+    dr_str_add(&cell[1], url == nullptr ? "-" : url);
+    dr_str_add(&cell[2], error == nullptr ? "ok" : error);
     return true;
 }
 
@@ -37,16 +37,16 @@ enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
     json_t *store;
     DR_AUTO(json) json_t *answer = dr_named_list();
     json_t *list = json_object_get(answer, "stores");
-    if (list == NULL) {
+    if (list == nullptr) {
         return dr_fail_text(err);
     }
     json_array_foreach(list, i, store)
     {
-        struct dr_err why = {0};
+        struct dr_err why = {};
         struct dr_store_identity identity;
         const char *name = dr_json_get_text(store, "name");
         const enum dr_code found = dr_args_has(c->args, "connect")
-                                       ? dr_address_identify(name, NULL, &identity, &why)
+                                       ? dr_address_identify(name, nullptr, &identity, &why)
                                        : dr_named_check(name, &why);
         if (found != DR_OK) {
             *exit_out = (int)dr_exit_of(found, DR_AT_STORE);

@@ -53,7 +53,7 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     /* A killed process never ends its batch. Joining the data folder ends its leases. */
     const bool may_have_leases = is_halting(&op) || (op.has_children && op.status == DR_O_STOPPED);
-    if (!is_owned && may_have_leases && dr_cli_share(c, NULL) == DR_OK) {
+    if (!is_owned && may_have_leases && dr_cli_share(c, nullptr) == DR_OK) {
         DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     }
     if (op.status == DR_O_STOPPED || (op.status == DR_O_STOPPING && !is_owned)) {
@@ -69,7 +69,7 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
         dr_cli_say(c, "operation %lld is %s; %s (%s)", (long long)op_id,
                    dr_show_status(c->queue, &op),
                    dr_show_is_interrupted(c->queue, &op) ? "another run has the data folder" : what,
-                   c->served != NULL && !dr_queue_is_shared(c->queue) ? "the daemon" : holder);
+                   c->served != nullptr && !dr_queue_is_shared(c->queue) ? "the daemon" : holder);
     } else if (is_halting(&op)) {
         dr_cli_say(c,
                    "operation %lld is %s; it does no more work, but ends only when a process next "
@@ -141,7 +141,7 @@ static void add_tuning_value(const struct dr_option *o, const json_t *value, str
         }
         dr_str_add(out, json_array_size(value) == 0 ? "none" : "");
     } else {
-        const bool is_ms = o != NULL && o->type == DR_OPT_MS;
+        const bool is_ms = o != nullptr && o->type == DR_OPT_MS;
         dr_str_addf(out, "%.10g%s", json_number_value(value), is_ms ? "ms" : "");
     }
 }
@@ -149,8 +149,8 @@ static void add_tuning_value(const struct dr_option *o, const json_t *value, str
 static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *tuning,
                                  struct dr_err *err)
 {
-    struct dr_str out = {0};
-    if (tuning == NULL) {
+    struct dr_str out = {};
+    if (tuning == nullptr) {
         return dr_fail_text(err);
     }
     if (c->is_json) {
@@ -160,7 +160,7 @@ static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *
     DR_JSON_MEMBERS (key, value, tuning) {
         const struct dr_option *o = dr_cli_option_of_key(c->command, key);
         /* Only the rollback has an option for "throttle_rollback". */
-        dr_str_addf(&out, "  --%-16s", o != NULL ? dr_option_shown(o) : "throttled");
+        dr_str_addf(&out, "  --%-16s", o != nullptr ? dr_option_shown(o) : "throttled");
         add_tuning_value(o, value, &out);
         dr_str_addc(&out, '\n');
     }
@@ -171,8 +171,8 @@ static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *
 enum dr_code dr_cli_tune(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    DR_AUTO(json) json_t *changes = NULL;
-    DR_AUTO(json) json_t *whole = NULL;
+    DR_AUTO(json) json_t *changes = nullptr;
+    DR_AUTO(json) json_t *whole = nullptr;
     DR_TRY(dr_cli_tuning_options(c, &changes, err));
     DR_TRY(dr_cli_op(c, &op, err));
     DR_TRY(dr_steer_tune(c->queue, op.id, changes, "tune", c->who, &whole, err));

@@ -24,7 +24,7 @@ static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, st
 {
     struct quarantine *q = arg;
     q->count++;
-    if (q->list != NULL) {
+    if (q->list != nullptr) {
         return dr_json_add(q->list, dr_show_step_json(s), err);
     }
     DR_AUTO(free)
@@ -63,13 +63,13 @@ enum dr_code dr_cli_quarantine_list(struct dr_cli *c, int *exit_out, struct dr_e
     struct quarantine q = {.c = c};
     DR_TRY(c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err));
     q.only = op.id;
-    DR_AUTO(json) json_t *list = c->is_json ? json_array() : NULL;
+    DR_AUTO(json) json_t *list = c->is_json ? json_array() : nullptr;
     q.list = list;
     DR_TRY(op.id != 0 ? list_op(&q, &op, err) : dr_each_unsettled_op(c->queue, list_op, &q, err));
     if (q.count == 0) {
         dr_cli_say(c, "no step is in quarantine");
     }
-    return list != NULL ? dr_cli_put_json(json_incref(list), err) : DR_OK;
+    return list != nullptr ? dr_cli_put_json(json_incref(list), err) : DR_OK;
 }
 
 enum dr_code dr_cli_quarantine_retry(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -80,8 +80,8 @@ enum dr_code dr_cli_quarantine_retry(struct dr_cli *c, int *exit_out, struct dr_
     char holder[HOLDER_BYTES];
     DR_TRY(c->word_count > 1 ? dr_cli_id(c, 1, &step_id, err) : DR_OK);
     DR_TRY(dr_cli_op(c, &op, err));
-    DR_TRY(dr_queue_retry(c->queue, op.id, step_id, dr_args_text(c->args, "outcome", NULL), c->who,
-                          &count, err));
+    DR_TRY(dr_queue_retry(c->queue, op.id, step_id, dr_args_text(c->args, "outcome", nullptr),
+                          c->who, &count, err));
     if (count > 0 && !dr_queue_is_attended(c->queue, op.id, holder, sizeof holder)) {
         dr_cli_say_unowned(c, op.desired_state == DR_DESIRED_ROLLBACK ? "rollback" : "run", op.id);
     }

@@ -10,8 +10,8 @@
 enum dr_code dr_cli_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    DR_AUTO(str) struct dr_str out = {0};
-    DR_AUTO(json) json_t *report = NULL;
+    DR_AUTO(str) struct dr_str out = {};
+    DR_AUTO(json) json_t *report = nullptr;
     DR_TRY(dr_cli_op(c, &op, err));
     if (dr_show_not_restored(&op) > 0) {
         DR_TRY(dr_cli_need(c, DR_ROLE_OPERATE, "a report that lists keys", err));

@@ -20,7 +20,7 @@ enum { STEPS_DEFAULT = 100, WHEN_BYTES = 40, LIST_BYTES = 256, HOLDER_BYTES = 25
 enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    struct dr_str out = {0};
+    struct dr_str out = {};
     struct dr_op_filter filter;
     char holder[HOLDER_BYTES];
     DR_TRY(dr_cli_read_filter_or_op(c, &filter, err));
@@ -47,9 +47,9 @@ static enum dr_code parse_status(const struct dr_cli *c, enum dr_step_status *ou
 {
     char known[LIST_BYTES] = "";
     size_t used = 0;
-    const char *text = dr_args_text(c->args, "status", NULL);
+    const char *text = dr_args_text(c->args, "status", nullptr);
     *out = DR_S_COUNT;
-    if (text == NULL) {
+    if (text == nullptr) {
         return DR_OK;
     }
     for (int s = 0; s < DR_S_COUNT; s++) {
@@ -117,7 +117,7 @@ static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, st
         return DR_OK;
     }
     l->count++;
-    if (l->list != NULL) {
+    if (l->list != nullptr) {
         return dr_json_add(l->list, dr_show_step_json(s), err);
     }
     add_step_row(l, s);
@@ -128,7 +128,7 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
     enum dr_step_status status;
-    DR_AUTO(cli_table) struct dr_cli_table table = {0};
+    DR_AUTO(cli_table) struct dr_cli_table table = {};
     struct step_list l = {.table = &table,
                           .count_max = dr_args_u64(c->args, "limit", STEPS_DEFAULT)};
     DR_TRY(parse_status(c, &status, err));
@@ -154,7 +154,7 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
     if (l.is_cut) {
         dr_cli_say(c, "more than %llu steps; --limit 0 lists all", (unsigned long long)l.count_max);
     }
-    return l.list != NULL ? dr_cli_put_json(l.list, err) : DR_OK;
+    return l.list != nullptr ? dr_cli_put_json(l.list, err) : DR_OK;
 }
 
 struct audit_list {
@@ -164,7 +164,7 @@ struct audit_list {
     uint64_t count;
 };
 
-static const struct dr_column audit_columns[] = {{0}, {0}, {0}, {.is_prose = true}};
+static const struct dr_column audit_columns[] = {{}, {}, {}, {.is_prose = true}};
 
 static void add_audit_row(const struct dr_audit *a, const struct dr_op *op,
                           struct dr_cli_table *table)
@@ -197,7 +197,7 @@ static enum dr_code list_audit(struct audit_list *l, const struct dr_audit *a, s
         return DR_OK;
     }
     l->count++;
-    if (l->list != NULL) {
+    if (l->list != nullptr) {
         return dr_json_add(l->list, dr_history_audit_json(a, &l->chosen->op), err);
     }
     add_audit_row(a, &l->chosen->op, l->table);
@@ -206,11 +206,11 @@ static enum dr_code list_audit(struct audit_list *l, const struct dr_audit *a, s
 
 enum dr_code dr_cli_audit(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *list = c->is_json ? json_array() : NULL;
+    DR_AUTO(json) json_t *list = c->is_json ? json_array() : nullptr;
     DR_AUTO(free) struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
-    struct dr_op op = {0};
-    struct dr_op_filter filter = {0};
-    DR_AUTO(cli_table) struct dr_cli_table table = {0};
+    struct dr_op op = {};
+    struct dr_op_filter filter = {};
+    DR_AUTO(cli_table) struct dr_cli_table table = {};
     dr_cli_table_init(&table, audit_columns, sizeof audit_columns / sizeof audit_columns[0]);
     int64_t after = 0;
     int64_t last = INT64_MAX;
@@ -218,7 +218,7 @@ enum dr_code dr_cli_audit(struct dr_cli *c, int *exit_out, struct dr_err *err)
     DR_TRY(c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err));
     DR_AUTO(audit_filter) struct dr_audit_filter chosen = {.queue = c->queue, .filter = &filter};
     struct audit_list l = {.chosen = &chosen, .list = list, .table = &table};
-    if (filter.store != NULL || filter.table != NULL || filter.policy != NULL) {
+    if (filter.store != nullptr || filter.table != nullptr || filter.policy != nullptr) {
         dr_cli_catch_up_history(c);
     }
     if (op.id == 0 && (filter.from != 0 || filter.upto != 0)) {
@@ -235,14 +235,14 @@ enum dr_code dr_cli_audit(struct dr_cli *c, int *exit_out, struct dr_err *err)
     if (l.count == 0 && dr_history_is_filtered(&filter)) {
         dr_cli_say_no_match(c, &filter);
     }
-    return list != NULL ? dr_cli_put_json(json_incref(list), err) : DR_OK;
+    return list != nullptr ? dr_cli_put_json(json_incref(list), err) : DR_OK;
 }
 
 enum dr_code dr_cli_explain(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    DR_AUTO(str) struct dr_str out = {0};
-    json_t *j = NULL;
+    DR_AUTO(str) struct dr_str out = {};
+    json_t *j = nullptr;
     DR_TRY(dr_cli_op(c, &op, err));
     if (c->is_json) {
         DR_TRY(dr_explain_op_json(c->queue, &op, &j, err));

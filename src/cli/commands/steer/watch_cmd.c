@@ -34,11 +34,11 @@ static enum dr_code watch_one(struct dr_cli *c, int *exit_out, struct dr_err *er
 {
     struct dr_op op;
     bool is_ended = false;
-    if (c->server != NULL) {
-        return dr_cli_forward(c, NULL, exit_out, err);
+    if (c->server != nullptr) {
+        return dr_cli_forward(c, nullptr, exit_out, err);
     }
     DR_TRY(dr_cli_op(c, &op, err));
-    if (c->served != NULL) {
+    if (c->served != nullptr) {
         c->served->follow_id = op.id;
         return DR_OK;
     }
@@ -68,11 +68,11 @@ static int add_indented(const char *text, size_t bytes, void *out)
 static enum dr_code add_json(struct table *t, const struct dr_history_walk *w,
                              const struct dr_op *op, struct dr_err *err)
 {
-    const json_t *details = NULL;
+    const json_t *details = nullptr;
     DR_TRY(dr_history_details(w->page, op->id, &details, err));
     DR_AUTO(json) json_t *one = dr_show_listed_op_json(t->queue, op, details);
     if (dr_history_is_filtered(w->filter)) {
-        DR_AUTO(json) json_t *tables = NULL;
+        DR_AUTO(json) json_t *tables = nullptr;
         DR_TRY(dr_history_tables(w->page, op, &tables, err));
         dr_json_put(&one, "tables", json_incref(tables));
     }
@@ -145,7 +145,7 @@ static enum dr_code print_list(struct dr_cli *c, const struct dr_op_filter *filt
 static enum dr_code print_only_totals(struct dr_cli *c, const struct dr_op_filter *filter,
                                       struct dr_err *err)
 {
-    DR_AUTO(json) json_t *totals = NULL;
+    DR_AUTO(json) json_t *totals = nullptr;
     DR_TRY(dr_history_totals(c->queue, filter, 0, &totals, err));
     if (c->is_json) {
         DR_TRY(dr_cli_put_json(json_incref(totals), err));
@@ -163,14 +163,14 @@ static enum dr_code print_only_totals(struct dr_cli *c, const struct dr_op_filte
 static enum dr_code conclude_list(struct dr_cli *c, const struct dr_op_filter *filter,
                                   const struct listed *listed, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *totals = NULL;
+    DR_AUTO(json) json_t *totals = nullptr;
     /* Beside JSON, the totals only tell what the list lacks, so a search need not be repeated. */
     const int64_t search_from = c->is_json ? INT64_MAX : listed->cut_at;
     DR_TRY(dr_history_totals(c->queue, filter, search_from, &totals, err));
     if (!c->is_json) {
         dr_cli_print_totals(totals);
     }
-    if (!c->is_json && filter->search != NULL && listed->cut_at != 0) {
+    if (!c->is_json && filter->search != nullptr && listed->cut_at != 0) {
         (void)fflush(stdout);
         dr_cli_say(c, "the totals cover only these matches; --totals counts all");
     }
@@ -213,23 +213,23 @@ static enum dr_code print_watched(struct dr_cli *c, bool *is_moving_out, struct 
     struct listed listed;
     *is_moving_out = false;
     DR_TRY(dr_each_unsettled_op(c->queue, note_if_moving, is_moving_out, err));
-    return print_list(c, &(struct dr_op_filter){0}, &listed, err);
+    return print_list(c, &(struct dr_op_filter){}, &listed, err);
 }
 
 /* Takes what the command would print, here or at the daemon. */
 static enum dr_code read_table(struct dr_cli *c, struct dr_str *out, bool *is_moving_out,
                                int *exit_out, struct dr_err *err)
 {
-    char *text = NULL;
+    char *text = nullptr;
     size_t bytes = 0;
     FILE *stream = open_memstream(&text, &bytes);
-    if (stream == NULL) {
+    if (stream == nullptr) {
         dr_mem_exit();
     }
-    dr_cli_redirect(stream, NULL);
-    const enum dr_code rc = c->server != NULL ? dr_cli_forward(c, is_moving_out, exit_out, err)
-                                              : print_watched(c, is_moving_out, err);
-    dr_cli_redirect(NULL, NULL);
+    dr_cli_redirect(stream, nullptr);
+    const enum dr_code rc = c->server != nullptr ? dr_cli_forward(c, is_moving_out, exit_out, err)
+                                                 : print_watched(c, is_moving_out, err);
+    dr_cli_redirect(nullptr, nullptr);
     (void)fclose(stream);
     dr_str_addn(out, text, bytes);
     free(text);
@@ -250,7 +250,7 @@ static void add_words(const char *line, size_t bytes, struct dr_str *out)
  * tables list the operations in the same order. */
 static void put_new_lines(const char *table, struct dr_str *seen)
 {
-    struct dr_str words = {0};
+    struct dr_str words = {};
     const char *before = dr_str_text(seen);
     const char *end = before + seen->len;
     for (size_t bytes = 0; *table != '\0'; table += bytes) {
@@ -260,7 +260,7 @@ static void put_new_lines(const char *table, struct dr_str *seen)
         add_words(table, bytes, &words);
         const char *same =
             memmem(before, (size_t)(end - before), dr_str_text(&words) + from, words.len - from);
-        if (same == NULL) {
+        if (same == nullptr) {
             (void)fwrite(table, 1, bytes, stdout);
         } else {
             before = same + (words.len - from);
@@ -272,15 +272,15 @@ static void put_new_lines(const char *table, struct dr_str *seen)
 
 static enum dr_code watch_all(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str before = {0};
+    DR_AUTO(str) struct dr_str before = {};
     bool is_moving = true;
     const bool is_terminal = isatty(STDOUT_FILENO) != 0 && !c->is_json;
-    if (c->served != NULL) {
+    if (c->served != nullptr) {
         return print_watched(c, &c->served->is_moving, err);
     }
-    DR_TRY(c->server != NULL ? DR_OK : dr_cli_queue(c, true, err));
+    DR_TRY(c->server != nullptr ? DR_OK : dr_cli_queue(c, true, err));
     for (;;) {
-        DR_AUTO(str) struct dr_str table = {0};
+        DR_AUTO(str) struct dr_str table = {};
         dr_cli_choose_line_width(); /* the window may have been resized */
         DR_TRY(read_table(c, &table, &is_moving, exit_out, err));
         if (!is_terminal && !c->is_json) {
@@ -295,7 +295,7 @@ static enum dr_code watch_all(struct dr_cli *c, int *exit_out, struct dr_err *er
         if (!is_moving || ferror(stdout) != 0) {
             return DR_OK;
         }
-        (void)dr_wait_ms(is_terminal ? LOOK_MS : PLAIN_TABLE_MS, NULL, NULL);
+        (void)dr_wait_ms(is_terminal ? LOOK_MS : PLAIN_TABLE_MS, nullptr, nullptr);
     }
 }
 

@@ -27,8 +27,8 @@ struct erasure_returns { /* of one archive's rows; the rest is read when it is n
 static inline struct erasure_returns erasure_returns_of(struct dr_queue *q, const struct dr_op *op)
 {
     return (struct erasure_returns){.queue = q,
-                                    .op_id = op != NULL ? op->id : 0,
-                                    .has_conflicts = op != NULL && op->items_conflict > 0};
+                                    .op_id = op != nullptr ? op->id : 0,
+                                    .has_conflicts = op != nullptr && op->items_conflict > 0};
 }
 DR_MUST enum dr_code erasure_returns_read(struct erasure_returns *r, struct dr_err *err);
 bool erasure_row_is_masked(const struct dr_archived_row *row, const char *column); /* NULL: any */

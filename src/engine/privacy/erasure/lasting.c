@@ -15,16 +15,17 @@
 bool erasure_row_is_masked(const struct dr_archived_row *row, const char *column)
 {
     DR_AUTO(json)
-    json_t *schema = row->schema != NULL ? json_loads(row->schema, JSON_ALLOW_NUL, NULL) : NULL;
+    json_t *schema =
+        row->schema != nullptr ? json_loads(row->schema, JSON_ALLOW_NUL, nullptr) : nullptr;
     const json_t *mask = json_object_get(schema, "mask");
-    return (column != NULL ? json_object_get(mask, column) : mask) != NULL;
+    return (column != nullptr ? json_object_get(mask, column) : mask) != nullptr;
 }
 
 /* A migration may change how the time is spelled. */
 bool dr_erasure_add_creation(const char *key, const char *time, struct dr_str *out)
 {
     struct dr_date date;
-    if (key == NULL || time == NULL || !dr_parse_date(time, &date)) {
+    if (key == nullptr || time == nullptr || !dr_parse_date(time, &date)) {
         return false;
     }
     dr_str_addf(out, "%s\n%lld", key, (long long)date.seconds);
@@ -45,11 +46,11 @@ static bool add_token(struct erasure_item *item, const struct tombstones *m,
     char hash[DR_KEYED_HASH_BYTES];
     const char *column = place->created, *path = place->key;
     const char *name = erasure_text(place->gives, path);
-    DR_AUTO(str) struct dr_str key = {0};
-    DR_AUTO(str) struct dr_str time = {0};
+    DR_AUTO(str) struct dr_str key = {};
+    DR_AUTO(str) struct dr_str time = {};
     item->columns = place->columns;
-    if ((column == NULL && !place->is_key_final) || name == NULL || place->action == ERASURE_KEEP ||
-        !erasure_place_has_table(place, item->row->table) ||
+    if ((column == nullptr && !place->is_key_final) || name == nullptr ||
+        place->action == ERASURE_KEEP || !erasure_place_has_table(place, item->row->table) ||
         !erasure_item_values(item, path, take_text, &key)) {
         return false;
     }
@@ -58,7 +59,7 @@ static bool add_token(struct erasure_item *item, const struct tombstones *m,
         erasure_sets_time(&m->former, name, hash) >= item->at) {
         return false;
     }
-    if (column == NULL) {
+    if (column == nullptr) {
         dr_str_addf(out, "%s\n", dr_str_text(&key));
         return true;
     }
@@ -80,7 +81,7 @@ static dr_wall_ms find_bound(const struct tombstones *m, const struct erasure_pl
 static bool is_same_row(struct erasure_item *item, const struct tombstones *m,
                         const struct erasure_place *place)
 {
-    DR_AUTO(str) struct dr_str token = {0};
+    DR_AUTO(str) struct dr_str token = {};
     return place->is_key_final ||
            (add_token(item, m, place, &token) && find_bound(m, place, &token) != UNBOUND);
 }
@@ -96,8 +97,8 @@ bool erasure_item_is_replaced(struct erasure_item *item, const struct tombstones
 {
     DR_EACH_PLACE (place, m->nearby) {
         const char *column = place->created;
-        DR_AUTO(str) struct dr_str token = {0};
-        if (column != NULL && add_token(item, m, place, &token)) {
+        DR_AUTO(str) struct dr_str token = {};
+        if (column != nullptr && add_token(item, m, place, &token)) {
             const bool is_known = find_bound(m, place, &token) != UNBOUND;
             drop_time(&token);
             return !is_known && find_bound(m, place, &token) != UNBOUND &&
@@ -110,7 +111,7 @@ bool erasure_item_is_replaced(struct erasure_item *item, const struct tombstones
 bool erasure_item_continues(struct erasure_item *item, const struct tombstones *m,
                             const struct erasure_place *place)
 {
-    DR_AUTO(str) struct dr_str token = {0};
+    DR_AUTO(str) struct dr_str token = {};
     if (!add_token(item, m, place, &token)) {
         return false;
     }
@@ -120,7 +121,7 @@ bool erasure_item_continues(struct erasure_item *item, const struct tombstones *
 
 enum dr_code erasure_returns_read(struct erasure_returns *r, struct dr_err *err)
 {
-    struct dr_later_ops later = {0};
+    struct dr_later_ops later = {};
     if (!r->is_read && r->op_id != 0) {
         DR_TRY(dr_queue_returns(r->queue, r->op_id, &later, err));
         r->is_read = true;
@@ -136,7 +137,7 @@ static enum dr_code ask_lasted(struct erasure_returns *r, struct erasure_item *i
                                const struct tombstones *m, const struct erasure_place *place,
                                bool *has_out, struct dr_err *err)
 {
-    *has_out = erasure_row_is_masked(item->row, NULL);
+    *has_out = erasure_row_is_masked(item->row, nullptr);
     if (!*has_out) {
         const dr_wall_ms began = m->stored.record.started_at;
         DR_TRY(erasure_returns_read(r, err));
@@ -180,7 +181,7 @@ enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_i
                        ? DR_OK
                        : ask_lasted(r, item, m, place, has_out, err);
         }
-        DR_AUTO(str) struct dr_str name = {0};
+        DR_AUTO(str) struct dr_str name = {};
         *has_out = item->row->table->is_update && erasure_item_name_row(item, place, &name) &&
                    has_row(m, &name, item->at);
     }
@@ -205,13 +206,13 @@ enum dr_code erasure_item_note_own(struct erasure_returns *r, struct erasure_ite
                                    struct tombstones *m, const struct erasure_place *place,
                                    struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str token = {0};
+    DR_AUTO(str) struct dr_str token = {};
     bool has_lasted = false;
-    if (!add_token(item, m, place, &token) || erasure_find(place->match, place->key) != NULL) {
+    if (!add_token(item, m, place, &token) || erasure_find(place->match, place->key) != nullptr) {
         return DR_OK;
     }
     if (!place->is_key_final) {
-        DR_AUTO(str) struct dr_str dated = {0};
+        DR_AUTO(str) struct dr_str dated = {};
         dr_str_add(&dated, token.data);
         drop_time(&dated);
         add_bound(item, m, place, &dated);

@@ -27,20 +27,20 @@ static bool append_value(void *text, const char *value, size_t bytes)
 /* {TABLE AND COLUMNS: {"table", "key", "lines": {VALUES: line}}} */
 void erasure_named_add(json_t *named, const json_t *line)
 {
-    DR_AUTO(str) struct dr_str form = {0};
-    DR_AUTO(str) struct dr_str values = {0};
+    DR_AUTO(str) struct dr_str form = {};
+    DR_AUTO(str) struct dr_str values = {};
     json_t *key = json_object_get(line, "key");
     dr_str_add(&form, dr_json_get_string(line, "table"));
     DR_JSON_MEMBERS (column, value, key) {
         dr_str_addf(&form, "\n%s", column);
-        if (dr_json_get_text(value, "$blob") != NULL) {
+        if (dr_json_get_text(value, "$blob") != nullptr) {
             dr_str_addf(&values, "\\x%s\n", dr_json_get_text(value, "$blob"));
         }
         if (strcmp(column, "_rowid_") != 0) { /* which readers do not show */
             (void)erasure_json_value(value, append_value, &values);
         }
     }
-    if (json_object_get(named, dr_str_text(&form)) == NULL) {
+    if (json_object_get(named, dr_str_text(&form)) == nullptr) {
         (void)json_object_set_new_nocheck(named, dr_str_text(&form),
                                           json_pack("{s:O*, s:O*, s:{}}", "table",
                                                     json_object_get(line, "table"), "key", key,
@@ -53,9 +53,9 @@ void erasure_named_add(json_t *named, const json_t *line)
 
 const json_t *erasure_named_find(json_t *named, struct erasure_item *item)
 {
-    DR_AUTO(str) struct dr_str values = {0};
-    const char *name = NULL, *column = NULL;
-    json_t *form = NULL, *ignored = NULL;
+    DR_AUTO(str) struct dr_str values = {};
+    const char *name = nullptr, *column = nullptr;
+    json_t *form = nullptr, *ignored = nullptr;
     json_object_foreach(named, name, form)
     {
         const struct erasure_place named_table = {.table = dr_json_get_text(form, "table")};
@@ -68,11 +68,11 @@ const json_t *erasure_named_find(json_t *named, struct erasure_item *item)
             (void)erasure_item_values(item, column, append_value, &values);
         }
         const json_t *line = json_object_get(json_object_get(form, "lines"), dr_str_text(&values));
-        if (line != NULL) {
+        if (line != nullptr) {
             return line;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void erasure_named_add_lost(json_t *named, const json_t *part, const char *member, const char *text)
@@ -97,7 +97,7 @@ static bool masks_no_link(const struct erasure_item *item, const struct erasure_
             return false;
         }
     }
-    return erasure_row_is_masked(item->row, NULL);
+    return erasure_row_is_masked(item->row, nullptr);
 }
 
 /* A person does not belong to the items that lead to them. A mask that has left the link alone is
@@ -124,7 +124,7 @@ static bool is_key(const struct erasure_place *place, const char *path, const js
 {
     json_t *key = json_object_get(line, "key");
     bool is_it = strcasecmp(path, dr_or_empty(place->key)) == 0;
-    DR_JSON_MEMBERS (column, ignored, !is_alone || json_object_size(key) == 1 ? key : NULL) {
+    DR_JSON_MEMBERS (column, ignored, !is_alone || json_object_size(key) == 1 ? key : nullptr) {
         is_it |= strcasecmp(path, column) == 0;
     }
     return is_it;
@@ -135,21 +135,21 @@ static bool is_unique(const struct erasure_place *place, const char *path, const
                       bool is_alone)
 {
     const struct erasure_field *unique = erasure_find(place->unique, path);
-    if (place->unique == NULL) {
+    if (place->unique == nullptr) {
         return dr_lost_has_cause(line, DR_REJECT_UNIQUE_TAKEN) && !place->is_person;
     }
-    return unique != NULL && (unique->flag || !is_alone);
+    return unique != nullptr && (unique->flag || !is_alone);
 }
 
 static bool differs_at(const json_t *line, const char *path)
 {
     const json_t *names = json_object_get(line, "differs");
-    bool differs = names == NULL;
+    bool differs = names == nullptr;
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        const size_t bytes = name != NULL ? strlen(name) : 0;
-        differs |= name == NULL ||
-                   (strncasecmp(name, path, bytes) == 0 && strchr(".[", path[bytes]) != NULL);
+        const size_t bytes = name != nullptr ? strlen(name) : 0;
+        differs |= name == nullptr ||
+                   (strncasecmp(name, path, bytes) == 0 && strchr(".[", path[bytes]) != nullptr);
     }
     return differs;
 }
@@ -161,7 +161,7 @@ bool erasure_is_only_changed(struct erasure_item *item, const struct tombstones 
     DR_EACH_PLACE (place, m->nearby) {
         bool finds =
             place->action == ERASURE_DELETE && erasure_place_has_table(place, item->row->table);
-        DR_EACH_FIELD (f, finds ? place->match : NULL) {
+        DR_EACH_FIELD (f, finds ? place->match : nullptr) {
             if (differs_at(line, f->path)) {
                 return false;
             }
@@ -196,7 +196,7 @@ static bool take_exported_value(void *arg, const char *value, size_t bytes)
 static bool gives_values(const struct erasure_place *place, const struct dr_archived_table *table)
 {
     return place->action == ERASURE_DELETE && erasure_place_has_table(place, table) &&
-           erasure_first(place->gives) != NULL;
+           erasure_first(place->gives) != nullptr;
 }
 
 /* Adds the values by which other items were found from this one. Those that may be anybody's, such
@@ -204,11 +204,11 @@ static bool gives_values(const struct erasure_place *place, const struct dr_arch
 static void add_gifts(struct tombstones *m, struct erasure_item *item, const json_t *line)
 {
     DR_AUTO(json) json_t *values = json_object();
-    DR_AUTO(set) struct dr_set parts = {0};
+    DR_AUTO(set) struct dr_set parts = {};
     const bool is_key_free = dr_lost_has_cause(line, DR_REJECT_UNIQUE_TAKEN);
     struct exported_value g = {.item = item, .tombstones = m, .values = values};
     DR_EACH_PLACE (place, m->nearby) {
-        DR_EACH_FIELD (f, gives_values(place, item->row->table) ? place->gives : NULL) {
+        DR_EACH_FIELD (f, gives_values(place, item->row->table) ? place->gives : nullptr) {
             g.name = f->text;
             const bool is_single = is_unique(place, f->path, line, true);
             g.sets = is_single || is_key(place, f->path, line, true) ? &m->sets : &m->shared;
@@ -222,8 +222,8 @@ static void add_gifts(struct tombstones *m, struct erasure_item *item, const jso
     g.time = MAY_BE_TAKEN;
     g.sets = &m->sets;
     DR_EACH_PLACE (place, m->places) {
-        DR_AUTO(str) struct dr_str names = {0};
-        DR_AUTO(str) struct dr_str all = {0};
+        DR_AUTO(str) struct dr_str names = {};
+        DR_AUTO(str) struct dr_str all = {};
         bool has_part = false;
         for (size_t k = 0; k < place->together.count; k++) {
             has_part |= dr_set_has_text(&parts, place->together.name[k]);
@@ -238,12 +238,12 @@ static void add_gifts(struct tombstones *m, struct erasure_item *item, const jso
 static enum dr_code mark_rows(struct tombstones *m, struct dr_rows *rows, json_t *named,
                               struct dr_err *err)
 {
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     DR_TRY(dr_rows_next(rows, &row, err));
-    while (row != NULL) {
+    while (row != nullptr) {
         struct erasure_item item = {.row = row};
         const json_t *line = erasure_named_find(named, &item);
-        if ((line != NULL && !erasure_is_only_changed(&item, m, line)) ||
+        if ((line != nullptr && !erasure_is_only_changed(&item, m, line)) ||
             is_orphan(&item, m)) { /* whose line has no key */
             add_gifts(m, &item, line);
         }
@@ -257,11 +257,11 @@ static enum dr_code mark_part(struct dr_queue *q, struct tombstones *m, const js
                               enum dr_disposition disposition, struct dr_err *err)
 {
     DR_AUTO(json) json_t *named = json_object();
-    struct dr_rows *rows = NULL;
+    struct dr_rows *rows = nullptr;
     struct dr_op part;
     bool is_nearby = false, is_source = false;
     erasure_named_add_lost(named, lost, "fate", dr_disposition_name(disposition));
-    if (json_object_size(named) == 0 && m->sets.first == NULL) {
+    if (json_object_size(named) == 0 && m->sets.first == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_queue_op(q, dr_json_get_integer(lost, "op"), &part, err));
@@ -282,9 +282,9 @@ static enum dr_code mark_part(struct dr_queue *q, struct tombstones *m, const js
 static enum dr_code list_orphans(const struct tombstones *m, struct dr_rows *rows,
                                  struct dr_choice *out, struct dr_err *err)
 {
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     DR_TRY(dr_rows_next(rows, &row, err));
-    while (row != NULL) {
+    while (row != nullptr) {
         struct erasure_item item = {.row = row};
         if (row->position.part <= 1 && is_orphan(&item, m)) {
             dr_choice_add_item(out, row->position.step_id, row->position.frame, row->position.item);
@@ -299,14 +299,14 @@ static enum dr_code find_by_disposition(const struct dr_step_env *env, const str
                                         const struct dr_archive_object *step, struct tombstones *m,
                                         enum dr_disposition disposition, struct dr_err *err)
 {
-    struct dr_rows *rows = NULL;
+    struct dr_rows *rows = nullptr;
     bool is_nearby = false;
     m->is_folded = true;
     tombstones_clear(m);
     for (size_t i = 0; i < json_array_size(env->undo->lost); i++) {
         DR_TRY(mark_part(env->queue, m, json_array_get(env->undo->lost, i), disposition, err));
     }
-    if (m->sets.first == NULL) {
+    if (m->sets.first == nullptr) {
         return DR_OK;
     }
     DR_TRY(tombstones_select_for(m, env->queue, part, &is_nearby, err));
@@ -320,7 +320,7 @@ static enum dr_code find_by_disposition(const struct dr_step_env *env, const str
 enum dr_code erasure_find_orphans(const struct dr_step_env *env, const struct dr_op *part,
                                   const struct dr_archive_object *step, struct dr_err *err)
 {
-    DR_AUTO(tombstones) struct tombstones *m = NULL;
+    DR_AUTO(tombstones) struct tombstones *m = nullptr;
     struct dr_erasure e;
     if (json_array_size(env->undo->lost) == 0) {
         return DR_OK;

@@ -11,7 +11,7 @@
 static bool is_mentioned(const struct erasure_place *people, const struct erasure_place *mention)
 {
     const char *name = erasure_text(people->gives, people->key);
-    if (name == NULL || !people->is_person || people->action != ERASURE_DELETE) {
+    if (name == nullptr || !people->is_person || people->action != ERASURE_DELETE) {
         return false;
     }
     DR_AUTO(free) char *template = dr_asprintf("{%s}", name);
@@ -70,7 +70,7 @@ bool erasure_is_mention_pending(const struct erasure_item *item, const struct to
 {
     char hash[DR_KEYED_HASH_BYTES];
     bool is_live = false;
-    DR_JSON_MEMBERS (name, key, place->is_pending ? item->fitting : NULL) {
+    DR_JSON_MEMBERS (name, key, place->is_pending ? item->fitting : nullptr) {
         (void)erasure_hash(m->stored.key, json_string_value(key), json_string_length(key), hash);
         is_live |= erasure_sets_have(&m->bound, name, hash);
     }

@@ -42,7 +42,7 @@ enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, int64_t op_i
 
 void dr_recall_destroy(struct dr_recall *r)
 {
-    if (r != NULL) {
+    if (r != nullptr) {
         tombstones_destroy(r->list);
         dr_str_fini(&r->spared.first);
         json_decref(r->found);
@@ -54,7 +54,7 @@ void dr_recall_destroy(struct dr_recall *r)
 
 bool dr_recall_is_needed(const struct dr_recall *r, const struct dr_recall_place *place)
 {
-    for (const struct tombstones *m = r->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = r->list; m != nullptr; m = m->next) {
         DR_EACH_PLACE (way, place->places) {
             if (erasure_place_may_fit(way, m)) {
                 return true;
@@ -88,13 +88,13 @@ static json_t *read_key(const struct dr_recall_place *place, struct erasure_item
     for (size_t i = 0; is_whole && i < place->key.count; i++) {
         const char *column = place->key.name[i];
         part.name = erasure_text(place->places->gives, column);
-        is_whole = part.name != NULL && erasure_item_values(item, column, take_part, &part);
+        is_whole = part.name != nullptr && erasure_item_values(item, column, take_part, &part);
     }
     item->has_failed |= part.has_failed;
     if (!is_whole) {
         json_decref(part.values);
     }
-    return is_whole ? part.values : NULL;
+    return is_whole ? part.values : nullptr;
 }
 
 static bool has_values(const struct tombstones *m, json_t *values)
@@ -115,7 +115,7 @@ static bool collects(const struct tombstones *m, json_t *key)
     bool does = false;
     DR_EACH_PLACE (place, m->places) {
         DR_EACH_FIELD (f, place->gives) {
-            does |= json_object_get(key, f->text) != NULL;
+            does |= json_object_get(key, f->text) != nullptr;
         }
     }
     return does;
@@ -132,7 +132,7 @@ static void note_values(struct erasure_sets *sets, json_t *values)
 
 static void note_found(struct dr_recall *r, json_t *fitting)
 {
-    DR_AUTO(str) struct dr_str id = {0};
+    DR_AUTO(str) struct dr_str id = {};
     DR_JSON_MEMBERS (name, value, fitting) {
         dr_str_addf(&id, "%s\n%s\n", name, json_string_value(value));
     }
@@ -173,9 +173,9 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
     DR_AUTO(json) json_t *key = read_key(place, &item);
     bool is_theirs = false;
     bool is_new = false, is_spared = false;
-    for (const struct tombstones *m = r->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = r->list; m != nullptr; m = m->next) {
         is_theirs = judge_fit(r, place, m, &item, key, &is_spared) || is_theirs;
-        is_new = is_new || (key != NULL && has_values(m, key) &&
+        is_new = is_new || (key != nullptr && has_values(m, key) &&
                             (was_deleted || (first->action == ERASURE_KEEP &&
                                              erasure_item_names_other(&item, m, first))));
     }
@@ -184,7 +184,7 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
     }
     if (!is_theirs && (is_new || is_spared)) {
         const json_t *value =
-            json_object_size(key) == 1 ? json_object_iter_value(json_object_iter(key)) : NULL;
+            json_object_size(key) == 1 ? json_object_iter_value(json_object_iter(key)) : nullptr;
         erasure_listing_add(&r->spared, first->name, json_string_value(value));
     }
     return erasure_item_fini(&item, err);
@@ -193,17 +193,17 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
 static void forget_value(struct dr_recall *r, const char *name, const char *value)
 {
     char hash[DR_KEYED_HASH_BYTES];
-    const char *id = NULL;
-    json_t *fitting = NULL;
-    void *next = NULL;
-    for (struct tombstones *m = r->list; m != NULL; m = m->next) {
+    const char *id = nullptr;
+    json_t *fitting = nullptr;
+    void *next = nullptr;
+    for (struct tombstones *m = r->list; m != nullptr; m = m->next) {
         (void)erasure_set_remove(erasure_sets_find(&m->sets, name),
                                  erasure_hash(m->stored.key, value, strlen(value), hash));
     }
     json_object_foreach_safe(r->found, next, id, fitting)
     {
         const char *own = dr_json_get_text(fitting, name);
-        if (own != NULL && strcmp(own, value) == 0) {
+        if (own != nullptr && strcmp(own, value) == 0) {
             (void)json_object_del(r->found, id);
         }
     }
@@ -252,7 +252,7 @@ enum dr_code dr_recall_create_undoable(struct dr_queue *q, struct dr_recall **ou
 
 bool dr_recall_is_empty(const struct dr_recall *r)
 {
-    return r == NULL || r->list == NULL;
+    return r == nullptr || r->list == nullptr;
 }
 
 /* The identifier under which a place records those columns. Another map may have named it. */
@@ -264,7 +264,7 @@ static const char *name_columns(const struct erasure_place *place, struct erasur
         const char *given = erasure_text(place->gives, columns.name[i]);
         const char *match = dr_or_empty(erasure_text(place->match, columns.name[i]));
         dr_str_add(name, i > 0 ? "\n" : "");
-        if (given != NULL) {
+        if (given != nullptr) {
             dr_str_add(name, given);
         } else if (strlen(match) > 2) { /* {NAME} */
             dr_str_addn(name, match + 1, strlen(match) - 2);
@@ -279,7 +279,7 @@ static void pick_from(const struct tombstones *m, const char *name, bool is_shar
 {
     char hash[DR_KEYED_HASH_BYTES];
     const struct erasure_set *set = erasure_sets_find(is_shared ? &m->shared : &m->sets, name);
-    DR_JSON_MEMBERS (value, ignored, set != NULL ? values : NULL) {
+    DR_JSON_MEMBERS (value, ignored, set != nullptr ? values : nullptr) {
         if (erasure_set_has(set, erasure_hash(m->stored.key, value, strlen(value), hash)) &&
             (!is_shared || erasure_sets_time(&m->shared, name, hash) == 0)) {
             (void)json_object_set_nocheck(picked, value, json_true());
@@ -291,11 +291,11 @@ void dr_recall_pick(struct dr_recall *r, const struct erasure_place *at, bool is
                     json_t *values, json_t *picked)
 {
     const struct erasure_origin origin = {.url = at->store, .database_id = at->database_id};
-    DR_AUTO(str) struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {};
     (void)tombstones_select(r->list, &origin);
-    for (const struct tombstones *m = r->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = r->list; m != nullptr; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
-            if (at->table != NULL && erasure_place_is_named(place, at->table) &&
+            if (at->table != nullptr && erasure_place_is_named(place, at->table) &&
                 (is_shared || place->action == ERASURE_DELETE)) {
                 pick_from(m, name_columns(place, at->columns, &name), is_shared, values, picked);
             }

@@ -68,7 +68,7 @@ static void take_text(void *arg, const char *text)
                 try_word(r, from, n, is_quoted);
                 pieces++;
             }
-            if (from[n] == '\0' || strchr("\"\\,(){}", from[n]) != NULL) {
+            if (from[n] == '\0' || strchr("\"\\,(){}", from[n]) != nullptr) {
                 break;
             }
         }
@@ -89,20 +89,20 @@ static void replace_words(const json_t *words, const char *text, struct dr_str *
 
 static enum dr_code redact_certificate(struct redaction *r, int64_t op_id, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *facts = NULL;
-    DR_AUTO(json) json_t *clean = NULL;
-    DR_AUTO(str) struct dr_str replaced = {0};
+    DR_AUTO(json) json_t *facts = nullptr;
+    DR_AUTO(json) json_t *clean = nullptr;
+    DR_AUTO(str) struct dr_str replaced = {};
     enum dr_code rc = dr_certificate_read(r->queue, op_id, &facts, err);
-    DR_AUTO(free) char *text = facts == NULL ? NULL : dr_json_text_in_order(facts);
-    r->has_failed |= facts != NULL && text == NULL;
-    if (text != NULL) {
+    DR_AUTO(free) char *text = facts == nullptr ? nullptr : dr_json_text_in_order(facts);
+    r->has_failed |= facts != nullptr && text == nullptr;
+    if (text != nullptr) {
         take_text(r, text);
         replace_words(r->words, text, &replaced);
     }
-    if (text != NULL && strcmp(text, dr_str_text(&replaced)) != 0) {
+    if (text != nullptr && strcmp(text, dr_str_text(&replaced)) != 0) {
         rc = dr_json_parse("certificate", dr_str_text(&replaced), replaced.len, &clean, err);
     }
-    if (clean != NULL) {
+    if (clean != nullptr) {
         rc = dr_certificate_write(r->queue, op_id, clean, err);
     }
     return rc;

@@ -11,7 +11,7 @@ enum { TRIES_MAX = 8 };
 
 static bool leads_to_items(const struct erasure_place *place)
 {
-    return place->is_person && erasure_first(place->gives) != NULL;
+    return place->is_person && erasure_first(place->gives) != nullptr;
 }
 
 /* A newsletter has one row for each person too, but that row is not the person's account. Without
@@ -23,7 +23,7 @@ static bool contains_people(const struct tombstones *m, const struct erasure_pla
             return leads_to_items(place);
         }
     }
-    return m->places != NULL && place->name != NULL &&
+    return m->places != nullptr && place->name != nullptr &&
            dr_is_same_text(place->name, m->places->name);
 }
 
@@ -38,17 +38,17 @@ static enum dr_code find_people(const struct tombstones *record, struct dr_rows 
                                 json_t *conflicts, bool wants_stranded, struct tombstones *back,
                                 struct dr_err *err)
 {
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     enum dr_code rc = DR_OK;
-    while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
+    while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != nullptr) {
         struct erasure_item item = {.row = row};
         DR_EACH_PLACE (place, record->nearby) {
             const bool fits =
                 contains_people(record, place) && erasure_item_fits(&item, record, place);
-            const json_t *line = fits ? erasure_named_find(conflicts, &item) : NULL;
+            const json_t *line = fits ? erasure_named_find(conflicts, &item) : nullptr;
             const bool is_back =
-                fits &&
-                (line == NULL || (wants_stranded && erasure_is_only_changed(&item, record, line)));
+                fits && (line == nullptr ||
+                         (wants_stranded && erasure_is_only_changed(&item, record, line)));
             if (wants_stranded ? fits && !is_back && place->action == ERASURE_DELETE : is_back) {
                 erasure_trace_fit(back, &item);
             }
@@ -63,8 +63,8 @@ static enum dr_code mark_people(struct dr_queue *q, const struct dr_erasure *e,
                                 const struct dr_op *part, struct dr_rows *rows, json_t *conflicts,
                                 bool wants_stranded, struct tombstones **out, struct dr_err *err)
 {
-    DR_AUTO(tombstones) struct tombstones *record = NULL;
-    DR_AUTO(tombstones) struct tombstones *found = NULL;
+    DR_AUTO(tombstones) struct tombstones *record = nullptr;
+    DR_AUTO(tombstones) struct tombstones *found = nullptr;
     bool is_nearby = false;
     DR_TRY(tombstones_add(q, e, false, &record, err));
     DR_TRY(tombstones_add(q, e, false, &found, err));
@@ -80,7 +80,7 @@ static enum dr_code mark_people(struct dr_queue *q, const struct dr_erasure *e,
         e->people == 1 ? tombstones_reset(found, err) : erasure_trace_tombstones(q, found, err);
     found->next = *out;
     *out = found;
-    found = NULL;
+    found = nullptr;
     return rc;
 }
 
@@ -90,7 +90,7 @@ enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_erasure *e
 {
     for (size_t i = 0; i < json_array_size(lost); i++) {
         DR_AUTO(json) json_t *conflicts = json_object();
-        struct dr_rows *rows = NULL;
+        struct dr_rows *rows = nullptr;
         struct dr_op part;
         erasure_named_add_lost(conflicts, json_array_get(lost, i), "cause",
                                dr_reject_cause_name(DR_REJECT_KEY_TAKEN));
@@ -109,7 +109,7 @@ enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_erasure *e
 static enum dr_code take_off(struct dr_queue *q, const struct dr_erasure *e,
                              const struct erasure_sets *sets, bool *is_done_out, struct dr_err *err)
 {
-    DR_AUTO(tombstones) struct tombstones *m = NULL;
+    DR_AUTO(tombstones) struct tombstones *m = nullptr;
     *is_done_out = true;
     DR_TRY(tombstones_add(q, e, false, &m, err));
     DR_EACH_SET (set, sets) {
@@ -125,14 +125,14 @@ static enum dr_code take_off(struct dr_queue *q, const struct dr_erasure *e,
 enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part, int64_t restore_id,
                                 struct dr_rows *restored, struct dr_err *err)
 {
-    DR_AUTO(tombstones) struct tombstones *back = NULL;
+    DR_AUTO(tombstones) struct tombstones *back = nullptr;
     DR_AUTO(json) json_t *conflicts = json_object();
     struct dr_erasure e;
     bool is_done = false;
     DR_TRY(dr_queue_erasure(q, part->parent_id, &e, err));
     DR_TRY(dr_conflicts_each(q, restore_id, take_conflict, conflicts, err));
     DR_TRY(mark_people(q, &e, part, restored, conflicts, false, &back, err));
-    for (int i = 0; back != NULL && !is_done; i++) {
+    for (int i = 0; back != nullptr && !is_done; i++) {
         DR_TRY(i < TRIES_MAX ? take_off(q, &e, &back->sets, &is_done, err)
                              : dr_fail(err, DR_BUSY, "the record of the erasure keeps changing"));
     }

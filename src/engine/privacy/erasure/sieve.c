@@ -45,7 +45,7 @@ struct sieve {
 static void destroy(void *arg)
 {
     struct sieve *s = arg;
-    if (s != NULL) {
+    if (s != nullptr) {
         tombstones_destroy(s->list);
         json_decref(s->mentions);
         json_decref(s->files);
@@ -77,8 +77,8 @@ static enum dr_code is_earlier(const struct sieve *s, const struct dr_erasure *e
 static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     struct sieve *s = arg;
-    const bool is_own =
-        s->op != NULL && e->op_id != 0 && (e->op_id == s->op->id || e->op_id == s->op->parent_id);
+    const bool is_own = s->op != nullptr && e->op_id != 0 &&
+                        (e->op_id == s->op->id || e->op_id == s->op->parent_id);
     s->own = is_own ? *e : s->own;
     if (is_own || !erasure_is_in_force(e) ||
         (s->is_only_final && e->id != s->due_id && !(e->is_closing && erasure_is_done(e)))) {
@@ -97,10 +97,10 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
 
 static bool is_erased_again(const struct tombstones *own, const struct tombstones *list)
 {
-    while (list != NULL && !tombstones_agree(list, &list->sets, own)) {
+    while (list != nullptr && !tombstones_agree(list, &list->sets, own)) {
         list = list->next;
     }
-    return list != NULL;
+    return list != nullptr;
 }
 
 /* For a person whom a restore has brought back, the erasure's archive is just an older one. */
@@ -120,7 +120,7 @@ static void forget_restored(struct tombstones *own)
  * the items whose links the first has masked, so for one held person the first counts too. */
 static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
 {
-    DR_AUTO(tombstones) struct tombstones *own = NULL;
+    DR_AUTO(tombstones) struct tombstones *own = nullptr;
     struct dr_op op;
     uint64_t held = 0;
     DR_TRY(dr_queue_op(s->queue, s->own.op_id, &op, err));
@@ -134,11 +134,11 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
         op.count[DR_S_CREATED] + op.count[DR_S_CANCELLED] > 0) {
         return DR_OK; /* its map may have been wrong, and have taken others' items */
     }
-    DR_AUTO(sets) struct erasure_sets all = {0};
+    DR_AUTO(sets) struct erasure_sets all = {};
     forget_restored(own);
     erasure_sets_merge(&all, &own->sets);
     erasure_sets_merge(&all, &own->shared);
-    for (struct tombstones *m = s->list; m != NULL; m = m->next) {
+    for (struct tombstones *m = s->list; m != nullptr; m = m->next) {
         if (m->stored.record.is_closing && tombstones_agree(m, &m->again, own)) {
             continue;
         }
@@ -153,16 +153,17 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
 static enum dr_code load_tombstones(struct sieve *s, bool *is_any_out, struct dr_err *err)
 {
     tombstones_destroy(s->list);
-    s->list = NULL;
+    s->list = nullptr;
     DR_TRY(dr_queue_each_erasure(s->queue, s->origin.at, add_erasure, s, err));
-    if (s->op != NULL && s->own.op_id != 0 && s->list != NULL) {
+    if (s->op != nullptr && s->own.op_id != 0 && s->list != nullptr) {
         DR_TRY(spare_own_people(s, err));
     }
-    if (s->op != NULL && s->own.op_id != 0) {
+    if (s->op != nullptr && s->own.op_id != 0) {
         DR_TRY(erasure_add_stranded(s->queue, &s->own, s->lost, &s->list, err));
     }
-    *is_any_out = s->op == NULL && tombstones_select(s->list, &s->origin);
-    return s->op != NULL ? tombstones_select_for(s->list, s->queue, s->op, is_any_out, err) : DR_OK;
+    *is_any_out = s->op == nullptr && tombstones_select(s->list, &s->origin);
+    return s->op != nullptr ? tombstones_select_for(s->list, s->queue, s->op, is_any_out, err)
+                            : DR_OK;
 }
 
 static enum dr_code load_traced_tombstones(struct sieve *s, bool *is_any_out, struct dr_err *err)
@@ -180,7 +181,7 @@ static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_er
 {
     bool is_any = false;
     struct sieve *s = dr_malloc(sizeof *s);
-    *out = NULL;
+    *out = nullptr;
     *s = wanted;
     s->returns = erasure_returns_of(s->queue, s->op);
     const enum dr_code rc = load_traced_tombstones(s, &is_any, err);
@@ -194,7 +195,7 @@ static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_er
 
 static bool has_place(const struct sieve *s, const struct dr_archived_table *table)
 {
-    for (const struct tombstones *m = s->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = s->list; m != nullptr; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             if (place->action != ERASURE_KEEP && erasure_place_has_table(place, table)) {
                 return true;
@@ -226,7 +227,7 @@ static json_t *columns_json(const struct erasure_item *item, const struct erasur
     DR_EACH_FIELD (f, paths) {
         uint32_t at = 0;
         const struct dr_value *value = erasure_item_column(item, f->path, &at);
-        if (value != NULL) {
+        if (value != nullptr) {
             dr_json_push(&names, json_string(item->row->table->shape.column[at].name));
             dr_values_encode(value, 1, id);
         }
@@ -239,10 +240,10 @@ static void clear_mention(struct sieve *s, struct erasure_item *item,
                           const struct erasure_place *place)
 {
     char name[NAME_BYTES];
-    struct dr_str id = {0}, unused = {0};
+    struct dr_str id = {}, unused = {};
     (void)snprintf(name, sizeof name, "%p %d", (const void *)place, item->is_after);
     DR_AUTO(json) json_t *columns = columns_json(item, place->match, &id);
-    if (s->mentions != NULL && json_object_get(s->mentions, name) == NULL) {
+    if (s->mentions != nullptr && json_object_get(s->mentions, name) == nullptr) {
         (void)json_object_set_new(s->mentions, name,
                                   json_pack("{s:s, s:s*, s:O, s:o, s:{}}", "table",
                                             item->row->table->shape.table, "into", s->into,
@@ -250,12 +251,13 @@ static void clear_mention(struct sieve *s, struct erasure_item *item,
                                             columns_json(item, place->clears, &unused), "values"));
     }
     json_t *values = json_object_get(json_object_get(s->mentions, name), "values");
-    item->has_failed |= s->mentions != NULL && json_object_setn_nocheck(values, dr_str_text(&id),
-                                                                        id.len, json_true()) != 0;
+    item->has_failed |=
+        s->mentions != nullptr &&
+        json_object_setn_nocheck(values, dr_str_text(&id), id.len, json_true()) != 0;
     DR_EACH_FIELD (f, place->clears) {
         uint32_t at = 0;
         struct dr_value *value = (struct dr_value *)erasure_item_column(item, f->path, &at);
-        if (value != NULL) {
+        if (value != nullptr) {
             *value = (struct dr_value){.type = DR_V_NULL};
         }
     }
@@ -265,17 +267,17 @@ static void clear_mention(struct sieve *s, struct erasure_item *item,
 
 static const char *digest_of(const void *document, size_t bytes, uint8_t out[DIGEST_BYTES])
 {
-    dr_keyed_hash_raw(NULL, 0, document, bytes, out, DIGEST_BYTES);
+    dr_keyed_hash_raw(nullptr, 0, document, bytes, out, DIGEST_BYTES);
     return (const char *)out;
 }
 
 static void clear_document(struct sieve *s, struct erasure_item *item, json_t *paths)
 {
-    const struct dr_document_ops *ops = dr_document_ops(NULL); /* it has decoded the row */
+    const struct dr_document_ops *ops = dr_document_ops(nullptr); /* it has decoded the row */
     const struct dr_archive_item *whole = item->row->item;
     uint8_t digest[DIGEST_BYTES];
     uint32_t at = 0;
-    if (s->mentions != NULL) {
+    if (s->mentions != nullptr) {
         item->has_failed |=
             json_object_setn_nocheck(s->mentions, digest_of(whole->value, whole->value_len, digest),
                                      sizeof digest, paths) != 0;
@@ -297,7 +299,7 @@ static void clear_document(struct sieve *s, struct erasure_item *item, json_t *p
 void erasure_listing_add(struct erasure_listing *l, const char *table, const char *key)
 {
     const bool is_plain =
-        key != NULL && key[0] != '\0' && key[strspn(key, "0123456789abcdef-[], ")] == '\0';
+        key != nullptr && key[0] != '\0' && key[strspn(key, "0123456789abcdef-[], ")] == '\0';
     if (l->first.len < LISTED_BYTES_MAX) {
         dr_str_addf(&l->first, "%s%s %s", l->count > 0 ? "; " : "", table,
                     is_plain ? key : "(key not shown)");
@@ -307,7 +309,7 @@ void erasure_listing_add(struct erasure_listing *l, const char *table, const cha
 
 static void list_row(struct erasure_listing *l, const struct dr_archived_row *row)
 {
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     dr_rows_add_key(row, &key);
     erasure_listing_add(l, row->table->shown, key.data);
 }
@@ -317,8 +319,8 @@ static bool clear_mentions(struct sieve *s, struct erasure_item *item)
 {
     bool has_any = false;
     const bool is_document = item->row->table->kind == DR_ARCHIVED_DOCUMENT;
-    DR_AUTO(json) json_t *paths = is_document ? json_array() : NULL;
-    for (const struct tombstones *m = s->list; m != NULL; m = m->next) {
+    DR_AUTO(json) json_t *paths = is_document ? json_array() : nullptr;
+    for (const struct tombstones *m = s->list; m != nullptr; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             const bool fits = place->action == ERASURE_CLEAR && erasure_item_fits(item, m, place) &&
                               !erasure_is_mention_pending(item, m, place);
@@ -346,15 +348,15 @@ static bool join_file(struct sieve *s, const struct dr_archived_row *row, enum e
         !(is_chunk || dr_glob_match("?*.files", name)) || !concerns(s, row->table)) {
         return true;
     }
-    const struct dr_document_ops *ops = dr_document_ops(NULL); /* it has decoded the row */
-    DR_AUTO(str) struct dr_str key = {0};
+    const struct dr_document_ops *ops = dr_document_ops(nullptr); /* it has decoded the row */
+    DR_AUTO(str) struct dr_str key = {};
     dr_str_addn(&key, name, (size_t)(strrchr(name, '.') - name));
     dr_str_addc(&key, '\0');
     (void)(is_chunk ? ops->add_owner_key : ops->add_key)(row->item->value, row->item->value_len,
                                                          &key);
-    s->files = s->files != NULL ? s->files : json_object();
+    s->files = s->files != nullptr ? s->files : json_object();
     const json_t *known = json_object_getn(s->files, dr_str_text(&key), key.len);
-    if (is_chunk && (known != NULL ? json_is_true(known) : s->has_damage)) {
+    if (is_chunk && (known != nullptr ? json_is_true(known) : s->has_damage)) {
         *owner = ERASURE_THEIRS;
     }
     return is_chunk || json_is_true(known) ||
@@ -372,7 +374,7 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
     after.is_after = row->table->is_update;
     enum dr_code rc = DR_OK;
     *out = ERASURE_OTHER;
-    for (const struct tombstones *m = s->list; rc == DR_OK && m != NULL; m = m->next) {
+    for (const struct tombstones *m = s->list; rc == DR_OK && m != nullptr; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             if (*out != ERASURE_THEIRS && place->action != ERASURE_KEEP &&
                 place->action != ERASURE_CLEAR) {
@@ -395,8 +397,8 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
     if (after.is_after) {
         (void)clear_mentions(s, &after);
     }
-    item.has_failed |= erasure_item_fini(&after, NULL) != DR_OK;
-    const enum dr_code ended = erasure_item_fini(&item, rc == DR_OK ? err : NULL);
+    item.has_failed |= erasure_item_fini(&after, nullptr) != DR_OK;
+    const enum dr_code ended = erasure_item_fini(&item, rc == DR_OK ? err : nullptr);
     return rc != DR_OK ? rc : ended;
 }
 
@@ -414,17 +416,17 @@ static enum dr_code learn_files(struct sieve *s, struct dr_rows *rows, struct dr
 {
     for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
-        const struct dr_archived_row *row = NULL;
-        if (dr_rows_find_attached(rows, table) == NULL || !concerns(s, table)) {
+        const struct dr_archived_row *row = nullptr;
+        if (dr_rows_find_attached(rows, table) == nullptr || !concerns(s, table)) {
             continue;
         }
         DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err));
         DR_TRY(dr_rows_next(rows, &row, err));
-        while (row != NULL) {
+        while (row != nullptr) {
             DR_TRY(rejects(s, row, &(bool){false}, err));
             DR_TRY(dr_rows_next(rows, &row, err));
         }
-        DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){0}, err));
+        DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){}, err));
     }
     s->has_damage |= dr_rows_gaps(rows).damaged_frames > 0;
     return DR_OK;
@@ -432,9 +434,9 @@ static enum dr_code learn_files(struct sieve *s, struct dr_rows *rows, struct dr
 
 static struct erasure_origin origin_in_manifest(const json_t *facts)
 {
-    struct dr_date date = {0};
+    struct dr_date date = {};
     const char *created = dr_json_get_text(facts, "created_at");
-    const bool has_date = created != NULL && dr_parse_date(created, &date);
+    const bool has_date = created != nullptr && dr_parse_date(created, &date);
     return (struct erasure_origin){.url = dr_json_get_text(facts, "store"),
                                    .database_id = dr_json_get_text(facts, "database"),
                                    .at = has_date ? date.seconds * DR_SECOND_MS : 0};
@@ -443,14 +445,14 @@ static struct erasure_origin origin_in_manifest(const json_t *facts)
 enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op, struct dr_rows *rows,
                              struct dr_err *err)
 {
-    struct sieve wanted = {.queue = q, .op = op, .origin.at = op != NULL ? op->created_at : 0};
-    struct sieve *s = NULL;
-    if (op == NULL) {
+    struct sieve wanted = {.queue = q, .op = op, .origin.at = op != nullptr ? op->created_at : 0};
+    struct sieve *s = nullptr;
+    if (op == nullptr) {
         wanted.origin = origin_in_manifest(dr_rows_manifest(rows));
     }
     DR_TRY(dr_erasure_check_none_lost(q, err));
     DR_TRY(create(wanted, &s, err));
-    if (s == NULL) {
+    if (s == nullptr) {
         return DR_OK;
     }
     const enum dr_code rc = learn_files(s, rows, err);
@@ -463,11 +465,11 @@ enum dr_code dr_erasure_find_final(struct dr_queue *q, const struct dr_op *op, i
 {
     const struct sieve wanted = {
         .queue = q, .op = op, .origin.at = op->created_at, .is_only_final = true, .due_id = due_id};
-    struct sieve *s = NULL;
-    *out = (struct dr_rows_sieve){0};
+    struct sieve *s = nullptr;
+    *out = (struct dr_rows_sieve){};
     DR_TRY(dr_erasure_check_none_lost(q, err));
     DR_TRY(create(wanted, &s, err));
-    if (s != NULL) {
+    if (s != nullptr) {
         *out = (struct dr_rows_sieve){concerns, rejects, destroy, s};
     }
     return DR_OK;
@@ -499,7 +501,7 @@ static enum dr_code report_all(const struct sieve *s, const struct dr_step_env *
                                struct dr_err *err)
 {
     const int64_t op_id =
-        env->undo->choice == NULL && s->own.op_id != 0 ? s->own.op_id : env->undo->op_id;
+        env->undo->choice == nullptr && s->own.op_id != 0 ? s->own.op_id : env->undo->op_id;
     DR_TRY(report(env, op_id, &s->shared,
                   "items that stay in the archive, because they belong to both an "
                   "erased person and somebody else",
@@ -514,15 +516,15 @@ static enum dr_code report_all(const struct sieve *s, const struct dr_step_env *
 static void follow_rename(const struct sieve *s, const struct dr_archived_table *table)
 {
     struct dr_archived_table today = *table;
-    const char *name = table->shape.schema == NULL
-                           ? NULL
+    const char *name = table->shape.schema == nullptr
+                           ? nullptr
                            : dr_fit_table_name(&(struct dr_fit_location){
-                                 s->fit, table->shape.schema, table->shape.table, NULL});
-    for (const struct tombstones *m = s->list; name != NULL && m != NULL; m = m->next) {
+                                 s->fit, table->shape.schema, table->shape.table, nullptr});
+    for (const struct tombstones *m = s->list; name != nullptr && m != nullptr; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             today.shape.table = name;
             const bool is_named = erasure_place_has_table(place, &today);
-            today.shape.table = strchr(name, '.') != NULL ? strchr(name, '.') + 1 : name;
+            today.shape.table = strchr(name, '.') != nullptr ? strchr(name, '.') + 1 : name;
             if (is_named || erasure_place_has_table(place, &today)) {
                 erasure_place_add_alias(m->arena, place, table->shown);
             }
@@ -533,7 +535,7 @@ static void follow_rename(const struct sieve *s, const struct dr_archived_table 
 static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct dr_choice *out,
                                   struct dr_err *err)
 {
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     bool is_concerned = false;
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
@@ -541,7 +543,7 @@ static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct 
         is_concerned = is_concerned || concerns(s, dr_rows_table_at(rows, i));
     }
     while (is_concerned && rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK &&
-           row != NULL) {
+           row != nullptr) {
         const struct dr_archived_position *at = &row->position;
         enum erasure_owner owner = ERASURE_OTHER;
         s->has_damage |= dr_rows_is_attached(row->table) && dr_rows_gaps(rows).damaged_frames > 0;
@@ -568,7 +570,7 @@ static void add_columns(const struct erasure_fields *paths, struct dr_str *out)
 static void list_personal(const struct sieve *s, struct dr_str *out)
 {
     dr_str_clear(out);
-    for (const struct tombstones *m = s->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = s->list; m != nullptr; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             add_columns(place->match, out);
             add_columns(place->clears, out);
@@ -592,7 +594,7 @@ enum dr_code dr_erasure_check_none_lost(struct dr_queue *q, struct dr_err *err)
 static enum dr_code learn_files_of_other_steps(struct sieve *s, const struct dr_step_env *env,
                                                const struct dr_rows *own, struct dr_err *err)
 {
-    struct dr_rows *rows = NULL;
+    struct dr_rows *rows = nullptr;
     if (dr_rows_table_count(own) != 1 || !dr_rows_is_attached(dr_rows_table_at(own, 0))) {
         return DR_OK;
     }
@@ -607,7 +609,7 @@ static enum dr_code sift_rows(struct sieve *s, const struct dr_step_env *env, st
                               struct dr_choice *out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *aliases = json_object(); /* they may have moved since the erasure */
-    for (const struct tombstones *m = s->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = s->list; m != nullptr; m = m->next) {
         DR_TRY(
             dr_erasure_find_aliases(s->queue, s->op->store_url, aliases, m->arena, m->nearby, err));
     }
@@ -615,8 +617,8 @@ static enum dr_code sift_rows(struct sieve *s, const struct dr_step_env *env, st
     dr_rows_name_store(rows, s->op->store_url);
     s->mentions = json_object();
     s->fit = env->undo->restore.fit;
-    s->into = env->undo->choice != NULL ? env->undo->choice->aim.table : NULL;
-    s->is_copy = env->undo->choice != NULL && env->undo->choice->aim.is_copy;
+    s->into = env->undo->choice != nullptr ? env->undo->choice->aim.table : nullptr;
+    s->is_copy = env->undo->choice != nullptr && env->undo->choice->aim.is_copy;
     list_personal(s, &env->undo->personal);
     DR_TRY(list_rejected(s, rows, out, err));
     return report_all(s, env, err);
@@ -628,11 +630,11 @@ static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lea
     const struct dr_archive_object known = {.id = l->step_id,
                                             .bytes = l->checkpoint.archive_bytes,
                                             .frames = l->checkpoint.archive_frames};
-    struct dr_rows *rows = NULL;
-    struct sieve *s = NULL;
+    struct dr_rows *rows = nullptr;
+    struct sieve *s = nullptr;
     struct dr_op op;
     bool is_any = false;
-    if (env->queue == NULL) {
+    if (env->queue == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_erasure_check_none_lost(env->queue, err));
@@ -647,11 +649,11 @@ static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lea
             .queue = env->queue, .op = &op, .origin.at = op.created_at, .lost = env->undo->lost},
         &s, err));
     enum dr_code rc = DR_OK;
-    if (s != NULL && (rc = dr_rows_open_for_undo(&env->archive, &known, &rows, err)) == DR_OK) {
+    if (s != nullptr && (rc = dr_rows_open_for_undo(&env->archive, &known, &rows, err)) == DR_OK) {
         rc = sift_rows(s, env, rows, out, err);
     }
     json_decref(env->undo->restore.mentions);
-    env->undo->restore.mentions = json_incref(s != NULL ? s->mentions : NULL);
+    env->undo->restore.mentions = json_incref(s != nullptr ? s->mentions : nullptr);
     dr_rows_close(rows);
     destroy(s);
     return rc;
@@ -666,7 +668,7 @@ enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env, const struc
 enum dr_code dr_erasure_warn(const struct dr_step_env *env, const struct dr_lease *l,
                              struct dr_err *err)
 {
-    struct dr_choice left_out = {0};
+    struct dr_choice left_out = {};
     const enum dr_code rc =
         l->checkpoint.archive_frames > 0 ? sift_step(env, l, &left_out, err) : DR_OK;
     dr_choice_fini(&left_out);
@@ -678,7 +680,7 @@ enum dr_code dr_erasure_count_left_out(const struct dr_step_env *env, const stru
 {
     struct dr_undo *undo = env->undo;
     undo->left_out += items;
-    return env->queue == NULL || undo->restore.mode != DR_RESTORE_WRITE ||
+    return env->queue == nullptr || undo->restore.mode != DR_RESTORE_WRITE ||
                    (items == 0 && undo->round == 0)
                ? DR_OK
                : dr_queue_note_left_out(env->queue, undo->op_id, l->step_id, items, err);
@@ -692,11 +694,11 @@ void dr_erasure_clear_documents(const struct dr_step_env *env)
         struct dr_item *item = &env->batch->item[i];
         const json_t *paths = json_object_getn(
             mentions, digest_of(item->value, item->value_len, digest), sizeof digest);
-        if (paths == NULL) {
+        if (paths == nullptr) {
             continue;
         }
-        DR_AUTO(str) struct dr_str bson = {0};
-        dr_document_ops(NULL)->add_cleared(item->value, item->value_len, paths, &bson);
+        DR_AUTO(str) struct dr_str bson = {};
+        dr_document_ops(nullptr)->add_cleared(item->value, item->value_len, paths, &bson);
         void *copy = dr_arena_alloc(env->batch->arena, bson.len);
         item->value = memcpy(copy, bson.data, bson.len);
         item->value_len = (uint32_t)bson.len;

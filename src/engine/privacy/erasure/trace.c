@@ -102,7 +102,7 @@ static bool take_key(void *arg, const char *value, size_t bytes)
         erasure_sets_time(&m->seen, g->name, erasure_hash(m->stored.key, value, bytes, hash));
     struct erasure_sets *sets = seen != 0 && seen < g->at ? &m->reused : &m->former;
     const json_t *op = json_object_getn(json_object_get(g->live, g->name), value, bytes);
-    const bool is_key = strchr(g->name, '.') != NULL; /* no row continues an identity */
+    const bool is_key = strchr(g->name, '.') != nullptr; /* no row continues an identity */
     if (*g->doubted_op == 0 && sets == &m->reused && is_key) {
         *g->doubted_op = json_integer_value(op);
     }
@@ -131,34 +131,34 @@ static void add_value(struct exported_value *g, const char *name, const char *va
     m->added++;
     erasure_sets_add(g->pass == PASS_OWN ? &m->seen : &m->shared, name, m->stored.key, value, bytes,
                      g->at);
-    if (g->pass == PASS_OTHERS && g->shared != NULL) {
+    if (g->pass == PASS_OTHERS && g->shared != nullptr) {
         json_t *set = json_object_get(g->shared, name);
         g->has_failed |=
-            (set == NULL && json_object_set_new(g->shared, name, set = json_object()) != 0) ||
+            (set == nullptr && json_object_set_new(g->shared, name, set = json_object()) != 0) ||
             json_object_setn_nocheck(set, value, bytes, json_true()) != 0;
     }
     if (is_known) {
         return;
     }
     erasure_sets_add(&m->sets, name, m->stored.key, value, bytes, m->until);
-    if (g->place != NULL && strchr(name, '.') == NULL) {
+    if (g->place != nullptr && strchr(name, '.') == nullptr) {
         erasure_sets_add(&m->bound, g->place, m->stored.key, value, bytes, 0);
     }
     if (erasure_sets_have(&m->reused, name, hash)) { /* live items may be the next owner's */
         return;
     }
-    if (g->plain != NULL && json_object_get(g->plain, name) == NULL) {
+    if (g->plain != nullptr && json_object_get(g->plain, name) == nullptr) {
         (void)json_object_set_new(g->plain, name, json_array());
     }
     g->has_failed |=
-        g->plain != NULL && json_array_append_new(json_object_get(g->plain, name),
-                                                  json_stringn_nocheck(value, bytes)) != 0;
+        g->plain != nullptr && json_array_append_new(json_object_get(g->plain, name),
+                                                     json_stringn_nocheck(value, bytes)) != 0;
 }
 
 static bool take_exported_value(void *arg, const char *value, size_t bytes)
 {
     struct exported_value *g = arg;
-    if (g->pass == PASS_OTHERS && strchr(g->name, '.') == NULL) { /* identities stay on record */
+    if (g->pass == PASS_OTHERS && strchr(g->name, '.') == nullptr) { /* identities stay on record */
         (void)take_key(g, value, bytes);
     }
     add_value(g, g->name, value, bytes);
@@ -170,8 +170,8 @@ static bool take_exported_value(void *arg, const char *value, size_t bytes)
 static void add_combinations(struct exported_value *g)
 {
     DR_EACH_PLACE (place, g->tombstones->places) {
-        DR_AUTO(str) struct dr_str name = {0};
-        DR_AUTO(str) struct dr_str value = {0};
+        DR_AUTO(str) struct dr_str name = {};
+        DR_AUTO(str) struct dr_str value = {};
         if (erasure_join(place, g->values, &name, &value)) {
             add_value(g, dr_str_text(&name), dr_str_text(&value), value.len);
         }
@@ -183,7 +183,7 @@ static void note_live(struct exported_value *g, const char *name, int64_t op_id)
 {
     char hash[DR_KEYED_HASH_BYTES];
     const char *key = dr_json_get_text(g->values, name);
-    if (key == NULL || g->live == NULL) {
+    if (key == nullptr || g->live == nullptr) {
         return;
     }
     (void)erasure_hash(g->tombstones->stored.key, key, strlen(key), hash);
@@ -200,7 +200,7 @@ static void confine_account(struct exported_value *g, const struct dr_op *op)
     struct tombstones *m = g->tombstones;
     char hash[DR_KEYED_HASH_BYTES];
     const char *key = dr_json_get_text(g->values, g->name);
-    if (key == NULL) {
+    if (key == nullptr) {
         return;
     }
     const size_t bytes = strlen(key);
@@ -224,23 +224,23 @@ static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_li
                                .plain = t->plain,
                                .rivals = t->noticed.rivals,
                                .shared = t->noticed.shared,
-                               .live = is_erased ? NULL : t->noticed.live,
+                               .live = is_erased ? nullptr : t->noticed.live,
                                .doubted_op = &t->noticed.doubted_op,
                                .name = erasure_text(place->gives, place->key),
                                .place = place->name,
                                .pass = t->pass,
                                .at = item->at,
                                .values = json_object()};
-    if (t->pass == PASS_OTHERS && g.name != NULL) {
+    if (t->pass == PASS_OTHERS && g.name != nullptr) {
         (void)erasure_item_values(item, place->key, take_key, &g);
     }
     DR_EACH_FIELD (f, t->pass == PASS_OWN ? place->gives : place->shares) {
         g.name = f->text;
-        if (g.name != NULL) {
+        if (g.name != nullptr) {
             (void)erasure_item_values(item, f->path, take_exported_value, &g);
         }
     }
-    DR_EACH_FIELD (f, t->pass == PASS_OWN && t->has_people ? place->leads : NULL) {
+    DR_EACH_FIELD (f, t->pass == PASS_OWN && t->has_people ? place->leads : nullptr) {
         g.name = f->text;
         (void)erasure_item_values(item, f->path, take_exported_value, &g);
         confine_account(&g, op);
@@ -255,13 +255,13 @@ static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_li
 
 static bool has_gifts(const struct erasure_place *place)
 {
-    return erasure_first(place->gives) != NULL || erasure_first(place->leads) != NULL;
+    return erasure_first(place->gives) != nullptr || erasure_first(place->leads) != nullptr;
 }
 
 static bool gives_rows(const struct tracing *t, const struct erasure_place *place)
 {
     const char *dot = strrchr(dr_or_empty(place->table), '.');
-    return t->pass == PASS_OWN && dot != NULL && strcasestr(t->updated, dot + 1) != NULL;
+    return t->pass == PASS_OWN && dot != nullptr && strcasestr(t->updated, dot + 1) != nullptr;
 }
 
 static bool is_own_part(const struct dr_op *op, const struct tombstones *m)
@@ -274,7 +274,7 @@ static bool is_theirs(const struct dr_op *op, const struct tombstones *m, struct
                       const struct erasure_place *place)
 {
     struct tombstones alone = *m;
-    alone.next = NULL;
+    alone.next = nullptr;
     return is_own_part(op, m) ? erasure_item_fits(item, m, place)
                               : erasure_item_owner(item, &alone, m, place) == ERASURE_THEIRS ||
                                     erasure_item_continues(item, m, place);
@@ -283,7 +283,7 @@ static bool is_theirs(const struct dr_op *op, const struct tombstones *m, struct
 static void note_lead(json_t *leads, struct erasure_item *item, const struct tombstones *m,
                       const struct erasure_place *place)
 {
-    if (leads != NULL && erasure_item_fits(item, m, place)) {
+    if (leads != nullptr && erasure_item_fits(item, m, place)) {
         const json_t *value = json_object_iter_value(json_object_iter(item->fitting));
         item->has_failed |=
             json_object_set_nocheck(leads, json_string_value(value), json_true()) != 0;
@@ -309,8 +309,8 @@ static void note_rivals(struct tracing *t, const struct tombstones *m, struct er
             const char *text = f->text;
             json_t *set = text[0] == '{'
                               ? json_object_getn(t->noticed.rivals, text + 1, strlen(text) - 2)
-                              : NULL;
-            if (set != NULL && erasure_item_names_other(item, m, way)) {
+                              : nullptr;
+            if (set != nullptr && erasure_item_names_other(item, m, way)) {
                 item->has_failed |= erasure_item_values(item, f->path, take_rival, set);
             }
         }
@@ -330,7 +330,7 @@ static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct
         if (may_have_rivals(t, place) && erasure_item_fits(item, m, place)) {
             note_rivals(t, m, item);
         }
-        DR_AUTO(str) struct dr_str key = {0};
+        DR_AUTO(str) struct dr_str key = {};
         if (gives_rows(t, place) && is_theirs(op, m, item, place) &&
             erasure_item_name_row(item, place, &key)) {
             add_value(&(struct exported_value){.tombstones = m, .at = item->at}, DR_ERASURE_ROWS,
@@ -340,7 +340,7 @@ static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct
             (is_unknown || (t->pass == PASS_OWN && is_theirs(op, m, item, place)))) {
             DR_TRY(erasure_returns_read(r, err));
             take_gifts(t, op, t->is_live || r->since != 0, m, item, place);
-            note_lead(is_unknown ? NULL : t->noticed.leads, item, m, place);
+            note_lead(is_unknown ? nullptr : t->noticed.leads, item, m, place);
             DR_TRY(is_unknown ? DR_OK : erasure_item_note_own(r, item, m, place, err));
         }
     }
@@ -351,7 +351,7 @@ static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct
 static bool has_place(const struct tracing *t, const struct dr_archived_table *table,
                       bool (*fits)(const struct tracing *t, const struct erasure_place *place))
 {
-    for (const struct tombstones *m = t->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = t->list; m != nullptr; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             if (fits(t, place) && erasure_place_has_table(place, table)) {
                 return true;
@@ -368,7 +368,7 @@ static bool gives_identifiers(const struct tracing *t, const struct erasure_plac
 
 static bool is_dated(const struct tracing *t, const struct erasure_place *place)
 {
-    return place->created != NULL;
+    return place->created != nullptr;
 }
 
 static bool is_of_people(const struct tracing *t, const struct erasure_place *place)
@@ -381,7 +381,7 @@ static enum dr_code follow_item(struct tracing *t, const struct dr_op *op, bool 
                                 struct erasure_returns *r, struct erasure_item *item,
                                 struct dr_err *err)
 {
-    for (struct tombstones *m = t->list; m != NULL; m = m->next) {
+    for (struct tombstones *m = t->list; m != nullptr; m = m->next) {
         const uint64_t before = m->added;
         bool has_lasted = is_settled && !erasure_item_is_replaced(item, m);
         if (t->pass == PASS_OTHERS && !is_settled) {
@@ -398,22 +398,22 @@ static enum dr_code follow_item(struct tracing *t, const struct dr_op *op, bool 
 static enum dr_code follow_table(struct tracing *t, const struct dr_op *op, struct dr_rows *rows,
                                  const struct dr_archived_table *table, struct dr_err *err)
 {
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     struct erasure_returns returns = erasure_returns_of(t->queue, op);
     DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err));
     DR_TRY(dr_rows_next(rows, &row, err));
-    const bool is_masked = row != NULL && erasure_row_is_masked(row, NULL);
+    const bool is_masked = row != nullptr && erasure_row_is_masked(row, nullptr);
     t->is_live = is_masked || op->status == DR_O_ROLLED_BACK;
     const bool is_settled =
         t->pass != PASS_OWN && (is_masked || (t->is_live && !returns.has_conflicts));
     if (is_settled && !has_place(t, table, is_dated)) {
         return DR_OK;
     }
-    while (row != NULL) {
+    while (row != nullptr) {
         struct erasure_item item = {
             .row = row, .at = row->archived_at != 0 ? row->archived_at : op->created_at};
         const enum dr_code rc = follow_item(t, op, is_settled, &returns, &item, err);
-        const enum dr_code ended = erasure_item_fini(&item, rc == DR_OK ? err : NULL);
+        const enum dr_code ended = erasure_item_fini(&item, rc == DR_OK ? err : nullptr);
         DR_TRY(rc != DR_OK ? rc : ended);
         DR_TRY(dr_rows_next(rows, &row, err));
     }
@@ -423,7 +423,7 @@ static enum dr_code follow_table(struct tracing *t, const struct dr_op *op, stru
 static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct tracing *t = arg;
-    struct dr_rows *rows = NULL;
+    struct dr_rows *rows = nullptr;
     bool is_concerned = false;
     if (!erasure_may_have_items(op)) {
         return DR_OK;
@@ -453,7 +453,7 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
 static enum dr_code run_pass(struct tracing *t, enum pass pass, struct dr_err *err)
 {
     bool is_needed = pass == PASS_OWN && t->updated[0] != '\0';
-    for (const struct tombstones *m = t->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = t->list; m != nullptr; m = m->next) {
         DR_EACH_PLACE (place, m->places) {
             is_needed |= has_gifts(place);
         }
@@ -465,9 +465,9 @@ static enum dr_code run_pass(struct tracing *t, enum pass pass, struct dr_err *e
 
 static enum dr_code follow_own(struct tracing *t, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str updated = {0};
-    DR_TRY(t->list != NULL ? dr_erasure_list_updated(t->queue, &updated, err) : DR_OK);
-    t->updated = t->plain == NULL ? dr_str_text(&updated) : "";
+    DR_AUTO(str) struct dr_str updated = {};
+    DR_TRY(t->list != nullptr ? dr_erasure_list_updated(t->queue, &updated, err) : DR_OK);
+    t->updated = t->plain == nullptr ? dr_str_text(&updated) : "";
     do {
         DR_TRY(run_pass(t, PASS_OWN, err));
     } while (t->has_added);
@@ -499,7 +499,7 @@ static enum dr_code follow_all(struct tracing *t, struct dr_err *err)
             return DR_OK;
         }
         (void)json_object_clear(t->plain);
-        for (struct tombstones *m = t->list; m != NULL; m = m->next) {
+        for (struct tombstones *m = t->list; m != nullptr; m = m->next) {
             DR_TRY(tombstones_reset(m, err));
         }
     }
@@ -508,7 +508,7 @@ static enum dr_code follow_all(struct tracing *t, struct dr_err *err)
 static enum dr_code trace(struct tracing *t, struct dr_err *err)
 {
     DR_TRY(follow_all(t, err));
-    for (const struct tombstones *m = t->list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = t->list; m != nullptr; m = m->next) {
         const bool is_complete = !t->noticed.has_unread && m->stored.record.done_at != 0;
         if (m->added > 0 || is_complete) {
             DR_TRY(tombstones_store(t->queue, m, is_complete, err));
@@ -522,7 +522,7 @@ enum dr_code dr_erasure_recollect(struct dr_queue *q, const struct dr_erasure_re
                                   json_t **out, struct dr_err *err)
 {
     struct tracing t = {.queue = q, .noticed = *r, .plain = *out = json_object()};
-    DR_AUTO(tombstones) struct tombstones *tombstones = NULL;
+    DR_AUTO(tombstones) struct tombstones *tombstones = nullptr;
     DR_TRY(tombstones_draft(erasure, places, &tombstones, err));
     t.list = tombstones;
     const enum dr_code rc = follow_all(&t, err);

@@ -162,8 +162,8 @@ bool dr_guess_is_own_address(const char *table, const char *name, bool is_people
     const char *word = dr_guess_singular(table, buf);
     const bool is_history =
         dr_outline_has_word(table, "email_change email_changes") ||
-        (strcasestr(table, "histor") != NULL && dr_outline_has_word(table, "email emails")) ||
-        (strcasestr(table, "histor") != NULL && strcasestr(table, "user") != NULL);
+        (strcasestr(table, "histor") != nullptr && dr_outline_has_word(table, "email emails")) ||
+        (strcasestr(table, "histor") != nullptr && strcasestr(table, "user") != nullptr);
     if (strcasecmp(table, "emails") != 0 && dr_guess_is_further_address(table, name)) {
         return true;
     }
@@ -188,7 +188,7 @@ static bool names_address(const char *name)
         return false;
     }
     const char *dot = strrchr(name, '.');
-    if (dot == NULL || dr_outline_has_word(dot + 1, email)) {
+    if (dot == nullptr || dr_outline_has_word(dot + 1, email)) {
         return true;
     }
     return dr_outline_has_word(dot + 1,
@@ -274,7 +274,7 @@ json_t *dr_guess_link(const json_t *table, const json_t *column)
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool dr_guess_is_key(const json_t *table, const char *name)
@@ -287,7 +287,7 @@ bool dr_guess_is_key(const json_t *table, const char *name)
 /* Neither a foreign key nor the table's own key. */
 static bool is_loose(const json_t *table, const json_t *column)
 {
-    return dr_guess_link(table, column) == NULL && !dr_guess_is_key(table, name_of(column));
+    return dr_guess_link(table, column) == nullptr && !dr_guess_is_key(table, name_of(column));
 }
 
 /* Such as a history table: it has nearly all columns of `people`. */
@@ -321,7 +321,7 @@ bool dr_guess_has_key_name(const json_t *tables, const json_t *table, const json
     for (size_t i = 0; is_telling && i < json_array_size(tables); i++) {
         const json_t *other = json_array_get(tables, i);
         keys += other != people && dr_guess_is_key(other, name_of(column)) &&
-                dr_guess_link(other, column) == NULL;
+                dr_guess_link(other, column) == nullptr;
     }
     return (is_telling && keys < 2) || is_copy_of(table, people);
 }
@@ -352,15 +352,15 @@ const char *dr_guess_type_column(const json_t *table, const json_t *column)
             return other;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 const char *dr_guess_content_type_column(const json_t *table, const json_t *column)
 {
     const json_t *columns = json_object_get(table, "columns");
     const bool is_id = dr_outline_has_word(name_of(column), "object_id object_pk") &&
-                       dr_guess_link(table, column) == NULL;
-    const char *best = NULL;
+                       dr_guess_link(table, column) == nullptr;
+    const char *best = nullptr;
     size_t best_bytes = 0;
     for (size_t i = 0; is_id && i < json_array_size(columns); i++) {
         const char *other = name_of(json_array_get(columns, i));
@@ -369,7 +369,7 @@ const char *dr_guess_content_type_column(const json_t *table, const json_t *colu
             bytes++;
         }
         if (dr_outline_has_word(other, "content_type ctype") &&
-            (best == NULL || bytes > best_bytes)) {
+            (best == nullptr || bytes > best_bytes)) {
             best = other;
             best_bytes = bytes;
         }
@@ -385,7 +385,7 @@ bool dr_guess_is_membership(const json_t *table)
         if (dr_guess_is_personal(name_of(table), column)) {
             return false;
         }
-        if (dr_guess_link(table, column) != NULL ||
+        if (dr_guess_link(table, column) != nullptr ||
             (is_loose(table, column) && dr_outline_has_word(name_of(column), "id"))) {
             references++;
             people += dr_guess_names_a_person(column);
@@ -412,7 +412,7 @@ bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const jso
     char last[DR_GUESS_WORD_BYTES];
     const char *name = name_of(column);
     bool is_role =
-        is_id_of_role(name) || strcasecmp(name, "uid") == 0 || strstr(name, "userid") != NULL ||
+        is_id_of_role(name) || strcasecmp(name, "uid") == 0 || strstr(name, "userid") != nullptr ||
         dr_outline_has_word(
             name,
             "assigned_to created_by updated_by modified_by deleted_by approved_by usermodified") ||
@@ -422,7 +422,7 @@ bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const jso
     is_role = is_role && is_loose(table, column) &&
               (dr_guess_has_class(column, "id number") ||
                (dr_guess_has_class(column, "text") && has_text_ids(tables))) &&
-              dr_guess_type_column(table, column) == NULL;
+              dr_guess_type_column(table, column) == nullptr;
     for (size_t i = 0; is_role && i < json_array_size(tables); i++) { /* such as "authors" */
         const char *other = name_of(json_array_get(tables, i));
         is_role = json_array_get(tables, i) == table || dr_guess_contains_people(other) ||
@@ -435,7 +435,7 @@ bool dr_guess_is_plain_reference(const json_t *table, const json_t *column, cons
 {
     char buf[DR_GUESS_WORD_BYTES], own[DR_GUESS_WORD_BYTES];
     const char *dot = strrchr(name_of(column), '.'); /* in a document */
-    const char *name = dot != NULL && dr_guess_is_id_of(dot, people) ? dot + 1 : name_of(column),
+    const char *name = dot != nullptr && dr_guess_is_id_of(dot, people) ? dot + 1 : name_of(column),
                *word = dr_guess_singular(people, buf);
     return dr_guess_refers_to(column, people) &&
            (is_id_first(name, people) || strncasecmp(name, word, strlen(word)) == 0 ||
@@ -456,7 +456,7 @@ bool dr_guess_is_loose_reference(const json_t *tables, const json_t *table, cons
     }
     return (strcmp(dr_guess_singular(people, buf), "user") == 0 &&
             dr_guess_is_loose_role(tables, table, column)) ||
-           (dr_guess_link(table, column) == NULL &&
+           (dr_guess_link(table, column) == nullptr &&
             dr_guess_is_plain_reference(table, column, people));
 }
 

@@ -26,14 +26,14 @@ const char *dr_subject_action_name(enum dr_subject_action action)
 
 const char *dr_subject_sharing_name(enum dr_subject_sharing sharing)
 {
-    static const char *const names[] = {NULL, "erase", "keep"};
+    static const char *const names[] = {nullptr, "erase", "keep"};
     return names[sharing];
 }
 
 /* Only dr_yaml_fail knows the line, so this cuts the position out of a made-up error. */
 const char *map_where(struct map_reader *r, const json_t *node, const char *key)
 {
-    struct dr_err place = {0};
+    struct dr_err place = {};
     (void)dr_yaml_fail(r->document, node, key, &place, "-");
     return dr_arena_printf(r->map->arena, "%.*s", (int)(strlen(place.msg) - strlen(": -")),
                            place.msg);
@@ -52,7 +52,7 @@ enum dr_code map_finish_object(struct map_reader *r, struct dr_jr *jr)
 
 static bool is_new_identity(const struct dr_subject_map *m, const char *name)
 {
-    if (!map_is_name(name) || strpbrk(name, ".=") != NULL) {
+    if (!map_is_name(name) || strpbrk(name, ".=") != nullptr) {
         return false;
     }
     for (uint32_t i = 0; i < m->identity_count; i++) {
@@ -65,7 +65,7 @@ static bool is_new_identity(const struct dr_subject_map *m, const char *name)
 
 static enum dr_code refuse_identities(struct map_reader *r)
 {
-    return dr_yaml_fail(r->document, NULL, "identities", r->err,
+    return dr_yaml_fail(r->document, nullptr, "identities", r->err,
                         "expected different names without dots, such as [email, user_id]");
 }
 
@@ -104,7 +104,7 @@ static enum dr_code check_not_personal(struct map_reader *r)
         }
         DR_JSON_MEMBERS (table, reason, tables) {
             const char *text = json_string_value(reason);
-            if (text == NULL || map_is_blank(text)) {
+            if (text == nullptr || map_is_blank(text)) {
                 return dr_yaml_fail(r->document, tables, table, r->err,
                                     "say why the table holds no personal data");
             }
@@ -117,8 +117,8 @@ static enum dr_code check_fail_on(struct map_reader *r)
 {
     for (size_t i = 0; i < json_array_size(r->map->fail_on); i++) {
         const char *type = json_string_value(json_array_get(r->map->fail_on, i));
-        if (type == NULL || !dr_is_listed(type, DR_SUBJECT_FINDING_TYPES)) {
-            return dr_yaml_fail(r->document, NULL, "fail_on", r->err,
+        if (type == nullptr || !dr_is_listed(type, DR_SUBJECT_FINDING_TYPES)) {
+            return dr_yaml_fail(r->document, nullptr, "fail_on", r->err,
                                 "expected a list of these types: " DR_SUBJECT_FINDING_TYPES);
         }
     }
@@ -130,8 +130,8 @@ static enum dr_code read_map(struct map_reader *r)
 {
     struct dr_subject_map *m = r->map;
     struct dr_jr jr;
-    const json_t *identities = NULL, *places = NULL, *links = NULL;
-    const char *ignored = NULL;
+    const json_t *identities = nullptr, *places = nullptr, *links = nullptr;
+    const char *ignored = nullptr;
     dr_jr_init(&jr, m->json, "map", r->err);
     (void)dr_jr_string(&jr, "$schema", false, &ignored);
     (void)dr_jr_u64(&jr, "version", false, 1, DR_SUBJECT_VERSION_OF_LINKS, &m->version);
@@ -146,17 +146,17 @@ static enum dr_code read_map(struct map_reader *r)
     DR_TRY(check_not_personal(r));
     DR_TRY(check_fail_on(r));
     DR_TRY(read_identities(r, identities));
-    DR_TRY(map_add_places(r, places, NULL));
+    DR_TRY(map_add_places(r, places, nullptr));
     DR_TRY(map_read_outside(r, places));
     for (uint32_t i = 0; i < m->place_count; i++) {
-        if (m->place[i]->root == NULL && !m->place[i]->is_table_rule) {
+        if (m->place[i]->root == nullptr && !m->place[i]->is_table_rule) {
             DR_TRY(map_read_lookups(r, json_array_get(r->nodes, i), m->place[i]));
         }
     }
     DR_TRY(map_read_links(r, links));
     DR_TRY(map_imply_places(r));
     if (m->place_count == 0) {
-        return dr_yaml_fail(r->document, NULL, "places", r->err, "name at least one entry");
+        return dr_yaml_fail(r->document, nullptr, "places", r->err, "name at least one entry");
     }
     return map_order_places(r);
 }
@@ -182,7 +182,7 @@ static enum dr_code parse(const char *name, const char *text, bool is_whole,
     json_decref(r.nodes);
     if (rc != DR_OK) {
         dr_subject_map_destroy(m);
-        m = NULL;
+        m = nullptr;
     }
     *out = m;
     return rc;
@@ -205,7 +205,7 @@ static const char *find_default(char path[PATH_MAX])
         return default_path;
     }
     if (default_folder[0] == '\0') {
-        return NULL;
+        return nullptr;
     }
     for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
         (void)snprintf(path, PATH_MAX, "%.4000s/subject-map.%s", default_folder, endings[i]);
@@ -213,27 +213,27 @@ static const char *find_default(char path[PATH_MAX])
             return path;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool dr_subject_map_has_default(void)
 {
     char found[PATH_MAX];
-    return find_default(found) != NULL;
+    return find_default(found) != nullptr;
 }
 
 static enum dr_code load(const char *path, bool is_whole, struct dr_subject_map **out,
                          struct dr_err *err)
 {
     char found[PATH_MAX];
-    DR_AUTO(secret) char *text = NULL;
-    DR_AUTO(free) char *reviewed = NULL;
-    DR_AUTO(subject_map) struct dr_subject_map *map = NULL;
-    *out = NULL;
-    if (path == NULL) {
+    DR_AUTO(secret) char *text = nullptr;
+    DR_AUTO(free) char *reviewed = nullptr;
+    DR_AUTO(subject_map) struct dr_subject_map *map = nullptr;
+    *out = nullptr;
+    if (path == nullptr) {
         path = find_default(found);
     }
-    if (path == NULL) {
+    if (path == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "there is no map; give --map FILE, or save it as %s/subject-map.yaml; "
                        "drover subject map drafts one",
@@ -248,7 +248,7 @@ static enum dr_code load(const char *path, bool is_whole, struct dr_subject_map 
     DR_TRY(parse(dr_text_source(path), text, is_whole, &map, err));
     DR_TRY(dr_review_parse(map, reviewed, err));
     *out = map;
-    map = NULL;
+    map = nullptr;
     return DR_OK;
 }
 
@@ -265,7 +265,7 @@ enum dr_code dr_subject_map_load_whole(const char *path, struct dr_subject_map *
 
 void dr_subject_map_destroy(struct dr_subject_map *m)
 {
-    if (m != NULL) {
+    if (m != nullptr) {
         dr_arena_destroy(m->arena);
         json_decref(m->json);
         json_decref(m->reviewed);
@@ -277,6 +277,6 @@ void dr_subject_map_destroy(struct dr_subject_map *m)
 
 void dr_subject_map_set_default(const char *configured, const char *data_dir)
 {
-    dr_copy_text(default_path, sizeof default_path, configured != NULL ? configured : "");
+    dr_copy_text(default_path, sizeof default_path, configured != nullptr ? configured : "");
     dr_copy_text(default_folder, sizeof default_folder, data_dir);
 }

@@ -23,7 +23,7 @@
 
 static bool is_place_of(const struct dr_subject_place *p, const char *url, const char *table)
 {
-    if (p->table == NULL || p->elements != NULL || strcmp(p->url, url) != 0) {
+    if (p->table == nullptr || p->elements != nullptr || strcmp(p->url, url) != 0) {
         return false;
     }
     DR_AUTO(free) char *whole = dr_asprintf("%s.%s", dr_or_empty(p->database), p->table);
@@ -36,11 +36,12 @@ static const struct dr_subject_term *find_identity_term(const struct dr_subject_
 {
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         const struct dr_subject_term *t = p->lookup[i].term;
-        if (p->lookup[i].source == NULL && (field == NULL || dr_is_same_text(t->field, field))) {
+        if (p->lookup[i].source == nullptr &&
+            (field == nullptr || dr_is_same_text(t->field, field))) {
             return t;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The written place that finds the table's people by an identity, or NULL. */
@@ -49,14 +50,14 @@ static struct dr_subject_place *find_people(const struct dr_subject_map *m, cons
 {
     for (uint32_t i = 0; i < m->place_count; i++) {
         struct dr_subject_place *p = m->place[i];
-        if (!is_place_of(p, url, table) || find_identity_term(p, NULL) == NULL) {
+        if (!is_place_of(p, url, table) || find_identity_term(p, nullptr) == nullptr) {
             continue;
         }
-        if (p->people != NULL ? json_is_true(p->people) : dr_guess_contains_people(p->table)) {
+        if (p->people != nullptr ? json_is_true(p->people) : dr_guess_contains_people(p->table)) {
             return p;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool only_clears(const struct dr_subject_place *p)
@@ -66,22 +67,22 @@ static bool only_clears(const struct dr_subject_place *p)
             return false;
         }
     }
-    return p->mask != NULL && p->reason == NULL && p->lookup_count > 0;
+    return p->mask != nullptr && p->reason == nullptr && p->lookup_count > 0;
 }
 
 /* The written place that says what happens to the person's rows of the table, or NULL. */
 static const struct dr_subject_place *find_rule(const struct dr_subject_map *m, const char *url,
                                                 const char *table)
 {
-    const struct dr_subject_place *rule = NULL;
+    const struct dr_subject_place *rule = nullptr;
     for (uint32_t i = 0; i < m->place_count; i++) {
         const struct dr_subject_place *p = m->place[i];
-        if (p->link == NULL && p->lookup_count == 0 && is_place_of(p, url, table) &&
-            (rule == NULL || rule->action == DR_SUBJECT_DELETE)) {
+        if (p->link == nullptr && p->lookup_count == 0 && is_place_of(p, url, table) &&
+            (rule == nullptr || rule->action == DR_SUBJECT_DELETE)) {
             rule = p;
         }
     }
-    return rule != NULL ? rule : find_people(m, url, table);
+    return rule != nullptr ? rule : find_people(m, url, table);
 }
 
 /* A place that masks or keeps only the rows that it finds says nothing about the others. */
@@ -90,8 +91,8 @@ static enum dr_code check_unruled(struct map_reader *r, const struct dr_subject_
 {
     for (uint32_t i = 0; i < r->map->place_count; i++) {
         const struct dr_subject_place *p = r->map->place[i];
-        if (p->link == NULL && is_place_of(p, link->url, table) && p->action != DR_SUBJECT_DELETE &&
-            !only_clears(p)) {
+        if (p->link == nullptr && is_place_of(p, link->url, table) &&
+            p->action != DR_SUBJECT_DELETE && !only_clears(p)) {
             return dr_fail(r->err, DR_INPUT,
                            "%s: the entry %s speaks only for the rows that it finds; add an entry "
                            "for %s without \"find\" that says what happens to this link's rows",
@@ -110,7 +111,8 @@ static enum dr_code add_place(struct map_reader *r, const struct dr_subject_link
     const json_t *written = json_object_get(r->map->json, "places");
     const char *name = wanted;
     for (unsigned n = 1;
-         json_object_get(r->indexes, name) != NULL || json_object_get(written, name) != NULL; n++) {
+         json_object_get(r->indexes, name) != nullptr || json_object_get(written, name) != nullptr;
+         n++) {
         name = n == 1 ? other : dr_arena_printf(r->map->arena, "%s %u", other, n);
     }
     const struct dr_subject_place place = {.name = name,
@@ -129,7 +131,7 @@ static const char *make_name(struct dr_arena *a, const char *lead, const char *t
                              const char *by)
 {
     char *name = dr_arena_printf(a, "%s%s%s%s", lead, table, by[0] != '\0' ? " by " : "", by);
-    for (char *at = name; (at = strpbrk(at, "{}.\n\r\t")) != NULL;) {
+    for (char *at = name; (at = strpbrk(at, "{}.\n\r\t")) != nullptr;) {
         *at = '_';
     }
     return name;
@@ -141,15 +143,15 @@ static enum dr_code add_root(struct map_reader *r, const struct dr_subject_link 
 {
     struct dr_arena *a = r->map->arena;
     const struct dr_subject_place *rule = find_rule(r->map, link->url, table);
-    if (rule == NULL) {
+    if (rule == nullptr) {
         DR_TRY(check_unruled(r, link, table));
     }
     DR_TRY(add_place(r, link, table, make_name(a, "", table, ""),
                      make_name(a, "", table, link->column), out));
     struct dr_subject_place *p = *out;
     p->follows_source =
-        (rule == NULL || rule->only_lists_mentions) && link->meaning == DR_SUBJECT_OWNER;
-    if (rule != NULL) {
+        (rule == nullptr || rule->only_lists_mentions) && link->meaning == DR_SUBJECT_OWNER;
+    if (rule != nullptr) {
         p->database = rule->database;
         p->table = rule->table;
         p->action = rule->action;
@@ -171,7 +173,7 @@ static enum dr_code find_source(struct map_reader *r, const struct dr_subject_li
 {
     const struct dr_subject_map *m = r->map;
     const struct dr_subject_place *people = find_people(m, link->url, table);
-    if (people != NULL) {
+    if (people != nullptr) {
         *out = people;
         return DR_OK;
     }
@@ -181,7 +183,7 @@ static enum dr_code find_source(struct map_reader *r, const struct dr_subject_li
             return DR_OK;
         }
     }
-    struct dr_subject_place *p = NULL;
+    struct dr_subject_place *p = nullptr;
     const char *name = make_name(m->arena, "rows of ", table, "");
     DR_TRY(add_place(r, link, table, name, name, &p));
     p->is_table_rule = p->only_gives_values = true;
@@ -197,7 +199,7 @@ static bool ignores_case(const struct dr_subject_map *m, const char *identity)
     for (uint32_t i = 0; i < m->place_count; i++) {
         for (uint32_t k = 0; k < m->place[i]->lookup_count; k++) {
             const struct dr_subject_lookup *l = &m->place[i]->lookup[k];
-            if (l->source == NULL && l->term->ignores_case &&
+            if (l->source == nullptr && l->term->ignores_case &&
                 strcmp(l->term->piece[0].text, identity) == 0) {
                 return true;
             }
@@ -211,7 +213,7 @@ static enum dr_code look_up_column(struct map_reader *r, const struct dr_subject
                                    struct dr_subject_place *p)
 {
     struct map_comparison c = {.field = link->column};
-    if (link->identity != NULL) {
+    if (link->identity != nullptr) {
         c.path = link->identity;
         c.ignores_case = ignores_case(r->map, link->identity);
     } else {
@@ -226,7 +228,7 @@ static bool keeps_owned_rows(const struct dr_subject_map *m)
 {
     for (uint32_t i = 0; i < m->place_count; i++) {
         const struct dr_subject_place *p = m->place[i];
-        if (p->link == NULL && p->traits->is_sql && p->action != DR_SUBJECT_DELETE &&
+        if (p->link == nullptr && p->traits->is_sql && p->action != DR_SUBJECT_DELETE &&
             !only_clears(p) && p != find_people(m, p->url, p->table)) {
             return true;
         }
@@ -241,7 +243,7 @@ static struct dr_subject_place *find_owning_place(const struct dr_subject_map *m
     for (uint32_t i = 0; i < m->place_count; i++) {
         struct dr_subject_place *p = m->place[i];
         const struct dr_subject_link *other = p->link;
-        if (other == NULL || p->is_table_rule || other->meaning != DR_SUBJECT_OWNER ||
+        if (other == nullptr || p->is_table_rule || other->meaning != DR_SUBJECT_OWNER ||
             other->sharing != link->sharing || strcmp(other->url, link->url) != 0 ||
             strcmp(other->table, link->table) != 0) {
             continue;
@@ -252,7 +254,7 @@ static struct dr_subject_place *find_owning_place(const struct dr_subject_map *m
             return p;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The place of a link that owns nothing: it clears a mention, or counts rows without a decision. */
@@ -270,19 +272,19 @@ static enum dr_code add_foreign_place(struct map_reader *r, const struct dr_subj
     }
     const struct dr_subject_place *rule = find_rule(m, link->url, link->table);
     json_t *mask = json_pack("{s:n}", link->column);
-    m->implied = m->implied != NULL ? m->implied : json_array();
+    m->implied = m->implied != nullptr ? m->implied : json_array();
     p->action = DR_SUBJECT_MASK;
     p->mask = mask;
-    p->option = rule != NULL ? rule->option : NULL;
+    p->option = rule != nullptr ? rule->option : nullptr;
     return dr_json_add(m->implied, mask, r->err);
 }
 
 static enum dr_code imply_lookup(struct map_reader *r, const struct dr_subject_link *link)
 {
-    struct dr_subject_place *p = NULL;
+    struct dr_subject_place *p = nullptr;
     if (link->meaning != DR_SUBJECT_OWNER) {
         DR_TRY(add_foreign_place(r, link, &p));
-    } else if ((p = find_owning_place(r->map, link)) == NULL) {
+    } else if ((p = find_owning_place(r->map, link)) == nullptr) {
         DR_TRY(add_root(r, link, link->table, &p));
     }
     return look_up_column(r, link, p);
@@ -290,7 +292,7 @@ static enum dr_code imply_lookup(struct map_reader *r, const struct dr_subject_l
 
 static bool is_looked_up(const struct dr_subject_link *link)
 {
-    return (link->identity != NULL || link->when != NULL) &&
+    return (link->identity != nullptr || link->when != nullptr) &&
            link->proposed != DR_SUBJECT_SAME_PERSON && link->meaning != DR_SUBJECT_UNRELATED;
 }
 
@@ -307,7 +309,7 @@ static json_t *get_reached(const json_t *reached, const char *url, const char *t
 static void mark_reached(json_t *reached, const char *url, const char *table, bool is_person)
 {
     DR_AUTO(free) char *key = dr_asprintf("%s\n%s", url, table);
-    if (is_person || json_object_get(reached, key) == NULL) {
+    if (is_person || json_object_get(reached, key) == nullptr) {
         (void)json_object_set_new_nocheck(reached, key, json_boolean(is_person));
     }
 }
@@ -319,8 +321,8 @@ static enum dr_code share_key(struct map_reader *r, struct dr_subject_link *link
 {
     const struct dr_subject_term *by_key = find_identity_term(other, link->to_column);
     const char *identity =
-        by_key != NULL ? by_key->piece[0].text : map_name_key_identity(r->map->arena, other);
-    if (by_key == NULL) {
+        by_key != nullptr ? by_key->piece[0].text : map_name_key_identity(r->map->arena, other);
+    if (by_key == nullptr) {
         DR_TRY(map_add_lookup(r, link, (struct map_comparison){link->to_column, .path = identity},
                               other));
     }
@@ -333,14 +335,14 @@ static enum dr_code share_key(struct map_reader *r, struct dr_subject_link *link
 static enum dr_code add_lead(struct map_reader *r, const struct dr_subject_link *link,
                              struct dr_subject_place *people)
 {
-    struct dr_subject_place *p = NULL;
+    struct dr_subject_place *p = nullptr;
     for (uint32_t i = 0; i < r->map->link_count; i++) {
         const struct dr_subject_link *further = &r->map->link[i];
-        if (further->meaning != DR_SUBJECT_SAME_PERSON || further->identity == NULL ||
+        if (further->meaning != DR_SUBJECT_SAME_PERSON || further->identity == nullptr ||
             strcmp(further->url, link->url) != 0 || strcmp(further->table, link->table) != 0) {
             continue;
         }
-        if (p == NULL) {
+        if (p == nullptr) {
             DR_TRY(add_root(r, further, further->table, &p));
         }
         if (p->sharing == DR_SUBJECT_UNDECIDED) { /* another person's entry is theirs */
@@ -348,7 +350,7 @@ static enum dr_code add_lead(struct map_reader *r, const struct dr_subject_link 
         }
         DR_TRY(look_up_column(r, further, p));
     }
-    if (p == NULL) {
+    if (p == nullptr) {
         return DR_OK;
     }
     DR_TRY(map_add_lookup(
@@ -361,17 +363,17 @@ static enum dr_code add_lead(struct map_reader *r, const struct dr_subject_link 
  * a place if none has it yet. Sets link->goes_up. */
 static enum dr_code lead_up(struct map_reader *r, struct dr_subject_link *link, bool is_person)
 {
-    struct dr_subject_place *p = NULL;
+    struct dr_subject_place *p = nullptr;
     struct map_comparison c = {.field = link->to_column, .path = link->column};
-    for (uint32_t i = 0; p == NULL && i < r->map->place_count; i++) {
+    for (uint32_t i = 0; p == nullptr && i < r->map->place_count; i++) {
         struct dr_subject_place *other = r->map->place[i];
-        if (other->link != NULL && other->link->goes_up && !other->is_table_rule &&
+        if (other->link != nullptr && other->link->goes_up && !other->is_table_rule &&
             other->link->sharing == link->sharing &&
             is_place_of(other, link->url, link->to_table)) {
             p = other;
         }
     }
-    if (p == NULL) {
+    if (p == nullptr) {
         DR_TRY(add_root(r, link, link->to_table, &p));
     }
     link->goes_up = true;
@@ -389,25 +391,25 @@ static enum dr_code join_tables(struct map_reader *r, struct dr_subject_link *li
     struct dr_subject_place *other = find_people(r->map, link->url, link->to_table);
     const json_t *from = get_reached(reached, link->url, link->table);
     *is_done_out = true;
-    if (other != NULL && other == own) {
+    if (other != nullptr && other == own) {
         return dr_fail(r->err, DR_INPUT,
                        "%s: %s joins two rows of people; give each a request of its own, and make "
                        "the link a mention",
                        link->where, link->name);
     }
-    if (other != NULL && own != NULL) {
+    if (other != nullptr && own != nullptr) {
         return share_key(r, link, own, other);
     }
-    if (other != NULL) {
+    if (other != nullptr) {
         mark_reached(reached, link->url, link->table, false);
         return add_lead(r, link, other);
     }
-    if (own != NULL || from != NULL) {
-        const bool is_person = own != NULL || json_is_true(from);
+    if (own != nullptr || from != nullptr) {
+        const bool is_person = own != nullptr || json_is_true(from);
         mark_reached(reached, link->url, link->to_table, is_person);
         return lead_up(r, link, is_person);
     }
-    *is_done_out = get_reached(reached, link->url, link->to_table) != NULL;
+    *is_done_out = get_reached(reached, link->url, link->to_table) != nullptr;
     if (*is_done_out) {
         mark_reached(reached, link->url, link->table, false);
     }
@@ -424,11 +426,11 @@ static enum dr_code imply_same_people(struct map_reader *r)
         if (link->meaning == DR_SUBJECT_OWNER) {
             mark_reached(reached, link->url, link->table, false);
         }
-        is_done[i] = link->meaning != DR_SUBJECT_SAME_PERSON || link->to_table == NULL;
+        is_done[i] = link->meaning != DR_SUBJECT_SAME_PERSON || link->to_table == nullptr;
     }
     for (uint32_t i = 0; i < m->place_count; i++) {
         const struct dr_subject_place *p = m->place[i];
-        if (p->link == NULL && p->lookup_count > 0 && p->table != NULL && !only_clears(p)) {
+        if (p->link == nullptr && p->lookup_count > 0 && p->table != nullptr && !only_clears(p)) {
             mark_reached(reached, p->url, p->table, false);
         }
     }
@@ -454,13 +456,13 @@ static enum dr_code attach_rule(struct map_reader *r, struct dr_subject_place *r
     for (uint32_t i = 0; i < m->place_count; i++) {
         const struct dr_subject_place *p = m->place[i];
         const bool is_better =
-            rule->root == NULL || (json_is_true(p->people) && !json_is_true(rule->root->people));
-        if (is_better && p->lookup_count > 0 && p->elements == NULL &&
+            rule->root == nullptr || (json_is_true(p->people) && !json_is_true(rule->root->people));
+        if (is_better && p->lookup_count > 0 && p->elements == nullptr &&
             strcmp(p->url, rule->url) == 0 && !dr_subject_place_needs(p, rule)) {
             rule->root = p;
         }
     }
-    if (rule->root == NULL) {
+    if (rule->root == nullptr) {
         return dr_fail(r->err, DR_INPUT,
                        "%s: no identity reaches this store; give one of its entries \"find\"",
                        rule->where);

@@ -18,7 +18,7 @@ static const struct dr_subject_link *find_named(const struct dr_subject_map *m, 
 {
     DR_AUTO(free) char *key = dr_asprintf("%s\n%s", url, name);
     if (!dr_set_has_text(&m->link_names, key)) {
-        return NULL;
+        return nullptr;
     }
     return &m->link[dr_set_get(&m->link_names, key, strlen(key))];
 }
@@ -29,7 +29,7 @@ const struct dr_subject_link *dr_subject_find_link(const struct dr_subject_map *
 {
     DR_AUTO(free) char *name = dr_asprintf("%s.%s.%s", schema, table, columns);
     const struct dr_subject_link *link = find_named(m, url, name);
-    return link != NULL ? link : find_named(m, url, name + strlen(schema) + 1);
+    return link != nullptr ? link : find_named(m, url, name + strlen(schema) + 1);
 }
 
 json_t *dr_subject_link_columns(const char *columns)
@@ -46,8 +46,8 @@ json_t *dr_subject_link_columns(const char *columns)
 static bool split_name(struct dr_arena *a, const char *name, const char **table_out,
                        const char **column_out)
 {
-    const char *dot = name != NULL ? strrchr(name, '.') : NULL;
-    if (dot == NULL || dot == name || dot[1] == '\0') {
+    const char *dot = name != nullptr ? strrchr(name, '.') : nullptr;
+    if (dot == nullptr || dot == name || dot[1] == '\0') {
         return false;
     }
     *table_out = dr_arena_printf(a, "%.*s", (int)(dot - name), name);
@@ -59,15 +59,16 @@ static bool split_name(struct dr_arena *a, const char *name, const char **table_
 static const struct dr_subject_link *find_twin(const struct dr_subject_map *m,
                                                const struct dr_subject_link *link)
 {
-    const bool is_named = find_named(m, link->url, link->name) != NULL;
+    const bool is_named = find_named(m, link->url, link->name) != nullptr;
     for (uint32_t i = 0; is_named && i < m->link_count; i++) {
         const struct dr_subject_link *other = &m->link[i];
         if (strcmp(other->name, link->name) == 0 && strcmp(other->url, link->url) == 0 &&
-            (other->when == NULL || link->when == NULL || json_equal(other->when, link->when))) {
+            (other->when == nullptr || link->when == nullptr ||
+             json_equal(other->when, link->when))) {
             return other;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum dr_code add_link(struct map_reader *r, struct dr_subject_link link)
@@ -81,7 +82,7 @@ static enum dr_code add_link(struct map_reader *r, struct dr_subject_link link)
                        DR_SUBJECT_LINKS_MAX);
     }
     const struct dr_subject_link *first = find_twin(m, &link);
-    if (first != NULL) {
+    if (first != nullptr) {
         return dr_fail(r->err, DR_INPUT,
                        "%s: %s is also at %s; a link has one meaning, so remove one of the two",
                        link.where, link.name, first->where);
@@ -96,18 +97,18 @@ static enum dr_code add_link(struct map_reader *r, struct dr_subject_link link)
 /* What is wrong with the combination of the entry's keys, or NULL. */
 static const char *find_mistake(const struct dr_subject_link *link)
 {
-    const bool has_target = link->identity != NULL || link->to_table != NULL;
+    const bool has_target = link->identity != nullptr || link->to_table != nullptr;
     const bool is_same_person = link->proposed == DR_SUBJECT_SAME_PERSON;
     if (is_same_person && !has_target) {
         return "same_person needs \"to\", such as accounts.id or email";
     }
-    if (link->when != NULL && (!has_target || is_same_person)) {
+    if (link->when != nullptr && (!has_target || is_same_person)) {
         return "\"when\" needs \"to\", and does not go with same_person; see \"confirmed_by\"";
     }
-    if (link->confirmed_by != NULL && !(is_same_person && link->identity != NULL)) {
+    if (link->confirmed_by != nullptr && !(is_same_person && link->identity != nullptr)) {
         return "\"confirmed_by\" is for a same_person link to an identity, such as \"to: email\"";
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Reads the keys that an entry has for all its links, and that one link can have for itself. */
@@ -133,14 +134,14 @@ static enum dr_code read_item(struct map_reader *r, struct dr_subject_link link,
         DR_TRY(map_finish_object(r, &jr));
         link.where = map_where(r, item, "link");
     }
-    if (to != NULL && dr_json_lists(json_object_get(r->map->json, "identities"), to)) {
+    if (to != nullptr && dr_json_lists(json_object_get(r->map->json, "identities"), to)) {
         link.identity = to;
-    } else if (to != NULL && !split_name(r->map->arena, to, &link.to_table, &link.to_column)) {
+    } else if (to != nullptr && !split_name(r->map->arena, to, &link.to_table, &link.to_column)) {
         return dr_fail(r->err, DR_INPUT,
                        "%s: \"to\" must be one of the map's identities, or TABLE.COLUMN",
                        link.where);
     }
-    if (find_mistake(&link) != NULL) {
+    if (find_mistake(&link) != nullptr) {
         return dr_fail(r->err, DR_INPUT, "%s: %s", link.where, find_mistake(&link));
     }
     return add_link(r, link);
@@ -150,12 +151,12 @@ static enum dr_code read_item(struct map_reader *r, struct dr_subject_link link,
 static enum dr_code read_entry(struct map_reader *r, struct dr_subject_link link)
 {
     struct dr_jr jr;
-    const json_t *items = NULL;
-    const char *to = NULL;
+    const json_t *items = nullptr;
+    const char *to = nullptr;
     unsigned meanings = 0;
     dr_jr_init(&jr, link.entry, "link", r->err);
     for (enum dr_subject_meaning m = 0; m < DR_SUBJECT_MEANINGS; m++) {
-        if (json_object_get(link.entry, dr_subject_meaning_name(m)) != NULL) {
+        if (json_object_get(link.entry, dr_subject_meaning_name(m)) != nullptr) {
             link.proposed = m;
             meanings++;
         }
@@ -166,13 +167,13 @@ static enum dr_code read_entry(struct map_reader *r, struct dr_subject_link link
     map_read_sharing(&jr, &link.sharing);
     DR_TRY(map_finish_object(r, &jr));
     if (meanings != 1) {
-        return dr_yaml_fail(r->document, link.entry, NULL, r->err,
+        return dr_yaml_fail(r->document, link.entry, nullptr, r->err,
                             "an entry needs exactly one of owner, mention, same_person and "
                             "unrelated; begin each with a dash");
     }
     link.where = map_where(r, link.entry, dr_subject_meaning_name(link.proposed));
-    link.meaning = link.review == NULL ? link.proposed : DR_SUBJECT_NO_MEANING;
-    if (items != NULL && !json_is_null(items) && !json_is_array(items)) {
+    link.meaning = link.review == nullptr ? link.proposed : DR_SUBJECT_NO_MEANING;
+    if (items != nullptr && !json_is_null(items) && !json_is_array(items)) {
         return read_item(r, link, to, items);
     }
     DR_JSON_EACH (item, items) {
@@ -183,11 +184,11 @@ static enum dr_code read_entry(struct map_reader *r, struct dr_subject_link link
 
 enum dr_code map_read_links(struct map_reader *r, const json_t *stores)
 {
-    if (stores != NULL && !dr_subject_map_has_links(r->map)) {
-        return dr_yaml_fail(r->document, NULL, "links", r->err, "add \"version: 3\" to the map");
+    if (stores != nullptr && !dr_subject_map_has_links(r->map)) {
+        return dr_yaml_fail(r->document, nullptr, "links", r->err, "add \"version: 3\" to the map");
     }
     DR_JSON_MEMBERS (name, entries, stores) {
-        struct dr_subject_place store = {0};
+        struct dr_subject_place store = {};
         DR_TRY(map_read_store(r, stores, name, &store));
         if (!store.traits->is_sql) {
             return dr_yaml_fail(r->document, stores, name, r->err,

@@ -42,7 +42,7 @@ static enum dr_code add_piece(const struct lookup_reader *l, struct dr_subject_t
 bool dr_subject_map_resolve(const struct dr_subject_map *m, const char *name,
                             const struct dr_subject_place **source_out, const char **path_out)
 {
-    *source_out = NULL;
+    *source_out = nullptr;
     *path_out = name;
     for (uint32_t i = 0; i < m->place_count; i++) {
         const size_t len = strlen(m->place[i]->name);
@@ -52,7 +52,7 @@ bool dr_subject_map_resolve(const struct dr_subject_map *m, const char *name,
             *path_out = name + len + 1;
         }
     }
-    return *source_out != NULL || dr_json_lists(json_object_get(m->json, "identities"), name);
+    return *source_out != nullptr || dr_json_lists(json_object_get(m->json, "identities"), name);
 }
 
 static enum dr_code add_reference(struct lookup_reader *l, struct dr_subject_term *t,
@@ -80,7 +80,7 @@ static enum dr_code add_reference(struct lookup_reader *l, struct dr_subject_ter
 static enum dr_code read_template(struct lookup_reader *l, struct dr_subject_term *t,
                                   const char *at)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (; *at != '\0'; at++) {
         if ((*at != '{' && *at != '}') || at[1] == *at) {
             at += *at == '{' || *at == '}';
@@ -106,7 +106,7 @@ static enum dr_code read_template(struct lookup_reader *l, struct dr_subject_ter
 
 static bool is_separator(char c)
 {
-    return !isalnum((unsigned char)c) && (unsigned char)c < 0x80 && strchr("*?[]\\", c) == NULL;
+    return !isalnum((unsigned char)c) && (unsigned char)c < 0x80 && strchr("*?[]\\", c) == nullptr;
 }
 
 /* A value must be set apart from whatever else varies: another value, or a wildcard. */
@@ -121,10 +121,11 @@ static enum dr_code check_bounds(const struct lookup_reader *l, const struct dr_
             }
             continue;
         }
-        const char *first = is_pattern ? strpbrk(p->text, "*?[") : NULL;
+        const char *first = is_pattern ? strpbrk(p->text, "*?[") : nullptr;
         const char *end = p->text + strlen(p->text);
-        bool is_bounded = i == 0 || first == NULL || (first > p->text && is_separator(p->text[0]));
-        if (first != NULL && i + 1 < t->piece_count) {
+        bool is_bounded =
+            i == 0 || first == nullptr || (first > p->text && is_separator(p->text[0]));
+        if (first != nullptr && i + 1 < t->piece_count) {
             while (isalnum((unsigned char)end[-1])) { /* *:u{id} is bounded, but *u{id} is not */
                 end--;
             }
@@ -159,7 +160,7 @@ static enum dr_code read_long_form(const struct lookup_reader *l, const json_t *
     static const char *const types[] = {"any", "string", "integer", "objectid", "uuid", "hex"};
     struct dr_jr jr;
     const char *type = types[DR_SUBJECT_ANY];
-    if (json_object_get(value, "from") == NULL) {
+    if (json_object_get(value, "from") == nullptr) {
         return refuse(l, t,
                       "expected an identity, ENTRY.FIELD, a template in quotes, or {from: ..., as: "
                       "...}");
@@ -191,37 +192,37 @@ static enum dr_code add_term(struct lookup_reader *l, const json_t *node, const 
 {
     const bool is_field = l->lookup->by == DR_SUBJECT_BY_FIELDS;
     const char *where = map_where(l->reader, node, key);
-    const char *mistake = NULL;
+    const char *mistake = nullptr;
     if (l->lookup->term_count == DR_SUBJECT_TERMS_MAX) {
         mistake = "at most 8 fields can be compared at once";
     } else if (key[0] == '\0' ||
-               (!l->place->traits->is_sql && (key[0] == '$' || strstr(key, ".$") != NULL))) {
+               (!l->place->traits->is_sql && (key[0] == '$' || strstr(key, ".$") != nullptr))) {
         mistake = "expected the name of a field";
     }
     for (uint32_t i = 0; is_field && i < l->lookup->term_count; i++) {
         mistake = strcmp(l->lookup->term[i].field, key) == 0 ? "it is compared twice" : mistake;
     }
-    if (mistake != NULL) {
+    if (mistake != nullptr) {
         (void)dr_fail(l->reader->err, DR_INPUT, "%s: %s", where, mistake);
         return DR_INPUT;
     }
     *out = &l->lookup->term[l->lookup->term_count++];
-    **out = (struct dr_subject_term){.field = is_field ? key : NULL, .where = where};
+    **out = (struct dr_subject_term){.field = is_field ? key : nullptr, .where = where};
     return DR_OK;
 }
 
 static enum dr_code read_term(struct lookup_reader *l, const json_t *node, const char *key,
                               const json_t *value)
 {
-    struct dr_subject_term *t = NULL;
+    struct dr_subject_term *t = nullptr;
     const char *text = json_string_value(value);
     DR_TRY(add_term(l, node, key, &t));
-    if (text == NULL) {
+    if (text == nullptr) {
         DR_TRY(read_long_form(l, value, t, &text));
-        assert(text != NULL);
+        assert(text != nullptr);
     }
-    const bool is_bare = strpbrk(text, "{}") == NULL;
-    DR_TRY(is_bare && (t->field != NULL || l->place->traits->key_field != NULL)
+    const bool is_bare = strpbrk(text, "{}") == nullptr;
+    DR_TRY(is_bare && (t->field != nullptr || l->place->traits->key_field != nullptr)
                ? add_reference(l, t, text)
                : read_template(l, t, text));
     if (t->piece_count == 0 || (t->piece_count == 1 && !t->piece[0].is_reference)) {
@@ -235,7 +236,7 @@ static enum dr_code read_term(struct lookup_reader *l, const json_t *node, const
 
 static enum dr_code read_constant(struct lookup_reader *l, const json_t *when, const char *field)
 {
-    struct dr_subject_term *t = NULL;
+    struct dr_subject_term *t = nullptr;
     const json_t *value = json_object_get(when, field);
     DR_TRY(add_term(l, when, field, &t));
     if (json_array_size(value) > 0) {
@@ -265,7 +266,7 @@ static enum dr_code read_constant(struct lookup_reader *l, const json_t *when, c
 static enum dr_code read_fields(struct lookup_reader *l, const json_t *node, const json_t *fields)
 {
     const json_t *when = json_object_get(node, "when");
-    if (json_object_size(fields) == 0 || (when != NULL && !json_is_object(when))) {
+    if (json_object_size(fields) == 0 || (when != nullptr && !json_is_object(when))) {
         return dr_yaml_fail(l->reader->document, node,
                             json_object_size(fields) == 0 ? "find" : "when", l->reader->err,
                             "expected fields with their values, such as {user_id: users.id}");
@@ -313,7 +314,7 @@ static enum dr_code read_list(struct lookup_reader *l, const json_t *node, const
                               enum dr_subject_by by)
 {
     const json_t *given = json_object_get(node, key);
-    const size_t count = json_is_array(given) ? json_array_size(given) : given != NULL;
+    const size_t count = json_is_array(given) ? json_array_size(given) : given != nullptr;
     size_t choices = 0;
     DR_TRY(count_choices(l->reader, node, json_object_get(node, "when"), &choices));
     for (size_t i = 0; i < count * choices; i++) {
@@ -328,12 +329,12 @@ static enum dr_code read_list(struct lookup_reader *l, const json_t *node, const
 enum dr_code map_add_lookup(struct map_reader *r, const struct dr_subject_link *link,
                             struct map_comparison c, struct dr_subject_place *p)
 {
-    const json_t *when = c.field == link->column ? link->when : NULL;
+    const json_t *when = c.field == link->column ? link->when : nullptr;
     struct lookup_reader l = {.reader = r, .place = p, .room = p->lookup_count};
     size_t choices = 0;
     DR_TRY(count_choices(r, link->entry, when, &choices));
     for (size_t i = 0; i < choices; i++) {
-        struct dr_subject_term *t = NULL;
+        struct dr_subject_term *t = nullptr;
         begin_lookup(&l, DR_SUBJECT_BY_FIELDS, i);
         l.lookup->source = c.source;
         l.lookup->link = link;
@@ -351,8 +352,8 @@ enum dr_code map_add_lookup(struct map_reader *r, const struct dr_subject_link *
 static bool is_in_elements(const struct dr_subject_place *p, const char *field)
 {
     const size_t bytes = strlen(p->elements);
-    return field != NULL && strncmp(field, p->elements, bytes) == 0 &&
-           strchr(".", field[bytes]) != NULL;
+    return field != nullptr && strncmp(field, p->elements, bytes) == 0 &&
+           strchr(".", field[bytes]) != nullptr;
 }
 
 static enum dr_code check_elements(struct map_reader *r, const json_t *node,
@@ -367,23 +368,23 @@ static enum dr_code check_elements(struct map_reader *r, const json_t *node,
     DR_JSON_MEMBERS (field, mask, p->mask) {
         are_inside &= is_in_elements(p, field);
     }
-    const char *mistake = NULL;
+    const char *mistake = nullptr;
     if (!are_inside) {
         mistake = "expected the path of an array, with which every field under \"find\" and "
                   "\"mask\" begins; give other fields an entry of their own";
     } else if (p->action != DR_SUBJECT_KEEP && (p->traits->is_sql || !p->traits->can_mask)) {
         mistake = "this store can only report elements; write \"action: keep\" with a \"reason\"";
-    } else if (p->action != DR_SUBJECT_KEEP && p->mask == NULL) {
+    } else if (p->action != DR_SUBJECT_KEEP && p->mask == nullptr) {
         mistake = "elements cannot be deleted; give the array or its fields a \"mask\"";
     }
-    return mistake == NULL ? DR_OK
-                           : dr_yaml_fail(r->document, node, "elements", r->err, "%s", mistake);
+    return mistake == nullptr ? DR_OK
+                              : dr_yaml_fail(r->document, node, "elements", r->err, "%s", mistake);
 }
 
 enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct dr_subject_place *p)
 {
     static const char *const keys[] = {"find", "keys", "patterns", "prefixes"}; /* by `by` */
-    DR_AUTO(str) struct dr_str usable = {0};
+    DR_AUTO(str) struct dr_str usable = {};
     for (enum dr_subject_by by = 0; by <= DR_SUBJECT_BY_PREFIX; by++) {
         if (p->traits->finds_by[by]) {
             dr_str_addf(&usable, "%s\"%s\"", usable.len > 0 ? " or " : "", keys[by]);
@@ -391,7 +392,7 @@ enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct d
     }
     struct lookup_reader l = {.reader = r, .place = p};
     for (enum dr_subject_by by = 0; by <= DR_SUBJECT_BY_PREFIX; by++) {
-        DR_TRY(json_object_get(node, keys[by]) == NULL || p->traits->finds_by[by]
+        DR_TRY(json_object_get(node, keys[by]) == nullptr || p->traits->finds_by[by]
                    ? read_list(&l, node, keys[by], by)
                    : dr_yaml_fail(r->document, node, keys[by], r->err, "this store takes %s",
                                   dr_str_text(&usable)));
@@ -400,9 +401,9 @@ enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct d
         return dr_fail(r->err, DR_INPUT, "%s: no identity reaches this entry; give it %s", p->where,
                        dr_str_text(&usable));
     }
-    if (json_object_get(node, "when") != NULL &&
+    if (json_object_get(node, "when") != nullptr &&
         p->lookup[p->lookup_count - 1].by != DR_SUBJECT_BY_FIELDS) {
         return dr_yaml_fail(r->document, node, "when", r->err, "it applies only to \"find\"");
     }
-    return p->elements != NULL ? check_elements(r, node, p) : DR_OK;
+    return p->elements != nullptr ? check_elements(r, node, p) : DR_OK;
 }

@@ -10,16 +10,16 @@ static const struct dr_subject_place *first_missing(const struct dr_subject_plac
                                                     uint32_t count)
 {
     for (uint32_t i = 0; i < p->lookup_count; i++) {
-        if (p->lookup[i].source != NULL && p->lookup[i].source->index >= count) {
+        if (p->lookup[i].source != nullptr && p->lookup[i].source->index >= count) {
             return p->lookup[i].source;
         }
     }
-    return p->root != NULL && p->root->index >= count ? p->root : NULL;
+    return p->root != nullptr && p->root->index >= count ? p->root : nullptr;
 }
 
 static enum dr_code refuse_cycle(struct map_reader *r, uint32_t count)
 {
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {};
     const struct dr_subject_place *first = r->map->place[count];
     for (uint32_t i = count; i < r->map->place_count; i++) { /* this ends inside the cycle */
         first = first_missing(first, count);
@@ -41,7 +41,7 @@ static enum dr_code sort_places(struct map_reader *r)
     struct dr_subject_place **place = r->map->place;
     for (uint32_t count = 0; count < r->map->place_count; count++) {
         uint32_t i = count;
-        while (i < r->map->place_count && first_missing(place[i], count) != NULL) {
+        while (i < r->map->place_count && first_missing(place[i], count) != nullptr) {
             i++;
         }
         if (i == r->map->place_count) {
@@ -61,7 +61,7 @@ static enum dr_code sort_places(struct map_reader *r)
 static bool needs(const struct dr_subject_place *p, const struct dr_subject_place *source,
                   bool *is_seen)
 {
-    if (p == NULL || p == source || is_seen[p->index]) {
+    if (p == nullptr || p == source || is_seen[p->index]) {
         return p == source;
     }
     is_seen[p->index] = true;
@@ -75,7 +75,7 @@ static bool needs(const struct dr_subject_place *p, const struct dr_subject_plac
 bool dr_subject_place_needs(const struct dr_subject_place *place,
                             const struct dr_subject_place *source)
 {
-    bool is_seen[DR_SUBJECT_PLACES_MAX] = {0};
+    bool is_seen[DR_SUBJECT_PLACES_MAX] = {};
     return place != source && needs(place, source, is_seen);
 }
 
@@ -95,7 +95,7 @@ static bool compares(const struct dr_subject_place *p, const char *field,
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         const struct dr_subject_lookup *l = &p->lookup[i];
         does |= dr_subject_lookup_is_single(l) && l->source == source &&
-                (field == NULL || strcmp(l->term[0].field, field) == 0);
+                (field == nullptr || strcmp(l->term[0].field, field) == 0);
     }
     return does;
 }
@@ -103,7 +103,7 @@ static bool compares(const struct dr_subject_place *p, const char *field,
 const char *map_name_key_identity(struct dr_arena *a, const struct dr_subject_place *p)
 {
     const char *dot = strrchr(p->name, '.');
-    return dr_arena_printf(a, "id of %s", dot != NULL ? dot + 1 : p->name);
+    return dr_arena_printf(a, "id of %s", dot != nullptr ? dot + 1 : p->name);
 }
 
 /* A lead needs an identity for the people's key, so a place without one gets it here. */
@@ -112,7 +112,7 @@ static void add_key_identity(struct dr_arena *a, struct dr_subject_place *p,
 {
     const size_t count = p->lookup_count++ + p->lead_count;
     struct dr_subject_lookup *all = dr_arena_alloc(a, (count + 1) * sizeof l);
-    l.source = NULL;
+    l.source = nullptr;
     l.term = dr_arena_memdup(a, l.term, l.term_count * sizeof *l.term);
     l.term[0].piece[0].text = map_name_key_identity(a, p);
     all[0] = l;
@@ -125,7 +125,7 @@ enum { BY_IDENTITY, BY_STATEMENT, BY_KEY_NAME, BY_ORDER, SIGNS };
 
 static bool has_sign(const struct dr_subject_place *p, const char *field, uint32_t sign)
 {
-    return (sign == BY_IDENTITY && compares(p, field, NULL)) ||
+    return (sign == BY_IDENTITY && compares(p, field, nullptr)) ||
            (sign == BY_STATEMENT && json_is_true(p->people)) ||
            (sign == BY_KEY_NAME && dr_is_listed(field, "id _id")) || sign == BY_ORDER;
 }
@@ -134,13 +134,14 @@ static void split_leads(struct dr_arena *a, struct dr_subject_place *p, uint32_t
 {
     for (uint32_t i = p->lookup_count; i-- > 0;) {
         const struct dr_subject_lookup l = p->lookup[i];
-        if (l.source != NULL && l.source != p && dr_subject_lookup_is_single(&l) &&
+        if (l.source != nullptr && l.source != p && dr_subject_lookup_is_single(&l) &&
             !json_is_true(l.source->people) && has_sign(p, l.term[0].field, sign) &&
-            compares(l.source, NULL, NULL) && compares(l.source, l.term[0].piece[0].text, p)) {
+            compares(l.source, nullptr, nullptr) &&
+            compares(l.source, l.term[0].piece[0].text, p)) {
             memmove(&p->lookup[i], &p->lookup[i + 1], (--p->lookup_count - i) * sizeof l);
             p->lookup[p->lookup_count] = l;
             p->lead_count++;
-            if (!compares(p, l.term[0].field, NULL)) {
+            if (!compares(p, l.term[0].field, nullptr)) {
                 add_key_identity(a, p, l);
                 i++;
             }

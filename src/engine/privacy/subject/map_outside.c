@@ -14,7 +14,7 @@ static enum dr_code read_sent(struct map_reader *r, const json_t *send, struct d
             return dr_yaml_fail(r->document, send, name, r->err,
                                 "expected an identity, or ENTRY.FIELD of an entry in a store");
         }
-        if (source != NULL) {
+        if (source != nullptr) {
             m->place[source->index]->only_limits_export = false;
         }
         const struct dr_subject_term term = {.field = name,
@@ -31,15 +31,15 @@ static enum dr_code read_sent(struct map_reader *r, const json_t *send, struct d
 
 enum dr_code map_read_outside(struct map_reader *r, const json_t *places)
 {
-    static const struct dr_store_subject no_store = {0};
+    static const struct dr_store_subject no_store = {};
     struct dr_subject_map *m = r->map;
     m->outside = dr_arena_alloc(m->arena, json_object_size(places) * sizeof *m->outside);
     DR_JSON_MEMBERS (name, node, places) {
-        if (json_object_get(node, "outside") == NULL) {
+        if (json_object_get(node, "outside") == nullptr) {
             continue;
         }
         struct dr_jr jr;
-        const json_t *send = NULL;
+        const json_t *send = nullptr;
         struct dr_subject_place *p = &m->outside[m->outside_count++];
         *p = (struct dr_subject_place){
             .name = name, .where = map_where(r, places, name), .traits = &no_store};

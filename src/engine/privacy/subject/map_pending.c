@@ -7,7 +7,7 @@ static void drop_pending_lookups(struct dr_subject_place *p)
     const uint32_t lookups = p->lookup_count, all = lookups + p->lead_count;
     p->lookup_count = p->lead_count = 0;
     for (uint32_t i = 0; i < all; i++) {
-        if (p->lookup[i].source == NULL || !p->lookup[i].source->is_pending) {
+        if (p->lookup[i].source == nullptr || !p->lookup[i].source->is_pending) {
             p->lookup[p->lookup_count + p->lead_count] = p->lookup[i];
             ++*(i < lookups ? &p->lookup_count : &p->lead_count);
         }
@@ -38,7 +38,7 @@ enum dr_code map_set_aside(struct dr_subject_map *m, struct dr_err *err)
     for (int pass = 0; m->version > 1 && pass < 2; pass++) { /* a lead's source comes later */
         for (uint32_t i = 0; i < count; i++) {
             struct dr_subject_place *p = m->place[i];
-            p->is_pending |= p->review != NULL || (p->root != NULL && p->root->is_pending);
+            p->is_pending |= p->review != nullptr || (p->root != nullptr && p->root->is_pending);
             drop_pending_lookups(p);
         }
     }

@@ -18,8 +18,8 @@ enum { URL_BYTES = 512, NAME_BYTES_MAX = 240, REASON_BYTES_MAX = 1000, PRECEDENC
 
 bool map_is_name(const char *text)
 {
-    return text != NULL && text[0] != '\0' && strlen(text) <= NAME_BYTES_MAX &&
-           strpbrk(text, "{}\n\r\t") == NULL;
+    return text != nullptr && text[0] != '\0' && strlen(text) <= NAME_BYTES_MAX &&
+           strpbrk(text, "{}\n\r\t") == nullptr;
 }
 
 bool map_is_blank(const char *text)
@@ -29,7 +29,7 @@ bool map_is_blank(const char *text)
 
 static bool has_key(const json_t *node, const char *key)
 {
-    return json_object_get(node, key) != NULL;
+    return json_object_get(node, key) != nullptr;
 }
 
 /* ---- stores ---- */
@@ -51,7 +51,7 @@ static bool has_ability(const struct dr_store_subject *traits, enum map_ability 
     case MAP_IGNORES_CASE:
         return traits->can_ignore_case;
     case MAP_HAS_ONLY_NAMES:
-        return traits->key_field == NULL;
+        return traits->key_field == nullptr;
     }
     return false;
 }
@@ -67,12 +67,12 @@ static const char *name_store(const struct map_reader *r, const struct dr_store_
 
 const char *map_list_stores(const struct map_reader *r, const char *sql, enum map_ability ability)
 {
-    DR_AUTO(str) struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {};
     const char *last = sql; /* held back, because it may follow "and" instead of a comma */
     for (unsigned precedence = PRECEDENCE_MAX + 1; precedence-- > 0;) {
         for (const struct dr_store_description *const *d = dr_store_descriptions(); *d; d++) {
             const struct dr_store_subject *traits = (*d)->subject;
-            if (traits == NULL || traits->is_sql || traits->precedence != precedence) {
+            if (traits == nullptr || traits->is_sql || traits->precedence != precedence) {
                 continue;
             }
             if (has_ability(traits, ability)) {
@@ -92,7 +92,7 @@ static const char *copy_url(struct map_reader *r, const char *url)
 {
     const char *map_path = dr_yaml_name(r->document);
     const char *slash = strrchr(map_path, '/');
-    if (slash == NULL || !dr_url_is_relative(url)) {
+    if (slash == nullptr || !dr_url_is_relative(url)) {
         return dr_arena_strdup(r->map->arena, url);
     }
     return dr_arena_printf(r->map->arena, DR_URL_FILE "%.*s/%s", (int)(slash - map_path), map_path,
@@ -116,19 +116,19 @@ enum dr_code map_read_store(struct map_reader *r, const json_t *node, const char
                             struct dr_subject_place *p)
 {
     const char *listed = dr_json_get_text(r->stores, given);
-    const char *url = listed != NULL ? listed : given;
-    DR_AUTO(free) char *record = NULL;
+    const char *url = listed != nullptr ? listed : given;
+    DR_AUTO(free) char *record = nullptr;
     DR_TRY(find_named_store(r, node, url, &record));
-    p->url = copy_url(r, record != NULL ? record : url);
-    if (listed != NULL || record != NULL) {
+    p->url = copy_url(r, record != nullptr ? record : url);
+    if (listed != nullptr || record != nullptr) {
         p->store = given;
     } else {
         char shown[URL_BYTES];
         p->store = dr_arena_strdup(r->map->arena, dr_url_redact(url, shown, sizeof shown));
     }
     const struct dr_store_description *store = dr_store_describe(p->url);
-    p->traits = store != NULL ? store->subject : NULL;
-    if (p->traits == NULL) {
+    p->traits = store != nullptr ? store->subject : nullptr;
+    if (p->traits == nullptr) {
         (void)dr_yaml_fail(r->document, node, "store", r->err, "expected the name or URL of %s",
                            map_list_stores(r, "an SQL database", MAP_ANY));
         return DR_INPUT;
@@ -145,7 +145,7 @@ static const char *database_of(struct map_reader *r, const char *url)
         path.len--;
     }
     if (path.len == 0) {
-        return NULL;
+        return nullptr;
     }
     return dr_arena_printf(r->map->arena, "%.*s", (int)path.len, path.at);
 }
@@ -173,10 +173,10 @@ static enum dr_code parse_action(struct map_reader *r, const char *name, struct 
  * items are masked if there is a mask, and otherwise deleted. */
 static enum dr_code read_action(struct map_reader *r, const char *name, struct dr_subject_place *p)
 {
-    if (name != NULL) {
+    if (name != nullptr) {
         DR_TRY(parse_action(r, name, p));
     } else {
-        p->action = p->mask != NULL ? DR_SUBJECT_MASK : DR_SUBJECT_DELETE;
+        p->action = p->mask != nullptr ? DR_SUBJECT_MASK : DR_SUBJECT_DELETE;
     }
     const bool is_masked = p->action == DR_SUBJECT_MASK;
     if (is_masked && !p->traits->can_mask) {
@@ -184,15 +184,15 @@ static enum dr_code read_action(struct map_reader *r, const char *name, struct d
                             dr_arena_printf(r->map->arena, "only %s can be masked",
                                             map_list_stores(r, "SQL tables", MAP_MASKS)));
     }
-    if (is_masked != (p->mask != NULL)) {
+    if (is_masked != (p->mask != nullptr)) {
         return refuse_place(r, p, "the action mask and the key \"mask\" are needed together");
     }
-    const bool lacks_reason = p->action == DR_SUBJECT_KEEP && p->reason == NULL;
-    if (lacks_reason || (p->reason != NULL && map_is_blank(p->reason))) {
+    const bool lacks_reason = p->action == DR_SUBJECT_KEEP && p->reason == nullptr;
+    if (lacks_reason || (p->reason != nullptr && map_is_blank(p->reason))) {
         return refuse_place(r, p,
                             "say under \"reason\" why it is kept; the certificate quotes that");
     }
-    if (p->reason != NULL && strlen(p->reason) > REASON_BYTES_MAX) {
+    if (p->reason != nullptr && strlen(p->reason) > REASON_BYTES_MAX) {
         return refuse_place(r, p, "a reason has at most 1,000 bytes");
     }
     return DR_OK;
@@ -201,20 +201,20 @@ static enum dr_code read_action(struct map_reader *r, const char *name, struct d
 /* Gives p->table and p->database their defaults: the place's name, and the database in its URL. */
 static enum dr_code complete_table(struct map_reader *r, struct dr_subject_place *p)
 {
-    const bool has_only_names = !p->traits->is_sql && p->traits->key_field == NULL;
+    const bool has_only_names = !p->traits->is_sql && p->traits->key_field == nullptr;
     if (has_only_names) {
-        if (p->table != NULL || p->database != NULL) {
+        if (p->table != nullptr || p->database != nullptr) {
             return dr_fail(r->err, DR_INPUT, "%s: %s have no table or database here", p->where,
                            map_list_stores(r, "", MAP_HAS_ONLY_NAMES));
         }
         return DR_OK;
     }
-    if (p->table == NULL) {
+    if (p->table == nullptr) {
         p->table = p->name;
     }
-    if (p->traits->needs_database && p->database == NULL) {
+    if (p->traits->needs_database && p->database == nullptr) {
         p->database = database_of(r, p->url);
-        if (p->database == NULL) {
+        if (p->database == nullptr) {
             return refuse_place(r, p, "name its \"database\"");
         }
     }
@@ -225,7 +225,7 @@ static enum dr_code check_options(struct map_reader *r, const json_t *options)
 {
     struct dr_jr jr;
     bool flag = false;
-    const json_t *tuning = NULL;
+    const json_t *tuning = nullptr;
     dr_jr_init(&jr, options, "options", r->err);
     (void)dr_jr_bool(&jr, "allow_triggers", false, &flag);
     (void)dr_jr_bool(&jr, "allow_row_security", false, &flag);
@@ -253,7 +253,7 @@ static enum dr_code check_mask(struct map_reader *r, const json_t *mask)
 /* Reads a list of names, or NULL. A single name is replaced by a list of it in the map's JSON. */
 static const json_t *read_names(struct dr_jr *jr, const char *key, bool is_required)
 {
-    const json_t *given = NULL;
+    const json_t *given = nullptr;
     const bool is_given = dr_jr_any(jr, key, is_required, &given);
     if (is_given && !json_is_array(given)) {
         jr->rc = dr_json_set((json_t *)jr->object, key, json_pack("[O]", given), jr->err);
@@ -270,7 +270,7 @@ static const json_t *read_names(struct dr_jr *jr, const char *key, bool is_requi
 static enum dr_code check_relation(struct map_reader *r, const json_t *relation)
 {
     struct dr_jr jr;
-    const char *name = NULL;
+    const char *name = nullptr;
     dr_jr_init(&jr, relation, "relation", r->err);
     (void)dr_jr_string(&jr, "table", false, &name);
     (void)dr_jr_string(&jr, "of", true, &name);
@@ -281,9 +281,9 @@ static enum dr_code check_relation(struct map_reader *r, const json_t *relation)
 
 void map_read_sharing(struct dr_jr *jr, enum dr_subject_sharing *out)
 {
-    const char *shared = NULL;
+    const char *shared = nullptr;
     (void)dr_jr_string(jr, "shared", false, &shared);
-    if (shared == NULL) {
+    if (shared == nullptr) {
         return;
     }
     if (strcmp(shared, "keep") == 0) {
@@ -357,11 +357,12 @@ static void mark_table_rule(const struct map_reader *r, const json_t *node, bool
                             struct dr_subject_place *p)
 {
     if (!dr_subject_map_has_links(r->map) || !p->traits->is_sql || has_lookup ||
-        p->elements != NULL) {
+        p->elements != nullptr) {
         return;
     }
     p->is_table_rule = true;
-    p->only_gives_values = !has_key(node, "action") && p->mask == NULL && !has_key(node, "shared");
+    p->only_gives_values =
+        !has_key(node, "action") && p->mask == nullptr && !has_key(node, "shared");
     p->only_limits_export = false;
 }
 
@@ -373,17 +374,17 @@ static void inherit(const struct dr_subject_place *parent, bool has_lookup,
     p->traits = parent->traits;
     p->store = parent->store;
     p->url = parent->url;
-    if (p->database == NULL) {
+    if (p->database == nullptr) {
         p->database = parent->database;
     }
-    if (p->option == NULL) {
+    if (p->option == nullptr) {
         p->option = parent->option;
     }
     if (p->sharing == DR_SUBJECT_UNDECIDED) {
         p->sharing = parent->sharing;
     }
-    if (!has_lookup && p->elements == NULL) {
-        p->root = parent->root != NULL ? parent->root : parent;
+    if (!has_lookup && p->elements == nullptr) {
+        p->root = parent->root != nullptr ? parent->root : parent;
     }
 }
 
@@ -398,7 +399,7 @@ struct place_keys {
 static void read_table_name(struct dr_jr *jr, struct dr_subject_place *p)
 {
     static const char *const keys[] = {"table", "collection", "index"};
-    for (size_t i = 0; p->table == NULL && i < sizeof keys / sizeof keys[0]; i++) {
+    for (size_t i = 0; p->table == nullptr && i < sizeof keys / sizeof keys[0]; i++) {
         (void)dr_jr_string(jr, keys[i], false, &p->table);
     }
 }
@@ -410,7 +411,7 @@ static bool accept_lookups(struct dr_jr *jr)
     static const char *const keys[] = {"find", "when", "keys", "patterns", "prefixes"};
     bool has_lookup = false;
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
-        const json_t *ignored = NULL;
+        const json_t *ignored = nullptr;
         has_lookup |= dr_jr_any(jr, keys[i], false, &ignored);
     }
     return has_lookup;
@@ -419,8 +420,8 @@ static bool accept_lookups(struct dr_jr *jr)
 /* Whether the place has "not_exported", and otherwise only says which table it is. */
 static bool only_limits_export(const json_t *node, const struct dr_subject_place *p)
 {
-    const size_t naming_keys = (size_t)(p->table != NULL) + (size_t)(p->database != NULL);
-    return p->not_exported != NULL && json_object_size(node) == naming_keys + 1;
+    const size_t naming_keys = (size_t)(p->table != nullptr) + (size_t)(p->database != nullptr);
+    return p->not_exported != nullptr && json_object_size(node) == naming_keys + 1;
 }
 
 /* Reads each key of a place into `p` or *keys_out, and refuses unknown ones. */
@@ -451,26 +452,26 @@ static enum dr_code read_keys(struct map_reader *r, const json_t *node, bool nee
 static enum dr_code read_place(struct map_reader *r, const json_t *node,
                                const struct dr_subject_place *parent, struct dr_subject_place *p)
 {
-    struct place_keys keys = {0};
-    DR_TRY(read_keys(r, node, parent == NULL, p, &keys));
-    if (p->option != NULL) {
+    struct place_keys keys = {};
+    DR_TRY(read_keys(r, node, parent == nullptr, p, &keys));
+    if (p->option != nullptr) {
         DR_TRY(check_options(r, p->option));
     }
-    if (parent != NULL) {
+    if (parent != nullptr) {
         inherit(parent, keys.has_lookup, p);
     } else {
         DR_TRY(map_read_store(r, node, keys.store, p));
     }
     DR_TRY(complete_table(r, p));
     DR_TRY(read_action(r, keys.action, p));
-    p->only_lists_mentions = p->root != NULL && p->mentions != NULL && p->owners == NULL &&
-                             keys.action == NULL && p->mask == NULL;
-    if (p->mask != NULL) {
+    p->only_lists_mentions = p->root != nullptr && p->mentions != nullptr && p->owners == nullptr &&
+                             keys.action == nullptr && p->mask == nullptr;
+    if (p->mask != nullptr) {
         DR_TRY(check_mask(r, p->mask));
     }
     DR_TRY(check_sql_keys(r, node, p));
     DR_TRY(refuse_older_keys(r, node));
-    if (parent == NULL) {
+    if (parent == nullptr) {
         mark_table_rule(r, node, keys.has_lookup, p);
     }
     return map_add_places(r, keys.children, p);
@@ -496,19 +497,19 @@ static enum dr_code add_place(struct map_reader *r, const json_t *places, const 
                               const struct dr_subject_place *parent)
 {
     json_t *node = json_object_get(places, name);
-    if (!map_is_name(name) || json_object_get(r->indexes, name) != NULL) {
+    if (!map_is_name(name) || json_object_get(r->indexes, name) != nullptr) {
         return dr_yaml_fail(r->document, places, name, r->err,
                             "each entry needs a name of its own, without braces; give the table's "
                             "name under \"table\"");
     }
-    if (parent == NULL && has_key(node, "outside")) {
+    if (parent == nullptr && has_key(node, "outside")) {
         return DR_OK; /* see map_read_outside */
     }
-    struct dr_subject_place *p = NULL;
+    struct dr_subject_place *p = nullptr;
     const char *where = map_where(r, places, name);
     DR_TRY(map_append_place(r, (struct dr_subject_place){.name = name, .where = where}, &p));
     DR_TRY(dr_json_add(r->nodes, json_incref(node), r->err));
-    if (parent != NULL && json_is_string(node)) {
+    if (parent != nullptr && json_is_string(node)) {
         inherit(parent, false, p);
         p->table = name;
         return read_action(r, json_string_value(node), p);

@@ -33,7 +33,7 @@ static int identity_index(const struct dr_subject_map *m, const char *name)
 /* `what` is followed by the names of the identities. */
 static enum dr_code refuse_with_names(const struct people *p, const char *what)
 {
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {};
     for (uint32_t i = 0; i < p->map->identity_count; i++) {
         dr_str_addf(&names, "%s%s", i > 0 ? ", " : "", p->map->identity[i]);
     }
@@ -50,19 +50,20 @@ static const char *doubt_about(const char *value)
         rest[2 + strspn(rest + 2, "0123456789")] == '\0') {
         return "has lost digits in a spreadsheet; format its column as text";
     }
-    if (strpbrk(value, "\n\r") != NULL || strlen(value) > DR_SUBJECT_VALUE_BYTES_MAX) {
+    if (strpbrk(value, "\n\r") != nullptr || strlen(value) > DR_SUBJECT_VALUE_BYTES_MAX) {
         return "must be one line of at most 1,000 bytes";
     }
-    return strstr(value, "\xef\xbf\xbd") != NULL ? "is not UTF-8; save it as \"CSV UTF-8\"" : NULL;
+    return strstr(value, "\xef\xbf\xbd") != nullptr ? "is not UTF-8; save it as \"CSV UTF-8\""
+                                                    : nullptr;
 }
 
 /* Mail programs write an address as "Bob <bob@example.com>". */
 static json_t *value_json(const char *identity, const char *value)
 {
     const char *open = strchr(value, '<');
-    const size_t bytes = open != NULL ? strcspn(open + 1, "<> ") : 0;
-    return open != NULL && strcmp(open + 1 + bytes, ">") == 0 && memchr(open, '@', bytes) != NULL &&
-                   strcasestr(identity, "mail") != NULL
+    const size_t bytes = open != nullptr ? strcspn(open + 1, "<> ") : 0;
+    return open != nullptr && strcmp(open + 1 + bytes, ">") == 0 &&
+                   memchr(open, '@', bytes) != nullptr && strcasestr(identity, "mail") != nullptr
                ? json_stringn(open + 1, bytes)
                : json_string(value);
 }
@@ -70,11 +71,12 @@ static json_t *value_json(const char *identity, const char *value)
 static enum dr_code set_value(const struct people *p, size_t number, json_t *person,
                               const char *identity, const char *value)
 {
-    const char *doubt = value == NULL ? "must be a text or a whole number" : doubt_about(value);
-    if (doubt == NULL && json_object_set_new(person, identity, value_json(identity, value)) != 0) {
+    const char *doubt = value == nullptr ? "must be a text or a whole number" : doubt_about(value);
+    if (doubt == nullptr &&
+        json_object_set_new(person, identity, value_json(identity, value)) != 0) {
         doubt = "is not UTF-8; save it as \"CSV UTF-8\"";
     }
-    return doubt == NULL
+    return doubt == nullptr
                ? DR_OK
                : dr_fail(p->err, DR_INPUT, "%s %zu: %s %s", p->unit, number, identity, doubt);
 }
@@ -92,7 +94,7 @@ static enum dr_code add_person(const struct people *p, json_t **out)
 static enum dr_code read_object(const struct people *p, const json_t *given)
 {
     const char *name;
-    json_t *value, *person = NULL;
+    json_t *value, *person = nullptr;
     DR_TRY(json_object_size(given) > 0
                ? add_person(p, &person)
                : refuse_with_names(p, "each person needs one of the map's identities"));
@@ -135,7 +137,7 @@ static bool is_header(struct people *p, const struct dr_csv *c, const char *only
         int best = 0;
         bool is_twice = false;
         p->column[k] = NOT_THERE;
-        for (size_t i = 0; i < c->count && (only == NULL || strcmp(only, name) == 0); i++) {
+        for (size_t i = 0; i < c->count && (only == nullptr || strcmp(only, name) == 0); i++) {
             const int rank = heading_rank(dr_csv_cell(c, i), name);
             if (rank > 0 && rank >= best) {
                 is_twice = rank == best;
@@ -179,13 +181,13 @@ static enum dr_code begin_without_header(struct people *p, struct dr_csv *c,
                                          const struct dr_csv *start, const char *separators,
                                          const char *identity)
 {
-    if (identity == NULL && p->map->identity_count > 1) {
+    if (identity == nullptr && p->map->identity_count > 1) {
         return refuse_with_names(p, "the file has no header; add one, or give --identity, with "
                                     "one of the map's identities");
     }
     for (uint32_t k = 0; k < p->map->identity_count; k++) {
         p->column[k] =
-            identity == NULL || strcmp(identity, p->map->identity[k]) == 0 ? 0 : NOT_THERE;
+            identity == nullptr || strcmp(identity, p->map->identity[k]) == 0 ? 0 : NOT_THERE;
     }
     p->width = 1;
     do { /* a bar is common in ids, so only a header can make it the separator */
@@ -205,13 +207,13 @@ static enum dr_code read_cell(const struct people *p, size_t line, const char *i
                        "line %zu: %s ends in \"%s\"; format its column as whole numbers", line,
                        identity, point);
     }
-    DR_TRY(*person == NULL ? add_person(p, person) : DR_OK);
+    DR_TRY(*person == nullptr ? add_person(p, person) : DR_OK);
     return set_value(p, line, *person, identity, cell);
 }
 
 static enum dr_code read_row(const struct people *p, const struct dr_csv *c)
 {
-    json_t *person = NULL;
+    json_t *person = nullptr;
     if (c->filled > p->width) {
         return dr_fail(p->err, DR_INPUT,
                        "line %zu has %zu cells instead of %zu; name the columns in a header, and "
@@ -220,23 +222,24 @@ static enum dr_code read_row(const struct people *p, const struct dr_csv *c)
     }
     for (uint32_t k = 0; k < p->map->identity_count; k++) {
         const char *cell = p->column[k] == NOT_THERE ? "" : dr_csv_cell(c, (size_t)p->column[k]);
-        if (person == NULL && heading_rank(cell, p->map->identity[k]) > 0) {
+        if (person == nullptr && heading_rank(cell, p->map->identity[k]) > 0) {
             return DR_OK; /* files that were joined repeat their header */
         }
         if (*cell != '\0') {
             DR_TRY(read_cell(p, c->line, p->map->identity[k], cell, &person));
         }
     }
-    return person != NULL ? DR_OK
-                          : dr_fail(p->err, DR_INPUT,
-                                    "line %zu has no identity; fill it in or remove it", c->line);
+    return person != nullptr
+               ? DR_OK
+               : dr_fail(p->err, DR_INPUT, "line %zu has no identity; fill it in or remove it",
+                         c->line);
 }
 
 static enum dr_code read_file(struct people *p, const char *text, const char *identity)
 {
-    char *clean = NULL;
+    char *clean = nullptr;
     char separators[] = DR_CSV_SEPARATORS;
-    struct dr_csv c = {0};
+    struct dr_csv c = {};
     DR_TRY(dr_text_decode("the file", text, strlen(text), &clean, p->err));
     const struct dr_csv start = dr_csv_begin(clean, separators);
     p->unit = "line";
@@ -263,7 +266,7 @@ enum dr_code dr_subject_people_read(const struct dr_subject_map *map, const json
 {
     struct people p = {.map = map, .list = json_array(), .unit = "person", .err = err};
     enum dr_code rc = DR_OK;
-    if (identity != NULL && identity_index(map, identity) == NOT_THERE) {
+    if (identity != nullptr && identity_index(map, identity) == NOT_THERE) {
         rc = refuse_with_names(&p, "\"identity\" must be one of the map's");
     }
     if (rc == DR_OK && !json_is_array(given)) {
@@ -280,7 +283,7 @@ enum dr_code dr_subject_people_read(const struct dr_subject_map *map, const json
         dr_wrap(err, "people");
         json_decref(p.list);
     }
-    *out = rc == DR_OK ? p.list : NULL;
+    *out = rc == DR_OK ? p.list : nullptr;
     return rc;
 }
 
@@ -294,7 +297,7 @@ static enum dr_code add_word(const char *word, json_t *people, struct dr_err *er
         return dr_fail(err, DR_USAGE,
                        "name a person as IDENTITY=VALUE, such as email=ann@example.com");
     }
-    if (last == NULL || json_object_getn(last, word, len) != NULL) {
+    if (last == nullptr || json_object_getn(last, word, len) != nullptr) {
         last = json_object();
         DR_TRY(dr_json_add(people, last, err));
     }
@@ -307,19 +310,21 @@ enum dr_code dr_subject_people_given(const json_t *words, const char *path, json
                                      struct dr_err *err)
 {
     const size_t count = json_is_string(words) ? 1 : json_array_size(words);
-    DR_AUTO(secret) char *text = NULL;
-    *out = NULL;
-    if ((count == 0) == (path == NULL)) {
+    DR_AUTO(secret) char *text = nullptr;
+    *out = nullptr;
+    if ((count == 0) == (path == nullptr)) {
         return dr_fail(
             err, DR_USAGE,
             "name a person, as in email=ann@example.com, or else give --people-from FILE");
     }
-    if (path != NULL) {
+    if (path != nullptr) {
         DR_TRY(dr_draft_load_list(path, &text, err));
     }
     DR_AUTO(json)
-    json_t *people = path == NULL ? json_array() : text != NULL ? dr_csv_text_json(text) : NULL;
-    if (people == NULL) {
+    json_t *people = path == nullptr   ? json_array()
+                     : text != nullptr ? dr_csv_text_json(text)
+                                       : nullptr;
+    if (people == nullptr) {
         return dr_fail_text(err);
     }
     for (size_t i = 0; i < count; i++) {

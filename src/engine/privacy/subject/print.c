@@ -85,8 +85,8 @@ static bool add_wrapped(const json_t *value, struct dr_str *out)
 {
     char when[TEXT_BYTES];
     int64_t ms = 0;
-    void *only = json_object_size(value) == 1 ? json_object_iter((json_t *)value) : NULL;
-    if (only == NULL || json_object_iter_key(only)[0] != '$') {
+    void *only = json_object_size(value) == 1 ? json_object_iter((json_t *)value) : nullptr;
+    if (only == nullptr || json_object_iter_key(only)[0] != '$') {
         return false;
     }
     if (dr_parse_i64(dr_json_get_string(json_object_get(value, "$date"), "$numberLong"), &ms)) {

@@ -30,7 +30,7 @@ enum { NAME_BYTES = 1024, DIGITS_IN_NAME_MAX = 3 };
 enum dr_code dr_review_load(const char *path, char **text_out, struct dr_err *err)
 {
     DR_AUTO(free) char *beside = dr_asprintf("%s" DR_REVIEW_SUFFIX, path);
-    *text_out = NULL;
+    *text_out = nullptr;
     const enum dr_code rc = dr_text_load(beside, DR_YAML_BYTES_MAX, text_out, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
@@ -41,21 +41,21 @@ enum dr_code dr_review_load(const char *path, char **text_out, struct dr_err *er
 /* What has another shape than SCHEMA equals no column, and so counts as not reviewed. */
 enum dr_code dr_review_parse(struct dr_subject_map *map, const char *text, struct dr_err *err)
 {
-    struct dr_yaml *file = NULL;
+    struct dr_yaml *file = nullptr;
     const char *name = dr_arena_printf(map->arena, "%s" DR_REVIEW_SUFFIX, map->name);
-    if (text != NULL && dr_yaml_parse(name, text, &file, err) != DR_OK) {
+    if (text != nullptr && dr_yaml_parse(name, text, &file, err) != DR_OK) {
         dr_wrap(err, "correct this file, or delete it and run drover subject review");
         return DR_INPUT;
     }
-    map->reviewed = file != NULL ? json_incref(dr_yaml_root(file)) : NULL;
+    map->reviewed = file != nullptr ? json_incref(dr_yaml_root(file)) : nullptr;
     dr_yaml_destroy(file);
     return DR_OK;
 }
 
 enum dr_code dr_review_add_map(json_t *job, const char *path, struct dr_err *err)
 {
-    DR_AUTO(secret) char *text = NULL;
-    DR_AUTO(free) char *reviewed = NULL;
+    DR_AUTO(secret) char *text = nullptr;
+    DR_AUTO(free) char *reviewed = nullptr;
     if (dr_text_load(path, DR_YAML_BYTES_MAX, &text, err) != DR_OK ||
         dr_review_load(path, &reviewed, err) != DR_OK) {
         return DR_INPUT;
@@ -64,7 +64,8 @@ enum dr_code dr_review_add_map(json_t *job, const char *path, struct dr_err *err
             job, json_pack("{s:s, s:s}", "map", text, "map_name", dr_text_source(path))) != 0) {
         return dr_fail(err, DR_INPUT, "%s: the map or its name is not UTF-8", dr_text_source(path));
     }
-    return reviewed != NULL ? dr_json_set(job, "map_reviewed", json_string(reviewed), err) : DR_OK;
+    return reviewed != nullptr ? dr_json_set(job, "map_reviewed", json_string(reviewed), err)
+                               : DR_OK;
 }
 
 /* ---- what the map says ---- */
@@ -81,7 +82,7 @@ static void add_place(json_t *scope, const struct dr_subject_place *p, const cha
 static void add_links(json_t *scope, const struct dr_subject_map *map,
                       const struct dr_subject_place *place)
 {
-    const struct dr_subject_place anywhere = {0};
+    const struct dr_subject_place anywhere = {};
     for (uint32_t i = 0; i < map->link_count; i++) {
         const struct dr_subject_link *link = &map->link[i];
         if (strcmp(link->url, place->url) != 0) {
@@ -90,7 +91,7 @@ static void add_links(json_t *scope, const struct dr_subject_map *map,
         if (link->meaning != DR_SUBJECT_OWNER && link->meaning != DR_SUBJECT_SAME_PERSON) {
             add_place(scope, &anywhere, link->table,
                       json_pack("{s:[s], s:b}", "mentions", link->column, "only_mentions", true));
-        } else if (link->to_table != NULL || link->identity != NULL) {
+        } else if (link->to_table != nullptr || link->identity != nullptr) {
             add_place(scope, &anywhere, link->goes_up ? link->to_table : link->table,
                       json_object());
         }
@@ -111,19 +112,19 @@ json_t *dr_review_scope(const struct dr_subject_map *map, const struct dr_subjec
             continue;
         }
         if (i < place->index || !p->traits->has_outline) {
-            return NULL;
+            return nullptr;
         }
         const bool has_own = !is_sql || dr_store_describe(p->url)->identity.is_server_wide;
         (void)json_object_set(json_object_get(scope, "databases"),
                               has_own ? dr_or_empty(p->database) : "", json_true());
-        if (p->link == NULL && !p->only_gives_values) {
+        if (p->link == nullptr && !p->only_gives_values) {
             add_place(scope, p, p->table,
                       json_pack("{s:O*, s:O*, s:b}", "mask", p->mask, "mentions", p->mentions,
                                 "only_mentions", p->only_lists_mentions));
         }
         for (size_t k = 0; k < json_array_size(p->relations); k++) {
             const char *child = dr_json_get_text(json_array_get(p->relations, k), "table");
-            add_place(scope, p, child != NULL ? child : p->table, json_object());
+            add_place(scope, p, child != nullptr ? child : p->table, json_object());
         }
     }
     add_links(scope, map, place);
@@ -136,7 +137,7 @@ void dr_review_add_fields(json_t *scope, const struct dr_subject_place *place,
     json_t *columns = json_array();
     for (size_t i = 0; i < fields->count; i++) {
         dr_json_push(&columns,
-                     dr_outline_column(dr_set_key(fields, i, NULL), "other", true, false, 0));
+                     dr_outline_column(dr_set_key(fields, i, nullptr), "other", true, false, 0));
     }
     add_place(scope, place, place->table, json_pack("{s:o}", "columns", columns));
 }
@@ -154,7 +155,7 @@ bool dr_review_covers(const json_t *names, const char *column)
 
 void dr_review_cut_path(char *path)
 {
-    for (char *dot = strchr(path, '.'); dot != NULL; dot = strchr(dot + 1, '.')) {
+    for (char *dot = strchr(path, '.'); dot != nullptr; dot = strchr(dot + 1, '.')) {
         size_t digits = 0;
         for (const char *at = dot + 1; *at != '\0' && *at != '.'; at++) {
             digits += isdigit((unsigned char)*at) != 0;
@@ -194,7 +195,7 @@ static json_t *find_table(const struct comparison *c, const json_t *of)
     char buffer[NAME_BYTES];
     const char *wanted = name_table(c, of, "table", buffer), *name;
     json_t *exact = json_object_get(c->by_name, wanted), *table;
-    json_object_foreach(exact == NULL ? c->by_name : NULL, name, table)
+    json_object_foreach(exact == nullptr ? c->by_name : nullptr, name, table)
     {
         if (strcasecmp(name, wanted) == 0) {
             return table;
@@ -265,7 +266,7 @@ static bool describe(const struct comparison *c, const json_t *table, const json
                                  : dr_json_get_flag(link, "is_reset") ? ", is reset"
                                                                       : "");
         if (dr_json_lists(json_object_get(link, "columns"), dr_json_get_string(column, "name")) &&
-            strstr(dr_str_text(out), text) == NULL) { /* each partition may repeat it */
+            strstr(dr_str_text(out), text) == nullptr) { /* each partition may repeat it */
             dr_str_add(out, text);
             refers |= dr_json_get_flag(find_table(c, link), "is_reached");
         }
@@ -307,7 +308,7 @@ static bool check_masks(const struct comparison *c, const json_t *table, const c
     json_t *place;
     json_array_foreach(json_object_get(table, "places"), i, place)
     {
-        masks += json_object_get(place, "mask") != NULL;
+        masks += json_object_get(place, "mask") != nullptr;
         covering += dr_review_covers(json_object_get(place, "mask"), column);
     }
     if (covering < masks) {
@@ -326,10 +327,11 @@ static bool is_excused(const struct comparison *c, const json_t *table, const ch
     char *name = dr_asprintf("%s.%s.%s", database, dr_json_get_string(table, "name"), column);
     const char *first = name + strlen(name) - strlen(column) - is_new;
     bool is_listed = false;
-    for (char *end = name + strlen(name); end != NULL && end >= first; end = strrchr(name, '.')) {
+    for (char *end = name + strlen(name); end != nullptr && end >= first;
+         end = strrchr(name, '.')) {
         *end = '\0';
-        is_listed |= json_object_get(reasons, name) != NULL ||
-                     json_object_get(reasons, name + strlen(database) + 1) != NULL;
+        is_listed |= json_object_get(reasons, name) != nullptr ||
+                     json_object_get(reasons, name + strlen(database) + 1) != nullptr;
     }
     return is_listed;
 }
@@ -342,12 +344,12 @@ static void compare_table(const struct comparison *c, const char *name, const js
     size_t i;
     json_array_foreach(json_object_get(table, "columns"), i, column)
     {
-        DR_AUTO(str) struct dr_str line = {0};
+        DR_AUTO(str) struct dr_str line = {};
         DR_AUTO(free) char *path = dr_strdup(dr_json_get_string(column, "name"));
         if (!is_sql) {
             dr_review_cut_path(path);
         }
-        if (json_object_get(today, path) != NULL) {
+        if (json_object_get(today, path) != nullptr) {
             continue;
         }
         const bool refers = describe(c, table, column, &line);
@@ -356,7 +358,7 @@ static void compare_table(const struct comparison *c, const char *name, const js
         if (strcmp(old, line.data) != 0 && (!is_decided || refers || strstr(old, REFERS))) {
             const bool touches = refers || strstr(old, REFERS) || !json_is_object(reviewed) ||
                                  dr_json_get_flag(table, "is_reached") ||
-                                 (before == NULL && !c->has_foreign_keys) ||
+                                 (before == nullptr && !c->has_foreign_keys) ||
                                  sounds_personal(c, table, column);
             report(c, touches ? &c->out->unreviewed : &c->out->unrelated, table, path);
         }
@@ -383,7 +385,7 @@ enum dr_code dr_review_compare(const char *url, const json_t *scope, struct dr_r
     }
     json_object_foreach(json_object_get(scope, "databases"), name, ignored)
     {
-        DR_AUTO(json) json_t *outline = NULL;
+        DR_AUTO(json) json_t *outline = nullptr;
         DR_TRY(dr_outline_read(url, name, named, false, &outline, err));
         dr_copy_text(usual, sizeof usual, dr_json_get_string(outline, "database"));
         (void)json_array_extend(tables, json_object_get(outline, "tables"));
@@ -402,7 +404,7 @@ enum dr_code dr_review_compare(const char *url, const json_t *scope, struct dr_r
     {
         compare_table(&c, name, table);
     }
-    return out->schema != NULL && out->unreviewed != NULL ? DR_OK : dr_fail_text(err);
+    return out->schema != nullptr && out->unreviewed != nullptr ? DR_OK : dr_fail_text(err);
 }
 
 void dr_review_fini(struct dr_review *r)

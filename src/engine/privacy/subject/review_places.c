@@ -17,20 +17,20 @@ static const char recorded_keys[] =
 
 static void add_setting(json_t **settings, const char *key, const json_t *value)
 {
-    DR_AUTO(free) char *text = json_is_string(value) ? NULL : dr_json_text(value);
-    for (char *at = text; at != NULL && *at != '\0'; at++) {
+    DR_AUTO(free) char *text = json_is_string(value) ? nullptr : dr_json_text(value);
+    for (char *at = text; at != nullptr && *at != '\0'; at++) {
         if (*at == '"') {
             *at = '\''; /* so the file needs no backslashes */
         }
     }
-    dr_json_put(settings, key, json_string(text != NULL ? text : json_string_value(value)));
+    dr_json_put(settings, key, json_string(text != nullptr ? text : json_string_value(value)));
 }
 
 static json_t *describe_place(const json_t *place, const char *store, const char *parent)
 {
     const json_t *mask = json_object_get(place, "mask");
     json_t *settings = json_pack("{s:s*, s:s*, s:s}", "store", store, "parent", parent, "action",
-                                 mask != NULL ? "mask" : "delete");
+                                 mask != nullptr ? "mask" : "delete");
     if (json_is_string(place)) {
         add_setting(&settings, "action", place);
     }
@@ -51,11 +51,11 @@ static json_t *describe_place(const json_t *place, const char *store, const char
 static void add_places(json_t **all, const json_t *places, const char *parent)
 {
     DR_JSON_MEMBERS (name, place, places) {
-        const char *store = parent != NULL
+        const char *store = parent != nullptr
                                 ? dr_json_get_text(json_object_get(*all, parent), "store")
                                 : dr_json_get_text(place, "store");
-        const bool is_named = store != NULL && strpbrk(store, ":/") == NULL;
-        dr_json_put(all, name, describe_place(place, is_named ? store : NULL, parent));
+        const bool is_named = store != nullptr && strpbrk(store, ":/") == nullptr;
+        dr_json_put(all, name, describe_place(place, is_named ? store : nullptr, parent));
         add_places(all, json_object_get(place, "children"), name);
     }
 }
@@ -65,18 +65,18 @@ static void add_links(json_t **all, const struct dr_subject_map *map)
 {
     for (uint32_t i = 0; i < map->link_count; i++) {
         const struct dr_subject_link *link = &map->link[i];
-        const bool is_named = strpbrk(link->store, ":/") == NULL;
+        const bool is_named = strpbrk(link->store, ":/") == nullptr;
         json_t *settings =
-            json_pack("{s:s*, s:s, s:s*}", "store", is_named ? link->store : NULL, "meaning",
+            json_pack("{s:s*, s:s, s:s*}", "store", is_named ? link->store : nullptr, "meaning",
                       dr_subject_meaning_name(link->meaning), "confirmed_by", link->confirmed_by);
-        if (link->to_table != NULL) {
+        if (link->to_table != nullptr) {
             dr_json_put(&settings, "to", json_sprintf("%s.%s", link->to_table, link->to_column));
-        } else if (link->identity != NULL) {
+        } else if (link->identity != nullptr) {
             dr_json_put(&settings, "to", json_string(link->identity));
         }
-        DR_AUTO(str) struct dr_str name = {0};
+        DR_AUTO(str) struct dr_str name = {};
         dr_str_addf(&name, "link %s %s", is_named ? link->store : "of", link->name);
-        if (link->when != NULL) {
+        if (link->when != nullptr) {
             dr_str_addc(&name, ' ');
             dr_json_append(&name, link->when);
         }
@@ -87,7 +87,7 @@ static void add_links(json_t **all, const struct dr_subject_map *map)
 json_t *dr_review_places(const struct dr_subject_map *map)
 {
     json_t *all = json_object();
-    add_places(&all, json_object_get(map->json, "places"), NULL);
+    add_places(&all, json_object_get(map->json, "places"), nullptr);
     add_links(&all, map);
     return all;
 }
@@ -103,29 +103,30 @@ static void compare_place(const char *name, const json_t *before, const json_t *
         }
     }
     DR_JSON_MEMBERS (key, value, today) {
-        if (json_object_get(before, key) == NULL &&
+        if (json_object_get(before, key) == nullptr &&
             strncmp(key, MASK_PREFIX, strlen(MASK_PREFIX)) != 0) {
             dr_json_push(&keys, json_string(key));
         }
     }
-    const char *store = dr_json_get_text(today != NULL ? today : before, "store");
+    const char *store = dr_json_get_text(today != nullptr ? today : before, "store");
     if (json_array_size(keys) > 0) {
-        dr_json_push(rows, json_pack("{s:s, s:s, s:s, s:O}", "store", store != NULL ? store : "map",
-                                     "database", "places", "table", name, "columns", keys));
+        dr_json_push(rows,
+                     json_pack("{s:s, s:s, s:s, s:O}", "store", store != nullptr ? store : "map",
+                               "database", "places", "table", name, "columns", keys));
     }
 }
 
 json_t *dr_review_compare_places(const struct dr_subject_map *map)
 {
     const json_t *before = json_object_get(map->reviewed, DR_REVIEW_PLACES);
-    DR_AUTO(json) json_t *today = map->reviewed != NULL ? dr_review_places(map) : NULL;
+    DR_AUTO(json) json_t *today = map->reviewed != nullptr ? dr_review_places(map) : nullptr;
     json_t *rows = json_array();
     DR_JSON_MEMBERS (name, place, today) {
         compare_place(name, json_object_get(before, name), place, &rows);
     }
     DR_JSON_MEMBERS (name, place, before) {
-        if (json_object_get(today, name) == NULL) {
-            compare_place(name, place, NULL, &rows);
+        if (json_object_get(today, name) == nullptr) {
+            compare_place(name, place, nullptr, &rows);
         }
     }
     return rows;

@@ -13,6 +13,6 @@ void dr_subject_service_register(const struct dr_subject_service *service)
 
 const struct dr_subject_service *dr_subject_service(void)
 {
-    assert(registered != NULL);
+    assert(registered != nullptr);
     return registered;
 }

@@ -31,7 +31,7 @@ enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err)
 static bool take_binary(const json_t *binary, erasure_take take, void *arg)
 {
     const char *encoded = dr_json_get_text(binary, "base64");
-    if (encoded == NULL) {
+    if (encoded == nullptr) {
         return false;
     }
     uint8_t bytes[BINARY_BYTES_MAX];
@@ -54,7 +54,7 @@ static bool take_binary(const json_t *binary, erasure_take take, void *arg)
 static size_t length_without_zero_fraction(const char *text)
 {
     const char *point = strchr(text, '.');
-    if (point != NULL && point[1 + strspn(point + 1, "0")] == '\0') {
+    if (point != nullptr && point[1 + strspn(point + 1, "0")] == '\0') {
         return (size_t)(point - text);
     }
     return strlen(text);
@@ -67,7 +67,7 @@ static bool take_wrapped(const json_t *value, erasure_take take, void *arg)
                                            "$numberDecimal"};
     for (size_t i = 0; i < sizeof wrappers / sizeof wrappers[0]; i++) {
         const char *text = dr_json_get_text(value, wrappers[i]);
-        if (text != NULL) {
+        if (text != nullptr) {
             return take(arg, text, length_without_zero_fraction(text));
         }
     }
@@ -107,7 +107,7 @@ const char *erasure_split_path(const char *path, char name_out[ERASURE_NAME_BYTE
 // NOLINTNEXTLINE(misc-no-recursion)
 static bool take_path(const json_t *value, const char *path, erasure_take take, void *arg)
 {
-    if (value == NULL) {
+    if (value == nullptr) {
         return false;
     }
     if (json_is_array(value)) {
@@ -122,7 +122,7 @@ static bool take_path(const json_t *value, const char *path, erasure_take take, 
         return erasure_json_value(value, take, arg);
     }
     const json_t *member = json_object_get(value, path); /* a name may have dots */
-    if (member != NULL) {
+    if (member != nullptr) {
         return take_path(member, "", take, arg);
     }
     char name[ERASURE_NAME_BYTES];
@@ -135,7 +135,7 @@ static bool take_path(const json_t *value, const char *path, erasure_take take, 
 /* An SQLite archive of format 1 only numbers its columns. The place knows their names. */
 static bool lacks_column_names(const struct dr_sql_shape *shape)
 {
-    return shape->column_count > 0 && shape->column[0].type == NULL &&
+    return shape->column_count > 0 && shape->column[0].type == nullptr &&
            strcmp(shape->column[0].name, "column_1") == 0;
 }
 
@@ -147,12 +147,12 @@ static bool is_called_like(const struct erasure_item *item, const char *archived
     if (strcasecmp(archived, name) == 0) {
         return true;
     }
-    if (item->fit == NULL || shape->schema == NULL) {
+    if (item->fit == nullptr || shape->schema == nullptr) {
         return false;
     }
-    const struct dr_fit_location location = {item->fit, shape->schema, shape->table, NULL};
+    const struct dr_fit_location location = {item->fit, shape->schema, shape->table, nullptr};
     const char *renamed = dr_fit_column_name(&location, archived);
-    return renamed != NULL && strcasecmp(renamed, name) == 0;
+    return renamed != nullptr && strcasecmp(renamed, name) == 0;
 }
 
 /* An exact name wins over a similar one. In the archive of an update, the column with the new value
@@ -162,19 +162,20 @@ const struct dr_value *erasure_item_column(const struct erasure_item *item, cons
 {
     const struct dr_sql_shape *shape = &item->row->table->shape;
     const size_t listed_count = lacks_column_names(shape) ? item->columns.count : 0;
-    const struct dr_sql_column *found = NULL;
+    const struct dr_sql_column *found = nullptr;
     for (uint32_t i = 0; i < shape->column_count; i++) {
         const struct dr_sql_column *column = &shape->column[i];
         const char *archived = column->name;
-        if (i < listed_count && item->columns.name[i] != NULL) {
+        if (i < listed_count && item->columns.name[i] != nullptr) {
             archived = item->columns.name[i];
         }
         bool is_better = false;
-        if (column->after != NULL) {
-            is_better = item->is_after && found != NULL && strcmp(column->after, found->name) == 0;
+        if (column->after != nullptr) {
+            is_better =
+                item->is_after && found != nullptr && strcmp(column->after, found->name) == 0;
         } else if (strcmp(archived, name) == 0) {
             is_better = true;
-        } else if (found == NULL) {
+        } else if (found == nullptr) {
             is_better = is_called_like(item, archived, name);
         }
         if (is_better) {
@@ -182,11 +183,11 @@ const struct dr_value *erasure_item_column(const struct erasure_item *item, cons
             *column_out = i;
         }
     }
-    if (found == NULL) {
-        return NULL;
+    if (found == nullptr) {
+        return nullptr;
     }
     const struct dr_value *value = &item->row->value[*column_out];
-    return value->type != DR_V_NULL ? value : NULL;
+    return value->type != DR_V_NULL ? value : nullptr;
 }
 
 /* The JSON in a column, as a new reference; or NULL. */
@@ -194,8 +195,8 @@ static json_t *parse_column(struct erasure_item *item, const char *name)
 {
     uint32_t column = 0;
     const struct dr_value *v = erasure_item_column(item, name, &column);
-    if (v == NULL || v->type != DR_V_TEXT) {
-        return NULL;
+    if (v == nullptr || v->type != DR_V_TEXT) {
+        return nullptr;
     }
     return dr_json_of_span((struct dr_json_span){v->data, v->len});
 }
@@ -218,7 +219,7 @@ static bool take_elements(struct dr_str *text, erasure_take take, void *arg)
     size_t bytes = 0;
     bool is_quoted = false;
     for (const char *at = text->data; *at != '\0'; at++) {
-        const bool ends_element = !is_quoted && strchr("{,}", *at) != NULL;
+        const bool ends_element = !is_quoted && strchr("{,}", *at) != nullptr;
         if (ends_element) {
             if (bytes > 0 && take(arg, element, bytes)) {
                 return true;
@@ -241,11 +242,11 @@ static bool take_cell(struct erasure_item *item, uint32_t column, erasure_take t
 {
     const struct dr_archived_table *table = item->row->table;
     const char *declared = table->shape.column[column].type;
-    const char *type = declared != NULL ? declared : "";
+    const char *type = declared != nullptr ? declared : "";
     struct dr_str *text = &item->text;
     dr_str_clear(text);
     dr_cell_add_text(table, column, &item->row->value[column], text);
-    if (strstr(type, "[]") != NULL && dr_str_text(text)[0] == '{') {
+    if (strstr(type, "[]") != nullptr && dr_str_text(text)[0] == '{') {
         return take_elements(text, take, arg);
     }
     size_t bytes = text->len;
@@ -265,8 +266,9 @@ static bool take_field_named_like_key(struct erasure_item *item, const char *pat
         return false;
     }
     const struct dr_store_description *store = dr_store_describe_name(table->engine);
-    const struct dr_store_subject *traits = store != NULL ? store->subject : NULL;
-    if (traits == NULL || traits->fields_member == NULL || strcmp(path, traits->key_field) != 0) {
+    const struct dr_store_subject *traits = store != nullptr ? store->subject : nullptr;
+    if (traits == nullptr || traits->fields_member == nullptr ||
+        strcmp(path, traits->key_field) != 0) {
         return false;
     }
     DR_AUTO(json) json_t *fields = parse_column(item, traits->fields_member);
@@ -278,7 +280,7 @@ static bool find_named_column(const struct erasure_item *item, const char *path,
                               uint32_t *column_out)
 {
     const struct dr_value *value = erasure_item_column(item, path, column_out);
-    if (value != NULL) {
+    if (value != nullptr) {
         return true;
     }
     char name[ERASURE_NAME_BYTES];
@@ -286,7 +288,7 @@ static bool find_named_column(const struct erasure_item *item, const char *path,
     if (rest[0] != '\0') {
         return false;
     }
-    return erasure_item_column(item, name, column_out) != NULL;
+    return erasure_item_column(item, name, column_out) != nullptr;
 }
 
 static bool take_from_columns(struct erasure_item *item, const char *path, erasure_take take,
@@ -303,7 +305,7 @@ static bool take_from_columns(struct erasure_item *item, const char *path, erasu
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg)
 {
     if (item->row->table->kind == DR_ARCHIVED_DOCUMENT) {
-        if (item->document == NULL) {
+        if (item->document == nullptr) {
             item->document = parse_column(item, "document");
         }
         return take_path(item->document, path, take, arg);
@@ -321,5 +323,5 @@ static bool take_any(void *arg, const char *value, size_t bytes)
 
 bool erasure_item_has(struct erasure_item *item, const char *path)
 {
-    return erasure_item_values(item, path, take_any, NULL);
+    return erasure_item_values(item, path, take_any, nullptr);
 }

@@ -18,14 +18,14 @@ bool erasure_place_has_table(const struct erasure_place *place,
                              const struct dr_archived_table *table)
 {
     const char *name = place->table;
-    if (name == NULL) {
+    if (name == nullptr) {
         return table->kind == DR_ARCHIVED_KEY || table->kind == DR_ARCHIVED_OBJECT;
     }
     if (erasure_place_is_named(place, table->shape.table) ||
         erasure_place_is_named(place, table->shown)) {
         return true;
     }
-    const char *schema = table->shape.schema != NULL ? table->shape.schema : "";
+    const char *schema = table->shape.schema != nullptr ? table->shape.schema : "";
     const size_t bytes = strlen(schema);
     const bool starts_with_schema = strncmp(name, schema, bytes) == 0 && name[bytes] == '.';
     return starts_with_schema && strcmp(name + bytes + 1, table->shape.table) == 0;
@@ -41,16 +41,16 @@ static bool is_escape(const char *template)
 static bool has_values_of(const struct tombstones *m, const char *identifier, size_t bytes)
 {
     const struct erasure_set *set = erasure_sets_findn(&m->sets, identifier, bytes);
-    if (set != NULL && set->count > 0) {
+    if (set != nullptr && set->count > 0) {
         return true;
     }
-    return erasure_sets_findn(&m->shared, identifier, bytes) != NULL;
+    return erasure_sets_findn(&m->shared, identifier, bytes) != nullptr;
 }
 
 /* Whether the record has values of each identifier in the template, which may be NULL. */
 static bool has_sets_for(const struct tombstones *m, const char *template)
 {
-    for (const char *at = template; at != NULL && *at != '\0'; at++) {
+    for (const char *at = template; at != nullptr && *at != '\0'; at++) {
         if (*at == '{') {
             const size_t bytes = strcspn(at + 1, "}");
             if (!has_values_of(m, at + 1, bytes)) {
@@ -109,7 +109,7 @@ static bool is_member(const struct attempt *a, const char *name, const char *val
 {
     char hash[DR_KEYED_HASH_BYTES];
     const struct erasure_set *set = erasure_sets_find(&a->tombstones->sets, name);
-    if ((set == NULL && !a->is_part) || bytes > ERASURE_VALUE_BYTES_MAX) {
+    if ((set == nullptr && !a->is_part) || bytes > ERASURE_VALUE_BYTES_MAX) {
         return false;
     }
     char folded[ERASURE_VALUE_BYTES_MAX];
@@ -133,7 +133,7 @@ static bool is_member(const struct attempt *a, const char *name, const char *val
 
 static void note_fit(struct erasure_item *item, const char *name, const char *value, size_t bytes)
 {
-    if (item->fitting == NULL) {
+    if (item->fitting == nullptr) {
         item->fitting = json_object();
     }
     const int result = json_object_set_new(item->fitting, name, json_stringn_nocheck(value, bytes));
@@ -146,7 +146,7 @@ static bool fits(const struct attempt *a, const char *template, const char *text
  * the template. This saves most of the hashes. */
 static bool may_end_at(const char *rest, const char *text, size_t bytes, size_t n)
 {
-    const bool is_literal = rest[0] != '\0' && strchr("{*?\\", rest[0]) == NULL;
+    const bool is_literal = rest[0] != '\0' && strchr("{*?\\", rest[0]) == nullptr;
     return !is_literal || (n < bytes && text[n] == rest[0]);
 }
 
@@ -229,7 +229,7 @@ bool erasure_join(const struct erasure_place *place, const json_t *values, struc
     for (size_t i = 0; i < place->together.count; i++) {
         const char *own = place->together.name[i];
         const char *text = dr_json_get_text(values, own);
-        if (text == NULL) {
+        if (text == nullptr) {
             return false;
         }
         const char *separator = i > 0 ? "\n" : "";
@@ -243,8 +243,8 @@ bool erasure_join(const struct erasure_place *place, const json_t *values, struc
  * person's tenant with another's id is a third person. */
 static bool is_one_person(const struct attempt *a, const struct erasure_place *place)
 {
-    DR_AUTO(str) struct dr_str name = {0};
-    DR_AUTO(str) struct dr_str value = {0};
+    DR_AUTO(str) struct dr_str name = {};
+    DR_AUTO(str) struct dr_str value = {};
     const bool is_combined = erasure_join(place, a->item->fitting, &name, &value);
     if (!is_combined) {
         return true;
@@ -275,7 +275,7 @@ static bool other_identities_agree(const struct attempt *a, const struct erasure
         }
         if (erasure_item_has(item, f->path)) {
             has_value = true;
-            has_record |= erasure_sets_find(&a->tombstones->sets, f->text) != NULL;
+            has_record |= erasure_sets_find(&a->tombstones->sets, f->text) != nullptr;
         }
     }
     item->is_unconfirmed = has_value && !has_record;
@@ -296,7 +296,7 @@ bool erasure_item_has_key(struct erasure_item *item, const struct tombstones *to
     struct attempt a = {
         .item = item, .tombstones = tombstones, .template = erasure_text(place->gives, key)};
     item->columns = place->columns;
-    if (a.template == NULL || !place->is_person ||
+    if (a.template == nullptr || !place->is_person ||
         !erasure_place_has_table(place, item->row->table)) {
         return false;
     }
@@ -309,7 +309,7 @@ static bool has_other_key(struct attempt a, const struct erasure_place *place)
 {
     const struct tombstones *m = a.tombstones;
     const struct erasure_set *bound = erasure_sets_find(&m->bound, place->name);
-    if (bound == NULL || place->key == NULL || a.item->at == 0) {
+    if (bound == nullptr || place->key == nullptr || a.item->at == 0) {
         return false;
     }
     char hash[DR_KEYED_HASH_BYTES];
@@ -317,7 +317,7 @@ static bool has_other_key(struct attempt a, const struct erasure_place *place)
     (void)erasure_hash(m->stored.key, json_string_value(value), json_string_length(value), hash);
     char key_identifier[ERASURE_NAME_BYTES];
     (void)snprintf(key_identifier, sizeof key_identifier, "%s.%s", place->name, place->key);
-    if (!erasure_set_has(bound, hash) || erasure_sets_find(&m->sets, key_identifier) == NULL) {
+    if (!erasure_set_has(bound, hash) || erasure_sets_find(&m->sets, key_identifier) == nullptr) {
         return false;
     }
     a.template = key_identifier;
@@ -337,7 +337,7 @@ bool erasure_item_fits(struct erasure_item *item, const struct tombstones *tombs
     (void)json_object_clear(item->fitting);
     item->columns = place->columns;
     DR_EACH_FIELD (f, place->match) {
-        if (f->text == NULL || !path_fits(a, f->path, f->text)) {
+        if (f->text == nullptr || !path_fits(a, f->path, f->text)) {
             return false;
         }
     }
@@ -361,7 +361,7 @@ static bool is_unowned(const struct attempt *a, const char *value, size_t bytes)
     const char *identifier = a->template + 1;
     const struct erasure_set *set =
         erasure_sets_findn(&m->unowned, identifier, strcspn(identifier, "}"));
-    if (set == NULL || m->nearby == NULL || a->item->at > m->until) {
+    if (set == nullptr || m->nearby == nullptr || a->item->at > m->until) {
         return false;
     }
     char hash[DR_KEYED_HASH_BYTES];
@@ -372,7 +372,7 @@ static bool is_unowned(const struct attempt *a, const char *value, size_t bytes)
 static bool take_third_party(void *arg, const char *value, size_t bytes)
 {
     struct attempt a = *(const struct attempt *)arg;
-    for (; a.tombstones != NULL; a.tombstones = a.tombstones->next) {
+    for (; a.tombstones != nullptr; a.tombstones = a.tombstones->next) {
         if (fits(&a, a.template, value, bytes) || is_unowned(&a, value, bytes)) {
             return false;
         }
@@ -385,11 +385,11 @@ static bool take_third_party(void *arg, const char *value, size_t bytes)
 static bool field_may_name_other(struct erasure_item *item, const struct tombstones *list,
                                  const struct erasure_place *place, const struct erasure_field *f)
 {
-    if (f->text == NULL) {
+    if (f->text == nullptr) {
         return false;
     }
     struct attempt a = {.item = item, .tombstones = list, .template = f->text};
-    const bool is_constant = strchr(f->text, '{') == NULL;
+    const bool is_constant = strchr(f->text, '{') == nullptr;
     if (is_constant) {
         return path_fits(a, f->path, f->text);
     }
@@ -413,7 +413,7 @@ bool erasure_item_names_other(struct erasure_item *item, const struct tombstones
     if (place->together.count == 0) {
         return true;
     }
-    for (const struct tombstones *m = list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = list; m != nullptr; m = m->next) {
         if (erasure_item_fits(item, m, place)) {
             return false;
         }
@@ -487,7 +487,7 @@ void erasure_item_locate(struct erasure_item *item, const struct tombstones *tom
     DR_EACH_FIELD (f, place->match) {
         item->text.len = 0;
         const struct erasure_field *cleared = erasure_find(place->clears, f->path);
-        if (cleared == NULL) {
+        if (cleared == nullptr) {
             continue;
         }
         DR_AUTO(json) json_t *found = json_array();

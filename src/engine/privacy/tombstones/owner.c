@@ -24,7 +24,7 @@ enum erasure_owner erasure_item_owner(struct erasure_item *item, const struct to
         }
         const bool names_guest = way->names_guests && way->distance < place->distance;
         if ((way->names_owner || names_guest ||
-             (way->owner_identity != NULL &&
+             (way->owner_identity != nullptr &&
               dr_is_same_text(way->owner_identity, place->owner_identity))) &&
             way->distance < other->distance && erasure_item_names_other(item, list, way)) {
             other = way;

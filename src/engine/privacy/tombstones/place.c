@@ -17,26 +17,26 @@
 #include "base/words.h"
 
 static const char *const action_names[] = {
-    [ERASURE_NO_ACTION] = NULL, [ERASURE_DELETE] = "delete", [ERASURE_MASK] = "mask",
-    [ERASURE_KEEP] = "keep",    [ERASURE_CLEAR] = "clear",
+    [ERASURE_NO_ACTION] = nullptr, [ERASURE_DELETE] = "delete", [ERASURE_MASK] = "mask",
+    [ERASURE_KEEP] = "keep",       [ERASURE_CLEAR] = "clear",
 };
 
 /* ---- lists ---- */
 
 struct erasure_fields *erasure_fields_create(struct dr_arena *a)
 {
-    return dr_arena_memdup(a, &(struct erasure_fields){0}, sizeof(struct erasure_fields));
+    return dr_arena_memdup(a, &(struct erasure_fields){}, sizeof(struct erasure_fields));
 }
 
 struct erasure_field *erasure_first(const struct erasure_fields *list)
 {
-    return list != NULL ? list->first : NULL;
+    return list != nullptr ? list->first : nullptr;
 }
 
 struct erasure_field *erasure_find(const struct erasure_fields *list, const char *path)
 {
     struct erasure_field *f = erasure_first(list);
-    while (f != NULL && !dr_is_same_text(f->path, path)) {
+    while (f != nullptr && !dr_is_same_text(f->path, path)) {
         f = f->next;
     }
     return f;
@@ -45,22 +45,22 @@ struct erasure_field *erasure_find(const struct erasure_fields *list, const char
 const char *erasure_text(const struct erasure_fields *list, const char *path)
 {
     const struct erasure_field *f = erasure_find(list, path);
-    return f != NULL ? f->text : NULL;
+    return f != nullptr ? f->text : nullptr;
 }
 
 struct erasure_field *erasure_put(struct dr_arena *a, struct erasure_fields *list, const char *path,
                                   const char *text)
 {
     struct erasure_field **link = &list->first;
-    while (*link != NULL && strcmp((*link)->path, path) != 0) {
+    while (*link != nullptr && strcmp((*link)->path, path) != 0) {
         link = &(*link)->next;
     }
-    if (*link == NULL) {
+    if (*link == nullptr) {
         *link = dr_arena_memdup(a, &(struct erasure_field){.path = path}, sizeof **link);
     }
     struct erasure_field *field = *link;
-    field->text = NULL;
-    if (text != NULL) {
+    field->text = nullptr;
+    if (text != nullptr) {
         field->text = dr_arena_strdup(a, text);
     }
     return field;
@@ -75,10 +75,10 @@ void erasure_names_add(struct dr_arena *a, struct erasure_names *names, const ch
 struct erasure_place *erasure_places_add(struct dr_arena *a, struct erasure_place **list,
                                          struct erasure_place place)
 {
-    while (*list != NULL) {
+    while (*list != nullptr) {
         list = &(*list)->next;
     }
-    place.next = NULL;
+    place.next = nullptr;
     *list = dr_arena_memdup(a, &place, sizeof place);
     return *list;
 }
@@ -108,8 +108,8 @@ void erasure_place_add_alias(struct dr_arena *a, struct erasure_place *place, co
 /* NULL for a missing object, which differs from an empty one in `unique`. */
 static struct erasure_fields *parse_fields(struct dr_arena *a, json_t *object)
 {
-    if (object == NULL) {
-        return NULL;
+    if (object == nullptr) {
+        return nullptr;
     }
     struct erasure_fields *list = erasure_fields_create(a);
     DR_JSON_MEMBERS (path, value, object) {
@@ -122,7 +122,7 @@ static struct erasure_fields *parse_fields(struct dr_arena *a, json_t *object)
 
 static struct erasure_names parse_names(struct dr_arena *a, const json_t *list)
 {
-    struct erasure_names names = {0};
+    struct erasure_names names = {};
     DR_JSON_EACH (name, list) {
         erasure_names_add(a, &names, json_string_value(name));
     }
@@ -160,7 +160,7 @@ static struct erasure_place parse_place(struct dr_arena *a, const json_t *stored
     p.columns = parse_names(a, json_object_get(stored, "columns"));
     p.aliases = parse_names(a, json_object_get(stored, "aliases"));
 
-    p.is_lookup = json_object_get(stored, "person") != NULL;
+    p.is_lookup = json_object_get(stored, "person") != nullptr;
     p.is_person = dr_json_get_flag(stored, "person");
     p.is_key_final = dr_json_get_flag(stored, "key_is_final");
     p.names_owner = dr_json_get_flag(stored, "owner");
@@ -169,7 +169,7 @@ static struct erasure_place parse_place(struct dr_arena *a, const json_t *stored
     p.needs_parent = dr_json_get_flag(stored, "needs_parent");
     p.erases_shared = dr_json_has_text(stored, "sharing", "erase");
     p.keeps_shared = dr_json_has_text(stored, "sharing", "keep");
-    if (json_object_get(stored, "distance") != NULL) {
+    if (json_object_get(stored, "distance") != nullptr) {
         p.distance = dr_json_get_integer(stored, "distance");
     }
     return p;
@@ -177,7 +177,7 @@ static struct erasure_place parse_place(struct dr_arena *a, const json_t *stored
 
 struct erasure_place *erasure_places_parse(struct dr_arena *a, const json_t *list)
 {
-    struct erasure_place *first = NULL;
+    struct erasure_place *first = nullptr;
     struct erasure_place **end = &first;
     DR_JSON_EACH (stored, list) {
         struct erasure_place *added = erasure_places_add(a, end, parse_place(a, stored));
@@ -193,7 +193,7 @@ static json_t *field_json(const struct erasure_field *f)
     if (f->bytes > 0) {
         return json_integer((json_int_t)f->bytes);
     }
-    if (f->text != NULL) {
+    if (f->text != nullptr) {
         return json_string(f->text);
     }
     return json_boolean(f->flag);
@@ -203,7 +203,7 @@ static json_t *field_json(const struct erasure_field *f)
 
 static void put_fields(json_t **stored, const char *key, const struct erasure_fields *list)
 {
-    if (list == NULL) {
+    if (list == nullptr) {
         return;
     }
     json_t *object = json_object();
@@ -229,7 +229,7 @@ static void put_owner(json_t **stored, const struct erasure_place *p)
 {
     if (p->names_owner) {
         dr_json_put(stored, "owner", json_true());
-    } else if (p->owner_identity != NULL) {
+    } else if (p->owner_identity != nullptr) {
         (void)json_object_set_new(*stored, "owner", json_string(p->owner_identity));
     }
 }
@@ -252,7 +252,7 @@ static const char *sharing_name(const struct erasure_place *p)
     if (p->erases_shared) {
         return "erase";
     }
-    return p->keeps_shared ? "keep" : NULL;
+    return p->keeps_shared ? "keep" : nullptr;
 }
 
 static json_t *place_json(const struct erasure_place *p)

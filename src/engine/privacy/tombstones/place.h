@@ -66,7 +66,7 @@ struct erasure_place {
 };
 
 // NOLINTBEGIN(bugprone-macro-parentheses): the first argument is declared
-#define DR_EACH_PLACE(p, list) for (struct erasure_place *p = (list); p != NULL; p = p->next)
+#define DR_EACH_PLACE(p, list) for (struct erasure_place *p = (list); p != nullptr; p = p->next)
 #define DR_EACH_FIELD(f, list) for (struct erasure_field *f = erasure_first(list); f; f = f->next)
 // NOLINTEND(bugprone-macro-parentheses)
 

@@ -10,7 +10,7 @@
 bool erasure_set_next(const struct erasure_set *set, struct erasure_member *m)
 {
     uint64_t number = 0;
-    while (number == 0 && set != NULL && m->next < set->members.count) {
+    while (number == 0 && set != nullptr && m->next < set->members.count) {
         m->text = dr_set_key(&set->members, m->next++, &m->bytes);
         number = dr_set_get(&set->members, m->text, m->bytes);
     }
@@ -32,7 +32,7 @@ void erasure_set_add(struct erasure_set *set, const char *text)
 
 bool erasure_set_has(const struct erasure_set *set, const char *text)
 {
-    return set != NULL && dr_set_get(&set->members, text, strlen(text)) != 0;
+    return set != nullptr && dr_set_get(&set->members, text, strlen(text)) != 0;
 }
 
 bool erasure_set_remove(struct erasure_set *set, const char *text)
@@ -49,7 +49,7 @@ bool erasure_set_remove(struct erasure_set *set, const char *text)
 struct erasure_set *erasure_sets_findn(const struct erasure_sets *s, const char *name, size_t bytes)
 {
     struct erasure_set *set = s->first;
-    while (set != NULL && (strncmp(set->name, name, bytes) != 0 || set->name[bytes] != '\0')) {
+    while (set != nullptr && (strncmp(set->name, name, bytes) != 0 || set->name[bytes] != '\0')) {
         set = set->next;
     }
     return set;
@@ -57,16 +57,16 @@ struct erasure_set *erasure_sets_findn(const struct erasure_sets *s, const char 
 
 struct erasure_set *erasure_sets_find(const struct erasure_sets *s, const char *name)
 {
-    return name != NULL ? erasure_sets_findn(s, name, strlen(name)) : NULL;
+    return name != nullptr ? erasure_sets_findn(s, name, strlen(name)) : nullptr;
 }
 
 struct erasure_set *erasure_sets_open(struct erasure_sets *s, const char *name)
 {
     struct erasure_set **at = &s->first;
-    while (*at != NULL && strcmp((*at)->name, name) != 0) {
+    while (*at != nullptr && strcmp((*at)->name, name) != 0) {
         at = &(*at)->next;
     }
-    if (*at == NULL) {
+    if (*at == nullptr) {
         *at = dr_calloc(1, sizeof **at + strlen(name) + 1);
         memcpy((*at)->name, name, strlen(name) + 1);
     }
@@ -81,7 +81,7 @@ bool erasure_sets_have(const struct erasure_sets *s, const char *name, const cha
 dr_wall_ms erasure_sets_time(const struct erasure_sets *s, const char *name, const char *text)
 {
     const struct erasure_set *set = erasure_sets_find(s, name);
-    const uint64_t number = set != NULL ? dr_set_get(&set->members, text, strlen(text)) : 0;
+    const uint64_t number = set != nullptr ? dr_set_get(&set->members, text, strlen(text)) : 0;
     return number != 0 ? (dr_wall_ms)(number - BIAS) : 0;
 }
 
@@ -103,7 +103,7 @@ void erasure_sets_remove(struct erasure_sets *s, const struct erasure_set *gone)
 
 void erasure_sets_fini(struct erasure_sets *s)
 {
-    while (s->first != NULL) {
+    while (s->first != nullptr) {
         DR_AUTO(free) struct erasure_set *set = s->first;
         s->first = set->next;
         dr_set_fini(&set->members);

@@ -21,8 +21,8 @@ struct erasure_member {
 };
 
 // NOLINTBEGIN(bugprone-macro-parentheses): the first argument is declared
-#define DR_EACH_SET(s, sets) for (struct erasure_set *s = (sets)->first; s != NULL; s = s->next)
-#define DR_EACH_MEMBER(m, set) for (struct erasure_member m = {0}; erasure_set_next(set, &m);)
+#define DR_EACH_SET(s, sets) for (struct erasure_set *s = (sets)->first; s != nullptr; s = s->next)
+#define DR_EACH_MEMBER(m, set) for (struct erasure_member m = {}; erasure_set_next(set, &m);)
 // NOLINTEND(bugprone-macro-parentheses)
 bool erasure_set_next(const struct erasure_set *set, struct erasure_member *m);
 /* A known member keeps the later time. */

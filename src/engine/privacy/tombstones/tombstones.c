@@ -20,7 +20,7 @@ enum { DIGITS = DR_KEYED_HASH_BYTES - 1, MONTHS = 12, FEBRUARY = 1 };
 char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR_KEYED_HASH_BYTES])
 {
     char folded[ERASURE_VALUE_BYTES_MAX];
-    if (bytes > sizeof folded || memchr(value, '@', bytes) == NULL) {
+    if (bytes > sizeof folded || memchr(value, '@', bytes) == nullptr) {
         return dr_keyed_hash(key, value, bytes, out);
     }
     for (size_t i = 0; i < bytes; i++) {
@@ -44,7 +44,7 @@ void erasure_sets_add(struct erasure_sets *sets, const char *name, const char *k
                       const char *value, size_t bytes, dr_wall_ms until)
 {
     char hash[DR_KEYED_HASH_BYTES];
-    if (name != NULL && bytes > 0 && bytes <= ERASURE_VALUE_BYTES_MAX) {
+    if (name != nullptr && bytes > 0 && bytes <= ERASURE_VALUE_BYTES_MAX) {
         erasure_set_put(erasure_sets_open(sets, name), erasure_hash(key, value, bytes, hash),
                         DIGITS, until);
     }
@@ -53,7 +53,7 @@ void erasure_sets_add(struct erasure_sets *sets, const char *name, const char *k
 bool tombstones_have(const struct tombstones *list, const char *value, size_t bytes)
 {
     char hash[DR_KEYED_HASH_BYTES];
-    for (const struct tombstones *m = list; m != NULL; m = m->next) {
+    for (const struct tombstones *m = list; m != nullptr; m = m->next) {
         (void)erasure_hash(m->stored.key, value, bytes, hash);
         DR_EACH_SET (set, &m->sets) {
             if (erasure_set_has(set, hash)) {
@@ -106,7 +106,7 @@ static json_t *times_json(const struct erasure_sets *sets)
 static char *sets_text(const struct erasure_sets *sets, json_t *others)
 {
     DR_AUTO(json) json_t *packed = json_object();
-    DR_AUTO(str) struct dr_str all = {0};
+    DR_AUTO(str) struct dr_str all = {};
     DR_EACH_SET (set, sets) {
         dr_str_clear(&all);
         DR_EACH_MEMBER (hash, set) {
@@ -119,7 +119,7 @@ static char *sets_text(const struct erasure_sets *sets, json_t *others)
             dr_json_put(&packed, ERASURE_OTHERS, json_incref(others));
         }
     }
-    return packed == NULL || others == NULL ? NULL : dr_json_text(packed);
+    return packed == nullptr || others == nullptr ? nullptr : dr_json_text(packed);
 }
 
 enum dr_code tombstones_store(struct dr_queue *q, const struct tombstones *m, bool is_traced,
@@ -130,7 +130,7 @@ enum dr_code tombstones_store(struct dr_queue *q, const struct tombstones *m, bo
         dr_json_put(&others, parts[i].name, times_json(part_of(m, i)));
     }
     DR_AUTO(free) char *text = sets_text(&m->sets, others);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     return dr_queue_trace_erasure(q, m->stored.record.id, m->stored.hashes, text, is_traced, err);
@@ -138,7 +138,7 @@ enum dr_code tombstones_store(struct dr_queue *q, const struct tombstones *m, bo
 
 struct erasure_sets erasure_hash_values(const struct erasure_sets *values, const char *key)
 {
-    struct erasure_sets hashes = {0};
+    struct erasure_sets hashes = {};
     DR_EACH_SET (set, values) {
         DR_EACH_MEMBER (value, set) {
             erasure_sets_add(&hashes, set->name, key, value.text, value.bytes, value.time);
@@ -186,12 +186,12 @@ static char *hide_places(const json_t *places)
     for (size_t i = 0; i < json_array_size(places); i++) {
         json_t *place = json_copy(json_array_get(places, i));
         const char *store = dr_json_get_text(place, "store");
-        if (store != NULL) {
+        if (store != nullptr) {
             dr_json_put(&place, "store", json_string(dr_secret_hide_url(store, url, sizeof url)));
         }
         dr_json_push(&hidden, place);
     }
-    return hidden == NULL ? NULL : dr_json_text(hidden);
+    return hidden == nullptr ? nullptr : dr_json_text(hidden);
 }
 
 /* The same day of the next month, or the last day of that month. */
@@ -199,7 +199,7 @@ static dr_wall_ms one_month_after(dr_wall_ms at)
 {
     static const int days[MONTHS] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
     const time_t seconds = (time_t)(at / DR_SECOND_MS);
-    struct tm t = {0};
+    struct tm t = {};
     (void)gmtime_r(&seconds, &t);
     const int year = t.tm_year + 1900;
     const bool is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
@@ -213,7 +213,7 @@ static dr_wall_ms one_month_after(dr_wall_ms at)
 enum dr_code dr_erasure_draft(struct dr_queue *q, const struct dr_erasure_record *erasure,
                               struct dr_erasure_draft *out, struct dr_err *err)
 {
-    *out = (struct dr_erasure_draft){0};
+    *out = (struct dr_erasure_draft){};
     DR_TRY(dr_queue_hash_key(q, true, out->key, err));
     out->covers = erasure->covers;
     out->record.must_verify = erasure->must_verify;
@@ -222,7 +222,7 @@ enum dr_code dr_erasure_draft(struct dr_queue *q, const struct dr_erasure_record
     out->record.due_at = one_month_after(out->record.received_at);
     out->places = hide_places(erasure->places);
     out->hashes = hash_identifiers(erasure, out->key);
-    return out->places == NULL || out->hashes == NULL ? dr_fail_text(err) : DR_OK;
+    return out->places == nullptr || out->hashes == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* ---- loading ---- */
@@ -234,9 +234,9 @@ static enum dr_code parse_stored(const char *text, json_t **out, struct dr_err *
 
 static enum dr_code unpack_hashes(struct tombstones *m, struct dr_err *err)
 {
-    const char *name = NULL, *hash = NULL;
-    json_t *all = NULL, *time = NULL;
-    DR_AUTO(json) json_t *packed = NULL;
+    const char *name = nullptr, *hash = nullptr;
+    json_t *all = nullptr, *time = nullptr;
+    DR_AUTO(json) json_t *packed = nullptr;
     const enum dr_code rc = parse_stored(m->stored.hashes, &packed, err);
     const json_t *others = json_object_get(packed, ERASURE_OTHERS);
     for (size_t i = 0; i < PARTS; i++) {
@@ -265,7 +265,7 @@ enum dr_code tombstones_reset(struct tombstones *m, struct dr_err *err)
     erasure_sets_fini(&m->seen);
     const enum dr_code rc = unpack_hashes(m, err);
     DR_EACH_SET (set, &m->shared) {
-        erasure_sets_remove(&m->sets, strchr(set->name, '.') != NULL ? set : NULL);
+        erasure_sets_remove(&m->sets, strchr(set->name, '.') != nullptr ? set : nullptr);
     }
     return rc;
 }
@@ -294,8 +294,8 @@ static bool can_merge(const struct tombstones *a, const struct tombstones *b)
     if (a->stored.record.state == DR_ERASURE_OPEN || b->stored.record.state == DR_ERASURE_OPEN) {
         return false;
     }
-    return a->former.first == NULL && b->former.first == NULL && a->reused.first == NULL &&
-           b->reused.first == NULL && a->again.first == NULL && b->again.first == NULL &&
+    return a->former.first == nullptr && b->former.first == nullptr && a->reused.first == nullptr &&
+           b->reused.first == nullptr && a->again.first == nullptr && b->again.first == nullptr &&
            is_subset(&a->unowned, &b->unowned) && is_subset(&b->unowned, &a->unowned) &&
            strcmp(a->stored.key, b->stored.key) == 0 &&
            strcmp(a->stored.places, b->stored.places) == 0;
@@ -306,20 +306,20 @@ enum dr_code tombstones_add(struct dr_queue *q, const struct dr_erasure *e, bool
 {
     DR_AUTO(tombstones)
     struct tombstones *m = create_tombstones(e->done_at != 0 ? e->done_at : INT64_MAX);
-    struct tombstones *same = may_merge ? *list : NULL;
+    struct tombstones *same = may_merge ? *list : nullptr;
     DR_TRY(dr_queue_erasure_hashes(q, e->id, &m->stored, err));
     dr_identity_drop_changing(m->stored.places); /* or no two records would merge */
     m->stored.record = *e;
     DR_TRY(unpack_hashes(m, err));
-    while (same != NULL && !can_merge(same, m)) {
+    while (same != nullptr && !can_merge(same, m)) {
         same = same->next;
     }
-    if (same == NULL) {
+    if (same == nullptr) {
         DR_TRY(parse_stored(m->stored.places, &m->texts, err));
         m->places = erasure_places_parse(m->arena, m->texts);
         m->next = *list;
         *list = m;
-        m = NULL;
+        m = nullptr;
         return DR_OK;
     }
     same->until = m->until > same->until ? m->until : same->until;
@@ -337,7 +337,7 @@ enum dr_code tombstones_draft(const struct dr_erasure_record *erasure, struct er
     m->places = places;
     memset(m->stored.key, '0', sizeof m->stored.key - 1); /* these hashes are never stored */
     m->stored.hashes = hash_identifiers(erasure, m->stored.key);
-    return m->stored.hashes == NULL ? dr_fail_text(err) : unpack_hashes(m, err);
+    return m->stored.hashes == nullptr ? dr_fail_text(err) : unpack_hashes(m, err);
 }
 
 void tombstones_clear(struct tombstones *m)
@@ -350,7 +350,7 @@ void tombstones_clear(struct tombstones *m)
 
 void tombstones_destroy(struct tombstones *list)
 {
-    while (list != NULL) {
+    while (list != nullptr) {
         DR_AUTO(free) struct tombstones *m = list;
         list = m->next;
         dr_erasure_draft_fini(&m->stored);
@@ -367,21 +367,22 @@ void tombstones_destroy(struct tombstones *list)
 static bool is_nearby(const struct erasure_place *place, const struct erasure_origin *origin)
 {
     const char *url = place->store, *id = place->database_id;
-    return (url != NULL && origin->url != NULL && dr_url_is_same_location(url, origin->url)) ||
-           (id != NULL && origin->database_id != NULL &&
+    return (url != nullptr && origin->url != nullptr &&
+            dr_url_is_same_location(url, origin->url)) ||
+           (id != nullptr && origin->database_id != nullptr &&
             dr_identity_shares_word(id, origin->database_id));
 }
 
 static enum dr_code ask_aliases(struct dr_queue *q, const char *url, const char *table,
                                 json_t *list, struct dr_err *err)
 {
-    DR_AUTO(set) struct dr_set names = {0};
+    DR_AUTO(set) struct dr_set names = {};
     const struct dr_store_description *store = dr_store_describe(url);
-    if (store != NULL && store->subject != NULL && store->subject->find_aliases != NULL) {
+    if (store != nullptr && store->subject != nullptr && store->subject->find_aliases != nullptr) {
         DR_TRY(store->subject->find_aliases(q, url, table, &names, err));
     }
     for (size_t i = 0; i < names.count; i++) {
-        DR_TRY(dr_json_add(list, json_string(dr_set_key(&names, i, NULL)), err));
+        DR_TRY(dr_json_add(list, json_string(dr_set_key(&names, i, nullptr)), err));
     }
     return DR_OK;
 }
@@ -391,12 +392,12 @@ enum dr_code dr_erasure_find_aliases(struct dr_queue *q, const char *url, json_t
                                      struct dr_err *err)
 {
     DR_EACH_PLACE (place, places) {
-        const char *at = url != NULL ? url : place->store;
-        if (place->table == NULL) {
+        const char *at = url != nullptr ? url : place->store;
+        if (place->table == nullptr) {
             continue;
         }
         DR_AUTO(free) char *key = dr_asprintf("%s\n%s", at, place->table);
-        if (json_object_get(answers, key) == NULL) {
+        if (json_object_get(answers, key) == nullptr) {
             (void)json_object_set_new_nocheck(answers, key, json_array());
             DR_TRY(ask_aliases(q, at, place->table, json_object_get(answers, key), err));
         }
@@ -410,18 +411,18 @@ enum dr_code dr_erasure_find_aliases(struct dr_queue *q, const char *url, json_t
 bool tombstones_select(struct tombstones *list, const struct erasure_origin *origin)
 {
     bool is_any = false;
-    for (struct tombstones *m = list; m != NULL; m = m->next) {
+    for (struct tombstones *m = list; m != nullptr; m = m->next) {
         size_t count = 0, room = 0;
         dr_free(m->nearby);
-        m->nearby = NULL;
-        DR_EACH_PLACE (place, origin->at <= m->until ? m->places : NULL) {
+        m->nearby = nullptr;
+        DR_EACH_PLACE (place, origin->at <= m->until ? m->places : nullptr) {
             if (is_nearby(place, origin)) {
                 DR_ARRAY_GROW(m->nearby, count, room);
                 m->nearby[count++] = *place;
             }
         }
         for (size_t i = 0; i < count; i++) {
-            m->nearby[i].next = i + 1 < count ? &m->nearby[i + 1] : NULL;
+            m->nearby[i].next = i + 1 < count ? &m->nearby[i + 1] : nullptr;
         }
         is_any |= count > 0;
     }
@@ -431,8 +432,8 @@ bool tombstones_select(struct tombstones *list, const struct erasure_origin *ori
 enum dr_code tombstones_select_for(struct tombstones *list, struct dr_queue *q,
                                    const struct dr_op *op, bool *is_any_out, struct dr_err *err)
 {
-    struct dr_undo_facts facts = {0};
-    const enum dr_code rc = list == NULL ? DR_OK : dr_queue_undo_facts(q, op->id, &facts, err);
+    struct dr_undo_facts facts = {};
+    const enum dr_code rc = list == nullptr ? DR_OK : dr_queue_undo_facts(q, op->id, &facts, err);
     const struct erasure_origin origin = {op->store_url, facts.store.database, op->created_at};
     json_decref(facts.fit);
     *is_any_out = rc == DR_OK && tombstones_select(list, &origin);
@@ -445,11 +446,12 @@ static bool has_place(const struct erasure_place *place, const struct erasure_pl
 {
     const struct erasure_origin origin = {wanted->store, wanted->database_id, 0};
     bool has = false;
-    for (; !has && place != NULL; place = place->next) {
+    for (; !has && place != nullptr; place = place->next) {
         has = erasure_place_is_named(place, wanted->table) && is_nearby(place, &origin);
-        DR_EACH_FIELD (f, has ? match : NULL) {
+        DR_EACH_FIELD (f, has ? match : nullptr) {
             const char *compared = erasure_text(place->match, f->path);
-            has &= wanted->table != NULL ? compared != NULL : dr_is_same_text(compared, f->text);
+            has &=
+                wanted->table != nullptr ? compared != nullptr : dr_is_same_text(compared, f->text);
             has &= wanted->action == ERASURE_KEEP || place->action != ERASURE_KEEP;
         }
     }
@@ -458,7 +460,7 @@ static bool has_place(const struct erasure_place *place, const struct erasure_pl
 
 static enum dr_code read_places(struct dr_queue *q, int64_t id, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(erasure_draft) struct dr_erasure_draft d = {0};
+    DR_AUTO(erasure_draft) struct dr_erasure_draft d = {};
     DR_TRY(dr_queue_erasure_hashes(q, id, &d, err));
     return parse_stored(d.places, out, err);
 }
@@ -467,8 +469,8 @@ enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, const char 
                                   struct dr_address_plan *out, struct dr_err *err)
 {
     struct dr_erasure e;
-    struct dr_op op = {0};
-    DR_AUTO(json) json_t *places = NULL;
+    struct dr_op op = {};
+    DR_AUTO(json) json_t *places = nullptr;
     enum dr_code rc = dr_queue_erasure(q, op_id, &e, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
@@ -479,7 +481,7 @@ enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, const char 
     *out = (struct dr_address_plan){.op_id = op_id, .at = op.created_at};
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(ERASURE_VALUE_BYTES_MAX);
     DR_EACH_PLACE (place, erasure_places_parse(arena, places)) {
-        if (out->identity.database[0] == '\0' && place->database_id != NULL &&
+        if (out->identity.database[0] == '\0' && place->database_id != nullptr &&
             is_nearby(place, &(struct erasure_origin){.url = url})) {
             dr_copy_text(out->identity.database, sizeof out->identity.database, place->database_id);
         }
@@ -491,7 +493,7 @@ enum dr_code dr_erasure_is_place_among(struct dr_queue *q, int64_t id, const cha
                                        const struct erasure_place *places, bool *is_out,
                                        struct dr_err *err)
 {
-    DR_AUTO(json) json_t *own = NULL;
+    DR_AUTO(json) json_t *own = nullptr;
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(ERASURE_VALUE_BYTES_MAX);
     DR_TRY(read_places(q, id, &own, err));
     *is_out = true;
@@ -504,7 +506,7 @@ enum dr_code dr_erasure_is_place_among(struct dr_queue *q, int64_t id, const cha
 enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id, struct erasure_place *places,
                                    bool *has_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *own = NULL;
+    DR_AUTO(json) json_t *own = nullptr;
     const enum dr_code rc = read_places(q, id, &own, err);
     *has_out = true;
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(ERASURE_VALUE_BYTES_MAX);
@@ -517,7 +519,7 @@ enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id, struct erasur
 
 bool tombstones_cover(const struct tombstones *m, const struct tombstones *earlier)
 {
-    return earlier->places != NULL && has_place(m->places, earlier->places, NULL);
+    return earlier->places != nullptr && has_place(m->places, earlier->places, nullptr);
 }
 
 bool tombstones_agree(const struct tombstones *m, const struct erasure_sets *people,
@@ -527,14 +529,14 @@ bool tombstones_agree(const struct tombstones *m, const struct erasure_sets *peo
     DR_EACH_SET (set, people) {
         const char *name = set->name;
         bool agrees = false;
-        if (strchr(name, '.') != NULL) {
+        if (strchr(name, '.') != nullptr) {
             continue;
         }
         DR_EACH_MEMBER (hash, set) {
             agrees |= erasure_sets_have(&earlier->sets, name, hash.text) &&
                       erasure_sets_have(&m->sets, name, hash.text);
         }
-        compared += erasure_sets_find(&earlier->sets, name) != NULL;
+        compared += erasure_sets_find(&earlier->sets, name) != nullptr;
         agreed += agrees;
     }
     return agreed > 0 && agreed == compared && m->stored.record.id > earlier->stored.record.id &&

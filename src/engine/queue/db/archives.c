@@ -37,7 +37,7 @@ static json_t *step_json(struct queue_statement *st)
     json_t *title = json_string(dr_q_text(st, KIND_AT + 2)); /* may be cut inside a character */
     dr_json_put(&j, "kind", json_string(dr_step_kind_name(kind)));
     dr_json_put(&j, "node", json_string(dr_q_text(st, KIND_AT + 1)));
-    dr_json_put(&j, "title", title != NULL ? title : json_null());
+    dr_json_put(&j, "title", title != nullptr ? title : json_null());
     dr_json_put(&j, "command", json_string(dr_q_text(st, KIND_AT + 3)));
     dr_json_put(&j, "rollback", json_string(dr_q_text(st, KIND_AT + 4)));
     return j;
@@ -59,7 +59,7 @@ enum dr_code dr_queue_undo_steps(struct dr_queue *q, const struct dr_op *op, boo
     *out = json_array();
     DR_TRY(dr_q_each(&q->r, take_step, out, err, sql, "iii", op->id, op->origin.step_shift,
                      (int64_t)wants_ranges));
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static void take_key(struct queue_statement *st, void *out)
@@ -71,7 +71,7 @@ enum dr_code dr_queue_key_of(struct dr_queue *q, int64_t op_id, json_t **out, st
 {
     static const char sql[] =
         "SELECT idempotency_key FROM operations WHERE id=? AND idempotency_key IS NOT NULL";
-    *out = NULL;
+    *out = nullptr;
     return dr_q_each(&q->r, take_key, out, err, sql, "i", op_id);
 }
 

@@ -180,12 +180,12 @@ enum dr_code dr_queue_note_reclaimed(struct dr_queue *q, const struct dr_lease *
     char *what = dr_asprintf("reclaiming the space of %s: %s", dr_json_get_string(result, "table"),
                              dr_json_get_string(result, "outcome"));
     struct audit_work w = {l->op_id, DR_BY_GUARD, what, {.step_id = l->step_id, .tag = text}};
-    return text == NULL ? dr_fail_text(err) : dr_q_commit(q, run_note_reclaimed, &w, err);
+    return text == nullptr ? dr_fail_text(err) : dr_q_commit(q, run_note_reclaimed, &w, err);
 }
 
 static void take_result(struct queue_statement *st, void *list)
 {
-    (void)json_array_append_new(list, json_loads(dr_q_text(st, 0), 0, NULL));
+    (void)json_array_append_new(list, json_loads(dr_q_text(st, 0), 0, nullptr));
 }
 
 json_t *dr_queue_reclaimed(struct dr_queue *q, int64_t op_id)
@@ -193,7 +193,7 @@ json_t *dr_queue_reclaimed(struct dr_queue *q, int64_t op_id)
     static const char sql[] = "SELECT mark FROM audit WHERE id IN (SELECT max(id) FROM audit WHERE"
                               " op_id=? AND event='reclaimed' GROUP BY step_id) ORDER BY id";
     json_t *list = json_array();
-    if (dr_q_each(&q->r, take_result, list, NULL, sql, "i", op_id) != DR_OK) {
+    if (dr_q_each(&q->r, take_result, list, nullptr, sql, "i", op_id) != DR_OK) {
         (void)json_array_clear(list);
     }
     return list;

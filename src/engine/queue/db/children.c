@@ -148,7 +148,7 @@ enum dr_code dr_queue_left_by_children(struct dr_queue *q, int64_t parent_id,
         "SELECT event, sum(items) FROM audit WHERE id IN (SELECT max(a.id) FROM operations c JOIN"
         " audit a ON a.op_id=c.id WHERE c.parent_id=?1 AND c.parent_id>0 AND"
         " a.event IN ('held_items', 'late_items') GROUP BY a.step_id, a.event) GROUP BY event";
-    *out = (struct dr_items_left){0};
+    *out = (struct dr_items_left){};
     return dr_q_each(&q->r, take_left, out, err, sql, "i", parent_id);
 }
 

@@ -88,7 +88,7 @@ struct turn_work {
 static void take_turn(struct queue_statement *st, void *arg)
 {
     struct turn_work *w = arg;
-    if (w->op_id == 0 && (w->is_chosen == NULL || w->is_chosen(w->arg, dr_q_number(st, 0)))) {
+    if (w->op_id == 0 && (w->is_chosen == nullptr || w->is_chosen(w->arg, dr_q_number(st, 0)))) {
         w->op_id = dr_q_number(st, 0);
         w->is_free = dr_q_number(st, 1) != 0;
     }
@@ -99,7 +99,7 @@ static enum dr_code find_turn(struct queue_conn *c, struct turn_work *w, struct 
     w->op_id = 0;
     w->is_free = false;
     return dr_q_each(c, take_turn, w, err, daemon_turns_sql, "ii", atomic_load(&c->queue->owner),
-                     (int64_t)(w->is_chosen != NULL));
+                     (int64_t)(w->is_chosen != nullptr));
 }
 
 static enum dr_code run_claim_turn(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -163,11 +163,11 @@ static enum dr_code decline(struct dr_queue *q, const struct release_work *w, st
         "nullif(?3, ''), ''),"
         " c.now_ms+?4 FROM daemons d CROSS JOIN clock c WHERE d.id=?2 AND (?3 IS NOT NULL OR"
         " EXISTS(SELECT 1 FROM unfinished_endings WHERE op_id=?1)) ON CONFLICT DO NOTHING";
-    const bool has_reason = w->inability != NULL && w->inability[0] != '\0';
+    const bool has_reason = w->inability != nullptr && w->inability[0] != '\0';
     DR_TRY(dr_q_run(&q->w, err, sql, "iisi", w->op_id, atomic_load(&q->owner), w->inability,
-                    (int64_t)(has_reason             ? DECLINE_MS
-                              : w->inability != NULL ? PASS_MS
-                                                     : CLEANUP_TASK_RETRY_MS)));
+                    (int64_t)(has_reason                ? DECLINE_MS
+                              : w->inability != nullptr ? PASS_MS
+                                                        : CLEANUP_TASK_RETRY_MS)));
     return has_reason ? dr_q_run(&q->w, err, daemon_unable_sql, "") : DR_OK;
 }
 
@@ -219,11 +219,11 @@ struct location {
 static void find_location(const struct dr_queue *q, struct location *out)
 {
     dr_q_host_name(out->host);
-    if (realpath(q->dir, out->folder) != NULL) {
+    if (realpath(q->dir, out->folder) != nullptr) {
         return;
     }
     char current[PATH_MAX / 2] = ""; /* it has not been made yet */
-    const bool is_relative = q->dir[0] != '/' && getcwd(current, sizeof current) != NULL;
+    const bool is_relative = q->dir[0] != '/' && getcwd(current, sizeof current) != nullptr;
     (void)snprintf(out->folder, sizeof out->folder, "%s%s%s", current, is_relative ? "/" : "",
                    q->dir);
 }
@@ -254,6 +254,6 @@ enum dr_code dr_queue_home(struct dr_queue *q, int64_t op_id, struct dr_home *ou
                               " home_host || ':' || home_folder FROM operations WHERE id=?";
     struct location here;
     find_location(q, &here);
-    *out = (struct dr_home){0};
+    *out = (struct dr_home){};
     return dr_q_each(&q->r, take_home, out, err, sql, "ssi", here.host, here.folder, op_id);
 }

@@ -15,7 +15,7 @@ enum { TRIES_MAX = 3 }; /* of a group whose connection is lost */
 /* These wait for their answer, so that a failure of the job's last statements is the job's own. */
 static enum dr_code run_now(struct dr_queue *q, const char *sql, struct dr_err *err)
 {
-    return dr_q_change(&q->w, &(uint64_t){0}, err, sql, "");
+    return dr_q_change(&q->w, &(uint64_t){}, err, sql, "");
 }
 
 static enum dr_code run_one(struct dr_queue *q, struct queue_job *job, bool is_alone)
@@ -35,7 +35,7 @@ static enum dr_code run_one(struct dr_queue *q, struct queue_job *job, bool is_a
         return rc;
     }
     /* The first try may only report a statement of the job that was still on its way. */
-    struct dr_err err = {0};
+    struct dr_err err = {};
     enum dr_code undone = run_now(q, back, &err);
     if (undone != DR_OK && dialect->is_in_transaction(q)) {
         undone = run_now(q, back, &err);
@@ -52,9 +52,9 @@ static enum dr_code run_one(struct dr_queue *q, struct queue_job *job, bool is_a
 static enum dr_code run_group(struct dr_queue *q, struct queue_job *group, struct dr_err *err)
 {
     const struct queue_dialect *dialect = q->w.dialect;
-    const bool is_alone = group->next == NULL;
+    const bool is_alone = group->next == nullptr;
     bool is_quiet = true;
-    for (struct queue_job *job = group; job != NULL; job = job->next) {
+    for (struct queue_job *job = group; job != nullptr; job = job->next) {
         job->rc = run_one(q, job, is_alone);
         is_quiet = is_quiet && job->is_quiet;
         if (!dialect->is_in_transaction(q)) { /* a full disk or a lost connection ends it */
@@ -89,20 +89,20 @@ static bool prepare_repeat(struct dr_queue *q, enum dr_code rc, int tries)
 /* One transaction for the whole list. Every job gets its rc. */
 static void commit_group(struct dr_queue *q, struct queue_job *group)
 {
-    struct dr_err err = {0};
+    struct dr_err err = {};
     enum dr_code rc = q->w.dialect->begin(q, &err);
     for (int tries = 1; rc == DR_OK; tries++) {
         rc = run_group(q, group, &err);
         if (!prepare_repeat(q, rc, tries)) {
             break;
         }
-        for (struct queue_job *job = group; job != NULL; job = job->next) {
+        for (struct queue_job *job = group; job != nullptr; job = job->next) {
             job->rc = DR_OK;
             dr_err_clear(&job->err);
         }
         rc = q->w.dialect->begin(q, &err);
     }
-    for (struct queue_job *job = group; rc != DR_OK && job != NULL; job = job->next) {
+    for (struct queue_job *job = group; rc != DR_OK && job != nullptr; job = job->next) {
         if (job->rc == DR_OK) {
             job->rc = rc;
             job->err = err;
@@ -130,14 +130,14 @@ static struct queue_job *take_group(struct dr_queue *q)
 {
     struct queue_job *group = q->first;
     struct queue_job *end = group;
-    for (unsigned n = 1; n < q->w.dialect->group_max && end->next != NULL; n++) {
+    for (unsigned n = 1; n < q->w.dialect->group_max && end->next != nullptr; n++) {
         end = end->next;
     }
     q->first = end->next;
-    if (q->first == NULL) {
-        q->last = NULL;
+    if (q->first == nullptr) {
+        q->last = nullptr;
     }
-    end->next = NULL;
+    end->next = nullptr;
     return group;
 }
 
@@ -146,17 +146,17 @@ static void *committer_main(void *arg)
     struct dr_queue *q = arg;
     (void)pthread_mutex_lock(&q->mutex);
     for (;;) {
-        while (q->first == NULL && !q->is_closing) {
+        while (q->first == nullptr && !q->is_closing) {
             (void)pthread_cond_wait(&q->has_work, &q->mutex);
         }
-        if (q->first == NULL) {
+        if (q->first == nullptr) {
             break;
         }
         struct queue_job *group = take_group(q);
         (void)pthread_mutex_unlock(&q->mutex);
         commit_group(q, group);
         (void)pthread_mutex_lock(&q->mutex);
-        while (group != NULL) {
+        while (group != nullptr) {
             struct queue_job *job = group;
             group = job->next; /* a waiter may return as soon as is_done shows */
             if (!job->is_posted) {
@@ -172,13 +172,13 @@ static void *committer_main(void *arg)
         (void)pthread_cond_broadcast(&q->has_result);
     }
     (void)pthread_mutex_unlock(&q->mutex);
-    return NULL;
+    return nullptr;
 }
 
 static void append(struct dr_queue *q, struct queue_job *job)
 {
-    job->next = NULL;
-    if (q->last != NULL) {
+    job->next = nullptr;
+    if (q->last != nullptr) {
         q->last->next = job;
     } else {
         q->first = job;
@@ -199,7 +199,7 @@ enum dr_code dr_q_commit(struct dr_queue *q,
         (void)pthread_cond_wait(&q->has_result, &q->mutex);
     }
     (void)pthread_mutex_unlock(&q->mutex);
-    if (job.rc != DR_OK && err != NULL) {
+    if (job.rc != DR_OK && err != nullptr) {
         *err = job.err;
     }
     return job.rc;
@@ -225,22 +225,22 @@ static enum dr_code run_nothing(struct dr_queue *q, struct queue_job *job, struc
 enum dr_code dr_queue_flush(struct dr_queue *q, struct dr_err *err)
 {
     /* Jobs are done in order: once this one is, so is all that was posted before. */
-    enum dr_code rc = dr_q_commit(q, run_nothing, NULL, err);
+    enum dr_code rc = dr_q_commit(q, run_nothing, nullptr, err);
     (void)pthread_mutex_lock(&q->mutex);
     if (rc == DR_OK && q->posted_err.code != DR_OK) {
         rc = q->posted_err.code;
-        if (err != NULL) {
+        if (err != nullptr) {
             *err = q->posted_err;
         }
     }
-    q->posted_err = (struct dr_err){0};
+    q->posted_err = (struct dr_err){};
     (void)pthread_mutex_unlock(&q->mutex);
     return rc;
 }
 
 enum dr_code dr_q_start(struct dr_queue *q, struct dr_err *err)
 {
-    int rc = pthread_create(&q->committer, NULL, committer_main, q);
+    int rc = pthread_create(&q->committer, nullptr, committer_main, q);
     if (rc != 0) {
         return dr_fail_errno(err, rc, "start the thread that writes it", q->db_path);
     }
@@ -257,6 +257,6 @@ void dr_q_stop(struct dr_queue *q)
     q->is_closing = true;
     (void)pthread_cond_broadcast(&q->has_work);
     (void)pthread_mutex_unlock(&q->mutex);
-    (void)pthread_join(q->committer, NULL);
+    (void)pthread_join(q->committer, nullptr);
     q->has_committer = false;
 }

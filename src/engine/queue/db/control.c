@@ -186,14 +186,14 @@ static enum dr_code apply_desired_state(struct dr_queue *q, const struct desired
     if (desired_state == DR_DESIRED_ROLLBACK && is_rolling_back == 0) {
         return dr_q_turn_back(q, w->op_id, 0, w->trigger, w->by, w->reason, err);
     }
-    DR_TRY(dr_q_run(&q->w, err, set, "issisii", (int64_t)desired_state, w->by == NULL ? "" : w->by,
-                    w->reason == NULL ? "" : w->reason,
+    DR_TRY(dr_q_run(&q->w, err, set, "issisii", (int64_t)desired_state,
+                    w->by == nullptr ? "" : w->by, w->reason == nullptr ? "" : w->reason,
                     (int64_t)(is_rolling_back != 0 || desired_state == DR_DESIRED_ROLLBACK),
                     dr_cause_name(w->limit), (int64_t)dr_queue_now(q), w->op_id));
     DR_TRY(dr_q_settle(q, w->op_id, desired_state, err));
     (void)snprintf(what, sizeof what, "%s%s%s", dr_desired_state_name(desired_state),
-                   w->reason != NULL && w->reason[0] != '\0' ? ": " : "",
-                   w->reason == NULL ? "" : w->reason);
+                   w->reason != nullptr && w->reason[0] != '\0' ? ": " : "",
+                   w->reason == nullptr ? "" : w->reason);
     return dr_q_audit(q, w->op_id, w->by, what, err);
 }
 
@@ -347,7 +347,7 @@ static enum dr_code check_family(struct dr_queue *q, const struct dr_op *op,
 {
     int64_t is_back = 0;
     /* An update's position is in its archive, so a step that was undone cannot start again. */
-    if (desired_state != NULL && desired_state->to_step != 0 &&
+    if (desired_state != nullptr && desired_state->to_step != 0 &&
         (op->has_children || op->parent_id != 0 || dr_kinds_is_update(op->kind))) {
         return refuse(op, "can only be rolled back as a whole", err);
     }
@@ -367,9 +367,9 @@ static enum dr_code run_rollback(struct dr_queue *q, struct queue_job *job, stru
         return refuse_expired(op, err);
     }
     DR_TRY(check_family(q, op, w->desired_state, err));
-    DR_TRY(w->desired_state == NULL ? dr_q_check_return(q, op, err)
-                                    : ask_rollback(q, op, w->desired_state, err));
-    if (w->desired_state != NULL && op->parent_id != 0) {
+    DR_TRY(w->desired_state == nullptr ? dr_q_check_return(q, op, err)
+                                       : ask_rollback(q, op, w->desired_state, err));
+    if (w->desired_state != nullptr && op->parent_id != 0) {
         DR_TRY(dr_q_redrive_parent(q, op, w->desired_state->by, err));
     }
     return DR_OK;
@@ -446,7 +446,7 @@ static enum dr_code run_tune(struct dr_queue *q, struct queue_job *job, struct d
 enum dr_code dr_queue_tune(struct dr_queue *q, int64_t op_id, const char *tuning_json,
                            int32_t priority, const char *by, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     struct tune_work w = {
         .op_id = op_id, .tuning_json = tuning_json, .priority = priority, .by = by};
     DR_TRY(dr_json_parse("tuning", tuning_json, strlen(tuning_json), &j, err));

@@ -28,7 +28,7 @@ void dr_q_host_name(char name[DR_NAME_BYTES / 2])
 /* The link runs its own transactions, so it also takes its own savepoint. */
 enum dr_code dr_q_probe(struct queue_conn *c, const char *sql, int64_t *out, struct dr_err *err)
 {
-    DR_TRY(dr_q_change(c, &(uint64_t){0}, err, "SAVEPOINT probe", "")); /* sends what is pending */
+    DR_TRY(dr_q_change(c, &(uint64_t){}, err, "SAVEPOINT probe", "")); /* sends what is pending */
     enum dr_code rc = dr_q_int(c, out, 0, err, sql, "");
     if (dr_sql_is_unavailable(rc)) {
         *out = 0;
@@ -41,7 +41,7 @@ enum dr_code dr_q_probe(struct queue_conn *c, const char *sql, int64_t *out, str
 /* Reads the next of some numbers that are separated by spaces. 0 at the end. */
 static int64_t next_id(const char **at)
 {
-    char *end = NULL;
+    char *end = nullptr;
     const int64_t id = strtoll(*at, &end, 10);
     *at = end;
     return id;
@@ -97,7 +97,7 @@ static enum dr_code run_maintain(struct dr_queue *q, struct queue_job *job, stru
 
 enum dr_code dr_queue_maintain(struct dr_queue *q, struct dr_err *err)
 {
-    return dr_q_commit(q, run_maintain, NULL, err);
+    return dr_q_commit(q, run_maintain, nullptr, err);
 }
 
 static enum dr_code run_adopted(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -110,7 +110,7 @@ static enum dr_code run_adopted(struct dr_queue *q, struct queue_job *job, struc
 
 enum dr_code dr_queue_note_adopted(struct dr_queue *q, struct dr_err *err)
 {
-    return dr_q_commit(q, run_adopted, NULL, err);
+    return dr_q_commit(q, run_adopted, nullptr, err);
 }
 
 /* ---- joining and leaving ---- */
@@ -150,7 +150,7 @@ enum dr_code dr_queue_join(struct dr_queue *q, int64_t only_op, uint32_t threads
                           .previous = atomic_load(&q->owner),
                           .only_op = only_op,
                           .threads = threads};
-    if (q->member.conn == NULL) {
+    if (q->member.conn == nullptr) {
         q->member.conn = dr_calloc(1, sizeof *q->member.conn);
         dr_q_conn_open(q, q->member.conn);
     }
@@ -158,7 +158,7 @@ enum dr_code dr_queue_join(struct dr_queue *q, int64_t only_op, uint32_t threads
     q->member.beats = 0;
     atomic_store(&q->owner, w.id);
     enum dr_code ignored =
-        dr_queue_maintain(q, NULL); /* so that a short run leads from its start */
+        dr_queue_maintain(q, nullptr); /* so that a short run leads from its start */
     (void)ignored;
     return DR_OK;
 }
@@ -174,7 +174,7 @@ void dr_queue_leave(struct dr_queue *q)
 {
     if (atomic_load(&q->owner) > 0) {
         atomic_store(&q->member.leader_until, 0);
-        enum dr_code rc = dr_q_commit(q, run_leave, NULL, NULL);
+        enum dr_code rc = dr_q_commit(q, run_leave, nullptr, nullptr);
         (void)rc; /* the lease ends by itself */
         atomic_store(&q->owner, -1);
     }
@@ -183,10 +183,10 @@ void dr_queue_leave(struct dr_queue *q)
 void dr_q_member_fini(struct dr_queue *q)
 {
     dr_queue_leave(q);
-    if (q->member.conn != NULL) {
+    if (q->member.conn != nullptr) {
         dr_q_conn_close(q->member.conn);
         dr_free(q->member.conn);
-        q->member.conn = NULL;
+        q->member.conn = nullptr;
     }
 }
 
@@ -279,7 +279,7 @@ static void take_daemon(struct queue_statement *st, void *arg)
                            "name", name, "host", dr_q_text(st, HOST), "pid", pid, "version",
                            dr_q_text(st, VERSION), "role",
                            roles[rank < QUEUE_RANK_SERVE ? rank : QUEUE_RANK_SERVE], "url",
-                           url[0] != '\0' ? url : NULL, "alive", is_alive, "leader",
+                           url[0] != '\0' ? url : nullptr, "alive", is_alive, "leader",
                            is_alive && dr_q_number(st, LEADER) != 0, "threads",
                            (json_int_t)dr_q_number(st, THREADS), "started_at",
                            dr_wall_text(dr_q_number(st, STARTED), started, sizeof started),
@@ -296,10 +296,10 @@ enum dr_code dr_queue_daemons(struct dr_queue *q, json_t **out, struct dr_err *e
             : DR_OK;
     if (rc != DR_OK) {
         json_decref(*out);
-        *out = NULL;
+        *out = nullptr;
         return rc;
     }
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static void take_name(struct queue_statement *st, void *arg)
@@ -323,7 +323,7 @@ bool dr_q_has_daemon(struct dr_queue *q, char *name, size_t name_bytes)
         "SELECT count(*) FROM daemons CROSS JOIN clock WHERE ending='' AND is_replaced=0 AND"
         " greatest(alive_until, started_ms+?)>now_ms";
     int64_t count = 0;
-    enum dr_code rc = dr_q_int(&q->r, &count, 0, NULL, sql, "i", (int64_t)DR_DAEMON_LEASE_MS);
+    enum dr_code rc = dr_q_int(&q->r, &count, 0, nullptr, sql, "i", (int64_t)DR_DAEMON_LEASE_MS);
     (void)snprintf(name, name_bytes, "%lld daemon%s", (long long)count, count == 1 ? "" : "s");
     return rc != DR_OK || count > 0;
 }

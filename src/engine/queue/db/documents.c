@@ -42,7 +42,7 @@ enum dr_code dr_document_load(const char *data_dir, const char *name, json_t **o
                               struct dr_err *err)
 {
     char path[PATH_MAX];
-    *out = NULL;
+    *out = nullptr;
     return access(path_of(data_dir, name, path), F_OK) != 0 && errno == ENOENT
                ? DR_OK
                : dr_json_load(path, out, err);
@@ -52,11 +52,11 @@ enum dr_code dr_queue_load_document(struct dr_queue *q, const char *name, json_t
                                     struct dr_err *err)
 {
     static const char sql[] = "SELECT content FROM documents WHERE name=?";
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     if (!dr_queue_is_shared(q)) {
         return dr_document_load(q->dir, name, out, err);
     }
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(dr_q_each(&q->r, take_text, &text, err, sql, "s", name));
     if (text.len > 0) {
         DR_TRY(dr_json_parse_upto(name, text.data, text.len, text.len, out, err));
@@ -70,7 +70,7 @@ static enum dr_code run_write(struct dr_queue *q, struct queue_job *job, struct 
                                " content=excluded.content";
     const struct document *d = job->arg;
     job->is_quiet = true;
-    return d->text != NULL
+    return d->text != nullptr
                ? dr_q_run(&q->w, err, save, "ss", d->name, d->text)
                : dr_q_run(&q->w, err, "DELETE FROM documents WHERE name=?", "s", d->name);
 }
@@ -83,7 +83,7 @@ enum dr_code dr_queue_save_document(struct dr_queue *q, const char *name, const 
         return dr_q_commit(q, run_write, &(struct document){name, text}, err);
     }
     (void)dr_q_make_room(q);
-    const bool has_folder = strchr(name, '/') != NULL;
+    const bool has_folder = strchr(name, '/') != nullptr;
     DR_TRY(has_folder ? dr_dir_make(folder_of(q->dir, name, path), err) : DR_OK);
     if (has_folder) {
         DR_TRY(dr_dir_sync(q->dir, err));
@@ -101,12 +101,12 @@ static enum dr_code run_amend(struct dr_queue *q, struct queue_job *job, struct 
 {
     static const char sql[] = "SELECT content FROM documents WHERE name=?";
     const struct amendment *a = job->arg;
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     DR_TRY(dr_q_each(&q->w, take_text, &text, err, sql, "s", a->name));
     if (text.len > 0) {
         DR_AUTO(free) char *edited = a->edit(a->arg, text.data);
         struct queue_job write = {.arg = &(struct document){a->name, edited}};
-        if (edited == NULL) {
+        if (edited == nullptr) {
             return dr_fail_text(err);
         }
         DR_TRY(run_write(q, &write, err));
@@ -125,7 +125,7 @@ enum dr_code dr_queue_remove_document(struct dr_queue *q, const char *name, stru
 {
     char path[PATH_MAX];
     if (dr_queue_is_shared(q)) {
-        return dr_q_commit(q, run_write, &(struct document){name, NULL}, err);
+        return dr_q_commit(q, run_write, &(struct document){name, nullptr}, err);
     }
     if (unlink(path_of(q->dir, name, path)) != 0 && errno != ENOENT) {
         return dr_fail_errno(err, errno, "remove", path);
@@ -147,8 +147,8 @@ static enum dr_code add_conflict(struct dr_queue *q, int64_t op_id, const char *
     static const char sql[] =
         "INSERT INTO conflicts(op_id, round, step_id, batch, line) SELECT id, ?, ?, ?, ?"
         " FROM operations WHERE id=? AND owner=greatest(?, 0)";
-    DR_AUTO(json) json_t *line = json_loadb(text, bytes, JSON_ALLOW_NUL, NULL);
-    if (line == NULL) {
+    DR_AUTO(json) json_t *line = json_loadb(text, bytes, JSON_ALLOW_NUL, nullptr);
+    if (line == nullptr) {
         return DR_OK; /* a file can have blank or torn lines */
     }
     return dr_q_run(&q->w, err, sql, "iiibii", dr_json_get_integer(line, "round"),
@@ -159,8 +159,8 @@ static enum dr_code add_conflict(struct dr_queue *q, int64_t op_id, const char *
 static enum dr_code run_add(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     const struct conflicts_work *w = job->arg;
-    const char *end = NULL;
-    for (const char *at = w->lines; (end = strchr(at, '\n')) != NULL; at = end + 1) {
+    const char *end = nullptr;
+    for (const char *at = w->lines; (end = strchr(at, '\n')) != nullptr; at = end + 1) {
         DR_TRY(add_conflict(q, w->op_id, at, (size_t)(end - at), err));
     }
     return DR_OK;
@@ -243,9 +243,9 @@ static void shift_operation(const struct document_copy *c, json_t *object, const
 static enum dr_code copy_document(const struct document_copy *c, const char *name,
                                   const char *new_name, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *document = NULL;
+    DR_AUTO(json) json_t *document = nullptr;
     DR_TRY(dr_document_load(c->data_dir, name, &document, err));
-    if (document == NULL) {
+    if (document == nullptr) {
         return DR_OK;
     }
     shift_operation(c, document, "operation");
@@ -256,7 +256,7 @@ static enum dr_code copy_document(const struct document_copy *c, const char *nam
         shift_operation(c, row, "operation");
     }
     DR_AUTO(free) char *text = dr_json_text_in_order(document);
-    return text == NULL ? dr_fail_text(err) : dr_queue_save_document(c->to, new_name, text, err);
+    return text == nullptr ? dr_fail_text(err) : dr_queue_save_document(c->to, new_name, text, err);
 }
 
 static enum dr_code copy_conflicts(const struct document_copy *c, long long op_id,
@@ -264,7 +264,7 @@ static enum dr_code copy_conflicts(const struct document_copy *c, long long op_i
 {
     char name[NAME_MAX];
     char path[PATH_MAX];
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     size_t bytes = 0;
     (void)snprintf(name, sizeof name, DR_DOCUMENTS_OF_OP "conflicts.jsonl", op_id);
     if (access(path_of(c->data_dir, name, path), F_OK) != 0) {
@@ -288,7 +288,7 @@ static enum dr_code copy_renumbered(const struct document_copy *c, const char *f
 static enum dr_code copy_entry(const struct document_copy *c, const char *folder, const char *entry,
                                struct dr_err *err)
 {
-    char *rest = NULL;
+    char *rest = nullptr;
     const long long op_id = fnmatch("op-[1-9]*", entry, 0) == 0 ? strtoll(entry + 3, &rest, 10) : 0;
     if (op_id == 0 || op_id > INT64_MAX / 2 || (rest[0] != '\0' && strcmp(rest, ".json") != 0)) {
         return DR_OK;
@@ -307,10 +307,10 @@ static enum dr_code copy_folder(const struct document_copy *c, const char *folde
     char path[PATH_MAX];
     enum dr_code rc = DR_OK;
     DIR *dir = opendir(path_of(c->data_dir, folder, path));
-    if (dir == NULL) {
+    if (dir == nullptr) {
         return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "open", path);
     }
-    for (const struct dirent *entry; rc == DR_OK && (entry = readdir(dir)) != NULL;) {
+    for (const struct dirent *entry; rc == DR_OK && (entry = readdir(dir)) != nullptr;) {
         rc = copy_entry(c, folder, entry->d_name, err);
     }
     (void)closedir(dir);

@@ -39,7 +39,7 @@ enum dr_code dr_queue_find_earlier(struct dr_queue *q, const char *kind,
         " AND (t.summary_json LIKE '%' || ?3 || '%' OR t.summary_json LIKE '%' || ?4 || '%'"
         " OR t.summary_json LIKE '%' || ?5 || '%' OR t.summary_json LIKE '%' || ?6 || '%')"
         " ORDER BY o.id DESC LIMIT ?7";
-    DR_AUTO(id_set) struct dr_id_set candidates = {0};
+    DR_AUTO(id_set) struct dr_id_set candidates = {};
     struct dr_id_list page;
     int64_t missing = max;
     DR_TRY(find_candidates(q, hash, &candidates, err));

@@ -73,7 +73,7 @@ static enum dr_code read_record(struct dr_queue *q, int64_t op_id, struct dr_era
 {
     static const char sql[] =
         "SELECT " ERASURE_COLUMNS " FROM erasures WHERE op_id=? AND op_id>0 LIMIT 1";
-    struct page page = {0};
+    struct page page = {};
     DR_TRY(dr_q_each(&q->r, take_record, &page, err, sql, "i", op_id));
     *out = page.at[0];
     if (page.count == 0) {
@@ -89,7 +89,7 @@ static enum dr_code read_record(struct dr_queue *q, int64_t op_id, struct dr_era
 static enum dr_code follow_cover(struct dr_queue *q, struct dr_erasure *e, struct dr_err *err)
 {
     struct dr_erasure later;
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (e->covered_by == 0) {
         return DR_OK;
     }
@@ -204,7 +204,7 @@ void dr_erasure_draft_fini(struct dr_erasure_draft *d)
 {
     dr_free(d->places);
     dr_free(d->hashes);
-    *d = (struct dr_erasure_draft){0};
+    *d = (struct dr_erasure_draft){};
 }
 
 static void take_hashes(struct queue_statement *st, void *arg)
@@ -219,9 +219,9 @@ enum dr_code dr_queue_erasure_hashes(struct dr_queue *q, int64_t id, struct dr_e
                                      struct dr_err *err)
 {
     static const char sql[] = "SELECT hash_key, places_json, hashes_json FROM erasures WHERE id=?";
-    *out = (struct dr_erasure_draft){0};
+    *out = (struct dr_erasure_draft){};
     DR_TRY(dr_q_each(&q->r, take_hashes, out, err, sql, "i", id));
-    return out->places == NULL || out->hashes == NULL
+    return out->places == nullptr || out->hashes == nullptr
                ? dr_fail(err, DR_CORRUPT, "the record of erasure %lld is missing or damaged",
                          (long long)id)
                : DR_OK;

@@ -204,7 +204,7 @@ static enum dr_code run_finish(struct dr_queue *q, const struct checkpoint_work 
     }
     if (w->is_undo) {
         DR_TRY(dr_q_rollback_worked(q, w->op_id, w->duration_ms,
-                                    w->outcome == DR_OUT_QUARANTINE ? w->error : NULL, err));
+                                    w->outcome == DR_OUT_QUARANTINE ? w->error : nullptr, err));
     }
     if (to == DR_S_PROCESSED || to == DR_S_UNDONE || to == DR_S_CANCELLED || to == DR_S_FAILED) {
         DR_TRY(dr_q_note_end(q, w->op_id, err));
@@ -221,7 +221,7 @@ static enum dr_code run_finish(struct dr_queue *q, const struct checkpoint_work 
 static enum dr_code run_checkpoint(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     struct checkpoint_work *w = (struct checkpoint_work *)job;
-    struct leased_step h = {0};
+    struct leased_step h = {};
     dr_wall_ms now = dr_queue_now(q);
     DR_TRY(look_up(q, w, &h, err));
     DR_TRY(store_checkpoint(q, w, &h, now, err));
@@ -246,7 +246,7 @@ static enum dr_code find_lost(struct dr_queue *q, const struct dr_lease *l, stru
     for (unsigned i = 0; i < q->lost_count; i++) {
         if (q->lost[i].step_id == l->step_id && q->lost[i].token == l->token) {
             rc = q->lost[i].err.code;
-            if (err != NULL) {
+            if (err != nullptr) {
                 *err = q->lost[i].err;
             }
             q->lost[i] = q->lost[--q->lost_count];
@@ -260,7 +260,7 @@ static enum dr_code find_lost(struct dr_queue *q, const struct dr_lease *l, stru
 /* Copy cursor and error behind the struct: one block, one owner. */
 static struct checkpoint_work *copy_work(const struct checkpoint_work *w)
 {
-    size_t error_bytes = w->error == NULL ? 0 : strlen(w->error) + 1;
+    size_t error_bytes = w->error == nullptr ? 0 : strlen(w->error) + 1;
     struct checkpoint_work *copy = dr_malloc(sizeof *copy + w->checkpoint.cursor_len + error_bytes);
     char *tail = (char *)(copy + 1);
     *copy = *w;
@@ -268,7 +268,7 @@ static struct checkpoint_work *copy_work(const struct checkpoint_work *w)
         memcpy(tail, w->checkpoint.cursor, w->checkpoint.cursor_len);
         copy->checkpoint.cursor = tail;
     }
-    if (w->error != NULL) {
+    if (w->error != nullptr) {
         copy->error = memcpy(tail + w->checkpoint.cursor_len, w->error, error_bytes);
     }
     return copy;
@@ -285,8 +285,8 @@ static enum dr_code hand_over(struct dr_queue *q, const struct dr_lease *l,
     w->tries = l->tries;
     w->checkpoint = l->checkpoint;
     DR_TRY(find_lost(q, l, err));
-    struct checkpoint_work *posted = is_durable ? NULL : copy_work(w);
-    if (posted == NULL) { /* durable, or too little memory to do it later */
+    struct checkpoint_work *posted = is_durable ? nullptr : copy_work(w);
+    if (posted == nullptr) { /* durable, or too little memory to do it later */
         return dr_q_commit(q, run_checkpoint_of, w, err);
     }
     posted->job =

@@ -113,7 +113,7 @@ static enum dr_code note_home(struct dr_queue *q, bool is_copy, struct dr_err *e
     if (dr_queue_is_shared(q)) {
         DR_TRY(dr_q_probe(&q->w, server, &hash, err));
     }
-    if (!dr_queue_is_shared(q) && realpath(q->db_path, text) != NULL) {
+    if (!dr_queue_is_shared(q) && realpath(q->db_path, text) != nullptr) {
         (void)gethostname(text + strlen(text), sizeof text - strlen(text) - 1);
         hash = (int64_t)(dr_fnv1a(DR_FNV_START, text, strlen(text)) >> 1);
     }
@@ -160,7 +160,7 @@ enum dr_code dr_queue_notice_dump(struct dr_queue *q, bool may_begin, struct dr_
     DR_TRY(dr_q_int(&q->r, &table, TABLE_UNKNOWN, err, compare_table, "s", q->schema));
     return table == TABLE_SAME || (table == TABLE_UNKNOWN && !may_begin)
                ? DR_OK
-               : dr_q_commit(q, run_notice, NULL, err);
+               : dr_q_commit(q, run_notice, nullptr, err);
 }
 
 struct advance_work {
@@ -239,7 +239,7 @@ enum dr_code dr_queue_generation_buckets(struct dr_queue *q, json_t **out, struc
     (void)snprintf(start, sizeof start, DR_FACT_MARKED_FORMAT, q->installation, "");
     *out = json_array();
     DR_TRY(dr_q_each(&q->r, take_url, out, err, sql, "s", start));
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_queue_newest_in_bucket(struct dr_queue *q, const char *url, int64_t *op_id_out,

@@ -23,7 +23,7 @@ static void take_details(struct queue_statement *st, void *by_id)
     json_t *details =
         json_pack("{s:I, s:I, s:b, s:o*}", "late", (json_int_t)dr_q_number(st, 1), "held",
                   (json_int_t)dr_q_number(st, 2), "empties", dr_q_number(st, 4) != 0, "job",
-                  json_loads(dr_q_text(st, 3), 0, NULL));
+                  json_loads(dr_q_text(st, 3), 0, nullptr));
     (void)json_object_update_new(dr_q_member_of_row(by_id, st, json_object), details);
 }
 
@@ -51,7 +51,7 @@ json_t *dr_q_member_of_row(json_t *by_id, struct queue_statement *st, json_t *(*
 {
     char id[24];
     (void)snprintf(id, sizeof id, "%lld", (long long)dr_q_number(st, 0));
-    if (json_object_get(by_id, id) == NULL) {
+    if (json_object_get(by_id, id) == nullptr) {
         (void)json_object_set_new(by_id, id, make());
     }
     return json_object_get(by_id, id);
@@ -108,7 +108,7 @@ enum dr_code dr_queue_restores(struct dr_queue *q, const struct dr_id_list *ids,
     static const char all[] = RESTORES " ORDER BY source_op, id";
     static const char listed[] = RESTORES " AND source_op IN {list_1} ORDER BY source_op, id";
 #undef RESTORES
-    if (ids != NULL) {
+    if (ids != nullptr) {
         return read_by_id(q, listed, ids, take_restore, out, err);
     }
     *out = json_object();

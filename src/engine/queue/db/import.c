@@ -153,7 +153,7 @@ static enum dr_code run_import(struct dr_queue *q, struct queue_job *job, struct
         DR_TRY(insert_step(q, w, &op->step[i], err));
     }
     DR_TRY(describe(q, w, err));
-    DR_TRY(op->put.tier == NULL ? DR_OK : dr_q_insert_tier(q, &op->put, w->op_id, 0, err));
+    DR_TRY(op->put.tier == nullptr ? DR_OK : dr_q_insert_tier(q, &op->put, w->op_id, 0, err));
     DR_TRY(dr_q_audit(q, w->op_id, op->put.by, op->reason, err));
     return dr_fault_pass("import.before_commit", err);
 }

@@ -20,7 +20,7 @@ static void take_returns(struct queue_statement *st, void *arg)
 enum dr_code dr_queue_returns(struct dr_queue *q, int64_t op_id, struct dr_later_ops *out,
                               struct dr_err *err)
 {
-    *out = (struct dr_later_ops){0};
+    *out = (struct dr_later_ops){};
     return dr_q_each(&q->r, take_returns, out, err, returns_sql, "i", op_id);
 }
 
@@ -43,7 +43,7 @@ enum dr_code dr_queue_later_ops(struct dr_queue *q, int64_t op_id, dr_wall_ms ig
         DR_TRY(dr_q_each(&q->r, take_op, out, err, later_operations_sql, "iii", op_id, out->since,
                          ignored_until));
     }
-    return out->ops == NULL ? dr_fail_text(err) : DR_OK;
+    return out->ops == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_queue_has_run(struct dr_queue *q, int64_t op_id, const char *command, bool *has_out,

@@ -45,12 +45,12 @@ void dr_lease_fini(struct dr_lease *l)
     dr_free(l->rollback_query);
     dr_free(l->cleanup);
     dr_free(l->store_url);
-    *l = (struct dr_lease){0};
+    *l = (struct dr_lease){};
 }
 
 static char *copy_text(struct queue_statement *st, int column)
 {
-    return dr_q_is_null(st, column) ? NULL : dr_strdup(dr_q_text(st, column));
+    return dr_q_is_null(st, column) ? nullptr : dr_strdup(dr_q_text(st, column));
 }
 
 /* Fill a lease from a row of `load` below. */
@@ -102,7 +102,7 @@ static enum dr_code load_step(struct queue_conn *c, const struct active_op *op, 
         " " QUEUE_UID ", undo_round, has_new_url=1 OR store_url<>?,"
         " EXISTS(SELECT 1 FROM tier_operations t WHERE t.op_id=o.id AND t.step_id>0), " QUEUE_ORIGIN
         " FROM steps JOIN operations o ON o.id=op_id WHERE steps.id=?";
-    struct queue_statement *st = NULL;
+    struct queue_statement *st = nullptr;
     bool has_row = false;
     enum dr_code rc = dr_q_bind(c, &st, err, load, "si", op->store_url, step_id);
     if (rc == DR_OK) {
@@ -132,7 +132,7 @@ static enum dr_code peek_step(struct dr_queue *q, const struct dr_op *op, enum d
     enum dr_step_status status = DR_S_CREATED;
     uint32_t stage = 0;
     int64_t step_id = 0;
-    *out = (struct dr_lease){0};
+    *out = (struct dr_lease){};
     dr_copy_text(active.store_url, sizeof active.store_url, op->store_url);
     (void)pthread_mutex_lock(&q->r_mutex);
     enum dr_code rc = dr_q_int(&q->r, &step_id, 0, err, next, "iii", op->id, after, (int64_t)kind);
@@ -212,7 +212,7 @@ static enum dr_code write_lease(struct dr_queue *q, const struct lease_work *w,
     DR_TRY(dr_q_run(&q->w, err, take, "isiiii", (int64_t)l->token, w->rules->worker, until, until,
                     w->now, step_id));
     DR_TRY(dr_q_count_move(q, op->id, stage, from, l->is_undo, to, l->is_undo, err));
-    if (l->cleanup != NULL && !l->is_undo) {
+    if (l->cleanup != nullptr && !l->is_undo) {
         DR_TRY(record_cleanup(q, l, err));
     }
     DR_TRY(dr_q_note_tier_lease(q, l, err));
@@ -227,7 +227,7 @@ static enum dr_code take_step(struct dr_queue *q, struct lease_work *w, const st
                               int64_t step_id, struct dr_err *err)
 {
     struct dr_lease *l = &w->lease[w->count];
-    *l = (struct dr_lease){0}; /* the caller's may hold anything, and fini frees on failure */
+    *l = (struct dr_lease){}; /* the caller's may hold anything, and fini frees on failure */
     const enum dr_code rc = write_lease(q, w, op, step_id, l, err);
     if (rc != DR_OK) {
         dr_lease_fini(l);
@@ -300,13 +300,13 @@ static enum dr_code lease_from_lane(struct dr_queue *q, struct lease_work *w, st
     int64_t held = 0;
     int64_t limit = op->per_node > 0 ? op->per_node : (int64_t)w->rules->per_node_default;
     const struct dr_lease_rules *r = w->rules;
-    if (r->may_start != NULL && !r->may_start(r->may_start_arg, op->id, op->store_url, node)) {
+    if (r->may_start != nullptr && !r->may_start(r->may_start_arg, op->id, op->store_url, node)) {
         return DR_OK;
     }
     /* A neighbour's step would not make way, so each command has the limit to itself. */
     const int64_t owner = dr_queue_shares_folder(q) ? q->owner : 0;
     DR_TRY(dr_q_int(&q->w, &held, 0, err, running, "ssi", node, op->store_url, owner));
-    if (w->rival != NULL) {
+    if (w->rival != nullptr) {
         return count_rival(q, w, op, node, held < limit, err);
     }
     while (held < limit && op->room > 0 && w->count < w->max) {
@@ -330,7 +330,7 @@ static enum dr_code lease_from_op(struct dr_queue *q, struct lease_work *w, stru
     static const char high[] =
         "SELECT max(stage) FROM stages WHERE op_id=? AND (undo_open>0 OR open>0)";
     static const char lanes[] = "SELECT node FROM lanes WHERE op_id=? ORDER BY node";
-    struct queue_statement *st = NULL;
+    struct queue_statement *st = nullptr;
     bool has_row = true;
     DR_TRY(op->is_undo ? dr_q_int(&q->w, &op->stage, -1, err, high, "i", op->id)
                        : dr_q_int(&q->w, &op->stage, -1, err, low, "i", op->id));
@@ -375,7 +375,7 @@ static enum dr_code find_active(struct dr_queue *q, int64_t only_op, unsigned sk
 
 static void drop_leases(struct lease_work *w)
 {
-    for (uint32_t i = 0; w->lease != NULL && i < w->count; i++) {
+    for (uint32_t i = 0; w->lease != nullptr && i < w->count; i++) {
         dr_lease_fini(&w->lease[i]);
     }
     w->count = 0;

@@ -63,7 +63,7 @@ enum dr_code dr_queue_hold_record(struct dr_queue *q, int64_t op_id, const char 
 {
     static const char sql[] = "SELECT event, step_id, items FROM audit WHERE op_id=? AND"
                               " (mark=? OR event='retried') ORDER BY id";
-    struct replay r = {0};
+    struct replay r = {};
     const enum dr_code rc = dr_q_each(&q->r, take_event, &r, err, sql, "is", op_id, tag);
     *out = r.record;
     return rc;

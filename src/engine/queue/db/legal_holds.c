@@ -104,9 +104,9 @@ static enum dr_code run_restore(struct dr_queue *q, struct queue_job *job, struc
                    r->released_at > 0 ? "the release of " : "", name, w->line);
     /* The rows of a person's hold keep their common name. Each selection begins with the person. */
     const char *end =
-        strcmp(r->store_url, DR_LEGAL_PERSON) == 0 ? strstr(r->selection, "}]") : NULL;
+        strcmp(r->store_url, DR_LEGAL_PERSON) == 0 ? strstr(r->selection, "}]") : nullptr;
     DR_AUTO(free)
-    char *person = dr_strndup(r->selection, end != NULL ? (size_t)(end - r->selection) : 0);
+    char *person = dr_strndup(r->selection, end != nullptr ? (size_t)(end - r->selection) : 0);
     DR_TRY(dr_q_change(&q->w, &changed, err, add, "sissssisis", name, r->added_at, r->store_url,
                        r->identity, r->selection, r->reason, (int64_t)r->items, r->added_by,
                        r->released_at, person));
@@ -214,7 +214,7 @@ enum dr_code dr_queue_deleting_steps(struct dr_queue *q, const char *name, json_
         " a.step_id=s.id AND a.items=s.lease_token AND a.mark=?)";
     *out = json_array();
     DR_TRY(dr_q_each(&q->r, take_step, out, err, sql, "s", name));
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_queue_is_awaited(struct dr_queue *q, const struct dr_lease *l, bool *out,

@@ -27,7 +27,7 @@ enum { ESCAPES = 0x10FF00, ESCAPE_BYTES = 4 };
 static bool is_plain(const struct dr_value *v)
 {
     return v->type != DR_V_TEXT ||
-           (memchr(v->data, 0xF4, v->len) == NULL && u8_check(v->data, v->len) == NULL);
+           (memchr(v->data, 0xF4, v->len) == nullptr && u8_check(v->data, v->len) == nullptr);
 }
 
 static size_t escape(const uint8_t *text, size_t bytes, uint8_t *out)
@@ -84,30 +84,30 @@ static void drop_pending(struct queue_link *link)
     link->pending_count = 0;
     link->pending_bytes = 0;
     dr_arena_destroy(link->arena);
-    link->arena = NULL;
+    link->arena = nullptr;
 }
 
 void dr_q_link_disconnect(struct queue_conn *c)
 {
     drop_pending(c->link);
     dr_sqldb_close(c->link->db);
-    c->link->db = NULL;
+    c->link->db = nullptr;
     c->link->is_in_transaction = false;
 }
 
 void dr_q_link_close(struct queue_conn *c)
 {
-    if (c->link != NULL) {
+    if (c->link != nullptr) {
         dr_q_link_disconnect(c);
         dr_free(c->link);
-        c->link = NULL;
+        c->link = nullptr;
     }
 }
 
 static enum dr_code say_unreachable(struct dr_err *err)
 {
     dr_wrap(err, "the shared state is unreachable");
-    if (err != NULL) {
+    if (err != nullptr) {
         err->code = DR_UNREACHABLE;
     }
     return DR_UNREACHABLE;
@@ -134,11 +134,11 @@ static enum dr_code try_connect(struct queue_conn *c, struct dr_err *err)
 
 enum dr_code dr_q_link_connect(struct queue_conn *c, struct dr_err *err)
 {
-    if (c->link == NULL) {
+    if (c->link == nullptr) {
         c->link = dr_calloc(1, sizeof *c->link);
     }
     struct queue_link *link = c->link;
-    if (link->db != NULL && dr_sqldb_is_alive(link->db)) {
+    if (link->db != nullptr && dr_sqldb_is_alive(link->db)) {
         return DR_OK;
     }
     dr_q_link_disconnect(c);
@@ -159,9 +159,9 @@ enum dr_code dr_q_link_connect(struct queue_conn *c, struct dr_err *err)
                 end - begin >= SLOW_FAILURE_KEPT_MS ? end + SLOW_FAILURE_KEPT_MS : 0;
             break;
         }
-        (void)dr_wait_ms(RETRY_MS, NULL, NULL);
+        (void)dr_wait_ms(RETRY_MS, nullptr, nullptr);
     }
-    if (err != NULL) {
+    if (err != nullptr) {
         *err = link->down_err;
     }
     return link->down_err.code;
@@ -172,11 +172,11 @@ enum dr_code dr_q_link_connect(struct queue_conn *c, struct dr_err *err)
 static void add_pending(struct queue_link *link, const struct queue_statement *st,
                         const struct dr_value *value, unsigned count)
 {
-    if (link->arena == NULL) {
+    if (link->arena == nullptr) {
         link->arena = dr_arena_create(BLOCK_BYTES);
     }
     struct dr_value *param = dr_arena_alloc(link->arena, (count + 1) * sizeof *param);
-    const char *sql = st->source != NULL ? st->text : dr_arena_strdup(link->arena, st->text);
+    const char *sql = st->source != nullptr ? st->text : dr_arena_strdup(link->arena, st->text);
     for (unsigned i = 0; i < count; i++) {
         param[i] = value[i];
         keep_value(link->arena, &param[i], true);
@@ -191,7 +191,7 @@ static enum dr_code send_pending(struct queue_conn *c, uint64_t *changed, struct
     struct queue_link *link = c->link;
     link->pending[0].silence_s = link->is_in_transaction && link->is_bulk ? BULK_SILENCE_S : 0;
     enum dr_code rc = dr_sqldb_send(link->db, link->pending, link->pending_count, err);
-    if (rc == DR_OK && changed != NULL) {
+    if (rc == DR_OK && changed != nullptr) {
         *changed += link->pending[link->pending_count - 1].affected;
     }
     drop_pending(link);
@@ -207,7 +207,7 @@ void dr_q_link_rollback(struct queue_conn *c)
     struct queue_link *link = c->link;
     drop_pending(link);
     if (link->is_in_transaction &&
-        dr_sqldb_send(link->db, &(struct dr_sqldb_call){.sql = "ROLLBACK"}, 1, NULL) != DR_OK) {
+        dr_sqldb_send(link->db, &(struct dr_sqldb_call){.sql = "ROLLBACK"}, 1, nullptr) != DR_OK) {
         dr_q_link_disconnect(c);
     }
     link->is_in_transaction = false;
@@ -221,7 +221,7 @@ static bool is_write(const struct queue_statement *st)
 
 static bool is_in_transaction(const struct queue_conn *c)
 {
-    return c->link != NULL && c->link->is_in_transaction;
+    return c->link != nullptr && c->link->is_in_transaction;
 }
 
 static enum dr_code add_statement(struct queue_statement *st, const struct dr_value *value,
@@ -230,7 +230,7 @@ static enum dr_code add_statement(struct queue_statement *st, const struct dr_va
     struct queue_conn *c = st->conn;
     if (is_in_transaction(c)) {
         c->link->has_written = c->link->has_written || is_write(st);
-        c->link->is_bulk = c->link->is_bulk || st->source == NULL;
+        c->link->is_bulk = c->link->is_bulk || st->source == nullptr;
         add_pending(c->link, st, value, count);
         return DR_OK;
     }
@@ -250,7 +250,7 @@ enum dr_code dr_q_link_run(struct queue_statement *st, const struct dr_value *va
     const bool is_full =
         link->pending_count == LINK_PENDING_MAX || link->pending_bytes >= PENDING_BYTES_MAX;
     link->is_bulk = link->is_bulk || is_full;
-    return is_full || changed != NULL || !link->is_in_transaction
+    return is_full || changed != nullptr || !link->is_in_transaction
                ? send_pending(st->conn, changed, err)
                : DR_OK;
 }
@@ -272,7 +272,7 @@ static enum dr_code keep_row(void *arg, const struct dr_value *value, uint32_t c
                              struct dr_err *err)
 {
     struct rows *rows = arg;
-    if (rows->arena == NULL) {
+    if (rows->arena == nullptr) {
         rows->arena = dr_arena_create(BLOCK_BYTES);
     }
     struct row *row = dr_arena_alloc(rows->arena, sizeof *row + count * sizeof *value);
@@ -280,8 +280,8 @@ static enum dr_code keep_row(void *arg, const struct dr_value *value, uint32_t c
         row->cell[i] = value[i];
         keep_value(rows->arena, &row->cell[i], false);
     }
-    row->next = NULL;
-    *(rows->last == NULL ? &rows->first : &rows->last->next) = row;
+    row->next = nullptr;
+    *(rows->last == nullptr ? &rows->first : &rows->last->next) = row;
     rows->last = row;
     return DR_OK;
 }
@@ -297,7 +297,7 @@ static enum dr_code fetch(struct queue_statement *st, const struct dr_value *val
     struct queue_link *link = st->conn->link;
     link->pending[link->pending_count - 1].row = keep_row;
     link->pending[link->pending_count - 1].arg = st->impl;
-    return send_pending(st->conn, NULL, err);
+    return send_pending(st->conn, nullptr, err);
 }
 
 enum dr_code dr_q_link_start(struct queue_statement *st, const struct dr_value *value,
@@ -320,8 +320,8 @@ enum dr_code dr_q_link_step(struct queue_statement *st, bool *has_row_out, struc
 {
     struct rows *rows = st->impl;
     rows->present = rows->first;
-    *has_row_out = rows->present != NULL;
-    rows->first = *has_row_out ? rows->present->next : NULL;
+    *has_row_out = rows->present != nullptr;
+    rows->first = *has_row_out ? rows->present->next : nullptr;
     return DR_OK;
 }
 
@@ -333,9 +333,9 @@ struct dr_value dr_q_link_column(struct queue_statement *st, int column)
 void dr_q_link_reset(struct queue_statement *st)
 {
     struct rows *rows = st->impl;
-    if (rows != NULL) {
+    if (rows != nullptr) {
         dr_arena_destroy(rows->arena);
         dr_free(rows);
-        st->impl = NULL;
+        st->impl = nullptr;
     }
 }

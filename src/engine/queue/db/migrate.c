@@ -45,7 +45,7 @@ static enum dr_code read_closing(struct queue_conn *c, struct migration *m, stru
 
 enum dr_code dr_q_refuse_closed(struct dr_queue *q, struct dr_err *err)
 {
-    struct migration m = {0};
+    struct migration m = {};
     DR_TRY(read_closing(&q->w, &m, err));
     return dr_fail(err, DR_REFUSED,
                    "its operations have moved to the shared state at %s; name that "
@@ -198,7 +198,7 @@ static enum dr_code hand_over(struct migration *m, struct dr_err *err)
         rc = dr_q_commit(m->copy.to, run_copy, m, err);
     }
     if (rc != DR_OK && rc != DR_UNKNOWN && m->is_known_absent) {
-        from->is_closed = dr_q_commit(from, run_reopen, NULL, NULL) != DR_OK;
+        from->is_closed = dr_q_commit(from, run_reopen, nullptr, nullptr) != DR_OK;
     }
     return rc;
 }

@@ -19,25 +19,25 @@ static const struct {
 } changes[] = {
     {"operations", "id", OP("id")},
     {"steps", "id", STEP("id")},
-    {NULL, "id", NULL},
+    {nullptr, "id", nullptr},
     {"operations", "summary_stamp", "0"}, /* terms and figures go by numbers, and are made again */
-    {NULL, "op_id", OP("op_id")},
-    {NULL, "source_op", OP("source_op")},
-    {NULL, "covered_by", OP("covered_by")},
-    {NULL, "parent_id", OP("parent_id")},
-    {NULL, "parent_step", STEP("parent_step")},
-    {NULL, "step_id", STEP("step_id")},
-    {NULL, "first_step", STEP("first_step")},
-    {NULL, "no_return_from", STEP("no_return_from")},
-    {NULL, "rollback_to", STEP("rollback_to")},
-    {NULL, "to_step", STEP("to_step")},
-    {NULL, "wait_for_id", STEP("wait_for_id")},
-    {NULL, "rollback_wait_for_id", STEP("rollback_wait_for_id")},
-    {NULL, "operation_group", "rtrim(operation_group, '0123456789') || (id+?1)"},
+    {nullptr, "op_id", OP("op_id")},
+    {nullptr, "source_op", OP("source_op")},
+    {nullptr, "covered_by", OP("covered_by")},
+    {nullptr, "parent_id", OP("parent_id")},
+    {nullptr, "parent_step", STEP("parent_step")},
+    {nullptr, "step_id", STEP("step_id")},
+    {nullptr, "first_step", STEP("first_step")},
+    {nullptr, "no_return_from", STEP("no_return_from")},
+    {nullptr, "rollback_to", STEP("rollback_to")},
+    {nullptr, "to_step", STEP("to_step")},
+    {nullptr, "wait_for_id", STEP("wait_for_id")},
+    {nullptr, "rollback_wait_for_id", STEP("rollback_wait_for_id")},
+    {nullptr, "operation_group", "rtrim(operation_group, '0123456789') || (id+?1)"},
     /* Archives keep the ids and numbers under which they were written. */
-    {NULL, "origin_installation", "CASE origin_op WHEN 0 THEN ?3 ELSE origin_installation END"},
-    {NULL, "origin_op", "CASE WHEN origin_op=0 AND ?1>0 THEN id ELSE origin_op END"},
-    {NULL, "step_shift", "step_shift+?2"},
+    {nullptr, "origin_installation", "CASE origin_op WHEN 0 THEN ?3 ELSE origin_installation END"},
+    {nullptr, "origin_op", "CASE WHEN origin_op=0 AND ?1>0 THEN id ELSE origin_op END"},
+    {nullptr, "step_shift", "step_shift+?2"},
 };
 
 struct table_copy {
@@ -49,7 +49,7 @@ struct table_copy {
 
 static const char *neutral_name(const char *column)
 {
-    for (const struct queue_word *word = dr_q_sqlite.words; word->from != NULL; word++) {
+    for (const struct queue_word *word = dr_q_sqlite.words; word->from != nullptr; word++) {
         if (dr_starts_with(word->from, "steps_") && strcmp(word->to, column) == 0) {
             return word->from;
         }
@@ -61,7 +61,7 @@ static const char *expression_of(const char *table, const char *column)
 {
     for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
         if (strcmp(changes[i].column, column) == 0 &&
-            (changes[i].table == NULL || strcmp(changes[i].table, table) == 0)) {
+            (changes[i].table == nullptr || strcmp(changes[i].table, table) == 0)) {
             return changes[i].expression;
         }
     }
@@ -73,7 +73,7 @@ static void take_column(struct queue_statement *st, void *arg)
     struct table_copy *t = arg;
     const char *column = dr_q_text(st, 0);
     const char *expression = expression_of(t->table, column);
-    if (expression == NULL || t->count == COLUMNS_MAX) {
+    if (expression == nullptr || t->count == COLUMNS_MAX) {
         return;
     }
     const char *comma = t->count++ > 0 ? ", " : "";
@@ -94,11 +94,11 @@ static void replace(const json_t *replacements, struct dr_value *v, struct dr_st
 {
     DR_JSON_MEMBERS (key, value, replacements) {
         const char *rest = v->data;
-        if (strstr(rest, key) == NULL) {
+        if (strstr(rest, key) == nullptr) {
             continue;
         }
-        struct dr_str changed = {0};
-        for (const char *at; (at = strstr(rest, key)) != NULL; rest = at + strlen(key)) {
+        struct dr_str changed = {};
+        for (const char *at; (at = strstr(rest, key)) != nullptr; rest = at + strlen(key)) {
             dr_str_addf(&changed, "%.*s%s", (int)(at - rest), rest, json_string_value(value));
         }
         dr_str_add(&changed, rest);
@@ -117,11 +117,11 @@ static enum dr_code copy_row(const struct table_copy *t, struct queue_statement 
     for (unsigned i = 0; i < t->count; i++) {
         value[i] = dr_q_column(row, (int)i);
         dr_str_init(&text[i]);
-        if (value[i].type == DR_V_TEXT && value[i].data != NULL) {
+        if (value[i].type == DR_V_TEXT && value[i].data != nullptr) {
             replace(t->copy->replacements, &value[i], &text[i]);
         }
     }
-    enum dr_code rc = dr_q_postgres.run(insert, value, t->count, NULL, err);
+    enum dr_code rc = dr_q_postgres.run(insert, value, t->count, nullptr, err);
     for (unsigned i = 0; i < t->count; i++) {
         dr_str_fini(&text[i]);
     }

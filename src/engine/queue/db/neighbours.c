@@ -54,7 +54,7 @@ bool dr_q_find_command(const struct dr_queue *q, int64_t number, char *holder, s
     if (fd >= 0) {
         (void)close(fd);
     }
-    if (is_alive && holder != NULL) {
+    if (is_alive && holder != nullptr) {
         dr_q_host_name(host);
         (void)snprintf(holder, holder_bytes, "pid %ld on %s", (long)(lock.l_start % NUMBER_MIN),
                        host);
@@ -78,24 +78,24 @@ static enum dr_code read_owner(struct queue_conn *c, int64_t op_id, int64_t *out
 bool dr_queue_may_work_on(struct dr_queue *q, int64_t op_id)
 {
     int64_t owner = 0;
-    return !dr_queue_shares_folder(q) || read_owner(&q->r, op_id, &owner, NULL) != DR_OK ||
+    return !dr_queue_shares_folder(q) || read_owner(&q->r, op_id, &owner, nullptr) != DR_OK ||
            owner == q->owner;
 }
 
 bool dr_queue_is_neighbours(struct dr_queue *q, int64_t op_id, char holder[DR_NAME_BYTES])
 {
     int64_t owner = 0;
-    return !dr_queue_is_shared(q) && read_owner(&q->r, op_id, &owner, NULL) == DR_OK &&
+    return !dr_queue_is_shared(q) && read_owner(&q->r, op_id, &owner, nullptr) == DR_OK &&
            owner != 0 && owner != q->owner && dr_q_find_command(q, owner, holder, DR_NAME_BYTES);
 }
 
 bool dr_queue_is_attended(struct dr_queue *q, int64_t op_id, char *holder, size_t holder_bytes)
 {
     int64_t owner = 0;
-    if (dr_queue_is_shared(q) || !dr_q_find_command(q, 0, NULL, 0)) {
+    if (dr_queue_is_shared(q) || !dr_q_find_command(q, 0, nullptr, 0)) {
         return dr_queue_is_owned(q, holder, holder_bytes);
     }
-    return read_owner(&q->r, op_id, &owner, NULL) == DR_OK && owner != 0 &&
+    return read_owner(&q->r, op_id, &owner, nullptr) == DR_OK && owner != 0 &&
            dr_q_find_command(q, owner, holder, holder_bytes);
 }
 
@@ -111,7 +111,7 @@ static enum dr_code find_orphan(struct queue_conn *c, int64_t *op_id_out, struct
     do {
         DR_TRY(dr_q_int(c, op_id_out, 0, err, next, "ii", *op_id_out, (int64_t)c->queue->owner));
         DR_TRY(read_owner(c, *op_id_out, &owner, err));
-    } while (owner != 0 && dr_q_find_command(c->queue, owner, NULL, 0));
+    } while (owner != 0 && dr_q_find_command(c->queue, owner, nullptr, 0));
     return DR_OK;
 }
 
@@ -169,7 +169,7 @@ enum dr_code dr_queue_take_cleanup_tasks(struct dr_queue *q, struct dr_err *err)
     DR_TRY(find_orphan(&q->r, &orphan, err));
     DR_TRY(dr_q_int(&q->r, &cleanup_tasks, 0, err,
                     "SELECT count(*) FROM operations" HAS_CLEANUP_TASKS, ""));
-    return orphan != 0 || cleanup_tasks > 0 ? dr_q_commit(q, run_take_cleanup_tasks, NULL, err)
+    return orphan != 0 || cleanup_tasks > 0 ? dr_q_commit(q, run_take_cleanup_tasks, nullptr, err)
                                             : DR_OK;
 }
 
@@ -217,7 +217,7 @@ static enum dr_code join(struct dr_queue *q, struct dr_err *err)
     if (!lock_byte(q->commands_fd, F_WRLCK, q->owner) || ftruncate(q->share_fd, 0) != 0) {
         return dr_fail_errno(err, errno, "lock", path);
     }
-    return dr_q_commit(q, run_join, NULL, err);
+    return dr_q_commit(q, run_join, nullptr, err);
 }
 
 enum dr_code dr_queue_share_folder(struct dr_queue *q, struct dr_err *err)
@@ -259,7 +259,7 @@ int64_t dr_queue_begin_exclusive_task(struct dr_queue *q, enum dr_exclusive_task
                                       bool waits)
 {
     const dr_mono_ms begin = dr_mono_now();
-    struct exclusive_task_record last = {0};
+    struct exclusive_task_record last = {};
     if (!dr_queue_shares_folder(q)) {
         return dr_queue_begin_leading(q);
     }
@@ -267,7 +267,7 @@ int64_t dr_queue_begin_exclusive_task(struct dr_queue *q, enum dr_exclusive_task
         if (!waits || dr_mono_now() - begin >= EXCLUSIVE_TASK_MS_MAX) {
             return 0;
         }
-        (void)dr_wait_ms(EXCLUSIVE_TASK_PAUSE_MS, NULL, NULL);
+        (void)dr_wait_ms(EXCLUSIVE_TASK_PAUSE_MS, nullptr, nullptr);
     }
     if (pread(q->commands_fd, &last, sizeof last, offset_of(exclusive_task)) < 0 ||
         last.number != q->owner) {

@@ -96,7 +96,7 @@ enum dr_code dr_queue_batch_overhead(struct dr_queue *q, int64_t op_id, json_t *
     static const char sql[] =
         "SELECT code, text FROM notes WHERE op_id=? AND code IN " OVERHEAD_CODES
         " ORDER BY id DESC LIMIT 1";
-    *out = NULL;
+    *out = nullptr;
     return dr_q_each(&q->r, take_overhead, out, err, sql, "i", op_id);
 }
 

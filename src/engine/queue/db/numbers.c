@@ -111,8 +111,8 @@ enum dr_code dr_queue_numbers(struct dr_queue *q, dr_wall_ms now, dr_wall_ms sin
     static const char failing[] =
         "SELECT count(*) FROM cleanups c JOIN operations o ON o.id=c.op_id WHERE c.is_done=0 AND"
         " o.ended_at>0 AND c.tries>=3";
-    int64_t n[5] = {0};
-    *out = (struct dr_queue_facts){0};
+    int64_t n[5] = {};
+    *out = (struct dr_queue_facts){};
     DR_TRY(dr_q_each(&q->r, add_op, out, err, ops, ""));
     DR_TRY(dr_q_int(&q->r, &n[0], 0, err, failed, "i", now - HOUR_MS));
     DR_TRY(dr_q_int(&q->r, &n[1], 0, err, runs, "i", since));

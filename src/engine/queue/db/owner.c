@@ -61,7 +61,7 @@ enum dr_code dr_queue_lock_folder(struct dr_queue *q, struct dr_err *err)
         return DR_OK;
     }
     dr_queue_unshare_folder(q);
-    if (dr_q_find_command(q, 0, NULL, 0)) {
+    if (dr_q_find_command(q, 0, nullptr, 0)) {
         return dr_q_fail_in_use(q, err);
     }
     dr_q_host_name(host);
@@ -69,7 +69,7 @@ enum dr_code dr_queue_lock_folder(struct dr_queue *q, struct dr_err *err)
     if (dr_queue_is_shared(q)) {
         DR_TRY(dr_dir_make(q->dir, err));
     }
-    const enum dr_code rc = dr_file_lock(q->lock_path, content, &q->owner_fd, NULL, 0, err);
+    const enum dr_code rc = dr_file_lock(q->lock_path, content, &q->owner_fd, nullptr, 0, err);
     if (rc != DR_OK) {
         q->owner_fd = -1;
     }
@@ -82,7 +82,7 @@ enum dr_code dr_queue_own(struct dr_queue *q, struct dr_err *err)
         return DR_OK;
     }
     DR_TRY(dr_queue_lock_folder(q, err));
-    enum dr_code rc = dr_q_commit(q, dr_q_take_over, NULL, err);
+    enum dr_code rc = dr_q_commit(q, dr_q_take_over, nullptr, err);
     if (rc != DR_OK) {
         (void)close(q->owner_fd);
         q->owner_fd = -1;
@@ -119,37 +119,37 @@ void dr_queue_announce_op(struct dr_queue *q, int64_t op_id)
 
 void dr_queue_announce_daemon(struct dr_queue *q, const char *url)
 {
-    q->member.rank = url != NULL ? QUEUE_RANK_SERVE : QUEUE_RANK_WORK;
-    dr_copy_text(q->member.url, sizeof q->member.url, url != NULL ? url : "");
+    q->member.rank = url != nullptr ? QUEUE_RANK_SERVE : QUEUE_RANK_WORK;
+    dr_copy_text(q->member.url, sizeof q->member.url, url != nullptr ? url : "");
     if (q->owner_fd >= 0) {
-        (void)dprintf(q->owner_fd, "%s%s", url != NULL ? DAEMON_AT : DAEMON,
-                      url != NULL ? url : "");
+        (void)dprintf(q->owner_fd, "%s%s", url != nullptr ? DAEMON_AT : DAEMON,
+                      url != nullptr ? url : "");
     }
 }
 
 /* What follows `key` in the field; NULL if the field has another key. */
 static const char *value_of(const char *field, const char *key)
 {
-    return dr_starts_with(field, key) ? field + strlen(key) : NULL;
+    return dr_starts_with(field, key) ? field + strlen(key) : nullptr;
 }
 
 void dr_queue_owner(const struct dr_queue *q, struct dr_owner *out)
 {
-    *out = (struct dr_owner){0};
+    *out = (struct dr_owner){};
     if (!is_folder_locked(q, out->holder, sizeof out->holder)) {
         return;
     }
     const char *field = strchr(out->holder, ',');
-    if (field == NULL) {
+    if (field == nullptr) {
         return;
     }
     const char *url = value_of(field, DAEMON_AT);
     const char *op = value_of(field, OPERATION);
-    out->is_daemon = url != NULL || strcmp(field, DAEMON) == 0;
-    if (url != NULL) {
+    out->is_daemon = url != nullptr || strcmp(field, DAEMON) == 0;
+    if (url != nullptr) {
         dr_copy_text(out->url, sizeof out->url, url);
     }
-    if (op != NULL) {
+    if (op != nullptr) {
         (void)dr_parse_i64(op, &out->op_id);
     }
 }

@@ -41,5 +41,5 @@ bool dr_queue_empty_log(struct dr_queue *q)
     static const char sql[] = "PRAGMA wal_checkpoint(TRUNCATE)";
     int64_t is_busy = 0;
     return dr_queue_is_shared(q) ||
-           (dr_q_int(&q->r, &is_busy, 0, NULL, sql, "") == DR_OK && is_busy == 0);
+           (dr_q_int(&q->r, &is_busy, 0, nullptr, sql, "") == DR_OK && is_busy == 0);
 }

@@ -20,7 +20,7 @@ struct key_claim {
 
 static struct key_claim describe_claim(struct dr_queue *q, const char *key)
 {
-    struct key_claim claim = {0};
+    struct key_claim claim = {};
     const uint64_t hash = dr_fnv1a(DR_FNV_START, key, strlen(key));
     (void)snprintf(claim.name, sizeof claim.name, "planning/%u", (unsigned)(hash % HASH_COUNT));
     (void)snprintf(claim.daemon, sizeof claim.daemon, "%lld", (long long)atomic_load(&q->owner));

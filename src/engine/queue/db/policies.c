@@ -54,7 +54,7 @@ struct reading {
 static int take_texts(struct reading *r, struct queue_statement *st, int column,
                       const char **const *field)
 {
-    for (; *field != NULL; field++) {
+    for (; *field != nullptr; field++) {
         **field = dr_arena_strdup(r->arena, dr_q_text(st, column++));
     }
     return column;
@@ -62,7 +62,7 @@ static int take_texts(struct reading *r, struct queue_statement *st, int column,
 
 static void take_numbers(struct queue_statement *st, int column, int64_t *const *field)
 {
-    for (; *field != NULL; field++) {
+    for (; *field != nullptr; field++) {
         **field = dr_q_number(st, column++);
     }
 }
@@ -70,14 +70,14 @@ static void take_numbers(struct queue_statement *st, int column, int64_t *const 
 static void take_policy(struct queue_statement *st, void *arg)
 {
     struct reading *r = arg;
-    struct dr_policy_row p = {0};
+    struct dr_policy_row p = {};
     int64_t is_removed = 0;
     const char **const texts[] = {&p.facts,    &p.name, &p.source,  &p.text,        &p.job,
-                                  &p.accepted, &p.halt, &p.halt_by, &p.halt_reason, NULL};
+                                  &p.accepted, &p.halt, &p.halt_by, &p.halt_reason, nullptr};
     int64_t *const numbers[] = {&p.lineage,       &is_removed,       &p.first_seen_at,
                                 &p.due_upto,      &p.halt_at,        &p.success_at,
                                 &p.waiting_since, &p.oldest_overdue, &p.overdue_since,
-                                &p.measured_at,   &p.version,        NULL};
+                                &p.measured_at,   &p.version,        nullptr};
     take_numbers(st, take_texts(r, st, 0, texts), numbers);
     p.is_removed = is_removed != 0;
     DR_ARRAY_GROW_IN(r->arena, r->rows->at, r->rows->count, r->rows->room);
@@ -87,16 +87,16 @@ static void take_policy(struct queue_statement *st, void *arg)
 static void take_run(struct queue_statement *st, void *arg)
 {
     struct reading *r = arg;
-    struct dr_policy_run n = {0};
+    struct dr_policy_run n = {};
     int64_t is_manual = 0;
     int64_t is_success = 0;
     const char **const texts[] = {&n.policy, &n.by,     &n.text,        &n.job,    &n.cause,
-                                  &n.code,   &n.reason, &n.approved_by, &n.holder, NULL};
+                                  &n.code,   &n.reason, &n.approved_by, &n.holder, nullptr};
     int64_t *const numbers[] = {&n.lineage, &n.op_id,          &is_manual,  &is_success,
                                 &n.due_at,  &n.started_at,     &n.ended_at, &n.seen_at,
                                 &n.cutoff,  &n.oldest_overdue, &n.planned,  &n.items,
                                 &n.held,    &n.allowed,        &n.tries,    &n.id,
-                                NULL};
+                                nullptr};
     while (n.status < DR_RUN_UNKNOWN && strcmp(status_names[n.status], dr_q_text(st, 0)) != 0) {
         n.status++;
     }
@@ -123,8 +123,8 @@ enum dr_code dr_queue_policies(struct dr_queue *q, const char *name, int64_t aft
 {
     static const char newer[] = SELECT_POLICY "WHERE version>? ORDER BY name";
     struct reading r = {.arena = a, .rows = out};
-    return name != NULL ? dr_q_each(&q->r, take_policy, &r, err, policy_by_name, "s", name)
-                        : dr_q_each(&q->r, take_policy, &r, err, newer, "i", after);
+    return name != nullptr ? dr_q_each(&q->r, take_policy, &r, err, policy_by_name, "s", name)
+                           : dr_q_each(&q->r, take_policy, &r, err, newer, "i", after);
 }
 
 enum dr_code dr_queue_policy_runs(struct dr_queue *q, const struct dr_policy_run_filter *f,
@@ -266,11 +266,11 @@ static enum dr_code read_change(struct dr_queue *q, const struct dr_policy_chang
     static const char busy[] =
         "SELECT 1 FROM operations o WHERE ended_at=0 AND (SELECT max(CASE WHEN lineage=? THEN 1"
         " END) FROM policy_runs WHERE op_id=o.id)=1 LIMIT 1";
-    struct dr_policy_rows rows = {0};
-    struct dr_policy_run_list runs = {0};
+    struct dr_policy_rows rows = {};
+    struct dr_policy_run_list runs = {};
     struct reading r = {.arena = c->arena, .rows = &rows, .runs = &runs};
     int64_t is_busy = 0;
-    DR_TRY(w->names != NULL
+    DR_TRY(w->names != nullptr
                ? dr_q_each(&q->w, take_policy, &r, err, policy_by_name, "s", w->names[c->index])
                : dr_q_each(&q->w, take_policy, &r, err, policy_by_run, "i", w->run_id));
     if (rows.count > 0) {
@@ -292,10 +292,10 @@ static enum dr_code write_change(struct dr_queue *q, struct dr_policy_changes *w
     if (c->run.id != 0) {
         DR_TRY(write_run(q, &c->run, err));
     }
-    if (c->new_run.policy != NULL) {
+    if (c->new_run.policy != nullptr) {
         DR_TRY(add_run(q, w, &c->new_run, err));
     }
-    return c->audit != NULL ? dr_q_audit(q, 0, c->by, c->audit, err) : DR_OK;
+    return c->audit != nullptr ? dr_q_audit(q, 0, c->by, c->audit, err) : DR_OK;
 }
 
 static enum dr_code run_changes(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
@@ -303,7 +303,7 @@ static enum dr_code run_changes(struct dr_queue *q, struct queue_job *job, struc
     struct dr_policy_changes *w = job->arg;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BLOCK_BYTES);
     w->new_run_id = 0;
-    for (size_t i = 0; i < (w->names != NULL ? w->count : 1); i++) {
+    for (size_t i = 0; i < (w->names != nullptr ? w->count : 1); i++) {
         struct dr_policy_change c = {.index = i, .now = dr_queue_now(q), .arena = a};
         DR_TRY(read_change(q, w, &c, err));
         DR_TRY(w->change(w->arg, &c, err));
@@ -384,7 +384,7 @@ enum dr_code dr_queue_set_policy_fact(struct dr_queue *q, const char *name, cons
  * system call is direct, because tools that fake the clock shift what libc returns. */
 static void identify_file(const char *path, char copy[DR_NAME_BYTES])
 {
-    struct statx status = {0};
+    struct statx status = {};
     const bool is_known = syscall(SYS_statx, AT_FDCWD, path, 0, STATX_BTIME, &status) == 0 &&
                           (status.stx_mask & STATX_BTIME) != 0;
     (void)snprintf(copy, DR_NAME_BYTES, "file %lld.%u",

@@ -99,8 +99,8 @@ static enum dr_code try_lock(struct queue_conn *c, const char *sql, struct found
 static void evict_frozen_holder(struct queue_conn *c)
 {
     int64_t ended = 0;
-    c->link->is_in_transaction = c->link->db != NULL; /* of this one statement */
-    const enum dr_code ignored = dr_q_int(c, &ended, 0, NULL, postgres_evict_sql, "ii",
+    c->link->is_in_transaction = c->link->db != nullptr; /* of this one statement */
+    const enum dr_code ignored = dr_q_int(c, &ended, 0, nullptr, postgres_evict_sql, "ii",
                                           (int64_t)QUEUE_APPLICATION_ID, lock_key(c));
     (void)ignored;
     c->link->is_in_transaction = false;
@@ -116,7 +116,7 @@ static enum dr_code lock(struct dr_queue *q, const char *sql, struct found *out,
         if (rc == DR_BUSY && waited < QUEUE_BUSY_MS) {
             evict_frozen_holder(&q->w);
         } else if (rc == DR_UNREACHABLE && waited < DR_STATE_PATIENCE_MS) {
-            (void)dr_wait_ms(DR_STATE_PATIENCE_MS / 30, NULL, NULL);
+            (void)dr_wait_ms(DR_STATE_PATIENCE_MS / 30, nullptr, nullptr);
         } else {
             if (rc == DR_BUSY) {
                 dr_wrap(err, "the shared state has been locked for %d s", QUEUE_BUSY_MS / 1000);
@@ -146,7 +146,7 @@ static bool is_in_transaction(const struct dr_queue *q)
 
 static enum dr_code send_commit(struct dr_queue *q, struct dr_err *err)
 {
-    enum dr_code rc = dr_q_change(&q->w, &(uint64_t){0}, err, "COMMIT", "");
+    enum dr_code rc = dr_q_change(&q->w, &(uint64_t){}, err, "COMMIT", "");
     if (rc == DR_OK) {
         q->w.link->is_in_transaction = false;
     }
@@ -159,7 +159,7 @@ static enum dr_code send_commit(struct dr_queue *q, struct dr_err *err)
 static enum dr_code look_up_commit(struct dr_queue *q, struct dr_err *err)
 {
     const struct queue_link *link = q->w.link;
-    struct found found = {0};
+    struct found found = {};
     int64_t number = 0;
     enum dr_code rc = lock(q, found_sql, &found, err);
     if (rc == DR_OK) {
@@ -209,7 +209,7 @@ static enum dr_code commit(struct dr_queue *q, bool is_quiet, struct dr_err *err
         return rc;
     }
     rc = send_commit(q, err);
-    if (rc == DR_OK && dr_fault_pass("state.commit.answer", NULL) != DR_OK) {
+    if (rc == DR_OK && dr_fault_pass("state.commit.answer", nullptr) != DR_OK) {
         dr_q_link_disconnect(&q->w);
         rc = DR_UNREACHABLE;
     }
@@ -242,7 +242,7 @@ static enum dr_code note_restart(struct dr_queue *q, bool has_gone_back, struct 
 
 static enum dr_code begin(struct dr_queue *q, struct dr_err *err)
 {
-    struct found found = {0};
+    struct found found = {};
     DR_TRY(lock(q, found_sql, &found, err));
     const bool has_gone_back = found.version < q->w.link->seen_version;
     if (found.is_restarted || has_gone_back) {
@@ -355,7 +355,7 @@ static enum dr_code refuse_older_daemons(struct dr_queue *q, struct site *site, 
 static enum dr_code try_migrate(struct dr_queue *q, struct site *site, struct dr_err *err)
 {
     site->daemons_until = 0;
-    DR_TRY(lock(q, FOUND "0, 0, 0", &(struct found){0}, err));
+    DR_TRY(lock(q, FOUND "0, 0, 0", &(struct found){}, err));
     enum dr_code rc = look_at_site(&q->w, site, err);
     if (rc == DR_OK && site->version < DROVER_FORMAT &&
         (rc = refuse_older_daemons(q, site, err)) == DR_OK) {
@@ -381,7 +381,7 @@ static enum dr_code migrate(struct dr_queue *q, struct site *site, struct dr_err
     const int64_t until = site->daemons_until;
     while (site->daemons_until != 0 && site->daemons_until <= until) {
         dr_err_clear(err);
-        (void)dr_wait_ms(UPGRADE_POLL_MS, NULL, NULL);
+        (void)dr_wait_ms(UPGRADE_POLL_MS, nullptr, nullptr);
         rc = try_migrate(q, site, err);
     }
     return rc;
@@ -405,7 +405,7 @@ static enum dr_code open_schema(struct dr_queue *q, const char *schema, bool mus
                                 struct dr_err *err)
 {
     struct site site = {.schema = schema};
-    struct dr_str quoted = {0};
+    struct dr_str quoted = {};
     if (strlen(schema) > SCHEMA_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "the state's schema must have at most %d bytes",
                        SCHEMA_BYTES_MAX);
@@ -433,12 +433,12 @@ static enum dr_code open_state(struct dr_queue *q, bool must_exist, struct dr_er
     }
     if (rc == DR_OK) {
         complete_url(q, &u);
-        rc = open_schema(q, u.schema != NULL ? u.schema : "drover_state", must_exist, err);
+        rc = open_schema(q, u.schema != nullptr ? u.schema : "drover_state", must_exist, err);
     }
     dr_sqldb_url_fini(&u);
     DR_TRY(rc);
     if (!must_exist) { /* what needs the folder says so if this fails */
-        const enum dr_code ignored = dr_dir_make(q->dir, NULL);
+        const enum dr_code ignored = dr_dir_make(q->dir, nullptr);
         (void)ignored;
     }
     return DR_OK;
@@ -466,7 +466,7 @@ static const struct queue_word words[] = {
     {"{schema}", "@"},
     {"{now_ms}", "floor(extract(epoch from clock_timestamp()) * 1000)::bigint"},
     {"{random_uid}", "replace(gen_random_uuid()::text, '-', '')"},
-    {NULL, NULL},
+    {nullptr, nullptr},
 };
 
 const struct queue_dialect dr_q_postgres = {

@@ -27,10 +27,10 @@ struct put_work {
 /* "per_node" or "lanes" of a tuning text; 0 when it says nothing. */
 static int64_t number_of(const char *tuning_json, const char *key)
 {
-    DR_AUTO(json) json_t *j = NULL;
+    DR_AUTO(json) json_t *j = nullptr;
     int64_t n = 0;
-    if (tuning_json != NULL &&
-        dr_json_parse("tuning", tuning_json, strlen(tuning_json), &j, NULL) == DR_OK) {
+    if (tuning_json != nullptr &&
+        dr_json_parse("tuning", tuning_json, strlen(tuning_json), &j, nullptr) == DR_OK) {
         n = dr_json_get_integer(j, key);
     }
     return n > 0 ? n : 0;
@@ -102,7 +102,7 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
         "INSERT INTO texts(op_id, request_json, summary_json, tuning_json, store_identity,"
         " store_hosts) VALUES(?,?,?,?,?,?)";
     char group[DR_NAME_BYTES + 32];
-    const bool has_url = strstr(dr_or_empty(p->request_json), "://") != NULL;
+    const bool has_url = strstr(dr_or_empty(p->request_json), "://") != nullptr;
     int64_t until = p->archive_days > 0 ? now + (int64_t)p->archive_days * 86400000 : 0;
     DR_TRY(dr_q_run(&q->w, err, add, "isssiiiisiiiisiiisi", op_id, p->kind, p->target, p->store_url,
                     (int64_t)p->priority, number_of(p->tuning_json, "per_node"),
@@ -113,8 +113,8 @@ enum dr_code dr_q_insert_operation(struct dr_queue *q, const struct dr_put *p, i
     (void)snprintf(group, sizeof group, "%.60s-%.50s-%" PRId64, p->kind, p->target, op_id);
     DR_TRY(dr_q_run(&q->w, err, name, "ssi", group, p->uid, op_id));
     DR_TRY(dr_q_run(&q->w, err, texts, "isssss", op_id, dr_or_empty(p->request_json),
-                    p->summary_json, p->tuning_json, p->store == NULL ? "" : p->store->database,
-                    p->store == NULL ? "" : p->store->hosts));
+                    p->summary_json, p->tuning_json, p->store == nullptr ? "" : p->store->database,
+                    p->store == nullptr ? "" : p->store->hosts));
     DR_TRY(dr_q_note_home(q, op_id, err));
     return dr_q_note_id(q, "operations", op_id, err);
 }
@@ -143,7 +143,7 @@ static enum dr_code check_step(struct put_work *w, const struct dr_plan_step *s,
                        w->steps);
     }
     int64_t no_return = w->put->no_return_from;
-    if (s->rollback_query == NULL && !w->put->is_irreversible &&
+    if (s->rollback_query == nullptr && !w->put->is_irreversible &&
         (no_return == 0 || s->number < no_return)) {
         return dr_fail(err, DR_REFUSED,
                        "step %" PRId64
@@ -199,7 +199,7 @@ static enum dr_code insert_steps(struct dr_queue *q, struct put_work *w, struct 
     static const char sums[] =
         "UPDATE operations SET steps=?1, steps_created=?1, items_estimated=?2,"
         " first_step=?3, no_return_from=?5 WHERE id=?4";
-    struct dr_plan_step step = {0};
+    struct dr_plan_step step = {};
     bool has = true;
     DR_TRY(dr_q_last_id(q, "steps", &w->base, err));
     while (true) {
@@ -233,7 +233,7 @@ static enum dr_code insert_slices(struct dr_queue *q, int64_t op_id, uint64_t fi
 {
     static const char add[] = "INSERT INTO slices(op_id, number, text) VALUES(?,?,?)";
     for (uint64_t n = 0; n < dr_spool_count(slices); n++) {
-        DR_AUTO(free) char *text = NULL;
+        DR_AUTO(free) char *text = nullptr;
         DR_TRY(dr_spool_read(slices, n, &text, err));
         DR_TRY(dr_q_run(&q->w, err, add, "iis", op_id, (int64_t)(first + n), text));
     }
@@ -292,7 +292,7 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
         return refuse_repeat(q, err);
     }
     DR_TRY(dr_fault_pass("queue.put.begun", err));
-    if (w->put->idempotency_key != NULL) {
+    if (w->put->idempotency_key != nullptr) {
         DR_TRY(dr_q_int(&q->w, &w->op_id, 0, err, same, "s", w->put->idempotency_key));
         if (w->op_id != 0) {
             return DR_OK;
@@ -309,11 +309,11 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
     if (w->put->parent_id != 0) {
         DR_TRY(dr_q_link_child(q, w->put, w->op_id, err));
     }
-    if (w->put->erasure != NULL) {
+    if (w->put->erasure != nullptr) {
         DR_TRY(dr_q_insert_erasure(q, w->put->erasure, w->op_id, err));
     }
     DR_TRY(insert_steps(q, w, err));
-    if (w->put->tier != NULL) {
+    if (w->put->tier != nullptr) {
         DR_TRY(dr_q_insert_tier(q, w->put, w->op_id, w->base, err));
     }
     DR_TRY(insert_slices(q, w->op_id, 0, w->put->slices, err));

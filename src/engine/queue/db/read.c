@@ -287,7 +287,7 @@ enum dr_code dr_queue_slice(struct dr_queue *q, int64_t op_id, uint64_t n, char 
 {
     static const char sql[] = "SELECT text FROM slices WHERE op_id=? AND number=?";
     uint32_t count = 0;
-    *out = NULL;
+    *out = nullptr;
     DR_TRY(dr_q_page(&q->r, (struct queue_page){fill_text, out, sizeof *out, 1, &count}, err, sql,
                      "ii", op_id, (int64_t)n));
     if (count == 0) {
@@ -303,7 +303,7 @@ static void fill_texts(struct queue_statement *st, void *row)
 {
     char ***out = row;
     for (int i = 0; i < 3; i++) {
-        if (out[i] != NULL && !dr_q_is_null(st, i)) {
+        if (out[i] != nullptr && !dr_q_is_null(st, i)) {
             *out[i] = dr_strdup(dr_q_text(st, i));
         }
     }
@@ -317,8 +317,8 @@ enum dr_code dr_queue_texts(struct dr_queue *q, int64_t op_id, char **request_js
     char **out[3] = {request_json_out, summary_json_out, tuning_json_out};
     uint32_t count = 0;
     for (int i = 0; i < 3; i++) {
-        if (out[i] != NULL) {
-            *out[i] = NULL;
+        if (out[i] != nullptr) {
+            *out[i] = nullptr;
         }
     }
     DR_TRY(dr_q_page(&q->r, (struct queue_page){fill_texts, out, sizeof out, 1, &count}, err, sql,

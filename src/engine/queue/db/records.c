@@ -42,7 +42,7 @@ static enum dr_code redrive(struct dr_queue *q, struct redrive_work *w, struct d
     static const char audit[] = "INSERT INTO audit(op_id, at, by, what, event, step_id)"
                                 " VALUES(?,?,?,?,?,?)"; /* see DR_HOLD_RETRIED */
     return dr_q_run(&q->w, err, audit, "iisssi", w->op_id, dr_queue_now(q),
-                    w->by == NULL ? "" : w->by, what, w->count > 0 ? "retried" : "", w->step_id);
+                    w->by == nullptr ? "" : w->by, what, w->count > 0 ? "retried" : "", w->step_id);
 }
 
 enum dr_code dr_q_redrive_parent(struct dr_queue *q, const struct dr_op *child, const char *by,
@@ -101,7 +101,7 @@ static enum dr_code run_redrive(struct dr_queue *q, struct queue_job *job, struc
     struct redrive_work *w = job->arg;
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     DR_TRY(dr_q_read_op(&q->w, w->op_id, op, err));
-    DR_TRY(w->outcome != NULL ? give_outcome(q, w, err) : DR_OK);
+    DR_TRY(w->outcome != nullptr ? give_outcome(q, w, err) : DR_OK);
     DR_TRY(redrive(q, w, err));
     if (op->has_children) {
         DR_TRY(dr_q_each_child(q, op->id, w->step_id, redrive_child, w, err));

@@ -60,7 +60,7 @@ bool dr_queue_lacks_last_batch(struct dr_queue *q, const struct dr_op *op)
     if (op->status != DR_O_STOPPED) {
         return false;
     }
-    return dr_q_int(&q->r, &count, 0, NULL, sql, "i", op->id) != DR_OK || count > 0;
+    return dr_q_int(&q->r, &count, 0, nullptr, sql, "i", op->id) != DR_OK || count > 0;
 }
 
 /* ---- writing ---- */

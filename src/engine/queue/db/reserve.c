@@ -148,7 +148,7 @@ bool dr_q_make_room(struct dr_queue *q)
  */
 static bool reuse_log(struct dr_queue *q)
 {
-    return dr_sqlite_exec(&q->w.file, "PRAGMA wal_checkpoint(PASSIVE)", NULL) == DR_OK;
+    return dr_sqlite_exec(&q->w.file, "PRAGMA wal_checkpoint(PASSIVE)", nullptr) == DR_OK;
 }
 
 bool dr_q_make_room_for_commit(struct dr_queue *q, bool is_first_try)

@@ -23,8 +23,8 @@ enum dr_code dr_q_rollback_begin(struct dr_queue *q, int64_t op_id, int64_t to_s
         " FROM operations WHERE id=?1";
     DR_TRY(dr_q_suspend_policy(q, op_id, by, "rollback", err));
     return dr_q_run(&q->w, err, add, "isssiii", op_id,
-                    trigger == QUEUE_BY_FAILURE ? "failure" : "person", by == NULL ? "" : by,
-                    reason == NULL ? "" : reason, dr_queue_now(q), to_step,
+                    trigger == QUEUE_BY_FAILURE ? "failure" : "person", by == nullptr ? "" : by,
+                    reason == nullptr ? "" : reason, dr_queue_now(q), to_step,
                     (int64_t)(trigger == QUEUE_BY_CLEANUP));
 }
 
@@ -67,8 +67,8 @@ enum dr_code dr_q_turn_back(struct dr_queue *q, int64_t op_id, int64_t to_step,
     static const char over[] =
         "SELECT wish<>{wish_rollback} OR ended_at>0 FROM operations WHERE id=?";
     int64_t is_over = 0;
-    DR_TRY(dr_q_run(&q->w, err, set, "ssii", by == NULL ? "" : by, reason == NULL ? "" : reason,
-                    to_step, op_id));
+    DR_TRY(dr_q_run(&q->w, err, set, "ssii", by == nullptr ? "" : by,
+                    reason == nullptr ? "" : reason, to_step, op_id));
     DR_TRY(dr_q_settle(q, op_id, DR_DESIRED_ROLLBACK, err));
     DR_TRY(dr_q_rollback_begin(q, op_id, to_step, trigger, by, reason, err));
     /* Nothing may be left to undo at all: then it has ended already. */
@@ -77,7 +77,8 @@ enum dr_code dr_q_turn_back(struct dr_queue *q, int64_t op_id, int64_t to_step,
         DR_TRY(dr_q_rollback_end(q, op_id, err));
     }
     (void)snprintf(what, sizeof what, "rollback%s%s%s", to_step > 0 ? " in part" : "",
-                   reason != NULL && reason[0] != '\0' ? ": " : "", reason == NULL ? "" : reason);
+                   reason != nullptr && reason[0] != '\0' ? ": " : "",
+                   reason == nullptr ? "" : reason);
     return dr_q_audit(q, op_id, by, what, err);
 }
 
@@ -97,7 +98,7 @@ enum dr_code dr_q_note_failure(struct dr_queue *q, int64_t op_id, int64_t step_i
     enum dr_code rc = DR_OK;
     if (!is_undo && op->desired_state == DR_DESIRED_RUN && dr_q_must_turn_back(op)) {
         (void)snprintf(reason, sizeof reason, "step %" PRId64 ": %s", step_id,
-                       error == NULL ? "failed" : error);
+                       error == nullptr ? "failed" : error);
         rc = dr_q_turn_back(q, op_id, 0, QUEUE_BY_FAILURE, "drover", reason, err);
         dr_fault_point("queue.turned_back");
     }

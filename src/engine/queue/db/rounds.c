@@ -49,7 +49,7 @@ static enum dr_code repeat_steps(struct dr_queue *q, int64_t op_id, int64_t firs
     (void)snprintf(condition, sizeof condition, "AND (id>=%" PRId64 " OR cleanup=rollback_query)",
                    first);
     for (size_t i = 0; i < sizeof ended / sizeof ended[0]; i++) {
-        DR_TRY(dr_q_move_all(q, op_id, ended[i], DR_ON_REPEAT, true, condition, NULL, err));
+        DR_TRY(dr_q_move_all(q, op_id, ended[i], DR_ON_REPEAT, true, condition, nullptr, err));
     }
     return dr_q_run(&q->w, err, totals, "i", op_id);
 }
@@ -69,7 +69,7 @@ enum dr_code dr_q_next_round(struct dr_queue *q, int64_t op_id, bool is_recheck,
     if (*is_begun_out) {
         DR_TRY(repeat_steps(q, op_id, first, err));
     }
-    DR_TRY(dr_q_move_all(q, op_id, DR_S_UNDO_FAILED, DR_ON_REDRIVE, true, "", NULL, err));
+    DR_TRY(dr_q_move_all(q, op_id, DR_S_UNDO_FAILED, DR_ON_REDRIVE, true, "", nullptr, err));
     DR_TRY(dr_q_run(&q->w, err, forget, "i", op_id));
     return dr_q_recount(q, op_id, err);
 }
@@ -179,8 +179,8 @@ static enum dr_code set_fit(struct dr_queue *q, int64_t op_id, const struct dr_r
 static void take_job(struct queue_statement *st, void *arg)
 {
     const char *text = dr_q_text(st, 0);
-    if (dr_json_parse("job", text, strlen(text), arg, NULL) != DR_OK) {
-        *(json_t **)arg = NULL;
+    if (dr_json_parse("job", text, strlen(text), arg, nullptr) != DR_OK) {
+        *(json_t **)arg = nullptr;
     }
 }
 
@@ -188,14 +188,14 @@ static void take_job(struct queue_statement *st, void *arg)
 static enum dr_code replace_in_job(struct dr_queue *q, int64_t op_id, const char *key,
                                    const char *url, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
+    DR_AUTO(free) char *text = nullptr;
     DR_TRY(dr_q_each(&q->w, take_job, &job, err, "SELECT request_json FROM texts WHERE op_id=?",
                      "i", op_id));
-    if (json_object_get(job, key) != NULL) {
-        text =
-            json_object_set_new(job, key, json_string_nocheck(url)) == 0 ? dr_json_text(job) : NULL;
-        if (text == NULL) {
+    if (json_object_get(job, key) != nullptr) {
+        text = json_object_set_new(job, key, json_string_nocheck(url)) == 0 ? dr_json_text(job)
+                                                                            : nullptr;
+        if (text == nullptr) {
             return dr_fail_text(err);
         }
         DR_TRY(dr_q_run(&q->w, err, "UPDATE texts SET request_json=? WHERE op_id=?", "si", text,
@@ -236,7 +236,7 @@ static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_r
     for (size_t i = 0; i < sizeof set / sizeof set[0]; i++) {
         DR_TRY(dr_q_run(&q->w, err, set[i], "is", op_id, w->store_url));
     }
-    if (w->identity != NULL) {
+    if (w->identity != nullptr) {
         DR_TRY(dr_q_run(&q->w, err, set_identity, "is", op_id, w->identity));
     }
     if (dr_url_is_file(w->store_url)) {
@@ -261,11 +261,11 @@ static enum dr_code set_dest(struct dr_queue *q, int64_t op_id, const struct dr_
 enum dr_code dr_q_set_undo(struct dr_queue *q, int64_t op_id,
                            const struct dr_rollback_order *desired_state, struct dr_err *err)
 {
-    DR_TRY(desired_state->fit_json == NULL ? DR_OK : set_fit(q, op_id, desired_state, err));
-    if (desired_state->dest_url != NULL) {
+    DR_TRY(desired_state->fit_json == nullptr ? DR_OK : set_fit(q, op_id, desired_state, err));
+    if (desired_state->dest_url != nullptr) {
         DR_TRY(set_dest(q, op_id, desired_state, err));
     }
-    return desired_state->store_url != NULL ? set_url(q, op_id, desired_state, err) : DR_OK;
+    return desired_state->store_url != nullptr ? set_url(q, op_id, desired_state, err) : DR_OK;
 }
 
 /* A child keeps the options that were given to it alone, unless the parent's replace them. */
@@ -273,16 +273,16 @@ static enum dr_code pass_undo(struct dr_queue *q, const struct dr_op *child, voi
                               struct dr_err *err)
 {
     struct dr_rollback_order order = *(const struct dr_rollback_order *)arg;
-    DR_AUTO(json) json_t *own = NULL;
-    DR_AUTO(free) char *joined = NULL;
-    if (order.fit_json != NULL && !order.resets_fit) {
+    DR_AUTO(json) json_t *own = nullptr;
+    DR_AUTO(free) char *joined = nullptr;
+    if (order.fit_json != nullptr && !order.resets_fit) {
         DR_TRY(dr_q_each(&q->w, take_job, &own, err, "SELECT undo_fit FROM texts WHERE op_id=?",
                          "i", child->id));
     }
-    if (own != NULL) {
-        (void)json_object_update_new(own, json_loads(order.fit_json, 0, NULL));
+    if (own != nullptr) {
+        (void)json_object_update_new(own, json_loads(order.fit_json, 0, nullptr));
         order.fit_json = joined = dr_json_text(own);
-        DR_TRY(joined == NULL ? dr_fail_text(err) : DR_OK);
+        DR_TRY(joined == nullptr ? dr_fail_text(err) : DR_OK);
     }
     return dr_q_set_undo(q, child->id, &order, err);
 }
@@ -313,11 +313,11 @@ enum dr_code dr_queue_undo_facts(struct dr_queue *q, int64_t op_id, struct dr_un
     static const char sql[] =
         "SELECT undo_fit, store_identity, store_hosts FROM texts WHERE op_id=?";
     struct undo_row row = {.store = &out->store};
-    *out = (struct dr_undo_facts){0};
+    *out = (struct dr_undo_facts){};
     const enum dr_code rc = dr_q_each(&q->r, take_undo_row, &row, err, sql, "i", op_id);
     DR_AUTO(free) char *fit = row.fit;
     DR_TRY(rc);
-    return fit == NULL || fit[0] == '\0'
+    return fit == nullptr || fit[0] == '\0'
                ? DR_OK
                : dr_json_parse("rollback options", fit, strlen(fit), &out->fit, err);
 }

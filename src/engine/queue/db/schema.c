@@ -64,7 +64,7 @@ static void take_installation(struct queue_statement *st, void *arg)
 static enum dr_code open_all(struct dr_queue *q, const char *url, const char *data_dir,
                              bool must_exist, struct dr_err *err)
 {
-    q->state_url = url == NULL ? NULL : dr_strdup(url);
+    q->state_url = url == nullptr ? nullptr : dr_strdup(url);
     q->dir = dr_strdup(data_dir);
     q->db_path = dr_asprintf("%s/queue.db", data_dir);
     q->lock_path = dr_asprintf("%s/owner.lock", data_dir);
@@ -76,22 +76,22 @@ static enum dr_code open_all(struct dr_queue *q, const char *url, const char *da
 static enum dr_code open_queue(const char *url, const char *data_dir, enum opening opening,
                                struct dr_queue **out, struct dr_err *err)
 {
-    const struct queue_dialect *dialect = url == NULL ? &dr_q_sqlite : &dr_q_postgres;
+    const struct queue_dialect *dialect = url == nullptr ? &dr_q_sqlite : &dr_q_postgres;
     pthread_mutexattr_t recursive;
-    *out = NULL;
+    *out = nullptr;
     struct dr_queue *q = dr_calloc(1, sizeof *q);
     q->owner_fd = q->share_fd = q->commands_fd = -1;
     q->may_be_closed = opening == MAY_BE_CLOSED;
-    q->owner = url == NULL ? 0 : -1;
+    q->owner = url == nullptr ? 0 : -1;
     q->w = (struct queue_conn){.dialect = dialect, .queue = q};
     q->r = (struct queue_conn){.dialect = dialect, .queue = q, .mutex = &q->r_mutex};
-    (void)pthread_mutex_init(&q->mutex, NULL);
+    (void)pthread_mutex_init(&q->mutex, nullptr);
     (void)pthread_mutexattr_init(&recursive);
     (void)pthread_mutexattr_settype(&recursive, PTHREAD_MUTEX_RECURSIVE);
     (void)pthread_mutex_init(&q->r_mutex, &recursive);
     (void)pthread_mutexattr_destroy(&recursive);
-    (void)pthread_cond_init(&q->has_work, NULL);
-    (void)pthread_cond_init(&q->has_result, NULL);
+    (void)pthread_cond_init(&q->has_work, nullptr);
+    (void)pthread_cond_init(&q->has_result, nullptr);
     enum dr_code rc = open_all(q, url, data_dir, opening != MAY_CREATE, err);
     if (rc != DR_OK) {
         dr_queue_close(q);
@@ -104,7 +104,7 @@ static enum dr_code open_queue(const char *url, const char *data_dir, enum openi
 enum dr_code dr_queue_open(const char *data_dir, bool must_exist, struct dr_queue **out,
                            struct dr_err *err)
 {
-    return open_queue(NULL, data_dir, must_exist ? MUST_EXIST : MAY_CREATE, out, err);
+    return open_queue(nullptr, data_dir, must_exist ? MUST_EXIST : MAY_CREATE, out, err);
 }
 
 enum dr_code dr_queue_open_shared(const char *url, const char *data_dir, bool must_exist,
@@ -116,12 +116,12 @@ enum dr_code dr_queue_open_shared(const char *url, const char *data_dir, bool mu
 enum dr_code dr_queue_open_to_migrate(const char *data_dir, struct dr_queue **out,
                                       struct dr_err *err)
 {
-    return open_queue(NULL, data_dir, MAY_BE_CLOSED, out, err);
+    return open_queue(nullptr, data_dir, MAY_BE_CLOSED, out, err);
 }
 
 void dr_queue_close(struct dr_queue *q)
 {
-    if (q == NULL) {
+    if (q == nullptr) {
         return;
     }
     dr_q_member_fini(q);
@@ -162,7 +162,7 @@ const char *dr_queue_location(const struct dr_queue *q)
 
 bool dr_queue_is_shared(const struct dr_queue *q)
 {
-    return q->state_url != NULL;
+    return q->state_url != nullptr;
 }
 
 dr_wall_ms dr_queue_now(const struct dr_queue *q)

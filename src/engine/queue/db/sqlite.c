@@ -64,8 +64,8 @@ static void add_folded(const char *line, size_t bytes, struct dr_str *sql)
     DR_AUTO(free) char *create = dr_asprintf("CREATE TABLE %s(", table);
     DR_AUTO(free) char *before = dr_str_take(sql);
     const char *start = strstr(before, create);
-    const char *end = start == NULL ? NULL : strstr(start, "\n);");
-    assert(end != NULL);
+    const char *end = start == nullptr ? nullptr : strstr(start, "\n);");
+    assert(end != nullptr);
     dr_str_addf(sql, "%.*s\n, %.*s%s", (int)(end - before), before,
                 (int)strcspn(line + column_at, ";"), line + column_at, end);
 }
@@ -74,7 +74,7 @@ static void add_folded(const char *line, size_t bytes, struct dr_str *sql)
  */
 static enum dr_code create_schema(struct dr_queue *q, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     for (int64_t version = 0; version < DROVER_FORMAT; version++) {
         for (const char *line = dr_q_migration(version); *line != '\0';) {
             const size_t bytes = strcspn(line, "\n");
@@ -137,7 +137,7 @@ static enum dr_code switch_to_wal(struct dr_queue *q, struct dr_err *err)
             return rc;
         }
         dr_err_clear(err);
-        (void)dr_wait_ms(PAUSE_MS, NULL, NULL);
+        (void)dr_wait_ms(PAUSE_MS, nullptr, nullptr);
     }
 }
 
@@ -187,8 +187,8 @@ static void close_file(struct queue_conn *c)
 static enum dr_code start(struct queue_statement *st, const struct dr_value *value, unsigned count,
                           struct dr_err *err)
 {
-    if (st->impl == NULL) {
-        sqlite3_stmt *prepared = NULL;
+    if (st->impl == nullptr) {
+        sqlite3_stmt *prepared = nullptr;
         DR_TRY(dr_sqlite_prepare(&st->conn->file, st->text, &prepared, err));
         st->impl = prepared;
     }
@@ -211,7 +211,7 @@ static enum dr_code run(struct queue_statement *st, const struct dr_value *value
 {
     DR_TRY(start(st, value, count, err));
     DR_TRY(dr_sqlite_run(&st->conn->file, st->impl, err));
-    if (changed != NULL) {
+    if (changed != nullptr) {
         *changed += (uint64_t)sqlite3_changes64(st->conn->file.db);
     }
     return DR_OK;
@@ -306,7 +306,7 @@ static const struct queue_word words[] = {
     {"least", "min"},
     {"IS DISTINCT FROM", "IS NOT"},
     {"{random_uid}", "lower(hex(randomblob(16)))"},
-    {NULL, NULL},
+    {nullptr, nullptr},
 };
 
 const struct queue_dialect dr_q_sqlite = {

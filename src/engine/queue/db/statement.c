@@ -15,14 +15,14 @@ struct bound {
 
 static void lock(const struct queue_conn *c)
 {
-    if (c->mutex != NULL) {
+    if (c->mutex != nullptr) {
         (void)pthread_mutex_lock(c->mutex);
     }
 }
 
 static void unlock(const struct queue_conn *c)
 {
-    if (c->mutex != NULL) {
+    if (c->mutex != nullptr) {
         (void)pthread_mutex_unlock(c->mutex);
     }
 }
@@ -33,7 +33,7 @@ static void find(struct queue_conn *c, const char *sql, const char *format,
     const bool is_new = dr_set_add(&c->sources, &sql, sizeof sql);
     const size_t at = dr_set_find(&c->sources, &sql, sizeof sql);
     if (is_new) {
-        struct dr_str text = {0};
+        struct dr_str text = {};
         (void)dr_q_translate(c, sql, format, &text);
         assert(at < QUEUE_STATEMENT_SLOTS);
         c->cached[at] = (struct queue_statement){.conn = c, .source = sql, .text = text.data};
@@ -44,7 +44,7 @@ static void find(struct queue_conn *c, const char *sql, const char *format,
 static void bind_list(struct queue_conn *c, const char *sql, const char *format, va_list list,
                       struct bound *out)
 {
-    out->st = NULL;
+    out->st = nullptr;
     for (out->count = 0; format[out->count] != '\0'; out->count++) {
         assert(out->count < QUEUE_PARAMS_MAX);
         struct dr_value *v = &out->value[out->count];
@@ -54,13 +54,13 @@ static void bind_list(struct queue_conn *c, const char *sql, const char *format,
             v->i = va_arg(list, int64_t);
         } else if (format[out->count] == 's') {
             v->data = va_arg(list, const char *);
-            v->len = v->data == NULL ? 0 : strlen(v->data);
-            v->type = v->data == NULL ? DR_V_NULL : DR_V_TEXT;
+            v->len = v->data == nullptr ? 0 : strlen(v->data);
+            v->type = v->data == nullptr ? DR_V_NULL : DR_V_TEXT;
         } else {
             assert(format[out->count] == 'b');
             const void *data = va_arg(list, const void *);
             v->len = va_arg(list, size_t);
-            v->data = v->len == 0 ? NULL : data;
+            v->data = v->len == 0 ? nullptr : data;
             v->type = v->len == 0 ? DR_V_NULL : DR_V_BLOB;
         }
     }
@@ -92,7 +92,7 @@ enum dr_code dr_q_run(struct queue_conn *c, struct dr_err *err, const char *sql,
 {
     va_list list;
     va_start(list, format);
-    enum dr_code rc = run_list(c, NULL, sql, format, list, err);
+    enum dr_code rc = run_list(c, nullptr, sql, format, list, err);
     va_end(list);
     return rc;
 }
@@ -111,14 +111,14 @@ enum dr_code dr_q_change_once(struct queue_conn *c, uint64_t *changed, const cha
                               struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     lock(c);
     while (rc == DR_OK && *sql != '\0') {
         dr_str_clear(&text);
         sql = dr_q_translate(c, sql, "", &text);
         struct queue_statement st = {.conn = c, .text = text.data};
         if (text.len > 0) {
-            rc = c->dialect->run(&st, NULL, 0, changed, err);
+            rc = c->dialect->run(&st, nullptr, 0, changed, err);
             c->dialect->finalize(&st);
         }
     }
@@ -128,14 +128,14 @@ enum dr_code dr_q_change_once(struct queue_conn *c, uint64_t *changed, const cha
 
 enum dr_code dr_q_script(struct queue_conn *c, const char *sql, struct dr_err *err)
 {
-    return dr_q_change_once(c, NULL, sql, err);
+    return dr_q_change_once(c, nullptr, sql, err);
 }
 
 enum dr_code dr_q_int(struct queue_conn *c, int64_t *out, int64_t absent, struct dr_err *err,
                       const char *sql, const char *format, ...)
 {
     va_list list;
-    struct queue_statement *st = NULL;
+    struct queue_statement *st = nullptr;
     bool has_row = false;
     lock(c);
     va_start(list, format);
@@ -154,7 +154,7 @@ enum dr_code dr_q_page(struct queue_conn *c, struct queue_page page, struct dr_e
                        const char *sql, const char *format, ...)
 {
     va_list list;
-    struct queue_statement *st = NULL;
+    struct queue_statement *st = nullptr;
     bool has_row = false;
     *page.count_out = 0;
     lock(c);
@@ -174,7 +174,7 @@ enum dr_code dr_q_each(struct queue_conn *c, void (*take)(struct queue_statement
                        void *arg, struct dr_err *err, const char *sql, const char *format, ...)
 {
     va_list list;
-    struct queue_statement *st = NULL;
+    struct queue_statement *st = nullptr;
     bool has_row = false;
     lock(c);
     va_start(list, format);
@@ -205,7 +205,7 @@ enum dr_code dr_q_step(struct queue_statement *st, bool *has_row_out, struct dr_
 
 void dr_q_reset(struct queue_statement *st)
 {
-    if (st != NULL) {
+    if (st != nullptr) {
         st->conn->dialect->reset(st);
     }
 }
@@ -224,8 +224,8 @@ bool dr_q_is_null(struct queue_statement *st, int column)
 int64_t dr_q_number(struct queue_statement *st, int column)
 {
     const struct dr_value v = dr_q_column(st, column);
-    if (v.type == DR_V_TEXT && v.len > 0 && strpbrk(v.data, ".e") == NULL) {
-        return strtoll(v.data, NULL, 10);
+    if (v.type == DR_V_TEXT && v.len > 0 && strpbrk(v.data, ".e") == nullptr) {
+        return strtoll(v.data, nullptr, 10);
     }
     if (v.type == DR_V_INT || v.type == DR_V_NULL) {
         return v.i;
@@ -238,7 +238,7 @@ double dr_q_real(struct queue_statement *st, int column)
 {
     const struct dr_value v = dr_q_column(st, column);
     if (v.type == DR_V_TEXT && v.len > 0) {
-        return strtod(v.data, NULL);
+        return strtod(v.data, nullptr);
     }
     return v.type == DR_V_INT ? (double)v.i : v.r;
 }
@@ -246,7 +246,7 @@ double dr_q_real(struct queue_statement *st, int column)
 const char *dr_q_text(struct queue_statement *st, int column)
 {
     const struct dr_value v = dr_q_column(st, column);
-    return v.type == DR_V_TEXT && v.data != NULL ? v.data : "";
+    return v.type == DR_V_TEXT && v.data != nullptr ? v.data : "";
 }
 
 void dr_q_conn_close(struct queue_conn *c)

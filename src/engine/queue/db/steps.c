@@ -20,7 +20,7 @@ enum dr_code dr_q_count_move(struct dr_queue *q, int64_t op_id, uint32_t stage,
         "steps_undo_failed=steps_undo_failed+? WHERE id=?";
     static const char stages[] =
         "UPDATE stages SET open=open+?, undo_open=undo_open+? WHERE op_id=? AND stage=?";
-    int64_t d[DR_S_COUNT] = {0};
+    int64_t d[DR_S_COUNT] = {};
     d[from]--;
     d[to]++;
     DR_TRY(dr_q_run(&q->w, err, counts, "iiiiiiiiiii", d[0], d[1], d[2], d[3], d[4], d[5], d[6],
@@ -113,7 +113,7 @@ static enum dr_code end_partial(struct dr_queue *q, int64_t op_id, int64_t to, s
         "WHERE " QUEUE_STEPS_OF_1_AFTER_2;
     DR_TRY(dr_q_rollback_end(q, op_id, err));
     DR_TRY(dr_q_move_all(q, op_id, DR_S_UNDONE, DR_ON_REARM, true,
-                         "AND conflicts+misfits+damaged=0", NULL, err));
+                         "AND conflicts+misfits+damaged=0", nullptr, err));
     DR_TRY(dr_q_run(&q->w, err, ready, "ii", op_id, to));
     DR_TRY(dr_q_run(&q->w, err, turn, "i", op_id));
     DR_TRY(dr_q_recount(q, op_id, err));
@@ -136,7 +136,7 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
         "UPDATE operations SET ended_at=?1, waiting='', waiting_cause='',"
         " archive_until=CASE WHEN archive_days>0 AND undo_round<=rechecks AND"
         " ?1>0 THEN ?1 + archive_days * 86400000 ELSE archive_until END WHERE id=?2";
-    struct queue_statement *st = NULL;
+    struct queue_statement *st = nullptr;
     bool has_row = false;
     uint64_t count[DR_S_COUNT];
     DR_TRY(dr_q_bind(&q->w, &st, err, get, "i", op_id));
@@ -258,8 +258,8 @@ enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_desired_stat
 enum dr_code dr_q_lose_leases(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     int64_t desired_state = 0;
-    DR_TRY(dr_q_move_all(q, op_id, DR_S_LEASED, DR_ON_LOST, false, "", NULL, err));
-    DR_TRY(dr_q_move_all(q, op_id, DR_S_LEASED, DR_ON_LOST, true, "", NULL, err));
+    DR_TRY(dr_q_move_all(q, op_id, DR_S_LEASED, DR_ON_LOST, false, "", nullptr, err));
+    DR_TRY(dr_q_move_all(q, op_id, DR_S_LEASED, DR_ON_LOST, true, "", nullptr, err));
     DR_TRY(dr_q_recount(q, op_id, err));
     DR_TRY(dr_q_int(&q->w, &desired_state, 0, err, "SELECT wish FROM operations WHERE id=?", "i",
                     op_id));

@@ -24,7 +24,7 @@ enum dr_code dr_q_revise(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 
 enum dr_code dr_q_revise_texts(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
-    DR_AUTO(id_set) struct dr_id_set relatives = {0};
+    DR_AUTO(id_set) struct dr_id_set relatives = {};
     struct dr_id_list page;
     DR_TRY(dr_q_each(&q->w, dr_q_take_into_set, &relatives, err, RELATIVES_OF_1, "i", op_id));
     dr_id_set_page(&relatives, INT64_MAX, &page);
@@ -39,7 +39,7 @@ enum dr_code dr_q_revise_texts(struct dr_queue *q, int64_t op_id, struct dr_err 
 
 static void add_figures(struct queue_statement *st, void *sums)
 {
-    DR_AUTO(json) json_t *figures = json_loads(dr_q_text(st, 1), 0, NULL);
+    DR_AUTO(json) json_t *figures = json_loads(dr_q_text(st, 1), 0, nullptr);
     const int factor = dr_q_number(st, 0) == 0 ? 1 : -1;
     dr_figures_add(sums, figures, factor);
 }
@@ -164,7 +164,7 @@ static enum dr_code replace_summaries(struct dr_queue *q, const struct summaries
         "UPDATE operations SET summary_stamp=id+ended_at+revision WHERE id IN {list_1}";
     DR_AUTO(free) char *list = dr_id_list_json(&all->ids);
     DR_AUTO(json) json_t *sums = json_object();
-    DR_AUTO(set) struct dr_set known_keys = {0};
+    DR_AUTO(set) struct dr_set known_keys = {};
     DR_TRY(withdraw(q, &all->ids, sums, err));
     for (uint32_t i = 0; i < all->ids.count; i++) {
         const struct dr_summary *s = all->at[i];
@@ -193,7 +193,7 @@ static enum dr_code run_store(struct dr_queue *q, struct queue_job *job, struct 
 enum dr_code dr_queue_store_summaries(struct dr_queue *q, const struct dr_summary *summary,
                                       uint32_t count, struct dr_err *err)
 {
-    struct summaries given = {0};
+    struct summaries given = {};
     for (uint32_t i = 0; i < count; i++) {
         add_summary(&given, &summary[i]);
     }

@@ -31,7 +31,7 @@ enum dr_code dr_queue_ops_with_term(struct dr_queue *q, const struct dr_term_que
         "WHERE kind=?1 AND"
         " text BETWEEN ?2 AND ?3 AND instr(text, ?4)>0"
         " UNION ALL SELECT id FROM terms WHERE kind=?1 AND text='" DR_TERM_ANY "')";
-    const char *last = query->last != NULL ? query->last : highest_text;
+    const char *last = query->last != nullptr ? query->last : highest_text;
     return dr_q_each(&q->r, take_block, ids, err, sql, "ssssi", kind_names[query->kind],
                      dr_or_empty(query->first), last, dr_or_empty(query->part),
                      query->from_id / DR_ID_BLOCK);
@@ -66,7 +66,7 @@ static enum dr_code clear_bits(struct dr_queue *q, struct dr_id_block block, str
 
 enum dr_code dr_q_drop_terms(struct dr_queue *q, const struct dr_id_list *ids, struct dr_err *err)
 {
-    DR_AUTO(id_set) struct dr_id_set set = {0};
+    DR_AUTO(id_set) struct dr_id_set set = {};
     for (uint32_t i = 0; i < ids->count; i++) {
         dr_id_set_add(&set, ids->id[i]);
     }
@@ -85,7 +85,7 @@ static void gather_bit(struct dr_set *blocks, int64_t op_id, const struct dr_ind
 {
     const struct block_key head = {op_id / DR_ID_BLOCK, term->kind};
     const char *text = strlen(term->text) > TERM_BYTES_MAX ? DR_TERM_ANY : term->text;
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     dr_str_addn(&key, &head, sizeof head);
     dr_str_addn(&key, text, strlen(text) + 1);
     *dr_set_put(blocks, key.data, key.len) |= UINT64_C(1) << (op_id % DR_ID_BLOCK);
@@ -109,7 +109,7 @@ static enum dr_code set_bits(struct dr_queue *q, const char *key, uint64_t bits,
 enum dr_code dr_q_add_terms(struct dr_queue *q, const struct dr_summary *const *summary,
                             uint32_t count, struct dr_err *err)
 {
-    DR_AUTO(set) struct dr_set blocks = {0};
+    DR_AUTO(set) struct dr_set blocks = {};
     for (uint32_t i = 0; i < count; i++) {
         for (size_t n = 0; n < summary[i]->term_count; n++) {
             gather_bit(&blocks, summary[i]->op_id, &summary[i]->term[n]);

@@ -30,9 +30,9 @@ enum { LOCK_MS = 60000, ARENA_BYTES = 64 * 1024 };
 static bool may_be_alive(const char *holder)
 {
     char host[DR_NAME_BYTES / 2];
-    char *rest = NULL;
+    char *rest = nullptr;
     const char *space = strchr(holder, ' ');
-    if (space == NULL) {
+    if (space == nullptr) {
         return false;
     }
     dr_q_host_name(host);
@@ -71,25 +71,25 @@ enum dr_code dr_queue_tier_layouts(struct dr_queue *q, const char *place, json_t
         "SELECT folder, layout FROM tier_tables WHERE place=? ORDER BY folder";
     *out = json_object();
     DR_TRY(dr_q_each(&q->r, take_layout, out, err, sql, "s", place));
-    return *out != NULL ? DR_OK : dr_fail(err, DR_CORRUPT, "the record of %s is damaged", place);
+    return *out != nullptr ? DR_OK : dr_fail(err, DR_CORRUPT, "the record of %s is damaged", place);
 }
 
 void dr_tier_files_fini(struct dr_tier_files *files)
 {
     dr_arena_destroy(files->arena);
-    *files = (struct dr_tier_files){0};
+    *files = (struct dr_tier_files){};
 }
 
 struct dr_tier_file *dr_tier_files_add(struct dr_tier_files *files, const struct dr_tier_file *like)
 {
-    const struct dr_tier_file *last = files->count > 0 ? files->at[files->count - 1] : NULL;
-    const bool is_like_last = last != NULL && strcmp(last->columns, like->columns) == 0;
-    files->arena = files->arena != NULL ? files->arena : dr_arena_create(ARENA_BYTES);
+    const struct dr_tier_file *last = files->count > 0 ? files->at[files->count - 1] : nullptr;
+    const bool is_like_last = last != nullptr && strcmp(last->columns, like->columns) == 0;
+    files->arena = files->arena != nullptr ? files->arena : dr_arena_create(ARENA_BYTES);
     struct dr_tier_file *file = dr_arena_memdup(files->arena, like, sizeof *like);
     file->name = dr_arena_strdup(files->arena, like->name);
     file->folder = dr_arena_strdup(files->arena, like->folder);
     file->columns = is_like_last ? last->columns : dr_arena_strdup(files->arena, like->columns);
-    file->part = NULL;
+    file->part = nullptr;
     file->part_count = 0;
     DR_ARRAY_GROW_IN(files->arena, files->at, files->count, files->room);
     files->at[files->count++] = file;
@@ -151,7 +151,7 @@ enum dr_code dr_queue_tier_parts(struct dr_queue *q, const char *place, struct d
     static const char sql[] =
         "SELECT op_id, round, row_count, group_count, digest, checksum, taken_at, written_at"
         " FROM tier_parts WHERE place=? AND name=? ORDER BY number";
-    if (file->part != NULL) {
+    if (file->part != nullptr) {
         return DR_OK;
     }
     return dr_q_each(&q->r, take_part, &(struct part_list){files->arena, file, 0}, err, sql, "ss",
@@ -259,7 +259,7 @@ static enum dr_code run_unlock(struct dr_queue *q, struct queue_job *job, struct
 void dr_queue_tier_unlock(struct dr_queue *q, const struct dr_tier_lock *lock, const char *error)
 {
     struct place_work w = {.lock = lock, .text = error};
-    DR_UNUSED const enum dr_code ignored = dr_q_commit(q, run_unlock, &w, &(struct dr_err){0});
+    DR_UNUSED const enum dr_code ignored = dr_q_commit(q, run_unlock, &w, &(struct dr_err){});
 }
 
 /* ---- writing ---- */
@@ -278,7 +278,7 @@ enum dr_code dr_queue_tier_save_layout(struct dr_queue *q, const struct dr_tier_
 {
     DR_AUTO(free) char *text = dr_json_text(layout);
     struct place_work w = {.lock = lock, .text = text, .folder = folder};
-    return text == NULL ? dr_fail_text(err) : dr_q_commit(q, run_save_layout, &w, err);
+    return text == nullptr ? dr_fail_text(err) : dr_q_commit(q, run_save_layout, &w, err);
 }
 
 static enum dr_code run_begin_swap(struct dr_queue *q, struct queue_job *job, struct dr_err *err)

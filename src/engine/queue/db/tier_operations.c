@@ -36,14 +36,14 @@ enum dr_code dr_queue_tier_op(struct dr_queue *q, int64_t op_id, struct dr_tier_
         ", EXISTS(SELECT 1 FROM steps s WHERE " QUEUE_LEASED " AND status={leased} AND"
         " s.op_id=t.op_id AND kind={kind_erase} AND is_undo=0), step_id=0"
         " FROM tier_operations t WHERE op_id=?";
-    *out = (struct dr_tier_op){0};
+    *out = (struct dr_tier_op){};
     return dr_q_each(&q->r, take_op, out, err, sql, "i", op_id);
 }
 
 void dr_tier_op_fini(struct dr_tier_op *op)
 {
     json_decref(op->facts);
-    op->facts = NULL;
+    op->facts = nullptr;
 }
 
 enum dr_code dr_queue_next_tier_op(struct dr_queue *q, int64_t after, bool is_only_stale,
@@ -191,7 +191,7 @@ static enum dr_code run_add_returns(struct dr_queue *q, struct queue_job *job, s
         " ON CONFLICT(op_id, segment, frame) DO UPDATE SET bits=excluded.bits";
     static const char count[] = "UPDATE tier_operations SET changes=changes+1 WHERE op_id=?";
     const struct dr_tier_returns *r = job->arg;
-    DR_AUTO(str) struct dr_str bits = {0};
+    DR_AUTO(str) struct dr_str bits = {};
     add_bits(r->bits.data, r->bits.len, &bits);
     DR_TRY(read_bits(&q->w, r, &bits, err));
     DR_TRY(dr_q_run(&q->w, err, set, "iiib", r->op_id, r->segment, (int64_t)r->frame, bits.data,

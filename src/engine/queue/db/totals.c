@@ -144,7 +144,7 @@ struct figures_reading {
 static void take_figures(struct queue_statement *st, void *arg)
 {
     const struct figures_reading *r = arg;
-    DR_AUTO(json) json_t *figures = json_loads(dr_q_text(st, 1), 0, NULL);
+    DR_AUTO(json) json_t *figures = json_loads(dr_q_text(st, 1), 0, nullptr);
     if (dr_q_number(st, 0) == 0) {
         dr_figures_add(r->sums, figures, 1);
         return;
@@ -185,8 +185,8 @@ struct redact_work {
 static void take_names(struct queue_statement *st, void *arg)
 {
     const struct redact_work *w = arg;
-    DR_AUTO(str) struct dr_str table = {0};
-    DR_AUTO(str) struct dr_str target = {0};
+    DR_AUTO(str) struct dr_str table = {};
+    DR_AUTO(str) struct dr_str target = {};
     w->cleaner->clean(w->cleaner->arg, dr_q_text(st, 1), &table);
     w->cleaner->clean(w->cleaner->arg, dr_q_text(st, 2), &target);
     if (strcmp(dr_str_text(&table), dr_q_text(st, 1)) != 0 ||

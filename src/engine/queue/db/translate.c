@@ -52,11 +52,11 @@ static bool begins_with(const char *at, const char *words)
 static size_t add_param(struct translation *t, const char *at)
 {
     const size_t digits = strspn(at + 1, "0123456789");
-    const unsigned long n = digits > 0 ? strtoul(at + 1, NULL, 10) : t->params + 1;
+    const unsigned long n = digits > 0 ? strtoul(at + 1, nullptr, 10) : t->params + 1;
     assert(n >= 1 && n <= strlen(t->format));
     const char type = t->format[n - 1];
     t->params = n > t->params ? n : t->params;
-    if (t->conn->schema == NULL) {
+    if (t->conn->schema == nullptr) {
         dr_str_addf(t->out, "?%lu", n);
     } else {
         dr_str_addf(t->out, "$%lu::%s", n, type == 'i' ? "bigint" : type == 's' ? "text" : "bytea");
@@ -79,12 +79,12 @@ static size_t add_replacement(struct translation *t, const struct queue_word *wo
 static size_t add_word(struct translation *t, const char *at)
 {
     /* Tables are written in lower case, and so differ from the SET of DO UPDATE SET. */
-    if (t->wants_table && t->conn->schema != NULL && islower((unsigned char)*at) != 0) {
+    if (t->wants_table && t->conn->schema != nullptr && islower((unsigned char)*at) != 0) {
         dr_str_addf(t->out, "%s.", t->conn->schema);
     }
     t->wants_table = begins_with(at, "FROM") || begins_with(at, "JOIN") ||
                      begins_with(at, "INTO") || begins_with(at, "UPDATE");
-    for (const struct queue_word *word = t->conn->dialect->words; word->from != NULL; word++) {
+    for (const struct queue_word *word = t->conn->dialect->words; word->from != nullptr; word++) {
         if (begins_with(at, word->from)) {
             return add_replacement(t, word);
         }
@@ -106,7 +106,7 @@ static size_t add_word(struct translation *t, const char *at)
 static size_t add_other(struct translation *t, const char *at)
 {
     const char *end = *at == '\'' || *at == '"' ? strchr(at + 1, *at) : at;
-    assert(end != NULL);
+    assert(end != nullptr);
     const bool is_space = isspace((unsigned char)*at) != 0;
     if (!is_space || t->out->len > 0) {
         dr_str_addn(t->out, at, (size_t)(end + 1 - at));

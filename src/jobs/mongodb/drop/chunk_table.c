@@ -43,7 +43,7 @@ static void add_to_shard(struct sums *s, const struct dr_chunk *chunk)
 {
     const struct sum key = {.shard = chunk->node};
     struct sum *found = bsearch(&key, s->shard, s->count, sizeof key, compare_sums);
-    if (found != NULL) {
+    if (found != nullptr) {
         add_chunk(found, chunk);
     }
     add_chunk(&s->all, chunk);
@@ -118,7 +118,7 @@ static bool fill_row(void *arg, uint64_t row, struct dr_str *cell)
 static void add_sum(struct dr_str *out, const struct sum *s, size_t width)
 {
     char chunks[NUMBER_BYTES], size[NUMBER_BYTES], rows[NUMBER_BYTES];
-    dr_print_cell(out, s->shard == NULL ? "all" : s->shard, width, false);
+    dr_print_cell(out, s->shard == nullptr ? "all" : s->shard, width, false);
     dr_str_addf(out, "  %s chunk%s, %s MB, %s%s documents\n",
                 dr_human_count(s->chunks, chunks, sizeof chunks), s->chunks == 1 ? "" : "s",
                 show_size(s->bytes, s->rows, s->are_rows_known, size, sizeof size),
@@ -153,7 +153,7 @@ void dr_chunk_table_print(const struct dr_plan *p, uint64_t rows_max, struct dr_
                                                {.head = "MAX", .width_max = BOUND_WIDTH_MAX},
                                                {.head = "MB", .is_number = true},
                                                {.head = "DOCUMENTS", .is_number = true}};
-    struct sums s = {0};
+    struct sums s = {};
     struct cursor at = {.plan = p};
     char more[NUMBER_BYTES];
     sum_up(p, &s);
@@ -209,7 +209,7 @@ static json_t *list_chunks(const struct dr_plan *p)
 
 bool dr_chunk_table_add(const struct dr_plan *p, bool with_chunks, json_t *summary)
 {
-    struct sums s = {0};
+    struct sums s = {};
     sum_up(p, &s);
     json_t *shards = json_array();
     for (uint32_t i = 0; i < s.count; i++) {

@@ -48,9 +48,9 @@ static enum dr_code read_uri(struct dr_jr *jr, const struct uri_keys *key, bool 
                              char **out, struct dr_err *err)
 {
     char where[WHERE_BYTES];
-    const char *text = NULL;
-    const char *variable = NULL;
-    const char *file = NULL;
+    const char *text = nullptr;
+    const char *variable = nullptr;
+    const char *file = nullptr;
     int given = dr_jr_string(jr, key->plain, false, &text);
     given += dr_jr_string(jr, key->env, false, &variable);
     given += dr_jr_string(jr, key->file, false, &file);
@@ -61,13 +61,13 @@ static enum dr_code read_uri(struct dr_jr *jr, const struct uri_keys *key, bool 
         return dr_fail(err, DR_INPUT, "%s: %s of %s, %s and %s is needed", jr->path,
                        given == 0 ? "one" : "only one", key->plain, key->env, key->file);
     }
-    if (file != NULL) {
+    if (file != nullptr) {
         (void)snprintf(where, sizeof where, "%.160s.%s", jr->path, key->file);
         return load_secret(where, file, out, err);
     }
-    if (variable != NULL) {
+    if (variable != nullptr) {
         text = getenv(variable);
-        if (text == NULL) {
+        if (text == nullptr) {
             return dr_fail(err, DR_INPUT, "%s.%s: the environment has no variable %.100s", jr->path,
                            key->env, variable);
         }
@@ -93,7 +93,7 @@ static enum dr_code read_level(struct dr_jr *jr, struct dr_mongodb_order *o, str
         {"critical", DR_LOG_ERROR}, {"error", DR_LOG_ERROR}, {"warning", DR_LOG_WARN},
         {"warn", DR_LOG_WARN},      {"info", DR_LOG_INFO},   {"debug", DR_LOG_DEBUG},
     };
-    const char *name = NULL;
+    const char *name = nullptr;
     if (!dr_jr_string(jr, "log_level", false, &name)) {
         return jr->rc;
     }
@@ -128,8 +128,8 @@ static enum dr_code copy_keys(struct dr_jr *jr, json_t *job, struct dr_err *err)
         {"chunk_sizes", "chunk_sizes"},
     };
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
-        const json_t *value = NULL;
-        const char *name = NULL;
+        const json_t *value = nullptr;
+        const char *name = nullptr;
         if (i < NAMES && !dr_jr_string(jr, keys[i].key, i == 0, &name)) {
             continue; /* so that the error names the file's key */
         }
@@ -185,7 +185,7 @@ static bool has_option(const char *uri, const char *name)
 {
     size_t length = strlen(name);
     const char *at = strchr(uri, '?');
-    while (at != NULL) {
+    while (at != nullptr) {
         if (strncasecmp(at + 1, name, length) == 0 && at[1 + length] == '=') {
             return true;
         }
@@ -200,15 +200,15 @@ static void add_name(struct dr_str *out, const char *name)
     const char *text = dr_str_text(out);
     const char *hosts = strstr(text, "://");
     const char *at = strrchr(text, '@');
-    if (hosts == NULL) {
+    if (hosts == nullptr) {
         return;
     }
-    if (strchr(text, '?') != NULL) {
+    if (strchr(text, '?') != nullptr) {
         char last = text[out->len - 1];
         dr_str_add(out, last == '?' || last == '&' ? "" : "&");
     } else {
-        hosts = at != NULL ? at : hosts + 2;
-        dr_str_add(out, strchr(hosts + 1, '/') == NULL ? "/?" : "?");
+        hosts = at != nullptr ? at : hosts + 2;
+        dr_str_add(out, strchr(hosts + 1, '/') == nullptr ? "/?" : "?");
     }
     dr_str_addf(out, "%s=", name);
 }
@@ -238,14 +238,14 @@ static enum dr_code add_concern(struct dr_str *out, const char *uri, const char 
 static enum dr_code read_members(struct dr_jr *jr, char *buf, size_t buf_bytes, bool *is_named_out,
                                  struct dr_err *err)
 {
-    const json_t *w = NULL;
+    const json_t *w = nullptr;
     dr_copy_text(buf, buf_bytes, "majority");
     *is_named_out = dr_jr_any(jr, "w", false, &w);
     if (!*is_named_out) {
         return jr->rc;
     }
     const char *text = json_string_value(w);
-    if (text != NULL && text[0] != '\0' && strlen(text) < buf_bytes) {
+    if (text != nullptr && text[0] != '\0' && strlen(text) < buf_bytes) {
         dr_copy_text(buf, buf_bytes, text);
         return DR_OK;
     }
@@ -271,7 +271,7 @@ static enum dr_code add_write_concern(const struct dr_mongodb_order *o, const ch
     uint64_t ms = 0;
     DR_AUTO(json) json_t *none = json_object();
     (void)snprintf(path, sizeof path, "%.200s.writeConcern", name);
-    dr_jr_init(&jr, o->write_concern != NULL ? o->write_concern : none, path, err);
+    dr_jr_init(&jr, o->write_concern != nullptr ? o->write_concern : none, path, err);
     DR_TRY(read_members(&jr, members, sizeof members, &is_w_named, err));
     bool is_j_named = dr_jr_bool(&jr, "j", false, &is_journaled);
     bool has_timeout = dr_jr_span(&jr, "wtimeout", false, 1, 1, WTIMEOUT_MS_MAX, &ms);
@@ -295,10 +295,10 @@ static void add_own_options(const struct dr_mongodb_order *o, struct dr_str *out
     if (dr_named_is_name(o->config_uri)) {
         (void)snprintf(record, sizeof record, RECORD_START "%s", o->config_uri);
         add_option(out, "drover.configUri", record);
-    } else if (o->config_uri != NULL) {
+    } else if (o->config_uri != nullptr) {
         add_option(out, "drover.configUri", o->config_uri);
     }
-    if (o->config_db != NULL) {
+    if (o->config_db != nullptr) {
         add_option(out, "drover.configDb", o->config_db);
     }
     if (o->rebalance_s != 0) {
@@ -314,7 +314,7 @@ static enum dr_code check_uris(const struct dr_mongodb_order *o, const char *nam
     static const char *const what[] = {"the cluster", "its metadata", "status documents"};
     static const char *const key[] = {"mongo_uri", "config_uri", "status_uri"};
     for (size_t i = 0; i < sizeof uris / sizeof uris[0]; i++) {
-        if (uris[i] != NULL && !is_mongodb_uri(uris[i]) && !dr_named_is_name(uris[i])) {
+        if (uris[i] != nullptr && !is_mongodb_uri(uris[i]) && !dr_named_is_name(uris[i])) {
             return dr_fail(err, DR_INPUT,
                            "%s: the URI of %s must begin with mongodb:// or mongodb+srv:// (%s)",
                            name, what[i], key[i]);
@@ -326,19 +326,19 @@ static enum dr_code check_uris(const struct dr_mongodb_order *o, const char *nam
 enum dr_code dr_mongodb_order_finish(struct dr_mongodb_order *o, const char *name,
                                      struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str url = {0};
+    DR_AUTO(str) struct dr_str url = {};
     DR_TRY(check_uris(o, name, err));
-    DR_AUTO(free) char *record = NULL;
-    if (dr_named_record(o->uri, &record, NULL) != DR_OK && dr_named_is_name(o->uri)) {
+    DR_AUTO(free) char *record = nullptr;
+    if (dr_named_record(o->uri, &record, nullptr) != DR_OK && dr_named_is_name(o->uri)) {
         dr_str_add(&url, RECORD_START); /* a daemon may know the name */
     }
-    dr_str_add(&url, record != NULL && dr_named_is_name(o->uri) ? record : o->uri);
+    dr_str_add(&url, record != nullptr && dr_named_is_name(o->uri) ? record : o->uri);
     DR_TRY(add_write_concern(o, name, &url, err));
     add_own_options(o, &url);
     if (json_object_set_new(o->job, "store", json_string(dr_str_text(&url))) != 0) {
         return dr_fail(err, DR_INPUT, "%s: the URI is not valid UTF-8", name);
     }
-    if (o->status_uri != NULL &&
+    if (o->status_uri != nullptr &&
         json_object_set_new(o->job, "status_store", json_string(o->status_uri)) != 0) {
         return dr_fail(err, DR_INPUT, "%s: the status URI is not valid UTF-8", name);
     }
@@ -350,5 +350,5 @@ void dr_mongodb_order_fini(struct dr_mongodb_order *o)
     dr_free(o->uri);
     dr_free(o->config_uri);
     dr_free(o->status_uri);
-    *o = (struct dr_mongodb_order){0};
+    *o = (struct dr_mongodb_order){};
 }

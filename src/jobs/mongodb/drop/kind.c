@@ -13,7 +13,7 @@ enum { SECONDS_PER_DAY = 86400 };
 
 /* With a configuration file nothing is erased unless that file, or --live, says so. */
 static const struct dr_option options[] = {
-    {"live", NULL, "delete although the --config file says dry_run (its default)",
+    {"live", nullptr, "delete although the --config file says dry_run (its default)",
      .type = DR_OPT_FLAG},
     {"url", "URL", "the cluster's router: mongodb://host:27017", DR_OPT_TEXT, .key = "store",
      .is_required = true, .is_url = true},
@@ -35,36 +35,36 @@ static const struct dr_option options[] = {
     {"rebalance-check", "DURATION", "how often to check if a migration has ended (default 2s)",
      .type = DR_OPT_DURATION},
     {"write-concern", "JSON", "default {\"w\": \"majority\", \"j\": true}", .type = DR_OPT_JSON},
-    {"stop-balancer", NULL, "turn off balancing of the collections while the job runs", DR_OPT_FLAG,
-     .key = "stop_balancer", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY},
-    {"drop-when-empty", NULL, "drop the empty collections, and the database, as well", DR_OPT_FLAG,
-     .key = "drop_when_empty", .traits = DR_KEY_PLAIN | DR_KEY_READ, .safe_edit = DR_EDIT_TURN_OFF,
-     .at = offsetof(struct dr_mongodb_drop, drop_when_empty)},
-    {"time-series", NULL, "empty time series as well (MongoDB 7.0 or later)", DR_OPT_FLAG,
+    {"stop-balancer", nullptr, "turn off balancing of the collections while the job runs",
+     DR_OPT_FLAG, .key = "stop_balancer", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY},
+    {"drop-when-empty", nullptr, "drop the empty collections, and the database, as well",
+     DR_OPT_FLAG, .key = "drop_when_empty", .traits = DR_KEY_PLAIN | DR_KEY_READ,
+     .safe_edit = DR_EDIT_TURN_OFF, .at = offsetof(struct dr_mongodb_drop, drop_when_empty)},
+    {"time-series", nullptr, "empty time series as well (MongoDB 7.0 or later)", DR_OPT_FLAG,
      .key = "time_series", .traits = DR_KEY_PLAIN | DR_KEY_READ,
      .at = offsetof(struct dr_mongodb_drop, takes_time_series)},
-    {"again", NULL, "include shards whose status documents say completed", DR_OPT_FLAG,
+    {"again", nullptr, "include shards whose status documents say completed", DR_OPT_FLAG,
      .key = "again", .traits = DR_KEY_PLAIN | DR_KEY_READ,
      .at = offsetof(struct dr_mongodb_drop, again)},
-    {"temp-index", NULL, "make an index for the filter and remove it afterwards", DR_OPT_FLAG,
+    {"temp-index", nullptr, "make an index for the filter and remove it afterwards", DR_OPT_FLAG,
      .key = "temp_index", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY},
-    {"no-chunk-sizes", NULL, "do not measure chunks: faster planning, no sizes",
+    {"no-chunk-sizes", nullptr, "do not measure chunks: faster planning, no sizes",
      .type = DR_OPT_FLAG},
-    {"whole-collection", NULL, "allow a filter that matches every document", DR_OPT_FLAG,
+    {"whole-collection", nullptr, "allow a filter that matches every document", DR_OPT_FLAG,
      .key = "whole_collection", .shown_as = "allow-all"},
     DR_OPTIONS_ERASE,
-    {0},
+    {},
 };
 
 /* The keys that no option names. */
 static const struct dr_option keys[] = {
     {.key = "chunk_sizes", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY},
-    {0},
+    {},
 };
 
 static bool is_given(const struct dr_draft *d, const char *option)
 {
-    return json_object_get(d->given, option) != NULL;
+    return json_object_get(d->given, option) != nullptr;
 }
 
 /* The cluster and the selection come from the file alone. Other options override the file. */
@@ -73,7 +73,7 @@ static enum dr_code read_file(struct dr_draft *d, const char *path, struct dr_mo
 {
     static const char file_only[] = "url database collection filter config-uri status-uri "
                                     "config-database status-database rebalance-check write-concern";
-    for (const struct dr_option *option = options; option->name != NULL; option++) {
+    for (const struct dr_option *option = options; option->name != nullptr; option++) {
         if (dr_is_listed(option->name, file_only) && is_given(d, option->name)) {
             return dr_fail(err, DR_USAGE, "--%s: with --config this is a key of the file",
                            dr_option_shown(option));
@@ -97,7 +97,7 @@ static enum dr_code read_file(struct dr_draft *d, const char *path, struct dr_mo
 static void copy_option(const struct dr_draft *d, const char *option, char **out)
 {
     const char *text = dr_json_get_text(d->given, option);
-    *out = text == NULL ? NULL : dr_strdup(text);
+    *out = text == nullptr ? nullptr : dr_strdup(text);
 }
 
 static enum dr_code read_options(const struct dr_draft *d, struct dr_mongodb_order *o,
@@ -125,8 +125,8 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     DR_AUTO(mongodb_order) struct dr_mongodb_order o = {.job = d->job};
     const char *path = dr_json_get_text(d->given, "config");
-    DR_TRY(path != NULL ? read_file(d, path, &o, err) : read_options(d, &o, err));
-    DR_TRY(dr_mongodb_order_finish(&o, path != NULL ? path : "options", err));
+    DR_TRY(path != nullptr ? read_file(d, path, &o, err) : read_options(d, &o, err));
+    DR_TRY(dr_mongodb_order_finish(&o, path != nullptr ? path : "options", err));
     if (is_given(d, "no-chunk-sizes")) {
         DR_TRY(dr_json_set(d->job, "chunk_sizes", json_false(), err));
     }

@@ -64,8 +64,8 @@ static void note_completed(const char *shard, const char *when, struct dr_str *n
                            unsigned *count)
 {
     char marker[256];
-    (void)snprintf(marker, sizeof marker, "%.100s (%.60s)", shard, when != NULL ? when : "?");
-    if (*count <= NAMES_SHOWN && strstr(dr_str_text(names), marker) == NULL) {
+    (void)snprintf(marker, sizeof marker, "%.100s (%.60s)", shard, when != nullptr ? when : "?");
+    if (*count <= NAMES_SHOWN && strstr(dr_str_text(names), marker) == nullptr) {
         dr_str_addf(names, "%s%s", *count == 0 ? "" : ", ", *count < NAMES_SHOWN ? marker : "...");
         (*count)++;
     }
@@ -76,7 +76,7 @@ static void leave_out_completed(struct dr_plan *p, struct dr_walk *w)
 {
     const struct dr_collection *c = w->part.surveyed;
     json_t *completed = fact(p, c, "completed"); /* {"SHARD": "when"} */
-    struct dr_str names = {0};
+    struct dr_str names = {};
     unsigned name_count = 0;
     /* A status document describes an earlier run: what was written since is this run's work. */
     for (uint64_t i = 0; i < c->chunk_count; i++) {
@@ -92,7 +92,7 @@ static void leave_out_completed(struct dr_plan *p, struct dr_walk *w)
     w->count = 0;
     for (uint64_t i = 0; i < c->chunk_count; i++) {
         const char *shard = c->chunk[i].node;
-        if (json_object_get(completed, shard) == NULL) {
+        if (json_object_get(completed, shard) == nullptr) {
             open[w->count++] = i;
         } else {
             note_completed(shard, dr_json_get_text(completed, shard), &names, &name_count);
@@ -147,8 +147,8 @@ static void walk_once(struct dr_plan *p, struct dr_walk *w, const char *index, c
     w->chunk = all;
     w->count = 1;
     w->range.index = index;
-    w->range.access = index == NULL ? DR_BY_SCAN : DR_BY_INDEX;
-    w->part.strategy = index == NULL ? DR_BY_FULL_SCAN : DR_BY_INDEXED;
+    w->range.access = index == nullptr ? DR_BY_SCAN : DR_BY_INDEX;
+    w->part.strategy = index == nullptr ? DR_BY_FULL_SCAN : DR_BY_INDEXED;
     w->part.why = why;
     w->part.estimated = c->rows_matched;
     w->part.is_estimate_known = is_counted;
@@ -172,27 +172,27 @@ static void walk_chunks(struct dr_plan *p, struct dr_walk *w, enum dr_strategy s
 static const char *first_field(const json_t *filter)
 {
     DR_JSON_MEMBERS (key, value, filter) {
-        const char *inner = NULL;
+        const char *inner = nullptr;
         if (key[0] != '$') {
             return key;
         }
         for (size_t i = 0; strcmp(key, "$and") == 0 && i < json_array_size(value); i++) {
             inner = first_field(json_array_get(value, i));
-            if (inner != NULL) {
+            if (inner != nullptr) {
                 return inner;
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static const char *index_statement(struct dr_plan *p, const struct dr_collection *c)
 {
     const char *name = dr_plan_short_name(p, c);
     const char *field = first_field(dr_mongodb_filter_of(p->request, name));
-    return dr_plan_text(p, "db.getCollection(%s).createIndex(%s)",
-                        dr_plan_json_text(p, json_string(name)),
-                        field == NULL ? "..." : dr_plan_json_text(p, json_pack("{s:i}", field, 1)));
+    return dr_plan_text(
+        p, "db.getCollection(%s).createIndex(%s)", dr_plan_json_text(p, json_string(name)),
+        field == nullptr ? "..." : dr_plan_json_text(p, json_pack("{s:i}", field, 1)));
 }
 
 static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *c, const char *why,
@@ -237,7 +237,7 @@ static enum dr_code plan_temp_index(struct dr_plan *p, struct dr_walk *w, struct
     const char *collection = dr_plan_short_name(p, c);
     const char *field = first_field(dr_mongodb_filter_of(p->request, collection));
     const uint32_t bits = DR_CAN_INDEX | DR_CAN_COMMAND; /* DR_CAN_TEMP_INDEX is about SQL */
-    if (field == NULL) {
+    if (field == nullptr) {
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_REPEATED_SCAN, err,
             "%s: no index can serve this filter, it compares no field that every "
@@ -286,12 +286,12 @@ static enum dr_code plan_surveyed(struct dr_plan *p, struct dr_walk *w, const ch
         walk_chunks(p, w, DR_BY_CHUNK_RANGE, why);
     } else if (strcmp(use, "shard-hashed") == 0 && c->sharding == DR_SHARDED_HASHED) {
         walk_chunks(p, w, DR_BY_CHUNK_HASHED, why);
-    } else if (strcmp(use, "indexed") == 0 && index != NULL) {
+    } else if (strcmp(use, "indexed") == 0 && index != nullptr) {
         walk_once(p, w, index, why);
     } else if (is_scan && is_sharded) {
         walk_chunks(p, w, DR_BY_FULL_SCAN, why);
     } else if (is_scan) {
-        walk_once(p, w, NULL, why);
+        walk_once(p, w, nullptr, why);
     } else {
         return fail_facts(c, use, err);
     }
@@ -302,7 +302,7 @@ static enum dr_code plan_surveyed(struct dr_plan *p, struct dr_walk *w, const ch
 static bool takes_temp_index(const struct dr_plan *p, const struct dr_collection *c)
 {
     const json_t *filter = dr_mongodb_filter_of(p->request, dr_plan_short_name(p, c));
-    return wants(p)->temp_index && (first_field(filter) != NULL || !p->request->allow_scan);
+    return wants(p)->temp_index && (first_field(filter) != nullptr || !p->request->allow_scan);
 }
 
 static enum dr_code plan_filtered(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)
@@ -310,16 +310,16 @@ static enum dr_code plan_filtered(struct dr_plan *p, struct dr_walk *w, struct d
     const struct dr_collection *c = w->part.surveyed;
     const json_t *evidence = fact(p, c, "filter");
     const char *use = dr_json_get_text(evidence, "use");
-    if (use == NULL || dr_json_get_text(evidence, "why") == NULL || p->survey->node_count == 0 ||
-        (c->sharding == DR_UNSHARDED && c->chunk_count != 1)) {
-        return fail_facts(c, use == NULL ? "none" : use, err);
+    if (use == nullptr || dr_json_get_text(evidence, "why") == nullptr ||
+        p->survey->node_count == 0 || (c->sharding == DR_UNSHARDED && c->chunk_count != 1)) {
+        return fail_facts(c, use == nullptr ? "none" : use, err);
     }
     DR_TRY(dr_plan_guard_filter(p, c, "document", err));
     w->range.is_spec_of_request = true;
     bool is_served = dr_json_get_flag(evidence, "has_index") || dr_starts_with(use, "shard-") ||
                      strcmp(use, "indexed") == 0;
     if (is_series(p, c)) {
-        walk_once(p, w, NULL, dr_json_get_text(evidence, "why"));
+        walk_once(p, w, nullptr, dr_json_get_text(evidence, "why"));
     } else {
         DR_TRY(!is_served && takes_temp_index(p, c) ? plan_temp_index(p, w, err)
                                                     : plan_surveyed(p, w, use, evidence, err));
@@ -367,7 +367,8 @@ static void warn_of_moves(struct dr_plan *p, struct dr_plan_part *part)
     size_t length = strlen(part->collection);
     for (size_t i = 0; i < json_array_size(moving); i++) {
         const char *text = json_string_value(json_array_get(moving, i));
-        if (text != NULL && strncmp(text, part->collection, length) == 0 && text[length] == ':') {
+        if (text != nullptr && strncmp(text, part->collection, length) == 0 &&
+            text[length] == ':') {
             dr_warn(part->warnings, DR_WARN_WILL_WAIT,
                     "rebalancing now (%s): waits until that has ended",
                     text + length + 1 + (text[length + 1] == ' '));
@@ -397,17 +398,17 @@ static enum dr_code plan_collection(struct dr_plan *p, const struct dr_collectio
     dr_walk_init(p, c, w);
     w->is_routed = true;
     /* The database cannot go, and its measurements would outlast a run that ends well. */
-    if (obstacle != NULL && is_series(p, c) &&
+    if (obstacle != nullptr && is_series(p, c) &&
         (p->request->collections.count > 0 ||
          (wants(p)->drop_when_empty && !wants(p)->takes_time_series))) {
         return dr_fail(err, DR_REFUSED, "%s: %s; or name the other collections", c->name, obstacle);
     }
-    if (obstacle != NULL && p->request->collections.count == 0) {
+    if (obstacle != nullptr && p->request->collections.count == 0) {
         dr_walk_skip(p, w, obstacle);
         return DR_OK;
     }
     DR_TRY(dr_plan_guard_collection(p, c, err));
-    if (obstacle != NULL) {
+    if (obstacle != nullptr) {
         return dr_fail(err, DR_REFUSED, "%s cannot be deleted document by document: %s", c->name,
                        obstacle);
     }
@@ -465,7 +466,7 @@ static void attach_chunks(struct dr_plan *p, struct dr_walk *files, struct dr_wa
     const char *name = dr_plan_short_name(p, chunks->part.surveyed);
     const bool is_whole = !wants(p)->has_filter && files->count > 0 && chunks->count > 0 &&
                           is_indexed_by_file(chunks->part.surveyed);
-    if (is_whole || dr_json_get_text(json_object_get(facts, name), "chunks_of") != NULL) {
+    if (is_whole || dr_json_get_text(json_object_get(facts, name), "chunks_of") != nullptr) {
         files->attached = chunks->part.estimated;
         files->range.spec = is_whole ? DR_DOCUMENT_WITH_ATTACHED : files->range.spec;
         chunks->is_attached = true;
@@ -478,7 +479,7 @@ static void join_buckets(struct dr_plan *p, struct dr_walk *walks, uint32_t coun
     for (struct dr_walk *w = walks; w < walks + count; w++) {
         const char *chunks =
             dr_document_attached_name(dr_plan_short_name(p, w->part.surveyed), p->arena);
-        for (uint32_t i = 0; chunks != NULL && i < count; i++) {
+        for (uint32_t i = 0; chunks != nullptr && i < count; i++) {
             if (strcmp(dr_plan_short_name(p, walks[i].part.surveyed), chunks) == 0) {
                 attach_chunks(p, w, &walks[i]);
             }
@@ -515,7 +516,7 @@ enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err)
     for (uint32_t i = 0; i < p->survey->collection_count; i++) {
         const struct dr_collection *c = &p->survey->collection[i];
         if (dr_plan_is_wanted(p, c)) {
-            has_data = has_data || find_obstacle(p, c) == NULL;
+            has_data = has_data || find_obstacle(p, c) == nullptr;
             const enum dr_code rc = plan_collection(p, c, &walks[count++], err);
             DR_TRY(dr_causes_defer(p->request->causes, rc, err));
         }

@@ -13,7 +13,7 @@ enum { NAMES_SHOWN = 20, STORAGE_BYTES_MIN = 1024 * 1024, NUMBER_BYTES = 32 };
 static bool is_emptied(const struct dr_plan *p, const struct dr_walk *w, const json_t *facts)
 {
     return !dr_mongodb_drop_of(p->request)->has_filter && !w->is_dropped &&
-           json_object_get(facts, "why_not") == NULL;
+           json_object_get(facts, "why_not") == nullptr;
 }
 
 /* Each of the following handles one topic and returns whether the note names this collection. */
@@ -34,13 +34,13 @@ static bool plan_files(struct dr_plan *p, struct dr_walk *w, const json_t *facts
 {
     const char *ns = w->part.collection;
     const char *suffix = strrchr(dr_plan_short_name(p, w->part.surveyed), '.');
-    if (dr_mongodb_drop_of(p->request)->is_purge || w->count == 0 || suffix == NULL ||
+    if (dr_mongodb_drop_of(p->request)->is_purge || w->count == 0 || suffix == nullptr ||
         strcmp(suffix, ".files") != 0) {
         return false;
     }
     const char *chunks = dr_plan_text(p, "%.*s.chunks", (int)(suffix - ns), ns);
     if (p->request->collections.count > 0 &&
-        json_object_get(json_object_get(p->extra, "collections"), chunks) == NULL) {
+        json_object_get(json_object_get(p->extra, "collections"), chunks) == nullptr) {
         dr_plan_add_scope(
             p, "note",
             "%s: the contents of GridFS files stay there; drover mongodb purge deletes "
@@ -54,7 +54,7 @@ static bool plan_kept(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
 {
     const char *kind = dr_json_get_text(facts, "kind");
     const struct dr_collection *c = w->part.surveyed;
-    if (json_object_get(facts, "why_not") == NULL || c->is_system || kind == NULL ||
+    if (json_object_get(facts, "why_not") == nullptr || c->is_system || kind == nullptr ||
         strcmp(kind, "view") == 0 || plan_series(p, w, facts)) {
         return false;
     }
@@ -84,7 +84,7 @@ static bool plan_orphans(struct dr_plan *p, struct dr_walk *w, const json_t *fac
 {
     const json_t *found = json_object_get(facts, "orphans"); /* a count, or why there is none */
     uint64_t orphans = (uint64_t)json_integer_value(found);
-    if (found == NULL || !is_emptied(p, w, facts)) {
+    if (found == nullptr || !is_emptied(p, w, facts)) {
         return false;
     }
     if (json_is_string(found)) {
@@ -123,7 +123,7 @@ static bool plan_storage(struct dr_plan *p, struct dr_walk *w, const json_t *fac
 static bool plan_ttl(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
 {
     const char *index = dr_json_get_text(facts, "ttl_index");
-    if (index == NULL || w->count == 0 || p->request->irreversible) {
+    if (index == nullptr || w->count == 0 || p->request->irreversible) {
         return false;
     }
     dr_warn(w->part.warnings, DR_WARN_INCOMPLETE_UNDO,
@@ -140,7 +140,7 @@ static const struct topic {
     {plan_kept, "not emptied, because documents cannot be deleted one by one"},
     {plan_series, "time series are emptied only with --time-series, from MongoDB 7.0"},
     {plan_undropped, "not dropped, so the database stays too"},
-    {plan_files, NULL},
+    {plan_files, nullptr},
     {plan_orphans, "orphans may stay, because they could not be counted"},
     {plan_storage, "disk space comes back only with compact"},
     {plan_ttl, "a rollback leaves out documents that have expired by a TTL index"},
@@ -150,7 +150,7 @@ void dr_mongodb_plan_remains(struct dr_plan *p, struct dr_walk *walks, uint32_t 
 {
     const json_t *facts = json_object_get(p->extra, "collections");
     for (size_t t = 0; t < sizeof topics / sizeof topics[0]; t++) {
-        struct dr_str names = {0};
+        struct dr_str names = {};
         uint32_t named = 0;
         for (struct dr_walk *w = walks; w < walks + count; w++) {
             const char *ns = w->part.collection;

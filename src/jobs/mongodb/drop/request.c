@@ -14,14 +14,14 @@ enum { WHERE_BYTES = 512, DATABASE_BYTES_MAX = 63, DEPTH_MAX = 64 };
 
 bool dr_mongodb_is_url(const char *url)
 {
-    return strstr(url, "mongodb://") != NULL || strstr(url, "mongodb+srv://") != NULL;
+    return strstr(url, "mongodb://") != nullptr || strstr(url, "mongodb+srv://") != nullptr;
 }
 
 /* Accepts only names that are valid on every platform. */
 static enum dr_code check_database(const struct dr_jr *jr, const char *key, const char *name,
                                    struct dr_err *err)
 {
-    if (strlen(name) > DATABASE_BYTES_MAX || strpbrk(name, "/\\. \"$*<>:|?") != NULL) {
+    if (strlen(name) > DATABASE_BYTES_MAX || strpbrk(name, "/\\. \"$*<>:|?") != nullptr) {
         return dr_fail(
             err, DR_INPUT,
             "%s.%s: \"%s\" is not a valid name for a MongoDB database (at most %d bytes, without "
@@ -33,7 +33,7 @@ static enum dr_code check_database(const struct dr_jr *jr, const char *key, cons
 
 static enum dr_code check_collection(const char *where, const char *name, struct dr_err *err)
 {
-    return strchr(name, '$') != NULL || name[0] == '.'
+    return strchr(name, '$') != nullptr || name[0] == '.'
                ? dr_fail(err, DR_INPUT, "%s: \"%s\" is not a valid name for a MongoDB collection",
                          where, name)
                : DR_OK;
@@ -47,7 +47,7 @@ static const char *find_bad_operator(const json_t *json, unsigned depth)
 {
     static const char *const bad[] = {"$where", "$function",   "$text",
                                       "$near",  "$nearSphere", "$geoNear"};
-    const char *found = NULL;
+    const char *found = nullptr;
     if (depth > DEPTH_MAX) {
         return "nesting of more than 64 levels";
     }
@@ -58,11 +58,11 @@ static const char *find_bad_operator(const json_t *json, unsigned depth)
             }
         }
         found = find_bad_operator(value, depth + 1);
-        if (found != NULL) {
+        if (found != nullptr) {
             return found;
         }
     }
-    for (size_t i = 0; i < json_array_size(json) && found == NULL; i++) {
+    for (size_t i = 0; i < json_array_size(json) && found == nullptr; i++) {
         found = find_bad_operator(json_array_get(json, i), depth + 1);
     }
     return found;
@@ -71,9 +71,9 @@ static const char *find_bad_operator(const json_t *json, unsigned depth)
 static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_mongodb_drop *d = r->details;
-    const json_t *filter = NULL;
+    const json_t *filter = nullptr;
     enum dr_code rc = dr_request_read_query(jr, r, &filter, err);
-    if (filter == NULL) {
+    if (filter == nullptr) {
         return rc;
     }
     d->has_filter = true;
@@ -96,10 +96,10 @@ const char *dr_mongodb_empty_filter_remedy(const struct dr_request *r)
     if (!dr_mongodb_drop_of(r)->is_purge) {
         return "to delete them all, leave out ‹filter›";
     }
-    if (r->age != NULL || json_object_get(r->json, "tenant_field") != NULL) {
+    if (r->age != nullptr || json_object_get(r->json, "tenant_field") != nullptr) {
         return "to select only by age or tenant, leave out ‹filter›";
     }
-    if (json_object_get(r->json, "mask") != NULL) {
+    if (json_object_get(r->json, "mask") != nullptr) {
         return "to mask all documents, use the filter {\"_id\": {\"$exists\": true}} and set "
                "‹whole_collection›: true";
     }
@@ -114,7 +114,7 @@ static enum dr_code guard_filter(const struct dr_request *r, struct dr_err *err)
                        r->database, r->collections.name[0], dr_mongodb_empty_filter_remedy(r));
     }
     const char *bad = find_bad_operator(filter, 0);
-    if (bad != NULL) {
+    if (bad != nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "the filter uses %s, which cannot select what is deleted; write it with "
                        "comparisons of fields",
@@ -127,8 +127,8 @@ static enum dr_code guard_filter(const struct dr_request *r, struct dr_err *err)
 
 static enum dr_code read_status(struct dr_jr *jr, struct dr_err *err)
 {
-    const char *url = NULL;
-    const char *name = NULL;
+    const char *url = nullptr;
+    const char *name = nullptr;
     bool has_url = dr_jr_string(jr, "status_store", false, &url);
     bool has_name = dr_jr_string(jr, "status_database", false, &name);
     DR_TRY(jr->rc);
@@ -154,7 +154,7 @@ static enum dr_code read_status(struct dr_jr *jr, struct dr_err *err)
 static enum dr_code guard_status(const struct dr_request *r, struct dr_err *err)
 {
     const char *name = dr_json_get_text(r->json, "status_database");
-    if (name == NULL) {
+    if (name == nullptr) {
         return DR_OK;
     }
     if (strcmp(name, r->database) == 0) {
@@ -232,9 +232,9 @@ enum dr_code dr_mongodb_drop_guard(const struct dr_request *r, struct dr_err *er
 enum dr_code dr_mongodb_drop_resolve(struct dr_request *r, const struct dr_survey *s,
                                      struct dr_err *err)
 {
-    const char *text = s->collection_count == 1 ? s->collection[0].filter_text : NULL;
-    json_t *filter = NULL;
-    if (text == NULL) {
+    const char *text = s->collection_count == 1 ? s->collection[0].filter_text : nullptr;
+    json_t *filter = nullptr;
+    if (text == nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_json_parse("filter", text, strlen(text), &filter, err));

@@ -11,7 +11,7 @@
 
 static const struct dr_option options[] = {
     DR_OPTIONS_MONGODB_TARGET,    DR_OPTION_MASK,   DR_OPTIONS_AGE,
-    DR_OPTIONS_MONGODB_SELECTION, DR_OPTIONS_ERASE, {0},
+    DR_OPTIONS_MONGODB_SELECTION, DR_OPTIONS_ERASE, {},
 };
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
@@ -39,7 +39,7 @@ struct mongodb_mask {
 
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    const json_t *elements = NULL;
+    const json_t *elements = nullptr;
     struct mongodb_mask *m = r->details;
     DR_TRY(dr_request_read_mask(jr, r, &m->masks, err));
     if (dr_jr_object(jr, "elements", false, &elements)) {
@@ -51,11 +51,11 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 
 static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *extra = s->extra == NULL ? NULL : json_loads(s->extra, 0, NULL);
+    DR_AUTO(json) json_t *extra = s->extra == nullptr ? nullptr : json_loads(s->extra, 0, nullptr);
     DR_TRY(dr_mongodb_purge_resolve(r, s, err));
     DR_JSON_MEMBERS (name, facts, json_object_get(json_object_get(extra, "selection"), "facts")) {
         const char *field = dr_json_get_text(facts, "absent_field");
-        if (field != NULL) {
+        if (field != nullptr) {
             dr_warn(r->warnings, DR_WARN_NOT_FOUND,
                     "%s: no document with the field %s was found; check its name", name, field);
         }

@@ -10,7 +10,7 @@
 #include "jobs/mongodb/purge/options.h"
 
 static const struct dr_option options[] = {
-    DR_OPTIONS_MONGODB_TARGET, DR_OPTIONS_AGE, DR_OPTIONS_MONGODB_SELECTION, DR_OPTIONS_ERASE, {0},
+    DR_OPTIONS_MONGODB_TARGET, DR_OPTIONS_AGE, DR_OPTIONS_MONGODB_SELECTION, DR_OPTIONS_ERASE, {},
 };
 
 /* The keys that no option names. */
@@ -25,7 +25,7 @@ const struct dr_option dr_mongodb_purge_keys[] = {
      .shown = 6,
      .traits = DR_KEY_SELECTS | DR_KEY_IN_TARGET,
      .safe_edit = DR_EDIT_FEWER_MEMBERS},
-    {0},
+    {},
 };
 
 static enum dr_code split_tenant(struct dr_draft *d, const char *text, struct dr_err *err)
@@ -46,8 +46,8 @@ static enum dr_code separate_age(json_t *job, struct dr_err *err)
     json_t *keys =
         json_pack("{s:O*, s:O*, s:O*}", "older_than", json_object_get(given, "age"), "field",
                   json_object_get(given, "column"), "field_type", json_object_get(given, "type"));
-    const bool is_plain =
-        json_object_get(given, "age") != NULL && json_object_size(keys) == json_object_size(given);
+    const bool is_plain = json_object_get(given, "age") != nullptr &&
+                          json_object_size(keys) == json_object_size(given);
     const bool is_done = !is_plain || json_object_update(job, keys) == 0;
     return is_done ? DR_OK : dr_fail_text(err);
 }
@@ -61,7 +61,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
                                  .write_concern = json_object_get(d->given, "write-concern")};
     DR_TRY(dr_mongodb_order_finish(&o, "options", err));
     DR_TRY(separate_age(d->job, err));
-    return tenant != NULL ? split_tenant(d, tenant, err) : DR_OK;
+    return tenant != nullptr ? split_tenant(d, tenant, err) : DR_OK;
 }
 
 const struct dr_form dr_mongodb_purge_form = {

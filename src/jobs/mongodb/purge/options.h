@@ -21,11 +21,11 @@
     {"filter", "QUERY", "only documents that match; needs one --collection", DR_OPT_QUERY, \
      .key = "filter", .shown = 5, .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_MORE_MEMBERS}, \
     {"write-concern", "JSON", "default {\"w\": \"majority\", \"j\": true}", .type = DR_OPT_JSON}, \
-    {"stop-balancer", NULL, "turn off balancing of the collections while the job runs", \
+    {"stop-balancer", nullptr, "turn off balancing of the collections while the job runs", \
      DR_OPT_FLAG, .key = "stop_balancer", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}, \
-    {"temp-index", NULL, "make an index for the selection and remove it afterwards", \
+    {"temp-index", nullptr, "make an index for the selection and remove it afterwards", \
      DR_OPT_FLAG, .key = "temp_index", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}, \
-    {"whole-collection", NULL, "allow a selection that matches every document", DR_OPT_FLAG, \
+    {"whole-collection", nullptr, "allow a selection that matches every document", DR_OPT_FLAG, \
      .key = "whole_collection", .shown_as = "allow-all"}
 /* clang-format on */
 

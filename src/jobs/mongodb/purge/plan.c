@@ -10,12 +10,12 @@ static void describe_collection(struct dr_plan *p, const char *name, const json_
     json_t *where = json_object_get(facts, "where");
     const json_t *notes = json_object_get(facts, "notes");
     const char *age = dr_json_get_text(facts, "age");
-    if (where != NULL) {
+    if (where != nullptr) {
         dr_plan_add_scope(p, "where", "%s%s: %s", name,
-                          age == NULL ? "" : dr_plan_text(p, ", by %s", age),
+                          age == nullptr ? "" : dr_plan_text(p, ", by %s", age),
                           dr_plan_json_text(p, json_incref(where)));
     }
-    if (dr_json_get_text(facts, "chunks_of") != NULL) {
+    if (dr_json_get_text(facts, "chunks_of") != nullptr) {
         dr_plan_add_scope(p, "where", "%s: the chunks of the files selected in %s", name,
                           dr_json_get_text(facts, "chunks_of"));
     }
@@ -33,7 +33,7 @@ enum dr_code dr_mongodb_purge_plan(struct dr_plan *p, struct dr_err *err)
     DR_JSON_MEMBERS (name, facts, json_object_get(selection, "facts")) {
         describe_collection(p, name, facts);
     }
-    for (struct dr_warning *w = dr_warnings_first(p->warnings); w != NULL; w = w->next) {
+    for (struct dr_warning *w = dr_warnings_first(p->warnings); w != nullptr; w = w->next) {
         w->code = w->code == DR_WARN_NOT_FOUND ? dr_warning_of_missing_field(p->request) : w->code;
     }
     return dr_mongodb_drop_plan(p, err);

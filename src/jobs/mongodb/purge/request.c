@@ -13,16 +13,16 @@ enum { TENANT_BYTES_MAX = 1000 };
 
 static bool has(const struct dr_request *r, const char *key)
 {
-    return json_object_get(r->json, key) != NULL;
+    return json_object_get(r->json, key) != nullptr;
 }
 
 static enum dr_code check_field(const struct dr_jr *jr, const char *key, const char *name,
                                 struct dr_err *err)
 {
-    size_t bytes = name == NULL ? 0 : strlen(name);
-    if (name == NULL ||
-        (bytes > 0 && bytes <= DR_REQUEST_NAME_BYTES_MAX && name[0] != '$' && name[0] != '.' &&
-         name[bytes - 1] != '.' && strstr(name, "..") == NULL && strstr(name, ".$") == NULL)) {
+    size_t bytes = name == nullptr ? 0 : strlen(name);
+    if (name == nullptr || (bytes > 0 && bytes <= DR_REQUEST_NAME_BYTES_MAX && name[0] != '$' &&
+                            name[0] != '.' && name[bytes - 1] != '.' &&
+                            strstr(name, "..") == nullptr && strstr(name, ".$") == nullptr)) {
         return DR_OK;
     }
     return dr_fail(err, DR_INPUT,
@@ -36,12 +36,13 @@ static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_e
     DR_TRY(dr_age_read(
         jr, r, DR_AGE_COLUMN | DR_AGE_BY_TENANT | DR_AGE_NEWEST | DR_AGE_SEPARATE_KEYS, err));
     const struct dr_age *age = r->age;
-    if (age == NULL) {
+    if (age == nullptr) {
         return DR_OK;
     }
     const char *written = dr_json_get_string(r->json, "older_than");
     const char *unit = strrchr(written, 'm');
-    if (unit != NULL && unit[1] == '\0') { /* other stores refuse it; released jobs may have it */
+    if (unit != nullptr &&
+        unit[1] == '\0') { /* other stores refuse it; released jobs may have it */
         dr_warn(r->warnings, DR_WARN_AMBIGUOUS_INPUT,
                 "older_than: %.20s means minutes; for months write %.20so", written, written);
     }
@@ -68,14 +69,14 @@ static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_e
 
 static enum dr_code read_tenant(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    const char *field = NULL;
-    const json_t *value = NULL;
+    const char *field = nullptr;
+    const json_t *value = nullptr;
     (void)dr_jr_string(jr, "tenant_field", false, &field);
-    (void)dr_jr_any(jr, "tenant", field != NULL, &value);
-    if (jr->rc != DR_OK || value == NULL) {
+    (void)dr_jr_any(jr, "tenant", field != nullptr, &value);
+    if (jr->rc != DR_OK || value == nullptr) {
         return jr->rc;
     }
-    if (field == NULL) {
+    if (field == nullptr) {
         return dr_fail(err, DR_INPUT, "%s: ‹tenant› needs ‹tenant_field›", jr->path);
     }
     if (json_is_integer(value)) {
@@ -93,13 +94,13 @@ static enum dr_code read_tenant(struct dr_jr *jr, struct dr_request *r, struct d
 enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_mongodb_drop *d = r->details;
-    const json_t *ignored = NULL;
+    const json_t *ignored = nullptr;
     bool is_exact = false;
     (void)dr_jr_bool(jr, "exact_types", false, &is_exact);
     (void)dr_jr_object(jr, "selections", false, &ignored); /* every survey replaces it */
     (void)dr_jr_object(jr, "among", false, &ignored);
     DR_TRY(dr_mongodb_drop_parse_shared(jr, r, err));
-    if (r->json == NULL) {
+    if (r->json == nullptr) {
         r->json = json_deep_copy(jr->object);
     }
     /* The adapter knows a purge by this key, and erases nothing in a collection that it lacks. */
@@ -109,7 +110,7 @@ enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, stru
     d->has_filter = d->is_purge = d->takes_time_series = true;
     DR_TRY(read_age(jr, r, err));
     DR_TRY(read_tenant(jr, r, err));
-    if (r->age == NULL && !has(r, "tenant_field") && !has(r, "filter")) {
+    if (r->age == nullptr && !has(r, "tenant_field") && !has(r, "filter")) {
         return dr_fail(err, DR_INPUT,
                        "%s: select documents with ‹older_than›, ‹keep_newest›, "
                        "‹tenant_field› or ‹filter›; %s",
@@ -129,7 +130,7 @@ enum dr_code dr_mongodb_purge_guard(const struct dr_request *r, struct dr_err *e
     static const char *const wrappers[] = {"\"",    "'",           "{",         "ObjectId(",
                                            "UUID(", "NumberLong(", "NumberInt("};
     const char *tenant = dr_json_get_text(r->json, "tenant");
-    for (size_t i = 0; tenant != NULL && i < sizeof wrappers / sizeof wrappers[0]; i++) {
+    for (size_t i = 0; tenant != nullptr && i < sizeof wrappers / sizeof wrappers[0]; i++) {
         if (dr_starts_with(tenant, wrappers[i])) {
             return dr_fail(err, DR_INPUT,
                            "write the tenant's value without %s: it matches the string, number, "
@@ -143,7 +144,7 @@ enum dr_code dr_mongodb_purge_guard(const struct dr_request *r, struct dr_err *e
 /* Takes the moment, the oldest document, and the queries of "keep_newest". */
 static enum dr_code resolve_age(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = nullptr;
     struct dr_age *age = r->age;
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     const json_t *selection = json_object_get(extra, "selection");
@@ -155,8 +156,8 @@ static enum dr_code resolve_age(struct dr_request *r, const struct dr_survey *s,
                            (struct dr_age_span){.is_forever = true});
         age->overdue_s = overdue_s > age->overdue_s ? overdue_s : age->overdue_s;
         age->undated += (double)dr_json_get_integer(facts, "undated");
-        age->has_undated |= json_object_get(facts, "undated") != NULL;
-        if (json_object_get(facts, "among") != NULL) {
+        age->has_undated |= json_object_get(facts, "undated") != nullptr;
+        if (json_object_get(facts, "among") != nullptr) {
             dr_json_put(&among, name, json_incref(json_object_get(facts, "among")));
         }
     }
@@ -176,9 +177,9 @@ enum dr_code dr_mongodb_purge_resolve(struct dr_request *r, const struct dr_surv
     size_t bytes = 0;
     for (uint32_t i = 0; i < s->collection_count; i++) {
         const struct dr_collection *c = &s->collection[i];
-        json_t *query = NULL;
+        json_t *query = nullptr;
         names[i] = dr_arena_strdup(r->arena, c->name + strlen(r->database) + 1);
-        if (c->filter_text == NULL) { /* the plan refuses it, and says why */
+        if (c->filter_text == nullptr) { /* the plan refuses it, and says why */
             continue;
         }
         bytes += strlen(c->filter_text);
@@ -190,5 +191,5 @@ enum dr_code dr_mongodb_purge_resolve(struct dr_request *r, const struct dr_surv
         DR_TRY(dr_json_set(all, names[i], query, err));
     }
     r->collections = (struct dr_names){.count = s->collection_count, .name = names};
-    return r->age == NULL ? DR_OK : resolve_age(r, s, err);
+    return r->age == nullptr ? DR_OK : resolve_age(r, s, err);
 }

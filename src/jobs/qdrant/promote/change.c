@@ -35,7 +35,7 @@ static enum dr_code get_text(const char *folder, const char *name, struct dr_str
                              struct dr_err *err)
 {
     char path[PATH_MAX];
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     size_t bytes = 0;
     if (!promote_exists(folder, name)) {
         return DR_OK;
@@ -52,14 +52,14 @@ static bool set_method(const struct dr_str *config, const char *method, struct d
     const char *text = dr_str_text(config);
     const struct dr_json_span params =
         dr_json_scan_member(dr_json_scan_value(text, config->len), "params");
-    if (params.at == NULL) {
+    if (params.at == nullptr) {
         return false;
     }
     const struct dr_json_span old = dr_json_scan_member(params, "sharding_method");
-    const size_t from = (size_t)((old.at != NULL ? old.at : params.at + 1) - text);
-    const size_t upto = from + (old.at != NULL ? old.len : 0);
+    const size_t from = (size_t)((old.at != nullptr ? old.at : params.at + 1) - text);
+    const size_t upto = from + (old.at != nullptr ? old.len : 0);
     dr_str_addn(out, text, from);
-    dr_str_addf(out, old.at != NULL ? "\"%s\"" : "\"sharding_method\":\"%s\",", method);
+    dr_str_addf(out, old.at != nullptr ? "\"%s\"" : "\"sharding_method\":\"%s\",", method);
     dr_str_addn(out, text + upto, config->len - upto);
     return true;
 }
@@ -67,8 +67,8 @@ static bool set_method(const struct dr_str *config, const char *method, struct d
 static enum dr_code write_method(const struct promote_folder *f, const char *method,
                                  struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str config = {0};
-    DR_AUTO(str) struct dr_str changed = {0};
+    DR_AUTO(str) struct dr_str config = {};
+    DR_AUTO(str) struct dr_str changed = {};
     DR_TRY(get_text(f->path, PROMOTE_CONFIG, &config, err));
     if (!set_method(&config, method, &changed)) {
         return dr_fail(err, DR_CORRUPT, "%s/%s: has no params", f->path, PROMOTE_CONFIG);
@@ -80,28 +80,28 @@ static enum dr_code write_method(const struct promote_folder *f, const char *met
 static enum dr_code write_mapping(const struct promote_folder *f, const json_t *key,
                                   struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
-    DR_AUTO(free) char *key_text = key != NULL ? dr_json_text(key) : NULL;
-    if (key != NULL && key_text == NULL) {
+    DR_AUTO(str) struct dr_str text = {};
+    DR_AUTO(free) char *key_text = key != nullptr ? dr_json_text(key) : nullptr;
+    if (key != nullptr && key_text == nullptr) {
         return dr_fail_text(err);
     }
-    if (key != NULL) {
+    if (key != nullptr) {
         dr_str_addf(&text, "[{\"key\":%s,\"shard_ids\":[0", key_text);
     }
-    for (uint32_t id = 1; key != NULL && id < f->shards; id++) {
+    for (uint32_t id = 1; key != nullptr && id < f->shards; id++) {
         dr_str_addf(&text, ",%" PRIu32, id);
     }
-    dr_str_add(&text, key != NULL ? "]}]" : "[]");
+    dr_str_add(&text, key != nullptr ? "]}]" : "[]");
     return put_text(f, f->path, PROMOTE_MAPPING, &text, err);
 }
 
 static enum dr_code save_json(const struct promote_folder *f, const char *name, const json_t *value,
                               struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str line = {0};
-    DR_AUTO(free) char *text = value != NULL ? dr_json_text(value) : NULL;
-    dr_str_addf(&line, "%s\n", text != NULL ? text : "");
-    if (text == NULL) {
+    DR_AUTO(str) struct dr_str line = {};
+    DR_AUTO(free) char *text = value != nullptr ? dr_json_text(value) : nullptr;
+    dr_str_addf(&line, "%s\n", text != nullptr ? text : "");
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     return put_text(f, f->saved, name, &line, err);
@@ -131,19 +131,19 @@ enum dr_code promote_write_receipt(const struct promote_folder *f, const json_t 
 static enum dr_code note_cut(const struct promote_folder *f, struct dr_err *err)
 {
     const json_t *metadata = json_object_get(f->raft, "cluster_metadata");
-    DR_AUTO(str) struct dr_str state = {0};
-    DR_AUTO(str) struct dr_str changed = {0};
-    if (json_object_get(metadata, PROMOTE_CUT_KEY) != NULL) {
+    DR_AUTO(str) struct dr_str state = {};
+    DR_AUTO(str) struct dr_str changed = {};
+    if (json_object_get(metadata, PROMOTE_CUT_KEY) != nullptr) {
         return DR_OK;
     }
     DR_TRY(get_text(f->storage, PROMOTE_RAFT, &state, err));
     const struct dr_json_span whole = dr_json_scan_value(dr_str_text(&state), state.len);
     const char *brace =
-        metadata == NULL ? whole.at : dr_json_scan_member(whole, "cluster_metadata").at;
-    if (brace != NULL && *brace == '{') {
+        metadata == nullptr ? whole.at : dr_json_scan_member(whole, "cluster_metadata").at;
+    if (brace != nullptr && *brace == '{') {
         dr_str_addn(&changed, whole.at, (size_t)(brace + 1 - whole.at));
         dr_str_addf(&changed,
-                    metadata == NULL ? "\"cluster_metadata\":{\"%s\":true}," : "\"%s\":true",
+                    metadata == nullptr ? "\"cluster_metadata\":{\"%s\":true}," : "\"%s\":true",
                     PROMOTE_CUT_KEY);
         dr_str_add(&changed, json_object_size(metadata) > 0 ? "," : "");
         dr_str_add(&changed, brace + 1);
@@ -164,7 +164,7 @@ static enum dr_code begin(const struct promote_folder *f, const json_t *claim, s
 
 static enum dr_code save(const struct promote_folder *f, const char *name, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     DR_TRY(get_text(f->path, name, &text, err));
     if (text.len > 0) {
         DR_TRY(put_text(f, f->saved, name, &text, err));
@@ -198,9 +198,9 @@ enum dr_code promote_apply(const struct promote_folder *f, const json_t *key, co
  * configuration would no longer describe the segments. */
 static enum dr_code restore_config(const struct promote_folder *f, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str former = {0};
-    DR_AUTO(str) struct dr_str promoted = {0};
-    DR_AUTO(str) struct dr_str current = {0};
+    DR_AUTO(str) struct dr_str former = {};
+    DR_AUTO(str) struct dr_str promoted = {};
+    DR_AUTO(str) struct dr_str current = {};
     DR_TRY(get_text(f->saved, PROMOTE_CONFIG, &former, err));
     DR_TRY(get_text(f->path, PROMOTE_CONFIG, &current, err));
     const bool is_unchanged = set_method(&former, "custom", &promoted) &&
@@ -216,6 +216,6 @@ enum dr_code promote_revert(const struct promote_folder *f, const json_t *claim,
     if (f->is_custom) {
         DR_TRY(restore_config(f, err));
     }
-    DR_TRY(write_mapping(f, NULL, err));
-    return promote_write_receipt(f, NULL, err);
+    DR_TRY(write_mapping(f, nullptr, err));
+    return promote_write_receipt(f, nullptr, err);
 }

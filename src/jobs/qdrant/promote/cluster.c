@@ -58,7 +58,7 @@ static enum dr_code check_consensus(json_t *cluster, const char *peer, struct dr
         return dr_fail(err, DR_STALE, "peer %s knows no leader", peer);
     }
     /* A failure stays listed until the next message, and followers write only to the leader. */
-    if (address != NULL && strcmp(leader, peer) == 0) {
+    if (address != nullptr && strcmp(leader, peer) == 0) {
         return dr_fail(err, DR_STALE, "the leader cannot reach the peer at %s", address);
     }
     return check_raft(peer, raft, json_object_get(cluster, "consensus_thread_status"), err);
@@ -113,7 +113,7 @@ static enum dr_code add_collection(const struct dr_qdrant_collection *c, json_t 
 
 static enum dr_code check_own_name(struct dr_qdrant *client, const char *name, struct dr_err *err)
 {
-    DR_AUTO(free) char *own = NULL;
+    DR_AUTO(free) char *own = nullptr;
     DR_TRY(dr_qdrant_resolve(client, name, &own, err));
     if (strcmp(own, name) != 0) {
         return dr_fail(err, DR_REFUSED,
@@ -128,7 +128,7 @@ static enum dr_code describe(struct dr_qdrant *client, const char *name,
 {
     const struct dr_qdrant_call list = {.method = "GET", .collection = name, .path = "/cluster"};
     const enum dr_code rc = dr_qdrant_describe(client, name, out, err);
-    return rc == DR_NOT_FOUND && dr_qdrant_send(client, &list, NULL, NULL) == DR_OK
+    return rc == DR_NOT_FOUND && dr_qdrant_send(client, &list, nullptr, nullptr) == DR_OK
                ? dr_fail(err, DR_STALE,
                          "this peer lists a shard that the others lack" AFTER_RESTORE)
                : rc;
@@ -138,9 +138,9 @@ static enum dr_code view_peer(struct dr_qdrant *client, const char *name, json_t
                               struct dr_err *err)
 {
     char peer[PROMOTE_ID_BYTES];
-    DR_AUTO(qdrant_collection) struct dr_qdrant_collection collection = {0};
-    DR_AUTO(json) json_t *root = NULL;
-    DR_AUTO(json) json_t *cluster = NULL;
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection collection = {};
+    DR_AUTO(json) json_t *root = nullptr;
+    DR_AUTO(json) json_t *cluster = nullptr;
     DR_TRY(get(client, "/", &root, err));
     DR_TRY(promote_check_version(dr_json_get_string(root, "version"), err));
     DR_TRY(get(client, "/cluster", &cluster, err));
@@ -151,7 +151,7 @@ static enum dr_code view_peer(struct dr_qdrant *client, const char *name, json_t
         json_pack("{s:s, s:s, s:O?, s:I}", "peer", peer, "version",
                   dr_json_get_string(root, "version"), "peers", json_object_get(cluster, "peers"),
                   "commit", dr_json_get_integer(json_object_get(cluster, "raft_info"), "commit"));
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail_text(err);
     }
     return add_collection(&collection, *out, err);
@@ -178,7 +178,7 @@ static enum dr_code check_reported(const char *peer, const json_t *report, const
 static enum dr_code ask_through(struct dr_qdrant *client, const json_t *view,
                                 struct dr_set *reached, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *telemetry = NULL;
+    DR_AUTO(json) json_t *telemetry = nullptr;
     enum dr_code rc = get(client, "/cluster/telemetry?timeout=20", &telemetry, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
@@ -203,8 +203,8 @@ static enum dr_code compare(const json_t *a, const json_t *b, struct dr_err *err
                        dr_json_get_string(a, "peer"), dr_json_get_string(a, "method"),
                        dr_json_get_string(b, "peer"), dr_json_get_string(b, "method"));
     }
-    if ((json_object_get(json_object_get(a, "shards"), "0") == NULL) !=
-        (json_object_get(json_object_get(b, "shards"), "0") == NULL)) {
+    if ((json_object_get(json_object_get(a, "shards"), "0") == nullptr) !=
+        (json_object_get(json_object_get(b, "shards"), "0") == nullptr)) {
         return dr_fail(err, DR_STALE,
                        "the peers %s and %s number the shards differently" AFTER_RESTORE,
                        dr_json_get_string(a, "peer"), dr_json_get_string(b, "peer"));
@@ -220,9 +220,9 @@ static enum dr_code compare(const json_t *a, const json_t *b, struct dr_err *err
 
 static bool is_log_cut(struct dr_qdrant *client, const json_t *view)
 {
-    DR_AUTO(json) json_t *note = NULL;
+    DR_AUTO(json) json_t *note = nullptr;
     return dr_json_get_integer(view, "commit") > COMPACTED_ENTRIES ||
-           (get(client, "/cluster/metadata/keys/" PROMOTE_CUT_KEY, &note, NULL) == DR_OK &&
+           (get(client, "/cluster/metadata/keys/" PROMOTE_CUT_KEY, &note, nullptr) == DR_OK &&
             json_is_true(note));
 }
 
@@ -243,9 +243,9 @@ static void dr_auto_round(struct round *r)
 static enum dr_code ask_peer(struct dr_qdrant *client, const char *name, bool is_last,
                              struct round *r, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *view = NULL;
+    DR_AUTO(json) json_t *view = nullptr;
     DR_TRY(view_peer(client, name, &view, err));
-    r->first = r->first != NULL ? r->first : json_incref(view);
+    r->first = r->first != nullptr ? r->first : json_incref(view);
     r->has_whole_log = r->has_whole_log || !is_log_cut(client, view);
     DR_TRY(compare(r->first, view, err));
     DR_TRY(dr_json_set(r->asked, dr_json_get_string(view, "peer"), json_incref(view), err));
@@ -260,7 +260,7 @@ static enum dr_code ask_url(const struct promote_question *q, size_t i, struct r
 {
     char shown[URL_BYTES];
     const char *url = json_string_value(json_array_get(q->urls, i));
-    struct dr_qdrant *client = NULL;
+    struct dr_qdrant *client = nullptr;
     DR_TRY(dr_qdrant_open(url, &client, err));
     const enum dr_code rc = ask_peer(client, q->name, i + 1 == json_array_size(q->urls), r, err);
     if (rc != DR_OK) {
@@ -283,7 +283,7 @@ static enum dr_code ask_all(const struct promote_question *q, json_t **out, stru
         "method", dr_json_get_string(r.first, "method"), "shard_number",
         dr_json_get_integer(r.first, "shard_number"), "shards", json_object_get(r.first, "shards"));
     dr_json_put(out, "log_is_cut", json_boolean(!r.has_whole_log));
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code promote_survey_cluster(const struct promote_question *q, json_t **out,
@@ -291,7 +291,7 @@ enum dr_code promote_survey_cluster(const struct promote_question *q, json_t **o
 {
     enum dr_code rc = ask_all(q, out, err);
     for (int tries = 1; rc == DR_STALE && tries < TRIES_MAX; tries++) {
-        (void)dr_wait_ms(RETRY_MS, NULL, NULL);
+        (void)dr_wait_ms(RETRY_MS, nullptr, nullptr);
         dr_err_clear(err);
         rc = ask_all(q, out, err);
     }

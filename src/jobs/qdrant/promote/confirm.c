@@ -17,21 +17,21 @@ static enum dr_code read_folder(const struct promote_question *q, const char *st
                                 struct dr_err *err)
 {
     struct promote_folder f;
-    const json_t *key = q->is_rollback ? NULL : q->key;
+    const json_t *key = q->is_rollback ? nullptr : q->key;
     DR_TRY(promote_check_storage(storage, err));
     promote_folder_init(&f, storage, q->name);
-    const bool may_write = !q->is_dry_run && promote_folder_lock(&f, NULL) == DR_OK;
+    const bool may_write = !q->is_dry_run && promote_folder_lock(&f, nullptr) == DR_OK;
     enum dr_code rc = promote_folder_read(&f, err);
     if (rc == DR_OK) {
         *out = promote_dated_receipt(&f, key);
         if (!promote_folder_is_done(&f, key)) {
             dr_json_put(out, "method", json_string("other"));
-        } else if (may_write && f.receipt != NULL) {
+        } else if (may_write && f.receipt != nullptr) {
             /* A folder that is read-only can still be confirmed. */
             dr_json_put(out, "renewed",
-                        json_boolean(promote_write_receipt(&f, key, NULL) == DR_OK));
+                        json_boolean(promote_write_receipt(&f, key, nullptr) == DR_OK));
         }
-        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
+        rc = *out == nullptr ? dr_fail_text(err) : DR_OK;
     }
     promote_folder_fini(&f);
     return rc;
@@ -45,10 +45,10 @@ static void compare_with_files(const struct promote_question *q, const char *sto
     struct promote_folder f;
     char peer[PROMOTE_ID_BYTES];
     promote_folder_init(&f, storage, q->name);
-    const bool is_read = promote_folder_read(&f, NULL) == DR_OK;
+    const bool is_read = promote_folder_read(&f, nullptr) == DR_OK;
     if (strcmp(promote_id(json_object_get(f.raft, "this_peer_id"), peer),
                dr_json_get_string(*receipt, "peer")) == 0) {
-        if (!is_read || !promote_folder_is_done(&f, q->is_rollback ? NULL : q->key)) {
+        if (!is_read || !promote_folder_is_done(&f, q->is_rollback ? nullptr : q->key)) {
             dr_json_put(receipt, "method", json_string("other"));
         }
         const bool has_same_peers = json_equal(json_object_get(f.raft, "peer_address_by_id"),
@@ -63,8 +63,8 @@ static void compare_with_files(const struct promote_question *q, const char *sto
 static enum dr_code read_receipt(const struct promote_question *q, const char *path, json_t **out,
                                  struct dr_err *err)
 {
-    const char *text = NULL;
-    json_t *member = NULL;
+    const char *text = nullptr;
+    json_t *member = nullptr;
     DR_TRY(dr_json_load(path, out, err));
     if (json_unpack(*out, "{s:s, s:s, s:s, s:o, s:o, s:{}}", "collection", &text, "peer", &text,
                     "method", &text, "uuid", &member, "shards", &member, "peers") != 0) {
@@ -81,7 +81,7 @@ static enum dr_code read_receipt(const struct promote_question *q, const char *p
     compare_with_files(q, storage, out);
     dr_copy_text(storage, sizeof storage, path);
     compare_with_files(q, promote_path(dirname(storage), "../..", around), out);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code check_method(const struct promote_question *q, const json_t *receipt,
@@ -100,7 +100,7 @@ static enum dr_code collect(const struct promote_question *q, json_t *receipts, 
 {
     const size_t folders = json_array_size(q->storages);
     for (size_t i = 0; i < folders + json_array_size(q->receipts); i++) {
-        DR_AUTO(json) json_t *receipt = NULL;
+        DR_AUTO(json) json_t *receipt = nullptr;
         const char *path =
             json_string_value(i < folders ? json_array_get(q->storages, i)
                                           : json_array_get(q->receipts, i - folders));
@@ -115,7 +115,7 @@ static enum dr_code collect(const struct promote_question *q, json_t *receipts, 
 static bool has_only_receipt(const struct promote_question *q, const json_t *receipts, size_t i)
 {
     return i >= json_array_size(q->storages) &&
-           json_object_get(json_array_get(receipts, i), "files_read") == NULL;
+           json_object_get(json_array_get(receipts, i), "files_read") == nullptr;
 }
 
 static bool is_older(const json_t *receipt, dr_wall_ms moment)
@@ -129,7 +129,7 @@ static bool is_older(const json_t *receipt, dr_wall_ms moment)
  * belongs to an earlier attempt. Equal Raft positions show without a clock that none has run. */
 static bool is_outdated(const json_t *receipt, const json_t *other)
 {
-    return json_object_get(receipt, "outdated") != NULL ||
+    return json_object_get(receipt, "outdated") != nullptr ||
            is_older(receipt, dr_json_get_integer(other, "edited_ms")) ||
            (dr_json_get_integer(other, "applied") != dr_json_get_integer(receipt, "applied") &&
             is_older(receipt, dr_json_get_integer(other, "ran_ms")));
@@ -155,9 +155,9 @@ static enum dr_code check_fresh(const struct promote_question *q, const json_t *
 
 static enum dr_code check_complete(const json_t *receipts, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {};
     DR_AUTO(json) json_t *others = promote_other_peers(receipts);
-    enum dr_code rc = others == NULL ? dr_fail_text(err) : DR_OK;
+    enum dr_code rc = others == nullptr ? dr_fail_text(err) : DR_OK;
     if (json_object_size(others) > 0) {
         promote_print_peers(others, &names);
         return dr_fail(err, DR_REFUSED, "there is no --storage or --receipt for %s" DO_NOT_START,
@@ -194,7 +194,7 @@ enum dr_code promote_confirm(const struct promote_question *q, json_t **out,
     print(q, receipts, text_out);
     *out = json_pack("{s:s, s:s, s:s, s:O}", "result", "confirmed", "collection", q->name, "method",
                      q->is_rollback ? "auto" : "custom", "receipts", receipts);
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail_text(err);
     }
     return DR_OK;

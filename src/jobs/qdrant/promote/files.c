@@ -41,9 +41,9 @@ enum dr_code promote_load(const char *folder, const char *name, bool is_required
                           struct dr_err *err)
 {
     char path[PATH_MAX];
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     size_t bytes = 0;
-    *out = NULL;
+    *out = nullptr;
     if (!is_required && !promote_exists(folder, name)) {
         return DR_OK;
     }

@@ -23,7 +23,7 @@ enum { MINOR_MIN = 14, MINOR_MAX = 19, NAME_BYTES = 64 };
 
 enum dr_code promote_check_version(const char *version, struct dr_err *err)
 {
-    const long minor = dr_starts_with(version, "1.") ? strtol(version + 2, NULL, 10) : 0;
+    const long minor = dr_starts_with(version, "1.") ? strtol(version + 2, nullptr, 10) : 0;
     if (minor < MINOR_MIN || minor > MINOR_MAX) {
         return dr_fail(err, DR_REFUSED,
                        "drover knows the files of Qdrant 1.%d to 1.%d, and this is \"%.40s\"; "
@@ -48,7 +48,7 @@ static void forget(struct promote_folder *f)
     json_decref(f->mapping);
     json_decref(f->receipt);
     json_decref(f->claim);
-    f->raft = f->config = f->mapping = f->receipt = f->claim = NULL;
+    f->raft = f->config = f->mapping = f->receipt = f->claim = nullptr;
 }
 
 void promote_folder_fini(struct promote_folder *f)
@@ -88,11 +88,11 @@ static enum dr_code visit_entries(const char *folder, visit_fn *visit, struct dr
     char path[PATH_MAX];
     enum dr_code rc = DR_OK;
     DIR *list = opendir(folder);
-    if (list == NULL) {
+    if (list == nullptr) {
         return errno == ENOENT || errno == ENOTDIR ? DR_OK
                                                    : dr_fail_errno(err, errno, "list", folder);
     }
-    for (const struct dirent *e; rc == DR_OK && (e = readdir(list)) != NULL;) {
+    for (const struct dirent *e; rc == DR_OK && (e = readdir(list)) != nullptr;) {
         if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0) {
             rc = visit(promote_path(folder, e->d_name, path), err);
         }
@@ -153,8 +153,8 @@ static enum dr_code load_files(struct promote_folder *f, struct dr_err *err)
     DR_TRY(promote_load(f->path, PROMOTE_MAPPING, false, &f->mapping, err));
     enum dr_code rc = promote_load(f->saved, PROMOTE_RECEIPT, false, &f->receipt, err);
     char path[PATH_MAX]; /* a receipt is for people, whose editors may change its encoding */
-    if (rc == DR_CORRUPT &&
-        dr_json_load(promote_path(f->saved, PROMOTE_RECEIPT, path), &f->receipt, NULL) == DR_OK) {
+    if (rc == DR_CORRUPT && dr_json_load(promote_path(f->saved, PROMOTE_RECEIPT, path), &f->receipt,
+                                         nullptr) == DR_OK) {
         rc = DR_OK;
     }
     DR_TRY(rc);
@@ -178,7 +178,7 @@ static void read_times(struct promote_folder *f)
     const bool has_run = dr_json_get_integer(f->receipt, "applied") != (json_int_t)f->applied;
     f->ran_ms =
         has_run ? changed_at(f->storage, PROMOTE_RAFT) : dr_json_get_integer(f->receipt, "ran_ms");
-    f->edited_ms = f->receipt != NULL && was_custom != f->is_custom
+    f->edited_ms = f->receipt != nullptr && was_custom != f->is_custom
                        ? changed_at(f->path, PROMOTE_CONFIG)
                        : dr_json_get_integer(f->receipt, "edited_ms");
 }
@@ -239,11 +239,12 @@ static size_t count_keys(const struct promote_folder *f)
 /* A change removes the receipt first and writes it last. A peer that joined later has none. */
 bool promote_folder_is_done(const struct promote_folder *f, const json_t *key)
 {
-    if (f->receipt == NULL && promote_exists(f->saved, ".")) {
+    if (f->receipt == nullptr && promote_exists(f->saved, ".")) {
         return false;
     }
-    return key == NULL ? !f->is_custom && count_keys(f) == 0
-                       : f->is_custom && promote_folder_has_key(f, key) && f->log.head[0] == '\0';
+    return key == nullptr
+               ? !f->is_custom && count_keys(f) == 0
+               : f->is_custom && promote_folder_has_key(f, key) && f->log.head[0] == '\0';
 }
 
 json_t *promote_folder_receipt(const struct promote_folder *f, const json_t *key)
@@ -251,7 +252,7 @@ json_t *promote_folder_receipt(const struct promote_folder *f, const json_t *key
     return json_pack("{s:s, s:O?, s:I, s:s, s:O, s:s, s:O?, s:s}", "collection", f->name, "uuid",
                      json_object_get(f->config, "uuid"), "shards", (json_int_t)f->shards, "peer",
                      f->peer, "peers", json_object_get(f->raft, "peer_address_by_id"), "method",
-                     key != NULL ? "custom" : "auto", "shard_key", key, "storage", f->storage);
+                     key != nullptr ? "custom" : "auto", "shard_key", key, "storage", f->storage);
 }
 
 enum dr_code promote_folder_replicas(const struct promote_folder *f, json_t **out,
@@ -260,12 +261,12 @@ enum dr_code promote_folder_replicas(const struct promote_folder *f, json_t **ou
     char name[NAME_BYTES];
     *out = json_array();
     for (uint32_t id = 0; id < f->shards; id++) {
-        DR_AUTO(json) json_t *state = NULL;
+        DR_AUTO(json) json_t *state = nullptr;
         (void)snprintf(name, sizeof name, "%" PRIu32 "/replica_state.json", id);
         DR_TRY(promote_load(f->path, name, true, &state, err));
         dr_json_push(out, json_pack("O?", json_object_get(state, "peers")));
     }
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* ---- checks; their caller names the folder ---- */
@@ -304,9 +305,9 @@ static enum dr_code check_log(const struct promote_folder *f, struct dr_err *err
 static enum dr_code check_idle(const struct promote_folder *f, const char *file, const char *what,
                                struct dr_err *err)
 {
-    DR_AUTO(json) json_t *state = NULL;
+    DR_AUTO(json) json_t *state = nullptr;
     enum dr_code rc = promote_load(f->path, file, false, &state, err);
-    if (state != NULL && !json_is_null(state) &&
+    if (state != nullptr && !json_is_null(state) &&
         (!json_is_array(state) || json_array_size(state) > 0)) {
         return dr_fail(err, DR_REFUSED, "%s was in progress when the peer stopped; " RUN_AGAIN,
                        what);
@@ -362,7 +363,7 @@ static enum dr_code check_shard(const struct promote_folder *f, uint32_t id, jso
 
 static enum dr_code check_shards(const struct promote_folder *f, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *replicas = NULL;
+    DR_AUTO(json) json_t *replicas = nullptr;
     DR_TRY(promote_folder_replicas(f, &replicas, err));
     for (uint32_t id = 0; id < f->shards; id++) {
         DR_TRY(check_shard(f, id, json_array_get(replicas, id), err));
@@ -396,7 +397,7 @@ typedef enum dr_code check_fn(const struct promote_folder *f, struct dr_err *err
 static enum dr_code run_checks(const struct promote_folder *f, check_fn *const *check,
                                struct dr_err *err)
 {
-    for (; *check != NULL; check++) {
+    for (; *check != nullptr; check++) {
         DR_TRY((*check)(f, err));
     }
     return DR_OK;
@@ -414,7 +415,7 @@ enum dr_code promote_folder_check(const struct promote_folder *f, const json_t *
 {
     static check_fn *const checks[] = {check_membership, check_versions,  check_log,
                                        check_resharding, check_transfers, check_shards,
-                                       check_cut,        check_rights,    NULL};
+                                       check_cut,        check_rights,    nullptr};
     /* A peer that was restored from a snapshot may have more keys. Only its log needs the cut. */
     if (!has_only_key(f, key) && !(f->is_custom && promote_folder_has_key(f, key))) {
         return dr_fail(err, DR_REFUSED, "%s",
@@ -431,7 +432,7 @@ enum dr_code promote_folder_check_revert(const struct promote_folder *f, const j
                                          struct dr_err *err)
 {
     static check_fn *const checks[] = {check_versions, check_log, check_resharding, check_rights,
-                                       NULL};
+                                       nullptr};
     if (!has_only_key(f, key)) {
         return dr_fail(err, DR_REFUSED,
                        "the collection now has other shard keys or shards, whose points automatic "

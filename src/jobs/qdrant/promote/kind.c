@@ -17,29 +17,29 @@ static const struct dr_option options[] = {
      .is_many = true, .is_url = true, .is_question = true},
     {"baseline", "FILE", "with --url: record the count and some ids there, or compare with them",
      DR_OPT_TEXT, .is_question = true},
-    {"verify", NULL, "with --url: fail unless the collection is promoted", DR_OPT_FLAG,
+    {"verify", nullptr, "with --url: fail unless the collection is promoted", DR_OPT_FLAG,
      .is_question = true},
     {"storage", "DIR", "the storage folder of a stopped peer; may be repeated", DR_OPT_TEXT,
      .key = "storage", .is_many = true, .shown = 1, .traits = DR_KEY_FILE},
-    {"no-peer-check", NULL, "go on although something listens at another peer's address",
+    {"no-peer-check", nullptr, "go on although something listens at another peer's address",
      .type = DR_OPT_FLAG},
-    {"confirm", NULL, "only confirm from folders and receipts that all peers are promoted",
+    {"confirm", nullptr, "only confirm from folders and receipts that all peers are promoted",
      DR_OPT_FLAG, .is_question = true},
-    {"confirm-rollback", NULL, "only confirm in the same way that no peer is promoted", DR_OPT_FLAG,
-     .is_question = true},
+    {"confirm-rollback", nullptr, "only confirm in the same way that no peer is promoted",
+     DR_OPT_FLAG, .is_question = true},
     {"receipt", "FILE", "to confirm: the receipt of a peer on another machine; may be repeated",
      DR_OPT_TEXT, .is_many = true, .is_question = true},
-    {"dry-run", NULL, "check and show the plan; write nothing", .type = DR_OPT_FLAG},
+    {"dry-run", nullptr, "check and show the plan; write nothing", .type = DR_OPT_FLAG},
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"},
     DR_OPTIONS_REPORT,
     DR_OPTIONS_IDEMPOTENCY,
-    {0},
+    {},
 };
 
 /* The keys that no option names. */
 static const struct dr_option keys[] = {
     {.key = "peer_check", .traits = DR_KEY_PLAIN},
-    {0},
+    {},
 };
 
 /* 12 is a number, and "12" with its quotes is a string. */
@@ -59,7 +59,7 @@ static json_t *key_of(const char *text)
 
 static bool has(const struct dr_draft *d, const char *option)
 {
-    return json_object_get(d->given, option) != NULL;
+    return json_object_get(d->given, option) != nullptr;
 }
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
@@ -122,7 +122,7 @@ static enum dr_code answer(const struct dr_draft *d, json_t **out, struct dr_str
     DR_TRY(check_usage(d, err));
     DR_TRY(promote_check_name(q.name, err));
     DR_TRY(promote_check_key(q.key, err));
-    if (q.urls != NULL) {
+    if (q.urls != nullptr) {
         return promote_ask_cluster(&q, out, text_out, err);
     }
     if (q.is_rollback || has(d, "confirm")) {

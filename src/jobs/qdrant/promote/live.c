@@ -22,7 +22,7 @@ static enum dr_code open_peer(const struct promote_question *q, size_t i, struct
 static enum dr_code take_sample(const struct promote_question *q, const json_t *key, json_t **out,
                                 struct dr_err *err)
 {
-    struct dr_qdrant *client = NULL;
+    struct dr_qdrant *client = nullptr;
     DR_TRY(open_peer(q, 0, &client, err));
     const enum dr_code rc = promote_sample_points(client, q->name, key, out, err);
     dr_qdrant_close(client);
@@ -64,14 +64,14 @@ static enum dr_code load_baseline(const struct promote_question *q, json_t **out
 static enum dr_code save_baseline(const struct promote_question *q, const json_t *cluster,
                                   const json_t *points, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *earlier = NULL;
+    DR_AUTO(json) json_t *earlier = nullptr;
     DR_AUTO(json) json_t *baseline = json_deep_copy(points);
     dr_json_put(&baseline, "collection", json_string(q->name));
     dr_json_put(&baseline, "shard_number",
                 json_integer(dr_json_get_integer(cluster, "shard_number")));
-    DR_AUTO(free) char *text = baseline != NULL ? dr_json_text(baseline) : NULL;
+    DR_AUTO(free) char *text = baseline != nullptr ? dr_json_text(baseline) : nullptr;
     DR_TRY(access(q->baseline, F_OK) == 0 ? load_baseline(q, &earlier, err) : DR_OK);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     return dr_file_replace(q->baseline, text, strlen(text), err);
@@ -91,9 +91,9 @@ static enum dr_code check(const struct promote_question *q, const json_t *cluste
                        "the shards are not those of automatic sharding; if a promotion was "
                        "interrupted, stop all peers and repeat it");
     }
-    DR_TRY(take_sample(q, NULL, points_out, err));
-    return q->baseline != NULL && !q->is_dry_run ? save_baseline(q, cluster, *points_out, err)
-                                                 : DR_OK;
+    DR_TRY(take_sample(q, nullptr, points_out, err));
+    return q->baseline != nullptr && !q->is_dry_run ? save_baseline(q, cluster, *points_out, err)
+                                                    : DR_OK;
 }
 
 /* One peer does not know the sharding method of another. */
@@ -118,15 +118,15 @@ static enum dr_code verify(const struct promote_question *q, const json_t *clust
                        "0 to %lld; if it was promoted under another, pass --default-shard-key",
                        q->name, dr_json_get_integer(cluster, "shard_number") - 1);
     }
-    DR_TRY(q->baseline != NULL ? load_baseline(q, points_out, err)
-                               : take_sample(q, q->key, points_out, err));
-    if (q->baseline != NULL && dr_json_get_integer(*points_out, "shard_number") !=
-                                   dr_json_get_integer(cluster, "shard_number")) {
+    DR_TRY(q->baseline != nullptr ? load_baseline(q, points_out, err)
+                                  : take_sample(q, q->key, points_out, err));
+    if (q->baseline != nullptr && dr_json_get_integer(*points_out, "shard_number") !=
+                                      dr_json_get_integer(cluster, "shard_number")) {
         return dr_fail(err, DR_REFUSED, "the number of shards differs from that in %s",
                        q->baseline);
     }
     for (size_t i = 0; i < json_array_size(q->urls); i++) {
-        struct dr_qdrant *client = NULL;
+        struct dr_qdrant *client = nullptr;
         DR_TRY(open_peer(q, i, &client, err));
         const enum dr_code rc = promote_verify_points(client, q, *points_out, err);
         dr_qdrant_close(client);
@@ -156,10 +156,10 @@ static void add_command(const struct promote_question *q, struct dr_str *out)
 
 static void print_procedure(const struct promote_question *q, const char *key, struct dr_str *out)
 {
-    DR_AUTO(str) struct dr_str command = {0};
-    DR_AUTO(str) struct dr_str baseline = {0};
+    DR_AUTO(str) struct dr_str command = {};
+    DR_AUTO(str) struct dr_str baseline = {};
     add_command(q, &command);
-    dr_shell_add_word(&baseline, q->baseline != NULL ? q->baseline : "baseline.json");
+    dr_shell_add_word(&baseline, q->baseline != nullptr ? q->baseline : "baseline.json");
     const char *drover = dr_str_text(&command);
     dr_str_addf(out,
                 "The collection can be promoted. Nothing in it was changed. The procedure:\n\n"
@@ -213,7 +213,7 @@ static void print(const struct promote_question *q, const json_t *result, bool i
         dr_str_addf(out,
                     "The promotion is verified%s. %lld sampled points were found under the key%s.\n"
                     "Every write must now send \"shard_key\": %s.\n",
-                    q->baseline != NULL ? ", and the count equals the baseline" : "",
+                    q->baseline != nullptr ? ", and the count equals the baseline" : "",
                     dr_json_get_integer(result, "sampled"),
                     q->is_dry_run ? "" : ", and writes reach them", key);
     } else {
@@ -224,8 +224,8 @@ static void print(const struct promote_question *q, const json_t *result, bool i
 enum dr_code promote_ask_cluster(const struct promote_question *q, json_t **out,
                                  struct dr_str *text_out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *result = NULL;
-    DR_AUTO(json) json_t *points = NULL;
+    DR_AUTO(json) json_t *result = nullptr;
+    DR_AUTO(json) json_t *points = nullptr;
     DR_TRY(promote_survey_cluster(q, &result, err));
     const bool is_custom = strcmp(dr_json_get_string(result, "method"), "custom") == 0;
     DR_TRY(is_custom ? verify(q, result, &points, err) : check(q, result, &points, err));

@@ -12,7 +12,7 @@ enum { CONNECT_MS = 400, PROBE_MS = 600, PEERS_SHOWN = 12 };
 static bool has_same_members(const json_t *a, const json_t *b)
 {
     DR_JSON_MEMBERS (id, address, a) {
-        if (json_object_get(b, id) == NULL) {
+        if (json_object_get(b, id) == nullptr) {
             return false;
         }
     }
@@ -33,11 +33,11 @@ static const char *find_difference(const json_t *a, const json_t *b)
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         const json_t *own = json_object_get(a, parts[i].key);
         const json_t *other = json_object_get(b, parts[i].key);
-        if (own != NULL && other != NULL && !json_equal(own, other)) {
+        if (own != nullptr && other != nullptr && !json_equal(own, other)) {
             return parts[i].what;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum dr_code promote_check_agreement(const json_t *receipts, struct dr_err *err)
@@ -46,11 +46,11 @@ enum dr_code promote_check_agreement(const json_t *receipts, struct dr_err *err)
         const json_t *own = json_array_get(receipts, i);
         const char *peer = dr_json_get_string(own, "peer");
         const char *what = find_difference(json_array_get(receipts, 0), own);
-        if (json_object_get(json_object_get(own, "peers"), peer) == NULL) {
+        if (json_object_get(json_object_get(own, "peers"), peer) == nullptr) {
             return dr_fail(err, DR_REFUSED, "peer %s (%s) is not a member of its cluster", peer,
                            dr_json_get_string(own, "storage"));
         }
-        if (what != NULL) {
+        if (what != nullptr) {
             return dr_fail(err, DR_REFUSED,
                            "the peers %s (%s) and %s (%s) disagree on %s; they belong to different "
                            "clusters, or one of them has missed changes",
@@ -97,7 +97,7 @@ static enum dr_code start_probe(struct dr_http *http, const char *id, const char
 {
     const char *host = strstr(address, "://");
     DR_AUTO(free)
-    char *url = dr_asprintf("http://%s", host != NULL ? host + strlen("://") : address);
+    char *url = dr_asprintf("http://%s", host != nullptr ? host + strlen("://") : address);
     const struct dr_http_request request = {
         .method = "GET", .url = url, .timeout_ms = PROBE_MS, .tag = (void *)id};
     return dr_http_start(http, &request, err);
@@ -130,7 +130,7 @@ enum dr_code promote_check_stopped(const json_t *peers, struct dr_err *err)
 {
     const struct dr_http_config config = {.connections_max = PROMOTE_PEERS_MAX,
                                           .connect_timeout_ms = CONNECT_MS};
-    struct dr_http *http = NULL;
+    struct dr_http *http = nullptr;
     if (json_object_size(peers) == 0) {
         return DR_OK;
     }

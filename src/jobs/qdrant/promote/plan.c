@@ -11,7 +11,7 @@ static void add_peers(struct dr_plan *p)
 {
     const json_t *folders = json_object_get(p->extra, "folders");
     const json_t *others = json_object_get(p->extra, "others");
-    struct dr_str names = {0};
+    struct dr_str names = {};
     DR_JSON_EACH (folder, folders) {
         dr_plan_add_scope(p, "peer", "%s in %s", dr_json_get_string(folder, "peer"),
                           dr_json_get_string(folder, "storage"));

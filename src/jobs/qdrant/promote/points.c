@@ -31,7 +31,7 @@ static void add_ids(struct dr_str *out, const char *name, const json_t *ids)
 static enum dr_code post(struct dr_qdrant *client, const char *name, const char *path,
                          const json_t *key, struct dr_str *body, json_t **out, struct dr_err *err)
 {
-    if (key != NULL) {
+    if (key != nullptr) {
         dr_str_add(body, ",\"shard_key\":");
         dr_json_append(body, key);
     }
@@ -46,12 +46,12 @@ static enum dr_code post(struct dr_qdrant *client, const char *name, const char 
 static enum dr_code count(struct dr_qdrant *client, const char *name, const json_t *key,
                           json_int_t *out, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     uint64_t points = 0;
-    if (key != NULL) {
+    if (key != nullptr) {
         dr_json_append(&text, key);
     }
-    enum dr_code rc = dr_qdrant_count(client, name, (struct dr_json_span){0},
+    enum dr_code rc = dr_qdrant_count(client, name, (struct dr_json_span){},
                                       (struct dr_json_span){text.data, text.len}, &points, err);
     *out = (json_int_t)points;
     return rc;
@@ -60,9 +60,9 @@ static enum dr_code count(struct dr_qdrant *client, const char *name, const json
 enum dr_code promote_sample_points(struct dr_qdrant *client, const char *name, const json_t *key,
                                    json_t **out, struct dr_err *err)
 {
-    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {0};
-    struct dr_str body = {0};
-    DR_AUTO(json) json_t *page = NULL;
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {};
+    struct dr_str body = {};
+    DR_AUTO(json) json_t *page = nullptr;
     json_int_t points = 0;
     DR_TRY(dr_qdrant_describe(client, name, &c, err));
     DR_TRY(count(client, name, key, &points, err));
@@ -75,7 +75,7 @@ enum dr_code promote_sample_points(struct dr_qdrant *client, const char *name, c
         dr_json_push(&ids, json_incref(json_object_get(json_array_get(found, i), "id")));
     }
     *out = json_pack("{s:I, s:o}", "points", points, "sample", ids);
-    if (*out == NULL) {
+    if (*out == nullptr) {
         return dr_fail_text(err);
     }
     return DR_OK;
@@ -84,8 +84,8 @@ enum dr_code promote_sample_points(struct dr_qdrant *client, const char *name, c
 static enum dr_code read_sample(struct dr_qdrant *client, const struct promote_question *q,
                                 const json_t *ids, struct dr_err *err)
 {
-    struct dr_str body = {0};
-    DR_AUTO(json) json_t *found = NULL;
+    struct dr_str body = {};
+    DR_AUTO(json) json_t *found = nullptr;
     dr_str_add(&body, "{\"with_payload\":false");
     add_ids(&body, "ids", ids);
     DR_TRY(post(client, q->name, "/points", q->key, &body, &found, err));
@@ -101,8 +101,8 @@ static enum dr_code read_sample(struct dr_qdrant *client, const struct promote_q
 static enum dr_code write_sample(struct dr_qdrant *client, const struct promote_question *q,
                                  const json_t *ids, struct dr_err *err)
 {
-    struct dr_str body = {0};
-    DR_AUTO(json) json_t *result = NULL;
+    struct dr_str body = {};
+    DR_AUTO(json) json_t *result = nullptr;
     dr_str_add(&body, "{\"payload\":{}");
     add_ids(&body, "points", ids);
     enum dr_code rc =
@@ -123,7 +123,7 @@ static enum dr_code write_sample(struct dr_qdrant *client, const struct promote_
 static enum dr_code fit_sample(struct dr_qdrant *client, const struct promote_question *q,
                                json_t *ids, struct dr_err *err)
 {
-    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {0};
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {};
     enum dr_code rc = dr_qdrant_describe(client, q->name, &c, err);
     const bool has_rate = dr_json_get_integer(c.strict, "write_rate_limit") > 0 ||
                           dr_json_get_integer(c.strict, "read_rate_limit") > 0;

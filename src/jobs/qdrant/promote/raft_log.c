@@ -121,7 +121,7 @@ static bool take_records(struct segment *s)
 
 static void close_segment(const struct segment *s)
 {
-    if (s->data != NULL) {
+    if (s->data != nullptr) {
         (void)munmap((void *)s->data, s->bytes);
     }
 }
@@ -132,20 +132,20 @@ static enum dr_code open_segment(const char *folder, const char *name, struct se
 {
     char path[PATH_MAX];
     int fd = -1;
-    *out = (struct segment){0};
+    *out = (struct segment){};
     DR_TRY(dr_file_open(promote_path(folder, name, path), O_RDONLY, &fd, err));
     enum dr_code rc = DR_OK;
     if (fstat(fd, &out->stat) != 0) {
         rc = dr_fail_errno(err, errno, "read", path);
     } else if (out->stat.st_size >= HEADER_BYTES) {
         out->bytes = (size_t)out->stat.st_size & ~(size_t)7;
-        const void *data = mmap(NULL, out->bytes, PROT_READ, MAP_PRIVATE, fd, 0);
-        out->data = data == MAP_FAILED ? NULL : data;
+        const void *data = mmap(nullptr, out->bytes, PROT_READ, MAP_PRIVATE, fd, 0);
+        out->data = data == MAP_FAILED ? nullptr : data;
         rc = data == MAP_FAILED ? dr_fail_errno(err, errno, "map", path) : DR_OK;
     }
     (void)close(fd);
     DR_TRY(rc);
-    if (out->data == NULL || memcmp(out->data, "wal", MAGIC_BYTES) != 0 || !take_records(out)) {
+    if (out->data == nullptr || memcmp(out->data, "wal", MAGIC_BYTES) != 0 || !take_records(out)) {
         return dr_fail(err, DR_CORRUPT, "%s: is not a Raft log in a format that drover knows",
                        path);
     }
@@ -172,12 +172,12 @@ enum dr_code promote_log_read(const char *storage, struct promote_log *out, stru
 {
     char folder[PATH_MAX];
     enum dr_code rc = DR_OK;
-    *out = (struct promote_log){0};
+    *out = (struct promote_log){};
     DIR *list = opendir(promote_path(storage, PROMOTE_LOG, folder));
-    if (list == NULL) {
+    if (list == nullptr) {
         return errno == ENOENT ? DR_OK : dr_fail_errno(err, errno, "list", folder);
     }
-    for (const struct dirent *e; rc == DR_OK && (e = readdir(list)) != NULL;) {
+    for (const struct dirent *e; rc == DR_OK && (e = readdir(list)) != nullptr;) {
         if (dr_glob_match("open-*", e->d_name) || dr_glob_match("closed-*", e->d_name)) {
             rc = add_segment(folder, e->d_name, out, err);
         }
@@ -200,7 +200,7 @@ enum dr_code promote_log_cut(const char *storage, const struct promote_log *log,
         return promote_remove(folder, log->head, err);
     }
     enum dr_code rc = open_segment(folder, log->head, &s, err);
-    if (rc == DR_OK && s.data != NULL && s.first == 1) {
+    if (rc == DR_OK && s.data != nullptr && s.first == 1) {
         memcpy(header + MAGIC_BYTES, s.data + s.second - CRC_BYTES, CRC_BYTES);
         const struct promote_content content = {.head = header,
                                                 .head_bytes = sizeof header,

@@ -9,7 +9,7 @@
 
 enum dr_code promote_check_name(const char *name, struct dr_err *err)
 {
-    if (strchr(name, '/') != NULL || strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
+    if (strchr(name, '/') != nullptr || strcmp(name, ".") == 0 || strcmp(name, "..") == 0) {
         return dr_fail(err, DR_INPUT, "job.collection: expected a collection's name, not a path");
     }
     return dr_request_check_name("job.collection", name, err);
@@ -34,7 +34,7 @@ enum dr_code promote_check_key(const json_t *key, struct dr_err *err)
 
 enum dr_code promote_check_storage(const char *path, struct dr_err *err)
 {
-    if (path == NULL || path[0] != '/' || strlen(path) > PROMOTE_STORAGE_BYTES_MAX) {
+    if (path == nullptr || path[0] != '/' || strlen(path) > PROMOTE_STORAGE_BYTES_MAX) {
         return dr_fail(err, DR_INPUT,
                        "job.storage: expected the path of a folder, of at most %d bytes",
                        PROMOTE_STORAGE_BYTES_MAX);
@@ -44,8 +44,8 @@ enum dr_code promote_check_storage(const char *path, struct dr_err *err)
 
 enum dr_code promote_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    const json_t *key = NULL;
-    const json_t *storages = NULL;
+    const json_t *key = nullptr;
+    const json_t *storages = nullptr;
     bool checks_peers = true;
     dr_request_read_name(jr, "collection", r->arena, &r->target);
     (void)dr_jr_any(jr, "default_shard_key", false, &key);
@@ -59,13 +59,13 @@ enum dr_code promote_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
     if (r->irreversible) {
         return dr_fail(err, DR_INPUT, "job.irreversible: a promotion can always be rolled back");
     }
-    if (r->store_url != NULL) {
+    if (r->store_url != nullptr) {
         return dr_fail(err, DR_INPUT, "job.store: a promotion works on folders, not on a URL");
     }
     r->database = DR_QDRANT_DATABASE;
     r->archive_days = 0;
     DR_TRY(promote_check_name(r->target, err));
-    if (key != NULL) {
+    if (key != nullptr) {
         DR_TRY(promote_check_key(key, err));
     }
     for (size_t i = 0; i < json_array_size(storages); i++) {

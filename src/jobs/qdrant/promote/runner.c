@@ -39,7 +39,7 @@ static enum dr_code open_set(const json_t *facts, struct folder_set *out, struct
     *out = (struct folder_set){.facts = facts,
                                .planned = json_object_get(facts, "folders"),
                                .key = json_object_get(facts, "shard_key")};
-    if (json_array_size(out->planned) == 0 || out->key == NULL) {
+    if (json_array_size(out->planned) == 0 || out->key == nullptr) {
         return dr_fail(err, DR_INPUT, "the promotion names no folders or no shard key");
     }
     out->folder = dr_calloc(json_array_size(out->planned), sizeof *out->folder);
@@ -69,7 +69,7 @@ static enum dr_code read_all(const struct folder_set *s, struct dr_err *err)
 
 static bool is_due(const struct promote_folder *f, const json_t *key)
 {
-    return f->config != NULL && !promote_folder_is_done(f, key);
+    return f->config != nullptr && !promote_folder_is_done(f, key);
 }
 
 static size_t count_due(const struct folder_set *s, const json_t *key)
@@ -94,7 +94,7 @@ static enum dr_code check_identity(const struct promote_folder *f, const json_t 
     const json_t *uuid = json_object_get(f->config, "uuid");
     if (strcmp(f->peer, dr_json_get_string(planned, "peer")) != 0 ||
         f->shards != dr_json_get_integer(planned, "shards") ||
-        !json_equal(uuid != NULL ? uuid : json_null(), json_object_get(planned, "uuid"))) {
+        !json_equal(uuid != nullptr ? uuid : json_null(), json_object_get(planned, "uuid"))) {
         return dr_fail(err, DR_REFUSED,
                        "the peer, the collection or its number of shards is not the planned one");
     }
@@ -115,7 +115,7 @@ static enum dr_code in_folder(const struct promote_folder *f, enum dr_code rc, s
 static bool is_superseded(const struct folder_set *s, size_t i)
 {
     const json_t *claim = s->folder[i].claim;
-    return claim != NULL && strcmp(dr_json_get_string(claim, "uid"), s->op_uid) != 0 &&
+    return claim != nullptr && strcmp(dr_json_get_string(claim, "uid"), s->op_uid) != 0 &&
            strcmp(dr_json_get_string(claim, "turn"),
                   dr_json_get_string(json_array_get(s->planned, i), "follows")) != 0;
 }
@@ -129,7 +129,7 @@ static enum dr_code check_claims(const struct folder_set *s, const json_t *key, 
                            "%s: operation %lld, of this or another data folder, has changed the "
                            "collection since and supersedes this one; %s",
                            f->storage, dr_json_get_integer(f->claim, "id"),
-                           key != NULL ? "plan again" : "roll back that one");
+                           key != nullptr ? "plan again" : "roll back that one");
         }
     }
     return DR_OK;
@@ -143,14 +143,14 @@ static bool has_nothing_to_undo(const struct folder_set *s)
         const struct promote_folder *f = &s->folder[i];
         const bool is_earlier = dr_json_get_flag(json_array_get(s->planned, i), "was_custom") &&
                                 strcmp(dr_json_get_string(f->claim, "uid"), s->op_uid) != 0;
-        count += is_due(f, NULL) && (is_earlier || is_superseded(s, i));
+        count += is_due(f, nullptr) && (is_earlier || is_superseded(s, i));
     }
-    return count > 0 && count == count_due(s, NULL);
+    return count > 0 && count == count_due(s, nullptr);
 }
 
 static bool has_finished(const struct promote_folder *f, const json_t *claim)
 {
-    return f->receipt != NULL && json_equal(f->claim, claim);
+    return f->receipt != nullptr && json_equal(f->claim, claim);
 }
 
 /* ---- survey ---- */
@@ -158,7 +158,7 @@ static bool has_finished(const struct promote_folder *f, const json_t *claim)
 static enum dr_code describe(const struct promote_folder *f, const json_t *key, json_t **receipts,
                              struct dr_err *err)
 {
-    DR_AUTO(json) json_t *replicas = NULL;
+    DR_AUTO(json) json_t *replicas = nullptr;
     DR_TRY(is_due(f, key) ? in_folder(f, promote_folder_check(f, key, err), err) : DR_OK);
     DR_TRY(promote_folder_replicas(f, &replicas, err));
     json_t *receipt = promote_folder_receipt(f, key);
@@ -167,11 +167,11 @@ static enum dr_code describe(const struct promote_folder *f, const json_t *key, 
     if (f->is_custom) {
         dr_json_put(&receipt, "was_custom", json_true());
     }
-    if (f->claim != NULL) {
+    if (f->claim != nullptr) {
         dr_json_put(&receipt, "follows", json_string(dr_json_get_string(f->claim, "turn")));
     }
     dr_json_push(receipts, receipt);
-    return *receipts == NULL ? dr_fail_text(err) : DR_OK;
+    return *receipts == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* The second lock on one folder would look like a running Qdrant. */
@@ -231,7 +231,7 @@ static json_t *facts_of_job(const json_t *job)
         dr_json_push(&folders, json_pack("{s:O}", "storage", json_array_get(storages, i)));
     }
     return json_pack("{s:s, s:o, s:b, s:o}", "collection", dr_json_get_string(job, "collection"),
-                     "shard_key", key != NULL ? json_incref(key) : json_string("default"),
+                     "shard_key", key != nullptr ? json_incref(key) : json_string("default"),
                      "peer_check", !json_is_false(json_object_get(job, "peer_check")), "folders",
                      folders);
 }
@@ -239,7 +239,7 @@ static json_t *facts_of_job(const json_t *job)
 static enum dr_code make_survey(const json_t *facts, struct dr_survey **out, struct dr_err *err)
 {
     DR_AUTO(free) char *text = dr_json_text(facts);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail_text(err);
     }
     *out = dr_calloc(1, sizeof **out);
@@ -250,10 +250,10 @@ static enum dr_code make_survey(const json_t *facts, struct dr_survey **out, str
 
 static enum dr_code survey(void *impl, const char *spec, struct dr_survey **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(json) json_t *job = nullptr;
     DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
     DR_AUTO(json) json_t *facts = facts_of_job(job);
-    if (facts == NULL) {
+    if (facts == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(inspect(facts, err));
@@ -311,7 +311,7 @@ static bool has_left(const struct folder_set *s, const char *peer)
 {
     for (size_t i = 0; i < s->count; i++) {
         const json_t *members = json_object_get(s->folder[i].raft, "peer_address_by_id");
-        if (members != NULL && json_object_get(members, peer) == NULL &&
+        if (members != nullptr && json_object_get(members, peer) == nullptr &&
             json_object_size(members) > 1) {
             return true;
         }
@@ -324,13 +324,13 @@ static enum dr_code read_remaining(const struct folder_set *s, struct dr_err *er
 {
     for (size_t i = 0; i < s->count; i++) {
         enum dr_code rc = promote_folder_read(&s->folder[i], err);
-        if (rc != DR_OK && (rc != DR_NOT_FOUND || s->folder[i].config != NULL)) {
+        if (rc != DR_OK && (rc != DR_NOT_FOUND || s->folder[i].config != nullptr)) {
             return rc;
         }
     }
     for (size_t i = 0; i < s->count; i++) {
         const struct promote_folder *f = &s->folder[i];
-        if (f->config == NULL &&
+        if (f->config == nullptr &&
             !has_left(s, dr_json_get_string(json_array_get(s->planned, i), "peer"))) {
             return dr_fail(err, DR_REFUSED, "%s no longer holds the collection \"%s\"", f->storage,
                            f->name);
@@ -346,7 +346,7 @@ static enum dr_code check_revert(const struct folder_set *s, size_t i, struct dr
     const json_t *planned = json_array_get(s->planned, i);
     DR_TRY(check_identity(f, planned, err));
     DR_JSON_MEMBERS (peer, address, json_object_get(f->raft, "peer_address_by_id")) {
-        if (json_object_get(json_object_get(planned, "peers"), peer) == NULL) {
+        if (json_object_get(json_object_get(planned, "peers"), peer) == nullptr) {
             return dr_fail(
                 err, DR_REFUSED,
                 "peer %s joined after the promotion and would keep custom sharding; move "
@@ -361,15 +361,16 @@ static enum dr_code check_revert(const struct folder_set *s, size_t i, struct dr
 static enum dr_code prepare_revert(const struct folder_set *s, struct dr_err *err)
 {
     DR_TRY(read_remaining(s, err));
-    if (count_due(s, NULL) == 0) {
+    if (count_due(s, nullptr) == 0) {
         return DR_OK;
     }
     DR_TRY(lock_all(s, err));
     DR_TRY(read_remaining(s, err));
-    DR_TRY(check_claims(s, NULL, err));
+    DR_TRY(check_claims(s, nullptr, err));
     for (size_t i = 0; i < s->count; i++) {
-        DR_TRY(is_due(&s->folder[i], NULL) ? in_folder(&s->folder[i], check_revert(s, i, err), err)
-                                           : DR_OK);
+        DR_TRY(is_due(&s->folder[i], nullptr)
+                   ? in_folder(&s->folder[i], check_revert(s, i, err), err)
+                   : DR_OK);
     }
     return check_others(s->facts, err);
 }
@@ -383,10 +384,10 @@ static enum dr_code revert_all(const struct folder_set *s, const json_t *claim,
     }
     DR_TRY(prepare_revert(s, err));
     for (size_t i = 0; i < s->count; i++) {
-        DR_TRY(is_due(&s->folder[i], NULL) ? promote_revert(&s->folder[i], claim, err) : DR_OK);
+        DR_TRY(is_due(&s->folder[i], nullptr) ? promote_revert(&s->folder[i], claim, err) : DR_OK);
     }
     DR_TRY(read_remaining(s, err));
-    return count_due(s, NULL) > 0
+    return count_due(s, nullptr) > 0
                ? dr_fail(err, DR_CONFLICT, "the files changed while they were being put back")
                : DR_OK;
 }
@@ -407,14 +408,14 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
                               const struct dr_budget *budget, struct dr_cursor *cursor,
                               struct dr_step_report *report, struct dr_err *err)
 {
-    struct folder_set s = {0};
-    DR_AUTO(json) json_t *command = NULL;
+    struct folder_set s = {};
+    DR_AUTO(json) json_t *command = nullptr;
     DR_AUTO(json)
     json_t *claim =
         json_pack("{s:I, s:s, s:o}", "id", (json_int_t)lease->op_id, "uid", lease->op_uid, "turn",
                   json_sprintf("%s-%s-%u", lease->op_uid, lease->is_undo ? "revert" : "promote",
                                lease->undo_round));
-    if (claim == NULL) {
+    if (claim == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_json_parse("command", lease->query, strlen(lease->query), &command, err));
@@ -442,8 +443,8 @@ static enum dr_code check_command(void *impl, const char *node, const char *text
 static enum dr_code open_runner(const struct dr_context *context, struct dr_store *store,
                                 void **impl_out, struct dr_err *err)
 {
-    *impl_out = NULL;
-    return store == NULL ? DR_OK : dr_fail(err, DR_INPUT, "a promotion takes no store");
+    *impl_out = nullptr;
+    return store == nullptr ? DR_OK : dr_fail(err, DR_INPUT, "a promotion takes no store");
 }
 
 const struct dr_runner promote_runner = {

@@ -13,8 +13,8 @@ bool reshard_id_read(struct dr_json_span text, struct reshard_id *out)
 {
     char digits[RESHARD_ID_TEXT_BYTES] = "";
     uint64_t number = 0;
-    *out = (struct reshard_id){0};
-    if (text.at == NULL || text.len >= sizeof digits) {
+    *out = (struct reshard_id){};
+    if (text.at == nullptr || text.len >= sizeof digits) {
         return false;
     }
     if (text.at[0] == '"') {
@@ -58,7 +58,7 @@ static uint64_t hash_value(struct dr_json_span value, uint64_t seed, int depth)
 {
     const char first = value.at[0];
     if ((first != '{' && first != '[') || depth > DEPTH_MAX ||
-        memchr(value.at, '{', value.len) == NULL) {
+        memchr(value.at, '{', value.len) == nullptr) {
         return hash_text(value, seed);
     }
     uint64_t sum = 0;

@@ -32,18 +32,19 @@ static const struct dr_option options[] = {
     {"alias", "NAME", "first create this alias, for the application to use", DR_OPT_TEXT,
      .key = "alias", .shown = 1, .traits = DR_KEY_PLAIN | DR_KEY_NAMES | DR_KEY_READ,
      .at = offsetof(struct reshard_job, alias)},
-    {"writes-stopped", NULL, "nothing writes to the collection, so do not pause before the switch",
-     DR_OPT_FLAG, .key = "writes_stopped", .traits = DR_KEY_PLAIN | DR_KEY_READ,
+    {"writes-stopped", nullptr,
+     "nothing writes to the collection, so do not pause before the switch", DR_OPT_FLAG,
+     .key = "writes_stopped", .traits = DR_KEY_PLAIN | DR_KEY_READ,
      .at = offsetof(struct reshard_job, has_stopped_writes)},
     {"hold", "AGE", "keep the old collection this long (default 1d)", DR_OPT_DURATION,
      .key = "hold_s", .traits = DR_KEY_PLAIN | DR_KEY_READ,
      .at = offsetof(struct reshard_job, grace_s), .max = GRACE_S_MAX, .shown_as = "grace-period"},
-    {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},
+    {"dry-run", nullptr, "only show the plan", .type = DR_OPT_FLAG},
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"},
     DR_OPTIONS_REPORT,
     DR_OPTIONS_IDEMPOTENCY,
     DR_OPTIONS_SPEED,
-    {0},
+    {},
 };
 
 static const struct dr_form form = {

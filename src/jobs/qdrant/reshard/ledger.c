@@ -72,7 +72,7 @@ static enum dr_code transfer_progress(struct reshard_ledger *l, bool is_saved, s
         {"is_old_empty", &p->is_empty[RESHARD_OLD], 0},
         {"is_new_empty", &p->is_empty[RESHARD_NEW], 0},
     };
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     enum dr_code rc = dr_sqlite_prepare(&l->sql,
                                         is_saved ? "REPLACE INTO progress VALUES(?, ?)"
                                                  : "SELECT value FROM progress WHERE name=?",
@@ -100,7 +100,7 @@ static enum dr_code open_file(struct reshard_ledger *l, const char *path, struct
 enum dr_code reshard_ledger_open(struct reshard_ledger *l, const char *data_dir, const char *name,
                                  bool may_create, struct dr_err *err)
 {
-    *l = (struct reshard_ledger){0};
+    *l = (struct reshard_ledger){};
     DR_AUTO(free) char *path = dr_asprintf("%s/%s", data_dir, name);
     if (!may_create && access(path, F_OK) != 0 && errno == ENOENT) {
         return dr_fail(
@@ -119,12 +119,12 @@ void reshard_ledger_close(struct reshard_ledger *l)
     (void)sqlite3_finalize(l->put);
     (void)sqlite3_finalize(l->see);
     dr_sqlite_close(&l->sql);
-    *l = (struct reshard_ledger){0};
+    *l = (struct reshard_ledger){};
 }
 
 enum dr_code reshard_ledger_remove(struct reshard_ledger *l, struct dr_err *err)
 {
-    if (l->sql.db == NULL) {
+    if (l->sql.db == nullptr) {
         return DR_OK;
     }
     DR_AUTO(free) char *path = dr_strdup(l->sql.path);
@@ -139,7 +139,7 @@ enum dr_code reshard_ledger_get(struct reshard_ledger *l, const struct reshard_i
                                 struct reshard_entry *out, struct dr_err *err)
 {
     bool has_row = false;
-    *out = (struct reshard_entry){0};
+    *out = (struct reshard_entry){};
     bind_id(l->get, 1, id);
     DR_TRY(begin(l, err)); /* saves a lock for each point */
     const enum dr_code rc = dr_sqlite_step(&l->sql, l->get, &has_row, err);
@@ -156,11 +156,11 @@ enum dr_code reshard_ledger_clear(struct reshard_ledger *l, const struct reshard
                                   const struct reshard_id *upto, struct dr_err *err)
 {
     static const struct reshard_id beyond_all = {{UINT8_MAX}};
-    sqlite3_stmt *st = NULL;
+    sqlite3_stmt *st = nullptr;
     DR_TRY(begin(l, err));
     DR_TRY(dr_sqlite_prepare(&l->sql, "DELETE FROM points WHERE id>=? AND id<?", &st, err));
     bind_id(st, 1, from);
-    bind_id(st, 2, upto == NULL ? &beyond_all : upto);
+    bind_id(st, 2, upto == nullptr ? &beyond_all : upto);
     const enum dr_code rc = dr_sqlite_run(&l->sql, st, err);
     (void)sqlite3_finalize(st);
     return rc;
@@ -190,7 +190,7 @@ enum dr_code reshard_ledger_see(struct reshard_ledger *l, const struct reshard_i
                               " key_number=key_number RETURNING key_number";
     bool has_row = false;
     DR_TRY(begin(l, err));
-    DR_TRY(l->see == NULL ? dr_sqlite_prepare(&l->sql, sql, &l->see, err) : DR_OK);
+    DR_TRY(l->see == nullptr ? dr_sqlite_prepare(&l->sql, sql, &l->see, err) : DR_OK);
     bind_id(l->see, 1, id);
     (void)sqlite3_bind_int64(l->see, 2, key);
     const enum dr_code rc = dr_sqlite_step(&l->sql, l->see, &has_row, err);

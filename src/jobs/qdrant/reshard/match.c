@@ -18,7 +18,7 @@ static json_t *config_of(const json_t *settings)
 static enum dr_code change_named(struct reshard_run *run, const char *method, const char *list,
                                  const char *name, json_t *body, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str path = {0};
+    DR_AUTO(str) struct dr_str path = {};
     dr_str_add(&path, list);
     dr_str_add_percent(&path, name);
     dr_str_add(&path, "?wait=true");
@@ -29,7 +29,7 @@ static enum dr_code remove_extra(struct reshard_run *run, const char *list, json
                                  json_t *found, struct dr_err *err)
 {
     DR_JSON_MEMBERS (name, value, found) {
-        if (json_object_get(wanted, name) == NULL) {
+        if (json_object_get(wanted, name) == nullptr) {
             DR_TRY(change_named(run, "DELETE", list, name, json_object(), err));
         }
     }
@@ -47,7 +47,7 @@ static enum dr_code mend_vectors(struct reshard_run *run, json_t *settings[2], b
     DR_TRY(may_remove ? remove_extra(run, "/vectors/", wanted, found, err) : DR_OK);
     json_object_foreach(wanted, name, vector)
     {
-        if (json_object_get(found, name) == NULL) {
+        if (json_object_get(found, name) == nullptr) {
             json_t *type = json_object_get(json_object_get(vector, "index"), "datatype");
             DR_TRY(change_named(run, "PUT", "/vectors/", name,
                                 is_sparse ? json_pack("{s:{s:O*}}", "sparse", "datatype", type)
@@ -99,7 +99,7 @@ static bool choose_strict_mode(const struct reshard_run *run, json_t *settings[2
     static const char name[] = "strict_mode_config";
     json_t *own = json_object_get(config_of(settings[run->from]), name);
     json_t *other = json_object_get(config_of(settings[run->to]), name);
-    const bool is_on = run->collection[run->from].strict != NULL;
+    const bool is_on = run->collection[run->from].strict != nullptr;
     if ((is_on && is_final) || (!json_is_object(own) && !json_is_object(other))) {
         return true;
     }
@@ -120,7 +120,7 @@ static enum dr_code match_once(struct reshard_run *run, bool is_final, struct dr
     json_t *settings[2] = {reshard_settings_of(&run->collection[RESHARD_OLD]),
                            reshard_settings_of(&run->collection[RESHARD_NEW])};
     enum dr_code rc = DR_OK;
-    if (settings[0] == NULL || settings[1] == NULL ||
+    if (settings[0] == nullptr || settings[1] == nullptr ||
         !choose_strict_mode(run, settings, is_final)) {
         rc = dr_fail_text(err);
     } else if (reshard_settings_differ(settings[run->from], settings[run->to], path_out)) {
@@ -134,11 +134,11 @@ static enum dr_code match_once(struct reshard_run *run, bool is_final, struct dr
 
 static enum dr_code match_settings(struct reshard_run *run, bool is_final, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str path = {0};
+    DR_AUTO(str) struct dr_str path = {};
     const bool must_be_equal = is_final || run->to == RESHARD_NEW;
     enum dr_code rc = match_once(run, is_final, &path, err);
     for (uint64_t round = 0; rc == DR_OK && path.len > 0 && round < ROUNDS_MAX; round++) {
-        (void)dr_wait_ms(round * ROUND_MS, NULL, NULL);
+        (void)dr_wait_ms(round * ROUND_MS, nullptr, nullptr);
         dr_str_fini(&path);
         rc = reshard_describe(run, err);
         if (rc == DR_OK && must_be_equal) {

@@ -15,9 +15,9 @@ static struct dr_json_span choose_key(const struct reshard_run *run, const struc
     const struct reshard_point *from = &row->point[run->from], *to = &row->point[run->to];
     const struct dr_qdrant_collection *target = &run->collection[run->to];
     if (from->state == 0 || !target->is_custom) {
-        return (struct dr_json_span){0};
+        return (struct dr_json_span){};
     }
-    if (run->to == RESHARD_NEW || run->task.default_key == NULL) {
+    if (run->to == RESHARD_NEW || run->task.default_key == nullptr) {
         return reshard_key_of(&run->task, from->text);
     }
     if (to->state != 0) { /* on the way back, a point stays under the key that it had */
@@ -40,10 +40,10 @@ static enum dr_code join_tenant(struct reshard_run *run, struct reshard_row *row
                                 struct dr_err *err)
 {
     const struct dr_json_span tenant =
-        run->task.field == NULL ? reshard_span(NULL)
-                                : reshard_tenant_of(run->task.field, row->point[run->from].text);
+        run->task.field == nullptr ? reshard_span(nullptr)
+                                   : reshard_tenant_of(run->task.field, row->point[run->from].text);
     enum dr_code rc = DR_OK;
-    if (run->to != RESHARD_OLD || tenant.at == NULL || row->point[RESHARD_OLD].state != 0 ||
+    if (run->to != RESHARD_OLD || tenant.at == nullptr || row->point[RESHARD_OLD].state != 0 ||
         json_array_size(run->collection[RESHARD_OLD].keys) < 2) {
         return DR_OK;
     }
@@ -51,8 +51,8 @@ static enum dr_code join_tenant(struct reshard_run *run, struct reshard_row *row
         dr_qdrant_has_key(&run->collection[RESHARD_OLD], tenant)) {
         return DR_OK; /* it had its own key before */
     }
-    if (json_object_getn(run->tenant_keys, tenant.at, tenant.len) == NULL) {
-        DR_AUTO(str) struct dr_str filter = {0};
+    if (json_object_getn(run->tenant_keys, tenant.at, tenant.len) == nullptr) {
+        DR_AUTO(str) struct dr_str filter = {};
         json_t *found = json_null();
         dr_str_add(&filter, "{\"must\":[{\"key\":");
         dr_json_write_string(&filter, run->task.field, strlen(run->task.field));
@@ -62,19 +62,19 @@ static enum dr_code join_tenant(struct reshard_run *run, struct reshard_row *row
                                          .visit = take_key, .arg = &found};
         rc = dr_qdrant_walk(run->client, &w, err);
         rc = rc == DR_INPUT ? DR_OK : rc; /* Qdrant cannot filter by this field or value */
-        run->tenant_keys = run->tenant_keys != NULL ? run->tenant_keys : json_object();
+        run->tenant_keys = run->tenant_keys != nullptr ? run->tenant_keys : json_object();
         if (json_object_setn_new_nocheck(run->tenant_keys, tenant.at, tenant.len, found) != 0) {
             rc = dr_fail_text(err);
         }
     }
     const char *key = json_string_value(json_object_getn(run->tenant_keys, tenant.at, tenant.len));
-    row->key = key != NULL ? reshard_span(key) : row->key;
+    row->key = key != nullptr ? reshard_span(key) : row->key;
     return rc;
 }
 
 static bool is_in_place(const struct reshard_run *run, const struct reshard_row *row)
 {
-    return row->key.at == NULL || dr_json_span_equals(row->key, row->point[run->to].key);
+    return row->key.at == nullptr || dr_json_span_equals(row->key, row->point[run->to].key);
 }
 
 static bool is_identical(const struct reshard_run *run, const struct reshard_row *row)
@@ -198,7 +198,7 @@ static void size_next_page(struct reshard_run *run, const struct reshard_page *p
 static enum dr_code read_page(struct reshard_run *run, enum reshard_mode mode, uint64_t limit,
                               struct reshard_page *page, struct dr_err *err)
 {
-    const struct dr_json_span all_keys = {0};
+    const struct dr_json_span all_keys = {};
     dr_qdrant_await_write(run->client, run->task.name[run->to]);
     DR_TRY(reshard_list_ids(run, run->from, all_keys, limit, page, err));
     DR_TRY(reshard_list_ids(run, run->to, all_keys, limit, page, err));
@@ -270,8 +270,8 @@ static enum dr_code carry(struct reshard_run *run, enum reshard_mode mode,
 static enum dr_code record(struct reshard_run *run, struct reshard_page *page, struct dr_err *err)
 {
     struct reshard_pass *pass = &run->ledger.pass;
-    enum dr_code rc =
-        reshard_ledger_clear(&run->ledger, &pass->offset, page->is_last ? NULL : &page->next, err);
+    enum dr_code rc = reshard_ledger_clear(&run->ledger, &pass->offset,
+                                           page->is_last ? nullptr : &page->next, err);
     for (size_t i = 0; rc == DR_OK && i < page->count; i++) {
         const struct reshard_row *row = &page->row[i];
         struct reshard_entry entry = row->entry;
@@ -326,7 +326,7 @@ static enum dr_code merge_page(struct reshard_run *run, enum reshard_mode mode,
 enum dr_code reshard_merge(struct reshard_run *run, enum reshard_mode mode, bool *is_last_out,
                            struct dr_err *err)
 {
-    struct reshard_page page = {0};
+    struct reshard_page page = {};
     int64_t writes = 0;
     const enum dr_code rc = merge_page(run, mode, &page, &writes, err);
     run->ledger.pass.differences += writes;

@@ -42,7 +42,7 @@ static enum dr_code send_calls(struct reshard_run *run, struct calls *c,
 static void add_keys(const struct dr_qdrant_collection *c, struct dr_json_span key,
                      struct dr_str *body)
 {
-    const size_t count = key.at == NULL ? json_array_size(c->keys) : 0;
+    const size_t count = key.at == nullptr ? json_array_size(c->keys) : 0;
     dr_qdrant_add_member(body, "shard_key", key);
     for (size_t i = 0; i < count; i++) {
         dr_str_add(body, i == 0 ? ",\"shard_key\":[" : ",");
@@ -87,16 +87,16 @@ static bool add_ids(struct dr_json_span result, enum reshard_side side, uint64_t
     const struct dr_json_span offset = dr_json_scan_member(result, "next_page_offset");
     struct dr_json_span points = dr_json_scan_member(result, "points"), point;
     struct reshard_id next;
-    bool is_good = points.at != NULL;
-    for (uint64_t i = 0; is_good && dr_json_scan_next(&points, NULL, &point); i++) {
-        struct reshard_row row = {0};
+    bool is_good = points.at != nullptr;
+    for (uint64_t i = 0; is_good && dr_json_scan_next(&points, nullptr, &point); i++) {
+        struct reshard_row row = {};
         row.is_wanted[side] = true;
         is_good = i < limit && reshard_id_read(dr_json_scan_member(point, "id"), &row.id);
         if (is_good) {
             page->row[page->count++] = row;
         }
     }
-    if (is_good && offset.at != NULL && !dr_json_span_is(offset, "null")) {
+    if (is_good && offset.at != nullptr && !dr_json_span_is(offset, "null")) {
         is_good = reshard_id_read(offset, &next);
         page->next = page->is_last || compare_ids(&next, &page->next) < 0 ? next : page->next;
         page->is_last = false;
@@ -112,11 +112,11 @@ enum dr_code reshard_list_ids(struct reshard_run *run, enum reshard_side side,
         .method = "POST", .collection = run->task.name[side], .path = "/points/scroll"};
     struct reshard_pass *pass = &run->ledger.pass;
     struct dr_qdrant_answer answer;
-    struct dr_str body = {0};
+    struct dr_str body = {};
     char id[RESHARD_ID_TEXT_BYTES];
     const size_t count_before = page->count;
     struct reshard_row *row = dr_realloc(page->row, (page->count + limit) * sizeof *row);
-    page->is_last = page->is_last || page->row == NULL;
+    page->is_last = page->is_last || page->row == nullptr;
     page->row = row;
     dr_str_addf(&body,
                 "{\"offset\":%s,\"limit\":%" PRIu64 ",\"with_payload\":false,\"with_vector\":false",
@@ -127,7 +127,7 @@ enum dr_code reshard_list_ids(struct reshard_run *run, enum reshard_side side,
                         (!page->is_last && compare_ids(&page->next, &pass->offset) <= 0))) {
         rc = fail_answer(run, side, err);
     }
-    if (pass->part == 0 && compare_ids(&pass->offset, &(struct reshard_id){0}) == 0) {
+    if (pass->part == 0 && compare_ids(&pass->offset, &(struct reshard_id){}) == 0) {
         pass->is_empty[side] = page->count == count_before;
     }
     tidy_rows(page);
@@ -140,12 +140,12 @@ static bool take_points(struct dr_json_span list, enum reshard_side side, struct
     struct reshard_id id;
     bool is_good = list.at[0] == '[';
     page->bytes[side] += list.len;
-    for (struct dr_json_span point; is_good && dr_json_scan_next(&list, NULL, &point);) {
+    for (struct dr_json_span point; is_good && dr_json_scan_next(&list, nullptr, &point);) {
         struct reshard_row *row =
             reshard_id_read(dr_json_scan_member(point, "id"), &id)
                 ? bsearch(&id, page->row, page->count, sizeof *row, compare_ids)
-                : NULL;
-        is_good = row != NULL;
+                : nullptr;
+        is_good = row != nullptr;
         if (is_good) {
             row->point[side] = reshard_point_read(point);
         }
@@ -162,7 +162,7 @@ static size_t share_of(size_t count)
 enum dr_code reshard_fetch(struct reshard_run *run, enum reshard_side side,
                            struct reshard_page *page, struct dr_err *err)
 {
-    struct calls c = {.call = {"POST", run->task.name[side], "/points", NULL, 0, false}};
+    struct calls c = {.call = {"POST", run->task.name[side], "/points", nullptr, 0, false}};
     char id[RESHARD_ID_TEXT_BYTES];
     size_t wanted = 0;
     for (size_t i = 0; i < page->count; i++) {
@@ -175,13 +175,13 @@ enum dr_code reshard_fetch(struct reshard_run *run, enum reshard_side side,
             c.count += listed % share == 0;
             dr_str_add(&c.body[c.count - 1], listed++ % share == 0 ? "{\"ids\":[" : ",");
             dr_str_add(&c.body[c.count - 1], reshard_id_text(&row->id, id));
-            row->point[side] = (struct reshard_point){0};
+            row->point[side] = (struct reshard_point){};
             row->is_wanted[side] = false;
         }
     }
     for (size_t i = 0; i < c.count; i++) {
         dr_str_add(&c.body[i], "],\"with_payload\":true,\"with_vector\":true");
-        add_keys(&run->collection[side], (struct dr_json_span){0}, &c.body[i]);
+        add_keys(&run->collection[side], (struct dr_json_span){}, &c.body[i]);
     }
     size_t at = page->answer_count;
     page->answer_count += c.count;
@@ -205,7 +205,7 @@ static int compare_keys(struct dr_json_span a, struct dr_json_span b)
     if (a.len != b.len) {
         return a.len < b.len ? -1 : 1;
     }
-    return a.at == NULL || b.at == NULL ? 0 : memcmp(a.at, b.at, a.len);
+    return a.at == nullptr || b.at == nullptr ? 0 : memcmp(a.at, b.at, a.len);
 }
 
 static int compare_changes(const void *a, const void *b)
@@ -250,7 +250,7 @@ static enum dr_code send_changes(struct reshard_run *run, struct change *change,
     const size_t share = share_of(count);
     qsort(change, count, sizeof *change, compare_changes);
     for (size_t i = 0; !is_deletion && i < count; i++) {
-        if (change[i].key.at != NULL &&
+        if (change[i].key.at != nullptr &&
             (i == 0 || compare_keys(change[i].key, change[i - 1].key) != 0)) {
             DR_TRY(reshard_add_key(run, change[i].key, err));
         }
@@ -259,7 +259,7 @@ static enum dr_code send_changes(struct reshard_run *run, struct change *change,
         at += fill_request(run, change + at, count - at < share ? count - at : share, is_deletion,
                            &c.body[c.count++]);
         if (c.count == RESHARD_CALLS || at == count) {
-            DR_TRY(send_calls(run, &c, NULL, err));
+            DR_TRY(send_calls(run, &c, nullptr, err));
         }
     }
     return DR_OK;
@@ -303,5 +303,5 @@ void reshard_page_fini(struct reshard_page *page)
         dr_qdrant_answer_fini(&page->answer[--page->answer_count]);
     }
     dr_free(page->row);
-    *page = (struct reshard_page){0};
+    *page = (struct reshard_page){};
 }

@@ -15,7 +15,7 @@ enum { DESCRIPTION_VALID_MS = 1000, QUEUE_WAITS_MAX = 10 };
 static bool is_at_start(const struct reshard_pass *pass)
 {
     return pass->part == PART_POINTS &&
-           memcmp(&pass->offset, &(struct reshard_id){0}, sizeof pass->offset) == 0;
+           memcmp(&pass->offset, &(struct reshard_id){}, sizeof pass->offset) == 0;
 }
 
 /* A write without wait=true is acknowledged before it can be read. */
@@ -109,7 +109,7 @@ enum dr_code reshard_pass_batch(struct reshard_run *run, enum reshard_mode mode,
     }
     if (is_last) {
         pass->key = 0;
-        pass->offset = (struct reshard_id){0};
+        pass->offset = (struct reshard_id){};
         do {
             pass->part++;
         } while (pass->part < PART_END && !needs_part(run, mode, pass->part));

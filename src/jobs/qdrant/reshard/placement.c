@@ -31,13 +31,13 @@ static json_t *list_shards(const struct dr_qdrant_collection *c, const json_t *k
             json_object_get(c->cluster, is_remote ? "remote_shards" : "local_shards");
         json_array_foreach(list, i, replica)
         {
-            if (key != NULL && !json_equal(key, json_object_get(replica, "shard_key"))) {
+            if (key != nullptr && !json_equal(key, json_object_get(replica, "shard_key"))) {
                 continue;
             }
             const struct dr_json_span state = reshard_span(dr_json_get_text(replica, "state"));
             const char *shard = id_text(json_object_get(replica, "shard_id"), id);
             json_t *peers = json_object_get(shards, shard);
-            peers = peers != NULL ? json_incref(peers) : json_object();
+            peers = peers != nullptr ? json_incref(peers) : json_object();
             dr_json_put(&peers,
                         id_text(json_object_get(is_remote ? replica : c->cluster, "peer_id"), peer),
                         json_boolean(dr_json_span_is(state, "Active") ||
@@ -59,7 +59,7 @@ static size_t count_ready(json_t *replicas)
 
 int64_t reshard_placement_digest(const struct dr_qdrant_collection *c)
 {
-    json_t *shards = list_shards(c, NULL), *replicas, *value;
+    json_t *shards = list_shards(c, nullptr), *replicas, *value;
     const char *shard, *peer;
     uint64_t sum = 0;
     json_object_foreach(shards, shard, replicas)
@@ -95,17 +95,17 @@ static enum dr_code find_placement(const struct reshard_run *run, struct dr_json
                                    struct placement *out, struct dr_err *err)
 {
     const struct dr_qdrant_collection *source = &run->collection[run->from];
-    const bool is_merged = run->task.field == NULL && run->task.default_key != NULL &&
+    const bool is_merged = run->task.field == nullptr && run->task.default_key != nullptr &&
                            json_array_size(run->collection[RESHARD_OLD].keys) > 1;
-    json_t *value = NULL, *replicas;
+    json_t *value = nullptr, *replicas;
     const char *shard;
-    enum dr_code rc = key.at == NULL ? DR_OK : dr_qdrant_parse(key, &value, err);
+    enum dr_code rc = key.at == nullptr ? DR_OK : dr_qdrant_parse(key, &value, err);
     *out = (struct placement){.shards = list_shards(&run->collection[run->to], value),
                               .peers = json_object(),
-                              .is_pinned = key.at != NULL && json_array_size(source->keys) > 0,
+                              .is_pinned = key.at != nullptr && json_array_size(source->keys) > 0,
                               .is_same_key = !is_merged && dr_qdrant_has_key(source, key)};
-    DR_AUTO(json) json_t *shards = list_shards(source, out->is_same_key ? value : NULL);
-    bool has_failed = shards == NULL || out->shards == NULL;
+    DR_AUTO(json) json_t *shards = list_shards(source, out->is_same_key ? value : nullptr);
+    bool has_failed = shards == nullptr || out->shards == nullptr;
     json_object_foreach(shards, shard, replicas)
     {
         const size_t count = json_object_size(replicas), ready = count_ready(replicas);
@@ -130,14 +130,14 @@ static enum dr_code send_text(struct reshard_run *run, const char *method, const
 {
     const struct dr_qdrant_call call = {
         .method = method, .collection = run->task.name[run->to], .path = path, .is_write = true};
-    return dr_qdrant_send_built(run->client, call, body, NULL, err);
+    return dr_qdrant_send_built(run->client, call, body, nullptr, err);
 }
 
 static enum dr_code create_key(struct reshard_run *run, struct dr_json_span key, struct dr_err *err)
 {
     const json_t *factor = json_object_get(run->collection[run->from].params, "replication_factor");
-    DR_AUTO(placement) struct placement p = {0};
-    struct dr_str body = {0};
+    DR_AUTO(placement) struct placement p = {};
+    struct dr_str body = {};
     const char *peer, *before = ",\"placement\":[";
     json_t *value;
     DR_TRY(find_placement(run, key, &p, err));
@@ -145,7 +145,7 @@ static enum dr_code create_key(struct reshard_run *run, struct dr_json_span key,
     if (p.is_same_key || (json_int_t)p.replicas > json_integer_value(factor)) {
         dr_str_addf(&body, ",\"replication_factor\":%zu", p.replicas);
     }
-    json_object_foreach(p.is_pinned ? p.peers : NULL, peer, value)
+    json_object_foreach(p.is_pinned ? p.peers : nullptr, peer, value)
     {
         dr_str_addf(&body, "%s%s", before, peer);
         before = ",";
@@ -161,7 +161,7 @@ enum dr_code reshard_add_key(struct reshard_run *run, struct dr_json_span key, s
     if (dr_qdrant_has_key(c, key)) {
         return DR_OK;
     }
-    if (run->task.field != NULL && json_array_size(c->keys) >= RESHARD_KEYS_MAX) {
+    if (run->task.field != nullptr && json_array_size(c->keys) >= RESHARD_KEYS_MAX) {
         return dr_fail(err, DR_REFUSED,
                        "%s needs more than %d shard keys; roll back, and name the large tenants "
                        "with --dedicated",
@@ -173,8 +173,8 @@ enum dr_code reshard_add_key(struct reshard_run *run, struct dr_json_span key, s
         return dr_json_add(c->keys, json_stringn(key.at, key.len), err);
     }
     /* The application, or a request whose reply was lost, may have been quicker. */
-    DR_AUTO(qdrant_collection) struct dr_qdrant_collection now = {0};
-    if (rc == DR_INPUT && dr_qdrant_describe(run->client, name, &now, NULL) == DR_OK &&
+    DR_AUTO(qdrant_collection) struct dr_qdrant_collection now = {};
+    if (rc == DR_INPUT && dr_qdrant_describe(run->client, name, &now, nullptr) == DR_OK &&
         dr_qdrant_has_key(&now, key)) {
         return dr_fail(err, DR_STALE, "%s has got a new shard key", name);
     }
@@ -183,8 +183,10 @@ enum dr_code reshard_add_key(struct reshard_run *run, struct dr_json_span key, s
 
 enum dr_code reshard_add_keys(struct reshard_run *run, struct dr_err *err)
 {
-    const json_t *planned = run->to == RESHARD_NEW ? json_object_get(run->command, "keys") : NULL;
-    const json_t *keys = run->task.default_key == NULL ? run->collection[run->from].keys : planned;
+    const json_t *planned =
+        run->to == RESHARD_NEW ? json_object_get(run->command, "keys") : nullptr;
+    const json_t *keys =
+        run->task.default_key == nullptr ? run->collection[run->from].keys : planned;
     const size_t had = json_array_size(run->collection[run->to].keys);
     for (size_t i = 0; i < json_array_size(keys); i++) {
         DR_TRY(reshard_add_key(run, key_at(keys, i), err));
@@ -196,16 +198,16 @@ enum dr_code reshard_add_keys(struct reshard_run *run, struct dr_err *err)
 /* A key that still has points was written while its collection was out of use, and stays. */
 enum dr_code reshard_drop_keys(struct reshard_run *run, struct dr_err *err)
 {
-    const json_t *keys = run->task.default_key == NULL ? run->collection[run->to].keys : NULL;
+    const json_t *keys = run->task.default_key == nullptr ? run->collection[run->to].keys : nullptr;
     for (size_t i = 0; i < json_array_size(keys); i++) {
         const struct dr_json_span key = key_at(keys, i);
         uint64_t points = 1;
         if (!dr_qdrant_has_key(&run->collection[run->from], key)) {
-            DR_TRY(dr_qdrant_count(run->client, run->task.name[run->to], reshard_span(NULL), key,
+            DR_TRY(dr_qdrant_count(run->client, run->task.name[run->to], reshard_span(nullptr), key,
                                    &points, err));
         }
         if (points == 0) {
-            struct dr_str body = {0};
+            struct dr_str body = {};
             dr_str_addf(&body, "{\"shard_key\":%s}", key.at);
             DR_TRY(send_text(run, "POST", "/shards/delete" RESHARD_CONSENSUS_WAIT, &body, err));
         }
@@ -218,11 +220,12 @@ enum dr_code reshard_drop_keys(struct reshard_run *run, struct dr_err *err)
 /* A peer of `peers` that `others` lacks, if possible one that is ready. NULL: there is none. */
 static const char *find_peer(json_t *peers, const json_t *others)
 {
-    const char *peer, *found = NULL;
+    const char *peer, *found = nullptr;
     json_t *is_ready;
     json_object_foreach(peers, peer, is_ready)
     {
-        if (json_object_get(others, peer) == NULL && (found == NULL || json_is_true(is_ready))) {
+        if (json_object_get(others, peer) == nullptr &&
+            (found == nullptr || json_is_true(is_ready))) {
             found = peer;
         }
     }
@@ -239,7 +242,7 @@ static bool has_only_shrunk(const struct placement *p)
     }
     return p->total < json_object_size(former) &&
            json_object_size(p->shards) * p->replicas > p->total &&
-           find_peer(p->peers, former) == NULL;
+           find_peer(p->peers, former) == nullptr;
 }
 
 struct repair {
@@ -252,20 +255,20 @@ static void find_repair(const struct reshard_run *run, const struct placement *p
 {
     const bool is_pinned = p->is_pinned && (run->to == RESHARD_NEW || !has_only_shrunk(p));
     DR_JSON_MEMBERS (shard, replicas, p->shards) {
-        const char *stray = is_pinned ? find_peer(replicas, p->peers) : NULL;
+        const char *stray = is_pinned ? find_peer(replicas, p->peers) : nullptr;
         const char *vacant = find_peer(p->peers, replicas);
-        if (stray != NULL && vacant == NULL &&
+        if (stray != nullptr && vacant == nullptr &&
             count_ready(replicas) == json_object_size(replicas)) {
             (void)snprintf(out->request, sizeof out->request,
                            "{\"drop_replica\":{\"shard_id\":%s,\"peer_id\":%s}}", shard, stray);
-        } else if (vacant != NULL && count_ready(replicas) > 0 &&
-                   (stray != NULL || json_object_size(replicas) < p->replicas)) {
+        } else if (vacant != nullptr && count_ready(replicas) > 0 &&
+                   (stray != nullptr || json_object_size(replicas) < p->replicas)) {
             (void)snprintf(out->request, sizeof out->request,
                            "{\"%s_shard\":{\"shard_id\":%s,\"from_peer_id\":%s,\"to_peer_id\":%s}}",
                            dr_json_get_flag(replicas, stray) ? "move" : "replicate", shard,
-                           dr_json_get_flag(replicas, stray) ? stray : find_peer(replicas, NULL),
+                           dr_json_get_flag(replicas, stray) ? stray : find_peer(replicas, nullptr),
                            vacant);
-        } else if (stray == NULL && count_ready(replicas) >= p->ready) {
+        } else if (stray == nullptr && count_ready(replicas) >= p->ready) {
             continue;
         }
         (void)snprintf(out->reason, sizeof out->reason,
@@ -286,9 +289,9 @@ static enum dr_code find_first_repair(const struct reshard_run *run, struct repa
         }
     }
     for (size_t i = 0; i < count && out->reason[0] == '\0'; i++) {
-        DR_AUTO(placement) struct placement p = {0};
+        DR_AUTO(placement) struct placement p = {};
         DR_TRY(find_placement(run, key_at(target->keys, i), &p, err));
-        const bool is_new_key = run->to == RESHARD_NEW && run->task.default_key != NULL;
+        const bool is_new_key = run->to == RESHARD_NEW && run->task.default_key != nullptr;
         if (p.is_same_key || is_new_key || !target->is_custom) {
             find_repair(run, &p, out);
         }
@@ -298,20 +301,20 @@ static enum dr_code find_first_repair(const struct reshard_run *run, struct repa
 
 enum dr_code reshard_match_replicas(struct reshard_run *run, struct dr_err *err)
 {
-    struct repair last = {0};
+    struct repair last = {};
     int tries = 0;
     if (run->to == RESHARD_OLD &&
         run->ledger.placement == reshard_placement_digest(&run->collection[RESHARD_NEW])) {
         return DR_OK; /* nothing has moved since the switch */
     }
     for (;;) {
-        struct repair next = {0};
+        struct repair next = {};
         DR_TRY(find_first_repair(run, &next, err));
         if (next.reason[0] == '\0') {
             return DR_OK;
         }
         if (next.request[0] != '\0') {
-            struct dr_str body = {0};
+            struct dr_str body = {};
             tries = strcmp(next.request, last.request) == 0 ? tries + 1 : 0;
             last = next;
             if (tries == TRANSFER_TRIES_MAX) {

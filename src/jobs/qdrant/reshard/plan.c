@@ -9,7 +9,7 @@ enum { NAMED_MAX = 30 };
 
 static const char *list_text(struct dr_plan *p, const json_t *list)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (size_t i = 0; i < json_array_size(list) && i < NAMED_MAX; i++) {
         dr_str_addf(&text, "%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(list, i)));
     }
@@ -24,8 +24,9 @@ static void describe_tenants(struct dr_plan *p, const struct reshard_task *t)
         p, "%s %s points", dr_json_get_flag(p->extra, "is_sample_whole") ? "all" : "the first",
         dr_plan_count_text(p, dr_json_get_count(p->extra, "sampled")));
     dr_plan_add_scope(p, "shard keys", "one for %s of %s%s%s; all other points go to %s",
-                      t->dedicated == NULL ? "each value" : "each of these values", t->field,
-                      t->dedicated == NULL ? "" : ": ", list_text(p, t->dedicated), t->default_key);
+                      t->dedicated == nullptr ? "each value" : "each of these values", t->field,
+                      t->dedicated == nullptr ? "" : ": ", list_text(p, t->dedicated),
+                      t->default_key);
     const char *tenants =
         dr_plan_text(p, "%s in %s; points without a tenant: %s",
                      dr_plan_count_text(p, dr_json_get_count(p->extra, "tenants")), sample,
@@ -44,7 +45,7 @@ static void describe_tenants(struct dr_plan *p, const struct reshard_task *t)
 static void describe_effects(struct dr_plan *p, const struct reshard_task *t)
 {
     const bool had_keys = dr_json_get_flag(p->extra, "is_custom");
-    if (had_keys && t->default_key != NULL) {
+    if (had_keys && t->default_key != nullptr) {
         dr_warn(p->warnings, DR_WARN_AFFECTS_APPLICATION,
                 "points that change their key can move to any peer that holds a part of "
                 "%s now; a new key gets as many replicas as any shard has",
@@ -59,7 +60,7 @@ static void describe_effects(struct dr_plan *p, const struct reshard_task *t)
                 "Qdrant computes IDF for each shard, so the scores and the order of "
                 "sparse searches will change");
     }
-    if (had_keys || t->default_key != NULL) {
+    if (had_keys || t->default_key != nullptr) {
         dr_plan_add_scope(p, "snapshots",
                           "those of %s do not fit %s, whose own have no points if they are "
                           "recovered under a new name",
@@ -70,14 +71,14 @@ static void describe_effects(struct dr_plan *p, const struct reshard_task *t)
 static void describe(struct dr_plan *p, const struct reshard_task *t)
 {
     const char *old = t->name[RESHARD_OLD], *new = t->name[RESHARD_NEW];
-    const bool has_keys = t->default_key != NULL || dr_json_get_flag(p->extra, "is_custom");
+    const bool has_keys = t->default_key != nullptr || dr_json_get_flag(p->extra, "is_custom");
     dr_plan_add_scope(p, "copy", "%s into %s, with %lld shard%s%s", old, new, (long long)t->shards,
                       t->shards == 1 ? "" : "s", has_keys ? " for each key" : "");
-    if (t->field != NULL) {
+    if (t->field != nullptr) {
         describe_tenants(p, t);
     } else if (has_keys) {
         dr_plan_add_scope(p, "shard keys", "%s",
-                          t->default_key != NULL ? t->default_key : "the same as now");
+                          t->default_key != nullptr ? t->default_key : "the same as now");
     }
     if (t->has_aliases) {
         dr_plan_add_scope(p, "aliases", "%s", list_text(p, json_object_get(p->extra, "aliases")));
@@ -98,7 +99,7 @@ static void describe(struct dr_plan *p, const struct reshard_task *t)
         p, "writers", "%s%s",
         t->has_stopped_writes ? "must be stopped until the switch"
                               : "must stop when the operation pauses, and until the switch",
-        t->default_key != NULL ? "; from then on, every write must send its shard key" : "");
+        t->default_key != nullptr ? "; from then on, every write must send its shard key" : "");
 }
 
 static const char *command_text(struct dr_plan *p, const char *verb)
@@ -127,7 +128,7 @@ static void add_steps(struct dr_plan *p, const struct reshard_task *t)
         {true, "late", "", "carry over writes that crossed the switch"},
         {is_held, "hold", "", dr_plan_text(p, "keep %s for the grace period", old)},
         {is_held, "check", "", dr_plan_text(p, "check that %s is unchanged", old)},
-        {true, "drop", NULL, dr_plan_text(p, "drop %s", old)},
+        {true, "drop", nullptr, dr_plan_text(p, "drop %s", old)},
     };
     bool is_switched = false;
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
@@ -137,7 +138,7 @@ static void add_steps(struct dr_plan *p, const struct reshard_task *t)
             .kind = strcmp(steps[i].verb, "hold") == 0 ? DR_STEP_COMMAND : DR_STEP_COPY,
             .node = is_switched ? new : old, /* the one in use, whose health is asked */
             .query = command_text(p, steps[i].verb),
-            .rollback_query = undo == NULL      ? NULL
+            .rollback_query = undo == nullptr   ? nullptr
                               : undo[0] == '\0' ? DR_PLAN_UNDO_NOTHING
                                                 : command_text(p, undo),
             .stage = (uint32_t)p->step_count,
@@ -155,7 +156,7 @@ enum dr_code reshard_plan(struct dr_plan *p, struct dr_err *err)
 {
     struct reshard_task t;
     DR_TRY(reshard_task_read(json_object_get(p->extra, "task"), &t, err));
-    if (t.default_key == NULL &&
+    if (t.default_key == nullptr &&
         (uint64_t)t.shards == dr_json_get_count(p->extra, "shard_number") &&
         !dr_json_get_flag(p->extra, "is_custom")) {
         dr_warn(p->warnings, DR_WARN_SKIPPED, "%s has that number of shards already",
@@ -168,5 +169,5 @@ enum dr_code reshard_plan(struct dr_plan *p, struct dr_err *err)
     p->facts = json_pack("{s:s, s:s, s:I, s:O, s:s*}", "old", t.name[RESHARD_OLD], "new",
                          t.name[RESHARD_NEW], "shard_number", t.shards, "aliases",
                          json_object_get(p->extra, "aliases"), "key_field", t.field);
-    return p->facts == NULL ? dr_fail_text(err) : DR_OK;
+    return p->facts == nullptr ? dr_fail_text(err) : DR_OK;
 }

@@ -14,10 +14,10 @@ static int64_t number_of(struct dr_json_span key)
 /* The key with the lowest number from `from` on; absent if there is none. */
 static struct dr_json_span find_key(const struct dr_qdrant_collection *c, int64_t from)
 {
-    struct dr_json_span found = {0};
+    struct dr_json_span found = {};
     for (size_t i = 0; i < json_array_size(c->keys); i++) {
         const struct dr_json_span key = reshard_span(json_string_value(json_array_get(c->keys, i)));
-        if (number_of(key) >= from && (found.at == NULL || number_of(key) < number_of(found))) {
+        if (number_of(key) >= from && (found.at == nullptr || number_of(key) < number_of(found))) {
             found = key;
         }
     }
@@ -28,7 +28,7 @@ static enum dr_code send_for_id(struct reshard_run *run, struct dr_qdrant_call c
                                 struct dr_json_span key, struct dr_qdrant_answer *out,
                                 struct dr_err *err)
 {
-    struct dr_str body = {0};
+    struct dr_str body = {};
     dr_str_addf(&body, "{\"%s\":[%s]", call.is_write ? "points" : "ids", id);
     dr_qdrant_add_member(&body, "shard_key", key);
     dr_str_addc(&body, '}');
@@ -45,7 +45,7 @@ static enum dr_code settle_repeat(struct reshard_run *run, enum reshard_side sid
     struct dr_qdrant_answer answer;
     struct dr_json_span point;
     enum dr_code rc = send_for_id(run, call, id, first, &answer, err);
-    const bool is_repeated = rc == DR_OK && dr_json_scan_next(&answer.result, NULL, &point);
+    const bool is_repeated = rc == DR_OK && dr_json_scan_next(&answer.result, nullptr, &point);
     dr_qdrant_answer_fini(&answer);
     if (!is_repeated) {
         return rc;
@@ -61,8 +61,8 @@ static enum dr_code settle_repeat(struct reshard_run *run, enum reshard_side sid
     run->ledger.pass.differences++;
     call.path = "/points/delete?wait=true";
     call.is_write = true;
-    rc = send_for_id(run, call, id, first, NULL, err);
-    return rc == DR_OK ? send_for_id(run, call, id, second, NULL, err) : rc;
+    rc = send_for_id(run, call, id, first, nullptr, err);
+    return rc == DR_OK ? send_for_id(run, call, id, second, nullptr, err) : rc;
 }
 
 enum dr_code reshard_find_repeats(struct reshard_run *run, enum reshard_side side,
@@ -70,17 +70,17 @@ enum dr_code reshard_find_repeats(struct reshard_run *run, enum reshard_side sid
 {
     const struct dr_qdrant_collection *c = &run->collection[side];
     struct reshard_pass *pass = &run->ledger.pass;
-    struct reshard_page page = {0};
+    struct reshard_page page = {};
     char id[RESHARD_ID_TEXT_BYTES];
     const struct dr_json_span key = find_key(c, pass->key);
-    *is_last_out = key.at == NULL;
+    *is_last_out = key.at == nullptr;
     if (*is_last_out) {
         return DR_OK;
     }
     enum dr_code rc = pass->key == 0 ? reshard_ledger_forget_seen(&run->ledger, err) : DR_OK;
     if (pass->key != number_of(key)) {
         pass->key = number_of(key);
-        pass->offset = (struct reshard_id){0};
+        pass->offset = (struct reshard_id){};
     }
     if (rc == DR_OK) {
         rc = reshard_list_ids(run, side, key, reshard_points_max(run), &page, err);

@@ -11,7 +11,8 @@ enum { BATCH_POINTS_MIN = 256, BATCH_TARGET_MS = 2000 };
 static enum dr_code check_new_name(const char *path, const char *key, const char *name,
                                    struct dr_err *err)
 {
-    if (name == NULL || (strpbrk(name, "<>:\"/\\|?*") == NULL && name[strspn(name, ".")] != '\0')) {
+    if (name == nullptr ||
+        (strpbrk(name, "<>:\"/\\|?*") == nullptr && name[strspn(name, ".")] != '\0')) {
         return DR_OK;
     }
     return dr_fail(err, DR_INPUT, "%s.%s: expected a name without any of < > : \" / \\ | ? *", path,
@@ -20,8 +21,9 @@ static enum dr_code check_new_name(const char *path, const char *key, const char
 
 static enum dr_code check_field(const char *path, const char *field, struct dr_err *err)
 {
-    if (field == NULL || (strpbrk(field, "[]\"\\ ") == NULL && strstr(field, "..") == NULL &&
-                          field[0] != '.' && field[strlen(field) - 1] != '.')) {
+    if (field == nullptr ||
+        (strpbrk(field, "[]\"\\ ") == nullptr && strstr(field, "..") == nullptr &&
+         field[0] != '.' && field[strlen(field) - 1] != '.')) {
         return DR_OK;
     }
     return dr_fail(err, DR_INPUT,
@@ -33,7 +35,7 @@ static enum dr_code check_field(const char *path, const char *field, struct dr_e
 static enum dr_code check_dedicated(const char *path, const json_t *list, const char *field,
                                     struct dr_err *err)
 {
-    if (field == NULL) {
+    if (field == nullptr) {
         return dr_fail(err, DR_INPUT, "%s: ‹dedicated› needs ‹shard_key_field›", path);
     }
     if (!(json_array_size(list) > 0)) {
@@ -41,7 +43,7 @@ static enum dr_code check_dedicated(const char *path, const json_t *list, const 
     }
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *name = json_string_value(json_array_get(list, i));
-        if (name == NULL) {
+        if (name == nullptr) {
             return dr_fail(err, DR_INPUT, "%s.dedicated[%zu]: expected a string, also for a number",
                            path, i);
         }
@@ -54,11 +56,11 @@ static enum dr_code check_dedicated(const char *path, const json_t *list, const 
  */
 static void choose_pace(const json_t *given, struct dr_tuning *t)
 {
-    if (json_object_get(given, "batch_items_min") == NULL) {
+    if (json_object_get(given, "batch_items_min") == nullptr) {
         t->batch_items_min =
             t->batch_items_max < BATCH_POINTS_MIN ? t->batch_items_max : BATCH_POINTS_MIN;
     }
-    if (json_object_get(given, "batch_target_ms") == NULL) {
+    if (json_object_get(given, "batch_target_ms") == nullptr) {
         t->batch_target_ms = BATCH_TARGET_MS;
     }
 }
@@ -66,7 +68,7 @@ static void choose_pace(const json_t *given, struct dr_tuning *t)
 enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct reshard_job *job = r->details;
-    const json_t *dedicated = NULL;
+    const json_t *dedicated = nullptr;
     job->grace_s = GRACE_S;
     dr_request_read_keys(jr, r, "collection into alias default_shard_key shard_key_field");
     (void)dr_jr_array(jr, "dedicated", false, RESHARD_KEYS_MAX - 1, &dedicated);
@@ -87,7 +89,7 @@ enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
     DR_TRY(check_new_name(jr->path, "into", job->into, err));
     DR_TRY(check_new_name(jr->path, "alias", job->alias, err));
     DR_TRY(check_field(jr->path, job->field, err));
-    return dedicated != NULL ? check_dedicated(jr->path, dedicated, job->field, err) : DR_OK;
+    return dedicated != nullptr ? check_dedicated(jr->path, dedicated, job->field, err) : DR_OK;
 }
 
 enum dr_code reshard_resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)

@@ -66,7 +66,7 @@ struct dr_json_span reshard_key_of(const struct reshard_task *t, struct dr_json_
 
 static inline struct dr_json_span reshard_span(const char *text)
 {
-    return (struct dr_json_span){text, text == NULL ? 0 : strlen(text)};
+    return (struct dr_json_span){text, text == nullptr ? 0 : strlen(text)};
 }
 
 /* --- points (digest.c) ----------------------------------------------------------------------- */

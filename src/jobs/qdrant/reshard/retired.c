@@ -11,8 +11,8 @@
 static enum dr_code ask_operation(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct dr_retired *r = arg;
-    struct dr_qdrant *client = NULL;
-    DR_AUTO(json) json_t *summary = NULL, *aliases = NULL;
+    struct dr_qdrant *client = nullptr;
+    DR_AUTO(json) json_t *summary = nullptr, *aliases = nullptr;
     bool has_successor = false;
     if (r->by == 0 && op->started_at != 0 && strcmp(op->kind, "qdrant.reshard") == 0) {
         DR_TRY(dr_job_read_summary(r->queue, op->id, &summary, err));
@@ -29,7 +29,7 @@ static enum dr_code ask_operation(void *arg, const struct dr_op *op, struct dr_e
     rc = has_successor ? reshard_list_aliases(client, &aliases, err) : rc;
     dr_qdrant_close(client);
     const bool is_used =
-        json_object_get(aliases, r->name) != NULL || reshard_count_aliases(aliases, r->name) > 0;
+        json_object_get(aliases, r->name) != nullptr || reshard_count_aliases(aliases, r->name) > 0;
     for (size_t i = 0; !is_used && r->by == 0 && i < dr_json_get_length(facts, "aliases"); i++) {
         const char *alias = json_string_value(json_array_get(json_object_get(facts, "aliases"), i));
         dr_copy_text(r->live, sizeof r->live, alias);

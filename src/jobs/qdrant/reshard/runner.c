@@ -26,7 +26,7 @@ static enum dr_code pause_operation(const struct reshard_run *run, const char *r
 static enum dr_code find_aliases(const struct reshard_run *run, size_t count_out[2],
                                  struct dr_err *err)
 {
-    DR_AUTO(json) json_t *aliases = NULL;
+    DR_AUTO(json) json_t *aliases = nullptr;
     DR_TRY(reshard_list_aliases(run->client, &aliases, err));
     for (size_t side = 0; side < 2; side++) {
         count_out[side] = reshard_count_aliases(aliases, run->task.name[side]);
@@ -139,7 +139,7 @@ static enum dr_code reach_stage(struct reshard_run *run, enum reshard_stage stag
     run->ledger.stage = stage;
     run->ledger.switched_at = dr_wall_now();
     run->ledger.checked_at = 0;
-    run->ledger.pass = (struct reshard_pass){0};
+    run->ledger.pass = (struct reshard_pass){};
     dr_copy_text(run->ledger.pass.step, sizeof run->ledger.pass.step, run->verb);
     return reshard_ledger_save(&run->ledger, err);
 }
@@ -159,8 +159,8 @@ static enum dr_code equalize(struct reshard_run *run, enum reshard_mode mode, bo
             run->ledger.placement = reshard_placement_digest(&run->collection[RESHARD_NEW]);
         }
     } else if (*is_equal_out && run->ledger.stage == RESHARD_SWITCHED &&
-               run->ledger.placement != 0 && run->collection[run->from].strict != NULL &&
-               run->collection[run->to].strict == NULL) {
+               run->ledger.placement != 0 && run->collection[run->from].strict != nullptr &&
+               run->collection[run->to].strict == nullptr) {
         /* Somebody moved the aliases back while the rollback had strict mode off. */
         DR_TRY(reshard_change(run, "PATCH", RESHARD_CONSENSUS_WAIT,
                               json_pack("{s:{s:b}}", "strict_mode_config", "enabled", true), err));
@@ -255,7 +255,7 @@ static enum dr_code drop_source(struct reshard_run *run, bool *is_gone_out, stru
                                         .path = "?timeout=60",
                                         .is_write = true};
     const bool was_used = run->ledger.stage != RESHARD_CREATED;
-    DR_AUTO(json) json_t *aliases = NULL;
+    DR_AUTO(json) json_t *aliases = nullptr;
     bool has_target = true;
     *is_gone_out = true;
     if (was_used && !is_checked(run)) {
@@ -274,7 +274,7 @@ static enum dr_code drop_source(struct reshard_run *run, bool *is_gone_out, stru
         DR_TRY(check_unused(run, run->from, err));
     }
     DR_TRY(reshard_guard_held(run, run->from, err));
-    const enum dr_code rc = dr_qdrant_send(run->client, &call, NULL, err);
+    const enum dr_code rc = dr_qdrant_send(run->client, &call, nullptr, err);
     dr_fault_point("reshard.dropped");
     return rc;
 }
@@ -293,7 +293,7 @@ static enum dr_code step_drop(struct reshard_run *run, struct dr_err *err)
     DR_TRY(reshard_exists(run->client, run->task.name[run->from], &exists, err));
     bool is_gone = !exists || (is_undo && run->ledger.stage == RESHARD_NONE);
     if (!is_gone) {
-        DR_TRY(run->ledger.sql.db == NULL ? open_ledger(run, false, err) : DR_OK);
+        DR_TRY(run->ledger.sql.db == nullptr ? open_ledger(run, false, err) : DR_OK);
         DR_TRY(drop_source(run, &is_gone, err));
     }
     if (is_gone && !is_undo && run->task.takes_name) {
@@ -319,7 +319,7 @@ static enum dr_code read_command(struct reshard_run *run, const char *text, stru
 {
     enum dr_code rc = dr_json_parse("step", text, strlen(text), &run->command, err);
     const char *verb = dr_json_get_text(run->command, RESHARD_RUNNER);
-    run->verb = verb == NULL ? "" : verb;
+    run->verb = verb == nullptr ? "" : verb;
     return rc == DR_OK ? reshard_task_read(run->command, &run->task, err) : rc;
 }
 
@@ -338,7 +338,7 @@ static enum dr_code begin_step(struct reshard_run *run, const struct dr_lease *l
         rc = DR_OK; /* an earlier try may have come that far */
     }
     if (strcmp(pass->step, run->verb) != 0) {
-        *pass = (struct reshard_pass){0};
+        *pass = (struct reshard_pass){};
         dr_copy_text(pass->step, sizeof pass->step, run->verb);
     }
     return rc == DR_OK ? dr_qdrant_open(lease->store_url, &run->client, err) : rc;
@@ -365,7 +365,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     run->lease = lease;
     run->budget = budget;
     run->report = report;
-    DR_TRY(run->client == NULL ? begin_step(run, lease, err) : DR_OK);
+    DR_TRY(run->client == nullptr ? begin_step(run, lease, err) : DR_OK);
     for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++) {
         if (strcmp(verbs[i].name, run->verb) == 0) {
             return verbs[i].batch(run, err);
@@ -408,7 +408,7 @@ static enum dr_code open_runner(const struct dr_context *context, struct dr_stor
                                 void **impl_out, struct dr_err *err)
 {
     struct reshard_run *run = dr_calloc(1, sizeof *run);
-    run->queue = context == NULL ? NULL : context->queue;
+    run->queue = context == nullptr ? nullptr : context->queue;
     *impl_out = run;
     return DR_OK;
 }

@@ -24,10 +24,10 @@ static json_t *neutral_value(const char *name)
     };
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
         if (strcmp(values[i][0], name) == 0) {
-            return json_loads(values[i][1], JSON_DECODE_ANY, NULL);
+            return json_loads(values[i][1], JSON_DECODE_ANY, nullptr);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* `is_literal`: these are the user's own names, so no value is neutral. */
@@ -38,12 +38,13 @@ static bool member_differs(json_t *wanted, json_t *found, const char *name, bool
 {
     json_t *a = dr_json_get_present(wanted, name), *b = dr_json_get_present(found, name);
     DR_AUTO(json)
-    json_t *neutral = is_literal || (a == NULL) == (b == NULL) ? NULL : neutral_value(name);
-    DR_AUTO(str) struct dr_str rest = {0};
+    json_t *neutral =
+        is_literal || (a == nullptr) == (b == nullptr) ? nullptr : neutral_value(name);
+    DR_AUTO(str) struct dr_str rest = {};
     const bool is_different =
-        differs(a != NULL ? a : neutral, b == NULL && json_is_object(neutral) ? neutral : b,
+        differs(a != nullptr ? a : neutral, b == nullptr && json_is_object(neutral) ? neutral : b,
                 is_literal || strcmp(name, "metadata") == 0, &rest);
-    if (is_different && path_out != NULL) {
+    if (is_different && path_out != nullptr) {
         dr_str_addf(path_out, "%s%s%s", name, rest.len > 0 ? "." : "", dr_str_text(&rest));
     }
     return is_different;
@@ -58,7 +59,8 @@ static bool differs(json_t *wanted, json_t *found, bool is_literal, struct dr_st
     if (json_is_array(wanted) && json_is_array(found)) {
         bool is_different = json_array_size(wanted) != json_array_size(found);
         for (size_t i = 0; !is_different && i < json_array_size(wanted); i++) {
-            is_different = differs(json_array_get(wanted, i), json_array_get(found, i), true, NULL);
+            is_different =
+                differs(json_array_get(wanted, i), json_array_get(found, i), true, nullptr);
         }
         return is_different;
     }
@@ -71,7 +73,7 @@ static bool differs(json_t *wanted, json_t *found, bool is_literal, struct dr_st
         }
     }
     DR_JSON_MEMBERS (name, value, found) {
-        if (json_object_get(wanted, name) == NULL &&
+        if (json_object_get(wanted, name) == nullptr &&
             member_differs(wanted, found, name, is_literal, path_out)) {
             return true;
         }
@@ -111,7 +113,7 @@ json_t *reshard_settings_of(const struct dr_qdrant_collection *c)
         json_object_set_new(params, "vectors",
                             json_pack("{s:O}", "", dr_json_get_present(params, "vectors"))) != 0) {
         json_decref(all);
-        return NULL;
+        return nullptr;
     }
     return all;
 }
@@ -119,7 +121,7 @@ json_t *reshard_settings_of(const struct dr_qdrant_collection *c)
 /* The wanted value, with neutral ones for what only `found` has. NULL: there is none. */
 static json_t *update_value(const char *name, json_t *wanted, json_t *found)
 {
-    json_t *update = wanted != NULL ? json_copy(wanted) : neutral_value(name), *value;
+    json_t *update = wanted != nullptr ? json_copy(wanted) : neutral_value(name), *value;
     const char *key;
     if (!json_is_object(update) || strcmp(name, "quantization_config") == 0) {
         return update;
@@ -144,7 +146,7 @@ static json_t *list_changes(json_t *wanted, json_t *found, bool is_literal)
         {
             json_t *a = dr_json_get_present(wanted, name), *b = dr_json_get_present(found, name);
             const bool is_metadata = strcmp(name, "metadata") == 0;
-            if (member_differs(wanted, found, name, is_literal, NULL)) {
+            if (member_differs(wanted, found, name, is_literal, nullptr)) {
                 (void)json_object_set_new(changes, name,
                                           is_literal ? json_pack("O?", a)
                                           : is_metadata || strcmp(name, "params") == 0

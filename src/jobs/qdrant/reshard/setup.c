@@ -13,11 +13,11 @@ enum { PAGE_POINTS = 256 };
 static enum dr_code send_json(struct reshard_run *run, struct dr_qdrant_call call, json_t *body,
                               struct dr_err *err)
 {
-    DR_AUTO(free) char *text = body == NULL ? NULL : dr_json_text(body);
+    DR_AUTO(free) char *text = body == nullptr ? nullptr : dr_json_text(body);
     call.body = text;
     call.is_write = true;
     enum dr_code rc =
-        text == NULL ? dr_fail_text(err) : dr_qdrant_send(run->client, &call, NULL, err);
+        text == nullptr ? dr_fail_text(err) : dr_qdrant_send(run->client, &call, nullptr, err);
     json_decref(body);
     return rc;
 }
@@ -28,8 +28,8 @@ static enum dr_code send_json(struct reshard_run *run, struct dr_qdrant_call cal
 static enum dr_code read_list(struct dr_qdrant *q, const char *path, const char *key,
                               const char *value, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *result = NULL;
-    *out = NULL;
+    DR_AUTO(json) json_t *result = nullptr;
+    *out = nullptr;
     DR_TRY(dr_qdrant_ask(q, &(struct dr_qdrant_call){.method = "GET", .path = path}, &result, err));
     const json_t *list = json_object_get(result, path + 1);
     *out = json_object();
@@ -39,15 +39,15 @@ static enum dr_code read_list(struct dr_qdrant *q, const char *path, const char 
     if (!json_is_array(list)) {
         return dr_fail(err, DR_UNSUPPORTED, "the server does not list %s as Qdrant does", path);
     }
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code reshard_exists(struct dr_qdrant *q, const char *name, bool *exists_out,
                             struct dr_err *err)
 {
-    DR_AUTO(json) json_t *names = NULL;
+    DR_AUTO(json) json_t *names = nullptr;
     enum dr_code rc = read_list(q, "/collections", "name", "name", &names, err);
-    *exists_out = json_object_get(names, name) != NULL;
+    *exists_out = json_object_get(names, name) != nullptr;
     return rc;
 }
 
@@ -82,10 +82,10 @@ static enum dr_code send_actions(struct reshard_run *run, json_t *actions, struc
 enum dr_code reshard_add_alias(struct reshard_run *run, const char *alias, enum reshard_side side,
                                struct dr_err *err)
 {
-    DR_AUTO(json) json_t *aliases = NULL;
+    DR_AUTO(json) json_t *aliases = nullptr;
     DR_TRY(reshard_list_aliases(run->client, &aliases, err));
     const char *target = dr_json_get_text(aliases, alias);
-    if (target == NULL) {
+    if (target == nullptr) {
         DR_TRY(send_actions(run, json_pack("[o]", alias_action(alias, run->task.name[side])), err));
     } else if (strcmp(target, run->task.name[side]) != 0) {
         return dr_fail(err, DR_CONFLICT,
@@ -99,7 +99,7 @@ enum dr_code reshard_add_alias(struct reshard_run *run, const char *alias, enum 
  * direction whose reply was lost, and which this peer has not applied yet. */
 enum dr_code reshard_move_aliases(struct reshard_run *run, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *aliases = NULL;
+    DR_AUTO(json) json_t *aliases = nullptr;
     DR_AUTO(json) json_t *actions = json_array();
     DR_TRY(reshard_list_aliases(run->client, &aliases, err));
     DR_JSON_MEMBERS (alias, target, aliases) {
@@ -108,7 +108,7 @@ enum dr_code reshard_move_aliases(struct reshard_run *run, struct dr_err *err)
             dr_json_push(&actions, alias_action(alias, run->task.name[run->to]));
         }
     }
-    if (actions == NULL || json_array_size(actions) > 0) {
+    if (actions == nullptr || json_array_size(actions) > 0) {
         DR_TRY(send_actions(run, json_incref(actions), err));
     }
     return DR_OK;
@@ -174,14 +174,14 @@ static void add_setting(struct dr_json_span name, struct dr_json_span value, str
 static enum dr_code create_collection(struct reshard_run *run, struct dr_err *err)
 {
     struct dr_qdrant_call call = {.method = "GET", .collection = run->task.name[RESHARD_OLD]};
-    DR_AUTO(qdrant_answer) struct dr_qdrant_answer old = {0};
-    DR_AUTO(str) struct dr_str body = {0};
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer old = {};
+    DR_AUTO(str) struct dr_str body = {};
     DR_TRY(dr_qdrant_send(run->client, &call, &old, err));
     struct dr_json_span config = dr_json_scan_member(old.result, "config");
     struct dr_json_span params = dr_json_scan_member(config, "params");
     dr_str_addf(&body, "{\"shard_number\":%lld", (long long)run->task.shards);
     dr_qdrant_add_member(&body, "sharding_method",
-                         run->task.default_key != NULL
+                         run->task.default_key != nullptr
                              ? reshard_span("\"custom\"")
                              : dr_json_scan_member(params, "sharding_method"));
     for (struct dr_json_span name, value;
@@ -193,7 +193,7 @@ static enum dr_code create_collection(struct reshard_run *run, struct dr_err *er
                                    .collection = run->task.name[RESHARD_NEW],
                                    .path = RESHARD_CONSENSUS_WAIT,
                                    .is_write = true};
-    return dr_qdrant_send_built(run->client, call, &body, NULL, err);
+    return dr_qdrant_send_built(run->client, call, &body, nullptr, err);
 }
 
 /* The ledger says beforehand that the name was free, so a collection of somebody else is never
@@ -220,7 +220,7 @@ static enum dr_code claim_collection(struct reshard_run *run, struct dr_err *err
     dr_fault_point("reshard.created");
     if (rc != DR_OK && rc != DR_UNKNOWN && is_first_try) {
         l->stage = RESHARD_NONE;
-        return reshard_ledger_save(l, NULL) == DR_OK ? rc : DR_IO;
+        return reshard_ledger_save(l, nullptr) == DR_OK ? rc : DR_IO;
     }
     return rc == DR_EXISTS ? DR_STALE : rc; /* the earlier try was only slow */
 }
@@ -230,8 +230,8 @@ enum dr_code reshard_create(struct reshard_run *run, struct dr_err *err)
 {
     DR_TRY(claim_collection(run, err));
     DR_TRY(reshard_match(run, false, err));
-    return run->task.alias != NULL ? reshard_add_alias(run, run->task.alias, RESHARD_OLD, err)
-                                   : DR_OK;
+    return run->task.alias != nullptr ? reshard_add_alias(run, run->task.alias, RESHARD_OLD, err)
+                                      : DR_OK;
 }
 
 enum dr_code reshard_guard_held(const struct reshard_run *run, enum reshard_side side,

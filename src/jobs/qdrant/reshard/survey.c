@@ -29,8 +29,8 @@ struct surveyor {
 static enum dr_code is_taken(const struct surveyor *v, const char *name, bool *is_out,
                              struct dr_err *err)
 {
-    *is_out = json_object_get(v->aliases, name) != NULL ||
-              (v->job->alias != NULL && strcmp(name, v->job->alias) == 0);
+    *is_out = json_object_get(v->aliases, name) != nullptr ||
+              (v->job->alias != nullptr && strcmp(name, v->job->alias) == 0);
     return *is_out ? DR_OK : reshard_exists(v->client, name, is_out, err);
 }
 
@@ -38,9 +38,9 @@ static enum dr_code choose_new_name(struct surveyor *v, struct dr_err *err)
 {
     const char **name = &v->name[RESHARD_NEW];
     bool is_used = true;
-    for (int n = 2; is_used && n <= (v->job->into != NULL ? 2 : SUFFIX_MAX); n++) {
-        *name = v->job->into != NULL ? dr_arena_strdup(v->arena, v->job->into)
-                                     : dr_arena_printf(v->arena, "%s_%d", v->job->collection, n);
+    for (int n = 2; is_used && n <= (v->job->into != nullptr ? 2 : SUFFIX_MAX); n++) {
+        *name = v->job->into != nullptr ? dr_arena_strdup(v->arena, v->job->into)
+                                        : dr_arena_printf(v->arena, "%s_%d", v->job->collection, n);
         DR_TRY(is_taken(v, *name, &is_used, err));
     }
     return is_used
@@ -50,7 +50,7 @@ static enum dr_code choose_new_name(struct surveyor *v, struct dr_err *err)
 
 static bool has_aliases(const struct surveyor *v)
 {
-    return v->job->alias != NULL || reshard_count_aliases(v->aliases, v->name[RESHARD_OLD]) > 0;
+    return v->job->alias != nullptr || reshard_count_aliases(v->aliases, v->name[RESHARD_OLD]) > 0;
 }
 
 static enum dr_code check_alias(const struct surveyor *v, struct dr_err *err)
@@ -63,13 +63,13 @@ static enum dr_code check_alias(const struct surveyor *v, struct dr_err *err)
                        "with ‹hold_s›: 0",
                        old);
     }
-    if (alias == NULL) {
+    if (alias == nullptr) {
         return DR_OK;
     }
     const char *target = dr_json_get_text(v->aliases, alias);
     bool exists = false;
     DR_TRY(reshard_exists(v->client, alias, &exists, err));
-    if (exists || (target != NULL && strcmp(target, old) != 0)) {
+    if (exists || (target != nullptr && strcmp(target, old) != 0)) {
         return dr_fail(err, DR_EXISTS, "the name %s is taken; choose another with ‹alias›", alias);
     }
     return DR_OK;
@@ -78,19 +78,19 @@ static enum dr_code check_alias(const struct surveyor *v, struct dr_err *err)
 /* Whether the new collection has the old one's method and keys. */
 static bool keeps_keys(const struct reshard_job *job)
 {
-    return job->shards > 0 && job->field == NULL && job->default_key == NULL;
+    return job->shards > 0 && job->field == nullptr && job->default_key == nullptr;
 }
 
 static enum dr_code check_cluster(const struct surveyor *v, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *cluster = NULL;
+    DR_AUTO(json) json_t *cluster = nullptr;
     if (keeps_keys(v->job)) {
         return DR_OK;
     }
     enum dr_code rc = dr_qdrant_ask(
         v->client, &(struct dr_qdrant_call){.method = "GET", .path = "/cluster"}, &cluster, err);
     const char *status = dr_json_get_text(cluster, "status");
-    if (status != NULL && strcmp(status, "disabled") == 0) {
+    if (status != nullptr && strcmp(status, "disabled") == 0) {
         return dr_fail(
             err, DR_REFUSED,
             "this Qdrant runs without a cluster, so it cannot have shard keys; restart it "
@@ -115,11 +115,11 @@ static bool has_idf(const struct surveyor *v)
 
 static void note_tenants(struct surveyor *v, struct dr_json_span points)
 {
-    for (struct dr_json_span point; dr_json_scan_next(&points, NULL, &point);) {
+    for (struct dr_json_span point; dr_json_scan_next(&points, nullptr, &point);) {
         const struct dr_json_span tenant = reshard_tenant_of(v->job->field, point);
         v->sampled++;
-        v->untagged += tenant.at == NULL;
-        if (tenant.at != NULL) {
+        v->untagged += tenant.at == nullptr;
+        if (tenant.at != nullptr) {
             (void)dr_set_add(&v->tenants, tenant.at, tenant.len);
         }
     }
@@ -133,11 +133,11 @@ static enum dr_code sample_tenants(struct surveyor *v, struct dr_err *err)
     const uint64_t wanted =
         rate > 0 && rate < SAMPLE_POINTS ? (uint64_t)rate / 4 + 1 : SAMPLE_POINTS;
     const uint64_t limit = wanted < v->old.batch_points ? wanted : v->old.batch_points;
-    struct reshard_id offset = {0};
+    struct reshard_id offset = {};
     char id[RESHARD_ID_TEXT_BYTES];
     for (uint64_t asked = 0; !v->is_sample_whole && asked < wanted; asked += limit) {
-        DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
-        struct dr_str body = {0};
+        DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {};
+        struct dr_str body = {};
         /* Qdrant takes any other name than a plain one only in quotes. */
         dr_str_addf(
             &body, "{\"offset\":%s,\"limit\":%" PRIu64 ",\"with_payload\":[\"\\\"%.*s\\\"\"]}",
@@ -160,7 +160,7 @@ static enum dr_code check_tenants(struct surveyor *v, struct dr_err *err)
                        v->name[RESHARD_OLD], v->job->field);
     }
     if (v->tenants.count >= RESHARD_KEYS_MAX &&
-        json_object_get(v->request->json, "dedicated") == NULL) {
+        json_object_get(v->request->json, "dedicated") == nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "%s has at least %zu values, and a collection gets at most %d shard keys; "
                        "name the large tenants with ‹dedicated›",
@@ -200,9 +200,9 @@ static json_t *make_task(const struct surveyor *v, json_t **unseen)
     const struct dr_request *r = v->request;
     const struct reshard_job *job = v->job;
     const json_int_t had = dr_json_get_integer(v->old.cluster, "shard_count");
-    const json_int_t shards = job->shards > 0                 ? (json_int_t)job->shards
-                              : job->field != NULL || had < 1 ? 1
-                                                              : had;
+    const json_int_t shards = job->shards > 0                    ? (json_int_t)job->shards
+                              : job->field != nullptr || had < 1 ? 1
+                                                                 : had;
     const char *new = v->name[RESHARD_NEW];
     const uint64_t hash = dr_fnv1a(DR_FNV_START, new, strlen(new));
     json_t *task = json_pack(
@@ -214,7 +214,7 @@ static json_t *make_task(const struct surveyor *v, json_t **unseen)
         "takes_name", strcmp(job->collection, v->name[RESHARD_OLD]) == 0, "writes_stopped",
         job->has_stopped_writes);
     if (!keeps_keys(job)) {
-        json_t *key = keyword_of(job->default_key != NULL ? job->default_key : "default");
+        json_t *key = keyword_of(job->default_key != nullptr ? job->default_key : "default");
         dr_json_put(&task, "keys", list_first_keys(v, key, unseen));
         dr_json_put(&task, "default_key", key);
     }
@@ -229,7 +229,7 @@ static json_t *list_aliases(const struct surveyor *v)
             dr_json_push(&list, json_string(alias));
         }
     }
-    if (v->job->alias != NULL && json_object_get(v->aliases, v->job->alias) == NULL) {
+    if (v->job->alias != nullptr && json_object_get(v->aliases, v->job->alias) == nullptr) {
         dr_json_push(&list, json_string(v->job->alias));
     }
     return list;
@@ -250,12 +250,12 @@ static enum dr_code fill_survey(const struct surveyor *v, struct dr_survey *s, s
     if (has_idf(v)) {
         dr_json_put(&extra, "has_idf", json_true());
     }
-    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
+    DR_AUTO(free) char *text = extra == nullptr ? nullptr : dr_json_text(extra);
     s->database = DR_QDRANT_DATABASE;
     s->node_count = 2;
     s->node = dr_arena_memdup(s->arena, v->name, sizeof v->name);
-    s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    return s->extra == NULL ? dr_fail_text(err) : DR_OK;
+    s->extra = text == nullptr ? nullptr : dr_arena_strdup(s->arena, text);
+    return s->extra == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code find_collection(struct surveyor *v, struct dr_err *err)
@@ -263,7 +263,7 @@ static enum dr_code find_collection(struct surveyor *v, struct dr_err *err)
     DR_TRY(dr_qdrant_open(v->request->store_url, &v->client, err));
     DR_TRY(reshard_list_aliases(v->client, &v->aliases, err));
     const char *target = dr_json_get_text(v->aliases, v->job->collection);
-    const char *old = dr_arena_strdup(v->arena, target != NULL ? target : v->job->collection);
+    const char *old = dr_arena_strdup(v->arena, target != nullptr ? target : v->job->collection);
     v->name[RESHARD_OLD] = old;
     DR_TRY(dr_request_check_name("the collection", old, err));
     return dr_qdrant_describe(v->client, old, &v->old, err);
@@ -273,7 +273,7 @@ static enum dr_code look(struct surveyor *v, struct dr_err *err)
 {
     DR_TRY(find_collection(v, err));
     const char *lossy = dr_qdrant_lossy_datatype(v->old.params);
-    if (lossy != NULL) {
+    if (lossy != nullptr) {
         return dr_fail(
             err, DR_REFUSED,
             "%s has %s vectors, which may change when they are read and written again; "
@@ -283,7 +283,7 @@ static enum dr_code look(struct surveyor *v, struct dr_err *err)
     DR_TRY(check_alias(v, err));
     DR_TRY(choose_new_name(v, err));
     DR_TRY(check_cluster(v, err));
-    return v->job->field != NULL ? check_tenants(v, err) : DR_OK;
+    return v->job->field != nullptr ? check_tenants(v, err) : DR_OK;
 }
 
 enum dr_code reshard_survey(const struct dr_request *r, struct dr_store *store,
@@ -299,7 +299,7 @@ enum dr_code reshard_survey(const struct dr_request *r, struct dr_store *store,
     if (rc != DR_OK) {
         dr_survey_destroy(s);
     }
-    *out = rc == DR_OK ? s : NULL;
+    *out = rc == DR_OK ? s : nullptr;
     json_decref(v.aliases);
     dr_set_fini(&v.tenants);
     dr_qdrant_collection_fini(&v.old);

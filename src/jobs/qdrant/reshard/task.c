@@ -43,17 +43,18 @@ static bool is_unsigned(struct dr_json_span value)
 
 struct dr_json_span reshard_tenant_of(const char *field, struct dr_json_span point)
 {
-    const struct dr_json_span none = {0};
+    const struct dr_json_span none = {};
     struct dr_json_span value = find_field(dr_json_scan_member(point, "payload"), field);
     /* Qdrant's filters treat a list of one value like that value. */
-    if (value.at != NULL && value.at[0] == '[') {
+    if (value.at != nullptr && value.at[0] == '[') {
         struct dr_json_span list = value, second;
-        if (!dr_json_scan_next(&list, NULL, &value) || dr_json_scan_next(&list, NULL, &second)) {
+        if (!dr_json_scan_next(&list, nullptr, &value) ||
+            dr_json_scan_next(&list, nullptr, &second)) {
             return none;
         }
     }
-    return value.at != NULL && (value.at[0] == '"' ? value.len > 2 : is_unsigned(value)) ? value
-                                                                                         : none;
+    return value.at != nullptr && (value.at[0] == '"' ? value.len > 2 : is_unsigned(value)) ? value
+                                                                                            : none;
 }
 
 /* Names have no control characters, so Qdrant escapes only quotes and backslashes in them. */
@@ -75,13 +76,13 @@ static bool is_named(struct dr_json_span key, const char *name)
 
 struct dr_json_span reshard_key_of(const struct reshard_task *t, struct dr_json_span point)
 {
-    if (t->default_key == NULL) {
+    if (t->default_key == nullptr) {
         return dr_json_scan_member(point, "shard_key");
     }
     const struct dr_json_span tenant =
-        t->field == NULL ? reshard_span(NULL) : reshard_tenant_of(t->field, point);
-    bool has_key = tenant.at != NULL && t->dedicated == NULL;
-    for (size_t i = 0; tenant.at != NULL && !has_key && i < json_array_size(t->dedicated); i++) {
+        t->field == nullptr ? reshard_span(nullptr) : reshard_tenant_of(t->field, point);
+    bool has_key = tenant.at != nullptr && t->dedicated == nullptr;
+    for (size_t i = 0; tenant.at != nullptr && !has_key && i < json_array_size(t->dedicated); i++) {
         has_key = is_named(tenant, json_string_value(json_array_get(t->dedicated, i)));
     }
     return has_key ? tenant : reshard_span(t->default_key);

@@ -22,12 +22,12 @@ static const struct dr_option options[] = {
      .safe_edit = DR_EDIT_MORE_ITEMS},
     {"keys-from", "FILE", "the keys in this file, one a line; - for standard input",
      .type = DR_OPT_TEXT},
-    {"all-keys", NULL, "choose from all keys of the database", DR_OPT_FLAG, .key = "all_keys",
+    {"all-keys", nullptr, "choose from all keys of the database", DR_OPT_FLAG, .key = "all_keys",
      .shown = 1, .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF},
     {"type", "TYPE", "only string, list, set, zset, hash or stream; may be repeated", DR_OPT_TEXT,
      .key = "types", .is_many = true, .shown = 2, .traits = DR_KEY_SELECTS,
      .safe_edit = DR_EDIT_FEWER_ITEMS},
-    {"no-ttl", NULL, "only keys without an expiry", DR_OPT_FLAG, .key = "no_ttl", .shown = 2,
+    {"no-ttl", nullptr, "only keys without an expiry", DR_OPT_FLAG, .key = "no_ttl", .shown = 2,
      .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_TURN_ON},
     {"idle", "DURATION", "only keys that nobody has used for this long, such as 30d",
      DR_OPT_DURATION, .key = "idle", .shown = 2, .traits = DR_KEY_SELECTS,
@@ -39,25 +39,25 @@ static const struct dr_option options[] = {
      .shown = 3, .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_LONGER},
     {"spread", "DURATION", "spread the expiries over this time (default: a tenth of --expire)",
      DR_OPT_DURATION, .key = "spread", .traits = DR_KEY_SELECTS},
-    {"whole-collection", NULL, "allow a selection that matches every key", DR_OPT_FLAG,
+    {"whole-collection", nullptr, "allow a selection that matches every key", DR_OPT_FLAG,
      .key = "whole_collection", .shown_as = "allow-all"},
     DR_OPTIONS_ERASE,
-    {0},
+    {},
 };
 
 /* The keys that no option names. */
 static const struct dr_option other_keys[] = {
     {.key = "keys", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_FEWER_ITEMS},
     {.key = "listed_keys", .shown = 1},
-    {0},
+    {},
 };
 
 /* A line that is not UTF-8 is quoted, since a job is JSON. */
 static json_t *key_json(const char *line, size_t bytes)
 {
-    DR_AUTO(str) struct dr_str quoted = {0};
+    DR_AUTO(str) struct dr_str quoted = {};
     json_t *key = json_stringn(line, bytes);
-    if (key == NULL) {
+    if (key == nullptr) {
         dr_redis_name_add_quoted(line, bytes, &quoted);
         key = json_string(quoted.data);
     }
@@ -84,7 +84,7 @@ static enum dr_code add_lines(const char *name, const char *text, json_t *keys, 
 
 static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     json_t *keys = json_array();
     DR_TRY(dr_json_set(job, "keys", keys, err));
     DR_TRY(dr_draft_load_list(path, &text, err));
@@ -94,15 +94,15 @@ static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     const char *path = dr_json_get_text(d->given, "keys-from");
-    const bool is_expiring = json_object_get(d->job, "expire") != NULL;
-    if (!is_expiring && json_object_get(d->job, "spread") != NULL) {
+    const bool is_expiring = json_object_get(d->job, "expire") != nullptr;
+    if (!is_expiring && json_object_get(d->job, "spread") != nullptr) {
         return dr_fail(err, DR_USAGE, "--spread needs --expire");
     }
     if (is_expiring) {
         DR_TRY(dr_json_set(d->job, "kind", json_string(dr_redis_expire_kind.name), err));
     }
     DR_TRY(dr_redis_join_urls(d, err));
-    return path != NULL ? load_keys(path, d->job, err) : DR_OK;
+    return path != nullptr ? load_keys(path, d->job, err) : DR_OK;
 }
 
 static const struct dr_form form = {

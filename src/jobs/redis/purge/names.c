@@ -14,9 +14,9 @@ static char read_escape(const char **at)
     const char *letter = strchr(letters, *c);
     if (*c == 'x' && isxdigit((unsigned char)c[1]) && isxdigit((unsigned char)c[2])) {
         *at += 2;
-        return (char)strtol((const char[]){c[1], c[2], '\0'}, NULL, 16);
+        return (char)strtol((const char[]){c[1], c[2], '\0'}, nullptr, 16);
     }
-    return letter != NULL ? "\n\r\t\b\a"[letter - letters] : *c;
+    return letter != nullptr ? "\n\r\t\b\a"[letter - letters] : *c;
 }
 
 enum dr_code dr_redis_name_parse(const char *text, struct dr_arena *a, struct dr_redis_name *out,
@@ -81,19 +81,19 @@ static const char *match_one(const char *at, const char *end, char c)
     bool is_in = false;
     if (*at == '[') {
         at = match_class(at + 1, end, c, &is_in);
-        return is_in ? at : NULL;
+        return is_in ? at : nullptr;
     }
     if (*at == '\\' && end - at >= 2) {
-        return at[1] == c ? at + 2 : NULL;
+        return at[1] == c ? at + 2 : nullptr;
     }
-    return *at == '?' || *at == c ? at + 1 : NULL;
+    return *at == '?' || *at == c ? at + 1 : nullptr;
 }
 
 bool dr_redis_pattern_matches(struct dr_redis_name pattern, const char *key, size_t bytes)
 {
     const char *at = pattern.data;
     const char *const end = at + pattern.bytes;
-    const char *after_star = NULL;
+    const char *after_star = nullptr;
     size_t resume = 0;
     for (size_t i = 0; i < bytes;) {
         if (at < end && *at == '*') {
@@ -104,12 +104,12 @@ bool dr_redis_pattern_matches(struct dr_redis_name pattern, const char *key, siz
             }
             continue;
         }
-        at = at < end ? match_one(at, end, key[i]) : NULL;
-        if (at == NULL && after_star == NULL) {
+        at = at < end ? match_one(at, end, key[i]) : nullptr;
+        if (at == nullptr && after_star == nullptr) {
             return false;
         }
-        i = at != NULL ? i + 1 : ++resume;
-        at = at != NULL ? at : after_star;
+        i = at != nullptr ? i + 1 : ++resume;
+        at = at != nullptr ? at : after_star;
     }
     while (at < end && *at == '*') {
         at++;

@@ -87,7 +87,7 @@ struct dr_redis_patterns *dr_redis_patterns_index(const struct dr_redis_name *pa
 static bool matches_under(const struct dr_redis_patterns *p, uint64_t hash, const char *key,
                           size_t bytes)
 {
-    for (const struct entry *e = p->slot[hash % p->slot_count]; e != NULL; e = e->next) {
+    for (const struct entry *e = p->slot[hash % p->slot_count]; e != nullptr; e = e->next) {
         if (e->hash == hash && dr_redis_pattern_matches(e->pattern, key, bytes)) {
             return true;
         }

@@ -60,8 +60,8 @@ static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
     const bool is_listed = slice->count > 0;
     DR_AUTO(json)
     json_t *spec =
-        is_listed ? dr_redis_purge_spec(s->request, slice->first, slice->count, 1) : NULL;
-    DR_AUTO(free) char *text = spec == NULL ? NULL : dr_json_text(spec);
+        is_listed ? dr_redis_purge_spec(s->request, slice->first, slice->count, 1) : nullptr;
+    DR_AUTO(free) char *text = spec == nullptr ? nullptr : dr_json_text(spec);
     const struct dr_range range = {.node = slice->server->node,
                                    .collection = s->part.collection,
                                    .access = is_listed ? DR_BY_KEYS : DR_BY_SCAN,
@@ -82,7 +82,7 @@ static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
                                           : slice->server->rows;
     }
     dr_walk_print_query(step, &range, texts);
-    texts->has_failed |= is_listed && text == NULL;
+    texts->has_failed |= is_listed && text == nullptr;
 }
 
 static enum dr_code choose_slices(struct dr_plan *p, struct steps *s, struct dr_err *err)
@@ -103,7 +103,7 @@ static enum dr_code choose_slices(struct dr_plan *p, struct steps *s, struct dr_
     s->part.why =
         dr_plan_text(p, "reads the names of %s keys", dr_plan_count_text(p, c->rows_total));
     for (uint64_t i = 0; i < c->chunk_count; i++) {
-        add_slice(p, s, (struct slice){.server = &c->chunk[i], .is_exact = s->counted != NULL});
+        add_slice(p, s, (struct slice){.server = &c->chunk[i], .is_exact = s->counted != nullptr});
     }
     return DR_OK;
 }
@@ -140,7 +140,7 @@ enum dr_code dr_redis_purge_plan(struct dr_plan *p, struct dr_err *err)
         dr_json_get_flag(census, "exact") && (!d->is_listed || asked == d->listed_count);
     struct steps *s = dr_plan_alloc(p, sizeof *s);
     *s = (struct steps){.request = p->request,
-                        .counted = is_exact ? json_object_get(census, "by_server") : NULL};
+                        .counted = is_exact ? json_object_get(census, "by_server") : nullptr};
     dr_plan_add_part(p, c, &s->part);
     DR_TRY(dr_plan_guard_collection(p, c, err));
     DR_TRY(choose_slices(p, s, err));

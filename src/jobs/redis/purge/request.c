@@ -28,7 +28,7 @@ static bool is_expiring(const struct dr_request *r)
 /* A missing list is "no such condition", so an empty one or an empty entry is never accepted. */
 static enum dr_code check_list(struct dr_jr *jr, const char *key, size_t count_max)
 {
-    const json_t *list = NULL;
+    const json_t *list = nullptr;
     if (!dr_jr_array(jr, key, false, count_max, &list)) {
         return jr->rc;
     }
@@ -49,7 +49,8 @@ static enum dr_code check_types(struct dr_jr *jr)
     const json_t *types = json_object_get(jr->object, "types");
     for (size_t i = 0; i < json_array_size(types); i++) {
         const char *type = json_string_value(json_array_get(types, i));
-        if (strchr(type, ' ') != NULL || !dr_is_listed(type, "string list set zset hash stream")) {
+        if (strchr(type, ' ') != nullptr ||
+            !dr_is_listed(type, "string list set zset hash stream")) {
             return dr_fail(jr->err, DR_INPUT,
                            "%s.types: \"%.40s\" is not string, list, set, zset, hash or stream",
                            jr->path, type);
@@ -98,7 +99,7 @@ static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_e
 {
     const struct dr_redis_purge *d = r->details;
     DR_TRY(dr_age_read(jr, r, DR_AGE_MAYBE_COLUMN | DR_AGE_PLAIN_TYPES, err));
-    if (r->age == NULL) {
+    if (r->age == nullptr) {
         return DR_OK;
     }
     r->age->type = r->age->type == DR_TIME_DATE ? DR_TIME_TEXT : r->age->type;
@@ -159,10 +160,10 @@ static enum dr_code read_listed(struct dr_request *r, const json_t *keys,
 static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_redis_purge *d = r->details;
-    struct dr_key_selection patterns = {0};
+    struct dr_key_selection patterns = {};
     uint64_t count = 0;
     const json_t *keys = json_object_get(jr->object, "keys");
-    d->has_list = keys != NULL;
+    d->has_list = keys != nullptr;
     d->is_listed =
         dr_jr_u64(jr, "listed_keys", false, 0, DR_REDIS_LISTED_MAX, &count) || d->has_list;
     enum dr_code rc = dr_redis_purge_select(r->json, &patterns, err);
@@ -172,7 +173,7 @@ static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struc
     if (rc == DR_OK && d->has_list) {
         rc = dr_json_set(r->json, "listed_keys", json_integer((json_int_t)d->listed_count), err);
     }
-    if (patterns.destroy != NULL) {
+    if (patterns.destroy != nullptr) {
         patterns.destroy(patterns.state);
     }
     return rc;
@@ -181,7 +182,7 @@ static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struc
 enum dr_code dr_redis_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_redis_purge *d = r->details;
-    const json_t *planned = NULL; /* what `resolve` has added */
+    const json_t *planned = nullptr; /* what `resolve` has added */
     (void)dr_jr_object(jr, "planned_on", false, &planned);
     (void)dr_jr_object(jr, "planned_expiry", false, &planned);
     (void)dr_jr_object(jr, "planned_age", false, &planned);
@@ -206,7 +207,7 @@ enum dr_code dr_redis_purge_guard(const struct dr_request *r, struct dr_err *err
     if (d->is_listed || d->all_keys) {
         return DR_OK;
     }
-    if (match == NULL) {
+    if (match == nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "no keys are named; give ‹match›, a list of keys, or ‹all_keys›: true");
     }
@@ -234,7 +235,7 @@ json_t *dr_redis_purge_spec(const struct dr_request *r, size_t first, size_t cou
     json_t *keys = json_array();
     for (size_t i = 0; i < sizeof needed / sizeof needed[0]; i++) {
         json_t *value = json_object_get(r->json, needed[i]);
-        if (value != NULL) {
+        if (value != nullptr) {
             dr_json_put(&spec, needed[i], json_incref(value));
         }
     }
@@ -277,11 +278,12 @@ enum dr_code dr_redis_purge_survey(const struct dr_request *r, struct dr_store *
     if (is_expiring(r)) {
         dr_json_put(&spec, "planned_expiry", planned_expiry(d, r->planned_at));
     }
-    if (r->age != NULL) {
+    if (r->age != nullptr) {
         dr_json_put(&spec, "planned_age", planned_age(r->planned_at));
     }
-    DR_AUTO(free) char *text = spec == NULL ? NULL : dr_json_text(spec);
-    return text == NULL ? dr_fail_text(err) : dr_store_survey_with(store, text, &options, out, err);
+    DR_AUTO(free) char *text = spec == nullptr ? nullptr : dr_json_text(spec);
+    return text == nullptr ? dr_fail_text(err)
+                           : dr_store_survey_with(store, text, &options, out, err);
 }
 
 static enum dr_code resolve_age(struct dr_request *r, const json_t *found, struct dr_err *err)
@@ -299,7 +301,7 @@ static enum dr_code resolve_age(struct dr_request *r, const json_t *found, struc
     if (dr_json_get_flag(found, "lacks_times")) {
         dr_warn(r->warnings, dr_warning_of_missing_field(r),
                 "no key that was read has a time in %s; check the name%s",
-                age->column != NULL ? age->column : "its value",
+                age->column != nullptr ? age->column : "its value",
                 r->earlier_items > 0 ? "" : dr_json_get_string(found, "fields"));
     }
     return DR_OK;
@@ -310,7 +312,7 @@ enum dr_code dr_redis_purge_resolve(struct dr_request *r, const struct dr_survey
                                     struct dr_err *err)
 {
     const struct dr_redis_purge *d = r->details;
-    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = nullptr;
     r->may_select_all = true; /* a database often holds one kind of key */
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     const json_int_t now_ms = dr_json_get_integer(json_object_get(extra, "census"), "now_ms");
@@ -319,7 +321,7 @@ enum dr_code dr_redis_purge_resolve(struct dr_request *r, const struct dr_survey
     if (is_expiring(r)) {
         DR_TRY(dr_json_set(r->json, "planned_expiry", planned_expiry(d, now_ms), err));
     }
-    if (r->age != NULL) {
+    if (r->age != nullptr) {
         DR_TRY(resolve_age(r, json_object_get(json_object_get(extra, "census"), "age"), err));
     }
     return DR_OK;

@@ -9,11 +9,11 @@ enum { TEXT_BYTES = 40 };
 static void add_list(struct dr_plan *p, const char *label, const char *key)
 {
     const json_t *list = json_object_get(p->request->json, key);
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (size_t i = 0; i < json_array_size(list); i++) {
         dr_str_addf(&text, "%s%s", i > 0 ? " or " : "", json_string_value(json_array_get(list, i)));
     }
-    if (list != NULL) {
+    if (list != nullptr) {
         dr_plan_add_scope(p, label, "%s", dr_plan_take_text(p, &text));
     }
 }
@@ -27,7 +27,7 @@ static void add_conditions(struct dr_plan *p)
     char text[2][TEXT_BYTES];
     if (d->is_listed) {
         dr_plan_add_scope(p, "listed", "%s keys", dr_plan_count_text(p, d->listed_count));
-    } else if (json_object_get(job, "match") == NULL) {
+    } else if (json_object_get(job, "match") == nullptr) {
         dr_plan_add_scope(p, "match", "every key of the database");
     }
     add_list(p, "match", "match");
@@ -44,7 +44,7 @@ static void add_conditions(struct dr_plan *p)
             p, "size", "more than %s of memory",
             dr_human_bytes(dr_json_get_count(job, "larger_than"), text[0], TEXT_BYTES));
     }
-    if (expiry != NULL) {
+    if (expiry != nullptr) {
         dr_plan_add_scope(p, "expiry", "between %s and %s; keys that expire by then keep theirs",
                           dr_wall_text(from, text[0], TEXT_BYTES),
                           dr_wall_text(from + (dr_wall_ms)d->spread_ms, text[1], TEXT_BYTES));
@@ -67,7 +67,7 @@ static void add_top(const json_t *list, const char *head, struct dr_str *out)
     char number[TEXT_BYTES];
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *entry = json_array_get(list, i);
-        const bool is_key = json_object_get(entry, "key") != NULL;
+        const bool is_key = json_object_get(entry, "key") != nullptr;
         dr_str_add(out, i == 0 ? head : "");
         dr_str_addf(out, "  %12s  %s\n",
                     is_key
@@ -87,7 +87,7 @@ static void add_census(struct dr_plan *p)
     const uint64_t keys = (uint64_t)((double)dr_json_get_count(census, "keys") * factor);
     const uint64_t bytes = (uint64_t)((double)dr_json_get_count(census, "bytes") * factor);
     const double share = json_number_value(json_object_get(census, "share")) / factor;
-    struct dr_str about = {0};
+    struct dr_str about = {};
     char memory[TEXT_BYTES];
     (void)dr_human_bytes(bytes, memory, sizeof memory);
     if (p->is_upper_bound) {
@@ -105,7 +105,7 @@ static void add_census(struct dr_plan *p)
     add_top(json_object_get(p->facts, "largest"), "\nlargest keys:\n", &about);
     add_top(json_object_get(p->facts, "prefixes"), "\ncommonest prefixes:\n", &about);
     p->about = dr_plan_take_text(p, &about);
-    p->has_failed = p->has_failed || p->facts == NULL;
+    p->has_failed = p->has_failed || p->facts == nullptr;
 }
 
 void dr_redis_purge_add_scope(struct dr_plan *p)

@@ -24,9 +24,9 @@ static enum dr_code read_names(const json_t *job, const char *key, struct dr_are
     *out = (struct names){dr_arena_alloc(a, (json_array_size(list) + 1) * sizeof *out->at), 0};
     for (; out->count < json_array_size(list); out->count++) {
         const char *text = json_string_value(json_array_get(list, out->count));
-        const enum dr_code rc = text == NULL ? dr_fail(err, DR_INPUT, "a string is needed")
-                                             : dr_redis_name_parse(dr_arena_strdup(a, text), a,
-                                                                   &out->at[out->count], err);
+        const enum dr_code rc = text == nullptr ? dr_fail(err, DR_INPUT, "a string is needed")
+                                                : dr_redis_name_parse(dr_arena_strdup(a, text), a,
+                                                                      &out->at[out->count], err);
         if (rc == DR_INPUT) {
             dr_wrap(err, "‹%s›, entry %zu", key, out->count + 1);
         }
@@ -52,14 +52,15 @@ static bool is_temporary(const char *key, size_t bytes)
     static const struct dr_redis_name patterns[] = {
         {"*:drover-trash-*", 16}, {"*:drover-aside-*", 16}, {"*:drover-restore-*", 18}};
     const struct names list = {(struct dr_redis_name *)patterns, 3};
-    return memmem(key, bytes, marker, sizeof marker - 1) != NULL && matches_any(&list, key, bytes);
+    return memmem(key, bytes, marker, sizeof marker - 1) != nullptr &&
+           matches_any(&list, key, bytes);
 }
 
 static bool has_key(const void *state, const char *key, size_t bytes)
 {
     const struct selection *s = state;
-    return (s->index != NULL ? dr_redis_patterns_match(s->index, key, bytes)
-                             : s->match.count == 0 || matches_any(&s->match, key, bytes)) &&
+    return (s->index != nullptr ? dr_redis_patterns_match(s->index, key, bytes)
+                                : s->match.count == 0 || matches_any(&s->match, key, bytes)) &&
            !matches_any(&s->except, key, bytes) && !is_temporary(key, bytes);
 }
 
@@ -136,7 +137,7 @@ enum dr_code dr_redis_purge_select(const json_t *job, struct dr_key_selection *o
     enum dr_code rc = read_selection(job, s, out, err);
     if (rc != DR_OK) {
         dr_arena_destroy(arena);
-        *out = (struct dr_key_selection){0};
+        *out = (struct dr_key_selection){};
     }
     return rc;
 }

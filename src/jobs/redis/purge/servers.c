@@ -15,21 +15,21 @@ enum { DATABASE_MAX = 65535 };
 static enum dr_code join_urls(const json_t *urls, struct dr_str *out, struct dr_err *err)
 {
     const char *first = json_string_value(json_array_get(urls, 0));
-    const char *hosts = first == NULL ? NULL : strstr(first, "://");
+    const char *hosts = first == nullptr ? nullptr : strstr(first, "://");
     const char *text;
     if (dr_named_is_name(first) && json_array_size(urls) == 1) {
         dr_str_add(out, first);
         return DR_OK;
     }
-    if (hosts == NULL) {
+    if (hosts == nullptr) {
         return dr_fail(err, DR_USAGE,
                        "--url: URLs like redis://host:6379, or one store's name, are needed");
     }
     const char *at = strchr(hosts + 3, '@');
-    size_t head = (size_t)((at != NULL ? at + 1 : hosts + 3) - first);
+    size_t head = (size_t)((at != nullptr ? at + 1 : hosts + 3) - first);
     size_t body = strcspn(first + head, "/?");
     dr_str_addn(out, first, head + body);
-    for (uint32_t n = 1; (text = json_string_value(json_array_get(urls, n))) != NULL; n++) {
+    for (uint32_t n = 1; (text = json_string_value(json_array_get(urls, n))) != nullptr; n++) {
         size_t own = strlen(text) > head ? strcspn(text + head, "/?") : 0;
         if (own == 0 || strncmp(text, first, head) != 0 ||
             strcmp(text + head + own, first + head + body) != 0) {
@@ -46,7 +46,7 @@ static enum dr_code join_urls(const json_t *urls, struct dr_str *out, struct dr_
 
 enum dr_code dr_redis_join_urls(struct dr_draft *d, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str url = {0};
+    DR_AUTO(str) struct dr_str url = {};
     DR_TRY(join_urls(json_object_get(d->given, "url"), &url, err));
     return dr_json_set(d->job, "store", json_string(dr_str_text(&url)), err);
 }
@@ -56,7 +56,7 @@ enum dr_code dr_redis_read_database(struct dr_jr *jr, struct dr_request *r, stru
     uint64_t number = 0;
     const struct dr_url url = dr_url_split(r->store_url, false);
     const char *engine = dr_url_engine(r->store_url);
-    if (engine == NULL || strcmp(engine, "redis") != 0 || url.hosts.at == NULL) {
+    if (engine == nullptr || strcmp(engine, "redis") != 0 || url.hosts.at == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "%s.store: this kind needs a redis:// URL (rediss:// for TLS)", jr->path);
     }
@@ -64,7 +64,7 @@ enum dr_code dr_redis_read_database(struct dr_jr *jr, struct dr_request *r, stru
     struct dr_url_part path = dr_url_next(&query, '?');
     char digits[24] = "";
     (void)dr_url_next(&path, '/');
-    while (query.at != NULL) {
+    while (query.at != nullptr) {
         struct dr_url_part value = dr_url_next(&query, '&');
         path = dr_url_part_is(dr_url_next(&value, '='), "db") ? value : path;
     }
@@ -127,6 +127,6 @@ void dr_redis_warn_of_servers(struct dr_plan *p, struct dr_plan_part *part)
         const char *node = json_string_value(json_array_get(down, i));
         dr_warn(part->warnings, DR_WARN_WILL_WAIT,
                 "%s does not answer: its steps wait, the others go on",
-                node == NULL ? "a server" : node);
+                node == nullptr ? "a server" : node);
     }
 }

@@ -35,12 +35,12 @@ static enum dr_code read_period(const json_t *job, const char *path, struct dr_k
 {
     const json_t *from = json_object_get(job, "from");
     const json_t *to = json_object_get(job, "to");
-    if (from == NULL && to == NULL) {
+    if (from == nullptr && to == nullptr) {
         return DR_OK;
     }
-    if (from == NULL || to == NULL) {
+    if (from == nullptr || to == nullptr) {
         return dr_fail(err, DR_INPUT, "%s.%s: missing; a period needs ‹from› and ‹to›", path,
-                       from == NULL ? "from" : "to");
+                       from == nullptr ? "from" : "to");
     }
     DR_TRY(read_moment(from, path, "from", &s->from, err));
     DR_TRY(read_moment(to, path, "to", &s->to, err));
@@ -75,7 +75,7 @@ static enum dr_code read_lists(const json_t *job, const char *path, struct dr_ke
     s->list_count = LIST_OF_LAYOUT;
     bool is_marked = false;
     (void)dr_jr_bool(&r, "marked", false, &is_marked);
-    s->takes_all_services = !is_marked && json_object_get(job, "services") == NULL &&
+    s->takes_all_services = !is_marked && json_object_get(job, "services") == nullptr &&
                             dr_json_get_flag(job, "zero_values");
     if (r.rc == DR_OK && s->list[LIST_SERVICE].count == 0 && !is_marked && !s->takes_all_services) {
         r.rc = dr_fail(err, DR_INPUT,
@@ -89,14 +89,14 @@ static enum dr_code read_lists(const json_t *job, const char *path, struct dr_ke
 static enum dr_code check_excluded(const struct dr_keyseq *s, const struct keyseq_segment *g,
                                    const char *path, struct dr_err *err)
 {
-    const struct keyseq_list *l = g->list < 0 ? NULL : &s->list[g->list];
-    for (uint32_t i = 0; i < (l == NULL ? 1 : l->count); i++) {
+    const struct keyseq_list *l = g->list < 0 ? nullptr : &s->list[g->list];
+    for (uint32_t i = 0; i < (l == nullptr ? 1 : l->count); i++) {
         char text[DR_KEYSEQ_KEY_BYTES_MAX];
         (void)snprintf(text, sizeof text, "%.*s%s%.*s", (int)g->head_bytes, g->head,
-                       l == NULL ? "" : dr_set_key(&l->values, i, NULL), (int)g->tail_bytes,
+                       l == nullptr ? "" : dr_set_key(&l->values, i, nullptr), (int)g->tail_bytes,
                        g->tail);
         const char *exclude = dr_keyseq_find_exclude(s, text);
-        if (exclude != NULL) {
+        if (exclude != nullptr) {
             return dr_fail(err, DR_INPUT,
                            "%s: keys with \"%.128s\" are excluded by the layout's \"%s\"", path,
                            text, exclude);
@@ -160,7 +160,7 @@ static void count_keys(struct dr_keyseq *s)
 static void add_escaped(struct dr_str *out, const char *text, size_t bytes)
 {
     for (size_t i = 0; i < bytes; i++) {
-        if (text[i] != '\0' && strchr("*?[]^\\", text[i]) != NULL) {
+        if (text[i] != '\0' && strchr("*?[]^\\", text[i]) != nullptr) {
             dr_str_addc(out, '\\');
         }
         dr_str_addc(out, text[i]);
@@ -177,7 +177,7 @@ static void add_pattern(const struct dr_keyseq *s, uint32_t service, struct dr_s
         dr_str_add(out, i > 0 ? "/" : "");
         add_escaped(out, g->head, g->head_bytes);
         if (g->list == LIST_SERVICE) {
-            const char *name = dr_set_key(&l->values, service, NULL);
+            const char *name = dr_set_key(&l->values, service, nullptr);
             add_escaped(out, name, strlen(name));
             add_escaped(out, g->tail, g->tail_bytes);
             break;
@@ -189,7 +189,7 @@ static void add_pattern(const struct dr_keyseq *s, uint32_t service, struct dr_s
 static void make_patterns(struct dr_keyseq *s)
 {
     const uint32_t count = s->list[LIST_SERVICE].count;
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     add_escaped(&text, s->prefix, s->prefix_bytes);
     dr_str_addc(&text, '*');
     s->pattern_all = dr_arena_strdup(s->arena, dr_str_text(&text));
@@ -211,7 +211,7 @@ static enum dr_code fill_sequence(const json_t *job, const char *path, struct dr
     (void)snprintf(where, sizeof where, "%.400s.layout", path);
     DR_TRY(read_lists(job, path, s, err));
     DR_TRY(read_period(job, path, s, err));
-    if (layout != NULL && !json_is_object(layout)) {
+    if (layout != nullptr && !json_is_object(layout)) {
         return dr_fail(err, DR_INPUT, "%s: expected an object", where);
     }
     DR_TRY(dr_keyseq_read_layout(layout, where, s, err));
@@ -227,7 +227,7 @@ static enum dr_code fill_sequence(const json_t *job, const char *path, struct dr
 enum dr_code dr_keyseq_create(const json_t *job, const char *path, struct dr_keyseq **out,
                               struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_keyseq *s = dr_calloc(1, sizeof *s);
     s->arena = dr_arena_create(ARENA_BLOCK_BYTES);
     enum dr_code rc = fill_sequence(job, path, s, err);
@@ -241,7 +241,7 @@ enum dr_code dr_keyseq_create(const json_t *job, const char *path, struct dr_key
 
 void dr_keyseq_destroy(struct dr_keyseq *s)
 {
-    if (s == NULL) {
+    if (s == nullptr) {
         return;
     }
     for (size_t i = 0; i < KEYSEQ_LISTS_MAX; i++) {
@@ -268,8 +268,8 @@ uint32_t dr_keyseq_service_count(const struct dr_keyseq *s)
 
 const char *dr_keyseq_service(const struct dr_keyseq *s, uint32_t i)
 {
-    return i < s->list[LIST_SERVICE].count ? dr_set_key(&s->list[LIST_SERVICE].values, i, NULL)
-                                           : NULL;
+    return i < s->list[LIST_SERVICE].count ? dr_set_key(&s->list[LIST_SERVICE].values, i, nullptr)
+                                           : nullptr;
 }
 
 const char *dr_keyseq_pattern(const struct dr_keyseq *s, uint32_t i)
@@ -277,7 +277,7 @@ const char *dr_keyseq_pattern(const struct dr_keyseq *s, uint32_t i)
     if (i == UINT32_MAX) {
         return s->pattern_all;
     }
-    return i < s->list[LIST_SERVICE].count ? s->pattern[i] : NULL;
+    return i < s->list[LIST_SERVICE].count ? s->pattern[i] : nullptr;
 }
 
 const char *dr_keyseq_marked_set(const struct dr_keyseq *s)
@@ -301,7 +301,7 @@ static bool generate_keys(const void *seq, uint64_t offset, struct dr_arena *a,
                           struct dr_item *items, size_t *count)
 {
     struct dr_keyseq_at at;
-    const char *key = NULL;
+    const char *key = nullptr;
     size_t bytes = 0;
     size_t made = 0;
     dr_keyseq_seek(&at, seq, offset);
@@ -320,7 +320,7 @@ static void destroy_selection(void *seq)
 
 static enum dr_code select_keys(const json_t *job, struct dr_key_selection *out, struct dr_err *err)
 {
-    struct dr_keyseq *seq = NULL;
+    struct dr_keyseq *seq = nullptr;
     DR_TRY(dr_keyseq_create(job, "job", &seq, err));
     *out = (struct dr_key_selection){
         .state = seq,

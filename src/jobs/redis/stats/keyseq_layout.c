@@ -52,7 +52,7 @@ static enum dr_code read_values(const json_t *values, const char *path, struct d
     (void)snprintf(where, sizeof where, "%.400s.values", path);
     dr_jr_init(&r, values, where, err);
     json_t *object = (json_t *)values; /* iterating does not change it */
-    for (void *at = json_object_iter(object); r.rc == DR_OK && at != NULL;
+    for (void *at = json_object_iter(object); r.rc == DR_OK && at != nullptr;
          at = json_object_iter_next(object, at)) {
         const char *name = json_object_iter_key(at);
         if (!is_dim_name(name) || find_list(s, name, strlen(name)) >= 0) {
@@ -80,11 +80,11 @@ static enum dr_code cut_segment(struct dr_keyseq *s, struct keyseq_section *sec,
     struct keyseq_segment *g = &sec->segment[sec->segment_count++];
     const char *dollar = memchr(text, '$', bytes);
     *g = (struct keyseq_segment){.head = text, .tail = "", .list = -1};
-    g->head_bytes = (uint32_t)(dollar == NULL ? bytes : (size_t)(dollar - text));
+    g->head_bytes = (uint32_t)(dollar == nullptr ? bytes : (size_t)(dollar - text));
     if (bytes == 0) {
         return dr_fail(err, DR_INPUT, "%s: nothing between two \"/\"", where);
     }
-    if (dollar == NULL) {
+    if (dollar == nullptr) {
         return DR_OK;
     }
     size_t left = bytes - g->head_bytes - 1;
@@ -100,7 +100,7 @@ static enum dr_code cut_segment(struct dr_keyseq *s, struct keyseq_section *sec,
         return dr_fail(err, DR_INPUT, "%s: \"$%.*s\" is not a dimension", where, (int)length,
                        dollar + 1);
     }
-    if (memchr(g->tail, '$', g->tail_bytes) != NULL) {
+    if (memchr(g->tail, '$', g->tail_bytes) != nullptr) {
         return dr_fail(err, DR_INPUT, "%s: two dimensions without a \"/\" between them", where);
     }
     for (uint32_t i = 0; i < sec->dim_count; i++) {
@@ -121,16 +121,16 @@ static enum dr_code cut_path(struct dr_keyseq *s, struct keyseq_section *sec, co
                              struct dr_err *err)
 {
     const char *at = sec->path;
-    assert(at != NULL && s->prefix != NULL);
-    while (at != NULL) {
+    assert(at != nullptr && s->prefix != nullptr);
+    while (at != nullptr) {
         const char *slash = strchr(at, '/');
-        size_t bytes = slash == NULL ? strlen(at) : (size_t)(slash - at);
+        size_t bytes = slash == nullptr ? strlen(at) : (size_t)(slash - at);
         if (sec->segment_count == KEYSEQ_SEGMENTS_MAX) {
             return dr_fail(err, DR_INPUT, "%s: at most %d fields are accepted", where,
                            KEYSEQ_SEGMENTS_MAX);
         }
         DR_TRY(cut_segment(s, sec, at, bytes, where, err));
-        at = slash == NULL ? NULL : slash + 1;
+        at = slash == nullptr ? nullptr : slash + 1;
     }
     if (sec->dim_count == 0 || sec->dim[0] != LIST_SERVICE) {
         return dr_fail(err, DR_INPUT, "%s: $service must be the first dimension", where);
@@ -148,7 +148,7 @@ static enum dr_code read_periods(const json_t *periods, struct keyseq_section *s
     for (size_t i = 0; i < json_array_size(periods); i++) {
         const char *name = json_string_value(json_array_get(periods, i));
         enum dr_period p;
-        if (name == NULL || !dr_keyseq_period_parse(name, strlen(name), &p)) {
+        if (name == nullptr || !dr_keyseq_period_parse(name, strlen(name), &p)) {
             return dr_fail(err, DR_INPUT,
                            "%s: known periods are eternity, year, month, week, day and hour",
                            where);
@@ -240,14 +240,14 @@ static bool is_exclude(const char *pattern)
 {
     size_t bytes = strlen(pattern);
     if (bytes < 3 || pattern[0] != '*' || pattern[bytes - 1] != '*' ||
-        memchr(pattern + 1, '*', bytes - 2) != NULL || strpbrk(pattern, "?/") != NULL) {
+        memchr(pattern + 1, '*', bytes - 2) != nullptr || strpbrk(pattern, "?/") != nullptr) {
         return false;
     }
     bytes -= 2;
     const char *text = pattern + 1;
     for (unsigned p = 0; p < KEYSEQ_PERIODS; p++) {
         const char *name = dr_keyseq_period_name((enum dr_period)p);
-        if (strcasestr(name, text) == NULL && !ends_like(name, text, bytes)) {
+        if (strcasestr(name, text) == nullptr && !ends_like(name, text, bytes)) {
             size_t rest = bytes;
             while (rest > 0 && isdigit((unsigned char)text[rest - 1]) != 0) {
                 rest--;
@@ -285,8 +285,8 @@ static enum dr_code read_section(const json_t *j, const char *where, struct dr_k
                                  struct dr_err *err)
 {
     struct keyseq_section *sec = &s->section[s->section_count];
-    const json_t *path = NULL;
-    const json_t *periods = NULL;
+    const json_t *path = nullptr;
+    const json_t *periods = nullptr;
     struct dr_jr r;
     dr_jr_init(&r, j, where, err);
     (void)dr_jr_any(&r, "path", true, &path);
@@ -304,9 +304,9 @@ static enum dr_code read_section(const json_t *j, const char *where, struct dr_k
 static enum dr_code merge_layout(const json_t *layout, uint32_t version, json_t **out,
                                  struct dr_err *err)
 {
-    json_t *all = json_loads(version == 1 ? SHIPPED(NO_YEARS) : SHIPPED(ALL_PERIODS), 0, NULL);
+    json_t *all = json_loads(version == 1 ? SHIPPED(NO_YEARS) : SHIPPED(ALL_PERIODS), 0, nullptr);
     *out = all;
-    if (all == NULL || (layout != NULL && json_object_update(all, (json_t *)layout) != 0)) {
+    if (all == nullptr || (layout != nullptr && json_object_update(all, (json_t *)layout) != 0)) {
         return dr_fail_text(err);
     }
     return DR_OK;
@@ -327,13 +327,13 @@ static enum dr_code read_texts(const json_t *prefix, const json_t *marked, const
 enum dr_code dr_keyseq_read_layout(const json_t *layout, const char *path, struct dr_keyseq *s,
                                    struct dr_err *err)
 {
-    const json_t *sections = NULL;
-    const json_t *values = NULL;
-    const json_t *excludes = NULL;
-    const json_t *prefix = NULL;
-    const json_t *marked = NULL;
-    const json_t *types = NULL;
-    DR_AUTO(json) json_t *all = NULL;
+    const json_t *sections = nullptr;
+    const json_t *values = nullptr;
+    const json_t *excludes = nullptr;
+    const json_t *prefix = nullptr;
+    const json_t *marked = nullptr;
+    const json_t *types = nullptr;
+    DR_AUTO(json) json_t *all = nullptr;
     struct dr_jr r;
     assert(s->list_count == LIST_OF_LAYOUT);
     DR_TRY(merge_layout(layout, s->version, &all, err));

@@ -13,7 +13,7 @@ enum dr_code dr_keyseq_copy_text(const json_t *j, const char *where, struct dr_a
                                  const char **out, struct dr_err *err)
 {
     const char *text = json_string_value(j);
-    if (text == NULL) {
+    if (text == nullptr) {
         return dr_fail(err, DR_INPUT, "%s: expected a string", where);
     }
     const size_t bytes = strlen(text);
@@ -34,11 +34,11 @@ enum dr_code dr_keyseq_copy_text(const json_t *j, const char *where, struct dr_a
 static enum dr_code check_value(const char *value, const char *where, bool is_service,
                                 struct dr_err *err)
 {
-    assert(value != NULL);
-    if (strchr(value, '/') != NULL && strcmp(value, "N/A") != 0) {
+    assert(value != nullptr);
+    if (strchr(value, '/') != nullptr && strcmp(value, "N/A") != 0) {
         return dr_fail(err, DR_INPUT, "%s: a value of a key cannot contain \"/\"", where);
     }
-    if (is_service && strpbrk(value, "{}") != NULL) {
+    if (is_service && strpbrk(value, "{}") != nullptr) {
         return dr_fail(err, DR_INPUT, "%s: the name of a service cannot contain \"{\" or \"}\"",
                        where);
     }
@@ -58,7 +58,7 @@ static bool insert_value(struct keyseq_list *l, const char *text)
 static enum dr_code add_value(struct dr_keyseq *s, struct keyseq_list *l, const json_t *j,
                               const char *where, struct dr_err *err)
 {
-    const char *text = NULL;
+    const char *text = nullptr;
     DR_TRY(dr_keyseq_copy_text(j, where, s->arena, &text, err));
     DR_TRY(check_value(text, where, l == &s->list[LIST_SERVICE], err));
     if (!insert_value(l, text)) {
@@ -69,7 +69,7 @@ static enum dr_code add_value(struct dr_keyseq *s, struct keyseq_list *l, const 
 
 void dr_keyseq_read_list(struct dr_jr *r, const char *key, struct dr_keyseq *s, uint32_t at)
 {
-    const json_t *array = NULL;
+    const json_t *array = nullptr;
     struct keyseq_list *l = &s->list[at];
     assert(at < KEYSEQ_LISTS_MAX && l->count == 0);
     if (!dr_jr_array(r, key, false, DR_KEYSEQ_VALUES_MAX, &array) || json_array_size(array) == 0) {

@@ -23,7 +23,7 @@ const char *dr_keyseq_find_exclude(const struct dr_keyseq *s, const char *text)
             return s->exclude[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The field at `at` up to the next "/", or with the one of "N/A". */
@@ -36,7 +36,7 @@ static size_t measure_field(const struct keyseq_segment *g, const char *at, cons
         return whole;
     }
     const char *slash = memchr(at, '/', (size_t)(end - at));
-    return (size_t)((slash == NULL ? end : slash) - at);
+    return (size_t)((slash == nullptr ? end : slash) - at);
 }
 
 /* Does a value fit its dimension at all? What a layout lists is complete. */
@@ -46,7 +46,7 @@ static bool is_value(const struct dr_keyseq *s, int32_t list, const char *text, 
         return false;
     }
     if (list == LIST_SERVICE) {
-        return memchr(text, '{', bytes) == NULL && memchr(text, '}', bytes) == NULL;
+        return memchr(text, '{', bytes) == nullptr && memchr(text, '}', bytes) == nullptr;
     }
     return list < LIST_OF_LAYOUT || is_absent(text, bytes) ||
            dr_set_has(&s->list[list].values, text, bytes);
@@ -91,7 +91,7 @@ static bool match_period(const struct keyseq_section *sec, const char *text, siz
                          enum dr_period *p_out, int64_t *start_out)
 {
     const char *colon = memchr(text, ':', bytes);
-    size_t name = colon == NULL ? bytes : (size_t)(colon - text);
+    size_t name = colon == nullptr ? bytes : (size_t)(colon - text);
     if (!dr_keyseq_period_parse(text, name, p_out)) {
         return false;
     }
@@ -103,9 +103,10 @@ static bool match_period(const struct keyseq_section *sec, const char *text, siz
         return false;
     }
     if (*p_out == DR_P_ETERNITY) {
-        return colon == NULL;
+        return colon == nullptr;
     }
-    return colon != NULL && dr_keyseq_period_read(*p_out, colon + 1, bytes - name - 1, start_out);
+    return colon != nullptr &&
+           dr_keyseq_period_read(*p_out, colon + 1, bytes - name - 1, start_out);
 }
 
 static bool is_in_period(const struct dr_keyseq *s, enum dr_period p, int64_t start)
@@ -134,13 +135,13 @@ enum dr_key_kind dr_keyseq_classify(const struct dr_keyseq *s, const char *key, 
 {
     char text[DR_KEYSEQ_KEY_BYTES_MAX];
     if (bytes >= sizeof text || bytes < s->prefix_bytes ||
-        memcmp(key, s->prefix, s->prefix_bytes) != 0 || memchr(key, '\0', bytes) != NULL) {
+        memcmp(key, s->prefix, s->prefix_bytes) != 0 || memchr(key, '\0', bytes) != nullptr) {
         return DR_KEY_UNRELATED;
     }
     memcpy(text, key, bytes);
     text[bytes] = '\0';
     const char *slash = strrchr(text, '/');
-    if (slash == NULL || dr_keyseq_find_exclude(s, text) != NULL) {
+    if (slash == nullptr || dr_keyseq_find_exclude(s, text) != nullptr) {
         return DR_KEY_UNRELATED;
     }
     for (uint32_t i = 0; i < s->section_count; i++) {
@@ -180,7 +181,7 @@ static bool has_selected_service(const struct dr_keyseq *s, const char *at, cons
 bool dr_keyseq_is_unclear(const struct dr_keyseq *s, const char *key, size_t bytes)
 {
     const char *slash = memrchr(key, '/', bytes);
-    if (slash == NULL || !has_selected_service(s, key, slash)) {
+    if (slash == nullptr || !has_selected_service(s, key, slash)) {
         return false;
     }
     for (uint32_t i = 0; i < s->section_count; i++) {

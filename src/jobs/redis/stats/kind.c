@@ -24,12 +24,12 @@ static const struct dr_option options[] = {
      DR_OPT_TEXT, .key = "from", .shown = 2, .traits = DR_KEY_SELECTS},
     {"to", "T", "its end, inclusive; a date means the whole day", DR_OPT_TEXT, .key = "to",
      .shown = 2, .traits = DR_KEY_SELECTS},
-    {"overlapping", NULL, "also lifetime totals and buckets that reach outside the period",
+    {"overlapping", nullptr, "also lifetime totals and buckets that reach outside the period",
      DR_OPT_FLAG, .key = "overlapping", .traits = DR_KEY_SELECTS},
-    {"marked", NULL, "the services of the marked set, found by a scan", DR_OPT_FLAG,
+    {"marked", nullptr, "the services of the marked set, found by a scan", DR_OPT_FLAG,
      .key = "marked", .shown = 1, .traits = DR_KEY_PLAIN | DR_KEY_READ,
      .at = offsetof(struct dr_redis_stats, marked)},
-    {"zero-values", NULL, "only keys whose value is 0; without --service, of all services",
+    {"zero-values", nullptr, "only keys whose value is 0; without --service, of all services",
      DR_OPT_FLAG, .key = "zero_values", .shown = 2, .traits = DR_KEY_SELECTS | DR_KEY_READ,
      .at = offsetof(struct dr_redis_stats, zero_values)},
     {"log-deleted", "FILE", "append \"key value\" for every key that is deleted", DR_OPT_TEXT,
@@ -39,11 +39,11 @@ static const struct dr_option options[] = {
     {"partition-keys", "N", "keys in a step (default 10000)", DR_OPT_U64, .key = "partition_keys",
      .traits = DR_KEY_PLAIN | DR_KEY_READ, .safe_edit = DR_EDIT_ANY,
      .at = offsetof(struct dr_redis_stats, partition_keys), .min = 1, .max = 1000000},
-    {"overwrite", NULL, "let a rollback overwrite keys written meanwhile", DR_OPT_FLAG,
+    {"overwrite", nullptr, "let a rollback overwrite keys written meanwhile", DR_OPT_FLAG,
      .key = "overwrite", .traits = DR_KEY_SELECTS | DR_KEY_READ,
      .at = offsetof(struct dr_redis_stats, overwrite)},
     DR_OPTIONS_ERASE,
-    {0},
+    {},
 };
 
 /* The keys that no option names. */
@@ -51,7 +51,7 @@ static const struct dr_option keys[] = {
     {.key = "layout", .traits = DR_KEY_SELECTS},
     {.key = "deletejobdef", .traits = DR_KEY_PLAIN},
     {.key = "must_exist", .traits = DR_KEY_PLAIN},
-    {0},
+    {},
 };
 
 /* Unix seconds become a number; dates, 20190101 too, are left to the job's parser. */
@@ -59,7 +59,7 @@ static void convert_time(json_t *job, const char *key)
 {
     struct dr_date date;
     const char *text = dr_json_get_text(job, key);
-    if (text != NULL && text[0] != '@' && dr_parse_date(text, &date) && date.is_unix) {
+    if (text != nullptr && text[0] != '@' && dr_parse_date(text, &date) && date.is_unix) {
         (void)json_object_set_new(job, key, json_integer(date.seconds));
     }
 }
@@ -72,9 +72,9 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 }
 
 static const char *const body_keys[] = {"applications", "metrics",     "users",        "from",
-                                        "to",           "overlapping", "deletejobdef", NULL};
+                                        "to",           "overlapping", "deletejobdef", nullptr};
 static const char *const sender_keys[] = {"kind", "services", "applications", "metrics", "users",
-                                          "from", "to",       "deletejobdef", NULL};
+                                          "from", "to",       "deletejobdef", nullptr};
 
 static const struct dr_form_route route = {
     .method = "DELETE",

@@ -34,8 +34,8 @@ static bool has_tag(const struct dr_keyseq *seq)
 {
     const char *begin = dr_keyseq_service_count(seq) == 0 ? "" : dr_keyseq_pattern(seq, 0);
     const char *open = strchr(begin, '{');
-    const char *close = open == NULL ? NULL : strchr(open, '}');
-    return close != NULL && close > open + 1;
+    const char *close = open == nullptr ? nullptr : strchr(open, '}');
+    return close != nullptr && close > open + 1;
 }
 
 static enum dr_code find_owners(struct dr_plan *p, const struct dr_collection *c,
@@ -47,7 +47,7 @@ static enum dr_code find_owners(struct dr_plan *p, const struct dr_collection *c
     uint32_t *owner = dr_arena_alloc(p->arena, count * sizeof *owner);
     for (uint32_t i = 0; i < count; i++) {
         struct dr_keyseq_at at;
-        const char *key = NULL;
+        const char *key = nullptr;
         size_t bytes = 0;
         dr_keyseq_seek(&at, seq, i * s->per_service);
         if (!dr_keyseq_next(&at, &key, &bytes)) {
@@ -110,7 +110,7 @@ static const char *say_not_generated(const struct dr_plan *p, const struct facts
     if ((p->can & DR_CAN_KEY_LIST) == 0) {
         return "this store does not delete generated keys";
     }
-    return NULL;
+    return nullptr;
 }
 
 static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collection *c,
@@ -121,11 +121,11 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
     const char *obstacle = say_not_generated(p, f, seq);
     const char *asked = dr_plan_count_text(p, f->asked);
     const char *total = dr_plan_count_text(p, c->rows_total);
-    if (requested == DR_REDIS_KEYS && obstacle != NULL) {
+    if (requested == DR_REDIS_KEYS && obstacle != nullptr) {
         return dr_fail(err, DR_REFUSED, "%s: strategy \"keys\" is not possible: %s", p->target,
                        obstacle);
     }
-    if (requested == DR_REDIS_SCAN || obstacle != NULL) {
+    if (requested == DR_REDIS_SCAN || obstacle != nullptr) {
         s->part.why = requested == DR_REDIS_SCAN
                           ? dr_plan_text(p, "asked for: reads %s keys", total)
                           : dr_plan_text(p, "%s: reads %s keys", obstacle, total);
@@ -253,7 +253,7 @@ static enum dr_code plan_keys(struct dr_plan *p, const struct dr_collection *c,
 
 enum dr_code dr_redis_stats_plan(struct dr_plan *p, struct dr_err *err)
 {
-    DR_AUTO(keyseq) struct dr_keyseq *seq = NULL;
+    DR_AUTO(keyseq) struct dr_keyseq *seq = nullptr;
     if (p->survey->collection_count != 1 || p->survey->collection[0].chunk_count == 0) {
         return dr_fail(err, DR_CORRUPT, "%s: the survey names no server", p->target);
     }

@@ -35,7 +35,7 @@ static enum dr_code normalise_time(const char *path, const char *key, json_t *js
 {
     struct dr_jr jr;
     const bool is_end = strcmp(key, "to") == 0;
-    const json_t *value = NULL;
+    const json_t *value = nullptr;
     struct dr_date date;
     dr_jr_init(&jr, json, path, err);
     if (!dr_jr_any(&jr, key, false, &value)) {
@@ -44,7 +44,7 @@ static enum dr_code normalise_time(const char *path, const char *key, json_t *js
     if (json_is_integer(value)) {
         char digits[24];
         (void)snprintf(digits, sizeof digits, "%lld", (long long)json_integer_value(value));
-        const json_t *end = is_end ? NULL : json_object_get(json, "to");
+        const json_t *end = is_end ? nullptr : json_object_get(json, "to");
         if (!dr_parse_date(digits, &date) || date.seconds <= 0 ||
             (json_is_integer(end) && date.seconds > json_integer_value(end))) {
             return DR_OK;
@@ -73,7 +73,7 @@ static enum dr_code guard_time(const struct dr_request *r, const char *key, stru
 static enum dr_code read_strategy(struct dr_jr *jr, struct dr_redis_stats *p, struct dr_err *err)
 {
     static const char *const names[] = {"auto", "keys", "scan"};
-    const char *name = NULL;
+    const char *name = nullptr;
     if (!dr_jr_string(jr, "strategy", false, &name)) {
         return jr->rc;
     }
@@ -88,7 +88,7 @@ static enum dr_code read_strategy(struct dr_jr *jr, struct dr_redis_stats *p, st
 
 static enum dr_code read_log(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    const char *name = NULL;
+    const char *name = nullptr;
     if (!dr_jr_string(jr, "log_deleted", false, &name)) {
         return jr->rc;
     }
@@ -130,7 +130,7 @@ static void note_keys(struct dr_jr *jr, struct dr_request *r)
                                        "planned_on", DR_STATS_WRAPPER};
     bool must_exist = false;
     uint64_t version = 0;
-    const json_t *value = NULL;
+    const json_t *value = nullptr;
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         (void)dr_jr_any(jr, keys[i], false, &value);
     }
@@ -158,7 +158,7 @@ static void spell_out_ids(json_t *job)
 
 static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    DR_AUTO(keyseq) struct dr_keyseq *seq = NULL;
+    DR_AUTO(keyseq) struct dr_keyseq *seq = nullptr;
     r->json = json_deep_copy(jr->object);
     DR_TRY(dr_redis_stats_unwrap(r->json, jr->path, err));
     spell_out_ids(r->json);
@@ -215,7 +215,7 @@ static enum dr_code list_marked(const json_t *marked, struct dr_arena *a, const 
     *count_out = 0;
     for (size_t i = 0; i < size; i++) {
         name[i] = json_string_value(json_array_get(marked, i));
-        if (name[i] == NULL) {
+        if (name[i] == nullptr) {
             return dr_fail(err, DR_CORRUPT, "survey: a marked service is not a string");
         }
     }
@@ -233,7 +233,7 @@ static enum dr_code check_marked(const struct dr_redis_stats *p, const char **na
                                  struct dr_err *err)
 {
     for (uint32_t i = 0; i < p->service_count; i++) {
-        if (bsearch(&p->service[i], name, count, sizeof *name, dr_compare_texts) == NULL) {
+        if (bsearch(&p->service[i], name, count, sizeof *name, dr_compare_texts) == nullptr) {
             return dr_fail(err, DR_REFUSED,
                            "service %s is not marked for deletion; leave out ‹marked› or the "
                            "service",
@@ -246,7 +246,7 @@ static enum dr_code check_marked(const struct dr_redis_stats *p, const char **na
 static enum dr_code take_marked(struct dr_request *r, const char **name, size_t count,
                                 struct dr_err *err)
 {
-    DR_AUTO(keyseq) struct dr_keyseq *seq = NULL;
+    DR_AUTO(keyseq) struct dr_keyseq *seq = nullptr;
     DR_AUTO(json) json_t *json = json_copy(r->json);
     json_t *list = json_array();
     DR_TRY(dr_json_set(json, "services", list, err));
@@ -295,7 +295,7 @@ static enum dr_code take_usable(struct dr_request *r, const char **name, size_t 
 static enum dr_code take_none(struct dr_request *r, const json_t *extra, struct dr_err *err)
 {
     const char *down = json_string_value(json_array_get(json_object_get(extra, "down"), 0));
-    if (down != NULL && !dr_json_get_flag(extra, "cluster")) {
+    if (down != nullptr && !dr_json_get_flag(extra, "cluster")) {
         return dr_fail(
             err, DR_UNREACHABLE,
             "%s does not answer and may hold the set of marked services; try again when it is back",
@@ -309,7 +309,7 @@ static enum dr_code resolve_marked(struct dr_request *r, const json_t *extra, st
 {
     struct dr_redis_stats *p = r->details;
     const json_t *unreadable = json_object_get(extra, "unreadable");
-    const char **name = NULL;
+    const char **name = nullptr;
     size_t count = 0;
     DR_TRY(list_marked(json_object_get(extra, "marked"), r->arena, &name, &count, err));
     p->skipped_count = (uint32_t)json_array_size(unreadable);
@@ -333,7 +333,7 @@ static enum dr_code add_encoded_names(json_t *names, struct dr_err *err)
     const size_t count = json_array_size(names);
     for (size_t i = 0; i < count; i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        if (name == NULL || strchr(name, ' ') == NULL) {
+        if (name == nullptr || strchr(name, ' ') == nullptr) {
             continue;
         }
         DR_AUTO(free) char *encoded = dr_strdup(name);
@@ -349,11 +349,11 @@ enum dr_code dr_redis_stats_resolve(struct dr_request *r, const struct dr_survey
                                     struct dr_err *err)
 {
     static const char *const named[] = {"applications", "metrics", "users"};
-    const char *text = s->extra == NULL ? "{}" : s->extra;
-    DR_AUTO(json) json_t *extra = NULL;
+    const char *text = s->extra == nullptr ? "{}" : s->extra;
+    DR_AUTO(json) json_t *extra = nullptr;
     DR_TRY(dr_json_parse("survey", text, strlen(text), &extra, err));
     json_t *servers = json_object_get(extra, "planned_on"); /* see adapters/redis/proof.c */
-    if (servers != NULL) {
+    if (servers != nullptr) {
         DR_TRY(dr_json_set(r->json, "planned_on", json_incref(servers), err));
     }
     for (size_t i = 0; i < sizeof named / sizeof named[0]; i++) {
@@ -369,7 +369,7 @@ bool dr_redis_stats_unmarks(const struct dr_request *r)
 {
     static const char *const narrowing[] = {"applications", "metrics", "users", "from"};
     for (size_t i = 0; i < sizeof narrowing / sizeof narrowing[0]; i++) {
-        if (json_object_get(r->json, narrowing[i]) != NULL) {
+        if (json_object_get(r->json, narrowing[i]) != nullptr) {
             return false;
         }
     }
@@ -384,8 +384,8 @@ static enum dr_code guard_list(const struct dr_request *r, const char *key, cons
                                struct dr_err *err)
 {
     const json_t *list = json_object_get(r->json, key);
-    if (list == NULL || json_array_size(list) > 0 ||
-        (counterpart != NULL && dr_json_get_length(r->json, counterpart) > 0)) {
+    if (list == nullptr || json_array_size(list) > 0 ||
+        (counterpart != nullptr && dr_json_get_length(r->json, counterpart) > 0)) {
         return DR_OK;
     }
     return dr_fail(err, DR_INPUT,
@@ -398,9 +398,9 @@ enum dr_code dr_redis_stats_guard(const struct dr_request *r, struct dr_err *err
 {
     static const struct {
         const char *key, *counterpart;
-    } guarded[] = {{"services", NULL},
+    } guarded[] = {{"services", nullptr},
                    {"applications", "users"},
-                   {"metrics", NULL},
+                   {"metrics", nullptr},
                    {"users", "applications"}};
     for (size_t i = 0; i < sizeof guarded / sizeof guarded[0]; i++) {
         DR_TRY(guard_list(r, guarded[i].key, guarded[i].counterpart, err));

@@ -69,7 +69,7 @@ static void add_period(struct dr_plan *p, const json_t *job)
 {
     char from[TIME_BYTES];
     char to[TIME_BYTES];
-    if (json_object_get(job, "from") == NULL) {
+    if (json_object_get(job, "from") == nullptr) {
         dr_plan_add_scope(p, "period", "all time, lifetime totals too");
         return;
     }
@@ -85,8 +85,8 @@ void dr_stats_add_scope(struct dr_plan *p, const struct dr_keyseq *seq)
 {
     const struct dr_redis_stats *want = p->request->details;
     const json_t *job = p->request->json;
-    struct dr_str services = {0};
-    struct dr_str selection = {0};
+    struct dr_str services = {};
+    struct dr_str selection = {};
     add_names(&services, json_object_get(job, "services"));
     dr_str_add(&services, want->service_count == 0 ? "all services" : "");
     add_selection(&selection, job, seq);
@@ -97,7 +97,7 @@ void dr_stats_add_scope(struct dr_plan *p, const struct dr_keyseq *seq)
     if (want->skipped_count > 0) {
         dr_warn(p->warnings, DR_WARN_ITEMS_STAY,
                 "marked names that cannot be ids keep their marks and keys: %s (%u in all)",
-                want->skipped == NULL ? "" : want->skipped, want->skipped_count);
+                want->skipped == nullptr ? "" : want->skipped, want->skipped_count);
     }
     if (want->marked && !dr_redis_stats_unmarks(p->request)) {
         dr_plan_add_scope(p, "marks", "kept, because only a part of the statistics is selected");

@@ -64,7 +64,7 @@ static const struct dr_chunk *server_of(const struct dr_stats *s, uint64_t k)
     if (!s->is_by_keys) {
         return &chunk[k];
     }
-    return s->owner != NULL ? &chunk[s->owner[service_of(s, k)]] : &chunk[k % s->servers];
+    return s->owner != nullptr ? &chunk[s->owner[service_of(s, k)]] : &chunk[k % s->servers];
 }
 
 static uint64_t offset_of(const struct dr_stats *s, uint64_t k)
@@ -137,7 +137,7 @@ void dr_stats_add_steps(struct dr_plan *p, struct dr_stats *s)
                                     .part = &s->part,
                                     .arg = s,
                                     .make = make_range_step,
-                                    .identify = s->is_by_keys ? identify_slice : NULL};
+                                    .identify = s->is_by_keys ? identify_slice : nullptr};
     const struct dr_step_source unmarking = {.count =
                                                  (uint64_t)s->want->service_count * s->marked_nodes,
                                              .step = {.kind = DR_STEP_COMMAND,

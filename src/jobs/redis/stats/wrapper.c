@@ -8,12 +8,12 @@ enum { WHERE_BYTES = 512 };
 
 static enum dr_code move_key(struct dr_jr *wrapper, const char *key, json_t *job)
 {
-    const json_t *inner = NULL;
+    const json_t *inner = nullptr;
     const json_t *outer = json_object_get(job, key);
     if (!dr_jr_any(wrapper, key, false, &inner)) {
         return wrapper->rc;
     }
-    if (outer != NULL && !json_equal(outer, inner)) {
+    if (outer != nullptr && !json_equal(outer, inner)) {
         return dr_fail(wrapper->err, DR_INPUT,
                        "%s.%s: has another value outside " DR_STATS_WRAPPER "; give it once",
                        wrapper->path, key);
@@ -28,7 +28,7 @@ enum dr_code dr_redis_stats_unwrap(json_t *job, const char *path, struct dr_err 
     char where[WHERE_BYTES];
     struct dr_jr jr;
     const json_t *wrapper = json_object_get(job, DR_STATS_WRAPPER);
-    if (wrapper == NULL) {
+    if (wrapper == nullptr) {
         return DR_OK;
     }
     (void)snprintf(where, sizeof where, "%.460s." DR_STATS_WRAPPER, path);

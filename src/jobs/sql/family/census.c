@@ -14,7 +14,7 @@ static const char *set_name(struct family_model *m, const struct family_table *t
     }
     const char *schema = m->db->x.syntax->temp_schema;
     return dr_sql_format(&m->db->x, "%s.drover_set_%d_%zu",
-                         schema != NULL ? schema : dr_sql_name(&m->db->x, m->database), (int)set,
+                         schema != nullptr ? schema : dr_sql_name(&m->db->x, m->database), (int)set,
                          t->number);
 }
 
@@ -29,7 +29,7 @@ static uint64_t create_set(struct family_model *m, struct family_table *t, enum 
                            const char *rows)
 {
     struct family_db *db = m->db;
-    struct dr_str columns = {0};
+    struct dr_str columns = {};
     if (!family_ok(db)) {
         return 0;
     }
@@ -128,8 +128,8 @@ static const char *has_match(struct family_db *db, const struct family_columns *
                              const struct family_columns *theirs, const char *source,
                              const char *when)
 {
-    struct dr_str names = {0};
-    struct dr_str match = {0};
+    struct dr_str names = {};
+    struct dr_str match = {};
     for (size_t i = 0; i < own->count; i++) {
         const bool is_period = i + 1 == own->count && (own->has_period || theirs->has_period);
         dr_str_addf(&names, "%sdrover_%zu", i > 0 ? ", " : "", i);
@@ -199,7 +199,7 @@ static void settle(struct family_model *m, bool is_down,
     for (size_t i = 0; family_ok(m->db) && i < m->order_count;) {
         size_t at = is_down ? m->order_count - 1 - i : i;
         struct family_table *t = m->order[at];
-        added += t->links == NULL ? 0 : grow(m, t);
+        added += t->links == nullptr ? 0 : grow(m, t);
         if (++i == m->order_count ||
             m->order[is_down ? at - 1 : at + 1]->component != t->component) {
             i = from = t->is_cyclic && added > 0 ? from : i;
@@ -216,7 +216,7 @@ static bool leads_to_rows(const struct family_link *l)
 static uint64_t grow_reached(struct family_model *m, struct family_table *t)
 {
     uint64_t before = t->rows;
-    for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+    for (struct family_link *l = t->links_up; l != nullptr; l = l->next_up) {
         if (l->action == FAMILY_DELETE && leads_to_rows(l)) {
             t->reached_by = t->rows == 0 ? l : t->reached_by;
             l->rows += extend(m, t, REACHED, t->quoted, is_reached(m, l, t), &t->rows);
@@ -237,14 +237,14 @@ static void find_reached(struct family_model *m)
     for (size_t i = 0; i < m->order_count; i++) {
         struct family_table *t = m->order[i];
         t->rows = 0;
-        if (t->links == NULL) {
+        if (t->links == nullptr) {
             continue;
         }
-        for (struct family_link *l = t->links; l != NULL; l = l->next) {
+        for (struct family_link *l = t->links; l != nullptr; l = l->next) {
             l->rows = l->action == FAMILY_KEEP ? l->rows : 0;
             l->is_probed = false;
         }
-        if (t->seed != NULL) {
+        if (t->seed != nullptr) {
             extend(m, t, REACHED, set_name(m, t, CHOSEN), "1 = 1", &t->rows);
         }
     }
@@ -257,7 +257,7 @@ static uint64_t grow_held(struct family_model *m, struct family_table *t)
 {
     struct family_db *db = m->db;
     uint64_t before = t->held;
-    for (struct family_link *l = t->links; l != NULL && t->rows > 0; l = l->next) {
+    for (struct family_link *l = t->links; l != nullptr && t->rows > 0; l = l->next) {
         const struct family_table *c = l->child;
         if (family_link_is_empty(l) ||
             (l->action != FAMILY_KEEP && (l->action != FAMILY_DELETE || c->held == 0))) {
@@ -283,7 +283,7 @@ static void leave_out_held(struct family_model *m)
         uint64_t free_rows = 0;
         uint64_t copied = 0;
         m->has_reached = m->has_reached && t->held == 0;
-        if (t->seed == NULL || t->held == 0) {
+        if (t->seed == nullptr || t->held == 0) {
             continue;
         }
         /* By way of a spare set: MariaDB would run the subquery of a DELETE once for each row. */
@@ -298,7 +298,7 @@ const char *family_erasable(struct family_db *db, const struct family_table *t,
                             const char *condition)
 {
     condition = family_unheld(db, t, condition);
-    return t->restorable.sql == NULL
+    return t->restorable.sql == nullptr
                ? condition
                : dr_sql_format(&db->x, "(%s) AND %s", condition, t->restorable.sql);
 }
@@ -306,7 +306,7 @@ const char *family_erasable(struct family_db *db, const struct family_table *t,
 /* Inline sets may repeat the seed in any later statement. */
 static void leave_zone(const struct family_model *m)
 {
-    dr_sql_leave_zone(&m->db->x, m->has_inline_sets ? NULL : m->zone);
+    dr_sql_leave_zone(&m->db->x, m->has_inline_sets ? nullptr : m->zone);
 }
 
 static void choose(struct family_model *m, struct family_table *t)
@@ -322,7 +322,7 @@ static void choose(struct family_model *m, struct family_table *t)
     } else {
         extend(m, t, CHOSEN, t->quoted, erasable, &t->chosen);
     }
-    if (t->restorable.sql != NULL) {
+    if (t->restorable.sql != nullptr) {
         t->unrestorable = dr_sql_count(&db->x, "SELECT count(*) FROM %s WHERE (%s) AND NOT %s",
                                        t->quoted, t->seed, t->restorable.sql);
     }
@@ -343,10 +343,10 @@ void family_census_choose(struct family_model *m)
     dr_sql_enter_zone(&m->db->x, m->zone);
     for (size_t i = 0; i < m->order_count; i++) {
         struct family_table *t = m->order[i];
-        if (t->seed != NULL) {
+        if (t->seed != nullptr) {
             choose(m, t);
         }
-        for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+        for (const struct family_link *l = t->links; l != nullptr; l = l->next) {
             has_keep = has_keep || l->action == FAMILY_KEEP;
         }
     }
@@ -360,19 +360,19 @@ void family_census_choose(struct family_model *m)
 static uint64_t count_children(struct family_model *m, const struct family_link *l,
                                const char *stays)
 {
-    return l->is_probed && l->child->rows == 0 && l->child->seed == NULL
+    return l->is_probed && l->child->rows == 0 && l->child->seed == nullptr
                ? l->children
                : dr_sql_count(&m->db->x, "SELECT count(*) FROM %s WHERE %s AND %s",
-                              l->child->quoted, is_reached(m, l, NULL), stays);
+                              l->child->quoted, is_reached(m, l, nullptr), stays);
 }
 
 static bool loses_references(const struct family_table *t)
 {
     const struct family_link *l = t->links_up;
-    while (l != NULL && (l->action < FAMILY_SET_NULL || !leads_to_rows(l))) {
+    while (l != nullptr && (l->action < FAMILY_SET_NULL || !leads_to_rows(l))) {
         l = l->next_up;
     }
-    return l != NULL;
+    return l != nullptr;
 }
 
 /* A table without children needs no set. Returns the condition for its rows that stay. */
@@ -380,10 +380,10 @@ static const char *count_leaf(struct family_model *m, struct family_table *t)
 {
     struct family_db *db = m->db;
     const char *stays =
-        t->seed == NULL ? "1 = 1" : dr_sql_format(&db->x, "(%s) IS NOT TRUE", t->seed);
+        t->seed == nullptr ? "1 = 1" : dr_sql_format(&db->x, "(%s) IS NOT TRUE", t->seed);
     size_t copy = COPY_LINK;
     t->rows = t->chosen - t->kept;
-    for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+    for (struct family_link *l = t->links_up; l != nullptr; l = l->next_up) {
         if (l->action == FAMILY_DELETE && leads_to_rows(l)) {
             l->rows = count_children(m, l, stays);
             t->rows += l->rows;
@@ -402,24 +402,24 @@ bool family_census_has(struct family_model *m, const struct family_table *t, con
     struct family_db *db = m->db;
     dr_sql_enter_zone(&db->x, m->zone);
     bool has_row =
-        t->seed != NULL && dr_sql_count(&db->x, query, t->quoted, t->seed, condition) > 0;
+        t->seed != nullptr && dr_sql_count(&db->x, query, t->quoted, t->seed, condition) > 0;
     leave_zone(m);
-    for (const struct family_link *l = t->links_up; l != NULL && !has_row && !m->is_whole;
+    for (const struct family_link *l = t->links_up; l != nullptr && !has_row && !m->is_whole;
          l = l->next_up) {
         has_row = l->action == FAMILY_DELETE && leads_to_rows(l) &&
-                  dr_sql_count(&db->x, query, t->quoted, is_reached(m, l, NULL), condition) > 0;
+                  dr_sql_count(&db->x, query, t->quoted, is_reached(m, l, nullptr), condition) > 0;
     }
     return has_row;
 }
 
 const char *family_census_reached(struct family_model *m, const struct family_table *t)
 {
-    for (const struct family_link *l = t->links_up; l != NULL && !m->is_whole; l = l->next_up) {
+    for (const struct family_link *l = t->links_up; l != nullptr && !m->is_whole; l = l->next_up) {
         if (l->action == FAMILY_DELETE && leads_to_rows(l) && l->rows > 0) {
-            return is_reached(m, l, NULL);
+            return is_reached(m, l, nullptr);
         }
     }
-    return m->is_whole ? "1 = 1" : NULL;
+    return m->is_whole ? "1 = 1" : nullptr;
 }
 
 void family_census_count(struct family_model *m)
@@ -430,11 +430,11 @@ void family_census_count(struct family_model *m)
     for (size_t i = 0; i < m->table_count; i++) {
         struct family_table *t = m->table[i];
         const char *stays =
-            t->links == NULL ? count_leaf(m, t)
+            t->links == nullptr ? count_leaf(m, t)
             : t->rows == 0 || !loses_references(t)
                 ? "1 = 1"
                 : is_not_in(m->db, &t->key, &t->key, second_name(m, t, REACHED, COPY_TARGET), "");
-        for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+        for (struct family_link *l = t->links_up; l != nullptr; l = l->next_up) {
             if (l->action >= FAMILY_SET_NULL && leads_to_rows(l)) {
                 l->rows = count_children(m, l, stays);
             }

@@ -38,7 +38,7 @@ static enum dr_code record(void *arg, const struct dr_value *value, uint32_t cou
     if (!what->is_stored) {
         return DR_OK;
     }
-    if (what->layout->reset == NULL) {
+    if (what->layout->reset == nullptr) {
         family_originals_note(r, what->table, value);
     }
     dr_str_clear(&r->encoded);
@@ -122,7 +122,7 @@ static struct recording recording_of(struct family_run *r, struct family_table *
 {
     lock_engine(r, t);
     bool is_whole = r->with_archive || !family_has_own_key(t);
-    return (struct recording){r, t, family_layout_of(r->model, t, NULL, is_whole),
+    return (struct recording){r, t, family_layout_of(r->model, t, nullptr, is_whole),
                               r->with_archive || family_may_get_orphans(r, t)};
 }
 
@@ -133,7 +133,7 @@ static void note_orphans(struct family_run *r, const struct family_table *t, con
     if (db->x.dialect != DR_SQL_SQLITE || !r->with_archive || !family_is_connected(db)) {
         return;
     }
-    if (r->frame.orphans == NULL) {
+    if (r->frame.orphans == nullptr) {
         r->frame.orphans = json_object();
     }
     db->x.rc = dr_sql_find_orphans(db->server, t->described, condition, r->frame.orphans, &db->err);
@@ -155,7 +155,7 @@ static bool must_prevent_cascades(struct family_run *r, const struct family_tabl
 {
     struct family_db *db = &r->db;
     if (dr_sql_table_fires(t->described, DR_SQL_ON_DELETE) ||
-        (r->model->may_miss_links ? !r->with_archive : t->links == NULL)) {
+        (r->model->may_miss_links ? !r->with_archive : t->links == nullptr)) {
         return false;
     }
     if (r->model->may_miss_links) {
@@ -204,12 +204,12 @@ uint64_t family_delete_where(struct family_run *r, struct family_table *t, const
     uint64_t count = 0;
     note_orphans(r, t, condition);
     const bool is_unchecked = must_prevent_cascades(r, t, condition);
-    const bool needs_setting = is_unchecked && db->unchecked_delete == NULL;
+    const bool needs_setting = is_unchecked && db->unchecked_delete == nullptr;
     const char *verb = is_unchecked && !needs_setting ? db->unchecked_delete : "DELETE";
-    family_set(db, needs_setting ? db->x.syntax->checks_off : NULL);
+    family_set(db, needs_setting ? db->x.syntax->checks_off : nullptr);
     /* Rows are archived in UTC. The condition is then asked twice, so it must have no LIMIT. */
     const bool is_zoned =
-        dr_sql_table_zone_for(db->server, t->described, DR_SQL_ON_DELETE, condition) != NULL &&
+        dr_sql_table_zone_for(db->server, t->described, DR_SQL_ON_DELETE, condition) != nullptr &&
         t->key.count > 0;
     switch_checks(r, t, false);
     if (db->has_returning && !is_zoned) {
@@ -221,8 +221,8 @@ uint64_t family_delete_where(struct family_run *r, struct family_table *t, const
         delete_recorded(db, verb, t, condition, count);
     }
     switch_checks(r, t, true);
-    family_set(db, needs_setting ? db->x.syntax->checks_on : NULL);
-    add_section(&what, count, false, NULL);
+    family_set(db, needs_setting ? db->x.syntax->checks_on : nullptr);
+    add_section(&what, count, false, nullptr);
     return count;
 }
 
@@ -237,14 +237,14 @@ bool family_delete_if_few(struct family_run *r, struct family_table *t, const ch
     }
     note_orphans(r, t, condition);
     delete_recorded(&r->db, "DELETE", t, condition, count);
-    add_section(&what, count, false, NULL);
+    add_section(&what, count, false, nullptr);
     return true;
 }
 
 /* MySQL: a hash of 60 bits over the bytes of a row. */
 static const char *row_hash(struct family_db *db, const struct family_layout *layout)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (size_t k = 0; k < layout->columns.count; k++) {
         const struct dr_sql_column *c = layout->columns.at[k]->described;
         dr_str_addf(&text, ", IFNULL(SHA2(CAST(%s%s AS BINARY), 224), '')", c->read,
@@ -262,7 +262,7 @@ static void delete_some_by_hash(struct family_run *r, struct family_table *t, co
 {
     struct family_db *db = &r->db;
     struct recording what = recording_of(r, t);
-    struct family_rows rows = {0};
+    struct family_rows rows = {};
     const char *hash = row_hash(db, what.layout);
     uint64_t sum = 0;
     family_rows_read(db, &rows,
@@ -271,7 +271,7 @@ static void delete_some_by_hash(struct family_run *r, struct family_table *t, co
                                    hash, what.layout->reads, t->quoted, condition, rows_max));
     for (size_t i = 0; i < rows.count; i++) {
         sum = (sum + (uint64_t)rows.at[i]->i) % HASH_SUM_MODULUS;
-        (void)record(&what, rows.at[i] + 1, (uint32_t)what.layout->columns.count, NULL);
+        (void)record(&what, rows.at[i] + 1, (uint32_t)what.layout->columns.count, nullptr);
     }
     dr_sql_exec(&db->x, "SAVEPOINT some_rows");
     dr_sql_exec(&db->x, "SET @drover_sum = CAST(0 AS UNSIGNED)");
@@ -281,7 +281,7 @@ static void delete_some_by_hash(struct family_run *r, struct family_table *t, co
         ") >= 0, 0) LIMIT %zu",
         t->quoted, condition, condition, hash, HASH_SUM_MODULUS, rows.count);
     if (dr_sql_count(&db->x, "SELECT @drover_sum") != sum ||
-        dr_fault_pass("family.other_rows", &(struct dr_err){0}) != DR_OK) {
+        dr_fault_pass("family.other_rows", &(struct dr_err){}) != DR_OK) {
         dr_sql_exec(&db->x, "ROLLBACK TO SAVEPOINT some_rows");
         for (size_t i = 0; i < rows.count; i++) {
             delete_recorded(db, "DELETE", t,
@@ -290,7 +290,7 @@ static void delete_some_by_hash(struct family_run *r, struct family_table *t, co
                             1);
         }
     }
-    add_section(&what, rows.count, false, NULL);
+    add_section(&what, rows.count, false, nullptr);
 }
 
 void family_delete_some(struct family_run *r, struct family_table *t, const char *condition,
@@ -314,13 +314,13 @@ void family_delete_some(struct family_run *r, struct family_table *t, const char
 void family_delete_together(struct family_run *r, const struct family_rows *groups)
 {
     struct family_db *db = &r->db;
-    struct dr_str deletes = {0};
-    struct dr_str sum = {0};
+    struct dr_str deletes = {};
+    struct dr_str sum = {};
     uint64_t recorded = 0;
     uint64_t deleted = 0;
-    const char *zone = NULL;
+    const char *zone = nullptr;
     family_set(db, db->x.syntax->checks_off);
-    for (const struct family_rows *g = groups; g != NULL; g = g->next) {
+    for (const struct family_rows *g = groups; g != nullptr; g = g->next) {
         struct family_table *t = g->table;
         const char *condition = family_by_key(db, g);
         struct recording what = recording_of(r, t);
@@ -333,11 +333,11 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
                         t->shown);
         }
         note_orphans(r, t, condition);
-        add_section(&what, count, recorded > 0, NULL);
+        add_section(&what, count, recorded > 0, nullptr);
         recorded += count;
         if (db->x.is_pg) {
-            zone =
-                zone != NULL ? zone : dr_sql_table_zone(db->server, t->described, DR_SQL_ON_DELETE);
+            zone = zone != nullptr ? zone
+                                   : dr_sql_table_zone(db->server, t->described, DR_SQL_ON_DELETE);
             dr_str_addf(&deletes, "%s d%zu AS (DELETE FROM %s WHERE %s RETURNING 1)",
                         g == groups ? "WITH" : ",", t->number, t->quoted, condition);
             dr_str_addf(&sum, " + (SELECT count(*) FROM d%zu)", t->number);
@@ -345,7 +345,7 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
             deleted += send_delete(db, "DELETE", t, condition);
         }
     }
-    if (db->x.is_pg && groups != NULL) {
+    if (db->x.is_pg && groups != nullptr) {
         dr_sql_enter_zone(&db->x, zone);
         switch_checks(r, groups->table, false);
         deleted = dr_sql_count(&db->x, "%s SELECT 0%s", dr_sql_keep(&db->x, &deletes),
@@ -380,18 +380,18 @@ static void update(struct recording *what, const struct family_link *l, const ch
                    uint64_t count)
 {
     struct family_db *db = &what->run->db;
-    struct dr_str set = {0};
+    struct dr_str set = {};
     DR_AUTO(json) json_t *reset = json_object();
     for (size_t i = 0; i < l->reset.count; i++) {
         const struct family_column *c = l->reset.at[i];
-        const char *value = l->action == FAMILY_SET_NULL || c->described->default_sql == NULL
+        const char *value = l->action == FAMILY_SET_NULL || c->described->default_sql == nullptr
                                 ? "NULL"
                                 : c->described->default_sql;
         dr_str_addf(&set, "%s%s = (%s)", i > 0 ? ", " : "", c->quoted, value);
         dr_json_put(&reset, c->name, json_string(value));
     }
     family_add_unstamped(l->child, &set);
-    family_have(db, reset != NULL);
+    family_have(db, reset != nullptr);
     if (family_change(
             db, l->child->described, DR_SQL_ON_UPDATE,
             dr_sql_format(&db->x, "UPDATE %s SET %s", l->child->quoted, dr_sql_keep(&db->x, &set)),
@@ -427,7 +427,8 @@ bool family_reset(struct family_run *r, const struct family_link *l, const char 
         return is_all;
     }
     for (size_t i = 0; i < rows.count; i++) {
-        (void)record(&what, rows.at[i] + t->key.count, (uint32_t)what.layout->columns.count, NULL);
+        (void)record(&what, rows.at[i] + t->key.count, (uint32_t)what.layout->columns.count,
+                     nullptr);
     }
     const char *changed = family_by_key(db, &rows);
     lock_engine(r, t);

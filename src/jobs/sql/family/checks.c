@@ -55,7 +55,7 @@ static bool may_fire_trigger(const struct family_model *m)
         if (has_trigger_on(m->order[i], DR_SQL_ON_DELETE)) {
             return true;
         }
-        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+        for (const struct family_link *l = m->order[i]->links; l != nullptr; l = l->next) {
             /* An UPDATE that moves a row to another partition deletes and inserts it. */
             if (l->action >= FAMILY_SET_NULL && l->child->described->trigger_count > 0) {
                 return true;
@@ -73,7 +73,7 @@ struct keys_summary {
 
 static void add_key(const struct family_link *l, struct keys_summary *s)
 {
-    s->lacks_index |= family_link_index(l) == NULL;
+    s->lacks_index |= family_link_index(l) == nullptr;
     for (size_t i = 0; i < l->to.count; i++) {
         const struct family_column *to = l->to.at[i];
         if (is_plain_text(to) && is_plain_text(l->from.at[i])) {
@@ -86,14 +86,14 @@ static void add_key(const struct family_link *l, struct keys_summary *s)
 
 static struct keys_summary summarize(const struct family_model *m, const struct family_table *t)
 {
-    struct keys_summary s = {0};
+    struct keys_summary s = {};
     for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *member = m->order[i];
         if (member->component != t->component) {
             continue;
         }
         s.has_any |= member->described->child_count > 0;
-        for (const struct family_link *l = member->links; l != NULL; l = l->next) {
+        for (const struct family_link *l = member->links; l != nullptr; l = l->next) {
             if (l->is_declared) {
                 add_key(l, &s);
             }

@@ -23,9 +23,9 @@ static const struct dr_choice *choice_of(const struct family_run *r)
 static bool has_parent_in(struct family_run *r, const struct dr_set *parents,
                           const struct family_section *s, const struct dr_sql_row *row)
 {
-    for (const struct family_reference *ref = s->parents; ref != NULL; ref = ref->next) {
+    for (const struct family_reference *ref = s->parents; ref != nullptr; ref = ref->next) {
         if (family_counts_get(parents, family_parent_hash(&r->db, s, ref, row)) > 0 &&
-            (s->reset != NULL || !dr_json_get_flag(ref->link, "resets"))) {
+            (s->reset != nullptr || !dr_json_get_flag(ref->link, "resets"))) {
             return true;
         }
     }
@@ -48,10 +48,10 @@ static bool is_reset_chosen(struct family_run *r, const struct family_section *s
 static bool is_chosen(struct family_run *r, const struct dr_chosen_frame *f,
                       const struct family_section *s, size_t i)
 {
-    if (choice_of(r) == NULL) {
+    if (choice_of(r) == nullptr) {
         return true;
     }
-    if (s->reset != NULL) {
+    if (s->reset != nullptr) {
         return is_reset_chosen(r, s, &s->row[i]);
     }
     return !choice_of(r)->is_partial || dr_choice_has_item(f, s->first_item + i) ||
@@ -61,8 +61,8 @@ static bool is_chosen(struct family_run *r, const struct dr_chosen_frame *f,
 static const struct dr_chosen_frame *frame_of(const struct family_run *r,
                                               const struct family_entry *e)
 {
-    return choice_of(r) == NULL ? NULL
-                                : dr_choice_frame(choice_of(r), r->lease->step_id, e->number);
+    return choice_of(r) == nullptr ? nullptr
+                                   : dr_choice_frame(choice_of(r), r->lease->step_id, e->number);
 }
 
 /* Also a reference to such a row, which stays reset. */
@@ -101,31 +101,32 @@ static void sieve(struct family_run *r, const struct family_entry *e, struct fam
 
 static void aim(const struct dr_aim *to, struct family_section *s)
 {
-    if (to->schema != NULL) {
+    if (to->schema != nullptr) {
         s->shape.is_elsewhere |= strcmp(s->shape.schema, to->schema) != 0;
         s->shape.schema = to->schema;
     }
-    if (to->table != NULL) {
+    if (to->table != nullptr) {
         s->shape.is_elsewhere |= strcmp(s->shape.table, to->table) != 0;
         s->shape.table = to->table;
-        s->parents = s->children = NULL;
+        s->parents = s->children = nullptr;
     }
 }
 
 /* A dry run has not created the missing tables, which would take every row. */
 static bool awaits_table(struct family_run *r, const struct family_section *s)
 {
-    return r->env->undo->creates_tables && family_location(&r->restorer, &s->shape).table == NULL;
+    return r->env->undo->creates_tables &&
+           family_location(&r->restorer, &s->shape).table == nullptr;
 }
 
 /* Such a row stays pending, so that the loader says whether it is there. */
 static void mark_withheld(struct family_run *r, const struct family_entry *e,
                           const struct family_section *s)
 {
-    const bool has_table = family_location(&r->restorer, &s->shape).table != NULL;
+    const bool has_table = family_location(&r->restorer, &s->shape).table != nullptr;
     for (size_t i = 0; i < s->count; i++) {
         const struct dr_reject *why = dr_undo_withheld(r->env->undo, e->number, s->first_item + i);
-        if (why != NULL && s->row[i].outcome == DR_ROW_PENDING) {
+        if (why != nullptr && s->row[i].outcome == DR_ROW_PENDING) {
             s->row[i].reject = *why;
             s->row[i].outcome = has_table ? DR_ROW_PENDING : DR_ROW_REJECTED;
         }
@@ -150,7 +151,7 @@ uint64_t family_choose_rows(struct family_run *r, const struct family_entry *e,
         struct family_section *s = &all->at[n];
         aim(&choice_of(r)->aim, s);
         if (awaits_table(r, s)) {
-            awaiting += s->reset == NULL ? s->count : 0;
+            awaiting += s->reset == nullptr ? s->count : 0;
         } else {
             all->at[kept++] = *s;
         }
@@ -169,10 +170,10 @@ bool family_is_frame_chosen(const struct family_run *r, uint64_t n)
 static void spread_from(struct family_run *r, const struct family_section *s,
                         const struct dr_sql_row *row)
 {
-    for (const struct family_reference *ref = s->children; ref != NULL; ref = ref->next) {
+    for (const struct family_reference *ref = s->children; ref != nullptr; ref = ref->next) {
         family_counts_set(&r->db, &r->chosen.parents, family_reference_hash(ref, row), 1);
     }
-    if (json_object_get(r->state.changed, s->shown) != NULL) {
+    if (json_object_get(r->state.changed, s->shown) != nullptr) {
         family_counts_set(&r->db, &r->chosen.rows, family_row_identity(s, row), 1);
     }
 }
@@ -188,7 +189,7 @@ static bool spread_in_frame(struct family_run *r, const struct family_entry *e)
         known = r->chosen.parents.count;
         for (size_t n = all.count; n-- > 0;) {
             const struct family_section *s = &all.at[n];
-            for (size_t k = 0; s->reset == NULL && k < s->count; k++) {
+            for (size_t k = 0; s->reset == nullptr && k < s->count; k++) {
                 const size_t i = is_down ? k : s->count - 1 - k;
                 if (is_chosen(r, f, s, i)) {
                     spread_from(r, s, &s->row[i]);
@@ -205,7 +206,7 @@ static void spread(struct family_run *r)
     const struct dr_choice *c = choice_of(r);
     const bool has_resets = json_object_size(r->state.changed) > 0;
     size_t known = SIZE_MAX;
-    if (c->aim.table != NULL || !(c->is_partial || (c->aim.is_copy && has_resets))) {
+    if (c->aim.table != nullptr || !(c->is_partial || (c->aim.is_copy && has_resets))) {
         return;
     }
     while (family_ok(&r->db) && known != r->chosen.parents.count) {
@@ -232,13 +233,13 @@ static void note_needs(struct family_run *r, const struct family_section *s,
                        const struct dr_sql_row *row)
 {
     struct family_chosen *c = &r->chosen;
-    for (const struct family_reference *ref = s->parents; ref != NULL; ref = ref->next) {
+    for (const struct family_reference *ref = s->parents; ref != nullptr; ref = ref->next) {
         const uint64_t hash = family_parent_hash(&r->db, s, ref, row);
         if (family_counts_get(&c->parents, hash) == 0 && dr_json_get_flag(ref->link, "purged")) {
             family_counts_set(&r->db, &c->needed, hash, 1);
         }
     }
-    if (s->reset != NULL && json_object_get(r->state.deleted, s->shown) != NULL) {
+    if (s->reset != nullptr && json_object_get(r->state.deleted, s->shown) != nullptr) {
         family_counts_set(&r->db, &c->needed, family_row_identity(s, row), 1);
     }
 }
@@ -251,11 +252,11 @@ static void count_section(struct family_run *r, struct family_section *s, bool i
     for (size_t i = 0; c->is_partial && !c->aim.is_copy && i < s->count; i++) {
         note_needs(r, s, &s->row[i]);
     }
-    if (c->counts != NULL && is_counted && s->reset == NULL) {
+    if (c->counts != nullptr && is_counted && s->reset == nullptr) {
         json_t *count = json_integer((json_int_t)total);
         family_have(&r->db, json_object_set_new(c->counts, name, count) == 0);
     }
-    const uint64_t kind = s->reset == NULL ? s->identity.salt : ~s->identity.salt;
+    const uint64_t kind = s->reset == nullptr ? s->identity.salt : ~s->identity.salt;
     if (r->restorer.restore.mode == DR_RESTORE_COMPARE &&
         family_counts_add(&r->db, &r->chosen.compared, kind)) {
         aim(&c->aim, s);
@@ -283,7 +284,7 @@ static bool is_needed(const struct family_run *r, const struct family_section *s
                       const struct dr_sql_row *row)
 {
     bool is_wanted = family_counts_get(&r->chosen.needed, family_row_identity(s, row)) > 0;
-    for (const struct family_reference *ref = s->children; ref != NULL; ref = ref->next) {
+    for (const struct family_reference *ref = s->children; ref != nullptr; ref = ref->next) {
         is_wanted =
             is_wanted || family_counts_get(&r->chosen.needed, family_reference_hash(ref, row)) > 0;
     }
@@ -294,7 +295,7 @@ static void note_deleted(struct family_run *r, const struct family_section *s,
                          const struct dr_sql_row *row)
 {
     family_counts_set(&r->db, &r->restorer.lost, family_row_identity(s, row), FAMILY_LOST_UNCHOSEN);
-    for (const struct family_reference *ref = s->children; ref != NULL; ref = ref->next) {
+    for (const struct family_reference *ref = s->children; ref != nullptr; ref = ref->next) {
         family_counts_set(&r->db, &r->restorer.lost, family_reference_hash(ref, row),
                           FAMILY_LOST_UNCHOSEN);
     }
@@ -311,7 +312,7 @@ static void look_for(struct family_run *r, struct family_section *s)
         if (row->outcome == DR_ROW_PENDING) {
             note_deleted(r, s, row);
         } else if (row->outcome == DR_ROW_REJECTED) {
-            family_lose(&r->restorer, s, row, NULL);
+            family_lose(&r->restorer, s, row, nullptr);
         }
     }
 }
@@ -326,7 +327,7 @@ static bool look_in_frame(struct family_run *r, const struct family_entry *e)
     for (size_t n = 0; n < all.count; n++) {
         struct family_section *s = &all.at[n];
         size_t rows = 0;
-        for (size_t i = 0; s->reset == NULL && i < s->count; i++) {
+        for (size_t i = 0; s->reset == nullptr && i < s->count; i++) {
             if (is_needed(r, s, &s->row[i]) && !is_chosen(r, f, s, i)) {
                 s->row[rows++] = s->row[i];
             }
@@ -348,12 +349,13 @@ static bool spread_erased(struct family_run *r, const struct family_entry *e)
     const struct family_sections all = family_frame_sections(r, e);
     for (size_t n = all.count; n-- > 0;) {
         const struct family_section *s = &all.at[n];
-        for (size_t i = 0; s->reset == NULL && i < s->count; i++) {
+        for (size_t i = 0; s->reset == nullptr && i < s->count; i++) {
             if (!is_erased(r, e, s, i)) {
                 continue;
             }
             r->chosen.left_out += is_counted && is_chosen(r, f, s, i);
-            for (const struct family_reference *ref = s->children; ref != NULL; ref = ref->next) {
+            for (const struct family_reference *ref = s->children; ref != nullptr;
+                 ref = ref->next) {
                 family_counts_set(&r->db, &r->chosen.erased_parents,
                                   family_reference_hash(ref, &s->row[i]), 1);
             }
@@ -380,17 +382,17 @@ static void leave_out_erased(struct family_run *r, uint64_t progress)
 void family_choose(struct family_run *r)
 {
     const uint64_t progress =
-        r->walk.state == NULL ? UINT64_MAX : family_state_progress(r->walk.state);
+        r->walk.state == nullptr ? UINT64_MAX : family_state_progress(r->walk.state);
     if (family_ok(&r->db)) {
         r->db.x.rc = dr_erasure_find_left_out(r->env, r->lease, &r->chosen.erased, &r->db.err);
         r->restorer.restore.mentions = r->env->undo->restore.mentions;
     }
-    if (choice_of(r) != NULL) {
+    if (choice_of(r) != nullptr) {
         r->restorer.schema = choice_of(r)->aim.schema;
         spread(r);
     }
     leave_out_erased(r, progress);
-    if (choice_of(r) == NULL) {
+    if (choice_of(r) == nullptr) {
         return;
     }
     r->chosen.progress = progress;

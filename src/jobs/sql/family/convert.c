@@ -105,7 +105,7 @@ static const char *convert(struct dr_sql_script *x, const struct family_column *
 const struct family_columns *family_converted(struct family_db *db, const struct family_link *l)
 {
     struct family_columns *converted = dr_arena_memdup(db->x.arena, &l->to, sizeof l->to);
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (size_t i = 0; i < l->to.count; i++) {
         const struct family_column *from = l->from.at[i], *to = l->to.at[i];
         dr_str_addf(&text, "%s%s", i > 0 ? ", " : "",

@@ -11,8 +11,8 @@ uint64_t family_counts_get(const struct dr_set *c, uint64_t hash)
 
 void family_counts_set(struct family_db *db, struct dr_set *c, uint64_t hash, uint64_t number)
 {
-    uint64_t *value = hash == 0 ? NULL : dr_set_try_put(c, &hash, sizeof hash);
-    if (value != NULL) {
+    uint64_t *value = hash == 0 ? nullptr : dr_set_try_put(c, &hash, sizeof hash);
+    if (value != nullptr) {
         *value = number;
     } else if (hash != 0) {
         dr_sql_fail(&db->x, DR_NOMEM, "out of memory; free memory and try again");
@@ -31,7 +31,7 @@ json_t *family_counts_to_json(const struct dr_set *c)
     json_t *list = json_array();
     for (size_t i = 0; i < c->count; i++) {
         uint64_t hash = 0;
-        memcpy(&hash, dr_set_key(c, i, NULL), sizeof hash);
+        memcpy(&hash, dr_set_key(c, i, nullptr), sizeof hash);
         dr_json_push(&list,
                      json_pack("[I, I]", (json_int_t)hash, (json_int_t)family_counts_get(c, hash)));
     }

@@ -25,7 +25,7 @@ static void tune_for_lists(struct family_db *db)
 static bool may_have_long_list(const char *sql)
 {
     size_t items = 1;
-    while (items < LONG_LIST_ITEMS && (sql = strchr(sql, ',')) != NULL) {
+    while (items < LONG_LIST_ITEMS && (sql = strchr(sql, ',')) != nullptr) {
         items++;
         sql++;
     }
@@ -50,12 +50,12 @@ static void note_abilities(struct family_db *db)
     db->needs_tuning = !db->x.is_pg;
     /* MySQL has only a hint for this, and a hint may be ignored. */
     db->unchecked_delete =
-        db->x.is_pg || info->is_mysql ? NULL : "SET STATEMENT foreign_key_checks = 0 FOR DELETE";
+        db->x.is_pg || info->is_mysql ? nullptr : "SET STATEMENT foreign_key_checks = 0 FOR DELETE";
 }
 
 void family_db_open(struct family_db *db, const char *url, const struct dr_sqldb_guards *guards)
 {
-    *db = (struct family_db){0};
+    *db = (struct family_db){};
     const enum dr_code rc = dr_sqldb_open_guarded(url, guards, &db->server, &db->err);
     db->x = dr_sql_script(db->server, dr_arena_create(BLOCK_BYTES), &db->err);
     db->x.owns_arena = true;
@@ -79,7 +79,7 @@ void family_db_close(struct family_db *db)
 {
     dr_sqldb_close(db->server);
     dr_sql_script_fini(&db->x);
-    *db = (struct family_db){0};
+    *db = (struct family_db){};
 }
 
 bool family_is_connected(struct family_db *db)
@@ -99,7 +99,7 @@ bool family_is_refusal(const struct family_db *db)
 enum dr_code family_result(struct family_db *db, struct dr_err *err)
 {
     enum dr_code rc = db->x.rc;
-    if (rc != DR_OK && err != NULL) {
+    if (rc != DR_OK && err != nullptr) {
         *err = db->err;
     }
     db->x.rc = DR_OK;
@@ -114,7 +114,7 @@ void *family_alloc(struct family_db *db, size_t count, size_t bytes_each)
 
 void family_set(struct family_db *db, const char *statement)
 {
-    if (statement != NULL) {
+    if (statement != nullptr) {
         dr_sql_exec(&db->x, "%s", statement);
     }
 }
@@ -124,7 +124,7 @@ uint64_t family_change(struct family_db *db, const struct dr_sql_table *t, unsig
 {
     db->x.zone = dr_sql_table_zone_for(db->server, t, event, condition);
     dr_sql_exec(&db->x, "%s WHERE %s", head, condition);
-    db->x.zone = NULL;
+    db->x.zone = nullptr;
     return db->x.count;
 }
 
@@ -154,7 +154,7 @@ static void let_writers_in(struct family_db *db)
     dr_mono_ms until = has_rested ? 0 : db->unlocked_at + busy_sleep_ms(locked_ms) + WAKE_UP_MS;
     family_set(db, "PRAGMA wal_checkpoint(PASSIVE)");
     dr_mono_ms now = dr_mono_now();
-    (void)dr_wait_ms(now < until ? (uint64_t)(until - now) : 0, NULL, NULL);
+    (void)dr_wait_ms(now < until ? (uint64_t)(until - now) : 0, nullptr, nullptr);
     db->locked_at = 0;
 }
 

@@ -47,7 +47,7 @@ static struct family_rows lock_rows(struct family_run *r, struct family_table *t
 static void lock_index_entries(struct family_db *db, const struct family_link *l,
                                const struct family_rows *parents, struct dr_str *buffer)
 {
-    for (const struct family_index *index = l->parent->indexes; index != NULL;
+    for (const struct family_index *index = l->parent->indexes; index != nullptr;
          index = index->next) {
         if (!family_columns_start_with(&index->columns, &l->to)) {
             continue;
@@ -105,7 +105,7 @@ void family_follow(struct family_run *r, const struct family_link *l, const char
 
 static void clear_link(struct family_run *r, const struct family_link *l, const char *condition)
 {
-    if (l->action == FAMILY_DELETE && l->child->links == NULL && l->is_probed &&
+    if (l->action == FAMILY_DELETE && l->child->links == nullptr && l->is_probed &&
         l->children <= room_of(r)) {
         family_delete_where(r, l->child, condition);
     } else {
@@ -117,15 +117,15 @@ static void clear_link(struct family_run *r, const struct family_link *l, const 
  * rows are left to change. */
 static void apply_link_actions(struct family_run *r, const struct family_rows *groups)
 {
-    DR_AUTO(str) struct dr_str buffer = {0};
-    for (const struct family_rows *g = groups; g != NULL; g = g->next) {
+    DR_AUTO(str) struct dr_str buffer = {};
+    for (const struct family_rows *g = groups; g != nullptr; g = g->next) {
         if (family_probe_begin(r->model, g->table, g->count) && is_going(r)) {
             family_probe(&r->db, g);
         }
     }
     for (unsigned action = FAMILY_KEEP; action <= FAMILY_SET_DEFAULT; action++) {
-        for (const struct family_rows *g = groups; g != NULL; g = g->next) {
-            for (const struct family_link *l = g->table->links; l != NULL && is_going(r);
+        for (const struct family_rows *g = groups; g != nullptr; g = g->next) {
+            for (const struct family_link *l = g->table->links; l != nullptr && is_going(r);
                  l = l->next) {
                 if (l->action == action && !is_in_cycle(l) && !family_link_is_empty(l)) {
                     clear_link(r, l, family_children_of(r, l, g, &buffer));
@@ -147,10 +147,10 @@ struct closure {
 static struct family_rows *group_of(struct family_db *db, struct closure *c, struct family_table *t)
 {
     struct family_rows **at = &c->groups;
-    while (*at != NULL && (*at)->table != t) {
+    while (*at != nullptr && (*at)->table != t) {
         at = &(*at)->next;
     }
-    if (*at == NULL) {
+    if (*at == nullptr) {
         *at = family_alloc(db, 1, sizeof **at);
     }
     (*at)->table = t;
@@ -160,9 +160,9 @@ static struct family_rows *group_of(struct family_db *db, struct closure *c, str
 static void add_level(struct family_db *db, struct closure *c, struct family_rows found)
 {
     struct family_table *t = found.table;
-    struct family_rows *group = found.count == 0 ? NULL : group_of(db, c, t);
-    struct family_rows *level = group == NULL ? NULL : family_alloc(db, 1, sizeof *level);
-    if (level == NULL) {
+    struct family_rows *group = found.count == 0 ? nullptr : group_of(db, c, t);
+    struct family_rows *level = group == nullptr ? nullptr : family_alloc(db, 1, sizeof *level);
+    if (level == nullptr) {
         return;
     }
     level->table = t;
@@ -173,7 +173,7 @@ static void add_level(struct family_db *db, struct closure *c, struct family_row
         }
     }
     if (level->count > 0) {
-        *(c->last == NULL ? &c->first : &c->last->next) = level;
+        *(c->last == nullptr ? &c->first : &c->last->next) = level;
         c->last = level;
     }
 }
@@ -182,12 +182,12 @@ static void add_level(struct family_db *db, struct closure *c, struct family_row
 static uint64_t find_closure(struct family_run *r, struct family_rows start, uint64_t limit,
                              struct closure *c)
 {
-    DR_AUTO(str) struct dr_str buffer = {0};
-    *c = (struct closure){0};
+    DR_AUTO(str) struct dr_str buffer = {};
+    *c = (struct closure){};
     add_level(&r->db, c, start);
-    for (const struct family_rows *level = c->first; level != NULL; level = level->next) {
-        for (const struct family_link *l = level->table->links; l != NULL && c->seen.count <= limit;
-             l = l->next) {
+    for (const struct family_rows *level = c->first; level != nullptr; level = level->next) {
+        for (const struct family_link *l = level->table->links;
+             l != nullptr && c->seen.count <= limit; l = l->next) {
             if (is_in_cycle(l)) {
                 add_level(
                     &r->db, c,
@@ -208,7 +208,8 @@ static void purge_closure(struct family_run *r, struct family_rows start)
     uint64_t limit = room_of(r);
     uint64_t size = 0;
     size_t tries = 0;
-    while ((size = find_closure(r, start, limit, &c)) > limit && c.last != NULL && may_do_part(r)) {
+    while ((size = find_closure(r, start, limit, &c)) > limit && c.last != nullptr &&
+           may_do_part(r)) {
         size_t count = c.last->count >> (tries % TRIES_PER_LIMIT + 1);
         start =
             family_rows_slice(c.last, tries * (count + 1) % c.last->count, count > 0 ? count : 1);
@@ -268,7 +269,7 @@ static bool purge_leaves(struct family_run *r, struct family_table *t, const cha
     struct family_db *db = &r->db;
     uint64_t room = room_of(r);
     if (db->x.dialect == DR_SQL_MARIADB && db->has_returning && room > 0 &&
-        dr_sql_table_zone(db->server, t->described, DR_SQL_ON_DELETE) == NULL) {
+        dr_sql_table_zone(db->server, t->described, DR_SQL_ON_DELETE) == nullptr) {
         if (family_delete_where(
                 r, t, dr_sql_format(&db->x, "%s LIMIT %" PRIu64, condition, room)) == room) {
             stop(r, FAMILY_FULL);
@@ -306,7 +307,7 @@ static bool purge_leaves(struct family_run *r, struct family_table *t, const cha
 
 void family_purge_where(struct family_run *r, struct family_table *t, const char *condition)
 {
-    if (t->links == NULL && purge_leaves(r, t, condition)) {
+    if (t->links == nullptr && purge_leaves(r, t, condition)) {
         return;
     }
     uint64_t room = room_of(r);

@@ -73,7 +73,7 @@ static struct family_rows lock_roots(struct family_run *r, const struct family_r
                        is_skipping ? " FOR UPDATE SKIP LOCKED" : db->x.syntax->delete_lock);
     /* The subquery has not seen the child of a writer that this statement waited for. */
     if (db->x.dialect != DR_SQL_SQLITE && locked.count > 0 && dr_sql_has_name(seed, "select") &&
-        json_object_get(r->job, "keep_newest") == NULL) {
+        json_object_get(r->job, "keep_newest") == nullptr) {
         locked = family_handles(
             db, t, dr_sql_format(&db->x, "%s AND (%s) IS TRUE", family_by_key(db, &locked), seed),
             "");
@@ -107,7 +107,7 @@ static void erase_keyless(struct family_run *r, struct family_table *t)
     const uint64_t count = (uint64_t)found.at[0][1].number;
     family_set(db, db->x.syntax->use_indexes);
     const uint64_t deleted =
-        found.at[0][0].text == NULL ? 0 : family_delete_where(r, t, found.at[0][0].text);
+        found.at[0][0].text == nullptr ? 0 : family_delete_where(r, t, found.at[0][0].text);
     if (deleted < count && deleted < r->rows_max) {
         dr_sql_fail(&db->x, DR_CONFLICT,
                     "locked rows of %s were not deleted; check for triggers that prevent it",
@@ -142,16 +142,16 @@ static enum dr_code erase_families(void *run, struct dr_err *err)
         family_purge_where(r, keys->table, family_erasable(&r->db, keys->table, keys->table->seed));
         return judge_batch(r);
     }
-    struct family_rows locked = {0};
+    struct family_rows locked = {};
     if (!r->state.is_sweeping) {
         locked = lock_roots(r, keys);
     }
-    family_set(&r->db, waits_for_locks(r) ? NULL : r->db.x.syntax->brief_wait);
+    family_set(&r->db, waits_for_locks(r) ? nullptr : r->db.x.syntax->brief_wait);
     family_indexes_prefer(r->model);
     family_originals_read(r, &locked);
-    family_set(&r->db, r->skips_precount ? "SET LOCAL statement_timeout = 500" : NULL);
+    family_set(&r->db, r->skips_precount ? "SET LOCAL statement_timeout = 500" : nullptr);
     family_purge_rows(r, locked);
-    family_set(&r->db, r->skips_precount ? "SET LOCAL statement_timeout = 0" : NULL);
+    family_set(&r->db, r->skips_precount ? "SET LOCAL statement_timeout = 0" : nullptr);
     r->skips_precount = false;
     if (locked.count < keys->count) { /* the application may have deleted a chosen row itself */
         family_orphans_erase(r, keys);
@@ -174,7 +174,7 @@ static uint64_t count_frame(struct family_run *r)
     uint64_t deleted = 0;
     DR_JSON_EACH (section, r->frame.sections) {
         const char *table = dr_json_get_text(section, "shown");
-        bool is_deleted = json_object_get(section, "reset") == NULL;
+        bool is_deleted = json_object_get(section, "reset") == nullptr;
         json_t **counts = is_deleted ? &r->state.deleted : &r->state.changed;
         uint64_t rows = dr_json_get_count(section, "rows");
         uint64_t total = dr_json_get_count(*counts, table) + rows;
@@ -219,7 +219,7 @@ static void give_way(struct family_run *r, const struct family_rows *keys)
 {
     struct family_db *db = &r->db;
     size_t roots = keys->count;
-    bool is_locked = family_result(db, NULL) == DR_BUSY;
+    bool is_locked = family_result(db, nullptr) == DR_BUSY;
     r->has_met_obstacle |=
         is_locked || r->stop == FAMILY_HEAVY || r->frame.rows > SHRINK_FACTOR * r->rows_max;
     dr_sql_leave_zone(&db->x, r->model->zone); /* a failure may have left either setting behind */

@@ -20,7 +20,7 @@ static bool covers(const void *arg, const char *schema, const char *name)
 {
     const struct guarded *g = arg;
     const struct family_table *own = family_table_known(g->model, schema, name);
-    const struct family_table *root = NULL;
+    const struct family_table *root = nullptr;
     bool is_implied = false;
     for (uint32_t i = 0; i < g->table->described->child_count; i++) {
         const struct dr_sql_foreign_key *k = &g->table->described->child[i];
@@ -31,9 +31,9 @@ static bool covers(const void *arg, const char *schema, const char *name)
         }
     }
     bool is_covered =
-        (own != NULL && own->is_kept) ||
-        (root != NULL && (root->is_kept || (g->model->is_whole && root->seed != NULL)));
-    for (const struct family_link *l = g->table->links; l != NULL; l = l->next) {
+        (own != nullptr && own->is_kept) ||
+        (root != nullptr && (root->is_kept || (g->model->is_whole && root->seed != nullptr)));
+    for (const struct family_link *l = g->table->links; l != nullptr; l = l->next) {
         is_covered = is_covered || (!l->is_declared && (l->child == own || l->child == root));
     }
     return (is_implied && is_covered) || family_heirs_cover(g->table, own);
@@ -49,7 +49,7 @@ static void guard_table(const struct family_model *m, const json_t *job,
                         struct dr_causes *causes)
 {
     struct family_db *db = m->db;
-    struct dr_sql_obstacle *obstacles = NULL;
+    struct dr_sql_obstacle *obstacles = nullptr;
     const struct dr_sql_intent intent = {.events = events,
                                          .children = DR_CHILDREN_FOLLOWED,
                                          .allows_triggers = dr_json_get_flag(job, "allow_triggers"),
@@ -68,7 +68,8 @@ static void guard_table(const struct family_model *m, const json_t *job,
     }
     family_defer(db, causes);
     if (needs_key && t->key.count == 0 && family_ok(db)) {
-        const bool is_linked = t->seed == NULL || t->links != NULL || events == DR_SQL_ON_UPDATE;
+        const bool is_linked =
+            t->seed == nullptr || t->links != nullptr || events == DR_SQL_ON_UPDATE;
         dr_sql_fail(&db->x, DR_REFUSED,
                     "%s needs a primary key, or a unique index over columns that are NOT NULL%s",
                     t->shown,
@@ -124,7 +125,7 @@ static void guard_reset(const struct family_model *m, const json_t *job,
 /* New children are kept out by locks in this index. */
 static void guard_parent_index(struct family_db *db, const struct family_link *l)
 {
-    for (const struct family_index *index = l->parent->indexes; index != NULL;
+    for (const struct family_index *index = l->parent->indexes; index != nullptr;
          index = index->next) {
         if (family_columns_start_with(&index->columns, &l->to)) {
             return;
@@ -175,13 +176,13 @@ void family_model_guard(const struct family_model *m, const json_t *job, struct 
     if (!family_ok(m->db)) {
         return;
     }
-    bool is_tenant = m->is_whole || json_object_get(job, "tenant") != NULL;
+    bool is_tenant = m->is_whole || json_object_get(job, "tenant") != nullptr;
     const bool allows_no_key = m->db->x.is_pg && dr_json_get_flag(job, "allow_no_key");
     unsigned events =
         DR_SQL_ON_DELETE | (dr_json_get_flag(job, "irreversible") ? 0 : DR_SQL_ON_INSERT);
     for (size_t i = 0; i < m->table_count; i++) { /* no consent allows orphans */
         const struct family_table *t = m->table[i];
-        if (t->links_up != NULL && t->described->may_hide_rows) {
+        if (t->links_up != nullptr && t->described->may_hide_rows) {
             dr_sql_fail(
                 &m->db->x, DR_REFUSED,
                 "row security may hide rows of %s that refer to %s; use a login with BYPASSRLS",
@@ -191,13 +192,14 @@ void family_model_guard(const struct family_model *m, const json_t *job, struct 
     }
     for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
-        bool needs_key = t->links != NULL || (t->seed != NULL && !is_tenant && !allows_no_key);
+        bool needs_key =
+            t->links != nullptr || (t->seed != nullptr && !is_tenant && !allows_no_key);
         guard_table(m, job, t, events, needs_key, causes);
-        if (m->db->x.dialect == DR_SQL_MARIADB && t->seed != NULL && m->zone != NULL) {
+        if (m->db->x.dialect == DR_SQL_MARIADB && t->seed != nullptr && m->zone != nullptr) {
             guard_zone(m, t);
             family_defer(m->db, causes);
         }
-        for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+        for (const struct family_link *l = t->links; l != nullptr; l = l->next) {
             guard_link(m, job, l, causes);
         }
     }
@@ -216,8 +218,8 @@ const char *family_model_shape(const struct family_model *m)
     uint64_t hash = DR_FNV_START;
     for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
-        hash = hash_columns(dr_fnv1a_text(hash, t->quoted), &t->handle) + (t->seed != NULL);
-        for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+        hash = hash_columns(dr_fnv1a_text(hash, t->quoted), &t->handle) + (t->seed != nullptr);
+        for (const struct family_link *l = t->links; l != nullptr; l = l->next) {
             if (l->is_guard) {
                 continue;
             }

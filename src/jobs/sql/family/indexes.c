@@ -24,9 +24,9 @@ void family_indexes_find(struct family_model *m)
     struct family_db *db = m->db;
     size_t count = 0;
     for (size_t i = 0; i < m->order_count; i++) {
-        for (struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+        for (struct family_link *l = m->order[i]->links; l != nullptr; l = l->next) {
             l->index = family_link_index(l);
-            count += l->index == NULL;
+            count += l->index == nullptr;
         }
     }
     if (count == 0 || !family_is_connected(db)) {
@@ -36,8 +36,8 @@ void family_indexes_find(struct family_model *m)
     struct dr_sql_lookup *lookup = family_alloc(db, count, sizeof *lookup);
     count = 0;
     for (size_t i = 0; i < m->order_count; i++) {
-        for (struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
-            if (l->index == NULL) {
+        for (struct family_link *l = m->order[i]->links; l != nullptr; l = l->next) {
+            if (l->index == nullptr) {
                 doubtful[count] = l;
                 lookup[count++] = lookup_of(db, l);
             }
@@ -52,7 +52,7 @@ void family_indexes_find(struct family_model *m)
 /* Whether an index has a column of the link, but not at its start. */
 static bool has_trailing_index(const struct family_link *l)
 {
-    for (const struct family_index *x = l->child->indexes; x != NULL; x = x->next) {
+    for (const struct family_index *x = l->child->indexes; x != nullptr; x = x->next) {
         for (size_t i = 1; i < x->columns.count; i++) {
             if (family_columns_have(&l->from, x->columns.at[i])) {
                 return true;
@@ -67,8 +67,8 @@ static bool has_trailing_index(const struct family_link *l)
 void family_indexes_prefer(const struct family_model *m)
 {
     for (size_t i = 0; i < m->order_count; i++) {
-        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
-            if (family_link_index(l) == NULL && has_trailing_index(l)) {
+        for (const struct family_link *l = m->order[i]->links; l != nullptr; l = l->next) {
+            if (family_link_index(l) == nullptr && has_trailing_index(l)) {
                 return;
             }
         }
@@ -78,16 +78,16 @@ void family_indexes_prefer(const struct family_model *m)
 
 const char *family_indexes_missing(const struct family_model *m)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     size_t count = 0;
     for (size_t i = 0; i < m->order_count; i++) {
-        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
-            if (count < MISSING_SHOWN && !l->is_guard && family_link_index(l) == NULL) {
+        for (const struct family_link *l = m->order[i]->links; l != nullptr; l = l->next) {
+            if (count < MISSING_SHOWN && !l->is_guard && family_link_index(l) == nullptr) {
                 dr_str_addf(&text, "%s%s (%s)", count > 0 ? " or " : "", l->child->shown,
                             family_names(m->db, &l->from, ", "));
                 count++;
             }
         }
     }
-    return count > 0 ? dr_sql_keep(&m->db->x, &text) : NULL;
+    return count > 0 ? dr_sql_keep(&m->db->x, &text) : nullptr;
 }

@@ -32,7 +32,7 @@ const char *family_inline_text(struct family_model *m, const struct family_inlin
 static size_t count_selects(const char *sql)
 {
     size_t count = 0;
-    for (; (sql = strstr(sql, "SELECT ")) != NULL; sql++) {
+    for (; (sql = strstr(sql, "SELECT ")) != nullptr; sql++) {
         count++;
     }
     return count;

@@ -33,7 +33,7 @@ json_t *family_state_json(struct family_run *r)
     const struct family_state *s = &r->state;
     DR_AUTO(json) json_t *shared = json_pack(STATE_FORMAT, STATE_FIELDS(VALUE));
     json_t *copy = json_deep_copy(shared);
-    family_have(&r->db, copy != NULL);
+    family_have(&r->db, copy != nullptr);
     return copy;
 }
 
@@ -54,7 +54,7 @@ static void load_state(struct family_run *r, json_t *stored)
     json_decref(s->changed);
     *s = (struct family_state){.started_at = dr_wall_now(),
                                .first_frame = (json_int_t)r->frame_count};
-    if (stored == NULL) {
+    if (stored == nullptr) {
         s->deleted = json_object();
         s->changed = json_object();
     } else if (json_unpack(stored, STATE_FORMAT, STATE_FIELDS(ADDRESS)) != 0) {
@@ -74,11 +74,11 @@ void family_segment_read(struct family_run *r, enum family_step step,
                          struct dr_archive_reader **out)
 {
     const struct dr_archive_known known =
-        step == r->step ? known_of(r->lease) : (struct dr_archive_known){0};
+        step == r->step ? known_of(r->lease) : (struct dr_archive_known){};
     struct dr_archive_location location = r->env->archive;
     location.step_id = r->lease->step_id - r->step + step;
     dr_archive_read_close(*out);
-    *out = NULL;
+    *out = nullptr;
     if (family_ok(&r->db)) {
         r->db.x.rc = dr_archive_read_open(&location, &known, out, &r->db.err);
     }
@@ -86,7 +86,7 @@ void family_segment_read(struct family_run *r, enum family_step step,
 
 static json_t *parse(struct family_db *db, const char *text, size_t bytes)
 {
-    json_t *parsed = NULL;
+    json_t *parsed = nullptr;
     if (family_ok(db)) {
         db->x.rc = dr_json_parse_upto("archive", text, bytes, bytes, &parsed, &db->err);
     }
@@ -99,7 +99,7 @@ struct family_entry family_journal_read(struct family_run *r, uint64_t n)
     struct family_entry e = {.number = n};
     if (family_ok(db) &&
         n >= dr_archive_frame_count(r->reader)) { /* appended since it was opened */
-        db->x.rc = r->writer == NULL ? DR_OK : dr_remote_flush(r->writer, &db->err);
+        db->x.rc = r->writer == nullptr ? DR_OK : dr_remote_flush(r->writer, &db->err);
         family_segment_read(r, FAMILY_ERASE, &r->reader);
     }
     if (family_ok(db)) {
@@ -107,14 +107,14 @@ struct family_entry family_journal_read(struct family_run *r, uint64_t n)
     }
     if (family_ok(db) && e.item_count > 0) {
         const char *text = dr_archive_schema(r->reader);
-        DR_AUTO(json) json_t *schema = text == NULL ? NULL : parse(db, text, strlen(text));
+        DR_AUTO(json) json_t *schema = text == nullptr ? nullptr : parse(db, text, strlen(text));
         e.manifest = parse(db, e.item->key, e.item->key_len);
-        family_have(db, schema == NULL || json_object_update(e.manifest, schema) == 0);
+        family_have(db, schema == nullptr || json_object_update(e.manifest, schema) == 0);
     }
-    if (!family_ok(db) || json_object_get(e.manifest, "after") == NULL) {
+    if (!family_ok(db) || json_object_get(e.manifest, "after") == nullptr) {
         dr_sql_fail(&db->x, DR_CORRUPT, "frame %" PRIu64 " of the archive has no manifest", n);
         json_decref(e.manifest);
-        e = (struct family_entry){0};
+        e = (struct family_entry){};
     }
     return e;
 }
@@ -124,23 +124,23 @@ struct family_entry family_journal_try(struct family_run *r, uint64_t n)
     bool was_ok = family_ok(&r->db);
     struct family_entry e = family_journal_read(r, n);
     if (was_ok && r->db.x.rc == DR_CORRUPT) {
-        (void)family_result(&r->db, NULL);
+        (void)family_result(&r->db, nullptr);
     }
     return e;
 }
 
 bool family_journal_inspect(struct family_run *r)
 {
-    struct family_entry e = {0};
+    struct family_entry e = {};
     family_segment_read(r, FAMILY_ERASE, &r->reader);
     r->frame_count = family_ok(&r->db) ? dr_archive_frame_count(r->reader) : 0;
     uint64_t n = r->frame_count;
-    while (e.manifest == NULL && n > 0 && family_ok(&r->db)) {
+    while (e.manifest == nullptr && n > 0 && family_ok(&r->db)) {
         e = r->lease->is_undo ? family_journal_try(r, --n) : family_journal_read(r, --n);
     }
-    bool has_end = e.manifest != NULL && n + 1 == r->frame_count;
+    bool has_end = e.manifest != nullptr && n + 1 == r->frame_count;
     load_state(r, json_object_get(e.manifest, "after"));
-    r->state.first_frame = e.manifest == NULL ? 0 : r->state.first_frame;
+    r->state.first_frame = e.manifest == nullptr ? 0 : r->state.first_frame;
     r->history = dr_json_get_integer(e.manifest, "history");
     json_decref(e.manifest);
     return has_end && family_ok(&r->db);
@@ -157,7 +157,7 @@ static void release_frame(struct family_run *r)
     json_decref(r->frame.originals.groups);
     dr_set_fini(&r->frame.originals.by_key);
     json_decref(r->before);
-    r->before = NULL;
+    r->before = nullptr;
 }
 
 void family_frame_begin(struct family_run *r)
@@ -180,10 +180,10 @@ json_t *family_frame_schema(struct family_run *r)
 {
     const struct family_frame *f = &r->frame;
     json_t *links = json_array();
-    if (json_array_size(f->tables) > 0 && r->model->links == NULL) {
+    if (json_array_size(f->tables) > 0 && r->model->links == nullptr) {
         r->model->links = family_links_json(r->model, r->job);
     }
-    const json_t *all = json_array_size(f->tables) > 0 ? r->model->links : NULL;
+    const json_t *all = json_array_size(f->tables) > 0 ? r->model->links : nullptr;
     for (size_t i = 0; i < json_array_size(all); i++) {
         size_t k = 0;
         while (k < json_array_size(f->tables) &&
@@ -194,15 +194,15 @@ json_t *family_frame_schema(struct family_run *r)
             dr_json_push(&links, json_incref(json_array_get(all, i)));
         }
     }
-    json_t *schema = family_ok(&r->db) && f->tables != NULL
+    json_t *schema = family_ok(&r->db) && f->tables != nullptr
                          ? dr_sql_schema_json(r->db.server, json_incref(f->tables))
-                         : NULL;
+                         : nullptr;
     dr_json_put(&schema, "sections", json_incref(f->sections));
     dr_json_put(&schema, "links", links);
-    if (f->orphans != NULL) {
+    if (f->orphans != nullptr) {
         dr_json_put(&schema, DR_SQL_ORPHANS, json_incref(f->orphans));
     }
-    family_have(&r->db, schema != NULL);
+    family_have(&r->db, schema != nullptr);
     return schema;
 }
 
@@ -219,9 +219,9 @@ static void put_frame(struct family_run *r, json_t *twins)
                   family_state_json(r), "witnesses", f->witnesses, "history", r->history, "twins",
                   twins, "verdicts", true, "triggers",
                   f->rows > 0 && family_fires_triggers(r->model), "originals", f->originals.groups);
-    DR_AUTO(free) char *text = manifest == NULL ? NULL : dr_json_text_in_order(manifest);
-    DR_AUTO(free) char *schema_text = schema == NULL ? NULL : dr_json_text_in_order(schema);
-    if (family_have(db, text != NULL && schema_text != NULL) && family_ok(db)) {
+    DR_AUTO(free) char *text = manifest == nullptr ? nullptr : dr_json_text_in_order(manifest);
+    DR_AUTO(free) char *schema_text = schema == nullptr ? nullptr : dr_json_text_in_order(schema);
+    if (family_have(db, text != nullptr && schema_text != nullptr) && family_ok(db)) {
         item->key = text;
         item->key_len = (uint32_t)strlen(text);
         db->x.rc = dr_archive_put(r->writer, schema_text, item,
@@ -249,10 +249,10 @@ static void note_committed(struct family_run *r, uint64_t n, enum dr_archive_cer
                            const json_t *sections, struct dr_archive_item *item, uint64_t count)
 {
     uint64_t at = 0;
-    for (size_t i = 0; item != NULL && i < json_array_size(sections); i++) {
+    for (size_t i = 0; item != nullptr && i < json_array_size(sections); i++) {
         const json_t *s = json_array_get(sections, i);
         enum dr_archive_outcome outcome =
-            json_object_get(s, "reset") == NULL ? DR_ARCHIVE_DELETED : DR_ARCHIVE_STAYED;
+            json_object_get(s, "reset") == nullptr ? DR_ARCHIVE_DELETED : DR_ARCHIVE_STAYED;
         for (uint64_t k = dr_json_get_flag(s, "stored") ? dr_json_get_count(s, "rows") : 0;
              k > 0 && at < count; k--) {
             item[at++].outcome = outcome;
@@ -281,7 +281,7 @@ enum dr_code family_journal_sync(void *run, struct dr_err *err)
         db->x.rc = dr_fault_pass("family.changed", &db->err);
     }
     dr_remote_set_wait(r->writer, DR_REMOTE_BRIEFLY); /* the rows are locked */
-    put_frame(r, NULL);
+    put_frame(r, nullptr);
     dr_remote_set_wait(r->writer, DR_REMOTE_PATIENTLY);
     return family_ok(db) ? r->env->still_mine(r->env->arg, err) : db->x.rc;
 }
@@ -331,9 +331,9 @@ bool family_journal_is_last_void(struct family_run *r)
 {
     family_witness_judge(r);
     struct family_entry e =
-        is_in_doubt(r) ? family_journal_read(r, r->frame_count - 1) : (struct family_entry){0};
+        is_in_doubt(r) ? family_journal_read(r, r->frame_count - 1) : (struct family_entry){};
     const bool is_void =
-        e.manifest != NULL &&
+        e.manifest != nullptr &&
         (family_witness_has_voided(r, e.number) ||
          !family_witness_says_committed(&r->db, json_object_get(e.manifest, "witnesses")) ||
          family_witness_finds_all(r, e.number));
@@ -350,9 +350,9 @@ static void note_last(struct family_run *r, bool is_void)
     uint64_t n = r->frame_count - 1;
     enum dr_archive_certainty certainty = is_in_doubt(r) ? DR_ARCHIVE_PROBABLE : DR_ARCHIVE_CERTAIN;
     struct family_entry e = family_journal_read(r, n);
-    if (e.manifest != NULL && is_void) {
+    if (e.manifest != nullptr && is_void) {
         dr_archive_note_all(r->writer, n, certainty, DR_ARCHIVE_STAYED);
-    } else if (e.manifest != NULL && e.item->outcome == DR_ARCHIVE_UNKNOWN) {
+    } else if (e.manifest != nullptr && e.item->outcome == DR_ARCHIVE_UNKNOWN) {
         note_committed(r, n, certainty, json_object_get(e.manifest, "sections"),
                        family_alloc(&r->db, e.item_count, sizeof *e.item), e.item_count);
     }
@@ -373,7 +373,7 @@ void family_journal_end(struct family_run *r, bool is_last_void, const struct dr
 {
     bool was_in_doubt = is_in_doubt(r);
     DR_AUTO(json) json_t *list = family_counts_to_json(twins);
-    family_have(&r->db, list != NULL);
+    family_have(&r->db, list != nullptr);
     open_writer(r, DR_ARCHIVE_ACCEPT_DAMAGE);
     note_last(r, is_last_void);
     r->state.is_undo = true;
@@ -382,7 +382,7 @@ void family_journal_end(struct family_run *r, bool is_last_void, const struct dr
         family_journal_seal(r);
     }
     dr_archive_close(r->writer);
-    r->writer = NULL;
+    r->writer = nullptr;
 }
 
 /* A server that has failed over may lack the last commits. Takes the state back to the newest one
@@ -401,7 +401,7 @@ static void void_lost_frames(struct family_run *r)
             if (is_lost) {
                 load_state(r, json_object_get(e.manifest, "before"));
             }
-            if (is_lost && r->writer != NULL) {
+            if (is_lost && r->writer != nullptr) {
                 dr_archive_note_all(r->writer, n, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_STAYED);
             }
         }
@@ -412,7 +412,7 @@ static void void_lost_frames(struct family_run *r)
 
 static json_int_t read_history(struct family_run *r)
 {
-    struct dr_store_identity now = {0};
+    struct dr_store_identity now = {};
     if (family_ok(&r->db)) {
         r->db.x.rc = dr_store_identify(r->env->session.store, r->lease->node, &now, &r->db.err);
     }
@@ -442,7 +442,7 @@ void family_journal_open(struct family_run *r)
     bool has_failed_over = r->history != 0 && r->history != history;
     r->history = history;
     if (r->state.is_undo) { /* run again after a rollback */
-        load_state(r, NULL);
+        load_state(r, nullptr);
     } else if (has_frames) {
         bool needs_check = is_in_doubt(r) || has_failed_over;
         note_last(r, family_journal_is_last_void(r));
@@ -451,7 +451,7 @@ void family_journal_open(struct family_run *r)
         }
         if (needs_check) {
             r->state.needs_pass = true; /* so that no row stays even if the witnesses misled */
-            put_state(r, NULL);
+            put_state(r, nullptr);
         }
     }
     acknowledge(r);

@@ -23,12 +23,12 @@ static void enter_slice(struct family_model *m, struct family_table *t, uint64_t
 {
     struct family_slices *s = &m->slices;
     struct family_db *db = m->db;
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     if (!family_ok(db) || (s->seed.len > 0 && s->loaded == n)) {
         return;
     }
-    db->x.rc = s->spool != NULL ? dr_spool_read(s->spool, n, &text, &db->err)
-                                : s->env->slice(s->env->arg, n, &text, &db->err);
+    db->x.rc = s->spool != nullptr ? dr_spool_read(s->spool, n, &text, &db->err)
+                                   : s->env->slice(s->env->arg, n, &text, &db->err);
     if (family_ok(db)) {
         dr_str_clear(&s->seed);
         dr_sql_add_where(&s->seed, text);
@@ -53,21 +53,21 @@ void family_slices_attach(struct family_model *m, const struct dr_spool *slices)
 void family_slices_choose(struct family_model *m, struct family_table *t)
 {
     struct family_db *db = m->db;
-    const char *set = t->key.count > 0 ? family_census_chosen(m, t) : NULL;
+    const char *set = t->key.count > 0 ? family_census_chosen(m, t) : nullptr;
     const char *is_erasable = family_erasable(db, t, "1 = 1");
     for (uint64_t n = m->slices.count; family_ok(db) && n-- > 0;) {
         enter_slice(m, t, n);
         char *rows = dr_asprintf("%s WHERE %s AND %s", t->quoted, t->seed, is_erasable);
-        t->chosen += set == NULL ? dr_sql_count(&db->x, "SELECT count(*) FROM %s", rows)
-                                 : family_census_add(m, t, rows, n + 1 == m->slices.count);
+        t->chosen += set == nullptr ? dr_sql_count(&db->x, "SELECT count(*) FROM %s", rows)
+                                    : family_census_add(m, t, rows, n + 1 == m->slices.count);
         dr_free(rows);
-        if (t->restorable.sql != NULL) {
+        if (t->restorable.sql != nullptr) {
             t->unrestorable += dr_sql_count(&db->x, "SELECT count(*) FROM %s WHERE %s AND NOT %s",
                                             t->quoted, t->seed, t->restorable.sql);
         }
         family_legal_count_seed(db, t);
     }
-    if (set != NULL && db->x.is_pg && !m->has_inline_sets) {
+    if (set != nullptr && db->x.is_pg && !m->has_inline_sets) {
         dr_sql_exec(&db->x, "ANALYZE %s", set);
     }
     t->kept = t->unrestorable + t->under_hold;
@@ -86,7 +86,7 @@ static json_t *link_json(const struct family_link *l)
                      l->parent->name, "from", family_names_json(&l->from), "to",
                      family_names_json(&l->to), "deletes", l->action == FAMILY_DELETE, "is_unique",
                      is_unique, "quoted", l->child->quoted, "serial",
-                     is_serial ? key->at[0]->quoted : NULL);
+                     is_serial ? key->at[0]->quoted : nullptr);
 }
 
 void family_slices_fix(struct family_model *m, const struct dr_request *request, json_t *job,
@@ -99,16 +99,16 @@ void family_slices_fix(struct family_model *m, const struct dr_request *request,
     DR_AUTO(json) json_t *tables = json_array();
     DR_AUTO(json) json_t *columns = json_array();
     DR_AUTO(json) json_t *links = json_array();
-    struct family_table *chosen = NULL;
+    struct family_table *chosen = nullptr;
     bool has_heirs = false;
     for (size_t i = 0; i < m->order_count; i++) {
-        if (chosen != NULL && m->order[i]->seed != NULL) {
+        if (chosen != nullptr && m->order[i]->seed != nullptr) {
             has_heirs = true;
             dr_json_push(&tables, json_string(chosen->name));
             dr_json_push(&tables, json_string(m->order[i]->name));
         }
-        chosen = m->order[i]->seed != NULL ? m->order[i] : chosen;
-        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+        chosen = m->order[i]->seed != nullptr ? m->order[i] : chosen;
+        for (const struct family_link *l = m->order[i]->links; l != nullptr; l = l->next) {
             if (l->action != FAMILY_KEEP) {
                 dr_json_push(&tables, json_string(l->child->name));
                 dr_json_push(&links, link_json(l));
@@ -119,19 +119,19 @@ void family_slices_fix(struct family_model *m, const struct dr_request *request,
         }
     }
     struct dr_sql_selection s = {.other_tables = tables, .reset_columns = columns, .links = links};
-    if (family_have(m->db, tables != NULL && columns != NULL && links != NULL) &&
+    if (family_have(m->db, tables != nullptr && columns != nullptr && links != nullptr) &&
         family_ok(m->db)) {
         m->db->x.rc = dr_sql_purge_fix(request, &s, &moment, c, &m->db->err);
     }
     if (family_ok(m->db)) {
         m->db->x.rc = dr_stored_moment_put(job, &moment, &m->db->err);
     }
-    if (has_heirs && dr_sql_purge_of(request)->fixed.why != NULL) {
+    if (has_heirs && dr_sql_purge_of(request)->fixed.why != nullptr) {
         dr_sql_fail(
             &m->db->x, DR_REFUSED,
             "a list of keys, or an expression whose keys must be fixed, cannot choose rows in "
             "tables that inherit; purge each of them under its own name");
-    } else if (chosen != NULL && dr_sql_purge_of(request)->fixed.why != NULL) {
+    } else if (chosen != nullptr && dr_sql_purge_of(request)->fixed.why != nullptr) {
         chosen->seed = dr_stored_moment_of(job).where;
         family_slices_attach(m, request->slices);
     }
@@ -144,9 +144,10 @@ json_t *family_selection_json(const struct family_run *r)
     const char *where = has_slices ? moment.fixed_where : moment.where;
     const uint64_t listed = dr_json_get_count(r->job, "listed_keys");
     const char *table = dr_json_get_text(r->job, "table");
-    return listed == 0 ? json_sprintf("%s where %s", table, where)
-                       : json_sprintf("%s by a list of %" PRIu64 " keys%s%s", table, listed,
-                                      where != NULL ? ", where " : "", where != NULL ? where : "");
+    return listed == 0
+               ? json_sprintf("%s where %s", table, where)
+               : json_sprintf("%s by a list of %" PRIu64 " keys%s%s", table, listed,
+                              where != nullptr ? ", where " : "", where != nullptr ? where : "");
 }
 
 /* ---- the file ---- */
@@ -167,7 +168,7 @@ static void flush(struct collecting *c)
 {
     struct family_db *db = &c->run->db;
     if (family_ok(db) && c->count > 0) {
-        db->x.rc = dr_archive_put(c->run->writer, NULL, c->item, c->count, &db->err);
+        db->x.rc = dr_archive_put(c->run->writer, nullptr, c->item, c->count, &db->err);
     }
     c->count = 0;
     dr_arena_reset(db->x.arena);
@@ -204,7 +205,7 @@ static void write_slices(struct collecting *c, struct family_table *t)
                          : dr_sql_format(&db->x, " AND (%s) IN (SELECT %s FROM %s)", t->key.text,
                                          t->key.text, family_census_chosen(m, t));
         if (t->key.count == 0) {
-            (void)take_handle(c, NULL, 0, NULL);
+            (void)take_handle(c, nullptr, 0, nullptr);
         } else {
             db->x.returns_columns = true;
             dr_sql_each(&db->x, take_handle, c, "SELECT %s FROM %s WHERE %s%s ORDER BY %s",
@@ -230,7 +231,7 @@ static void write_keys(struct collecting *c)
         if (t->chosen > 0 && m->slices.count > 0) {
             write_slices(c, t);
         } else if (t->chosen > 0 && t->key.count == 0) {
-            (void)take_handle(c, NULL, 0, NULL);
+            (void)take_handle(c, nullptr, 0, nullptr);
         } else if (t->chosen > 0) { /* in a chain, the newest rows have no children */
             dr_sql_each(&m->db->x, take_handle, c, "SELECT %s FROM %s ORDER BY %s%s",
                         t->handle.text, family_census_chosen(m, t), t->key.text,
@@ -267,12 +268,13 @@ void family_collect(struct family_run *r)
 
 static bool read_frame(struct family_run *r, uint64_t n, uint32_t key_bytes)
 {
-    if (family_ok(&r->db) && (r->key == NULL || r->key_frame != n) &&
+    if (family_ok(&r->db) && (r->key == nullptr || r->key_frame != n) &&
         n < dr_archive_frame_count(r->keys)) {
         r->key_frame = n;
         r->db.x.rc = dr_archive_read(r->keys, n, &r->key, &r->key_count, &r->db.err);
     }
-    if (!family_ok(&r->db) || r->key == NULL || r->key_count == 0 || r->key->key_len != key_bytes) {
+    if (!family_ok(&r->db) || r->key == nullptr || r->key_count == 0 ||
+        r->key->key_len != key_bytes) {
         dr_sql_fail(&r->db.x, DR_CORRUPT, "the file of collected keys is incomplete");
         return false;
     }
@@ -290,7 +292,7 @@ void family_keys_totals(struct family_run *r, uint64_t *chosen_out, uint64_t *ke
 bool family_keys_at_end(struct family_run *r)
 {
     uint64_t ignored = 0;
-    if (r->keys == NULL) {
+    if (r->keys == nullptr) {
         family_segment_read(r, FAMILY_COLLECT, &r->keys);
         family_keys_totals(r, &ignored, &ignored); /* fails if the file was cut */
     }
@@ -300,7 +302,7 @@ bool family_keys_at_end(struct family_run *r)
 struct family_rows family_keys_next(struct family_run *r, uint64_t count_max)
 {
     struct family_db *db = &r->db;
-    struct family_rows rows = {0};
+    struct family_rows rows = {};
     family_slices_attach_stored(r);
     if (!read_frame(r, (uint64_t)r->state.frame, position_bytes(r))) {
         return rows;

@@ -21,7 +21,7 @@ static const struct dr_option keys[] = {
     {.key = "relations", .shown = 8, .traits = DR_KEY_SELECTS},
     {.key = "cut_chain", .shown = 10, .traits = DR_KEY_PLAIN | DR_KEY_NAMES},
     {.key = "allow_no_key", .traits = DR_KEY_PLAIN},
-    {0},
+    {},
 };
 
 const struct dr_kind dr_sql_family_kind = {

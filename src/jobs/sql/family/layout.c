@@ -17,7 +17,7 @@ bool family_is_in_key(const struct dr_sql_table *described, uint32_t k)
 
 static bool is_in_link(const struct family_link *l, const struct family_column *c)
 {
-    return family_columns_have(&l->from, c) || json_object_get(l->when_values, c->name) != NULL;
+    return family_columns_have(&l->from, c) || json_object_get(l->when_values, c->name) != nullptr;
 }
 
 /* A virtual column is archived only if a link needs it. */
@@ -25,8 +25,8 @@ static bool is_wanted(const struct family_table *t, const struct family_link *re
                       uint32_t k)
 {
     const struct family_column *c = &t->column[k];
-    bool is_linked = reset != NULL ? is_in_link(reset, c) : family_columns_have(&t->handle, c);
-    for (const struct family_link *l = t->links_up; l != NULL && is_whole; l = l->next_up) {
+    bool is_linked = reset != nullptr ? is_in_link(reset, c) : family_columns_have(&t->handle, c);
+    for (const struct family_link *l = t->links_up; l != nullptr && is_whole; l = l->next_up) {
         is_linked = is_linked || is_in_link(l, c);
     }
     return is_linked || family_columns_have(&t->key, c) || family_is_in_key(t->described, k) ||
@@ -48,7 +48,7 @@ static void fill(struct family_model *m, struct family_table *t, const struct fa
 {
     struct family_db *db = m->db;
     struct dr_sql_table part = *t->described;
-    struct dr_str reads = {0};
+    struct dr_str reads = {};
     part.column = family_alloc(db, part.column_count, sizeof *part.column);
     if (!family_ok(db)) {
         return;
@@ -56,13 +56,14 @@ static void fill(struct family_model *m, struct family_table *t, const struct fa
     for (uint32_t k = 0; k < part.column_count; k++) {
         part.column[k] = t->described->column[k];
         part.column[k].is_archived = is_wanted(t, reset, is_whole, k);
-        family_columns_add(db, &layout->columns, part.column[k].is_archived ? &t->column[k] : NULL);
+        family_columns_add(db, &layout->columns,
+                           part.column[k].is_archived ? &t->column[k] : nullptr);
     }
     dr_sql_table_add_reads(&part, &reads);
     layout->reads = dr_sql_keep(&db->x, &reads);
     layout->entry = dr_sql_table_json(&part);
     dr_json_push(&m->entries, layout->entry);
-    if (family_have(db, m->entries != NULL) && reset != NULL && part.key.count == 0 &&
+    if (family_have(db, m->entries != nullptr) && reset != nullptr && part.key.count == 0 &&
         family_has_own_key(t)) {
         name_key(db, t, layout->entry);
     }
@@ -74,10 +75,10 @@ const struct family_layout *family_layout_of(struct family_model *m, struct fami
     static const struct family_layout none = {.reads = ""};
     struct family_db *db = m->db;
     struct family_layout *layout = t->layouts;
-    while (layout != NULL && (layout->reset != reset || layout->is_whole != is_whole)) {
+    while (layout != nullptr && (layout->reset != reset || layout->is_whole != is_whole)) {
         layout = layout->next;
     }
-    if (layout == NULL) {
+    if (layout == nullptr) {
         struct dr_arena *scratch = db->x.arena;
         db->x.arena = m->arena;
         layout = family_alloc(db, 1, sizeof *layout);

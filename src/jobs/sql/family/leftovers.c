@@ -33,10 +33,10 @@ void family_guard_tenant(struct family_model *m, const json_t *tenant)
     const char *column = dr_json_get_text(tenant, "column");
     size_t tables = 0, keys = 0;
     int64_t number = 0;
-    for (size_t i = 0; column != NULL && is_generic(column) && i < m->order_count; i++) {
+    for (size_t i = 0; column != nullptr && is_generic(column) && i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
         const struct family_column *c = family_column_find(t, column);
-        if (t->seed != NULL && c != NULL && !family_is_reference(t, c)) {
+        if (t->seed != nullptr && c != nullptr && !family_is_reference(t, c)) {
             tables++;
             keys += t->key.count == 1 && t->key.at[0] == c;
         }
@@ -68,7 +68,7 @@ static struct family_rows list_columns(const struct family_model *m)
             "SELECT t.schema, t.name, c.name FROM pragma_table_list t, pragma_table_xinfo(t.name) "
             "c WHERE t.schema = ? AND t.type = 'table' ORDER BY 2, 3 LIMIT 200000",
     };
-    struct family_rows rows = {0};
+    struct family_rows rows = {};
     dr_sql_bind_text(&m->db->x, m->database);
     family_rows_read(m->db, &rows, query[m->db->x.dialect]);
     return rows;
@@ -78,15 +78,15 @@ static struct family_rows list_columns(const struct family_model *m)
 static bool is_id_of(const char *column, const char *table)
 {
     const size_t length = strlen(table);
-    if (strcasestr(column, "id") == NULL) {
+    if (strcasestr(column, "id") == nullptr) {
         return false;
     }
     DR_AUTO(free)
     char *singular = length > 3 && strcasecmp(table + length - 3, "ies") == 0
                          ? dr_asprintf("%.*sy", (int)length - 3, table)
-                         : NULL;
+                         : nullptr;
     return dr_guess_is_id_of(column, table) ||
-           (singular != NULL && dr_guess_is_id_of(column, singular));
+           (singular != nullptr && dr_guess_is_id_of(column, singular));
 }
 
 /* The tables are not the job's, so they are read with short time limits, and failures are ignored.
@@ -99,9 +99,9 @@ static struct family_table *begin_look(struct search *s, const char *schema, con
     }
     s->looks++;
     struct family_table *t = family_table_find(s->model, schema, name);
-    return t == NULL || t->is_kept || t->seed != NULL || t->described->is_view ||
+    return t == nullptr || t->is_kept || t->seed != nullptr || t->described->is_view ||
                    t->described->is_system
-               ? NULL
+               ? nullptr
                : t;
 }
 
@@ -111,13 +111,13 @@ static void end_look(struct search *s)
     if (db->x.dialect != DR_SQL_SQLITE) {
         dr_sql_undo_check_end(db->server);
     }
-    (void)family_result(db, NULL);
+    (void)family_result(db, nullptr);
 }
 
 static bool is_costly(struct family_db *db, struct family_table *t, struct family_column *c)
 {
     return family_link_index(&(struct family_link){.child = t, .from = {.at = &c, .count = 1}}) ==
-               NULL &&
+               nullptr &&
            dr_sql_count(&db->x, "SELECT 1 FROM %s LIMIT 1 OFFSET %d", t->quoted, SCANNED_ROWS_MAX) >
                0;
 }
@@ -126,7 +126,7 @@ static bool is_costly(struct family_db *db, struct family_table *t, struct famil
 static const char *unreached_rows(struct family_db *db, const struct family_table *t)
 {
     const char *rows = dr_sql_format(&db->x, "%s WHERE 1 = 1", t->quoted);
-    for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+    for (const struct family_link *l = t->links_up; l != nullptr; l = l->next_up) {
         if (l->action == FAMILY_DELETE) {
             rows = dr_sql_format(&db->x, "%s AND %s IS NULL", rows,
                                  l->from.at[l->from.count - 1]->quoted);
@@ -152,7 +152,7 @@ static void report(struct search *s, const struct family_table *t, bool has_rows
 /* The seed would include the rows that are kept, and only one slice of a list. */
 static bool deletes_any(struct family_model *m, const struct family_table *t, const char *condition)
 {
-    return t->seed != NULL && t->rows == t->chosen - t->kept
+    return t->seed != nullptr && t->rows == t->chosen - t->kept
                ? dr_sql_count(&m->db->x, "SELECT 1 FROM %s WHERE %s LIMIT 1",
                               family_census_chosen(m, t), condition) > 0
                : family_census_has(m, t, condition);
@@ -164,8 +164,8 @@ static void look_for_children(struct search *s, struct family_table *parent,
     struct family_db *db = s->model->db;
     struct family_table *t = begin_look(s, family_cell(&listed[0]), family_cell(&listed[1]));
     struct family_column *c =
-        t == NULL || t == parent ? NULL : family_column_find(t, family_cell(&listed[2]));
-    if (c != NULL && !family_is_reference(t, c)) {
+        t == nullptr || t == parent ? nullptr : family_column_find(t, family_cell(&listed[2]));
+    if (c != nullptr && !family_is_reference(t, c)) {
         struct family_link l = {.parent = parent, .child = t, .to = parent->key};
         family_columns_add(db, &l.from, c);
         const char *has_child =
@@ -203,8 +203,8 @@ static void find_children(struct search *s, struct family_table *parent)
         }
         const struct family_table *known =
             family_table_known(s->model, family_cell(&listed[0]), family_cell(&listed[1]));
-        if (known == NULL || (known->seed == NULL && known != parent &&
-                              !family_is_reference(known, family_column_find(known, column)))) {
+        if (known == nullptr || (known->seed == nullptr && known != parent &&
+                                 !family_is_reference(known, family_column_find(known, column)))) {
             look_for_children(s, parent, listed);
         }
     }
@@ -216,19 +216,19 @@ static void look_for_tenant(struct search *s, const char *schema, const char *ta
 {
     struct family_db *db = s->model->db;
     struct family_table *t = begin_look(s, schema, table);
-    struct family_column *c = t == NULL        ? NULL
-                              : column != NULL ? family_column_find(t, column)
+    struct family_column *c = t == nullptr        ? nullptr
+                              : column != nullptr ? family_column_find(t, column)
                               : t->key.count == 1 && family_has_own_key(t) ? t->key.at[0]
-                                                                           : NULL;
-    if (c != NULL && t != parent) {
+                                                                           : nullptr;
+    if (c != nullptr && t != parent) {
         const char *is_own = family_has_value(db, t, c->name, dr_json_get_text(s->tenant, "value"));
         report(s, t,
                is_costly(db, t, c) || dr_sql_count(&db->x, "SELECT 1 FROM %s AND %s LIMIT 1",
                                                    unreached_rows(db, t), is_own) > 0,
-               parent == NULL ? dr_sql_format(&db->x, "--tenant-row %s.%s", t->shown, c->name)
-                              : dr_sql_format(&db->x, "--relation %s.%s=%s", t->shown, c->name,
-                                              parent->shown));
-        s->tenants = parent == NULL && s->options.len > 0 ? t : parent;
+               parent == nullptr ? dr_sql_format(&db->x, "--tenant-row %s.%s", t->shown, c->name)
+                                 : dr_sql_format(&db->x, "--relation %s.%s=%s", t->shown, c->name,
+                                                 parent->shown));
+        s->tenants = parent == nullptr && s->options.len > 0 ? t : parent;
     }
     end_look(s);
 }
@@ -237,7 +237,7 @@ static void look_for_tenant(struct search *s, const char *schema, const char *ta
 static void find_other_schemas(struct search *s)
 {
     const char *column = dr_json_get_text(s->tenant, "column");
-    for (size_t i = 0; s->tenants != NULL && i < s->columns.count && s->looks < LOOKS_MAX; i++) {
+    for (size_t i = 0; s->tenants != nullptr && i < s->columns.count && s->looks < LOOKS_MAX; i++) {
         const struct dr_value *listed = s->columns.at[i];
         if (strcmp(family_cell(listed), s->model->database) != 0 &&
             strcmp(family_cell(&listed[2]), column) == 0) {
@@ -256,7 +256,7 @@ static void find_tenant_row(struct search *s)
         for (uint32_t n = 0; n < t->foreign_key_count; n++) {
             const struct dr_sql_foreign_key *k = &t->foreign_key[n];
             if (k->columns.count == 1 && strcasecmp(k->child_column[0], column) == 0) {
-                look_for_tenant(s, k->parent_schema, k->parent_table, k->parent_column[0], NULL);
+                look_for_tenant(s, k->parent_schema, k->parent_table, k->parent_column[0], nullptr);
                 return;
             }
         }
@@ -265,7 +265,7 @@ static void find_tenant_row(struct search *s)
         const char *table = family_cell(&s->columns.at[i][1]);
         if ((i == 0 || strcmp(table, family_cell(&s->columns.at[i - 1][1])) != 0) &&
             is_id_of(column, table)) {
-            look_for_tenant(s, family_cell(s->columns.at[i]), table, NULL, NULL);
+            look_for_tenant(s, family_cell(s->columns.at[i]), table, nullptr, nullptr);
         }
     }
 }
@@ -277,14 +277,14 @@ void family_leftovers_find(struct family_model *m, const json_t *job, bool is_hi
     if (!family_ok(m->db)) {
         return;
     }
-    if (s.tenant != NULL && json_object_get(s.tenant, "row") == NULL) {
+    if (s.tenant != nullptr && json_object_get(s.tenant, "row") == nullptr) {
         find_tenant_row(&s);
         find_other_schemas(&s);
     }
     for (size_t i = m->order_count; i-- > 0;) {
         struct family_table *t = m->order[i];
         if (t->rows > 0 && t->key.count == 1 && family_has_own_key(t) &&
-            (t->seed != NULL || !family_is_reference(t, t->key.at[0]))) {
+            (t->seed != nullptr || !family_is_reference(t, t->key.at[0]))) {
             find_children(&s, t);
         }
     }

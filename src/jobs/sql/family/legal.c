@@ -8,7 +8,7 @@
 static unsigned events_of(const struct family_table *t)
 {
     unsigned events = t->is_purged ? DR_SQL_ON_DELETE : 0;
-    for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+    for (const struct family_link *l = t->links_up; l != nullptr; l = l->next_up) {
         if (l->action != FAMILY_KEEP) {
             events |= l->action == FAMILY_DELETE ? DR_SQL_ON_DELETE : DR_SQL_ON_UPDATE;
         }
@@ -24,29 +24,29 @@ void family_legal_read(struct family_model *m, struct family_table *t)
     }
     db->x.rc =
         dr_sql_legal_read(db->server, db->holds, t->described, m->arena, &t->legal, &db->err);
-    if (t->legal.refusal != NULL) {
+    if (t->legal.refusal != nullptr) {
         dr_sql_fail(&db->x, DR_REFUSED, "%s: %s", t->shown, t->legal.refusal);
         (void)dr_withhold_from(&db->err, t->legal.withheld, db->x.rc);
     }
     if (family_ok(db)) {
         db->x.rc = dr_sql_legal_watch(db->server, &t->legal, t->described, events_of(t), &db->err);
     }
-    m->has_holds = m->has_holds || t->legal.held != NULL;
+    m->has_holds = m->has_holds || t->legal.held != nullptr;
 }
 
 const char *family_unheld(struct family_db *db, const struct family_table *t, const char *condition)
 {
-    return t->legal.held == NULL
+    return t->legal.held == nullptr
                ? condition
                : dr_sql_format(&db->x, "(%s) AND NOT %s", condition, t->legal.held);
 }
 
 void family_legal_count_seed(struct family_db *db, struct family_table *t)
 {
-    if (t->legal.held != NULL) {
+    if (t->legal.held != nullptr) {
         t->under_hold += dr_sql_count(&db->x, "SELECT count(*) FROM %s WHERE (%s) AND %s AND %s",
                                       t->quoted, t->seed, t->legal.held,
-                                      t->restorable.sql != NULL ? t->restorable.sql : "1 = 1");
+                                      t->restorable.sql != nullptr ? t->restorable.sql : "1 = 1");
     }
 }
 
@@ -60,7 +60,7 @@ uint64_t family_legal_total(const struct family_model *m)
         const struct family_table *t = m->order[i];
         direct += t->under_hold;
         kept += t->kept - t->unrestorable;
-        for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+        for (const struct family_link *l = t->links; l != nullptr; l = l->next) {
             keeps_family = keeps_family || (l->is_legal && l->rows > 0);
         }
     }

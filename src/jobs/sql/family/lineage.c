@@ -24,7 +24,7 @@ static uint64_t hash_caseless(uint64_t hash, const char *text, size_t bytes)
 
 static uint64_t hash_name(uint64_t hash, const char *name)
 {
-    return name == NULL ? hash : dr_fnv1a(hash, name, strlen(name) + 1);
+    return name == nullptr ? hash : dr_fnv1a(hash, name, strlen(name) + 1);
 }
 
 static uint64_t salt_of(const json_t *parent)
@@ -53,14 +53,14 @@ static void add_reference(struct family_db *db, const struct family_section *s, 
                                    .link = link,
                                    .ignores_case = dr_json_get_flag(link, "ignores_case"),
                                    .next = *list};
-    for (size_t i = 0; ref.columns.at != NULL && i < json_array_size(names); i++) {
+    for (size_t i = 0; ref.columns.at != nullptr && i < json_array_size(names); i++) {
         uint32_t at = family_shape_find(db, &s->shape, json_string_value(json_array_get(names, i)));
         if (at == s->shape.column_count) {
             return;
         }
         ref.columns.at[ref.columns.count++] = at;
     }
-    for (const struct family_reference *known = *list; known != NULL && list == &s->children;
+    for (const struct family_reference *known = *list; known != nullptr && list == &s->children;
          known = known->next) {
         if (known->salt == ref.salt) {
             return;
@@ -74,13 +74,13 @@ static void add_reference(struct family_db *db, const struct family_section *s, 
 /* Format 1 does not name the key, so today's is used. */
 static struct dr_sql_columns find_key(struct family_restorer *x, const struct dr_sql_shape *shape)
 {
-    struct dr_sql_columns key = {0};
-    if (shape->column_count == 0 || shape->column[0].type != NULL) {
+    struct dr_sql_columns key = {};
+    if (shape->column_count == 0 || shape->column[0].type != nullptr) {
         return shape->key;
     }
     struct dr_sql_location location = family_location(x, shape);
     key.at = family_alloc(x->db, shape->column_count, sizeof *key.at);
-    if (location.table == NULL) {
+    if (location.table == nullptr) {
         return key;
     }
     for (uint32_t k = 0; k < location.table->key.count; k++) {
@@ -90,7 +90,7 @@ static struct dr_sql_columns find_key(struct family_restorer *x, const struct dr
             }
         }
     }
-    return key.count == location.table->key.count ? key : (struct dr_sql_columns){0};
+    return key.count == location.table->key.count ? key : (struct dr_sql_columns){};
 }
 
 void family_section_link(struct family_restorer *x, struct family_section *s, const json_t *links)
@@ -110,7 +110,8 @@ static bool has_columns_of(struct family_restorer *x, const json_t *end, struct 
     shape.table = dr_json_get_text(end, "table");
     const struct dr_sql_location location = family_location(x, &shape);
     uint32_t found = 0;
-    while (location.table != NULL && found < shape.column_count && location.column[found] != NULL) {
+    while (location.table != nullptr && found < shape.column_count &&
+           location.column[found] != nullptr) {
         found++;
     }
     return found == shape.column_count;
@@ -120,7 +121,7 @@ static bool has_columns_of(struct family_restorer *x, const json_t *end, struct 
 void family_follow_rename(struct family_restorer *x, const struct dr_sql_shape *shape,
                           json_t *links, const json_t *archived)
 {
-    if (family_location(x, shape).table != NULL) {
+    if (family_location(x, shape).table != nullptr) {
         return;
     }
     for (size_t i = 0; family_ok(x->db) && i < json_array_size(links); i++) {
@@ -128,8 +129,8 @@ void family_follow_rename(struct family_restorer *x, const struct dr_sql_shape *
         const char *table = dr_json_get_text(end, "table");
         const char *qualified =
             dr_sql_format(&x->db->x, "%s.%s", dr_json_get_text(end, "schema"), table);
-        if (json_object_get(archived, table) == NULL &&
-            json_object_get(archived, qualified) == NULL && has_columns_of(x, end, *shape)) {
+        if (json_object_get(archived, table) == nullptr &&
+            json_object_get(archived, qualified) == nullptr && has_columns_of(x, end, *shape)) {
             family_have(x->db,
                         json_object_set_new(end, "schema", json_string(shape->schema)) == 0 &&
                             json_object_set_new(end, "table", json_string(shape->table)) == 0);
@@ -163,7 +164,7 @@ static bool meets_when(struct family_db *db, const struct family_section *s, con
 uint64_t family_reference_hash(const struct family_reference *ref, const struct dr_sql_row *row)
 {
     uint64_t hash = ref->salt;
-    if (row->value == NULL || ref->columns.count == 0) {
+    if (row->value == nullptr || ref->columns.count == 0) {
         return 0;
     }
     for (uint32_t k = 0; k < ref->columns.count; k++) {
@@ -180,9 +181,10 @@ uint64_t family_reference_hash(const struct family_reference *ref, const struct 
 uint64_t family_parent_hash(struct family_db *db, const struct family_section *s,
                             const struct family_reference *ref, const struct dr_sql_row *row)
 {
-    bool is_relevant = s->reset == NULL;
+    bool is_relevant = s->reset == nullptr;
     for (uint32_t k = 0; !is_relevant && k < ref->columns.count; k++) {
-        is_relevant = json_object_get(s->reset, s->shape.column[ref->columns.at[k]].name) != NULL;
+        is_relevant =
+            json_object_get(s->reset, s->shape.column[ref->columns.at[k]].name) != nullptr;
     }
     uint64_t hash = is_relevant ? family_reference_hash(ref, row) : 0;
     return hash != 0 && meets_when(db, s, ref->link, row->value) ? hash : 0;
@@ -190,7 +192,7 @@ uint64_t family_parent_hash(struct family_db *db, const struct family_section *s
 
 void family_note_present(struct family_restorer *x, const struct family_section *s)
 {
-    for (const struct family_reference *ref = s->children; ref != NULL; ref = ref->next) {
+    for (const struct family_reference *ref = s->children; ref != nullptr; ref = ref->next) {
         for (size_t i = 0; i < s->count; i++) {
             family_counts_set(x->db, &x->present, family_reference_hash(ref, &s->row[i]), 1);
         }
@@ -215,10 +217,10 @@ static struct dr_sql_shape shape_of_parent(struct family_db *db, const json_t *l
 static bool has_parent(struct family_restorer *x, const struct dr_sql_location *parent,
                        const struct family_reference *ref, const struct dr_value *value)
 {
-    DR_AUTO(str) struct dr_str condition = {0};
-    bool is_found = parent->table != NULL;
+    DR_AUTO(str) struct dr_str condition = {};
+    bool is_found = parent->table != nullptr;
     for (uint32_t k = 0; is_found && k < ref->columns.count; k++) {
-        is_found = parent->column[k] != NULL;
+        is_found = parent->column[k] != nullptr;
     }
     if (!is_found) {
         return !x->follows_damage;
@@ -246,7 +248,7 @@ static void find_parents_of(struct family_restorer *x, const struct family_secti
                             const struct family_reference *ref)
 {
     struct family_db *db = x->db;
-    struct dr_sql_location parent = {0};
+    struct dr_sql_location parent = {};
     bool is_placed = false;
     for (size_t i = 0; family_ok(db) && i < s->count; i++) {
         uint64_t hash = family_parent_hash(db, s, ref, &s->row[i]);
@@ -255,7 +257,7 @@ static void find_parents_of(struct family_restorer *x, const struct family_secti
         }
         if (!is_placed) {
             struct dr_sql_shape shape = shape_of_parent(db, ref->link);
-            shape.schema = x->schema != NULL ? x->schema : shape.schema;
+            shape.schema = x->schema != nullptr ? x->schema : shape.schema;
             dr_sql_exec(&db->x, "SAVEPOINT parents");
             parent = family_location(x, &shape);
             is_placed = true;
@@ -266,16 +268,16 @@ static void find_parents_of(struct family_restorer *x, const struct family_secti
         }
     }
     if (is_placed && (db->x.rc == DR_DENIED || family_is_refusal(db))) {
-        (void)family_result(db, NULL);
+        (void)family_result(db, nullptr);
         dr_sql_exec(&db->x, "ROLLBACK TO SAVEPOINT parents");
     }
-    family_set(db, is_placed ? "RELEASE SAVEPOINT parents" : NULL);
+    family_set(db, is_placed ? "RELEASE SAVEPOINT parents" : nullptr);
 }
 
 void family_find_parents(struct family_restorer *x, const struct family_section *s,
                          bool also_purged)
 {
-    for (const struct family_reference *ref = s->parents; ref != NULL; ref = ref->next) {
+    for (const struct family_reference *ref = s->parents; ref != nullptr; ref = ref->next) {
         if (dr_json_get_flag(ref->link, "enforced") ||
             (also_purged && dr_json_get_flag(ref->link, "purged"))) {
             find_parents_of(x, s, ref);
@@ -286,14 +288,14 @@ void family_find_parents(struct family_restorer *x, const struct family_section 
 bool family_is_orphan(struct family_restorer *x, const struct family_section *s,
                       struct dr_sql_row *row)
 {
-    const char *reason = NULL;
+    const char *reason = nullptr;
     if (dr_undo_is_withheld(&row->reject)) {
         return true;
     }
     if (x->lost.count + x->missing.count == 0 && !x->is_root_damaged) {
         return false;
     }
-    for (const struct family_reference *ref = s->parents; ref != NULL; ref = ref->next) {
+    for (const struct family_reference *ref = s->parents; ref != nullptr; ref = ref->next) {
         uint64_t hash = family_parent_hash(x->db, s, ref, row);
         uint64_t disposition = hash == 0 ? 0 : family_counts_get(&x->lost, hash);
         if (disposition == 1 + DR_DISPOSITION_CONFLICT) {
@@ -313,10 +315,10 @@ bool family_is_orphan(struct family_restorer *x, const struct family_section *s,
             reason = "its parent is missing";
         }
     }
-    if (reason != NULL) {
+    if (reason != nullptr) {
         row->reject = (struct dr_reject){.cause = DR_REJECT_PARENT_MISFIT, .reason = reason};
     }
-    return reason != NULL;
+    return reason != nullptr;
 }
 
 static bool are_same_columns(const struct dr_sql_columns *a, const struct dr_sql_columns *b)
@@ -327,10 +329,10 @@ static bool are_same_columns(const struct dr_sql_columns *a, const struct dr_sql
 bool family_has_assumed_parent(struct family_restorer *x, const struct family_section *s,
                                const struct dr_sql_row *row, const struct dr_sql_columns *columns)
 {
-    for (const struct family_reference *ref = s->parents; ref != NULL && x->assumed.count > 0;
+    for (const struct family_reference *ref = s->parents; ref != nullptr && x->assumed.count > 0;
          ref = ref->next) {
         uint64_t hash = family_parent_hash(x->db, s, ref, row);
-        const bool is_asked = columns == NULL || are_same_columns(columns, &ref->columns);
+        const bool is_asked = columns == nullptr || are_same_columns(columns, &ref->columns);
         if (is_asked && hash != 0 && family_counts_get(&x->assumed, hash) > 0) {
             return true;
         }
@@ -341,7 +343,7 @@ bool family_has_assumed_parent(struct family_restorer *x, const struct family_se
 uint64_t family_row_identity(const struct family_section *s, const struct dr_sql_row *row)
 {
     for (uint32_t k = 0; s->identity.columns.count == 0 && k < s->shape.column_count; k++) {
-        if (s->shape.column[k].is_rowid && row->value != NULL) {
+        if (s->shape.column[k].is_rowid && row->value != nullptr) {
             return family_value_hash(s->identity.salt, &row->value[k]) | 1;
         }
     }
@@ -356,7 +358,7 @@ static void lose_hash(struct family_restorer *x, uint64_t hash, const struct dr_
     }
     family_counts_set(x->db, &x->lost, hash,
                       1 + (uint64_t)dr_reject_disposition(row->reject.cause));
-    if (marks != NULL) {
+    if (marks != nullptr) {
         family_have(x->db, json_array_append_new(marks, json_sprintf("%" PRIx64, hash)) == 0);
     }
 }
@@ -365,7 +367,7 @@ void family_lose(struct family_restorer *x, const struct family_section *s,
                  const struct dr_sql_row *row, json_t *marks)
 {
     lose_hash(x, family_row_identity(s, row), row, marks);
-    for (const struct family_reference *ref = s->children; ref != NULL; ref = ref->next) {
+    for (const struct family_reference *ref = s->children; ref != nullptr; ref = ref->next) {
         lose_hash(x, family_reference_hash(ref, row), row, marks);
     }
 }

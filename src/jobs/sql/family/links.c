@@ -10,11 +10,12 @@
 
 static bool ignores_case(const struct family_table *parent, const json_t *names)
 {
-    for (size_t i = 0; parent != NULL && i < json_array_size(names); i++) {
+    for (size_t i = 0; parent != nullptr && i < json_array_size(names); i++) {
         const struct family_column *c =
             family_column_find(parent, json_string_value(json_array_get(names, i)));
-        if (c != NULL && (c->described->ignores_case ||
-                          (c->collation != NULL && strcasecmp(c->collation, "NOCASE") == 0))) {
+        if (c != nullptr &&
+            (c->described->ignores_case ||
+             (c->collation != nullptr && strcasecmp(c->collation, "NOCASE") == 0))) {
             return true;
         }
     }
@@ -24,7 +25,7 @@ static bool ignores_case(const struct family_table *parent, const json_t *names)
 /* A bare model cannot tell. */
 static bool may_be_purged(const struct family_model *m, const struct family_table *t)
 {
-    return m->order_count == 0 || (t != NULL && t->is_purged);
+    return m->order_count == 0 || (t != nullptr && t->is_purged);
 }
 
 static json_t *key_names(const struct dr_sql_foreign_key *k, const char *const *name)
@@ -60,20 +61,20 @@ static json_t *foreign_key_json(const struct family_model *m, const struct famil
 static json_t *relation_end(struct family_model *m, const char *table, const json_t *names)
 {
     const struct family_table *t = family_model_table(m, table);
-    const char *dot = t == NULL ? strchr(table, '.') : NULL;
+    const char *dot = t == nullptr ? strchr(table, '.') : nullptr;
     json_t *columns = json_is_array(names)    ? json_deep_copy(names)
                       : json_is_string(names) ? json_pack("[s]", json_string_value(names))
-                      : t == NULL             ? json_pack("[s]", "id")
+                      : t == nullptr          ? json_pack("[s]", "id")
                                               : json_array();
-    for (size_t i = 0; names == NULL && t != NULL && i < t->key.count; i++) {
+    for (size_t i = 0; names == nullptr && t != nullptr && i < t->key.count; i++) {
         dr_json_push(&columns, json_string(t->key.at[i]->name));
     }
-    if (dot != NULL) {
+    if (dot != nullptr) {
         return end_json(dr_sql_format(&m->db->x, "%.*s", (int)(dot - table), table), dot + 1,
                         columns);
     }
-    return t != NULL ? end_json(t->schema, t->name, columns)
-                     : end_json(m->database, table, columns);
+    return t != nullptr ? end_json(t->schema, t->name, columns)
+                        : end_json(m->database, table, columns);
 }
 
 static json_t *relation_json(struct family_model *m, const json_t *relation)
@@ -93,7 +94,7 @@ static void set_resets(struct family_db *db, json_t *links, const json_t *relati
 {
     const char *action = dr_json_get_text(relation, "on_delete");
     const json_t *own = json_array_get(links, json_array_size(links) - 1);
-    json_t *resets = json_boolean(action != NULL && strcmp(action, "set null") == 0);
+    json_t *resets = json_boolean(action != nullptr && strcmp(action, "set null") == 0);
     DR_JSON_EACH (link, links) {
         if (link == own ||
             (!json_is_object(json_object_get(link, "when")) &&
@@ -109,10 +110,10 @@ static bool is_unlinked(const struct family_model *m, const json_t *child)
     const json_t *names = json_object_get(child, "columns");
     const struct family_table *t =
         family_table_known(m, dr_json_get_text(child, "schema"), dr_json_get_text(child, "table"));
-    for (size_t i = 0; t != NULL && i < json_array_size(names); i++) {
+    for (size_t i = 0; t != nullptr && i < json_array_size(names); i++) {
         const struct family_column *c =
             family_column_find(t, json_string_value(json_array_get(names, i)));
-        if (c != NULL && c->is_unlinked) {
+        if (c != nullptr && c->is_unlinked) {
             return true;
         }
     }
@@ -138,7 +139,7 @@ json_t *family_links_json(struct family_model *m, const json_t *job)
             family_have(m->db, json_object_set(link, "resets", json_true()) == 0);
         }
     }
-    family_have(m->db, links != NULL);
+    family_have(m->db, links != nullptr);
     return links;
 }
 
@@ -146,7 +147,7 @@ bool family_end_is(const json_t *end, const char *schema, const char *table)
 {
     const char *own_schema = dr_json_get_text(end, "schema");
     const char *own_table = dr_json_get_text(end, "table");
-    return own_schema != NULL && own_table != NULL && strcmp(own_table, table) == 0 &&
+    return own_schema != nullptr && own_table != nullptr && strcmp(own_table, table) == 0 &&
            strcmp(own_schema, schema) == 0;
 }
 
@@ -155,7 +156,7 @@ bool family_end_is(const json_t *end, const char *schema, const char *table)
 static const char *last_part(const char *name)
 {
     const char *dot = strrchr(name, '.');
-    return dot == NULL ? name : dot + 1;
+    return dot == nullptr ? name : dot + 1;
 }
 
 static void rename_table_back(struct family_db *db, json_t *end, const json_t *fit)
@@ -173,7 +174,7 @@ static void rename_table_back(struct family_db *db, json_t *end, const json_t *f
 static void rename_columns_back(struct family_db *db, json_t *end, const json_t *fit)
 {
     const struct dr_fit_location location = {fit, dr_json_get_text(end, "schema"),
-                                             dr_json_get_text(end, "table"), NULL};
+                                             dr_json_get_text(end, "table"), nullptr};
     json_t *columns = json_object_get(end, "columns");
     for (size_t i = 0; i < json_array_size(columns); i++) {
         DR_JSON_MEMBERS (old_name, new_name, json_object_get(fit, "rename_column")) {

@@ -14,7 +14,7 @@ static bool has_triggers(struct family_restorer *x, const struct family_sections
         const uint64_t hash = dr_fnv1a(DR_FNV_START, s->shown, strlen(s->shown)) | 1;
         if (!x->has_triggers && family_counts_add(x->db, &x->studied, hash)) {
             const struct dr_sql_table *t = family_location(x, &s->shape).table;
-            x->has_triggers = t != NULL && t->triggers != NULL;
+            x->has_triggers = t != nullptr && t->triggers != nullptr;
         }
     }
     return x->has_triggers;
@@ -22,15 +22,15 @@ static bool has_triggers(struct family_restorer *x, const struct family_sections
 
 void family_made_look(struct family_restorer *x, const struct family_sections *all)
 {
-    if (x->earlier == NULL || x->is_void || !has_triggers(x, all)) {
+    if (x->earlier == nullptr || x->is_void || !has_triggers(x, all)) {
         return;
     }
     for (struct family_section *s = all->at; s < all->at + all->count; s++) {
-        if (s->reset == NULL && s->shape.key.count > 0 && s->count > 0) {
+        if (s->reset == nullptr && s->shape.key.count > 0 && s->count > 0) {
             s->before = family_alloc(x->db, s->count, sizeof *s->before);
             memcpy(s->before, s->row, s->count * sizeof *s->row);
             family_call_loader(x, &(struct dr_sql_part){&s->shape, s->before, s->count},
-                               s->parents != NULL, false);
+                               s->parents != nullptr, false);
         }
     }
 }
@@ -41,7 +41,7 @@ static void list_changed(struct family_restorer *x, const struct family_section 
 {
     x->list(x->arg, s,
             &(struct dr_reject){DR_REJECT_TRIGGERED, s->before[i].reject.key, .reason = reason},
-            NULL);
+            nullptr);
     x->undone--;
     s->row[i].outcome = DR_ROW_SAME;
 }
@@ -50,9 +50,10 @@ static void list_changed(struct family_restorer *x, const struct family_section 
 static void overwrite(struct family_restorer *x, const struct family_section *s,
                       enum dr_sql_outcome outcome)
 {
-    struct dr_sql_row *row = s->before == NULL ? NULL : family_alloc(x->db, s->count, sizeof *row);
+    struct dr_sql_row *row =
+        s->before == nullptr ? nullptr : family_alloc(x->db, s->count, sizeof *row);
     bool has_any = false;
-    for (size_t i = 0; row != NULL && i < s->count; i++) {
+    for (size_t i = 0; row != nullptr && i < s->count; i++) {
         const bool is_due = s->before[i].outcome == DR_ROW_PENDING && s->row[i].outcome == outcome;
         row[i] = (struct dr_sql_row){.value = s->row[i].value,
                                      .outcome = is_due ? DR_ROW_PENDING : DR_ROW_SAME};
@@ -73,12 +74,12 @@ static void overwrite(struct family_restorer *x, const struct family_section *s,
  * written to the row since, so it is only listed. */
 void family_made_settle(struct family_restorer *x, const struct family_section *s)
 {
-    for (size_t i = 0; s->before != NULL && x->is_part && i < s->count; i++) {
+    for (size_t i = 0; s->before != nullptr && x->is_part && i < s->count; i++) {
         if (s->before[i].outcome == DR_ROW_REJECTED && s->row[i].outcome == DR_ROW_SAME) {
             list_changed(x, s, i, "a trigger has made it anew for its parent, with other values");
         }
     }
-    if (s->parents != NULL) {
+    if (s->parents != nullptr) {
         overwrite(x, s, DR_ROW_SAME);
     }
 }

@@ -24,7 +24,7 @@ static struct dr_sql_columns parse_positions(struct family_db *db, const json_t 
                                              uint32_t upto)
 {
     struct dr_sql_columns c = {.at = family_alloc(db, json_array_size(list), sizeof *c.at)};
-    for (; c.at != NULL && c.count < json_array_size(list); c.count++) {
+    for (; c.at != nullptr && c.count < json_array_size(list); c.count++) {
         c.at[c.count] = (uint32_t)json_integer_value(json_array_get(list, c.count));
         if (c.at[c.count] >= upto) {
             dr_sql_fail(&db->x, DR_CORRUPT, "a frame of the archive names a column that it lacks");
@@ -37,8 +37,8 @@ static struct dr_sql_columns parse_positions(struct family_db *db, const json_t 
 static void decode(struct family_db *db, const json_t *encoded, const struct dr_sql_columns *at,
                    struct dr_value *whole)
 {
-    struct dr_value bytes = {0};
-    struct dr_sql_row row = {0};
+    struct dr_value bytes = {};
+    struct dr_sql_row row = {};
     if (!family_ok(db) || at->count == 0) {
         return;
     }
@@ -47,11 +47,11 @@ static void decode(struct family_db *db, const json_t *encoded, const struct dr_
         dr_sql_row_decode(&(struct dr_sql_shape){.column_count = at->count}, bytes.data, bytes.len,
                           db->x.arena, &row);
     }
-    if (row.value == NULL) {
+    if (row.value == nullptr) {
         dr_sql_fail(&db->x, DR_CORRUPT,
                     "the original values in a frame of the archive cannot be read");
     }
-    for (uint32_t k = 0; row.value != NULL && k < at->count; k++) {
+    for (uint32_t k = 0; row.value != nullptr && k < at->count; k++) {
         whole[at->at[k]] = row.value[k];
     }
 }
@@ -63,15 +63,15 @@ static struct dr_sql_row *find_item(const struct family_sections *all, uint64_t 
     for (size_t n = 0; n < all->count; n++) {
         const struct family_section *s = &all->at[n];
         struct dr_sql_row *row =
-            item - s->first_item < s->count ? &s->row[item - s->first_item] : NULL;
-        if (row != NULL && row->value != NULL && s->shape.column_count == column_count) {
+            item - s->first_item < s->count ? &s->row[item - s->first_item] : nullptr;
+        if (row != nullptr && row->value != nullptr && s->shape.column_count == column_count) {
             for (uint32_t k = 0; k < column_count; k++) {
                 whole[k] = row->value[k];
             }
             return row;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void family_call_loader(struct family_restorer *x, struct dr_sql_part *part, size_t count,
@@ -115,8 +115,8 @@ static void read_patch(struct family_restorer *x, const json_t *group,
         const json_t *now = json_array_get(json_array_get(rows, i), 0);
         if (!json_is_integer(now)) {
             decode(db, now, &kept, whole);
-        } else if ((p->item[s->count] =
-                        find_item(all, (uint64_t)json_integer_value(now), width, whole)) == NULL) {
+        } else if ((p->item[s->count] = find_item(all, (uint64_t)json_integer_value(now), width,
+                                                  whole)) == nullptr) {
             continue;
         }
         p->left[s->count].value = family_row_narrow(db, whole, &kept);
@@ -125,7 +125,7 @@ static void read_patch(struct family_restorer *x, const json_t *group,
     }
     s->count = family_ok(db) ? s->count : 0;
     if (s->count > 0) {
-        family_section_link(x, s, NULL);
+        family_section_link(x, s, nullptr);
     }
 }
 
@@ -134,13 +134,13 @@ void family_mend_note(struct family_restorer *x, const json_t *groups)
 {
     for (size_t n = 0; family_ok(x->db) && n < json_array_size(groups); n++) {
         struct family_patch p;
-        read_patch(x, json_array_get(groups, n), &(struct family_sections){0}, &p);
+        read_patch(x, json_array_get(groups, n), &(struct family_sections){}, &p);
         const json_t *known = json_object_get(x->reset_columns, p.section.shown);
         uint32_t others = 0;
         for (uint32_t k = 0; p.section.count > 0 && k < p.whole.column_count; k++) {
             const struct dr_sql_column *c = &p.whole.column[k];
             others += k != p.changed.at[0] && !c->is_generated && !c->is_rowid &&
-                      json_object_get(known, c->name) == NULL;
+                      json_object_get(known, c->name) == nullptr;
         }
         if (others > p.whole.key.count) {
             json_t *column = json_pack("{s:s}", p.whole.column[p.changed.at[0]].name, "");
@@ -155,10 +155,10 @@ void family_mend_note(struct family_restorer *x, const json_t *groups)
 static void look_at_patch(struct family_restorer *x, const struct family_patch *p)
 {
     const struct family_section *s = &p->section;
-    struct dr_sql_part part = {&s->shape, p->item[0] == NULL ? p->left : s->row, s->count};
+    struct dr_sql_part part = {&s->shape, p->item[0] == nullptr ? p->left : s->row, s->count};
     family_call_loader(x, &part, p->changed.count > 0, false);
     for (size_t i = 0; i < s->count; i++) {
-        if (p->item[i] != NULL && s->row[i].outcome == DR_ROW_SAME) {
+        if (p->item[i] != nullptr && s->row[i].outcome == DR_ROW_SAME) {
             p->item[i]->outcome = DR_ROW_SAME;
         }
     }
@@ -168,7 +168,7 @@ static void look_at_patch(struct family_restorer *x, const struct family_patch *
 static void count_child(struct family_restorer *x, const struct family_section *s,
                         const struct dr_sql_row *row, int step)
 {
-    for (const struct family_reference *ref = s->parents; ref != NULL; ref = ref->next) {
+    for (const struct family_reference *ref = s->parents; ref != nullptr; ref = ref->next) {
         const uint64_t hash = family_parent_hash(x->db, s, ref, row);
         family_counts_set(x->db, &x->awaited, hash,
                           family_counts_get(&x->awaited, hash) + (uint64_t)step);
@@ -180,7 +180,7 @@ void family_mend_begin(struct family_restorer *x, const json_t *groups,
 {
     dr_set_fini(&x->awaited);
     x->awaited_rows = x->patch_count = 0;
-    if (groups == NULL || all->count == 0 || x->is_void) {
+    if (groups == nullptr || all->count == 0 || x->is_void) {
         return;
     }
     x->patch = family_alloc(x->db, json_array_size(groups), sizeof *x->patch);
@@ -188,7 +188,7 @@ void family_mend_begin(struct family_restorer *x, const json_t *groups,
         struct family_patch *p = &x->patch[x->patch_count];
         read_patch(x, json_array_get(groups, n), all, p);
         if (p->section.count > 0) {
-            p->section.shape.schema = x->schema != NULL ? x->schema : p->whole.schema;
+            p->section.shape.schema = x->schema != nullptr ? x->schema : p->whole.schema;
             p->section.shape.engine = all->at->shape.engine;
             look_at_patch(x, p);
             x->patch_count++;
@@ -205,10 +205,10 @@ void family_mend_begin(struct family_restorer *x, const json_t *groups,
 static bool awaits(const struct family_restorer *x, const struct family_reference *ref,
                    const struct dr_sql_row *row)
 {
-    while (ref != NULL && family_counts_get(&x->awaited, family_reference_hash(ref, row)) == 0) {
+    while (ref != nullptr && family_counts_get(&x->awaited, family_reference_hash(ref, row)) == 0) {
         ref = ref->next;
     }
-    return ref != NULL;
+    return ref != nullptr;
 }
 
 /* The counters of a family in several frames depend on all of them. */
@@ -216,7 +216,7 @@ static void find_references(struct family_restorer *x, const struct family_secti
                             struct dr_set *flags)
 {
     for (const struct family_section *s = all->at; s < all->at + all->count; s++) {
-        for (size_t i = 0; s->reset != NULL && !x->is_part && i < s->count; i++) {
+        for (size_t i = 0; s->reset != nullptr && !x->is_part && i < s->count; i++) {
             if (s->row[i].outcome == DR_ROW_RESTORED) {
                 family_counts_set(x->db, flags, family_row_identity(s, &s->row[i]),
                                   HAS_REFERENCE_BACK);
@@ -232,7 +232,7 @@ static void find_whole(struct family_restorer *x, const struct family_sections *
     enum { COUNT, SPREAD, NOTE };
     for (int pass = COUNT; pass <= NOTE; pass++) {
         for (const struct family_section *s = all->at; s < all->at + all->count; s++) {
-            for (size_t i = s->reset == NULL || pass == COUNT ? s->count : 0; i-- > 0;) {
+            for (size_t i = s->reset == nullptr || pass == COUNT ? s->count : 0; i-- > 0;) {
                 const struct dr_sql_row *row = &s->row[i];
                 const bool is_whole = !awaits(x, s->children, row);
                 const bool is_written = row->outcome == DR_ROW_RESTORED;
@@ -255,7 +255,7 @@ static bool is_due(const struct family_restorer *x, const struct family_patch *p
                    const struct dr_set *flags)
 {
     const uint64_t identity = family_row_identity(&p->section, &p->section.row[i]);
-    if (p->item[i] == NULL) {
+    if (p->item[i] == nullptr) {
         return p->left[i].outcome == DR_ROW_SAME &&
                (x->awaited_rows == 0 || family_counts_get(flags, identity) == HAS_REFERENCE_BACK) &&
                family_counts_get(&x->lost, identity) == 0;
@@ -268,13 +268,13 @@ static bool is_due(const struct family_restorer *x, const struct family_patch *p
 static bool may_name_erased(const struct family_restorer *x, const struct family_patch *p,
                             const char *personal)
 {
-    const struct dr_fit_location fit = {x->restore.fit, p->whole.schema, p->whole.table, NULL};
+    const struct dr_fit_location fit = {x->restore.fit, p->whole.schema, p->whole.table, nullptr};
     bool may = json_object_size(x->restore.mentions) > 0;
     for (uint32_t k = 0; k < p->changed.count; k++) {
         const char *name = p->whole.column[p->changed.at[k]].name;
         const char *renamed = dr_fit_column_name(&fit, name);
         may |= dr_sql_has_name(personal, name) ||
-               (renamed != NULL && dr_sql_has_name(personal, renamed));
+               (renamed != nullptr && dr_sql_has_name(personal, renamed));
     }
     return may;
 }
@@ -289,7 +289,7 @@ static struct dr_reject explain_held(struct family_restorer *x, const struct dr_
 
 void family_mend(struct family_restorer *x, const struct family_sections *all, const char *personal)
 {
-    DR_AUTO(set) struct dr_set flags = {0};
+    DR_AUTO(set) struct dr_set flags = {};
     struct dr_sql_part *part = family_alloc(x->db, x->patch_count, sizeof *part);
     if (x->patch_count == 0 || !family_ok(x->db)) {
         return;
@@ -301,7 +301,7 @@ void family_mend(struct family_restorer *x, const struct family_sections *all, c
         const bool is_safe = !may_name_erased(x, p, personal);
         for (size_t i = 0; i < s->count; i++) {
             s->row[i].outcome = is_safe && is_due(x, p, i, &flags) ? DR_ROW_PENDING : DR_ROW_SAME;
-            s->row[i].is_new = p->item[i] != NULL;
+            s->row[i].is_new = p->item[i] != nullptr;
         }
         part[p - x->patch] = (struct dr_sql_part){&s->shape, s->row, s->count};
     }
@@ -313,8 +313,8 @@ void family_mend(struct family_restorer *x, const struct family_sections *all, c
                 row->reject = explain_held(x, &row->reject);
             }
             if (row->outcome == DR_ROW_REJECTED && row->reject.cause == DR_REJECT_TRIGGERED) {
-                x->list(x->arg, &p->section, &row->reject, NULL);
-                x->undone -= p->item[i] != NULL;
+                x->list(x->arg, &p->section, &row->reject, nullptr);
+                x->undone -= p->item[i] != nullptr;
             }
         }
     }

@@ -20,8 +20,8 @@ struct family_table *family_model_table(struct family_model *m, const char *name
 {
     const char *dot = strchr(name, '.');
     struct family_table *t =
-        dr_set_has_text(&m->qualified, name) ? NULL : family_table_find(m, m->database, name);
-    if (t == NULL && dot != NULL && family_ok(m->db)) {
+        dr_set_has_text(&m->qualified, name) ? nullptr : family_table_find(m, m->database, name);
+    if (t == nullptr && dot != nullptr && family_ok(m->db)) {
         (void)dr_set_add_text(&m->qualified, name);
         t = family_table_find(m, dr_sql_format(&m->db->x, "%.*s", (int)(dot - name), name),
                               dot + 1);
@@ -32,7 +32,7 @@ struct family_table *family_model_table(struct family_model *m, const char *name
 static struct family_table *need_table(struct family_model *m, const char *name)
 {
     struct family_table *t = family_model_table(m, name);
-    if (t == NULL) {
+    if (t == nullptr) {
         dr_sql_fail(&m->db->x, DR_NOT_FOUND, "there is no table %s in %s", name, m->database);
     }
     return t;
@@ -41,11 +41,11 @@ static struct family_table *need_table(struct family_model *m, const char *name)
 const char *family_has_value(struct family_db *db, const struct family_table *t, const char *name,
                              const char *value)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     int64_t number = 0;
     uint64_t large = 0;
     const struct family_column *c = family_column_need(db, t, name);
-    if (c == NULL) {
+    if (c == nullptr) {
         return "";
     }
     bool is_integer = dr_parse_i64(value, &number) &&
@@ -77,7 +77,7 @@ static void seed_tenant(struct family_model *m, const char *column, const char *
     }
     for (size_t i = 0; i < rows.count; i++) {
         struct family_table *t = need_table(m, family_cell(rows.at[i]));
-        if (t != NULL && !t->is_kept && !t->described->is_view) {
+        if (t != nullptr && !t->is_kept && !t->described->is_view) {
             t->seed = family_has_value(m->db, t, column, value);
         }
     }
@@ -86,12 +86,12 @@ static void seed_tenant(struct family_model *m, const char *column, const char *
 static void seed_tenant_row(struct family_model *m, const json_t *tenant)
 {
     const char *name = dr_json_get_text(tenant, "row");
-    struct family_table *t = NULL;
+    struct family_table *t = nullptr;
     const struct family_column *c =
-        name == NULL ? NULL : family_model_column(m, "--tenant-row", name, &t);
-    if (c != NULL && t->is_kept) {
+        name == nullptr ? nullptr : family_model_column(m, "--tenant-row", name, &t);
+    if (c != nullptr && t->is_kept) {
         dr_sql_fail(&m->db->x, DR_INPUT, "‹keep› names %s, which has the tenant's row", t->shown);
-    } else if (c != NULL) {
+    } else if (c != nullptr) {
         t->tenant_key = c->name;
         t->seed = family_has_value(m->db, t, c->name, dr_json_get_text(tenant, "value"));
     }
@@ -101,7 +101,7 @@ static void seed_whole(struct family_model *m, const json_t *names)
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
         struct family_table *t = need_table(m, json_string_value(json_array_get(names, i)));
-        if (t != NULL) {
+        if (t != nullptr) {
             t->seed = "1 = 1";
         }
     }
@@ -113,30 +113,30 @@ static void seed(struct family_model *m, const json_t *job)
     const json_t *tenant = json_object_get(job, "tenant");
     for (size_t i = 0; i < json_array_size(keep); i++) {
         struct family_table *t = need_table(m, json_string_value(json_array_get(keep, i)));
-        if (t != NULL) {
+        if (t != nullptr) {
             t->is_kept = true;
         }
     }
-    m->is_whole = json_object_get(job, DR_LINKED_TABLES) != NULL;
+    m->is_whole = json_object_get(job, DR_LINKED_TABLES) != nullptr;
     if (m->is_whole) {
         seed_whole(m, json_object_get(job, DR_LINKED_TABLES));
         return;
     }
-    if (tenant != NULL) {
+    if (tenant != nullptr) {
         seed_tenant(m, dr_json_get_text(tenant, "column"), dr_json_get_text(tenant, "value"));
         seed_tenant_row(m, tenant);
         return;
     }
     struct family_table *t = need_table(m, dr_json_get_text(job, "table"));
-    if (t != NULL && t->is_kept) {
+    if (t != nullptr && t->is_kept) {
         dr_sql_fail(&m->db->x, DR_INPUT, "‹keep› names %s, the table to purge", t->shown);
-    } else if (t != NULL) {
+    } else if (t != nullptr) {
         const struct dr_stored_moment moment = dr_stored_moment_of(job);
         const char *zone = dr_purge_zone_of(&moment);
-        struct dr_str where = {0};
+        struct dr_str where = {};
         dr_sql_add_where(&where, moment.where);
         t->seed = dr_sql_keep(&m->db->x, &where);
-        m->zone = zone == NULL ? NULL : dr_arena_strdup(m->arena, zone);
+        m->zone = zone == nullptr ? nullptr : dr_arena_strdup(m->arena, zone);
         family_heirs_seed(m, t);
     }
 }
@@ -144,12 +144,12 @@ static void seed(struct family_model *m, const json_t *job)
 /* SQLite compares a foreign key in the parent's collation. */
 static void collate(struct family_db *db, struct family_link *l)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (size_t i = 0; i < l->from.count; i++) {
         const char *wanted = l->to.at[i]->collation;
         const char *own = l->from.at[i]->collation;
         dr_str_addf(&text, "%s%s", i > 0 ? ", " : "", l->from.at[i]->quoted);
-        if (wanted != NULL && (own == NULL || strcmp(own, wanted) != 0)) {
+        if (wanted != nullptr && (own == nullptr || strcmp(own, wanted) != 0)) {
             dr_str_addf(&text, " COLLATE %s", dr_sql_name(&db->x, wanted));
         }
     }
@@ -165,7 +165,7 @@ static void add_link(struct family_db *db, struct family_link link)
     collate(db, &link);
     link.action = link.child->is_kept ? FAMILY_KEEP : link.action;
     struct family_link **end = &link.parent->links;
-    for (; *end != NULL; end = &(*end)->next) {
+    for (; *end != nullptr; end = &(*end)->next) {
         struct family_link *l = *end;
         if (l->child == link.child && strcmp(l->from.text, link.from.text) == 0 &&
             strcmp(l->to.text, link.to.text) == 0 && strcmp(l->when, link.when) == 0) {
@@ -176,10 +176,10 @@ static void add_link(struct family_db *db, struct family_link link)
         }
     }
     *end = family_alloc(db, 1, sizeof link);
-    link.next = link.next_up = NULL;
+    link.next = link.next_up = nullptr;
     **end = link;
     struct family_link **up = &link.child->links_up;
-    while (*up != NULL) {
+    while (*up != nullptr) {
         up = &(*up)->next_up;
     }
     *up = *end;
@@ -188,10 +188,10 @@ static void add_link(struct family_db *db, struct family_link link)
 /* Whether the job chooses rows of the table, or of the one that it is a partition of. */
 static bool is_chosen_child(const struct family_model *m, const struct dr_sql_foreign_key *k)
 {
-    const struct family_table *t = k->root_table != NULL
+    const struct family_table *t = k->root_table != nullptr
                                        ? family_table_known(m, k->root_schema, k->root_table)
                                        : family_table_known(m, k->child_schema, k->child_table);
-    return t != NULL && t->seed != NULL;
+    return t != nullptr && t->seed != nullptr;
 }
 
 /* Where whole tables go, children go first whatever the rule. Only a table's reference to itself is
@@ -220,13 +220,13 @@ static enum dr_sql_action read_hidden_rule(struct family_db *db, const struct fa
     const char *at =
         strstr(dr_sql_cell(&rows, 0, 1),
                dr_sql_format(&db->x, "  CONSTRAINT %s FOREIGN KEY", dr_sql_name(&db->x, name)));
-    if (at == NULL) {
+    if (at == nullptr) {
         return DR_SQL_UNKNOWN_ACTION;
     }
     const char *line = dr_sql_format(&db->x, "%.*s", (int)strcspn(at, "\n"), at);
-    return strstr(line, ") ON DELETE CASCADE") != NULL    ? DR_SQL_CASCADE
-           : strstr(line, ") ON DELETE SET NULL") != NULL ? DR_SQL_SET_NULL
-                                                          : DR_SQL_RESTRICT;
+    return strstr(line, ") ON DELETE CASCADE") != nullptr    ? DR_SQL_CASCADE
+           : strstr(line, ") ON DELETE SET NULL") != nullptr ? DR_SQL_SET_NULL
+                                                             : DR_SQL_RESTRICT;
 }
 
 static void add_foreign_key(struct family_model *m, const json_t *job, struct family_table *parent,
@@ -235,16 +235,16 @@ static void add_foreign_key(struct family_model *m, const json_t *job, struct fa
     struct family_db *db = m->db;
     struct family_link l = {.parent = parent,
                             .child = k->columns.count == 0
-                                         ? NULL
+                                         ? nullptr
                                          : family_table_find(m, k->child_schema, k->child_table),
                             .action = FAMILY_SET_NULL,
                             .when = "",
                             .is_declared = true};
-    if (l.child != NULL && !l.child->is_kept && k->on_delete == DR_SQL_UNKNOWN_ACTION &&
+    if (l.child != nullptr && !l.child->is_kept && k->on_delete == DR_SQL_UNKNOWN_ACTION &&
         db->is_dry_run) {
         k->on_delete = read_hidden_rule(db, l.child, k->name);
     }
-    if (l.child == NULL || (k->on_delete == DR_SQL_UNKNOWN_ACTION && !l.child->is_kept)) {
+    if (l.child == nullptr || (k->on_delete == DR_SQL_UNKNOWN_ACTION && !l.child->is_kept)) {
         dr_sql_fail(&db->x, DR_DENIED,
                     "%s.%s refers to %s, but this user may not read its definition; grant SELECT, "
                     "INSERT, UPDATE and DELETE on its whole database",
@@ -255,9 +255,9 @@ static void add_foreign_key(struct family_model *m, const json_t *job, struct fa
         struct family_column *from = family_column_need(db, l.child, k->child_column[i]);
         family_columns_add(db, &l.to, family_column_need(db, parent, k->parent_column[i]));
         family_columns_add(db, &l.from, from);
-        family_columns_add(db, &l.reset, k->is_reset[i] ? from : NULL);
+        family_columns_add(db, &l.reset, k->is_reset[i] ? from : nullptr);
         l.is_optional |=
-            from != NULL && from->described->is_nullable && k->on_delete != DR_SQL_CASCADE;
+            from != nullptr && from->described->is_nullable && k->on_delete != DR_SQL_CASCADE;
     }
     l.from.has_period = k->has_period;
     l.action = action_of(m, job, k, &l);
@@ -268,7 +268,7 @@ static void add_foreign_key(struct family_model *m, const json_t *job, struct fa
 static struct family_columns columns_of(struct family_db *db, const struct family_table *t,
                                         const json_t *names)
 {
-    struct family_columns list = {0};
+    struct family_columns list = {};
     if (json_is_string(names)) {
         family_columns_add(db, &list, family_column_need(db, t, json_string_value(names)));
     }
@@ -290,7 +290,7 @@ static void add_relation(struct family_model *m, struct family_table *parent,
                             .action = FAMILY_DELETE,
                             .when = "",
                             .when_values = json_object_get(relation, "when")};
-    if (l.child == NULL) {
+    if (l.child == nullptr) {
         return;
     }
     l.is_gone = dr_is_same_text(rule, "gone");
@@ -298,13 +298,13 @@ static void add_relation(struct family_model *m, struct family_table *parent,
         dr_sql_fail(&db->x, DR_INPUT, "on_delete: expected delete, set null or keep");
         return;
     }
-    if (rule != NULL && strcmp(rule, "delete") != 0) {
+    if (rule != nullptr && strcmp(rule, "delete") != 0) {
         l.action = strcmp(rule, "set null") == 0 ? FAMILY_SET_NULL : FAMILY_KEEP;
     }
     l.reset = l.from = columns_of(db, l.child, json_object_get(relation, "column"));
-    l.to = references == NULL ? parent->key : columns_of(db, parent, references);
+    l.to = references == nullptr ? parent->key : columns_of(db, parent, references);
     if (l.from.count != l.to.count || l.to.count == 0 ||
-        (references == NULL && l.to.at[0]->described->is_rowid)) {
+        (references == nullptr && l.to.at[0]->described->is_rowid)) {
         dr_sql_fail(
             &db->x, DR_INPUT,
             "the relation from %s does not fit the key of %s; name the columns it refers to "
@@ -334,8 +334,8 @@ static void add_to_handle(struct family_db *db, struct family_table *t,
 static void add_boundary(struct family_db *db, const json_t *tenant, struct family_link *l)
 {
     const char *column =
-        l->child->tenant_key != NULL ? l->child->tenant_key : dr_json_get_text(tenant, "column");
-    if (family_column_find(l->child, column) == NULL) {
+        l->child->tenant_key != nullptr ? l->child->tenant_key : dr_json_get_text(tenant, "column");
+    if (family_column_find(l->child, column) == nullptr) {
         return;
     }
     l->of_tenant = family_has_value(db, l->child, column, dr_json_get_text(tenant, "value"));
@@ -359,11 +359,12 @@ static void add_guard(struct family_model *m, const struct family_link *l)
 static void find_restorable(struct family_model *m, struct family_table *t)
 {
     struct family_db *db = m->db;
-    const struct dr_sql_undo_check_table table = {db->server, m->arena, t->schema, t->name, NULL};
+    const struct dr_sql_undo_check_table table = {db->server, m->arena, t->schema, t->name,
+                                                  nullptr};
     if (db->x.dialect != DR_SQL_SQLITE && family_is_connected(db)) {
         db->x.rc = dr_sql_undo_check_restorable(&table, &t->restorable, &db->err);
     }
-    for (const struct family_link *l = t->links_up; l != NULL && t->restorable.sql != NULL;
+    for (const struct family_link *l = t->links_up; l != nullptr && t->restorable.sql != nullptr;
          l = l->next_up) {
         if (l->action == FAMILY_DELETE) {
             add_guard(m, l);
@@ -374,7 +375,7 @@ static void find_restorable(struct family_model *m, struct family_table *t)
 static void add_legal_guards(struct family_model *m, struct family_table *t)
 {
     family_legal_read(m, t);
-    for (const struct family_link *l = t->links_up; l != NULL && t->legal.held != NULL;
+    for (const struct family_link *l = t->links_up; l != nullptr && t->legal.held != nullptr;
          l = l->next_up) {
         if (l->action != FAMILY_KEEP) {
             struct family_link guard = *l;
@@ -390,10 +391,10 @@ static void add_legal_guards(struct family_model *m, struct family_table *t)
 static void cut_chain(struct family_model *m, struct family_table *t, const char *name)
 {
     struct family_column *c = family_column_need(m->db, t, name);
-    struct family_columns reset = {0};
-    bool is_known = c == NULL;
+    struct family_columns reset = {};
+    bool is_known = c == nullptr;
     family_columns_add(m->db, &reset, c);
-    for (struct family_link *l = t->links; l != NULL; l = l->next) {
+    for (struct family_link *l = t->links; l != nullptr; l = l->next) {
         if (l->child == t && family_columns_have(&l->from, c)) {
             l->action = FAMILY_SET_NULL;
             l->reset = reset;
@@ -412,7 +413,7 @@ static void cut_chain(struct family_model *m, struct family_table *t, const char
 static struct family_columns same_columns(struct family_db *db, const struct family_table *t,
                                           const struct family_columns *others)
 {
-    struct family_columns list = {0};
+    struct family_columns list = {};
     for (size_t i = 0; i < others->count; i++) {
         family_columns_add(db, &list, family_column_need(db, t, others->at[i]->name));
     }
@@ -426,7 +427,7 @@ static void add_heirs(struct family_model *m, const json_t *tenant, const struct
     for (uint32_t i = 0; i < heirs->count; i++) {
         struct family_link copy = *l;
         copy.child = family_table_find(m, heirs->at[i].schema, heirs->at[i].name);
-        if (copy.child == NULL || copy.child->is_kept || l->child == l->parent || m->is_whole ||
+        if (copy.child == nullptr || copy.child->is_kept || l->child == l->parent || m->is_whole ||
             l->from.has_period || family_heirs_have_link(l, copy.child)) {
             continue;
         }
@@ -434,7 +435,7 @@ static void add_heirs(struct family_model *m, const json_t *tenant, const struct
         copy.reset = same_columns(m->db, copy.child, &l->reset);
         copy.is_declared = false;
         copy.is_inherited = true;
-        if (copy.action == FAMILY_DELETE && tenant != NULL) {
+        if (copy.action == FAMILY_DELETE && tenant != nullptr) {
             add_boundary(m->db, tenant, &copy);
         }
         add_link(m->db, copy);
@@ -458,28 +459,28 @@ static void add_links(struct family_model *m, const json_t *job, struct family_t
     }
     /* A key WITHOUT OVERLAPS is taken only where one is needed: stored steps depend on the keys. */
     if (t->key.count == 0 && m->db->x.is_pg &&
-        (t->links != NULL ||
-         (t->seed != NULL && !m->is_whole && json_object_get(job, "tenant") == NULL))) {
+        (t->links != nullptr ||
+         (t->seed != nullptr && !m->is_whole && json_object_get(job, "tenant") == nullptr))) {
         for (uint32_t k = 0; k < t->described->key.count; k++) {
             family_columns_add(m->db, &t->key, &t->column[t->described->key.at[k]]);
         }
     }
     add_to_handle(m->db, t, &t->key);
-    for (struct family_link *l = t->links; l != NULL; l = l->next) {
+    for (struct family_link *l = t->links; l != nullptr; l = l->next) {
         add_to_handle(m->db, t, &l->to);
         if (json_is_false(json_object_get(job, "with_children"))) {
             l->action = FAMILY_KEEP;
         }
         family_unlink_apply(m->db, l);
-        if (l->action == FAMILY_DELETE && json_object_get(job, "tenant") != NULL) {
+        if (l->action == FAMILY_DELETE && json_object_get(job, "tenant") != nullptr) {
             add_boundary(m->db, json_object_get(job, "tenant"), l);
         }
     }
-    const json_t *chain = t->seed == NULL ? NULL : json_object_get(job, "cut_chain");
+    const json_t *chain = t->seed == nullptr ? nullptr : json_object_get(job, "cut_chain");
     for (size_t i = 0; i < json_array_size(chain); i++) {
         cut_chain(m, t, json_string_value(json_array_get(chain, i)));
     }
-    for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+    for (const struct family_link *l = t->links; l != nullptr; l = l->next) {
         if (l->action != FAMILY_KEEP) {
             add_heirs(m, json_object_get(job, "tenant"), l);
         }
@@ -503,7 +504,7 @@ static void reach(struct family_model *m, struct family_table *t)
 void family_model_expect(const struct family_db *db, const json_t *job)
 {
     const char *table = dr_json_get_text(job, "table");
-    if (table != NULL && !dr_json_get_flag(job, "skip_referenced") &&
+    if (table != nullptr && !dr_json_get_flag(job, "skip_referenced") &&
         !json_is_false(json_object_get(job, "with_children"))) {
         dr_sql_table_expect_family(db->server, dr_json_get_text(job, "database"), table);
     }
@@ -518,7 +519,7 @@ static void expect_relations(const struct family_model *m, const json_t *relatio
         dr_sqldb_catalog_expect(m->db->server, m->database,
                                 dr_json_get_text(json_array_get(relations, i), "table"));
         dr_sqldb_catalog_expect(m->db->server, m->database, of);
-        if (dot != NULL) {
+        if (dot != nullptr) {
             dr_sqldb_catalog_expect(m->db->server,
                                     dr_sql_format(&m->db->x, "%.*s", (int)(dot - of), of), dot + 1);
         }
@@ -528,13 +529,13 @@ static void expect_relations(const struct family_model *m, const json_t *relatio
 static void follow(struct family_model *m, const json_t *job)
 {
     for (size_t i = 0; i < m->table_count; i++) {
-        if (m->table[i]->seed != NULL) {
+        if (m->table[i]->seed != nullptr) {
             reach(m, m->table[i]);
         }
     }
     for (size_t i = 0; family_ok(m->db) && i < m->order_count; i++) {
         add_links(m, job, m->order[i]);
-        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+        for (const struct family_link *l = m->order[i]->links; l != nullptr; l = l->next) {
             if (l->action == FAMILY_DELETE) {
                 reach(m, l->child);
             }
@@ -568,9 +569,9 @@ static void read_schema(struct family_model *m)
 static struct family_model *create(struct family_db *db, const json_t *job, bool is_bare)
 {
     struct dr_arena *scratch = db->x.arena;
-    struct family_model *m = family_ok(db) ? dr_calloc(1, sizeof *m) : NULL;
-    if (!family_have(db, m != NULL)) {
-        return NULL;
+    struct family_model *m = family_ok(db) ? dr_calloc(1, sizeof *m) : nullptr;
+    if (!family_have(db, m != nullptr)) {
+        return nullptr;
     }
     m->db = db;
     m->database = dr_json_get_text(job, "database");
@@ -594,7 +595,7 @@ static struct family_model *create(struct family_db *db, const json_t *job, bool
     db->x.arena = scratch;
     if (!family_ok(db)) {
         family_model_destroy(m);
-        return NULL;
+        return nullptr;
     }
     family_model_order(m);
     return m;
@@ -612,7 +613,7 @@ struct family_model *family_model_create_bare(struct family_db *db, const json_t
 
 void family_model_destroy(struct family_model *m)
 {
-    if (m == NULL) {
+    if (m == nullptr) {
         return;
     }
     for (size_t i = 0; i < m->table_count; i++) {

@@ -160,7 +160,7 @@ static inline bool family_has_own_key(const struct family_table *t)
 
 static inline const char *family_cell(const struct dr_value *v) /* "" unless it is a text */
 {
-    return v->data == NULL ? "" : v->data;
+    return v->data == nullptr ? "" : v->data;
 }
 
 /* ---- tables.c ---- */

@@ -14,7 +14,7 @@ static void visit(struct search *s, struct family_table *t)
     t->visit = t->low = ++s->visits;
     t->below = s->top;
     s->top = t;
-    for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+    for (const struct family_link *l = t->links; l != nullptr; l = l->next) {
         if (l->action != FAMILY_DELETE) {
             continue;
         }
@@ -26,7 +26,7 @@ static void visit(struct search *s, struct family_table *t)
             t->low = l->child->low < t->low ? l->child->low : t->low;
         }
     }
-    while (t->low == t->visit && t->component == 0 && s->top != NULL) {
+    while (t->low == t->visit && t->component == 0 && s->top != nullptr) {
         s->top->component = t->visit;
         s->model->order[s->model->order_count++] = s->top;
         s->top = s->top->below;

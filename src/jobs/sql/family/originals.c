@@ -29,7 +29,7 @@ struct reading {
 
 static const struct family_layout *whole(struct family_run *r, const struct family_table *t)
 {
-    return family_layout_of(r->model, r->model->table[t->number], NULL, true);
+    return family_layout_of(r->model, r->model->table[t->number], nullptr, true);
 }
 
 static const struct family_columns *handle_of(const struct family_table *t)
@@ -94,7 +94,7 @@ static struct family_rows **read_level(struct family_run *r, struct family_table
                 "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 "%s", handle_of(t)->text,
                 whole(r, t)->reads, t->quoted, condition, r->rows_max + 1,
                 r->db.x.syntax->delete_lock);
-    *end = level->count > 0 ? level : NULL;
+    *end = level->count > 0 ? level : nullptr;
     return level->count > 0 ? &level->next : end;
 }
 
@@ -117,7 +117,7 @@ bool family_fires_triggers(const struct family_model *m)
     bool fires = false;
     for (size_t i = 0; i < m->order_count; i++) {
         fires |= dr_sql_table_fires_users(m->order[i]->described, DR_SQL_ON_DELETE);
-        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+        for (const struct family_link *l = m->order[i]->links; l != nullptr; l = l->next) {
             fires |= l->action >= FAMILY_SET_NULL &&
                      dr_sql_table_fires_users(l->child->described, DR_SQL_ON_UPDATE);
         }
@@ -127,20 +127,20 @@ bool family_fires_triggers(const struct family_model *m)
 
 void family_originals_read(struct family_run *r, const struct family_rows *roots)
 {
-    struct family_rows *first = NULL;
-    DR_AUTO(str) struct dr_str buffer = {0};
+    struct family_rows *first = nullptr;
+    DR_AUTO(str) struct dr_str buffer = {};
     if (roots->count == 0 || !r->with_archive || !family_fires_triggers(r->model)) {
         return;
     }
     struct family_rows **end = read_level(r, roots->table, family_by_key(&r->db, roots), &first);
     for (int pass = 0; pass < 2; pass++) { /* the second is for the other children */
-        for (const struct family_rows *level = first; level != NULL; level = level->next) {
-            for (const struct family_link *l = level->table->links; l != NULL; l = l->next) {
+        for (const struct family_rows *level = first; level != nullptr; level = level->next) {
+            for (const struct family_link *l = level->table->links; l != nullptr; l = l->next) {
                 const bool has_room =
                     r->frame.originals.count < BATCHES_READ * r->rows_max + SPARE_ROWS;
-                const bool is_single = l->child->links == NULL && is_one_to_one(l);
+                const bool is_single = l->child->links == nullptr && is_one_to_one(l);
                 if (l->action == FAMILY_DELETE && r->stop == FAMILY_GOING &&
-                    (l->child->links != NULL || is_single) == (pass == 0) &&
+                    (l->child->links != nullptr || is_single) == (pass == 0) &&
                     (has_room || is_single)) {
                     end = read_level(r, l->child, family_children_of(r, l, level, &buffer), end);
                 }
@@ -154,7 +154,7 @@ void family_originals_read(struct family_run *r, const struct family_rows *roots
 void family_originals_read_reset(struct family_run *r, struct family_table *t,
                                  const char *condition)
 {
-    struct family_rows *rows = NULL;
+    struct family_rows *rows = nullptr;
     if (r->with_archive && dr_sql_table_fires_users(t->described, DR_SQL_ON_UPDATE)) {
         (void)read_level(r, t, condition, &rows);
     }
@@ -164,11 +164,11 @@ static void note(struct family_run *r, const struct family_table *t, const struc
                  bool is_deleted)
 {
     struct family_originals *o = &r->frame.originals;
-    struct family_rows copy = {0};
+    struct family_rows copy = {};
     const uint64_t n = o->count == 0 ? 0 : family_counts_get(&o->by_key, hash_key(r, t, value));
     if (n > 0) {
         family_rows_copy(&r->db, &copy, value, (uint32_t)whole(r, t)->columns.count);
-        o->at[n - 1].is = copy.count > 0 ? copy.at[0] : NULL;
+        o->at[n - 1].is = copy.count > 0 ? copy.at[0] : nullptr;
         o->at[n - 1].is_deleted = is_deleted;
         o->at[n - 1].item = r->frame.item_count;
     }
@@ -199,7 +199,7 @@ static bool read_survivors(struct family_run *r, struct family_table *t)
         }
     }
     if (rows.count > 0) {
-        family_set(&r->db, r->db.x.is_pg ? "SET CONSTRAINTS ALL IMMEDIATE" : NULL);
+        family_set(&r->db, r->db.x.is_pg ? "SET CONSTRAINTS ALL IMMEDIATE" : nullptr);
         dr_sql_each(&r->db.x, take_survivor, &(struct reading){r, &rows},
                     "SELECT %s FROM %s WHERE %s", whole(r, t)->reads, t->quoted,
                     family_by_key(&r->db, &rows));
@@ -263,9 +263,9 @@ static void add_group(struct family_run *r, const struct family_table *t, size_t
     struct family_originals *o = &r->frame.originals;
     struct group g = {.column = column};
     const bool is_deleted = column == SIZE_MAX;
-    bool is_single = t->links == NULL; /* a leaf, too, is mended together with its parents */
+    bool is_single = t->links == nullptr; /* a leaf, too, is mended together with its parents */
     for (size_t i = 0; i < o->count; i++) {
-        if (o->at[i].table == t && o->at[i].is != NULL && o->at[i].is_deleted == is_deleted &&
+        if (o->at[i].table == t && o->at[i].is != nullptr && o->at[i].is_deleted == is_deleted &&
             (is_deleted || dr_value_compare(&o->at[i].was[column], &o->at[i].is[column]) != 0)) {
             DR_ARRAY_GROW_IN(r->db.x.arena, g.row, g.count, g.room);
             g.row[g.count++] = &o->at[i];
@@ -283,7 +283,7 @@ static void add_group(struct family_run *r, const struct family_table *t, size_t
                                  : encode(r, g.row[i]->is, g.columns);
         dr_json_push(&rows, json_pack("[o, o]", now, encode(r, g.row[i]->was, g.changed)));
     }
-    for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+    for (const struct family_link *l = t->links_up; l != nullptr; l = l->next_up) {
         is_single |= is_one_to_one(l);
     }
     dr_json_push(&o->groups,
@@ -306,5 +306,5 @@ void family_originals_complete(struct family_run *r)
             add_group(r, t, k);
         }
     }
-    family_have(&r->db, o->groups != NULL);
+    family_have(&r->db, o->groups != nullptr);
 }

@@ -17,16 +17,16 @@ static bool allows_orphans(const struct family_run *r, const struct family_link 
 bool family_may_get_orphans(const struct family_run *r, const struct family_table *t)
 {
     const struct family_link *l = t->links;
-    while (l != NULL && !allows_orphans(r, l)) {
+    while (l != nullptr && !allows_orphans(r, l)) {
         l = l->next;
     }
-    return l != NULL;
+    return l != nullptr;
 }
 
 static struct family_rows gone_of(struct family_run *r, const struct family_rows *keys)
 {
     struct family_table *t = keys->table;
-    DR_AUTO(set) struct dr_set there = {0};
+    DR_AUTO(set) struct dr_set there = {};
     struct family_rows gone = {.table = t};
     struct family_rows present = family_handles(&r->db, t, family_by_key(&r->db, keys), "");
     for (size_t i = 0; i < present.count; i++) {
@@ -45,22 +45,22 @@ static const char *orphans_of(struct family_run *r, const struct family_link *l,
                               const struct family_rows *parents)
 {
     struct family_db *db = &r->db;
-    struct dr_str text = {0};
+    struct dr_str text = {};
     if (!allows_orphans(r, l) || l->is_legal) {
-        return NULL;
+        return nullptr;
     }
     family_add_in(db, &l->from, parents, &l->to, &text);
     dr_str_add(&text, l->when);
     if (dr_sql_count(&db->x, "SELECT 1 FROM %s WHERE %s LIMIT 1", l->child->quoted,
                      dr_str_text(&text)) == 0) {
         dr_str_fini(&text);
-        return NULL;
+        return nullptr;
     }
     struct family_rows gone = gone_of(r, parents);
     dr_str_clear(&text);
     family_add_in(db, &l->from, &gone, &l->to, &text);
     dr_str_add(&text, l->when);
-    if (l->of_tenant != NULL) {
+    if (l->of_tenant != nullptr) {
         dr_str_addf(&text, " AND (%s) IS NOT FALSE", l->of_tenant);
     }
     /* A new parent may have the same value by now. */
@@ -74,9 +74,9 @@ static const char *orphans_of(struct family_run *r, const struct family_link *l,
 uint64_t family_orphans_count(struct family_run *r, const struct family_rows *parents)
 {
     uint64_t count = 0;
-    for (const struct family_link *l = parents->table->links; l != NULL; l = l->next) {
+    for (const struct family_link *l = parents->table->links; l != nullptr; l = l->next) {
         const char *condition = orphans_of(r, l, parents);
-        if (condition != NULL) {
+        if (condition != nullptr) {
             count += dr_sql_count(&r->db.x, "SELECT count(*) FROM %s WHERE %s", l->child->quoted,
                                   condition);
         }
@@ -86,9 +86,9 @@ uint64_t family_orphans_count(struct family_run *r, const struct family_rows *pa
 
 void family_orphans_erase(struct family_run *r, const struct family_rows *parents)
 {
-    for (const struct family_link *l = parents->table->links; l != NULL; l = l->next) {
+    for (const struct family_link *l = parents->table->links; l != nullptr; l = l->next) {
         const char *condition = orphans_of(r, l, parents);
-        if (condition != NULL) {
+        if (condition != nullptr) {
             family_follow(r, l,
                           l->action == FAMILY_DELETE ? family_erasable(&r->db, l->child, condition)
                                                      : condition);
@@ -103,8 +103,8 @@ static void convert_text(struct family_model *m, const struct family_rows *rows,
     struct family_db *db = m->db;
     for (size_t from = 0; from < rows->count; from += VALUES_PER_STATEMENT) {
         struct family_rows part = family_rows_slice(rows, from, VALUES_PER_STATEMENT);
-        struct family_rows converted = {0};
-        struct dr_str sql = {0};
+        struct family_rows converted = {};
+        struct dr_str sql = {};
         for (size_t i = 0; i < part.count; i++) {
             dr_str_add(&sql, i > 0 ? ", " : "SELECT ");
             dr_sql_table_add_literal(c->table, c->described, &part.at[i][c->slot], &sql);
@@ -138,7 +138,7 @@ static struct family_rows decode_handles(struct family_model *m, struct family_t
         family_rows_add(db, &rows, row);
     }
     for (size_t k = 0; family_ok(db) && k < t->handle.count; k++) {
-        if (position[k] < shape->column_count && shape->column[position[k]].charset != NULL) {
+        if (position[k] < shape->column_count && shape->column[position[k]].charset != nullptr) {
             convert_text(m, &rows, t->handle.at[k]);
         }
     }
@@ -148,7 +148,7 @@ static struct family_rows decode_handles(struct family_model *m, struct family_t
 struct family_rows family_deleted_parents(struct family_run *r, uint64_t frame, json_int_t *offset,
                                           uint64_t count_max)
 {
-    struct family_rows rows = {0};
+    struct family_rows rows = {};
     uint64_t upto = 0;
     struct family_entry e = family_journal_read(r, frame);
     const struct family_sections all = family_sections_parse(&r->db, e.manifest);
@@ -160,7 +160,8 @@ struct family_rows family_deleted_parents(struct family_run *r, uint64_t frame, 
         if (upto > e.item_count) {
             dr_sql_fail(&r->db.x, DR_CORRUPT,
                         "a frame of the archive has fewer rows than it lists");
-        } else if (from < upto && t != NULL && s->reset == NULL && family_may_get_orphans(r, t)) {
+        } else if (from < upto && t != nullptr && s->reset == nullptr &&
+                   family_may_get_orphans(r, t)) {
             *offset = (json_int_t)from;
             rows = decode_handles(r->model, t, &s->shape, e.item + from,
                                   upto - from < count_max ? upto - from : count_max);

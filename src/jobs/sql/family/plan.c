@@ -30,7 +30,7 @@ static bool fill_line(void *tree, uint64_t row, struct dr_str *cell)
                                                                  : dr_json_get_text(line, "via"));
     dr_str_add(&cell[2], has_action(line, "keep") ? "kept" : dr_json_get_text(line, "action"));
     dr_print_count(&cell[3], dr_json_get_count(line, "rows"));
-    dr_str_add(&cell[4], depth == 0 ? "-" : index != NULL ? index : "MISSING");
+    dr_str_add(&cell[4], depth == 0 ? "-" : index != nullptr ? index : "MISSING");
     return true;
 }
 
@@ -39,7 +39,7 @@ static void warn_of_index(struct dr_plan *p, const json_t *line)
     const char *table = dr_json_get_text(line, "table");
     const char *advice = dr_json_get_text(line, "advice");
     const char *why = dr_json_get_text(line, "scan_per_row");
-    if (why == NULL) {
+    if (why == nullptr) {
         dr_warn(p->warnings, DR_WARN_CHILD_NEEDS_INDEX,
                 "each batch may read all of %s; this index would help: %s;", table, advice);
         return;
@@ -59,13 +59,13 @@ static void add_tree(struct dr_plan *p, json_t *tree)
                                                {.head = "ACTION"},
                                                {.head = "ROWS", .is_number = true},
                                                {.head = "INDEX"}};
-    struct dr_str text = {0};
+    struct dr_str text = {};
     dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(tree), fill_line,
                      tree, &text);
     p->about = dr_plan_take_text(p, &text);
     p->is_described_by_scope = true;
     DR_JSON_EACH (line, tree) {
-        if (dr_json_get_text(line, "advice") != NULL) {
+        if (dr_json_get_text(line, "advice") != nullptr) {
             warn_of_index(p, line);
         }
     }
@@ -75,7 +75,7 @@ static void add_tree(struct dr_plan *p, json_t *tree)
 static void add_tables(struct dr_plan *p, const json_t *tree)
 {
     DR_AUTO(json) json_t *tables = dr_plan_sum_by_table(tree);
-    struct dr_str text = {0};
+    struct dr_str text = {};
     size_t count = 0;
     DR_JSON_MEMBERS (table, rows, tables) {
         if (++count <= TABLES_NAMED_MAX) {
@@ -93,7 +93,7 @@ static void add_selection(struct dr_plan *p)
 {
     const json_t *job = p->request->json;
     const json_t *tenant = json_object_get(job, "tenant");
-    if (tenant != NULL) {
+    if (tenant != nullptr) {
         dr_plan_add_scope(p, "tenant", "%s = %s, in every table that has the column",
                           dr_json_get_text(tenant, "column"), dr_json_get_text(tenant, "value"));
         return;
@@ -107,7 +107,7 @@ static bool is_keeping_intended(const struct dr_plan *p)
     const struct dr_request *r = p->request;
     const bool is_futile =
         r->is_policy && r->earlier_items == 0 && dr_json_get_count(p->extra, "rows") == 0;
-    return !is_futile && json_object_get(r->json, "tenant") == NULL &&
+    return !is_futile && json_object_get(r->json, "tenant") == nullptr &&
            (dr_json_get_flag(r->json, "skip_referenced") ||
             dr_json_get_length(r->json, "keep") > 0);
 }
@@ -119,7 +119,7 @@ static void warn_of_implied_children(struct dr_plan *p)
     const uint64_t own =
         dr_json_get_count(p->facts, "chosen") - dr_json_get_count(p->facts, "kept");
     if (p->request->is_policy && dr_json_get_flag(job, "skip_referenced") &&
-        json_object_get(job, "with_children") == NULL &&
+        json_object_get(job, "with_children") == nullptr &&
         dr_json_get_count(p->extra, "rows") > own) {
         dr_warn(p->warnings, DR_WARN_UNCHOSEN_ROWS,
                 "children that cascade are deleted too; write ‹with_children›: false to keep "
@@ -154,7 +154,7 @@ static void warn_of_optional_keys(struct dr_plan *p)
 {
     const json_t *keys = json_object_get(p->extra, "optional");
     const size_t count = json_array_size(keys);
-    struct dr_str names = {0};
+    struct dr_str names = {};
     if (count == 0 || p->request->is_preview || p->request->is_rehearsed) {
         return;
     }
@@ -177,13 +177,13 @@ static void add_undo_check(struct dr_plan *p)
                           "tried on %s of the rows: deleted, restored and compared in a "
                           "transaction that was rolled back",
                           dr_plan_count_text(p, dr_json_get_count(undo_check, "rehearsed")));
-    } else if (obstacle != NULL) {
+    } else if (obstacle != nullptr) {
         dr_plan_add_scope(p, "rehearsal", "none (%s)", obstacle);
     }
-    if (obstacle != NULL) {
+    if (obstacle != nullptr) {
         dr_plan_mark_untested(p, obstacle);
     }
-    if (dr_json_get_text(undo_check, "used_numbers") != NULL) {
+    if (dr_json_get_text(undo_check, "used_numbers") != nullptr) {
         dr_plan_tell_used_numbers(p, dr_json_get_text(undo_check, "used_numbers"));
     }
 }
@@ -193,7 +193,7 @@ static const char *command(struct dr_plan *p, const char *what)
 {
     json_t *changing = p->request->is_rehearsed && strcmp(what, "erase") == 0
                            ? json_object_get(p->extra, "changing")
-                           : NULL;
+                           : nullptr;
     return dr_plan_json_text(p, json_pack("{s:s, s:s, s:{s:s}, s:O*}", "family", what, "shape",
                                           dr_json_get_text(p->extra, "shape"), "range",
                                           "collection", p->target, "changing", changing));
@@ -210,7 +210,7 @@ static void add_steps(struct dr_plan *p, bool is_one_stage)
          .title = "collect the keys of the selected rows"},
         {.kind = DR_STEP_ERASE,
          .query = command(p, "erase"),
-         .rollback_query = p->request->irreversible ? NULL : command(p, "restore"),
+         .rollback_query = p->request->irreversible ? nullptr : command(p, "restore"),
          .estimated = dr_json_get_count(p->extra, "rows"),
          .title = "delete, children before parents"},
         {.kind = DR_STEP_VERIFY,
@@ -254,17 +254,17 @@ enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
         add_steps(p, false);
     }
     const struct dr_sql_survey *root = p->survey->sql;
-    if (root != NULL && root->new_index != NULL && !root->serves && dr_plan_is_nightly(p)) {
+    if (root != nullptr && root->new_index != nullptr && !root->serves && dr_plan_is_nightly(p)) {
         dr_plan_advise_index(p, root->new_index);
     }
-    const bool is_tenant = json_object_get(p->request->json, "tenant") != NULL;
+    const bool is_tenant = json_object_get(p->request->json, "tenant") != nullptr;
     DR_TRY(dr_plan_guard_sight(p, is_tenant, err));
     return is_tenant ? DR_OK : dr_plan_guard_filter(p, p->survey->collection, "row", err);
 }
 
 void dr_sql_family_plan_linked(struct dr_plan *p)
 {
-    if (json_object_get(p->extra, DR_LINKED_TABLES) != NULL &&
+    if (json_object_get(p->extra, DR_LINKED_TABLES) != nullptr &&
         dr_json_get_count(p->extra, "rows") > 0) {
         add_warnings(p);
         add_undo_check(p);

@@ -9,9 +9,9 @@ enum { LINKS_MIN = 3, LINKS_MAX = 1000, PARENTS_MAX = 8, CHILDREN_MAX = 100 };
 static bool can_probe(const struct family_link *l)
 {
     const struct family_index *first = l->parent->indexes;
-    return l->is_declared && !l->is_guard && !l->from.has_period && first != NULL &&
+    return l->is_declared && !l->is_guard && !l->from.has_period && first != nullptr &&
            first->described->is_primary && family_columns_start_with(&first->columns, &l->to) &&
-           family_link_index(l) != NULL;
+           family_link_index(l) != nullptr;
 }
 
 bool family_has_triggers(const struct family_model *m)
@@ -29,10 +29,10 @@ bool family_probe_begin(const struct family_model *m, const struct family_table 
 {
     size_t count = 0;
     bool sets_default = false;
-    for (struct family_link *l = t->links; l != NULL; l = l->next) {
+    for (struct family_link *l = t->links; l != nullptr; l = l->next) {
         l->is_probed = false;
         count += can_probe(l);
-        for (const struct family_link *up = l->child->links_up; up != NULL; up = up->next_up) {
+        for (const struct family_link *up = l->child->links_up; up != nullptr; up = up->next_up) {
             sets_default = sets_default || up->action == FAMILY_SET_DEFAULT;
         }
     }
@@ -44,7 +44,7 @@ bool family_probe_begin(const struct family_model *m, const struct family_table 
 static enum dr_code take_counts(void *table, const struct dr_value *value, uint32_t count,
                                 struct dr_err *err)
 {
-    for (struct family_link *l = ((struct family_table *)table)->links; l != NULL; l = l->next) {
+    for (struct family_link *l = ((struct family_table *)table)->links; l != nullptr; l = l->next) {
         if (can_probe(l)) {
             l->children = (uint64_t)(value++)->i;
             l->is_probed = l->children < CHILDREN_MAX;
@@ -55,8 +55,8 @@ static enum dr_code take_counts(void *table, const struct dr_value *value, uint3
 
 void family_probe(struct family_db *db, const struct family_rows *parents)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
-    for (const struct family_link *l = parents->table->links; l != NULL; l = l->next) {
+    DR_AUTO(str) struct dr_str sql = {};
+    for (const struct family_link *l = parents->table->links; l != nullptr; l = l->next) {
         if (can_probe(l)) {
             dr_str_addf(&sql, "%s (SELECT count(*) FROM (SELECT 1 FROM %s WHERE ",
                         sql.len > 0 ? "," : "SELECT", l->child->quoted);

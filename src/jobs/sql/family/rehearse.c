@@ -35,10 +35,10 @@ struct rehearsal {
 bool family_is_changed(const struct family_table *t)
 {
     const struct family_link *l = t->links_up;
-    while (l != NULL && (l->action < FAMILY_SET_NULL || l->rows == 0)) {
+    while (l != nullptr && (l->action < FAMILY_SET_NULL || l->rows == 0)) {
         l = l->next_up;
     }
-    return l != NULL;
+    return l != nullptr;
 }
 
 void family_tell_misfits(struct dr_warnings *warnings, const char *table, const char *reason)
@@ -64,16 +64,16 @@ static bool fires(const struct family_table *t)
 static void note_numbers(struct rehearsal *h, const char *names)
 {
     const char *known = h->result.used_numbers;
-    if (names == NULL || (known != NULL && strstr(known, names) != NULL)) {
+    if (names == nullptr || (known != nullptr && strstr(known, names) != nullptr)) {
         return;
     }
     h->result.used_numbers =
-        known == NULL ? names : dr_sql_format(&h->run->db.x, "%s, %s", known, names);
+        known == nullptr ? names : dr_sql_format(&h->run->db.x, "%s, %s", known, names);
 }
 
 static void note_obstacle(struct rehearsal *h, const struct family_table *t, const char *why)
 {
-    if (h->result.obstacle == NULL) {
+    if (h->result.obstacle == nullptr) {
         h->result.obstacle = dr_sql_format(&h->run->db.x, "%s: %s", t->shown, why);
     }
 }
@@ -86,7 +86,7 @@ static void study_triggers(struct rehearsal *h)
     const bool has_consent = dr_json_get_flag(r->job, "allow_triggers") && !r->assumes_consent;
     for (size_t i = 0; i < r->model->table_count; i++) {
         const struct family_table *t = r->model->table[i];
-        struct dr_sql_trial trial = {0};
+        struct dr_sql_trial trial = {};
         if (events_of(t) != 0 && family_is_connected(db)) {
             db->x.rc = dr_sql_trial_study(db->server, t->described, events_of(t), has_consent,
                                           db->x.arena, &trial, &db->err);
@@ -94,22 +94,22 @@ static void study_triggers(struct rehearsal *h)
         for (size_t n = 0; n < trial.emptied_count; n++) {
             const struct family_table *emptied =
                 family_table_known(r->model, t->schema, trial.emptied[n]);
-            if (emptied == NULL || !emptied->is_purged) {
+            if (emptied == nullptr || !emptied->is_purged) {
                 dr_sql_trial_tell_loss(&trial, t->shown, trial.emptied[n], h->warnings,
                                        db->x.arena);
             }
         }
-        if (trial.doubt != NULL && h->doubt == NULL) {
+        if (trial.doubt != nullptr && h->doubt == nullptr) {
             h->doubt = dr_sql_format(&db->x, "%s: %s", t->shown, trial.doubt);
         }
         h->fires |= fires(t);
         note_numbers(h, trial.counters);
-        if (trial.obstacle != NULL) {
+        if (trial.obstacle != nullptr) {
             note_obstacle(h, t, trial.obstacle);
         }
     }
-    if (h->result.obstacle != NULL) {
-        h->result.used_numbers = NULL;
+    if (h->result.obstacle != nullptr) {
+        h->result.used_numbers = nullptr;
     }
 }
 
@@ -123,7 +123,7 @@ static void take_reject(void *arg, const struct family_section *s, const struct 
     if (reject->cause == DR_REJECT_TRIGGERED) { /* the row is back */
         dr_warn(h->warnings, DR_WARN_INCOMPLETE_UNDO, "a row of %s in a trial: %s", s->shown,
                 reject->reason);
-    } else if (h->failed == NULL) {
+    } else if (h->failed == nullptr) {
         h->failed = dr_arena_memdup(a, s, sizeof *s);
         h->cause = reject->cause;
         h->key = dr_arena_strdup(a, reject->key);
@@ -143,7 +143,7 @@ static void meet_sections(struct rehearsal *h, const json_t *schema)
             json_array_get(json_object_get(schema, "tables"), dr_json_get_count(section, "entry"));
         const struct family_table *t = family_table_known(
             h->run->model, dr_json_get_text(entry, "schema"), dr_json_get_text(entry, "table"));
-        if (json_object_get(section, "reset") == NULL) {
+        if (json_object_get(section, "reset") == nullptr) {
             dr_json_put(&x->purged, shown, json_incref(json_object_get(section, "rows")));
             dr_json_put(&x->earlier, shown, json_incref(entry));
             h->is_tried[t->number] = true;
@@ -175,7 +175,7 @@ static void put_back(struct rehearsal *h, const json_t *schema)
     family_sections_fill(db, &all, r->frame.item, r->frame.item_count);
     for (size_t i = 0; i < all.count; i++) {
         family_section_link(x, &all.at[i], x->links);
-        if (all.at[i].reset != NULL && json_object_get(x->purged, all.at[i].shown) != NULL) {
+        if (all.at[i].reset != nullptr && json_object_get(x->purged, all.at[i].shown) != nullptr) {
             family_resets_note(x, &all.at[i]);
         }
     }
@@ -185,7 +185,7 @@ static void put_back(struct rehearsal *h, const json_t *schema)
     if (h->fires && family_ok(db)) {
         note_numbers(h, dr_sql_trial_sequences(db->server, db->x.arena));
     }
-    if (h->failed == NULL && family_is_connected(db)) {
+    if (h->failed == nullptr && family_is_connected(db)) {
         db->x.rc = dr_sql_undo_check_deferred(db->server, &db->err);
     }
     family_mend(x, &all, "");
@@ -193,8 +193,8 @@ static void put_back(struct rehearsal *h, const json_t *schema)
         dr_warn(h->warnings, DR_WARN_INCOMPLETE_UNDO,
                 "in a rollback, " DR_SQL_RETRIED_WITHOUT_TRIGGERS);
     }
-    x->links = x->orphans = NULL;
-    x->arg = NULL;
+    x->links = x->orphans = nullptr;
+    x->arg = nullptr;
 }
 
 /* Erases the first chosen rows of the root, or else the first that go with their parents. */
@@ -205,9 +205,9 @@ static void erase_first(struct rehearsal *h)
     struct family_db *db = &r->db;
     struct family_rows keys = {.table = t};
     const bool is_chosen = t->chosen > t->kept && t->key.count > 0;
-    const char *reached = is_chosen ? NULL : family_census_reached(r->model, t);
+    const char *reached = is_chosen ? nullptr : family_census_reached(r->model, t);
     if (t->key.count == 0) {
-        family_purge_where(r, t, reached != NULL ? reached : family_erasable(db, t, t->seed));
+        family_purge_where(r, t, reached != nullptr ? reached : family_erasable(db, t, t->seed));
         return;
     }
     const char *source = is_chosen ? family_census_chosen(r->model, t)
@@ -257,30 +257,31 @@ static void judge_failure(struct rehearsal *h)
     struct family_db *db = &r->db;
     const struct family_table *root = h->root;
     const struct dr_sql_shape of_root = {.schema = root->schema, .table = root->name};
-    const struct dr_sql_shape *shape = h->failed != NULL ? &h->failed->shape : &of_root;
-    const char *shown = h->failed != NULL ? h->failed->shown : root->shown;
-    struct dr_sql_remedy remedy = {0};
-    if (h->failed != NULL && h->cause == DR_REJECT_PARENT_MISFIT) {
+    const struct dr_sql_shape *shape = h->failed != nullptr ? &h->failed->shape : &of_root;
+    const char *shown = h->failed != nullptr ? h->failed->shown : root->shown;
+    struct dr_sql_remedy remedy = {};
+    if (h->failed != nullptr && h->cause == DR_REJECT_PARENT_MISFIT) {
         remedy = dr_sql_trial_remedy_for_parent(r->restorer.had_triggers);
-    } else if (family_is_connected(db) && (h->failed == NULL || h->failed->reset == NULL)) {
+    } else if (family_is_connected(db) && (h->failed == nullptr || h->failed->reset == nullptr)) {
         db->x.rc = dr_sql_loader_find_remedy(r->restorer.loader, shape, DR_SQL_ON_INSERT,
                                              r->restorer.disables_triggers, db->x.arena, &remedy,
                                              &db->err);
     }
     if (dr_json_get_flag(r->job, "allow_misfits")) {
-        const char *reason = remedy.text == NULL
+        const char *reason = remedy.text == nullptr
                                  ? h->reason
                                  : dr_sql_format(&db->x, "%s; %s", h->reason, remedy.text);
         family_tell_misfits(h->warnings, shown, reason);
         h->result.obstacle = "the trial has found rejected rows";
     } else if (family_ok(db)) {
-        const char *rows =
-            h->failed == NULL ? "rows" : dr_sql_format(&db->x, "the row %.200s", dr_redact(h->key));
+        const char *rows = h->failed == nullptr
+                               ? "rows"
+                               : dr_sql_format(&db->x, "the row %.200s", dr_redact(h->key));
         const char *finding = dr_sql_format(
             &db->x, "a rollback could not put %s of %s back, as a trial has shown: %.300s", rows,
             shown, h->reason);
         db->x.rc = dr_sql_trial_refuse(finding, remedy, h->result.used_numbers, &db->err);
-        (void)dr_withhold(&db->err, h->failed != NULL ? h->key : NULL, db->x.rc);
+        (void)dr_withhold(&db->err, h->failed != nullptr ? h->key : nullptr, db->x.rc);
     }
 }
 
@@ -305,9 +306,9 @@ static bool run_round(struct rehearsal *h, struct family_table *root)
                                     : dr_sql_format(&db->x, "%s", db->err.msg);
     const struct dr_err_withheld withheld = db->err.withheld;
     if (!db->has_bad_text) {
-        (void)family_result(db, NULL);
+        (void)family_result(db, nullptr);
     }
-    if (h->failed != NULL) {
+    if (h->failed != nullptr) {
         judge_failure(h);
         return false;
     }
@@ -335,13 +336,13 @@ static struct family_table *first_chosen(const struct family_model *m)
             return m->order[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static bool can_be_root(struct family_model *m, const struct family_table *t)
 {
     const bool is_chosen = t->chosen > t->kept && t->key.count > 0;
-    return t->rows > 0 && (is_chosen || family_census_reached(m, t) != NULL);
+    return t->rows > 0 && (is_chosen || family_census_reached(m, t) != nullptr);
 }
 
 struct family_rehearsal family_rehearse(struct family_run *r, struct dr_warnings *warnings)
@@ -351,11 +352,11 @@ struct family_rehearsal family_rehearse(struct family_run *r, struct dr_warnings
     struct rehearsal h = {.run = r,
                           .warnings = warnings,
                           .is_tried = family_alloc(&r->db, m->table_count, sizeof(bool))};
-    if (root == NULL) {
+    if (root == nullptr) {
         return (struct family_rehearsal){.obstacle = "no selected row has a key"};
     }
     study_triggers(&h);
-    bool goes_on = h.result.obstacle == NULL && family_ok(&r->db) && run_round(&h, root);
+    bool goes_on = h.result.obstacle == nullptr && family_ok(&r->db) && run_round(&h, root);
     unsigned rounds = 1;
     for (size_t i = 0; goes_on && rounds < ROUNDS_MAX && i < m->order_count; i++) {
         struct family_table *t = m->order[m->order_count - 1 - i]; /* parents first */
@@ -369,7 +370,7 @@ struct family_rehearsal family_rehearse(struct family_run *r, struct dr_warnings
             note_obstacle(&h, m->table[i], "the trial has not met its triggers");
         }
     }
-    if (h.result.obstacle == NULL) {
+    if (h.result.obstacle == nullptr) {
         h.result.obstacle = h.doubt;
     }
     return h.result;

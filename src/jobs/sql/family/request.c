@@ -24,7 +24,7 @@ static bool is_name(const json_t *name)
 /* One name, or a list of them. */
 static void check_names(struct dr_jr *jr, const char *key, bool is_required, size_t count_max)
 {
-    const json_t *names = NULL;
+    const json_t *names = nullptr;
     if (!dr_jr_any(jr, key, is_required, &names) || is_name(names)) {
         return;
     }
@@ -58,9 +58,9 @@ static enum dr_code normalise_value(json_t *object, const char *key, const char 
 static enum dr_code check_relation(json_t *relation, const char *path, struct dr_err *err)
 {
     struct dr_jr jr;
-    const char *name = NULL;
+    const char *name = nullptr;
     const char *rule = "delete";
-    const json_t *value = NULL;
+    const json_t *value = nullptr;
     dr_jr_init(&jr, relation, path, err);
     (void)dr_jr_string(&jr, "table", true, &name);
     (void)dr_jr_string(&jr, "of", true, &name);
@@ -84,10 +84,10 @@ static enum dr_code parse_tenant(struct dr_jr *jr, struct dr_request *r, struct 
 {
     char path[PATH_BYTES];
     struct dr_jr inner;
-    const char *column = NULL;
-    const json_t *value = NULL;
+    const char *column = nullptr;
+    const json_t *value = nullptr;
     const char *engine = dr_url_engine(r->store_url);
-    if (engine == NULL || !dr_is_listed(engine, "mysql postgres sqlite")) {
+    if (engine == nullptr || !dr_is_listed(engine, "mysql postgres sqlite")) {
         return dr_fail(
             err, DR_INPUT,
             "%s.store: a tenant column needs a mysql://, mariadb://, postgres:// or sqlite: URL",
@@ -108,7 +108,7 @@ static enum dr_code parse_tenant(struct dr_jr *jr, struct dr_request *r, struct 
 /* The table, the expression, its zone and the replicas are read as for sql.purge. */
 static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    const json_t *columns = NULL;
+    const json_t *columns = nullptr;
     if (dr_jr_array(jr, "cut_chain", false, DR_KEY_PARTS_MAX, &columns)) {
         check_names(jr, "cut_chain", false, DR_KEY_PARTS_MAX);
     }
@@ -134,7 +134,7 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, struct d
 enum dr_code dr_sql_family_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     char path[PATH_BYTES];
-    const json_t *value = NULL;
+    const json_t *value = nullptr;
     bool flag = false;
     (void)dr_jr_bool(jr, "with_children", false, &flag);
     (void)dr_jr_bool(jr, "skip_referenced", false, &flag);
@@ -175,7 +175,7 @@ static void guard_names(struct dr_request *r, const json_t *names)
 static enum dr_code guard_newest(const struct dr_request *r, const json_t *tree, struct dr_err *err)
 {
     const json_t *root = json_object_get(json_array_get(tree, 0), "table");
-    for (size_t i = 1; r->age != NULL && r->age->newest.count > 0 && i < json_array_size(tree);
+    for (size_t i = 1; r->age != nullptr && r->age->newest.count > 0 && i < json_array_size(tree);
          i++) {
         const json_t *line = json_array_get(tree, i);
         if (json_equal(json_object_get(line, "table"), root) &&
@@ -192,14 +192,14 @@ static enum dr_code guard_newest(const struct dr_request *r, const json_t *tree,
 enum dr_code dr_sql_family_resolve(struct dr_request *r, const struct dr_survey *s,
                                    struct dr_err *err)
 {
-    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = nullptr;
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     const struct dr_stored_moment moment = dr_stored_moment_of(extra);
     if (moment.is_present) {
         DR_TRY(dr_stored_moment_put(r->json, &moment, err));
     }
     json_t *unlinked = json_object_get(extra, "set_null");
-    if (unlinked != NULL) {
+    if (unlinked != nullptr) {
         DR_TRY(dr_json_set(r->json, "set_null", json_incref(unlinked), err));
     }
     guard_names(r, json_object_get(extra, "names"));

@@ -26,7 +26,7 @@ static const char *own_rows(const struct undoing *u)
 
 static bool is_reset(const struct undoing *u, uint32_t k)
 {
-    return json_object_get(u->reset, u->section->shape.column[k].name) != NULL;
+    return json_object_get(u->reset, u->section->shape.column[k].name) != nullptr;
 }
 
 static void add_equal(const struct undoing *u, uint32_t k, const struct dr_sql_row *row,
@@ -42,7 +42,7 @@ static void add_keyless(const struct undoing *u, const struct dr_sql_row *row, b
 {
     dr_str_add(sql, "1 = 1");
     for (uint32_t k = 0; k < u->section->shape.column_count; k++) {
-        if (u->location.column[k] != NULL && !is_reset(u, k) &&
+        if (u->location.column[k] != nullptr && !is_reset(u, k) &&
             (has_rowid || !u->section->shape.column[k].is_rowid)) {
             dr_str_add(sql, " AND ");
             add_equal(u, k, row, "IS", sql);
@@ -65,7 +65,7 @@ static void locate_keyless(const struct undoing *u, const struct dr_sql_row *row
     }
     dr_str_clear(sql);
     add_keyless(u, row, false, sql);
-    if (u->section->shape.column[0].type == NULL || !is_only_one(u, sql)) {
+    if (u->section->shape.column[0].type == nullptr || !is_only_one(u, sql)) {
         dr_str_add(sql, " AND 1 = 0");
     }
 }
@@ -74,7 +74,7 @@ static void locate_keyless(const struct undoing *u, const struct dr_sql_row *row
 static const char *locate(const struct undoing *u, struct dr_sql_row *const *row, size_t count)
 {
     const struct dr_sql_columns *key = &u->section->identity.columns;
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     if (key->count == 0) {
         locate_keyless(u, row[0], &sql);
     }
@@ -134,7 +134,7 @@ static void write_texts(const struct undoing *u, struct dr_sql_row *const *row, 
 {
     const struct dr_sql_table *table = u->location.table;
     for (uint32_t k = 0; k < u->section->shape.column_count; k++) {
-        if (!is_reset(u, k) || u->location.column[k] == NULL) {
+        if (!is_reset(u, k) || u->location.column[k] == nullptr) {
             continue;
         }
         const char *column = u->location.column[k]->quoted;
@@ -170,7 +170,7 @@ static struct dr_reject explain(const struct undoing *u, uint64_t updated)
                                             "it has changed or gone since its reference was reset"};
     }
     enum dr_refusal_kind kind = dr_sqldb_refusal(u->db->server).kind;
-    (void)family_result(u->db, NULL);
+    (void)family_result(u->db, nullptr);
     if (kind == DR_REFUSAL_UNIQUE) {
         return (struct dr_reject){DR_REJECT_UNIQUE_TAKEN,
                                   .reason = "another row has its reference"};
@@ -192,7 +192,7 @@ static bool excuse_orphan(const struct undoing *u)
         !dr_sql_awaits_parent(&u->restorer->restore, u->location.table, refusal.name)) {
         return false;
     }
-    (void)family_result(u->db, NULL);
+    (void)family_result(u->db, nullptr);
     dr_sql_exec(&u->db->x, "ROLLBACK TO SAVEPOINT reset");
     return true;
 }
@@ -202,11 +202,11 @@ static bool excuse_orphan(const struct undoing *u)
 static bool is_any_held(const struct undoing *u, struct dr_sql_row *const *row, size_t count)
 {
     const uint64_t identity = family_row_identity(u->section, row[0]);
-    if (u->held.name == NULL ||
+    if (u->held.name == nullptr ||
         (count == 1 && family_counts_get(&u->restorer->inserted, identity) > 0)) {
         return false;
     }
-    struct texts t = {0};
+    struct texts t = {};
     write_texts(u, row, count, &t);
     const char *rows = dr_sql_format(&u->db->x, "%s WHERE (%s) AND (1 = 1%s) IS NOT TRUE",
                                      own_rows(u), locate(u, row, count), dr_str_text(&t.is_back));
@@ -219,7 +219,7 @@ static bool is_any_held(const struct undoing *u, struct dr_sql_row *const *row, 
 static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_t count)
 {
     struct family_db *db = u->db;
-    struct texts t = {0};
+    struct texts t = {};
     uint64_t updated = 0;
     uint64_t back = 0;
     if (is_any_held(u, row, count) || !family_ok(db)) {
@@ -228,7 +228,7 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
     dr_sql_exec(&db->x, "SAVEPOINT reset");
     const char *rows = locate(u, row, count);
     write_texts(u, row, count, &t);
-    bool is_assumed = family_has_assumed_parent(u->restorer, u->section, row[0], NULL);
+    bool is_assumed = family_has_assumed_parent(u->restorer, u->section, row[0], nullptr);
     if (!is_assumed) {
         updated =
             family_change(db, u->location.table, DR_SQL_ON_UPDATE,
@@ -256,7 +256,7 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
 
 static bool is_back(const struct undoing *u, struct dr_sql_row *row)
 {
-    struct texts t = {0};
+    struct texts t = {};
     write_texts(u, &row, 1, &t);
     bool is_equal = count_where(u, locate(u, &row, 1), dr_str_text(&t.is_back)) == 1;
     texts_fini(&t);
@@ -335,10 +335,10 @@ static struct dr_reject compare(const struct undoing *u, bool *has_work_out)
 {
     const struct family_section *s = u->section;
     const struct dr_fit_location fit = {u->restorer->restore.fit, s->shape.schema, s->shape.table,
-                                        NULL};
-    struct dr_reject reject = {0};
+                                        nullptr};
+    struct dr_reject reject = {};
     bool has_key = s->identity.columns.count > 0;
-    if (u->location.table == NULL) {
+    if (u->location.table == nullptr) {
         differ(u, (struct dr_difference){.kind = DR_TABLE_MISSING});
         return (struct dr_reject){DR_REJECT_TABLE_MISSING, .reason = "its table is missing"};
     }
@@ -348,11 +348,11 @@ static struct dr_reject compare(const struct undoing *u, bool *has_work_out)
         for (uint32_t i = 0; i < s->identity.columns.count; i++) {
             is_key |= s->identity.columns.at[i] == k;
         }
-        has_key |= c->is_rowid && u->location.column[k] != NULL;
-        *has_work_out |= is_reset(u, k) && u->location.column[k] != NULL;
-        if (u->location.column[k] == NULL && (is_key || is_reset(u, k))) {
+        has_key |= c->is_rowid && u->location.column[k] != nullptr;
+        *has_work_out |= is_reset(u, k) && u->location.column[k] != nullptr;
+        if (u->location.column[k] == nullptr && (is_key || is_reset(u, k))) {
             bool is_settled = !is_key && dr_fit_drops(&fit, c->name);
-            differ(u, (struct dr_difference){DR_COLUMN_DROPPED, NULL, c->name, c->type, NULL,
+            differ(u, (struct dr_difference){DR_COLUMN_DROPPED, nullptr, c->name, c->type, nullptr,
                                              is_settled});
             reject.reason = is_settled ? reject.reason : "its key or reference has been dropped";
         }
@@ -388,13 +388,13 @@ static void undo_section(struct family_restorer *x, struct family_section *s)
     family_find_parents(x, s, x->follows_damage); /* without triggers, PostgreSQL does not check */
     struct undoing u = undoing_of(x, s, s->reset);
     const struct dr_reject reject = compare(&u, &has_work);
-    for (size_t i = 0; family_ok(x->db) && reject.reason != NULL && i < s->count; i++) {
+    for (size_t i = 0; family_ok(x->db) && reject.reason != nullptr && i < s->count; i++) {
         s->row[i].reject = reject;
         if (family_counts_get(&x->lost, family_row_identity(s, &s->row[i])) == 0) {
             family_restore_list(x, s, &s->row[i]);
         }
     }
-    if (reject.reason == NULL && has_work && family_is_connected(x->db)) {
+    if (reject.reason == nullptr && has_work && family_is_connected(x->db)) {
         x->db->x.rc = dr_sql_loader_read_held(x->loader, u.location.table, x->db->x.arena, &u.held,
                                               &x->db->err);
         update_section(&u);
@@ -405,7 +405,7 @@ void family_resets_undo(struct family_restorer *x, const struct family_sections 
 {
     mute_triggers(x, true);
     for (size_t i = all->count; family_ok(x->db) && i-- > 0;) {
-        if (all->at[i].reset != NULL) {
+        if (all->at[i].reset != nullptr) {
             undo_section(x, &all->at[i]);
         }
     }
@@ -417,9 +417,9 @@ void family_resets_undo(struct family_restorer *x, const struct family_sections 
 void family_resets_note(struct family_restorer *x, const struct family_section *s)
 {
     json_t *columns = json_object_get(x->reset_columns, s->shown);
-    family_have(x->db, columns == NULL ? json_object_set_new(x->reset_columns, s->shown,
-                                                             json_deep_copy(s->reset)) == 0
-                                       : json_object_update(columns, (json_t *)s->reset) == 0);
+    family_have(x->db, columns == nullptr ? json_object_set_new(x->reset_columns, s->shown,
+                                                                json_deep_copy(s->reset)) == 0
+                                          : json_object_update(columns, (json_t *)s->reset) == 0);
     for (size_t i = 0; i < s->count; i++) {
         family_counts_set(x->db, &x->reset_rows, family_row_identity(s, &s->row[i]), 1);
     }
@@ -430,7 +430,7 @@ static void look_without_references(const struct undoing *u, struct dr_sql_row *
     const struct dr_sql_shape *whole = &u->section->shape;
     struct dr_sql_columns kept = {.at = family_alloc(u->db, whole->column_count, sizeof *kept.at)};
     struct dr_sql_row *narrow = family_alloc(u->db, count, sizeof *narrow);
-    if (kept.at == NULL) {
+    if (kept.at == nullptr) {
         return;
     }
     for (uint32_t k = 0; k < whole->column_count; k++) {
@@ -451,9 +451,10 @@ static void look_without_references(const struct undoing *u, struct dr_sql_row *
 void family_resets_find_restored(struct family_restorer *x, struct family_section *s)
 {
     const json_t *reset = json_object_get(x->reset_columns, s->shown);
-    struct dr_sql_row **row = reset == NULL ? NULL : family_alloc(x->db, s->count, sizeof(void *));
+    struct dr_sql_row **row =
+        reset == nullptr ? nullptr : family_alloc(x->db, s->count, sizeof(void *));
     size_t count = 0;
-    for (size_t i = 0; row != NULL && i < s->count; i++) {
+    for (size_t i = 0; row != nullptr && i < s->count; i++) {
         if (family_counts_get(&x->reset_rows, family_row_identity(s, &s->row[i])) > 0) {
             row[count++] = &s->row[i];
         }
@@ -466,8 +467,8 @@ void family_resets_find_restored(struct family_restorer *x, struct family_sectio
         look_without_references(&u, row, count);
         return;
     }
-    for (size_t i = 0; u.location.table != NULL && i < count; i++) {
-        DR_AUTO(str) struct dr_str sql = {0};
+    for (size_t i = 0; u.location.table != nullptr && i < count; i++) {
+        DR_AUTO(str) struct dr_str sql = {};
         add_keyless(&u, row[i], true, &sql);
         row[i]->outcome = is_only_one(&u, &sql) ? DR_ROW_SAME : row[i]->outcome;
     }

@@ -95,11 +95,11 @@ static void load(struct family_restorer *x, const struct family_sections *group,
                                   .had_triggers = x->had_triggers};
     for (size_t i = group->count; i-- > 0;) {
         const struct family_section *s = &group->at[i];
-        request.purged = s->children != NULL ? x->purged : request.purged;
+        request.purged = s->children != nullptr ? x->purged : request.purged;
         request.part[request.part_count++] =
-            (struct dr_sql_part){&s->shape, s->row, s->row == NULL ? 0 : s->count};
+            (struct dr_sql_part){&s->shape, s->row, s->row == nullptr ? 0 : s->count};
     }
-    if (request.purged != NULL) {
+    if (request.purged != nullptr) {
         add_relations(x, &request);
     }
     if (family_is_connected(db)) {
@@ -110,7 +110,7 @@ static void load(struct family_restorer *x, const struct family_sections *group,
 void family_restore_compare(struct family_restorer *x, const struct family_sections *all)
 {
     for (size_t i = 0; i < all->count; i++) {
-        if (all->at[i].reset != NULL) {
+        if (all->at[i].reset != nullptr) {
             family_resets_compare(x, &all->at[i]);
         } else {
             load(x, &(struct family_sections){&all->at[i], 1}, false);
@@ -126,13 +126,13 @@ void family_restore_list(struct family_restorer *x, const struct family_section 
         return;
     }
     keyed.key = s->identity.columns;
-    if (row->reject.key == NULL) {
+    if (row->reject.key == nullptr) {
         row->reject.key =
-            row->value == NULL ? "null" : dr_sql_row_key(&keyed, row->value, x->db->x.arena);
+            row->value == nullptr ? "null" : dr_sql_row_key(&keyed, row->value, x->db->x.arena);
     }
     DR_AUTO(json) json_t *marks = json_array();
-    if (family_have(x->db, row->reject.key != NULL)) {
-        if (s->reset == NULL) {
+    if (family_have(x->db, row->reject.key != nullptr)) {
+        if (s->reset == nullptr) {
             family_lose(x, s, row, marks);
         }
         x->list(x->arg, s, &row->reject, marks);
@@ -159,7 +159,7 @@ static void prepare(struct family_restorer *x, struct family_section *s, bool ex
     family_resets_find_restored(x, s);
     for (size_t i = 0; i < s->count; i++) {
         struct dr_sql_row *row = &s->row[i];
-        if (s->before != NULL && row->outcome == DR_ROW_SAME && !x->has_written_root) {
+        if (s->before != nullptr && row->outcome == DR_ROW_SAME && !x->has_written_root) {
             s->before[i].outcome = DR_ROW_SAME; /* an earlier run has put it back and mended it */
         }
         row->is_held = row->outcome == DR_ROW_PENDING &&
@@ -171,7 +171,7 @@ static bool has_assumed_parents(struct family_restorer *x, const struct family_s
 {
     for (size_t n = 0; n < group->count && x->assumed.count > 0; n++) {
         for (size_t i = 0; i < group->at[n].count; i++) {
-            if (family_has_assumed_parent(x, &group->at[n], &group->at[n].row[i], NULL)) {
+            if (family_has_assumed_parent(x, &group->at[n], &group->at[n].row[i], nullptr)) {
                 return true;
             }
         }
@@ -181,8 +181,8 @@ static bool has_assumed_parents(struct family_restorer *x, const struct family_s
 
 static bool refers_to_itself(const struct family_sections *group)
 {
-    for (const struct family_reference *up = group->at->parents; up != NULL; up = up->next) {
-        for (const struct family_reference *down = group->at->children; down != NULL;
+    for (const struct family_reference *up = group->at->parents; up != nullptr; up = up->next) {
+        for (const struct family_reference *down = group->at->children; down != nullptr;
              down = down->next) {
             if (up->salt == down->salt) {
                 return true;
@@ -215,7 +215,7 @@ static bool reject_orphans(struct family_restorer *x, struct family_section *s, 
         }
         if (row->outcome == DR_ROW_REJECTED && !x->is_void) {
             size_t known = x->lost.count;
-            family_lose(x, s, row, NULL);
+            family_lose(x, s, row, nullptr);
             has_changed |= x->lost.count > known;
         }
     }
@@ -244,7 +244,7 @@ static bool spread_losses(struct family_restorer *x, const struct family_section
 
 static void count_rows(struct family_restorer *x, struct family_section *s, bool is_assumed)
 {
-    bool may_be_reset = json_object_get(x->reset_columns, s->shown) != NULL;
+    bool may_be_reset = json_object_get(x->reset_columns, s->shown) != nullptr;
     for (size_t i = 0; family_ok(x->db) && i < s->count; i++) {
         struct dr_sql_row *row = &s->row[i];
         if (row->outcome == DR_ROW_PENDING) { /* the loader held it, along a newer foreign key */
@@ -267,7 +267,7 @@ static void count_rows(struct family_restorer *x, struct family_section *s, bool
         if (may_be_reset) {
             family_counts_set(x->db, &x->assumed, family_row_identity(s, row), 1);
         }
-        for (const struct family_reference *ref = s->children; ref != NULL && is_assumed;
+        for (const struct family_reference *ref = s->children; ref != nullptr && is_assumed;
              ref = ref->next) {
             family_counts_set(x->db, &x->assumed, family_reference_hash(ref, row), 1);
         }
@@ -283,13 +283,13 @@ static void restore_group(struct family_restorer *x, const struct family_section
     for (size_t n = 0; n < group->count; n++) {
         prepare(x, &group->at[n], expects_parents);
     }
-    family_set(x->db, is_ring ? "SAVEPOINT ring" : NULL);
+    family_set(x->db, is_ring ? "SAVEPOINT ring" : nullptr);
     load(x, group, expects_parents);
     while (family_ok(x->db) && spread_losses(x, group, is_ring)) {
         dr_sql_exec(&x->db->x, "ROLLBACK TO SAVEPOINT ring");
         load(x, group, expects_parents);
     }
-    family_set(x->db, is_ring ? "RELEASE SAVEPOINT ring" : NULL);
+    family_set(x->db, is_ring ? "RELEASE SAVEPOINT ring" : nullptr);
     for (size_t n = group->count; n-- > 0;) {
         family_made_settle(x, &group->at[n]);
         count_rows(x, &group->at[n], expects_parents);
@@ -333,7 +333,7 @@ static void undo_resets_in_pieces(struct family_restorer *x, const struct family
 {
     for (size_t i = all->count; i-- > 0;) {
         const struct family_section *s = &all->at[i];
-        for (size_t from = 0; family_ok(x->db) && s->reset != NULL && from < s->count;
+        for (size_t from = 0; family_ok(x->db) && s->reset != nullptr && from < s->count;
              from += x->piece_rows) {
             struct family_section piece = piece_of(x, *s, from);
             family_resets_undo(x, &(struct family_sections){&piece, 1});
@@ -348,10 +348,10 @@ static void restore_deleted(struct family_restorer *x, const struct family_secti
     size_t upto = all->count;
     for (size_t i = all->count; family_ok(x->db) && i-- > 0;) {
         const struct family_section *s = &all->at[i];
-        if (s->reset == NULL && needs_present) {
+        if (s->reset == nullptr && needs_present) {
             family_note_present(x, s);
         }
-        if (s->reset == NULL && (!s->is_joined || i == 0)) {
+        if (s->reset == nullptr && (!s->is_joined || i == 0)) {
             (x->piece_rows > 0 ? restore_in_pieces : restore_group)(
                 x, &(struct family_sections){&all->at[i], upto - i});
         }
@@ -364,8 +364,8 @@ static void assume_frame(struct family_restorer *x, const struct family_sections
 {
     for (size_t n = 0; n < all->count; n++) {
         const struct family_section *s = &all->at[n];
-        for (const struct family_reference *ref = s->children; ref != NULL && s->reset == NULL;
-             ref = ref->next) {
+        for (const struct family_reference *ref = s->children;
+             ref != nullptr && s->reset == nullptr; ref = ref->next) {
             for (size_t i = 0; i < s->count; i++) {
                 if (s->row[i].outcome == DR_ROW_RESTORED) {
                     family_counts_set(x->db, &x->assumed, family_reference_hash(ref, &s->row[i]),
@@ -382,7 +382,7 @@ void family_restore(struct family_restorer *x, const struct family_sections *all
     bool has_resets = false;
     x->undone = x->written = x->committed = 0;
     for (size_t i = 0; i < all->count; i++) {
-        has_resets |= all->at[i].reset != NULL;
+        has_resets |= all->at[i].reset != nullptr;
     }
     family_made_look(x, all);
     restore_deleted(x, all, is_dry || has_resets || x->follows_damage);

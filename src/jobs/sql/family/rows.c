@@ -25,8 +25,9 @@ void family_rows_copy(struct family_db *db, struct family_rows *rows, const stru
 {
     struct dr_value *row = family_alloc(db, count, sizeof *row);
     for (uint32_t i = 0; i < count; i++) {
-        char *bytes = dr_value_has_bytes(&value[i]) ? family_alloc(db, value[i].len + 1, 1) : NULL;
-        if (bytes != NULL && value[i].len > 0) {
+        char *bytes =
+            dr_value_has_bytes(&value[i]) ? family_alloc(db, value[i].len + 1, 1) : nullptr;
+        if (bytes != nullptr && value[i].len > 0) {
             memcpy(bytes, value[i].data, value[i].len);
         }
         row[i] = value[i];
@@ -67,7 +68,7 @@ struct family_rows family_rows_slice(const struct family_rows *rows, size_t from
 {
     size_t count = rows->count - from < count_max ? rows->count - from : count_max;
     return (struct family_rows){.table = rows->table,
-                                .at = count == 0 ? NULL : rows->at + from,
+                                .at = count == 0 ? nullptr : rows->at + from,
                                 .count = count,
                                 .room = count};
 }
@@ -183,7 +184,7 @@ void family_add_in(const struct family_db *db, const struct family_columns *targ
 
 const char *family_by_key(struct family_db *db, const struct family_rows *rows)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     family_add_in(db, &rows->table->key, rows, &rows->table->key, &text);
     return dr_sql_keep(&db->x, &text);
 }

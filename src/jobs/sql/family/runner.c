@@ -14,7 +14,7 @@ enum { MODEL_VALID_MS = 5000, MODEL_VALID_FACTOR = 50 };
 static enum dr_code open_runner(const struct dr_context *context, struct dr_store *store,
                                 void **impl_out, struct dr_err *err)
 {
-    if (store == NULL) {
+    if (store == nullptr) {
         return dr_fail(err, DR_INPUT, "this kind of operation needs an SQL database");
     }
     *impl_out = dr_calloc(1, sizeof(struct family_run));
@@ -27,7 +27,7 @@ static void end_step(void *impl)
     family_undo_close(r);
     family_db_close(&r->db); /* rolls back a transaction that failed */
     family_journal_close(r);
-    if (r->keys != NULL) {
+    if (r->keys != nullptr) {
         dr_archive_read_close(r->keys);
     }
     family_model_destroy(r->model);
@@ -40,7 +40,7 @@ static void end_step(void *impl)
 static void open_step(struct family_run *r, const struct dr_step_env *env, struct dr_lease *l)
 {
     struct family_db *db = &r->db;
-    const char *request = NULL;
+    const char *request = nullptr;
     r->env = env;
     r->lease = l;
     r->step = l->kind == DR_STEP_ERASE    ? FAMILY_ERASE
@@ -52,7 +52,7 @@ static void open_step(struct family_run *r, const struct dr_step_env *env, struc
     if (family_ok(db)) {
         db->x.rc = env->request(env->arg, &request, &db->err);
     }
-    if (request != NULL && family_ok(db)) {
+    if (request != nullptr && family_ok(db)) {
         db->x.rc = dr_json_parse("job", request, strlen(request), &r->job, &db->err);
     }
     if (family_ok(db)) {
@@ -83,11 +83,11 @@ static void read_model(struct family_run *r)
     r->model = family_model_create(&r->db, r->job);
     dr_mono_ms valid_ms = (dr_mono_now() - start) * MODEL_VALID_FACTOR;
     r->model_until = start + (valid_ms > MODEL_VALID_MS ? valid_ms : MODEL_VALID_MS);
-    if (r->model == NULL) {
+    if (r->model == nullptr) {
         return;
     }
-    family_model_guard(r->model, r->job, NULL);
-    if (planned == NULL || strcmp(planned, family_model_shape(r->model)) != 0) {
+    family_model_guard(r->model, r->job, nullptr);
+    if (planned == nullptr || strcmp(planned, family_model_shape(r->model)) != 0) {
         dr_sql_fail(
             &r->db.x, DR_CONFLICT,
             "the tables or their foreign keys have changed since the plan was made; stop this "
@@ -106,7 +106,7 @@ static void renew_model(struct family_run *r)
     const bool is_inherited = dr_sqldb_catalog_begin_recent(r->db.server);
     read_model(r);
     dr_sqldb_catalog_end();
-    if (is_inherited && family_result(&r->db, NULL) != DR_OK) {
+    if (is_inherited && family_result(&r->db, nullptr) != DR_OK) {
         read_model(r);
     }
 }
@@ -135,11 +135,11 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     uint64_t done = lease->checkpoint.done;
     (void)
         cursor; /* the purge has its position in the journal, and the rollback in the checkpoint */
-    if (r->lease == NULL) {
+    if (r->lease == nullptr) {
         begin_step(r, env, lease);
     }
     if (family_ok(&r->db) && !lease->is_undo &&
-        (r->model == NULL || dr_mono_now() >= r->model_until)) {
+        (r->model == nullptr || dr_mono_now() >= r->model_until)) {
         renew_model(r);
     }
     /* If the journal knew of more erased rows than the queue, the budget must be calculated again.

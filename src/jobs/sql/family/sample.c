@@ -50,15 +50,15 @@ static void add_table(struct family_model *m, struct family_table *t, uint64_t c
 {
     struct family_db *db = m->db;
     struct reading r = {.db = db};
-    const struct family_layout *layout = family_layout_of(m, t, NULL, true);
+    const struct family_layout *layout = family_layout_of(m, t, nullptr, true);
     if (!family_ok(db)) {
         return;
     }
     DR_AUTO(json) json_t *schema = dr_sql_schema_json(db->server, json_pack("[O]", layout->entry));
-    DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
-    db->x.rc = text == NULL ? dr_fail_text(&db->err) : dr_batch_create(&r.batch, &db->err);
+    DR_AUTO(free) char *text = schema == nullptr ? nullptr : dr_json_text_in_order(schema);
+    db->x.rc = text == nullptr ? dr_fail_text(&db->err) : dr_batch_create(&r.batch, &db->err);
     read_chosen(m, t, layout->reads, count, &r);
-    if (family_ok(db) && r.batch != NULL) {
+    if (family_ok(db) && r.batch != nullptr) {
         r.batch->schema = text;
         db->x.rc = dr_sample_add_batch(sample, r.batch, &db->err);
     }
@@ -85,12 +85,12 @@ static void add_tables(struct family_model *m, struct dr_sample *sample)
 enum dr_code dr_sql_family_sample(const struct dr_prepared *p, struct dr_sample *sample,
                                   struct dr_err *err)
 {
-    struct family_db db = {0};
+    struct family_db db = {};
     family_db_open(&db, p->request->store_url, p->request->guards);
     db.is_dry_run = true;
     db.holds = dr_store_legal_holds(p->session.store);
     struct family_model *m = family_model_create(&db, p->request->json);
-    if (m != NULL) {
+    if (m != nullptr) {
         family_slices_attach(m, p->request->slices);
         add_tables(m, sample);
     }

@@ -15,8 +15,8 @@ static void parse_names(struct family_db *db, const json_t *described, struct dr
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
         shape->column[shape->column_count++] =
-            (struct dr_sql_column){.name = name == NULL ? "" : name,
-                                   .is_rowid = db->x.dialect == DR_SQL_SQLITE && name != NULL &&
+            (struct dr_sql_column){.name = name == nullptr ? "" : name,
+                                   .is_rowid = db->x.dialect == DR_SQL_SQLITE && name != nullptr &&
                                                strcmp(name, "_rowid_") == 0};
     }
 }
@@ -26,7 +26,7 @@ struct family_sections family_sections_parse(struct family_db *db, const json_t 
     const json_t *list = json_object_get(schema, "sections");
     const json_t *tables = json_object_get(schema, "tables");
     struct family_sections all = {family_alloc(db, json_array_size(list), sizeof *all.at), 0};
-    for (size_t i = 0; all.at != NULL && family_ok(db) && i < json_array_size(list); i++) {
+    for (size_t i = 0; all.at != nullptr && family_ok(db) && i < json_array_size(list); i++) {
         const json_t *described = json_array_get(list, i);
         struct family_section s = {.shown = dr_json_get_text(described, "shown"),
                                    .count = dr_json_get_count(described, "rows"),
@@ -35,7 +35,7 @@ struct family_sections family_sections_parse(struct family_db *db, const json_t 
         if (!dr_json_get_flag(described, "stored")) {
             continue;
         }
-        if (tables == NULL) {
+        if (tables == nullptr) {
             parse_names(db, described, &s.shape);
         } else {
             db->x.rc =
@@ -43,7 +43,7 @@ struct family_sections family_sections_parse(struct family_db *db, const json_t 
                                    db->x.arena, &s.shape, &db->err);
         }
         s.shape.engine = dr_json_get_text(schema, "engine");
-        if (s.shown == NULL || s.shape.schema == NULL || s.shape.table == NULL) {
+        if (s.shown == nullptr || s.shape.schema == nullptr || s.shape.table == nullptr) {
             dr_sql_fail(&db->x, DR_CORRUPT, "a frame of the archive does not name its tables");
         }
         all.at[all.count++] = s;
@@ -64,7 +64,7 @@ void family_sections_fill(struct family_db *db, struct family_sections *all,
         count -= s->count;
         s->first_item = i == 0 ? 0 : s[-1].first_item + s[-1].count;
         s->row = family_alloc(db, s->count, sizeof *s->row);
-        for (size_t k = 0; s->row != NULL && family_ok(db) && k < s->count; k++, item++) {
+        for (size_t k = 0; s->row != nullptr && family_ok(db) && k < s->count; k++, item++) {
             dr_sql_row_decode(&s->shape, item->value, item->value_len, db->x.arena, &s->row[k]);
             s->row[k].number = s->first_item + k;
         }
@@ -77,7 +77,8 @@ uint32_t family_shape_find(const struct family_db *db, const struct dr_sql_shape
 {
     int (*compare)(const char *, const char *) = db->x.is_pg ? strcmp : strcasecmp;
     uint32_t i = 0;
-    while (i < shape->column_count && (name == NULL || compare(shape->column[i].name, name) != 0)) {
+    while (i < shape->column_count &&
+           (name == nullptr || compare(shape->column[i].name, name) != 0)) {
         i++;
     }
     return i;
@@ -90,7 +91,7 @@ struct dr_sql_shape family_shape_narrow(struct family_db *db, const struct dr_sq
     shape.column_count = kept->count;
     shape.column = family_alloc(db, kept->count, sizeof *shape.column);
     shape.key.at = family_alloc(db, whole->key.count, sizeof *shape.key.at);
-    for (uint32_t k = 0; shape.column != NULL && k < kept->count; k++) {
+    for (uint32_t k = 0; shape.column != nullptr && k < kept->count; k++) {
         shape.column[k] = whole->column[kept->at[k]];
         for (uint32_t i = 0; i < whole->key.count; i++) {
             shape.key.at[i] = whole->key.at[i] == kept->at[k] ? k : shape.key.at[i];
@@ -112,12 +113,12 @@ const struct dr_value *family_row_narrow(struct family_db *db, const struct dr_v
 struct dr_sql_location family_location(struct family_restorer *x, const struct dr_sql_shape *shape)
 {
     struct family_db *db = x->db;
-    struct dr_sql_location location = {0};
+    struct dr_sql_location location = {};
     if (family_is_connected(db)) {
         db->x.rc =
             dr_sql_loader_location(x->loader, shape, &x->restore, db->x.arena, &location, &db->err);
     }
-    return family_ok(db) ? location : (struct dr_sql_location){0};
+    return family_ok(db) ? location : (struct dr_sql_location){};
 }
 
 void family_look(struct family_restorer *x, const struct dr_sql_part *part)

@@ -28,7 +28,7 @@ struct tree {
 /* MariaDB's clients quote names with backticks, unlike drover's own session. */
 static const char *with_backticks(struct family_db *db, const char *sql)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     bool is_in_name = false;
     for (const char *at = sql; *at != '\0'; at++) {
         if (*at != '"') {
@@ -68,7 +68,7 @@ static void add_names(struct tree *tree, const struct family_table *t)
 static const struct family_link *main_link(const struct family_table *t)
 {
     const struct family_link *l = t->rows > 0 ? t->reached_by : t->links_up;
-    while (l != NULL && l->action != FAMILY_DELETE) {
+    while (l != nullptr && l->action != FAMILY_DELETE) {
         l = l->next_up;
     }
     return l;
@@ -77,8 +77,8 @@ static const struct family_link *main_link(const struct family_table *t)
 /* Why PostgreSQL reads all of the link's child for each deleted parent, or NULL if it does not. */
 static const char *scan_per_row_of(struct family_model *m, const struct family_link *l)
 {
-    if (l->index != NULL || !l->is_declared || l->is_guard || l->is_boundary) {
-        return NULL;
+    if (l->index != nullptr || !l->is_declared || l->is_guard || l->is_boundary) {
+        return nullptr;
     }
     switch (family_checks_of(m, l->parent)) {
     case FAMILY_CHECKS_NEEDED:
@@ -89,7 +89,7 @@ static const char *scan_per_row_of(struct family_model *m, const struct family_l
     case FAMILY_CHECKS_SKIPPED:
         break;
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The children of a table are listed once, so this is at most FAMILY_TABLES_MAX calls deep. */
@@ -97,7 +97,7 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
 {
     static const char *const actions[] = {"keep", "delete", "set null", "set default"};
     struct family_db *db = tree->db;
-    for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+    for (const struct family_link *l = t->links; l != nullptr; l = l->next) {
         if ((l->is_boundary || l->is_guard) && l->rows == 0) {
             continue;
         }
@@ -112,18 +112,18 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
                                depth, "table", l->child->shown, "parent", t->shown, "via", via,
                                "declared", l->is_declared, "action", actions[l->action], "rows",
                                (json_int_t)l->rows, "index", l->index, "advice",
-                               l->index == NULL ? advice_of(db, l) : NULL, "scan_per_row",
+                               l->index == nullptr ? advice_of(db, l) : nullptr, "scan_per_row",
                                scan_per_row_of(tree->model, l)));
         if (l->action == FAMILY_DELETE && l->is_optional && l->rows > 0) {
             const char *column = family_unlink_name(db, l);
-            dr_json_push(&tree->optional, column != NULL
+            dr_json_push(&tree->optional, column != nullptr
                                               ? json_sprintf("--set-null %s", column)
                                               : json_sprintf("--keep %s", l->child->shown));
         }
         if (l->action != FAMILY_KEEP) {
             add_names(tree, l->child);
         }
-        if (l->child->seed == NULL && l == main_link(l->child)) {
+        if (l->child->seed == nullptr && l == main_link(l->child)) {
             add_children(tree, l->child, depth + 1);
         }
     }
@@ -136,13 +136,13 @@ static void warn_of_spellings(const struct family_model *m, const json_t *tenant
     struct family_db *db = m->db;
     struct dr_warnings *found = dr_warnings_create(m->arena);
     const char *value = dr_json_get_text(tenant, "value");
-    const bool has_letters = value != NULL && value[strspn(value, "0123456789-")] != '\0';
+    const bool has_letters = value != nullptr && value[strspn(value, "0123456789-")] != '\0';
     for (size_t i = 0;
-         has_letters && dr_warnings_first(found) == NULL && family_ok(db) && i < m->order_count;
+         has_letters && dr_warnings_first(found) == nullptr && family_ok(db) && i < m->order_count;
          i++) {
         const struct family_column *c =
             family_column_find(m->order[i], dr_json_get_text(tenant, "column"));
-        if (c != NULL) {
+        if (c != nullptr) {
             db->x.rc =
                 dr_sql_warn_of_spellings(db->server, c->table, c->described, found, &db->err);
         }
@@ -157,7 +157,7 @@ static json_t *changing_json(const struct family_model *m)
     for (size_t i = 0; i < m->table_count; i++) {
         const struct family_table *t = m->table[i];
         uint64_t rows = t->rows;
-        for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+        for (const struct family_link *l = t->links_up; l != nullptr; l = l->next_up) {
             rows += l->rows;
         }
         if (rows > 0) {
@@ -185,7 +185,7 @@ static json_t *describe(struct family_model *m, const json_t *job, json_t *undo_
         json_int_t going = (json_int_t)(t->chosen - t->kept);
         rows += (json_int_t)t->rows;
         dr_json_push(&tree.tables, json_pack("[s, s, I]", t->schema, t->name, (json_int_t)t->rows));
-        if (t->seed == NULL) {
+        if (t->seed == nullptr) {
             continue;
         }
         chosen += (json_int_t)t->chosen;
@@ -211,13 +211,13 @@ static json_t *describe(struct family_model *m, const json_t *job, json_t *undo_
 static enum dr_code survey_table(const struct dr_request *r, struct dr_store *store, json_t *job,
                                  struct dr_survey **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = nullptr;
     DR_TRY(dr_sql_purge_first_survey(r, store, job, out, err));
-    if ((*out)->extra != NULL) {
+    if ((*out)->extra != nullptr) {
         DR_TRY(dr_json_parse("survey", (*out)->extra, strlen((*out)->extra), &extra, err));
     }
     const struct dr_stored_moment moment = dr_stored_moment_of(extra);
-    if (moment.where == NULL) {
+    if (moment.where == nullptr) {
         return dr_fail(err, DR_REFUSED, "%s is not a table with a primary key",
                        dr_json_get_text(job, "table"));
     }
@@ -227,7 +227,8 @@ static enum dr_code survey_table(const struct dr_request *r, struct dr_store *st
 /* The other warnings of the table's survey are about a purge without children. */
 static void keep_brake_warnings(const struct dr_collection *table, struct dr_warnings *warnings)
 {
-    for (const struct dr_warning *w = dr_warnings_first(table->warnings); w != NULL; w = w->next) {
+    for (const struct dr_warning *w = dr_warnings_first(table->warnings); w != nullptr;
+         w = w->next) {
         if (w->code == DR_WARN_HEALTH_UNWATCHED || w->code == DR_WARN_NOT_CHECKED) {
             dr_warn_from(warnings, w->code, &w->cited, "%s", w->text);
         }
@@ -242,9 +243,9 @@ static void create_survey(struct dr_survey **out)
 
 void family_survey_keep(struct family_db *db, json_t *extra, struct dr_survey *s)
 {
-    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
-    s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    family_have(db, s->extra != NULL);
+    DR_AUTO(free) char *text = extra == nullptr ? nullptr : dr_json_text_in_order(extra);
+    s->extra = text == nullptr ? nullptr : dr_arena_strdup(s->arena, text);
+    family_have(db, s->extra != nullptr);
     json_decref(extra);
 }
 
@@ -280,14 +281,14 @@ static void list_hidden(const struct family_model *m, struct dr_survey *s)
 static void find_oldest(struct family_model *m, struct dr_sql_age *age)
 {
     struct family_db *db = m->db;
-    for (size_t i = 0; family_ok(db) && age->condition != NULL && i < m->order_count; i++) {
+    for (size_t i = 0; family_ok(db) && age->condition != nullptr && i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
-        if (t->seed != NULL && t->held > 0) {
+        if (t->seed != nullptr && t->held > 0) {
             const char *going = dr_sql_format(&db->x, "(%s) IN (SELECT %s FROM %s)", t->key.text,
                                               t->key.text, family_census_chosen(m, t));
             db->x.rc = dr_sql_age_find_oldest(db->server, age, going,
-                                              m->has_inline_sets ? m->zone : NULL, &db->err);
-            age->condition = NULL; /* so that the plan does not search again */
+                                              m->has_inline_sets ? m->zone : nullptr, &db->err);
+            age->condition = nullptr; /* so that the plan does not search again */
         }
     }
 }
@@ -303,17 +304,18 @@ static struct family_model *create_model(struct family_db *db, const struct dr_r
 {
     /* An erasure's repeated part is known only by its form, and must delete what the first did. */
     const bool is_settled = dr_sql_purge_of(r)->is_listed &&
-                            json_object_get(job, "relations") != NULL &&
-                            json_object_get(job, "with_children") == NULL;
+                            json_object_get(job, "relations") != nullptr &&
+                            json_object_get(job, "with_children") == nullptr;
     struct family_model *m = family_model_create(db, job);
-    if (m != NULL && !is_erasure(r) && family_unlink_like_triggers(m, is_settled ? NULL : job)) {
+    if (m != nullptr && !is_erasure(r) &&
+        family_unlink_like_triggers(m, is_settled ? nullptr : job)) {
         family_model_destroy(m);
         m = family_model_create(db, job);
-        if (m != NULL) {
-            (void)family_unlink_like_triggers(m, NULL);
+        if (m != nullptr) {
+            (void)family_unlink_like_triggers(m, nullptr);
         }
     }
-    if (m != NULL) {
+    if (m != nullptr) {
         family_unlink_check(m);
         family_guard_tenant(m, json_object_get(job, "tenant"));
         family_model_guard(m, job, r->causes);
@@ -328,17 +330,17 @@ static struct family_model *create_model(struct family_db *db, const struct dr_r
 static bool names_rows(struct family_model *m, const struct dr_request *r)
 {
     const struct dr_sql_purge *p = dr_sql_purge_of(r);
-    if (r->age != NULL || p->where == NULL) {
-        return r->age == NULL;
+    if (r->age != nullptr || p->where == nullptr) {
+        return r->age == nullptr;
     }
-    if (strpbrk(p->where, "<>") != NULL || dr_sql_has_name(p->where, "select")) {
+    if (strpbrk(p->where, "<>") != nullptr || dr_sql_has_name(p->where, "select")) {
         return false;
     }
     const struct family_table *t = family_model_table(m, p->table);
-    if (t == NULL) {
+    if (t == nullptr) {
         return false;
     }
-    for (const struct family_index *x = t->indexes; x != NULL; x = x->next) {
+    for (const struct family_index *x = t->indexes; x != nullptr; x = x->next) {
         if (x->described->is_unique && x->columns.count > 0 &&
             dr_sql_has_name(p->where, x->columns.at[x->columns.count - 1]->name)) {
             return true;
@@ -356,8 +358,8 @@ static void predict_privileges(struct family_model *m)
     for (size_t i = 0; i < m->order_count && db->x.dialect != DR_SQL_SQLITE; i++) {
         const struct family_table *t = m->order[i];
         const struct dr_sql_undo_check_table table = {db->server, db->x.arena, t->schema, t->name,
-                                                      NULL};
-        const char *obstacle = NULL;
+                                                      nullptr};
+        const char *obstacle = nullptr;
         if (t->rows > 0 || !family_is_connected(db)) {
             continue;
         }
@@ -380,7 +382,7 @@ static void guard_deletion(const struct family_model *m, const struct dr_request
     }
     for (size_t i = 0; i < m->order_count && family_is_connected(db); i++) {
         const struct family_table *t = m->order[i];
-        DR_AUTO(sql_table) struct dr_sql_table *table = NULL;
+        DR_AUTO(sql_table) struct dr_sql_table *table = nullptr;
         if (t->rows == 0) {
             continue;
         }
@@ -439,9 +441,9 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
         dr_sql_count(&db->x, "SELECT pg_advisory_xact_lock((SELECT NULL::bigint))");
     }
     r.model = create_model(db, request, job);
-    if (r.model != NULL && family_ok(db)) {
+    if (r.model != nullptr && family_ok(db)) {
         family_slices_fix(r.model, request, job, s->collection);
-        if (s->collection == NULL) {
+        if (s->collection == nullptr) {
             list_hidden(r.model, s);
         } else {
             keep_brake_warnings(s->collection, request->warnings);
@@ -455,7 +457,7 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
         add_warnings(r.model, request, job);
         warn_of_spellings(r.model, json_object_get(job, "tenant"), request->warnings);
         dr_warnings_add_all(request->warnings, r.model->warnings);
-        if (json_object_get(job, "set_null") != NULL) {
+        if (json_object_get(job, "set_null") != nullptr) {
             dr_json_put(&extra, "set_null", json_incref(json_object_get(job, "set_null")));
         }
         family_survey_keep(db, extra, s);
@@ -482,12 +484,12 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
     if (rc == DR_OK) {
         rc = dr_sql_purge_settle_age(r, store, err);
     }
-    DR_AUTO(json) json_t *job = rc == DR_OK ? dr_sql_purge_first_spec(r) : NULL;
-    *out = NULL;
-    if (job == NULL) {
+    DR_AUTO(json) json_t *job = rc == DR_OK ? dr_sql_purge_first_spec(r) : nullptr;
+    *out = nullptr;
+    if (job == nullptr) {
         return rc == DR_OK ? dr_fail_text(err) : dr_sql_purge_suggest_tables(r, rc, err);
     }
-    if (!is_erasure(r) && json_object_get(job, "tenant") == NULL) {
+    if (!is_erasure(r) && json_object_get(job, "tenant") == nullptr) {
         if (dr_sql_purge_check_reader(r, &(bool){false}, err) == DR_REFUSED) {
             return DR_REFUSED;
         }
@@ -496,7 +498,7 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
     if (r->is_rehearsed) {
         expect_family(r, job);
     }
-    if (json_object_get(job, "tenant") != NULL) {
+    if (json_object_get(job, "tenant") != nullptr) {
         create_survey(out);
     } else {
         rc = survey_table(r, store, job, out, err);
@@ -508,7 +510,7 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
     }
     if (rc != DR_OK) {
         dr_survey_destroy(*out);
-        *out = NULL;
+        *out = nullptr;
     }
     return dr_sql_purge_suggest_tables(r, rc, err);
 }

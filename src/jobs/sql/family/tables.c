@@ -31,7 +31,7 @@ bool family_columns_start_with(const struct family_columns *list,
 
 void family_columns_add(struct family_db *db, struct family_columns *list, struct family_column *c)
 {
-    if (c != NULL) {
+    if (c != nullptr) {
         DR_ARRAY_GROW_IN(db->x.arena, list->at, list->count, list->room);
         list->text =
             list->count == 0 ? c->quoted : dr_sql_format(&db->x, "%s, %s", list->text, c->quoted);
@@ -42,7 +42,7 @@ void family_columns_add(struct family_db *db, struct family_columns *list, struc
 const char *family_names(struct family_db *db, const struct family_columns *list,
                          const char *between)
 {
-    struct dr_str text = {0};
+    struct dr_str text = {};
     for (size_t i = 0; i < list->count; i++) {
         dr_str_addf(&text, "%s%s", i > 0 ? between : "", list->at[i]->name);
     }
@@ -61,14 +61,14 @@ json_t *family_names_json(const struct family_columns *columns)
 struct family_column *family_column_find(const struct family_table *t, const char *name)
 {
     const struct dr_sql_column *c = dr_sql_table_column(t->described, name);
-    return c == NULL ? NULL : &t->column[c - t->described->column];
+    return c == nullptr ? nullptr : &t->column[c - t->described->column];
 }
 
 struct family_column *family_column_need(struct family_db *db, const struct family_table *t,
                                          const char *name)
 {
     struct family_column *c = family_column_find(t, name);
-    if (c == NULL) {
+    if (c == nullptr) {
         dr_sql_fail(&db->x, DR_NOT_FOUND, "%s has no column %s", t->shown, name);
     }
     return c;
@@ -90,8 +90,8 @@ static bool is_usable(struct family_db *db, const struct family_table *t,
     if (!x->is_valid || x->is_hidden || !dr_is_listed(x->method, methods)) {
         return false;
     }
-    if (x->predicate == NULL || db->x.dialect != DR_SQL_POSTGRES || x->part->column < 0) {
-        return x->predicate == NULL;
+    if (x->predicate == nullptr || db->x.dialect != DR_SQL_POSTGRES || x->part->column < 0) {
+        return x->predicate == nullptr;
     }
     const struct family_column *c = &t->column[x->part->column];
     return strcmp(x->predicate, dr_sql_format(&db->x, "(%s IS NOT NULL)", c->name)) == 0 ||
@@ -112,13 +112,13 @@ static void list_indexes(struct family_db *db, struct family_table *t)
     for (uint32_t i = 0; i < t->described->index_count; i++) {
         const struct dr_sql_index *x = &t->described->index[i];
         struct family_index *index =
-            is_usable(db, t, x) ? family_alloc(db, 1, sizeof *index) : NULL;
+            is_usable(db, t, x) ? family_alloc(db, 1, sizeof *index) : nullptr;
         struct family_index **at = &t->indexes;
-        while (*at != NULL &&
+        while (*at != nullptr &&
                rank_of(db->x.dialect, (*at)->described) <= rank_of(db->x.dialect, x)) {
             at = &(*at)->next;
         }
-        if (index != NULL) {
+        if (index != nullptr) {
             *index = (struct family_index){.described = x, .next = *at};
             *at = index;
         }
@@ -127,12 +127,12 @@ static void list_indexes(struct family_db *db, struct family_table *t)
 
 static void choose_key(struct family_db *db, struct family_table *t)
 {
-    for (struct family_index *index = t->indexes; index != NULL; index = index->next) {
+    for (struct family_index *index = t->indexes; index != nullptr; index = index->next) {
         const struct dr_sql_index *x = index->described;
-        bool is_key = x->is_unique && x->predicate == NULL;
+        bool is_key = x->is_unique && x->predicate == nullptr;
         for (uint32_t k = 0; k < x->part_count && x->part[k].column >= 0; k++) {
             struct family_column *c = &t->column[x->part[k].column];
-            if (db->x.dialect == DR_SQL_SQLITE && c->collation == NULL) {
+            if (db->x.dialect == DR_SQL_SQLITE && c->collation == nullptr) {
                 c->collation = x->part[k].collation;
             }
             c->is_indexed = true;
@@ -144,7 +144,7 @@ static void choose_key(struct family_db *db, struct family_table *t)
         }
     }
     for (uint32_t k = 0; t->key.count == 0 && k < t->described->column_count; k++) {
-        family_columns_add(db, &t->key, t->described->column[k].is_rowid ? &t->column[k] : NULL);
+        family_columns_add(db, &t->key, t->described->column[k].is_rowid ? &t->column[k] : nullptr);
     }
 }
 
@@ -181,18 +181,18 @@ void family_table_stamp_changing(struct family_model *m)
  * the definition had changed, and the next try stamps all tables. */
 static uint64_t first_stamp(struct family_model *m, const char *schema, const char *name)
 {
-    if (m->db->changing == NULL) {
+    if (m->db->changing == nullptr) {
         return m->db->commits_nothing ? 0 : family_table_stamp(m->db, schema, name);
     }
     const json_t *stamp =
         json_object_get(m->stamps, dr_sql_format(&m->db->x, "%s.%s", schema, name));
-    return stamp != NULL ? (uint64_t)json_integer_value(stamp) : UINT64_MAX;
+    return stamp != nullptr ? (uint64_t)json_integer_value(stamp) : UINT64_MAX;
 }
 
 struct dr_sql_table *family_describe(struct family_db *db, const char *schema, const char *name,
                                      unsigned facts)
 {
-    struct dr_sql_table *described = NULL;
+    struct dr_sql_table *described = nullptr;
     if (family_is_connected(db)) {
         db->x.rc = dr_sql_table_read(db->server, schema, name, facts, &described, &db->err);
         db->x.rc = db->x.rc == DR_NOT_FOUND ? DR_OK : db->x.rc;
@@ -208,7 +208,7 @@ struct family_table *family_table_known(const struct family_model *m, const char
             return m->table[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Takes over `described`, unless it fails. */
@@ -221,7 +221,7 @@ static struct family_table *add_table(struct family_model *m, struct dr_sql_tabl
     struct family_column *column = family_alloc(db, described->column_count + 1, sizeof *column);
     if (m->table_count == FAMILY_TABLES_MAX) {
         dr_sql_fail(&db->x, DR_REFUSED, "the job reaches more than %d tables", FAMILY_TABLES_MAX);
-        return NULL;
+        return nullptr;
     }
     *t = (struct family_table){
         .described = described,
@@ -251,25 +251,25 @@ struct family_table *family_table_find(struct family_model *m, const char *schem
 {
     struct family_db *db = m->db;
     struct family_table *t = family_table_known(m, schema, name);
-    if (t != NULL) {
-        return family_ok(db) ? t : NULL;
+    if (t != nullptr) {
+        return family_ok(db) ? t : nullptr;
     }
     /* The stamp comes first, so that it is never too new. */
     const uint64_t stamp = first_stamp(m, schema, name);
     struct dr_sql_table *described = family_describe(db, schema, name, DR_SQL_FOR_GUARDS);
-    t = described == NULL ? NULL : family_table_known(m, schema, described->listed_name);
-    if (described != NULL && t == NULL) {
+    t = described == nullptr ? nullptr : family_table_known(m, schema, described->listed_name);
+    if (described != nullptr && t == nullptr) {
         struct dr_arena *scratch = db->x.arena;
         db->x.arena = m->arena;
         t = add_table(m, described);
         db->x.arena = scratch;
     }
-    if (t != NULL && t->described == described) {
+    if (t != nullptr && t->described == described) {
         t->stamp = stamp;
     } else {
         dr_sql_table_destroy(described);
     }
-    return family_ok(db) ? t : NULL;
+    return family_ok(db) ? t : nullptr;
 }
 
 struct family_rows family_table_names(const struct family_model *m, const char *column)
@@ -287,7 +287,7 @@ struct family_rows family_table_names(const struct family_model *m, const char *
             "SELECT DISTINCT t.name FROM pragma_table_list t, pragma_table_xinfo(t.name) c WHERE "
             "t.schema = ? AND t.type = 'table' AND ? COLLATE NOCASE IN ('', c.name) ORDER BY 1",
     };
-    struct family_rows rows = {0};
+    struct family_rows rows = {};
     dr_sql_bind_text(&m->db->x, m->database);
     dr_sql_bind_text(&m->db->x, column);
     family_rows_read(m->db, &rows, query[m->db->x.dialect]);
@@ -300,13 +300,14 @@ struct family_rows family_table_names(const struct family_model *m, const char *
 /* An index that starts with all the columns, or consists of some of them and is the key. */
 const char *family_link_index(const struct family_link *l)
 {
-    for (const struct family_index *index = l->child->indexes; index != NULL; index = index->next) {
+    for (const struct family_index *index = l->child->indexes; index != nullptr;
+         index = index->next) {
         size_t used = 0;
         for (size_t i = 0; i < index->columns.count; i++) {
             const struct family_column *c = index->columns.at[i];
             if (family_columns_have(&l->from, c)) {
                 used++;
-            } else if (json_object_get(l->when_values, c->name) == NULL) {
+            } else if (json_object_get(l->when_values, c->name) == nullptr) {
                 break;
             }
         }
@@ -315,5 +316,5 @@ const char *family_link_index(const struct family_link *l)
             return index->described->name;
         }
     }
-    return NULL;
+    return nullptr;
 }

@@ -15,16 +15,16 @@
 /* Rows that differ only in a column that has been dropped are identical now. */
 static uint64_t *hash_rows(struct family_restorer *x, const struct family_section *s)
 {
-    if (s->identity.columns.count > 0 || s->reset != NULL) {
-        return NULL;
+    if (s->identity.columns.count > 0 || s->reset != nullptr) {
+        return nullptr;
     }
     const struct dr_sql_location location = family_location(x, &s->shape);
     uint64_t *hash = family_alloc(x->db, s->count, sizeof *hash);
     for (size_t i = 0; i < s->count; i++) {
         hash[i] = s->identity.salt;
-        for (uint32_t k = 0; s->row[i].value != NULL && k < s->shape.column_count; k++) {
+        for (uint32_t k = 0; s->row[i].value != nullptr && k < s->shape.column_count; k++) {
             if (!s->shape.column[k].is_rowid &&
-                (location.table == NULL || location.column[k] != NULL)) {
+                (location.table == nullptr || location.column[k] != nullptr)) {
                 hash[i] = family_value_hash(hash[i], &s->row[i].value[k]);
             }
         }
@@ -34,13 +34,14 @@ static uint64_t *hash_rows(struct family_restorer *x, const struct family_sectio
 
 void family_twins_set(struct family_restorer *x, struct family_section *s)
 {
-    const uint64_t *hash =
-        x->twins.count + x->family_twins.count + x->piece_twins.count > 0 ? hash_rows(x, s) : NULL;
+    const uint64_t *hash = x->twins.count + x->family_twins.count + x->piece_twins.count > 0
+                               ? hash_rows(x, s)
+                               : nullptr;
     for (size_t i = 0; i < s->count; i++) {
-        s->row[i].twins = hash == NULL ? 0
-                                       : (int64_t)(family_counts_get(&x->twins, hash[i]) +
-                                                   family_counts_get(&x->family_twins, hash[i]) +
-                                                   family_counts_get(&x->piece_twins, hash[i]));
+        s->row[i].twins = hash == nullptr ? 0
+                                          : (int64_t)(family_counts_get(&x->twins, hash[i]) +
+                                                      family_counts_get(&x->family_twins, hash[i]) +
+                                                      family_counts_get(&x->piece_twins, hash[i]));
     }
 }
 
@@ -48,7 +49,7 @@ void family_twins_add(struct family_restorer *x, const struct family_section *s,
                       struct dr_set *counts)
 {
     const uint64_t *hash = hash_rows(x, s);
-    for (size_t i = 0; hash != NULL && i < s->count; i++) {
+    for (size_t i = 0; hash != nullptr && i < s->count; i++) {
         family_counts_set(x->db, counts, hash[i], family_counts_get(counts, hash[i]) + 1);
     }
 }
@@ -57,7 +58,7 @@ void family_twins_add(struct family_restorer *x, const struct family_section *s,
 static void survey_section(struct family_restorer *x, struct family_section *s)
 {
     const uint64_t *hash = hash_rows(x, s);
-    if (hash == NULL) {
+    if (hash == nullptr) {
         return;
     }
     family_look(x, &(struct dr_sql_part){&s->shape, s->row, s->count});
@@ -77,7 +78,7 @@ bool family_twins_are_scattered(struct family_run *r, const struct family_entry 
     const struct family_sections all = family_sections_parse(&r->db, e->manifest);
     for (size_t i = 0; i < all.count; i++) {
         const struct dr_sql_shape *shape = &all.at[i].shape;
-        if (shape->key.count == 0 && (chosen == NULL || strcasecmp(chosen, shape->table) == 0)) {
+        if (shape->key.count == 0 && (chosen == nullptr || strcasecmp(chosen, shape->table) == 0)) {
             return true;
         }
     }
@@ -107,11 +108,11 @@ static const char *document_of(struct family_run *r)
 /* The counts are kept by hashes of rows, so an encrypted operation seals them. */
 static json_t *seal_left(const struct dr_cipher_key *key, json_t *left)
 {
-    if (!key->is_set || left == NULL) {
+    if (!key->is_set || left == nullptr) {
         return left;
     }
     DR_AUTO(free) char *text = dr_json_text(left);
-    char *sealed = text == NULL ? NULL : dr_cipher_seal_text(key, "list of twins", text);
+    char *sealed = text == nullptr ? nullptr : dr_cipher_seal_text(key, "list of twins", text);
     json_t *stored = json_pack("{s:s}", "sealed", sealed);
     dr_free(sealed);
     json_decref(left);
@@ -120,11 +121,11 @@ static json_t *seal_left(const struct dr_cipher_key *key, json_t *left)
 
 static void open_left(struct family_run *r, json_t **saved)
 {
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(free) char *text = nullptr;
     r->db.x.rc = dr_cipher_open_text(&r->lease->key, "list of twins",
                                      dr_json_get_text(*saved, "sealed"), &text, &r->db.err);
     json_decref(*saved);
-    *saved = NULL;
+    *saved = nullptr;
     if (family_ok(&r->db)) {
         r->db.x.rc =
             dr_json_parse_upto("twins", text, strlen(text), strlen(text), saved, &r->db.err);
@@ -134,14 +135,14 @@ static void open_left(struct family_run *r, json_t **saved)
 /* The file no longer counts once the purge has gone on. */
 static bool load_left(struct family_run *r)
 {
-    DR_AUTO(json) json_t *saved = NULL;
+    DR_AUTO(json) json_t *saved = nullptr;
     if (family_ok(&r->db)) {
         r->db.x.rc = dr_queue_load_document(r->env->queue, document_of(r), &saved, &r->db.err);
     }
-    if (saved != NULL && r->lease->key.is_set) {
+    if (saved != nullptr && r->lease->key.is_set) {
         open_left(r, &saved);
     }
-    const bool is_valid = saved != NULL &&
+    const bool is_valid = saved != nullptr &&
                           dr_json_get_count(saved, "done") == (uint64_t)r->state.done &&
                           dr_json_get_count(saved, "first") == (uint64_t)r->state.first_frame;
     if (is_valid) {
@@ -156,8 +157,8 @@ static void save_left(struct family_run *r)
         json_pack("{s:I, s:I, s:o}", "done", r->state.done, "first", r->state.first_frame, "twins",
                   family_counts_to_json(&r->restorer.twins));
     saved = seal_left(&r->lease->key, saved);
-    DR_AUTO(free) char *text = saved == NULL ? NULL : dr_json_text(saved);
-    if (family_have(&r->db, text != NULL) && family_ok(&r->db)) {
+    DR_AUTO(free) char *text = saved == nullptr ? nullptr : dr_json_text(saved);
+    if (family_have(&r->db, text != nullptr) && family_ok(&r->db)) {
         r->db.x.rc = dr_queue_save_document(r->env->queue, document_of(r), text, &r->db.err);
     }
     json_decref(saved);
@@ -170,7 +171,7 @@ void family_twins_find_left(struct family_run *r)
         return;
     }
     family_each_frame(r, survey_frame);
-    if (undo->choice != NULL && undo->restore.mode == DR_RESTORE_WRITE &&
+    if (undo->choice != nullptr && undo->restore.mode == DR_RESTORE_WRITE &&
         r->walk.has_split_family) {
         save_left(r);
     }

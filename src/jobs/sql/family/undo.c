@@ -28,7 +28,7 @@ static bool is_writing(const struct family_run *r)
 
 static bool is_copying(const struct family_run *r)
 {
-    return r->env->undo->choice != NULL && r->env->undo->choice->aim.is_copy;
+    return r->env->undo->choice != nullptr && r->env->undo->choice->aim.is_copy;
 }
 
 /* ---- the list ---- */
@@ -37,8 +37,8 @@ static void list_row(void *arg, const struct family_section *s, const struct dr_
                      json_t *marks)
 {
     struct family_run *r = arg;
-    json_t *more = s->reset != NULL ? json_pack("{s:b}", "reference", true)
-                                    : json_pack("{s:O*}", "hashes", marks);
+    json_t *more = s->reset != nullptr ? json_pack("{s:b}", "reference", true)
+                                       : json_pack("{s:O*}", "hashes", marks);
     dr_undo_list_with(r->env->undo, r->walk.position, s->shown, reject, more);
     json_decref(more);
     r->walk.rejected[dr_reject_disposition(reject->cause)]++;
@@ -50,11 +50,12 @@ static void recall_line(void *arg, const json_t *line)
     struct family_run *r = arg;
     const json_t *hashes = json_object_get(line, "hashes");
     const char *disposition = dr_json_get_text(line, "fate");
-    bool is_conflict = disposition != NULL &&
+    bool is_conflict = disposition != nullptr &&
                        strcmp(disposition, dr_disposition_name(DR_DISPOSITION_CONFLICT)) == 0;
     for (size_t i = 0; i < json_array_size(hashes); i++) {
         const char *text = json_string_value(json_array_get(hashes, i));
-        family_counts_set(&r->db, &r->restorer.lost, text == NULL ? 0 : strtoull(text, NULL, 16),
+        family_counts_set(&r->db, &r->restorer.lost,
+                          text == nullptr ? 0 : strtoull(text, nullptr, 16),
                           1 + (is_conflict ? DR_DISPOSITION_CONFLICT : DR_DISPOSITION_MISFIT));
     }
 }
@@ -72,24 +73,24 @@ static void list_damage(struct family_run *r, const char *table, uint64_t rows)
 static const json_t *links_of(struct family_run *r, const json_t *manifest)
 {
     const json_t *links = json_object_get(manifest, "links");
-    if (links == NULL && r->walk.todays_links == NULL && family_ok(&r->db)) {
+    if (links == nullptr && r->walk.todays_links == nullptr && family_ok(&r->db)) {
         struct family_model *m = family_model_create_bare(&r->db, r->job);
-        r->walk.todays_links = m == NULL ? NULL : family_links_json(m, r->job);
+        r->walk.todays_links = m == nullptr ? nullptr : family_links_json(m, r->job);
         family_links_rename_back(&r->db, r->walk.todays_links, r->env->undo->restore.fit);
         family_model_destroy(m);
     }
-    return links != NULL ? links : r->walk.todays_links;
+    return links != nullptr ? links : r->walk.todays_links;
 }
 
 struct family_sections family_frame_sections(struct family_run *r, const struct family_entry *e)
 {
     struct family_sections all = family_sections_parse(&r->db, e->manifest);
     family_sections_fill(&r->db, &all, e->item, e->item_count);
-    const json_t *links = all.count == 0 ? NULL : links_of(r, e->manifest);
+    const json_t *links = all.count == 0 ? nullptr : links_of(r, e->manifest);
     for (size_t i = 0; links == r->walk.todays_links && i < all.count; i++) {
         const char *table = all.at[i].shown;
         uint64_t hash = dr_fnv1a(DR_FNV_START, table, strlen(table));
-        if (all.at[i].reset == NULL && family_counts_add(&r->db, &r->walk.tables_met, hash)) {
+        if (all.at[i].reset == nullptr && family_counts_add(&r->db, &r->walk.tables_met, hash)) {
             family_follow_rename(&r->restorer, &all.at[i].shape, r->walk.todays_links,
                                  r->state.deleted);
         }
@@ -98,7 +99,7 @@ struct family_sections family_frame_sections(struct family_run *r, const struct 
         struct family_section *s = &all.at[i];
         family_section_link(&r->restorer, s, links);
         /* Without its mention of an erased person, a row no longer depends on that person's. */
-        if (s->reset == NULL) {
+        if (s->reset == nullptr) {
             dr_sql_clear_mentions(&(struct dr_sql_part){&s->shape, s->row, s->count},
                                   &r->restorer.restore);
         }
@@ -123,13 +124,13 @@ static struct family_entry meet_frame(struct family_run *r, uint64_t n)
 {
     const struct family_entry e = family_journal_try(r, n);
     const json_t *sections = json_object_get(e.manifest, "sections");
-    for (size_t i = 0; r->restorer.earlier != NULL && i < json_array_size(sections); i++) {
+    for (size_t i = 0; r->restorer.earlier != nullptr && i < json_array_size(sections); i++) {
         const json_t *s = json_array_get(sections, i);
         json_t *entry =
             json_array_get(json_object_get(e.manifest, "tables"), dr_json_get_count(s, "entry"));
         const char *table = dr_json_get_text(s, "shown");
-        if (table != NULL && dr_json_get_text(entry, "table") != NULL &&
-            json_object_get(s, "reset") == NULL) {
+        if (table != nullptr && dr_json_get_text(entry, "table") != nullptr &&
+            json_object_get(s, "reset") == nullptr) {
             family_have(&r->db, json_object_set(r->restorer.earlier, table, entry) == 0);
         }
     }
@@ -144,7 +145,7 @@ void family_each_frame(struct family_run *r,
          is_wanted && family_ok(&r->db) && n-- > (uint64_t)r->state.first_frame;) {
         struct family_entry e = meet_frame(r, n);
         dr_arena_reset(r->db.x.arena);
-        is_wanted = e.manifest == NULL || visit(r, &e);
+        is_wanted = e.manifest == nullptr || visit(r, &e);
         json_decref(e.manifest);
     }
 }
@@ -155,9 +156,9 @@ static bool compare_frame(struct family_run *r, const struct family_entry *e)
     struct family_sections all = family_sections_parse(&r->db, e->manifest);
     for (size_t i = 0; i < all.count; i++) {
         struct family_section *s = &all.at[i];
-        if (json_object_del(s->reset == NULL ? r->state.deleted : r->state.changed, s->shown) ==
+        if (json_object_del(s->reset == nullptr ? r->state.deleted : r->state.changed, s->shown) ==
             0) {
-            family_section_link(&r->restorer, s, NULL);
+            family_section_link(&r->restorer, s, nullptr);
             family_restore_compare(&r->restorer, &(struct family_sections){s, 1});
         }
     }
@@ -169,7 +170,8 @@ static bool note_resets(struct family_run *r, const struct family_entry *e)
     const json_t *changed = json_object_get(json_object_get(e->manifest, "after"), "changed");
     struct family_sections all = sections_of(r, e);
     for (size_t i = 0; i < all.count; i++) {
-        if (all.at[i].reset != NULL && json_object_get(r->state.deleted, all.at[i].shown) != NULL) {
+        if (all.at[i].reset != nullptr &&
+            json_object_get(r->state.deleted, all.at[i].shown) != nullptr) {
             family_resets_note(&r->restorer, &all.at[i]);
         }
     }
@@ -180,7 +182,7 @@ static bool note_resets(struct family_run *r, const struct family_entry *e)
 static bool has_reset_and_deleted_rows(const struct family_state *s)
 {
     DR_JSON_MEMBERS (table, count, s->changed) {
-        if (json_object_get(s->deleted, table) != NULL) {
+        if (json_object_get(s->deleted, table) != nullptr) {
             return true;
         }
     }
@@ -200,11 +202,11 @@ static void list_gap(struct family_run *r, const json_t *after)
 {
     const struct family_walk *w = &r->walk;
     uint64_t rows = difference(w->done, dr_json_get_count(after, "done"));
-    if (rows == 0 && w->state != NULL) {
+    if (rows == 0 && w->state != nullptr) {
         rows = difference(family_state_progress(w->state), family_state_progress(after));
     } else if (rows == 0) {
         rows = w->has_damage && dr_json_get_flag(after, "begun");
-    } else if (w->state != NULL) {
+    } else if (w->state != nullptr) {
         DR_JSON_MEMBERS (table, count, json_object_get(w->state, "deleted")) {
             uint64_t own = difference((uint64_t)json_integer_value(count),
                                       dr_json_get_count(json_object_get(after, "deleted"), table));
@@ -215,7 +217,7 @@ static void list_gap(struct family_run *r, const json_t *after)
         }
     }
     if (rows > 0) {
-        list_damage(r, NULL, rows);
+        list_damage(r, nullptr, rows);
     }
 }
 
@@ -250,11 +252,12 @@ static void reach(struct family_run *r, const struct family_entry *e)
     if (!is_copying(r)) {
         family_counts_from_json(&r->db, json_object_get(e->manifest, "twins"), &x->twins);
     }
-    x->is_void = w->state != NULL && family_state_progress(after) > family_state_progress(w->state);
+    x->is_void =
+        w->state != nullptr && family_state_progress(after) > family_state_progress(w->state);
     if (x->is_void) {
         return;
     }
-    if (w->state == NULL) {
+    if (w->state == nullptr) {
         count_unknown_tail(r, after);
     }
     uint64_t damaged = w->rejected[DR_DISPOSITION_DAMAGED];
@@ -287,7 +290,7 @@ static void count_twins(struct family_run *r, const struct family_entry *e,
     if (!is_late && !dr_json_get_flag(before, "begun")) {
         return;
     }
-    if (all->at == NULL) {
+    if (all->at == nullptr) {
         *all = sections_of(r, e);
     }
     for (size_t i = 0; i < all->count; i++) {
@@ -303,7 +306,7 @@ static void predict_parents(struct family_run *r, const json_t *before)
     struct family_sections all = sections_of(r, &source);
     for (size_t n = 0; n < all.count; n++) {
         struct family_section *s = &all.at[n];
-        if (s->reset != NULL || s->children == NULL) {
+        if (s->reset != nullptr || s->children == nullptr) {
             continue;
         }
         family_resets_find_restored(&r->restorer, s);
@@ -311,7 +314,7 @@ static void predict_parents(struct family_run *r, const json_t *before)
         for (size_t i = 0; i < s->count; i++) {
             if (s->row[i].outcome == DR_ROW_REJECTED ||
                 (s->row[i].outcome == DR_ROW_PENDING && dr_undo_is_withheld(&s->row[i].reject))) {
-                family_lose(&r->restorer, s, &s->row[i], NULL);
+                family_lose(&r->restorer, s, &s->row[i], nullptr);
             }
         }
     }
@@ -329,7 +332,7 @@ static void await_earlier_worker(struct family_run *r)
     } else if (db->x.dialect == DR_SQL_MARIADB && !r->walk.lacks_named_locks && family_ok(db)) {
         bool is_ours = dr_sql_count(&db->x, "SELECT GET_LOCK('drover %" PRIx64 "', 10)", id) == 1;
         if (!family_ok(db) && dr_sqldb_is_alive(db->server)) { /* as on Galera */
-            r->walk.lacks_named_locks = family_result(db, NULL) != DR_OK;
+            r->walk.lacks_named_locks = family_result(db, nullptr) != DR_OK;
         } else if (!is_ours) {
             dr_sql_fail(&db->x, DR_BUSY, "an earlier connection of this rollback is still at work");
         }
@@ -360,16 +363,16 @@ static struct family_sections restore_chosen(struct family_run *r, const struct 
 {
     struct family_restorer *x = &r->restorer;
     struct family_sections all = family_frame_sections(r, e);
-    const bool has_children = !is_copying(r) || r->env->undo->choice->aim.table == NULL;
+    const bool has_children = !is_copying(r) || r->env->undo->choice->aim.table == nullptr;
     x->links = json_object_get(e->manifest, "links");
     x->orphans = json_object_get(e->manifest, DR_SQL_ORPHANS);
     x->is_part = has_flag(e, "after", "begun");
     x->had_triggers = dr_json_get_flag(r->job, "allow_triggers") &&
                       !json_is_false(json_object_get(e->manifest, "triggers"));
-    family_mend_begin(x, has_children ? json_object_get(e->manifest, "originals") : NULL, &all);
+    family_mend_begin(x, has_children ? json_object_get(e->manifest, "originals") : nullptr, &all);
     *awaiting_out = family_choose_rows(r, e, &all);
     family_restore(x, &all);
-    x->links = x->orphans = NULL;
+    x->links = x->orphans = nullptr;
     return all;
 }
 
@@ -391,7 +394,7 @@ static struct family_sections restore_checked(struct family_run *r, const struct
     const size_t listed_bytes = lines->len;
     bool may_defer = db->x.is_pg;
     uint64_t awaiting = 0;
-    family_set(db, may_defer ? "SAVEPOINT frame" : NULL);
+    family_set(db, may_defer ? "SAVEPOINT frame" : nullptr);
     struct family_sections all = restore_chosen(r, e, &awaiting);
     r->walk.undone += r->restorer.is_void ? 0 : awaiting;
     r->walk.written += awaiting;
@@ -401,11 +404,11 @@ static struct family_sections restore_checked(struct family_run *r, const struct
     dr_sql_exec(&db->x, "SAVEPOINT deferred");
     dr_sql_exec(&db->x, "SET CONSTRAINTS ALL IMMEDIATE");
     if (!family_is_refusal(db)) {
-        family_set(db, is_writing(r) ? NULL : "ROLLBACK TO SAVEPOINT deferred");
+        family_set(db, is_writing(r) ? nullptr : "ROLLBACK TO SAVEPOINT deferred");
         dr_sql_exec(&db->x, "RELEASE SAVEPOINT frame");
         return all;
     }
-    (void)family_result(db, NULL);
+    (void)family_result(db, nullptr);
     dr_sql_exec(&db->x, "ROLLBACK TO SAVEPOINT frame");
     memcpy(r->walk.rejected, before.rejected, sizeof before.rejected);
     unlist(lines, listed_bytes);
@@ -450,7 +453,7 @@ static bool is_in_table(const struct family_run *r, const struct dr_sql_row *row
     if (!is_writing(r)) {
         return row->outcome == DR_ROW_SAME;
     }
-    const struct dr_reject *reject = row->outcome == DR_ROW_REJECTED ? &row->reject : NULL;
+    const struct dr_reject *reject = row->outcome == DR_ROW_REJECTED ? &row->reject : nullptr;
     return row->outcome != DR_ROW_PENDING && dr_tier_is_back(reject);
 }
 
@@ -461,7 +464,7 @@ static void note_returns(struct family_run *r, uint64_t n, const struct family_s
     }
     DR_AUTO(tier_returns) struct dr_tier_returns returns = dr_tier_returns_of(r->lease, n);
     for (size_t i = 0; i < all->count; i++) {
-        for (size_t k = 0; all->at[i].reset == NULL && k < all->at[i].count; k++) {
+        for (size_t k = 0; all->at[i].reset == nullptr && k < all->at[i].count; k++) {
             const struct dr_sql_row *row = &all->at[i].row[k];
             if (is_in_table(r, row)) {
                 dr_tier_returns_add(&returns, row->number);
@@ -479,7 +482,7 @@ static struct family_sections put_back(struct family_run *r, uint64_t n, struct 
     struct family_sections all = try_frame(r, n, e);
     while (must_split(r)) {
         x->piece_rows = (x->piece_rows > 0 ? x->piece_rows : e->item_count) / SPLIT_FACTOR + 1;
-        (void)family_result(&r->db, NULL);
+        (void)family_result(&r->db, nullptr);
         family_rollback(&r->db);
         family_set(&r->db, r->db.x.syntax->checks_on);
         memcpy(r->walk.rejected, before.rejected, sizeof before.rejected);
@@ -500,8 +503,8 @@ static uint64_t step(struct family_run *r, bool is_done_already)
 {
     uint64_t n = r->frame_count - 1 - r->walk.position;
     struct family_entry e = meet_frame(r, n);
-    struct family_sections all = {0};
-    if (e.manifest == NULL) {
+    struct family_sections all = {};
+    if (e.manifest == nullptr) {
         if (family_ok(&r->db)) {
             pass_damaged(r, n);
         }
@@ -579,7 +582,7 @@ void family_undo_open(struct family_run *r)
 {
     struct family_db *db = &r->db;
     struct dr_checkpoint *m = &r->lease->checkpoint;
-    const bool is_restore = r->env->undo->choice != NULL;
+    const bool is_restore = r->env->undo->choice != nullptr;
     const bool is_comparing = r->env->undo->restore.mode == DR_RESTORE_COMPARE;
     family_restorer_init(&r->restorer, db, &r->env->undo->restore);
     if (family_ok(db)) {
@@ -643,10 +646,10 @@ bool family_undo_batch(struct family_run *r, struct dr_step_report *report)
     if (!is_last) {
         report->read = is_writing(r) ? step(r, false) : try_frames(r);
     } else if (m->undo_position == w->position) { /* otherwise the last batch has been saved */
-        if (w->state == NULL) {
-            count_unknown_tail(r, NULL);
+        if (w->state == nullptr) {
+            count_unknown_tail(r, nullptr);
         }
-        list_gap(r, NULL);
+        list_gap(r, nullptr);
     }
     if (family_ok(&r->db)) {
         r->db.x.rc = dr_undo_save(r->env->undo, &r->db.err);

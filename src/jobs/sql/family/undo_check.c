@@ -9,21 +9,21 @@
 static struct dr_sql_undo_check_table undo_check_table(struct family_db *db,
                                                        const struct family_table *t)
 {
-    return (struct dr_sql_undo_check_table){db->server, db->x.arena, t->schema, t->name, NULL};
+    return (struct dr_sql_undo_check_table){db->server, db->x.arena, t->schema, t->name, nullptr};
 }
 
 /* Returns why the table must not be rehearsed on, or NULL. */
 static const char *check_table(struct family_db *db, const struct family_table *t, bool is_dropped)
 {
     const struct dr_sql_undo_check_table table = undo_check_table(db, t);
-    const char *obstacle = NULL;
+    const char *obstacle = nullptr;
     if (t->rows == 0 && !t->is_purged && !family_is_changed(t)) {
-        return NULL;
+        return nullptr;
     }
     if ((t->rows > 0 || is_dropped) && db->x.dialect != DR_SQL_SQLITE && family_is_connected(db)) {
         db->x.rc = dr_sql_undo_check_privileges(&table, is_dropped, &obstacle, &db->err);
     }
-    return obstacle == NULL ? NULL : dr_sql_format(&db->x, "%s: %s", t->shown, obstacle);
+    return obstacle == nullptr ? nullptr : dr_sql_format(&db->x, "%s: %s", t->shown, obstacle);
 }
 
 static void warn_of_doubtful(struct family_model *m, const struct family_table *t,
@@ -31,18 +31,18 @@ static void warn_of_doubtful(struct family_model *m, const struct family_table *
 {
     struct family_db *db = m->db;
     const struct dr_sql_undo_check_table table = undo_check_table(db, t);
-    struct dr_sql_condition points = {0};
+    struct dr_sql_condition points = {};
     if (t->rows > 0 && db->x.is_pg && family_is_connected(db)) {
         db->x.rc = dr_sql_undo_check_large_objects(&table, &points, &db->err);
     }
-    if (points.sql != NULL && family_census_has(m, t, points.sql)) {
+    if (points.sql != nullptr && family_census_has(m, t, points.sql)) {
         dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO, "%s", points.reason);
     }
-    struct dr_sql_condition refused = {0};
+    struct dr_sql_condition refused = {};
     if (t->rows > 0 && t->described->has_row_security && family_is_connected(db)) {
         db->x.rc = dr_sql_sight_misfits(&table, &refused, &db->err);
     }
-    if (refused.sql != NULL && family_census_has(m, t, refused.sql)) {
+    if (refused.sql != nullptr && family_census_has(m, t, refused.sql)) {
         dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO, "%s: %s", t->shown, refused.reason);
     }
 }
@@ -50,7 +50,7 @@ static void warn_of_doubtful(struct family_model *m, const struct family_table *
 static void warn_of_unrestorable(const struct family_table *t, struct dr_warnings *warnings)
 {
     uint64_t count = t->unrestorable;
-    for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+    for (const struct family_link *l = t->links_up; l != nullptr; l = l->next_up) {
         count += l->is_guard && !l->is_legal ? l->rows : 0;
     }
     if (count > 0) {
@@ -65,11 +65,11 @@ static void warn_of_misfits(struct family_model *m, const struct family_table *t
 {
     struct family_db *db = m->db;
     const struct dr_sql_undo_check_table table = undo_check_table(db, t);
-    struct dr_sql_condition fits = {0};
+    struct dr_sql_condition fits = {};
     if (t->rows > 0 && db->x.dialect != DR_SQL_SQLITE && family_is_connected(db)) {
         db->x.rc = dr_sql_undo_check_restorable(&table, &fits, &db->err);
     }
-    if (fits.sql != NULL && family_census_has(m, t, dr_sql_format(&db->x, "NOT %s", fits.sql))) {
+    if (fits.sql != nullptr && family_census_has(m, t, dr_sql_format(&db->x, "NOT %s", fits.sql))) {
         family_tell_misfits(warnings, t->shown, fits.reason);
     }
 }
@@ -77,7 +77,7 @@ static void warn_of_misfits(struct family_model *m, const struct family_table *t
 json_t *family_undo_check(struct family_run *r)
 {
     struct family_model *m = r->model;
-    const char *obstacle = m->has_inline_sets ? "this login cannot write here" : NULL;
+    const char *obstacle = m->has_inline_sets ? "this login cannot write here" : nullptr;
     struct dr_warnings *warnings = dr_warnings_create(m->arena);
     bool with_archive = !dr_json_get_flag(r->job, "irreversible");
     dr_sqldb_catalog_begin();
@@ -89,8 +89,8 @@ json_t *family_undo_check(struct family_run *r)
     for (size_t i = 0; i < m->table_count; i++) {
         const char *own = with_archive ? check_table(m->db, m->table[i],
                                                      dr_json_get_flag(r->job, "drop_when_empty"))
-                                       : NULL;
-        obstacle = obstacle != NULL ? obstacle : own;
+                                       : nullptr;
+        obstacle = obstacle != nullptr ? obstacle : own;
         warn_of_doubtful(m, m->table[i], warnings);
         warn_of_unrestorable(m->table[i], warnings);
         if (with_archive && dr_json_get_flag(r->job, "allow_misfits")) {
@@ -98,7 +98,7 @@ json_t *family_undo_check(struct family_run *r)
         }
     }
     struct family_rehearsal result = {.obstacle = obstacle};
-    if (with_archive && !r->is_rehearsed && obstacle == NULL && family_ok(m->db)) {
+    if (with_archive && !r->is_rehearsed && obstacle == nullptr && family_ok(m->db)) {
         result = family_rehearse(r, warnings);
     }
     dr_sqldb_catalog_end();

@@ -14,16 +14,16 @@ struct family_column *family_model_column(struct family_model *m, const char *ke
                                           struct family_table **table_out)
 {
     const char *dot = strrchr(name, '.');
-    if (dot == NULL) {
+    if (dot == nullptr) {
         dr_sql_fail(&m->db->x, DR_INPUT, "%s: expected TABLE.COLUMN, not \"%s\"", key, name);
-        return NULL;
+        return nullptr;
     }
     const char *table = dr_sql_format(&m->db->x, "%.*s", (int)(dot - name), name);
     *table_out = family_model_table(m, table);
-    if (*table_out == NULL) {
+    if (*table_out == nullptr) {
         dr_sql_fail(&m->db->x, DR_NOT_FOUND, "%s: there is no table %s in %s", key, table,
                     m->database);
-        return NULL;
+        return nullptr;
     }
     return family_column_need(m->db, *table_out, dot + 1);
 }
@@ -32,12 +32,12 @@ void family_unlink_mark(struct family_model *m, const json_t *job)
 {
     const json_t *names = json_object_get(job, "set_null");
     for (size_t i = 0; i < json_array_size(names); i++) {
-        struct family_table *t = NULL;
+        struct family_table *t = nullptr;
         struct family_column *c =
             family_model_column(m, "‹set_null›", json_string_value(json_array_get(names, i)), &t);
-        if (c != NULL && t->is_kept) {
+        if (c != nullptr && t->is_kept) {
             dr_sql_fail(&m->db->x, DR_INPUT, "both ‹keep› and ‹set_null› name %s", t->shown);
-        } else if (c != NULL) {
+        } else if (c != nullptr) {
             c->is_unlinked = true;
         }
     }
@@ -45,9 +45,9 @@ void family_unlink_mark(struct family_model *m, const json_t *job)
 
 void family_unlink_apply(struct family_db *db, struct family_link *l)
 {
-    struct family_columns reset = {0};
+    struct family_columns reset = {};
     for (size_t i = 0; i < l->from.count; i++) {
-        family_columns_add(db, &reset, l->from.at[i]->is_unlinked ? l->from.at[i] : NULL);
+        family_columns_add(db, &reset, l->from.at[i]->is_unlinked ? l->from.at[i] : nullptr);
     }
     if (reset.count > 0) {
         l->action = FAMILY_SET_NULL;
@@ -58,7 +58,7 @@ void family_unlink_apply(struct family_db *db, struct family_link *l)
 bool family_is_reference(const struct family_table *t, const struct family_column *c)
 {
     bool is_found = false;
-    for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+    for (const struct family_link *l = t->links_up; l != nullptr; l = l->next_up) {
         is_found |= family_columns_have(&l->from, c);
     }
     for (uint32_t i = 0; i < t->described->foreign_key_count; i++) {
@@ -104,7 +104,7 @@ const char *family_unlink_name(struct family_db *db, const struct family_link *l
             return dr_sql_format(&db->x, "%s.%s", l->child->shown, l->from.at[i]->name);
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Adds the columns that a trigger sets to NULL to `names`, unless that is NULL. */
@@ -117,7 +117,7 @@ static void follow_trigger(struct family_model *m, struct dr_sql_loader *loader,
         const char *name = dr_sql_format(&db->x, "%s.%s", l->child->shown, l->from.at[i]->name);
         db->x.rc = dr_sql_loader_unlinks(loader, l->parent->described, l->child->name,
                                          l->from.at[i]->name, &found, &db->err);
-        if (found == DR_UNLINKS_BY_NULL && names != NULL && can_unlink(l, i)) {
+        if (found == DR_UNLINKS_BY_NULL && names != nullptr && can_unlink(l, i)) {
             dr_json_push(names, json_string(name));
         } else if (found != DR_UNLINKS_NEVER) {
             dr_warn(m->warnings, DR_WARN_UNCHOSEN_ROWS,
@@ -134,10 +134,10 @@ bool family_unlink_like_triggers(struct family_model *m, json_t *job)
     DR_AUTO(json) json_t *names = json_array();
     struct dr_sql_loader *loader = dr_sql_loader_create(m->db->server);
     for (size_t i = 0; i < m->order_count; i++) {
-        for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
+        for (const struct family_link *l = m->order[i]->links; l != nullptr; l = l->next) {
             if (l->action == FAMILY_DELETE && l->is_optional &&
                 dr_sql_table_fires_users(l->parent->described, DR_SQL_ON_DELETE)) {
-                follow_trigger(m, loader, l, job != NULL ? &names : NULL);
+                follow_trigger(m, loader, l, job != nullptr ? &names : nullptr);
             }
         }
     }

@@ -32,8 +32,8 @@ static void check_sight(struct family_run *r, const struct family_table *t, bool
     const bool is_chosen =
         moment.is_present && t == family_model_table(r->model, dr_json_get_text(r->job, "table"));
     if (t->described->has_row_security && (is_chosen || had_rows) && family_ok(&r->db)) {
-        r->db.x.rc = dr_sql_sight_check(r->db.server, t->described, is_chosen ? moment.sight : NULL,
-                                        &r->db.err);
+        r->db.x.rc = dr_sql_sight_check(r->db.server, t->described,
+                                        is_chosen ? moment.sight : nullptr, &r->db.err);
     }
 }
 
@@ -43,7 +43,7 @@ static uint64_t count_selected(const struct family_model *m)
     dr_sql_enter_zone(&m->db->x, m->zone);
     for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
-        if (t->seed != NULL) {
+        if (t->seed != nullptr) {
             count +=
                 dr_sql_count(&m->db->x, "SELECT count(*) FROM %s WHERE %s", t->quoted, t->seed);
         }
@@ -59,7 +59,7 @@ static uint64_t count_passed_over(const struct family_model *m)
     uint64_t count = 0;
     for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
-        if (t->seed != NULL && t->key.count == 0 && t->described->may_hide_rows) {
+        if (t->seed != nullptr && t->key.count == 0 && t->described->may_hide_rows) {
             count += dr_sql_count(&m->db->x, "SELECT count(*) FROM %s WHERE %s", t->quoted,
                                   family_erasable(m->db, t, t->seed));
         }
@@ -87,23 +87,23 @@ static json_t *head_json(const struct family_run *r)
 {
     char when[WHEN_BYTES];
     const json_t *tenant = json_object_get(r->job, "tenant");
-    const char *schema = r->db.x.is_pg ? r->model->database : NULL;
+    const char *schema = r->db.x.is_pg ? r->model->database : nullptr;
     const char *database =
-        schema != NULL ? dr_sqldb_info(r->db.server)->database : r->model->database;
+        schema != nullptr ? dr_sqldb_info(r->db.server)->database : r->model->database;
     const bool is_private = dr_uid_is_private(r->lease->op_uid);
     json_t *facts = json_pack("{s:I, s:s*, s:s, s:s*}", "operation", (json_int_t)r->lease->op_id,
-                              "note", is_private ? NULL : dr_json_get_text(r->job, "note"),
+                              "note", is_private ? nullptr : dr_json_get_text(r->job, "note"),
                               "database", database, "schema", schema);
     struct dr_op op;
-    if (is_private && dr_queue_op(r->env->queue, r->lease->op_id, &op, NULL) == DR_OK &&
+    if (is_private && dr_queue_op(r->env->queue, r->lease->op_id, &op, nullptr) == DR_OK &&
         op.parent_id != 0) {
         dr_json_put(&facts, "part_of", json_integer(op.parent_id));
     }
     dr_json_put(&facts, "selection",
-                is_private       ? json_string("the rows of an erased person")
-                : tenant != NULL ? json_sprintf("%s = %s", dr_json_get_text(tenant, "column"),
-                                                dr_json_get_text(tenant, "value"))
-                                 : family_selection_json(r));
+                is_private          ? json_string("the rows of an erased person")
+                : tenant != nullptr ? json_sprintf("%s = %s", dr_json_get_text(tenant, "column"),
+                                                   dr_json_get_text(tenant, "value"))
+                                    : family_selection_json(r));
     dr_json_put(&facts, "started",
                 json_string(dr_wall_text(r->state.started_at, when, sizeof when)));
     dr_json_put(&facts, "ended", json_string(dr_wall_text(dr_wall_now(), when, sizeof when)));
@@ -184,7 +184,7 @@ static void certify(struct family_run *r, struct dr_step_report *report)
         }
     }
     dr_json_put(&facts, "tables", tables_json(r));
-    if (family_have(&r->db, facts != NULL) && family_ok(&r->db) && !r->model->is_whole) {
+    if (family_have(&r->db, facts != nullptr) && family_ok(&r->db) && !r->model->is_whole) {
         r->db.x.rc = dr_certificate_write(r->env->queue, r->lease->op_id, facts, &r->db.err);
     }
     dr_fault_point("family.certified");
@@ -200,11 +200,11 @@ static void certify(struct family_run *r, struct dr_step_report *report)
 
 static bool is_certified(struct family_run *r)
 {
-    DR_AUTO(json) json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = nullptr;
     if (r->model->is_whole) { /* it gets no certificate, but its keys are gone */
         (void)family_keys_at_end(r);
         return (r->db.x.rc == DR_NOT_FOUND || r->db.x.rc == DR_CORRUPT) &&
-               family_result(&r->db, NULL) != DR_OK;
+               family_result(&r->db, nullptr) != DR_OK;
     }
     r->db.x.rc = dr_certificate_read(r->env->queue, r->lease->op_id, &facts, &r->db.err);
     return dr_json_get_flag(facts, "verified");
@@ -229,7 +229,7 @@ bool family_verify_batch(struct family_run *r, struct dr_step_report *report)
         certify(r, report);
     }
     if (!r->with_archive && family_ok(&r->db)) {
-        r->db.x.rc = dr_archive_remove(&r->env->archive, NULL, &r->db.err);
+        r->db.x.rc = dr_archive_remove(&r->env->archive, nullptr, &r->db.err);
         dr_sql_ignore_error(&r->db.x, DR_REFUSED); /* Object Lock; expiry removes the rest */
     }
     return true;

@@ -28,7 +28,7 @@ static void note(struct family_db *db, json_t *set, const char *name, uint64_t r
 static bool is_wanted(const struct dr_request *r, const struct dr_collection *c)
 {
     bool is_named = r->collections.count == 0;
-    if (c->table == NULL || c->is_view || c->is_system ||
+    if (c->table == nullptr || c->is_view || c->is_system ||
         strcmp(c->name + strlen(r->database) + 1, c->table) != 0) {
         return false;
     }
@@ -42,15 +42,15 @@ static void note_children(struct family_db *db, const char *schema, const char *
                           struct links *l)
 {
     DR_AUTO(sql_table) struct dr_sql_table *t = family_describe(db, schema, name, DR_SQL_CHILDREN);
-    if (t != NULL && t->key.count == 0 && t->is_transactional && t->dialect != DR_SQL_SQLITE) {
+    if (t != nullptr && t->key.count == 0 && t->is_transactional && t->dialect != DR_SQL_SQLITE) {
         note(db, l->keyless, name, 0);
     }
-    for (uint32_t i = 0; t != NULL && i < t->child_count; i++) {
+    for (uint32_t i = 0; t != nullptr && i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->child[i];
-        const char *child = k->root_table != NULL ? k->root_table : k->child_table;
+        const char *child = k->root_table != nullptr ? k->root_table : k->child_table;
         bool is_inside =
-            strcmp(k->root_table != NULL ? k->root_schema : k->child_schema, schema) == 0 &&
-            json_object_get(l->wanted, child) != NULL;
+            strcmp(k->root_table != nullptr ? k->root_schema : k->child_schema, schema) == 0 &&
+            json_object_get(l->wanted, child) != nullptr;
         l->needs_row_order = l->needs_row_order || !is_inside || k->on_delete != DR_SQL_RESTRICT;
         note(db, l->parents, name, 0);
         if (is_inside) {
@@ -67,17 +67,18 @@ static json_t *find_linked(struct family_db *db, const char *schema, struct link
         note_children(db, schema, name, l);
     }
     DR_JSON_MEMBERS (name, rows, l->wanted) {
-        bool is_parent = json_object_get(l->parents, name) != NULL;
-        bool is_child = json_object_get(l->children, name) != NULL;
-        bool is_keyless = json_object_get(l->keyless, name) != NULL && json_integer_value(rows) > 0;
+        bool is_parent = json_object_get(l->parents, name) != nullptr;
+        bool is_child = json_object_get(l->children, name) != nullptr;
+        bool is_keyless =
+            json_object_get(l->keyless, name) != nullptr && json_integer_value(rows) > 0;
         l->needs_row_order = l->needs_row_order || (is_parent && is_child) || is_keyless;
         if (is_parent || is_child || is_keyless) {
             dr_json_push(&linked, json_string(name));
         }
     }
-    if (!family_have(db, linked != NULL) || !l->needs_row_order) {
+    if (!family_have(db, linked != nullptr) || !l->needs_row_order) {
         json_decref(linked);
-        return NULL;
+        return nullptr;
     }
     return linked;
 }
@@ -90,14 +91,14 @@ static bool has_row(struct family_db *db, const struct family_table *t, const ch
 /* Refuses a table that could not be emptied. */
 static void guard_whole(struct family_db *db, const json_t *job, const struct family_table *t)
 {
-    if (t->restorable.sql != NULL &&
+    if (t->restorable.sql != nullptr &&
         has_row(db, t, dr_sql_format(&db->x, "NOT %s", t->restorable.sql))) {
         db->x.rc = DR_REFUSE_WITHOUT(
             DR_CONSENT_MISFITS, &db->err,
             "%s cannot be emptied: rows would stay because %s; %s, " DR_SQL_MISFIT_OPTIONS,
             t->shown, t->restorable.reason, t->restorable.remedy);
     }
-    for (const struct family_link *l = t->links; l != NULL; l = l->next) {
+    for (const struct family_link *l = t->links; l != nullptr; l = l->next) {
         if (l->action == FAMILY_KEEP && !l->is_guard &&
             (dr_json_get_flag(job, "drop_when_empty") ||
              has_row(db, l->child,
@@ -116,19 +117,19 @@ static void guard_whole(struct family_db *db, const json_t *job, const struct fa
 static json_t *survey_linked(struct family_run *r, const json_t *wanted, struct dr_causes *causes)
 {
     struct family_model *m = r->model = family_model_create(&r->db, r->job);
-    if (m == NULL) {
-        return NULL;
+    if (m == nullptr) {
+        return nullptr;
     }
     uint64_t rows = 0;
     family_model_guard(m, r->job, causes);
     for (size_t i = 0; i < m->order_count; i++) {
         struct family_table *t = m->order[i];
-        t->rows = t->chosen = t->seed == NULL ? 0 : dr_json_get_count(wanted, t->name);
+        t->rows = t->chosen = t->seed == nullptr ? 0 : dr_json_get_count(wanted, t->name);
         rows += t->rows;
         guard_whole(&r->db, r->job, t);
         family_defer(&r->db, causes);
     }
-    if (dr_causes_first(causes) != NULL) {
+    if (dr_causes_first(causes) != nullptr) {
         return json_pack("{s:O}", DR_LINKED_TABLES, json_object_get(r->job, DR_LINKED_TABLES));
     }
     return json_pack("{s:O, s:s, s:I, s:o, s:b}", DR_LINKED_TABLES,
@@ -141,7 +142,7 @@ enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_s
                                          struct dr_survey *s, struct dr_err *err)
 {
     const char *engine = dr_url_engine(r->store_url);
-    if (engine == NULL || !dr_is_listed(engine, "mysql postgres sqlite")) {
+    if (engine == nullptr || !dr_is_listed(engine, "mysql postgres sqlite")) {
         return DR_OK;
     }
     struct links l = {json_object(), json_object(), json_object(), json_object(), false};
@@ -158,7 +159,7 @@ enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_s
         family_db_open(db, r->store_url, r->guards);
         db->holds = dr_store_legal_holds(store);
         json_t *linked = find_linked(db, r->database, &l);
-        if (linked != NULL &&
+        if (linked != nullptr &&
             family_have(db, json_object_set_new(run.job, DR_LINKED_TABLES, linked) == 0)) {
             family_survey_keep(db, survey_linked(&run, l.wanted, r->causes), s);
         }
@@ -174,12 +175,13 @@ enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_s
 enum dr_code dr_sql_family_resolve_linked(struct dr_request *r, const struct dr_survey *s,
                                           struct dr_err *err)
 {
-    DR_AUTO(json) json_t *extra = NULL;
-    enum dr_code rc =
-        s->extra == NULL ? DR_OK : dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
+    DR_AUTO(json) json_t *extra = nullptr;
+    enum dr_code rc = s->extra == nullptr
+                          ? DR_OK
+                          : dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
     json_t *linked = json_object_get(extra, DR_LINKED_TABLES);
     (void)json_object_del(r->json, DR_LINKED_TABLES);
-    if (linked != NULL) {
+    if (linked != nullptr) {
         DR_TRY(dr_json_set(r->json, DR_LINKED_TABLES, json_incref(linked), err));
     }
     return rc;
@@ -187,5 +189,6 @@ enum dr_code dr_sql_family_resolve_linked(struct dr_request *r, const struct dr_
 
 bool dr_sql_family_is_linked(const struct dr_plan *p, const struct dr_collection *c)
 {
-    return c->table != NULL && dr_json_lists(json_object_get(p->extra, DR_LINKED_TABLES), c->table);
+    return c->table != nullptr &&
+           dr_json_lists(json_object_get(p->extra, DR_LINKED_TABLES), c->table);
 }

@@ -56,7 +56,7 @@ static bool is_witness(struct family_frame *f, const struct family_table *t)
 void family_witness_offer(struct family_run *r, const struct family_table *t,
                           const struct family_layout *layout, const struct dr_value *value)
 {
-    struct dr_str sql = {0};
+    struct dr_str sql = {};
     r->frame.rows++;
     if (!is_witness(&r->frame, t)) {
         return;
@@ -78,7 +78,7 @@ void family_witness_offer(struct family_run *r, const struct family_table *t,
 
 static json_int_t ask(struct family_db *db, const json_t *witness, const char *lock)
 {
-    struct dr_value query = {0};
+    struct dr_value query = {};
     if (family_ok(db)) {
         db->x.rc = dr_value_from_json(json_array_get(witness, 0), db->x.arena, &query, &db->err);
     }
@@ -106,7 +106,7 @@ bool family_witness_says_committed(struct family_db *db, const json_t *witnesses
         is_gone = ask(db, witness, db->x.syntax->delete_lock) <=
                   json_integer_value(json_array_get(witness, 1));
         if (db->x.rc == DR_NOT_FOUND || db->x.rc == DR_INPUT || family_is_refusal(db)) {
-            (void)family_result(db, NULL);
+            (void)family_result(db, nullptr);
         }
         family_rollback(db);
     }
@@ -139,10 +139,10 @@ static enum dr_code probe_frame(void *arg, uint64_t n, struct dr_tally *tally, s
     const struct family_entry e = family_journal_read(r, n);
     struct family_sections all = family_sections_parse(&r->db, e.manifest);
     family_sections_fill(&r->db, &all, e.item, e.item_count);
-    family_restorer_init(&x, &r->db, &(struct dr_restore){0});
+    family_restorer_init(&x, &r->db, &(struct dr_restore){});
     family_begin(&r->db);
     for (size_t i = 0; dr_json_get_flag(e.manifest, "verdicts") && i < all.count; i++) {
-        if (all.at[i].reset == NULL) {
+        if (all.at[i].reset == nullptr) {
             probe_section(&x, &all.at[i], tally);
         }
     }
@@ -154,8 +154,8 @@ static enum dr_code probe_frame(void *arg, uint64_t n, struct dr_tally *tally, s
 
 bool family_witness_finds_all(struct family_run *r, uint64_t n)
 {
-    struct dr_tally tally = {0};
-    struct dr_err err = {0};
+    struct dr_tally tally = {};
+    struct dr_err err = {};
     const enum dr_code rc = family_ok(&r->db) ? probe_frame(r, n, &tally, &err) : DR_OK;
     if (rc != DR_OK && dr_code_retry(rc) != DR_RETRY_NEVER) {
         dr_sql_fail(&r->db.x, rc, "%s", err.msg);
@@ -167,7 +167,7 @@ void family_witness_judge(struct family_run *r)
 {
     const struct dr_step_doubt doubt = {r->env,      r->lease, r->reader, r->writer,
                                         probe_frame, r,        false};
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const enum dr_code rc = family_ok(&r->db) ? dr_step_judge_frames(&doubt, &err) : DR_OK;
     if (rc != DR_OK) {
         dr_sql_fail(&r->db.x, rc, "%s", err.msg);
@@ -176,9 +176,10 @@ void family_witness_judge(struct family_run *r)
 
 enum dr_fate family_witness_find_fate(struct family_run *r)
 {
-    const struct dr_step_doubt frames = {r->env, r->lease, r->reader, NULL, probe_frame, r, false};
+    const struct dr_step_doubt frames = {r->env,      r->lease, r->reader, nullptr,
+                                         probe_frame, r,        false};
     enum dr_fate fate = DR_FATE_UNKNOWN;
-    struct dr_err err = {0};
+    struct dr_err err = {};
     const enum dr_code rc = dr_step_judge_fate(&frames, &fate, &err);
     if (rc != DR_OK) {
         dr_sql_fail(&r->db.x, rc, "%s", err.msg);

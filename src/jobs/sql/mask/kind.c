@@ -13,15 +13,15 @@
 
 static const struct dr_option options[] = {
     DR_OPTIONS_SQL_CHANGE(false, DR_OPTION_MASK),
-    {0},
+    {},
 };
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
-    if (json_object_get(d->given, "where") == NULL &&
-        json_object_get(d->given, "keys-from") == NULL &&
-        json_object_get(d->given, "older-than") == NULL &&
-        json_object_get(d->given, "keep-newest") == NULL) {
+    if (json_object_get(d->given, "where") == nullptr &&
+        json_object_get(d->given, "keys-from") == nullptr &&
+        json_object_get(d->given, "older-than") == nullptr &&
+        json_object_get(d->given, "keep-newest") == nullptr) {
         return dr_fail(err, DR_USAGE,
                        "drover sql mask needs --where, --keys-from or --older-than; see drover "
                        "help sql mask");
@@ -49,7 +49,7 @@ struct sql_mask {
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct sql_mask *m = r->details;
-    const json_t *ignored = NULL;
+    const json_t *ignored = nullptr;
     (void)dr_jr_any(jr, "unmasked", false, &ignored); /* every survey replaces it */
     DR_TRY(dr_request_read_mask(jr, r, &m->survey.masks, err));
     return dr_sql_purge_parse(jr, r, err);
@@ -59,7 +59,7 @@ static enum dr_code survey_masks(const struct dr_request *r, struct dr_store *st
                                  struct dr_err *err)
 {
     struct sql_mask *m = r->details;
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     DR_TRY(dr_sql_purge_find_table(r, store, err));
     DR_TRY(dr_sql_purge_check_reader(r, &m->survey.is_reader, err));
     DR_TRY(dr_request_connect(r, &db, err));
@@ -83,7 +83,7 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
 {
     const struct sql_mask *m = r->details;
     r->mask = dr_masks_text(&m->survey.masks, r->arena);
-    if (r->mask == NULL) {
+    if (r->mask == nullptr) {
         return dr_fail_text(err);
     }
     return dr_sql_purge_resolve(r, s, err);

@@ -16,7 +16,7 @@ enum { TABLES_MAX = 20000 };
 static void list_tables(struct dr_sqldb *db, const char *schema, bool is_denied,
                         struct dr_candidates *names)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, NULL);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, nullptr);
     const bool is_file = x.dialect == DR_SQL_SQLITE;
     /* MariaDB denies access to a missing table unless the login has rights on its database. */
     if (is_denied && x.dialect != DR_SQL_MARIADB) {
@@ -42,9 +42,9 @@ enum dr_code dr_sql_purge_suggest_tables(const struct dr_request *r, enum dr_cod
                                          struct dr_err *err)
 {
     struct dr_candidates names = {.wanted = dr_sql_purge_of(r)->table};
-    struct dr_sqldb *db = NULL;
-    struct dr_err cause = {0};
-    if ((rc != DR_NOT_FOUND && rc != DR_DENIED) || err == NULL || names.wanted == NULL ||
+    struct dr_sqldb *db = nullptr;
+    struct dr_err cause = {};
+    if ((rc != DR_NOT_FOUND && rc != DR_DENIED) || err == nullptr || names.wanted == nullptr ||
         dr_sql_purge_is_sharded(r) || dr_request_connect(r, &db, &cause) != DR_OK) {
         return rc;
     }
@@ -60,7 +60,7 @@ static enum dr_code check_reader(const struct dr_request *r, struct dr_sqldb *db
                                  struct dr_err *err)
 {
     const struct dr_sqldb_info *info = dr_sqldb_info(db);
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
     *is_out = info->is_read_only;
     if (*is_out) {
         dr_warn(r->warnings, DR_WARN_NOT_CHECKED,
@@ -74,7 +74,7 @@ static enum dr_code check_reader(const struct dr_request *r, struct dr_sqldb *db
     DR_TRY(
         dr_sql_table_read(db, r->database, dr_sql_purge_of(r)->table, DR_SQL_PRIVILEGES, &t, err));
     *is_out = !t->privileges.may_delete;
-    if (*is_out && r->mask == NULL && dr_sql_purge_of(r)->mode == DR_SQL_ROWS) {
+    if (*is_out && r->mask == nullptr && dr_sql_purge_of(r)->mode == DR_SQL_ROWS) {
         dr_warn(
             r->warnings, DR_WARN_NOT_CHECKED,
             "this login may not delete, so no change was tried; the real run needs DELETE%s on %s",
@@ -86,7 +86,7 @@ static enum dr_code check_reader(const struct dr_request *r, struct dr_sqldb *db
 /* Any other read-only server may become writable, so the run waits for it. */
 static enum dr_code refuse_reader_instance(struct dr_sqldb *db, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     if (x.dialect != DR_SQL_SQLITE && dr_sql_is_reader(&x)) {
         dr_sql_fail(&x, DR_REFUSED,
                     "the server is a read-only reader instance; use the cluster's writer endpoint");
@@ -97,7 +97,7 @@ static enum dr_code refuse_reader_instance(struct dr_sqldb *db, struct dr_err *e
 enum dr_code dr_sql_purge_check_reader(const struct dr_request *r, bool *is_reader_out,
                                        struct dr_err *err)
 {
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     *is_reader_out = false;
     if ((!r->is_dry_run && dr_url_is_file(r->store_url)) || dr_sql_purge_is_sharded(r)) {
         return DR_OK;

@@ -17,7 +17,7 @@ enum dr_code dr_sql_purge_read_age(struct dr_jr *jr, struct dr_request *r, struc
 {
     const struct dr_sql_purge *p = r->details;
     DR_TRY(dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_BY_TENANT | DR_AGE_NEWEST, err));
-    if (r->age == NULL) {
+    if (r->age == nullptr) {
         return DR_OK;
     }
     if (p->mode != DR_SQL_ROWS) {
@@ -42,10 +42,10 @@ static enum dr_code examine(struct dr_sqldb *db, const struct visit *v, bool is_
                             struct dr_err *err)
 {
     struct dr_sql_purge *p = v->request->details;
-    if (v->placeholders != NULL) {
+    if (v->placeholders != nullptr) {
         return dr_sql_placeholders_count(db, p->age.schema, p->age.table, v->placeholders, err);
     }
-    if (v->where != NULL) {
+    if (v->where != nullptr) {
         return dr_sql_age_find_oldest(db, &p->age, v->where, v->zone, err);
     }
     DR_TRY(dr_sql_age_examine(db, &p->age, err));
@@ -56,10 +56,10 @@ static enum dr_code visit_one(const struct visit *v, const char *url, const char
                               bool is_last, struct dr_err *err)
 {
     struct dr_sql_purge *p = v->request->details;
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     DR_TRY(dr_sqldb_borrow(v->request->lender, url, &db, err));
-    p->age.schema = shard != NULL ? dr_sqldb_info(db)->schema : v->request->database;
-    p->age.table = shard != NULL ? shard : p->table;
+    p->age.schema = shard != nullptr ? dr_sqldb_info(db)->schema : v->request->database;
+    p->age.table = shard != nullptr ? shard : p->table;
     const enum dr_code rc = examine(db, v, is_last, err);
     dr_sqldb_close(db);
     return rc;
@@ -68,9 +68,9 @@ static enum dr_code visit_one(const struct visit *v, const char *url, const char
 static enum dr_code visit_all(const struct visit *v, struct dr_err *err)
 {
     const struct dr_sql_purge *p = v->request->details;
-    DR_AUTO(json) json_t *map = NULL;
+    DR_AUTO(json) json_t *map = nullptr;
     if (!dr_sql_purge_is_sharded(v->request)) {
-        return visit_one(v, v->request->store_url, NULL, true, err);
+        return visit_one(v, v->request->store_url, nullptr, true, err);
     }
     enum dr_code rc = dr_sharded_map(p->table, &map, err);
     if (rc == DR_NOT_FOUND) {
@@ -82,9 +82,9 @@ static enum dr_code visit_all(const struct visit *v, struct dr_err *err)
     for (size_t i = 0; rc == DR_OK && i < json_array_size(shards); i++) {
         const json_t *shard = json_array_get(shards, i);
         const char *url = json_string_value(json_array_get(json_object_get(shard, "urls"), 0));
-        rc = url == NULL ? dr_fail(err, DR_UNREACHABLE, "%s: shard %zu has no node", p->table, i)
-                         : visit_one(v, url, dr_json_get_text(shard, "table"),
-                                     i + 1 == json_array_size(shards), err);
+        rc = url == nullptr ? dr_fail(err, DR_UNREACHABLE, "%s: shard %zu has no node", p->table, i)
+                            : visit_one(v, url, dr_json_get_text(shard, "table"),
+                                        i + 1 == json_array_size(shards), err);
     }
     return rc;
 }
@@ -93,7 +93,7 @@ enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store
                                      struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;
-    if (r->age == NULL || !r->age->has_limit) {
+    if (r->age == nullptr || !r->age->has_limit) {
         return DR_OK;
     }
     p->age = (struct dr_sql_age){.age = r->age,
@@ -102,11 +102,11 @@ enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store
                                  .holds = dr_store_legal_holds(store),
                                  .drops_partitions = p->drops_partitions};
     if ((r->is_policy || r->is_dry_run) && !p->is_listed) {
-        p->age.undated_where = p->where != NULL ? p->where : "1 = 1";
+        p->age.undated_where = p->where != nullptr ? p->where : "1 = 1";
     }
     DR_TRY(visit_all(&(struct visit){.request = r}, err));
-    return p->age.condition == NULL ? dr_fail(err, DR_NOT_FOUND, "%s has no shards", p->table)
-                                    : DR_OK;
+    return p->age.condition == nullptr ? dr_fail(err, DR_NOT_FOUND, "%s has no shards", p->table)
+                                       : DR_OK;
 }
 
 static enum dr_code find_oldest(const struct dr_request *r, const char *where, struct dr_err *err)
@@ -117,24 +117,24 @@ static enum dr_code find_oldest(const struct dr_request *r, const char *where, s
     struct dr_purge_spec due = {.where = where, .unmasked = dr_json_get_text(r->json, "unmasked")};
     dr_purge_spec_narrow(&due, a);
     const struct visit v = {.request = r, .where = due.where, .zone = zone};
-    return where == NULL ? DR_OK : visit_all(&v, err);
+    return where == nullptr ? DR_OK : visit_all(&v, err);
 }
 
 enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct dr_survey *s,
                                       struct dr_err *err)
 {
     const struct dr_sql_purge *p = r->details;
-    if (p->age.condition == NULL || p->is_listed || s->collection_count == 0 ||
+    if (p->age.condition == nullptr || p->is_listed || s->collection_count == 0 ||
         s->collection->rows_matched == 0) {
         return DR_OK;
     }
     if (r->age->newest.count ==
         0) { /* otherwise only the slices leave out the rows that are kept */
         const struct dr_stored_moment moment = dr_stored_moment_of(r->json);
-        return find_oldest(r, p->fixed.why == NULL ? moment.where : moment.fixed_where, err);
+        return find_oldest(r, p->fixed.why == nullptr ? moment.where : moment.fixed_where, err);
     }
     for (uint64_t n = 0; n < dr_spool_count(r->slices); n++) {
-        DR_AUTO(free) char *slice = NULL;
+        DR_AUTO(free) char *slice = nullptr;
         DR_TRY(dr_spool_read(r->slices, n, &slice, err));
         DR_TRY(find_oldest(r, slice, err));
     }
@@ -148,8 +148,8 @@ enum dr_code dr_sql_purge_warn_of_placeholders(const struct dr_request *r,
     const struct dr_stored_moment moment = dr_stored_moment_of(r->json);
     struct dr_purge_spec due = {.where = dr_plan_evaluated_where(r->json),
                                 .unmasked = dr_json_get_text(r->json, "unmasked")};
-    const char *written = moment.written_where != NULL ? moment.written_where : due.where;
-    if (p->where == NULL || p->is_listed || s->collection_count == 0 ||
+    const char *written = moment.written_where != nullptr ? moment.written_where : due.where;
+    if (p->where == nullptr || p->is_listed || s->collection_count == 0 ||
         s->collection->rows_matched == 0 || !dr_sql_may_compare_times(written)) {
         return DR_OK;
     }

@@ -12,13 +12,13 @@ enum { URL_BYTES_MAX = 2000 };
 
 bool dr_sql_purge_is_move(const struct dr_request *r)
 {
-    return dr_sql_purge_of(r)->move.dest.url != NULL;
+    return dr_sql_purge_of(r)->move.dest.url != nullptr;
 }
 
 static bool is_sql_url(const char *url)
 {
     const char *engine = dr_url_engine(url);
-    return engine != NULL && strlen(url) <= URL_BYTES_MAX && strcmp(url, "sqlite:") != 0 &&
+    return engine != nullptr && strlen(url) <= URL_BYTES_MAX && strcmp(url, "sqlite:") != 0 &&
            dr_is_listed(engine, "mysql postgres sqlite");
 }
 
@@ -26,7 +26,7 @@ enum dr_code dr_sql_purge_read_dest(struct dr_jr *jr, struct dr_request *r, stru
 {
     struct dr_sql_purge *p = r->details;
     struct dr_dest_table *to = &p->move.dest;
-    const char *text = NULL;
+    const char *text = nullptr;
     if (dr_jr_string(jr, "dest_database", false, &text)) {
         dr_request_read_name(jr, "dest_database", r->arena, &to->schema);
     }
@@ -34,7 +34,7 @@ enum dr_code dr_sql_purge_read_dest(struct dr_jr *jr, struct dr_request *r, stru
         dr_request_read_name(jr, "dest_table", r->arena, &to->table);
     }
     if (!dr_jr_string(jr, "dest", false, &text)) {
-        return jr->rc != DR_OK || (to->schema == NULL && to->table == NULL)
+        return jr->rc != DR_OK || (to->schema == nullptr && to->table == nullptr)
                    ? jr->rc
                    : dr_fail(err, DR_INPUT,
                              "%s.dest: missing; give the URL of the history table's database, "
@@ -47,8 +47,8 @@ enum dr_code dr_sql_purge_read_dest(struct dr_jr *jr, struct dr_request *r, stru
                        "most %d bytes",
                        jr->path, URL_BYTES_MAX);
     }
-    p->move.may_split = to->table != NULL;
-    to->table = to->table != NULL ? to->table : p->table;
+    p->move.may_split = to->table != nullptr;
+    to->table = to->table != nullptr ? to->table : p->table;
     to->url = dr_arena_strdup(r->arena, text);
     return DR_OK;
 }
@@ -97,7 +97,7 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
     }
     if (rc != DR_OK) {
         dr_survey_destroy(*out);
-        *out = NULL;
+        *out = nullptr;
     }
     return rc;
 }

@@ -25,9 +25,9 @@ enum { SCAN_ITEMS = 10000, SCAN_BYTES = 4 * 1024 * 1024, SCAN_MS = 1000 };
 enum dr_code dr_sql_purge_read_list(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;
-    const json_t *keys = NULL;
-    const json_t *columns = NULL;
-    const json_t *ignored = NULL;
+    const json_t *keys = nullptr;
+    const json_t *columns = nullptr;
+    const json_t *ignored = nullptr;
     (void)dr_jr_any(jr, "slices", false, &ignored);
     (void)dr_jr_any(jr, "list_hash", false, &ignored);
     (void)dr_jr_any(jr, "kept", false, &ignored); /* from sql.run */
@@ -44,7 +44,7 @@ enum dr_code dr_sql_purge_read_list(struct dr_jr *jr, struct dr_request *r, stru
                        "%s.keys_columns: expected the names of columns, and a list of keys",
                        jr->path);
     }
-    if (keys != NULL && !json_is_array(keys) && !json_is_string(keys)) {
+    if (keys != nullptr && !json_is_array(keys) && !json_is_string(keys)) {
         return dr_fail(err, DR_INPUT, "%s.keys: expected a list, or the text of a CSV file",
                        jr->path);
     }
@@ -63,9 +63,9 @@ json_t *dr_sql_purge_first_spec(const struct dr_request *r)
     const struct dr_sql_purge *p = r->details;
     json_t *spec = json_copy(r->json);
     (void)json_object_del(spec, DR_STORED_MOMENT_KEY);
-    if (p->where == NULL && (p->is_listed || r->age != NULL)) {
+    if (p->where == nullptr && (p->is_listed || r->age != nullptr)) {
         dr_json_put(&spec, "where",
-                    json_string(r->age != NULL ? DR_SQL_EVERY_ROW : DR_PURGE_NO_ROW));
+                    json_string(r->age != nullptr ? DR_SQL_EVERY_ROW : DR_PURGE_NO_ROW));
     }
     return spec;
 }
@@ -75,12 +75,12 @@ enum dr_code dr_sql_purge_first_survey(const struct dr_request *r, struct dr_sto
                                        struct dr_err *err)
 {
     struct dr_survey_options options = dr_request_survey_options(r);
-    if (r->age != NULL) {
+    if (r->age != nullptr) {
         const char *condition = dr_sql_purge_of(r)->age.condition;
         options.age_where = r->age->has_limit ? condition : DR_SQL_EVERY_ROW;
     }
-    DR_AUTO(free) char *spec = job == NULL ? NULL : dr_json_text(job);
-    if (spec == NULL) {
+    DR_AUTO(free) char *spec = job == nullptr ? nullptr : dr_json_text(job);
+    if (spec == nullptr) {
         return dr_fail_text(err);
     }
     return dr_store_survey_with(store, spec, &options, out, err);
@@ -90,7 +90,7 @@ static enum dr_code guard_fixed(const struct dr_request *r, const struct dr_coll
                                 struct dr_err *err)
 {
     const struct dr_sql_fixed *f = &dr_sql_purge_of(r)->fixed;
-    const bool has_last = json_object_get(r->json, "last_key") != NULL;
+    const bool has_last = json_object_get(r->json, "last_key") != nullptr;
     if (has_last || dr_json_get_flag(r->json, "drop_partitions")) {
         return dr_fail(err, DR_REFUSED,
                        "%s: the keys are fixed by the plan, because %s; leave out ‹%s›", c->name,
@@ -106,9 +106,9 @@ static enum dr_code make_slices(const struct dr_request *r, struct dr_sql_select
 {
     struct dr_sql_fixed *fixed = &dr_sql_purge_of(r)->fixed;
     struct dr_early_slices *early = r->early_slices;
-    struct dr_sqldb *db = NULL;
-    const bool is_early = early != NULL && !early->is_made;
-    if (early != NULL && early->is_made) {
+    struct dr_sqldb *db = nullptr;
+    const bool is_early = early != nullptr && !early->is_made;
+    if (early != nullptr && early->is_made) {
         s->made_slices = early->slices;
         s->made_rows = early->rows;
     }
@@ -129,9 +129,9 @@ static void select_by_slices(struct dr_stored_moment *moment, const char *fixed_
 {
     moment->fixed_where = fixed_where;
     moment->where = DR_PURGE_NO_ROW;
-    moment->last_row = NULL;
-    moment->finding_index = NULL;
-    moment->listed_index = NULL;
+    moment->last_row = nullptr;
+    moment->finding_index = nullptr;
+    moment->listed_index = nullptr;
     moment->must_not_sort = false;
 }
 
@@ -140,16 +140,16 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
                               struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;
-    if (p->is_listed && p->list == NULL) {
+    if (p->is_listed && p->list == nullptr) {
         return dr_fail(err, DR_INPUT, "\"listed_keys\" belongs to a stored job; give ‹keys›");
     }
     s->warnings = r->warnings;
     s->schema = r->database;
     s->table = p->table;
-    s->where = p->where == NULL && r->age == NULL ? NULL : moment->where;
-    s->newest = r->age != NULL && r->age->newest.count > 0 ? &r->age->newest : NULL;
+    s->where = p->where == nullptr && r->age == nullptr ? nullptr : moment->where;
+    s->newest = r->age != nullptr && r->age->newest.count > 0 ? &r->age->newest : nullptr;
     s->among = moment->written_where;
-    s->is_few = s->newest != NULL && r->age->has_limit && c->selected == DR_EXTENT_COUNTED &&
+    s->is_few = s->newest != nullptr && r->age->has_limit && c->selected == DR_EXTENT_COUNTED &&
                 !dr_sql_is_many(c->rows_matched, c->rows_total);
     s->zone = dr_purge_zone_of(moment);
     s->list = p->list;
@@ -158,14 +158,14 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     s->moment = moment;
     s->mask = r->mask;
     s->unmasked = dr_json_get_text(r->json, "unmasked");
-    s->tells_nulls = s->unmasked != NULL && !dr_request_is_routine(r) && !r->is_preview &&
+    s->tells_nulls = s->unmasked != nullptr && !dr_request_is_routine(r) && !r->is_preview &&
                      !r->is_rehearsed; /* neither routine nor an erasure */
     s->list_columns = json_object_get(r->json, "keys_columns");
     s->allows_triggers = r->allow_triggers;
     s->allows_scan = r->allow_scan;
     s->asks_extent = c->selected != DR_EXTENT_COUNTED || c->is_total_estimated;
     DR_TRY(make_slices(r, s, err));
-    if (p->fixed.why == NULL) {
+    if (p->fixed.why == nullptr) {
         return DR_OK;
     }
     select_by_slices(moment, s->where);
@@ -186,8 +186,8 @@ static enum dr_code make_spec(const struct dr_request *r, const struct dr_stored
 {
     DR_AUTO(json) json_t *job = json_copy(r->json);
     json_t *key = json_array();
-    DR_AUTO(free) char *slice = NULL;
-    for (const char *const *name = dr_sql_purge_of(r)->fixed.key; names_key && *name != NULL;
+    DR_AUTO(free) char *slice = nullptr;
+    for (const char *const *name = dr_sql_purge_of(r)->fixed.key; names_key && *name != nullptr;
          name++) {
         dr_json_push(&key, json_string(*name));
     }
@@ -196,7 +196,7 @@ static enum dr_code make_spec(const struct dr_request *r, const struct dr_stored
     DR_TRY(dr_spool_read(r->slices, n, &slice, err));
     dr_json_put(&job, "slice", json_string(slice));
     *out = dr_json_text(job);
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* A scan leaves out the rows that others refer to. */
@@ -205,8 +205,8 @@ static enum dr_code count_unreferenced(struct dr_store *store, const struct dr_r
 {
     const struct dr_budget budget = {
         .items_max = SCAN_ITEMS, .bytes_max = SCAN_BYTES, .ms_max = SCAN_MS};
-    struct dr_cursor cursor = {0};
-    DR_AUTO(batch) struct dr_batch *batch = NULL;
+    struct dr_cursor cursor = {};
+    DR_AUTO(batch) struct dr_batch *batch = nullptr;
     DR_TRY(dr_batch_create(&batch, err));
     while (!batch->is_end) {
         DR_TRY(dr_store_scan(store, range, &budget, &cursor, batch, err));
@@ -225,7 +225,7 @@ count_slices(const struct dr_request *r, struct dr_store *store,
              uint64_t *sum, struct dr_err *err)
 {
     for (uint64_t n = 0; n < dr_spool_count(r->slices); n++) {
-        DR_AUTO(free) char *spec = NULL;
+        DR_AUTO(free) char *spec = nullptr;
         uint64_t found = 0;
         DR_TRY(make_spec(r, moment, names_key, n, &spec, err));
         const struct dr_range range = {.node = c->chunk[0].node,
@@ -244,8 +244,8 @@ static enum dr_code survey_slice(const struct dr_request *r, struct dr_store *st
                                  const struct dr_stored_moment *moment, bool names_key,
                                  struct dr_survey **survey, struct dr_err *err)
 {
-    struct dr_survey *sliced = NULL;
-    DR_AUTO(free) char *spec = NULL;
+    struct dr_survey *sliced = nullptr;
+    DR_AUTO(free) char *spec = nullptr;
     DR_TRY(make_spec(r, moment, names_key, 0, &spec, err));
     DR_TRY(dr_store_survey_spec(store, spec, &sliced, err));
     const struct dr_collection *whole = (*survey)->collection;
@@ -266,7 +266,7 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
 {
     struct dr_collection *c = s->collection;
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
-    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = nullptr;
     const uint64_t rows = dr_sql_purge_of(r)->fixed.rows;
     struct dr_sql_references *references = &s->sql->references;
     c->rows_held = 0;
@@ -277,12 +277,12 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
     }
     chunk->rows = c->rows_matched = rows > c->rows_held ? rows - c->rows_held : 0;
     chunk->is_rows_known = true;
-    s->sql->advice = NULL;
+    s->sql->advice = nullptr;
     s->sql->serves = dr_sql_purge_of(r)->fixed.has_key;
     /* What the first slice shows need not hold for the others. */
     const bool is_partly_seen = dr_spool_count(r->slices) > 1;
     references->is_counted &= !is_partly_seen;
-    for (struct dr_sql_obstacle *o = c->obstacles; is_partly_seen && o != NULL; o = o->next) {
+    for (struct dr_sql_obstacle *o = c->obstacles; is_partly_seen && o != nullptr; o = o->next) {
         o->is_idle = false;
     }
     /* A tree cannot be counted slice by slice. */
@@ -296,8 +296,8 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     DR_TRY(dr_stored_moment_put(extra, moment, err));
     DR_AUTO(free) char *text = dr_json_text(extra);
-    s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    return text == NULL ? dr_fail_text(err) : DR_OK;
+    s->extra = text == nullptr ? nullptr : dr_arena_strdup(s->arena, text);
+    return text == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
 /* The keys of one shard cannot stand for the table, so an expression that needs them is refused. */
@@ -306,14 +306,14 @@ static enum dr_code examine_on_shard(const struct dr_request *r, const struct dr
 {
     struct dr_request shard = *r;
     struct dr_sql_purge details = *dr_sql_purge_of(r);
-    struct dr_sql_selection selection = {0};
+    struct dr_sql_selection selection = {};
     struct dr_collection unused = {.name = r->target};
     shard.store_url = found->model.url;
     shard.database = found->model.schema;
     shard.details = &details;
     details.table = found->model.table;
     enum dr_code rc = dr_sql_purge_fix(&shard, &selection, moment, &unused, err);
-    if (details.fixed.why != NULL) {
+    if (details.fixed.why != nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "%s: each shard would judge the expression alone, and %s; list the keys "
                        "with IN (...) instead",
@@ -327,12 +327,12 @@ enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_sto
 {
     const struct dr_sql_purge *p = r->details;
     const char *history = p->move.dest.table;
-    const char *dot = history == NULL || !p->move.may_split ? NULL : strrchr(history, '.');
-    struct dr_sql_selection selection = {.history_table = dot != NULL ? dot + 1 : history};
+    const char *dot = history == nullptr || !p->move.may_split ? nullptr : strrchr(history, '.');
+    struct dr_sql_selection selection = {.history_table = dot != nullptr ? dot + 1 : history};
     const bool is_update = dr_mask_is_update(r->mask);
     bool names_key = dr_url_is_file(r->store_url) || is_update;
     selection.may_move = is_update && !(*survey)->sql->is_by_key;
-    DR_AUTO(json) json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = nullptr;
     DR_TRY(dr_json_parse("survey", (*survey)->extra, strlen((*survey)->extra), &extra, err));
     struct dr_stored_moment moment = dr_stored_moment_of(extra);
     if (moment.is_present && dr_sql_purge_is_sharded(r)) {
@@ -352,8 +352,8 @@ enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_sto
             return dr_fail(err, DR_REFUSED, "%s: an update cannot follow its key", r->target);
         }
     }
-    return p->fixed.why != NULL ? describe_fixed(r, store, &moment, names_key, *survey, err)
-                                : DR_OK;
+    return p->fixed.why != nullptr ? describe_fixed(r, store, &moment, names_key, *survey, err)
+                                   : DR_OK;
 }
 
 /* ---- the plan ---- */
@@ -365,17 +365,18 @@ enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_su
     DR_TRY(dr_sql_purge_find_oldest(r, s, err));
     DR_TRY(dr_sql_purge_warn_of_placeholders(r, s, err));
     dr_warnings_add_json(r->warnings, dr_stored_moment_of(r->json).warnings);
-    if (p->fixed.why != NULL && p->key_count > 0) {
+    if (p->fixed.why != nullptr && p->key_count > 0) {
         dr_warn(r->warnings, DR_WARN_REMARK,
                 "fixed keys are taken in the order of the table's own key");
     }
-    if (r->mask == NULL && p->where == NULL && r->age == NULL && p->fixed.found < p->fixed.listed) {
+    if (r->mask == nullptr && p->where == nullptr && r->age == nullptr &&
+        p->fixed.found < p->fixed.listed) {
         dr_warn(r->warnings, DR_WARN_NOT_FOUND,
                 "no row has %" PRIu64 " of the %" PRIu64 " listed values of %s",
                 p->fixed.listed - p->fixed.found, p->fixed.listed, p->fixed.list_columns);
     }
     (void)json_object_del(r->json, "slices"); /* of a stored job that is planned again */
-    if (p->fixed.why != NULL) {
+    if (p->fixed.why != nullptr) {
         DR_TRY(dr_json_set(r->json, "slices", json_integer((json_int_t)dr_spool_count(r->slices)),
                            err));
     }
@@ -395,14 +396,14 @@ void dr_sql_purge_tell_selection(struct dr_plan *plan)
     const struct dr_sql_fixed *f = &p->fixed;
     const struct dr_stored_moment moment = dr_stored_moment_of(plan->request->json);
     const char *named = dr_json_get_text(plan->request->json, "where_timezone");
-    const char *selecting = f->why != NULL ? moment.fixed_where : moment.where;
-    const char *evaluated = plan->request->age != NULL ? moment.written_where : selecting;
-    if (p->where != NULL) {
+    const char *selecting = f->why != nullptr ? moment.fixed_where : moment.where;
+    const char *evaluated = plan->request->age != nullptr ? moment.written_where : selecting;
+    if (p->where != nullptr) {
         dr_plan_add_scope(plan, "where", "%s", p->where);
     }
-    if (p->where != NULL && evaluated != NULL) {
-        dr_plan_add_scope(plan, "time zone", "%s (%s)", named != NULL ? named : moment.timezone,
-                          named != NULL ? "named by the job" : owner);
+    if (p->where != nullptr && evaluated != nullptr) {
+        dr_plan_add_scope(plan, "time zone", "%s (%s)", named != nullptr ? named : moment.timezone,
+                          named != nullptr ? "named by the job" : owner);
         dr_plan_add_scope(plan, "selected at",
                           "%s by %s clock; rows that fall due later belong to the next run",
                           moment.local, owner);
@@ -414,25 +415,25 @@ void dr_sql_purge_tell_selection(struct dr_plan *plan)
         dr_plan_add_scope(plan, "listed keys", "%s different values of %s",
                           dr_plan_count_text(plan, f->listed), f->list_columns);
     }
-    if (f->why == NULL) {
+    if (f->why == nullptr) {
         return;
     }
     dr_plan_add_scope(plan, "fixed keys", "those of %s rows, because %s",
                       dr_plan_count_text(plan, f->rows), f->why);
-    if (plan->request->age != NULL &&
-        (f->asked_again != NULL || plan->request->age->newest.count > 0)) {
+    if (plan->request->age != nullptr &&
+        (f->asked_again != nullptr || plan->request->age->newest.count > 0)) {
         dr_plan_add_scope(plan, "checked again", "%s",
                           plan->request->age->newest.count > 0
                               ? "that enough newer rows are still there"
                               : "the age");
-    } else if (f->asked_again != NULL) {
+    } else if (f->asked_again != nullptr) {
         dr_plan_add_scope(plan, "checked again", "%s", f->asked_again);
     }
     const char *query = dr_json_get_text(json_object_get(plan->request->json, "kept"), "query");
-    if (query != NULL) {
+    if (query != nullptr) {
         dr_plan_add_scope(plan, "computed once", "%s", query);
     }
-    if (f->watched != NULL) {
+    if (f->watched != nullptr) {
         dr_plan_add_scope(plan, f->has_values ? "rows skipped" : "rows stay",
                           "if the application changes %s", f->watched);
     }

@@ -37,19 +37,19 @@ static const struct dr_option options[] = {
     {"hold-days", "DAYS", "with --mode drop: keep the renamed table this long", DR_OPT_DAYS,
      .key = "hold_days", .shown = 6, .traits = DR_KEY_PLAIN, .shown_as = "grace-period"},
     {"hold", "DAYS", "the same as --hold-days", .type = DR_OPT_ALIAS},
-    {"drop-partitions", NULL, "archive and drop or empty the partitions whose rows all match",
+    {"drop-partitions", nullptr, "archive and drop or empty the partitions whose rows all match",
      DR_OPT_FLAG, .key = "drop_partitions", .shown = 6, .traits = DR_KEY_PLAIN | DR_KEY_METHOD,
      .safe_edit = DR_EDIT_TURN_OFF},
     DR_OPTIONS_TIER,
     DR_OPTIONS_SQL_GUARDS,
-    {"with-children", NULL, "also delete all rows that depend on the selected ones",
+    {"with-children", nullptr, "also delete all rows that depend on the selected ones",
      .type = DR_OPT_FLAG},
     {"cut-chain", "COL", "set this column to NULL where it refers to a purged row of the table",
      DR_OPT_TEXT, .key = "cut_chain", .is_many = true},
     DR_OPTIONS_FAMILY,
     DR_OPTIONS_SQL_CONSENT,
     DR_OPTIONS_ERASE,
-    {0},
+    {},
 };
 
 /* The keys that no option names. */
@@ -62,7 +62,7 @@ const struct dr_option dr_sql_purge_keys[] = {
      .shown = 6,
      .traits = DR_KEY_SELECTS | DR_KEY_IN_TARGET,
      .safe_edit = DR_EDIT_FEWER_MEMBERS},
-    {0},
+    {},
 };
 
 /* Columns of the key: repeated, or in one value with commas between. */
@@ -87,7 +87,7 @@ static enum dr_code add_columns(const char *text, json_t *list, struct dr_err *e
 /* The job holds the file's text, because only the table shows which column is meant. */
 static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
 {
-    json_t *text = NULL;
+    json_t *text = nullptr;
     DR_TRY(dr_draft_load_long_list(path, &text, err));
     return dr_json_set(job, "keys", text, err);
 }
@@ -96,28 +96,29 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     const char *mode = dr_json_get_text(d->job, "mode");
     const char *list = dr_json_get_text(d->given, "keys-from");
-    if ((mode == NULL || strcmp(mode, "rows") == 0) && json_object_get(d->job, "where") == NULL &&
-        list == NULL && json_object_get(d->job, "set") == NULL &&
-        json_object_get(d->job, "older_than") == NULL &&
-        json_object_get(d->job, "keep_newest") == NULL) {
+    if ((mode == nullptr || strcmp(mode, "rows") == 0) &&
+        json_object_get(d->job, "where") == nullptr && list == nullptr &&
+        json_object_get(d->job, "set") == nullptr &&
+        json_object_get(d->job, "older_than") == nullptr &&
+        json_object_get(d->job, "keep_newest") == nullptr) {
         return dr_fail(err, DR_USAGE,
                        "drover sql purge needs --where, --older-than, --keep-newest or "
                        "--keys-from; see drover help sql purge");
     }
-    if (list == NULL && json_object_get(d->job, "keys_columns") != NULL) {
+    if (list == nullptr && json_object_get(d->job, "keys_columns") != nullptr) {
         return dr_fail(err, DR_USAGE, "--keys-column needs --keys-from");
     }
-    if (json_object_get(d->job, "store") == NULL) {
+    if (json_object_get(d->job, "store") == nullptr) {
         DR_TRY(dr_json_set(d->job, "store", json_string(DR_SHARDED_URL), err));
     }
-    const char *option = json_object_get(d->given, "key") != NULL ? "key" : "order-by";
+    const char *option = json_object_get(d->given, "key") != nullptr ? "key" : "order-by";
     const json_t *values = json_object_get(d->given, option);
     DR_TRY(dr_sql_family_adopt(d, "with-children", err));
     DR_TRY(dr_request_convert_tier_masks(d->job, err));
-    if (list != NULL) {
+    if (list != nullptr) {
         DR_TRY(load_keys(list, d->job, err));
     }
-    if (values == NULL) {
+    if (values == nullptr) {
         return DR_OK;
     }
     json_t *columns = json_array();

@@ -23,7 +23,7 @@ static uint64_t add_step(struct dr_plan *p, struct dr_walk *w,
 {
     struct dr_plan_step step = dr_walk_step(p, DR_STEP_ERASE, DR_STAGE_PREPARE);
     struct dr_range range = w->range;
-    struct dr_step_texts texts = {0};
+    struct dr_step_texts texts = {};
     range.node = w->chunk->node;
     range.is_spec_of_request = true;
     range.partition = found->text;
@@ -48,15 +48,15 @@ bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w)
     const struct dr_sql_whole_partitions *found = &p->survey->sql->partitions;
     size_t taken = 0;
     struct dr_chunk *rest = dr_plan_alloc(p, sizeof *rest);
-    struct dr_str dropped_names = {0};
-    struct dr_str emptied_names = {0};
+    struct dr_str dropped_names = {};
+    struct dr_str emptied_names = {};
     if (!dr_sql_purge_of(p->request)->drops_partitions) {
         return false;
     }
     *rest = *w->chunk;
     w->chunk = rest;
     for (size_t i = 0; i < found->count; i++) {
-        if (found->at[i].why_kept == NULL) {
+        if (found->at[i].why_kept == nullptr) {
             struct dr_str *names = found->at[i].is_emptied ? &emptied_names : &dropped_names;
             const uint64_t rows = add_step(p, w, &found->at[i], names);
             rest->rows -= rows < rest->rows ? rows : rest->rows;
@@ -76,10 +76,10 @@ bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w)
     }
     if (taken == 0) {
         dr_plan_add_scope(p, "partitions", "none is dropped: %s",
-                          why != NULL ? why : "no partition is selected whole");
+                          why != nullptr ? why : "no partition is selected whole");
     }
     for (size_t i = 0; i < found->count; i++) {
-        if (found->at[i].why_kept != NULL) {
+        if (found->at[i].why_kept != nullptr) {
             dr_plan_add_scope(p, "row by row", "partition %s, because %s", found->at[i].name,
                               found->at[i].why_kept);
         }
@@ -88,7 +88,7 @@ bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w)
         dr_warn(w->part.warnings, DR_WARN_SLOW,
                 "some partitions are selected whole, but cannot be dropped");
     }
-    if (found->detached != NULL) {
+    if (found->detached != nullptr) {
         dr_warn(p->warnings, DR_WARN_ITEMS_STAY,
                 "%s holds the rows of a partition that an unfinished operation has "
                 "detached; resume that operation, or roll it back",

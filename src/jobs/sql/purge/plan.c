@@ -29,7 +29,7 @@ static const struct dr_sql_purge *purge_of(const struct dr_plan *p)
 /* The job's expression, with its ages. NULL: it has only a list. */
 static const char *expression_of(const struct dr_plan *p)
 {
-    if (p->request->age == NULL) {
+    if (p->request->age == nullptr) {
         return purge_of(p)->where;
     }
     return dr_stored_moment_of(p->request->json).where;
@@ -38,14 +38,14 @@ static const char *expression_of(const struct dr_plan *p)
 static bool expression_mentions(const struct dr_plan *p, const char *column)
 {
     const char *expression = expression_of(p);
-    return expression != NULL && column != NULL && dr_sql_has_name(expression, column);
+    return expression != nullptr && column != nullptr && dr_sql_has_name(expression, column);
 }
 
 /* --- refusals -------------------------------------------------------------------------------- */
 
 static enum dr_code guard_cascades(struct dr_plan *p, const char *remedy, struct dr_err *err)
 {
-    if (p->survey->sql->cascades != NULL) {
+    if (p->survey->sql->cascades != nullptr) {
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_CHILDREN, err,
             "%s: deleting its rows would change rows of %s, which would not be archived; %s",
@@ -57,7 +57,7 @@ static enum dr_code guard_cascades(struct dr_plan *p, const char *remedy, struct
 /* A hypertable can be purged by its time alone, but a mask always needs a key. */
 static bool lacks_key(const struct dr_plan *p, const struct dr_sql_survey *f)
 {
-    return f->key == NULL && (!f->needs_no_key || p->request->mask != NULL);
+    return f->key == nullptr && (!f->needs_no_key || p->request->mask != nullptr);
 }
 
 static enum dr_code guard_key(struct dr_plan *p, const struct dr_sql_survey *f, struct dr_err *err)
@@ -93,7 +93,7 @@ static enum dr_code guard_all_rows(struct dr_plan *p, const struct dr_collection
             p->target, dr_plan_count_text(p, c->rows_total));
     }
     const char *earlier = dr_plan_earlier_shares_text(p, c);
-    if (p->request->mask != NULL || earlier[0] != '\0') {
+    if (p->request->mask != nullptr || earlier[0] != '\0') {
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_ALL, err,
             "%s: all %s rows would be %s; set ‹whole_collection›: true if that is intended%s",
@@ -104,7 +104,7 @@ static enum dr_code guard_all_rows(struct dr_plan *p, const struct dr_collection
         "%s: the expression selects all %s rows. If you mean that, set "
         "‹whole_collection›: true. ‹mode›: \"truncate\" or ‹mode›: \"drop\" is "
         "faster, but keeps no archive%s%s",
-        p->target, dr_plan_count_text(p, c->rows_total), f->advice == NULL ? "" : "; ",
+        p->target, dr_plan_count_text(p, c->rows_total), f->advice == nullptr ? "" : "; ",
         dr_or_empty(f->advice));
 }
 
@@ -128,7 +128,7 @@ static bool may_scan(const struct dr_plan *p, const struct dr_collection *c,
 static enum dr_code guard_unindexed_walk(struct dr_plan *p, const struct dr_collection *c,
                                          const struct dr_sql_survey *f, struct dr_err *err)
 {
-    if (f->uses_index || f->serves || f->key == NULL || may_scan(p, c, f)) {
+    if (f->uses_index || f->serves || f->key == nullptr || may_scan(p, c, f)) {
         return DR_OK;
     }
     return DR_REFUSE_WITHOUT(
@@ -148,17 +148,17 @@ static const struct dr_index *find_better_index(const struct dr_plan *p,
                                                 const struct dr_sql_survey *f)
 {
     if (purge_of(p)->key_count == 0) {
-        return NULL;
+        return nullptr;
     }
     for (uint32_t i = 0; i < c->index_count; i++) {
         const struct dr_index *x = &c->index[i];
-        const bool is_walked = f->key_index != NULL && strcmp(x->name, f->key_index) == 0;
+        const bool is_walked = f->key_index != nullptr && strcmp(x->name, f->key_index) == 0;
         const bool is_usable = !x->is_partial && x->field_count > 0;
         if (!is_walked && is_usable && expression_mentions(p, x->field[0])) {
             return x;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Refuses a walk that reads the whole table once, and suggests an index. */
@@ -171,9 +171,9 @@ static enum dr_code guard_full_scan(struct dr_plan *p, const struct dr_collectio
     const struct dr_index *better = find_better_index(p, c, f);
     const char *rows = dr_plan_count_text(p, c->rows_total);
     const char *matched = dr_plan_count_text(p, c->rows_matched);
-    if (better == NULL) {
+    if (better == nullptr) {
         const char *remedy = "create an index";
-        if (f->new_index != NULL) {
+        if (f->new_index != nullptr) {
             remedy = dr_plan_text(p, "run %s", f->new_index);
         }
         return DR_REFUSE_WITHOUT(
@@ -196,12 +196,12 @@ static const char *describe_walk(struct dr_plan *p, const struct dr_sql_survey *
     const char *walk;
     if (lacks_key(p, f)) {
         walk = "without a key, row by row";
-    } else if (f->key == NULL) {
+    } else if (f->key == nullptr) {
         walk = "chunk by chunk";
     } else {
         walk = dr_plan_text(p, "by the %skey (%s)", f->is_unique ? "unique " : "", f->key);
     }
-    if (f->key_index == NULL) {
+    if (f->key_index == nullptr) {
         return walk;
     }
     return dr_plan_text(p, "%s, index %s", walk, f->key_index);
@@ -269,7 +269,7 @@ static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c
     struct dr_causes *causes = p->request->causes;
     DR_TRY(guard_children(p, c, f, err));
     enum dr_code rc = dr_plan_guard_collection(p, c, err);
-    const bool has_remedy = !c->is_view && !c->is_system && c->refusal == NULL;
+    const bool has_remedy = !c->is_view && !c->is_system && c->refusal == nullptr;
     if (has_remedy) {
         rc = dr_causes_defer(causes, rc, err);
     }
@@ -285,7 +285,7 @@ static void note_tree(struct dr_plan *p, const struct dr_sql_survey *f, struct d
 {
     const uint64_t chained = f->references.chained;
     const uint64_t levels = f->references.levels;
-    const char *column = f->references.column != NULL ? f->references.column : "COLUMN";
+    const char *column = f->references.column != nullptr ? f->references.column : "COLUMN";
     const char *remedy = dr_plan_text(
         p, "--cut-chain %s sets the references to purged rows to NULL instead", column);
     dr_plan_add_scope(p, "order", "leaves first, one pass for each level");
@@ -318,7 +318,7 @@ static void note_references(struct dr_plan *p, const struct dr_sql_survey *f,
     }
     if (f->references.rows > 0) {
         const char *tables = f->references.tables;
-        const bool are_several = strchr(tables, ',') != NULL;
+        const bool are_several = strchr(tables, ',') != nullptr;
         dr_warn(part->warnings, DR_WARN_REFERENCED_ROWS,
                 "%s of the selected rows will stay, because rows of %s%s refer to "
                 "them; --with-children deletes those too, --set-null TABLE.COLUMN unlinks them",
@@ -343,7 +343,7 @@ static void plan_move(struct dr_plan *p, struct dr_walk *w)
     dr_plan_add_scope(p, "moved to", "%s.%s in %s%s", move->dest.schema, move->dest.table,
                       dr_url_redact(move->dest.url, url, sizeof url),
                       move->is_missing ? " (a new table)" : "");
-    if (move->new_ledger != NULL) {
+    if (move->new_ledger != nullptr) {
         dr_plan_add_scope(p, "ledger", "%s.%s (a new table)", move->dest.schema, move->new_ledger);
     }
     dr_warnings_add_all(w->part.warnings, move->warnings);
@@ -356,7 +356,7 @@ static void plan_nothing(const struct dr_plan *p, const struct dr_collection *c,
     const char *why = "no row matches";
     if (c->rows_held > 0) {
         why = "only held rows match";
-    } else if (json_object_get(p->request->json, "mask") != NULL) {
+    } else if (json_object_get(p->request->json, "mask") != nullptr) {
         why = "no selected row has a value to mask";
     }
     part->strategy = f->serves ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
@@ -367,7 +367,7 @@ static void plan_nothing(const struct dr_plan *p, const struct dr_collection *c,
 static void warn_of_missing_key(const struct dr_plan *p, const struct dr_sql_survey *f,
                                 struct dr_plan_part *part)
 {
-    if (p->request->mask != NULL) {
+    if (p->request->mask != nullptr) {
         dr_warn(part->warnings, DR_WARN_INCOMPLETE_UNDO,
                 "without a key: rows are masked one at a time, and a rollback finds "
                 "only those that have not changed since");
@@ -388,7 +388,7 @@ static void add_walk(struct dr_plan *p, const struct dr_collection *c,
     if (lacks_key(p, f)) {
         warn_of_missing_key(p, f, &w->part);
     }
-    if (f->advice != NULL && p->request->mask == NULL) {
+    if (f->advice != nullptr && p->request->mask == nullptr) {
         dr_warn(w->part.warnings, DR_WARN_SLOW, "%s", f->advice);
     }
     w->range.is_spec_of_request = true;
@@ -398,7 +398,7 @@ static void add_walk(struct dr_plan *p, const struct dr_collection *c,
     dr_walk_add_steps(p, w, 1);
     if (p->table_count > 0) {
         /* Neither a dropped partition nor a mask leaves free space. */
-        p->table[0].rows = p->request->mask != NULL ? 0 : w->chunk->rows;
+        p->table[0].rows = p->request->mask != nullptr ? 0 : w->chunk->rows;
     }
 }
 
@@ -408,7 +408,7 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
     DR_TRY(guard_table(p, c, f, err));
     dr_sql_purge_tell_selection(p);
     plan_move(p, w);
-    if (f->new_index != NULL && !f->serves) {
+    if (f->new_index != nullptr && !f->serves) {
         dr_plan_advise_index(p, f->new_index);
     }
     const bool is_all_dropped = dr_sql_purge_plan_partitions(p, w);
@@ -431,19 +431,19 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
 enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
     const struct dr_collection *c = dr_plan_find(p, purge_of(p)->table);
-    if (c == NULL || (c->chunk_count != 1 && !c->is_view)) {
+    if (c == nullptr || (c->chunk_count != 1 && !c->is_view)) {
         return dr_fail(err, DR_NOT_FOUND,
                        "%s: there is no such table; check ‹database› and ‹table›", p->target);
     }
     struct dr_walk *w = dr_plan_alloc(p, sizeof *w);
-    if (p->survey->sql == NULL) {
+    if (p->survey->sql == nullptr) {
         return dr_fail(err, DR_INTERNAL, "%s: the survey has no query plan", p->target);
     }
     struct dr_sql_survey f = *p->survey->sql;
     if (f.uses_index && expression_mentions(p, f.first_column)) {
         f.serves = true;
     }
-    if (c->shard_of != NULL && purge_of(p)->mode == DR_SQL_ROWS) { /* for engine/undo/shard.h */
+    if (c->shard_of != nullptr && purge_of(p)->mode == DR_SQL_ROWS) { /* for engine/undo/shard.h */
         p->facts = json_pack("{s:s}", "sharded_table", c->shard_of);
     }
     dr_walk_init(p, c, w);

@@ -109,8 +109,8 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
     const bool is_drop = dr_sql_purge_of(p->request)->mode == DR_SQL_DROP;
     struct dr_collection seen = *c;
     seen.has_triggers = false; /* neither DROP nor TRUNCATE runs row triggers */
-    seen.obstacles = NULL;
-    seen.refusal = NULL;
+    seen.obstacles = nullptr;
+    seen.refusal = nullptr;
     DR_TRY(dr_plan_guard_collection(p, &seen, err));
     if (c->has_reference) {
         return dr_fail(err, DR_REFUSED,
@@ -128,7 +128,7 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
             p->target, is_drop ? "dropping the table" : "TRUNCATE");
     }
     DR_TRY(guard_max_items(p, c, err));
-    if (is_drop && c->drop_refusal != NULL) {
+    if (is_drop && c->drop_refusal != nullptr) {
         return dr_fail(err, DR_REFUSED, "%s cannot be dropped: %s", p->target, c->drop_refusal);
     }
     if (!is_drop && strcmp(p->survey->sql->dialect, "sqlite") == 0) {

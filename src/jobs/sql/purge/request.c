@@ -24,11 +24,11 @@ enum { REPLICAS_MAX = 16, GRACE_DAYS_MAX = 3650, PATH_BYTES = 512, OFFSET_BYTES 
 
 static bool has_engine(const char *url, const char *engines)
 {
-    if (url == NULL) {
+    if (url == nullptr) {
         return false;
     }
     const char *found = dr_url_engine(url);
-    return found != NULL && dr_is_listed(found, engines);
+    return found != nullptr && dr_is_listed(found, engines);
 }
 
 enum dr_dialect dr_sql_purge_dialect(const struct dr_request *r)
@@ -53,7 +53,7 @@ static const char *database_of_url(const struct dr_sqldb_url *url)
     if (url->dialect == DR_SQL_MARIADB) {
         return url->database;
     }
-    return url->schema != NULL ? url->schema : "public";
+    return url->schema != nullptr ? url->schema : "public";
 }
 
 /* Sets r->database from the store's URL, for a job that names none. */
@@ -61,7 +61,7 @@ static enum dr_code set_default_database(const struct dr_jr *jr, struct dr_reque
                                          struct dr_err *err)
 {
     struct dr_sqldb_url url = {.dialect = DR_SQL_SQLITE};
-    const char *name = NULL;
+    const char *name = nullptr;
     enum dr_code rc = DR_OK;
     if (has_engine(r->store_url, "mysql postgres")) {
         rc = dr_sqldb_url_read(r->store_url, &url, err);
@@ -70,7 +70,7 @@ static enum dr_code set_default_database(const struct dr_jr *jr, struct dr_reque
         }
     }
     name = database_of_url(&url);
-    if (name == NULL) {
+    if (name == nullptr) {
         rc =
             dr_fail(err, DR_INPUT, "%s.database: missing, and the URL names none either", jr->path);
         goto out;
@@ -84,7 +84,7 @@ out:
 
 enum dr_code dr_sql_purge_read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    const char *name = NULL;
+    const char *name = nullptr;
     const bool has_database = dr_jr_string(jr, "database", false, &name);
     DR_TRY(jr->rc);
     if (!has_database) {
@@ -99,8 +99,8 @@ enum dr_code dr_sql_purge_read_database(struct dr_jr *jr, struct dr_request *r, 
 static bool is_valid_in(enum dr_dialect dialect, const char *path, const char *text,
                         struct dr_arena *a)
 {
-    const char *translated = NULL;
-    return dr_sql_translate_loosely(dialect, path, text, a, &translated, NULL) == DR_OK;
+    const char *translated = nullptr;
+    return dr_sql_translate_loosely(dialect, path, text, a, &translated, nullptr) == DR_OK;
 }
 
 /* DR_INPUT unless `text` is one expression in the store's dialect. For a sharded table the dialect
@@ -108,7 +108,7 @@ static bool is_valid_in(enum dr_dialect dialect, const char *path, const char *t
 static enum dr_code check_expression(const struct dr_request *r, const char *path, const char *text,
                                      struct dr_err *err)
 {
-    const char *translated = NULL;
+    const char *translated = nullptr;
     const enum dr_code rc =
         dr_sql_translate_loosely(dr_sql_purge_dialect(r), path, text, r->arena, &translated, err);
     if (rc != DR_INPUT || !dr_sql_purge_is_sharded(r)) {
@@ -127,12 +127,12 @@ static enum dr_code check_expression(const struct dr_request *r, const char *pat
 static enum dr_code read_where(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;
-    const bool is_only_selection = p->mode == DR_SQL_ROWS && !p->is_listed && r->age == NULL;
+    const bool is_only_selection = p->mode == DR_SQL_ROWS && !p->is_listed && r->age == nullptr;
     const bool is_required = is_only_selection && !dr_mask_is_update(r->mask);
-    const char *text = NULL;
+    const char *text = nullptr;
     const bool has_where = dr_jr_string(jr, "where", is_required, &text);
     if (!has_where) {
-        p->where = is_only_selection ? DR_SQL_EVERY_ROW : NULL;
+        p->where = is_only_selection ? DR_SQL_EVERY_ROW : nullptr;
         return jr->rc;
     }
     char path[PATH_BYTES];
@@ -150,7 +150,7 @@ static enum dr_code read_where(struct dr_jr *jr, struct dr_request *r, struct dr
 static enum dr_code read_key(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     char path[PATH_BYTES];
-    const json_t *array = NULL;
+    const json_t *array = nullptr;
     struct dr_sql_purge *p = r->details;
     const bool has_key = dr_jr_array(jr, "key", false, DR_KEY_PARTS_MAX, &array);
     if (!has_key) {
@@ -159,7 +159,7 @@ static enum dr_code read_key(struct dr_jr *jr, struct dr_request *r, struct dr_e
     for (size_t i = 0; i < json_array_size(array); i++) {
         const char *name = json_string_value(json_array_get(array, i));
         (void)snprintf(path, sizeof path, "%.460s.key[%zu]", jr->path, i);
-        if (name == NULL) {
+        if (name == nullptr) {
             return dr_fail(err, DR_INPUT, "%s: expected a string, the name of a column", path);
         }
         DR_TRY(dr_request_check_name(path, name, err));
@@ -188,7 +188,7 @@ static bool parse_offset(const char *text, int32_t *seconds_out)
  * in the west. The database validates names. */
 static enum dr_code read_zone(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    const char *name = NULL;
+    const char *name = nullptr;
     const bool has_zone = dr_jr_string(jr, "where_timezone", false, &name);
     if (!has_zone) {
         return jr->rc;
@@ -239,10 +239,10 @@ static bool parse_grace_period(const json_t *grace, uint64_t *ms_out)
 static enum dr_code read_grace_period(struct dr_jr *jr, struct dr_sql_purge *p,
                                       const char **key_out, struct dr_err *err)
 {
-    const json_t *days = NULL;
+    const json_t *days = nullptr;
     const bool has_days = dr_jr_any(jr, "hold_days", false, &days);
     DR_TRY(jr->rc);
-    *key_out = NULL;
+    *key_out = nullptr;
     p->grace_until = 0;
     if (has_days) {
         uint64_t ms = 0;
@@ -259,7 +259,7 @@ static enum dr_code read_grace_period(struct dr_jr *jr, struct dr_sql_purge *p,
         }
         *key_out = "hold_days";
     }
-    const json_t *until = NULL;
+    const json_t *until = nullptr;
     const bool has_date = dr_jr_any(jr, "hold_until", false, &until);
     if (has_date) {
         if (!json_is_integer(until) || json_integer_value(until) <= 0) {
@@ -278,7 +278,7 @@ static enum dr_code read_grace_period(struct dr_jr *jr, struct dr_sql_purge *p,
 static enum dr_code read_mode(struct dr_jr *jr, struct dr_sql_purge *p, struct dr_err *err)
 {
     const char *mode = "rows";
-    const char *grace_key = NULL;
+    const char *grace_key = nullptr;
     (void)dr_jr_string(jr, "mode", false, &mode);
     DR_TRY(read_grace_period(jr, p, &grace_key, err));
     if (strcmp(mode, "rows") == 0) {
@@ -291,7 +291,7 @@ static enum dr_code read_mode(struct dr_jr *jr, struct dr_sql_purge *p, struct d
         return dr_fail(err, DR_INPUT, "%s.mode: rows, truncate or drop, not \"%.40s\"", jr->path,
                        mode);
     }
-    if (grace_key != NULL && p->mode != DR_SQL_DROP) {
+    if (grace_key != nullptr && p->mode != DR_SQL_DROP) {
         return dr_fail(err, DR_INPUT, "%s.%s: only with mode \"drop\"", jr->path, grace_key);
     }
     return DR_OK;
@@ -331,8 +331,8 @@ static enum dr_code check_replica(const struct dr_jr *jr, const struct dr_reques
  * them. */
 static enum dr_code read_replicas(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    const json_t *array = NULL;
-    DR_AUTO(str) struct dr_str url = {0};
+    const json_t *array = nullptr;
+    DR_AUTO(str) struct dr_str url = {};
     const bool has_replicas = dr_jr_array(jr, "replicas", false, REPLICAS_MAX, &array);
     if (!has_replicas) {
         return jr->rc;
@@ -341,7 +341,7 @@ static enum dr_code read_replicas(struct dr_jr *jr, struct dr_request *r, struct
     for (size_t i = 0; i < json_array_size(array); i++) {
         const char *replica = json_string_value(json_array_get(array, i));
         DR_TRY(check_replica(jr, r, i, replica, err));
-        const bool has_options = strchr(dr_str_text(&url), '?') != NULL;
+        const bool has_options = strchr(dr_str_text(&url), '?') != nullptr;
         dr_str_addc(&url, has_options ? '&' : '?');
         dr_str_add(&url, "drover.replica=");
         dr_str_add_percent(&url, replica);
@@ -363,7 +363,7 @@ static enum dr_code build_stored_job(const struct dr_jr *jr, struct dr_request *
         DR_TRY(dr_json_set(r->json, "store", json_string(r->store_url), err));
     }
     /* Without a database the adapter would read "a.b" as table b of schema a. */
-    if (strchr(p->table, '.') != NULL) {
+    if (strchr(p->table, '.') != nullptr) {
         DR_TRY(dr_json_set(r->json, "database", json_string(r->database), err));
     }
     /* TRUNCATE and DROP need no key. */
@@ -381,8 +381,9 @@ static enum dr_code build_stored_job(const struct dr_jr *jr, struct dr_request *
 static enum dr_code check_mask_or_update(const struct dr_jr *jr, const struct dr_request *r,
                                          struct dr_err *err)
 {
-    static const char *const refused[] = {"mode",          "hold_days",  "hold_until",      "dest",
-                                          "dest_database", "dest_table", "drop_partitions", NULL};
+    static const char *const refused[] = {
+        "mode",          "hold_days",  "hold_until",      "dest",
+        "dest_database", "dest_table", "drop_partitions", nullptr};
     if (dr_sql_purge_is_sharded(r)) {
         return dr_fail(err, DR_INPUT,
                        "%s.store: a table that drover has sharded cannot be %s; gather it first",
@@ -394,7 +395,7 @@ static enum dr_code check_mask_or_update(const struct dr_jr *jr, const struct dr
 /* Marks the keys that drover itself writes as known. They are read from the JSON later. */
 static void accept_internal_keys(struct dr_jr *jr)
 {
-    const json_t *ignored = NULL;
+    const json_t *ignored = nullptr;
     int64_t clock_us = 0;
     (void)dr_jr_any(jr, "last_key", false, &ignored);
     (void)dr_jr_any(jr, DR_STORED_MOMENT_KEY, false, &ignored);      /* every survey replaces it */
@@ -409,7 +410,7 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
     (void)dr_jr_bool(jr, "allow_no_key", false, &p->allow_no_key);
     accept_internal_keys(jr);
     DR_TRY(jr->rc);
-    if (r->mask != NULL) {
+    if (r->mask != nullptr) {
         DR_TRY(check_mask_or_update(jr, r, err));
     }
     DR_TRY(dr_sql_purge_read_sharded(jr, r, err));
@@ -421,7 +422,7 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
     }
     DR_TRY(read_mode(jr, p, err));
     DR_TRY(check_name_for_drop(jr, p, err));
-    p->has_database = json_object_get(jr->object, "database") != NULL;
+    p->has_database = json_object_get(jr->object, "database") != nullptr;
     DR_TRY(dr_sql_purge_read_database(jr, r, err));
     dr_request_set_collection(r, &p->table);
     DR_TRY(dr_sql_purge_read_list(jr, r, err));
@@ -460,8 +461,8 @@ static enum dr_code store_survey_facts(struct dr_request *r, const struct dr_sur
                                        struct dr_err *err)
 {
     static const char *const keys[] = {"key", "last_key", DR_STORED_MOMENT_KEY};
-    const char *text = s->extra == NULL ? "{}" : s->extra;
-    DR_AUTO(json) json_t *extra = NULL;
+    const char *text = s->extra == nullptr ? "{}" : s->extra;
+    DR_AUTO(json) json_t *extra = nullptr;
     DR_TRY(dr_json_parse("survey", text, strlen(text), &extra, err));
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         json_t *value = json_object_get(extra, keys[i]);
@@ -476,11 +477,11 @@ static enum dr_code store_survey_facts(struct dr_request *r, const struct dr_sur
 static enum dr_code store_history_table(struct dr_request *r, struct dr_err *err)
 {
     const struct dr_dest_survey *move = &dr_sql_purge_of(r)->move;
-    if (move->dest.schema != NULL) {
+    if (move->dest.schema != nullptr) {
         DR_TRY(dr_json_set(r->json, "dest_database", json_string(move->dest.schema), err));
         DR_TRY(dr_json_set(r->json, "dest_table", json_string(move->dest.table), err));
     }
-    if (move->identity == NULL) {
+    if (move->identity == nullptr) {
         return DR_OK;
     }
     struct dr_stored_moment moment = dr_stored_moment_of(r->json);

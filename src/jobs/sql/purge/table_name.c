@@ -16,7 +16,7 @@ static const char *read_part(const char **text, const char *ends, struct dr_aren
 {
     const char *at = *text;
     const char quote = *at;
-    DR_AUTO(str) struct dr_str part = {0};
+    DR_AUTO(str) struct dr_str part = {};
     if (quote != '"' && quote != '`') {
         *text += strcspn(at, ends);
         return dr_arena_printf(a, "%.*s", (int)(*text - at), at);
@@ -33,7 +33,7 @@ static bool read_name(const struct dr_request *r, struct name *out)
 {
     const struct dr_sql_purge *p = r->details;
     const char *at = p->table;
-    if (at == NULL) {
+    if (at == nullptr) {
         return false;
     }
     *out = (struct name){r->database, read_part(&at, ".", r->arena)};
@@ -41,7 +41,7 @@ static bool read_name(const struct dr_request *r, struct name *out)
         at++;
         *out = (struct name){out->table, read_part(&at, "", r->arena)};
     }
-    return *at == '\0' && out->schema[0] != '\0' && strchr(out->schema, '.') == NULL &&
+    return *at == '\0' && out->schema[0] != '\0' && strchr(out->schema, '.') == nullptr &&
            out->table[0] != '\0' && strcmp(out->table, p->table) != 0 &&
            (!p->has_database || strcmp(out->schema, r->database) == 0);
 }
@@ -81,13 +81,13 @@ enum dr_code dr_sql_purge_find_table(const struct dr_request *r, struct dr_store
                                      struct dr_err *err)
 {
     const struct dr_sql_purge *p = r->details;
-    struct name name = {0};
+    struct name name = {};
     const bool is_plain = dr_sql_purge_is_sharded(r) || !read_name(r, &name);
     bool is_literal = true;
     bool is_qualified = false;
     /* The survey remembers the catalog's answers, and the epoch must be the oldest of them. */
     const bool is_remembered =
-        r->kind->runner == NULL && !dr_sql_purge_is_sharded(r) && !dr_url_is_file(r->store_url);
+        r->kind->runner == nullptr && !dr_sql_purge_is_sharded(r) && !dr_url_is_file(r->store_url);
     DR_TRY(is_plain && !is_remembered ? DR_OK : has_table(r, store, r->target, &is_literal, err));
     if (is_plain || is_literal) {
         return DR_OK;

@@ -28,7 +28,7 @@ json_t *run_child_job(const struct dr_request *r, const json_t *step)
                                                 "whole_collection", allows_all, "max_items", 0,
                                                 "tuning"));
     (void)json_object_del(job, "set_earlier");
-    if (json_object_get(step, "set_earlier") != NULL) {
+    if (json_object_get(step, "set_earlier") != nullptr) {
         (void)json_object_set(job, "set_earlier", json_object_get(step, "set_earlier"));
     }
     return job;
@@ -39,7 +39,7 @@ static void pass_on_warnings(struct run *run, const struct dr_plan *plan)
 {
     const bool follows_change = json_object_size(run->changed) > 0;
     struct dr_warnings *warnings = dr_plan_warnings(plan, run->x.arena);
-    for (const struct dr_warning *w = dr_warnings_first(warnings); w != NULL; w = w->next) {
+    for (const struct dr_warning *w = dr_warnings_first(warnings); w != nullptr; w = w->next) {
         /* Earlier statements may remove the references. */
         const bool may_be_outdated = w->code == DR_WARN_REFERENCED_ROWS && follows_change;
         if (!w->is_hint && !may_be_outdated) {
@@ -53,7 +53,7 @@ static void pass_on_warnings(struct run *run, const struct dr_plan *plan)
  * change one table, so a reason names its line. */
 static void note_rehearsal(struct run *run, const struct dr_plan *plan)
 {
-    DR_AUTO(str) struct dr_str why = {0};
+    DR_AUTO(str) struct dr_str why = {};
     const int line = (int)dr_json_get_integer(run->current, "line");
     run->request->children.is_rehearsed |= dr_plan_is_rehearsed(plan);
     if (!dr_plan_explain_untested(plan, &why)) {
@@ -97,8 +97,8 @@ static enum dr_code preview(struct run *run, const json_t *job, enum selection s
                             .assumes_consent = run->request->assumes_consent};
     const enum dr_code rc = dr_child_preview(run->context, job, &p, err);
     run->previewed = dr_causes_create(run->request->arena);
-    if (p.request != NULL) {
-        dr_causes_add_from(run->previewed, dr_causes_first(p.request->causes), NULL);
+    if (p.request != nullptr) {
+        dr_causes_add_from(run->previewed, dr_causes_first(p.request->causes), nullptr);
     }
     json_int_t rows = 0;
     if (rc == DR_OK) {
@@ -118,21 +118,21 @@ static enum dr_code preview(struct run *run, const json_t *job, enum selection s
  * current step's "set_earlier". Adds its own columns to run->set. */
 static enum dr_code note_set_columns(struct run *run, const json_t *job, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str columns = {0};
+    DR_AUTO(str) struct dr_str columns = {};
     const json_t *set = json_object_get(job, "set");
-    if (set == NULL) {
+    if (set == nullptr) {
         return DR_OK;
     }
     const char *table = dr_json_get_text(job, "table");
     json_t *earlier = json_object_get(run->set, table);
-    if (earlier != NULL) {
+    if (earlier != nullptr) {
         DR_TRY(dr_json_set(run->current, "set_earlier", json_incref(earlier), err));
     }
     dr_str_add(&columns, dr_json_get_text_or(run->set, table, "\n"));
     DR_JSON_EACH (assignment, set) {
         const char *text = json_string_value(assignment);
         DR_AUTO(free) char *line = dr_asprintf("\n%.*s\n", (int)strcspn(text, "="), text);
-        if (strstr(dr_str_text(&columns), line) == NULL) {
+        if (strstr(dr_str_text(&columns), line) == nullptr) {
             dr_str_add(&columns, line + 1);
         }
     }
@@ -143,9 +143,9 @@ static enum dr_code note_set_columns(struct run *run, const json_t *job, struct 
  * another preview. */
 static enum dr_code check_untouched(struct run *run, const json_t *job, struct dr_err *err)
 {
-    struct dr_err why = {0};
+    struct dr_err why = {};
     const char *where = run_untouched_rows(run, job);
-    if (where == NULL || json_object_get(job, "kept") != NULL) {
+    if (where == nullptr || json_object_get(job, "kept") != nullptr) {
         return DR_OK;
     }
     DR_AUTO(json) json_t *narrowed = json_copy((json_t *)job);
@@ -176,7 +176,7 @@ static bool depends_on_earlier(const struct run *run, const char *sql)
 static enum dr_code note_changed_table(struct run *run, const json_t *job, struct dr_err *err)
 {
     const char *table = dr_json_get_text(job, "table");
-    const bool is_delete = json_object_get(job, "set") == NULL;
+    const bool is_delete = json_object_get(job, "set") == nullptr;
     const bool has_deleted = is_delete || dr_json_get_flag(run->changed, table);
     return dr_json_set(run->changed, table, json_boolean(has_deleted), err);
 }
@@ -212,7 +212,7 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
     if (is_previewed) {
         rc = preview(run, job, AS_WRITTEN, err);
     }
-    if (dr_json_get_text(job, "where") == NULL) {
+    if (dr_json_get_text(job, "where") == nullptr) {
         DR_TRY(rc); /* it has failed before it became a job */
     } else {
         DR_TRY(run->x.rc);
@@ -251,17 +251,17 @@ static enum dr_code enter_place(struct run *run, struct dr_err *err)
     const json_t *settings = json_object_get(run->current, "settings");
     const char *path = dr_json_get_text(settings, "search_path");
     struct dr_sql_moment m = {.db = x->db, .named_zone = dr_json_get_text(settings, "zone")};
-    x->zone = NULL;
-    if (path != NULL && run->usual_path == NULL) {
+    x->zone = nullptr;
+    if (path != nullptr && run->usual_path == nullptr) {
         run->usual_path = dr_sql_string(x, RUN_SCHEMAS_SQL);
     }
-    if (run->usual_path != NULL) {
-        (void)dr_sql_run(x, "SET search_path = %s", path != NULL ? path : run->usual_path);
+    if (run->usual_path != nullptr) {
+        (void)dr_sql_run(x, "SET search_path = %s", path != nullptr ? path : run->usual_path);
     }
     if (x->info->zone[0] != '\0') {
         x->zone = x->info->zone;
     }
-    if (m.named_zone != NULL && x->dialect != DR_SQL_SQLITE) {
+    if (m.named_zone != nullptr && x->dialect != DR_SQL_SQLITE) {
         DR_TRY(dr_sql_moment_read_clock(&m, x->arena, err));
         x->zone = dr_purge_zone(m.clock.zone);
     }

@@ -54,12 +54,12 @@ static const char *add_unquoted(const char *at, struct dr_str *out)
             at++;
             c = unescape(*at);
             if (c == '\0') {
-                return NULL;
+                return nullptr;
             }
         }
         dr_str_addc(out, c);
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The length of :NAME, :'NAME' or :"NAME" at the colon; 1 if no name follows it. */
@@ -67,7 +67,7 @@ static size_t variable_bytes(const char *at)
 {
     if (at[1] == '\'' || at[1] == '"') {
         const char *close = strchr(at + 2, at[1]);
-        if (close != NULL) {
+        if (close != nullptr) {
             return (size_t)(close + 1 - at);
         }
     }
@@ -85,7 +85,7 @@ static size_t verbatim_bytes(const char *at)
         return 1;
     }
     const char *close = strchr(at + 1, '"');
-    return close != NULL ? (size_t)(close + 1 - at) : 1;
+    return close != nullptr ? (size_t)(close + 1 - at) : 1;
 }
 
 /* Appends the value of a variable, or `mention` itself if it has none. Refuses a variable that a
@@ -93,7 +93,7 @@ static size_t verbatim_bytes(const char *at)
 static enum dr_code add_variable(struct run_file *f, const char *mention, struct dr_str *out,
                                  struct dr_err *err)
 {
-    DR_AUTO(json) json_t *uses = NULL;
+    DR_AUTO(json) json_t *uses = nullptr;
     DR_TRY(run_find_uses(f, mention, &uses, err));
     if (run_uses_late_value(f->run, uses)) {
         return dr_fail(err, DR_INPUT, "%s is known only when the file runs; use it directly",
@@ -115,7 +115,7 @@ static enum dr_code read_value(struct run_file *f, const char *at, struct dr_str
         }
         if (*at == '\'') {
             at = add_unquoted(at, out);
-            if (at == NULL) {
+            if (at == nullptr) {
                 return dr_fail(err, DR_INPUT, "the value has an open quote or an unusual escape");
             }
         } else if (*at == ':') {
@@ -123,7 +123,7 @@ static enum dr_code read_value(struct run_file *f, const char *at, struct dr_str
             const char *mention = dr_arena_printf(f->arena, "%.*s", (int)bytes, at);
             DR_TRY(add_variable(f, mention, out, err));
             at += bytes;
-        } else if (strchr(BLANKS, *at) != NULL) {
+        } else if (strchr(BLANKS, *at) != nullptr) {
             at++;
         } else {
             const size_t bytes = verbatim_bytes(at);
@@ -139,7 +139,7 @@ static enum dr_code read_value(struct run_file *f, const char *at, struct dr_str
 /* Defines a variable. Two of psql's own also set f->stops_on_error or f->transaction.is_implied. */
 static enum dr_code set_variable(struct run_file *f, const char *arguments, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     const size_t bytes = strcspn(arguments, BLANKS);
     const char *name = dr_arena_printf(f->arena, "%.*s", (int)bytes, arguments);
     DR_TRY(read_value(f, arguments + bytes, &text, err));
@@ -170,9 +170,9 @@ static enum dr_code unset_variable(struct run_file *f, const char *arguments, st
  * searched for variables. */
 static enum dr_code echo(struct run_file *f, const char *arguments, struct dr_err *err)
 {
-    const bool has_stray_quote = arguments[0] != '\'' && strchr(arguments, '\'') != NULL;
+    const bool has_stray_quote = arguments[0] != '\'' && strchr(arguments, '\'') != nullptr;
     const char *searched = has_stray_quote ? "" : arguments;
-    json_t *step = NULL;
+    json_t *step = nullptr;
     DR_TRY(run_add_own_step(f, "echo", searched, &step, err));
     return dr_json_set(step, "sql", json_string(arguments), err);
 }
@@ -205,8 +205,8 @@ static enum dr_code connect_again(struct run_file *f, const char *arguments, str
                        "a file runs on the database of its URL; remove the line, or split the "
                        "file there");
     }
-    run_change_setting(f, "zone", NULL, false);
-    run_change_setting(f, "search_path", NULL, false);
+    run_change_setting(f, "zone", nullptr, false);
+    run_change_setting(f, "search_path", nullptr, false);
     return run_pass_over(f, "the URL names this database already");
 }
 

@@ -39,7 +39,7 @@ static bool sets_any_column(const json_t *set, const char *const *column, uint32
 /* Whether the job deletes rows that a foreign key refers to, or sets a column of one. */
 static bool meets_foreign_key(const struct dr_sql_table *t, const json_t *set)
 {
-    const bool is_delete = set == NULL;
+    const bool is_delete = set == nullptr;
     if (is_delete) {
         return t->child_count > 0;
     }
@@ -71,7 +71,7 @@ enum dr_code run_check_ignored_keys(struct run *run, struct dr_err *err)
     const json_t *job = json_object_get(run->current, "job");
     const json_t *settings = json_object_get(run->current, "settings");
     const int line = (int)dr_json_get_integer(settings, "ignores_keys");
-    if (line == 0 || job == NULL || !dr_sql_ok(&run->x)) {
+    if (line == 0 || job == nullptr || !dr_sql_ok(&run->x)) {
         return DR_OK;
     }
     /* The keys matter to a DELETE only if its preview has refused it for leaving children. */
@@ -80,13 +80,13 @@ enum dr_code run_check_ignored_keys(struct run *run, struct dr_err *err)
     if (is_delete && !leaves_children) {
         return DR_OK;
     }
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
     DR_TRY(read_table(run, job, &t, err));
     if (!meets_foreign_key(t, json_object_get(job, "set"))) {
         return DR_OK;
     }
     dr_err_clear(err);
-    run->previewed = NULL;
+    run->previewed = nullptr;
     return dr_fail(err, DR_INPUT,
                    "line %d turns off a foreign key of %s, which drover always respects; remove "
                    "that line, and delete children before their parents",
@@ -110,7 +110,7 @@ static bool may_change_index(const struct dr_sql_table *t, const struct dr_sql_i
     for (uint32_t i = 0; i < k->part_count; i++) {
         const int at = k->part[i].column;
         const bool is_computed = at < 0 || t->column[at].is_generated;
-        if (is_computed || k->predicate != NULL || sets_column(set, t->column[at].name)) {
+        if (is_computed || k->predicate != nullptr || sets_column(set, t->column[at].name)) {
             return true;
         }
     }
@@ -131,7 +131,7 @@ static bool meets_unique_index(const struct dr_sql_table *t, const json_t *set)
 /* A job with "kept" computes its rows and values by a query. */
 static bool has_subquery(const json_t *job)
 {
-    if (json_object_get(job, "kept") != NULL ||
+    if (json_object_get(job, "kept") != nullptr ||
         dr_sql_has_name(dr_json_get_string(job, "where"), "select")) {
         return true;
     }
@@ -183,23 +183,23 @@ const char *run_untouched_rows(struct run *run, const json_t *job)
     const json_t *set = json_object_get(job, "set");
     const bool has_side_effects =
         run->request->allow_triggers || dr_json_get_flag(run->request->json, "with_children");
-    if (set == NULL || has_side_effects) {
-        return NULL;
+    if (set == nullptr || has_side_effects) {
+        return nullptr;
     }
     if (has_subquery(job) || uses_late_value(run, run->current)) {
-        return NULL;
+        return nullptr;
     }
-    DR_AUTO(str) struct dr_str others = {0};
+    DR_AUTO(str) struct dr_str others = {};
     if (!exclude_earlier(run, job, &others)) {
-        return NULL;
+        return nullptr;
     }
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
-    struct dr_err ignored = {0};
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
+    struct dr_err ignored = {};
     if (read_table(run, job, &t, &ignored) != DR_OK) {
-        return NULL;
+        return nullptr;
     }
     if (meets_unique_index(t, set) || meets_foreign_key(t, set)) {
-        return NULL;
+        return nullptr;
     }
     return dr_sql_format(&run->x, "(%s)%s", dr_json_get_string(job, "where"), dr_str_text(&others));
 }

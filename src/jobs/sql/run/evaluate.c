@@ -21,7 +21,7 @@ static void add_hex(const struct dr_value *v, size_t bytes, struct dr_str *out)
 /* The value as text of at most about so many bytes, or JSON's null. */
 static json_t *text_of(const struct dr_value *v, size_t bytes_max, struct dr_arena *a)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     if (v->type == DR_V_NULL) {
         return json_null();
     }
@@ -83,7 +83,7 @@ static const char *heading_of(const struct dr_syntax *s, const struct dr_node *i
         return dr_syntax_name(s, item->alias);
     }
     const struct dr_node *column = dr_node_sole(s, item->first, DR_NODE_COLUMN);
-    if (column != NULL && column->name != DR_NO_TOKEN) {
+    if (column != nullptr && column->name != DR_NO_TOKEN) {
         return dr_syntax_name(s, column->name);
     }
     return dr_syntax_text(s, item->from, item->upto);
@@ -98,13 +98,14 @@ static void add_item(struct dr_sql_script *x, const struct dr_syntax *s, const s
         return;
     }
     const struct dr_node *star = dr_node_sole(s, item->first, DR_NODE_COLUMN);
-    const struct dr_node *only = NULL; /* the t of t.* */
-    if (star != NULL) {
+    const struct dr_node *only = nullptr; /* the t of t.* */
+    if (star != nullptr) {
         only = dr_node_table_of(s, star);
     }
     DR_NODE_CHILDREN (table, dr_node_child(item->parent->parent, DR_NODE_FROM)) {
-        const bool is_real_table = table->name != DR_NO_TOKEN && dr_node_cte_of(s, table) == NULL;
-        if (is_real_table && (only == NULL || only == table)) {
+        const bool is_real_table =
+            table->name != DR_NO_TOKEN && dr_node_cte_of(s, table) == nullptr;
+        if (is_real_table && (only == nullptr || only == table)) {
             add_columns(x, s, table, list);
         }
     }
@@ -249,7 +250,7 @@ static enum dr_code evaluate_gset(struct run_session *s, const char *sql, const 
     json_t *row = json_array_get(rows, 0);
     if (json_array_size(rows) != 1) {
         (void)dr_sql_fail(&s->x, DR_CONFLICT, "\\gset needs exactly one row, and the query has %s",
-                          row == NULL ? "none" : "several");
+                          row == nullptr ? "none" : "several");
     } else if (json_array_size(names) != json_array_size(row)) {
         (void)dr_sql_fail(&s->x, DR_INPUT, "\\gset can follow only a SELECT");
     }
@@ -278,7 +279,7 @@ static enum dr_code evaluate_gset(struct run_session *s, const char *sql, const 
 static void add_text_literal(const struct run_session *s, const struct dr_value *v,
                              const char *collation, struct dr_str *out)
 {
-    const bool is_binary = strstr(collation, "_bin") != NULL;
+    const bool is_binary = strstr(collation, "_bin") != nullptr;
     const bool has_escapes = !dr_sql_has_mode(&s->reading, "NO_BACKSLASH_ESCAPES");
     const char *text = dr_sql_text(s->x.arena, v);
     const bool has_nul = strlen(text) < v->len;
@@ -302,7 +303,7 @@ static const char *number_literal(struct dr_sql_script *x, const struct dr_value
                                   const char *digits)
 {
     const char *literal = digits;
-    if (v->type == DR_V_REAL && strchr(digits, 'e') == NULL) {
+    if (v->type == DR_V_REAL && strchr(digits, 'e') == nullptr) {
         literal = dr_sql_format(x, "%se0", literal); /* or it would be read as a decimal */
     }
     if (*digits == '-') {
@@ -322,14 +323,14 @@ static json_t *read_literal(struct run_session *s, const char *name)
 {
     enum { VALUE, DIGITS, COLLATION };
     struct dr_sql_script *x = &s->x;
-    DR_AUTO(str) struct dr_str literal = {0};
+    DR_AUTO(str) struct dr_str literal = {};
     const char *at = dr_sql_format(x, "@%s", dr_sql_literal(x, name));
     const struct dr_sql_rows rows =
         dr_sql_query(x, "SELECT %s, CONCAT(%s), COLLATION(%s)", at, at, at);
-    const struct dr_value *v = rows.count == 1 ? &rows.at[0][VALUE].value : NULL;
+    const struct dr_value *v = rows.count == 1 ? &rows.at[0][VALUE].value : nullptr;
     const char *digits = dr_sql_cell(&rows, 0, DIGITS);
     const char *collation = dr_sql_cell(&rows, 0, COLLATION);
-    if (v == NULL || v->type == DR_V_NULL) {
+    if (v == nullptr || v->type == DR_V_NULL) {
         dr_str_add(&literal, "NULL");
     } else if (dr_value_has_bytes(v) && v->len > VALUE_BYTES_MAX) {
         (void)dr_sql_fail(x, DR_REFUSED, "the value of @%s is too long", name);
@@ -357,7 +358,7 @@ static enum dr_code evaluate_mysql(struct run_session *s, const char *sql, json_
     const struct dr_sql_run_mentions list = dr_sql_run_find_variables(x->dialect, sql, x->arena);
     const bool has_rows = !dr_starts_with(sql, "SET ") && !dr_sql_has_name(sql, "into");
     run_session_begin(s, 0);
-    (void)dr_sql_each(x, has_rows ? skip_row : NULL, NULL, "%s", sql);
+    (void)dr_sql_each(x, has_rows ? skip_row : nullptr, nullptr, "%s", sql);
     for (size_t i = 0; i < list.count; i++) {
         if (list.at[i].is_assigned) {
             (void)json_object_set_new(out, list.at[i].name, read_literal(s, list.at[i].name));

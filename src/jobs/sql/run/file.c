@@ -18,7 +18,7 @@ enum { NAMED_LINES_MAX = 12, STEPS_MAX = 3 * DR_SQL_RUN_STATEMENTS_MAX };
 
 static void note_passed_over(struct run_file *f, int line, const char *reason)
 {
-    if (json_object_get(f->passed_over, reason) == NULL) {
+    if (json_object_get(f->passed_over, reason) == nullptr) {
         (void)json_object_set_new(f->passed_over, reason, json_array());
     }
     json_t *lines = json_object_get(f->passed_over, reason);
@@ -37,7 +37,7 @@ enum dr_code run_pass_over(struct run_file *f, const char *reason)
 enum dr_code run_add_own_step(struct run_file *f, const char *type, const char *sql, json_t **out,
                               struct dr_err *err)
 {
-    DR_AUTO(json) json_t *uses = NULL;
+    DR_AUTO(json) json_t *uses = nullptr;
     DR_TRY(run_find_uses(f, sql, &uses, err));
     *out = json_pack("{s:s, s:i, s:s, s:O, s:o}", RUN_STEP_KEY, type, "line", f->entry->line, "sql",
                      sql, "uses", uses, "settings", json_copy(f->settings));
@@ -46,7 +46,7 @@ enum dr_code run_add_own_step(struct run_file *f, const char *type, const char *
 
 enum dr_code run_file_session(struct run_file *f, struct dr_err *err)
 {
-    if (f->session.x.db != NULL) {
+    if (f->session.x.db != nullptr) {
         return DR_OK;
     }
     DR_TRY(run_fix_clock(f->run, err));
@@ -56,7 +56,7 @@ enum dr_code run_file_session(struct run_file *f, struct dr_err *err)
 
 static void set_or_remove(json_t *settings, const char *key, json_t *value)
 {
-    if (value != NULL) {
+    if (value != nullptr) {
         (void)json_object_set(settings, key, value);
     } else {
         (void)json_object_del(settings, key);
@@ -99,7 +99,7 @@ static enum dr_code follow_variables(struct run_file *f, const json_t *uses, str
         const char *name = list.at[i].name;
         if (list.at[i].is_assigned) {
             (void)json_object_set_new(f->variables, name, json_null());
-        } else if (json_object_get(uses, name) == NULL && !is_assigned(&list, name)) {
+        } else if (json_object_get(uses, name) == nullptr && !is_assigned(&list, name)) {
             return dr_fail(err, DR_INPUT, "@%s has no value; SET it in an earlier line", name);
         }
     }
@@ -110,16 +110,16 @@ static enum dr_code follow_variables(struct run_file *f, const json_t *uses, str
  * reaches functions, triggers and the rollback. */
 static json_t *keys_of(const struct run_file *f, json_t *uses)
 {
-    DR_AUTO(str) struct dr_str option = {0};
-    DR_AUTO(free) char *url = NULL;
+    DR_AUTO(str) struct dr_str option = {};
+    DR_AUTO(free) char *url = nullptr;
     const char *path = dr_json_get_text(f->settings, "search_path");
-    if (path != NULL) {
+    if (path != nullptr) {
         dr_sqldb_url_add(&option, "drover.searchPath", path);
         url = dr_sqldb_url_join(dr_json_get_string(f->run->request->json, "store"), &option);
     }
     return json_pack("{s:s*, s:O*, s:O*}", "store", url, "where_timezone",
                      json_object_get(f->settings, "zone"), "uses",
-                     json_object_size(uses) > 0 ? uses : NULL);
+                     json_object_size(uses) > 0 ? uses : nullptr);
 }
 
 /* Refuses a change whose trigger uses a variable of the file. Batches have sessions of their own,
@@ -145,7 +145,7 @@ static enum dr_code check_triggers(struct run_file *f, struct dr_err *err)
         const struct dr_sql_run_mentions list =
             dr_sql_run_find_variables(f->dialect, code, f->arena);
         for (size_t k = 0; k < list.count; k++) {
-            if (json_object_get(f->variables, list.at[k].name) != NULL) {
+            if (json_object_get(f->variables, list.at[k].name) != nullptr) {
                 return dr_fail(err, DR_INPUT,
                                "a trigger of %s uses @%s, which drover cannot set for it", table,
                                list.at[k].name);
@@ -160,15 +160,16 @@ static enum dr_code check_triggers(struct run_file *f, struct dr_err *err)
 static enum dr_code check_functions(const struct run_file *f, struct dr_err *err)
 {
     static const char concatenations[] = "group_concat json_arrayagg json_objectagg";
-    const bool has_own_length = json_object_get(f->settings, "group_concat_max_len") != NULL;
-    if (has_own_length && dr_sql_scan_find(f->dialect, f->entry->text, concatenations) != NULL) {
+    const bool has_own_length = json_object_get(f->settings, "group_concat_max_len") != nullptr;
+    if (has_own_length && dr_sql_scan_find(f->dialect, f->entry->text, concatenations) != nullptr) {
         return run_refuse_setting("group_concat_max_len", err);
     }
     if (f->dialect == DR_SQL_POSTGRES) {
         return DR_OK;
     }
     DR_NODE_ALL (n, f->syntax.root) {
-        const bool is_bare_call = n->kind == DR_NODE_CALL && n->from == n->name && n->first == NULL;
+        const bool is_bare_call =
+            n->kind == DR_NODE_CALL && n->from == n->name && n->first == nullptr;
         if (is_bare_call &&
             dr_syntax_is(&f->syntax, n->name, RUN_ROW_COUNTS " found_rows total_changes")) {
             return dr_fail(err, DR_INPUT, "%s() has no value in a batch; write the number",
@@ -184,16 +185,16 @@ static enum dr_code read_change(struct run_file *f, struct dr_err *err)
     f->changes++;
     f->is_after_update = f->syntax.root->kind == DR_NODE_UPDATE;
     DR_TRY(run_note_change(f, err));
-    if (f->entry->end != NULL && dr_starts_with(f->entry->end, "\\gset")) {
+    if (f->entry->end != nullptr && dr_starts_with(f->entry->end, "\\gset")) {
         return dr_fail(err, DR_INPUT, "\\gset can follow only a SELECT");
     }
     DR_TRY(check_functions(f, err));
     DR_TRY(check_triggers(f, err));
 
-    DR_AUTO(json) json_t *uses = NULL;
+    DR_AUTO(json) json_t *uses = nullptr;
     DR_TRY(run_find_uses(f, f->entry->text, &uses, err));
     DR_TRY(follow_variables(f, uses, err));
-    const char *sql = NULL;
+    const char *sql = nullptr;
     DR_TRY(run_qualify(f, &sql, err));
     json_t *step = json_pack("{s:i, s:s, s:o, s:o}", "line", f->entry->line, "sql", sql, "keys",
                              keys_of(f, uses), "settings", json_copy(f->settings));
@@ -222,7 +223,8 @@ static enum dr_code refuse_statement(struct run_file *f, struct dr_err *err)
 static enum dr_code read_with(struct run_file *f, struct dr_err *err)
 {
     const struct dr_node *root = f->syntax.root;
-    if (dr_node_find(root, DR_NODE_DELETE) != NULL || dr_node_find(root, DR_NODE_UPDATE) != NULL) {
+    if (dr_node_find(root, DR_NODE_DELETE) != nullptr ||
+        dr_node_find(root, DR_NODE_UPDATE) != nullptr) {
         return read_change(f, err);
     }
     bool may_write = root->kind == DR_NODE_UNKNOWN;
@@ -283,7 +285,7 @@ static const struct {
 /* The statement as the server gets it: with the values of psql's variables. */
 static enum dr_code fill_in(struct run_file *f, const char **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *uses = NULL;
+    DR_AUTO(json) json_t *uses = nullptr;
     *out = f->entry->text;
     if (f->dialect != DR_SQL_POSTGRES) {
         return DR_OK;
@@ -302,10 +304,10 @@ static enum dr_code check_end(const struct run_file *f, const char *sql, struct 
 {
     const char *end = f->entry->end;
     const struct dr_sql_token semicolon = {dr_sql_scan_find(f->dialect, sql, ";"), 1};
-    if (semicolon.at != NULL && dr_sql_scan_after(f->dialect, semicolon).len > 0) {
+    if (semicolon.at != nullptr && dr_sql_scan_after(f->dialect, semicolon).len > 0) {
         return dr_fail(err, DR_INPUT, "it holds several statements; write them one by one");
     }
-    if (end != NULL && !dr_is_listed(end, "\\g \\gx \\G") && !dr_starts_with(end, "\\gset")) {
+    if (end != nullptr && !dr_is_listed(end, "\\g \\gx \\G") && !dr_starts_with(end, "\\gset")) {
         return dr_fail(err, DR_INPUT, "%.40s cannot be run; end the statement with a semicolon",
                        end);
     }
@@ -326,7 +328,7 @@ static enum dr_code check_look_alikes(const struct dr_syntax *s, struct dr_err *
             continue;
         }
         for (size_t i = 0; i < sizeof look_alikes / sizeof look_alikes[0]; i++) {
-            if (memmem(t->at, t->len, look_alikes[i][0], strlen(look_alikes[i][0])) != NULL) {
+            if (memmem(t->at, t->len, look_alikes[i][0], strlen(look_alikes[i][0])) != nullptr) {
                 return dr_fail(err, DR_INPUT, "it has %s outside a text; type a plain one instead",
                                look_alikes[i][1]);
             }
@@ -338,8 +340,8 @@ static enum dr_code check_look_alikes(const struct dr_syntax *s, struct dr_err *
 /* Sets f->syntax, and hands the entry to the reader for its first word. */
 static enum dr_code read_statement(struct run_file *f, struct dr_err *err)
 {
-    const char *sql = NULL;
-    struct dr_err why = {0};
+    const char *sql = nullptr;
+    struct dr_err why = {};
     DR_TRY(fill_in(f, &sql, err));
     /* The tokens are there even if this fails, and may give a better message. */
     const enum dr_code parsed =
@@ -382,13 +384,13 @@ static enum dr_code defer_refusal(struct run *run, int line, enum dr_code rc, st
         dr_wrap(err, "%s", place);
     }
     if (!is_about_line(err)) {
-        if (dr_causes_first(causes) == NULL) {
+        if (dr_causes_first(causes) == nullptr) {
             return rc;
         }
         return dr_causes_raise(causes, err);
     }
-    dr_causes_add(causes, err, NULL);
-    if (previewed != NULL) { /* the first of them is the one in `err` */
+    dr_causes_add(causes, err, nullptr);
+    if (previewed != nullptr) { /* the first of them is the one in `err` */
         dr_causes_add_from(causes, previewed->next, place);
     }
     dr_err_clear(err);
@@ -429,7 +431,7 @@ static void drop_echoes_if_plain(struct run_file *f)
 static void warn_of_passed_over(const struct run_file *f)
 {
     DR_JSON_MEMBERS (reason, lines, f->passed_over) {
-        DR_AUTO(str) struct dr_str text = {0};
+        DR_AUTO(str) struct dr_str text = {};
         const size_t count = json_array_size(lines);
         for (size_t i = 0; i < count && i < NAMED_LINES_MAX; i++) {
             dr_str_addf(&text, "%s%d", i > 0 ? ", " : "",
@@ -470,7 +472,7 @@ static enum dr_code read_entries(struct run_file *f, struct dr_err *err)
     int line = 0;
     const enum dr_code rc = run_check_committed(f, &line, err);
     DR_TRY(defer_refusal(run, line, rc, err));
-    const bool is_empty = f->changes == 0 && dr_causes_first(run->request->causes) == NULL;
+    const bool is_empty = f->changes == 0 && dr_causes_first(run->request->causes) == nullptr;
     const bool is_too_long =
         f->changes > DR_SQL_RUN_STATEMENTS_MAX || json_array_size(run->steps) > STEPS_MAX;
     if (is_empty || is_too_long) {
@@ -533,8 +535,8 @@ static enum dr_code plan_changes(struct run *run, struct dr_err *err)
 {
     DR_JSON_EACH (step, run->steps) {
         run->current = step;
-        run->previewed = NULL;
-        if (json_object_get(step, RUN_STEP_KEY) != NULL || run_is_ahead(step)) {
+        run->previewed = nullptr;
+        if (json_object_get(step, RUN_STEP_KEY) != nullptr || run_is_ahead(step)) {
             continue;
         }
         const int line = (int)dr_json_get_integer(step, "line");

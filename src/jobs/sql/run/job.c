@@ -69,7 +69,7 @@ static const char *quote(struct run *run, const char *name)
 /* The names, quoted and with commas between them. */
 static const char *quote_list(struct run *run, const char *const *names, uint32_t count)
 {
-    DR_AUTO(str) struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {};
     for (uint32_t i = 0; i < count; i++) {
         dr_str_addf(&list, "%s%s", i > 0 ? "," : "", quote(run, names[i]));
     }
@@ -91,7 +91,7 @@ static enum dr_code read_table(struct run *run, const struct dr_sql_run_part *pa
                                dr_sql_literal(x, part->from));
     }
     DR_TRY(x->rc);
-    if (schema == NULL) {
+    if (schema == nullptr) {
         schema = run->request->database;
     }
     DR_TRY(dr_sql_table_read(x->db, schema, part->table, DR_SQL_FOR_GUARDS, out, err));
@@ -121,8 +121,9 @@ static const char *find_deleted(struct making *m, const struct dr_sql_foreign_ke
             deleted = dr_sql_format(x, "%s OR %s", deleted, m->job.selects);
             continue;
         }
-        DR_AUTO(sql_run_job) struct dr_sql_run_job other = {0};
-        const enum dr_code rc = dr_sql_run_rewrite(&m->statement, i, NULL, variables, &other, NULL);
+        DR_AUTO(sql_run_job) struct dr_sql_run_job other = {};
+        const enum dr_code rc =
+            dr_sql_run_rewrite(&m->statement, i, nullptr, variables, &other, nullptr);
         if (rc == DR_OK) {
             deleted = dr_sql_format(x, "%s OR %s", deleted, other.selects);
         }
@@ -189,7 +190,7 @@ static void name_children(json_t *children, struct dr_str *out)
 
 static enum dr_code refuse_children(const struct run *run, json_t *children, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str tables = {0};
+    DR_AUTO(str) struct dr_str tables = {};
     name_children(children, &tables);
     if (run->request->is_rehearsed) { /* the file has begun, and takes no further option */
         return dr_fail(err, DR_REFUSED,
@@ -210,13 +211,13 @@ static bool leaves_child(struct making *m, const struct dr_sql_foreign_key *k,
                          const json_t *variables)
 {
     struct run *run = m->run;
-    const char *child = k->root_table != NULL ? k->root_table : k->child_table;
+    const char *child = k->root_table != nullptr ? k->root_table : k->child_table;
     bool has_child_part = false;
     const char *deleted = find_deleted(m, k, variables, &has_child_part);
     const char *parent_columns = quote_list(run, k->parent_column, k->columns.count);
     const char *child_columns = quote_list(run, k->child_column, k->columns.count);
 
-    const bool has_variables = json_object_get(m->job.kept, "variables") != NULL;
+    const bool has_variables = json_object_get(m->job.kept, "variables") != nullptr;
     const bool can_ask = k->columns.count > 0 && k->is_readable && !has_variables;
     if (!can_ask || k->is_implied || may_lose_references(m, k, child, has_child_part)) {
         return false;
@@ -227,10 +228,10 @@ static bool leaves_child(struct making *m, const struct dr_sql_foreign_key *k,
                               "(SELECT %s FROM %s.%s WHERE (%s) IS NOT TRUE)",
                               m->part->from, m->job.selects, parent_columns, child_columns,
                               quote(run, k->child_schema), quote(run, child_table), deleted);
-    if (parents == NULL) {
+    if (parents == nullptr) {
         warn_of_later_children(m, k);
     }
-    return parents != NULL;
+    return parents != nullptr;
 }
 
 /* A purge leaves a row that has children, whereas a DELETE cascades or fails. So this refuses the
@@ -245,7 +246,7 @@ static enum dr_code check_children(struct making *m, const json_t *variables, st
         if (strcmp(k->child_schema, t->schema) != 0) {
             table = dr_sql_format(&m->run->x, "%s.%s", k->child_schema, table);
         }
-        if (json_object_get(children, table) == NULL && leaves_child(m, k, variables)) {
+        if (json_object_get(children, table) == nullptr && leaves_child(m, k, variables)) {
             DR_TRY(dr_json_set(children, table, json_integer(k->on_delete), err));
         }
         DR_TRY(m->run->x.rc);
@@ -261,7 +262,7 @@ static const char *list_key(const struct making *m)
     if (t->key.count == 0) {
         return dr_sql_format(&run->x, "%s.rowid", m->part->qualifier);
     }
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     for (uint32_t i = 0; i < t->key.count; i++) {
         const char *column = quote(run, t->column[t->key.at[i]].name);
         dr_str_addf(&key, "%s%s.%s", i > 0 ? "," : "", m->part->qualifier, column);
@@ -284,7 +285,7 @@ static enum dr_code check_partners(const struct making *m, struct dr_err *err)
                 "SELECT sum(1) FROM (SELECT 1 FROM %s GROUP BY %s HAVING count(DISTINCT "
                 "CAST((%s) AS %s)) > 1 OR count(%s) NOT IN (0, count(*))) d",
                 m->job.join, key, value, type, value);
-        if (ambiguous_rows != NULL) {
+        if (ambiguous_rows != nullptr) {
             return dr_fail(err, DR_REFUSED,
                            "a row of %s has several partners with different values of %s, and the "
                            "server would pick any; narrow the join, or use min() or max()",
@@ -324,7 +325,7 @@ static enum dr_code check_speed(const struct making *m, struct dr_err *err)
     const int rows_max = (int)(LOOKUPS_MS_MAX / ms) * TRIED_ROWS;
     const char *further_row = ASK(run, "SELECT 1 FROM %s WHERE %s LIMIT 1 OFFSET %d", m->part->from,
                                   m->job.own, rows_max);
-    if (further_row == NULL) {
+    if (further_row == nullptr) {
         return run->x.rc;
     }
     return DR_REFUSE_WITHOUT(DR_CONSENT_REPEATED_SCAN, err,
@@ -338,8 +339,8 @@ static enum dr_code check_speed(const struct making *m, struct dr_err *err)
 static bool mysql_buffers_changes(struct making *m)
 {
     const char *tree = ASK(m->run, "EXPLAIN FORMAT=TREE %s", m->statement.explained);
-    return tree != NULL && strstr(tree, " (buffered)") != NULL &&
-           strstr(tree, " (immediate)") == NULL;
+    return tree != nullptr && strstr(tree, " (buffered)") != nullptr &&
+           strstr(tree, " (immediate)") == nullptr;
 }
 
 /* Only the first table of a join, not counting constant ones, is changed row by row. */
@@ -347,7 +348,7 @@ static bool mariadb_buffers_changes(struct making *m)
 {
     enum { ID, TABLE = 2, TYPE };
     const struct dr_sql_run_statement *s = &m->statement;
-    if (dr_node_child(m->part->change, DR_NODE_TABLES)->first->next != NULL) {
+    if (dr_node_child(m->part->change, DR_NODE_TABLES)->first->next != nullptr) {
         return false; /* in its own joins the order stays undefined */
     }
     add_statement(m->run, dr_sql_format(&m->run->x, "EXPLAIN %s", s->explained));
@@ -396,8 +397,8 @@ static enum dr_code judge_values(const struct making *m, const char **why_out, s
         .db = m->run->x.db, .table = t, .dialect = t->dialect, .arena = a, .columns = columns};
     const struct dr_node *assignments = dr_node_child(m->part->change, DR_NODE_SET);
     const bool reads_rows =
-        json_array_size(m->job.values) > 0 || dr_node_find(assignments, DR_NODE_QUERY) != NULL;
-    if (m->job.kept != NULL || !reads_rows) {
+        json_array_size(m->job.values) > 0 || dr_node_find(assignments, DR_NODE_QUERY) != nullptr;
+    if (m->job.kept != nullptr || !reads_rows) {
         return DR_OK;
     }
     DR_TRY(dr_sql_set_read(&set, m->job.set, err));
@@ -409,12 +410,12 @@ static enum dr_code judge_values(const struct making *m, const char **why_out, s
  * each other's values, the job is made again, with those computed once. */
 static enum dr_code rewrite(struct making *m, const json_t *variables, struct dr_err *err)
 {
-    const char *why = NULL;
+    const char *why = nullptr;
     m->statement.assigns_at_once = assigns_at_once(m);
-    DR_TRY(dr_sql_run_rewrite(&m->statement, m->number, NULL, variables, &m->job, err));
+    DR_TRY(dr_sql_run_rewrite(&m->statement, m->number, nullptr, variables, &m->job, err));
     DR_TRY(m->run->x.rc);
     DR_TRY(judge_values(m, &why, err));
-    if (why != NULL) {
+    if (why != nullptr) {
         DR_TRY(dr_sql_run_rewrite(&m->statement, m->number, why, variables, &m->job, err));
     }
     return m->run->x.rc;
@@ -425,14 +426,14 @@ static void add_remarks(const struct making *m)
 {
     struct dr_warnings *warnings = m->run->request->warnings;
     const char *limit = dr_sql_run_find_limit(&m->statement);
-    if (limit != NULL) {
+    if (limit != nullptr) {
         dr_warn(warnings, DR_WARN_ITEMS_STAY,
                 "%s applies once; if it was meant for a loop, leave it out, because drover makes "
                 "its own batches",
                 limit);
     }
     const struct dr_node *root = m->statement.syntax.root;
-    if (root->kind == DR_NODE_QUERY || dr_node_child(root, DR_NODE_RETURNING) != NULL) {
+    if (root->kind == DR_NODE_QUERY || dr_node_child(root, DR_NODE_RETURNING) != nullptr) {
         dr_warn(warnings, DR_WARN_REMARK,
                 "no rows are returned; drover archive show lists the changed ones afterwards");
     }
@@ -468,7 +469,7 @@ static enum dr_code write_job(const struct making *m, json_t *job, bool is_famil
     }
     json_t *made =
         json_pack("{s:s, s:s, s:s, s:O*, s:s, s:O*}", "kind", kind, "database", t->schema, "table",
-                  t->listed_name, "set", is_update ? m->job.set : NULL, "where", m->job.where,
+                  t->listed_name, "set", is_update ? m->job.set : nullptr, "where", m->job.where,
                   "kept", m->job.kept);
     DR_TRY(dr_json_set(m->run->current, "job", made, err));
     (void)json_object_update(job, made);
@@ -485,7 +486,7 @@ static enum dr_code write_job(const struct making *m, json_t *job, bool is_famil
  * changed what a query would give now. */
 static bool has_chosen_rows(const struct run *run)
 {
-    if (run->context == NULL || run->context->early_slices == NULL) {
+    if (run->context == nullptr || run->context->early_slices == nullptr) {
         return false;
     }
     return run->context->early_slices->is_made;
@@ -503,7 +504,7 @@ static enum dr_code check_job(struct making *m, bool leaves_children, const json
             "the statement has no WHERE; set ‹whole_collection›: true if that is intended");
     }
     const bool looks_up = json_array_size(m->job.values) > 0 || !run->x.is_pg;
-    if (m->job.partners != NULL && looks_up && !run->request->allow_scan) {
+    if (m->job.partners != nullptr && looks_up && !run->request->allow_scan) {
         DR_TRY(check_speed(m, err));
     }
     if (leaves_children && !has_chosen_rows(run)) {

@@ -17,7 +17,7 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
                            struct dr_err *err)
 {
     struct run *run = r->details;
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     DR_AUTO(json) json_t *changed = json_object();
     DR_AUTO(json) json_t *set = json_object();
     DR_TRY(dr_request_connect(r, &db, err));
@@ -46,7 +46,7 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
     const enum dr_code rc = run_read_file(run, err);
     dr_sql_script_fini(&run->x);
     dr_sqldb_close(db);
-    if (rc == DR_OK && run->plain_job != NULL) {
+    if (rc == DR_OK && run->plain_job != nullptr) {
         json_decref(r->json);
         r->json = json_incref(run->plain_job);
     }
@@ -76,7 +76,7 @@ static bool has_exact_total(const json_t *steps)
         if (!has_exact_count(step)) {
             return false;
         }
-        changes += job != NULL;
+        changes += job != nullptr;
         has_children |= dr_json_has_text(job, "kind", DR_SQL_FAMILY_NAME);
     }
     return !has_children || changes == 1;
@@ -106,7 +106,7 @@ static void describe_job(const json_t *job, struct dr_str *text)
         separator = ",";
     }
     const char *query = dr_json_get_text(json_object_get(job, "kept"), "query");
-    if (query != NULL) {
+    if (query != nullptr) {
         dr_str_addf(text, " computed once by %s", query);
     } else {
         dr_str_addf(text, " where %s", dr_json_get_string(job, "where"));
@@ -117,9 +117,9 @@ static void describe_job(const json_t *job, struct dr_str *text)
 static void describe_change(struct dr_plan *p, const json_t *step, const char *title,
                             const char *table)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     const json_t *job = json_object_get(step, "job");
-    const bool is_update = json_object_get(job, "set") != NULL;
+    const bool is_update = json_object_get(job, "set") != nullptr;
     dr_str_addf(&text, "%s %s", is_update ? "update" : "delete from", table);
     if (dr_json_has_text(job, "kind", DR_SQL_FAMILY_NAME)) {
         dr_str_add(&text, " with children");
@@ -171,12 +171,12 @@ static void add_own_step(struct dr_plan *p, json_t *step, const char *title, uin
                                      .node = "main",
                                      .query = dr_plan_json_text(p, json_incref(step)),
                                      .rollback_query =
-                                         p->request->irreversible ? NULL : DR_PLAN_UNDO_NOTHING,
+                                         p->request->irreversible ? nullptr : DR_PLAN_UNDO_NOTHING,
                                      .stage = stage,
                                      .is_estimate_known = true,
                                      .title = title};
     (void)dr_plan_add_step(p, &own);
-    if (json_object_get(step, "about") != NULL) {
+    if (json_object_get(step, "about") != nullptr) {
         dr_plan_add_scope(p, title, "%s", dr_json_get_string(step, "about"));
     }
 }
@@ -190,7 +190,7 @@ static bool continues_change(const json_t *steps, size_t i)
     }
     const json_t *step = json_array_get(steps, i);
     const json_t *before = json_array_get(steps, i - 1);
-    const bool follows_change = json_object_get(before, RUN_STEP_KEY) == NULL;
+    const bool follows_change = json_object_get(before, RUN_STEP_KEY) == nullptr;
     return follows_change &&
            json_equal(json_object_get(before, "line"), json_object_get(step, "line"));
 }
@@ -220,7 +220,7 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
     for (uint32_t i = 0; i < json_array_size(run->steps); i++) {
         json_t *step = json_array_get(run->steps, i);
         const char *title = dr_plan_text(p, "line %d", (int)dr_json_get_integer(step, "line"));
-        if (json_object_get(step, RUN_STEP_KEY) != NULL) {
+        if (json_object_get(step, RUN_STEP_KEY) != nullptr) {
             dr_json_increase(step, "counted_steps", i - changed_from);
             add_own_step(p, step, title, i);
         } else if (run_is_ahead(step)) {
@@ -243,20 +243,20 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
  * copied. */
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    (void)dr_jr_string(jr, "store", true, &(const char *){NULL});
-    (void)dr_jr_string(jr, "sql", true, &(const char *){NULL});
+    (void)dr_jr_string(jr, "store", true, &(const char *){nullptr});
+    (void)dr_jr_string(jr, "sql", true, &(const char *){nullptr});
     (void)dr_jr_any(jr, DR_STORED_MOMENT_KEY, false,
-                    &(const json_t *){NULL}); /* every plan replaces it */
+                    &(const json_t *){nullptr}); /* every plan replaces it */
     /* A file gives these to its children. */
-    (void)dr_jr_string(jr, "set_earlier", false, &(const char *){NULL});
-    (void)dr_jr_i64(jr, "clock_us", false, 1, INT64_MAX, &(int64_t){0});
-    (void)dr_jr_string(jr, "where_timezone", false, &(const char *){NULL});
-    (void)dr_jr_object(jr, RUN_PART_KEY, false, &(const json_t *){NULL});
-    (void)dr_jr_object(jr, RUN_AHEAD_KEY, false, &(const json_t *){NULL});
-    (void)dr_jr_object(jr, "variables", false, &(const json_t *){NULL});
+    (void)dr_jr_string(jr, "set_earlier", false, &(const char *){nullptr});
+    (void)dr_jr_i64(jr, "clock_us", false, 1, INT64_MAX, &(int64_t){});
+    (void)dr_jr_string(jr, "where_timezone", false, &(const char *){nullptr});
+    (void)dr_jr_object(jr, RUN_PART_KEY, false, &(const json_t *){nullptr});
+    (void)dr_jr_object(jr, RUN_AHEAD_KEY, false, &(const json_t *){nullptr});
+    (void)dr_jr_object(jr, "variables", false, &(const json_t *){nullptr});
     (void)dr_jr_bool(jr, "with_children", false, &(bool){false});
     (void)dr_jr_bool(jr, "allow_no_key", false, &(bool){false});
-    (void)dr_jr_any(jr, "replicas", false, &(const json_t *){NULL});
+    (void)dr_jr_any(jr, "replicas", false, &(const json_t *){nullptr});
     dr_request_read_sql_consent(jr, r);
     struct dr_jr copy = *jr; /* "database" stays an unknown key: statements name their own */
     return dr_sql_purge_read_database(&copy, r, err);
@@ -283,13 +283,13 @@ static void release(void *details)
 static const struct dr_option options[] = {
     DR_OPTION_STORE,
     {"file", "FILE", "read the statements from this file; also -f", .type = DR_OPT_TEXT},
-    {"with-children", NULL, "also delete all rows that depend on the selected ones", DR_OPT_FLAG,
+    {"with-children", nullptr, "also delete all rows that depend on the selected ones", DR_OPT_FLAG,
      .key = "with_children", .traits = DR_KEY_PLAIN},
     DR_OPTION_SQL_REPLICA,
     DR_OPTIONS_SQL_GUARDS,
     DR_OPTIONS_SQL_CONSENT,
     DR_OPTIONS_ERASE,
-    {0},
+    {},
 };
 
 static const struct dr_form form = {
@@ -315,7 +315,7 @@ const struct dr_kind dr_sql_run_kind = {
     .schema = schema_yaml,
     .form = &form,
     .runner = &run_runner,
-    .keys = (const struct dr_option[]){{.key = "sql", .traits = DR_KEY_PLAIN}, {0}},
+    .keys = (const struct dr_option[]){{.key = "sql", .traits = DR_KEY_PLAIN}, {}},
     .has_own_database = true,
     .details_bytes = sizeof(struct run),
     .parse = parse,

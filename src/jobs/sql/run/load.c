@@ -32,7 +32,7 @@ static enum dr_code check_utf8(const char *name, const char *text, struct dr_err
 /* A file whose lines all end in a bare CR gets newlines, or its first comment would swallow it. */
 static void replace_bare_returns(char *text)
 {
-    if (strchr(text, '\n') != NULL) {
+    if (strchr(text, '\n') != nullptr) {
         return;
     }
     for (char *at = text; *at != '\0'; at++) {
@@ -47,7 +47,7 @@ static void replace_bare_returns(char *text)
  * part of a quoted text. The caller frees *out, also after a failure. */
 static enum dr_code read_file(const char *path, char **out, struct dr_err *err)
 {
-    DR_AUTO(free) char *data = NULL;
+    DR_AUTO(free) char *data = nullptr;
     size_t bytes = 0;
     const char *name = dr_text_source(path);
     enum dr_code rc = DR_OK;
@@ -77,15 +77,15 @@ enum dr_code run_load(struct dr_draft *d, struct dr_err *err)
     if (json_is_array(words)) {
         word = json_string_value(json_array_get(words, 0));
     }
-    const size_t sources = json_array_size(words) + (path != NULL);
-    const bool has_no_source = word == NULL && path == NULL && isatty(STDIN_FILENO);
+    const size_t sources = json_array_size(words) + (path != nullptr);
+    const bool has_no_source = word == nullptr && path == nullptr && isatty(STDIN_FILENO);
     if (sources > 1 || has_no_source) {
         return dr_fail(err, DR_USAGE,
                        "give the SQL as one argument in quotes, with --file, or on standard input");
     }
-    DR_AUTO(free) char *text = NULL;
-    if (word == NULL || (json_is_array(words) && strcmp(word, "-") == 0)) {
-        DR_TRY(read_file(path != NULL ? path : "-", &text, err));
+    DR_AUTO(free) char *text = nullptr;
+    if (word == nullptr || (json_is_array(words) && strcmp(word, "-") == 0)) {
+        DR_TRY(read_file(path != nullptr ? path : "-", &text, err));
         word = text;
     }
     return dr_json_set(d->job, "sql", json_string(word), err);

@@ -78,7 +78,7 @@ static void add_terms(const struct rewriting *r, struct terms *to, const struct 
     const struct dr_nodes terms = rewrite_terms_of(r, clause);
     for (size_t i = 0; i < terms.count; i++) {
         const struct dr_node *term = terms.at[i];
-        struct dr_str *list = NULL;
+        struct dr_str *list = nullptr;
         if (rewrite_is_own(r, term)) {
             list = &to->own;
         } else if (changes_during_update(r, term)) {
@@ -130,7 +130,7 @@ static void qualify(const struct rewriting *r, const struct dr_node *name, const
         if (!rewrite_is_bare_name(r, n, column)) {
             continue;
         }
-        const bool is_in_subquery = dr_node_above(n, DR_NODE_SELECT) != NULL;
+        const bool is_in_subquery = dr_node_above(n, DR_NODE_SELECT) != nullptr;
         if (n->from > name->from && !is_in_subquery) {
             r->renamed[n->name] = FORMAT(r, "%s.%s", left, r->statement->text[n->name]);
         }
@@ -139,8 +139,9 @@ static void qualify(const struct rewriting *r, const struct dr_node *name, const
 
 static bool groups_rows(const struct dr_node *top)
 {
-    return dr_node_find(top, DR_NODE_GROUP) != NULL || dr_node_find(top, DR_NODE_OVER) != NULL ||
-           dr_node_find(top, DR_NODE_DISTINCT_ON) != NULL;
+    return dr_node_find(top, DR_NODE_GROUP) != nullptr ||
+           dr_node_find(top, DR_NODE_OVER) != nullptr ||
+           dr_node_find(top, DR_NODE_DISTINCT_ON) != nullptr;
 }
 
 /* The name by which columns refer to a TABLE after the renaming. */
@@ -149,7 +150,7 @@ static const char *renamed_label(const struct rewriting *r, const struct dr_node
     const long label = dr_node_label(table);
     const char *text = r->renamed[label];
     const char *blank = strrchr(text, ' '); /* rewrite.c may have made it "name alias" */
-    if (label != table->alias && blank != NULL) {
+    if (label != table->alias && blank != nullptr) {
         return blank + 1;
     }
     return text;
@@ -162,17 +163,17 @@ static const char *expand_using(struct rewriting *r, size_t i)
     const struct dr_node *table = r->sources.at[i];
     const struct dr_node *target = r->part->target;
     const struct dr_node *using = dr_node_child(table, DR_NODE_USING);
-    if (using == NULL || using->first == NULL || i == 0) {
-        return NULL;
+    if (using == nullptr || using->first == nullptr || i == 0) {
+        return nullptr;
     }
     if (table->from < target->from || !rewrite_is_own(r, using->first)) {
-        return NULL;
+        return nullptr;
     }
     const bool is_target = table == target;
     const struct dr_node *other = is_target ? r->sources.at[i - 1] : table;
     const char *partner = renamed_label(r, other);
     const char *left = is_target ? partner : r->part->qualifier;
-    DR_AUTO(str) struct dr_str terms = {0};
+    DR_AUTO(str) struct dr_str terms = {};
     DR_NODE_CHILDREN (name, using) {
         const char *column = r->statement->text[name->name];
         qualify(r, name, left);
@@ -190,7 +191,7 @@ static const char *expand_using(struct rewriting *r, size_t i)
 static const char *prepare_mysql_join(struct rewriting *r)
 {
     check_joins(r);
-    const char *second_using = NULL;
+    const char *second_using = nullptr;
     for (size_t i = 0; i < r->sources.count; i++) {
         const char *condition = expand_using(r, i);
         if (i == 1) {
@@ -221,7 +222,7 @@ static const char *list_partners(struct rewriting *r, struct terms *terms, const
     }
     if (can_cut_off_target(r)) {
         add_terms(r, terms, dr_node_child(second, DR_NODE_ON));
-        if (second_using != NULL) {
+        if (second_using != nullptr) {
             dr_str_addf(&terms->joined, " AND %s", second_using);
         }
         statement_replace(r->renamed, start_of_condition(r, second), second->upto, "");
@@ -277,7 +278,7 @@ static bool write_assignment(struct rewriting *r, const struct dr_node *assignme
     const char *value = rewrite_text(r, given);
     const bool sets_several = dr_syntax_is(r->syntax, assignment->from, "(");
     rewrite_keep_if(r, sets_several && is_join(r), "its join sets several columns at once");
-    if (r->why_kept != NULL || rewrite_is_own(r, given)) {
+    if (r->why_kept != nullptr || rewrite_is_own(r, given)) {
         rewrite_add_assignment(r, target, value);
         return false;
     }
@@ -301,8 +302,8 @@ static struct dr_nodes order_assignments(const struct rewriting *r, const struct
                                          size_t *changing_from_out)
 {
     const struct dr_nodes *all = &r->assignments;
-    struct dr_nodes ordered = {0};
-    struct dr_nodes last = {0};
+    struct dr_nodes ordered = {};
+    struct dr_nodes last = {};
     for (size_t i = 0; i < all->count; i++) {
         const size_t at = r->statement->assigns_at_once ? all->count - 1 - i : i;
         if (r->is_mysql && is_join(r) && finds_partners(r, terms, all->at[at])) {
@@ -341,7 +342,7 @@ static bool picks_rows(const struct rewriting *r, const struct dr_node *top)
 {
     DR_NODE_ALL (n, top) {
         const struct dr_node *table = dr_node_above(n, DR_NODE_TABLE);
-        const bool is_for_one_row = table != NULL && table->is_lateral;
+        const bool is_for_one_row = table != nullptr && table->is_lateral;
         if (n->kind == DR_NODE_OVER || (n->kind == DR_NODE_LIMIT && !is_for_one_row)) {
             return true;
         }
@@ -420,13 +421,13 @@ void lookup_rewrite(struct rewriting *r)
 {
     struct dr_sql_run_job *job = r->job;
     const struct dr_node *change = r->part->change;
-    const char *second_using = NULL;
+    const char *second_using = nullptr;
     if (r->is_mysql) {
         second_using = prepare_mysql_join(r);
     }
     const char *all_tables = list_all_tables(r); /* before the target leaves them */
 
-    struct terms terms = {0};
+    struct terms terms = {};
     const char *partner_tables = "";
     if (is_join(r)) {
         partner_tables = list_partners(r, &terms, second_using);
@@ -437,7 +438,7 @@ void lookup_rewrite(struct rewriting *r)
     const char *joined = without_first_and(r, &terms.joined);
     const char *partners = FORMAT(r, "%s WHERE %s", partner_tables, joined);
     job->own = without_first_and(r, &terms.own);
-    job->partners = is_join(r) ? partners : NULL;
+    job->partners = is_join(r) ? partners : nullptr;
     job->join = FORMAT(r, "%s WHERE %s AND %s", all_tables, job->own, joined);
 
     write_assignments(r, &terms, partners);

@@ -52,7 +52,7 @@ enum dr_code run_read_maintenance(struct run_file *f, struct dr_err *err)
                                 "--reclaim");
     }
     const char *sql = dr_syntax_text(s, 0, s->count);
-    json_t *step = NULL;
+    json_t *step = nullptr;
     DR_TRY(run_add_own_step(f, "maintain", sql, &step, err));
     return dr_json_set(step, "about", json_string(sql), err);
 }
@@ -79,8 +79,8 @@ static void run_statement(struct dr_sql_script *x, const char *sql)
 
 enum dr_code run_maintain(const struct run_turn *turn, struct dr_err *err)
 {
-    DR_AUTO(run_session) struct run_session session = {0};
-    struct dr_err why = {0};
+    DR_AUTO(run_session) struct run_session session = {};
+    struct dr_err why = {};
     DR_TRY(run_turn_session(turn, &session, err));
     session.x.err = &why;
     if (session.x.dialect == DR_SQL_MARIADB) { /* the statement is replicated with its time */

@@ -42,7 +42,7 @@ static void watch(const struct keeping *k, const struct dr_node *n)
 
 static bool has(const struct dr_node *top, enum dr_node_kind kind)
 {
-    return dr_node_find(top, kind) != NULL;
+    return dr_node_find(top, kind) != nullptr;
 }
 
 /* ---- the order ---- */
@@ -50,7 +50,7 @@ static bool has(const struct dr_node *top, enum dr_node_kind kind)
 static bool is_in_unique_index(const struct dr_sql_table *t, const char *name)
 {
     const struct dr_sql_column *c = dr_sql_table_column(t, name);
-    if (c == NULL) {
+    if (c == nullptr) {
         return false;
     }
     for (uint32_t n = 0; n < t->index_count; n++) {
@@ -80,7 +80,7 @@ static bool draws_from_sequence(const struct dr_syntax *s, const struct dr_node 
 /* "SET position = position + 1 ORDER BY position DESC" keeps a unique index from failing. */
 bool once_needs_order(const struct rewriting *r)
 {
-    if (dr_node_child(r->part->change, DR_NODE_ORDER) == NULL) {
+    if (dr_node_child(r->part->change, DR_NODE_ORDER) == nullptr) {
         return false;
     }
     for (size_t i = 0; i < r->assignments.count; i++) {
@@ -103,7 +103,7 @@ static bool reads_with(const struct rewriting *r, const struct dr_node *top)
             continue;
         }
         const struct dr_node *cte = dr_node_cte_of(r->syntax, n);
-        if (cte != NULL && !dr_node_contains(top, cte)) {
+        if (cte != nullptr && !dr_node_contains(top, cte)) {
             return true;
         }
     }
@@ -128,7 +128,7 @@ static const char *choose_terms(const struct keeping *k)
     const struct rewriting *r = k->r;
     const struct dr_nodes terms =
         rewrite_terms_of(r, dr_node_child(r->part->change, DR_NODE_WHERE));
-    DR_AUTO(str) struct dr_str asked = {0};
+    DR_AUTO(str) struct dr_str asked = {};
     for (size_t i = 0; i < terms.count; i++) {
         const struct dr_node *term = terms.at[i];
         if (!may_ask_again(r, term)) {
@@ -172,7 +172,7 @@ static bool sees_own_changes(const struct rewriting *r)
     bool depends_on_row = false;
     DR_NODE_ALL (n, set) {
         const bool is_outer_subquery =
-            n->kind == DR_NODE_QUERY && dr_node_above(n, DR_NODE_QUERY) == NULL;
+            n->kind == DR_NODE_QUERY && dr_node_above(n, DR_NODE_QUERY) == nullptr;
         if (is_outer_subquery) {
             const char *test = FORMAT(r, "EXISTS (%s)", rewrite_text(r, n));
             const bool runs_without_table = reader->accepts(reader->arg, "(SELECT 1)", test);
@@ -246,7 +246,7 @@ static void add_value(struct keeping *k, size_t i, const struct dr_node *column,
                       "a value that is computed once cannot read a column that is set before it; "
                       "use two UPDATEs");
 
-    const char *text = NULL;
+    const char *text = nullptr;
     if (k->is_replayed) {
         text = read_from_copy(k, target);
     } else {
@@ -325,11 +325,11 @@ static void check_parts(struct rewriting *r)
         return;
     }
     DR_NODE_ALL (n, r->syntax->root) {
-        if (dr_node_above(n, DR_NODE_SET) != NULL) {
+        if (dr_node_above(n, DR_NODE_SET) != nullptr) {
             continue; /* a value chooses no rows */
         }
         const bool is_unordered_limit =
-            n->kind == DR_NODE_LIMIT && dr_node_child(n->parent, DR_NODE_ORDER) == NULL;
+            n->kind == DR_NODE_LIMIT && dr_node_child(n->parent, DR_NODE_ORDER) == nullptr;
         const bool is_random = n->kind == DR_NODE_CALL && rewrite_has_chance(r, n);
         rewrite_refuse_if(r, is_unordered_limit || is_random,
                           "it changes several tables, and leaves to chance which rows; give each "
@@ -358,13 +358,13 @@ static void watch_sources(const struct keeping *k)
 /* A connection may have been used before, so each variable gets a value. */
 static json_t *list_variables(const struct rewriting *r, const json_t *given)
 {
-    json_t *variables = NULL;
+    json_t *variables = nullptr;
     DR_NODE_ALL (n, r->syntax->root) {
         if (n->kind != DR_NODE_VARIABLE) {
             continue;
         }
         const char *name = dr_arena_lower(r->arena, dr_syntax_name(r->syntax, n->name));
-        if (variables == NULL) {
+        if (variables == nullptr) {
             variables = json_object();
         }
         dr_json_put(&variables, name, json_string(dr_json_get_text_or(given, name, "NULL")));
@@ -400,7 +400,7 @@ void once_rewrite(struct rewriting *r, const json_t *variables)
     r->job->selects = dr_sql_kept_condition(r->table, r->part->qualifier, query, r->arena);
     r->job->kept = json_pack("{s:s, s:s, s:o, s:o*, s:o*}", "query", query, "why", r->why_kept,
                              "watched", k.watched, "variables", list_variables(r, variables),
-                             "in_order", is_in_order ? json_true() : NULL);
+                             "in_order", is_in_order ? json_true() : nullptr);
     if (k.is_replayed) {
         dr_json_put(&r->job->kept, "replay", describe_replay(&k));
     }

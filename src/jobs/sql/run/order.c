@@ -13,7 +13,7 @@ static bool compares_two_columns(const struct dr_syntax *s, const struct dr_node
 {
     const struct dr_node *left = term->first;
     const struct dr_node *right = term->last;
-    if (term->kind != DR_NODE_TERM || left == NULL || left->next != right) {
+    if (term->kind != DR_NODE_TERM || left == nullptr || left->next != right) {
         return false;
     }
     if (left->kind != DR_NODE_COLUMN || right->kind != DR_NODE_COLUMN) {
@@ -30,7 +30,7 @@ static const struct dr_node *match_link(const struct making *m, const struct dr_
 {
     const struct dr_syntax *s = &m->statement.syntax;
     if (!compares_two_columns(s, term)) {
-        return NULL;
+        return nullptr;
     }
     const struct dr_node *child_table = m->statement.part[child].target;
     const bool is_child_first = dr_node_table_of(s, term->first) == child_table;
@@ -40,23 +40,23 @@ static const struct dr_node *match_link(const struct making *m, const struct dr_
     const bool is_link = dr_node_table_of(s, reference) == child_table &&
                          dr_node_table_of(s, key) == m->statement.part[parent].target &&
                          dr_syntax_is_named(s, key->name, t->column[t->key.at[0]].name);
-    return is_link ? reference : NULL;
+    return is_link ? reference : nullptr;
 }
 
 /* The terms that hold for each row that the part deletes. */
 static struct dr_nodes list_certain_terms(const struct dr_syntax *s,
                                           const struct dr_sql_run_part *part)
 {
-    struct dr_nodes terms = {0};
+    struct dr_nodes terms = {};
     const struct dr_node *where = dr_node_child(part->change, DR_NODE_WHERE);
-    if (where != NULL) {
+    if (where != nullptr) {
         dr_nodes_add_terms(s, &terms, where->first);
     }
     DR_NODE_CHILDREN (table, dr_node_child(part->change, DR_NODE_TABLES)) {
         const struct dr_node *on = dr_node_child(table, DR_NODE_ON);
         const bool holds =
             table->join == DR_JOIN_INNER || (table->join == DR_JOIN_LEFT && table == part->target);
-        if (on != NULL && holds) {
+        if (on != nullptr && holds) {
             dr_nodes_add_terms(s, &terms, on->first);
         }
     }
@@ -71,21 +71,21 @@ static const struct dr_node *find_link(const struct making *m, size_t child, siz
         part->change->kind == DR_NODE_DELETE && part->change == m->statement.part[parent].change;
     const bool is_same_table = strcmp(m->table[child]->quoted, m->table[parent]->quoted) == 0;
     if (!is_same_delete || is_same_table || m->table[parent]->key.count != 1) {
-        return NULL;
+        return nullptr;
     }
     const struct dr_nodes terms = list_certain_terms(&m->statement.syntax, part);
     for (size_t i = 0; i < terms.count; i++) {
         const struct dr_node *column = match_link(m, terms.at[i], child, parent);
-        if (column != NULL) {
+        if (column != nullptr) {
             return column;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool run_is_child(const struct dr_sql_foreign_key *k, const struct dr_sql_table *t)
 {
-    const char *child = k->root_table != NULL ? k->root_table : k->child_table;
+    const char *child = k->root_table != nullptr ? k->root_table : k->child_table;
     return strcmp(child, t->listed_name) == 0;
 }
 
@@ -112,7 +112,7 @@ static size_t need_to_follow(const struct making *m, size_t part, size_t other)
         return MUST;
     }
     const bool is_child_without_foreign_key =
-        find_link(m, part, other) != NULL && !has_children_in(m->table[other], m->table[part]);
+        find_link(m, part, other) != nullptr && !has_children_in(m->table[other], m->table[part]);
     return is_child_without_foreign_key ? PREFERS : 0;
 }
 
@@ -156,12 +156,12 @@ static size_t find_part(const struct making *m, size_t rank)
 enum dr_code run_choose_part(struct making *m, json_t *part, struct dr_err *err)
 {
     const size_t count = m->statement.part_count;
-    if (part != NULL && json_object_get(part, "number") == NULL) {
+    if (part != nullptr && json_object_get(part, "number") == nullptr) {
         const size_t number = find_part(m, dr_json_get_count(part, "rank") % count);
         DR_TRY(dr_json_set(part, "number", json_integer((json_int_t)number), err));
     }
     m->number = dr_json_get_count(part, "number");
-    const bool expects_several = part != NULL;
+    const bool expects_several = part != nullptr;
     if (expects_several != (count > 1) || m->number >= count) {
         return dr_fail(err, DR_INPUT,
                        "cannot tell which tables it changes; write each column with its table");
@@ -180,7 +180,7 @@ void run_await_parents(struct making *m)
         }
         const struct dr_node *column = find_link(m, m->number, parent);
         const struct dr_sql_table *t = m->table[parent];
-        if (column != NULL) {
+        if (column != nullptr) {
             m->job.where =
                 dr_sql_format(&m->run->x,
                               "%s AND NOT EXISTS (SELECT 1 FROM %s drover_parent WHERE "

@@ -49,18 +49,18 @@ static void add_parts(json_t *steps, const json_t *statement, size_t count)
 json_t *run_part_of(const json_t *job)
 {
     json_t *part = json_object_get(job, RUN_PART_KEY);
-    return part != NULL ? part : json_object_get(job, RUN_AHEAD_KEY);
+    return part != nullptr ? part : json_object_get(job, RUN_AHEAD_KEY);
 }
 
 bool run_is_ahead(const json_t *step)
 {
-    return json_object_get(json_object_get(step, "keys"), RUN_AHEAD_KEY) != NULL;
+    return json_object_get(json_object_get(step, "keys"), RUN_AHEAD_KEY) != nullptr;
 }
 
 /* How many tables the step changes; 0 for a step of the runner's own. */
 static size_t count_parts(const struct run *run, const json_t *step)
 {
-    if (json_object_get(step, RUN_STEP_KEY) != NULL) {
+    if (json_object_get(step, RUN_STEP_KEY) != nullptr) {
         return 0;
     }
     DR_AUTO(arena) struct dr_arena *scratch = dr_arena_create(DR_ERR_BYTES);
@@ -71,7 +71,7 @@ static size_t count_parts(const struct run *run, const json_t *step)
 
 void run_expand_parts(struct run *run)
 {
-    if (run_part_of(run->request->json) != NULL) { /* the child of one part */
+    if (run_part_of(run->request->json) != nullptr) { /* the child of one part */
         return;
     }
     json_t *steps = json_array();
@@ -120,7 +120,8 @@ static enum dr_code make_slices(const struct run_turn *turn, const json_t *part,
                                 const struct dr_context *context, struct dr_step_report *report,
                                 struct dr_err *err)
 {
-    const enum dr_code planned = dr_child_batch(context, turn->env, turn->lease, report, NULL, err);
+    const enum dr_code planned =
+        dr_child_batch(context, turn->env, turn->lease, report, nullptr, err);
     if (!context->early_slices->is_made) {
         DR_TRY(planned);
         return dr_fail(err, DR_INTERNAL, "the part has fixed no rows");
@@ -135,12 +136,12 @@ static enum dr_code make_slices(const struct run_turn *turn, const json_t *part,
 static enum dr_code load_slices(const struct run_turn *turn, const json_t *part,
                                 struct dr_early_slices *early, struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
-    DR_AUTO(json) json_t *counts = NULL;
+    DR_AUTO(free) char *text = nullptr;
+    DR_AUTO(json) json_t *counts = nullptr;
     DR_TRY(dr_encryption_slice(turn->env->queue, turn->lease, first_slice(part), &text, err));
     DR_TRY(dr_json_parse("slice", text, strlen(text), &counts, err));
     for (uint64_t n = 1; n <= dr_json_get_count(counts, "slices"); n++) {
-        DR_AUTO(free) char *slice = NULL;
+        DR_AUTO(free) char *slice = nullptr;
         DR_TRY(
             dr_encryption_slice(turn->env->queue, turn->lease, first_slice(part) + n, &slice, err));
         DR_TRY(dr_spool_add(early->slices, slice, err));
@@ -156,7 +157,7 @@ static enum dr_code run_with_slices(const struct run_turn *turn, const json_t *p
                                     struct dr_err *err)
 {
     DR_TRY(load_slices(turn, part, context->early_slices, err));
-    return dr_child_batch(context, turn->env, turn->lease, report, NULL, err);
+    return dr_child_batch(context, turn->env, turn->lease, report, nullptr, err);
 }
 
 static enum dr_code run_part(const struct run_turn *turn, const json_t *job,
@@ -165,13 +166,13 @@ static enum dr_code run_part(const struct run_turn *turn, const json_t *job,
     const json_t *part = run_part_of(job);
     const bool has_slot = first_slice(part) != 0;
     if (!has_slot) { /* a whole statement, or the first part of one */
-        return dr_child_batch(turn->context, turn->env, turn->lease, report, NULL, err);
+        return dr_child_batch(turn->context, turn->env, turn->lease, report, nullptr, err);
     }
     struct dr_early_slices early = {.slices = dr_spool_create()};
     struct dr_context context = *turn->context;
     context.early_slices = &early;
     enum dr_code rc = DR_OK;
-    if (json_object_get(job, RUN_AHEAD_KEY) != NULL) {
+    if (json_object_get(job, RUN_AHEAD_KEY) != nullptr) {
         rc = make_slices(turn, part, &context, report, err);
     } else {
         rc = run_with_slices(turn, part, &context, report, err);
@@ -201,7 +202,7 @@ enum dr_code run_child_batch(const struct run_turn *turn, const json_t *job,
                              struct dr_step_report *report, struct dr_err *err)
 {
     DR_TRY(run_part(turn, job, report, err));
-    const bool is_part = json_object_get(job, RUN_PART_KEY) != NULL;
+    const bool is_part = json_object_get(job, RUN_PART_KEY) != nullptr;
     if (is_part && report->is_done) {
         return warn_of_unchanged_rows(turn, err);
     }

@@ -39,7 +39,7 @@ static bool calls(const struct dr_syntax *s, const char *functions)
 static bool has_token(const struct dr_syntax *s, const char *word, const char *next)
 {
     for (long i = 0; i < s->count; i++) {
-        if (dr_syntax_is(s, i, word) && (next == NULL || dr_syntax_is(s, i + 1, next))) {
+        if (dr_syntax_is(s, i, word) && (next == nullptr || dr_syntax_is(s, i + 1, next))) {
             return true;
         }
     }
@@ -76,7 +76,7 @@ static enum dr_code judge_calls(struct run_file *f, bool *has_routine_out, struc
 {
     const struct dr_syntax *s = &f->syntax;
     struct dr_sql_script *x = &f->session.x;
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {};
     if (calls(s, "nextval setval") || has_token(s, "next", "value")) {
         return refuse_writing("a sequence's function", err);
     }
@@ -107,7 +107,7 @@ static enum dr_code validate(struct run_file *f, const char *sql)
     const struct dr_syntax *s = &f->syntax;
     struct dr_sql_script *x = &f->session.x;
     if (f->dialect == DR_SQL_MARIADB) {
-        DR_AUTO(str) struct dr_str literal = {0};
+        DR_AUTO(str) struct dr_str literal = {};
         const bool has_escapes = !dr_sql_has_mode(&f->session.reading, "NO_BACKSLASH_ESCAPES");
         dr_sql_quote_text(&literal, has_escapes ? DR_SQL_MARIADB : DR_SQL_POSTGRES, sql);
         return dr_sql_exec(x, "PREPARE drover_check FROM %s", literal.data);
@@ -126,7 +126,7 @@ static enum dr_code validate(struct run_file *f, const char *sql)
 /* "WHAT: the start of the SQL", on one line. */
 static const char *describe(struct run_file *f, const char *what, const char *sql)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (const char *at = sql; *at != '\0'; at++) {
         const bool is_blank = (unsigned char)*at <= ' ';
         const bool starts_character = ((unsigned char)*at & 0xC0) != 0x80;
@@ -156,7 +156,7 @@ static enum dr_code add_step(struct run_file *f, const char *type, const char *w
 static bool may_differ_later(const struct run_file *f, const json_t *uses, bool has_routine)
 {
     const struct dr_syntax *s = &f->syntax;
-    const bool reads_tables = has_routine || has_token(s, "from table", NULL) ||
+    const bool reads_tables = has_routine || has_token(s, "from table", nullptr) ||
                               calls(s, RUN_ROW_COUNTS) || f->dialect == DR_SQL_POSTGRES;
     return run_uses_late_value(f->run, uses) || (f->changes > 0 && reads_tables);
 }
@@ -170,13 +170,13 @@ static enum dr_code define(struct run_file *f, const json_t *found, json_t *step
     DR_JSON_MEMBERS (name, value, found) {
         const char *key = run_define(f, name, json_incref(value));
         (void)json_object_set_new(keys, name, json_string(key));
-        if (step != NULL) {
+        if (step != nullptr) {
             (void)json_object_set_new(f->run->late_keys, key, json_true());
         } else if (json_is_null(value)) { /* \gset unsets it */
             (void)json_object_del(f->variables, name);
         }
     }
-    if (step == NULL) {
+    if (step == nullptr) {
         return DR_OK;
     }
     return dr_json_set(step, "keys", json_incref(keys), err);
@@ -199,8 +199,8 @@ static enum dr_code add_assigning_step(struct run_file *f, const char *sql, cons
 static enum dr_code read_variables(struct run_file *f, const char *sql, const char *prefix,
                                    struct dr_err *err)
 {
-    DR_AUTO(json) json_t *uses = NULL, *found = json_object();
-    json_t *step = NULL;
+    DR_AUTO(json) json_t *uses = nullptr, *found = json_object();
+    json_t *step = nullptr;
     bool has_routine = false;
     DR_TRY(run_find_uses(f, sql, &uses, err));
     DR_TRY(run_file_session(f, err));
@@ -243,7 +243,7 @@ enum dr_code run_read_assignment(struct run_file *f, const char *sql, struct dr_
 static enum dr_code try_check(struct run_file *f, const char *sql, const json_t *uses,
                               bool is_validated, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *values = run_values_of(uses, f->run->values), *rows = NULL;
+    DR_AUTO(json) json_t *values = run_values_of(uses, f->run->values), *rows = nullptr;
     const enum dr_code rc = run_evaluate_check(&f->session, sql, values, TRIAL_MS, &rows);
     run_session_close(&f->session);
     if (rc == DR_READONLY) {
@@ -258,8 +258,8 @@ static enum dr_code try_check(struct run_file *f, const char *sql, const json_t 
 
 static enum dr_code read_check(struct run_file *f, const char *sql, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *uses = NULL;
-    json_t *step = NULL;
+    DR_AUTO(json) json_t *uses = nullptr;
+    json_t *step = nullptr;
     bool has_routine = false;
     DR_TRY(run_find_uses(f, sql, &uses, err));
     DR_TRY(run_file_session(f, err));
@@ -287,12 +287,12 @@ static const char *without_lock(struct run_file *f)
 {
     struct dr_syntax written;
     const enum dr_code rc =
-        dr_syntax_read_statement(f->dialect, f->entry->text, f->arena, &written, NULL);
+        dr_syntax_read_statement(f->dialect, f->entry->text, f->arena, &written, nullptr);
     if (rc != DR_OK) {
         return f->entry->text;
     }
     const struct dr_node *lock = dr_node_child(written.root, DR_NODE_LOCK);
-    if (lock == NULL ||
+    if (lock == nullptr ||
         dr_syntax_find(&written, lock->from, written.count, "into") < written.count) {
         return dr_syntax_text(&written, 0, written.count);
     }
@@ -321,13 +321,14 @@ static bool only_locks(const struct dr_syntax *s)
     static const char functions[] =
         "get_lock release_lock release_all_locks pg_advisory_lock pg_advisory_xact_lock "
         "pg_try_advisory_lock pg_try_advisory_xact_lock pg_advisory_unlock pg_advisory_unlock_all";
-    return calls(s, functions) && !has_token(s, "from into", NULL);
+    return calls(s, functions) && !has_token(s, "from into", nullptr);
 }
 
 static bool analyzes_change(const struct dr_syntax *s)
 {
-    return dr_syntax_is(s, 0, "explain describe desc") && has_token(s, "analyze analyse", NULL) &&
-           has_token(s, "delete update insert merge replace create execute", NULL);
+    return dr_syntax_is(s, 0, "explain describe desc") &&
+           has_token(s, "analyze analyse", nullptr) &&
+           has_token(s, "delete update insert merge replace create execute", nullptr);
 }
 
 enum dr_code run_read_query(struct run_file *f, struct dr_err *err)
@@ -351,7 +352,7 @@ enum dr_code run_read_query(struct run_file *f, struct dr_err *err)
     if (!assigns(f, sql)) {
         return read_check(f, sql, err);
     }
-    if (!has_token(s, "into", NULL)) {
+    if (!has_token(s, "into", nullptr)) {
         DR_TRY(read_check(f, sql, err)); /* SELECT @a := 1 also shows its rows */
     }
     return read_variables(f, sql, "", err);

@@ -15,14 +15,14 @@
 
 void rewrite_keep_if(struct rewriting *r, bool claim, const char *why)
 {
-    if (claim && r->why_kept == NULL) {
+    if (claim && r->why_kept == nullptr) {
         r->why_kept = why;
     }
 }
 
 void rewrite_refuse_if(struct rewriting *r, bool claim, const char *why)
 {
-    if (claim && r->refusal == NULL) {
+    if (claim && r->refusal == nullptr) {
         r->refusal = why;
     }
 }
@@ -46,7 +46,7 @@ bool rewrite_reads_own_table(const struct rewriting *r, const struct dr_node *to
 const char *rewrite_clause(const struct rewriting *r, const char *const *text, const char *before,
                            const struct dr_node *n)
 {
-    if (n == NULL) {
+    if (n == nullptr) {
         return "";
     }
     return FORMAT(r, "%s%s", before, statement_join(r->syntax, text, n->from, n->upto));
@@ -54,8 +54,8 @@ const char *rewrite_clause(const struct rewriting *r, const char *const *text, c
 
 struct dr_nodes rewrite_terms_of(const struct rewriting *r, const struct dr_node *clause)
 {
-    struct dr_nodes terms = {0};
-    if (clause != NULL) {
+    struct dr_nodes terms = {};
+    if (clause != nullptr) {
         dr_nodes_add_terms(r->syntax, &terms, clause->first);
     }
     return terms;
@@ -94,7 +94,7 @@ static bool names_renamed_row(const struct rewriting *r, const struct dr_node *t
     const long labels[] = {target->alias, target->name};
     for (size_t i = 0; i < sizeof labels / sizeof labels[0]; i++) {
         const char *name = dr_syntax_name(r->syntax, labels[i]);
-        const bool is_column = dr_sql_table_column(r->table, name) != NULL;
+        const bool is_column = dr_sql_table_column(r->table, name) != nullptr;
         if (!is_column && names_row(r, top, labels[i])) {
             return true;
         }
@@ -118,7 +118,7 @@ bool rewrite_is_own(const struct rewriting *r, const struct dr_node *expression)
 
 bool rewrite_has_chance(const struct rewriting *r, const struct dr_node *top)
 {
-    if (top == NULL) {
+    if (top == nullptr) {
         return false;
     }
     for (long i = top->from; i < top->upto; i++) {
@@ -170,7 +170,7 @@ static bool may_read_returned(const struct rewriting *r, const struct dr_node *c
     }
     const struct dr_node *table = dr_node_table_of(s, n);
     const bool is_of_real_table =
-        table != NULL && table->name != DR_NO_TOKEN && dr_node_cte_of(s, table) == NULL;
+        table != nullptr && table->name != DR_NO_TOKEN && dr_node_cte_of(s, table) == nullptr;
     if (is_of_real_table) {
         return false;
     }
@@ -218,7 +218,7 @@ static bool passes_on_column(const struct rewriting *r, const struct dr_node *ct
         }
         /* Its readers can be searched for only while it keeps its name. */
         const bool keeps_name = item->alias == DR_NO_TOKEN && cte->columns == DR_NO_TOKEN &&
-                                dr_node_sole(s, item->first, DR_NODE_COLUMN) != NULL;
+                                dr_node_sole(s, item->first, DR_NODE_COLUMN) != nullptr;
         if (!keeps_name || is_read_outside(r, cte, name)) {
             return true;
         }
@@ -291,11 +291,11 @@ static const char *select_returned(struct rewriting *r, const char *const *text,
     rewrite_refuse_if(r, is_read(r, cte) && returns_new_values(r, cte),
                       "it reads the new values of an UPDATE in its WITH; use two statements");
     const char *distinct = "";
-    if (from != NULL) {
+    if (from != nullptr) {
         distinct = FORMAT(r, "DISTINCT ON (%s.tableoid, %s.ctid) ", label, label);
     }
     const char *items = "1";
-    if (returned != NULL) {
+    if (returned != nullptr) {
         items = rewrite_clause(r, text, "", returned);
     }
     return FORMAT(r, "SELECT %s%s FROM %s%s%s", distinct, items,
@@ -306,7 +306,7 @@ static const char *select_returned(struct rewriting *r, const char *const *text,
 const char *rewrite_with(struct rewriting *r, const char **text)
 {
     const struct dr_node *with = dr_node_child(r->syntax->root, DR_NODE_WITH);
-    DR_AUTO(str) struct dr_str list = {0};
+    DR_AUTO(str) struct dr_str list = {};
     DR_NODE_CHILDREN (cte, with) {
         const struct dr_node *body = cte->first;
         if (body == r->part->change) {
@@ -323,7 +323,7 @@ const char *rewrite_with(struct rewriting *r, const char **text)
         }
         dr_str_addc(&list, ')');
     }
-    if (with == NULL || list.len == 0) {
+    if (with == nullptr || list.len == 0) {
         return "";
     }
     const bool is_recursive = dr_syntax_is(r->syntax, with->from - 1, "recursive");
@@ -338,12 +338,12 @@ static const char *new_name(const struct rewriting *r, long i)
     const struct dr_node *target = r->part->target;
     if (target->alias == DR_NO_TOKEN ||
         dr_syntax_is_named(r->syntax, target->alias, r->part->table)) {
-        return NULL;
+        return nullptr;
     }
     if (dr_syntax_is_named(r->syntax, i, dr_syntax_name(r->syntax, target->alias))) {
         return r->part->qualifier;
     }
-    return dr_syntax_is_named(r->syntax, i, r->part->table) ? OTHER_NAME : NULL;
+    return dr_syntax_is_named(r->syntax, i, r->part->table) ? OTHER_NAME : nullptr;
 }
 
 /* Replaces the alias of a TABLE in r->renamed, or gives it one. */
@@ -351,7 +351,7 @@ static void rename_table(const struct rewriting *r, const struct dr_node *table)
 {
     const long label = dr_node_label(table);
     const char *name = new_name(r, label);
-    if (name == NULL) {
+    if (name == nullptr) {
         return;
     }
     if (label == table->alias) {
@@ -370,7 +370,7 @@ static void rename_column(const struct rewriting *r, const struct dr_node *colum
         return;
     }
     const char *name = new_name(r, qualifier);
-    if (name != NULL) {
+    if (name != nullptr) {
         statement_replace(r->renamed, column->from, qualifier + 1, name);
     }
 }
@@ -380,7 +380,7 @@ static void rename_column(const struct rewriting *r, const struct dr_node *colum
 static void inline_queries(struct rewriting *r)
 {
     const struct dr_node *with = dr_node_child(r->syntax->root, DR_NODE_WITH);
-    if (with == NULL) {
+    if (with == nullptr) {
         return;
     }
     const char *queries = rewrite_with(r, r->renamed);
@@ -390,14 +390,14 @@ static void inline_queries(struct rewriting *r)
         }
         const struct dr_node *cte = dr_node_cte_of(r->syntax, n);
         const bool is_in_with = r->part->change == r->syntax->root && dr_node_contains(with, n);
-        if (cte == NULL || cte->parent != with || is_in_with) {
+        if (cte == nullptr || cte->parent != with || is_in_with) {
             continue;
         }
         const char *name = r->statement->text[n->name];
         const char *derived = FORMAT(r, "(%sSELECT * FROM %s)", queries, name);
         if (n->alias == DR_NO_TOKEN) {
             const char *label = new_name(r, n->name);
-            derived = FORMAT(r, "%s %s", derived, label != NULL ? label : name);
+            derived = FORMAT(r, "%s %s", derived, label != nullptr ? label : name);
         }
         r->renamed[n->name] = derived;
     }
@@ -421,8 +421,8 @@ static void rename_all(struct rewriting *r)
 
 static bool is_inner_join_with_condition(const struct dr_node *table)
 {
-    const bool has_condition = table->is_natural || dr_node_child(table, DR_NODE_ON) != NULL ||
-                               dr_node_child(table, DR_NODE_USING) != NULL;
+    const bool has_condition = table->is_natural || dr_node_child(table, DR_NODE_ON) != nullptr ||
+                               dr_node_child(table, DR_NODE_USING) != nullptr;
     return has_condition && table->join == DR_JOIN_INNER;
 }
 
@@ -439,7 +439,7 @@ static void list_sources(struct rewriting *r, const struct dr_node *tables)
             r->job->has_condition = true;
         }
         const struct dr_node *inner = dr_node_child(table, DR_NODE_FROM);
-        rewrite_keep_if(r, inner != NULL, "its join has parentheses");
+        rewrite_keep_if(r, inner != nullptr, "its join has parentheses");
         list_sources(r, inner);
     }
 }
@@ -463,17 +463,18 @@ static bool names_partitions(const struct rewriting *r)
 static bool is_recursive(const struct rewriting *r, const struct dr_node *table)
 {
     const struct dr_node *cte = dr_node_cte_of(r->syntax, table);
-    return cte != NULL && dr_node_contains(cte, table) && cte->parent->parent == r->syntax->root;
+    return cte != nullptr && dr_node_contains(cte, table) && cte->parent->parent == r->syntax->root;
 }
 
 /* Sets r->why_kept for a reason that holds whatever the partners and values are. */
 static void find_reason_to_keep(struct rewriting *r)
 {
     const struct dr_node *change = r->part->change;
-    const bool has_with = dr_node_child(r->syntax->root, DR_NODE_WITH) != NULL;
+    const bool has_with = dr_node_child(r->syntax->root, DR_NODE_WITH) != nullptr;
     const bool has_alias = r->part->target->alias != DR_NO_TOKEN;
     rewrite_keep_if(r, r->statement->part_count > 1, "the statement changes several tables");
-    rewrite_keep_if(r, dr_node_child(change, DR_NODE_LIMIT) != NULL, "the statement has a LIMIT");
+    rewrite_keep_if(r, dr_node_child(change, DR_NODE_LIMIT) != nullptr,
+                    "the statement has a LIMIT");
     rewrite_keep_if(r, names_partitions(r), "the statement names partitions");
     rewrite_keep_if(r, names_renamed_row(r, r->syntax->root), "the statement reads whole rows");
     DR_NODE_ALL (n, r->syntax->root) {
@@ -514,7 +515,7 @@ void dr_sql_run_job_fini(struct dr_sql_run_job *job)
     json_decref(job->set);
     json_decref(job->kept);
     json_decref(job->values);
-    *job = (struct dr_sql_run_job){0};
+    *job = (struct dr_sql_run_job){};
 }
 
 enum dr_code dr_sql_run_rewrite(const struct dr_sql_run_statement *s, size_t part,
@@ -535,26 +536,26 @@ enum dr_code dr_sql_run_rewrite(const struct dr_sql_run_statement *s, size_t par
     dr_sql_run_job_fini(out);
     out->set = json_array();
     out->values = json_array();
-    out->has_condition = dr_node_child(change, DR_NODE_WHERE) != NULL ||
-                         dr_node_child(change, DR_NODE_LIMIT) != NULL || names_partitions(&r);
+    out->has_condition = dr_node_child(change, DR_NODE_WHERE) != nullptr ||
+                         dr_node_child(change, DR_NODE_LIMIT) != nullptr || names_partitions(&r);
     list_sources(&r, dr_node_child(change, DR_NODE_TABLES));
     list_sources(&r, dr_node_child(change, DR_NODE_FROM));
     list_assignments(&r);
     check_chained_values(&r);
     find_reason_to_keep(&r);
     rename_all(&r);
-    if (r.why_kept == NULL) {
+    if (r.why_kept == nullptr) {
         lookup_rewrite(&r);
     }
-    if (r.why_kept != NULL) { /* lookup.c may have found a reason, too */
+    if (r.why_kept != nullptr) { /* lookup.c may have found a reason, too */
         (void)json_array_clear(out->set);
         (void)json_array_clear(out->values);
-        out->partners = NULL;
+        out->partners = nullptr;
         out->is_grouped = false;
         rename_all(&r); /* lookup.c has changed the tokens */
         once_rewrite(&r, variables);
     }
-    if (r.refusal != NULL) {
+    if (r.refusal != nullptr) {
         return dr_fail(err, DR_INPUT, "%s", r.refusal);
     }
     return DR_OK;

@@ -33,13 +33,13 @@ enum dr_dialect run_dialect_of(const char *url)
 /* The request holds the whole file, so only this member is parsed. */
 static enum dr_code read_moment(const struct dr_step_env *env, json_t **out, struct dr_err *err)
 {
-    const char *request = NULL;
+    const char *request = nullptr;
     DR_TRY(env->request(env->arg, &request, err));
     const struct dr_json_span moment =
         dr_json_scan_member((struct dr_json_span){request, strlen(request)}, DR_STORED_MOMENT_KEY);
-    return moment.at == NULL ? DR_OK
-                             : dr_json_parse_upto(DR_STORED_MOMENT_KEY, moment.at, moment.len,
-                                                  moment.len, out, err);
+    return moment.at == nullptr ? DR_OK
+                                : dr_json_parse_upto(DR_STORED_MOMENT_KEY, moment.at, moment.len,
+                                                     moment.len, out, err);
 }
 
 /* Fills the variables and the clock into the job in turn->command, and runs a batch of its child.
@@ -49,9 +49,9 @@ static enum dr_code run_child(const struct run_turn *turn, struct dr_step_report
 {
     struct dr_lease *lease = turn->lease;
     json_t *job = json_object_get(turn->command, CHILD_KEY);
-    DR_AUTO(json) json_t *values = NULL;
+    DR_AUTO(json) json_t *values = nullptr;
     DR_TRY(run_load_values(turn, json_object_get(job, "uses"), &values, err));
-    if (values != NULL) {
+    if (values != nullptr) {
         run_fill_job(job, turn->dialect, values, turn->arena);
     }
     if (turn->moment.is_present) {
@@ -79,11 +79,11 @@ static enum dr_code run_batch(void *context, const struct dr_step_env *env, stru
                               const struct dr_budget *budget, struct dr_cursor *cursor,
                               struct dr_step_report *report, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *command = NULL;
-    DR_AUTO(json) json_t *moment = NULL;
+    DR_AUTO(json) json_t *command = nullptr;
+    DR_AUTO(json) json_t *moment = nullptr;
     const size_t bytes = strlen(lease->query);
     if (lease->is_undo) { /* own steps have nothing to undo */
-        return dr_child_batch(context, env, lease, report, NULL, err);
+        return dr_child_batch(context, env, lease, report, nullptr, err);
     }
     DR_TRY(dr_json_parse_upto("step", lease->query, bytes, bytes, &command, err));
     DR_TRY(read_moment(env, &moment, err));

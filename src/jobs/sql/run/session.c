@@ -18,7 +18,7 @@ static void enter_postgres(struct run_session *s, const json_t *settings)
                       "RESET DateStyle;\nRESET IntervalStyle;\nRESET extra_float_digits;\n"
                       "RESET lc_monetary;\nSET TimeZone = '%s'",
                       s->clock.zone);
-    if (path != NULL) {
+    if (path != nullptr) {
         (void)dr_sql_exec(x, "SET search_path = %s", path);
     }
 }
@@ -29,14 +29,14 @@ static void enter_mysql(struct run_session *s, const json_t *settings)
 {
     struct dr_sql_script *x = &s->x;
     const char *database = dr_json_get_text(settings, "database");
-    if (database != NULL) {
+    if (database != nullptr) {
         (void)dr_sql_exec(x, "USE %s", dr_sql_name(x, database));
     }
-    if (json_object_get(settings, "group_concat_max_len") != NULL) {
+    if (json_object_get(settings, "group_concat_max_len") != nullptr) {
         (void)dr_sql_exec(x, "SET group_concat_max_len = %s",
                           dr_json_get_string(settings, "group_concat_max_len"));
     }
-    const bool checks_keys = json_object_get(settings, "ignores_keys") == NULL;
+    const bool checks_keys = json_object_get(settings, "ignores_keys") == nullptr;
     /* The timestamp passes through a double. Its last digit, 3, keeps that from rounding down. */
     (void)dr_sql_exec(x,
                       "SET sql_mode = DEFAULT, time_zone = '%s', timestamp = %lld.%06lld3, "
@@ -50,7 +50,7 @@ enum dr_code run_session_open(const char *url, const struct dr_sqldb_guards *gua
                               const json_t *settings, int64_t clock_us, struct dr_arena *a,
                               struct run_session *out, struct dr_err *err)
 {
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     DR_TRY(dr_sqldb_open_guarded(url, guards, &db, err));
     struct dr_sql_moment m = {
         .db = db, .named_zone = dr_json_get_text(settings, "zone"), .at_us = clock_us};
@@ -77,7 +77,7 @@ void run_session_close(struct run_session *s)
 {
     dr_sqldb_close(s->x.db);
     dr_sql_script_fini(&s->x);
-    *s = (struct run_session){0};
+    *s = (struct run_session){};
 }
 
 static void limit_time(struct run_session *s, int64_t ms)

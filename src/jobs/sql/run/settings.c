@@ -60,7 +60,7 @@ static enum dr_code read_switch(struct run_file *f, const char *name, const char
     const bool is_off = dr_sql_is_word(value, "off false no 0");
     if (dr_sql_is_word(name, "foreign_keys") && (is_on || is_off)) {
         if (f->transaction.begun_at == 0) { /* otherwise SQLite ignores it */
-            json_t *line = is_off ? json_integer(f->entry->line) : NULL;
+            json_t *line = is_off ? json_integer(f->entry->line) : nullptr;
             run_change_setting(f, "ignores_keys", line, false);
         }
         return run_pass_over(f, "drover always respects foreign keys");
@@ -110,7 +110,7 @@ enum dr_code run_read_pragma(struct run_file *f, struct dr_err *err)
     if (dr_sql_is_word(pragma.name, PRAGMAS_WITHOUT_EFFECT)) {
         return run_pass_over(f, RUN_OWN_SETTING);
     }
-    if (pragma.value == NULL || dr_sql_is_word(pragma.name, PRAGMAS_THAT_READ)) {
+    if (pragma.value == nullptr || dr_sql_is_word(pragma.name, PRAGMAS_THAT_READ)) {
         return run_read_query(f, err);
     }
     return read_switch(f, pragma.name, pragma.value, err);

@@ -51,7 +51,7 @@ static enum dr_code try_setting(struct run_file *f, const char *name, const char
                                 const char **before_out, const char **after_out, struct dr_err *err)
 {
     struct dr_sql_script *x = &f->session.x;
-    DR_AUTO(json) json_t *uses = NULL;
+    DR_AUTO(json) json_t *uses = nullptr;
     DR_TRY(run_find_uses(f, value, &uses, err));
     if (run_uses_late_value(f->run, uses) || dr_sql_has_name(value, "from")) {
         return dr_fail(err, DR_INPUT, "%s cannot be set from a table; write its value", name);
@@ -71,8 +71,8 @@ static enum dr_code try_setting(struct run_file *f, const char *name, const char
 static enum dr_code read_limit(struct run_file *f, const char *name, const char *value)
 {
     const double unit_ms = dr_sql_is_word(name, "max_statement_time") ? 1000 : 1;
-    const double ms = strtod(value, NULL) * unit_ms;
-    json_t *limit = NULL;
+    const double ms = strtod(value, nullptr) * unit_ms;
+    json_t *limit = nullptr;
     if (ms >= 1 && ms < INT32_MAX) {
         limit = json_integer((json_int_t)ms);
     }
@@ -109,7 +109,7 @@ static enum dr_code read_value(struct run_file *f, const char *name, const char 
         return run_pass_over(f, "each batch is a transaction of its own");
     }
     if (dr_sql_is_word(name, "foreign_key_checks")) {
-        json_t *line = NULL;
+        json_t *line = nullptr;
         if (is_off) {
             line = json_integer(f->entry->line);
         }
@@ -167,7 +167,7 @@ static bool is_variable(const struct dr_syntax *s, long i)
 enum dr_code run_read_mysql_set(struct run_file *f, struct dr_err *err)
 {
     const struct dr_syntax *s = &f->syntax;
-    DR_AUTO(str) struct dr_str variables = {0};
+    DR_AUTO(str) struct dr_str variables = {};
     if (dr_syntax_is(s, skip_optional(s, 1, "session local"), "transaction")) {
         return run_read_set_transaction(f, err);
     }
@@ -200,7 +200,7 @@ enum dr_code run_use_database(struct run_file *f, const char *name, struct dr_er
 {
     const bool is_own = strcmp(name, dr_or_empty(f->run->x.info->database)) == 0;
     if (is_own) {
-        run_change_setting(f, "database", NULL, false);
+        run_change_setting(f, "database", nullptr, false);
         return DR_OK;
     }
     run_change_setting(f, "database", json_string(name), false);
@@ -231,7 +231,7 @@ static void mark_names(struct run_file *f, bool *is_bare)
                                     "ROUTINE_SCHEMA = DATABASE() AND ROUTINE_TYPE = 'FUNCTION'");
     DR_NODE_ALL (n, s->root) {
         if (n->kind == DR_NODE_TABLE && n->name != DR_NO_TOKEN) {
-            is_bare[n->name] = dr_node_cte_of(s, n) == NULL && !is_alias(s, n) &&
+            is_bare[n->name] = dr_node_cte_of(s, n) == nullptr && !is_alias(s, n) &&
                                !dr_syntax_is(s, n->name, "dual");
         }
         for (size_t i = 0; n->kind == DR_NODE_CALL && i < routines.count; i++) {
@@ -254,11 +254,11 @@ enum dr_code run_qualify(struct run_file *f, const char **out, struct dr_err *er
     const char *database = dr_json_get_text(f->settings, "database");
     const char *rest = f->entry->text;
     *out = rest;
-    DR_AUTO(str) struct dr_str text = {0};
-    if (database == NULL) {
+    DR_AUTO(str) struct dr_str text = {};
+    if (database == nullptr) {
         return DR_OK;
     }
-    if (dr_node_find(s->root, DR_NODE_UNKNOWN) != NULL || strpbrk(database, "`'\\") != NULL) {
+    if (dr_node_find(s->root, DR_NODE_UNKNOWN) != nullptr || strpbrk(database, "`'\\") != nullptr) {
         return dr_fail(err, DR_INPUT, "USE cannot be applied to it; name %s in the URL", database);
     }
     bool *is_bare = dr_arena_alloc(f->arena, (size_t)s->count + 1);

@@ -62,14 +62,14 @@ static const char *name_at(const struct dr_syntax *s, long i)
         const char *first, *second, *name;
     } phrases[] = {
         {"time", "zone", "timezone"},
-        {"schema", NULL, "search_path"},
-        {"names", NULL, "client_encoding"},
+        {"schema", nullptr, "search_path"},
+        {"names", nullptr, "client_encoding"},
         {"xml", "option", "xmloption"},
-        {"authorization", NULL, "session_authorization"},
+        {"authorization", nullptr, "session_authorization"},
     };
     for (size_t k = 0; k < sizeof phrases / sizeof phrases[0]; k++) {
         const bool has_second =
-            phrases[k].second == NULL || dr_syntax_is(s, i + 1, phrases[k].second);
+            phrases[k].second == nullptr || dr_syntax_is(s, i + 1, phrases[k].second);
         if (dr_syntax_is(s, i, phrases[k].first) && has_second) {
             return phrases[k].name;
         }
@@ -122,7 +122,7 @@ static json_t *read_path(struct run_file *f)
     const char *path = dr_sql_string(&f->session.x, RUN_SCHEMAS_SQL);
     const char *usual_path = dr_sql_string(&f->run->x, RUN_SCHEMAS_SQL);
     if (dr_is_same_text(path, usual_path)) {
-        return NULL;
+        return nullptr;
     }
     return json_string(path);
 }
@@ -136,7 +136,7 @@ static const char *key_of(const char *name)
     if (strcmp(name, "statement_timeout") == 0) {
         return "limit_ms";
     }
-    return strcmp(name, "search_path") == 0 ? name : NULL;
+    return strcmp(name, "search_path") == 0 ? name : nullptr;
 }
 
 /* The query that shows the value of a setting. */
@@ -169,7 +169,7 @@ static enum dr_code try_setting(struct run_file *f, const char *name, json_t **v
     }
     const char *after = dr_sql_string(x, "%s", ask);
     DR_TRY(run_session_end(&f->session));
-    if (key_of(name) == NULL && !dr_is_same_text(before, after)) {
+    if (key_of(name) == nullptr && !dr_is_same_text(before, after)) {
         return run_refuse_setting(name, err);
     }
     return f->run->x.rc; /* read_path uses that connection */
@@ -177,16 +177,16 @@ static enum dr_code try_setting(struct run_file *f, const char *name, json_t **v
 
 static void reset_all(struct run_file *f)
 {
-    run_change_setting(f, "zone", NULL, false);
-    run_change_setting(f, "search_path", NULL, false);
-    run_change_setting(f, "limit_ms", NULL, false);
+    run_change_setting(f, "zone", nullptr, false);
+    run_change_setting(f, "search_path", nullptr, false);
+    run_change_setting(f, "limit_ms", nullptr, false);
 }
 
 /* Stores the value under `key` in the file's settings, or removes it for a reset. */
 static enum dr_code honour_setting(struct run_file *f, const struct setting *setting,
                                    const char *key, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *value = NULL;
+    DR_AUTO(json) json_t *value = nullptr;
     if (!setting->is_reset) {
         DR_TRY(try_setting(f, setting->name, &value, err));
     }
@@ -209,7 +209,7 @@ static enum dr_code pass_over_setting(struct run_file *f, const struct setting *
                                       struct dr_err *err)
 {
     if (!setting->is_reset && !is_without_effect(setting->name)) {
-        DR_AUTO(json) json_t *unused = NULL;
+        DR_AUTO(json) json_t *unused = nullptr;
         DR_TRY(try_setting(f, setting->name, &unused, err));
     }
     return run_pass_over(f, RUN_OWN_SETTING);
@@ -236,7 +236,7 @@ enum dr_code run_read_postgres_set(struct run_file *f, struct dr_err *err)
         return run_read_encoding(f, setting.value, err);
     }
     const char *key = key_of(setting.name);
-    if (key == NULL) {
+    if (key == nullptr) {
         return pass_over_setting(f, &setting, err);
     }
     return honour_setting(f, &setting, key, err);

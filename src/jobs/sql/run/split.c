@@ -66,7 +66,7 @@ static bool is_skipped(const struct splitter *s, const char *comment)
     const char *digits = comment + strlen(is_for_mariadb ? "/*M!" : "/*!");
     unsigned long version = 0;
     if (dr_is_digit(*digits)) {
-        version = strtoul(digits, NULL, 10);
+        version = strtoul(digits, nullptr, 10);
     }
     if (s->reading->is_mysql) {
         return is_for_mariadb || version > s->reading->version;
@@ -83,7 +83,7 @@ static size_t comment_bytes(const struct splitter *s, const char *at)
         return dr_sql_scan_line(s->dialect, at);
     }
     const char *end = dr_sql_scan_block(s->dialect, at);
-    if (end == NULL) {
+    if (end == nullptr) {
         return 0;
     }
     const bool is_code = is_executable(s, at) && !is_skipped(s, at);
@@ -142,7 +142,7 @@ static bool is_command(const struct splitter *s)
     if (*s->at == '\\' || dr_sql_token_is(word, "delimiter")) {
         return true;
     }
-    const bool has_delimiter = memchr(s->at, ';', strcspn(s->at, "\r\n")) != NULL;
+    const bool has_delimiter = memchr(s->at, ';', strcspn(s->at, "\r\n")) != nullptr;
     return dr_sql_token_is(word, "charset connect exit nopager notee nowarning pager prompt quit "
                                  "source status system tee warnings") ||
            (dr_sql_token_is(word, "use") && !has_delimiter);
@@ -168,7 +168,7 @@ static void read_command(struct splitter *s)
         }
         return;
     }
-    if (is_mysql && semicolon != NULL) {
+    if (is_mysql && semicolon != nullptr) {
         end = semicolon;
         s->at = semicolon + 1;
     }
@@ -222,7 +222,7 @@ static size_t piece_bytes(const struct splitter *s, const char *at)
         return bytes;
     }
     const char *inner = memmem(at + 1, bytes - 1, s->delimiter, strlen(s->delimiter));
-    return inner != NULL ? (size_t)(inner - at) : bytes;
+    return inner != nullptr ? (size_t)(inner - at) : bytes;
 }
 
 /* Whether a command of the client ends the statement here, as \g does. */
@@ -264,7 +264,7 @@ static const char *unwrap(const struct splitter *s, const char *text)
         return text;
     }
     const char *close = strstr(text, "*/");
-    if (close == NULL || close[2] != '\0') {
+    if (close == nullptr || close[2] != '\0') {
         return text;
     }
     const char *code = text + dr_sql_scan_bytes(s->dialect, text);
@@ -277,9 +277,9 @@ static void skip_copied_rows(struct splitter *s, const char *text)
 {
     const struct dr_sql_token first = {text, dr_sql_scan_bytes(s->dialect, text)};
     if (s->dialect == DR_SQL_POSTGRES && dr_sql_token_is(first, "copy") &&
-        dr_sql_scan_find(s->dialect, text, "stdin") != NULL) {
+        dr_sql_scan_find(s->dialect, text, "stdin") != nullptr) {
         const char *end = strstr(s->at, "\n\\.");
-        if (end != NULL) {
+        if (end != nullptr) {
             s->at = end + strlen("\n\\.");
         } else {
             s->at += strlen(s->at);

@@ -15,7 +15,7 @@ enum { PARTS_MAX = 64 };
 
 static void refuse_if(struct dr_sql_run_statement *s, bool is_wrong, const char *why)
 {
-    if (is_wrong && s->refusal == NULL) {
+    if (is_wrong && s->refusal == nullptr) {
         s->refusal = why;
     }
 }
@@ -24,7 +24,7 @@ static void refuse_if(struct dr_sql_run_statement *s, bool is_wrong, const char 
 
 const char *statement_join(const struct dr_syntax *s, const char *const *text, long from, long upto)
 {
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     bool has_gap = false;
     for (long i = from; i < upto; i++) {
         const struct dr_sql_token before = dr_syntax_token(s, i - 1);
@@ -74,11 +74,12 @@ static bool is_parameter(enum dr_dialect dialect, struct dr_sql_token t, const c
  */
 static bool has_clear_end(const struct dr_sql_run_statement *s, const char *text)
 {
-    if (strchr(text, '\\') == NULL) {
+    if (strchr(text, '\\') == nullptr) {
         return true;
     }
-    const char *unused = NULL;
-    return dr_sql_translate(&s->reader->reading, "", text, s->syntax.arena, &unused, NULL) == DR_OK;
+    const char *unused = nullptr;
+    return dr_sql_translate(&s->reader->reading, "", text, s->syntax.arena, &unused, nullptr) ==
+           DR_OK;
 }
 
 /* Whether backticks could replace the token's double quotes without any escaping. */
@@ -106,7 +107,7 @@ static void read_token(struct dr_sql_run_statement *s, long i)
     if (has_double_quotes && is_mysql && !dr_sql_has_mode(r, "ANSI_QUOTES")) {
         /* It is a text, and not a name, so it gets single quotes. */
         const struct dr_sql_reading usual = {.dialect = r->dialect};
-        const enum dr_code rc = dr_sql_translate(&usual, "", text, a, &text, NULL);
+        const enum dr_code rc = dr_sql_translate(&usual, "", text, a, &text, nullptr);
         is_clear = is_clear && rc == DR_OK;
     } else if (has_double_quotes && r->dialect == DR_SQL_SQLITE && fits_in_backticks(text)) {
         /* SQLite would take an unknown name for a text. */
@@ -134,14 +135,14 @@ static bool has_same_name_in(const struct dr_syntax *s, const struct dr_node *n,
 static void check_variables(struct dr_sql_run_statement *s)
 {
     const struct dr_syntax *syntax = &s->syntax;
-    struct dr_nodes assigned = {0};
+    struct dr_nodes assigned = {};
     DR_NODE_ALL (n, syntax->root) {
         if (n->kind == DR_NODE_VARIABLE && dr_syntax_is_colon_equals(syntax, n->upto)) {
             dr_nodes_add(syntax, &assigned, n);
         }
     }
     refuse_if(s, assigned.count > PARTS_MAX, "it assigns too many variables");
-    if (s->refusal != NULL) {
+    if (s->refusal != nullptr) {
         return;
     }
     DR_NODE_ALL (n, syntax->root) {
@@ -186,7 +187,7 @@ static const struct dr_sql_run_part *find_part(const struct dr_sql_run_statement
             return &s->part[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Adds `target` to s->part, unless it is there. Refuses NULL, and whatever is not a real table. */
@@ -194,12 +195,12 @@ static void add_part(struct dr_sql_run_statement *s, const struct dr_node *chang
                      const struct dr_node *target)
 {
     const struct dr_syntax *syntax = &s->syntax;
-    const bool is_table =
-        target != NULL && target->name != DR_NO_TOKEN && dr_node_cte_of(syntax, target) == NULL;
+    const bool is_table = target != nullptr && target->name != DR_NO_TOKEN &&
+                          dr_node_cte_of(syntax, target) == nullptr;
     refuse_if(s, !is_table,
               "cannot find the table to change; check the names of the table and its columns");
     refuse_if(s, s->part_count == PARTS_MAX, "it changes too many tables");
-    if (!is_table || s->refusal != NULL || find_part(s, target) != NULL) {
+    if (!is_table || s->refusal != nullptr || find_part(s, target) != nullptr) {
         return;
     }
     struct dr_sql_run_part part = {
@@ -241,14 +242,14 @@ static const struct dr_node *find_table(const struct dr_sql_run_statement *s,
 {
     DR_NODE_CHILDREN (table, tables) {
         const struct dr_node *nested = find_table(s, dr_node_child(table, DR_NODE_FROM), has, name);
-        if (nested != NULL) {
+        if (nested != nullptr) {
             return nested;
         }
         if (table->name != DR_NO_TOKEN && has(s, table, name)) {
             return table;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The TABLE that an ASSIGNMENT changes, or NULL. For an unqualified column of a join, it asks the
@@ -259,7 +260,7 @@ static const struct dr_node *find_assigned(const struct dr_sql_run_statement *s,
     const struct dr_node *tables = dr_node_child(assignment->parent->parent, DR_NODE_TABLES);
     const struct dr_node *column = assignment->first;
     const bool has_one_table =
-        tables->first == tables->last && dr_node_child(tables->first, DR_NODE_FROM) == NULL;
+        tables->first == tables->last && dr_node_child(tables->first, DR_NODE_FROM) == nullptr;
     if (has_one_table) {
         return tables->first;
     }
@@ -273,13 +274,13 @@ const struct dr_sql_run_part *statement_part_of(const struct dr_sql_run_statemen
                                                 const struct dr_node *assignment)
 {
     if (s->part_count == 0) {
-        return NULL;
+        return nullptr;
     }
     if (s->part_count == 1) {
         return &s->part[0];
     }
     const struct dr_node *target = find_assigned(s, assignment);
-    if (target == NULL) {
+    if (target == nullptr) {
         return &s->part[0];
     }
     return find_part(s, target);
@@ -293,7 +294,7 @@ static void add_parts(struct dr_sql_run_statement *s, const struct dr_node *chan
     const struct dr_node *targets = dr_node_child(change, DR_NODE_TARGETS);
     DR_NODE_CHILDREN (assignment, dr_node_child(change, DR_NODE_SET)) {
         refuse_if(s, assignment->kind != DR_NODE_ASSIGNMENT, "expected SET column = value");
-        if (s->refusal == NULL) {
+        if (s->refusal == nullptr) {
             add_part(s, change, find_assigned(s, assignment));
         }
     }
@@ -301,7 +302,7 @@ static void add_parts(struct dr_sql_run_statement *s, const struct dr_node *chan
         const char *label = dr_syntax_name(&s->syntax, name->name);
         add_part(s, change, find_table(s, tables, has_label, label));
     }
-    const bool lists_targets = targets != NULL && targets->first != NULL;
+    const bool lists_targets = targets != nullptr && targets->first != nullptr;
     if (change->kind == DR_NODE_DELETE && !lists_targets) {
         add_part(s, change, tables->first);
     }
@@ -312,10 +313,10 @@ static bool has_conflict_clause(const struct dr_syntax *s, const struct dr_node 
 {
     const struct dr_node *with = dr_node_child(change, DR_NODE_WITH);
     const struct dr_node *first_tables = dr_node_child(change, DR_NODE_TARGETS);
-    if (first_tables == NULL) {
+    if (first_tables == nullptr) {
         first_tables = dr_node_child(change, DR_NODE_TABLES);
     }
-    const long from = with != NULL ? with->upto : change->from;
+    const long from = with != nullptr ? with->upto : change->from;
     const long upto = first_tables->from;
     return dr_syntax_find(s, from, upto, "ignore replace") < upto;
 }
@@ -328,22 +329,22 @@ static void check_change(struct dr_sql_run_statement *s, const struct dr_node *c
               "batches cannot skip or replace rows on a conflict; leave out IGNORE or OR");
 
     const struct dr_node *where = dr_node_child(change, DR_NODE_WHERE);
-    const bool has_empty_where = where != NULL && where->from == where->upto;
-    const bool has_unknown_clause = dr_node_child(change, DR_NODE_UNKNOWN) != NULL;
+    const bool has_empty_where = where != nullptr && where->from == where->upto;
+    const bool has_unknown_clause = dr_node_child(change, DR_NODE_UNKNOWN) != nullptr;
     refuse_if(s, has_unknown_clause || has_empty_where, "cannot read its clauses");
 
-    const bool uses_cursor = where != NULL && dr_syntax_is(syntax, where->from, "current") &&
+    const bool uses_cursor = where != nullptr && dr_syntax_is(syntax, where->from, "current") &&
                              dr_syntax_is(syntax, where->from + 1, "of");
     refuse_if(s, uses_cursor, "CURRENT OF needs a cursor of another session; write a condition");
 
-    const bool has_with = dr_node_child(change, DR_NODE_WITH) != NULL;
+    const bool has_with = dr_node_child(change, DR_NODE_WITH) != nullptr;
     refuse_if(s, has_with && change != syntax->root,
               "a DELETE or UPDATE in a WITH cannot have a WITH of its own");
 
     const struct dr_node *tables = dr_node_child(change, DR_NODE_TABLES);
     const bool is_join =
-        tables->first != tables->last || dr_node_child(change, DR_NODE_FROM) != NULL;
-    refuse_if(s, is_join && dr_node_child(change, DR_NODE_LIMIT) != NULL,
+        tables->first != tables->last || dr_node_child(change, DR_NODE_FROM) != nullptr;
+    refuse_if(s, is_join && dr_node_child(change, DR_NODE_LIMIT) != nullptr,
               "LIMIT on a join has no clear meaning; choose the keys in a subquery");
 }
 
@@ -372,7 +373,7 @@ static bool has_alias_in_other_case(const struct dr_syntax *s, const struct dr_n
 static void check_part(struct dr_sql_run_statement *s, size_t number)
 {
     const struct dr_sql_run_part *part = &s->part[number];
-    refuse_if(s, dr_node_child(part->target, DR_NODE_UNKNOWN) != NULL,
+    refuse_if(s, dr_node_child(part->target, DR_NODE_UNKNOWN) != nullptr,
               "write FOR PORTION, or what else follows the table, as a condition");
     refuse_if(s, has_alias_in_other_case(&s->syntax, part->target),
               "two of its aliases differ only in case; rename one");
@@ -390,7 +391,7 @@ static void read_changes(struct dr_sql_run_statement *s)
 {
     const struct dr_node *root = s->syntax.root;
     DR_NODE_ALL (n, root) {
-        const bool is_in_with = n->parent != NULL && n->parent->kind == DR_NODE_CTE;
+        const bool is_in_with = n->parent != nullptr && n->parent->kind == DR_NODE_CTE;
         refuse_if(s, is_in_with && n->kind == DR_NODE_UNKNOWN,
                   "only SELECT, DELETE and UPDATE can stand in a WITH");
         if (!is_change(n)) {
@@ -428,8 +429,8 @@ static enum dr_code read_statement(const struct dr_sql_run_reader *r, const char
 size_t dr_sql_run_count_parts(const struct dr_sql_run_reader *r, const char *text)
 {
     struct dr_sql_run_statement s;
-    const enum dr_code rc = read_statement(r, text, &s, NULL);
-    if (rc != DR_OK || s.refusal != NULL) {
+    const enum dr_code rc = read_statement(r, text, &s, nullptr);
+    if (rc != DR_OK || s.refusal != nullptr) {
         return 0;
     }
     return s.part_count;
@@ -440,7 +441,7 @@ enum dr_code dr_sql_run_read(const struct dr_sql_run_reader *r, const char *text
 {
     DR_TRY(read_statement(r, text, out, err));
     check_variables(out);
-    if (out->refusal != NULL) {
+    if (out->refusal != nullptr) {
         return dr_fail(err, DR_INPUT, "%s", out->refusal);
     }
     return DR_OK;
@@ -460,7 +461,7 @@ bool statement_reads(const struct dr_sql_run_statement *s, const struct dr_node 
         return false;
     }
     const struct dr_sql_run_part *p = statement_part_of(s, assignment);
-    return p != NULL && dr_sql_may_read_column(&s->syntax, value, p->target, p->table, column);
+    return p != nullptr && dr_sql_may_read_column(&s->syntax, value, p->target, p->table, column);
 }
 
 bool dr_sql_run_has_chained_values(const struct dr_sql_run_statement *s)
@@ -483,7 +484,7 @@ bool dr_sql_run_has_chained_values(const struct dr_sql_run_statement *s)
 /* Whether the node is "LIMIT count", without an offset. */
 static bool is_plain_limit(const struct dr_syntax *s, const struct dr_node *n)
 {
-    return n->kind == DR_NODE_LIMIT && n->first != NULL && n->first == n->last &&
+    return n->kind == DR_NODE_LIMIT && n->first != nullptr && n->first == n->last &&
            dr_syntax_is(s, n->from, "limit");
 }
 
@@ -491,7 +492,7 @@ static bool is_plain_limit(const struct dr_syntax *s, const struct dr_node *n)
 static bool is_in_negated_query(const struct dr_syntax *s, const struct dr_node *n)
 {
     enum { TOKENS_BEFORE_QUERY = 3 }; /* NOT IN ( */
-    for (const struct dr_node *up = n; up != NULL; up = up->parent) {
+    for (const struct dr_node *up = n; up != nullptr; up = up->parent) {
         if (up->kind == DR_NODE_QUERY && dr_syntax_is(s, up->from - TOKENS_BEFORE_QUERY, "not")) {
             return true;
         }
@@ -505,14 +506,14 @@ const char *dr_sql_run_find_limit(const struct dr_sql_run_statement *s)
         if (!is_plain_limit(&s->syntax, n)) {
             continue;
         }
-        const bool is_in_value = dr_node_above(n, DR_NODE_SET) != NULL;
+        const bool is_in_value = dr_node_above(n, DR_NODE_SET) != nullptr;
         if (is_in_value || is_in_negated_query(&s->syntax, n)) {
             continue; /* it limits a value, or the rows that stay */
         }
-        const long long rows = strtoll(s->text[n->first->from], NULL, 10);
+        const long long rows = strtoll(s->text[n->first->from], nullptr, 10);
         if (rows > 1 && rows < INT32_MAX) {
             return dr_syntax_text(&s->syntax, n->from, n->upto);
         }
     }
-    return NULL;
+    return nullptr;
 }

@@ -24,16 +24,16 @@ static int line_of(const struct run_turn *turn)
 
 static enum dr_code load_computed(const struct run_turn *turn, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *document = NULL;
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *document = nullptr;
+    DR_AUTO(free) char *text = nullptr;
     const char *name = dr_arena_printf(turn->arena, DOCUMENT, (long long)turn->lease->op_id);
     DR_TRY(dr_queue_load_document(turn->env->queue, name, &document, err));
-    if (document == NULL) {
+    if (document == nullptr) {
         *out = json_object();
         return DR_OK;
     }
     const char *sealed = dr_json_get_text(document, "sealed");
-    if (sealed == NULL) {
+    if (sealed == nullptr) {
         *out = dr_json_share(document, "values");
         return DR_OK;
     }
@@ -71,7 +71,7 @@ enum dr_code run_load_values(const struct run_turn *turn, const json_t *uses, js
     DR_TRY(load_computed(turn, out, err));
     (void)json_object_update(*out, turn->moment.values);
     DR_JSON_MEMBERS (name, key, uses) {
-        if (dr_json_get_text(*out, json_string_value(key)) == NULL) {
+        if (dr_json_get_text(*out, json_string_value(key)) == nullptr) {
             return dr_fail(err, DR_CONFLICT,
                            "the variable %s has no value; roll the operation back, or stop it",
                            name);
@@ -101,14 +101,14 @@ static enum dr_code count_rows(const struct run_turn *turn, int64_t steps, uint6
 static enum dr_code prepare(const struct run_turn *turn, const char **sql_out, json_t **values_out,
                             struct dr_err *err)
 {
-    DR_AUTO(json) json_t *values = NULL;
+    DR_AUTO(json) json_t *values = nullptr;
     const json_t *uses = json_object_get(turn->command, "uses");
     const json_t *counted = json_object_get(turn->command, "counted_steps");
     uint64_t rows = 0;
     DR_TRY(run_load_values(turn, uses, &values, err));
     *values_out = run_values_of(uses, values);
     *sql_out = dr_json_get_string(turn->command, "sql");
-    if (counted != NULL) {
+    if (counted != nullptr) {
         DR_TRY(count_rows(turn, json_integer_value(counted), &rows, err));
         const char *number = dr_arena_printf(turn->arena, "(%llu)", (unsigned long long)rows);
         *sql_out =
@@ -129,13 +129,13 @@ enum dr_code run_turn_session(const struct run_turn *turn, struct run_session *o
 
 enum dr_code run_assign(const struct run_turn *turn, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *computed = NULL, *values = NULL, *found = json_object();
-    DR_AUTO(run_session) struct run_session session = {0};
+    DR_AUTO(json) json_t *computed = nullptr, *values = nullptr, *found = json_object();
+    DR_AUTO(run_session) struct run_session session = {};
     const json_t *keys = json_object_get(turn->command, "keys");
-    const char *sql = NULL;
+    const char *sql = nullptr;
     DR_TRY(load_computed(turn, &computed, err));
     DR_JSON_MEMBERS (name, key, keys) {
-        if (json_object_get(computed, json_string_value(key)) != NULL) {
+        if (json_object_get(computed, json_string_value(key)) != nullptr) {
             return DR_OK; /* before a crash */
         }
     }
@@ -185,10 +185,10 @@ static enum dr_code report_failure(const struct run_turn *turn, const struct dr_
 
 enum dr_code run_check(const struct run_turn *turn, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *values = NULL, *result = NULL;
-    DR_AUTO(run_session) struct run_session session = {0};
-    struct dr_err why = {0};
-    const char *sql = NULL;
+    DR_AUTO(json) json_t *values = nullptr, *result = nullptr;
+    DR_AUTO(run_session) struct run_session session = {};
+    struct dr_err why = {};
+    const char *sql = nullptr;
     const enum dr_code prepared = prepare(turn, &sql, &values, &why);
     if (prepared == DR_CONFLICT) {
         return report_failure(turn, &why, false, err);
@@ -216,7 +216,7 @@ static const char *unquote(const char *text, struct dr_arena *a)
         return text;
     }
     const char *close = strchr(text + 1, *text);
-    if (close == NULL || close[1] != '\0') {
+    if (close == nullptr || close[1] != '\0') {
         return text;
     }
     return dr_arena_printf(a, "%.*s", (int)(close - text) - 1, text + 1);
@@ -224,9 +224,9 @@ static const char *unquote(const char *text, struct dr_arena *a)
 
 enum dr_code run_echo(const struct run_turn *turn, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *values = NULL;
+    DR_AUTO(json) json_t *values = nullptr;
     const char *text = dr_json_get_string(turn->command, "sql");
-    const enum dr_code rc = prepare(turn, &text, &values, NULL);
+    const enum dr_code rc = prepare(turn, &text, &values, nullptr);
     if (rc == DR_OK) {
         text = dr_sql_run_fill(turn->dialect, text, values, turn->arena);
     }

@@ -59,7 +59,7 @@ static void end_transaction(struct run_file *f)
     struct run_transaction *t = &f->transaction;
     t->begun_at = 0;
     t->changed_at = 0;
-    t->savepoint = NULL;
+    t->savepoint = nullptr;
     t->is_read_only = false;
     replace_with_copy(&f->settings, f->lasting_settings);
     run_session_close(&f->session);
@@ -150,7 +150,7 @@ enum dr_code run_read_savepoint(struct run_file *f, struct dr_err *err)
     if (!is_release && t->begun_at == 0 && f->dialect == DR_SQL_SQLITE) {
         begin_transaction(f);
         t->savepoint = name;
-    } else if (is_release && t->savepoint != NULL && strcasecmp(name, t->savepoint) == 0) {
+    } else if (is_release && t->savepoint != nullptr && strcasecmp(name, t->savepoint) == 0) {
         end_transaction(f);
     }
     return run_pass_over(f, "each batch is a transaction of its own");

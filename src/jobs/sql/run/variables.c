@@ -27,7 +27,7 @@ static bool is_bare(const struct dr_syntax *s, long i)
 
 static bool is_quoted(const struct dr_syntax *s, long i)
 {
-    return dr_syntax_token(s, i).len > 2 && strchr("'\"`", *s->token[i].at) != NULL;
+    return dr_syntax_token(s, i).len > 2 && strchr("'\"`", *s->token[i].at) != nullptr;
 }
 
 /* Returns the position after the variable at `i`, and sets its name and quote in *out. Returns `i`
@@ -60,7 +60,7 @@ static long read_mysql(const struct dr_syntax *s, long i, struct dr_sql_run_ment
         end++;
     }
     const bool has_quotes = end == i + 1 && is_joined(s, end) && is_quoted(s, end);
-    const char *name = NULL;
+    const char *name = nullptr;
     if (has_quotes) {
         name = dr_syntax_name(s, end);
         end++;
@@ -91,14 +91,14 @@ static bool is_set_or_assigned(const struct dr_syntax *s, long from, long upto, 
 struct dr_sql_run_mentions dr_sql_run_find_variables(enum dr_dialect dialect, const char *sql,
                                                      struct dr_arena *a)
 {
-    struct dr_sql_run_mentions list = {0};
+    struct dr_sql_run_mentions list = {};
     const char sign = dialect == DR_SQL_MARIADB ? '@' : ':';
-    if (dialect == DR_SQL_SQLITE || strchr(sql, sign) == NULL) {
+    if (dialect == DR_SQL_SQLITE || strchr(sql, sign) == nullptr) {
         return list;
     }
     /* The tokens are there even if a variable holds a parenthesis that is missing here. */
     struct dr_syntax s;
-    const enum dr_code ignored = dr_syntax_read_statement(dialect, sql, a, &s, NULL);
+    const enum dr_code ignored = dr_syntax_read_statement(dialect, sql, a, &s, nullptr);
     (void)ignored;
 
     long depth = 0;
@@ -158,11 +158,11 @@ static bool needs_gap(enum dr_dialect dialect, const struct dr_str *sql)
 static void add_value(const struct dr_sql_run_mention *m, enum dr_dialect dialect,
                       const char *value, struct dr_str *out)
 {
-    if (value == NULL) {
+    if (value == nullptr) {
         dr_str_add(out, " NULL");
     } else if (m->quote == '"') {
         dr_sql_quote_name(out, value);
-    } else if (m->quote == '\'' && strchr(value, '\\') != NULL) {
+    } else if (m->quote == '\'' && strchr(value, '\\') != nullptr) {
         dr_str_add(out, " E");
         dr_sql_quote_text(out, DR_SQL_MARIADB, value); /* which doubles backslashes */
     } else if (m->quote == '\'') {
@@ -187,16 +187,16 @@ static const char *join_rest(const struct dr_str *start, const char *rest, struc
 const char *dr_sql_run_fill(enum dr_dialect dialect, const char *sql, const json_t *values,
                             struct dr_arena *a)
 {
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     const struct dr_sql_run_mentions list = dr_sql_run_find_variables(dialect, sql, a);
     for (size_t i = 0; i < list.count; i++) {
         const struct dr_sql_run_mention *m = &list.at[i];
         const json_t *value = json_object_get(values, m->name);
-        if (value == NULL) {
+        if (value == nullptr) {
             continue;
         }
         const char *text = json_string_value(value);
-        if (dialect == DR_SQL_MARIADB && text != NULL && !m->is_operand) {
+        if (dialect == DR_SQL_MARIADB && text != nullptr && !m->is_operand) {
             text = narrow(text, a);
         }
         dr_str_addn(&out, sql, (size_t)(m->from - sql));
@@ -209,9 +209,9 @@ const char *dr_sql_run_fill(enum dr_dialect dialect, const char *sql, const json
 const char *dr_sql_run_fill_calls(enum dr_dialect dialect, const char *sql, const char *functions,
                                   const char *value, struct dr_arena *a)
 {
-    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {};
     struct dr_syntax s;
-    const enum dr_code rc = dr_syntax_read_statement(dialect, sql, a, &s, NULL);
+    const enum dr_code rc = dr_syntax_read_statement(dialect, sql, a, &s, nullptr);
     if (rc != DR_OK) {
         return sql;
     }
@@ -236,11 +236,11 @@ static bool may_assign_from_table(enum dr_dialect dialect, const struct dr_sql_r
         return false; /* drover does not keep what those assign */
     }
     const struct dr_sql_run_mentions list = dr_sql_run_find_variables(dialect, sql, a);
-    bool assigns = entry->end != NULL && dr_starts_with(entry->end, "\\gset");
+    bool assigns = entry->end != nullptr && dr_starts_with(entry->end, "\\gset");
     for (size_t i = 0; i < list.count; i++) {
         assigns |= list.at[i].is_assigned;
     }
-    const bool names_table = dr_sql_scan_find(dialect, sql, "from table") != NULL;
+    const bool names_table = dr_sql_scan_find(dialect, sql, "from table") != nullptr;
     /* A variable of psql may hold any SQL. */
     const bool may_hide_table = dialect == DR_SQL_POSTGRES && list.count > 0;
     return assigns && (names_table || may_hide_table);
@@ -276,7 +276,7 @@ enum dr_code run_find_uses(const struct run_file *f, const char *sql, json_t **o
         json_t *key = json_object_get(f->variables, m->name);
         if (json_is_string(key)) {
             (void)json_object_set(*out, m->name, key);
-        } else if (key != NULL && !m->is_assigned) {
+        } else if (key != nullptr && !m->is_assigned) {
             return dr_fail(err, DR_INPUT,
                            "an earlier DELETE or UPDATE assigns @%s, and drover does not keep "
                            "its last value; set it again first",
@@ -292,7 +292,7 @@ enum dr_code run_find_uses(const struct run_file *f, const char *sql, json_t **o
 bool run_uses_late_value(const struct run *run, const json_t *uses)
 {
     DR_JSON_MEMBERS (name, key, uses) {
-        if (json_object_get(run->late_keys, json_string_value(key)) != NULL) {
+        if (json_object_get(run->late_keys, json_string_value(key)) != nullptr) {
             return true;
         }
     }
@@ -304,7 +304,7 @@ json_t *run_values_of(const json_t *uses, const json_t *values)
     json_t *found = json_object();
     DR_JSON_MEMBERS (name, key, uses) {
         json_t *value = json_object_get(values, json_string_value(key));
-        if (value != NULL) {
+        if (value != nullptr) {
             (void)json_object_set(found, name, value);
         }
     }
@@ -319,7 +319,7 @@ void run_fill_job(json_t *job, enum dr_dialect dialect, const json_t *values, st
     const struct dr_sql_run_mentions list = dr_sql_run_find_variables(dialect, sql, a);
     for (size_t i = 0; i < list.count; i++) {
         const char *start = dr_json_get_text(used, list.at[i].name);
-        if (list.at[i].is_assigned && start != NULL) {
+        if (list.at[i].is_assigned && start != nullptr) {
             (void)json_object_set_new(starts, list.at[i].name, json_string(narrow(start, a)));
             (void)json_object_del(used, list.at[i].name);
         }

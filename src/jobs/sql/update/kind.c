@@ -26,7 +26,7 @@ static const struct dr_option options[] = {
                                  "a new value, \"cents = price * 100\"; may be repeated",
                                  DR_OPT_TEXT, .key = "set", .is_many = true, .is_required = true,
                                  .shown = 6, .traits = DR_KEY_SELECTS}),
-    {0},
+    {},
 };
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
@@ -57,8 +57,8 @@ static json_t *list_assignments(json_t *set, enum dr_dialect dialect)
 {
     json_t *list = json_is_string(set) ? json_pack("[O]", set) : json_array(), *value;
     const char *name, quote = dialect == DR_SQL_MARIADB ? '`' : '"';
-    for (size_t i = 0; (value = json_array_get(set, i)) != NULL; i++) {
-        dr_json_push(&list, json_is_string(value) ? json_incref(value) : NULL);
+    for (size_t i = 0; (value = json_array_get(set, i)) != nullptr; i++) {
+        dr_json_push(&list, json_is_string(value) ? json_incref(value) : nullptr);
     }
     json_object_foreach(set, name, value)
     {
@@ -68,7 +68,8 @@ static json_t *list_assignments(json_t *set, enum dr_dialect dialect)
         const char *text = dr_json_get_text_or(set, name, json_is_real(value) ? real : literal);
         const bool is_good =
             !json_is_array(value) && !json_is_object(value) && !strchr(name, quote);
-        dr_json_push(&list, is_good ? json_sprintf("%c%s%c = %s", quote, name, quote, text) : NULL);
+        dr_json_push(&list,
+                     is_good ? json_sprintf("%c%s%c = %s", quote, name, quote, text) : nullptr);
     }
     return list;
 }
@@ -93,17 +94,17 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 {
     struct sql_update *u = r->details;
     DR_AUTO(json) json_t *columns = json_object();
-    struct dr_sql_set s = {NULL, NULL, dr_sql_purge_dialect(r), r->arena, .columns = columns};
-    const json_t *set = NULL;
+    struct dr_sql_set s = {nullptr, nullptr, dr_sql_purge_dialect(r), r->arena, .columns = columns};
+    const json_t *set = nullptr;
     (void)dr_jr_any(jr, "assignments", false, &set); /* every survey replaces it */
-    (void)dr_jr_string(jr, "set_earlier", false, &(const char *){NULL}); /* from sql.run */
+    (void)dr_jr_string(jr, "set_earlier", false, &(const char *){nullptr}); /* from sql.run */
     DR_TRY(dr_jr_any(jr, "set", true, &set) ? DR_OK : jr->rc);
     DR_AUTO(json) json_t *list = list_assignments((json_t *)set, s.dialect);
     if (json_array_size(list) == 0) {
         return dr_fail(err, DR_INPUT,
                        "%s.set: expected assignments, as in [\"cents = price * 100\"]", jr->path);
     }
-    struct dr_err why = {0};
+    struct dr_err why = {};
     if (read_set(r, list, &s, &why) != DR_OK) {
         return dr_fail_below(err, DR_INPUT, jr->path, &why);
     }
@@ -157,10 +158,10 @@ static void predict(const struct dr_request *r, const struct dr_sql_set *s,
         ((struct dr_request *)r)->no_rehearsal = "a trial would use up numbers of a sequence";
         return;
     }
-    DR_AUTO(free) char *slice = NULL;
+    DR_AUTO(free) char *slice = nullptr;
     const bool is_untried = u->survey.is_reader || dr_sql_table_fires(s->table, DR_SQL_ON_UPDATE);
     if (is_untried && !r->is_policy && !r->is_rehearsed && !u->purge.fixed.has_values &&
-        (u->purge.fixed.rows == 0 || dr_spool_read(r->slices, 0, &slice, NULL) == DR_OK)) {
+        (u->purge.fixed.rows == 0 || dr_spool_read(r->slices, 0, &slice, nullptr) == DR_OK)) {
         where = dr_or_empty(moment->where);
         const char *zone = dr_purge_zone_of(moment);
         DR_AUTO(json) json_t *rows = dr_sql_set_show(s, slice ? slice : where, zone);
@@ -175,14 +176,14 @@ static enum dr_code choose_kept(const struct dr_request *r, const struct dr_sql_
                                 struct dr_err *err)
 {
     struct sql_update *u = r->details;
-    const bool has_query = json_object_get(r->json, "kept") != NULL;
-    const char *why = NULL;
+    const bool has_query = json_object_get(r->json, "kept") != nullptr;
+    const char *why = nullptr;
     DR_TRY(dr_sql_set_judge(s, dr_masks_text(&u->survey.masks, r->arena), &why, err));
-    if (why != NULL && has_query) {
+    if (why != nullptr && has_query) {
         return dr_fail(err, DR_REFUSED, "set: %s, so the result could depend on the batches", why);
     }
-    u->keeps_own_values = why != NULL;
-    u->purge.kept_set = why != NULL || has_query ? json_object_get(r->json, "set") : NULL;
+    u->keeps_own_values = why != nullptr;
+    u->purge.kept_set = why != nullptr || has_query ? json_object_get(r->json, "set") : nullptr;
     return DR_OK;
 }
 
@@ -192,18 +193,18 @@ static enum dr_code check_set(const struct dr_request *r, struct dr_sqldb *db,
                               const struct dr_stored_moment *moment, struct dr_err *err)
 {
     struct sql_update *u = r->details;
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
     DR_TRY(dr_sql_table_read(db, r->database, u->purge.table, 0, &t, err));
     DR_AUTO(json) json_t *columns = json_object();
     struct dr_sql_set s = {db, t, t->dialect, .arena = r->arena, .columns = columns};
     DR_TRY(read_set(r, json_object_get(r->json, "set"), &s, err));
-    if (moment != NULL && u->keeps_own_values) {
+    if (moment != nullptr && u->keeps_own_values) {
         DR_TRY(dr_sql_set_keep(&s, r->mask, err));
     }
-    const enum dr_code rc = moment == NULL ? dr_sql_mask_survey(db, &u->survey, r->arena, err)
-                                           : dr_sql_set_fix(&s, moment, err);
+    const enum dr_code rc = moment == nullptr ? dr_sql_mask_survey(db, &u->survey, r->arena, err)
+                                              : dr_sql_set_fix(&s, moment, err);
     DR_TRY(rc == DR_DENIED && u->survey.is_reader ? DR_OK : rc);
-    if (moment != NULL) {
+    if (moment != nullptr) {
         predict(r, &s, moment);
     } else {
         DR_TRY(choose_kept(r, &s, err));
@@ -214,7 +215,7 @@ static enum dr_code check_set(const struct dr_request *r, struct dr_sqldb *db,
 static enum dr_code visit(const struct dr_request *r, const struct dr_stored_moment *moment,
                           struct dr_err *err)
 {
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     DR_TRY(dr_request_connect(r, &db, err));
     const enum dr_code rc = check_set(r, db, moment, err);
     dr_sqldb_close(db);
@@ -230,7 +231,7 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
     DR_TRY(dr_sql_purge_find_table(r, store, err));
     u->survey = (struct dr_sql_mask_survey){r->database, u->purge.table, .warnings = r->warnings};
     DR_TRY(dr_sql_purge_check_reader(r, &u->survey.is_reader, err));
-    DR_TRY(visit(r, NULL, err));
+    DR_TRY(visit(r, nullptr, err));
     ((struct dr_request *)r)->mask = dr_masks_text(&u->survey.masks, r->arena);
     return dr_sql_purge_survey(r, store, out, err);
 }
@@ -245,12 +246,12 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     r->allow_scan |= !r->is_policy;
     r->may_select_all = !r->is_policy && !dr_sql_has_name(where, "not exists") &&
                         (u->may_stop_matching || dr_sql_has_name(where, "exists") ||
-                         json_object_get(r->json, "kept") != NULL) &&
+                         json_object_get(r->json, "kept") != nullptr) &&
                         !update_takes_all_by_mistake(r, s, &u->survey.masks);
-    r->why_alone = r->is_policy ? NULL : "another update could change its rows a second time";
+    r->why_alone = r->is_policy ? nullptr : "another update could change its rows a second time";
     DR_TRY(dr_sql_purge_resolve(r, s, err));
     const struct dr_stored_moment moment = dr_stored_moment_of(r->json);
-    return visit(r, moment.is_present ? &moment : NULL, err);
+    return visit(r, moment.is_present ? &moment : nullptr, err);
 }
 
 static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
@@ -260,7 +261,7 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
         dr_plan_add_scope(p, "set", "%s", json_string_value(json_array_get(list, i)));
     }
     const struct sql_update *u = p->request->details;
-    dr_json_put(&p->extra, "examples", json_loads(u->examples ? u->examples : "[]", 0, NULL));
+    dr_json_put(&p->extra, "examples", json_loads(u->examples ? u->examples : "[]", 0, nullptr));
     return dr_sql_purge_plan(p, err);
 }
 

@@ -12,13 +12,13 @@ bool update_takes_all_by_mistake(const struct dr_request *r, const struct dr_sur
     if (r->whole_collection || dr_collection_selected(s->collection) == DR_EXTENT_PART) {
         return false;
     }
-    struct dr_sqldb *db = NULL;
-    if (dr_request_connect(r, &db, NULL) != DR_OK) {
+    struct dr_sqldb *db = nullptr;
+    if (dr_request_connect(r, &db, nullptr) != DR_OK) {
         return true;
     }
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
     bool is_mistake = true;
-    if (dr_sql_table_read(db, r->database, dr_sql_purge_of(r)->table, 0, &t, NULL) == DR_OK) {
+    if (dr_sql_table_read(db, r->database, dr_sql_purge_of(r)->table, 0, &t, nullptr) == DR_OK) {
         const struct dr_sql_update_selection u = {
             .table = t,
             .set = set,

@@ -15,13 +15,13 @@ static bool is_letter(char c)
 /* Whether the character at `i` would belong to an address that goes on after it. */
 static bool continues_address(const char *text, size_t i)
 {
-    return is_letter(text[i]) || strchr("_+", text[i]) != NULL ||
-           (strchr(".-'", text[i]) != NULL && i > 0 && is_letter(text[i - 1]));
+    return is_letter(text[i]) || strchr("_+", text[i]) != nullptr ||
+           (strchr(".-'", text[i]) != nullptr && i > 0 && is_letter(text[i - 1]));
 }
 
 bool subject_has_address(const json_t *set, const char *text)
 {
-    for (const char *sign = strchr(text, '@'); sign != NULL; sign = strchr(sign + 1, '@')) {
+    for (const char *sign = strchr(text, '@'); sign != nullptr; sign = strchr(sign + 1, '@')) {
         const size_t at = (size_t)(sign - text);
         size_t upto = at + 1;
         while (is_letter(text[upto]) || text[upto] == '-' ||
@@ -34,8 +34,8 @@ bool subject_has_address(const json_t *set, const char *text)
         }
         for (size_t from = at; from-- > 0 && at - from < LOCAL_PART_BYTES_MAX;) {
             if ((from == 0 || !isascii(text[from - 1]) || !continues_address(text, from - 1)) &&
-                (json_object_getn(set, text + from, upto - from) != NULL ||
-                 json_object_getn(set, text + from, plain - from) != NULL)) {
+                (json_object_getn(set, text + from, upto - from) != nullptr ||
+                 json_object_getn(set, text + from, plain - from) != nullptr)) {
                 return true;
             }
         }

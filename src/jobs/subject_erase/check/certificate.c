@@ -68,7 +68,7 @@ static enum dr_code add_child(struct certifier *c, const json_t *step, const str
 {
     const size_t site = (size_t)dr_json_get_integer(step, "site");
     const char *action = dr_json_get_text(json_array_get(c->sites, site), "action");
-    DR_AUTO(json) json_t *own = NULL;
+    DR_AUTO(json) json_t *own = nullptr;
     const enum dr_code rc = dr_certificate_read(c->queue, child->id, &own, c->err);
     const json_t *tables = json_object_get(own, "tables");
     json_int_t rest = (json_int_t)child->items_done;
@@ -76,7 +76,7 @@ static enum dr_code add_child(struct certifier *c, const json_t *step, const str
         const json_t *other =
             json_object_get(json_object_get(step, "tables"), dr_json_get_text(table, "table"));
         c->cleared += dr_json_get_integer(table, "changed");
-        if (other != NULL) {
+        if (other != nullptr) {
             dr_json_increase(json_array_get(c->places, (size_t)json_integer_value(other)),
                              "deleted", dr_json_get_integer(table, "deleted"));
             rest -= dr_json_get_integer(table, "deleted");
@@ -107,12 +107,12 @@ static enum dr_code add_left(struct certifier *c, const json_t *step, int64_t st
 {
     char name[SUBJECT_NAME_BYTES];
     json_t *row = json_array_get(c->places, (size_t)dr_json_get_integer(step, "site"));
-    DR_AUTO(json) json_t *left = NULL;
-    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(json) json_t *left = nullptr;
+    DR_AUTO(json) json_t *summary = nullptr;
     uint64_t held = 0;
     DR_TRY(dr_queue_load_document(c->queue, subject_left_name(c->lease->op_id, step_id, name),
                                   &left, c->err));
-    if (left == NULL && last->id != 0 && last->items_done == 0) {
+    if (left == nullptr && last->id != 0 && last->items_done == 0) {
         DR_TRY(dr_job_read_summary(c->queue, last->id, &summary, c->err));
         DR_TRY(dr_legal_hold_count_left(c->queue, last->id, &held, c->err));
         left = subject_left_json(summary);
@@ -133,7 +133,7 @@ static enum dr_code add_left(struct certifier *c, const json_t *step, int64_t st
 
 static enum dr_code add_step(struct certifier *c, const json_t *step, int64_t step_id)
 {
-    struct dr_op child = {0}, last = {0};
+    struct dr_op child = {}, last = {};
     enum dr_code rc = DR_OK;
     while ((rc = dr_queue_next_child(c->queue, c->lease->op_id, step_id, last.id, &child,
                                      c->err)) == DR_OK &&
@@ -146,10 +146,10 @@ static enum dr_code add_step(struct certifier *c, const json_t *step, int64_t st
 static enum dr_code add_search(struct certifier *c, int64_t step_id, struct dr_err *err)
 {
     char name[SUBJECT_NAME_BYTES];
-    DR_AUTO(json) json_t *left = NULL;
+    DR_AUTO(json) json_t *left = nullptr;
     DR_TRY(dr_queue_load_document(c->queue, subject_left_name(c->lease->op_id, step_id, name),
                                   &left, err));
-    if (left == NULL) {
+    if (left == nullptr) {
         return dr_fail(err, DR_CORRUPT, "the result of step %" PRId64 " is missing", step_id);
     }
     DR_JSON_EACH (row, json_object_get(left, "unreviewed")) {
@@ -178,12 +178,13 @@ static bool is_listed(const struct certifier *c, const json_t *store, const json
         DR_JSON_EACH (row, lists[k]) {
             const char *database = dr_json_get_text(row, "database");
             DR_AUTO(json)
-            json_t *own = json_sprintf("%s%s%s", dr_or_empty(database), database != NULL ? "." : "",
-                                       dr_json_get_string(row, "table"));
+            json_t *own =
+                json_sprintf("%s%s%s", dr_or_empty(database), database != nullptr ? "." : "",
+                             dr_json_get_string(row, "table"));
             if (json_equal(json_object_get(row, "store"), store) &&
                 !dr_json_get_flag(row, "not_personal") &&
-                (table == NULL || json_equal(own, table) ||
-                 strstr(json_string_value(own), ".*") != NULL)) {
+                (table == nullptr || json_equal(own, table) ||
+                 strstr(json_string_value(own), ".*") != nullptr)) {
                 return true;
             }
         }
@@ -195,7 +196,7 @@ static json_t *stores_json(const struct certifier *c)
 {
     const json_t *places = c->places;
     json_t *stores = json_array();
-    for (size_t i = 0; stores != NULL && i < json_array_size(places); i++) {
+    for (size_t i = 0; stores != nullptr && i < json_array_size(places); i++) {
         const json_t *place = json_array_get(places, i);
         const json_t *store = json_object_get(place, "store");
         size_t k = 0;
@@ -204,13 +205,13 @@ static json_t *stores_json(const struct certifier *c)
             k++;
         }
         if (k == json_array_size(stores)) {
-            dr_json_push(&stores, row_json(NULL, json_string_value(store)));
+            dr_json_push(&stores, row_json(nullptr, json_string_value(store)));
         }
         for (size_t n = 0; n < sizeof counts / sizeof counts[0]; n++) {
             dr_json_increase(json_array_get(stores, k), counts[n],
                              dr_json_get_integer(place, counts[n]));
         }
-        if (json_is_false(json_object_get(place, "verified")) || is_listed(c, store, NULL)) {
+        if (json_is_false(json_object_get(place, "verified")) || is_listed(c, store, nullptr)) {
             (void)json_object_set(json_array_get(stores, k), "verified", json_false());
         }
     }
@@ -264,7 +265,7 @@ static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
         dr_json_increase(row, "shared", shared);
         c->undecided += is_undecided;
         if (is_undecided ||
-            (table != NULL && is_listed(c, json_object_get(site, "store"), table))) {
+            (table != nullptr && is_listed(c, json_object_get(site, "store"), table))) {
             (void)json_object_set(row, "verified", json_false());
         }
     }
@@ -359,7 +360,7 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
         return "NOT VERIFIED. Items stay that also belong to somebody else. Give their places "
                "\"shared\" in the map, and erase again.";
     }
-    return json_array_size(c->found) > 0 ? result_with_kept(facts, is_all_email) : NULL;
+    return json_array_size(c->found) > 0 ? result_with_kept(facts, is_all_email) : nullptr;
 }
 
 static const char *result_of(const json_t *facts)
@@ -455,7 +456,7 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
                                  first != 0 ? first : c->lease->op_id));
     }
     const char *doubt = doubt_of(c, facts);
-    dr_json_put(&facts, "verified", json_boolean(doubt == NULL));
+    dr_json_put(&facts, "verified", json_boolean(doubt == nullptr));
     dr_json_put(&facts, "schema_reviewed",
                 json_boolean(dr_json_get_flag(command, "schema_reviewed")));
     dr_json_put(&facts, "still_found", json_incref(c->found));
@@ -476,7 +477,7 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
     dr_json_put(&facts, "stores", stores_json(c));
     dr_json_put(&facts, "places", list_reached(c));
     dr_json_put(&facts, "reasons", reasons);
-    dr_json_put(&facts, "result", json_string(doubt != NULL ? doubt : result_of(facts)));
+    dr_json_put(&facts, "result", json_string(doubt != nullptr ? doubt : result_of(facts)));
     dr_outside_certify(facts, command);
     return facts;
 }
@@ -519,7 +520,7 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     c->has_copies = json_array_size(c->found) > c->left_parents;
     push_all(&c->found, json_object_get(command, "left_repeated"));
     c->has_repeated = dr_json_get_length(command, "left_repeated") > 0;
-    if (c->places == NULL || c->found == NULL || c->unsearched == NULL) {
+    if (c->places == nullptr || c->found == nullptr || c->unsearched == nullptr) {
         return dr_fail_text(c->err);
     }
     DR_TRY(dr_queue_erasure(c->queue, c->lease->op_id, &record, c->err));
@@ -533,7 +534,7 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
         dr_erasure_older_archives(c->queue, &record, &c->older_archives, &c->older_until, c->err));
     DR_TRY(dr_tier_find_unerasable(c->queue, &record, &c->tier_files, &c->has_tier, c->err));
     DR_AUTO(json) json_t *facts = facts_json(c, command, &record);
-    if (dr_json_get_count(facts, "held") > 0 && json_object_get(command, "job") != NULL) {
+    if (dr_json_get_count(facts, "held") > 0 && json_object_get(command, "job") != nullptr) {
         DR_TRY(save_job(c->queue, c->lease, json_object_get(command, "job"), c->err));
     }
     DR_TRY(dr_erasure_note_attempt(c->queue, &record, facts, c->err));
@@ -541,7 +542,7 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
                                   dr_certificate_is_verified_in_stores(facts), c->err));
     /* A rollback needs to know that, and withdraws the certificate. */
     DR_TRY(dr_queue_note_held(c->queue, c->lease, dr_json_get_count(facts, "held"), c->err));
-    enum dr_code rc = facts == NULL
+    enum dr_code rc = facts == nullptr
                           ? dr_fail_text(c->err)
                           : dr_certificate_write(c->queue, c->lease->op_id, facts, c->err);
     dr_fault_point("subject.certified");

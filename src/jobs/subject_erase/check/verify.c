@@ -81,11 +81,11 @@ void verify_count_item(struct verifier *v, struct probe *probe, const json_t *it
     dr_str_clear(&v->text);
     dr_json_write_hex(&v->text, id, id_bytes);
     const json_t *kept_entry = json_object_get(mapped->kept_ids, dr_str_text(&v->text));
-    const bool is_kept = kept_entry != NULL;
+    const bool is_kept = kept_entry != nullptr;
     const bool has_kept_ids = json_is_object(mapped->kept_ids);
     const bool knows_own_rows = has_kept_ids || mapped->kept == 0;
     const bool is_persons_alone = json_is_true(kept_entry);
-    if (probe->link != NULL && knows_own_rows && !is_persons_alone) {
+    if (probe->link != nullptr && knows_own_rows && !is_persons_alone) {
         probe->others++;
         return;
     }
@@ -103,7 +103,7 @@ void verify_count_item(struct verifier *v, struct probe *probe, const json_t *it
 static bool has_dotted_key(const json_t *document)
 {
     DR_JSON_MEMBERS (key, ignored, document) {
-        if (strchr(key, '.') != NULL) {
+        if (strchr(key, '.') != nullptr) {
             return true;
         }
     }
@@ -115,7 +115,7 @@ static bool has_dotted_key(const json_t *document)
 static bool lacks_path(const json_t *document, const char *path)
 {
     const size_t bytes = strcspn(path, ".[");
-    return bytes > 0 && path[bytes] != '[' && json_object_getn(document, path, bytes) == NULL;
+    return bytes > 0 && path[bytes] != '[' && json_object_getn(document, path, bytes) == nullptr;
 }
 
 /* verify_contains for each text at the probe's path, until one holds a value. It may drop values,
@@ -149,7 +149,7 @@ static enum dr_code take_document(struct verifier *v, const struct dr_archived_r
             verify_count_item(v, probe, document, row->item->key, row->item->key_len);
         }
     }
-    if (document == NULL || json_object_get(document, "$json") != NULL) {
+    if (document == nullptr || json_object_get(document, "$json") != nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "a document is too large");
     }
     return DR_OK;
@@ -158,9 +158,9 @@ static enum dr_code take_document(struct verifier *v, const struct dr_archived_r
 static enum dr_code take_documents(void *arg, const struct dr_batch *batch, struct dr_rows *rows,
                                    struct dr_err *err)
 {
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     DR_TRY(dr_rows_next(rows, &row, err));
-    while (row != NULL) {
+    while (row != nullptr) {
         DR_TRY(take_document(arg, row, err));
         DR_TRY(dr_rows_next(rows, &row, err));
     }
@@ -178,7 +178,7 @@ static enum dr_code read_documents(struct verifier *v, json_t *gaps, struct dr_e
         const struct probe *probe = &t->probe[i];
         const bool is_many = json_object_size(probe->kind->set) > NARROWED_VALUES_MAX;
         hint[i] = (struct dr_subject_probe){.path = probe->column,
-                                            .values = is_many ? NULL : probe->kind->set,
+                                            .values = is_many ? nullptr : probe->kind->set,
                                             .is_id = probe->kind->is_id && !probe->is_free};
     }
     const struct dr_subject_scan scan = {.database = dr_json_get_string(t->table, "database"),
@@ -208,7 +208,7 @@ static void report(struct verifier *v, const char *list, const json_t *table, js
 
 static bool is_sql_server(const struct verifier *v)
 {
-    return v->db != NULL && dr_sqldb_info(v->db)->dialect != DR_SQL_SQLITE;
+    return v->db != nullptr && dr_sqldb_info(v->db)->dialect != DR_SQL_SQLITE;
 }
 
 /* Whether the reading of a target has run out of time. Asks the server whether it is still there.
@@ -219,8 +219,8 @@ static bool was_too_slow(struct verifier *v, enum dr_code rc)
     if (!may_be_timeout || !is_sql_server(v) || v->target_count == 0) {
         return false;
     }
-    struct dr_err ignored = {0};
-    return dr_sqldb_exec(v->db, "SELECT 1", NULL, 0, NULL, &ignored) == DR_OK;
+    struct dr_err ignored = {};
+    return dr_sqldb_exec(v->db, "SELECT 1", nullptr, 0, nullptr, &ignored) == DR_OK;
 }
 
 /* A server's message may quote a value, so only its code is used. */
@@ -262,7 +262,7 @@ static bool is_excused(const struct verifier *v, const struct target *t)
     const json_t *excused = v->command.not_personal;
     const char *database = dr_json_get_string(t->table, "database");
     const char *table = dr_json_get_string(t->table, "name");
-    if (subject_is_excused(excused, database, table, NULL)) {
+    if (subject_is_excused(excused, database, table, nullptr)) {
         return true;
     }
     for (size_t i = 0; i < t->probe_count; i++) {
@@ -279,15 +279,16 @@ static bool is_excused(const struct verifier *v, const struct target *t)
 static enum dr_code check_huge(struct verifier *v, const struct target *t, bool *is_huge_out,
                                struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     *is_huge_out = dr_json_get_integer(t->table, "rows") > FREE_TEXT_ROWS_MAX || is_excused(v, t);
-    if (*is_huge_out || v->db == NULL) {
+    if (*is_huge_out || v->db == nullptr) {
         return DR_OK;
     }
     dr_str_add(&sql, "SELECT 1 FROM ");
     verify_add_table_name(t, &sql);
     dr_str_addf(&sql, " LIMIT 1 OFFSET %d", FREE_TEXT_ROWS_MAX);
-    return dr_sqldb_value(v->db, sql.data, NULL, 0, NULL, &(struct dr_value){0}, is_huge_out, err);
+    return dr_sqldb_value(v->db, sql.data, nullptr, 0, nullptr, &(struct dr_value){}, is_huge_out,
+                          err);
 }
 
 /* Removes the target's free probes, and reports their columns under "partly_searched". */
@@ -296,13 +297,13 @@ static void drop_free_probes(struct verifier *v, struct target *t)
     const bool is_harmless = is_excused(v, t);
     int count = 0;
     size_t left = 0;
-    const char *dropped = NULL; /* the column of the previous probe, if that was free */
+    const char *dropped = nullptr; /* the column of the previous probe, if that was free */
     for (size_t i = 0; i < t->probe_count; i++) {
         const struct probe probe = t->probe[i];
         if (probe.is_free && !dr_is_same_text(dropped, probe.column)) {
             count++;
         }
-        dropped = probe.is_free ? probe.column : NULL;
+        dropped = probe.is_free ? probe.column : nullptr;
         if (!probe.is_free) { /* a free one has no `when` to release */
             t->probe[left++] = probe;
         }
@@ -363,7 +364,7 @@ static void report_probe(struct verifier *v, const struct target *t, const struc
  * v->is_excluding, it drops the values that it finds from their kinds' sets instead. */
 static enum dr_code read_target(struct verifier *v, struct dr_err *err)
 {
-    if (v->db != NULL) {
+    if (v->db != nullptr) {
         return verify_read_rows(v, err);
     }
     DR_AUTO(json) json_t *gaps = json_array();
@@ -379,7 +380,7 @@ static enum dr_code read_target(struct verifier *v, struct dr_err *err)
 static enum dr_code search_target(struct verifier *v, struct target *t, struct dr_err *err)
 {
     v->current = t;
-    if (v->db == NULL && dr_json_get_flag(t->table, "is_missing")) {
+    if (v->db == nullptr && dr_json_get_flag(t->table, "is_missing")) {
         return DR_NOT_FOUND;
     }
     enum dr_code rc = DR_OK;
@@ -426,9 +427,9 @@ static enum dr_code sample_and_search(struct verifier *v, size_t i, bool needs_s
  * sample fails, each gets its own, to see which one is at fault. */
 static enum dr_code search_targets(struct verifier *v, struct dr_err *err)
 {
-    bool needs_sample = v->db != NULL && !v->is_excluding;
+    bool needs_sample = v->db != nullptr && !v->is_excluding;
     if (needs_sample && v->target_count > 1) {
-        struct dr_err ignored = {0};
+        struct dr_err ignored = {};
         const enum dr_code sampled = verify_sample_rows(v, 0, v->target_count, &ignored);
         needs_sample = sampled != DR_OK;
     }
@@ -464,14 +465,14 @@ static enum dr_code take_content_type(void *arg, const struct dr_value *value, u
 static enum dr_code read_content_types(struct verifier *v, struct dr_err *err)
 {
     (void)json_object_clear(v->content_types);
-    for (size_t i = 0; v->db != NULL && i < json_array_size(v->tables); i++) {
+    for (size_t i = 0; v->db != nullptr && i < json_array_size(v->tables); i++) {
         const struct target t = {.table = json_array_get(v->tables, i)};
         if (strcmp(dr_json_get_string(t.table, "name"), "django_content_type") == 0) {
-            DR_AUTO(str) struct dr_str sql = {0};
+            DR_AUTO(str) struct dr_str sql = {};
             dr_str_add(&sql, "SELECT id, app_label, model FROM ");
             verify_add_table_name(&t, &sql);
             const enum dr_code rc =
-                dr_sqldb_query(v->db, sql.data, NULL, 0, take_content_type, v, err);
+                dr_sqldb_query(v->db, sql.data, nullptr, 0, take_content_type, v, err);
             return note_failure(v, t.table, rc, err);
         }
     }
@@ -496,14 +497,14 @@ static enum dr_code search_tables(struct verifier *v, struct dr_err *err)
 static enum dr_code search_database(struct verifier *v, const char *database, json_t *mapped,
                                     struct dr_err *err)
 {
-    DR_AUTO(json) json_t *outline = NULL;
+    DR_AUTO(json) json_t *outline = nullptr;
     enum dr_code rc = dr_outline_read(v->command.store, database, mapped, false, &outline, err);
     json_t *tables = json_object_get(outline, "tables");
     const char *shown = database[0] != '\0' ? database : dr_json_get_string(outline, "database");
     json_t *blank = json_pack("{s:s, s:s, s:[], s:b}", "database", shown, "name", "*", "columns",
                               "is_missing", true);
     rc = note_failure(v, blank, rc, err);
-    verify_add_missing(v, tables, tables != NULL ? mapped : NULL, blank);
+    verify_add_missing(v, tables, tables != nullptr ? mapped : nullptr, blank);
     v->tables = tables;
     v->mapped = mapped;
     DR_TRY(rc);
@@ -551,8 +552,8 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
 {
     const struct dr_store_description *store =
         dr_store_describe(dr_json_get_text(command, "store"));
-    *out = NULL;
-    if (store == NULL || store->subject == NULL) {
+    *out = nullptr;
+    if (store == nullptr || store->subject == nullptr) {
         return dr_fail(err, DR_UNSUPPORTED, "this version cannot search that store for people");
     }
     struct verifier v = {.traits = store->subject,
@@ -576,7 +577,7 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
     dr_str_fini(&v.id);
     *out = v.result;
     DR_TRY(rc);
-    if (v.result == NULL || !subject_ok(&v.memory)) {
+    if (v.result == nullptr || !subject_ok(&v.memory)) {
         return dr_fail_text(err);
     }
     return DR_OK;

@@ -13,9 +13,9 @@
 static bool is_missed_key(const struct verifier *v, const json_t *table, const json_t *column,
                           const char *identity)
 {
-    const json_t *best = NULL;
+    const json_t *best = nullptr;
     if (!dr_guess_is_key(table, dr_json_get_string(column, "name")) ||
-        strchr(identity, '.') != NULL ||
+        strchr(identity, '.') != nullptr ||
         !dr_guess_is_id_of(identity, dr_json_get_string(table, "name"))) {
         return false;
     }
@@ -25,11 +25,11 @@ static bool is_missed_key(const struct verifier *v, const json_t *table, const j
             dr_guess_is_membership(other)) {
             continue;
         }
-        if (json_object_get(json_object_get(v->mapped, name), "columns") != NULL) {
+        if (json_object_get(json_object_get(v->mapped, name), "columns") != nullptr) {
             return false;
         }
-        best =
-            best == NULL || strlen(name) < strlen(dr_json_get_string(best, "name")) ? other : best;
+        best = best == nullptr || strlen(name) < strlen(dr_json_get_string(best, "name")) ? other
+                                                                                          : best;
     }
     return best == table;
 }
@@ -55,12 +55,12 @@ static bool may_contain(const struct verifier *v, const struct target *t, const 
         return true;
     }
     if (kind->is_id) {
-        return compared != NULL ? json_object_get(compared, name) != NULL
-               : kind->of == NULL
+        return compared != nullptr ? json_object_get(compared, name) != nullptr
+               : kind->of == nullptr
                    ? is_missed_key(v, t->table, column, name)
                    : dr_guess_is_loose_reference(v->tables, t->table, column, kind->of);
     }
-    return json_object_get(compared, name) != NULL ||
+    return json_object_get(compared, name) != nullptr ||
            (strcmp(name, SUBJECT_ADDRESSES) == 0
                 ? (dr_guess_has_class(column, "text other") &&
                    dr_outline_has_word(own, "email emails e_mail")) ||
@@ -78,17 +78,19 @@ static json_t *guess_when(struct verifier *v, const struct target *t, const json
                           const char *people)
 {
     char word[DR_GUESS_WORD_BYTES];
-    const char *type = people[0] != '\0' ? dr_guess_type_column(t->table, column) : NULL;
+    const char *type = people[0] != '\0' ? dr_guess_type_column(t->table, column) : nullptr;
     json_t *model = json_object_get(v->content_types, people);
-    if (model == NULL && strchr(people, '_') == NULL) { /* the model has named its table itself */
+    if (model == nullptr &&
+        strchr(people, '_') == nullptr) { /* the model has named its table itself */
         model = json_object_get(v->content_types, dr_guess_singular(people, word));
     }
-    const char *generic = model != NULL ? dr_guess_content_type_column(t->table, column) : NULL;
-    if (type == NULL && generic == NULL) {
-        return NULL;
+    const char *generic =
+        model != nullptr ? dr_guess_content_type_column(t->table, column) : nullptr;
+    if (type == nullptr && generic == nullptr) {
+        return nullptr;
     }
-    subject_put(&v->memory, t->conditions, generic != NULL ? generic : type, json_null());
-    return generic != NULL
+    subject_put(&v->memory, t->conditions, generic != nullptr ? generic : type, json_null());
+    return generic != nullptr
                ? json_pack("[{s:O}]", generic, model)
                : json_pack("[{s:s}, {s:s}]", type, dr_guess_singular(people, word), type, people);
 }
@@ -101,7 +103,7 @@ static size_t rare_bytes(const struct target *t, const json_t *column,
     const bool is_binary = id[0] == '\\'; /* \x and two digits for each byte */
     const bool fits = dr_guess_has_class(column, "text id json other") &&
                       is_binary == dr_json_get_flag(column, "is_binary") &&
-                      dr_guess_link(t->table, column) == NULL;
+                      dr_guess_link(t->table, column) == nullptr;
     return !fits ? 0 : is_binary ? strlen(id) / 2 - 1 : strlen(id);
 }
 
@@ -113,7 +115,7 @@ static const char *find_link_of_others(const struct verifier *v, const struct ta
     DR_AUTO(free)
     char *name = dr_asprintf("%s.%s.%s", schema, dr_json_get_string(t->table, "name"), column);
     void *entry = json_object_iter_at(v->command.of_others, name);
-    if (entry == NULL) {
+    if (entry == nullptr) {
         entry = json_object_iter_at(v->command.of_others, name + strlen(schema) + 1);
     }
     return json_object_iter_key(entry);
@@ -124,7 +126,7 @@ static void add_probe(struct verifier *v, struct target *t, const json_t *column
 {
     const char *name = kind->name, *own = dr_json_get_string(column, "name");
     const json_t *compared = json_object_get(t->mapped.columns, own);
-    json_t *when = NULL;
+    json_t *when = nullptr;
     bool is_suggested = false, is_free = false;
     size_t id_bytes = 0;
     if (kind->is_id && !v->is_excluding && kind->rare[0] == '\0' &&
@@ -136,20 +138,21 @@ static void add_probe(struct verifier *v, struct target *t, const json_t *column
         is_suggested = strcmp(t->mapped.key, own) == 0 && strcmp(t->mapped.ids, name) == 0;
     } else if (!kind->is_id || t->mapped.kept == 0 || json_is_object(t->mapped.kept_ids)) {
         is_suggested = may_contain(v, t, column, kind);
-        when = is_suggested || compared != NULL ? json_incref(json_object_get(compared, name))
-                                                : guess_when(v, t, column, dr_or_empty(kind->of));
-        id_bytes = is_suggested || when != NULL ? 0 : rare_bytes(t, column, kind);
+        when = is_suggested || compared != nullptr
+                   ? json_incref(json_object_get(compared, name))
+                   : guess_when(v, t, column, dr_or_empty(kind->of));
+        id_bytes = is_suggested || when != nullptr ? 0 : rare_bytes(t, column, kind);
         is_free = id_bytes > 0 || (!is_suggested && strcmp(name, SUBJECT_ADDRESSES) == 0 &&
                                    dr_guess_has_class(column, "text other"));
     }
     const bool is_binary = dr_json_get_flag(column, "is_binary") && (!is_free || id_bytes > 0);
-    if (is_suggested || is_free || when != NULL) {
+    if (is_suggested || is_free || when != nullptr) {
         DR_ARRAY_GROW(t->probe, t->probe_count, t->probe_room);
         t->probe[t->probe_count++] =
             (struct probe){.column = own,
                            .kind = kind,
                            .when = when,
-                           .link = kind->is_id ? NULL : find_link_of_others(v, t, own),
+                           .link = kind->is_id ? nullptr : find_link_of_others(v, t, own),
                            .is_free = is_free,
                            .is_number = dr_guess_has_class(column, "number"),
                            .is_list = dr_guess_is_list(column),
@@ -162,7 +165,7 @@ void verify_add_missing(struct verifier *v, json_t *list, json_t *mapped, json_t
 {
     json_t *missing = json_copy(mapped), *ignored;
     const char *name;
-    (void)subject_have(&v->memory, missing != NULL || mapped == NULL);
+    (void)subject_have(&v->memory, missing != nullptr || mapped == nullptr);
     for (size_t i = 0; i < json_array_size(list); i++) {
         (void)json_object_del(missing, dr_json_get_string(json_array_get(list, i), "name"));
     }
@@ -187,7 +190,7 @@ void verify_target_fini(struct target *t)
 void verify_add_target(struct verifier *v, const json_t *table, const json_t *mapped)
 {
     struct target t = {.table = table,
-                       .mapped = {.is_in_map = mapped != NULL,
+                       .mapped = {.is_in_map = mapped != nullptr,
                                   .key = dr_json_get_string(mapped, "key"),
                                   .ids = dr_json_get_string(mapped, "ids"),
                                   .kept = dr_json_get_integer(mapped, "kept"),
@@ -208,7 +211,7 @@ void verify_add_target(struct verifier *v, const json_t *table, const json_t *ma
         }
     }
     if (!dr_json_get_flag(table, "is_unfilled") &&
-        (t.probe_count > 0 || (mapped != NULL && !v->is_excluding))) {
+        (t.probe_count > 0 || (mapped != nullptr && !v->is_excluding))) {
         v->target[v->target_count++] = t;
     } else {
         verify_target_fini(&t);

@@ -16,7 +16,7 @@ enum { UUID_DIGITS = 32, UUID_BYTES = 36 };
 static bool is_rare(const char *id)
 {
     return strlen(id) >= RARE_BYTES_MIN && strlen(id) <= RARE_BYTES_MAX &&
-           strchr(id, ' ') == NULL && !dr_parse_i64(id, &(int64_t){0});
+           strchr(id, ' ') == nullptr && !dr_parse_i64(id, &(int64_t){});
 }
 
 /* A UUID with its dashes if it has none, and else without them. NULL for any other text. */
@@ -25,7 +25,7 @@ static const char *respell(const char *id, char out[UUID_BYTES + 1])
     const size_t bytes = strlen(id);
     size_t n = 0;
     if ((bytes != UUID_BYTES && bytes != UUID_DIGITS) || strspn(id, "0123456789abcdef-") != bytes) {
-        return NULL;
+        return nullptr;
     }
     for (size_t i = 0; i < bytes; i++) {
         if (bytes == UUID_DIGITS && i >= 8 && i <= 20 && i % 4 == 0) {
@@ -35,7 +35,7 @@ static const char *respell(const char *id, char out[UUID_BYTES + 1])
         n += id[i] != '-';
     }
     out[n] = '\0';
-    return n + bytes == UUID_BYTES + UUID_DIGITS ? out : NULL;
+    return n + bytes == UUID_BYTES + UUID_DIGITS ? out : nullptr;
 }
 
 static bool has_rare_word(const json_t *set, const char *text)
@@ -45,8 +45,8 @@ static bool has_rare_word(const json_t *set, const char *text)
         for (size_t n = 1; is_start && n <= RARE_BYTES_MAX && from[n - 1] != '\0'; n++) {
             const json_t *id = n >= RARE_BYTES_MIN && !isalnum((unsigned char)from[n])
                                    ? json_object_getn(set, from, n)
-                                   : NULL;
-            if (id != NULL && is_rare(json_string_value(id))) {
+                                   : nullptr;
+            if (id != nullptr && is_rare(json_string_value(id))) {
                 return true;
             }
         }
@@ -62,12 +62,12 @@ static bool holds(struct verifier *v, const struct probe *probe, const char *dat
     const char *text = dr_str_text(&v->folded);
     if (v->is_excluding) {
         (void)json_object_del(set, text);
-        (void)json_object_del(set, respell(text, (char[UUID_BYTES + 1]){0}));
+        (void)json_object_del(set, respell(text, (char[UUID_BYTES + 1]){}));
     }
     if (probe->id_bytes > 0) {
         return has_rare_word(set, text);
     }
-    return json_object_get(set, text) != NULL ||
+    return json_object_get(set, text) != nullptr ||
            (strcmp(probe->kind->name, SUBJECT_ADDRESSES) == 0 && subject_has_address(set, text));
 }
 
@@ -91,8 +91,9 @@ static char read_reference(const char *data, size_t bytes, size_t *bytes_out)
 static bool contains_encoded(struct verifier *v, const struct probe *probe, const char *data,
                              size_t bytes, char plus)
 {
-    DR_AUTO(str) struct dr_str plain = {0};
-    if (bytes == 0 || (memchr(data, '%', bytes) == NULL && memchr(data, '&', bytes) == NULL)) {
+    DR_AUTO(str) struct dr_str plain = {};
+    if (bytes == 0 ||
+        (memchr(data, '%', bytes) == nullptr && memchr(data, '&', bytes) == nullptr)) {
         return false;
     }
     for (size_t i = 0, length = 0; i < bytes; i++) {
@@ -103,7 +104,7 @@ static bool contains_encoded(struct verifier *v, const struct probe *probe, cons
         for (; c == '%' && i + 2 < bytes && isxdigit((unsigned char)data[i + 1]) &&
                isxdigit((unsigned char)data[i + 2]);
              i += 2) {
-            c = (char)strtol((char[]){data[i + 1], data[i + 2], '\0'}, NULL, 16);
+            c = (char)strtol((char[]){data[i + 1], data[i + 2], '\0'}, nullptr, 16);
         }
         dr_str_addc(&plain, (char)(c != '\0' ? c : ' '));
     }
@@ -117,7 +118,7 @@ bool verify_contains_entry(struct verifier *v, const struct probe *probe, const 
     bool is_found = false;
     for (size_t from = 0, upto = 0; !is_found && from < bytes; from = ++upto) {
         while (upto < bytes && !iscntrl((unsigned char)data[upto]) &&
-               !(is_id && strchr("{}[]\", ", data[upto]) != NULL)) {
+               !(is_id && strchr("{}[]\", ", data[upto]) != nullptr)) {
             upto++;
         }
         is_found = upto > from && holds(v, probe, data + from, upto - from);
@@ -130,7 +131,7 @@ bool verify_contains(struct verifier *v, const struct probe *probe, const char *
 {
     bool is_found = holds(v, probe, data, bytes) || contains_encoded(v, probe, data, bytes, '+') ||
                     contains_encoded(v, probe, data, bytes, ' ');
-    const bool has_escapes = bytes > 0 && memchr(data, '\\', bytes) != NULL;
+    const bool has_escapes = bytes > 0 && memchr(data, '\\', bytes) != nullptr;
     for (size_t from = 0, upto = 0; has_escapes && !is_found && from < bytes; from = upto + 1) {
         for (upto = from + 1; data[from] == '"' && upto < bytes && data[upto] != '"'; upto++) {
             upto += data[upto] == '\\';
@@ -139,9 +140,9 @@ bool verify_contains(struct verifier *v, const struct probe *probe, const char *
             upto = from;
         } else if (upto < bytes) {
             DR_AUTO(json)
-            json_t *s = json_loadb(data + from, upto + 1 - from, JSON_DECODE_ANY, NULL);
-            is_found =
-                s != NULL && verify_contains(v, probe, json_string_value(s), json_string_length(s));
+            json_t *s = json_loadb(data + from, upto + 1 - from, JSON_DECODE_ANY, nullptr);
+            is_found = s != nullptr &&
+                       verify_contains(v, probe, json_string_value(s), json_string_length(s));
         }
     }
     return is_found;
@@ -155,11 +156,11 @@ void verify_fold_values(struct verifier *v, struct value_kind *kind, const json_
         if (subject_ok(&v->memory) && v->folded.len > 0) {
             subject_put(&v->memory, set, v->folded.data, json_incref(value));
         }
-        const char *other = respell(dr_str_text(&v->folded), (char[UUID_BYTES + 1]){0});
-        if (other != NULL) {
+        const char *other = respell(dr_str_text(&v->folded), (char[UUID_BYTES + 1]){});
+        if (other != nullptr) {
             subject_put(&v->memory, set, other, json_string(other));
         }
-        if (kind->of != NULL && is_rare(json_string_value(value))) {
+        if (kind->of != nullptr && is_rare(json_string_value(value))) {
             kind->rare = json_string_value(value);
         }
     }

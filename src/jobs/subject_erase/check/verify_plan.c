@@ -31,7 +31,7 @@ static json_t *member(json_t *object, const char *key)
 
 static const char *name_of(struct subject_search *s, const char *place, const char *path)
 {
-    return place == NULL ? path : dr_arena_printf(s->arena, "%s.%s", place, path);
+    return place == nullptr ? path : dr_arena_printf(s->arena, "%s.%s", place, path);
 }
 
 /* Rows may still carry a requested id after the person's own row is gone. */
@@ -41,7 +41,7 @@ static void add_requested_keys(struct subject_search *s, const struct subject_si
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_lookup *l = &site->place->lookup[i];
         const struct dr_subject_term *t = &l->term[0];
-        if (l->source == NULL && t->field != NULL &&
+        if (l->source == nullptr && t->field != nullptr &&
             strcasecmp(t->field, subject_key_of(site)) == 0 && t->piece_count == 1 &&
             t->piece[0].is_reference) {
             subject_extract(s, s->people, t->piece[0].text, texts);
@@ -55,50 +55,51 @@ static void add_requested_keys(struct subject_search *s, const struct subject_si
 static json_t *add_kind(struct planner *p, const struct subject_site *site, const char *path)
 {
     struct subject_search *s = p->search;
-    const char *name = name_of(s, site != NULL ? site->name : NULL, path);
-    json_t *texts = json_array(), *kind = NULL;
+    const char *name = name_of(s, site != nullptr ? site->name : nullptr, path);
+    json_t *texts = json_array(), *kind = nullptr;
     bool is_address = false;
-    subject_extract(s, site != NULL ? site->rows : s->people, path, texts);
+    subject_extract(s, site != nullptr ? site->rows : s->people, path, texts);
     subject_extract(s, json_object_get(s->usable, name), "", texts);
-    if (site != NULL && site->is_person && site->place != NULL && subject_key_of(site) != NULL &&
-        strcasecmp(subject_key_of(site), path) == 0) {
+    if (site != nullptr && site->is_person && site->place != nullptr &&
+        subject_key_of(site) != nullptr && strcasecmp(subject_key_of(site), path) == 0) {
         add_requested_keys(s, site, texts);
     }
     for (size_t i = 0; i < json_array_size(texts); i++) {
-        is_address = is_address || strchr(json_string_value(json_array_get(texts, i)), '@') != NULL;
+        is_address =
+            is_address || strchr(json_string_value(json_array_get(texts, i)), '@') != nullptr;
     }
     for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
         const char *text = json_string_value(json_array_get(texts, i));
         dr_unicode_fold(text, strlen(text), &p->text);
-        const bool is_taken =
-            site != NULL && json_object_get(s->taken_identities, dr_str_text(&p->text)) != NULL;
+        const bool is_taken = site != nullptr && json_object_get(s->taken_identities,
+                                                                 dr_str_text(&p->text)) != nullptr;
         if (!is_taken && !subject_is_placeholder(text) && !subject_is_mask(s, text)) {
             kind = member(p->kinds, is_address ? SUBJECT_ADDRESSES : name);
             subject_put(s, member(kind, "values"), text, json_true());
         }
-        if (is_address && site == NULL &&
+        if (is_address && site == nullptr &&
             !dr_outline_has_word(name, "email mail")) { /* such as a username */
             subject_put(s, member(member(p->kinds, name), "values"), text, json_true());
         }
     }
-    if (kind != NULL) {
-        const bool is_id = site != NULL || dr_outline_has_word(path, "id uid uuid");
+    if (kind != nullptr) {
+        const bool is_id = site != nullptr || dr_outline_has_word(path, "id uid uuid");
         subject_put(s, p->kind_of, name, json_string(is_address ? SUBJECT_ADDRESSES : name));
         subject_put(s, kind, "is_id", json_boolean(is_id && !is_address));
     }
     json_decref(texts);
-    return is_address ? NULL : kind;
+    return is_address ? nullptr : kind;
 }
 
 /* A person's own item, or a row such as their account, which that item refers to. */
 static bool has_ids_of_people(const struct subject_search *s, const struct subject_site *site)
 {
     bool has = site->is_person || (site->root == site && site->place->is_same_person);
-    for (uint32_t i = 0; site->root == site && site->table != NULL && i < site->place->lookup_count;
-         i++) {
+    for (uint32_t i = 0;
+         site->root == site && site->table != nullptr && i < site->place->lookup_count; i++) {
         const struct dr_subject_lookup *l = &site->place->lookup[i];
         has |=
-            l->source != NULL && s->site[l->source->index]->is_person && !site->is_mention &&
+            l->source != nullptr && s->site[l->source->index]->is_person && !site->is_mention &&
             subject_compares_key(site, l) &&
             !dr_is_same_text(l->term[0].piece[0].text, subject_key_of(s->site[l->source->index]));
     }
@@ -109,7 +110,7 @@ static void add_kinds(struct planner *p)
 {
     struct subject_search *s = p->search;
     for (uint32_t i = 0; i < s->map->identity_count; i++) {
-        (void)add_kind(p, NULL, s->map->identity[i]);
+        (void)add_kind(p, nullptr, s->map->identity[i]);
     }
     DR_JSON_MEMBERS (path, ignored, s->other_addresses) {
         json_t *kind = member(p->kinds, SUBJECT_ADDRESSES);
@@ -118,26 +119,26 @@ static void add_kinds(struct planner *p)
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
         for (size_t k = 0; site->is_person && k < site->wanted.count; k++) {
-            (void)add_kind(p, site, dr_set_key(&site->wanted, k, NULL));
+            (void)add_kind(p, site, dr_set_key(&site->wanted, k, nullptr));
         }
         for (uint32_t k = 0;
-             site->table != NULL && !site->is_mention && k < site->table->column_count; k++) {
+             site->table != nullptr && !site->is_mention && k < site->table->column_count; k++) {
             if (dr_guess_is_further_address(site->table->listed_name,
                                             site->table->column[k].name)) {
                 (void)add_kind(p, site, site->table->column[k].name);
             }
         }
-        for (uint32_t k = 0; site->table != NULL && k < site->table->unique_count; k++) {
+        for (uint32_t k = 0; site->table != nullptr && k < site->table->unique_count; k++) {
             const char *unique = subject_review_unique_text(s, site, k);
-            if (unique != NULL) {
+            if (unique != nullptr) {
                 (void)json_object_set(add_kind(p, site, unique), "is_unique", json_true());
             }
         }
         json_t *ids = has_ids_of_people(s, site) && site->action == DR_SUBJECT_DELETE &&
-                              subject_key_of(site) != NULL
+                              subject_key_of(site) != nullptr
                           ? add_kind(p, site, subject_key_of(site))
-                          : NULL;
-        if (ids != NULL) {
+                          : nullptr;
+        if (ids != nullptr) {
             subject_put(s, ids, "of",
                         json_string(site->table ? site->table->listed_name : site->place->table));
         }
@@ -153,17 +154,17 @@ static json_t *when_json(struct planner *p, const struct subject_site *site,
     for (uint32_t i = 1; i < l->term_count; i++) {
         const struct dr_subject_term *t = &l->term[i];
         const struct dr_sql_column *c =
-            site->table ? subject_column_of(site->table, t->field) : NULL;
-        const char *rest = t->field + (c != NULL ? strlen(c->name) : 0);
+            site->table ? subject_column_of(site->table, t->field) : nullptr;
+        const char *rest = t->field + (c != nullptr ? strlen(c->name) : 0);
         dr_unicode_fold(t->piece[0].text, strlen(t->piece[0].text), &p->text);
-        if (c != NULL) {
+        if (c != nullptr) {
             subject_put(s, member(table, "conditions"), c->name, json_null());
         }
-        if (c != NULL && *rest == '\0' && c->logical != DR_LOGICAL_BINARY) {
+        if (c != nullptr && *rest == '\0' && c->logical != DR_LOGICAL_BINARY) {
             (void)subject_rows_fit(site->table, t, &p->text);
         }
         subject_put(s, when,
-                    c == NULL       ? rest
+                    c == nullptr    ? rest
                     : *rest == '\0' ? c->name
                                     : name_of(s, c->name, rest + 1),
                     json_string(dr_str_text(&p->text)));
@@ -177,21 +178,23 @@ static void add_term(struct planner *p, const struct subject_site *site,
                      json_t *table)
 {
     struct subject_search *s = p->search;
-    const struct dr_sql_column *c = site->table ? subject_column_of(site->table, t->field) : NULL;
-    const char *column = c != NULL ? c->name : t->field;
+    const struct dr_sql_column *c =
+        site->table ? subject_column_of(site->table, t->field) : nullptr;
+    const char *column = c != nullptr ? c->name : t->field;
     const bool is_plain = (l->term_count == 1 || l->term[1].is_constant) && t->piece_count == 1 &&
                           strlen(column) == strlen(t->field) && site->shared == 0 &&
                           (site->action == DR_SUBJECT_DELETE || site->is_mention);
     json_t *kinds = member(member(table, "columns"), column);
     for (uint32_t i = 0; i < t->piece_count; i++) {
-        const char *name = name_of(s, l->source != NULL ? l->source->name : NULL, t->piece[i].text);
+        const char *name =
+            name_of(s, l->source != nullptr ? l->source->name : nullptr, t->piece[i].text);
         const char *kind = dr_json_get_text(p->kind_of, name);
-        if (!t->piece[i].is_reference || kind == NULL) {
+        if (!t->piece[i].is_reference || kind == nullptr) {
             continue;
         }
         if (json_is_false(json_object_get(json_object_get(p->kinds, kind), "is_id"))) {
             subject_put(s, kinds, kind, json_true());
-        } else if (is_plain && json_object_get(kinds, kind) == NULL) {
+        } else if (is_plain && json_object_get(kinds, kind) == nullptr) {
             subject_put(s, kinds, kind, json_pack("[o]", when_json(p, site, l, table)));
         } else if (is_plain) {
             subject_push(s, json_object_get(kinds, kind), when_json(p, site, l, table));
@@ -208,9 +211,9 @@ static void add_kept(struct planner *p, const struct dr_sql_table *t, const stru
         return;
     }
     json_t *columns = json_array(), *ids = member(table, "kept_ids");
-    bool is_known = json_is_object(ids) && (t == NULL || t->key.count > 0) &&
+    bool is_known = json_is_object(ids) && (t == nullptr || t->key.count > 0) &&
                     items->count >= count && p->kept_id_count + items->count <= KEPT_IDS_MAX;
-    for (uint32_t i = 0; t != NULL && i < t->key.count; i++) {
+    for (uint32_t i = 0; t != nullptr && i < t->key.count; i++) {
         const struct dr_sql_column *c = &t->column[t->key.at[i]];
         is_known = is_known && strcmp(c->read, c->quoted) == 0;
         dr_json_push(&columns, json_string(c->name));
@@ -233,7 +236,9 @@ static void add_site(struct planner *p, const struct subject_site *site, json_t 
     struct subject_search *s = p->search;
     const struct dr_subject_place *place = site->place;
     const struct dr_sql_table *t = site->table;
-    const char *database = t != NULL ? t->schema : place->database != NULL ? place->database : "";
+    const char *database = t != nullptr                 ? t->schema
+                           : place->database != nullptr ? place->database
+                                                        : "";
     json_t *table = member(member(databases, database), t ? t->listed_name : place->table);
     add_kept(p, t, &site->seen.ids,
              site->action == DR_SUBJECT_DELETE || site->is_mention || site->is_remainder
@@ -242,7 +247,7 @@ static void add_site(struct planner *p, const struct subject_site *site, json_t 
              true, table);
     add_kept(p, t, &site->avoided, site->sharing == DR_SUBJECT_SHARED_KEEP ? site->shared : 0,
              false, table);
-    if (has_ids_of_people(s, site) && subject_key_of(site) != NULL) {
+    if (has_ids_of_people(s, site) && subject_key_of(site) != nullptr) {
         subject_put(s, table, "key", json_string(subject_key_of(site)));
         subject_put(s, table, "ids", json_string(name_of(s, site->name, subject_key_of(site))));
     }
@@ -285,7 +290,7 @@ static json_t *list_unrelated(const struct dr_subject_map *m, const char *url)
     json_t *names = json_object();
     for (uint32_t i = 0; i < m->link_count; i++) {
         const struct dr_subject_link *link = &m->link[i];
-        if (link->meaning == DR_SUBJECT_UNRELATED && link->when == NULL &&
+        if (link->meaning == DR_SUBJECT_UNRELATED && link->when == nullptr &&
             strcmp(link->url, url) == 0) {
             dr_json_put(&names, link->name, json_true());
         }
@@ -321,7 +326,8 @@ static json_t *list_of_others(const struct subject_search *s, const char *url)
             link->meaning == DR_SUBJECT_UNRELATED ||
             (link->meaning == DR_SUBJECT_SAME_PERSON && has_accounts) ||
             (link->meaning == DR_SUBJECT_OWNER && link->sharing == DR_SUBJECT_SHARED_KEEP);
-        if (keeps && link->identity != NULL && link->when == NULL && strcmp(link->url, url) == 0) {
+        if (keeps && link->identity != nullptr && link->when == nullptr &&
+            strcmp(link->url, url) == 0) {
             dr_json_put(&names, link->name, json_string(dr_subject_meaning_name(link->meaning)));
         }
     }
@@ -344,11 +350,11 @@ json_t *subject_verify_commands(struct subject_search *s)
             subject_put(s, store, "is_sql", json_boolean(place->traits->is_sql));
             (void)json_object_update(member(store, "not_personal"),
                                      json_object_get(s->map->not_personal, place->store));
-            if (json_object_get(store, "unrelated") == NULL) {
+            if (json_object_get(store, "unrelated") == nullptr) {
                 subject_put(s, store, "unrelated", list_unrelated(s->map, place->url));
                 subject_put(s, store, "of_others", list_of_others(s, place->url));
             }
-            if (s->map->reviewed != NULL && s->site[i]->is_listed) {
+            if (s->map->reviewed != nullptr && s->site[i]->is_listed) {
                 (void)json_object_set_new(store, "review", dr_review_scope(s->map, place));
             }
             add_site(&p, s->site[i], member(store, "databases"));
@@ -357,7 +363,7 @@ json_t *subject_verify_commands(struct subject_search *s)
     for (size_t first = 0, count = 1; subject_ok(s) && count > 0; first += VALUES_PER_STEP) {
         DR_AUTO(json) json_t *kinds = slice_kinds(&p, first);
         count = json_object_size(kinds);
-        json_object_foreach(count > 0 ? stores : NULL, url, store)
+        json_object_foreach(count > 0 ? stores : nullptr, url, store)
         {
             json_t *command = json_copy(store);
             dr_json_put(&command, "kinds", json_incref(kinds));

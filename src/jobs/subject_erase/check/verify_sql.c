@@ -22,7 +22,7 @@ static const struct dialect {
                          {"lower(", "::text COLLATE \"C\")"},
                          {"lower(encode(", ", 'escape') COLLATE \"C\")"},
                          {"pg_typeof(", ") <> 'bytea'::regtype"}},
-    [DR_SQL_SQLITE] = {{"", ""}, {"lower(", ")"}, {NULL, NULL}, {"typeof(", ") = 'text'"}},
+    [DR_SQL_SQLITE] = {{"", ""}, {"lower(", ")"}, {nullptr, nullptr}, {"typeof(", ") = 'text'"}},
 };
 static const char *const as_it_is[] = {"", ""};
 
@@ -53,7 +53,7 @@ static void add_values(struct verifier *v, const struct probe *probe, struct dr_
 {
     const char *const *lower = probe->is_binary ? dialect_of(v)->lower_bytes : dialect_of(v)->lower;
     const bool can_narrow =
-        json_object_size(probe->kind->set) <= NARROWED_VALUES_MAX && lower[0] != NULL;
+        json_object_size(probe->kind->set) <= NARROWED_VALUES_MAX && lower[0] != nullptr;
     DR_JSON_MEMBERS (value, ignored, probe->kind->set) {
         const bool is_bytes = value[0] == '\\';
         if (!can_narrow || is_bytes) {
@@ -154,7 +154,7 @@ static enum dr_code take_sample(void *targets, const struct dr_value *value, uin
 enum dr_code verify_sample_rows(struct verifier *v, size_t from, size_t upto, struct dr_err *err)
 {
     const bool has_policies = dr_sqldb_info(v->db)->dialect == DR_SQL_POSTGRES;
-    struct dr_str sql = {0}, table[TABLES_PER_SAMPLE] = {0};
+    struct dr_str sql = {}, table[TABLES_PER_SAMPLE] = {};
     struct dr_value name[TABLES_PER_SAMPLE];
     for (size_t i = from; i < upto; i++) {
         verify_add_table_name(&v->target[i], &table[i]);
@@ -248,7 +248,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
 enum dr_code verify_read_rows(struct verifier *v, struct dr_err *err)
 {
     const struct target *t = v->current;
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     for (size_t i = 0; i < t->probe_count; i++) {
         const struct probe *probe = &t->probe[i];
         add_column(i > 0 ? ", " : "SELECT ", probe->column, reading_of(v, probe), &sql);
@@ -263,5 +263,5 @@ enum dr_code verify_read_rows(struct verifier *v, struct dr_err *err)
     verify_add_table_name(t, &sql);
     dr_str_add(&sql, " t WHERE ");
     add_candidates(v, t, &sql);
-    return dr_sqldb_query(v->db, sql.data, NULL, 0, take_row, v, err);
+    return dr_sqldb_query(v->db, sql.data, nullptr, 0, take_row, v, err);
 }

@@ -17,14 +17,14 @@ enum { ZONE_AHEAD_S_MAX = 14 * 3600 };
  * fails. */
 static void identify_stores(struct subject_search *s, json_t *known, struct erasure_place *places)
 {
-    DR_EACH_PLACE (place, subject_ok(s) ? places : NULL) {
+    DR_EACH_PLACE (place, subject_ok(s) ? places : nullptr) {
         const char *url = place->store;
-        struct dr_store_identity identity = {0};
-        struct dr_store *store = NULL;
-        struct dr_err ignored = {0};
-        if (json_object_get(known, url) == NULL) {
+        struct dr_store_identity identity = {};
+        struct dr_store *store = nullptr;
+        struct dr_err ignored = {};
+        if (json_object_get(known, url) == nullptr) {
             const bool is_known = dr_store_open(url, &store, &ignored) == DR_OK &&
-                                  dr_store_identify(store, NULL, &identity, &ignored) == DR_OK;
+                                  dr_store_identify(store, nullptr, &identity, &ignored) == DR_OK;
             subject_put(s, known, url, json_string_nocheck(is_known ? identity.database : ""));
             dr_store_close(store);
         }
@@ -36,7 +36,7 @@ void subject_pick_undoable(struct subject_search *s, const struct subject_site *
                            const char *const *path, uint32_t count, bool is_shared, json_t *values,
                            json_t *picked)
 {
-    if (s->archives == NULL || dr_recall_is_empty(s->archives->undoable) ||
+    if (s->archives == nullptr || dr_recall_is_empty(s->archives->undoable) ||
         json_object_size(values) == 0) {
         return;
     }
@@ -120,8 +120,8 @@ static bool add_unowned(struct subject_search *s, const struct erasure_place *pl
             subject_drop_taken(s, s->site[i], place->key, list);
         }
     }
-    const bool is_any =
-        json_array_size(list) > 0 && erasure_sets_find(&s->archives->learned.unowned, name) == NULL;
+    const bool is_any = json_array_size(list) > 0 &&
+                        erasure_sets_find(&s->archives->learned.unowned, name) == nullptr;
     if (is_any) {
         subject_add_texts(&s->archives->learned.unowned, name, list);
     }
@@ -137,7 +137,7 @@ static bool note_unowned(struct subject_search *s, json_t *rivals)
     bool is_any = false;
     DR_EACH_PLACE (place, s->recorded) {
         const char *name = erasure_text(place->gives, place->key);
-        if (name != NULL && place->is_person) {
+        if (name != nullptr && place->is_person) {
             is_any |= add_unowned(s, place, name, json_object_get(rivals, name));
             subject_put(s, rivals, name, json_object());
         }
@@ -157,11 +157,11 @@ struct dr_erasure_record subject_archives_record(struct subject_search *s,
                                                  struct subject_archives *a)
 {
     struct dr_erasure_record record =
-        subject_ok(s) ? subject_record(s) : (struct dr_erasure_record){0};
+        subject_ok(s) ? subject_record(s) : (struct dr_erasure_record){};
     identify_stores(s, a->databases, s->recorded);
-    if (subject_ok(s) && a->queue != NULL) {
+    if (subject_ok(s) && a->queue != nullptr) {
         DR_AUTO(json) json_t *answers = json_object();
-        s->rc = dr_erasure_find_aliases(a->queue, NULL, answers, s->arena, s->recorded, &s->err);
+        s->rc = dr_erasure_find_aliases(a->queue, nullptr, answers, s->arena, s->recorded, &s->err);
     }
     add_learned(&record, a);
     return record;
@@ -182,10 +182,11 @@ static void mark_found(struct subject_search *s, const json_t *leads)
 {
     const size_t count = json_array_size(s->people);
     for (size_t i = 0; i < count; i++) {
-        const bool is_new = s->is_on_record == NULL || !s->is_on_record[i];
+        const bool is_new = s->is_on_record == nullptr || !s->is_on_record[i];
         DR_JSON_MEMBERS (name, value, json_array_get(s->people, i)) {
             s->is_found[i] |=
-                count == 1 || (is_new && json_object_get(leads, json_string_value(value)) != NULL);
+                count == 1 ||
+                (is_new && json_object_get(leads, json_string_value(value)) != nullptr);
         }
     }
 }
@@ -195,8 +196,8 @@ static void mark_found(struct subject_search *s, const json_t *leads)
 /* Neither a sequence nor a UUID gives a key out twice. */
 bool subject_key_may_recur(const struct dr_sql_table *t)
 {
-    const struct dr_sql_column *key = t->key.count == 1 ? &t->column[t->key.at[0]] : NULL;
-    return key != NULL && key->logical != DR_LOGICAL_UUID &&
+    const struct dr_sql_column *key = t->key.count == 1 ? &t->column[t->key.at[0]] : nullptr;
+    return key != nullptr && key->logical != DR_LOGICAL_UUID &&
            !(t->dialect == DR_SQL_POSTGRES && key->has_default);
 }
 
@@ -210,7 +211,7 @@ const char *subject_find_joined(const struct dr_sql_table *t)
             return t->column[i].name;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* The earliest moment that the row's time can mean, or 0. */
@@ -219,7 +220,7 @@ static dr_wall_ms joined_at(const struct subject_site *site, const json_t *row)
     const struct dr_sql_column *c = dr_sql_table_column(site->table, site->joined);
     const char *text = dr_json_get_text(row, site->joined);
     struct dr_date date;
-    if (text == NULL || !dr_parse_date(text, &date)) {
+    if (text == nullptr || !dr_parse_date(text, &date)) {
         return 0;
     }
     const bool has_zone = date.is_unix || c->logical == DR_LOGICAL_TIMESTAMPTZ ||
@@ -234,23 +235,23 @@ static void note_former(struct subject_search *s, const struct subject_site *sit
                         dr_wall_ms oldest)
 {
     const char *key = site->table->column[site->table->key.at[0]].name;
-    DR_AUTO(sets) struct erasure_sets times = {0};
+    DR_AUTO(sets) struct erasure_sets times = {};
     DR_JSON_EACH (row, site->rows) {
         const char *id = dr_json_get_text(row, key);
-        if (id != NULL && joined_at(site, row) > oldest) {
+        if (id != nullptr && joined_at(site, row) > oldest) {
             erasure_set_put(erasure_sets_open(&times, key), id, strlen(id),
                             joined_at(site, row) - 1);
         }
     }
-    DR_EACH_PLACE (place, times.first != NULL ? s->recorded : NULL) {
+    DR_EACH_PLACE (place, times.first != nullptr ? s->recorded : nullptr) {
         const char *name = erasure_text(place->gives, key);
-        const bool is_own = name != NULL && strcmp(place->name, site->name) == 0;
-        DR_EACH_MEMBER (id, is_own ? times.first : NULL) {
+        const bool is_own = name != nullptr && strcmp(place->name, site->name) == 0;
+        DR_EACH_MEMBER (id, is_own ? times.first : nullptr) {
             erasure_set_put(erasure_sets_open(&s->archives->learned.former, name), id.text,
                             id.bytes, id.time);
         }
     }
-    if (times.first != NULL) { /* the search may be repeated */
+    if (times.first != nullptr) { /* the search may be repeated */
         dr_warnings_add(s->warnings,
                         dr_warn(s->lasting_warnings, DR_WARN_ITEMS_STAY,
                                 "%s: what was archived with the person's id before their %s "
@@ -267,7 +268,7 @@ static void doubt_live(struct subject_search *s, const struct dr_recollection *r
 {
     int64_t op_id = r->doubted_op;
     DR_EACH_SET (keys, &s->archives->learned.reused) {
-        DR_EACH_MEMBER (key, op_id == 0 ? keys : NULL) {
+        DR_EACH_MEMBER (key, op_id == 0 ? keys : nullptr) {
             op_id = dr_json_get_integer(json_object_get(r->live, keys->name), key.text);
         }
     }
@@ -298,7 +299,7 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
     subject_record_traces(s);
     (void)note_unowned(s, r.rivals);
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        if (s->site[i]->joined != NULL) {
+        if (s->site[i]->joined != nullptr) {
             note_former(s, s->site[i], oldest);
         }
     }
@@ -343,24 +344,24 @@ static void drop_archived(struct subject_search *s, struct dr_queue *q,
         dr_arena_printf(s->arena, "%s.%s", site->name, subject_key_lookup(site)->term[0].field);
     DR_AUTO(erasure_record)
     struct dr_erasure_record record = subject_archives_record(s, s->archives);
-    DR_AUTO(json) json_t *rivals = json_pack("{s:{}}", name), *recalled = NULL;
+    DR_AUTO(json) json_t *rivals = json_pack("{s:{}}", name), *recalled = nullptr;
     DR_AUTO(set) struct dr_set all = *keys;
     json_t *rest = json_object_get(rivals, name);
     struct dr_recollection r = {.rivals = rivals};
     for (size_t i = 0; i < all.count; i++) {
-        subject_put(s, rest, dr_set_key(&all, i, NULL), json_true());
+        subject_put(s, rest, dr_set_key(&all, i, nullptr), json_true());
     }
-    if (subject_have(s, rivals != NULL)) {
+    if (subject_have(s, rivals != nullptr)) {
         s->rc = dr_erasure_recollect(q, &record, s->recorded, &r, &recalled, &s->err);
     }
     const json_t *own = json_object_get(recalled, name);
     for (size_t i = 0; i < json_array_size(own); i++) {
         (void)json_object_del(rest, json_string_value(json_array_get(own, i)));
     }
-    *keys = (struct dr_set){0};
+    *keys = (struct dr_set){};
     for (size_t n = 0, bytes = 0; n < all.count; n++) {
         const char *key = dr_set_key(&all, n, &bytes);
-        if (!r.has_unread && json_object_get(rest, key) != NULL) {
+        if (!r.has_unread && json_object_get(rest, key) != nullptr) {
             *dr_set_put(keys, key, bytes) = dr_set_get(&all, key, bytes);
         }
     }
@@ -371,9 +372,9 @@ static void drop_archived(struct subject_search *s, struct dr_queue *q,
 static void follow_absent(struct subject_search *s, struct dr_queue *q)
 {
     bool is_any = false;
-    for (size_t i = 0; subject_ok(s) && s->known == NULL && i < s->map->place_count; i++) {
+    for (size_t i = 0; subject_ok(s) && s->known == nullptr && i < s->map->place_count; i++) {
         struct dr_set keys = subject_find_absent(s, s->site[i]);
-        if (q != NULL && keys.count > 0) {
+        if (q != nullptr && keys.count > 0) {
             drop_archived(s, q, s->site[i], &keys);
         }
         s->site[i]->absent = keys;
@@ -390,24 +391,25 @@ void subject_archives_search(struct subject_search *s, struct dr_queue *q,
     s->archives = a;
     a->queue = q;
     a->databases = json_object();
-    s->rc = q != NULL ? dr_recall_create_undoable(q, &a->undoable, &s->err) : DR_OK;
-    s->rc = subject_ok(s) && q != NULL ? dr_erasure_list_updated(q, &s->updated, &s->err) : s->rc;
+    s->rc = q != nullptr ? dr_recall_create_undoable(q, &a->undoable, &s->err) : DR_OK;
+    s->rc =
+        subject_ok(s) && q != nullptr ? dr_erasure_list_updated(q, &s->updated, &s->err) : s->rc;
     if (subject_ok(s)) {
         subject_search_run(s);
         follow_absent(s, q);
     }
-    if (subject_ok(s) && q != NULL) {
+    if (subject_ok(s) && q != nullptr) {
         ask_archives(s, q, a);
     }
 }
 
 void subject_archives_fini(struct subject_search *s, struct subject_archives *a)
 {
-    s->recalled = NULL;
-    s->archives = NULL;
+    s->recalled = nullptr;
+    s->archives = nullptr;
     dr_recall_destroy(a->undoable);
     json_decref(s->archived_shared);
-    s->archived_shared = NULL;
+    s->archived_shared = nullptr;
     dr_erasure_record_fini(&a->learned);
     json_decref(a->recalled);
     dr_str_fini(&s->updated);

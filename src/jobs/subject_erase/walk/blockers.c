@@ -40,11 +40,11 @@ static void take_dependent(void *arg, json_t *row, const char *id, size_t bytes)
 
 struct dr_set subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t)
 {
-    struct dependents found = {s, t, {0}};
+    struct dependents found = {s, t, {}};
     const bool is_plain = !dr_subject_map_has_links(s->map) && subject_is_plainly_deleted(s, t);
     for (size_t i = 0; !s->wants_items && i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
-        if (l->table != t || l->child == NULL || l->child->is_mention) {
+        if (l->table != t || l->child == nullptr || l->child->is_mention) {
             continue;
         }
         if (l->sharing == DR_SUBJECT_SHARED_ERASE) {
@@ -103,7 +103,7 @@ static void take_referrer(void *arg, json_t *row, const char *id, size_t bytes)
         }
     }
     c->rows++;
-    if (c->values != NULL) {
+    if (c->values != nullptr) {
         subject_combine(c->search, row, l->key->child_column, l->key->columns.count, c->values);
     }
 }
@@ -113,10 +113,10 @@ bool subject_link_may_block(const struct subject_search *s, const struct subject
     if (l->is_repeated || l->parent->action != DR_SUBJECT_DELETE) {
         return false;
     }
-    if (l->child != NULL) {
+    if (l->child != nullptr) {
         return l->child->withheld->count + blocked_of(s, l->table)->count > 0 && needs_parent(l);
     }
-    return l->rule == SUBJECT_GONE_BEFORE || (l->is_unclear && subject_names_owners(s, NULL));
+    return l->rule == SUBJECT_GONE_BEFORE || (l->is_unclear && subject_names_owners(s, nullptr));
 }
 
 /* Returns how many rows stay and refer to the link's parent. Adds their references to `values`,
@@ -135,7 +135,7 @@ static void refuse(struct subject_search *s, const struct subject_link *l, uint6
     const struct dr_sql_foreign_key *k = l->key;
     const char *column = k->child_column[k->columns.count - 1];
     const struct dr_subject_place *pending = subject_pending_place(s, l);
-    if (pending != NULL) {
+    if (pending != nullptr) {
         subject_fail(s, DR_REFUSED,
                      "%s: this entry is not confirmed, but its rows refer to rows of %s, which "
                      "are deleted; answer the \"review\", and remove it",
@@ -147,7 +147,7 @@ static void refuse(struct subject_search *s, const struct subject_link *l, uint6
                      "\"children\", list that column in \"mentions\" if those rows stay, or in "
                      "\"owners\" if they are the person's",
                      l->parent->root->place->where, rows, l->table->name, l->parent->name, column);
-    } else if (l->child != NULL) {
+    } else if (l->child != nullptr) {
         subject_fail(s, DR_REFUSED,
                      "%s: %" PRIu64 " rows of %s also belong to somebody else, but their %s "
                      "refers to rows of %s, which are deleted; give %s \"shared: erase\"%s%s, or "
@@ -178,7 +178,7 @@ void subject_block_rows(struct subject_search *s, const struct dr_sql_table *t,
         for (size_t n = 0, bytes = 0; is_own && n < site->seen.ids.count; n++) {
             const char *id = dr_set_key(&site->seen.ids, n, &bytes);
             const char *value = subject_join(s, json_array_get(site->seen.rows, n), column, count);
-            if (json_object_get(wanted, value) != NULL) {
+            if (json_object_get(wanted, value) != nullptr) {
                 (void)dr_set_add(blocked_of(s, t), id, bytes);
                 (void)json_object_del(values, value);
             }
@@ -216,7 +216,7 @@ size_t subject_count_blocked(const struct subject_search *s)
 {
     size_t count = 0;
     for (size_t i = 0; i < s->table_count; i++) {
-        DR_AUTO(set) struct dr_set ids = {0};
+        DR_AUTO(set) struct dr_set ids = {};
         for (size_t k = 0; s->table[i].blocked.count > 0 && k < s->site_count; k++) {
             const struct subject_site *site = s->site[k];
             for (size_t n = 0, bytes = 0;
@@ -251,13 +251,13 @@ static void give_jobs_to_children(struct subject_search *s)
 {
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
-        for (size_t n = 0; site->table != NULL && n < site->seen.ids.count; n++) {
+        for (size_t n = 0; site->table != nullptr && n < site->seen.ids.count; n++) {
             site->blocked += subject_is_blocked(s, site, n);
         }
     }
     for (size_t i = 0; i < s->link_count; i++) {
         struct subject_site *child = s->link[i]->child;
-        if (s->link[i]->parent->blocked > 0 && child != NULL &&
+        if (s->link[i]->parent->blocked > 0 && child != nullptr &&
             child->action == DR_SUBJECT_DELETE && !child->has_own_job) {
             child->has_own_job = child->is_under_blocked = true;
         }
@@ -286,7 +286,7 @@ void subject_links_check(struct subject_search *s)
         return;
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        const uint64_t rows = find_in_the_way(s, s->link[i], NULL);
+        const uint64_t rows = find_in_the_way(s, s->link[i], nullptr);
         if (rows > 0) {
             refuse(s, s->link[i], rows);
         }

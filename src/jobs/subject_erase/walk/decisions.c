@@ -55,13 +55,13 @@ static void note_open(struct subject_search *s, const char *store, const char *n
 
 static const char *advise_decision(const struct dr_subject_link *entry)
 {
-    if (entry == NULL) {
+    if (entry == nullptr) {
         return "the link has no decision; list it under \"links\"";
     }
     if (entry->proposed == DR_SUBJECT_NO_MEANING) {
         return "the link has no decision; replace its \"undecided\" with a meaning";
     }
-    if (entry->review != NULL) {
+    if (entry->review != nullptr) {
         return "the link has no decision; answer its \"review\", and remove that";
     }
     return "the entry of its table has a \"review\"; answer it, and remove it";
@@ -86,7 +86,7 @@ static void take_foreign(void *arg, json_t *row, const char *id, size_t bytes)
         return;
     }
     r->rows++;
-    if (r->values != NULL) {
+    if (r->values != nullptr) {
         subject_combine(r->search, row, r->column, r->column_count, r->values);
     }
 }
@@ -121,11 +121,11 @@ static size_t count_referrers(struct subject_search *s, const struct subject_lin
 static const char *advise_on_blocking(const struct subject_link *l)
 {
     const bool is_nullable = subject_key_is_nullable(l->table, l->key);
-    if (l->child != NULL && is_nullable) {
+    if (l->child != nullptr && is_nullable) {
         return "they also belong to somebody else; give the link \"shared: erase\", or make it a "
                "mention";
     }
-    if (l->child != NULL) {
+    if (l->child != nullptr) {
         return "they also belong to somebody else; give the link \"shared: erase\", or mask the "
                "rows that they refer to";
     }
@@ -147,12 +147,13 @@ static const char *advise_on_link(const struct subject_search *s, const struct s
         return advise_decision(l->decision);
     }
     if (s->wants_items && l->sharing == DR_SUBJECT_SHARED_ERASE) {
-        return NULL; /* an erasure would take them */
+        return nullptr; /* an erasure would take them */
     }
     if (subject_link_may_block(s, l)) {
         return advise_on_blocking(l);
     }
-    return l->child != NULL && l->sharing == DR_SUBJECT_UNDECIDED ? shared_and_undecided : NULL;
+    return l->child != nullptr && l->sharing == DR_SUBJECT_UNDECIDED ? shared_and_undecided
+                                                                     : nullptr;
 }
 
 /* Counts other people's rows under the link as decided or open. An open link blocks their
@@ -160,17 +161,17 @@ static const char *advise_on_link(const struct subject_search *s, const struct s
 static void report_referrers(struct subject_search *s, const struct subject_link *l, json_t *asked)
 {
     const char *advice = advise_on_link(s, l);
-    if (advice == NULL && l->child == NULL) {
+    if (advice == nullptr && l->child == nullptr) {
         return; /* see subject_decisions_report_mentions */
     }
     DR_AUTO(json) json_t *values = json_object();
     const size_t rows = count_referrers(s, l, false, asked, values);
-    if (advice == NULL) {
+    if (advice == nullptr) {
         subject_note_decided(s, l->decision, shared_and_kept, rows);
         return;
     }
     const char *name =
-        l->decision != NULL ? l->decision->name : subject_link_name(s, l->table, l->key);
+        l->decision != nullptr ? l->decision->name : subject_link_name(s, l->table, l->key);
     note_open(s, l->parent->place->store, name, l->meaning, advice, rows);
     subject_block_rows(s, l->parent->table, l->key->parent_column, l->key->columns.count, values);
 }
@@ -180,13 +181,13 @@ void subject_decisions_report_mentions(struct subject_search *s)
     DR_AUTO(json) json_t *asked = json_object();
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
-        if (l->decision == NULL || l->is_repeated || l->child != NULL ||
-            advise_on_link(s, l) != NULL) {
+        if (l->decision == nullptr || l->is_repeated || l->child != nullptr ||
+            advise_on_link(s, l) != nullptr) {
             continue;
         }
         const bool is_cleared = l->parent->action == DR_SUBJECT_DELETE;
         subject_note_decided(s, l->decision, is_cleared ? "lose the reference" : "stay",
-                             count_referrers(s, l, is_cleared, asked, NULL));
+                             count_referrers(s, l, is_cleared, asked, nullptr));
     }
 }
 
@@ -204,7 +205,7 @@ static void take_found(void *arg, json_t *row, const char *id, size_t bytes)
     struct finds *f = arg;
     const size_t before = f->foreign.rows;
     take_foreign(&f->foreign, row, id, bytes);
-    if (f->foreign.rows > before && f->site->place->lookup[f->lookup].source == NULL) {
+    if (f->foreign.rows > before && f->site->place->lookup[f->lookup].source == nullptr) {
         (void)subject_values_match(f->foreign.search, f->site, f->lookup, row, f->people);
     }
 }
@@ -224,13 +225,14 @@ static void each_found(struct subject_search *s, struct finds *f)
     alone.lookup += f->lookup;
     alone.lookup_count = 1;
     const struct dr_subject_place *source = alone.lookup->source;
-    const json_t *given = source != NULL ? subject_source_items(s->site[source->index]) : s->people;
+    const json_t *given =
+        source != nullptr ? subject_source_items(s->site[source->index]) : s->people;
     subject_site_stand_in(s, site, &alone, given, take_found, f);
 }
 
 static bool deletes_rows_of(const struct subject_search *s, const struct dr_sql_table *t)
 {
-    for (size_t i = 0; t != NULL && i < s->site_count; i++) {
+    for (size_t i = 0; t != nullptr && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
         if (site->table == t && site->action == DR_SUBJECT_DELETE && site->count > 0) {
             return true;
@@ -248,13 +250,13 @@ static const char *advise_on_lookup(const struct subject_search *s, const struct
         return advise_decision(link);
     }
     if (site->action == DR_SUBJECT_KEEP || site->sharing == DR_SUBJECT_SHARED_ERASE) {
-        return NULL;
+        return nullptr;
     }
     if (deletes_rows_of(s, source)) {
         return "they also belong to somebody else; give the link \"shared: erase\", or make it "
                "unrelated";
     }
-    return site->place->sharing == DR_SUBJECT_UNDECIDED ? shared_and_undecided : NULL;
+    return site->place->sharing == DR_SUBJECT_UNDECIDED ? shared_and_undecided : nullptr;
 }
 
 /* Counts other people's rows that the lookup finds as decided or open. An open link blocks the rows
@@ -262,17 +264,18 @@ static const char *advise_on_lookup(const struct subject_search *s, const struct
 static void report_lookup(struct subject_search *s, const struct subject_site *site, uint32_t i)
 {
     const struct dr_subject_lookup *l = &site->place->lookup[i];
-    const struct dr_sql_table *source = l->source != NULL ? s->site[l->source->index]->table : NULL;
+    const struct dr_sql_table *source =
+        l->source != nullptr ? s->site[l->source->index]->table : nullptr;
     DR_AUTO(json) json_t *values = json_object(), *people = json_array();
     struct finds f = {{s, site->table, &l->term[0].field, 1, .values = values}, site, i, people};
     each_found(s, &f);
     const char *advice = advise_on_lookup(s, site, l->link, source);
-    if (advice == NULL) {
+    if (advice == nullptr) {
         subject_note_decided(s, l->link, shared_and_kept, f.foreign.rows);
         return;
     }
     note_open(s, l->link->store, l->link->name, l->link->meaning, advice, f.foreign.rows);
-    if (source != NULL) {
+    if (source != nullptr) {
         subject_block_rows(s, source, &l->term[0].piece[0].text, 1, values);
     } else {
         subject_block_people(s, people);
@@ -298,13 +301,13 @@ static void report_place(struct subject_search *s, const struct subject_site *si
 
 static bool is_erased(const struct subject_site *site)
 {
-    return site->table != NULL && site->action != DR_SUBJECT_KEEP && !site->is_mention &&
+    return site->table != nullptr && site->action != DR_SUBJECT_KEEP && !site->is_mention &&
            !site->is_unreached;
 }
 
 static bool is_undecided(const struct dr_subject_link *entry)
 {
-    return entry == NULL || entry->meaning == DR_SUBJECT_NO_MEANING;
+    return entry == nullptr || entry->meaning == DR_SUBJECT_NO_MEANING;
 }
 
 typedef void key_visit(struct subject_search *s, struct subject_site *site,
@@ -350,7 +353,7 @@ static void drop_own_parents(struct subject_search *s, const struct subject_site
         const struct subject_link *l = s->link[i];
         const bool is_same =
             l->table == site->table && subject_is_same_columns(l->table, l->key, k);
-        DR_JSON_EACH (row, is_same ? l->parent->rows : NULL) {
+        DR_JSON_EACH (row, is_same ? l->parent->rows : nullptr) {
             (void)json_object_del(
                 values, subject_join(s, row, l->key->parent_column, l->key->columns.count));
         }
@@ -368,7 +371,7 @@ static void report_parents(struct subject_search *s, struct subject_site *site,
     }
     drop_own_parents(s, site, k, values);
     subject_drop_shared_parents(s, site, k, values);
-    const char *name = entry != NULL ? entry->name : subject_link_name(s, site->table, k);
+    const char *name = entry != nullptr ? entry->name : subject_link_name(s, site->table, k);
     note_open(s, site->place->store, name, DR_SUBJECT_NO_MEANING, advise_decision(entry),
               json_object_size(values));
     subject_block_rows(s, site->table, k->child_column, k->columns.count, values);
@@ -382,7 +385,7 @@ static void report_identities(struct subject_search *s, const struct subject_ide
     DR_AUTO(json) json_t *values = json_object();
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        DR_JSON_EACH (row, site->table == c->table && !site->is_mention ? site->rows : NULL) {
+        DR_JSON_EACH (row, site->table == c->table && !site->is_mention ? site->rows : nullptr) {
             subject_combine(s, row, &c->column, 1, values);
         }
     }
@@ -411,7 +414,7 @@ void subject_decisions_prepare(struct subject_search *s)
 /* One warning for all links with the same advice. */
 static void warn_of_open(struct subject_search *s, const char *advice)
 {
-    DR_AUTO(str) struct dr_str links = {0};
+    DR_AUTO(str) struct dr_str links = {};
     size_t count = 0;
     DR_JSON_EACH (row, s->open_links) {
         if (dr_json_has_text(row, "advice", advice) && count++ < LINKS_SHOWN) {
@@ -429,7 +432,7 @@ static void warn_of_open(struct subject_search *s, const char *advice)
 
 static void warn(struct subject_search *s)
 {
-    DR_AUTO(set) struct dr_set said = {0};
+    DR_AUTO(set) struct dr_set said = {};
     DR_JSON_EACH (row, s->open_links) {
         if (dr_set_add_text(&said, dr_json_get_string(row, "advice"))) {
             warn_of_open(s, dr_json_get_string(row, "advice"));
@@ -450,9 +453,9 @@ void subject_decisions_report(struct subject_search *s)
     (void)json_array_clear(s->open_links);
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
-        if (l->child != NULL && l->child->is_mention) {
+        if (l->child != nullptr && l->child->is_mention) {
             subject_note_decided(s, l->decision, "lose the reference", l->child->count);
-        } else if (!l->is_repeated && (l->child == NULL || l->child->withheld->count > 0)) {
+        } else if (!l->is_repeated && (l->child == nullptr || l->child->withheld->count > 0)) {
             report_referrers(s, l, asked);
         }
     }
@@ -463,7 +466,7 @@ void subject_decisions_report(struct subject_search *s)
         }
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
-        if (s->site[i]->place->link != NULL && s->site[i]->root == s->site[i]) {
+        if (s->site[i]->place->link != nullptr && s->site[i]->root == s->site[i]) {
             report_place(s, s->site[i]);
         }
     }

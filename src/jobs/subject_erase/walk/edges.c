@@ -36,7 +36,7 @@ static void add_link(struct judge *j, size_t n)
         e.rank = SUBJECT_RANK_MENTION; /* it may be an owner, but not against one that is decided */
     }
     bool is_edge = !l->is_repeated && l->meaning != DR_SUBJECT_UNRELATED &&
-                   (l->child == NULL || !l->child->is_mention);
+                   (l->child == nullptr || !l->child->is_mention);
     for (size_t i = 0; is_edge && i < n; i++) {
         is_edge =
             j->search->link[i]->key != l->key || j->search->link[i]->is_mention != l->is_mention;
@@ -53,11 +53,11 @@ static void add_link(struct judge *j, size_t n)
 /* An identity stands for the column in which the people's own table has it. */
 static void find_identity(const struct subject_search *s, const char *identity, struct edge *e)
 {
-    for (size_t i = 0; e->parent == NULL && i < s->map->place_count; i++) {
+    for (size_t i = 0; e->parent == nullptr && i < s->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
         for (uint32_t k = 0; site->is_person && k < site->place->lookup_count; k++) {
             const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[k]);
-            if (t != NULL && site->table != NULL && strcmp(t->piece[0].text, identity) == 0) {
+            if (t != nullptr && site->table != nullptr && strcmp(t->piece[0].text, identity) == 0) {
                 e->parent = site->table;
                 e->to[0] = t->field;
             }
@@ -75,16 +75,16 @@ bool subject_edge_of_lookup(const struct subject_search *s, const struct dr_subj
                             struct edge *e)
 {
     *e = (struct edge){.lookup = l,
-                       .parent = l->source != NULL ? s->site[l->source->index]->table : NULL};
+                       .parent = l->source != nullptr ? s->site[l->source->index]->table : nullptr};
     for (; e->count < l->term_count && !l->term[e->count].is_constant; e->count++) {
         const struct dr_subject_term *t = &l->term[e->count];
         e->from[e->count] = t->field;
         e->to[e->count] = t->piece[0].text;
-        if (subject_identity_term(l) != NULL) {
+        if (subject_identity_term(l) != nullptr) {
             find_identity(s, t->piece[0].text, e);
         }
-        if (t->field == NULL || t->piece_count > 1 || e->parent == NULL ||
-            dr_sql_table_column(e->parent, e->to[e->count]) == NULL) {
+        if (t->field == nullptr || t->piece_count > 1 || e->parent == nullptr ||
+            dr_sql_table_column(e->parent, e->to[e->count]) == nullptr) {
             return false;
         }
     }
@@ -101,11 +101,11 @@ static bool takes_ids(const struct subject_search *s, const struct subject_site 
         return false;
     }
     const struct dr_sql_column *c =
-        site->table != NULL ? dr_sql_table_column(site->table, l->term[0].field) : NULL;
-    if (c != NULL && (c->logical == DR_LOGICAL_DECIMAL || c->logical == DR_LOGICAL_FLOAT)) {
+        site->table != nullptr ? dr_sql_table_column(site->table, l->term[0].field) : nullptr;
+    if (c != nullptr && (c->logical == DR_LOGICAL_DECIMAL || c->logical == DR_LOGICAL_FLOAT)) {
         return false; /* 7.0 is not somebody else's id */
     }
-    if (l->source != NULL) {
+    if (l->source != nullptr) {
         return s->site[l->source->index]->is_person &&
                dr_is_same_text(name, l->source->traits->key_field);
     }
@@ -136,19 +136,19 @@ static void add_lookups(struct judge *j, const struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
     const struct dr_sql_table named = {.listed_name = p->table};
-    for (uint32_t i = 0; may_own(site) && p->elements == NULL && i < p->lookup_count; i++) {
+    for (uint32_t i = 0; may_own(site) && p->elements == nullptr && i < p->lookup_count; i++) {
         struct edge e;
         if (subject_edge_of_lookup(j->search, &p->lookup[i], &e) && e.parent != site->table &&
-            (p->lookup[i].source == NULL || subject_is_unique(e.parent, e.to, e.count))) {
+            (p->lookup[i].source == nullptr || subject_is_unique(e.parent, e.to, e.count))) {
             e.holder = holder_of(site);
             e.tuples = site->values[i].tuples;
-            e.is_decided = p->link != NULL;
+            e.is_decided = p->link != nullptr;
             e.rank = subject_is_key(e.parent, e.to, e.count) ? 0 : SUBJECT_RANK_VALUE;
             if (is_undecided(site) && e.rank < SUBJECT_RANK_MENTION) {
                 e.rank = SUBJECT_RANK_MENTION;
             }
-            add_edge(j, e, site->table != NULL ? site->table : &named);
-        } else if (e.parent == NULL && takes_ids(j->search, site, i)) {
+            add_edge(j, e, site->table != nullptr ? site->table : &named);
+        } else if (e.parent == nullptr && takes_ids(j->search, site, i)) {
             add_ids(j, site, i);
         }
     }
@@ -159,7 +159,7 @@ static void measure_depths(struct judge *j)
     const struct subject_search *s = j->search;
     for (size_t i = 0; i < s->table_count; i++) {
         j->depth[i] =
-            s->table[i].table != NULL && subject_is_anchor(s, s->table[i].table) ? 0 : FAR;
+            s->table[i].table != nullptr && subject_is_anchor(s, s->table[i].table) ? 0 : FAR;
     }
     for (bool has_changed = true; has_changed;) {
         has_changed = false;
@@ -185,8 +185,8 @@ static struct subject_weight weigh_lookup(const struct judge *j, const struct dr
         }
     }
     const struct dr_sql_table *t =
-        l->source != NULL ? j->search->site[l->source->index]->table : NULL;
-    const int depth = t != NULL ? depth_of(j, t) : l->source != NULL;
+        l->source != nullptr ? j->search->site[l->source->index]->table : nullptr;
+    const int depth = t != nullptr ? depth_of(j, t) : l->source != nullptr;
     return (struct subject_weight){.distance = depth * SUBJECT_RANKS + SUBJECT_RANK_VALUE};
 }
 
@@ -218,7 +218,7 @@ void subject_edges_list(struct judge *j)
         add_link(j, i);
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
-        if (s->site[i]->place->table != NULL) {
+        if (s->site[i]->place->table != nullptr) {
             add_lookups(j, s->site[i]);
         }
     }

@@ -39,11 +39,11 @@ static bool keep_hex_digits(struct dr_str *text)
 
 static bool has_binary_column(const struct subject_site *site, const char *path)
 {
-    if (site == NULL || site->table == NULL) {
+    if (site == nullptr || site->table == nullptr) {
         return false;
     }
     const struct dr_sql_column *c = dr_sql_table_column(site->table, path);
-    return c != NULL && c->logical == DR_LOGICAL_BINARY;
+    return c != nullptr && c->logical == DR_LOGICAL_BINARY;
 }
 
 /* Whether it is \x and pairs of digits, which is how a row shows a binary value. */
@@ -59,10 +59,10 @@ bool subject_decode_bytes(const struct subject_site *site, const char *path, str
     if (!has_binary_column(site, path) || !is_shown_binary(text)) {
         return false;
     }
-    DR_AUTO(str) struct dr_str plain = {0};
+    DR_AUTO(str) struct dr_str plain = {};
     for (size_t i = 2; i < text->len; i += 2) {
         const char digits[] = {text->data[i], text->data[i + 1], '\0'};
-        const long byte = strtol(digits, NULL, 16);
+        const long byte = strtol(digits, nullptr, 16);
         if (iscntrl((int)byte)) {
             return false;
         }
@@ -79,7 +79,7 @@ bool subject_decode_bytes(const struct subject_site *site, const char *path, str
 void subject_add_decoded(struct subject_search *s, const struct subject_site *site,
                          const char *path, json_t *texts)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (size_t i = json_array_size(texts); i-- > 0;) {
         dr_str_clear(&text);
         dr_str_add(&text, json_string_value(json_array_get(texts, i)));
@@ -153,7 +153,7 @@ static bool push_text(void *arg, const char *text, size_t bytes)
 static bool is_usable_string(const json_t *value)
 {
     const char *text = json_string_value(value);
-    return text != NULL && text[0] != '\0' && strlen(text) == json_string_length(value);
+    return text != nullptr && text[0] != '\0' && strlen(text) == json_string_length(value);
 }
 
 static bool is_exact_whole_real(const json_t *value)
@@ -190,12 +190,12 @@ static const json_t *find_first_member(const json_t *object, const char *path,
         }
         const bool has_brackets = len > 2 && memcmp(end - 2, "[]", 2) == 0;
         const json_t *member = json_object_getn(object, path, has_brackets ? len - 2 : len);
-        if (member != NULL) {
+        if (member != nullptr) {
             *rest_out = *end == '.' ? end + 1 : end;
             return member;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 enum extracted_form { AS_TEXTS, AS_THEY_ARE };
@@ -214,12 +214,12 @@ static void extract(struct subject_search *s, const json_t *item, const char *pa
     } else if (*path == '\0') {
         add_scalar(s, item, found);
     } else if (json_is_string(item)) {
-        DR_AUTO(json) json_t *inner = json_loads(json_string_value(item), 0, NULL);
+        DR_AUTO(json) json_t *inner = json_loads(json_string_value(item), 0, nullptr);
         extract(s, inner, path, form, found);
     } else if (json_is_object(item)) {
-        const char *rest = NULL;
+        const char *rest = nullptr;
         const json_t *member = find_first_member(item, path, &rest);
-        if (member != NULL) {
+        if (member != nullptr) {
             extract(s, member, rest, form, found);
         }
     }
@@ -238,7 +238,7 @@ static bool matches_any_lookup(struct subject_search *s, const struct subject_si
 {
     bool is_match = false;
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
-        is_match |= subject_values_match(s, site, i, item, NULL);
+        is_match |= subject_values_match(s, site, i, item, nullptr);
     }
     return is_match;
 }
@@ -262,7 +262,7 @@ static void drop_inner_lists(const struct subject_search *s, const struct subjec
 
 bool subject_keep_elements(struct subject_search *s, const struct subject_site *site, json_t *item)
 {
-    const bool wants_own = site->given == NULL;
+    const bool wants_own = site->given == nullptr;
     if (!wants_own) {
         site = s->site[site->index]; /* the real site has the people's values */
     }
@@ -288,7 +288,7 @@ bool subject_keep_elements(struct subject_search *s, const struct subject_site *
 
 static void put_combination(struct subject_search *s, json_t *tuple, json_t *set)
 {
-    DR_AUTO(str) struct dr_str id = {0};
+    DR_AUTO(str) struct dr_str id = {};
     for (size_t i = 0; i < json_array_size(tuple); i++) {
         dr_str_add(&id, i > 0 ? "\n" : "");
         dr_str_add(&id, json_string_value(json_array_get(tuple, i)));

@@ -11,7 +11,7 @@ enum { DEPTH_MAX = 4 }; /* of subqueries */
 static void begin_term(const struct dr_sql_table *t, const char *const *column, size_t count,
                        struct dr_str *sql)
 {
-    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str names = {};
     dr_str_add(sql, " OR ");
     for (size_t i = 0; i < count; i++) {
         const char *name = dr_sql_table_column(t, column[i])->quoted;
@@ -49,7 +49,7 @@ static void add_condition(struct subject_search *s, const struct subject_site *s
     DR_AUTO(json) json_t *jobs = subject_jobs(s, site, SUBJECT_ERASE);
     DR_AUTO(json)
     json_t *by_values =
-        site->is_person && site->count > 0 ? NULL : subject_jobs(s, site, SUBJECT_LOOK_AGAIN);
+        site->is_person && site->count > 0 ? nullptr : subject_jobs(s, site, SUBJECT_LOOK_AGAIN);
     (void)json_array_extend(jobs, by_values);
     dr_str_add(sql, "1 = 0");
     for (size_t i = 0; i < json_array_size(jobs); i++) {
@@ -61,7 +61,7 @@ static void add_condition(struct subject_search *s, const struct subject_site *s
         if (l->child != site || l->is_repeated || parent == site->table) {
             continue;
         }
-        DR_AUTO(str) struct dr_str present = {0};
+        DR_AUTO(str) struct dr_str present = {};
         begin_term(site->table, l->key->child_column, l->key->columns.count, sql);
         for (uint32_t k = 0; k < l->key->columns.count; k++) {
             const char *name = dr_sql_table_column(parent, l->key->parent_column[k])->quoted;
@@ -100,13 +100,13 @@ static void add_items(struct subject_search *s, const struct subject_site *site,
 static bool may_miss_later(const struct subject_search *s, const struct subject_site *root,
                            const struct dr_subject_lookup *l)
 {
-    const struct subject_site *source = l->source != NULL ? s->site[l->source->index] : NULL;
-    bool may = source != NULL && !source->is_person;
+    const struct subject_site *source = l->source != nullptr ? s->site[l->source->index] : nullptr;
+    bool may = source != nullptr && !source->is_person;
     for (const struct dr_subject_term *t = l->term; t < l->term + l->term_count; t++) {
-        if (root->table != NULL && !root->is_person) {
+        if (root->table != nullptr && !root->is_person) {
             may |= t->ignores_case || subject_rows_are_sifted(root, t->field);
         }
-        for (uint32_t i = 0; !may && source != NULL && i < t->piece_count; i++) {
+        for (uint32_t i = 0; !may && source != nullptr && i < t->piece_count; i++) {
             may = t->piece[i].is_reference &&
                   !dr_is_same_text(t->piece[i].text, subject_key_of(source));
         }
@@ -133,8 +133,8 @@ json_t *subject_holds(struct subject_search *s)
             continue;
         }
         json_t *holds = json_array();
-        if (site->table != NULL) {
-            DR_AUTO(str) struct dr_str sql = {0};
+        if (site->table != nullptr) {
+            DR_AUTO(str) struct dr_str sql = {};
             add_condition(s, site, 0, &sql);
             subject_push(s, holds,
                          json_pack("{s:s, s:s, s:s}", "database", site->table->schema, "table",

@@ -13,11 +13,11 @@ enum { NOBODY = -1 };
 
 bool subject_is_confirmed(const json_t *row, const char *column)
 {
-    if (column == NULL) {
+    if (column == nullptr) {
         return true;
     }
     const char *value = dr_json_get_string(row, column);
-    DR_AUTO(str) struct dr_str folded = {0};
+    DR_AUTO(str) struct dr_str folded = {};
     dr_unicode_fold(value, strlen(value), &folded);
     if (isdigit((unsigned char)value[0])) { /* a number or a time */
         return value[strspn(value, "0-:. ")] != '\0';
@@ -27,7 +27,7 @@ bool subject_is_confirmed(const json_t *row, const char *column)
 
 bool subject_lookup_is_confirmed(const struct dr_subject_lookup *l, const json_t *row)
 {
-    return l->link == NULL || subject_is_confirmed(row, l->link->confirmed_by);
+    return l->link == nullptr || subject_is_confirmed(row, l->link->confirmed_by);
 }
 
 /* ---- whose a row is ---- */
@@ -48,7 +48,7 @@ static json_int_t find_person(struct subject_search *s, const struct subject_sit
         (void)subject_values_match(s, site, i, row, people);
     }
     const json_t *person = json_array_get(people, 0);
-    for (size_t i = 0; person == NULL && i < s->link_count; i++) {
+    for (size_t i = 0; person == nullptr && i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
         const struct dr_sql_foreign_key *k = l->key;
         const json_t *known = json_array_get(holders, i);
@@ -60,7 +60,7 @@ static json_int_t find_person(struct subject_search *s, const struct subject_sit
                 json_object_get(known, subject_join(s, row, k->parent_column, k->columns.count));
         }
     }
-    return person != NULL ? json_integer_value(person) : NOBODY;
+    return person != nullptr ? json_integer_value(person) : NOBODY;
 }
 
 /* Notes the person of a row under each link that leads from it to another row of theirs. */
@@ -93,7 +93,7 @@ static json_t *find_holders(struct subject_search *s)
     for (size_t i = 0; i < s->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
         const bool stands_for_people = site->is_person || site->place->is_same_person;
-        DR_JSON_EACH (row, stands_for_people && site->table != NULL ? site->rows : NULL) {
+        DR_JSON_EACH (row, stands_for_people && site->table != nullptr ? site->rows : nullptr) {
             note_holder(s, site, row, holders);
         }
     }
@@ -106,7 +106,7 @@ static bool has_folded(struct subject_search *s, const json_t *person, const cha
                        const char *folded)
 {
     DR_AUTO(json) json_t *texts = json_array();
-    DR_AUTO(str) struct dr_str own = {0};
+    DR_AUTO(str) struct dr_str own = {};
     subject_extract(s, json_object_get(person, identity), "", texts);
     DR_JSON_EACH (text, texts) {
         dr_unicode_fold(json_string_value(text), json_string_length(text), &own);
@@ -122,7 +122,7 @@ static void take_values(struct subject_search *s, const struct subject_identity_
                         const json_t *row, json_int_t person, json_t *found)
 {
     DR_AUTO(json) json_t *texts = json_array();
-    DR_AUTO(str) struct dr_str folded = {0};
+    DR_AUTO(str) struct dr_str folded = {};
     subject_extract(s, row, c->column, texts);
     DR_JSON_EACH (text, texts) {
         const char *value = json_string_value(text);
@@ -143,11 +143,11 @@ static const struct subject_site *find_site(const struct subject_search *s,
                                             const struct dr_sql_table *t)
 {
     for (size_t i = 0; i < s->site_count; i++) {
-        if (s->site[i]->table == t && s->site[i]->place->elements == NULL) {
+        if (s->site[i]->table == t && s->site[i]->place->elements == nullptr) {
             return s->site[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Removes what another person has as this identity, be it their first, second or former one. */
@@ -155,15 +155,15 @@ static void drop_taken(struct subject_search *s, const char *identity, json_t *f
 {
     for (size_t i = 0; i < s->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
-        const char *field = site->is_person ? subject_identity_field(site, identity) : NULL;
-        if (field != NULL) {
-            subject_drop_taken_texts(s, site, field, NULL, folded);
+        const char *field = site->is_person ? subject_identity_field(site, identity) : nullptr;
+        if (field != nullptr) {
+            subject_drop_taken_texts(s, site, field, nullptr, folded);
         }
     }
     for (size_t i = 0; i < s->identity_column_count; i++) {
         const struct subject_identity_column *c = &s->identity_column[i];
         const struct subject_site *site = find_site(s, c->table);
-        if (site != NULL && strcmp(c->decision->identity, identity) == 0) {
+        if (site != nullptr && strcmp(c->decision->identity, identity) == 0) {
             subject_drop_taken_texts(s, site, c->column, c->confirmed_by, folded);
         }
     }
@@ -185,7 +185,7 @@ static bool learn_column(struct subject_search *s, const struct subject_identity
     DR_AUTO(json) json_t *found = json_object();
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        DR_JSON_EACH (row, site->table == c->table && !site->is_mention ? site->rows : NULL) {
+        DR_JSON_EACH (row, site->table == c->table && !site->is_mention ? site->rows : nullptr) {
             const json_int_t person = find_person(s, site, row, holders);
             if (person != NOBODY) {
                 take_values(s, c, row, person, found);
@@ -196,8 +196,8 @@ static bool learn_column(struct subject_search *s, const struct subject_identity
     drop_taken(s, c->decision->identity, untaken);
     json_int_t taken = 0, unconfirmed = 0;
     bool is_new = false;
-    DR_JSON_MEMBERS (folded, one, subject_ok(s) ? found : NULL) {
-        if (json_object_get(untaken, folded) == NULL) {
+    DR_JSON_MEMBERS (folded, one, subject_ok(s) ? found : nullptr) {
+        if (json_object_get(untaken, folded) == nullptr) {
             subject_put(s, s->taken_identities, folded,
                         json_pack("{s:s, s:O}", "identity", c->decision->identity, "value",
                                   json_object_get(one, "value")));
@@ -217,7 +217,7 @@ static bool learn_column(struct subject_search *s, const struct subject_identity
 
 bool subject_identities_learn(struct subject_search *s)
 {
-    if (s->identity_column_count == 0 || s->completed == NULL) {
+    if (s->identity_column_count == 0 || s->completed == nullptr) {
         return false;
     }
     DR_AUTO(json) json_t *holders = find_holders(s);

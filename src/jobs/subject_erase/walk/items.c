@@ -22,7 +22,7 @@ struct reading {
 
 static bool has_names(const struct subject_site *site)
 {
-    return site->place->traits->key_field == NULL;
+    return site->place->traits->key_field == nullptr;
 }
 
 static void match_key(const struct reading *r, const char *key, size_t bytes)
@@ -34,9 +34,9 @@ static void match_key(const struct reading *r, const char *key, size_t bytes)
 
 static void take_name(const struct reading *r, const struct dr_item *item)
 {
-    DR_AUTO(str) struct dr_str quoted = {0};
+    DR_AUTO(str) struct dr_str quoted = {};
     match_key(r, item->key, item->key_len);
-    if (r->site->place->traits->quote_key != NULL) {
+    if (r->site->place->traits->quote_key != nullptr) {
         r->site->place->traits->quote_key(item->key, item->key_len, &quoted);
         subject_push(r->search, r->site->keys, json_pack("[s]", quoted.data));
     } else {
@@ -53,10 +53,11 @@ static bool is_exact(const struct reading *r, const json_t *fields)
     const json_t *key = json_object_get(fields, p->traits->key_field);
     bool is_equal = false;
     for (uint32_t i = 0; i < p->lookup_count; i++) {
-        is_equal |= p->lookup[i].by == DR_SUBJECT_BY_FIELDS
-                        ? subject_values_match(r->search, r->site, i, fields, NULL)
-                        : p->traits->has_collations && json_is_string(key) &&
-                              subject_values_people(r->search, r->site, &p->lookup[i], key) != NULL;
+        is_equal |=
+            p->lookup[i].by == DR_SUBJECT_BY_FIELDS
+                ? subject_values_match(r->search, r->site, i, fields, nullptr)
+                : p->traits->has_collations && json_is_string(key) &&
+                      subject_values_people(r->search, r->site, &p->lookup[i], key) != nullptr;
     }
     return is_equal || !p->traits->has_collations;
 }
@@ -73,17 +74,17 @@ static json_t *row_of(const struct reading *r, const json_t *fields)
 {
     json_t *row = json_object();
     for (size_t i = 0; i < r->site->wanted.count; i++) {
-        keep_field(r, fields, dr_set_key(&r->site->wanted, i, NULL), row);
+        keep_field(r, fields, dr_set_key(&r->site->wanted, i, nullptr), row);
     }
     for (size_t i = 0; i < r->site->names.count; i++) {
-        keep_field(r, fields, dr_set_key(&r->site->names, i, NULL), row);
+        keep_field(r, fields, dr_set_key(&r->site->names, i, nullptr), row);
     }
     for (size_t n = 0; n <= r->search->map->place_count; n++) { /* a stand-in is not in the map */
         const struct subject_site *site = n > 0 ? r->search->site[n - 1] : r->site;
         const struct dr_subject_place *p = site->place;
         for (uint32_t i = 0; subject_share_items(site, r->site) && i < p->lookup_count; i++) {
-            for (uint32_t k = 0; k < p->lookup[i].term_count && p->lookup[i].term[k].field != NULL;
-                 k++) {
+            for (uint32_t k = 0;
+                 k < p->lookup[i].term_count && p->lookup[i].term[k].field != nullptr; k++) {
                 keep_field(r, fields, p->lookup[i].term[k].field, row);
             }
         }
@@ -93,7 +94,7 @@ static json_t *row_of(const struct reading *r, const json_t *fields)
 
 json_t *subject_item_fields(const struct dr_store_subject *traits, json_t *item)
 {
-    if (traits->fields_member == NULL || item == NULL) {
+    if (traits->fields_member == nullptr || item == nullptr) {
         return json_incref(item);
     }
     json_t *fields =
@@ -107,7 +108,7 @@ static void match_key_field(const struct reading *r, const json_t *key)
     DR_AUTO(json) json_t *texts = json_array();
     subject_extract(r->search, key, "", texts);
     const json_t *text = json_array_get(texts, 0);
-    if (text != NULL) {
+    if (text != nullptr) {
         match_key(r, json_string_value(text), json_string_length(text));
     }
 }
@@ -120,13 +121,13 @@ static bool mentions_others(const struct reading *r, json_t *row)
     bool does = false;
     for (uint32_t i = 0; r->site->is_mention && !does && i < p->lookup_count; i++) {
         const char *field = p->lookup[i].term[0].field;
-        const json_t *texts = subject_values_match(r->search, r->site, i, row, NULL)
+        const json_t *texts = subject_values_match(r->search, r->site, i, row, nullptr)
                                   ? json_object_get(row, field)
-                                  : NULL;
+                                  : nullptr;
         DR_AUTO(json) json_t *one = json_copy(row);
         for (size_t n = 0; !does && n < json_array_size(texts); n++) {
             subject_put(r->search, one, field, json_incref(json_array_get(texts, n)));
-            does = !subject_values_match(r->search, r->site, i, one, NULL);
+            does = !subject_values_match(r->search, r->site, i, one, nullptr);
         }
     }
     return does;
@@ -139,7 +140,7 @@ static void name_item(const struct reading *r, const struct dr_archive_item *ite
 {
     const json_t *key = json_object_get(fields, r->site->place->traits->shard_member);
     dr_str_addn(id, item->key, item->key_len);
-    if (key == NULL || json_is_null(key)) {
+    if (key == nullptr || json_is_null(key)) {
         return;
     }
     const bool is_withheld = dr_set_has_text(r->withheld_ids, dr_str_text(id));
@@ -167,23 +168,23 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
     json_t *key = json_object_get(item, site->place->traits->key_field);
     match_key_field(r, key);
     const bool is_first = row->position.part <= 1;
-    const bool is_large = json_object_get(item, "$json") != NULL;
-    const char *elements = is_large ? NULL : site->place->elements;
-    if (elements != NULL && !subject_keep_elements(s, site, fields)) {
+    const bool is_large = json_object_get(item, "$json") != nullptr;
+    const char *elements = is_large ? nullptr : site->place->elements;
+    if (elements != nullptr && !subject_keep_elements(s, site, fields)) {
         return;
     }
     DR_AUTO(json) json_t *kept = row_of(r, fields);
-    DR_AUTO(str) struct dr_str id = {0};
+    DR_AUTO(str) struct dr_str id = {};
     name_item(r, row->item, item, &id);
-    if (!subject_have(s, item != NULL && fields != NULL)) {
+    if (!subject_have(s, item != nullptr && fields != nullptr)) {
         return;
     }
-    if (site->sharing != DR_SUBJECT_SHARED_ERASE && site->take == NULL &&
+    if (site->sharing != DR_SUBJECT_SHARED_ERASE && site->take == nullptr &&
         mentions_others(r, kept)) {
         (void)dr_set_add(site->withheld, dr_str_text(&id), id.len);
     }
     if (is_large && !r->needs_all) {
-        (void)subject_site_see(s, site, dr_str_text(&id), id.len, NULL);
+        (void)subject_site_see(s, site, dr_str_text(&id), id.len, nullptr);
     } else if (is_large) {
         subject_fail(s, DR_REFUSED,
                      "%s: a document exceeds 2 MiB, so it cannot be searched; exclude it with "
@@ -206,7 +207,7 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
         subject_push(s, site->rows, json_incref(kept));
         if (s->wants_items && !site->is_mention) {
             subject_push(s, site->items,
-                         elements == NULL
+                         elements == nullptr
                              ? json_incref(item)
                              : json_pack("{s:O, s:O}", site->place->traits->key_field, key,
                                          elements, json_object_get(fields, elements)));
@@ -218,17 +219,17 @@ static enum dr_code take_batch(void *arg, const struct dr_batch *batch, struct d
                                struct dr_err *err)
 {
     const struct reading *r = arg;
-    const struct dr_archived_row *row = NULL;
+    const struct dr_archived_row *row = nullptr;
     enum dr_code rc = DR_OK;
-    for (uint64_t i = 0; rows == NULL && i < batch->count; i++) {
+    for (uint64_t i = 0; rows == nullptr && i < batch->count; i++) {
         const struct dr_item *item = &batch->item[i];
-        if (subject_site_see(r->search, r->site, item->key, item->key_len, NULL) &&
+        if (subject_site_see(r->search, r->site, item->key, item->key_len, nullptr) &&
             has_names(r->site)) {
             take_name(r, item);
         }
     }
-    while (rows != NULL && subject_ok(r->search) && (rc = dr_rows_next(rows, &row, err)) == DR_OK &&
-           row != NULL) {
+    while (rows != nullptr && subject_ok(r->search) &&
+           (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != nullptr) {
         take_row(r, row);
     }
     return subject_ok(r->search) ? rc : DR_STOPPED;
@@ -252,8 +253,8 @@ static bool has_texts(const struct subject_site *site)
 static void list_gaps(const struct dr_plan *plan, json_t *gaps)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
-    for (const struct dr_warning *w = dr_warnings_first(dr_plan_warnings(plan, arena)); w != NULL;
-         w = w->next) {
+    for (const struct dr_warning *w = dr_warnings_first(dr_plan_warnings(plan, arena));
+         w != nullptr; w = w->next) {
         if (w->code == DR_WARN_NOT_SEARCHED) {
             (void)json_array_append_new(gaps, json_string(w->text));
         }
@@ -264,15 +265,15 @@ static void list_gaps(const struct dr_plan *plan, json_t *gaps)
 static enum dr_code sample_job(json_t *job, bool with_values, const struct subject_visitor *visitor,
                                struct dr_err *err)
 {
-    static const struct dr_job_rules no_rules = {0};
-    DR_AUTO(prepared) struct dr_prepared p = {0};
+    static const struct dr_job_rules no_rules = {};
+    DR_AUTO(prepared) struct dr_prepared p = {};
     enum dr_error_source error_source = DR_AT_NOTHING;
-    if (job == NULL) {
+    if (job == nullptr) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_job_parse(&no_rules, job, "job", &p, err));
     p.request->is_only_read = true;
-    DR_TRY(dr_job_plan(&no_rules, NULL, &p, &error_source, err));
+    DR_TRY(dr_job_plan(&no_rules, nullptr, &p, &error_source, err));
     list_gaps(p.plan, visitor->gaps);
     return dr_sample_each(&p, with_values, visitor->visit, visitor->arg, err);
 }
@@ -282,22 +283,22 @@ enum dr_code subject_items_scan(const struct dr_store_subject *traits, const cha
                                 const struct subject_visitor *visitor, struct dr_err *err)
 {
     json_t *job = traits->scan_job(scan);
-    if (json_object_get(job, "kind") == NULL) {
+    if (json_object_get(job, "kind") == nullptr) {
         dr_json_put(&job, "kind", json_sprintf("%s.purge", dr_url_engine(url)));
     }
     dr_json_put(&job, "store", json_string(url));
     dr_json_put(&job, "allow_scan", json_true());
     dr_json_put(&job, "whole_collection", json_true());
     dr_json_put(&job, "irreversible", json_true()); /* so that no undo is checked */
-    return sample_job(job, traits->key_field != NULL, visitor, err);
+    return sample_job(job, traits->key_field != nullptr, visitor, err);
 }
 
 struct dr_set subject_items_withheld(const struct subject_site *site)
 {
-    struct dr_set ids = {0};
+    struct dr_set ids = {};
     for (size_t n = 0; n < site->withheld->count; n++) {
-        const char *id = dr_set_key(site->withheld, n, NULL);
-        if (site->place->traits->shard_member != NULL && strchr(id, '\n') != NULL) {
+        const char *id = dr_set_key(site->withheld, n, nullptr);
+        if (site->place->traits->shard_member != nullptr && strchr(id, '\n') != nullptr) {
             (void)dr_set_add(&ids, id, strcspn(id, "\n"));
         }
     }
@@ -307,11 +308,11 @@ struct dr_set subject_items_withheld(const struct subject_site *site)
 static void spell_paths(const struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
-    for (uint32_t i = 0; p->traits->spell_path != NULL && i < p->lookup_count; i++) {
+    for (uint32_t i = 0; p->traits->spell_path != nullptr && i < p->lookup_count; i++) {
         const bool has_values = json_array_size(site->values[i].tuples) > 0;
         for (uint32_t k = 0; has_values && k < p->lookup[i].term_count; k++) {
             const char *path = p->lookup[i].term[k].field;
-            if (path != NULL && json_object_get(site->spellings, path) == NULL) {
+            if (path != nullptr && json_object_get(site->spellings, path) == nullptr) {
                 (void)json_object_set_new(site->spellings, path,
                                           p->traits->spell_path(p, path, site->blind_paths));
             }
@@ -336,14 +337,16 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
     }
     site->near_misses = 0;
     site->is_read = r.with_values || ways > 1 || is_direct || !s->is_erasing ||
-                    traits->only_estimates || site->action == DR_SUBJECT_KEEP || site->take != NULL;
-    r.with_values |= traits->shard_member != NULL || (traits->only_estimates && !has_names(site));
+                    traits->only_estimates || site->action == DR_SUBJECT_KEEP ||
+                    site->take != nullptr;
+    r.with_values |=
+        traits->shard_member != nullptr || (traits->only_estimates && !has_names(site));
     spell_paths(site);
-    DR_AUTO(json) json_t *jobs = site->is_read ? subject_jobs(s, site, SUBJECT_READ) : NULL;
+    DR_AUTO(json) json_t *jobs = site->is_read ? subject_jobs(s, site, SUBJECT_READ) : nullptr;
     DR_AUTO(json) json_t *gaps = json_array();
     const struct subject_visitor visitor = {take_batch, &r, gaps};
     for (size_t i = 0; subject_ok(s) && i < json_array_size(jobs); i++) {
-        struct dr_err err = {0};
+        struct dr_err err = {};
         const enum dr_code rc =
             sample_job(json_incref(json_array_get(jobs, i)), r.with_values, &visitor, &err);
         if (rc != DR_OK && subject_ok(s)) {
@@ -384,7 +387,7 @@ static void search_copy(struct subject_search *s, const struct subject_site *sit
     copy.place = p;
     copy.root = &copy;
     copy.take = subject_note_id;
-    DR_AUTO(set) struct dr_set ids = {0}, blind = {0};
+    DR_AUTO(set) struct dr_set ids = {}, blind = {};
     copy.take_arg = &ids;
     copy.spellings = json_object();
     copy.blind_paths = &blind;
@@ -400,7 +403,7 @@ static void search_copy(struct subject_search *s, const struct subject_site *sit
         subject_push(s, s->left_copies,
                      json_pack("{s:s, s:s, s:s, s:s, s:I, s:b}", "store", p->store, "table",
                                p->table, "column",
-                               term->field != NULL ? term->field : p->traits->key_field, "holds",
+                               term->field != nullptr ? term->field : p->traits->key_field, "holds",
                                "copies", "items", (json_int_t)ids.count, "kept", false));
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
                 "%s: %s that stay in %s, the other copy of the reshard in "
@@ -414,9 +417,9 @@ static void search_copy(struct subject_search *s, const struct subject_site *sit
 void subject_items_search_copies(struct subject_search *s, const struct subject_site *site,
                                  struct dr_queue *q)
 {
-    DR_AUTO(set) struct dr_set copies = {0};
+    DR_AUTO(set) struct dr_set copies = {};
     struct dr_subject_place p = *site->place;
-    if (p.traits->find_copies != NULL && site->action == DR_SUBJECT_DELETE) {
+    if (p.traits->find_copies != nullptr && site->action == DR_SUBJECT_DELETE) {
         s->rc = p.traits->find_copies(q, s->map, site->place, &copies, &s->err);
     }
     for (size_t i = 0, bytes = 0; subject_ok(s) && i < copies.count; i++) {

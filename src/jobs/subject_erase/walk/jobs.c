@@ -95,7 +95,7 @@ static const char *rule_name(const struct writer *w, const struct subject_link *
 /* A job looks for a name with a dot in two ways, so the schema is only named if necessary. */
 static json_t *table_json(const struct writer *w, const char *schema, const char *name)
 {
-    return strcmp(schema, w->site->table->schema) == 0 && strchr(name, '.') == NULL
+    return strcmp(schema, w->site->table->schema) == 0 && strchr(name, '.') == nullptr
                ? json_string(name)
                : json_sprintf("%s.%s", schema, name);
 }
@@ -123,10 +123,10 @@ static json_t *relations_json(const struct writer *w)
 static json_t *sql_job(const struct writer *w, const struct dr_subject_selection *sel)
 {
     const struct dr_sql_table *t = w->site->table;
-    assert(t != NULL);
+    assert(t != nullptr);
     const bool is_family = !is_masking(w) && w->site->has_links;
     json_t *columns = names_json(sel->column, sel->column_count);
-    for (uint32_t i = 0; sel->lookup != NULL && i < sel->lookup->term_count; i++) {
+    for (uint32_t i = 0; sel->lookup != nullptr && i < sel->lookup->term_count; i++) {
         dr_json_push(&columns, json_string(sel->lookup->term[i].field));
     }
     json_t *job = json_pack("{s:s, s:s, s:s, s:o, s:o}", "kind",
@@ -147,7 +147,7 @@ static json_t *sql_job(const struct writer *w, const struct dr_subject_selection
 
 bool dr_subject_may_be(const struct dr_subject_term *t, enum dr_subject_type type, const char *text)
 {
-    DR_AUTO(str) struct dr_str form = {0};
+    DR_AUTO(str) struct dr_str form = {};
     dr_str_add(&form, text);
     return t->piece_count == 1 && (t->type == type || t->type == DR_SUBJECT_ANY) &&
            subject_convert(type, &form) && strcmp(dr_str_text(&form), text) == 0;
@@ -181,14 +181,16 @@ uint32_t dr_subject_count_varying(const struct dr_subject_lookup *l)
 static size_t weigh(const struct writer *w, const json_t *tuple)
 {
     enum { PUNCTUATION = 8, CONDITION_BYTES = 400 };
-    const bool has_forms = w->site->place->traits->key_field != NULL; /* a filter tries each type */
+    const bool has_forms =
+        w->site->place->traits->key_field != nullptr; /* a filter tries each type */
     size_t bytes = 0;
     for (size_t i = 0; i < json_array_size(tuple); i++) {
         const json_t *value = json_array_get(tuple, i);
-        bytes += (json_dumpb(value, NULL, 0, JSON_ENCODE_ANY) + PUNCTUATION) * (has_forms ? 4 : 1);
+        bytes +=
+            (json_dumpb(value, nullptr, 0, JSON_ENCODE_ANY) + PUNCTUATION) * (has_forms ? 4 : 1);
         bytes += has_forms && i > 0 ? CONDITION_BYTES : 0;
     }
-    size_t most = w->site->place->elements != NULL ? 3 : 1; /* its filter repeats them */
+    size_t most = w->site->place->elements != nullptr ? 3 : 1; /* its filter repeats them */
     DR_JSON_MEMBERS (path, spellings, w->site->spellings) {
         most = json_array_size(spellings) > most ? json_array_size(spellings) : most;
     }
@@ -200,18 +202,19 @@ static json_t *mask_json(const struct writer *w, const struct dr_subject_selecti
 {
     const struct dr_sql_table *t = w->site->table;
     const uint32_t count =
-        sel->lookup != NULL ? dr_subject_count_varying(sel->lookup) : sel->column_count;
+        sel->lookup != nullptr ? dr_subject_count_varying(sel->lookup) : sel->column_count;
     json_t *own = json_object();
-    DR_JSON_MEMBERS (name, mask, (w->site->is_mention ? w->site->place->mask : NULL)) {
+    DR_JSON_MEMBERS (name, mask, (w->site->is_mention ? w->site->place->mask : nullptr)) {
         for (uint32_t i = 0; i < count; i++) {
-            const char *field = sel->lookup != NULL ? sel->lookup->term[i].field : sel->column[i];
-            if (t != NULL ? dr_sql_table_column(t, field) == dr_sql_table_column(t, name)
-                          : strcmp(field, name) == 0) {
+            const char *field =
+                sel->lookup != nullptr ? sel->lookup->term[i].field : sel->column[i];
+            if (t != nullptr ? dr_sql_table_column(t, field) == dr_sql_table_column(t, name)
+                             : strcmp(field, name) == 0) {
                 dr_json_put(&own, name, json_incref(mask));
             }
         }
     }
-    if (own != NULL && json_object_size(own) == 0) {
+    if (own != nullptr && json_object_size(own) == 0) {
         json_decref(own);
         return subject_masks_resolve(w->search, w->site);
     }
@@ -223,7 +226,8 @@ static void push_job(struct writer *w, json_t *job)
 {
     const struct dr_store_subject *traits = w->site->place->traits;
     json_t *last = json_array_get(w->jobs, json_array_size(w->jobs) - 1);
-    if (traits->join_jobs != NULL && last != NULL && job != NULL && traits->join_jobs(last, job)) {
+    if (traits->join_jobs != nullptr && last != nullptr && job != nullptr &&
+        traits->join_jobs(last, job)) {
         json_decref(job);
     } else {
         subject_push(w->search, w->jobs, job);
@@ -255,7 +259,7 @@ static void add_jobs(struct writer *w, struct dr_subject_selection sel)
         }
         if (w->use == SUBJECT_READ) {
             dr_json_put(&job, "irreversible", json_true()); /* so that no undo is checked */
-        } else if (p->option != NULL) {
+        } else if (p->option != nullptr) {
             (void)subject_have(w->search, json_object_update(job, (json_t *)p->option) == 0);
         }
         push_job(w, job);
@@ -293,7 +297,7 @@ static bool *mark_under_blocked(struct subject_search *s, const struct subject_s
         for (size_t n = 0; n < site->seen.ids.count; n++) {
             const json_t *row = json_array_get(site->seen.rows, n);
             const char *value = subject_join(s, row, k->child_column, k->columns.count);
-            is_under[n] |= json_object_get(values, value) != NULL;
+            is_under[n] |= json_object_get(values, value) != nullptr;
         }
     }
     return is_under;
@@ -305,10 +309,10 @@ static json_t *list_taken(struct subject_search *s, const struct subject_site *s
     if (site->blocked == 0 && !site->is_under_blocked) {
         return json_incref(site->rows);
     }
-    DR_AUTO(free) bool *is_under = site->is_under_blocked ? mark_under_blocked(s, site) : NULL;
+    DR_AUTO(free) bool *is_under = site->is_under_blocked ? mark_under_blocked(s, site) : nullptr;
     json_t *rows = json_array();
     for (size_t n = 0; n < site->seen.ids.count; n++) {
-        if (!subject_is_blocked(s, site, n) && (is_under == NULL || is_under[n])) {
+        if (!subject_is_blocked(s, site, n) && (is_under == nullptr || is_under[n])) {
             (void)json_array_append(rows, json_array_get(site->seen.rows, n));
         }
     }
@@ -319,7 +323,8 @@ static void add_by_values(struct writer *w)
 {
     const struct subject_site *site = w->site;
     for (uint32_t i = 0; site->root == site && i < site->place->lookup_count; i++) {
-        const json_t *asked = w->use == SUBJECT_LOOK_AGAIN ? json_array_get(site->asked, i) : NULL;
+        const json_t *asked =
+            w->use == SUBJECT_LOOK_AGAIN ? json_array_get(site->asked, i) : nullptr;
         add_jobs(w, (struct dr_subject_selection){
                         .lookup = &site->place->lookup[i],
                         .tuples = json_is_array(asked) ? asked : site->values[i].tuples});
@@ -342,7 +347,7 @@ static void add_by_keys(struct writer *w)
 {
     const struct dr_sql_table *t = w->site->table;
     const char *column[DR_KEY_PARTS_MAX];
-    if (t == NULL) {
+    if (t == nullptr) {
         add_jobs(w, (struct dr_subject_selection){.tuples = w->site->keys});
         return;
     }
@@ -358,15 +363,15 @@ static void add_by_keys(struct writer *w)
 /* Whether the store would find other items by the values than the search has accepted. */
 static bool is_inexact(const struct subject_site *site)
 {
-    for (uint32_t i = 0; site->table != NULL && site->root == site && i < site->place->lookup_count;
-         i++) {
+    for (uint32_t i = 0;
+         site->table != nullptr && site->root == site && i < site->place->lookup_count; i++) {
         for (uint32_t k = 0; k < site->place->lookup[i].term_count; k++) {
             if (subject_rows_are_sifted(site, site->place->lookup[i].term[k].field)) {
                 return true;
             }
         }
     }
-    return site->place->elements == NULL &&
+    return site->place->elements == nullptr &&
            (site->near_misses > 0 || site->withheld->count > 0 || site->blocked > 0);
 }
 
@@ -375,11 +380,11 @@ static bool is_inexact(const struct subject_site *site)
 json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
                      enum subject_use use)
 {
-    struct writer w = {s, site, use, json_array(), NULL};
+    struct writer w = {s, site, use, json_array(), nullptr};
     const struct dr_sql_table *t = site->table;
-    bool has_keys = t != NULL ? t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX
-                              : site->place->traits->only_estimates;
-    for (size_t i = 0; t == NULL && site->place->elements == NULL && i < s->site_count; i++) {
+    bool has_keys = t != nullptr ? t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX
+                                 : site->place->traits->only_estimates;
+    for (size_t i = 0; t == nullptr && site->place->elements == nullptr && i < s->site_count; i++) {
         /* The mask of another place may take away the values first. */
         has_keys |= i != site->index && s->site[i]->action == DR_SUBJECT_MASK &&
                     subject_share_items(site, s->site[i]) && json_array_size(site->keys) > 0;
@@ -389,9 +394,10 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
     DR_AUTO(set) struct dr_set spared = subject_items_withheld(site);
     for (size_t i = 0; needs_keys && i < spared.count; i++) {
         w.spared = i > 0 ? w.spared : json_array();
-        subject_push(s, w.spared, json_loads(dr_set_key(&spared, i, NULL), JSON_DECODE_ANY, NULL));
+        subject_push(s, w.spared,
+                     json_loads(dr_set_key(&spared, i, nullptr), JSON_DECODE_ANY, nullptr));
     }
-    if (w.spared != NULL) { /* an id alone could name somebody else's point under another key */
+    if (w.spared != nullptr) { /* an id alone could name somebody else's point under another key */
         add_by_values(&w);
         json_decref(w.spared);
     } else if (needs_keys && has_several_mentions) {
@@ -400,7 +406,7 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
             "%s: others are mentioned with similar values; give each column of the mask an "
             "entry of its own",
             site->place->where);
-    } else if (needs_keys && t != NULL && !has_keys) {
+    } else if (needs_keys && t != nullptr && !has_keys) {
         subject_fail(s, DR_REFUSED,
                      "%s: the table has no key, so the person's rows cannot be told from those "
                      "of others that have the same or similar values; add a primary key, or set "
@@ -412,9 +418,9 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
     } else {
         add_by_values(&w);
     }
-    if (!subject_have(s, w.jobs != NULL)) {
+    if (!subject_have(s, w.jobs != nullptr)) {
         json_decref(w.jobs);
-        return NULL;
+        return nullptr;
     }
     return w.jobs;
 }

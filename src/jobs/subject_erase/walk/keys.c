@@ -12,7 +12,7 @@ bool subject_key_is_nullable(const struct dr_sql_table *t, const struct dr_sql_f
 {
     for (uint32_t i = 0; i < k->columns.count; i++) {
         const struct dr_sql_column *c = dr_sql_table_column(t, k->child_column[i]);
-        if (c == NULL || !c->is_nullable) {
+        if (c == nullptr || !c->is_nullable) {
             return false;
         }
     }
@@ -55,13 +55,13 @@ static bool is_null_mask(const json_t *mask)
 static bool is_constant_mask(const json_t *mask)
 {
     const char *text = dr_json_get_text(mask, "text");
-    return text != NULL && strchr(text, '{') == NULL;
+    return text != nullptr && strchr(text, '{') == nullptr;
 }
 
 bool subject_mask_releases(const struct subject_search *s, const struct subject_site *site,
                            const struct dr_sql_foreign_key *k)
 {
-    DR_JSON_MEMBERS (name, mask, (site->is_listed ? site->place->mask : NULL)) {
+    DR_JSON_MEMBERS (name, mask, (site->is_listed ? site->place->mask : nullptr)) {
         const bool lets_go =
             is_null_mask(mask) || (dr_subject_map_has_links(s->map) && is_constant_mask(mask));
         if (lets_go && subject_key_has_column(site->table, k, name)) {
@@ -74,7 +74,7 @@ bool subject_mask_releases(const struct subject_search *s, const struct subject_
 /* Such as followers or likes. Nothing of the other person is lost with such a row. */
 bool subject_only_joins(const struct dr_sql_table *t)
 {
-    bool only_joins = t != NULL && t->foreign_key_count > 1 && t->child_count == 0;
+    bool only_joins = t != nullptr && t->foreign_key_count > 1 && t->child_count == 0;
     for (uint32_t i = 0; only_joins && i < t->column_count; i++) {
         const struct dr_sql_column *c = &t->column[i];
         only_joins = c->is_rowid ||
@@ -93,11 +93,11 @@ bool subject_names_guests(const struct subject_search *s, const struct subject_s
                           const struct dr_subject_lookup *l)
 {
     const struct dr_subject_term *t = &l->term[0];
-    if (t->field == NULL || site->is_person ||
+    if (t->field == nullptr || site->is_person ||
         !dr_outline_has_word(t->piece[0].text, "email mail")) {
         return false;
     }
-    if (l->link != NULL) {
+    if (l->link != nullptr) {
         return l->link->meaning == DR_SUBJECT_OWNER || l->link->meaning == DR_SUBJECT_NO_MEANING;
     }
     if (site->is_mention || dr_guess_is_mention(t->field)) {
@@ -105,7 +105,7 @@ bool subject_names_guests(const struct subject_search *s, const struct subject_s
     }
     bool does = dr_guess_is_maker(t->field);
     for (size_t i = 0; !does && i < s->map->place_count; i++) {
-        does = subject_account_field(s, site, s->site[i]) != NULL;
+        does = subject_account_field(s, site, s->site[i]) != nullptr;
     }
     return does;
 }
@@ -127,7 +127,7 @@ static bool has_field(const struct subject_site *site, const struct dr_subject_l
             continue;
         }
         const char *rest = l->term[i].field + strlen(name);
-        if (*rest == '\0' || (site->table == NULL &&
+        if (*rest == '\0' || (site->table == nullptr &&
                               (dr_guess_is_mention(name) || dr_is_listed(rest, "._id .id")))) {
             return true;
         }
@@ -140,14 +140,15 @@ static bool is_mentioning_field(const struct subject_search *s, const struct sub
                                 const char *name)
 {
     const struct dr_subject_place *p = site->place;
-    const char *people = s->site[0]->place->table != NULL ? s->site[0]->place->table : "";
+    const char *people = s->site[0]->place->table != nullptr ? s->site[0]->place->table : "";
     const bool is_called_so = dr_json_lists(p->mentions, name) || dr_guess_is_mention(name);
     bool is_found = false;
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         is_found = is_found || (has_field(site, &p->lookup[i], name) &&
-                                (is_called_so || p->lookup[i].source != NULL));
+                                (is_called_so || p->lookup[i].source != nullptr));
     }
-    for (size_t i = 0; site->root != site && site->table != NULL && i < s->reference_count; i++) {
+    for (size_t i = 0; site->root != site && site->table != nullptr && i < s->reference_count;
+         i++) {
         const struct subject_reference *r = &s->reference[i];
         is_found = is_found ||
                    (r->table == site->table && subject_key_has_column(r->table, r->key, name) &&
@@ -160,15 +161,15 @@ static bool is_mentioning_field(const struct subject_search *s, const struct sub
 bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
-    if (p->link != NULL && !p->is_table_rule) {
+    if (p->link != nullptr && !p->is_table_rule) {
         return p->link->meaning == DR_SUBJECT_MENTION || p->link->meaning == DR_SUBJECT_NO_MEANING;
     }
     if (dr_subject_map_has_links(s->map) && site->root != site) {
         return false;
     }
-    bool only_mentions = p->mask != NULL && p->elements == NULL &&
-                         (p->reason == NULL || p->mentions != NULL) && site->wanted.count == 0 &&
-                         json_array_size(p->owners) == 0;
+    bool only_mentions = p->mask != nullptr && p->elements == nullptr &&
+                         (p->reason == nullptr || p->mentions != nullptr) &&
+                         site->wanted.count == 0 && json_array_size(p->owners) == 0;
     DR_JSON_MEMBERS (name, mask, p->mask) {
         only_mentions = only_mentions && is_null_mask(mask) && is_mentioning_field(s, site, name);
     }

@@ -24,7 +24,7 @@ bool subject_speaks_for(const struct subject_site *site, const struct subject_li
     if (site->table != l->table || p->only_gives_values) {
         return false;
     }
-    if (p->link != NULL) {
+    if (p->link != nullptr) {
         return site == l->parent->root;
     }
     return l->parent->action == DR_SUBJECT_DELETE || !p->only_lists_mentions ||
@@ -39,7 +39,7 @@ static struct subject_site *find_listed(const struct subject_search *s,
             return s->site[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool subject_is_looked_up(const struct subject_search *s, const struct subject_link *l)
@@ -49,8 +49,8 @@ bool subject_is_looked_up(const struct subject_search *s, const struct subject_l
         for (uint32_t k = 0; s->site[i]->table == l->table && k < p->lookup_count; k++) {
             const struct dr_subject_lookup *by = &p->lookup[k];
             if (by->term_count == 1 && strcmp(by->term->field, l->key->child_column[0]) == 0 &&
-                (by->source == NULL ? l->parent->is_person
-                                    : by->source->index == l->parent->index)) {
+                (by->source == nullptr ? l->parent->is_person
+                                       : by->source->index == l->parent->index)) {
                 return true;
             }
         }
@@ -62,7 +62,7 @@ bool subject_is_looked_up(const struct subject_search *s, const struct subject_l
 static bool finds_other_rows(const struct subject_search *s, const struct subject_site *site,
                              const struct subject_link *l)
 {
-    return l->decision != NULL && site->root == site && !subject_is_anchor(s, l->table) &&
+    return l->decision != nullptr && site->root == site && !subject_is_anchor(s, l->table) &&
            !subject_is_looked_up(s, l);
 }
 
@@ -72,11 +72,11 @@ static bool finds_other_rows(const struct subject_search *s, const struct subjec
 static const struct subject_site *find_elsewhere(const struct subject_search *s,
                                                  const struct subject_link *l)
 {
-    const struct subject_site *deleting = NULL;
+    const struct subject_site *deleting = nullptr;
     for (size_t i = 0; i < s->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
         if (!subject_speaks_for(site, l) || site->is_mention || finds_other_rows(s, site, l) ||
-            (l->decision != NULL && site->place->elements != NULL)) {
+            (l->decision != nullptr && site->place->elements != nullptr)) {
             continue;
         }
         if (site->action != DR_SUBJECT_DELETE) {
@@ -84,7 +84,7 @@ static const struct subject_site *find_elsewhere(const struct subject_search *s,
         }
         deleting = site;
     }
-    return l->parent->action != DR_SUBJECT_DELETE ? deleting : NULL;
+    return l->parent->action != DR_SUBJECT_DELETE ? deleting : nullptr;
 }
 
 /* Whether a place masks or keeps some rows of the link's table, and none says what happens to the
@@ -94,8 +94,8 @@ static bool lacks_rule(const struct subject_search *s, const struct subject_link
     bool has_doubt = false;
     for (size_t i = 0; i < s->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
-        if (site->table != l->table || site->place->link != NULL || site->is_mention ||
-            site->place->elements != NULL) {
+        if (site->table != l->table || site->place->link != nullptr || site->is_mention ||
+            site->place->elements != nullptr) {
             continue;
         }
         if (site == l->parent->root || !finds_other_rows(s, site, l)) {
@@ -110,7 +110,7 @@ static bool lacks_rule(const struct subject_search *s, const struct subject_link
 static enum dr_subject_sharing sharing_of(const struct subject_search *s,
                                           const struct subject_link *l)
 {
-    if (l->decision != NULL && !s->takes_shared) {
+    if (l->decision != nullptr && !s->takes_shared) {
         return DR_SUBJECT_UNDECIDED; /* see apply_sharing */
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
@@ -124,7 +124,7 @@ static enum dr_subject_sharing sharing_of(const struct subject_search *s,
 
 static const char *reason_to_stay(struct subject_search *s, const struct subject_site *parent)
 {
-    if (parent->reason != NULL) {
+    if (parent->reason != nullptr) {
         return parent->reason;
     }
     return dr_arena_printf(s->arena, "they belong to rows of %s, which stay", parent->name);
@@ -135,14 +135,14 @@ struct subject_site *subject_add_child(struct subject_search *s, const struct su
 {
     const struct subject_site *parent = l->parent;
     struct subject_site *site = subject_site_add(s, parent->root->place);
-    if (site != NULL) {
+    if (site != nullptr) {
         site->root = parent->root;
         site->db = parent->db;
         site->table = l->table;
         site->name = subject_shown_name(s, parent->root, l->table);
         site->action = is_deleted ? DR_SUBJECT_DELETE : DR_SUBJECT_KEEP;
         site->sharing = is_deleted || s->takes_shared ? sharing_of(s, l) : DR_SUBJECT_SHARED_KEEP;
-        site->reason = is_deleted ? NULL : reason_to_stay(s, parent);
+        site->reason = is_deleted ? nullptr : reason_to_stay(s, parent);
     }
     return site;
 }
@@ -151,7 +151,7 @@ struct subject_site *subject_repeat_site(struct subject_search *s, const struct 
                                          const struct subject_site *entry)
 {
     struct subject_site *site = subject_add_child(s, l, false);
-    if (site != NULL) {
+    if (site != nullptr) {
         site->name = dr_arena_printf(s->arena, "%s/%s", site->root->name, site->name);
         site->place = entry->place;
         site->action = entry->action;
@@ -181,7 +181,7 @@ static struct subject_site *find_repeated(struct subject_search *s, const struct
 static bool goes_by_default(const struct subject_search *s, const struct subject_link *l)
 {
     return l->parent->action == DR_SUBJECT_DELETE ||
-           (l->decision != NULL && subject_is_anchor(s, l->parent->table));
+           (l->decision != nullptr && subject_is_anchor(s, l->parent->table));
 }
 
 /* Adds the site if it is missing. */
@@ -190,7 +190,7 @@ static struct subject_site *find_unlisted(struct subject_search *s, const struct
     const bool is_deleted = goes_by_default(s, l);
     for (size_t i = s->map->place_count; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        const bool is_unlisted = l->decision != NULL ? !site->is_listed : !site->is_remainder;
+        const bool is_unlisted = l->decision != nullptr ? !site->is_listed : !site->is_remainder;
         if (is_unlisted && site->table == l->table && site->root == l->parent->root &&
             (site->action == DR_SUBJECT_DELETE) == is_deleted) {
             return s->site[i];
@@ -222,13 +222,13 @@ static void release(struct subject_search *s, struct subject_link *l)
     l->rule = SUBJECT_GONE_BEFORE;
     for (size_t i = 0; i < s->map->place_count; i++) {
         struct subject_site *site = s->site[i];
-        if (site->table == l->table && (l->child == NULL || l->child == site)) {
+        if (site->table == l->table && (l->child == nullptr || l->child == site)) {
             const bool is_releasing = subject_mask_releases(s, site, l->key);
             site->is_releasing = site->is_releasing || is_releasing;
             is_possible = is_possible || is_releasing || site->action == DR_SUBJECT_DELETE;
         }
     }
-    if (!is_possible && staying != NULL) {
+    if (!is_possible && staying != nullptr) {
         subject_fail(s, DR_REFUSED,
                      "%s: its rows stay, but their column %s refers to rows of %s, which are "
                      "deleted; %smask %s instead of deleting it",
@@ -242,17 +242,17 @@ static void follow_owner(struct subject_search *s, struct subject_link *l,
 {
     const bool is_deleted = l->parent->action == DR_SUBJECT_DELETE;
     const bool resets = subject_key_resets(l->key);
-    const struct subject_site *elsewhere = listed == NULL ? find_elsewhere(s, l) : NULL;
-    if (listed != NULL) {
+    const struct subject_site *elsewhere = listed == nullptr ? find_elsewhere(s, l) : nullptr;
+    if (listed != nullptr) {
         l->child = listed;
-    } else if (elsewhere == NULL) {
+    } else if (elsewhere == nullptr) {
         l->child = find_unlisted(s, l);
-    } else if (l->decision != NULL && !subject_is_looked_up(s, l)) {
+    } else if (l->decision != nullptr && !subject_is_looked_up(s, l)) {
         l->child = find_repeated(s, l, elsewhere);
     } else {
         l->is_deferred = true;
     }
-    if (l->child != NULL && l->child->action == DR_SUBJECT_DELETE) {
+    if (l->child != nullptr && l->child->action == DR_SUBJECT_DELETE) {
         l->child->has_own_job |= !is_deleted;
         l->rule = is_deleted && resets ? SUBJECT_DELETE : SUBJECT_AS_DECLARED;
     } else if (is_deleted && !resets) {
@@ -268,7 +268,8 @@ static enum dr_subject_sharing sharing_of_link(const struct subject_search *s,
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
-        const bool is_rule = site->root != site || (site == l->child && site->place->link == NULL);
+        const bool is_rule =
+            site->root != site || (site == l->child && site->place->link == nullptr);
         if (site->table == l->table && is_rule && site->place->sharing != DR_SUBJECT_UNDECIDED) {
             return site->place->sharing;
         }
@@ -306,7 +307,7 @@ static void add_clearing_site(struct subject_search *s, struct subject_link *l)
     subject_push(s, s->masks, mask);
     place.mask = mask;
     l->child = subject_site_add(s, dr_arena_memdup(s->arena, &place, sizeof place));
-    if (l->child != NULL) {
+    if (l->child != nullptr) {
         l->child->root = l->parent->root;
         l->child->db = l->parent->db;
         l->child->table = l->table;
@@ -317,7 +318,7 @@ static void add_clearing_site(struct subject_search *s, struct subject_link *l)
 static void clear_mention(struct subject_search *s, struct subject_link *l)
 {
     const bool is_nullable = subject_key_is_nullable(l->table, l->key);
-    const bool names_masked_person = l->decision != NULL && !l->decision->goes_up &&
+    const bool names_masked_person = l->decision != nullptr && !l->decision->goes_up &&
                                      l->parent->action == DR_SUBJECT_MASK &&
                                      subject_is_anchor(s, l->parent->table);
     if (names_masked_person && is_nullable && !l->is_repeated) {
@@ -345,15 +346,15 @@ static enum dr_subject_meaning find_meaning(struct subject_search *s, struct sub
     if (!dr_subject_map_has_links(s->map)) {
         return subject_old_meaning(s, l, listed);
     }
-    if (l->decision == NULL) {
+    if (l->decision == nullptr) {
         return DR_SUBJECT_NO_MEANING;
     }
     if (l->decision->meaning != DR_SUBJECT_OWNER) {
         return l->decision->meaning;
     }
     l->lacks_rule = !s->takes_shared && !s->wants_items && lacks_rule(s, l);
-    return l->lacks_rule || subject_pending_place(s, l) != NULL ? DR_SUBJECT_NO_MEANING
-                                                                : DR_SUBJECT_OWNER;
+    return l->lacks_rule || subject_pending_place(s, l) != nullptr ? DR_SUBJECT_NO_MEANING
+                                                                   : DR_SUBJECT_OWNER;
 }
 
 /* A same_person link that the walk has come up by is not followed down again. */
@@ -366,8 +367,8 @@ static void decide(struct subject_search *s, struct subject_link *l)
 {
     const bool is_deleted = l->parent->action == DR_SUBJECT_DELETE;
     struct subject_site *listed = find_listed(s, l);
-    if (l->decision != NULL && listed != NULL && listed->is_mention) {
-        listed = NULL;
+    if (l->decision != nullptr && listed != nullptr && listed->is_mention) {
+        listed = nullptr;
     }
     l->meaning = find_meaning(s, l, listed);
     if (l->meaning == DR_SUBJECT_NO_MEANING) {
@@ -382,7 +383,7 @@ static void decide(struct subject_search *s, struct subject_link *l)
     } else {
         follow_owner(s, l, listed);
     }
-    if (l->decision != NULL && l->child != NULL) {
+    if (l->decision != nullptr && l->child != nullptr) {
         apply_sharing(s, l);
     }
     if (!l->is_declared && is_deleted && l->rule == SUBJECT_AS_DECLARED) {
@@ -395,7 +396,7 @@ bool subject_reference_owns(const struct subject_search *s, const struct subject
     if (!dr_subject_map_has_links(s->map)) {
         return subject_role_owns(s, r);
     }
-    return r->decision != NULL && goes_down(r->decision->meaning, r->decision);
+    return r->decision != nullptr && goes_down(r->decision->meaning, r->decision);
 }
 
 /* ---- following ---- */
@@ -442,9 +443,9 @@ void subject_add_links(struct subject_search *s, struct subject_site *site)
 static void follow_source(struct subject_search *s, struct subject_site *root)
 {
     const struct dr_subject_place *source = root->place->lookup[0].source;
-    const struct dr_sql_table *t = source != NULL ? s->site[source->index]->table : NULL;
-    const struct subject_site *staying = NULL;
-    if (t == NULL || subject_is_anchor(s, t)) {
+    const struct dr_sql_table *t = source != nullptr ? s->site[source->index]->table : nullptr;
+    const struct subject_site *staying = nullptr;
+    if (t == nullptr || subject_is_anchor(s, t)) {
         return;
     }
     for (size_t i = 0; i < s->site_count; i++) {
@@ -458,7 +459,7 @@ static void follow_source(struct subject_search *s, struct subject_site *root)
         }
         staying = site;
     }
-    if (staying != NULL) {
+    if (staying != nullptr) {
         root->action = DR_SUBJECT_KEEP;
         root->reason = reason_to_stay(s, staying);
         root->has_own_job = false;
@@ -475,7 +476,7 @@ static void follow_root(struct subject_search *s, struct subject_site *root)
     }
     subject_add_links(s, root);
     for (size_t i = first; subject_ok(s) && i < s->link_count; i++) {
-        if (s->link[i]->child != NULL && !s->link[i]->child->has_links) {
+        if (s->link[i]->child != nullptr && !s->link[i]->child->has_links) {
             subject_add_links(s, s->link[i]->child);
         }
     }
@@ -504,12 +505,12 @@ static void choose_read(struct subject_search *s)
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
         site->is_related = site->has_links;
-        site->is_read =
-            site->table != NULL && (!s->is_erasing || s->has_holds || site->root == site ||
-                                    site->has_own_job || site->action != DR_SUBJECT_DELETE ||
-                                    site->wanted.count > 0 || has_several_owners(s, site->table));
+        site->is_read = site->table != nullptr &&
+                        (!s->is_erasing || s->has_holds || site->root == site ||
+                         site->has_own_job || site->action != DR_SUBJECT_DELETE ||
+                         site->wanted.count > 0 || has_several_owners(s, site->table));
         site->is_read |= site->has_links && dr_subject_map_has_links(s->map);
-        for (size_t k = 0; site->table != NULL && k < s->site_count; k++) {
+        for (size_t k = 0; site->table != nullptr && k < s->site_count; k++) {
             site->is_read = site->is_read || (k != i && s->site[k]->table == site->table);
         }
         for (size_t k = 0; k < s->link_count; k++) {
@@ -524,8 +525,8 @@ static void choose_read(struct subject_search *s)
         for (size_t i = 0; i < s->link_count; i++) {
             const struct subject_link *l = s->link[i];
             if (!l->parent->is_read &&
-                (l->child != NULL ? l->child->is_read
-                                  : l->rule == SUBJECT_GONE_BEFORE || l->is_unclear)) {
+                (l->child != nullptr ? l->child->is_read
+                                     : l->rule == SUBJECT_GONE_BEFORE || l->is_unclear)) {
                 has_changed = l->parent->is_read = true;
             }
         }
@@ -575,8 +576,8 @@ static void check_reached(struct subject_search *s, const struct subject_site *s
     }
     for (size_t i = 0; i < s->link_count; i++) {
         const struct subject_site *child = s->link[i]->child;
-        if ((child != NULL && child->place == site->place) ||
-            subject_pending_place(s, s->link[i]) != NULL) {
+        if ((child != nullptr && child->place == site->place) ||
+            subject_pending_place(s, s->link[i]) != nullptr) {
             return;
         }
     }
@@ -585,7 +586,7 @@ static void check_reached(struct subject_search *s, const struct subject_site *s
                      "%s: no identity reaches this entry, because no foreign key leads to it "
                      "from %s; give it \"find\" or \"relations\"",
                      site->place->where, site->root->name);
-    } else if (site->place->mentions == NULL && site->place->owners == NULL) {
+    } else if (site->place->mentions == nullptr && site->place->owners == nullptr) {
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
                 "%s: no foreign key makes its rows the person's; say which does "
                 "under \"owners\"",
@@ -601,7 +602,7 @@ void subject_links_follow(struct subject_search *s)
     }
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         struct subject_site *site = s->site[i];
-        if (site->root == site && site->table != NULL) {
+        if (site->root == site && site->table != nullptr) {
             follow_root(s, site);
         }
     }
@@ -620,7 +621,7 @@ void subject_links_follow(struct subject_search *s)
     }
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        if (site->table != NULL && site->table->may_hide_rows && !site->is_remainder &&
+        if (site->table != nullptr && site->table->may_hide_rows && !site->is_remainder &&
             !site->is_unreached && !dr_json_get_flag(site->place->option, "allow_row_security")) {
             subject_fail(s, DR_REFUSED,
                          "%s: row security may hide the person's rows of %s from this login; use "

@@ -23,7 +23,7 @@ static const char *find_field(const struct subject_search *s, const struct subje
             }
         }
     }
-    for (size_t i = 0; source != NULL && source != site->place && i < s->link_count; i++) {
+    for (size_t i = 0; source != nullptr && source != site->place && i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
         for (uint32_t k = 0; l->child == site && k < l->key->columns.count; k++) {
             if (l->parent->index == source->index && strcmp(l->key->parent_column[k], path) == 0) {
@@ -31,7 +31,7 @@ static const char *find_field(const struct subject_search *s, const struct subje
             }
         }
     }
-    return source == site->place ? path : NULL;
+    return source == site->place ? path : nullptr;
 }
 
 /* In a "text", braces stay around a word that is not an identity, and around all of it unless they
@@ -46,13 +46,14 @@ static json_t *resolve(struct subject_search *s, const struct subject_site *site
         const struct dr_subject_place *source;
         const bool is_known = dr_subject_map_resolve(s->map, name, &source, &path);
         const bool is_whole = strlen(name) + 2 == strlen(template_of(mask));
-        if (source != NULL || (!is_whole && (is_known || strchr(name, '.') != NULL))) {
+        if (source != nullptr || (!is_whole && (is_known || strchr(name, '.') != nullptr))) {
             is_template = true;
             field = find_field(s, site, source, path);
         }
-        const bool is_masked = field != NULL && json_object_get(site->place->mask, field) != NULL;
+        const bool is_masked =
+            field != nullptr && json_object_get(site->place->mask, field) != nullptr;
         const bool is_of_own_item = source == site->place || site->is_person;
-        if (field == NULL || (is_template && is_of_own_item && is_masked)) {
+        if (field == nullptr || (is_template && is_of_own_item && is_masked)) {
             subject_fail(s, DR_INPUT,
                          "%s: a mask cannot use {%s}; use a field of %s that is not masked, or the "
                          "value by which it is found",
@@ -81,13 +82,13 @@ bool subject_is_mask(const struct subject_search *s, const char *text)
     bool is_mask = dr_mask_is_token(text, strlen(text));
     for (uint32_t i = 0; i < s->map->place_count; i++) {
         DR_JSON_MEMBERS (name, mask, s->map->place[i]->mask) {
-            DR_AUTO(str) struct dr_str pattern = {0};
+            DR_AUTO(str) struct dr_str pattern = {};
             const char *own = template_of(mask);
             if (own[0] == text[0] ||
-                (own[0] == '{' && strchr(own, '@') != NULL)) { /* {id} alone fits any id */
+                (own[0] == '{' && strchr(own, '@') != nullptr)) { /* {id} alone fits any id */
                 dr_mask_add_pattern(own, "*([a-f])[0-9]*([0-9a-f-])", '?', &pattern);
                 is_mask |= fnmatch(dr_str_text(&pattern), text, FNM_EXTMATCH) == 0 &&
-                           strchr(own, '{') != NULL;
+                           strchr(own, '{') != nullptr;
             }
         }
     }

@@ -7,7 +7,7 @@
 static const char *name_target(struct subject_search *s, const struct subject_link *l)
 {
     if (l->is_declared || l->key->is_implied) {
-        return NULL;
+        return nullptr;
     }
     const struct dr_sql_foreign_key target = {.columns.count = l->key->columns.count,
                                               .child_column = l->key->parent_column};
@@ -23,7 +23,7 @@ static enum dr_subject_sharing sharing_of(const struct subject_search *s,
         subject_is_plainly_deleted(s, l->table)) {
         return DR_SUBJECT_SHARED_ERASE;
     }
-    if (l->child == NULL || l->child->is_mention || l->child->action == DR_SUBJECT_KEEP) {
+    if (l->child == nullptr || l->child->is_mention || l->child->action == DR_SUBJECT_KEEP) {
         return DR_SUBJECT_UNDECIDED;
     }
     return l->child->sharing;
@@ -35,11 +35,11 @@ static void explain_link(struct subject_search *s, const struct subject_link *l,
     const struct subject_reference r = {l->parent->table, l->table, .key = l->key};
     const char *store = l->parent->place->store, *name = subject_link_name(s, l->table, l->key);
     const char *key = dr_arena_printf(s->arena, "%s\n%s", store, name);
-    const bool only_clears = l->child != NULL && l->child->is_mention;
+    const bool only_clears = l->child != nullptr && l->child->is_mention;
     const enum dr_subject_meaning meaning = only_clears ? DR_SUBJECT_MENTION : l->meaning;
     const char *word = dr_subject_meaning_name(meaning);
     json_t *known = json_object_get(links, key);
-    if (known == NULL) {
+    if (known == nullptr) {
         const char *shared = dr_subject_sharing_name(sharing_of(s, l, meaning));
         subject_put(s, links, key,
                     json_pack("{s:s, s:s, s:s, s:s*, s:s*, s:b}", "store", store, "link", name,
@@ -58,7 +58,8 @@ static void explain_parents(struct subject_search *s, const struct subject_site 
     for (uint32_t i = 0; i < site->table->foreign_key_count; i++) {
         const char *name = subject_link_name(s, site->table, &site->table->foreign_key[i]);
         const char *key = dr_arena_printf(s->arena, "%s\n%s", site->place->store, name);
-        if (json_object_get(links, key) == NULL && site->table->foreign_key[i].columns.count > 0) {
+        if (json_object_get(links, key) == nullptr &&
+            site->table->foreign_key[i].columns.count > 0) {
             subject_put(s, links, key,
                         json_pack("{s:s, s:s, s:s, s:b}", "store", site->place->store, "link", name,
                                   "meaning", dr_subject_meaning_name(DR_SUBJECT_UNRELATED),
@@ -70,7 +71,7 @@ static void explain_parents(struct subject_search *s, const struct subject_site 
 /* With "links", the rows of a masked person go unless a place keeps them. */
 static bool needs_place_to_stay(const struct subject_search *s, const struct subject_link *l)
 {
-    return l->child != NULL && !l->child->is_listed && l->child->action == DR_SUBJECT_KEEP &&
+    return l->child != nullptr && !l->child->is_listed && l->child->action == DR_SUBJECT_KEEP &&
            subject_is_anchor(s, l->parent->table);
 }
 
@@ -90,7 +91,7 @@ static json_t *explain(struct subject_search *s)
     }
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        if (site->table != NULL && !site->is_mention) {
+        if (site->table != nullptr && !site->is_mention) {
             explain_parents(s, site, links);
         }
         if (subject_site_starts_at_identity(site) && site->place->traits->can_hold_people) {
@@ -109,8 +110,8 @@ enum dr_code subject_explain_map(const struct dr_subject_map *map, json_t **out,
     DR_AUTO(json) json_t *nobody = json_array();
     struct subject_search s = {.map = map, .people = nobody, .keeps_connections = true};
     subject_search_run(&s);
-    *out = subject_ok(&s) ? explain(&s) : NULL;
-    (void)subject_have(&s, *out != NULL);
+    *out = subject_ok(&s) ? explain(&s) : nullptr;
+    (void)subject_have(&s, *out != nullptr);
     const enum dr_code rc = subject_ok(&s) ? DR_OK : dr_fail_as(err, s.rc, &s.err);
     subject_tables_close(&s);
     subject_search_fini(&s);

@@ -21,19 +21,19 @@ static bool applies_to(const struct subject_search *s, const struct subject_site
 static const struct subject_site *find_entry(const struct subject_search *s,
                                              const struct subject_link *l)
 {
-    const struct subject_site *entry = NULL, *last = NULL;
+    const struct subject_site *entry = nullptr, *last = nullptr;
     for (size_t i = 0; i < s->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
         if (!subject_speaks_for(site, l) || site->is_mention) {
             continue;
         }
-        if (last != NULL &&
+        if (last != nullptr &&
             (last->action != site->action || (site->action == DR_SUBJECT_MASK &&
                                               !json_equal(last->place->mask, site->place->mask)))) {
-            return NULL;
+            return nullptr;
         }
         last = site;
-        if (entry == NULL && applies_to(s, site, l)) {
+        if (entry == nullptr && applies_to(s, site, l)) {
             entry = site;
         }
     }
@@ -46,10 +46,10 @@ static const struct subject_site *find_entry(const struct subject_search *s,
 static struct subject_site *find_deferred(struct subject_search *s, const struct subject_link *l)
 {
     const struct subject_site *entry = find_entry(s, l), *root = l->parent->root;
-    const bool stays = entry == NULL || entry->action == DR_SUBJECT_KEEP || s->map->version < 2 ||
-                       l->parent->is_remainder;
+    const bool stays = entry == nullptr || entry->action == DR_SUBJECT_KEEP ||
+                       s->map->version < 2 || l->parent->is_remainder;
     if (stays && l->rule != SUBJECT_AS_DECLARED && !s->wants_items && !s->takes_shared) {
-        return NULL; /* such rows cannot stay, so subject_links_check refuses */
+        return nullptr; /* such rows cannot stay, so subject_links_check refuses */
     }
     for (size_t i = s->map->place_count; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
@@ -60,13 +60,13 @@ static struct subject_site *find_deferred(struct subject_search *s, const struct
     }
     struct subject_site *site =
         stays ? subject_add_child(s, l, false) : subject_repeat_site(s, l, entry);
-    if (site != NULL && stays) {
+    if (site != nullptr && stays) {
         site->name = dr_arena_printf(s->arena, "%s/%s", root->name, site->name);
         site->is_remainder = true;
-        site->reason = entry != NULL && entry->action == DR_SUBJECT_KEEP
+        site->reason = entry != nullptr && entry->action == DR_SUBJECT_KEEP
                            ? entry->reason
                            : "no entry of the map reaches these rows";
-    } else if (site != NULL) {
+    } else if (site != nullptr) {
         site->is_releasing = entry->is_releasing;
         site->has_own_job = true;
     }
@@ -80,7 +80,7 @@ void subject_follow_deferred(struct subject_search *s)
         if (l->is_deferred && !subject_is_looked_up(s, l) && !subject_is_anchor(s, l->table)) {
             l->child = find_deferred(s, l);
         }
-        if (l->child != NULL && !l->child->has_links) {
+        if (l->child != nullptr && !l->child->has_links) {
             subject_add_links(s, l->child);
         }
     }
@@ -102,11 +102,11 @@ static bool is_missed(const struct subject_site *site, const struct subject_site
 
 void subject_links_report_missed(struct subject_search *s)
 {
-    DR_AUTO(set) struct dr_set reported = {0};
+    DR_AUTO(set) struct dr_set reported = {};
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
         const struct subject_site *site = s->link[i]->child;
         const size_t places = s->map->place_count;
-        for (size_t k = 0; site != NULL && site->index >= places && k < places; k++) {
+        for (size_t k = 0; site != nullptr && site->index >= places && k < places; k++) {
             const struct subject_site *entry = s->site[k];
             if (entry->table == site->table && applies_to(s, entry, s->link[i]) &&
                 is_missed(site, entry) && dr_set_add(&reported, &site->index, sizeof site->index)) {

@@ -39,13 +39,13 @@ static const struct subject_site *find_caller(const struct subject_search *s,
             return s->site[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool subject_names_owners(const struct subject_search *s, const struct dr_sql_table *t)
 {
     for (size_t i = 0; i < s->map->place_count; i++) {
-        if (s->site[i]->place->owners != NULL && (t == NULL || s->site[i]->table == t)) {
+        if (s->site[i]->place->owners != nullptr && (t == nullptr || s->site[i]->table == t)) {
             return true;
         }
     }
@@ -55,28 +55,28 @@ bool subject_names_owners(const struct subject_search *s, const struct dr_sql_ta
 bool subject_is_plainly_deleted(const struct subject_search *s, const struct dr_sql_table *t)
 {
     bool is_listed = false;
-    for (size_t i = 0; t != NULL && i < s->map->place_count; i++) {
+    for (size_t i = 0; t != nullptr && i < s->map->place_count; i++) {
         const struct dr_subject_place *p = s->site[i]->place;
         if (s->site[i]->table != t) {
             continue;
         }
-        if (p->action != DR_SUBJECT_DELETE || p->mentions != NULL ||
+        if (p->action != DR_SUBJECT_DELETE || p->mentions != nullptr ||
             p->sharing != DR_SUBJECT_UNDECIDED) {
             return false;
         }
         is_listed = true;
     }
-    return is_listed && !s->wants_items && !subject_names_owners(s, NULL) &&
+    return is_listed && !s->wants_items && !subject_names_owners(s, nullptr) &&
            !subject_is_anchor(s, t);
 }
 
 enum subject_role subject_role_given(const struct subject_search *s,
                                      const struct subject_reference *r)
 {
-    return find_caller(s, r, SUBJECT_MENTION) != NULL ? SUBJECT_MENTION
-           : find_caller(s, r, SUBJECT_OWNER) != NULL ? SUBJECT_OWNER
-           : subject_names_owners(s, r->table)        ? SUBJECT_MENTION
-                                                      : SUBJECT_NO_ROLE;
+    return find_caller(s, r, SUBJECT_MENTION) != nullptr ? SUBJECT_MENTION
+           : find_caller(s, r, SUBJECT_OWNER) != nullptr ? SUBJECT_OWNER
+           : subject_names_owners(s, r->table)           ? SUBJECT_MENTION
+                                                         : SUBJECT_NO_ROLE;
 }
 
 static void check_role(struct subject_search *s, const struct subject_reference *r)
@@ -84,7 +84,7 @@ static void check_role(struct subject_search *s, const struct subject_reference 
     const struct subject_site *owning = find_caller(s, r, SUBJECT_OWNER);
     const struct subject_site *mentioning = find_caller(s, r, SUBJECT_MENTION);
     const char *column = r->key->child_column[r->key->columns.count - 1];
-    if (owning != NULL && mentioning != NULL) {
+    if (owning != nullptr && mentioning != nullptr) {
         subject_fail(s, DR_INPUT,
                      "%s: %s is under \"mentions\" here, but under \"owners\" of %s, which is the "
                      "same table; remove one of the two",
@@ -104,9 +104,9 @@ int subject_role_rank(const struct subject_search *s, const struct subject_refer
 {
     char word[DR_GUESS_WORD_BYTES];
     const bool is_direct = subject_is_anchor(s, r->parent);
-    bool is_named =
-        !is_direct && r->table != r->parent &&
-        strcasestr(r->table->listed_name, dr_guess_singular(r->parent->listed_name, word)) != NULL;
+    bool is_named = !is_direct && r->table != r->parent &&
+                    strcasestr(r->table->listed_name,
+                               dr_guess_singular(r->parent->listed_name, word)) != nullptr;
     for (uint32_t i = 0; i < r->key->columns.count; i++) {
         const char *column = r->key->child_column[i];
         if (dr_guess_is_mention(column)) {
@@ -127,7 +127,7 @@ static const struct dr_subject_place *find_listed_child(const struct subject_sea
             return s->site[i]->place;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* An order is not its basket's, nor a forum its last post's. A map that names no owners may be
@@ -137,20 +137,20 @@ static bool is_aside(const struct subject_search *s, const struct subject_refere
     const char *column = r->key->child_column[r->key->columns.count - 1];
     const struct dr_subject_place *listed = find_listed_child(s, r->table);
     const bool is_chosen = /* and not only listed for its mentions */
-        listed != NULL && (listed->mentions == NULL || listed->action != DR_SUBJECT_DELETE);
+        listed != nullptr && (listed->mentions == nullptr || listed->action != DR_SUBJECT_DELETE);
     return (r->is_declared || r->key->is_implied) && r->key->on_delete != DR_SQL_CASCADE &&
            subject_key_is_nullable(r->table, r->key) && r->table != r->parent &&
            !subject_is_anchor(s, r->parent) && !is_chosen &&
            (dr_outline_has_word(column, "first last latest") ||
-            (subject_names_owners(s, NULL) && subject_role_rank(s, r) != SUBJECT_RANK_NAMED));
+            (subject_names_owners(s, nullptr) && subject_role_rank(s, r) != SUBJECT_RANK_NAMED));
 }
 
 bool subject_has_other_people(const struct dr_sql_table *t, const struct dr_sql_foreign_key *key)
 {
     for (uint32_t i = 0; i < t->foreign_key_count; i++) {
         const struct dr_sql_foreign_key *k = &t->foreign_key[i];
-        const char *column = k->columns.count > 0 ? k->child_column[k->columns.count - 1] : NULL;
-        if (column != NULL && !subject_key_has_column(t, key, column) &&
+        const char *column = k->columns.count > 0 ? k->child_column[k->columns.count - 1] : nullptr;
+        if (column != nullptr && !subject_key_has_column(t, key, column) &&
             !dr_guess_is_mention(column) && dr_guess_contains_people(k->parent_table) &&
             !dr_guess_contains_staff(k->parent_table)) {
             return true;
@@ -166,7 +166,7 @@ static bool is_plain_mention(const struct subject_search *s, const struct subjec
     const bool is_served = r->key->on_delete != DR_SQL_CASCADE &&
                            dr_guess_contains_staff(r->parent->listed_name) &&
                            subject_has_other_people(r->table, r->key);
-    if ((subject_key_resets(r->key) || is_served) && find_listed_child(s, r->table) == NULL) {
+    if ((subject_key_resets(r->key) || is_served) && find_listed_child(s, r->table) == nullptr) {
         return true;
     }
     return r->key->on_delete != DR_SQL_CASCADE && subject_key_is_nullable(r->table, r->key) &&
@@ -258,13 +258,13 @@ static bool is_owner(const struct subject_search *s, const struct subject_link *
                      const struct subject_site *listed)
 {
     const struct subject_reference r = reference_of(l);
-    if (listed != NULL && listed->is_mention) { /* its mask is applied as a child's would be */
+    if (listed != nullptr && listed->is_mention) { /* its mask is applied as a child's would be */
         return listed->root != listed && subject_mask_releases(s, listed, l->key);
     }
     /* A key that cannot be cleared takes its rows along, unless it is named like a mention. */
     const bool takes_rows =
-        l->parent->action == DR_SUBJECT_DELETE && listed != NULL && !subject_key_resets(l->key) &&
-        !subject_key_is_nullable(l->table, l->key) &&
+        l->parent->action == DR_SUBJECT_DELETE && listed != nullptr &&
+        !subject_key_resets(l->key) && !subject_key_is_nullable(l->table, l->key) &&
         subject_role_rank(s, &r) != SUBJECT_RANK_WEAK && subject_is_plainly_deleted(s, l->table);
     const bool is_called_owner = subject_role_given(s, &r) == SUBJECT_OWNER;
     return !subject_leads_back(s, l, is_called_owner) && (takes_rows || subject_role_owns(s, &r));
@@ -275,7 +275,7 @@ enum dr_subject_meaning subject_old_meaning(struct subject_search *s, struct sub
 {
     const struct subject_reference r = reference_of(l);
     check_role(s, &r);
-    if (subject_pending_place(s, l) != NULL) {
+    if (subject_pending_place(s, l) != nullptr) {
         return DR_SUBJECT_NO_MEANING;
     }
     if (l->parent->is_remainder) {
@@ -294,13 +294,13 @@ enum dr_subject_meaning subject_old_meaning(struct subject_search *s, struct sub
 void subject_doubt_role(struct subject_search *s, const struct subject_link *l)
 {
     const struct subject_reference r = reference_of(l);
-    if (l->is_unclear && !l->is_repeated && !(s->is_erasing && subject_names_owners(s, NULL))) {
+    if (l->is_unclear && !l->is_repeated && !(s->is_erasing && subject_names_owners(s, nullptr))) {
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
                 "%s is left out, because %s may be NULL and is taken as a "
                 "mention; list it under \"owners\" or \"mentions\"",
                 l->table->name, l->key->child_column[l->key->columns.count - 1]);
     }
-    if (l->child != NULL && l->child->action != DR_SUBJECT_KEEP && !l->child->is_mention &&
+    if (l->child != nullptr && l->child->action != DR_SUBJECT_KEEP && !l->child->is_mention &&
         !l->is_repeated && l->key->on_delete != DR_SQL_CASCADE &&
         subject_role_rank(s, &r) == SUBJECT_RANK_WEAK &&
         subject_role_given(s, &r) == SUBJECT_NO_ROLE) {

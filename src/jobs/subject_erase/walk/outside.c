@@ -17,7 +17,7 @@ static json_t *collect(struct subject_search *s, const struct dr_subject_place *
     one.lookup_count = 1;
     struct subject_values values = {.tuples = tuples, .people = people};
     struct subject_site site = {.place = &one, .sharing = p->sharing, .values = &values};
-    const bool is_pending = one.lookup->source != NULL && one.lookup->source->is_pending;
+    const bool is_pending = one.lookup->source != nullptr && one.lookup->source->is_pending;
     if (!is_pending && subject_values_make(s, &site) && p->sharing == DR_SUBJECT_UNDECIDED) {
         *is_complete = false;
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
@@ -47,17 +47,17 @@ static const char *vacated_column(const struct subject_site *site,
                                   const struct dr_subject_lookup *l)
 {
     const char *name = l->term->piece[0].text;
-    if (l->source == NULL) {
+    if (l->source == nullptr) {
         name = subject_identity_field(site, name);
     }
-    if (site->table == NULL || site->is_mention || name == NULL ||
-        (l->source != NULL && l->source != site->place) || subject_rows_are_sifted(site, name) ||
+    if (site->table == nullptr || site->is_mention || name == nullptr ||
+        (l->source != nullptr && l->source != site->place) || subject_rows_are_sifted(site, name) ||
         !(site->is_person || dr_is_same_text(name, subject_key_of(site)))) {
-        return NULL;
+        return nullptr;
     }
-    return site->action == DR_SUBJECT_DELETE || json_object_get(site->place->mask, name) != NULL
+    return site->action == DR_SUBJECT_DELETE || json_object_get(site->place->mask, name) != nullptr
                ? name
-               : NULL;
+               : nullptr;
 }
 
 /* During the undo period, the person may sign up again, or somebody else may get their id. Appends
@@ -65,7 +65,7 @@ static const char *vacated_column(const struct subject_site *site,
 static void add_vacated(struct subject_search *s, const struct dr_subject_lookup *l,
                         const json_t *texts, json_t *selections)
 {
-    DR_AUTO(set) struct dr_set sent = {0};
+    DR_AUTO(set) struct dr_set sent = {};
     DR_JSON_EACH (text, texts) {
         (void)dr_set_add_text(&sent, json_string_value(text));
     }
@@ -73,7 +73,7 @@ static void add_vacated(struct subject_search *s, const struct dr_subject_lookup
         const struct subject_site *site = s->site[i];
         const char *column = vacated_column(site, l);
         DR_AUTO(json) json_t *keys = json_array();
-        DR_JSON_EACH (row, column != NULL ? subject_source_items(site) : NULL) {
+        DR_JSON_EACH (row, column != nullptr ? subject_source_items(site) : nullptr) {
             const char *value = dr_json_get_string(row, column);
             if (dr_set_has_text(&sent, value)) {
                 subject_push(s, keys, json_pack("[s]", value));
@@ -92,12 +92,12 @@ static void add_vacated(struct subject_search *s, const struct dr_subject_lookup
 static void warn_of_unsent(struct subject_search *s, const struct dr_subject_place *p, json_t *sent)
 {
     DR_AUTO(json) json_t *unsent = json_copy(s->other_addresses);
-    DR_AUTO(str) struct dr_str folded = {0};
+    DR_AUTO(str) struct dr_str folded = {};
     bool gets_addresses = false;
     DR_JSON_MEMBERS (name, texts, sent) {
         DR_JSON_EACH (text, texts) {
             dr_unicode_fold(json_string_value(text), json_string_length(text), &folded);
-            gets_addresses |= strchr(dr_str_text(&folded), '@') != NULL;
+            gets_addresses |= strchr(dr_str_text(&folded), '@') != nullptr;
             (void)json_object_del(unsent, dr_str_text(&folded));
         }
     }

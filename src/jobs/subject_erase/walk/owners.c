@@ -19,7 +19,7 @@ static bool follows_withholding(const struct subject_site *other, const struct s
     if (site->is_remainder || holder_of(other) != holder_of(site)) {
         return false;
     }
-    const bool takes_whole_items = !other->is_mention && other->place->elements == NULL;
+    const bool takes_whole_items = !other->is_mention && other->place->elements == nullptr;
     return takes_whole_items && !other->is_person && other->sharing != DR_SUBJECT_SHARED_ERASE;
 }
 
@@ -83,9 +83,9 @@ static bool collect_addresses(struct subject_search *s, const struct subject_sit
         if (is_address) {
             subject_extract(s, row, l->term[0].field, addresses);
         }
-        const bool is_from_people = l->source == NULL || s->site[l->source->index]->is_person;
+        const bool is_from_people = l->source == nullptr || s->site[l->source->index]->is_person;
         if (l->by == DR_SUBJECT_BY_FIELDS && (is_address || is_from_people)) {
-            is_own |= subject_values_match(s, root, k, row, NULL);
+            is_own |= subject_values_match(s, root, k, row, nullptr);
         }
     }
     return is_own;
@@ -124,7 +124,7 @@ static json_t *find_guest(struct judge *j, const struct subject_site *site, cons
         is_own |= mentions_own_account(j, site, row);
     }
     if (is_own) {
-        return NULL;
+        return nullptr;
     }
     return json_incref(json_array_get(addresses, 0));
 }
@@ -143,7 +143,7 @@ static int distance_without(struct subject_search *s, const struct subject_site 
         if (dr_is_same_text(field, rival->term[0].field) || by_lookup >= distance) {
             continue;
         }
-        const bool is_match = subject_values_match(s, site, i, row, NULL);
+        const bool is_match = subject_values_match(s, site, i, row, nullptr);
         if (is_match) {
             distance = by_lookup;
         }
@@ -160,7 +160,7 @@ static bool is_lookup_by_key(const struct subject_site *root, const struct dr_su
 static bool lookup_counts(const struct subject_site *site, const struct subject_site *root,
                           uint32_t k)
 {
-    if (root->is_mention || root->place->elements != NULL ||
+    if (root->is_mention || root->place->elements != nullptr ||
         root->sharing == DR_SUBJECT_SHARED_ERASE) {
         return false;
     }
@@ -183,10 +183,11 @@ static void add_candidate(const struct subject_site *site, const struct dr_subje
     DR_AUTO(free) char *name = dr_asprintf("%zu", n);
     if (l->by == DR_SUBJECT_BY_FIELDS) {
         (void)json_object_set(items, name, json_array_get(site->seen.rows, n));
-    } else if (site->place->table != NULL) {
+    } else if (site->place->table != nullptr) {
         (void)json_object_set(items, name, json_array_get(json_array_get(site->keys, n), 0));
     } else {
-        (void)json_object_set_new(items, name, json_string(dr_set_key(&site->seen.ids, n, NULL)));
+        (void)json_object_set_new(items, name,
+                                  json_string(dr_set_key(&site->seen.ids, n, nullptr)));
     }
 }
 
@@ -215,7 +216,7 @@ static void judge_lookup(struct judge *j, const struct subject_site *site, const
     DR_AUTO(json) json_t *found = json_object();
     subject_find_for_others(s, l, items, found);
     DR_JSON_MEMBERS (name, is_only_theirs, found) {
-        const size_t n = strtoul(name, NULL, 10);
+        const size_t n = strtoul(name, nullptr, 10);
         size_t bytes = 0;
         const char *id = dr_set_key(&site->seen.ids, n, &bytes);
         if (dr_subject_map_has_links(s->map) && is_dependent(j, site, id, bytes)) {
@@ -254,7 +255,7 @@ static void judge_lookups(struct judge *j, const struct subject_site *site, cons
 static int distance_by_lookups(const struct subject_site *site)
 {
     int distance = FAR * SUBJECT_RANKS + SUBJECT_RANK_VALUE;
-    for (uint32_t i = 0; site->values != NULL && i < site->place->lookup_count; i++) {
+    for (uint32_t i = 0; site->values != nullptr && i < site->place->lookup_count; i++) {
         const struct subject_weight w = site->values[i].weight;
         if (!w.is_owner && w.distance < distance) {
             distance = w.distance;
@@ -267,14 +268,14 @@ static int distance_by_lookups(const struct subject_site *site)
 static bool finds_people(const struct subject_site *site)
 {
     const struct dr_subject_link *link = site->place->link;
-    return site->root == site && (link == NULL || link->meaning == DR_SUBJECT_SAME_PERSON);
+    return site->root == site && (link == nullptr || link->meaning == DR_SUBJECT_SAME_PERSON);
 }
 
 /* Whether only an owner link has led to a row in a table of people. */
 static bool is_second_person(const struct subject_search *s, const struct subject_site *site,
                              const char *id, size_t bytes)
 {
-    if (!dr_subject_map_has_links(s->map) || site->table == NULL ||
+    if (!dr_subject_map_has_links(s->map) || site->table == nullptr ||
         !subject_is_anchor(s, site->table)) {
         return false;
     }
@@ -320,25 +321,25 @@ static void judge_item(struct judge *j, const struct judged_site *judged, size_t
     if (is_looked_up && judged->by_lookups < to_people) {
         to_people = judged->by_lookups;
     }
-    const bool is_shared = v->who != NULL && v->other <= to_people;
+    const bool is_shared = v->who != nullptr && v->other <= to_people;
     /* A row that a link has added to the people's own site is another person. */
     const bool is_another_person =
         (judged->has_people && !is_looked_up) || is_second_person(s, site, id, bytes);
     const bool names_people_directly = v->own < SUBJECT_RANKS;
 
-    DR_AUTO(json) json_t *sole_owner = NULL; /* somebody else, whose item it is alone */
+    DR_AUTO(json) json_t *sole_owner = nullptr; /* somebody else, whose item it is alone */
     if (is_another_person) {
         sole_owner = json_stringn_nocheck(id, bytes);
     } else if (!judged->has_people && !names_people_directly) {
         sole_owner = find_guest(j, site, json_array_get(site->seen.rows, n));
     }
-    if (!is_another_person && !is_shared && sole_owner == NULL) {
+    if (!is_another_person && !is_shared && sole_owner == nullptr) {
         return;
     }
     if (site->action != DR_SUBJECT_KEEP) {
         count_other_person(s, is_shared && !is_another_person ? v->who : sole_owner);
     }
-    const bool is_also_own = sole_owner == NULL && v->other == to_people;
+    const bool is_also_own = sole_owner == nullptr && v->other == to_people;
     if (!must_withhold(s, site, sharing_of_row(s, site, is_looked_up), is_also_own)) {
         return;
     }
@@ -350,7 +351,8 @@ static void judge_item(struct judge *j, const struct judged_site *judged, size_t
 static void judge_site(struct judge *j, const struct subject_site *site)
 {
     const bool is_root = site->root == site;
-    const bool is_root_of_people = is_root && site->table != NULL && depth_of(j, site->table) == 0;
+    const bool is_root_of_people =
+        is_root && site->table != nullptr && depth_of(j, site->table) == 0;
     const struct judged_site judged = {
         .site = site,
         .has_people = site->is_person || is_root_of_people,
@@ -379,7 +381,7 @@ static bool looks_up_by_reference(const struct judge *j, const struct subject_si
 {
     struct edge e;
     const bool is_plain = subject_edge_of_lookup(j->search, l, &e);
-    if (l->source == NULL || depth_of(j, site->table) <= 0) {
+    if (l->source == nullptr || depth_of(j, site->table) <= 0) {
         return false;
     }
     if (is_plain && subject_is_key(e.parent, e.to, e.count)) {
@@ -407,22 +409,23 @@ static bool may_share_parent(const struct judge *j, const struct subject_link *l
     if (l->is_repeated || parent->sharing == DR_SUBJECT_SHARED_ERASE) {
         return false;
     }
-    if (parent->place->link != NULL) {
-        return parent->root == parent && l->decision != NULL && l->decision->goes_up;
+    if (parent->place->link != nullptr) {
+        return parent->root == parent && l->decision != nullptr && l->decision->goes_up;
     }
-    return (l->child == NULL || l->child->is_read) && is_referred_to(j, parent);
+    return (l->child == nullptr || l->child->is_read) && is_referred_to(j, parent);
 }
 
 /* An older map cannot say that a row is the person's own profile, which others merely follow. */
 static bool may_be_own_profile(const struct subject_search *s, const struct subject_link *l)
 {
     const struct dr_subject_place *source = l->parent->place->lookup[0].source;
-    if (dr_subject_map_has_links(s->map) || source == NULL || !s->site[source->index]->is_person) {
+    if (dr_subject_map_has_links(s->map) || source == nullptr ||
+        !s->site[source->index]->is_person) {
         return false;
     }
     const bool stays_if_shared =
         l->parent->sharing == DR_SUBJECT_SHARED_KEEP && l->parent->action != DR_SUBJECT_KEEP;
-    return stays_if_shared && l->child != NULL && !subject_is_anchor(s, l->table);
+    return stays_if_shared && l->child != nullptr && !subject_is_anchor(s, l->table);
 }
 
 /* Withholds the parent's rows that others refer to by the link. May set its `may_keep_own`. */
@@ -444,7 +447,7 @@ static bool is_cleared(const struct subject_link *l)
     if (l->is_mention) {
         return l->parent->action == DR_SUBJECT_DELETE;
     }
-    return l->child != NULL && l->child->is_mention;
+    return l->child != nullptr && l->child->is_mention;
 }
 
 /* Sets s->others to the number of other people whose rows the request changes or shares. Reads the
@@ -477,7 +480,7 @@ static void judge_all(struct judge *j)
     struct subject_search *s = j->search;
     subject_edges_list(j);
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
-        if (!s->site[i]->is_mention && s->site[i]->place->elements == NULL) {
+        if (!s->site[i]->is_mention && s->site[i]->place->elements == nullptr) {
             judge_site(j, s->site[i]);
         }
     }

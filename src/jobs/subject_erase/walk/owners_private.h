@@ -41,13 +41,13 @@ struct verdict {
 
 static inline const void *holder_of(const struct subject_site *site)
 {
-    return site->table != NULL ? (const void *)site->table : site;
+    return site->table != nullptr ? (const void *)site->table : site;
 }
 
 /* The rows of an undecided link are not taken, but the link may show that a row is another's. */
 static inline bool is_undecided(const struct subject_site *site)
 {
-    return site->place->link != NULL && site->place->link->meaning == DR_SUBJECT_NO_MEANING;
+    return site->place->link != nullptr && site->place->link->meaning == DR_SUBJECT_NO_MEANING;
 }
 
 static inline bool may_own(const struct subject_site *site)
@@ -57,7 +57,7 @@ static inline bool may_own(const struct subject_site *site)
 
 static inline int depth_of(const struct judge *j, const struct dr_sql_table *t)
 {
-    return t == NULL ? 0 : j->depth[subject_table_index(j->search, t)];
+    return t == nullptr ? 0 : j->depth[subject_table_index(j->search, t)];
 }
 
 static inline int distance_of(const struct judge *j, const struct edge *e)

@@ -61,10 +61,10 @@ static const char *find_contradiction(struct subject_search *s, const struct sub
                                       const json_t *row, size_t person)
 {
     DR_AUTO(json) json_t *texts = json_array();
-    const char *identity = NULL;
-    for (uint32_t i = 0; identity == NULL && i < site->place->lookup_count; i++) {
+    const char *identity = nullptr;
+    for (uint32_t i = 0; identity == nullptr && i < site->place->lookup_count; i++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
-        if (t == NULL) {
+        if (t == nullptr) {
             continue;
         }
         const json_t *own = json_object_get(json_array_get(s->people, person), t->piece[0].text);
@@ -72,7 +72,7 @@ static const char *find_contradiction(struct subject_search *s, const struct sub
         if (json_is_string(own) || json_array_size(own) > 0) {
             subject_extract(s, row, t->field, texts);
         }
-        if (json_array_size(texts) > 0 && !subject_values_match(s, site, i, row, NULL)) {
+        if (json_array_size(texts) > 0 && !subject_values_match(s, site, i, row, nullptr)) {
             identity = t->piece[0].text;
         }
     }
@@ -101,7 +101,7 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
                 } else if (site->own[person] != n + 1 || subject_has_other_name(s, site, person) ||
                            (r->has_learned &&
                             find_contradiction(s, site, json_array_get(site->rows, n), person) !=
-                                NULL)) {
+                                nullptr)) {
                     settle(r, &site->place->lookup[i], person);
                     has_conflict = true;
                 }
@@ -116,18 +116,19 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
 struct dr_set subject_find_absent(struct subject_search *s, const struct subject_site *site)
 {
     const struct dr_subject_lookup *l = subject_key_lookup(site);
-    const json_t *tuples =
-        l != NULL && site->near_misses == 0 ? site->values[l - site->place->lookup].tuples : NULL;
+    const json_t *tuples = l != nullptr && site->near_misses == 0
+                               ? site->values[l - site->place->lookup].tuples
+                               : nullptr;
     DR_AUTO(json) json_t *keys = json_array();
-    struct dr_set absent = {0};
+    struct dr_set absent = {};
     for (size_t i = 0; i < json_array_size(tuples); i++) {
         json_t *key = json_array_get(json_array_get(tuples, i), 0);
         json_t *person = json_array_get(subject_values_people(s, site, l, key), 0);
-        if (person != NULL && site->own[json_integer_value(person)] == 0) {
+        if (person != nullptr && site->own[json_integer_value(person)] == 0) {
             subject_push(s, keys, json_incref(key));
         }
     }
-    if (l != NULL && json_array_size(keys) > 0) { /* "when" may hide the item */
+    if (l != nullptr && json_array_size(keys) > 0) { /* "when" may hide the item */
         subject_drop_taken(s, site, l->term[0].field, keys);
     }
     for (size_t i = 0; i < json_array_size(keys); i++) {
@@ -141,8 +142,8 @@ struct dr_set subject_find_absent(struct subject_search *s, const struct subject
 
 const struct dr_set *subject_absent_at(const struct subject_site *site, const char *path)
 {
-    const struct dr_subject_lookup *l = site != NULL ? subject_key_lookup(site) : NULL;
-    return l != NULL && strcasecmp(l->term[0].field, path) == 0 ? &site->absent : NULL;
+    const struct dr_subject_lookup *l = site != nullptr ? subject_key_lookup(site) : nullptr;
+    return l != nullptr && strcasecmp(l->term[0].field, path) == 0 ? &site->absent : nullptr;
 }
 
 /* ---- items that have both a person's key and an identity ---- */
@@ -171,18 +172,19 @@ static bool has_position(const json_t *list, const json_t *position)
 static void visit_row(struct resolver *r, const struct subject_site *site, struct tie t,
                       tie_visit visit)
 {
-    json_t *holders = t.key != NULL ? subject_values_people(r->search, t.people,
-                                                            subject_key_lookup(t.people), t.key)
-                                    : NULL;
+    json_t *holders = t.key != nullptr ? subject_values_people(r->search, t.people,
+                                                               subject_key_lookup(t.people), t.key)
+                                       : nullptr;
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         t.lookup = &site->place->lookup[i];
-        if (subject_identity_term(t.lookup) == NULL ||
+        if (subject_identity_term(t.lookup) == nullptr ||
             !subject_lookup_is_confirmed(t.lookup, t.row)) {
             continue;
         }
         DR_AUTO(json) json_t *all = json_is_array(holders) ? json_copy(holders) : json_array();
         (void)subject_values_match(r->search, site, i, t.row, all);
-        for (size_t k = 0; subject_have(r->search, all != NULL) && k < json_array_size(all); k++) {
+        for (size_t k = 0; subject_have(r->search, all != nullptr) && k < json_array_size(all);
+             k++) {
             t.person = (size_t)json_integer_value(json_array_get(all, k));
             t.has_key = has_position(holders, json_array_get(all, k));
             t.has_identity = k >= json_array_size(holders);
@@ -202,7 +204,7 @@ static void each_tie(struct resolver *r, const struct subject_site *people,
         DR_AUTO(json) json_t *keys = json_array();
         subject_extract(s, row, field, keys);
         json_t *key = json_array_get(keys, 0);
-        key = key != NULL && !subject_is_placeholder(json_string_value(key)) ? key : NULL;
+        key = key != nullptr && !subject_is_placeholder(json_string_value(key)) ? key : nullptr;
         visit_row(r, site, (struct tie){.people = people, .site = site, .row = row, .key = key},
                   visit);
     }
@@ -213,7 +215,7 @@ static void each_tie(struct resolver *r, const struct subject_site *people,
 static void each_lead(struct resolver *r, tie_visit visit)
 {
     struct subject_search *s = r->search;
-    for (size_t i = 0; s->known == NULL && i < s->map->place_count; i++) {
+    for (size_t i = 0; s->known == nullptr && i < s->map->place_count; i++) {
         const struct dr_subject_place *p = s->map->place[i];
         for (uint32_t k = 0; subject_ok(s) && k < p->lead_count; k++) {
             const struct dr_subject_lookup *l = &p->lookup[p->lookup_count + k];
@@ -229,9 +231,9 @@ static void take_key(struct resolver *r, const struct tie *t)
     const char *identity = subject_key_lookup(t->people)->term[0].piece[0].text;
     json_t *person = json_array_get(r->led, t->person);
     const char *known = dr_json_get_text(person, identity);
-    if (t->key != NULL && known == NULL) {
+    if (t->key != nullptr && known == nullptr) {
         subject_put(r->search, person, identity, json_incref(t->key));
-    } else if (t->key != NULL) {
+    } else if (t->key != nullptr) {
         r->is_refused[t->person] |= strcasecmp(known, json_string_value(t->key)) != 0;
     }
 }
@@ -241,7 +243,7 @@ static void take_key(struct resolver *r, const struct tie *t)
 static void weigh_tie(struct resolver *r, const struct tie *t)
 {
     struct mismatch *m = &r->mismatch[t->person];
-    if (t->has_identity && m->identity != NULL &&
+    if (t->has_identity && m->identity != nullptr &&
         strcmp(m->identity, t->lookup->term[0].piece[0].text) == 0) {
         m->is_own |= t->has_key;
         m->is_used = true;
@@ -255,12 +257,12 @@ static const char *find_led_identity(const struct dr_subject_place *p, const jso
         const struct dr_subject_place *source = p->lookup[p->lookup_count + k].source;
         for (uint32_t i = 0; i < source->lookup_count; i++) {
             const struct dr_subject_term *t = subject_identity_term(&source->lookup[i]);
-            if (t != NULL && json_object_get(person, t->piece[0].text) != NULL) {
+            if (t != nullptr && json_object_get(person, t->piece[0].text) != nullptr) {
                 return t->piece[0].text;
             }
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static void find_mismatches(struct resolver *r, const struct subject_site *people)
@@ -269,8 +271,8 @@ static void find_mismatches(struct resolver *r, const struct subject_site *peopl
     bool is_any = false;
     for (size_t n = 0; n < json_array_size(r->given); n++) {
         const bool is_masked =
-            s->is_on_record != NULL && s->is_on_record[n] && people->action == DR_SUBJECT_MASK;
-        r->mismatch[n] = (struct mismatch){0};
+            s->is_on_record != nullptr && s->is_on_record[n] && people->action == DR_SUBJECT_MASK;
+        r->mismatch[n] = (struct mismatch){};
         if (people->own[n] != 0 && !is_masked &&
             json_object_size(json_array_get(r->given, n)) > 1) {
             r->mismatch[n].identity =
@@ -280,11 +282,11 @@ static void find_mismatches(struct resolver *r, const struct subject_site *peopl
                     find_led_identity(people->place, json_array_get(r->given, n));
             }
         }
-        is_any |= r->mismatch[n].identity != NULL && subject_key_lookup(people) != NULL;
+        is_any |= r->mismatch[n].identity != nullptr && subject_key_lookup(people) != nullptr;
     }
     for (size_t i = 0; is_any && subject_ok(s) && i < s->map->place_count; i++) {
         const char *field = subject_account_field(s, s->site[i], people);
-        if (field != NULL && subject_site_starts_at_identity(s->site[i])) {
+        if (field != nullptr && subject_site_starts_at_identity(s->site[i])) {
             each_tie(r, people, s->site[i], field, weigh_tie);
         }
     }
@@ -298,7 +300,7 @@ static bool is_newcomer(struct subject_search *s, const struct subject_site *sit
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_lookup *l = &site->place->lookup[i];
         DR_AUTO(json) json_t *values = json_object(), *erased = json_object();
-        if (subject_identity_term(l) != NULL) {
+        if (subject_identity_term(l) != nullptr) {
             subject_combine(s, row, &l->term[0].field, 1, values);
             subject_pick_undoable(s, site, &l->term[0].field, 1, false, values, erased);
             subject_pick_undoable(s, site, &l->term[0].field, 1, true, values, erased);
@@ -319,8 +321,9 @@ static void check_reused(struct resolver *r, const struct subject_site *site, si
 {
     const struct dr_subject_lookup *l = subject_key_lookup(site);
     const json_t *given = json_array_get(r->given, person);
-    if (l != NULL && site->action == DR_SUBJECT_DELETE && site->own[person] != 0 &&
-        json_object_size(given) == 1 && json_object_get(given, l->term[0].piece[0].text) != NULL) {
+    if (l != nullptr && site->action == DR_SUBJECT_DELETE && site->own[person] != 0 &&
+        json_object_size(given) == 1 &&
+        json_object_get(given, l->term[0].piece[0].text) != nullptr) {
         r->reused++;
         r->is_refused[person] |=
             is_newcomer(r->search, site, json_array_get(site->rows, site->own[person] - 1));
@@ -338,13 +341,13 @@ static void check_given(struct resolver *r, const struct subject_site *site)
     const size_t count = json_array_size(r->given);
     find_mismatches(r, site);
     for (size_t person = 0; person < count; person++) {
-        const bool is_on_record = s->is_on_record != NULL && s->is_on_record[person];
+        const bool is_on_record = s->is_on_record != nullptr && s->is_on_record[person];
         size_t items = 0;
         const struct mismatch *m = &r->mismatch[person];
         if (is_on_record) {
             check_reused(r, site, person);
         }
-        if (m->identity == NULL || (m->is_own && site->place->lead_count > 0)) {
+        if (m->identity == nullptr || (m->is_own && site->place->lead_count > 0)) {
             continue;
         }
         for (size_t i = 0; i < s->map->place_count; i++) {
@@ -377,7 +380,7 @@ bool subject_add_identity(struct subject_search *s, json_t *person, const char *
 {
     json_t *values = subject_member(person, identity, json_array);
     DR_AUTO(json) json_t *text = json_string(value);
-    if (text == NULL || has_value(values, value)) {
+    if (text == nullptr || has_value(values, value)) {
         return false;
     }
     if (json_array_size(values) > 0) {
@@ -397,11 +400,11 @@ static bool learn_term(struct subject_search *s, const struct subject_site *site
                        const struct dr_subject_term *t, const json_t *row, json_t *person)
 {
     const char *name = t->piece[0].text;
-    DR_AUTO(str) struct dr_str form = {0};
+    DR_AUTO(str) struct dr_str form = {};
     DR_AUTO(json) json_t *texts = json_array();
     bool is_new = false;
     subject_extract(s, row, t->field, texts);
-    subject_add_decoded(s, t->type <= DR_SUBJECT_INTEGER ? site : NULL, t->field, texts);
+    subject_add_decoded(s, t->type <= DR_SUBJECT_INTEGER ? site : nullptr, t->field, texts);
     (void)subject_member(person, name, json_array);
     for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
         dr_str_clear(&form);
@@ -427,15 +430,16 @@ static void doubt_taken(struct resolver *r, struct subject_site *site,
     if (l->term_count > 1) {
         (void)json_object_clear(s->shared_values);
         json_t *shared = (json_t *)subject_shared_values(s, site, &t->field, 1);
-        (void)subject_have(s, shared == NULL || json_object_update(taken, shared) == 0);
+        (void)subject_have(s, shared == nullptr || json_object_update(taken, shared) == 0);
     }
     for (size_t n = 0; json_object_size(taken) > 0 && n < json_array_size(s->people); n++) {
         DR_AUTO(json) json_t *texts = json_array();
-        if (site->own[n] != 0 && json_object_get(json_array_get(r->given, n), identity) == NULL) {
+        if (site->own[n] != 0 &&
+            json_object_get(json_array_get(r->given, n), identity) == nullptr) {
             subject_extract(s, json_array_get(site->rows, site->own[n] - 1), t->field, texts);
         }
         for (size_t i = 0; i < json_array_size(texts); i++) {
-            if (json_object_get(taken, json_string_value(json_array_get(texts, i))) != NULL) {
+            if (json_object_get(taken, json_string_value(json_array_get(texts, i))) != nullptr) {
                 subject_put(s, r->doubted, note_of(n, identity, note), json_string(identity));
             }
         }
@@ -449,12 +453,12 @@ static bool learn(struct resolver *r, struct subject_site *site)
     bool is_new = false;
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
-        if (t != NULL && !subject_compares_key(site, &site->place->lookup[i])) {
+        if (t != nullptr && !subject_compares_key(site, &site->place->lookup[i])) {
             doubt_taken(r, site, &site->place->lookup[i]);
         }
-        for (size_t n = 0; t != NULL && n < json_array_size(s->people); n++) {
+        for (size_t n = 0; t != nullptr && n < json_array_size(s->people); n++) {
             if (site->own[n] != 0 &&
-                json_object_get(r->doubted, note_of(n, t->piece[0].text, note)) == NULL) {
+                json_object_get(r->doubted, note_of(n, t->piece[0].text, note)) == nullptr) {
                 is_new = learn_term(s, site, t, json_array_get(site->rows, site->own[n] - 1),
                                     json_array_get(s->completed, n)) ||
                          is_new;
@@ -462,13 +466,13 @@ static bool learn(struct resolver *r, struct subject_site *site)
         }
     }
     const struct dr_subject_lookup *l = subject_key_lookup(site);
-    for (size_t i = 0; l != NULL && i < json_array_size(r->repeats); i++) {
+    for (size_t i = 0; l != nullptr && i < json_array_size(r->repeats); i++) {
         json_int_t index = 0, person = 0;
-        json_t *row = NULL;
+        json_t *row = nullptr;
         (void)json_unpack(json_array_get(r->repeats, i), "[I, I, o]", &index, &person, &row);
         is_new |= (size_t)index == site->index &&
                   json_object_get(r->doubted, note_of((size_t)person, l->term[0].piece[0].text,
-                                                      note)) == NULL &&
+                                                      note)) == nullptr &&
                   learn_term(s, site, l->term, row, json_array_get(s->completed, (size_t)person));
     }
     return is_new;
@@ -477,7 +481,7 @@ static bool learn(struct resolver *r, struct subject_site *site)
 /* An address that was found on the way may be that of a second account too. */
 static void check_further(struct resolver *r, const struct tie *t)
 {
-    if (t->key != NULL && !t->has_key && t->people->own[t->person] != 0) {
+    if (t->key != nullptr && !t->has_key && t->people->own[t->person] != 0) {
         settle(r, t->lookup, t->person);
         r->has_conflict = true;
     }
@@ -487,10 +491,10 @@ static void learn_further(struct resolver *r, const struct tie *t)
 {
     const struct dr_subject_term *term = &t->lookup->term[0];
     char note[NOTE_BYTES];
-    const bool is_written = t->site->place->link == NULL; /* or identities.c checks each value */
+    const bool is_written = t->site->place->link == nullptr; /* or identities.c checks each value */
     if (is_written && t->has_key && t->people->own[t->person] != 0 &&
-        json_object_get(r->doubted, note_of(t->person, term->piece[0].text, note)) == NULL) {
-        r->is_new |= learn_term(r->search, NULL, term, t->row,
+        json_object_get(r->doubted, note_of(t->person, term->piece[0].text, note)) == nullptr) {
+        r->is_new |= learn_term(r->search, nullptr, term, t->row,
                                 json_array_get(r->search->completed, t->person));
     }
 }
@@ -528,7 +532,7 @@ static void note_asked(struct subject_search *s, struct subject_site *site)
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_lookup *l = &site->place->lookup[i];
         subject_push(s, site->asked,
-                     subject_identity_term(l) != NULL && subject_compares_key(site, l)
+                     subject_identity_term(l) != nullptr && subject_compares_key(site, l)
                          ? json_copy(site->values[i].tuples)
                          : json_null());
     }
@@ -543,7 +547,7 @@ static void forget_asked(struct subject_search *s, const struct subject_site *si
         is_found = false;
         for (uint32_t i = 0; !is_found && i < site->place->lookup_count; i++) {
             is_found = json_is_null(json_array_get(site->asked, i)) &&
-                       subject_values_match(s, site, i, json_array_get(site->rows, n), NULL);
+                       subject_values_match(s, site, i, json_array_get(site->rows, n), nullptr);
         }
     }
     for (size_t i = 0; is_found && i < json_array_size(site->asked); i++) {
@@ -593,14 +597,15 @@ static bool run_round(struct resolver *r)
 static void doubt_two_accounts(struct subject_search *s)
 {
     for (size_t n = 0; n < json_array_size(s->people); n++) {
-        const struct subject_site *first = NULL;
+        const struct subject_site *first = nullptr;
         for (size_t i = 0; i < s->map->place_count; i++) {
             const struct subject_site *site = s->site[i];
             if (!site->is_person || site->own[n] == 0 || !json_is_true(site->place->people)) {
                 continue;
             }
             const bool is_joined = site->place->is_same_person;
-            if (first != NULL && !is_joined && strcmp(first->place->url, site->place->url) == 0) {
+            if (first != nullptr && !is_joined &&
+                strcmp(first->place->url, site->place->url) == 0) {
                 dr_warn(s->warnings, DR_WARN_DOUBTFUL_PERSON,
                         "person %zu is in both %s and %s; check that these are "
                         "the same person",
@@ -677,7 +682,7 @@ void subject_people_resolve(struct subject_search *s)
                          .mismatch = dr_calloc(count, sizeof *r.mismatch),
                          .is_refused = dr_calloc(count, sizeof *r.is_refused)};
     s->people = s->completed = json_array();
-    if (subject_have(s, r.led != NULL)) {
+    if (subject_have(s, r.led != nullptr)) {
         begin(&r);
         each_lead(&r, take_key);
         begin(&r);

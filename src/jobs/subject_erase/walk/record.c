@@ -22,11 +22,11 @@ const char *subject_record_table(struct subject_search *s, const struct subject_
 {
     const char *database = site->place->database;
     const char *table = site->place->table;
-    if (site->table != NULL) {
+    if (site->table != nullptr) {
         database = site->table->schema;
         table = site->table->listed_name;
     }
-    if (database == NULL) {
+    if (database == nullptr) {
         return table;
     }
     return dr_arena_printf(s->arena, "%s.%s", database, table);
@@ -40,7 +40,7 @@ static void add_gatherers(struct recorder *r, const struct subject_site *site,
 {
     for (size_t i = 0; !site->is_mention && i < r->search->map->place_count; i++) {
         const struct subject_site *other = r->search->site[i];
-        if (other != site && other->gathered != NULL && other->table == site->table) {
+        if (other != site && other->gathered != nullptr && other->table == site->table) {
             place.shares = &r->shares[i];
             record_add_giver(r, place, &r->gives[i]);
         }
@@ -54,7 +54,7 @@ static void add_spellings(struct recorder *r, const struct subject_site *site, u
 {
     DR_AUTO(json) json_t *rows = json_array();
     DR_JSON_EACH (row, site->rows) {
-        const bool is_match = subject_values_match(r->search, site, lookup, row, NULL);
+        const bool is_match = subject_values_match(r->search, site, lookup, row, nullptr);
         if (is_match) {
             subject_push(r->search, rows, json_incref(row));
         }
@@ -93,12 +93,12 @@ static void describe_owner(const struct subject_search *s, const struct subject_
 {
     const struct dr_subject_lookup *l = &site->place->lookup[lookup];
     const bool has_people =
-        site->is_person || (site->table != NULL && subject_is_anchor(s, site->table));
+        site->is_person || (site->table != nullptr && subject_is_anchor(s, site->table));
     place->is_lookup = true;
     place->is_person = has_people && !site->is_mention;
     place->created = site->joined;
     place->is_key_final =
-        site->is_person && site->table != NULL && !subject_key_may_recur(site->table);
+        site->is_person && site->table != nullptr && !subject_key_may_recur(site->table);
 
     if (has_people || record_is_in_others_item(site) || l->by != DR_SUBJECT_BY_FIELDS) {
         return;
@@ -107,21 +107,21 @@ static void describe_owner(const struct subject_search *s, const struct subject_
     place->distance = weight.distance;
     place->names_guests = weight.names_guests;
     place->names_owner = weight.is_owner;
-    if (!weight.is_owner && subject_identity_term(l) != NULL) {
+    if (!weight.is_owner && subject_identity_term(l) != nullptr) {
         place->owner_identity = l->term[0].piece[0].text;
     }
 }
 
 static bool needs_confirmation(const struct dr_subject_lookup *l)
 {
-    return l->link != NULL && l->link->confirmed_by != NULL;
+    return l->link != nullptr && l->link->confirmed_by != nullptr;
 }
 
 /* Whether the site's items, found from the people's own, have further addresses of theirs. */
 static bool has_further_addresses(const struct subject_search *s, const struct subject_site *site,
                                   const struct subject_site *source)
 {
-    if (source == NULL || !source->is_person || !subject_is_lead(s, site)) {
+    if (source == nullptr || !source->is_person || !subject_is_lead(s, site)) {
         return false;
     }
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
@@ -140,13 +140,13 @@ static void add_lookup(struct recorder *r, const struct subject_site *site, uint
     if (needs_confirmation(l)) {
         return; /* a record cannot tell a stranger's claim; the person's rows have their key too */
     }
-    const struct subject_site *source = l->source != NULL ? s->site[l->source->index] : NULL;
+    const struct subject_site *source = l->source != nullptr ? s->site[l->source->index] : nullptr;
     struct erasure_fields *match = build_match(r, site, lookup, source);
     struct erasure_place *place = record_add_place(r, site, record_source_items(r, source), match);
     describe_owner(s, site, lookup, place);
 
     const struct dr_subject_term *identity_term = subject_identity_term(l);
-    if (site->is_person && identity_term != NULL) {
+    if (site->is_person && identity_term != nullptr) {
         record_add_identities(r, site, l, place);
     }
     add_gatherers(r, site, *place);
@@ -156,7 +156,7 @@ static void add_lookup(struct recorder *r, const struct subject_site *site, uint
     if (site->place->lead_count > 0 && l == subject_key_lookup(site)) {
         record_add_accounts(r, site, *place);
     }
-    if (identity_term != NULL) {
+    if (identity_term != nullptr) {
         record_add_leads(r, site, identity_term, place);
     }
 }
@@ -181,7 +181,7 @@ static bool names_owner(const struct subject_search *s, const struct subject_lin
     if (!l->weight.is_owner) {
         return false;
     }
-    if (l->child != NULL) {
+    if (l->child != nullptr) {
         return true;
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
@@ -199,7 +199,7 @@ static struct erasure_place *add_link_place(struct recorder *r, const struct sub
         record_add_reference(r, l->parent, l->key->parent_column[i], DR_SUBJECT_ANY);
         record_end_field(r, match, l->key->child_column[i]);
     }
-    if (l->child != NULL) {
+    if (l->child != nullptr) {
         return record_add_place(r, l->child, l->parent->rows, match);
     }
     /* The rows are other people's and have no site, so one is made up for them. */
@@ -216,7 +216,7 @@ static void add_link(struct recorder *r, const struct subject_link *l)
     struct subject_search *s = r->search;
     const bool is_owner = names_owner(s, l);
     const bool is_deleted = l->parent->action == DR_SUBJECT_DELETE;
-    const bool has_effect = l->child != NULL || (l->is_mention && is_deleted);
+    const bool has_effect = l->child != nullptr || (l->is_mention && is_deleted);
     if (l->is_repeated || !(has_effect || is_owner)) {
         return;
     }
@@ -229,7 +229,7 @@ static void add_link(struct recorder *r, const struct subject_link *l)
         place->names_owner = true;
         place->needs_parent = l->is_declared && !l->is_mention && is_deleted;
     }
-    if (l->decision != NULL && l->child != NULL) {
+    if (l->decision != nullptr && l->child != nullptr) {
         place->erases_shared = l->sharing == DR_SUBJECT_SHARED_ERASE && !s->wants_items;
         place->keeps_shared &= l->sharing == DR_SUBJECT_SHARED_KEEP;
         add_gatherers(r, l->child, *place);
@@ -241,10 +241,10 @@ static void add_links(struct recorder *r)
     struct subject_search *s = r->search;
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
         struct subject_link l = *s->link[i];
-        if (l.child != NULL && l.child->is_remainder && !s->wants_items) {
-            l.child = NULL; /* it must not keep archived rows that another place erases */
+        if (l.child != nullptr && l.child->is_remainder && !s->wants_items) {
+            l.child = nullptr; /* it must not keep archived rows that another place erases */
         }
-        if (l.child != NULL || !l.parent->is_remainder) {
+        if (l.child != nullptr || !l.parent->is_remainder) {
             add_link(r, &l);
         }
     }
@@ -257,10 +257,10 @@ static void add_links(struct recorder *r)
 static void add_row_keys(struct recorder *r, const struct subject_site *site)
 {
     const struct dr_sql_table *t = site->table;
-    if (t == NULL || site->is_mention) {
+    if (t == nullptr || site->is_mention) {
         return;
     }
-    if (strcasestr(dr_str_text(&r->search->updated), t->listed_name) == NULL) {
+    if (strcasestr(dr_str_text(&r->search->updated), t->listed_name) == nullptr) {
         return;
     }
     DR_JSON_EACH (row, site->rows) {
@@ -284,7 +284,8 @@ static void drop_shared(struct recorder *r)
     DR_JSON_MEMBERS (name, values, r->search->shared_values) {
         struct erasure_set *own = erasure_sets_find(&r->record.identifiers, name);
         DR_EACH_MEMBER (value, own) {
-            if (json_object_get(values, value.text) != NULL || subject_is_placeholder(value.text)) {
+            if (json_object_get(values, value.text) != nullptr ||
+                subject_is_placeholder(value.text)) {
                 erasure_set_add(erasure_sets_open(&r->record.shared, name), value.text);
                 (void)erasure_set_remove(own, value.text);
             }
@@ -299,10 +300,10 @@ struct dr_erasure_record subject_record(struct subject_search *s)
                          .arena = s->arena,
                          .gives = dr_arena_alloc(s->arena, s->site_count * sizeof *r.gives),
                          .shares = dr_arena_alloc(s->arena, s->site_count * sizeof *r.shares)};
-    s->recorded = NULL;
+    s->recorded = nullptr;
     for (size_t i = 0; i < s->site_count; i++) {
-        r.gives[i] = (struct erasure_fields){0};
-        r.shares[i] = (struct erasure_fields){0};
+        r.gives[i] = (struct erasure_fields){};
+        r.shares[i] = (struct erasure_fields){};
         add_row_keys(&r, s->site[i]);
     }
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
@@ -360,7 +361,7 @@ static void add_traces(struct subject_search *s, const struct subject_site *site
 static void add_traces_of_site(struct subject_search *s, const struct subject_site *site)
 {
     const char *table = subject_record_table(s, site);
-    if (table == NULL) {
+    if (table == nullptr) {
         return;
     }
     DR_EACH_PLACE (place, s->recorded) {

@@ -27,10 +27,10 @@ static bool may_be_shared(const struct subject_search *s, const struct subject_s
     if (json_array_size(s->people) == 0 || subject_compares_key(site, l)) {
         return false;
     }
-    if (strcasestr(identity_of(t), SUBJECT_ADDRESSES) != NULL) {
+    if (strcasestr(identity_of(t), SUBJECT_ADDRESSES) != nullptr) {
         return false;
     }
-    return site->table == NULL || !subject_is_unique(site->table, &t->field, 1);
+    return site->table == nullptr || !subject_is_unique(site->table, &t->field, 1);
 }
 
 /* Sorts the values of the lookup's field in the people's items. The search has taken each as an
@@ -60,7 +60,7 @@ struct erasure_fields *record_list_identities(struct recorder *r, const struct s
     struct erasure_fields *all = erasure_fields_create(r->arena);
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
-        if (t == NULL) {
+        if (t == nullptr) {
             continue;
         }
         const char *column = t->field;
@@ -79,7 +79,7 @@ list_other_identities(struct recorder *r, const struct subject_site *site, const
     struct erasure_fields *others = erasure_fields_create(r->arena);
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
-        if (t != NULL && strcmp(identity_of(t), identity) != 0) {
+        if (t != nullptr && strcmp(identity_of(t), identity) != 0) {
             erasure_put(r->arena, others, record_column_of(r, site, t->field), identity_of(t));
         }
     }
@@ -93,7 +93,7 @@ static struct erasure_fields *list_identities_but_key(struct recorder *r,
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_lookup *l = &site->place->lookup[i];
         const struct dr_subject_term *t = subject_identity_term(l);
-        if (t != NULL && !subject_compares_key(site, l)) {
+        if (t != nullptr && !subject_compares_key(site, l)) {
             erasure_put(r->arena, others, record_column_of(r, site, t->field), identity_of(t));
         }
     }
@@ -106,7 +106,7 @@ void record_add_identities(struct recorder *r, const struct subject_site *site,
     const struct dr_subject_term *own = subject_identity_term(l);
     const bool is_by_key = subject_compares_key(site, l);
     struct erasure_fields *all = record_list_identities(r, site);
-    const bool has_several = all->first != NULL && all->first->next != NULL;
+    const bool has_several = all->first != nullptr && all->first->next != nullptr;
     note_identities(r, site, l);
     if (has_several && is_by_key) { /* the key is an identifier even if no place uses it */
         const char *identifier = record_name_identifier(r, site, own->field);
@@ -152,7 +152,7 @@ static void bind_creations(struct recorder *r, const struct subject_site *site)
 static void bind_keys(struct recorder *r, const struct subject_site *site)
 {
     const char *key = subject_key_of(site);
-    if (key == NULL || !site->is_person || site->action != DR_SUBJECT_DELETE) {
+    if (key == nullptr || !site->is_person || site->action != DR_SUBJECT_DELETE) {
         return;
     }
     DR_AUTO(json) json_t *texts = json_array();
@@ -162,7 +162,7 @@ static void bind_keys(struct recorder *r, const struct subject_site *site)
 
 void record_bind_live_items(struct recorder *r, const struct subject_site *site)
 {
-    if (site->joined != NULL) {
+    if (site->joined != nullptr) {
         bind_creations(r, site);
     }
     bind_keys(r, site);
@@ -187,10 +187,10 @@ static json_t *list_keyless(struct subject_search *s, const struct subject_site 
 {
     const char *identity = identity_of(&subject_key_lookup(site)->term[0]);
     json_t *keyless = json_array();
-    for (size_t n = 0; s->known == NULL && n < json_array_size(s->people); n++) {
+    for (size_t n = 0; s->known == nullptr && n < json_array_size(s->people); n++) {
         json_t *person = json_array_get(s->people, n);
         if (site->own[n] == 0 && json_object_size(person) > 0 &&
-            json_object_get(person, identity) == NULL) {
+            json_object_get(person, identity) == nullptr) {
             subject_push(s, keyless, json_incref(person));
         }
     }
@@ -220,7 +220,7 @@ static void add_lead(struct recorder *r, const struct subject_site *people,
     record_add_values(r, identifier, keyless, identity_of(t), t->type);
     place.match = match_with(r, place.match, record_column_of(r, source, t->field), identifier);
     place.distance = ERASURE_NO_DISTANCE;
-    place.shares = NULL;
+    place.shares = nullptr;
     place.leads = erasure_fields_create(r->arena);
     erasure_put(r->arena, place.leads, record_column_of(r, source, lead->term[0].piece[0].text),
                 name_accounts(r, people));
@@ -252,7 +252,7 @@ void record_add_accounts(struct recorder *r, const struct subject_site *site,
         return;
     }
     place.match = match_with(r, place.match, column, name_accounts(r, site));
-    place.agrees = NULL;
+    place.agrees = nullptr;
     (void)erasure_places_add(r->arena, &r->search->recorded, place);
     struct erasure_fields *gives = record_list_identities(r, site);
     erasure_put(r->arena, gives, column, record_name_identifier(r, site, key));

@@ -12,7 +12,7 @@ const char *record_name_identifier(struct recorder *r, const struct subject_site
                                    const char *path)
 {
     dr_str_clear(&r->name);
-    if (site != NULL) {
+    if (site != nullptr) {
         dr_str_addf(&r->name, "%s.", subject_record_name(r->search, site));
     }
     dr_str_add(&r->name, path);
@@ -23,7 +23,7 @@ void record_add_values(struct recorder *r, const char *identifier, const json_t 
                        const char *path, enum dr_subject_type type)
 {
     struct subject_search *s = r->search;
-    DR_AUTO(str) struct dr_str form = {0};
+    DR_AUTO(str) struct dr_str form = {};
     DR_AUTO(json) json_t *texts = json_array();
     struct erasure_set *set = erasure_sets_open(&r->record.identifiers, identifier);
     subject_extract(s, items, path, texts);
@@ -48,7 +48,7 @@ static void add_absent(struct recorder *r, const char *identifier, const struct 
 {
     struct subject_search *s = r->search;
     DR_AUTO(json) json_t *keys = json_array();
-    for (size_t i = 0, bytes = 0; absent != NULL && i < absent->count; i++) {
+    for (size_t i = 0, bytes = 0; absent != nullptr && i < absent->count; i++) {
         const char *key = dr_set_key(absent, i, &bytes);
         const size_t person = dr_set_get(absent, key, bytes);
         const bool is_refused = json_object_size(json_array_get(s->people, person)) == 0;
@@ -62,10 +62,10 @@ static void add_absent(struct recorder *r, const char *identifier, const struct 
 const char *record_column_of(struct recorder *r, const struct subject_site *site, const char *field)
 {
     const struct dr_store_subject *traits = site->place->traits;
-    if (field == NULL) {
-        return traits->key_field != NULL ? traits->key_field : "key";
+    if (field == nullptr) {
+        return traits->key_field != nullptr ? traits->key_field : "key";
     }
-    if (traits->fields_member == NULL || strcmp(field, traits->key_field) == 0) {
+    if (traits->fields_member == nullptr || strcmp(field, traits->key_field) == 0) {
         return field;
     }
     return dr_arena_printf(r->arena, "%s.%s", traits->fields_member, field);
@@ -73,7 +73,7 @@ const char *record_column_of(struct recorder *r, const struct subject_site *site
 
 const json_t *record_source_items(const struct recorder *r, const struct subject_site *source)
 {
-    if (source == NULL) {
+    if (source == nullptr) {
         return r->search->people;
     }
     return subject_source_items(source);
@@ -104,17 +104,17 @@ void record_add_reference(struct recorder *r, const struct subject_site *source,
     erasure_names_add(r->arena, &r->names, dr_arena_strdup(r->arena, name));
     erasure_names_add(r->arena, &r->paths, path);
     /* An earlier reference has added the values, but perhaps not in the form of this type. */
-    const bool is_new = erasure_sets_find(&r->record.identifiers, name) == NULL;
+    const bool is_new = erasure_sets_find(&r->record.identifiers, name) == nullptr;
     if (is_new || !subject_type_is_plain(type)) {
         add_found_values(r, name, source, path, type);
     }
-    if (source == NULL) {
+    if (source == nullptr) {
         return;
     }
     add_absent(r, name, subject_absent_at(source, path), type);
     const char *column = record_column_of(r, source, path);
     erasure_put(r->arena, &r->gives[source->index], column, name);
-    if (json_object_get(r->search->shared_values, name) != NULL) {
+    if (json_object_get(r->search->shared_values, name) != nullptr) {
         erasure_put(r->arena, &r->shares[source->index], column, name);
     }
 }
@@ -122,7 +122,7 @@ void record_add_reference(struct recorder *r, const struct subject_site *source,
 /* Appends a character that stands for itself. */
 static void add_literal(struct recorder *r, char c)
 {
-    if (strchr("{}\\*?", c) != NULL) {
+    if (strchr("{}\\*?", c) != nullptr) {
         dr_str_addc(&r->text, '\\');
     }
     dr_str_addc(&r->text, c);
@@ -132,7 +132,7 @@ static void add_literal(struct recorder *r, char c)
 void record_add_text(struct recorder *r, const char *text, bool is_pattern)
 {
     for (const char *at = text; *at != '\0'; at++) {
-        if (is_pattern && *at == '[' && strchr(at, ']') != NULL) {
+        if (is_pattern && *at == '[' && strchr(at, ']') != nullptr) {
             dr_str_addc(&r->text, '?');
             at = strchr(at, ']');
         } else if (is_pattern && (*at == '*' || *at == '?')) {
@@ -178,13 +178,13 @@ static void set_combinations(struct recorder *r, const json_t *items)
 /* Whether a compared field is set to NULL. It must allow that, and a root's mask must name it. */
 static bool is_set_to_null(const struct subject_site *site, const char *field)
 {
-    if (site->table != NULL) {
+    if (site->table != nullptr) {
         const struct dr_sql_column *c = dr_sql_table_column(site->table, field);
-        if (c == NULL || !c->is_nullable) {
+        if (c == nullptr || !c->is_nullable) {
             return false;
         }
     }
-    return site->root != site || json_object_get(site->place->mask, field) != NULL;
+    return site->root != site || json_object_get(site->place->mask, field) != nullptr;
 }
 
 /* In a document, a mask may name a subdocument around the compared field, or members of the
@@ -194,12 +194,12 @@ static void add_masked_parts(struct dr_arena *a, const struct subject_site *site
 {
     DR_JSON_MEMBERS (masked, rule, site->place->mask) {
         if (strcmp(field, masked) != 0 && subject_is_within(field, masked)) {
-            erasure_put(a, clears, field, NULL)->bytes = strlen(masked) + 1;
+            erasure_put(a, clears, field, nullptr)->bytes = strlen(masked) + 1;
         }
         const char *rest = masked + strlen(dr_or_empty(site->place->elements));
         if (*rest == '.') {
             const char *member = dr_arena_printf(a, ".%.*s", (int)strcspn(rest + 1, "."), rest + 1);
-            erasure_put(a, clears, member, NULL)->flag = true;
+            erasure_put(a, clears, member, nullptr)->flag = true;
         }
     }
 }
@@ -212,13 +212,13 @@ static struct erasure_fields *list_cleared(struct dr_arena *a, const struct subj
     struct erasure_fields *clears = erasure_fields_create(a);
     DR_EACH_FIELD (f, match) {
         if (is_set_to_null(site, f->path)) {
-            erasure_put(a, clears, f->path, NULL)->flag = true;
+            erasure_put(a, clears, f->path, nullptr)->flag = true;
         }
-        if (site->table == NULL) {
+        if (site->table == nullptr) {
             add_masked_parts(a, site, f->path, clears);
         }
-        if (elements != NULL && strchr(f->text, '{') != NULL) {
-            erasure_put(a, clears, f->path, NULL)->bytes = strlen(elements) + 1;
+        if (elements != nullptr && strchr(f->text, '{') != nullptr) {
+            erasure_put(a, clears, f->path, nullptr)->bytes = strlen(elements) + 1;
         }
     }
     return clears;
@@ -230,13 +230,13 @@ static struct erasure_fields *list_unique(struct dr_arena *a, const struct subje
 {
     const struct dr_sql_table *t = site->table;
     struct erasure_fields *unique = erasure_fields_create(a);
-    DR_AUTO(set) struct dr_set skipped = {0};
+    DR_AUTO(set) struct dr_set skipped = {};
     for (uint32_t k = 0; k < t->key.count; k++) {
         (void)dr_set_add_text(&skipped, t->column[t->key.at[k]].name);
     }
     for (uint32_t i = 0; site->is_person && i < site->place->lookup_count; i++) {
         const struct dr_subject_term *term = subject_identity_term(&site->place->lookup[i]);
-        if (term != NULL && strcasestr(term->piece[0].text, SUBJECT_ADDRESSES) != NULL) {
+        if (term != nullptr && strcasestr(term->piece[0].text, SUBJECT_ADDRESSES) != nullptr) {
             (void)dr_set_add_text(&skipped, term->field);
         }
     }
@@ -244,7 +244,8 @@ static struct erasure_fields *list_unique(struct dr_arena *a, const struct subje
         const struct dr_sql_columns *all = &t->unique[u].columns;
         for (uint32_t n = 0; !t->unique[u].is_primary && n < all->count; n++) {
             if (!dr_set_has_text(&skipped, t->column[all->at[n]].name)) {
-                erasure_put(a, unique, t->column[all->at[n]].name, NULL)->flag |= all->count == 1;
+                erasure_put(a, unique, t->column[all->at[n]].name, nullptr)->flag |=
+                    all->count == 1;
             }
         }
     }
@@ -262,14 +263,14 @@ enum erasure_action record_action_of(const struct subject_site *site)
 /* Sets p->action, and what that action needs to know. p->match must be set. */
 static void set_action(struct dr_arena *a, const struct subject_site *site, struct erasure_place *p)
 {
-    const bool masks_elements = site->place->elements != NULL && site->action == DR_SUBJECT_MASK;
+    const bool masks_elements = site->place->elements != nullptr && site->action == DR_SUBJECT_MASK;
     if (site->is_mention || masks_elements) {
         p->action = ERASURE_CLEAR;
         p->clears = list_cleared(a, site, p->match);
         return;
     }
     p->action = record_action_of(site);
-    if (p->action == ERASURE_DELETE && site->table != NULL) {
+    if (p->action == ERASURE_DELETE && site->table != nullptr) {
         p->unique = list_unique(a, site);
     }
 }
@@ -294,7 +295,7 @@ struct erasure_place *record_add_place(struct recorder *r, const struct subject_
         p.shares = &r->shares[site->index];
     }
     const struct dr_sql_table *t = site->table;
-    if (t != NULL && t->dialect == DR_SQL_SQLITE) {
+    if (t != nullptr && t->dialect == DR_SQL_SQLITE) {
         for (uint32_t i = 0; i < t->column_count; i++) {
             erasure_names_add(r->arena, &p.columns, t->column[i].name);
         }
@@ -303,8 +304,8 @@ struct erasure_place *record_add_place(struct recorder *r, const struct subject_
         set_combinations(r, items);
         p.together = r->names;
     }
-    r->names = (struct erasure_names){0};
-    r->paths = (struct erasure_names){0};
+    r->names = (struct erasure_names){};
+    r->paths = (struct erasure_names){};
     /* An access report must not follow other people's archived rows, whatever the map erases. */
     p.erases_shared = site->sharing == DR_SUBJECT_SHARED_ERASE && !s->wants_items;
     p.keeps_shared = site->sharing == DR_SUBJECT_SHARED_KEEP && !s->wants_items;

@@ -77,5 +77,5 @@ void record_add_accounts(struct recorder *r, const struct subject_site *site,
 /* Whether the site is a part of items that belong to other people: a mention, or an element. */
 static inline bool record_is_in_others_item(const struct subject_site *site)
 {
-    return site->is_mention || site->place->elements != NULL;
+    return site->is_mention || site->place->elements != nullptr;
 }

@@ -14,20 +14,20 @@ static void take_referrer(void *arg, json_t *row, const char *id, size_t bytes)
     const struct subject_link *l = r->link;
     if (!subject_is_own(r->search, l->table, id, bytes)) {
         subject_note_third_party(r->search, l->table, row, id, bytes);
-        subject_combine(r->search, r->used != NULL ? row : NULL, l->key->child_column,
+        subject_combine(r->search, r->used != nullptr ? row : nullptr, l->key->child_column,
                         l->key->columns.count, r->used);
     }
 }
 
 void subject_note_referrers(struct subject_search *s, const struct subject_link *l)
 {
-    subject_each_referrer(s, l, take_referrer, &(struct referrers){s, l, NULL});
+    subject_each_referrer(s, l, take_referrer, &(struct referrers){s, l, nullptr});
 }
 
 struct dr_set subject_find_referred(struct subject_search *s, const struct subject_link *l)
 {
     const struct dr_sql_foreign_key *k = l->key;
-    struct dr_set ids = {0};
+    struct dr_set ids = {};
     DR_AUTO(json) json_t *used = json_object();
     subject_each_referrer(s, l, take_referrer, &(struct referrers){s, l, used});
     for (size_t n = 0, bytes = 0; n < l->parent->seen.ids.count; n++) {

@@ -24,10 +24,10 @@ typedef void (*take_text)(struct comparison *c, const char *path, const char *te
 static void each_text(struct comparison *c, const char *path, const json_t *value, take_text take)
 {
     const char *text = json_string_value(value);
-    DR_AUTO(json) json_t *parsed = text != NULL ? json_loads(text, 0, NULL) : NULL;
-    if (parsed != NULL) {
+    DR_AUTO(json) json_t *parsed = text != nullptr ? json_loads(text, 0, nullptr) : nullptr;
+    if (parsed != nullptr) {
         each_text(c, path, parsed, take);
-    } else if (text != NULL) {
+    } else if (text != nullptr) {
         take(c, path, text);
     }
     DR_JSON_EACH (element, value) {
@@ -45,13 +45,13 @@ static void each_text(struct comparison *c, const char *path, const json_t *valu
 static void take_removed(struct comparison *c, const char *path, const char *text)
 {
     const json_t *masks = c->site->place->mask;
-    DR_AUTO(str) struct dr_str folded = {0};
+    DR_AUTO(str) struct dr_str folded = {};
     size_t letters = 0;
     for (const char *at = text; *at != '\0' && letters < LETTERS_MIN; at++) {
         letters += isalpha((unsigned char)*at) || !isascii(*at);
     }
     if (letters == LETTERS_MIN && c->removed.count < VALUES_MAX && dr_review_covers(masks, path) &&
-        strchr(text, '@') == NULL && !subject_is_mask(c->search, text) &&
+        strchr(text, '@') == nullptr && !subject_is_mask(c->search, text) &&
         !dr_json_has_text(json_object_get(masks, path), "text", text)) {
         dr_unicode_fold(text, strlen(text), &folded);
         (void)dr_set_add_text(&c->removed, dr_str_text(&folded));
@@ -61,7 +61,7 @@ static void take_removed(struct comparison *c, const char *path, const char *tex
 static bool has_words(const char *text, const char *words)
 {
     const size_t bytes = strlen(words);
-    for (const char *at = text; bytes > 0 && (at = strstr(at, words)) != NULL; at++) {
+    for (const char *at = text; bytes > 0 && (at = strstr(at, words)) != nullptr; at++) {
         if ((at == text || !isalnum((unsigned char)at[-1])) && !isalnum((unsigned char)at[bytes])) {
             return true;
         }
@@ -74,10 +74,10 @@ static void take_staying(struct comparison *c, const char *path, const char *tex
     if (dr_review_covers(c->site->place->mask, path)) {
         return;
     }
-    DR_AUTO(str) struct dr_str folded = {0};
+    DR_AUTO(str) struct dr_str folded = {};
     dr_unicode_fold(text, strlen(text), &folded);
     for (size_t i = 0; i < c->removed.count; i++) {
-        if (has_words(dr_str_text(&folded), dr_set_key(&c->removed, i, NULL))) {
+        if (has_words(dr_str_text(&folded), dr_set_key(&c->removed, i, nullptr))) {
             DR_AUTO(free) char *cut = dr_strdup(path);
             dr_review_cut_path(cut);
             (void)dr_set_add_text(&c->repeating, cut);
@@ -87,8 +87,8 @@ static void take_staying(struct comparison *c, const char *path, const char *tex
 
 bool subject_repeated_is_checked(const struct subject_search *s, const struct subject_site *site)
 {
-    return s->is_erasing && s->map->reviewed != NULL && site->action == DR_SUBJECT_MASK &&
-           !site->is_mention && site->take == NULL && site->place->elements == NULL;
+    return s->is_erasing && s->map->reviewed != nullptr && site->action == DR_SUBJECT_MASK &&
+           !site->is_mention && site->take == nullptr && site->place->elements == nullptr;
 }
 
 void subject_repeated_see(struct subject_search *s, struct subject_site *site, const json_t *item)
@@ -99,7 +99,7 @@ void subject_repeated_see(struct subject_search *s, struct subject_site *site, c
         each_text(&c, "", item, take_staying);
     }
     for (size_t i = 0; i < c.repeating.count; i++) {
-        const char *path = dr_set_key(&c.repeating, i, NULL);
+        const char *path = dr_set_key(&c.repeating, i, nullptr);
         ++*dr_set_put(&site->repeating, path, strlen(path));
     }
     dr_set_fini(&c.removed);
@@ -123,10 +123,10 @@ void subject_repeated_report(struct subject_search *s, const struct subject_site
 {
     const struct dr_subject_place *p = site->place;
     const json_t *reasons = json_object_get(s->map->not_personal, p->store);
-    const char *database = site->table != NULL ? site->table->schema : dr_or_empty(p->database);
-    const char *table = site->table != NULL ? site->table->listed_name : p->table;
+    const char *database = site->table != nullptr ? site->table->schema : dr_or_empty(p->database);
+    const char *table = site->table != nullptr ? site->table->listed_name : p->table;
     for (size_t i = 0; i < site->repeating.count; i++) {
-        const char *path = dr_set_key(&site->repeating, i, NULL);
+        const char *path = dr_set_key(&site->repeating, i, nullptr);
         if (subject_is_excused(reasons, database, table, path) ||
             is_masked_elsewhere(s, site, path)) {
             continue;

@@ -29,7 +29,7 @@ static bool means_hex(enum dr_subject_type type, struct dr_str *text)
     if (!subject_type_is_plain(type) || dr_starts_with(dr_str_text(text), "\\x")) {
         return true;
     }
-    if (strchr(dr_str_text(text), '-') == NULL) {
+    if (strchr(dr_str_text(text), '-') == nullptr) {
         return false;
     }
     return subject_convert(DR_SUBJECT_UUID, text);
@@ -39,7 +39,7 @@ static bool means_hex(enum dr_subject_type type, struct dr_str *text)
  * 16 bytes. A text that is not in hex stands for its own. */
 static void fit_bytes(enum dr_subject_type type, struct dr_str *text)
 {
-    DR_AUTO(str) struct dr_str hex = {0};
+    DR_AUTO(str) struct dr_str hex = {};
     dr_str_add(&hex, dr_str_text(text));
     bool is_hex = means_hex(type, &hex);
     if (is_hex) {
@@ -75,19 +75,19 @@ bool subject_rows_fit(const struct dr_sql_table *t, const struct dr_subject_term
         fit_bytes(term->type, text);
         return true;
     }
-    return dr_sql_key_doubt(t, c, dr_str_text(text)) == NULL;
+    return dr_sql_key_doubt(t, c, dr_str_text(text)) == nullptr;
 }
 
 bool subject_rows_are_sifted(const struct subject_site *site, const char *field)
 {
     const struct dr_sql_column *c = dr_sql_table_column(site->table, field);
-    const bool is_path = c == NULL;
+    const bool is_path = c == nullptr;
     if (is_path || dr_is_same_text(field, site->place->elements)) {
         return true;
     }
     /* A list of a source gives each of its entries, so others may share one. */
     const bool may_be_list = c->logical == DR_LOGICAL_JSON || is_array(site->table, c);
-    return site->given != NULL && may_be_list;
+    return site->given != nullptr && may_be_list;
 }
 
 /* Sets q->text as a list of keys takes the value. */
@@ -121,8 +121,8 @@ static json_t *output_json(struct query *q, const struct output *o, const struct
     }
     read_text(q, o->column, v);
     if (o->is_parsed) {
-        json_t *parsed = json_loads(dr_str_text(&q->text), JSON_DECODE_ANY, NULL);
-        if (parsed != NULL) {
+        json_t *parsed = json_loads(dr_str_text(&q->text), JSON_DECODE_ANY, nullptr);
+        if (parsed != nullptr) {
             return parsed;
         }
     }
@@ -162,7 +162,8 @@ static bool is_exact(struct query *q, const json_t *row)
     if (q->lookup == NO_LOOKUP) {
         return true;
     }
-    const bool matches = subject_values_match(q->search, q->site, (uint32_t)q->lookup, row, NULL);
+    const bool matches =
+        subject_values_match(q->search, q->site, (uint32_t)q->lookup, row, nullptr);
     if (matches) {
         return true;
     }
@@ -181,7 +182,7 @@ static void gather(struct subject_search *s, const struct subject_site *site, js
         return;
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
-        if (s->site[i]->gathered != NULL && s->site[i]->table == site->table) {
+        if (s->site[i]->gathered != nullptr && s->site[i]->table == site->table) {
             subject_push(s, s->site[i]->gathered, json_incref(row));
         }
     }
@@ -191,7 +192,7 @@ static void gather(struct subject_search *s, const struct subject_site *site, js
  */
 static bool confirm_candidate(struct query *q, json_t *row)
 {
-    if (q->site->place->elements != NULL) {
+    if (q->site->place->elements != nullptr) {
         const bool has_elements = subject_keep_elements(q->search, q->site, row);
         if (!has_elements) {
             return false;
@@ -220,7 +221,7 @@ static bool is_unlisted_and_kept(const struct subject_site *site)
 static json_t *export_row(const struct query *q, json_t *row, const struct dr_value *value)
 {
     const char *elements = q->site->place->elements;
-    if (elements == NULL) {
+    if (elements == nullptr) {
         const struct dr_archived_row whole = {.table = &q->archived, .value = value};
         return dr_cell_row_json(&whole);
     }
@@ -243,7 +244,7 @@ static void keep_row(struct query *q, json_t *row, const struct dr_value *value)
         }
         return;
     }
-    if (q->spellings != NULL) {
+    if (q->spellings != nullptr) {
         note_spelling(q, row);
     }
     if (is_unlisted_and_kept(site) && subject_is_deleted(s, q->table, q->id.data, q->id.len)) {
@@ -277,7 +278,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     }
     make_id(q, value);
     if (subject_ok(s)) {
-        if (q->site == NULL) {
+        if (q->site == nullptr) {
             q->take(q->take_arg, row, q->id.data, q->id.len);
         } else {
             keep_row(q, row, value);
@@ -300,7 +301,8 @@ static void begin_query(struct query *q, const char *url)
         .shown = t->name,
         .shape = {
             .schema = t->schema, .table = t->name, .column_count = shown, .column = t->column}};
-    const bool is_exported = q->search->wants_items && q->site != NULL && q->site->take == NULL;
+    const bool is_exported =
+        q->search->wants_items && q->site != nullptr && q->site->take == nullptr;
     const bool reads_whole = is_exported || t->key.count == 0;
     q->whole_count = reads_whole ? shown : 0;
     dr_cells_init(&q->cells, &q->archived);
@@ -328,7 +330,7 @@ static void run_query(struct query *q, const json_t *tuples, size_t first)
     struct dr_sqldb *db = s->table[table].db;
     begin_query(q, s->table[table].url);
 
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str sql = {};
     size_t done = first;
     while (subject_ok(s) && done < json_array_size(tuples)) {
         dr_str_clear(&sql);
@@ -340,10 +342,10 @@ static void run_query(struct query *q, const json_t *tuples, size_t first)
         if (!subject_ok(s)) {
             break;
         }
-        struct dr_err err = {0};
-        const enum dr_code rc = dr_sqldb_query(db, sql.data, NULL, 0, take_row, q, &err);
+        struct dr_err err = {};
+        const enum dr_code rc = dr_sqldb_query(db, sql.data, nullptr, 0, take_row, q, &err);
         if (rc != DR_OK) {
-            const struct subject_site *named = q->site != NULL ? q->site : s->site[0];
+            const struct subject_site *named = q->site != nullptr ? q->site : s->site[0];
             subject_fail(s, err.code, "%s: reading %s: %s", named->place->where, q->table->name,
                          err.msg);
             (void)dr_withhold_from(&s->err, &err.withheld, s->rc);
@@ -365,20 +367,20 @@ static bool finds_no_key(struct dr_sqldb *db, const struct dr_sql_table *t, cons
     struct query q = {.table = t, .lookup = NO_LOOKUP};
     DR_JSON_EACH (name, columns) {
         const struct dr_sql_column *c = dr_sql_table_column(t, json_string_value(name));
-        if (c == NULL) {
+        if (c == nullptr) {
             return false;
         }
         q.compared[q.compared_count++] = c;
     }
-    DR_AUTO(str) struct dr_str sql = {0};
-    struct dr_err ignored = {0};
+    DR_AUTO(str) struct dr_str sql = {};
+    struct dr_err ignored = {};
     size_t done = 0;
     while (done < json_array_size(keys)) {
         dr_str_clear(&sql);
         subject_query_add_select(&q, &sql);
         done += subject_query_add_condition(&q, keys, done, &sql);
         dr_str_add(&sql, " LIMIT 1");
-        if (dr_sqldb_query(db, sql.data, NULL, 0, stop_at_row, NULL, &ignored) != DR_OK) {
+        if (dr_sqldb_query(db, sql.data, nullptr, 0, stop_at_row, nullptr, &ignored) != DR_OK) {
             return false;
         }
     }
@@ -389,10 +391,10 @@ bool subject_rows_are_gone(const json_t *job)
 {
     const json_t *columns = json_object_get(job, "keys_columns");
     const json_t *keys = json_object_get(job, "keys");
-    struct dr_sqldb *db = NULL;
-    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
-    struct dr_err ignored = {0};
-    bool is_gone = columns != NULL &&
+    struct dr_sqldb *db = nullptr;
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
+    struct dr_err ignored = {};
+    bool is_gone = columns != nullptr &&
                    dr_sqldb_open_any(dr_json_get_text(job, "store"), &db, &ignored) == DR_OK;
     if (is_gone) {
         (void)dr_sqldb_catalog_begin_recent(db);
@@ -414,8 +416,8 @@ json_t *subject_tuples_of(struct subject_search *s, const json_t *rows, size_t f
                           const char *const *column, uint32_t count)
 {
     json_t *tuples = json_array();
-    DR_AUTO(set) struct dr_set seen = {0};
-    DR_AUTO(str) struct dr_str id = {0};
+    DR_AUTO(set) struct dr_set seen = {};
+    DR_AUTO(str) struct dr_str id = {};
     for (size_t n = first; subject_ok(s) && n < json_array_size(rows); n++) {
         DR_AUTO(json) json_t *tuple = json_array();
         dr_str_clear(&id);
@@ -475,11 +477,11 @@ void subject_each_referrer(struct subject_search *s, const struct subject_link *
 void subject_rows_with(struct subject_search *s, const struct dr_sql_table *t, const char *column,
                        const char *part, subject_take take, void *arg)
 {
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     dr_str_add(&text, part);
     (void)subject_rows_fit(t, &(struct dr_subject_term){.field = column}, &text);
     DR_AUTO(json) json_t *tuples = json_pack("[s]", dr_str_text(&text));
-    if (subject_have(s, tuples != NULL)) {
+    if (subject_have(s, tuples != nullptr)) {
         run_by_columns(
             (struct query){.search = s, .table = t, .take = take, .take_arg = arg, .is_part = true},
             &column, 1, tuples);
@@ -499,7 +501,7 @@ void subject_rows_some(struct subject_search *s, const struct dr_sql_table *t,
 /* Whether the link's child is read, and its parent has rows that were not followed yet. */
 static bool has_rows_to_follow(const struct subject_link *l)
 {
-    if (l->child == NULL || !l->child->is_read || l->is_repeated) {
+    if (l->child == nullptr || !l->child->is_read || l->is_repeated) {
         return false;
     }
     return l->followed < json_array_size(l->parent->rows);
@@ -539,7 +541,7 @@ static bool follow_links(struct subject_search *s, const struct subject_site *ro
  * "PLACE.*" into `known`, and such parents are then read by what their children refer to. */
 static void read_masked_parents(struct subject_search *s, const struct subject_site *root)
 {
-    if (json_object_get(s->known, dr_arena_printf(s->arena, "%s.*", root->name)) == NULL) {
+    if (json_object_get(s->known, dr_arena_printf(s->arena, "%s.*", root->name)) == nullptr) {
         return;
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
@@ -560,7 +562,7 @@ static void read_masked_parents(struct subject_search *s, const struct subject_s
 void subject_rows_follow(struct subject_search *s, const struct subject_site *root)
 {
     read_masked_parents(s, root);
-    if (root->place->elements != NULL) {
+    if (root->place->elements != nullptr) {
         return;
     }
     bool has_moved = true;
@@ -606,7 +608,7 @@ static void compare_term(struct query *q, uint32_t k, const struct dr_subject_te
     }
     const bool has_letters = is_text(q->table, c) || c->logical == DR_LOGICAL_BINARY;
     q->is_lowered[k] = has_letters && !c->ignores_case;
-    if (q->spellings == NULL) {
+    if (q->spellings == nullptr) {
         q->spellings = json_object();
     }
 }

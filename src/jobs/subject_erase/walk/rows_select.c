@@ -24,7 +24,8 @@ static void add_output(struct query *q, const struct dr_sql_column *c, const cha
             return;
         }
     }
-    const bool holds_elements = q->site != NULL && dr_is_same_text(name, q->site->place->elements);
+    const bool holds_elements =
+        q->site != nullptr && dr_is_same_text(name, q->site->place->elements);
     const bool has_parts = c->logical == DR_LOGICAL_JSON || is_array(q->table, c) || holds_elements;
     DR_ARRAY_GROW(q->output, q->output_count, q->output_room);
     q->output[q->output_count++] =
@@ -35,7 +36,7 @@ static void add_output(struct query *q, const struct dr_sql_column *c, const cha
 static void add_path(struct query *q, const char *path, bool wants_parts)
 {
     const struct dr_sql_column *c = subject_column_of(q->table, path);
-    if (c == NULL) {
+    if (c == nullptr) {
         subject_fail(q->search, DR_DENIED,
                      "this login may not see the column %s of %s; grant SELECT", path,
                      q->table->name);
@@ -53,7 +54,7 @@ static void add_path(struct query *q, const char *path, bool wants_parts)
 static void add_paths(struct query *q, const struct dr_set *paths, bool wants_parts)
 {
     for (size_t i = 0; i < paths->count; i++) {
-        add_path(q, dr_set_key(paths, i, NULL), wants_parts);
+        add_path(q, dr_set_key(paths, i, nullptr), wants_parts);
     }
 }
 
@@ -62,18 +63,18 @@ static void add_site_outputs(struct query *q, const struct subject_site *site)
     const struct dr_subject_place *p = site->place;
     for (uint32_t i = 0; site->root == site && i < p->lookup_count; i++) {
         for (uint32_t k = 0; k < p->lookup[i].term_count; k++) {
-            add_path(q, p->lookup[i].term[k].field, p->elements != NULL);
+            add_path(q, p->lookup[i].term[k].field, p->elements != nullptr);
         }
     }
     add_paths(q, &site->wanted, true);
     add_paths(q, &site->traced, false);
     add_paths(q, &site->names, false);
-    if (site->joined != NULL) {
+    if (site->joined != nullptr) {
         add_path(q, site->joined, false);
     }
     for (uint32_t i = 0; i < site->table->unique_count; i++) {
         const char *unique = subject_review_unique_text(q->search, site, i);
-        if (unique != NULL) {
+        if (unique != nullptr) {
             add_path(q, unique, false);
         }
     }
@@ -124,7 +125,7 @@ void subject_query_choose_outputs(struct query *q)
     }
     add_paths(q, &s->table[subject_table_index(s, t)].needed, false);
     q->kept_count = q->output_count;
-    if (q->site != NULL && subject_repeated_is_checked(s, q->site)) {
+    if (q->site != nullptr && subject_repeated_is_checked(s, q->site)) {
         add_all_texts(q);
     }
 }

@@ -32,8 +32,8 @@ static bool has_two_types(const struct subject_site *site)
         const struct dr_subject_lookup *l = &site->place->lookup[i];
         DR_JSON_EACH (tuple, site->values[i].tuples) {
             for (size_t k = 0; k < json_array_size(tuple); k++) {
-                if (l->term[k].field != NULL && l->term[k].type == DR_SUBJECT_ANY &&
-                    dr_parse_i64(json_string_value(json_array_get(tuple, k)), &(int64_t){0})) {
+                if (l->term[k].field != nullptr && l->term[k].type == DR_SUBJECT_ANY &&
+                    dr_parse_i64(json_string_value(json_array_get(tuple, k)), &(int64_t){})) {
                     return true;
                 }
             }
@@ -71,7 +71,7 @@ void subject_put(struct subject_search *s, json_t *object, const char *key, json
 
 json_t *subject_member(json_t *object, const char *key, json_t *(*create)(void))
 {
-    if (json_object_get(object, key) == NULL) {
+    if (json_object_get(object, key) == nullptr) {
         (void)json_object_set_new_nocheck(object, key, create());
     }
     return json_object_get(object, key);
@@ -82,8 +82,8 @@ json_t *subject_member(json_t *object, const char *key, json_t *(*create)(void))
 void subject_rowset_add(void *rowset, json_t *row, const char *id, size_t bytes)
 {
     struct subject_rowset *set = rowset;
-    set->rows = set->rows != NULL ? set->rows : json_array();
-    row = row != NULL ? row : json_null();
+    set->rows = set->rows != nullptr ? set->rows : json_array();
+    row = row != nullptr ? row : json_null();
     (void)(dr_set_add(&set->ids, id, bytes)
                ? json_array_append(set->rows, row)
                : json_array_set(set->rows, dr_set_find(&set->ids, id, bytes), row));
@@ -93,7 +93,7 @@ void subject_rowset_fini(struct subject_rowset *set)
 {
     dr_set_fini(&set->ids);
     json_decref(set->rows);
-    set->rows = NULL;
+    set->rows = nullptr;
 }
 
 void subject_site_want(struct subject_site *site, const char *path, const char *where)
@@ -105,13 +105,13 @@ void subject_site_want(struct subject_site *site, const char *path, const char *
 
 static void init_items(struct subject_site *site)
 {
-    site->seen = (struct subject_rowset){0};
-    site->avoided = site->repeating = (struct dr_set){0};
+    site->seen = (struct subject_rowset){};
+    site->avoided = site->repeating = (struct dr_set){};
     site->rows = json_array();
     site->keys = json_array();
     site->items = json_array();
-    site->gathered = NULL;
-    for (uint32_t i = 0; site->values != NULL && i < site->place->lookup_count; i++) {
+    site->gathered = nullptr;
+    for (uint32_t i = 0; site->values != nullptr && i < site->place->lookup_count; i++) {
         site->values[i] = (struct subject_values){
             .tuples = json_array(), .people = json_object(), .starts = json_object()};
     }
@@ -121,7 +121,7 @@ static void init_items(struct subject_site *site)
 
 static void fini_items(struct subject_site *site)
 {
-    for (uint32_t i = 0; site->values != NULL && i < site->place->lookup_count; i++) {
+    for (uint32_t i = 0; site->values != nullptr && i < site->place->lookup_count; i++) {
         json_decref(site->values[i].tuples);
         json_decref(site->values[i].people);
         json_decref(site->values[i].starts);
@@ -143,12 +143,12 @@ void subject_site_clear(struct subject_site *site)
 
 json_t *subject_source_items(const struct subject_site *site)
 {
-    return site->gathered != NULL ? site->gathered : site->rows;
+    return site->gathered != nullptr ? site->gathered : site->rows;
 }
 
 static struct dr_set *create_set(struct subject_search *s)
 {
-    return dr_arena_memdup(s->arena, &(struct dr_set){0}, sizeof(struct dr_set));
+    return dr_arena_memdup(s->arena, &(struct dr_set){}, sizeof(struct dr_set));
 }
 
 struct subject_site *subject_site_add(struct subject_search *s, const struct dr_subject_place *p)
@@ -160,7 +160,7 @@ struct subject_site *subject_site_add(struct subject_search *s, const struct dr_
     struct subject_site *site = dr_arena_alloc(s->arena, sizeof *site);
     DR_ARRAY_GROW_IN(s->arena, s->site, s->site_count, s->site_room);
     if (!subject_ok(s)) {
-        return NULL;
+        return nullptr;
     }
     *site = (struct subject_site){.place = p,
                                   .root = site,
@@ -193,7 +193,7 @@ bool subject_site_see(struct subject_search *s, struct subject_site *site, const
                       size_t bytes, json_t *row)
 {
     const bool is_withheld = dr_set_has(site->withheld, id, bytes);
-    if (site->take != NULL) {
+    if (site->take != nullptr) {
         site->take(site->take_arg, row, id, bytes);
         return false;
     }
@@ -233,7 +233,7 @@ void subject_site_stand_in(struct subject_search *s, const struct subject_site *
     init_items(&copy);
     if (subject_ok(s)) {
         (void)subject_values_make(s, &copy);
-        (copy.table != NULL ? subject_rows_read : subject_items_read)(s, &copy);
+        (copy.table != nullptr ? subject_rows_read : subject_items_read)(s, &copy);
     }
     fini_items(&copy);
     dr_free(copy.values);
@@ -247,17 +247,17 @@ void subject_note_id(void *set, json_t *row, const char *id, size_t bytes)
 void subject_site_read(struct subject_search *s, struct subject_site *site)
 {
     if (subject_values_make(s, site)) {
-        subject_site_stand_in(s, site, site->place, NULL, subject_note_id, &site->avoided);
+        subject_site_stand_in(s, site, site->place, nullptr, subject_note_id, &site->avoided);
     }
     site->is_looking_up = true;
-    (site->table != NULL ? subject_rows_read : subject_items_read)(s, site);
+    (site->table != nullptr ? subject_rows_read : subject_items_read)(s, site);
     site->is_looking_up = false;
 }
 
 bool subject_site_starts_at_identity(const struct subject_site *site)
 {
     for (uint32_t i = 0; site->root == site && i < site->place->lookup_count; i++) {
-        if (site->place->lookup[i].source == NULL) {
+        if (site->place->lookup[i].source == nullptr) {
             return true;
         }
     }
@@ -278,7 +278,7 @@ bool subject_is_lead(const struct subject_search *s, const struct subject_site *
 
 static void want_values(struct subject_search *s, const struct dr_subject_lookup *l)
 {
-    for (uint32_t t = 0; l->source != NULL && !l->source->is_pending && t < l->term_count; t++) {
+    for (uint32_t t = 0; l->source != nullptr && !l->source->is_pending && t < l->term_count; t++) {
         for (uint32_t i = 0; i < l->term[t].piece_count; i++) {
             if (l->term[t].piece[i].is_reference) {
                 subject_site_want(s->site[l->source->index], l->term[t].piece[i].text,
@@ -293,13 +293,13 @@ static void add_place(struct subject_search *s, const struct dr_subject_place *p
     struct subject_site *site = subject_site_add(s, p);
     const size_t bytes = (p->lookup_count + 1) * sizeof *site->values;
     struct subject_values *values = dr_arena_alloc(s->arena, bytes);
-    if (site == NULL || !subject_ok(s)) {
+    if (site == nullptr || !subject_ok(s)) {
         return;
     }
     site->is_listed = true;
-    site->root = p->root != NULL ? s->site[p->root->index] : site;
+    site->root = p->root != nullptr ? s->site[p->root->index] : site;
     site->has_own_job =
-        p->action == DR_SUBJECT_MASK || (p->root == NULL && p->action == DR_SUBJECT_DELETE);
+        p->action == DR_SUBJECT_MASK || (p->root == nullptr && p->action == DR_SUBJECT_DELETE);
     site->sharing = p->action == DR_SUBJECT_KEEP && p->sharing == DR_SUBJECT_UNDECIDED
                         ? DR_SUBJECT_SHARED_KEEP
                         : p->sharing;
@@ -315,7 +315,7 @@ static void add_place(struct subject_search *s, const struct dr_subject_place *p
 
 static const char *advise_on_shared(const struct subject_search *s, const struct subject_site *site)
 {
-    if (site->table == NULL) {
+    if (site->table == nullptr) {
         return site->action == DR_SUBJECT_MASK ? ", or \"elements\" to mask a part of an array"
                                                : "";
     }
@@ -333,7 +333,7 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
                                                   "%s may have values at %s, which could not be "
                                                   "searched; create a payload index on that path",
                                                   dr_nouns_of(site->place->url)->items,
-                                                  dr_set_key(site->blind_paths, i, NULL)));
+                                                  dr_set_key(site->blind_paths, i, nullptr)));
     }
     if (site->may_keep_own) {
         subject_record_unsearched(s, site, subject_record_table(s, site),
@@ -361,10 +361,10 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
     /* With "links", decisions.c names the link that leads to a child's shared rows. */
     const struct dr_subject_link *link = site->place->link;
     const bool is_named_by_link = (dr_subject_map_has_links(s->map) && site->root != site) ||
-                                  (link != NULL && link->meaning == DR_SUBJECT_OWNER);
+                                  (link != nullptr && link->meaning == DR_SUBJECT_OWNER);
     const bool is_undecided =
         site->shared > 0 && site->sharing == DR_SUBJECT_UNDECIDED && !is_named_by_link;
-    if (is_undecided && link != NULL) {
+    if (is_undecided && link != nullptr) {
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
                 "%s: rows that are left out, because they also belong to somebody else: %" PRIu64
                 "; give the link %s \"shared: keep\" or \"shared: erase\"",
@@ -377,7 +377,7 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
                 site->name, site->shared, site->is_listed ? site->place->name : site->name,
                 site->is_listed ? "" : " under \"children\"", advise_on_shared(s, site));
     }
-    if (site->is_listed && site->place->review != NULL) {
+    if (site->is_listed && site->place->review != nullptr) {
         dr_warn(s->warnings, DR_WARN_AMBIGUOUS_INPUT, "%s needs a review: %s", site->name,
                 site->place->review);
     }
@@ -399,7 +399,7 @@ static void begin_gathering(struct subject_search *s)
 {
     for (size_t i = 0; dr_subject_map_has_links(s->map) && i < s->map->place_count; i++) {
         struct subject_site *site = s->site[i];
-        if (site->root != site && site->wanted.count > 0 && site->gathered == NULL) {
+        if (site->root != site && site->wanted.count > 0 && site->gathered == nullptr) {
             site->gathered = json_array();
         }
     }
@@ -410,7 +410,7 @@ static size_t count_gathered(const struct subject_search *s, const struct subjec
     size_t count = 0;
     for (uint32_t i = 0; i < root->place->lookup_count; i++) {
         const struct dr_subject_place *source = root->place->lookup[i].source;
-        count += source != NULL ? json_array_size(s->site[source->index]->gathered) : 0;
+        count += source != nullptr ? json_array_size(s->site[source->index]->gathered) : 0;
     }
     return count;
 }
@@ -434,7 +434,7 @@ static struct subject_site *find_outdated(const struct subject_search *s)
             return site;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Those of a site that gathers rows may be outdated within a pass. */
@@ -445,10 +445,10 @@ static void forget_shared_values(struct subject_search *s, bool is_new_pass)
     void *next;
     json_object_foreach_safe(s->shared_values, next, name, ignored)
     {
-        const struct dr_subject_place *source = NULL;
-        const char *path = NULL;
+        const struct dr_subject_place *source = nullptr;
+        const char *path = nullptr;
         (void)dr_subject_map_resolve(s->map, name, &source, &path);
-        if (is_new_pass || (source != NULL && s->site[source->index]->gathered != NULL)) {
+        if (is_new_pass || (source != nullptr && s->site[source->index]->gathered != nullptr)) {
             (void)json_object_del(s->shared_values, name);
         }
     }
@@ -459,7 +459,7 @@ static void read_places(struct subject_search *s)
     enable_remainders(s, false);
     begin_gathering(s);
     (void)json_object_clear(s->usable);
-    for (const struct subject_site *first = s->site[0]; subject_ok(s) && first != NULL;
+    for (const struct subject_site *first = s->site[0]; subject_ok(s) && first != nullptr;
          first = find_outdated(s)) {
         forget_shared_values(s, first == s->site[0]);
         for (size_t i = first->index; subject_ok(s) && i < s->map->place_count; i++) {
@@ -499,7 +499,7 @@ static void forget_pass(struct subject_search *s)
 bool subject_is_deleted(const struct subject_search *s, const struct dr_sql_table *t,
                         const char *id, size_t bytes)
 {
-    for (size_t i = 0; t != NULL && i < s->site_count; i++) {
+    for (size_t i = 0; t != nullptr && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
         if (site->table == t && site->action == DR_SUBJECT_DELETE &&
             dr_set_has(&site->seen.ids, id, bytes)) {
@@ -659,7 +659,7 @@ void subject_search_fini(struct subject_search *s)
     dr_str_fini(&s->joined);
     dr_free(s->is_found);
     dr_arena_destroy(s->arena);
-    *s = (struct subject_search){0};
+    *s = (struct subject_search){};
 }
 
 /* ---- the result ---- */
@@ -670,9 +670,9 @@ static json_t *site_json(const struct subject_search *s, const struct subject_si
     const struct dr_sql_table *t = site->table;
     json_t *j = json_pack(
         "{s:s, s:s?, s:s, s:s, s:s?, s:s?, s:s, s:s?, s:b, s:I}", "place", site->name, "child_of",
-        site->root != site ? site->root->name : NULL, "store", p->store, "engine",
-        dr_url_engine(p->url), "database", t != NULL ? t->schema : p->database, "table",
-        t != NULL ? t->listed_name : p->table, "action", dr_subject_action_name(site->action),
+        site->root != site ? site->root->name : nullptr, "store", p->store, "engine",
+        dr_url_engine(p->url), "database", t != nullptr ? t->schema : p->database, "table",
+        t != nullptr ? t->listed_name : p->table, "action", dr_subject_action_name(site->action),
         "reason", site->reason, "searched", site->is_searched, "count", (json_int_t)site->count);
     dr_json_put(&j, "shared", json_integer((json_int_t)site->shared));
     if (s->is_erasing) {
@@ -686,7 +686,7 @@ static json_t *site_json(const struct subject_search *s, const struct subject_si
     }
     for (size_t i = 0; s->wants_items && i < site->not_exported.count; i++) {
         (void)json_array_append_new(subject_member(j, "not_exported", json_array),
-                                    json_string(dr_set_key(&site->not_exported, i, NULL)));
+                                    json_string(dr_set_key(&site->not_exported, i, nullptr)));
     }
     return j;
 }
@@ -709,7 +709,7 @@ json_t *subject_search_json(const struct subject_search *s)
         DR_AUTO(json) json_t *none = json_array();
         struct subject_site site = {
             .place = p, .root = &site, .name = p->name, .action = p->action, .items = none};
-        json_t *row = p->is_pending ? site_json(s, &site) : NULL;
+        json_t *row = p->is_pending ? site_json(s, &site) : nullptr;
         dr_json_put(&row, "pending", json_true());
         (void)json_array_append_new(places, row);
     }

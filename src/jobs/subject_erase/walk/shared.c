@@ -17,7 +17,7 @@ bool subject_is_placeholder(const char *text)
 
 static bool has_item(const struct subject_site *site, const char *id, size_t bytes)
 {
-    return !site->is_mention && site->place->elements == NULL &&
+    return !site->is_mention && site->place->elements == nullptr &&
            !dr_set_has(site->withheld, id, bytes) &&
            (dr_set_has(&site->seen.ids, id, bytes) || dr_set_has(&site->claimed, id, bytes));
 }
@@ -26,9 +26,10 @@ bool subject_share_items(const struct subject_site *a, const struct subject_site
 {
     const struct dr_subject_place *p = a->place, *q = b->place;
     return a->table == b->table &&
-           (a->table != NULL || (strcmp(p->url, q->url) == 0 &&
-                                 strcmp(dr_or_empty(p->database), dr_or_empty(q->database)) == 0 &&
-                                 strcmp(dr_or_empty(p->table), dr_or_empty(q->table)) == 0));
+           (a->table != nullptr ||
+            (strcmp(p->url, q->url) == 0 &&
+             strcmp(dr_or_empty(p->database), dr_or_empty(q->database)) == 0 &&
+             strcmp(dr_or_empty(p->table), dr_or_empty(q->table)) == 0));
 }
 
 bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t, const char *id,
@@ -57,10 +58,10 @@ bool subject_claim_third_parties(struct subject_search *s)
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
         const struct dr_set *ids =
-            site->table != NULL && !site->is_mention
+            site->table != nullptr && !site->is_mention
                 ? &s->table[subject_table_index(s, site->table)].third_parties.ids
-                : NULL;
-        for (size_t n = 0, bytes = 0; ids != NULL && n < ids->count; n++) {
+                : nullptr;
+        for (size_t n = 0, bytes = 0; ids != nullptr && n < ids->count; n++) {
             const char *id = dr_set_key(ids, n, &bytes);
             is_any |=
                 dr_set_has(&site->seen.ids, id, bytes) && dr_set_add(&site->claimed, id, bytes);
@@ -101,15 +102,15 @@ static void take_item(void *arg, json_t *row, const char *id, size_t bytes)
     const struct dr_sql_table *t = p->source->table;
     const char *elements = p->source->place->elements;
     bool is_own =
-        t != NULL ? subject_is_own(p->search, t, id, bytes) : has_item(p->source, id, bytes);
-    if (elements != NULL && !subject_is_within(p->path[0], elements)) {
+        t != nullptr ? subject_is_own(p->search, t, id, bytes) : has_item(p->source, id, bytes);
+    if (elements != nullptr && !subject_is_within(p->path[0], elements)) {
         is_own = dr_set_has(&p->source->seen.ids, id, bytes);
     }
     if (is_own || is_unconfirmed(p, row)) {
         return;
     }
     subject_combine(p->search, row, p->path, p->count, p->taken);
-    if (t != NULL && elements == NULL) {
+    if (t != nullptr && elements == nullptr) {
         subject_note_third_party(p->search, t, row, id, bytes);
     }
 }
@@ -141,7 +142,7 @@ static void probe(struct probe p, const json_t *items)
     }
     json_object_foreach_safe(p.taken, next, id, tuple)
     {
-        if (json_object_get(asked, id) == NULL) { /* another entry of a stranger's list */
+        if (json_object_get(asked, id) == nullptr) { /* another entry of a stranger's list */
             (void)json_object_del(p.taken, id);
         }
     }
@@ -156,38 +157,38 @@ static void probe(struct probe p, const json_t *items)
 
 static bool is_unique(const struct subject_site *source, const char *const *path, uint32_t count)
 {
-    const char *key = subject_key_of(source) != NULL ? subject_key_of(source) : "id";
-    for (uint32_t i = 0; source->table == NULL && i < count; i++) {
+    const char *key = subject_key_of(source) != nullptr ? subject_key_of(source) : "id";
+    for (uint32_t i = 0; source->table == nullptr && i < count; i++) {
         if (strcmp(path[i], key) == 0) {
             return true;
         }
     }
-    return source->table != NULL && subject_is_unique(source->table, path, count);
+    return source->table != nullptr && subject_is_unique(source->table, path, count);
 }
 
 /* As record.c names identifiers. */
 static void add_name(const struct subject_site *source, const char *path, struct dr_str *name)
 {
-    dr_str_addf(name, "%s%s%s%s", name->len > 0 ? "\n" : "", source != NULL ? source->name : "",
-                source != NULL ? "." : "", path);
+    dr_str_addf(name, "%s%s%s%s", name->len > 0 ? "\n" : "", source != nullptr ? source->name : "",
+                source != nullptr ? "." : "", path);
 }
 
 const json_t *subject_shared_values(struct subject_search *s, struct subject_site *source,
                                     const char *const *path, uint32_t count)
 {
-    DR_AUTO(str) struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {};
     for (uint32_t i = 0; i < count; i++) {
         add_name(source, path[i], &name);
     }
-    if (subject_ok(s) && json_object_get(s->shared_values, name.data) == NULL &&
+    if (subject_ok(s) && json_object_get(s->shared_values, name.data) == nullptr &&
         !is_unique(source, path, count)) {
         json_t *known = json_object_get(s->known, name.data);
         DR_AUTO(json) json_t *items = json_copy(subject_source_items(source));
         json_t *taken = json_object();
-        if (known != NULL) {
+        if (known != nullptr) {
             subject_push(s, items, json_pack("{s:O}", path[0], known));
         }
-        if (subject_have(s, items != NULL)) {
+        if (subject_have(s, items != nullptr)) {
             probe((struct probe){s, source, path, count, taken}, items);
         }
         (void)json_object_update(taken, json_object_get(s->archived_shared, name.data));
@@ -202,11 +203,11 @@ const char *subject_identity_field(const struct subject_site *site, const char *
 {
     for (uint32_t k = 0; site->root == site && k < site->place->lookup_count; k++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[k]);
-        if (t != NULL && strcmp(t->piece[0].text, identity) == 0) {
+        if (t != nullptr && strcmp(t->piece[0].text, identity) == 0) {
             return t->field;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 struct inversion {
@@ -226,7 +227,7 @@ static void invert(struct inversion *v, uint32_t term, uint32_t piece, uint32_t 
     const struct dr_subject_term *t = &l->term[term];
     if (term == l->term_count) {
         subject_push(v->search, v->sources, json_copy(v->values));
-    } else if (text == NULL) {
+    } else if (text == nullptr) {
         DR_AUTO(json) json_t *texts = json_array();
         subject_extract(v->search, v->item, dr_or_empty(t->field), texts);
         for (size_t i = 0; i < json_array_size(texts); i++) {
@@ -250,7 +251,7 @@ static void invert(struct inversion *v, uint32_t term, uint32_t piece, uint32_t 
             }
         }
     } else {
-        invert(v, term + 1, 0, path, NULL);
+        invert(v, term + 1, 0, path, nullptr);
     }
 }
 
@@ -262,7 +263,7 @@ static void ask_source(struct inversion *v, struct subject_site *source, uint32_
     DR_AUTO(json) json_t *own = json_object(), *taken = json_object(), *values = json_object();
     DR_AUTO(json) json_t *sources = json_array(), *unknown = json_array(), *wanted = json_object();
     const json_t *shared =
-        v->lookup->source != NULL ? subject_shared_values(s, source, v->path, count) : NULL;
+        v->lookup->source != nullptr ? subject_shared_values(s, source, v->path, count) : nullptr;
     const char *id;
     json_t *item;
     DR_JSON_EACH (row, subject_source_items(source)) {
@@ -273,15 +274,15 @@ static void ask_source(struct inversion *v, struct subject_site *source, uint32_
     json_object_foreach(items, id, v->item)
     {
         (void)json_array_clear(sources);
-        invert(v, 0, 0, 0, NULL);
+        invert(v, 0, 0, 0, nullptr);
         DR_JSON_EACH (candidate, sources) {
             DR_AUTO(json) json_t *one = json_object();
             subject_combine(s, candidate, v->path, count, one);
             const char *value = dr_or_empty(json_object_iter_key(json_object_iter(one)));
-            if (json_object_get(own, value) == NULL) {
+            if (json_object_get(own, value) == nullptr) {
                 subject_push(s, unknown, json_incref(candidate));
                 subject_put(s, subject_member(wanted, value, json_object), id, json_true());
-            } else if (json_object_get(shared, value) != NULL) {
+            } else if (json_object_get(shared, value) != nullptr) {
                 subject_put(s, found, id, json_false());
             }
         }
@@ -300,13 +301,14 @@ void subject_find_for_others(struct subject_search *s, const struct dr_subject_l
         struct subject_site *site = s->site[i];
         struct inversion v = {.search = s, .lookup = l};
         uint32_t count = 0;
-        bool gives = l->source != NULL ? l->source == site->place
-                                       : site->is_person || subject_is_lead(s, site);
+        bool gives = l->source != nullptr ? l->source == site->place
+                                          : site->is_person || subject_is_lead(s, site);
         for (const struct dr_subject_term *t = l->term; t < l->term + l->term_count; t++) {
             for (uint32_t k = 0; gives && k < t->piece_count; k++) {
-                v.path[count] = l->source != NULL ? t->piece[k].text
-                                                  : subject_identity_field(site, t->piece[k].text);
-                gives = !t->piece[k].is_reference || v.path[count++] != NULL;
+                v.path[count] = l->source != nullptr
+                                    ? t->piece[k].text
+                                    : subject_identity_field(site, t->piece[k].text);
+                gives = !t->piece[k].is_reference || v.path[count++] != nullptr;
             }
         }
         if (gives && count <= DR_SUBJECT_TERMS_MAX) {
@@ -327,12 +329,12 @@ struct stems {
 static void check_stem(void *arg, json_t *row, const char *id, size_t bytes)
 {
     const struct stems *c = arg;
-    DR_AUTO(str) struct dr_str value = {0};
+    DR_AUTO(str) struct dr_str value = {};
     const char *text = dr_json_get_text(row, c->column);
-    dr_str_add(&value, text != NULL ? text : "");
+    dr_str_add(&value, text != nullptr ? text : "");
     (void)subject_decode_bytes(c->site, c->column, &value);
     for (size_t n = 1; n <= value.len; n++) {
-        if (json_object_getn(c->stems, value.data, n) != NULL &&
+        if (json_object_getn(c->stems, value.data, n) != nullptr &&
             !subject_is_own(c->search, c->site->table, id, bytes)) {
             subject_fail(
                 c->search, DR_REFUSED,
@@ -346,9 +348,9 @@ static void check_stem(void *arg, json_t *row, const char *id, size_t bytes)
 static void check_column(struct stems c)
 {
     const struct dr_sql_table *t = c.site->table;
-    const struct dr_sql_column *column = t != NULL ? dr_sql_table_column(t, c.column) : NULL;
+    const struct dr_sql_column *column = t != nullptr ? dr_sql_table_column(t, c.column) : nullptr;
     const char *separator = json_string_value(json_object_iter_value(json_object_iter(c.stems)));
-    if (column != NULL && separator != NULL &&
+    if (column != nullptr && separator != nullptr &&
         (column->logical == DR_LOGICAL_TEXT || column->logical == DR_LOGICAL_BINARY)) {
         subject_rows_with(c.search, t, c.column, separator, check_stem, &c);
     }
@@ -357,14 +359,14 @@ static void check_column(struct stems c)
 void subject_check_stems(struct subject_search *s, const struct dr_subject_lookup *l,
                          const char *path, json_t *stems)
 {
-    if (l->source != NULL) {
+    if (l->source != nullptr) {
         check_column((struct stems){s, s->site[l->source->index], path, l->term[0].where, stems});
     }
-    for (size_t i = 0; l->source == NULL && i < s->map->place_count; i++) {
-        for (uint32_t k = 0; s->site[i]->table != NULL && k < s->site[i]->place->lookup_count;
+    for (size_t i = 0; l->source == nullptr && i < s->map->place_count; i++) {
+        for (uint32_t k = 0; s->site[i]->table != nullptr && k < s->site[i]->place->lookup_count;
              k++) {
             const struct dr_subject_term *t = subject_identity_term(&s->site[i]->place->lookup[k]);
-            if (t != NULL && strcmp(t->piece[0].text, path) == 0) {
+            if (t != nullptr && strcmp(t->piece[0].text, path) == 0) {
                 check_column((struct stems){s, s->site[i], t->field, l->term[0].where, stems});
             }
         }
@@ -379,11 +381,11 @@ void subject_drop_taken(struct subject_search *s, const struct subject_site *sou
     DR_AUTO(json) json_t *items = json_pack("[{s:O}]", field, values);
     DR_AUTO(json) json_t *taken = json_object();
     DR_AUTO(json) json_t *rest = json_array();
-    if (subject_have(s, items != NULL)) {
+    if (subject_have(s, items != nullptr)) {
         probe((struct probe){s, source, &field, 1, taken}, items);
     }
     for (size_t i = 0; i < json_array_size(values); i++) {
-        if (json_object_get(taken, json_string_value(json_array_get(values, i))) == NULL) {
+        if (json_object_get(taken, json_string_value(json_array_get(values, i))) == nullptr) {
             subject_push(s, rest, json_incref(json_array_get(values, i)));
         }
     }
@@ -398,7 +400,7 @@ static void drop_taken_identity(struct subject_search *s, const char *identity, 
         const bool names_people = site->is_person || subject_is_lead(s, site);
         for (uint32_t k = 0; names_people && k < site->place->lookup_count; k++) {
             const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[k]);
-            if (t != NULL && strcmp(t->piece[0].text, identity) == 0) {
+            if (t != nullptr && strcmp(t->piece[0].text, identity) == 0) {
                 subject_drop_taken(s, site, t->field, values);
             }
         }
@@ -408,12 +410,12 @@ static void drop_taken_identity(struct subject_search *s, const char *identity, 
 const json_t *subject_recalled_values(struct subject_search *s, struct subject_site *source,
                                       const char *path)
 {
-    DR_AUTO(str) struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {};
     add_name(source, path, &name);
     json_t *recalled = json_object_get(s->recalled, dr_str_text(&name));
-    if (subject_ok(s) && recalled != NULL && json_object_get(s->usable, name.data) == NULL) {
+    if (subject_ok(s) && recalled != nullptr && json_object_get(s->usable, name.data) == nullptr) {
         json_t *values = json_copy(recalled);
-        if (source != NULL) {
+        if (source != nullptr) {
             subject_drop_taken(s, source, path, values);
         } else {
             drop_taken_identity(s, path, values);

@@ -18,7 +18,7 @@ static bool remember(struct subject_search *s, struct subject_table entry)
     DR_ARRAY_GROW_IN(s->arena, s->table, s->table_count, s->table_room);
     if (!subject_ok(s)) {
         dr_sql_table_destroy(entry.table);
-        dr_sqldb_close(entry.table == NULL ? entry.db : NULL);
+        dr_sqldb_close(entry.table == nullptr ? entry.db : nullptr);
         return false;
     }
     s->table[s->table_count++] = entry;
@@ -28,7 +28,7 @@ static bool remember(struct subject_search *s, struct subject_table entry)
 static struct dr_sqldb *connect_to(struct subject_search *s, const struct subject_site *site)
 {
     const char *url = site->place->url;
-    struct dr_sqldb *db = NULL;
+    struct dr_sqldb *db = nullptr;
     for (size_t i = 0; i < s->table_count; i++) {
         if (strcmp(s->table[i].url, url) == 0) {
             return s->table[i].db;
@@ -37,14 +37,14 @@ static struct dr_sqldb *connect_to(struct subject_search *s, const struct subjec
     const enum dr_code rc = dr_sqldb_open_any(url, &db, &s->err);
     return subject_check(s, site, rc) && remember(s, (struct subject_table){.url = url, .db = db})
                ? db
-               : NULL;
+               : nullptr;
 }
 
 void subject_tables_close(struct subject_search *s)
 {
     for (size_t i = 0; i < s->table_count; i++) {
-        dr_sqldb_close(s->table[i].table == NULL ? s->table[i].db : NULL);
-        s->table[i].db = NULL;
+        dr_sqldb_close(s->table[i].table == nullptr ? s->table[i].db : nullptr);
+        s->table[i].db = nullptr;
     }
 }
 
@@ -54,12 +54,12 @@ static const struct dr_sql_table *find_known(const struct subject_search *s,
 {
     for (size_t i = 0; i < s->table_count; i++) {
         const struct dr_sql_table *t = s->table[i].table;
-        if (t != NULL && s->table[i].db == db && strcmp(t->schema, schema) == 0 &&
+        if (t != nullptr && s->table[i].db == db && strcmp(t->schema, schema) == 0 &&
             (t->dialect == DR_SQL_SQLITE ? strcasecmp : strcmp)(t->listed_name, name) == 0) {
             return t;
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Each table is described once, so equal tables have equal pointers. Adds a new one to s->table. A
@@ -67,12 +67,12 @@ static const struct dr_sql_table *find_known(const struct subject_search *s,
 static enum dr_code describe(struct subject_search *s, const struct subject_site *site,
                              const char *schema, const char *name, const struct dr_sql_table **out)
 {
-    struct dr_sql_table *t = NULL;
+    struct dr_sql_table *t = nullptr;
     *out = find_known(s, site->db, schema, name);
     const enum dr_code rc =
-        *out != NULL ? DR_OK
-                     : dr_sql_table_read(site->db, schema, name, DR_SQL_CHILDREN, &t, &s->err);
-    if (t != NULL &&
+        *out != nullptr ? DR_OK
+                        : dr_sql_table_read(site->db, schema, name, DR_SQL_CHILDREN, &t, &s->err);
+    if (t != nullptr &&
         remember(s, (struct subject_table){.url = site->place->url, .db = site->db, .table = t})) {
         *out = find_known(s, site->db, schema, t->listed_name);
     }
@@ -93,7 +93,7 @@ const struct dr_sql_column *subject_column_of(const struct dr_sql_table *t, cons
     char name[NAME_BYTES];
     dr_copy_text(name, sizeof name, path);
     const struct dr_sql_column *c = dr_sql_table_column(t, name);
-    for (char *dot; c == NULL && (dot = strrchr(name, '.')) != NULL;) {
+    for (char *dot; c == nullptr && (dot = strrchr(name, '.')) != nullptr;) {
         *dot = '\0';
         c = dr_sql_table_column(t, name);
     }
@@ -120,23 +120,25 @@ static void check_columns(struct subject_search *s, const struct subject_site *s
         for (uint32_t k = 0; k < p->lookup[i].term_count; k++) {
             const struct dr_subject_term *t = &p->lookup[i].term[k];
             need_column(s, site->table, t->where, t->field,
-                        subject_column_of(site->table, t->field) != NULL);
+                        subject_column_of(site->table, t->field) != nullptr);
         }
     }
     for (size_t i = 0; i < site->wanted.count; i++) {
-        name = dr_set_key(&site->wanted, i, NULL);
+        name = dr_set_key(&site->wanted, i, nullptr);
         need_column(s, site->table, site->wanted_by[i], name,
-                    subject_column_of(site->table, name) != NULL);
+                    subject_column_of(site->table, name) != nullptr);
     }
     json_object_foreach((json_t *)p->mask, name, value)
     {
-        need_column(s, site->table, p->where, name, subject_column_of(site->table, name) != NULL);
+        need_column(s, site->table, p->where, name,
+                    subject_column_of(site->table, name) != nullptr);
     }
     for (size_t i = 0; i < json_array_size(p->owners) + json_array_size(p->mentions); i++) {
         const size_t owners = json_array_size(p->owners);
         name = json_string_value(i < owners ? json_array_get(p->owners, i)
                                             : json_array_get(p->mentions, i - owners));
-        need_column(s, site->table, p->where, name, dr_sql_table_column(site->table, name) != NULL);
+        need_column(s, site->table, p->where, name,
+                    dr_sql_table_column(site->table, name) != nullptr);
     }
 }
 
@@ -146,11 +148,11 @@ static bool describe_named(struct subject_search *s, const struct subject_site *
 {
     const char *dot = strchr(name, '.');
     enum dr_code rc = describe(s, site, schema, name, out);
-    if ((rc == DR_NOT_FOUND || rc == DR_DENIED) && dot != NULL) {
+    if ((rc == DR_NOT_FOUND || rc == DR_DENIED) && dot != nullptr) {
         schema = dr_arena_printf(s->arena, "%.*s", (int)(dot - name), name);
         rc = describe(s, site, schema, dot + 1, out);
     }
-    return subject_check(s, site, rc) && *out != NULL;
+    return subject_check(s, site, rc) && *out != nullptr;
 }
 
 /* The places that name their tables as `site` does. */
@@ -160,7 +162,7 @@ static void expect_places(const struct subject_search *s, const struct subject_s
     for (size_t i = site->index; site->root == site && i < s->map->place_count; i++) {
         const struct dr_subject_place *p = s->site[i]->place;
         if (strcmp(p->url, site->place->url) == 0 &&
-            (p->database == NULL || strcmp(p->database, schema) == 0)) {
+            (p->database == nullptr || strcmp(p->database, schema) == 0)) {
             dr_sqldb_catalog_expect(site->db, schema, p->table);
         }
     }
@@ -170,16 +172,16 @@ static void describe_place(struct subject_search *s, struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
     site->db = connect_to(s, site);
-    if (site->db == NULL) {
+    if (site->db == nullptr) {
         return;
     }
     const char *schema = dr_sqldb_info(site->db)->schema;
-    if (p->database != NULL) {
+    if (p->database != nullptr) {
         schema = p->database;
     } else if (site->root != site && !p->is_table_rule) {
         schema = site->root->table->schema;
     }
-    if (schema == NULL || schema[0] == '\0') {
+    if (schema == nullptr || schema[0] == '\0') {
         subject_fail(s, DR_INPUT, "%s: name its \"database\"", p->where);
         return;
     }
@@ -227,7 +229,7 @@ static const struct dr_subject_link *find_entry(const struct subject_search *s,
                                                 const struct dr_sql_table *t,
                                                 const struct dr_sql_foreign_key *k)
 {
-    DR_AUTO(str) struct dr_str columns = {0};
+    DR_AUTO(str) struct dr_str columns = {};
     add_key_columns(k, &columns);
     return dr_subject_find_link(s->map, s->table[subject_table_index(s, t)].url, t->schema,
                                 t->listed_name, dr_str_text(&columns));
@@ -238,14 +240,14 @@ const struct dr_subject_link *subject_find_decision(const struct subject_search 
                                                     const struct dr_sql_foreign_key *k)
 {
     const struct dr_subject_link *link = find_entry(s, t, k);
-    const bool is_conditional = link != NULL && link->when != NULL;
-    return is_conditional ? NULL : link;
+    const bool is_conditional = link != nullptr && link->when != nullptr;
+    return is_conditional ? nullptr : link;
 }
 
 const char *subject_link_name(struct subject_search *s, const struct dr_sql_table *t,
                               const struct dr_sql_foreign_key *k)
 {
-    DR_AUTO(str) struct dr_str name = {0};
+    DR_AUTO(str) struct dr_str name = {};
     const struct subject_table *entry = &s->table[subject_table_index(s, t)];
     if (!dr_is_same_text(t->schema, dr_sqldb_info(entry->db)->schema)) {
         dr_str_addf(&name, "%s.", t->schema);
@@ -267,14 +269,14 @@ static void add_reference(struct subject_search *s, struct subject_reference r)
 static uint32_t read_columns(struct subject_search *s, const struct subject_site *site,
                              const struct dr_sql_table *t, const json_t *names, const char ***out)
 {
-    const uint32_t count = names != NULL ? (uint32_t)json_array_size(names) : t->key.count;
+    const uint32_t count = names != nullptr ? (uint32_t)json_array_size(names) : t->key.count;
     *out = dr_arena_alloc(s->arena, (count + 1) * sizeof **out);
     for (uint32_t i = 0; subject_ok(s) && i < count; i++) {
-        const char *name = names != NULL ? json_string_value(json_array_get(names, i))
-                                         : t->column[t->key.at[i]].name;
+        const char *name = names != nullptr ? json_string_value(json_array_get(names, i))
+                                            : t->column[t->key.at[i]].name;
         const struct dr_sql_column *c = dr_sql_table_column(t, name);
-        need_column(s, t, site->place->where, name, c != NULL);
-        (*out)[i] = c != NULL ? c->name : name;
+        need_column(s, t, site->place->where, name, c != nullptr);
+        (*out)[i] = c != nullptr ? c->name : name;
     }
     return count;
 }
@@ -283,8 +285,8 @@ static bool has_foreign_key(const struct subject_search *s, const struct subject
 {
     for (uint32_t i = 0; i < r->parent->child_count; i++) {
         const struct dr_sql_foreign_key *k = &r->parent->child[i];
-        const char *table = k->root_table != NULL ? k->root_table : k->child_table;
-        const char *schema = k->root_table != NULL ? k->root_schema : k->child_schema;
+        const char *table = k->root_table != nullptr ? k->root_table : k->child_table;
+        const char *schema = k->root_table != nullptr ? k->root_schema : k->child_schema;
         if (strcmp(table, r->table->listed_name) == 0 && strcmp(schema, r->table->schema) == 0 &&
             subject_find_decision(s, r->table, k) == r->decision) {
             return true;
@@ -303,8 +305,8 @@ static void add_relation(struct subject_search *s, const struct subject_site *si
     struct subject_reference r = {.table = site->table, .key = k, .decision = decision};
     if (!subject_ok(s) ||
         !describe_named(s, site, schema, dr_json_get_text(relation, "of"), &r.parent) ||
-        (child != NULL && !describe_named(s, site, schema, child, &r.table)) ||
-        (decision != NULL && has_foreign_key(s, &r))) {
+        (child != nullptr && !describe_named(s, site, schema, child, &r.table)) ||
+        (decision != nullptr && has_foreign_key(s, &r))) {
         return;
     }
     *k = (struct dr_sql_foreign_key){.child_schema = r.table->schema,
@@ -318,7 +320,7 @@ static void add_relation(struct subject_search *s, const struct subject_site *si
                      "%s: the relation from %s does not fit the key of %s; name the columns it "
                      "refers to with \"%s\"",
                      site->place->where, r.table->name, r.parent->name,
-                     decision != NULL ? "to" : "references");
+                     decision != nullptr ? "to" : "references");
     }
     add_reference(s, r);
 }
@@ -334,9 +336,9 @@ static void add_identity_column(struct subject_search *s, const struct subject_s
         return;
     }
     const char *const names[] = {c.column, c.confirmed_by};
-    for (size_t i = 0; i < 2 && names[i] != NULL; i++) {
+    for (size_t i = 0; i < 2 && names[i] != nullptr; i++) {
         need_column(s, c.table, link->where, names[i],
-                    dr_sql_table_column(c.table, names[i]) != NULL);
+                    dr_sql_table_column(c.table, names[i]) != nullptr);
         subject_table_need(s, c.table, names[i]);
     }
     DR_ARRAY_GROW_IN(s->arena, s->identity_column, s->identity_column_count,
@@ -347,17 +349,18 @@ static void add_identity_column(struct subject_search *s, const struct subject_s
 /* Those that map_implied.c has turned into lookups need nothing more. */
 static bool needs_tables(const struct dr_subject_link *link)
 {
-    if (link->identity != NULL) {
+    if (link->identity != nullptr) {
         return link->proposed == DR_SUBJECT_SAME_PERSON;
     }
-    return link->to_table != NULL && link->when == NULL && link->meaning != DR_SUBJECT_UNRELATED;
+    return link->to_table != nullptr && link->when == nullptr &&
+           link->meaning != DR_SUBJECT_UNRELATED;
 }
 
 /* `first` is the store's first site. */
 static void add_named_links(struct subject_search *s, const struct subject_site *first)
 {
     const char *usual = dr_sqldb_info(first->db)->schema;
-    const char *schema = usual != NULL && usual[0] != '\0' ? usual : first->table->schema;
+    const char *schema = usual != nullptr && usual[0] != '\0' ? usual : first->table->schema;
     for (uint32_t i = 0; i < s->map->link_count; i++) {
         const struct dr_subject_link *link = &s->map->link[i];
         if (needs_tables(link) && strcmp(link->url, first->place->url) == 0) {
@@ -372,7 +375,7 @@ static void add_named_links(struct subject_search *s, const struct subject_site 
         const struct dr_subject_place place = {
             .where = link->where, .url = link->url, .traits = first->place->traits};
         const struct subject_site site = {.place = &place, .db = first->db};
-        if (link->identity != NULL) {
+        if (link->identity != nullptr) {
             add_identity_column(s, &site, schema, link);
             continue;
         }
@@ -380,7 +383,7 @@ static void add_named_links(struct subject_search *s, const struct subject_site 
         json_t *relation = json_pack("{s:s, s:o, s:s, s:o}", "table", link->table, "column",
                                      dr_subject_link_columns(link->column), "of", link->to_table,
                                      "references", dr_subject_link_columns(link->to_column));
-        if (subject_have(s, relation != NULL)) {
+        if (subject_have(s, relation != nullptr)) {
             add_relation(s, &site, schema, relation, link);
         }
     }
@@ -391,7 +394,7 @@ static void add_named_links(struct subject_search *s, const struct subject_site 
 static void expect_children(const struct subject_site *site, const struct dr_sql_table *parent)
 {
     for (uint32_t i = 0; i < parent->child_count; i++) {
-        if (parent->child[i].root_table == NULL) {
+        if (parent->child[i].root_table == nullptr) {
             dr_sqldb_catalog_expect(site->db, parent->child[i].child_schema,
                                     parent->child[i].child_table);
         }
@@ -404,7 +407,7 @@ static void add_foreign_keys(struct subject_search *s, const struct subject_site
 {
     for (uint32_t i = 0; subject_ok(s) && i < parent->child_count; i++) {
         const struct dr_sql_foreign_key *k = &parent->child[i];
-        const bool is_partition = k->root_table != NULL;
+        const bool is_partition = k->root_table != nullptr;
         struct subject_reference r = {.parent = parent, .key = k, .is_declared = !k->is_implied};
         if (k->columns.count == 0 || k->columns.count > DR_KEY_PARTS_MAX) {
             subject_fail(s, DR_DENIED,
@@ -417,7 +420,7 @@ static void add_foreign_keys(struct subject_search *s, const struct subject_site
                                           is_partition ? k->root_table : k->child_table,
                                           &r.table))) {
             r.decision = find_entry(s, r.table, k);
-            if (r.decision != NULL && r.decision->when != NULL) {
+            if (r.decision != nullptr && r.decision->when != nullptr) {
                 subject_fail(s, DR_INPUT,
                              "%s: %s has a foreign key, so it needs one meaning for all its rows; "
                              "remove \"when\"",
@@ -464,18 +467,18 @@ void subject_tables_describe(struct subject_search *s)
         const json_t *relations = s->site[i]->place->relations;
         for (size_t k = 0; subject_ok(s) && k < json_array_size(relations); k++) {
             add_relation(s, s->site[i], s->site[i]->table->schema, json_array_get(relations, k),
-                         NULL);
+                         nullptr);
         }
     }
-    DR_AUTO(set) struct dr_set stores = {0};
+    DR_AUTO(set) struct dr_set stores = {};
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        if (s->site[i]->table != NULL && dr_set_add_text(&stores, s->site[i]->place->url)) {
+        if (s->site[i]->table != nullptr && dr_set_add_text(&stores, s->site[i]->place->url)) {
             add_named_links(s, s->site[i]);
         }
     }
     subject_people_choose_sites(s);
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        if (s->site[i]->table != NULL) {
+        if (s->site[i]->table != nullptr) {
             add_references(s, s->site[i], s->site[i]->table);
         }
     }

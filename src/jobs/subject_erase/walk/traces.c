@@ -24,7 +24,7 @@ static bool has_own_rows(const struct subject_search *s, const struct subject_si
     for (size_t i = 0; !is_reached && i < s->link_count; i++) {
         is_reached = s->link[i]->child == site;
     }
-    return site->table != NULL && !site->is_mention && is_reached;
+    return site->table != nullptr && !site->is_mention && is_reached;
 }
 
 static bool is_erased(const struct subject_search *s, const struct subject_site *site)
@@ -49,10 +49,10 @@ bool subject_is_excused(const json_t *reasons, const char *schema, const char *t
                         const char *column)
 {
     DR_AUTO(free)
-    char *name = dr_asprintf("%s.%s%s%s", schema, table, column != NULL ? "." : "",
-                             column != NULL ? column : "");
-    return json_object_get(reasons, name) != NULL ||
-           json_object_get(reasons, name + strlen(schema) + 1) != NULL;
+    char *name = dr_asprintf("%s.%s%s%s", schema, table, column != nullptr ? "." : "",
+                             column != nullptr ? column : "");
+    return json_object_get(reasons, name) != nullptr ||
+           json_object_get(reasons, name + strlen(schema) + 1) != nullptr;
 }
 
 static bool is_excused(const struct subject_search *s, const struct subject_site *site,
@@ -75,16 +75,16 @@ static bool leaves_map(const struct subject_search *s, const struct subject_site
     }
     if (does && dr_subject_map_has_links(s->map)) { /* decisions.c reports any other */
         const struct dr_subject_link *decision = subject_find_decision(s, site->table, k);
-        does = decision != NULL && decision->meaning != DR_SUBJECT_NO_MEANING;
+        does = decision != nullptr && decision->meaning != DR_SUBJECT_NO_MEANING;
     }
-    return does && !is_excused(s, site, k, NULL);
+    return does && !is_excused(s, site, k, nullptr);
 }
 
 /* The independent search reports the tables that the login may not read. */
 static bool has_personal_parent(struct subject_search *s, const struct subject_site *site,
                                 const struct dr_sql_foreign_key *k)
 {
-    struct dr_sql_table *t = NULL;
+    struct dr_sql_table *t = nullptr;
     const enum dr_code rc =
         dr_sql_table_read(site->db, k->parent_schema, k->parent_table, 0, &t, &s->err);
     if (rc == DR_DENIED || rc == DR_NOT_FOUND || !subject_check(s, site, rc)) {
@@ -92,7 +92,7 @@ static bool has_personal_parent(struct subject_search *s, const struct subject_s
     }
     DR_AUTO(json) json_t *columns = dr_outline_columns(t);
     bool is_personal = false;
-    for (uint32_t i = 0; subject_have(s, columns != NULL) && i < json_array_size(columns); i++) {
+    for (uint32_t i = 0; subject_have(s, columns != nullptr) && i < json_array_size(columns); i++) {
         is_personal =
             is_personal || (dr_guess_is_personal(t->listed_name, json_array_get(columns, i)) &&
                             !is_excused(s, site, k, t->column[i].name));
@@ -145,11 +145,11 @@ static void choose_personal(struct subject_search *s, struct subject_link *l)
     if (!l->is_mention || l->is_repeated || !l->parent->is_person || !is_erased(s, l->parent) ||
         !dr_guess_is_owner(last_column(l->key), people->listed_name) || subject_is_anchor(s, t) ||
         t->has_unreadable_column || subject_has_other_people(t, l->key) ||
-        subject_is_excused(reasons, t->schema, t->listed_name, NULL)) {
+        subject_is_excused(reasons, t->schema, t->listed_name, nullptr)) {
         return;
     }
     DR_AUTO(json) json_t *columns = dr_outline_columns(t);
-    for (uint32_t i = 0; subject_have(s, columns != NULL) && i < json_array_size(columns); i++) {
+    for (uint32_t i = 0; subject_have(s, columns != nullptr) && i < json_array_size(columns); i++) {
         const bool is_own_text = t->column[i].logical == DR_LOGICAL_TEXT && may_own_alone(s, l) &&
                                  !dr_guess_is_about_value(t->column[i].name);
         if ((is_own_text || dr_guess_is_personal(t->listed_name, json_array_get(columns, i))) &&
@@ -199,8 +199,8 @@ struct sieve {
 static void drop_others(void *arg, json_t *row, const char *id, size_t bytes)
 {
     const struct sieve *v = arg;
-    if (v->site->table != NULL ? subject_is_own(v->search, v->site->table, id, bytes)
-                               : dr_set_has(&v->site->seen.ids, id, bytes)) {
+    if (v->site->table != nullptr ? subject_is_own(v->search, v->site->table, id, bytes)
+                                  : dr_set_has(&v->site->seen.ids, id, bytes)) {
         return;
     }
     if (!subject_is_confirmed(row, v->confirmed_by)) {
@@ -208,7 +208,7 @@ static void drop_others(void *arg, json_t *row, const char *id, size_t bytes)
     }
     json_t *theirs = json_object(), *ignored;
     const char *text;
-    DR_AUTO(str) struct dr_str folded = {0};
+    DR_AUTO(str) struct dr_str folded = {};
     subject_combine(v->search, row, v->column, v->count, theirs);
     json_object_foreach(theirs, text, ignored)
     {
@@ -222,16 +222,16 @@ static void drop_others(void *arg, json_t *row, const char *id, size_t bytes)
 static json_t *recall(struct subject_search *s, const struct subject_site *site, const char *column)
 {
     const char *name = dr_arena_printf(s->arena, "%s.%s", subject_record_name(s, site), column);
-    return subject_ok(s) ? json_object_get(s->recalled, name) : NULL;
+    return subject_ok(s) ? json_object_get(s->recalled, name) : nullptr;
 }
 
 /* ---- parents ---- */
 
 static const struct dr_sql_foreign_key *traced_key(const struct subject_site *site, size_t n)
 {
-    const char *name = dr_set_key(&site->traced, n, NULL);
+    const char *name = dr_set_key(&site->traced, n, nullptr);
     const uint64_t use = dr_set_get(&site->traced, name, strlen(name));
-    return use >= SUBJECT_TRACE_KEY ? &site->table->foreign_key[use - SUBJECT_TRACE_KEY] : NULL;
+    return use >= SUBJECT_TRACE_KEY ? &site->table->foreign_key[use - SUBJECT_TRACE_KEY] : nullptr;
 }
 
 /* A shop's address may have millions of orders, so each round reads only a few rows of others. If
@@ -267,7 +267,7 @@ static json_t *find_parents(struct subject_search *s, const struct subject_site 
     for (size_t i = 0; i < s->site_count; i++) {
         const json_t *rows = s->site[i]->table == site->table && s->site[i]->traced.count > 0
                                  ? s->site[i]->rows
-                                 : NULL;
+                                 : nullptr;
         if (json_array_size(rows) > 0 && i < site->index) {
             return values; /* that site reports them */
         }
@@ -284,7 +284,8 @@ static json_t *find_parents(struct subject_search *s, const struct subject_site 
                                                 asked->table != site->table);
         for (size_t n = 0; is_asked && n < asked->traced.count; n++) {
             const struct dr_sql_foreign_key *other = traced_key(asked, n);
-            if (other != NULL && leads_to(asked->table, other, k->parent_schema, k->parent_table) &&
+            if (other != nullptr &&
+                leads_to(asked->table, other, k->parent_schema, k->parent_table) &&
                 (other != k ||
                  !subject_is_unique(site->table, k->child_column, k->columns.count))) {
                 subject_drop_shared_parents(s, asked, other, values);
@@ -300,7 +301,7 @@ static void note_parents(struct subject_search *s, const struct subject_site *si
     DR_AUTO(json) json_t *values = find_parents(s, site, k);
     const char *name = site->table->listed_name;
     const struct dr_subject_link *decision = subject_find_decision(s, site->table, k);
-    if (decision != NULL && decision->meaning == DR_SUBJECT_UNRELATED) {
+    if (decision != nullptr && decision->meaning == DR_SUBJECT_UNRELATED) {
         subject_note_decided(s, decision, "stay, although only the person's rows refer to them",
                              json_object_size(values));
     } else if (json_object_size(values) > 0) {
@@ -331,7 +332,7 @@ static void count_personal(void *arg, json_t *row, const char *id, size_t bytes)
 {
     struct mentions *m = arg;
     for (size_t i = 0; i < m->link->personal.count; i++) {
-        const char *name = dr_set_key(&m->link->personal, i, NULL);
+        const char *name = dr_set_key(&m->link->personal, i, nullptr);
         if (json_string_length(json_object_get(row, name)) > 0 &&
             !subject_is_own(m->search, m->link->table, id, bytes)) {
             m->column = name;
@@ -371,8 +372,8 @@ static bool has_addresses(const struct subject_site *site, const char *column)
 
 static void add_address(struct subject_search *s, const char *text)
 {
-    DR_AUTO(str) struct dr_str folded = {0};
-    if (text != NULL && strchr(text, '@') != NULL && !subject_is_mask(s, text)) {
+    DR_AUTO(str) struct dr_str folded = {};
+    if (text != nullptr && strchr(text, '@') != nullptr && !subject_is_mask(s, text)) {
         dr_unicode_fold(text, strlen(text), &folded);
         subject_put(s, s->other_addresses, dr_str_text(&folded), json_true());
     }
@@ -384,15 +385,15 @@ static void add_addresses(struct subject_search *s, const struct subject_site *s
                           const char *field, const json_t *keys)
 {
     for (size_t n = 0; n < site->traced.count; n++) {
-        const char *name = dr_set_key(&site->traced, n, NULL);
-        const json_t *archived = has_addresses(site, name) ? recall(s, site, name) : NULL;
+        const char *name = dr_set_key(&site->traced, n, nullptr);
+        const json_t *archived = has_addresses(site, name) ? recall(s, site, name) : nullptr;
         for (size_t i = 0; i < json_array_size(archived); i++) {
             add_address(s, json_string_value(json_array_get(archived, i)));
         }
         for (size_t i = 0; has_addresses(site, name) && i < json_array_size(site->rows); i++) {
             const json_t *row = json_array_get(site->rows, i);
-            const char *key = field != NULL ? dr_json_get_text(row, field) : NULL;
-            if (field == NULL || (key != NULL && json_object_get(keys, key) != NULL)) {
+            const char *key = field != nullptr ? dr_json_get_text(row, field) : nullptr;
+            if (field == nullptr || (key != nullptr && json_object_get(keys, key) != nullptr)) {
                 add_address(s, dr_json_get_text(row, name));
             }
         }
@@ -404,22 +405,22 @@ static void add_addresses_of(struct subject_search *s, const struct subject_site
     const char *key = dr_or_empty(subject_key_of(people));
     DR_AUTO(json) json_t *keys = json_object();
     for (size_t i = 0; i < people->absent.count; i++) {
-        subject_put(s, keys, dr_set_key(&people->absent, i, NULL), json_true());
+        subject_put(s, keys, dr_set_key(&people->absent, i, nullptr), json_true());
     }
     for (size_t i = 0; i < json_array_size(people->rows); i++) {
         subject_combine(s, json_array_get(people->rows, i), &key, 1, keys);
     }
-    add_addresses(s, people, NULL, NULL);
+    add_addresses(s, people, nullptr, nullptr);
     for (size_t i = 0; i < s->site_count; i++) {
         const char *field =
-            s->site[i]->traced.count > 0 ? subject_account_field(s, s->site[i], people) : NULL;
-        if (field != NULL) {
+            s->site[i]->traced.count > 0 ? subject_account_field(s, s->site[i], people) : nullptr;
+        if (field != nullptr) {
             add_addresses(s, s->site[i], field, keys);
         }
     }
     for (size_t i = 0; i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
-        if (l->parent == people && l->child != NULL &&
+        if (l->parent == people && l->child != nullptr &&
             strcasecmp(l->key->parent_column[0], key) == 0 &&
             !dr_guess_is_mention(last_column(l->key))) {
             add_addresses(s, l->child, l->key->child_column[0], keys);
@@ -456,7 +457,7 @@ void subject_drop_taken_texts(struct subject_search *s, const struct subject_sit
 static void drop_identities(struct subject_search *s)
 {
     DR_AUTO(json) json_t *texts = json_array();
-    DR_AUTO(str) struct dr_str folded = {0};
+    DR_AUTO(str) struct dr_str folded = {};
     for (uint32_t i = 0; i < s->map->identity_count; i++) {
         subject_extract(s, s->people, s->map->identity[i], texts);
     }
@@ -473,18 +474,18 @@ static void drop_identities(struct subject_search *s)
 static void drop_accounts(struct subject_search *s, const struct subject_site *site)
 {
     const struct dr_sql_table *t = site->table;
-    for (uint32_t i = 0; t != NULL && i < t->column_count; i++) {
+    for (uint32_t i = 0; t != nullptr && i < t->column_count; i++) {
         const char *name = t->column[i].name;
         if (has_addresses(site, name) &&
             (site->is_person || dr_guess_is_further_address(t->listed_name, name))) {
-            subject_drop_taken_texts(s, site, name, NULL, s->other_addresses);
+            subject_drop_taken_texts(s, site, name, nullptr, s->other_addresses);
         }
     }
     for (uint32_t i = 0; site->is_person && i < site->place->lookup_count; i++) {
         const struct dr_subject_term *term = subject_identity_term(&site->place->lookup[i]);
-        if (term != NULL && dr_outline_has_word(term->piece[0].text, "email mail") &&
+        if (term != nullptr && dr_outline_has_word(term->piece[0].text, "email mail") &&
             !has_addresses(site, term->field)) {
-            subject_drop_taken_texts(s, site, term->field, NULL, s->other_addresses);
+            subject_drop_taken_texts(s, site, term->field, nullptr, s->other_addresses);
         }
     }
 }
@@ -498,9 +499,9 @@ void subject_traces_follow(struct subject_search *s)
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
         for (size_t n = 0; n < site->traced.count; n++) {
-            const char *name = dr_set_key(&site->traced, n, NULL);
-            if (traced_key(site, n) != NULL &&
-                (json_array_size(site->rows) > 0 || recall(s, site, name) != NULL)) {
+            const char *name = dr_set_key(&site->traced, n, nullptr);
+            if (traced_key(site, n) != nullptr &&
+                (json_array_size(site->rows) > 0 || recall(s, site, name) != nullptr)) {
                 note_parents(s, site, traced_key(site, n));
             }
         }

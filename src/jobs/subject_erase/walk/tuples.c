@@ -25,7 +25,7 @@ static bool is_separator(char c)
 static void refuse_if_in_value(struct maker *m, const struct dr_subject_term *t, uint32_t i,
                                char separator)
 {
-    if (strchr(dr_str_text(&m->value), separator) != NULL) {
+    if (strchr(dr_str_text(&m->value), separator) != nullptr) {
         subject_fail(m->search, DR_REFUSED,
                      "%s: a value of %s contains the separator \"%c\", so it could name what "
                      "belongs to somebody else; use an id in the template",
@@ -44,11 +44,11 @@ static void note_stem(struct maker *m, const char *after)
     if (bytes == 0 || !is_open_ended || m->path_count != 1) {
         return;
     }
-    const bool is_stand_in = m->site->take != NULL;
+    const bool is_stand_in = m->site->take != nullptr;
     if (is_stand_in || m->site->sharing == DR_SUBJECT_SHARED_ERASE) {
         return;
     }
-    if (m->stems == NULL) {
+    if (m->stems == nullptr) {
         m->stems = json_object();
     }
     DR_AUTO(free) char *stem = dr_asprintf("%s%.*s", dr_str_text(&m->value), (int)bytes, after);
@@ -75,7 +75,7 @@ static void check_separators(struct maker *m, const struct dr_subject_term *t, u
         return;
     }
     /* Before a wildcard, any character ends the value. */
-    const bool has_wildcard_after = by == DR_SUBJECT_BY_PATTERN && strpbrk(after, "*?[") != NULL;
+    const bool has_wildcard_after = by == DR_SUBJECT_BY_PATTERN && strpbrk(after, "*?[") != nullptr;
     if (has_wildcard_after || is_separator(after[0])) {
         refuse_if_in_value(m, t, i, after[0]);
     }
@@ -105,7 +105,7 @@ static bool has_dot_segment(const char *path)
 
 static bool is_pattern_syntax(const struct maker *m, char c)
 {
-    return m->lookup->by == DR_SUBJECT_BY_PATTERN && strchr("*?[]\\", c) != NULL;
+    return m->lookup->by == DR_SUBJECT_BY_PATTERN && strchr("*?[]\\", c) != nullptr;
 }
 
 /* Appends text of the template to m->text, and to m->start. A wildcard before the first value
@@ -144,14 +144,14 @@ static void add_value_text(struct maker *m)
 /* Whether a value from a binary column is to be replaced by the text that it holds. */
 static bool needs_text(const struct maker *m, const struct dr_subject_term *t)
 {
-    if (!subject_type_is_plain(t->type) || m->site->given != NULL) {
+    if (!subject_type_is_plain(t->type) || m->site->given != nullptr) {
         return false;
     }
-    if (m->site->table == NULL) {
+    if (m->site->table == nullptr) {
         return true;
     }
     const struct dr_sql_column *c = dr_sql_table_column(m->site->table, t->field);
-    return c == NULL || c->logical != DR_LOGICAL_BINARY;
+    return c == nullptr || c->logical != DR_LOGICAL_BINARY;
 }
 
 /* In a prefix such as "{folder}/", a stored folder may have its slash already. */
@@ -197,7 +197,7 @@ static bool fill_term(struct maker *m, uint32_t term, size_t n)
     dr_str_clear(&m->start);
     for (uint32_t i = 0; i < t->piece_count; i++) {
         const json_t *texts = m->texts[term][i];
-        if (texts == NULL) {
+        if (texts == nullptr) {
             add_template_text(m, t->piece[i].text);
             continue;
         }
@@ -212,7 +212,7 @@ static bool fill_term(struct maker *m, uint32_t term, size_t n)
             "%s: a value makes \".\" or \"..\" a part of the path; use an id in the template",
             t->where);
     }
-    if (m->site->table == NULL || subject_rows_are_sifted(m->site, t->field)) {
+    if (m->site->table == nullptr || subject_rows_are_sifted(m->site, t->field)) {
         return true;
     }
     return subject_rows_fit(m->site->table, t, &m->text);
@@ -225,7 +225,7 @@ static bool fill_term(struct maker *m, uint32_t term, size_t n)
 static bool add_person(struct maker *m, json_t *people, const char *key)
 {
     json_t *list = json_object_get(people, key);
-    const bool is_new = list == NULL;
+    const bool is_new = list == nullptr;
     if (m->person == NO_PERSON) {
         if (is_new) {
             subject_put(m->search, people, key, json_null());
@@ -242,14 +242,14 @@ static bool add_person(struct maker *m, json_t *people, const char *key)
  * m->id. */
 static bool is_shared(struct maker *m, size_t n)
 {
-    if (m->site->given != NULL || m->site->sharing == DR_SUBJECT_SHARED_ERASE) {
+    if (m->site->given != nullptr || m->site->sharing == DR_SUBJECT_SHARED_ERASE) {
         return false;
     }
     dr_str_clear(&m->id);
     for (uint32_t i = 0; i < m->path_count; i++) {
         dr_str_addf(&m->id, "%s%s", i > 0 ? "\n" : "", text_for_tuple(m->path_texts[i], n));
     }
-    if (json_object_get(m->shared, dr_str_text(&m->id)) != NULL) {
+    if (json_object_get(m->shared, dr_str_text(&m->id)) != nullptr) {
         return true;
     }
     if (m->path_count == 1) {
@@ -277,7 +277,7 @@ static bool fill_tuple(struct maker *m, size_t n, json_t *tuple)
 static void add_tuple(struct maker *m, size_t n)
 {
     /* A stand-in without given items counts what the shared values would have found. */
-    const bool wants_shared = m->site->take != NULL && m->site->given == NULL;
+    const bool wants_shared = m->site->take != nullptr && m->site->given == nullptr;
     if (is_shared(m, n) != wants_shared) {
         m->has_shared = true;
         return;
@@ -309,7 +309,7 @@ static size_t extract_references(struct maker *m, const json_t *item)
         const struct dr_subject_term *term = &m->lookup->term[t];
         for (uint32_t i = 0; i < term->piece_count; i++) {
             json_t *texts = m->texts[t][i];
-            if (texts == NULL) {
+            if (texts == nullptr) {
                 continue;
             }
             (void)json_array_clear(texts);

@@ -12,7 +12,7 @@
 static bool add_made_up_item(struct maker *m, json_t *item)
 {
     DR_AUTO(json) json_t *owned = item;
-    const bool may_go_on = subject_have(m->search, owned != NULL);
+    const bool may_go_on = subject_have(m->search, owned != nullptr);
     if (!may_go_on) {
         return false;
     }
@@ -23,12 +23,12 @@ static bool add_made_up_item(struct maker *m, json_t *item)
  * identifier is the path. */
 static const char *path_in_source(const struct dr_subject_place *source, const char *identifier)
 {
-    if (source == NULL) {
+    if (source == nullptr) {
         return identifier;
     }
     const size_t len = strlen(source->name);
     if (strncmp(identifier, source->name, len) != 0 || identifier[len] != '.') {
-        return NULL;
+        return nullptr;
     }
     return identifier + len + 1;
 }
@@ -39,7 +39,7 @@ static void add_known(struct maker *m)
 {
     DR_JSON_MEMBERS (identifier, values, m->search->known) {
         const char *path = path_in_source(m->lookup->source, identifier);
-        if (path != NULL) {
+        if (path != nullptr) {
             m->site->is_searched |= add_made_up_item(m, json_pack("{s:O}", path, values));
         }
     }
@@ -59,7 +59,7 @@ static bool add_recalled(struct maker *m, struct subject_site *source)
         return false;
     }
     const json_t *values = subject_recalled_values(m->search, source, m->path[0]);
-    if (values == NULL) {
+    if (values == nullptr) {
         return false;
     }
     return add_made_up_item(m, json_pack("{s:O}", m->path[0], values));
@@ -72,7 +72,7 @@ static void add_absent(struct maker *m, const struct subject_site *source)
         return;
     }
     const struct dr_set *absent = subject_absent_at(source, m->path[0]);
-    for (size_t i = 0, bytes = 0; absent != NULL && i < absent->count; i++) {
+    for (size_t i = 0, bytes = 0; absent != nullptr && i < absent->count; i++) {
         const char *key = dr_set_key(absent, i, &bytes);
         m->person = (long)dr_set_get(absent, key, bytes);
         (void)add_made_up_item(m, json_pack("{s:s}", m->path[0], key));
@@ -84,7 +84,7 @@ static void add_absent(struct maker *m, const struct subject_site *source)
 static bool lacks_identity(const struct maker *m, const json_t *person)
 {
     for (uint32_t i = 0; i < m->path_count; i++) {
-        if (json_object_get(person, m->path[i]) == NULL) {
+        if (json_object_get(person, m->path[i]) == nullptr) {
             return json_object_size(person) > 0;
         }
     }
@@ -119,13 +119,13 @@ static void add_people(struct maker *m)
         }
     }
     m->person = NO_PERSON;
-    const bool has_recalled = add_recalled(m, NULL);
+    const bool has_recalled = add_recalled(m, nullptr);
     if (has_recalled || is_account_gone(m)) {
         site->is_searched = true;
         /* With several people, it is not known whose identity the archives have given. */
         is_partial = is_partial && json_array_size(s->people) > 1;
     }
-    if (m->path_count == 1 && json_object_get(s->known, m->path[0]) != NULL) {
+    if (m->path_count == 1 && json_object_get(s->known, m->path[0]) != nullptr) {
         site->is_searched = true; /* a replay has compared every item with the record */
         is_partial = false;
     }
@@ -160,11 +160,11 @@ static void add_source(struct maker *m, struct subject_site *source)
 
 static void add_all_values(struct maker *m)
 {
-    if (m->site->given != NULL) {
+    if (m->site->given != nullptr) {
         add_items(m, m->site->given);
         return;
     }
-    if (m->lookup->source != NULL) {
+    if (m->lookup->source != nullptr) {
         add_source(m, m->search->site[m->lookup->source->index]);
     } else {
         add_people(m);
@@ -176,14 +176,14 @@ static void add_all_values(struct maker *m)
 static void begin_lookup(struct maker *m, const struct dr_subject_lookup *l)
 {
     m->lookup = l;
-    m->source = l->source != NULL ? m->search->site[l->source->index] : NULL;
-    m->shared = NULL;
+    m->source = l->source != nullptr ? m->search->site[l->source->index] : nullptr;
+    m->shared = nullptr;
     m->person = NO_PERSON;
     m->path_count = 0;
     for (uint32_t t = 0; t < l->term_count; t++) {
         for (uint32_t i = 0; i < l->term[t].piece_count; i++) {
             const struct dr_subject_piece *piece = &l->term[t].piece[i];
-            m->texts[t][i] = NULL;
+            m->texts[t][i] = nullptr;
             if (!piece->is_reference) {
                 continue;
             }
@@ -200,7 +200,7 @@ static void begin_lookup(struct maker *m, const struct dr_subject_lookup *l)
 static void end_lookup(struct maker *m)
 {
     json_decref(m->stems);
-    m->stems = NULL;
+    m->stems = nullptr;
     for (uint32_t t = 0; t < m->lookup->term_count; t++) {
         for (uint32_t i = 0; i < m->lookup->term[t].piece_count; i++) {
             json_decref(m->texts[t][i]);
@@ -226,7 +226,7 @@ bool subject_values_make(struct subject_search *s, struct subject_site *site)
         }
         begin_lookup(&m, &p->lookup[i]);
         add_all_values(&m);
-        if (m.stems != NULL) {
+        if (m.stems != nullptr) {
             subject_check_stems(s, m.lookup, m.path[0], m.stems);
         }
         end_lookup(&m);

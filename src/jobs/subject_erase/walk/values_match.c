@@ -41,7 +41,7 @@ static void mark_people(struct subject_search *s, json_t *list, json_t *people)
     DR_JSON_EACH (position, list) {
         s->is_found[json_integer_value(position)] = true;
     }
-    if (people != NULL && json_is_array(list)) {
+    if (people != nullptr && json_is_array(list)) {
         const int result = json_array_extend(people, list);
         (void)subject_have(s, result == 0);
     }
@@ -68,11 +68,11 @@ static bool match_from(struct comparison *c, uint32_t term)
         }
         json_t *list = json_object_getn(c->site->values[c->lookup].people, c->id.data, c->id.len);
         mark_people(s, list, c->people);
-        return list != NULL;
+        return list != nullptr;
     }
     const struct dr_subject_term *t = &l->term[term];
     const char *field = t->field;
-    if (field == NULL) {
+    if (field == nullptr) {
         field = subject_key_of(c->site);
     }
     DR_AUTO(json) json_t *texts = json_array();
@@ -101,11 +101,11 @@ json_t *subject_values_people(struct subject_search *s, const struct subject_sit
                               const struct dr_subject_lookup *l, const json_t *value)
 {
     if (!subject_ok(s)) {
-        return NULL;
+        return nullptr;
     }
     const struct subject_values *v = &site->values[l - site->place->lookup];
     const json_t *tuple = json_array_get(v->tuples, 0); /* for the constants of "when" */
-    DR_AUTO(str) struct dr_str id = {0};
+    DR_AUTO(str) struct dr_str id = {};
     for (size_t i = 0; i < json_array_size(tuple); i++) {
         const json_t *text = i == 0 ? value : json_array_get(tuple, i);
         subject_tuple_id_add(&l->term[i], json_string_value(text), &id);
@@ -126,7 +126,7 @@ void subject_values_match_key(struct subject_search *s, const struct subject_sit
     const size_t offset_count = v->has_wild_start ? bytes : 1;
     for (size_t from = 0; from < offset_count; from++) {
         for (size_t upto = is_whole ? bytes : from + 1; upto <= bytes; upto++) {
-            mark_people(s, json_object_getn(v->starts, key + from, upto - from), NULL);
+            mark_people(s, json_object_getn(v->starts, key + from, upto - from), nullptr);
         }
     }
 }

@@ -19,18 +19,18 @@ static bool has_constant(struct subject_search *s, const struct dr_subject_term 
     const char *constant = t->piece[0].text;
     DR_AUTO(json) json_t *texts = json_object();
     subject_combine(s, row, &t->field, 1, texts);
-    if (json_object_get(texts, constant) != NULL) {
+    if (json_object_get(texts, constant) != nullptr) {
         return true;
     }
     const char *digit = constant[0] == 't' ? "1" : "0";
-    return t->type == DR_SUBJECT_BOOLEAN && json_object_get(texts, digit) != NULL;
+    return t->type == DR_SUBJECT_BOOLEAN && json_object_get(texts, digit) != nullptr;
 }
 
 /* Adds the row's values at the edge to `values`, unless the row fails the lookup's "when". */
 static void add_edge_values(struct subject_search *s, const struct edge *e, const json_t *row,
                             json_t *values)
 {
-    for (uint32_t i = e->count; e->lookup != NULL && i < e->lookup->term_count; i++) {
+    for (uint32_t i = e->count; e->lookup != nullptr && i < e->lookup->term_count; i++) {
         if (!has_constant(s, &e->lookup->term[i], row)) {
             return;
         }
@@ -41,10 +41,10 @@ static void add_edge_values(struct subject_search *s, const struct edge *e, cons
 /* Whether the parent's columns can have exactly these texts. Those of a foreign key always can. */
 static bool fits_parent(const struct edge *e, const json_t *tuple)
 {
-    if (e->lookup == NULL) {
+    if (e->lookup == nullptr) {
         return true;
     }
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     for (uint32_t i = 0; i < e->count; i++) {
         const char *value = json_string_value(json_array_get(tuple, i));
         dr_str_clear(&text);
@@ -60,9 +60,10 @@ static bool fits_parent(const struct edge *e, const json_t *tuple)
 
 bool subject_edge_is_plainly_own(const struct edge *e, const json_t *row)
 {
-    const bool is_one_column = e->count == 1 && (e->lookup == NULL || e->lookup->term_count == 1);
+    const bool is_one_column =
+        e->count == 1 && (e->lookup == nullptr || e->lookup->term_count == 1);
     const char *value = dr_json_get_text(row, e->from[0]);
-    return is_one_column && value != NULL && dr_json_get_flag(e->owners, value);
+    return is_one_column && value != nullptr && dr_json_get_flag(e->owners, value);
 }
 
 /* ---- the owners of parents ---- */
@@ -79,7 +80,7 @@ static void note_owner(struct subject_search *s, struct edge *e, const json_t *p
 
 void subject_edge_note_own_parents(struct subject_search *s, struct edge *e)
 {
-    if (e->owners != NULL) {
+    if (e->owners != nullptr) {
         return;
     }
     e->owners = json_object();
@@ -102,12 +103,12 @@ json_t *subject_row_owner(const struct judge *j, const struct dr_sql_table *t, c
     }
     const bool is_person = depth_of(j, t) <= 0;
     if (is_person) {
-        DR_AUTO(str) struct dr_str text = {0};
+        DR_AUTO(str) struct dr_str text = {};
         dr_str_addf(&text, "%s ", t->quoted);
         dr_str_addn(&text, id, bytes);
         return json_stringn_nocheck(text.data, text.len);
     }
-    if (v->who != NULL && v->other <= v->own) {
+    if (v->who != nullptr && v->other <= v->own) {
         return json_incref(v->who);
     }
     return v->own < INT_MAX ? json_true() : json_null();
@@ -118,7 +119,7 @@ json_t *subject_row_owner(const struct judge *j, const struct dr_sql_table *t, c
 static void claim_missing(struct subject_search *s, struct edge *e, const json_t *own,
                           json_t *missing)
 {
-    DR_AUTO(str) struct dr_str id = {0};
+    DR_AUTO(str) struct dr_str id = {};
     DR_JSON_EACH (tuple, own) {
         if (json_object_size(missing) == 0 || !subject_ok(s)) {
             return;
@@ -143,7 +144,7 @@ static void claim_missing_of_site(struct subject_search *s, struct edge *e,
     const char *name = dr_arena_printf(s->arena, "%s.%s", subject_record_name(s, site), e->to[0]);
     claim_missing(s, e, json_object_get(s->recalled, name), missing);
     const struct dr_subject_lookup *l = subject_key_lookup(site);
-    if (l != NULL && subject_is_key(e->parent, e->to, e->count)) {
+    if (l != nullptr && subject_is_key(e->parent, e->to, e->count)) {
         claim_missing(s, e, site->values[l - site->place->lookup].tuples, missing);
     }
 }
@@ -189,12 +190,12 @@ static void find_owners(struct judge *j, struct edge *e, json_t *values)
     struct subject_search *s = j->search;
     DR_AUTO(json) json_t *tuples = json_array();
     DR_JSON_MEMBERS (value, tuple, values) {
-        if (json_object_get(e->owners, value) == NULL && fits_parent(e, tuple)) {
+        if (json_object_get(e->owners, value) == nullptr && fits_parent(e, tuple)) {
             subject_push(s, tuples, json_incref(tuple));
             subject_put(s, e->owners, value, json_null());
         }
     }
-    struct subject_rowset parents = {0};
+    struct subject_rowset parents = {};
     subject_rows_each(s, e->parent, e->to, e->count, tuples, subject_rowset_add, &parents);
     const int depth = depth_of(j, e->parent);
     DR_AUTO(free) struct verdict *v = subject_weigh_rows(j, e->parent, parents.rows, depth);
@@ -233,7 +234,7 @@ static void weigh_row(struct judge *j, const struct edge *e, const json_t *row, 
     DR_AUTO(json) json_t *values = json_object();
     add_edge_values(j->search, e, row, values);
     DR_JSON_MEMBERS (value, ignored, values) {
-        if (e->parent == NULL && json_object_get(e->owners, value) == NULL &&
+        if (e->parent == nullptr && json_object_get(e->owners, value) == nullptr &&
             !subject_is_placeholder(value)) {
             subject_put(j->search, e->owners, value, json_string_nocheck(value));
         }
@@ -247,7 +248,7 @@ static void weigh_edge(struct judge *j, struct edge *e, const json_t *rows, size
                        struct verdict *v)
 {
     struct subject_search *s = j->search;
-    if (e->parent != NULL) {
+    if (e->parent != nullptr) {
         subject_edge_note_own_parents(s, e);
     }
     DR_AUTO(json) json_t *values = json_object();
@@ -257,7 +258,7 @@ static void weigh_edge(struct judge *j, struct edge *e, const json_t *rows, size
             add_edge_values(s, e, row, values);
         }
     }
-    if (e->parent != NULL) {
+    if (e->parent != nullptr) {
         find_owners(j, e, values);
     }
     for (size_t n = 0; n < count; n++) {
@@ -270,7 +271,7 @@ static bool edge_counts(const struct judge *j, const struct edge *e, const void 
     if (e->holder != holder || (e->is_mention && !j->takes_mentions)) {
         return false;
     }
-    return e->parent == NULL || depth_of(j, e->parent) < depth;
+    return e->parent == nullptr || depth_of(j, e->parent) < depth;
 }
 
 // NOLINTNEXTLINE(misc-no-recursion)

@@ -48,7 +48,7 @@ static void add_link(const struct subject_search *s, const struct subject_link *
 {
     const struct end child = {l->table, l->key->child_column};
     const struct end parent = {l->parent->table, l->key->parent_column};
-    const bool owns = l->is_deferred || (l->child != NULL && !l->child->is_mention);
+    const bool owns = l->is_deferred || (l->child != nullptr && !l->child->is_mention);
     if (owns || l->rule == SUBJECT_GONE_BEFORE) {
         add_hop(h, child, parent, l->key->columns.count);
     }
@@ -62,8 +62,9 @@ static void add_lookups(const struct subject_search *s, const struct subject_sit
 {
     for (uint32_t i = 0; i < root->place->lookup_count; i++) {
         const struct dr_subject_lookup *l = &root->place->lookup[i];
-        const struct subject_site *site = l->source != NULL ? s->site[l->source->index] : NULL;
-        if (site == NULL || site->table == NULL || l->term[0].piece_count > 1) {
+        const struct subject_site *site =
+            l->source != nullptr ? s->site[l->source->index] : nullptr;
+        if (site == nullptr || site->table == nullptr || l->term[0].piece_count > 1) {
             continue;
         }
         const struct end found = {root->table, &l->term[0].field};
@@ -103,7 +104,7 @@ static const json_t *find_row(const struct subject_search *s, const struct dr_sq
             return json_array_get(site->seen.rows, dr_set_find(&site->seen.ids, id, bytes));
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 /* Blocks the rows that newly blocked ones lead to. Returns whether there were new rows to start
@@ -113,7 +114,7 @@ static bool follow_hop(struct subject_search *s, struct hop *hop)
     const struct dr_set *from = &s->table[subject_table_index(s, hop->from.table)].blocked;
     struct dr_set *to = &s->table[subject_table_index(s, hop->to.table)].blocked;
     const bool has_new = hop->done < from->count;
-    if (has_new && hop->ids == NULL) {
+    if (has_new && hop->ids == nullptr) {
         hop->ids = index_rows(s, hop->to, hop->count);
     }
     for (size_t bytes = 0; hop->done < from->count; hop->done++) {
@@ -129,12 +130,12 @@ static bool follow_hop(struct subject_search *s, struct hop *hop)
 
 void subject_block_way_back(struct subject_search *s)
 {
-    struct hops h = {0};
+    struct hops h = {};
     for (size_t i = s->link_count; i-- > 0;) { /* children first, so that there are few rounds */
         add_link(s, s->link[i], &h);
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
-        if (s->site[i]->table != NULL && !s->site[i]->is_mention) {
+        if (s->site[i]->table != nullptr && !s->site[i]->is_mention) {
             add_lookups(s, s->site[i], &h);
         }
     }
@@ -173,7 +174,7 @@ void subject_block_people(struct subject_search *s, const json_t *positions)
     }
     for (size_t i = 0; json_array_size(positions) > 0 && i < s->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
-        const bool has_people = site->is_person && site->table != NULL;
+        const bool has_people = site->is_person && site->table != nullptr;
         for (size_t n = 0, bytes = 0; has_people && n < site->seen.ids.count; n++) {
             const char *id = dr_set_key(&site->seen.ids, n, &bytes);
             if (is_one_of(s, site, json_array_get(site->seen.rows, n), is_meant)) {

@@ -83,7 +83,7 @@ static struct fault_counts *all_counts;
 void dr_fault_store_reset(void)
 {
     (void)pthread_mutex_lock(&counts_mutex);
-    while (all_counts != NULL) {
+    while (all_counts != nullptr) {
         struct fault_counts *next = all_counts->next;
         dr_free(all_counts->url);
         dr_free(all_counts);
@@ -96,7 +96,7 @@ void dr_fault_store_reset(void)
 static struct fault_counts *find_counts(const char *url)
 {
     struct fault_counts *c = all_counts;
-    while (c != NULL && strcmp(c->url, url) != 0) {
+    while (c != nullptr && strcmp(c->url, url) != 0) {
         c = c->next;
     }
     return c;
@@ -121,7 +121,7 @@ uint64_t dr_fault_store_calls(const char *url, const char *op)
     assert(is_known);
     (void)pthread_mutex_lock(&counts_mutex);
     const struct fault_counts *c = find_counts(url);
-    calls = c == NULL || !is_known ? 0 : c->calls[which];
+    calls = c == nullptr || !is_known ? 0 : c->calls[which];
     (void)pthread_mutex_unlock(&counts_mutex);
     return calls;
 }
@@ -132,7 +132,7 @@ static enum dr_code count_call(const char *url, enum fault_op op, uint64_t *nth_
 {
     (void)pthread_mutex_lock(&counts_mutex);
     struct fault_counts *c = find_counts(url);
-    if (c == NULL) {
+    if (c == nullptr) {
         c = dr_calloc(1, sizeof *c);
         char *copy = dr_strdup(url);
         c->url = copy;
@@ -150,7 +150,7 @@ static bool read_calls(char *text, struct fault_rule *out)
 {
     uint64_t more = 0;
     char *plus = strchr(text, '+');
-    if (plus != NULL) {
+    if (plus != nullptr) {
         *plus = '\0';
         if (!dr_parse_u64(plus + 1, &more)) {
             return false;
@@ -166,7 +166,7 @@ static bool read_calls(char *text, struct fault_rule *out)
 static bool read_action(char *text, struct fault_rule *out)
 {
     char *delay = strchr(text, ':');
-    if (delay != NULL) {
+    if (delay != nullptr) {
         *delay++ = '\0';
     }
     for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++) {
@@ -177,9 +177,9 @@ static bool read_action(char *text, struct fault_rule *out)
                 return false;
             }
             if (out->action != ACT_DELAY) {
-                return delay == NULL;
+                return delay == nullptr;
             }
-            return delay != NULL && dr_parse_u64(delay, &out->delay_ms) &&
+            return delay != nullptr && dr_parse_u64(delay, &out->delay_ms) &&
                    out->delay_ms <= DELAY_MS_MAX;
         }
     }
@@ -189,10 +189,10 @@ static bool read_action(char *text, struct fault_rule *out)
 /* Take one rule apart in its own buffer. */
 static bool read_rule(char *text, struct fault_rule *out)
 {
-    *out = (struct fault_rule){0};
+    *out = (struct fault_rule){};
     char *action = strchr(text, '=');
     char *calls = strchr(text, '@');
-    if (action == NULL || calls == NULL || calls < action) {
+    if (action == nullptr || calls == nullptr || calls < action) {
         return false;
     }
     *action++ = '\0';
@@ -208,7 +208,7 @@ static enum dr_code read_rules(const char *text, size_t length, struct fault_han
     const char *end = text + length;
     for (const char *at = text; at < end;) {
         const char *stop = memchr(at, ';', (size_t)(end - at));
-        size_t bytes = (size_t)((stop == NULL ? end : stop) - at);
+        size_t bytes = (size_t)((stop == nullptr ? end : stop) - at);
         const char *start = at;
         at += bytes + 1;
         if (bytes == 0 || (bytes == 4 && memcmp(start, "none", 4) == 0)) {
@@ -245,10 +245,10 @@ static enum dr_code begin_call(struct fault_handle *h, enum fault_op op,
 {
     uint64_t nth = 0;
     uint64_t nth_any = 0;
-    *rule_out = NULL;
+    *rule_out = nullptr;
     DR_TRY(count_call(h->url, op, &nth, &nth_any, err));
-    const struct fault_rule *rule = NULL;
-    for (uint32_t i = 0; i < h->rule_count && rule == NULL; i++) {
+    const struct fault_rule *rule = nullptr;
+    for (uint32_t i = 0; i < h->rule_count && rule == nullptr; i++) {
         const struct fault_rule *r = &h->rule[i];
         uint64_t at = r->op == OP_ANY ? nth_any : nth;
         if ((r->op == op || r->op == OP_ANY) && at >= r->from && at < r->upto) {
@@ -256,14 +256,14 @@ static enum dr_code begin_call(struct fault_handle *h, enum fault_op op,
         }
     }
     *rule_out = rule;
-    if (rule == NULL) {
+    if (rule == nullptr) {
         return DR_OK;
     }
     switch (rule->action) {
     case ACT_ANSWER:
         return answer_fault(op, rule, err);
     case ACT_DELAY:
-        (void)dr_wait_ms(rule->delay_ms, NULL, NULL);
+        (void)dr_wait_ms(rule->delay_ms, nullptr, nullptr);
         break;
     case ACT_NONE:
     case ACT_DO_THEN_ANSWER:
@@ -277,7 +277,7 @@ static enum dr_code begin_call(struct fault_handle *h, enum fault_op op,
 static enum dr_code end_call(enum fault_op op, const struct fault_rule *rule, enum dr_code rc,
                              struct dr_err *err)
 {
-    if (rule != NULL && rule->action == ACT_DO_THEN_ANSWER) {
+    if (rule != nullptr && rule->action == ACT_DO_THEN_ANSWER) {
         return answer_fault(op, rule, err);
     }
     return rc;
@@ -286,7 +286,7 @@ static enum dr_code end_call(enum fault_op op, const struct fault_rule *rule, en
 static void close_fault(void *impl)
 {
     struct fault_handle *h = impl;
-    if (h != NULL) {
+    if (h != nullptr) {
         dr_store_close(h->inner);
         dr_free(h->url);
         dr_free(h);
@@ -295,11 +295,11 @@ static void close_fault(void *impl)
 
 static enum dr_code open_fault(const char *url, void **impl_out, struct dr_err *err)
 {
-    *impl_out = NULL;
+    *impl_out = nullptr;
     const char *rules = url + strlen("fault:");
     const char *bar = strchr(rules, '|');
-    const struct fault_rule *rule = NULL;
-    if (bar == NULL) {
+    const struct fault_rule *rule = nullptr;
+    if (bar == nullptr) {
         return dr_fail(err, DR_INPUT, "a fault store is written fault:RULES|INNER-URL");
     }
     struct fault_handle *h = dr_calloc(1, sizeof *h);
@@ -323,8 +323,8 @@ static enum dr_code survey_fault(void *impl, const char *database, const struct 
                                  struct dr_survey *survey, struct dr_err *err)
 {
     struct fault_handle *h = impl;
-    const struct fault_rule *rule = NULL;
-    DR_AUTO(survey) struct dr_survey *inner = NULL;
+    const struct fault_rule *rule = nullptr;
+    DR_AUTO(survey) struct dr_survey *inner = nullptr;
     DR_TRY(begin_call(h, OP_SURVEY, &rule, err));
     enum dr_code rc = dr_store_survey(h->inner, database, filter, &inner, err);
     if (rc == DR_OK) {
@@ -340,7 +340,7 @@ static enum dr_code epoch_fault(void *impl, const char *collection, uint64_t *ep
                                 struct dr_err *err)
 {
     struct fault_handle *h = impl;
-    const struct fault_rule *rule = NULL;
+    const struct fault_rule *rule = nullptr;
     DR_TRY(begin_call(h, OP_EPOCH, &rule, err));
     enum dr_code rc = dr_store_epoch(h->inner, collection, epoch_out, err);
     return end_call(OP_EPOCH, rule, rc, err);
@@ -350,10 +350,10 @@ static enum dr_code health_fault(void *impl, const char *node, struct dr_health 
                                  struct dr_err *err)
 {
     struct fault_handle *h = impl;
-    const struct fault_rule *rule = NULL;
+    const struct fault_rule *rule = nullptr;
     DR_TRY(begin_call(h, OP_HEALTH, &rule, err));
     enum dr_code rc = dr_store_health(h->inner, node, out, err);
-    if (rc == DR_OK && rule != NULL && rule->action == ACT_BAD) {
+    if (rc == DR_OK && rule != nullptr && rule->action == ACT_BAD) {
         out->is_ok = false;
         out->wait_hint_ms = out->wait_hint_ms == 0 ? 10 : out->wait_hint_ms;
         dr_copy_text(out->reason, sizeof out->reason, "fault: a rule says this node is not well");
@@ -365,7 +365,7 @@ static enum dr_code count_fault(void *impl, const struct dr_range *range, uint64
                                 struct dr_err *err)
 {
     struct fault_handle *h = impl;
-    const struct fault_rule *rule = NULL;
+    const struct fault_rule *rule = nullptr;
     DR_TRY(begin_call(h, OP_COUNT, &rule, err));
     enum dr_code rc = dr_store_count(h->inner, range, rows_out, err);
     return end_call(OP_COUNT, rule, rc, err);
@@ -376,7 +376,7 @@ static enum dr_code scan_fault(void *impl, const struct dr_range *range,
                                struct dr_batch *batch, struct dr_err *err)
 {
     struct fault_handle *h = impl;
-    const struct fault_rule *rule = NULL;
+    const struct fault_rule *rule = nullptr;
     DR_TRY(begin_call(h, OP_SCAN, &rule, err));
     enum dr_code rc = dr_store_scan(h->inner, range, budget, from, batch, err);
     return end_call(OP_SCAN, rule, rc, err);
@@ -391,8 +391,8 @@ tally_fault(struct fault_handle *h, enum fault_op op,
             const struct dr_range *range, const struct dr_batch *batch, struct dr_tally *tally,
             struct dr_err *err)
 {
-    const struct fault_rule *rule = NULL;
-    struct dr_tally seen = {0};
+    const struct fault_rule *rule = nullptr;
+    struct dr_tally seen = {};
     DR_TRY(begin_call(h, op, &rule, err));
     DR_TRY(end_call(op, rule, call(h->inner, range, batch, &seen, err), err));
     *tally = seen; /* a lost reply must not tell what it did */
@@ -424,7 +424,7 @@ static enum dr_code command_fault(void *impl, const char *node, const char *text
                                   struct dr_err *err)
 {
     struct fault_handle *h = impl;
-    const struct fault_rule *rule = NULL;
+    const struct fault_rule *rule = nullptr;
     DR_TRY(begin_call(h, OP_COMMAND, &rule, err));
     enum dr_code rc = dr_store_command(h->inner, node, text, err);
     return end_call(OP_COMMAND, rule, rc, err);
@@ -434,7 +434,7 @@ static enum dr_code publish_fault(void *impl, const char *spec, const char *stat
                                   struct dr_err *err)
 {
     struct fault_handle *h = impl;
-    const struct fault_rule *rule = NULL;
+    const struct fault_rule *rule = nullptr;
     DR_TRY(begin_call(h, OP_PUBLISH, &rule, err));
     enum dr_code rc = dr_store_publish(h->inner, spec, state, err);
     return end_call(OP_PUBLISH, rule, rc, err);

@@ -34,7 +34,7 @@ static const char *read_command(const char *at, struct command *out)
         at += is_quoted ? 1 : 0;
         size_t len = strcspn(at, is_quoted ? "\"" : " \t\r\n;(),\"");
         if (out->count == WORDS_MAX || len >= WORD_BYTES || (is_quoted && at[len] != '"')) {
-            return NULL;
+            return nullptr;
         }
         memcpy(out->word[out->count], at, len);
         out->word[out->count][len] = '\0';
@@ -53,7 +53,7 @@ static enum dr_code create_index(struct dr_memory_store *m, const struct command
                                  bool is_unique, struct dr_err *err)
 {
     struct dr_memory_index fresh = {.name = c->word[at], .is_unique = is_unique};
-    if (dr_memory_find_index(m, fresh.name) != NULL) {
+    if (dr_memory_find_index(m, fresh.name) != nullptr) {
         return DR_OK;
     }
     if (at + 1 < c->count) {
@@ -64,7 +64,7 @@ static enum dr_code create_index(struct dr_memory_store *m, const struct command
                            fresh.name);
         }
         const struct dr_memory_collection *of = dr_memory_find_collection(m, c->word[at + 2]);
-        if (of == NULL || !dr_memory_is_there(of)) {
+        if (of == nullptr || !dr_memory_is_there(of)) {
             return dr_fail(err, DR_NOT_FOUND, "index %s: no collection %s; create it first",
                            fresh.name, c->word[at + 2]);
         }
@@ -80,12 +80,12 @@ static enum dr_code create_collection(struct dr_memory_store *m, const char *nod
                                       struct dr_err *err)
 {
     const char *dot = strchr(name, '.');
-    if (dot == NULL || dot == name || dot[1] == '\0') {
+    if (dot == nullptr || dot == name || dot[1] == '\0') {
         return dr_fail(err, DR_INPUT, "collection %s: name it DATABASE.NAME", name);
     }
-    struct dr_memory_part *part = NULL;
+    struct dr_memory_part *part = nullptr;
     struct dr_memory_collection *c = dr_memory_find_collection(m, name);
-    if (c == NULL) {
+    if (c == nullptr) {
         DR_TRY(dr_memory_make_collection(m, name, node, &c, err));
     }
     return dr_memory_make_part(m, c, node, &part, err);
@@ -95,8 +95,8 @@ static enum dr_code drop_collection(struct dr_memory_store *m, const char *node,
                                     struct dr_err *err)
 {
     struct dr_memory_collection *c = dr_memory_find_collection(m, name);
-    struct dr_memory_part *part = c == NULL ? NULL : dr_memory_find_part(c, node);
-    if (part == NULL) {
+    struct dr_memory_part *part = c == nullptr ? nullptr : dr_memory_find_part(c, node);
+    if (part == nullptr) {
         return DR_OK;
     }
     if (part->count > 0) {
@@ -106,7 +106,7 @@ static enum dr_code drop_collection(struct dr_memory_store *m, const char *node,
     part->is_there = false;
     for (size_t i = m->index_count; i > 0 && !dr_memory_is_there(c); i--) {
         const struct dr_memory_index *index = &m->index[i - 1];
-        if (index->collection != NULL && strcmp(index->collection, name) == 0) {
+        if (index->collection != nullptr && strcmp(index->collection, name) == 0) {
             dr_memory_drop_index(m, index->name);
         }
     }
@@ -157,7 +157,7 @@ enum dr_code dr_memory_run_commands(struct dr_memory_store *m, const char *node,
     bool is_any = false;
     while (true) {
         at = read_command(at, c);
-        if (at == NULL) {
+        if (at == nullptr) {
             return dr_fail(err, DR_INPUT, "memory:%s: a command is too long or has an open quote",
                            m->name);
         }

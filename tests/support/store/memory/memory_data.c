@@ -25,7 +25,7 @@ void *dr_memory_grow(void *array, size_t count, size_t *room, size_t each)
 
 static void destroy_store(struct dr_memory_store *m)
 {
-    if (m == NULL) {
+    if (m == nullptr) {
         return;
     }
     for (size_t i = 0; i < m->collection_count; i++) {
@@ -52,7 +52,7 @@ static void destroy_store(struct dr_memory_store *m)
 static struct dr_memory_store **find_link(const char *name)
 {
     struct dr_memory_store **link = &registry;
-    while (*link != NULL && strcmp((*link)->name, name) != 0) {
+    while (*link != nullptr && strcmp((*link)->name, name) != 0) {
         link = &(*link)->next;
     }
     return link;
@@ -63,7 +63,7 @@ void dr_memory_remove(const char *name)
     (void)pthread_mutex_lock(&registry_mutex);
     struct dr_memory_store **link = find_link(name);
     struct dr_memory_store *old = *link;
-    if (old != NULL) {
+    if (old != nullptr) {
         *link = old->next;
     }
     (void)pthread_mutex_unlock(&registry_mutex);
@@ -87,7 +87,7 @@ enum dr_code dr_memory_lock(const char *name, struct dr_memory_store **out, stru
 {
     (void)pthread_mutex_lock(&registry_mutex);
     *out = *find_link(name);
-    if (*out == NULL) {
+    if (*out == nullptr) {
         (void)pthread_mutex_unlock(&registry_mutex);
         return dr_fail(err, DR_UNREACHABLE,
                        "memory:%s: no such store in this process; make it before opening it", name);
@@ -107,7 +107,7 @@ struct dr_memory_node *dr_memory_find_node(const struct dr_memory_store *m, cons
             return &m->node[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 struct dr_memory_collection *dr_memory_find_collection(const struct dr_memory_store *m,
@@ -118,7 +118,7 @@ struct dr_memory_collection *dr_memory_find_collection(const struct dr_memory_st
             return m->collection[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool dr_memory_is_there(const struct dr_memory_collection *c)
@@ -138,7 +138,7 @@ struct dr_memory_part *dr_memory_find_part(const struct dr_memory_collection *c,
             return &c->part[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 struct dr_memory_index *dr_memory_find_index(const struct dr_memory_store *m, const char *index)
@@ -148,7 +148,7 @@ struct dr_memory_index *dr_memory_find_index(const struct dr_memory_store *m, co
             return &m->index[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 bool dr_memory_find_row(const struct dr_memory_part *p, int64_t id, size_t *at_out)
@@ -178,7 +178,7 @@ const struct dr_value *dr_memory_field_of(const struct dr_memory_row *r, const c
             return &r->value[i + 1];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 void dr_memory_key_of(const struct dr_memory_row *r, const char *const *key, uint32_t key_count,
@@ -189,7 +189,7 @@ void dr_memory_key_of(const struct dr_memory_row *r, const char *const *key, uin
     for (uint32_t i = 0; i < key_count; i++) {
         const struct dr_value *v = dr_memory_field_of(r, key[i]);
         out->part[i] = (struct dr_value){.type = DR_V_NULL};
-        if (v != NULL) {
+        if (v != nullptr) {
             out->part[i] = *v;
         }
     }
@@ -231,7 +231,7 @@ static bool is_row_shape(const struct dr_value *v, uint32_t count)
 enum dr_code dr_memory_row_create(const void *bytes, size_t byte_count, struct dr_memory_row **out,
                                   struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_value value[DR_MEMORY_ROW_VALUES_MAX];
     struct dr_memory_row *r = dr_calloc(1, sizeof *r);
     r->bytes = dr_memdup(bytes, byte_count);
@@ -259,7 +259,7 @@ out:
 
 void dr_memory_row_destroy(struct dr_memory_row *r)
 {
-    if (r == NULL) {
+    if (r == nullptr) {
         return;
     }
     dr_free(r->value);
@@ -273,7 +273,7 @@ enum dr_code dr_memory_insert_row(struct dr_memory_part *p, size_t at, struct dr
     assert(at <= p->count);
     struct dr_memory_row **row =
         dr_memory_grow(p->row, p->count, &p->room, sizeof(struct dr_memory_row *));
-    if (row == NULL) {
+    if (row == nullptr) {
         return dr_fail_nomem(err);
     }
     p->row = row;
@@ -299,9 +299,9 @@ void dr_memory_sweep(struct dr_memory_part *p)
 enum dr_code dr_memory_make_part(struct dr_memory_store *m, struct dr_memory_collection *c,
                                  const char *node, struct dr_memory_part **out, struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_memory_node *n = dr_memory_find_node(m, node);
-    if (n == NULL) {
+    if (n == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "memory:%s: no node %s", m->name, node);
     }
     for (size_t i = 0; i < c->part_count; i++) {
@@ -313,7 +313,7 @@ enum dr_code dr_memory_make_part(struct dr_memory_store *m, struct dr_memory_col
     }
     struct dr_memory_part *part =
         dr_memory_grow(c->part, c->part_count, &c->part_room, sizeof *part);
-    if (part == NULL) {
+    if (part == nullptr) {
         return dr_fail_nomem(err);
     }
     c->part = part;
@@ -326,15 +326,15 @@ enum dr_code dr_memory_make_collection(struct dr_memory_store *m, const char *co
                                        const char *primary, struct dr_memory_collection **out,
                                        struct dr_err *err)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_memory_node *node = dr_memory_find_node(m, primary);
-    if (node == NULL) {
+    if (node == nullptr) {
         return dr_fail(err, DR_NOT_FOUND, "memory:%s: no node %s", m->name, primary);
     }
     struct dr_memory_collection **all =
         dr_memory_grow(m->collection, m->collection_count, &m->collection_room,
                        sizeof(struct dr_memory_collection *));
-    if (all == NULL) {
+    if (all == nullptr) {
         return dr_fail_nomem(err);
     }
     m->collection = all;
@@ -360,7 +360,7 @@ enum dr_code dr_memory_make_index(struct dr_memory_store *m, const struct dr_mem
     assert(i->field_count <= DR_KEY_PARTS_MAX);
     struct dr_memory_index copy = *i;
     copy.name = dr_arena_strdup(m->arena, i->name);
-    if (i->collection != NULL) {
+    if (i->collection != nullptr) {
         copy.collection = dr_arena_strdup(m->arena, i->collection);
     }
     for (uint32_t f = 0; f < i->field_count; f++) {
@@ -368,8 +368,8 @@ enum dr_code dr_memory_make_index(struct dr_memory_store *m, const struct dr_mem
     }
     struct dr_memory_index *all =
         dr_memory_grow(m->index, m->index_count, &m->index_room, sizeof *all);
-    if (all == NULL) {
-        m->index = all == NULL ? m->index : all;
+    if (all == nullptr) {
+        m->index = all == nullptr ? m->index : all;
         return dr_fail_nomem(err);
     }
     m->index = all;
@@ -380,7 +380,7 @@ enum dr_code dr_memory_make_index(struct dr_memory_store *m, const struct dr_mem
 void dr_memory_drop_index(struct dr_memory_store *m, const char *index)
 {
     struct dr_memory_index *i = dr_memory_find_index(m, index);
-    if (i != NULL) {
+    if (i != nullptr) {
         size_t at = (size_t)(i - m->index);
         memmove(i, i + 1, (m->index_count - at - 1) * sizeof *i);
         m->index_count--;

@@ -12,16 +12,16 @@ static struct dr_memory_record *find_record(const struct dr_memory_store *m, con
             return &m->record[i];
         }
     }
-    return NULL;
+    return nullptr;
 }
 
 static struct dr_memory_record *make_record(struct dr_memory_store *m, const char *spec)
 {
     char *copy = dr_strdup(spec);
     void *grown = dr_memory_grow(m->record, m->record_count, &m->record_room, sizeof *m->record);
-    if (grown == NULL) {
+    if (grown == nullptr) {
         dr_free(copy);
-        return NULL;
+        return nullptr;
     }
     m->record = grown;
     m->record[m->record_count] = (struct dr_memory_record){.spec = copy};
@@ -33,8 +33,8 @@ enum dr_code dr_memory_keep_record(struct dr_memory_store *m, const char *spec, 
 {
     struct dr_memory_record *r = find_record(m, spec);
     char *copy = dr_strdup(state);
-    r = r != NULL ? r : make_record(m, spec);
-    if (r == NULL) {
+    r = r != nullptr ? r : make_record(m, spec);
+    if (r == nullptr) {
         dr_free(copy);
         return dr_fail_nomem(err);
     }
@@ -55,16 +55,16 @@ void dr_memory_free_records(struct dr_memory_store *m)
 
 char *dr_memory_published(const char *name, const char *spec, uint64_t *times_out)
 {
-    struct dr_memory_store *m = NULL;
-    char *copy = NULL;
+    struct dr_memory_store *m = nullptr;
+    char *copy = nullptr;
     uint64_t times = 0;
-    if (dr_memory_lock(name, &m, NULL) == DR_OK) {
+    if (dr_memory_lock(name, &m, nullptr) == DR_OK) {
         const struct dr_memory_record *r = find_record(m, spec);
-        copy = r == NULL || r->state == NULL ? NULL : dr_strdup(r->state);
-        times = r == NULL ? 0 : r->times;
+        copy = r == nullptr || r->state == nullptr ? nullptr : dr_strdup(r->state);
+        times = r == nullptr ? 0 : r->times;
         dr_memory_unlock();
     }
-    if (times_out != NULL) {
+    if (times_out != nullptr) {
         *times_out = times;
     }
     return copy;

@@ -11,10 +11,10 @@ static enum dr_code lock_collection(const char *name, const char *collection,
                                     struct dr_memory_store **m_out,
                                     struct dr_memory_collection **c_out)
 {
-    *c_out = NULL;
-    DR_TRY(dr_memory_lock(name, m_out, NULL));
+    *c_out = nullptr;
+    DR_TRY(dr_memory_lock(name, m_out, nullptr));
     *c_out = dr_memory_find_collection(*m_out, collection);
-    if (*c_out == NULL) {
+    if (*c_out == nullptr) {
         dr_memory_unlock();
         return DR_NOT_FOUND;
     }
@@ -23,19 +23,19 @@ static enum dr_code lock_collection(const char *name, const char *collection,
 
 enum dr_code dr_memory_add_node(const char *name, const char *node)
 {
-    struct dr_memory_store *m = NULL;
-    DR_TRY(dr_memory_lock(name, &m, NULL));
-    struct dr_memory_node *all = NULL;
-    const char *copy = NULL;
+    struct dr_memory_store *m = nullptr;
+    DR_TRY(dr_memory_lock(name, &m, nullptr));
+    struct dr_memory_node *all = nullptr;
+    const char *copy = nullptr;
     enum dr_code rc = DR_OK;
-    if (dr_memory_find_node(m, node) != NULL) {
+    if (dr_memory_find_node(m, node) != nullptr) {
         rc = DR_EXISTS;
         goto out;
     }
     all = dr_memory_grow(m->node, m->node_count, &m->node_room, sizeof *all);
     copy = dr_arena_strdup(m->arena, node);
-    m->node = all == NULL ? m->node : all;
-    if (all == NULL) {
+    m->node = all == nullptr ? m->node : all;
+    if (all == nullptr) {
         rc = DR_NOMEM;
         goto out;
     }
@@ -55,15 +55,15 @@ enum dr_code dr_memory_add_collection(const char *name, const char *collection,
     if (!is_key_right) {
         return DR_INPUT;
     }
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_collection *c = NULL;
-    DR_TRY(dr_memory_lock(name, &m, NULL));
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_collection *c = nullptr;
+    DR_TRY(dr_memory_lock(name, &m, nullptr));
     enum dr_code rc = DR_OK;
-    if (dr_memory_find_collection(m, collection) != NULL) {
+    if (dr_memory_find_collection(m, collection) != nullptr) {
         rc = DR_EXISTS;
         goto out;
     }
-    rc = dr_memory_make_collection(m, collection, primary, &c, NULL);
+    rc = dr_memory_make_collection(m, collection, primary, &c, nullptr);
     if (rc != DR_OK) {
         goto out;
     }
@@ -73,10 +73,10 @@ enum dr_code dr_memory_add_collection(const char *name, const char *collection,
     }
     c->key_count = key_count;
     for (size_t i = 0; rc == DR_OK && i < m->node_count; i++) {
-        struct dr_memory_part *part = NULL;
+        struct dr_memory_part *part = nullptr;
         /* An unsharded collection stands on its primary only. */
         if (sharding != DR_UNSHARDED || strcmp(m->node[i].name, primary) == 0) {
-            rc = dr_memory_make_part(m, c, m->node[i].name, &part, NULL);
+            rc = dr_memory_make_part(m, c, m->node[i].name, &part, nullptr);
         }
     }
 out:
@@ -98,13 +98,13 @@ static void copy_bound(struct dr_arena *a, const struct dr_bound *from, struct d
 enum dr_code dr_memory_add_chunk(const char *name, const char *collection, const char *node,
                                  const struct dr_bound *from, const struct dr_bound *upto)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_collection *c = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_collection *c = nullptr;
     DR_TRY(lock_collection(name, collection, &m, &c));
-    struct dr_memory_part *part = NULL;
-    struct dr_memory_chunk *all = NULL;
-    struct dr_memory_chunk fresh = {0};
-    enum dr_code rc = dr_memory_make_part(m, c, node, &part, NULL);
+    struct dr_memory_part *part = nullptr;
+    struct dr_memory_chunk *all = nullptr;
+    struct dr_memory_chunk fresh = {};
+    enum dr_code rc = dr_memory_make_part(m, c, node, &part, nullptr);
     if (rc == DR_OK) {
         copy_bound(m->arena, from, &fresh.from);
     }
@@ -115,7 +115,7 @@ enum dr_code dr_memory_add_chunk(const char *name, const char *collection, const
         goto out;
     }
     all = dr_memory_grow(c->chunk, c->chunk_count, &c->chunk_room, sizeof *all);
-    if (all == NULL) {
+    if (all == nullptr) {
         rc = DR_NOMEM;
         goto out;
     }
@@ -139,8 +139,8 @@ enum dr_code dr_memory_add_index(const char *name, const char *collection, const
     if (field_count == 0 || field_count > DR_KEY_PARTS_MAX) {
         return DR_INPUT;
     }
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_collection *c = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_collection *c = nullptr;
     DR_TRY(lock_collection(name, collection, &m, &c));
     struct dr_memory_index fresh = {.name = index,
                                     .collection = collection,
@@ -150,16 +150,17 @@ enum dr_code dr_memory_add_index(const char *name, const char *collection, const
     for (uint32_t i = 0; i < field_count; i++) {
         fresh.field[i] = field[i];
     }
-    enum dr_code rc =
-        dr_memory_find_index(m, index) != NULL ? DR_EXISTS : dr_memory_make_index(m, &fresh, NULL);
+    enum dr_code rc = dr_memory_find_index(m, index) != nullptr
+                          ? DR_EXISTS
+                          : dr_memory_make_index(m, &fresh, nullptr);
     dr_memory_unlock();
     return rc;
 }
 
 enum dr_code dr_memory_set_flags(const char *name, const char *collection, unsigned flags)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_collection *c = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_collection *c = nullptr;
     DR_TRY(lock_collection(name, collection, &m, &c));
     c->flags = flags;
     dr_memory_unlock();
@@ -169,7 +170,7 @@ enum dr_code dr_memory_set_flags(const char *name, const char *collection, unsig
 static enum dr_code make_row(int64_t id, const struct dr_memory_field *field, uint32_t field_count,
                              struct dr_memory_row **out)
 {
-    *out = NULL;
+    *out = nullptr;
     struct dr_value value[DR_MEMORY_ROW_VALUES_MAX];
     value[0] = (struct dr_value){.type = DR_V_INT, .i = id};
     for (uint32_t i = 0; i < field_count; i++) {
@@ -177,18 +178,18 @@ static enum dr_code make_row(int64_t id, const struct dr_memory_field *field, ui
             .type = DR_V_TEXT, .data = field[i].name, .len = strlen(field[i].name)};
         value[2 + 2 * i] = field[i].value;
     }
-    DR_AUTO(str) struct dr_str bytes = {0};
+    DR_AUTO(str) struct dr_str bytes = {};
     dr_values_encode(value, 1 + 2 * field_count, &bytes);
-    return dr_memory_row_create(bytes.data, bytes.len, out, NULL);
+    return dr_memory_row_create(bytes.data, bytes.len, out, nullptr);
 }
 
 enum dr_code dr_memory_put(const char *name, const char *collection, const char *node, int64_t id,
                            const struct dr_memory_field *field, uint32_t field_count)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_collection *c = NULL;
-    struct dr_memory_part *part = NULL;
-    struct dr_memory_row *row = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_collection *c = nullptr;
+    struct dr_memory_part *part = nullptr;
+    struct dr_memory_row *row = nullptr;
     size_t at = 0;
     if (field_count > DR_MEMORY_FIELDS_MAX) {
         return DR_INPUT;
@@ -199,7 +200,7 @@ enum dr_code dr_memory_put(const char *name, const char *collection, const char 
         dr_memory_row_destroy(row);
         return rc;
     }
-    rc = dr_memory_make_part(m, c, node, &part, NULL);
+    rc = dr_memory_make_part(m, c, node, &part, nullptr);
     if (rc != DR_OK) {
         goto out;
     }
@@ -208,7 +209,7 @@ enum dr_code dr_memory_put(const char *name, const char *collection, const char 
         dr_memory_row_destroy(part->row[at]);
         part->row[at] = row;
     } else {
-        rc = dr_memory_insert_row(part, at, row, NULL);
+        rc = dr_memory_insert_row(part, at, row, nullptr);
     }
     m->version++;
 out:
@@ -224,10 +225,10 @@ static enum dr_code lock_row(const char *name, const char *collection, const cha
                              struct dr_memory_store **m_out, struct dr_memory_part **part_out,
                              size_t *at_out)
 {
-    struct dr_memory_collection *c = NULL;
+    struct dr_memory_collection *c = nullptr;
     DR_TRY(lock_collection(name, collection, m_out, &c));
     *part_out = dr_memory_find_part(c, node);
-    if (*part_out == NULL || !dr_memory_find_row(*part_out, id, at_out)) {
+    if (*part_out == nullptr || !dr_memory_find_row(*part_out, id, at_out)) {
         dr_memory_unlock();
         return DR_NOT_FOUND;
     }
@@ -237,8 +238,8 @@ static enum dr_code lock_row(const char *name, const char *collection, const cha
 enum dr_code dr_memory_delete(const char *name, const char *collection, const char *node,
                               int64_t id)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_part *part = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_part *part = nullptr;
     size_t at = 0;
     DR_TRY(lock_row(name, collection, node, id, &m, &part, &at));
     part->row[at]->is_erased = true;
@@ -251,8 +252,8 @@ enum dr_code dr_memory_delete(const char *name, const char *collection, const ch
 enum dr_code dr_memory_set_hash(const char *name, const char *collection, const char *node,
                                 int64_t id, int64_t hash)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_part *part = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_part *part = nullptr;
     size_t at = 0;
     DR_TRY(lock_row(name, collection, node, id, &m, &part, &at));
     part->row[at]->stored_hash = hash;
@@ -292,7 +293,7 @@ static enum dr_code move_rows(const struct dr_memory_collection *c,
         struct dr_memory_row *r = source->row[i];
         if (rc == DR_OK && is_in_chunk(c, chunk, r)) {
             (void)dr_memory_find_row(target, r->id, &at);
-            rc = dr_memory_insert_row(target, at, r, NULL);
+            rc = dr_memory_insert_row(target, at, r, nullptr);
             if (rc == DR_OK) {
                 continue;
             }
@@ -306,28 +307,28 @@ static enum dr_code move_rows(const struct dr_memory_collection *c,
 enum dr_code dr_memory_move_chunk(const char *name, const char *collection,
                                   const struct dr_bound *from, const char *node)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_collection *c = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_collection *c = nullptr;
     DR_TRY(lock_collection(name, collection, &m, &c));
-    struct dr_memory_chunk *chunk = NULL;
-    struct dr_memory_part *target = NULL;
-    struct dr_memory_part *source = NULL;
+    struct dr_memory_chunk *chunk = nullptr;
+    struct dr_memory_part *target = nullptr;
+    struct dr_memory_part *source = nullptr;
     for (size_t i = 0; i < c->chunk_count; i++) {
         if (dr_bound_compare(&c->chunk[i].from, from) == 0) {
             chunk = &c->chunk[i];
         }
     }
     enum dr_code rc = DR_OK;
-    if (chunk == NULL) {
+    if (chunk == nullptr) {
         rc = DR_NOT_FOUND;
         goto out;
     }
-    rc = dr_memory_make_part(m, c, node, &target, NULL); /* may move the array of parts */
+    rc = dr_memory_make_part(m, c, node, &target, nullptr); /* may move the array of parts */
     if (rc != DR_OK) {
         goto out;
     }
     source = dr_memory_find_part(c, chunk->node);
-    if (source != NULL && source != target) {
+    if (source != nullptr && source != target) {
         rc = move_rows(c, chunk, source, target);
     }
     if (rc == DR_OK) {
@@ -342,8 +343,8 @@ out:
 
 enum dr_code dr_memory_bump_epoch(const char *name, const char *collection)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_collection *c = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_collection *c = nullptr;
     DR_TRY(lock_collection(name, collection, &m, &c));
     c->epoch++;
     dr_memory_unlock();
@@ -353,12 +354,12 @@ enum dr_code dr_memory_bump_epoch(const char *name, const char *collection)
 enum dr_code dr_memory_set_health(const char *name, const char *node, bool is_ok,
                                   const char *reason)
 {
-    struct dr_memory_store *m = NULL;
-    DR_TRY(dr_memory_lock(name, &m, NULL));
+    struct dr_memory_store *m = nullptr;
+    DR_TRY(dr_memory_lock(name, &m, nullptr));
     struct dr_memory_node *n = dr_memory_find_node(m, node);
-    const char *copy = dr_arena_strdup(m->arena, reason == NULL ? "" : reason);
+    const char *copy = dr_arena_strdup(m->arena, reason == nullptr ? "" : reason);
     enum dr_code rc = DR_OK;
-    if (n == NULL) {
+    if (n == nullptr) {
         rc = DR_NOT_FOUND;
     } else {
         n->is_ok = is_ok;
@@ -370,12 +371,12 @@ enum dr_code dr_memory_set_health(const char *name, const char *node, bool is_ok
 
 uint64_t dr_memory_count(const char *name, const char *collection, const char *node)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_collection *c = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_collection *c = nullptr;
     uint64_t rows = 0;
     if (lock_collection(name, collection, &m, &c) == DR_OK) {
         for (size_t i = 0; i < c->part_count; i++) {
-            if (node == NULL || strcmp(c->part[i].node, node) == 0) {
+            if (node == nullptr || strcmp(c->part[i].node, node) == 0) {
                 rows += c->part[i].count;
             }
         }
@@ -386,8 +387,8 @@ uint64_t dr_memory_count(const char *name, const char *collection, const char *n
 
 bool dr_memory_has_row(const char *name, const char *collection, const char *node, int64_t id)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_part *part = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_part *part = nullptr;
     size_t at = 0;
     if (lock_row(name, collection, node, id, &m, &part, &at) != DR_OK) {
         return false;
@@ -408,8 +409,8 @@ static uint64_t mix_bytes(uint64_t sum, const void *data, size_t bytes)
 
 uint64_t dr_memory_checksum(const char *name, const char *collection)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_collection *c = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_collection *c = nullptr;
     uint64_t sum = 0;
     if (lock_collection(name, collection, &m, &c) == DR_OK) {
         for (size_t i = 0; i < c->part_count; i++) {
@@ -427,19 +428,19 @@ uint64_t dr_memory_checksum(const char *name, const char *collection)
 
 bool dr_memory_has_index(const char *name, const char *index)
 {
-    struct dr_memory_store *m = NULL;
-    if (dr_memory_lock(name, &m, NULL) != DR_OK) {
+    struct dr_memory_store *m = nullptr;
+    if (dr_memory_lock(name, &m, nullptr) != DR_OK) {
         return false;
     }
-    bool is_found = dr_memory_find_index(m, index) != NULL;
+    bool is_found = dr_memory_find_index(m, index) != nullptr;
     dr_memory_unlock();
     return is_found;
 }
 
 bool dr_memory_has_collection(const char *name, const char *collection)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_collection *c = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_collection *c = nullptr;
     if (lock_collection(name, collection, &m, &c) != DR_OK) {
         return false;
     }

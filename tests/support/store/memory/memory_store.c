@@ -21,12 +21,12 @@ struct memory_handle {
 
 static enum dr_code open_memory(const char *url, void **impl_out, struct dr_err *err)
 {
-    *impl_out = NULL;
+    *impl_out = nullptr;
     const char *name = url + sizeof scheme_text;
     if (*name == '\0') {
         return dr_fail(err, DR_INPUT, "%s: a memory store needs a name, as in memory:test", url);
     }
-    struct dr_memory_store *m = NULL;
+    struct dr_memory_store *m = nullptr;
     DR_TRY(dr_memory_lock(name, &m, err));
     dr_memory_unlock();
     struct memory_handle *h = dr_calloc(1, sizeof *h);
@@ -39,7 +39,7 @@ static enum dr_code open_memory(const char *url, void **impl_out, struct dr_err 
 static void close_memory(void *impl)
 {
     struct memory_handle *h = impl;
-    if (h != NULL) {
+    if (h != nullptr) {
         dr_free(h->name);
         dr_free(h);
     }
@@ -54,7 +54,7 @@ static enum dr_code lock_handle(void *impl, struct dr_memory_store **out, struct
 static enum dr_code survey_memory(void *impl, const char *database, const struct dr_filter *filter,
                                   struct dr_survey *survey, struct dr_err *err)
 {
-    struct dr_memory_store *m = NULL;
+    struct dr_memory_store *m = nullptr;
     DR_TRY(lock_handle(impl, &m, err));
     dr_memory_survey(m, database, filter, survey);
     dr_memory_unlock();
@@ -64,8 +64,8 @@ static enum dr_code survey_memory(void *impl, const char *database, const struct
 static enum dr_code epoch_memory(void *impl, const char *collection, uint64_t *epoch_out,
                                  struct dr_err *err)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_collection *c = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_collection *c = nullptr;
     DR_TRY(lock_handle(impl, &m, err));
     enum dr_code rc = dr_memory_need_collection(m, collection, &c, err);
     if (rc == DR_OK) {
@@ -78,8 +78,8 @@ static enum dr_code epoch_memory(void *impl, const char *collection, uint64_t *e
 static enum dr_code health_memory(void *impl, const char *node, struct dr_health *out,
                                   struct dr_err *err)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_node *n = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_node *n = nullptr;
     DR_TRY(lock_handle(impl, &m, err));
     enum dr_code rc = dr_memory_need_node(m, node, &n, err);
     if (rc == DR_OK) {
@@ -95,7 +95,7 @@ static enum dr_code health_memory(void *impl, const char *node, struct dr_health
 static enum dr_code count_memory(void *impl, const struct dr_range *range, uint64_t *rows_out,
                                  struct dr_err *err)
 {
-    struct dr_memory_store *m = NULL;
+    struct dr_memory_store *m = nullptr;
     struct dr_memory_walk w;
     DR_TRY(lock_handle(impl, &m, err));
     enum dr_code rc = dr_memory_walk_prepare(m, range, &w, err);
@@ -134,7 +134,7 @@ static enum dr_code fill_batch(struct dr_memory_row *const *row, size_t count,
 {
     dr_mono_ms deadline = dr_mono_now();
     deadline += (dr_mono_ms)(budget->ms_max < INT32_MAX ? budget->ms_max : INT32_MAX);
-    DR_AUTO(str) struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {};
     *is_all_out = false;
     for (size_t i = 0; i < count; i++) {
         encode_key(row[i]->id, &key);
@@ -145,7 +145,7 @@ static enum dr_code fill_batch(struct dr_memory_row *const *row, size_t count,
         if (i > 0 && i % CLOCK_EVERY == 0 && dr_mono_now() > deadline) {
             return DR_OK;
         }
-        DR_TRY(dr_batch_add(batch, key.data, key.len, budget->with_values ? row[i]->bytes : NULL,
+        DR_TRY(dr_batch_add(batch, key.data, key.len, budget->with_values ? row[i]->bytes : nullptr,
                             value_len, err));
     }
     *is_all_out = true;
@@ -156,9 +156,9 @@ static enum dr_code scan_memory(void *impl, const struct dr_range *range,
                                 const struct dr_budget *budget, const struct dr_cursor *from,
                                 struct dr_batch *batch, struct dr_err *err)
 {
-    struct dr_memory_store *m = NULL;
+    struct dr_memory_store *m = nullptr;
     struct dr_memory_walk w;
-    struct dr_memory_row **row = NULL;
+    struct dr_memory_row **row = nullptr;
     size_t count = 0;
     bool is_more = false;
     bool is_all = true;
@@ -179,7 +179,7 @@ static enum dr_code scan_memory(void *impl, const struct dr_range *range,
     batch->read_token = m->version;
     if (batch->count > 0) {
         rc = dr_memory_walk_after(&w, row[batch->count - 1], &batch->after, err);
-    } else if (from != NULL) {
+    } else if (from != nullptr) {
         batch->after = *from;
     }
 out:
@@ -198,15 +198,15 @@ static enum dr_code look_at_item(const struct dr_memory_walk *w, const struct dr
     int64_t id = 0;
     size_t at = 0;
     bool is_same = false;
-    *row_out = NULL;
+    *row_out = nullptr;
     *state_out = ITEM_ABSENT;
     DR_TRY(decode_key(item, &id, err));
-    if (w->part == NULL || !dr_memory_find_row(w->part, id, &at)) {
+    if (w->part == nullptr || !dr_memory_find_row(w->part, id, &at)) {
         return DR_OK;
     }
     struct dr_memory_row *row = w->part->row[at];
     enum dr_code rc = DR_OK;
-    if (item->value != NULL) {
+    if (item->value != nullptr) {
         is_same = row->byte_count == item->value_len &&
                   memcmp(row->bytes, item->value, item->value_len) == 0;
     } else {
@@ -219,7 +219,7 @@ static enum dr_code look_at_item(const struct dr_memory_walk *w, const struct dr
 
 static void unmark_rows(const struct dr_memory_part *part)
 {
-    for (size_t i = 0; part != NULL && i < part->count; i++) {
+    for (size_t i = 0; part != nullptr && i < part->count; i++) {
         part->row[i]->is_erased = false;
     }
 }
@@ -230,14 +230,14 @@ static enum dr_code mark_items(const struct dr_memory_walk *w, const struct dr_b
 {
     for (uint64_t i = 0; i < batch->count; i++) {
         enum item_state state = ITEM_ABSENT;
-        struct dr_memory_row *row = NULL;
+        struct dr_memory_row *row = nullptr;
         enum dr_code rc = look_at_item(w, &batch->item[i], &state, &row, err);
         if (rc != DR_OK) {
             unmark_rows(w->part);
             return rc;
         }
-        batch->item[i].has_stayed = row == NULL || row->is_erased || state == ITEM_CHANGED;
-        if (row == NULL || row->is_erased) {
+        batch->item[i].has_stayed = row == nullptr || row->is_erased || state == ITEM_CHANGED;
+        if (row == nullptr || row->is_erased) {
             tally->absent++;
         } else if (state == ITEM_CHANGED) {
             tally->changed++;
@@ -253,10 +253,10 @@ static enum dr_code erase_memory(void *impl, const struct dr_range *range,
                                  const struct dr_batch *batch, struct dr_tally *tally,
                                  struct dr_err *err)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_collection *c = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_collection *c = nullptr;
     struct dr_memory_walk w;
-    struct dr_tally done = {0};
+    struct dr_tally done = {};
     DR_TRY(lock_handle(impl, &m, err));
     enum dr_code rc = dr_memory_need_collection(m, range->collection, &c, err);
     if (rc == DR_OK && c->epoch != range->epoch) {
@@ -270,7 +270,7 @@ static enum dr_code erase_memory(void *impl, const struct dr_range *range,
         rc = mark_items(&w, batch, &done, err);
     }
     if (rc == DR_OK) {
-        if (w.part != NULL && done.erased > 0) {
+        if (w.part != nullptr && done.erased > 0) {
             dr_memory_sweep(w.part);
             m->version++;
         }
@@ -284,14 +284,14 @@ static enum dr_code probe_memory(void *impl, const struct dr_range *range,
                                  const struct dr_batch *batch, struct dr_tally *tally,
                                  struct dr_err *err)
 {
-    struct dr_memory_store *m = NULL;
+    struct dr_memory_store *m = nullptr;
     struct dr_memory_walk w;
-    struct dr_tally seen = {0};
+    struct dr_tally seen = {};
     DR_TRY(lock_handle(impl, &m, err));
     enum dr_code rc = dr_memory_walk_prepare(m, range, &w, err);
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
         enum item_state state = ITEM_ABSENT;
-        struct dr_memory_row *row = NULL;
+        struct dr_memory_row *row = nullptr;
         rc = look_at_item(&w, &batch->item[i], &state, &row, err);
         batch->item[i].has_stayed = state != ITEM_ABSENT;
         switch (state) {
@@ -321,8 +321,8 @@ static enum dr_code restore_item(const struct dr_memory_collection *c, struct dr
     const struct dr_item *item = &batch->item[i];
     size_t at = 0;
     int64_t id = 0;
-    struct dr_memory_row *row = NULL;
-    if (item->value == NULL) {
+    struct dr_memory_row *row = nullptr;
+    if (item->value == nullptr) {
         return dr_fail(err, DR_INPUT, "%s: an item without its values cannot be put back", c->name);
     }
     DR_TRY(decode_key(item, &id, err));
@@ -361,11 +361,11 @@ static enum dr_code restore_memory(void *impl, const struct dr_range *range,
                                    const struct dr_batch *batch, struct dr_tally *tally,
                                    struct dr_err *err)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_node *node = NULL;
-    struct dr_memory_collection *c = NULL;
-    struct dr_memory_part *part = NULL;
-    struct dr_tally done = {0};
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_node *node = nullptr;
+    struct dr_memory_collection *c = nullptr;
+    struct dr_memory_part *part = nullptr;
+    struct dr_tally done = {};
     DR_TRY(lock_handle(impl, &m, err));
     enum dr_code rc = dr_memory_need_node(m, range->node, &node, err);
     if (rc == DR_OK) {
@@ -375,13 +375,13 @@ static enum dr_code restore_memory(void *impl, const struct dr_range *range,
         goto out;
     }
     part = dr_memory_find_part(c, range->node);
-    if (part == NULL) {
+    if (part == nullptr) {
         rc = dr_fail(err, DR_NOT_FOUND, "%s is not on node %s; create it first", c->name,
                      range->node);
         goto out;
     }
     const enum dr_restore_mode mode =
-        range->restore == NULL ? DR_RESTORE_WRITE : range->restore->mode;
+        range->restore == nullptr ? DR_RESTORE_WRITE : range->restore->mode;
     for (uint64_t i = 0; rc == DR_OK && mode != DR_RESTORE_COMPARE && i < batch->count; i++) {
         rc = restore_item(c, part, batch, i, mode == DR_RESTORE_WRITE, &done, err);
     }
@@ -397,8 +397,8 @@ out:
 static enum dr_code command_memory(void *impl, const char *node, const char *text,
                                    struct dr_err *err)
 {
-    struct dr_memory_store *m = NULL;
-    struct dr_memory_node *n = NULL;
+    struct dr_memory_store *m = nullptr;
+    struct dr_memory_node *n = nullptr;
     DR_TRY(lock_handle(impl, &m, err));
     enum dr_code rc = dr_memory_need_node(m, node, &n, err);
     if (rc == DR_OK) {
@@ -411,7 +411,7 @@ static enum dr_code command_memory(void *impl, const char *node, const char *tex
 static enum dr_code publish_memory(void *impl, const char *spec, const char *state,
                                    struct dr_err *err)
 {
-    struct dr_memory_store *m = NULL;
+    struct dr_memory_store *m = nullptr;
     DR_TRY(lock_handle(impl, &m, err));
     enum dr_code rc = dr_memory_keep_record(m, spec, state, err);
     dr_memory_unlock();

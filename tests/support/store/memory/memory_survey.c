@@ -77,11 +77,11 @@ static void survey_indexes(const struct survey_counts *s, const struct dr_memory
 {
     struct dr_arena *a = s->survey->arena;
     struct dr_index *index = dr_arena_alloc(a, s->m->index_count * sizeof *index);
-    DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {};
     dr_str_addf(&text, "create collection %s", c->name);
     for (size_t i = 0; i < s->m->index_count; i++) {
         const struct dr_memory_index *from = &s->m->index[i];
-        if (from->collection == NULL || strcmp(from->collection, c->name) != 0) {
+        if (from->collection == nullptr || strcmp(from->collection, c->name) != 0) {
             continue;
         }
         struct dr_index *to = &index[out->index_count++];
@@ -123,7 +123,8 @@ static void survey_collection(const struct survey_counts *s, const struct dr_mem
             out->rows_total++;
             out->bytes_total += row->byte_count;
             out->rows_matched +=
-                s->filter == NULL || dr_filter_match(s->filter, dr_memory_find_in_row, row) ? 1 : 0;
+                s->filter == nullptr || dr_filter_match(s->filter, dr_memory_find_in_row, row) ? 1
+                                                                                               : 0;
         }
     }
     survey_chunks(s, c, out);

@@ -19,7 +19,7 @@ enum dr_code dr_memory_need_collection(const struct dr_memory_store *m, const ch
                                        struct dr_memory_collection **out, struct dr_err *err)
 {
     *out = dr_memory_find_collection(m, collection);
-    if (*out == NULL || !dr_memory_is_there(*out)) {
+    if (*out == nullptr || !dr_memory_is_there(*out)) {
         return dr_fail(err, DR_NOT_FOUND, "memory:%s: no collection %s; look at the layout again",
                        m->name, collection);
     }
@@ -30,9 +30,9 @@ enum dr_code dr_memory_need_node(const struct dr_memory_store *m, const char *no
                                  struct dr_memory_node **out, struct dr_err *err)
 {
     *out = dr_memory_find_node(m, node);
-    return *out != NULL ? DR_OK
-                        : dr_fail(err, DR_NOT_FOUND, "memory:%s: no node %s; look at the layout",
-                                  m->name, node);
+    return *out != nullptr ? DR_OK
+                           : dr_fail(err, DR_NOT_FOUND, "memory:%s: no node %s; look at the layout",
+                                     m->name, node);
 }
 
 /* The chunk's key must still be the collection's: bounds on another key select other rows. */
@@ -60,7 +60,7 @@ static enum dr_code check_index(const struct dr_memory_store *m, struct dr_memor
                                 struct dr_err *err)
 {
     const struct dr_memory_index *index = dr_memory_find_index(m, w->range->index);
-    if (index == NULL || index->collection == NULL ||
+    if (index == nullptr || index->collection == nullptr ||
         strcmp(index->collection, w->collection->name) != 0) {
         return dr_fail(err, DR_NOT_FOUND, "%s has no index %s; plan again", w->collection->name,
                        w->range->index);
@@ -78,8 +78,8 @@ enum dr_code dr_memory_walk_prepare(const struct dr_memory_store *m, const struc
                                     struct dr_memory_walk *w, struct dr_err *err)
 {
     *w = (struct dr_memory_walk){.range = range};
-    struct dr_memory_node *node = NULL;
-    struct dr_memory_collection *c = NULL;
+    struct dr_memory_node *node = nullptr;
+    struct dr_memory_collection *c = nullptr;
     DR_TRY(dr_memory_need_node(m, range->node, &node, err));
     DR_TRY(dr_memory_need_collection(m, range->collection, &c, err));
     w->collection = c;
@@ -148,8 +148,8 @@ enum dr_code dr_memory_walk_select(const struct dr_memory_walk *w, struct dr_mem
         dr_memory_key_of(r, w->field, w->field_count, &at);
         *is_out = dr_memory_is_between(&at, &range->from, &range->upto);
     }
-    *is_out = *is_out &&
-              (range->filter == NULL || dr_filter_match(range->filter, dr_memory_find_in_row, r));
+    *is_out = *is_out && (range->filter == nullptr ||
+                          dr_filter_match(range->filter, dr_memory_find_in_row, r));
     return DR_OK;
 }
 
@@ -157,7 +157,7 @@ enum dr_code dr_memory_walk_count(const struct dr_memory_walk *w, uint64_t *rows
                                   struct dr_err *err)
 {
     *rows_out = 0;
-    for (size_t i = 0; w->part != NULL && i < w->part->count; i++) {
+    for (size_t i = 0; w->part != nullptr && i < w->part->count; i++) {
         bool is_selected = false;
         DR_TRY(dr_memory_walk_select(w, w->part->row[i], &is_selected, err));
         *rows_out += is_selected ? 1 : 0;
@@ -181,7 +181,7 @@ static enum dr_code read_cursor(const struct dr_memory_walk *w, const struct dr_
         return dr_fail(err, DR_INPUT, "the position in %s belongs to another walk; start again",
                        w->collection->name);
     }
-    out->row = NULL;
+    out->row = nullptr;
     out->id = value[count - 1].i;
     out->at.parts = w->field_count;
     memcpy(out->at.part, value, w->field_count * sizeof value[0]);
@@ -193,7 +193,7 @@ enum dr_code dr_memory_walk_after(const struct dr_memory_walk *w, const struct d
 {
     struct place place;
     struct dr_value value[DR_KEY_PARTS_MAX + 1];
-    DR_AUTO(str) struct dr_str bytes = {0};
+    DR_AUTO(str) struct dr_str bytes = {};
     place_row(w, row, &place);
     memcpy(value, place.at.part, place.at.parts * sizeof value[0]);
     value[place.at.parts] = (struct dr_value){.type = DR_V_INT, .i = row->id};
@@ -254,7 +254,7 @@ static enum dr_code keep_place(struct place_heap *h, const struct place *p, stru
         return DR_OK;
     }
     struct place *place = dr_memory_grow(h->place, h->count, &h->room, sizeof *place);
-    if (place == NULL) {
+    if (place == nullptr) {
         return dr_fail_nomem(err);
     }
     h->place = place;
@@ -281,16 +281,16 @@ enum dr_code dr_memory_walk_next(const struct dr_memory_walk *w, const struct dr
                                  size_t *count_out, bool *is_more_out, struct dr_err *err)
 {
     assert(rows_max > 0);
-    *rows_out = NULL;
+    *rows_out = nullptr;
     *count_out = 0;
     *is_more_out = false;
     struct place_heap heap = {.count_max = rows_max};
-    struct place start = {0};
+    struct place start = {};
     struct place place;
     uint64_t behind = 0;
-    bool is_resumed = from != NULL && from->len > 0;
+    bool is_resumed = from != nullptr && from->len > 0;
     enum dr_code rc = is_resumed ? read_cursor(w, from, &start, err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && w->part != NULL && i < w->part->count; i++) {
+    for (size_t i = 0; rc == DR_OK && w->part != nullptr && i < w->part->count; i++) {
         struct dr_memory_row *row = w->part->row[i];
         bool is_selected = false;
         rc = dr_memory_walk_select(w, row, &is_selected, err);
