@@ -4,6 +4,6 @@
 
 #define DROVER_VERSION "0.7.0"
 
-/* The version of what drover stores: of the queue, of manifests and of backups of erasures. Each
- * release refuses a higher one. tests/released/README.md says when and how to raise it. */
-enum { DROVER_FORMAT = 12 };
+/* The version of what drover stores: of the queue, of manifests, of copies of holds and of backups
+ * of erasures. It rises with each release, and each release refuses a higher one. */
+enum { DROVER_FORMAT = 13 };

@@ -5,6 +5,7 @@
 #include <text/engine/queue/db/sql/schema_10.sql.h>
 #include <text/engine/queue/db/sql/schema_11.sql.h>
 #include <text/engine/queue/db/sql/schema_12.sql.h>
+#include <text/engine/queue/db/sql/schema_13.sql.h>
 #include <text/engine/queue/db/sql/schema_2.sql.h>
 #include <text/engine/queue/db/sql/schema_3.sql.h>
 #include <text/engine/queue/db/sql/schema_4.sql.h>
@@ -27,8 +28,9 @@ enum opening { MAY_CREATE, MUST_EXIST, MAY_BE_CLOSED };
 const char *dr_q_migration(int64_t version)
 {
     static const char *const migrations[] = {
-        schema_1_sql, schema_2_sql, schema_3_sql, schema_4_sql,  schema_5_sql,  schema_6_sql,
-        schema_7_sql, schema_8_sql, schema_9_sql, schema_10_sql, schema_11_sql, schema_12_sql};
+        schema_1_sql,  schema_2_sql,  schema_3_sql, schema_4_sql, schema_5_sql,
+        schema_6_sql,  schema_7_sql,  schema_8_sql, schema_9_sql, schema_10_sql,
+        schema_11_sql, schema_12_sql, schema_13_sql};
     static_assert(sizeof migrations / sizeof *migrations == DROVER_FORMAT,
                   "each version needs its schema_N.sql");
     return migrations[version];
