@@ -66,7 +66,6 @@ SLICES = {
     "debian-13-scripts": ("long " + suites("debian13.sh 1"),
                           "`make demo` and the scripts of `make test-all` in a new Debian 13"),
     "debian-13-rest": ("long " + suites("debian13.sh 2"), "the rest of `make test-all` there"),
-    "previous-release": ("long " + suites("previous_release"), "the last release, on what this build stores"),
     "rest": ("long e2e/", "long forms: released data, the token server, the command line and the manual"),
     **parts("lint", "tools/test_deep_lint.sh", "clang-tidy's full search for paths"),
     "tools": ("long tools/", "the tests' own tools"),

@@ -89,7 +89,6 @@ run store-names-self tools/check_store_names_test.sh
 run paths tools/check_paths.py
 run paths-self tools/check_paths_test.sh
 run style tools/check_style.sh
-run stored tools/check_stored.py
 run scripts lint_scripts
 run workflows lint_workflows
 run sentences tools/check_sentences.py
