@@ -6,7 +6,7 @@ import re
 import shlex
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PATHS = {**{name: ROOT / f"{name}.md" for name in ("README", "CONTRIBUTING", "SECURITY")},
+PATHS = {**{name: ROOT / f"{name}.md" for name in ("README", "CHANGELOG", "CONTRIBUTING", "SECURITY")},
          "manual": ROOT / "src/cli/help/examples.txt",
          **{path.stem.replace("README", "index"): path for path in sorted(ROOT.glob("docs/**/*.md"))}}
 OPENAPI = ROOT / "docs/openapi.json"

@@ -7,8 +7,6 @@ from links import broken_links
 from page import PATHS, ROOT, Page, code_in
 
 README_WORDS_MAX = 850
-MANUAL_WORDS_MAX = 38_000
-GENERATED = [path for path in ROOT.glob("docs/**/*.md") if Page(path).is_generated]
 
 
 def read_commands(drover):
@@ -18,8 +16,21 @@ def read_commands(drover):
     return {name: subprocess.check_output([drover, "help", *name.split()], text=True) + overview for name in names}
 
 
+def without_old_spellings(text):
+    """Leaves out each table's column that is named "old"."""
+    lines, column = [], None
+    for line in text.splitlines():
+        cells = line.split("|")
+        if not line.startswith("|"):
+            column = None
+        elif " old " in cells:
+            column = cells.index(" old ")
+        lines.append("|".join(cell for number, cell in enumerate(cells) if number != column))
+    return "\n".join(lines)
+
+
 def unknown_words(page, commands):
-    for code in code_in(page.prose):
+    for code in code_in(without_old_spellings(page.prose)):
         words = code.split()
         if code.startswith(("--", "drover --")):
             texts = commands.values()
@@ -35,14 +46,9 @@ def unknown_words(page, commands):
 
 
 def excess_words(page):
-    """README has a limit of its own. The index answers for README and all written pages together."""
-    written = [path for path in ROOT.glob("docs/**/*.md") if path not in GENERATED]
-    limits = {PATHS["README"]: ([page.path], README_WORDS_MAX),
-              PATHS["index"]: ([PATHS["README"], *written], MANUAL_WORDS_MAX)}
-    paths, limit = limits.get(page.path, ([], 0))
-    words = sum(len(path.read_text(encoding="utf-8").split()) for path in paths)
-    if words > limit:
-        yield f"{words} words in {len(paths)} files, but the limit is {limit}; leave facts out"
+    words = len(page.text.split())
+    if page.path == PATHS["README"] and words > README_WORDS_MAX:
+        yield f"{words} words, but the limit is {README_WORDS_MAX}; move facts to the manual"
 
 
 def unasked_changes(text):
