@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The operations that each release left behind: a job, where it was interrupted, and what a later build does with it.
 
-The cases of a release describe its recorded folders. Do not change them.
+The cases of a release describe its recorded folders. Do not change them, except to give commands today's spelling.
 """
 import dataclasses
 
@@ -26,8 +26,8 @@ class Case:
     conflicts: int = 0  # Of the rollback.
     place: str = ""  # Where the queue and the archives are; see shared.PLACES.
     held: tuple = ()  # The selection of the event "legal-hold".
-    is_long: bool = False  # Left out of the short form.
     is_named: bool = False  # The job names its store, as it always does in shared state.
+    is_reviewed: bool = False  # The erasure gets the schema that `subject review` records for its map.
 
 
 PURGE = {"kind": "purge", "database": "main", "collection": "log", "filter": {"age": {"lt": 3}}, "temp_index": True}
@@ -127,7 +127,7 @@ DOWN, UP = {"kind": "table.node-down", "node": "n2"}, {"kind": "table.node-up", 
 ADOPT = {"kind": "table.adopt", "table": "users"}
 FAILOVER = {"kind": "table.node-failover", "node": "n1"}
 FRONTED = RF1 | {"fronts": ["f1"]}
-FORGET = ("cleanup --groups",)
+FORGET = ("cleanup --failed",)
 
 
 def three_states(name, job, point="erase.after@2"):
@@ -227,7 +227,8 @@ SECOND = {
 
 MASK = ROWS | {"kind": "sql.mask", "where": "age < 3", "mask": {"note": "hash", "f": None}}
 HELD_ROW = ("--table", "log", "--where", "id = 8")
-HELD_POINT = ("--collection", "articles", "--filter", '{"must": [{"has_id": [10]}]}')
+HELD_DOCUMENT = ("--database", "acme", "--table", "plain", "--filter", '{"k": 7}')
+HELD_POINT = ("--table", "articles", "--filter", '{"must": [{"has_id": [10]}]}')
 MOVE = ROWS | {"dest": "$STORE", "dest_table": "old"}
 PARTITIONS = {"kind": "sql.purge", "table": "events", "where": "id < 10", "drop_partitions": True}
 LISTED = {"kind": "sql.purge", "table": "log", "keys": [1, 2, 3, 5, 8, 11]}
@@ -262,29 +263,24 @@ def moved(place, *cases):
     return [dataclasses.replace(case, name=f"{case.name}-{place}", place=place) for case in cases]
 
 
-def long(*cases):
-    return [dataclasses.replace(case, is_long=True) for case in cases]
-
-
-def in_both(first, *others, place="state", is_slow=False):
-    """In a data folder, and in shared state, where the short form has at most the first."""
-    shared = moved(place, first, *long(*others))
-    return [first, *others, *(long(*shared) if is_slow else shared)]
+def in_both(*cases, place="state"):
+    """In a data folder, and in shared state."""
+    return [*cases, *moved(place, *cases)]
 
 
 def purge_states(name, job, point="erase.after@2", undo_point="restore.after@2", held=(), **more):
     """With `held`, the killed operation gets a legal hold that its plan does not know."""
     return [Case(f"{name}-killed", job, f"run:{point}" + " legal-hold" * bool(held), held=held, **more),
-            Case(f"{name}-finished", job, "run", UNDO, is_long=True, **more),
+            Case(f"{name}-finished", job, "run", UNDO, **more),
             Case(f"{name}-half-undone", job, f"run rollback:{undo_point}", UNDO, **more)]
 
 
 def change_states(name, job, point, then=None, **more):
     """For jobs that can be rolled back only until their hold ends."""
     return [Case(f"{name}-killed", job | {"hold_s": 0}, f"run:{point}", FINISH_OR_UNDO, **more),
-            Case(f"{name}-held", job, "hold", FINISH_OR_UNDO, is_long=True, **more),
+            Case(f"{name}-held", job, "hold", FINISH_OR_UNDO, **more),
             Case(f"{name}-half-undone", job, "hold rollback:worker.finished@2", UNDO, **more),
-            Case(f"{name}-finished", job | {"hold_s": 0}, "run", FINISH, then=then, is_long=True, **more)]
+            Case(f"{name}-finished", job | {"hold_s": 0}, "run", FINISH, then=then, **more)]
 
 
 def restore_states():
@@ -302,8 +298,8 @@ def archive_cases(place):
     return moved(place, *cases) if place else cases
 
 
-def erase_states(**more):
-    return purge_states("erase", ERASE, "family.committed@1", "family.committed@1", seed="seed_shop", **more)
+def erase_states(name="erase", job=ERASE, **more):
+    return purge_states(name, job, "family.committed@1", "family.committed@1", seed="seed_shop", **more)
 
 
 THIRD = {
@@ -318,12 +314,12 @@ THIRD = {
         *in_both(*purge_states("mask", MASK, held=HELD_ROW, seed="seed_wide"), place="sealed"),
         Case("newest-killed", NEWEST, "run:erase.after@2", is_named=True)],
     "spider": [
-        Case("distribute-held", DISTRIBUTE, "hold", FINISH_OR_UNDO, seed="seed_plain", is_long=True),
+        Case("distribute-held", DISTRIBUTE, "hold", FINISH_OR_UNDO, seed="seed_plain"),
         Case("distribute-half-undone", DISTRIBUTE, "hold rollback:worker.finished@2", UNDO, seed="seed_plain")],
     "fdw": [
         *in_both(*change_states("distribute", DISTRIBUTE | {"accept": ["upserts"]}, "fleet.swap.locked",
-                                ADD_NOW, seed="seed_plain"), is_slow=True),
-        *in_both(*change_states("gather", GATHER, "fleet.swap.locked", table=FRONTED), is_slow=True)],
+                                ADD_NOW, seed="seed_plain")),
+        *in_both(*change_states("gather", GATHER, "fleet.swap.locked", table=FRONTED))],
     "table": [
         *in_both(*change_states("reshard", RESHARD, "fleet.switch.fenced", ADD_NOW, table=RF2)),
         *purge_states("rows", SHARDED_ROWS, table=RF2)],
@@ -337,14 +333,12 @@ THIRD = {
         *in_both(*purge_states("purge", SESSIONS, held=("--match", "session:[0-4]"), seed="seed_sessions")),
         *in_both(*purge_states("expire", EXPIRE, seed="seed_sessions"))],
     "mongodb": [
-        *in_both(*purge_states("purge", DOCUMENTS, "erase.after@1", seed="seed_people",
-                               held=("--database", "acme", "--collection", "plain", "--filter", '{"k": 7}')),
-                 is_slow=True),
-        *in_both(*purge_states("mask", MASK_DOCUMENTS, seed="seed_people"), is_slow=True)],
+        *in_both(*purge_states("purge", DOCUMENTS, "erase.after@1", seed="seed_people", held=HELD_DOCUMENT)),
+        *in_both(*purge_states("mask", MASK_DOCUMENTS, seed="seed_people"))],
     "s3": in_both(*purge_states("purge", OBJECTS, held=("--key", "users/4/5"))),
     "qdrant": [
         *in_both(*purge_states("purge", POINTS, held=HELD_POINT)),
-        *in_both(*change_states("reshard", COPY, "reshard.written@2"), is_slow=True)],
+        *in_both(*change_states("reshard", COPY, "reshard.written@2"))],
     "peers": in_both(*purge_states("promote", PROMOTE, "promote.replaced@2", "promote.replaced@1")),
 }
 
@@ -359,14 +353,14 @@ CHILDREN_HELD = Case("children-held", ITEMS, "run:erase.after@1 legal-hold", hel
 VERDICT = Case("rows-judged", ROWS, "run:erase.after@2 rollback:restore.after@1", UNDO)
 TRIGGERED = Case("family-triggered", FAMILY | {"allow_triggers": True}, "run:family.committed@2", seed="seed_triggers")
 
-FAMILIES = long(*(case for case in family_cases() if case.name != "family-undo-framed"))  # no longer a state
+FAMILIES = [case for case in family_cases() if case.name != "family-undo-framed"]  # no longer a state
 
 NEW_IN_FOURTH = {
     "sqlite": [CHILDREN_HELD, VERDICT, TRIGGERED, *(case for case in FAMILIES if case.name != "family-committed")],
-    "postgres": [*moved("state", CHILDREN_HELD), *long(CHILDREN_HELD, VERDICT), *FAMILIES],
-    "mariadb": [*long(CHILDREN_HELD, VERDICT), *FAMILIES],
+    "postgres": [*moved("state", CHILDREN_HELD), CHILDREN_HELD, VERDICT, *FAMILIES],
+    "mariadb": [CHILDREN_HELD, VERDICT, *FAMILIES],
 }
-FOURTH = {group: [*long(*members), *NEW_IN_FOURTH.get(group, ())] for group, members in THIRD.items()}
+FOURTH = {group: [*members, *NEW_IN_FOURTH.get(group, ())] for group, members in THIRD.items()}
 
 
 # --- 0.5.0 ---
@@ -398,15 +392,76 @@ NEW_IN_FIFTH = {
         Case("unlink-committed", UNLINK, "run:family.committed@2"),
         Case("template-killed", TEMPLATE, "run:erase.after@2"),
         Case("reclaim-killed", ROWS | {"reclaim": True}, "run:erase.after@2")],
-    "postgres": [*update_cases(), *long(*moved("state", update_cases()[0]))],
-    "mariadb": [update_cases()[0], *long(*update_cases()[1:])],
-    "opensearch": long(*purge_states("purge", HITS, held=HELD_HIT),
-                       *purge_states("indices", INDICES, "worker.leased@2")[:2]),
+    "postgres": [*update_cases(), *moved("state", update_cases()[0])],
+    "mariadb": update_cases(),
+    "opensearch": [*purge_states("purge", HITS, held=HELD_HIT),
+                   *purge_states("indices", INDICES, "worker.leased@2")[:2]],
 }
-FIFTH = {group: [*long(*FOURTH.get(group, ())), *NEW_IN_FIFTH.get(group, ())] for group in FOURTH | NEW_IN_FIFTH}
+FIFTH = {group: [*FOURTH.get(group, ()), *NEW_IN_FIFTH.get(group, ())] for group in FOURTH | NEW_IN_FIFTH}
 
-RELEASES = {"0.1.0": FIRST, "0.2.0": SECOND, "0.3.0": THIRD, "0.4.0": FOURTH, "0.5.0": FIFTH}
-COMMITS = {"0.1.0": "c66c0dd", "0.2.0": "3b12d2d", "0.3.0": "e0978fa7", "0.4.0": "e0c160ff", "0.5.0": "323029eb"}
 
-# Groups and cases for what is new since the last release. Only previous.py runs them.
-UNRELEASED = {}
+# --- 0.6.0: what it stores anew, and one folder for each store and place ---
+
+OWNED = ["orders.user_id", "items.order_id", "invoices.order_id"]
+LINKS = [{"owner": OWNED}, {"mention": ["reviews.user_id", "users.invited_by"]}]
+LINKED_MAP = {"version": 3, "identities": ["name"], "stores": {"app": "$STORE"}, "links": {"app": LINKS}, "places": {
+    "users": {"store": "app", "people": True, "find": {"name": "name"}},
+    "invoices": {"store": "app", "mask": {"order_id": None}, "reason": "tax law"},
+    "events": {"store": "app", "find": {"user_id": "users.id"}, "action": "keep", "reason": "evidence"}}}
+LINKED = ERASE | {"map": LINKED_MAP, "require_verified": True}
+# Nobody has decided about invoices, so the person who has one stays.
+UNDECIDED = ERASE | {"map": LINKED_MAP | {
+    "links": {"app": [{"owner": OWNED[:2]}, LINKS[1]]},
+    "places": {name: LINKED_MAP["places"][name] for name in ("users", "events")}}}
+TIER = ROWS | {"tier_to": "lake", "tier_column": "seen", "tier_by": "day", "tier_omit": ["f"]}
+TIER_FAMILY = FAMILY | {"tier_to": "lake", "tier_by": "none", "tier_mask": {"name": None}, "tier_keep": "100y"}
+# Statements whose rows and values the plan computes once.
+RANKS = STATEMENTS | {"sql": "WITH r AS (SELECT id, row_number() OVER (ORDER BY age, id) AS n FROM log) "
+                             "UPDATE log SET age = r.n FROM r WHERE log.id = r.id AND log.id < 8"}
+SUMS = STATEMENTS | {"sql": "UPDATE log SET age = (SELECT sum(age) + 1 FROM log l WHERE l.id <= log.id) WHERE id < 8"}
+NUMBERED = STATEMENTS | {"sql": "SET @n = 100; UPDATE log SET age = (@n := @n + 1) WHERE id < 8 ORDER BY id DESC"}
+JOINED = STATEMENTS | {"sql": "DELETE e, r FROM items e JOIN reviews r ON r.id * 10 = e.order_id WHERE r.id < 5"}
+# With the usual style, the date would be in May.
+STYLED = ROWS | {"store": "$STORE?options=-cDateStyle%3DGerman", "where": "seen < '05.02.2020'"}
+
+
+SIXTH = {
+    "manticore": [Case("move-held", ADD, "hold", FINISH_OR_UNDO, RF2)],
+    "mariadb": [
+        Case("numbered-killed", NUMBERED, "run:erase.after@2", stores=("variables",)),
+        Case("joined-killed", JOINED, "run:erase.after@2", seed="seed_shop"),
+        Case("family-committed", FAMILY, "run:family.committed@2")],
+    "postgres": [
+        Case("tier-killed", TIER, "run:tier.written@2"),
+        *moved("state", Case("tier-finished", TIER, "run", UNDO), CHILDREN_HELD),
+        Case("ranks-killed", RANKS, "run:erase.after@2", stores=("watched",)),
+        Case("styled-killed", STYLED, "run:erase.after@1", stores=("styled_zone",))],
+    "spider": [Case("move-held", ADD, "hold", FINISH_OR_UNDO, FRONTED)],
+    "fdw": [Case("move-held", ADD, "hold", FINISH_OR_UNDO, FRONTED)],
+    "table": [Case("reshard-killed", RESHARD | {"hold_s": 0}, "run:fleet.switch.fenced", FINISH_OR_UNDO, RF2)],
+    "sqlite": [
+        *erase_states("erase", LINKED, is_reviewed=True),
+        *moved("sealed", erase_states("erase", LINKED, is_reviewed=True)[0]),
+        *erase_states("undecided", UNDECIDED)[:2],
+        erase_states("erase-old-map")[0],
+        Case("tier-deleting", TIER_FAMILY, "run:family.committed@2", FINISH_AND_UNDO + UNDO),
+        Case("tier-killed", TIER_FAMILY, "run:tier.written@2", FINISH_AND_UNDO + UNDO),
+        Case("tier-finished", TIER_FAMILY, "run", UNDO),
+        Case("tier-half-undone", TIER_FAMILY, "run rollback:family.committed@2", UNDO),
+        Case("ranks-killed", RANKS, "run:erase.after@2", stores=("watched",)),
+        Case("sums-killed", SUMS, "run:erase.after@2", stores=("replay",)),
+        CHILDREN_HELD,
+        *(archive_cases(place)[2] for place in ("", "encrypted", "bucket"))],
+    "sharded": [Case("tenant-killed", TENANT, "run:erase.after@2")],
+    "redis": purge_states("purge", SESSIONS, held=("--match", "session:[0-4]"), seed="seed_sessions")[:1],
+    "mongodb": purge_states("purge", DOCUMENTS, "erase.after@1", held=HELD_DOCUMENT, seed="seed_people")[:1],
+    "s3": purge_states("purge", OBJECTS, held=("--key", "users/4/5"))[:1],
+    "qdrant": purge_states("purge", POINTS, held=HELD_POINT)[:1],
+    "peers": purge_states("promote", PROMOTE, "promote.replaced@2")[:1],
+    "opensearch": [
+        Case("purge-killed", HITS, "run:erase.after@2 legal-hold", held=HELD_HIT, stores=("kinds",)),
+        Case("blocked-killed", HITS | {"lift_blocks": True}, "run:erase.after@3", seed="seed_blocked")],
+}
+
+RELEASES = {"0.1.0": FIRST, "0.2.0": SECOND, "0.3.0": THIRD, "0.4.0": FOURTH, "0.5.0": FIFTH, "0.6.0": SIXTH}
+LAST = list(RELEASES)[-1]

@@ -11,6 +11,7 @@ from program import request, same
 NAMES = {"0.1.0": ("catalog-peer", "catalog-snapshot"),
          "0.2.0": ("catalog-peer", "catalog-snapshot", "catalog-journal")}
 NAMES["0.4.0"] = NAMES["0.5.0"] = NAMES["0.2.0"]
+NAMES["0.6.0"] = ("catalog-peer",)
 IDS = [1, 2, 3, 4, 5, 6, "550e8400-e29b-41d4-a716-446655440000"]
 VECTORS = {"vectors": {"size": 2, "distance": "Dot"}}
 ENTRIES_PER_SNAPSHOT = 1024

@@ -9,7 +9,7 @@ import snapshot
 from program import same
 from standing import MAP, STORE, column
 
-NAMES = dict.fromkeys(("0.4.0", "0.5.0"), ("sqlite-copies",))
+NAMES = dict.fromkeys(("0.4.0", "0.5.0", "0.6.0"), ("sqlite-copies",))
 ERASED, HELD = 2, 5  # users
 
 

@@ -87,14 +87,31 @@ class OpenSearch(Store):
         self.replace({name: {str(n): {"tenant": "other" if n % 3 == 2 else "acme", "n": n, "at": f"{year}-01-02"}
                              for n in range(6)} for name, year in self.YEARS.items()})
 
+    def seed_blocked(self, folder):
+        self.seed(folder)
+        self.block(self.YEARS)
+
+    def block(self, names):
+        for name in names:
+            self.call("PUT", f"/{name}/_block/write")
+
+    def blocked(self):
+        return sorted(name for name, index in self.call("GET", "/logs-*/_settings?flat_settings=true").items()
+                      if index["settings"].get("index.blocks.write") == "true")
+
     def save(self, folder):
         (folder / "server.json").write_text(json.dumps(self.indices()))
+        if names := self.blocked():
+            (folder / "blocked.json").write_text(json.dumps(names))
 
     def load(self, folder):
         self.replace(json.loads((folder / "server.json").read_text()))
+        if (folder / "blocked.json").exists():
+            self.block(json.loads((folder / "blocked.json").read_text()))
 
     def contents(self, folder):
-        return {name: digest(documents.items()) for name, documents in self.indices().items()}
+        found = {name: digest(documents.items()) for name, documents in self.indices().items()}
+        return found | {f"{name} is blocked": True for name in self.blocked()}
 
     def close(self):
         self.stack.close()

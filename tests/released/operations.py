@@ -8,12 +8,13 @@ import signal
 import cases
 import shared
 import snapshot
+import tier_files
 from lost_folder import lose
 from program import same, same_or_more, wait_for
 
 SMALL_BATCHES = {"batch_items_max": 2, "lanes": 1}
-COMMANDS = {"end-hold": ("table", "hold", "users", "--for", "0s"),
-            "undo-as-cleanup": ("rollback", 1, "--reason", "cleanup: failed and left alone")}
+COMMANDS = {"end-hold": ("table", "grace-period", "users", "--for", "0s"),
+            "undo-as-cleanup": ("rollback", 1, "--note", "cleanup: failed and left alone")}
 # Once a later build has finished these, they have a manifest and can be imported.
 IMPORTED = ("0.2.0/sqlite-rows-killed", "0.2.0/sqlite-family-committed", "0.2.0/sharded-tenant-killed",
             "0.2.0/redis-keys-killed")
@@ -46,8 +47,8 @@ def write_job(drover, store, job, names=()):
 
 
 def look(drover, store, case):
-    """The data, and for a sharded table where the catalog says that it is."""
-    found = store.contents(drover.folder)
+    """The data with its cold tier, and for a sharded table where the catalog says that it is."""
+    found = store.contents(drover.folder) | tier_files.contents(drover)
     if case.job["kind"].startswith("table."):
         for table in drover.json("table", "status"):
             found[f"catalog {table['name']}"] = [table["state"], *(shard["holders"] for shard in table["shards"])]
@@ -99,11 +100,18 @@ def run_into_hold(drover, op):
         same("the exit code of a run that should wait", process.poll(), None)
 
 
+def review(drover, store, case):
+    """Returns the job's key with the reviewed schema."""
+    drover.write("map.json", json.dumps(case.job["map"]).replace("$STORE", store.url))
+    drover.run("subject", "review", "--map", "map.json")
+    return {"map_reviewed": (drover.folder / "map.json.reviewed").read_text()}
+
+
 def play_history(drover, store, case, op):
     """An event is VERB, VERB:POINT (killed at that fault point), "hold" (killed during the hold), a key of COMMANDS,
     "legal-hold" (adds that of the case), or +METHOD of the store."""
     names = named_stores(store, case)
-    job = write_job(drover, store, case.job, names)
+    job = write_job(drover, store, case.job | (review(drover, store, case) if case.is_reviewed else {}), names)
     last_undoable = (drover.json("plan", job).get("no_return") or 0) - 1
     drover.run("submit", job, "--yes")
     for event in case.history.replace("no-return", f"worker.finished@{last_undoable}").split():
@@ -114,7 +122,7 @@ def play_history(drover, store, case, op):
             run_into_hold(drover, op)
         elif event == "legal-hold":
             held = drover.json("legal-hold", "add", "case-17", "--url", "shop" if names else store.url, *case.held,
-                               "--reason", "dispute")
+                               "--note", "dispute")
             assert held["items"] > 0, held
         elif event in COMMANDS:
             drover.run(*COMMANDS[event], "--yes")
@@ -128,7 +136,7 @@ def finish(drover, store, case, op):
     with outage(drover, store, case):
         drover.run("run", write_job(drover, store, case.then, named_stores(store, case)) if case.then else op, "--yes")
     if case.dead:
-        drover.run("cleanup", "--clusters", "--yes")
+        drover.run("cleanup", "--leftovers", "--yes")
 
 
 def record(new_drover, store, name, case):
@@ -204,7 +212,7 @@ def check(new_drover, store, name, case):
         same_or_more("opened", progress(drover, op), expected["opened"])
         drover.json("steps", op)
         check_selection(drover, case, op)
-        same_or_more("answer", answers(drover, case), expected.get("answers", {}))
+        same_or_more("answers", list(answers(drover, case).values()), list(expected.get("answers", {}).values()))
         if shared.servers.is_migrating and case.asks != cases.FORGET:  # that may have removed the operation
             before = progress(drover, op)
             shared.migrate(drover, store)
@@ -215,6 +223,7 @@ def check(new_drover, store, name, case):
             finish(drover, store, case, op)
             same("data after finishing", look(drover, store, case), expected["after"])
             same_or_more("finished", progress(drover, op), expected["finished"])
+            tier_files.verify(drover)
         if "import" in future:
             import_archive(drover, case)
         if "restore" in future:
@@ -231,3 +240,4 @@ def check(new_drover, store, name, case):
             same("data after the rollback", look(drover, store, case), expected["before"])
             undone = progress(drover, op)
             same("rolled back", (undone["status"], undone["conflicts"]), ("rolled back", case.conflicts))
+            tier_files.verify(drover)

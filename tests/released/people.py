@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A legal hold by person, an erasure that it keeps open, and a task outside the stores, which must still be in force.
-The hold must also come back from its copy, which the release wrote in a form that 0.4.0 misreads."""
+The hold must also come back from its copy. In the folder of 0.5.0, the hold and the erasure have a
+map before version 3, which nobody converts."""
 import json
 
 import operations
@@ -10,14 +11,13 @@ from program import same
 from standing import STORE, column, entries, erasure_of
 from harness import REFUSED
 
-NAMES = {"0.5.0": ("sqlite-people",)}
+NAMES = dict.fromkeys(("0.5.0", "0.6.0"), ("sqlite-people",))
 HELD, ERASED = 2, 3  # users
 PAPER = {"outside": "office", "send": {"customer": "users.id"}, "early": True}
 
 
-def forms_of_copies(drover):
-    return ["wrapped" if "hold" in json.loads(path.read_text()) else "plain"
-            for path in drover.folder.glob("drover-data/archive/legal-holds/*.added")]
+def count_copies(drover):
+    return len(list(drover.folder.glob("drover-data/archive/legal-holds/*.added")))
 
 
 def check_held(drover):
@@ -27,7 +27,7 @@ def check_held(drover):
 
 def check_state(drover):
     check_held(drover)
-    same("the hold's copy", forms_of_copies(drover), ["wrapped"])
+    same("copies of the hold", count_copies(drover), 1)
     erased = erasure_of(drover, ERASED)["operation"]
     same("tasks", [task["place"] for task in entries(drover.json("subject", "tasks", erased))], ["paper"])
     drover.run("subject", "confirm", erased, "paper")
@@ -35,7 +35,7 @@ def check_state(drover):
     kept_open = erasure_of(drover, HELD)["operation"]
     drover.run("subject", "finalize", kept_open, "--yes", code=REFUSED)
     drover.run("legal-hold", "release", "person", "--yes")
-    same("copies that name the person", forms_of_copies(drover), [])
+    same("copies that name the person", count_copies(drover), 0)
     drover.run("subject", "replay", "--finish", kept_open, "--yes")
     same("users after the release", column(drover, "SELECT id FROM users"), [1, 4, 5, 6])
 
@@ -46,12 +46,12 @@ def lose_queue(drover):
 
 
 def check_copy(drover):
-    """The second time, only wrapped copies are left to read."""
+    """The second time, the build's own copy lies beside the release's."""
     for count in 2, 3:
         lose_queue(drover)
         drover.run("archive", "import")
         same("holds", [hold["name"] for hold in entries(drover.json("legal-hold", "list"))], ["person"])
-        same("the copies of all installations", forms_of_copies(drover), ["wrapped"] * count)
+        same("the copies of all installations", count_copies(drover), count)
     check_held(drover)
 
 

@@ -34,6 +34,14 @@ def same_or_more(what, found, expected):
         same(what, found, expected)
 
 
+def fails(error, function, *arguments):
+    try:
+        function(*arguments)
+    except error:
+        return True
+    return False
+
+
 def wait_for(what, condition):
     """A server that does not listen yet is asked again."""
     return until(condition, LIMIT_S, pause=0.03, what=what, ignoring=ConnectionError)
@@ -64,9 +72,6 @@ class Drover:
         done = run_command([self.program, *words], code, cwd=self.folder, env=self.env | env)
         assert mentions in done.stdout + done.stderr, f"drover {words} does not mention {mentions}"
         return done.stdout
-
-    def exit_code(self, *words):
-        return run_command([self.program, *words], None, cwd=self.folder, env=self.env).returncode
 
     def json(self, *words):
         return json.loads(self.run(*words, "--json"))

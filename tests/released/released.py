@@ -7,7 +7,7 @@
     released.py record PROGRAM RELEASE/[PREFIX]...
 
 A PREFIX selects cases by name, with or without the release: "redis", "0.2.0/table-move-held".
-`check` leaves out the cases that are marked as long, unless it gets --long or a PREFIX with a release.
+`check` runs only the cases that short_form.py chooses, unless it gets --long or a PREFIX with a release.
 """
 import concurrent.futures
 import contextlib
@@ -15,6 +15,7 @@ import functools
 import json
 import os
 import pathlib
+import sqlite3
 import sys
 
 sys.dont_write_bytecode = True
@@ -23,25 +24,23 @@ import cases  # noqa: E402
 import catalog  # noqa: E402
 import copies  # noqa: E402
 import fronts  # noqa: E402
+import history  # noqa: E402
 import http_stores  # noqa: E402
 import operations  # noqa: E402
 import people  # noqa: E402
 import shared  # noqa: E402
+import short_form  # noqa: E402
 import snapshot  # noqa: E402
 import standing  # noqa: E402
 import stores  # noqa: E402
 import surface  # noqa: E402
+import tier  # noqa: E402
 import upgrade  # noqa: E402
 from program import HERE, Drover, same  # noqa: E402
 from harness import Skipped, attempt, finish, outcomes, scratch_folder, skip  # noqa: E402
 
 GROUPS_AT_ONCE = 4
 OPENAPI = HERE.parent.parent / "docs/openapi.json"
-CALLS_ITSELF = {"0.3.0": "0.2.0"}
-LONG = {f"0.4.0/{name}" for name in surface.NAMES["0.4.0"]}
-LONG |= {f"{release}/{name}" for release in ("0.4.0", "0.5.0") for module in (catalog, standing)
-         for name in module.NAMES[release]}
-LONG |= {"0.5.0/opensearch-surface"}  # its server takes too long to start
 # The cases of a group run one after another on its server, whichever release they are of. Slow groups come first.
 GROUPS = {"opensearch": http_stores.OpenSearch,
           "mongodb": stores.MongoDb, "manticore": stores.Manticore, "spider": fronts.Spider, "fdw": fronts.PostgresFdw,
@@ -52,30 +51,38 @@ GROUPS = {"opensearch": http_stores.OpenSearch,
 
 
 def check_version(new_drover, store, name):
-    """A build that calls itself by a release's version cannot be told from that release."""
-    version = new_drover().json("version")["version"]
+    """A build with a release's version cannot be told from that release. With its format, the release would open
+    what the build has stored."""
+    drover = new_drover()
+    version = drover.json("version")["version"]
     assert version not in cases.RELEASES, f"{version} has been released; raise the version in src/base/version.h"
     same("the version in openapi.json", json.loads(OPENAPI.read_text())["info"]["version"], version)
+    stores.Sqlite(None).seed(drover.folder)
+    drover.run("submit", drover.job(cases.ROWS | {"store": stores.Sqlite.url}), "--yes")
+    with contextlib.closing(sqlite3.connect(drover.folder / "drover-data/queue.db")) as queue:
+        stored, = queue.execute("PRAGMA user_version").fetchone()
+    assert stored > upgrade.OLD_FORMAT, f"{cases.LAST} has format {stored} too; raise it in src/base/version.h"
 
 
-def all_cases(mode, is_short):
+def all_cases(mode):
     """Maps RELEASE/GROUP-CASE to a function of (new_drover, store, name)."""
-    found, left_out = {"build/version-is-new": check_version} | upgrade.CASES, set()
+    found = {"build/version-is-new": check_version, "build/version-breaks": surface.check_breaks} | upgrade.CASES
+    left_out = set()
     verb = "record" if mode == "record" else "check"
     for release, groups in cases.RELEASES.items():
         for group, members in groups.items():
             for case in members:
                 name = f"{release}/{group}-{case.name}"
                 found[name] = functools.partial(getattr(operations, verb), case=case)
-                if (is_short and case.is_long) or (mode == "migrate" and case.place):
+                if mode == "migrate" and case.place:
                     left_out.add(name)
-        for module in catalog, copies, people, standing, surface:
+        for module in catalog, copies, history, people, standing, surface, tier:
             found |= {f"{release}/{name}": getattr(module, verb) for name in module.NAMES.get(release, ())}
         if mode == "migrate":  # which suspends policies
             left_out |= {f"{release}/{name}" for name in standing.NAMES.get(release, ())}
-    left_out |= LONG if is_short else set()
     same("folders without a case", set(HERE.glob("*/folders/*.txt")) - set(map(snapshot.path_of, found)), set())
-    same("releases without cases", {path.parent.name for path in HERE.glob("*/surface")}, set(cases.RELEASES))
+    same("releases without cases", {path.parent.name for path in HERE.glob("*/folders")}, set(cases.RELEASES))
+    same("releases with recorded calls", {path.parent.name for path in HERE.glob("*/surface")}, {cases.LAST})
     return {name: function for name, function in found.items() if name not in left_out}
 
 
@@ -104,13 +111,14 @@ def run_groups(program, top, chosen):
 def main(mode, program, words):
     prefixes = tuple(word for word in words if word != "--long") or ""
     is_short = "--long" not in words and not any(word[0].isdigit() for word in words)
-    chosen = {name: function for name, function in all_cases(mode, is_short and (mode == "check" or not words)).items()
+    found = all_cases(mode)
+    names = short_form.choose(found) if is_short and mode == "check" else found
+    chosen = {name: found[name] for name in names
               if name.startswith(prefixes) or name.split("/")[1].startswith(prefixes)}
     with scratch_folder() as top:
         if mode == "record":
             version = Drover(program, top).json("version")["version"]
-            releases = {name.split("/")[0] for name in chosen}
-            same("the releases to record", [CALLS_ITSELF.get(release, release) for release in releases], [version])
+            same("the releases to record", {name.split("/")[0] for name in chosen}, {version})
         shared.servers.is_migrating = mode == "migrate"
         run_groups(program, pathlib.Path(top), chosen)
     return finish()

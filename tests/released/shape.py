@@ -6,11 +6,6 @@ import urllib.parse
 
 TYPES = {dict: "object", list: "list", str: "text", int: "int", float: "real", bool: "bool", type(None): "null"}
 
-# The answer of "subject map" contains the drafted map. 0.3.0 missed an address in another case. Up to 0.5.0, drafts
-# guessed wrongly what references mean, in these keys; a draft now decides the same references under "links".
-DRAFTED_FOR_ADDRESSES = ["file.places.users.find[].email:text"]
-DRAFTED_FOR_LINKS = re.compile(r"file\.places\.(events\b|users\.(action|children|mentions)\b)")
-
 
 def words_of(value, path):
     yield f"{path}:{TYPES[type(value)]}"
@@ -46,13 +41,6 @@ def lost(recorded, found, is_racing):
     """The recorded words that `found` lacks. In a race, a field may or may not have its value yet."""
     def is_kept(word):
         path, _, kind = word.rpartition(":")
-        if word == "steps:int" and {"nothing_due:bool", "id:null"} <= set(recorded):
-            # 0.2.0 had retyped this field, which is an object in 0.1.0 and on all other runs.
-            return word in found or "steps.total:int" in found
-        if word in DRAFTED_FOR_ADDRESSES:
-            return "file.places.users.find[].email.ignore_case:bool" in found
-        if DRAFTED_FOR_LINKS.match(path):
-            return any(other.startswith("file.links.") for other in found)
         if is_racing and kind == "null":
             return any(other.startswith(f"{path}:") for other in found)
         return word in found or (is_racing and f"{path}:null" in found)

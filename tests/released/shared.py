@@ -122,6 +122,7 @@ class Place:
             rows = (self.drover.folder / "state.sql").read_text()
             # Policies would be suspended if their table had another number, as after a restore from a dump.
             ask_state(f'SET check_function_bodies = off; SET search_path = "{self.name}";' + schema.replace(ROWS, rows)
+                      + snapshot.redate_totals(schema)
                       + "UPDATE policy_facts SET value = 'table ' || 'policies'::regclass::oid WHERE name = 'copy';"
                       "UPDATE policy_facts SET value = 'policies'::regclass::oid WHERE name = 'table'")
 

@@ -20,7 +20,6 @@ import zlib
 
 from program import HERE
 
-ROOT = HERE  # of the recordings
 DAY_MS = 86400000
 AGE_MS = 2 * DAY_MS  # Leases and holds of one day are over; holds of a week and archives are not.
 LEFT_OUT = ("-wal", "-shm", "-journal", ".lock", ".log")
@@ -34,11 +33,21 @@ DATE = re.compile(rb"\b\d{13}\b")
 
 def path_of(name):
     """`name` is RELEASE/CASE."""
-    return ROOT / f"{name.replace('/', '/folders/')}.txt"
+    return HERE / f"{name.replace('/', '/folders/')}.txt"
 
 
 def schema_of(name, kind="queue"):
     return path_of(name).with_name(f"{kind}_schema.sql")
+
+
+def format_of(release):
+    return int(re.search(r"PRAGMA user_version=(\d+)", (HERE / release / "folders/queue_schema.sql").read_text())[1])
+
+
+def redate_totals(schema):
+    """The statement that moves the history's totals to the days of their operations, if the release has totals."""
+    has_totals = re.search(r"CREATE TABLE \S*totals\b", schema)
+    return f"UPDATE totals SET day = first_at / {DAY_MS} / days * days;" if has_totals else ""
 
 
 def birth_of(path):
@@ -216,7 +225,8 @@ def unpack(name, folder, ports, facts=None, is_backdated=True):
         path = folder / absolute(relative)
         path.parent.mkdir(parents=True, exist_ok=True)
         if form == "queue":
-            load_sqlite(path, schema_of(name).read_text() + absolute(body))
+            schema = schema_of(name).read_text()
+            load_sqlite(path, schema + absolute(body) + redate_totals(schema))
         elif form == "dated":
             path.write_text(absolute(body))
         elif form == "sqlite":

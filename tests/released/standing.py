@@ -4,18 +4,18 @@ import contextlib
 import json
 import sqlite3
 
+import cases
 import operations
 import shared
 import snapshot
 from program import same, same_or_more
 from harness import REFUSED
 
-NAMES = {"0.3.0": ("sqlite-standing", "sqlite-standing-sealed")}
-NAMES["0.4.0"] = NAMES["0.5.0"] = NAMES["0.3.0"]
+NAMES = dict.fromkeys(("0.3.0", "0.4.0", "0.5.0", "0.6.0"), ("sqlite-standing", "sqlite-standing-sealed"))
 STORE = "sqlite:app.db"
 FROM_DATA_FOLDER = "sqlite:../app.db"
-MAP = {"identities": ["name"], "stores": {"app": FROM_DATA_FOLDER},
-       "places": {"users": {"store": "app", "find": {"name": "name"}},
+MAP = {"version": 3, "identities": ["name"], "stores": {"app": FROM_DATA_FOLDER}, "links": {"app": cases.LINKS},
+       "places": {"users": {"store": "app", "people": True, "find": {"name": "name"}},
                   "events": {"store": "app", "find": {"user_id": "users.id"}}}}
 FINAL, UNDOABLE = 2, 3  # the erased users
 POLICIES = {"steady": "age = 0", "widened": "age = 1 AND id < 2", "paused": "age = 2", "undone": "age = 3"}
@@ -70,8 +70,8 @@ def erase_people(drover):
 def add_holds(drover):
     for name, row in ("released", 8), ("active", 4):
         drover.run("legal-hold", "add", name, "--url", STORE, "--table", "log", "--where", f"id = {row}",
-                   "--reason", "dispute")
-    drover.run("legal-hold", "release", "released", "--reason", "settled", "--yes")
+                   "--note", "dispute")
+    drover.run("legal-hold", "release", "released", "--note", "settled", "--yes")
 
 
 def run_policies(drover):
@@ -79,7 +79,7 @@ def run_policies(drover):
     drover.run("policy", "run", "widened")
     drover.run("policy", "run", "undone")
     drover.run("rollback", entries(drover.json("policy", "runs", "undone"))[0]["operation"], "--yes")
-    drover.run("policy", "pause", "paused", "--reason", "migration")
+    drover.run("policy", "pause", "paused", "--note", "migration")
     write_policies(drover, POLICIES | {"widened": "age = 1"})
     drover.run("policy", "run", "widened", code=REFUSED)
 

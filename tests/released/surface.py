@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tries every line of a release's lists in surface/ on a build.
+"""Tries every line of the last release's lists in surface/ on a build.
 
 The indented words below a line are the shape of the release's answer (shape.py). A line that starts with "~" gets
 its answer while a daemon works on the operation. One with "!" failed in the release, by a fault that has been fixed
-since. Recording rewrites the shapes and commands.txt.
+since. Recording rewrites the shapes and the COMMAND_LISTS. breaks.py says which lines no longer hold.
 """
 import ast
 import contextlib
 import functools
-import itertools
 import json
 import re
 import shlex
@@ -21,6 +20,7 @@ import textwrap
 import threading
 import time
 
+import breaks
 import cases
 import grpc_calls
 import http_stores
@@ -30,13 +30,12 @@ import shared
 import sql_database
 import stores
 from ports import reserve_port, reserve_ports
-from program import HERE, LIMIT_S, request, same, wait_for
+from program import HERE, LIMIT_S, fails, request, same, wait_for
 from snapshot import DAY_MS
 
-NAMES = {"0.1.0": ("surface-commands", "surface-daemon", "mongodb-surface"),
-         "0.2.0": ("surface-commands", "surface-daemon", "surface-answers", "mongodb-surface", "postgres-surface")}
-NAMES["0.3.0"] = NAMES["0.4.0"] = (*NAMES["0.2.0"], "qdrant-surface", "s3-surface")
-NAMES["0.5.0"] = (*NAMES["0.4.0"], "opensearch-surface")
+NAMES = {cases.LAST: ("surface-commands", "surface-daemon", "surface-answers", "mongodb-surface", "postgres-surface",
+                      "qdrant-surface", "s3-surface", "opensearch-surface")}
+FOLDER = HERE / cases.LAST / "surface"
 SCHEMA_LISTS = {"job": ["jobs.txt"], "map": ["jobs.txt"], "config": ["config.txt"],
                 "policies": ["policies.txt", "jobs.txt"]}
 SERVERS = ("MONGODB", "POSTGRES", "QDRANT", "S3", "SEARCH")
@@ -47,22 +46,25 @@ SAMPLES = {"N": "2", "S": "2", "R": "0.5", "STEP": "2", "OP": "2", "UID": "2", "
            "MS": "2s", "SIZE": "4MB", "DATE": "2019-12-16", "NAME=MASK": "note=null", "TENANT=AGE": "acme=1y",
            "QUERY": "{}", "TIME": "2h"}
 WRITING = threading.Lock()  # Several cases record into one list.
-COMMANDS_HEAD = """\
+COMMAND_LISTS = {"commands.txt": """\
 # A command and all its options, from the release's help. The line without a command has the options of every command.
 # Words in capitals stand for the sample values in surface.py.
-"""
+""", "other_names.txt": """\
+# As commands.txt, with one line for each further name of an option. "A => B" is a further name of the command B.
+"""}
 
 
 # --- one line; each function returns the answer whose shape counts ---
 
 def try_command(drover, line):
     """With --help the options are parsed and the command is not run."""
+    line, _, shown = line.partition(" => ")
     words = []
     for word in line.split():
         name, _, value = word.partition("=")
         words += [name, SAMPLES.get(value, value.split("|")[0])] if value else [name]
     text = drover.run(*words, *([] if "--help" in words else ["--help"]))
-    assert f"drover {line.partition('--')[0].strip()}" in text, "the help is about another command"
+    assert f"drover {shown or line.partition('--')[0].strip()}" in text, "the help is about another command"
 
 
 def try_job(drover, line):
@@ -143,80 +145,99 @@ def try_grpc(port, line):
 
 # --- the lists ---
 
+def read_list(name):
+    """Pairs of a line and its shape."""
+    found = re.findall(r"(?m)^(\S.*)\n((?: .*\n)*)", (FOLDER / name).read_text())
+    return [(line, words.split()) for line, words in found]
+
+
 class Lists:
     """The lines that one case runs. A line with $NAME for one of SERVERS belongs to the case with that server."""
 
-    def __init__(self, name, values, is_recording):
-        self.folder = HERE / name.split("/")[0] / "surface"
+    def __init__(self, values, is_recording):
+        self.breaks = breaks.read(FOLDER)
         self.values, self.is_recording, self.failures = values, is_recording, []
         self.answer = ""  # to the line before
 
     def fill(self, text):
         return string.Template(text).safe_substitute(self.values)
 
-    def read(self, name):
-        """Pairs of a line and its shape. Earlier releases lack some lists."""
-        text = (self.folder / name).read_text() if (self.folder / name).exists() else ""
-        return [(line, words.split()) for line, words in re.findall(r"(?m)^(\S.*)\n((?: .*\n)*)", text)]
-
     def is_mine(self, line):
         return not line.startswith("#") and all(
             (f"${server}" in line) == (server in self.values) for server in SERVERS)
 
+    def answer_to(self, line, try_line, target):
+        """Returns the answer's shape."""
+        self.answer = try_line(target, self.fill(line.lstrip("~! "))) or ""
+        return shape.of(self.answer)
+
+    def check_line(self, name, line, recorded, try_line, target):
+        """A line with a break must break as that says, and in no other way."""
+        def lost_by(text):
+            return shape.lost(recorded, self.answer_to(text, try_line, target), line.startswith("~"))
+        mine = [entry for entry in self.breaks if entry.concerns(name, line)]
+        refusals = [entry for entry in mine if not entry.fields]
+        text = line
+        for entry in refusals:
+            assert fails(AssertionError, self.answer_to, text, try_line, target), f"it survives: {entry.changelog}"
+            if not entry.replace:
+                return
+            text = text.replace(*entry.replace)
+        lost = set(lost_by(text))
+        listed = {word for entry in mine for word in entry.lost_of(recorded)}
+        assert lost <= listed, f"the answer has lost {' '.join(sorted(lost - listed))}"
+        assert listed <= lost, f"despite breaks.toml, the answer has {' '.join(sorted(listed - lost))}"
+
     def run(self, name, try_line, target):
         shapes = {}
-        for number, (line, recorded) in enumerate(self.read(name)):
+        for number, (line, recorded) in enumerate(read_list(name)):
             if not self.is_mine(line):
                 continue
             try:
-                self.answer = try_line(target, self.fill(line.lstrip("~! "))) or ""
-                shapes[number] = shape.of(self.answer)
-                lost = [] if self.is_recording else shape.lost(recorded, shapes[number], line.startswith("~"))
-                assert not lost, f"the answer has lost {' '.join(lost)}"
+                if self.is_recording:
+                    shapes[number] = self.answer_to(line, try_line, target)
+                else:
+                    self.check_line(name, line, recorded, try_line, target)
             except AssertionError as error:
-                if self.is_recording and line.startswith("!"):
-                    continue
-                self.failures.append(f"{name}: {line[:100]}: {error}")
-        if self.is_recording and any(shapes.values()):
+                if not (self.is_recording and line.startswith("!")):
+                    self.failures.append(f"{name}: {line[:100]}: {error}")
+        if any(shapes.values()):
             with WRITING:
                 self.write(name, shapes)
 
     def write(self, name, shapes):
         text = ""
-        for number, (line, recorded) in enumerate(self.read(name)):
+        for number, (line, recorded) in enumerate(read_list(name)):
             words = shape.shortest(shapes[number]) if number in shapes else recorded
             rows = textwrap.wrap(" ".join(words), 116, break_long_words=False, break_on_hyphens=False)
             text += f"{line}\n" + "".join(f"    {row}\n" for row in rows)
-        (self.folder / name).write_text(text)
+        (FOLDER / name).write_text(text)
 
 
 def list_commands(drover):
-    def options(text):
-        """A second line has the other spelling of an option, since both at once would be refused."""
-        found = re.findall(r"(?m)^  (--[\w-]+)(?: ([A-Z[]\S*|\w+\|\S+))? +(the same as --)?", text)
-        return [[f"{name}={value}" if value else name for name, value, alias in found if bool(alias) == is_alias]
-                for is_alias in (False, True)]
-
-    def other_names(text):
-        """Likewise a line for the second names of options, and one for the third."""
-        found = re.findall(r"(?m)^  --[\w-]+ (\S+) .*\n +\(also called (.*)\)", text)
-        names = [[f"{name}={value}" for name in re.findall(r"--[\w-]+", names)] for value, names in found]
-        return [list(filter(None, line)) for line in itertools.zip_longest(*names)]
-    overview = drover.run("help")
-    listed = drover.run("help", "all") if "help all" in overview else overview
-    commands, _, common = listed.partition("options of all commands:")
-    lines = options(common)[:1]
-    for command in re.findall(r"(?m)^  ([a-z0-9-]+(?: [a-z-]+(?= ))?) ", commands):
-        text = drover.run("help", *command.split()).partition("options of all commands:")[0]
-        own, aliases = options(text.partition("\noptions:\n")[2])
-        lines += [[command, *own], *([command, *more] for more in (aliases, *other_names(text)) if more)]
-    return COMMANDS_HEAD + "".join(" ".join(line) + "\n" for line in lines)
+    """The lines of commands.txt and of other_names.txt."""
+    def word(option, name):
+        return f"--{name}={option['placeholder']}" if option["placeholder"] else f"--{name}"
+    listed = drover.json("help")
+    shown, others = [], []
+    for command in {"names": [""], "options": listed["options"]}, *listed["commands"]:
+        name, *other_names = command["names"]
+        options = command["options"]
+        shown.append(" ".join([name, *(word(option, option["names"][0]) for option in options)]))
+        others += [f"{other} => {name}" for other in other_names]
+        others += [f"{name} {word(option, other)}" for option in options for other in option["names"][1:]]
+    return shown, others
 
 
-def unanswered_commands(lists):
+def write_commands(drover):
+    for (name, head), lines in zip(COMMAND_LISTS.items(), list_commands(drover)):
+        (FOLDER / name).write_text(head + "".join(f"{line.strip()}\n" for line in lines))
+
+
+def unanswered_commands():
     """Every command takes --json, so each needs a line that succeeds with it, and one more if it has a dry run."""
-    lines = [line for name in ("answers.txt", "daemon_answers.txt") for line, _ in lists.read(name) if "--json" in line]
-    for line, _ in lists.read("commands.txt"):
+    lines = [line for name in ("answers.txt", "daemon_answers.txt") for line, _ in read_list(name) if "--json" in line]
+    for line, _ in read_list("commands.txt"):
         command = line.partition("--")[0].strip()
         if command and not line.startswith("#"):
             found = {"--dry-run" in answer for answer in lines if re.match(rf"([~!] )?0 {command} ", answer)}
@@ -231,10 +252,10 @@ def keys_of(schema):
         yield from keys_of(member)
 
 
-def unused_keys(drover, lists):
+def unused_keys(drover):
     """Every key in the release's JSON Schemas needs a line."""
     for schema, names in SCHEMA_LISTS.items():
-        text = "".join((lists.folder / name).read_text() for name in names)
+        text = "".join((FOLDER / name).read_text() for name in names)
         if keys := sorted({key for key in keys_of(drover.json("schema", schema)) if f'"{key}":' not in text}):
             yield f"{names[0]} lacks the keys {' '.join(keys)}"
 
@@ -253,12 +274,12 @@ def prepare(drover, lists):
         drover.write(f"{name}.json", json.dumps(job | {"store": "sqlite:shop.db"}))
     drover.write("move.json", json.dumps(cases.ADD | {"add": [{"name": "n3", "url": "sqlite:n3.db"}]}))
     drover.run("run", operations.write_job(drover, nodes, cases.RF1), "--yes")
-    drover.run("purge", "--store", sharded.url, "--database", "acme", "--collection", "orders",
+    drover.run("purge", "--url", sharded.url, "--database", "acme", "--collection", "orders",
                "--filter", '{"k": {"lt": 3}}', "--yes")
     drover.run("submit", operations.write_job(drover, plain, cases.DROP | {"hold_days": 7}), "--yes")
     drover.write("drover-data/drover.json", json.dumps({
         "protect": ["billing*"], "threads": 2, "log_level": "info", "defaults": {"rate": 1000}, "alerts": {},
-        "tend": {}, "redis_stats": {"store": lists.values["REDIS"], "allow_scan": True}}))
+        "maintenance": {}, "redis_stats": {"store": lists.values["REDIS"], "allow_scan": True}}))
     drover.write("tokens", "".join(f"{role}:{TOKENS[role]}\n" for role in ("read", "operate", "admin")))
     stores.load_sqlite(drover.folder / "people.db", stores.SHOP + "ALTER TABLE users ADD email TEXT DEFAULT 'a@b';")
     http_stores.QdrantFolders(None).seed(drover.folder)
@@ -273,10 +294,11 @@ def damage_archives(drover):
 
 def run_commands(drover, store, lists):
     if lists.is_recording:
-        (lists.folder / "commands.txt").write_text(list_commands(drover))
-        lists.failures += unused_keys(drover, lists)
+        write_commands(drover)
+        lists.failures += unused_keys(drover)
     prepare(drover, lists)
-    lists.run("commands.txt", try_command, drover)
+    for name in COMMAND_LISTS:
+        lists.run(name, try_command, drover)
     lists.run("jobs.txt", try_job, drover)
     lists.run("config.txt", try_config, drover)
     lists.run("policies.txt", try_policies, drover)
@@ -286,7 +308,7 @@ def run_commands(drover, store, lists):
 
 def run_answers(drover, store, lists):
     lists.run("answers.txt", try_exit, prepare(drover, lists))
-    lists.failures += unanswered_commands(lists)
+    lists.failures += unanswered_commands()
 
 
 @contextlib.contextmanager
@@ -317,7 +339,7 @@ def run_daemon(drover, store, lists):
 
 def run_mongodb(drover, store, lists):
     drover.write("uri", store.url)
-    config = drover.write("drop.json", lists.fill((lists.folder / "mongodb_config.json").read_text()))
+    config = drover.write("drop.json", lists.fill((FOLDER / "mongodb_config.json").read_text()))
     drover.run("mongodb", "drop", "--config", config, ROUTER=store.url)
     lists.run("jobs.txt", try_job, drover)
     lists.run("answers.txt", try_exit, drover)
@@ -373,9 +395,14 @@ def check(new_drover, store, name, is_recording=False):
         refusing.bind(("127.0.0.1", 0))
         ports = {"REFUSED": refusing.getsockname()[1], "FREE": reserve_port(), "FREE_TOO": reserve_port()}
         values = {key: f"127.0.0.1:{port}" for key, port in ports.items()} | {"FOLDER": drover.folder}
-        lists = Lists(name, values | {server: store.url, "TOMORROW_MS": int(time.time() * 1000) + DAY_MS}, is_recording)
+        lists = Lists(values | {server: store.url, "TOMORROW_MS": int(time.time() * 1000) + DAY_MS}, is_recording)
         run(drover, store, lists)
     assert not lists.failures, "\n".join(lists.failures)
+
+
+def check_breaks(new_drover, store, name):
+    problems = [problem for entry in breaks.read(FOLDER) for problem in entry.problems(read_list)]
+    assert not problems, "\n".join(problems)
 
 
 def record(new_drover, store, name):

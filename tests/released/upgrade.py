@@ -8,29 +8,23 @@ import json
 import signal
 import sqlite3
 
+import cases
 import operations
 import shared
+import snapshot
 import sql_wire
-from program import LIMIT_S, same, wait_for
+from program import LIMIT_S, fails, same, wait_for
 from harness import INPUT
 
 BUSY = 6
-FOLDER, STATE = "0.4.0/sqlite-children-held", "0.4.0/postgres-children-held-state"
-OLD_QUEUE, OLD_MANIFEST, OLD_BACKUP = 10, 2, 1  # the highest versions that it opens
-OLD_TAKE_OVER = "UPDATE heartbeats SET is_ended=1 WHERE is_ended=0"
-OLD_COMMIT = "INSERT INTO commits VALUES(1, 1, 1) ON CONFLICT(writer) DO UPDATE SET number=1, at=1"
-OLD_JOIN = """INSERT INTO daemons(id, host, pid, version, url, rank, only_op, threads, epoch, started_at, seen_at,
-    alive_until) SELECT 1, 'old-host', 77, '0.4.0', '', 2, 0, 1, epoch, now_ms, now_ms, now_ms + 12000 FROM clock"""
+FOLDER, STATE = f"{cases.LAST}/sqlite-children-held", f"{cases.LAST}/postgres-children-held-state"
+OLD_FORMAT = snapshot.format_of(cases.LAST)  # the highest of a queue, a manifest or a backup that it opens
+OLD_COMMIT = f"INSERT INTO commits VALUES(1, 1, 1, {OLD_FORMAT}) ON CONFLICT(writer) DO UPDATE SET number=1, at=1"
+OLD_JOIN = f"""INSERT INTO daemons(id, host, pid, version, url, rank, only_op, threads, epoch, started_at, seen_at,
+    alive_until) SELECT 1, 'old-host', 77, '{cases.LAST}', '', 2, 0, 1, epoch, now_ms, now_ms, now_ms + 12000
+    FROM clock"""
 OLD_BEAT = "UPDATE daemons SET alive_until = now_ms + {}, beats = beats + 1 FROM clock WHERE id = 1"
 CRASH = {"code": -signal.SIGKILL, "DROVER_FAULT": "queue.migrate.uncommitted=kill"}
-
-
-def fails(error, function, *arguments):
-    try:
-        function(*arguments)
-    except error:
-        return True
-    return False
 
 
 def check_folder(new_drover, store, name):
@@ -45,16 +39,14 @@ def check_folder(new_drover, store, name):
             print("pid 77 on old-host, daemon", end="", file=lock, flush=True)
             drover.run("status", code=BUSY, mentions="old-host")
         drover.run("status", **CRASH)
-        same("the version after a refusal and a crash", version(), OLD_QUEUE)
-        old.execute(OLD_TAKE_OVER)
+        same("the version after a refusal and a crash", version(), OLD_FORMAT)
         drover.run("status")
-        assert version() > OLD_QUEUE, "the release still opens the folder"
-        assert fails(sqlite3.OperationalError, old.execute, OLD_TAKE_OVER), "the release can still take the folder"
+        assert version() > OLD_FORMAT, "the release can still write, since each of its transactions reads this"
     drover.run("run", 1, "--yes")
-    assert json.loads((data / "archive/op-1/manifest.json").read_text())["format"] > OLD_MANIFEST
+    assert json.loads((data / "archive/op-1/manifest.json").read_text())["format"] > OLD_FORMAT
     drover.run("subject", "backup", "erased.json")
     backup = json.loads((drover.folder / "erased.json").read_text())
-    assert backup["format"] > OLD_BACKUP
+    assert backup["format"] > OLD_FORMAT
     drover.run("subject", "import", "erased.json")
     drover.run("subject", "import", drover.write("newer.json", json.dumps(backup | {"format": backup["format"] + 1})),
                code=INPUT)
@@ -79,10 +71,10 @@ def check_state(new_drover, store, name):
         drover.run("status", **CRASH)
         same("leases that had not ended", number("SELECT count(*) FROM daemons, clock WHERE id = 1 AND "
                                                  "alive_until > now_ms"), 0)
-        same("the version after a refusal and a crash", version(), OLD_QUEUE)
+        same("the version after a refusal and a crash", version(), OLD_FORMAT)
         old.query(OLD_COMMIT)
         drover.run("status")
-        assert version() > OLD_QUEUE, "the release still opens the state"
+        assert version() > OLD_FORMAT, "the release still opens the state"
         assert fails(sql_wire.SqlError, old.query, OLD_COMMIT), "the release can still write"
 
 

@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: preflight='version 0.5.0/surface 0.1.0/surface' long
-"""The data folders and interfaces of every release keep working: test_released.py [BUILD] [--long | PREFIX...]"""
+# labels: preflight='version surface' long
+"""The data folders of every release open, and the last release's documented calls work, except for the listed breaks.
+
+test_released.py [BUILD] [--long] [PREFIX...]
+"""
 import sys
 
 import paths  # noqa: F401
