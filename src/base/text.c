@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Detects the encoding of a text and cleans its lines. No state; any thread. */
+/* Turns saved text into UTF-8 and cleans its lines. No state; any thread. */
 #include "base/text.h"
 
 #include <assert.h>
@@ -15,29 +15,24 @@
 static const char utf8_marker[] = "\xef\xbb\xbf";
 enum { MARKER_BYTES = sizeof utf8_marker - 1, CTRL_Z = 0x1a, READ_BYTES = 16 * 1024 };
 
-/* By the byte-order mark, or by the zero bytes of two leading ASCII characters. NULL: UTF-8. */
+static const char little_endian[] = "UTF-16LE";
+static const char big_endian[] = "UTF-16BE";
+
+/* By the byte-order mark. NULL: UTF-8. */
 static const char *wide_encoding(const char *data, size_t bytes)
 {
-    if (bytes >= 4 && memcmp(data, "\xff\xfe\0\0", 4) == 0) {
-        return "UTF-32LE";
+    if (bytes >= 2 && memcmp(data, "\xff\xfe", 2) == 0) {
+        return little_endian;
     }
-    if (bytes >= 4 && memcmp(data, "\0\0\xfe\xff", 4) == 0) {
-        return "UTF-32BE";
-    }
-    if ((bytes >= 2 && memcmp(data, "\xff\xfe", 2) == 0) ||
-        (bytes >= 4 && data[1] == 0 && data[3] == 0)) {
-        return "UTF-16LE";
-    }
-    if ((bytes >= 2 && memcmp(data, "\xfe\xff", 2) == 0) ||
-        (bytes >= 4 && data[0] == 0 && data[2] == 0)) {
-        return "UTF-16BE";
+    if (bytes >= 2 && memcmp(data, "\xfe\xff", 2) == 0) {
+        return big_endian;
     }
     return nullptr;
 }
 
 bool dr_text_needs_decoding(const char *data, size_t bytes)
 {
-    return wide_encoding(data, bytes) != nullptr ||
+    return wide_encoding(data, bytes) != nullptr || (bytes > 0 && memchr(data, 0, bytes)) ||
            (bytes >= MARKER_BYTES && memcmp(data, utf8_marker, MARKER_BYTES) == 0);
 }
 
@@ -97,13 +92,18 @@ static enum dr_code convert_from(const char *encoding, const char *name, const c
     } else {
         length = convert(encoding, data, bytes, text);
     }
+    if (length == SIZE_MAX) {
+        dr_text_wipe(text);
+        return dr_fail(err, DR_INPUT,
+                       "%s: begins like %s but cannot be read as that; save it as UTF-8", name,
+                       encoding);
+    }
     if (length != strlen(text)) {
         dr_text_wipe(text);
-        return length == SIZE_MAX
-                   ? dr_fail(err, DR_INPUT,
-                             "%s: begins like %s but cannot be read as that; save it as UTF-8",
-                             name, encoding)
-                   : dr_fail(err, DR_INPUT, "%s: holds a NUL byte; save it as UTF-8 text", name);
+        return dr_fail(err, DR_INPUT,
+                       "%s: holds a NUL byte, so it is binary, UTF-32, or UTF-16 without a "
+                       "byte-order mark; save it as UTF-8 text",
+                       name);
     }
     *out = text;
     return DR_OK;
@@ -181,26 +181,22 @@ struct splitting {
 };
 
 /* The code unit at `offset`. */
-static uint32_t unit_at(const struct splitting *s, size_t offset, size_t width)
+static unsigned unit_at(const struct splitting *s, size_t offset)
 {
-    const bool is_little_endian = s->encoding != nullptr && strstr(s->encoding, "LE") != nullptr;
-    uint32_t unit = 0;
-    for (size_t i = 0; i < width; i++) {
-        unit = unit << 8 | (uint8_t)s->raw.data[offset + (is_little_endian ? width - 1 - i : i)];
+    const uint8_t *at = (const uint8_t *)s->raw.data + offset;
+    if (s->encoding == nullptr) {
+        return at[0];
     }
-    return unit;
+    return s->encoding == little_endian ? at[1] * 256U + at[0] : at[0] * 256U + at[1];
 }
 
 /* Returns the length of the next piece, or 0 if more has to be read. */
 static size_t measure_piece(struct splitting *s)
 {
-    size_t width = 1;
-    if (s->encoding != nullptr) {
-        width = strstr(s->encoding, "16") != nullptr ? 2 : 4;
-    }
+    const size_t width = s->encoding == nullptr ? 1 : 2;
     for (; s->scanned + 2 * width <= s->raw.len; s->scanned += width) {
-        const uint32_t unit = unit_at(s, s->scanned, width);
-        if (unit == '\n' || (unit == '\r' && unit_at(s, s->scanned + width, width) != '\n')) {
+        const unsigned unit = unit_at(s, s->scanned);
+        if (unit == '\n' || (unit == '\r' && unit_at(s, s->scanned + width) != '\n')) {
             return s->scanned + width;
         }
     }
@@ -244,7 +240,7 @@ enum dr_code dr_text_load_pieces(const char *path, size_t bytes_max,
     struct splitting s = {
         .name = dr_text_source(path), .pieces = pieces, .scanned = pieces->bytes_min};
     int fd = -1;
-    assert(pieces->bytes_min % sizeof(uint32_t) == 0);
+    assert(pieces->bytes_min % 2 == 0);
     DR_TRY(open_source(path, &fd, err));
     const enum dr_code rc = split(fd, bytes_max, &s, err);
     close_source(path, fd);

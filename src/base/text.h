@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The one reader of text that people save: jobs, configurations, tokens, secrets and lists of
- * names. Any thread. No message shows any of the text. */
+ * names. Text is UTF-8, or UTF-16 with a byte-order mark; nothing is guessed. Bytes that are not
+ * UTF-8 pass, since only the caller knows where they matter, as in the used cells of a CSV file.
+ * Any thread. No message shows any of the text. */
 #pragma once
 
 #include <stddef.h>
@@ -8,9 +10,9 @@
 #include "base/err.h"
 #include "base/mem.h"
 
-/* Whether `data` begins with a byte-order mark or like UTF-16 or UTF-32 without one. */
+/* Whether `data` begins with a byte-order mark, or has a NUL for dr_text_decode to explain. */
 bool dr_text_needs_decoding(const char *data, size_t bytes);
-/* Makes a clean copy (dr_free): UTF-16 and UTF-32 become UTF-8, every line ends in "\n", and
+/* Makes a clean copy (dr_free): UTF-16 becomes UTF-8, every line ends in "\n", and
  * byte-order marks, blanks at the end of a line and a final Ctrl-Z are dropped. DR_INPUT for broken
  * UTF-16 and for a NUL character. `name` is shown in messages. */
 DR_MUST enum dr_code dr_text_decode(const char *name, const char *data, size_t bytes, char **out,
@@ -27,7 +29,7 @@ DR_MUST enum dr_code dr_text_load_private(const char *path, size_t bytes_max, ch
                                           struct dr_err *err);
 
 struct dr_text_pieces {
-    size_t bytes_min; /* of the file for each piece but the last; a multiple of 4 */
+    size_t bytes_min; /* of the file for each piece but the last; an even number */
     enum dr_code (*take)(void *arg, const char *piece, struct dr_err *err);
     void *arg;
 };

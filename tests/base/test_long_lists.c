@@ -85,7 +85,7 @@ static void pieces_add_up_to_the_text_in_each_encoding(void **state)
     /* In the last two, one byte looks like a line's end. */
     static const uint32_t units[] = {'a', '7', ' ', '\n', '\r', '\r', 0x0a41, 0x410d};
     for (unsigned round = 0; round < 6 * SEEDS; round++) {
-        const size_t width = (size_t)1 << round % 3;
+        const size_t width = 1 + round / 2 % 2;
         unsigned seed = round;
         DR_AUTO(str) struct dr_str content = {}, joined = {};
         DR_AUTO(free) char *whole = nullptr;
@@ -96,7 +96,7 @@ static void pieces_add_up_to_the_text_in_each_encoding(void **state)
             add_unit(&content, units[rand_r(&seed) % 8], width, round % 2);
         }
         write_file(&content);
-        const struct dr_text_pieces pieces = {4 * (size_t)(1 + round % 7), join_piece, &joined};
+        const struct dr_text_pieces pieces = {2 * (size_t)(1 + round % 7), join_piece, &joined};
         assert_int_equal(dr_text_load(path, FILE_BYTES_MAX, &whole, &err), DR_OK);
         assert_int_equal(dr_text_load_pieces(path, FILE_BYTES_MAX, &pieces, &err), DR_OK);
         assert_string_equal(dr_str_text(&joined), whole);

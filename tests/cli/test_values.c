@@ -143,7 +143,6 @@ static void saved_text_reads_like_clean_text(void **state)
         {BYTES("x\r\xc3\xa9 ")},
         {BYTES("\xff\xfex\0\r\0\n\0\xe9\0")},
         {BYTES("\xfe\xff\0x\0\n\0\xe9")},
-        {BYTES("x\0\n\0\xe9\0")},
     };
     char *text = nullptr;
     (void)state;
@@ -154,6 +153,29 @@ static void saved_text_reads_like_clean_text(void **state)
     }
     assert_int_equal(dr_text_decode("f", BYTES("\xff\xfex\0y"), &text, nullptr), DR_INPUT);
     assert_int_equal(dr_text_decode("f", BYTES("one\0two"), &text, nullptr), DR_INPUT);
+}
+
+static void other_wide_encodings_are_refused_by_name(void **state)
+{
+    static const struct {
+        const char *data;
+        size_t bytes;
+    } rows[] = {
+        {BYTES("[\0]\0")},
+        {BYTES("\0[\0]")},
+        {BYTES("\xff\xfe\0\0[\0\0\0]\0\0\0")},
+        {BYTES("\0\0\xfe\xff\0\0\0[\0\0\0]")},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct dr_err err = {};
+        char *text = nullptr;
+        json_t *json = nullptr;
+        assert_int_equal(dr_text_decode("f", rows[i].data, rows[i].bytes, &text, nullptr),
+                         DR_INPUT);
+        assert_int_equal(dr_json_parse_saved("f", rows[i].data, rows[i].bytes, 64, &json, &err),
+                         DR_INPUT);
+        assert_non_null(strstr(err.msg, "UTF-16"));
+    }
 }
 
 static void messages_name_what_the_user_typed(void **state)
@@ -256,6 +278,7 @@ int main(void)
         cmocka_unit_test(every_spelling_of_a_date_is_the_same_moment),
         cmocka_unit_test(zones_agree_with_libc),
         cmocka_unit_test(saved_text_reads_like_clean_text),
+        cmocka_unit_test(other_wide_encodings_are_refused_by_name),
         cmocka_unit_test(messages_name_what_the_user_typed),
         cmocka_unit_test(an_option_has_one_meaning_in_all_jobs),
     };

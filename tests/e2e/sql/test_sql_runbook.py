@@ -371,11 +371,12 @@ def queries_use_up_no_numbers(site):
 def files_open_as_editors_save_them(site):
     sql = "-- a note\nUPDATE t SET s = 'Zürich \t' WHERE id = 1;\n.print done\nDELETE FROM t WHERE id = 2"
     saved = [sql.replace("\n", end).encode(name) for end in ("\r\n", "\r") for name in ("utf-8-sig", "utf-16")]
-    for data in (*saved, sql.encode("utf-16-be"), sql.encode() + b";\x1a"):
+    for data in (*saved, f"\ufeff{sql}".encode("utf-16-be"), sql.encode() + b";\x1a"):
         create(site)
         run(site, data)
         assert site.rows("t", "id < 3", "'<' || s || '>'") == ["<Zürich \t>"], data
     assert f"{site.folder}.sql, line 2" in run(site, sql.encode("latin-1"), code=4)
+    assert "UTF-16" in run(site, sql.encode("utf-16-be"), code=4)
 
 
 sys.exit(run_cases(open_site))
