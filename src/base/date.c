@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Parses dates and UTC offsets. No state; any thread. */
+/* Counts days, and parses dates and UTC offsets. No state; any thread. */
 #include "base/date.h"
 
 #include <string.h>
@@ -9,6 +9,17 @@
 #include "base/words.h"
 
 enum { OFFSET_MINUTES_MAX = 18 * 60, DATE_BYTES = 64 };
+
+/* After Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms": years start in March, so
+ * that the leap day is the last of its year, and the calendar repeats in eras of 400 years. */
+int64_t dr_days_since_1970(int64_t year, int64_t month, int64_t day)
+{
+    year -= month <= 2;
+    const int64_t era = (year >= 0 ? year : year - 399) / 400;
+    const int64_t years = year - era * 400;
+    const int64_t days = (153 * (month > 2 ? month - 3 : month + 9) + 2) / 5 + day - 1;
+    return era * 146097 + years * 365 + years / 4 - years / 100 + days - 719468;
+}
 
 static size_t count_digits(const char *text)
 {

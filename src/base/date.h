@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Dates as people write them. Pure. */
+/* The calendar, and dates as people write them. Pure. */
 #pragma once
 
 #include <stdint.h>
@@ -14,6 +14,10 @@ struct dr_date {
     bool is_whole_day; /* no time was given: as an end it means seconds + 86399 */
     bool is_unix;      /* written as seconds since 1970 */
 };
+
+/* In the Gregorian calendar, also before it was introduced. The month is 1 to 12; a day past its
+ * end counts on. For use on every row: timegm takes a lock. */
+int64_t dr_days_since_1970(int64_t year, int64_t month, int64_t day);
 
 /* Year first, with "-", "/", "." or nothing between the parts; then optionally a time and an offset
  * ("Z", "UTC", "+01:00", "-0800"). UTC without an offset. A fraction of a second is dropped.

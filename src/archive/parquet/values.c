@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "archive/parquet/parquet_private.h"
+#include "base/date.h"
 
 enum {
     FLOAT_TEXT_BYTES = 40,
@@ -279,7 +280,7 @@ static bool convert_sqlite_decimal(const struct parquet_type *type, const struct
 
 /* ---- dates and times ---- */
 
-/* Days since 1970 in the Gregorian calendar, also before it was introduced. */
+/* Days since 1970. False for a day that does not exist. */
 static bool count_days(int64_t year, int64_t month, int64_t day, int64_t *days_out)
 {
     static const int lengths[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
@@ -290,11 +291,7 @@ static bool count_days(int64_t year, int64_t month, int64_t day, int64_t *days_o
         !(month == 2 && day == 29 && year % 4 == 0 && (year % 100 != 0 || year % 400 == 0))) {
         return false;
     }
-    year -= month <= 2; /* a year that begins in March ends with its leap day */
-    int64_t era = (year >= 0 ? year : year - 399) / 400;
-    int64_t in_era = year - era * 400;
-    int64_t in_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-    *days_out = era * 146097 + in_era * 365 + in_era / 4 - in_era / 100 + in_year - 719468;
+    *days_out = dr_days_since_1970(year, month, day);
     return true;
 }
 

@@ -9,6 +9,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/date.h"
+
 enum { DAY_SECONDS = 86400, REAL_BYTES_MAX = 400, YEAR_DIGITS_MAX = 7, OFFSET_HOURS_MAX = 18 };
 
 static bool has_digit(const struct rows_span *s)
@@ -134,16 +136,6 @@ static bool take_offset(struct rows_span *s, int64_t *seconds_out)
     return part[0] <= OFFSET_HOURS_MAX && part[1] < 60 && part[2] < 60;
 }
 
-/* Days since 1970 in the Gregorian calendar, counted in years that begin in March. */
-static int64_t count_days(int64_t year, int64_t month, int64_t day)
-{
-    year -= month <= 2;
-    const int64_t era = (year >= 0 ? year : year - 399) / 400;
-    const int64_t years = year - era * 400;
-    const int64_t days = (153 * (month > 2 ? month - 3 : month + 9) + 2) / 5 + day - 1;
-    return era * 146097 + years * 365 + years / 4 - years / 100 + days - 719468;
-}
-
 static bool parse_infinity(struct rows_span text, struct rows_moment *out)
 {
     *out = (struct rows_moment){.seconds = take_sign(&text) ? INT64_MIN : INT64_MAX};
@@ -176,9 +168,9 @@ bool rows_parse_moment(struct rows_span text, struct rows_moment *out)
     out->nanos -= (month == 0) + (day == 0);
     month += month == 0;
     day += day == 0;
-    const int64_t days = count_days(year, month, day);
+    const int64_t days = dr_days_since_1970(year, month, day);
     out->seconds += days * DAY_SECONDS - offset;
-    return day <= 28 || days < count_days(year + month / 12, month % 12 + 1, 1);
+    return day <= 28 || days < dr_days_since_1970(year + month / 12, month % 12 + 1, 1);
 }
 
 bool rows_parse_time(struct rows_span text, struct rows_moment *out)

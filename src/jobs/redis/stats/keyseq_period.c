@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Calendar periods: UTC, proleptic Gregorian, weeks from Monday. They are counted by arithmetic, in
- * constant time.
- *
- * days_of_date and date_of_days follow Howard Hinnant, "chrono-Compatible Low-Level Date
- * Algorithms": years start in March, so that the leap day is the last of its year. */
+ * constant time. */
 #include <assert.h>
 #include <string.h>
 
+#include "base/date.h"
 #include "jobs/redis/stats/keyseq_private.h"
 
 enum { HOUR_S = 3600, DAY_S = 86400, MONDAY_SHIFT = 3 }; /* 1970-01-01 was a Thursday */
@@ -26,16 +24,7 @@ static int64_t divide_down(int64_t a, int64_t b)
     return a / b - (a % b < 0 ? 1 : 0);
 }
 
-static int64_t days_of_date(int64_t year, unsigned month, unsigned day)
-{
-    year -= month <= 2;
-    int64_t era = divide_down(year, 400);
-    int64_t year_of_era = year - era * 400;
-    int64_t day_of_year = (153 * (month > 2 ? month - 3 : month + 9) + 2) / 5 + day - 1;
-    int64_t day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-    return era * 146097 + day_of_era - 719468;
-}
-
+/* The inverse of dr_days_since_1970, from the same source. */
 static struct date date_of_days(int64_t days)
 {
     days += 719468;
@@ -97,10 +86,10 @@ int64_t dr_keyseq_period_start(enum dr_period p, int64_t number)
     case DR_P_ETERNITY:
         return 0;
     case DR_P_YEAR:
-        return days_of_date(number, 1, 1) * DAY_S;
+        return dr_days_since_1970(number, 1, 1) * DAY_S;
     case DR_P_MONTH:
         year = divide_down(number, 12);
-        return days_of_date(year, (unsigned)(number - year * 12) + 1, 1) * DAY_S;
+        return dr_days_since_1970(year, number - year * 12 + 1, 1) * DAY_S;
     case DR_P_WEEK:
         return (number * 7 - MONDAY_SHIFT) * DAY_S;
     case DR_P_DAY:
@@ -165,7 +154,7 @@ bool dr_keyseq_period_read(enum dr_period p, const char *text, size_t bytes, int
     if (month < 1 || month > 12) {
         return false;
     }
-    int64_t days = days_of_date(read_number(text, 4), month, read_number(text + 6, 2));
+    int64_t days = dr_days_since_1970(read_number(text, 4), month, read_number(text + 6, 2));
     int64_t second = (int64_t)read_number(time, 2) * HOUR_S +
                      (int64_t)read_number(time + 2, 2) * 60 + read_number(time + 4, 2);
     int64_t start = days * DAY_S + second;
