@@ -108,9 +108,10 @@ if(DROVER_GRPC)
     set_source_files_properties(${PROTO_SOURCES} PROPERTIES COMPILE_OPTIONS "-w;${libprotobuf-c_CFLAGS}")
 endif()
 
-# Text files as C strings: <text/api/page/index.html.h> defines index_html[] from src/api/page/index.html.
+# Text files as C strings: <text/cli/help/tasks.txt.h> defines tasks_txt[] from src/cli/help/tasks.txt.
+# Unlike #embed, this gives literals that C can join, as SQL statements need.
 file(GLOB_RECURSE TEXTS CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR}/src
-    src/*.sql src/*.html src/*.css src/*.js src/*.svg src/*.txt src/*.yaml)
+    src/*.sql src/*.txt src/*.yaml)
 foreach(text IN LISTS TEXTS)
     get_filename_component(name ${text} NAME)
     string(MAKE_C_IDENTIFIER ${name} name)

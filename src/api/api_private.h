@@ -188,6 +188,13 @@ const char *dr_call_method(const struct dr_call *c);
 /* Whether a reload has taken away a role that the call had at its start. */
 bool dr_call_is_revoked(const struct dr_call *c);
 
+struct api_page_file {
+    const char *path, *type;
+    const unsigned char *text; /* NULL: the list of stores, which is written for each request */
+};
+/* page_files.c: NULL if the page has no such file. */
+const struct api_page_file *api_find_page_file(const char *path);
+
 /* page.c: if the request is for a file of the web page, fills the answer. These need no token. */
 bool dr_page_answer(struct dr_call *c, const char *path);
 /* Why a browser's request is refused; NULL for our own page and for other clients. */
