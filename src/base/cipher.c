@@ -7,10 +7,9 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/keyed_hash.h"
 #include "base/mem.h"
-
-enum { BASE64 = sodium_base64_VARIANT_ORIGINAL };
 
 static_assert(DR_CIPHER_KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "key");
 static_assert(DR_CIPHER_NONCE_BYTES == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES, "nonce");
@@ -67,25 +66,20 @@ char *dr_cipher_seal_text(const struct dr_cipher_key *key, const char *label, co
 {
     const size_t length = strlen(text);
     const size_t bytes = length + DR_CIPHER_OVERHEAD_BYTES;
-    const size_t room = sodium_base64_encoded_len(bytes, BASE64);
     DR_AUTO(free) uint8_t *message = dr_malloc(bytes);
-    char *sealed = dr_malloc(room);
     memcpy(message + DR_CIPHER_NONCE_BYTES, text, length + 1); /* the tag replaces the NUL */
     dr_cipher_seal(key, label, strlen(label), message, length);
-    (void)sodium_bin2base64(sealed, room, message, bytes, BASE64);
-    return sealed;
+    return dr_base64_encode(message, bytes, DR_BASE64_STANDARD);
 }
 
 enum dr_code dr_cipher_open_text(const struct dr_cipher_key *key, const char *label,
                                  const char *sealed, char **out, struct dr_err *err)
 {
     const size_t length = sealed == nullptr ? 0 : strlen(sealed);
-    size_t bytes = 0;
     DR_AUTO(free) uint8_t *message = dr_malloc(length + 1);
+    const size_t bytes = length == 0 ? 0 : dr_base64_decode(sealed, message, length);
     *out = dr_calloc(length + 1, 1);
-    if (length == 0 ||
-        sodium_base642bin(message, length, sealed, length, nullptr, &bytes, nullptr, BASE64) != 0 ||
-        !dr_cipher_open(key, label, strlen(label), message, bytes, *out)) {
+    if (!dr_cipher_open(key, label, strlen(label), message, bytes, *out)) {
         dr_free(*out);
         *out = nullptr;
         return dr_fail(err, DR_CORRUPT, "an encrypted %s was changed or damaged", label);
@@ -114,12 +108,4 @@ char *dr_keyed_hash(const char key[DR_HASH_KEY_BYTES], const void *data, size_t 
     uint8_t hash[DR_KEYED_HASH_BYTES / 2];
     dr_keyed_hash_raw(key, DR_HASH_KEY_BYTES - 1, data, bytes, hash, sizeof hash);
     return sodium_bin2hex(hash_out, DR_KEYED_HASH_BYTES, hash, sizeof hash);
-}
-
-size_t dr_base64_decode(const char *text, uint8_t *out, size_t room)
-{
-    size_t bytes = 0;
-    return sodium_base642bin(out, room, text, strlen(text), nullptr, &bytes, nullptr, BASE64) == 0
-               ? bytes
-               : 0;
 }

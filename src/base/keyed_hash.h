@@ -14,5 +14,3 @@ char *dr_keyed_hash(const char key[DR_HASH_KEY_BYTES], const void *data, size_t 
 /* BLAKE2b in bytes. The key and the hash have 16 to 64 of them; the key may also be empty. */
 void dr_keyed_hash_raw(const void *key, size_t key_bytes, const void *data, size_t bytes,
                        uint8_t *hash_out, size_t hash_bytes);
-/* Returns the number of bytes; 0 if the text is not base64, or they do not fit. */
-size_t dr_base64_decode(const char *text, uint8_t *out, size_t room);

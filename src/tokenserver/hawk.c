@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/base64.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -126,7 +127,7 @@ enum dr_code dr_hawk_header(const struct dr_token *t, const char *method, const 
     uint8_t random[DR_NONCE_BYTES];
     if (nonce == nullptr) {
         DR_TRY(dr_token_random(random, sizeof random, err));
-        own_nonce = dr_token_base64(random, sizeof random, true, true);
+        own_nonce = dr_base64_encode(random, sizeof random, DR_BASE64_URL);
         nonce = own_nonce;
     }
     if (!is_safe_nonce(nonce)) {
@@ -136,7 +137,7 @@ enum dr_code dr_hawk_header(const struct dr_token *t, const char *method, const 
     DR_TRY(dr_hawk_normalize(method, url, ts, nonce, &text, err));
     DR_TRY(
         dr_token_mac(t->derived_secret, strlen(t->derived_secret), text, strlen(text), mac, err));
-    DR_AUTO(free) char *mac_text = dr_token_base64(mac, sizeof mac, false, true);
+    DR_AUTO(free) char *mac_text = dr_base64_encode(mac, sizeof mac, DR_BASE64_STANDARD);
     *out = dr_asprintf("Hawk id=\"%s\", ts=\"%lld\", nonce=\"%s\", mac=\"%s\"", t->token,
                        (long long)ts, nonce, mac_text);
     return DR_OK;

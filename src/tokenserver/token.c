@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/mem.h"
@@ -59,24 +60,6 @@ out:
     return rc;
 }
 
-char *dr_token_base64(const void *data, size_t bytes, bool is_url, bool is_padded)
-{
-    if (bytes > INT_MAX / 2) {
-        return nullptr;
-    }
-    char *text = dr_malloc((bytes + 2) / 3 * 4 + 1);
-    int len = EVP_EncodeBlock((unsigned char *)text, data, (int)bytes);
-    assert(len >= 0);
-    for (int i = 0; is_url && i < len; i++) {
-        text[i] = text[i] == '+' ? '-' : text[i] == '/' ? '_' : text[i];
-    }
-    while (!is_padded && len > 0 && text[len - 1] == '=') {
-        len--;
-    }
-    text[len] = '\0';
-    return text;
-}
-
 enum dr_code dr_token_random(void *out, size_t bytes, struct dr_err *err)
 {
     if (RAND_bytes(out, (int)bytes) != 1) {
@@ -101,14 +84,11 @@ enum dr_code dr_token_key_id(const struct dr_token_user *u, char **out, struct d
     if (digits % 2 != 0 || !dr_hex_read(u->client_state, digits / 2, state)) {
         return dr_fail(err, DR_INPUT, "client_state must be pairs of hex digits");
     }
-    DR_AUTO(free) char *encoded = dr_token_base64(state, digits / 2, true, false);
+    DR_AUTO(free) char *encoded = dr_base64_encode(state, digits / 2, DR_BASE64_URL_UNPADDED);
     /* The Python script has "keys_changed_at or generation", so a zero counts as absent. */
     bool is_changed = u->has_keys_changed_at && u->keys_changed_at != 0;
     long long stamp = is_changed ? u->keys_changed_at : u->generation;
-    *out = encoded == nullptr ? nullptr : dr_asprintf("%013lld-%s", stamp, encoded);
-    if (*out == nullptr) {
-        return dr_fail_nomem(err);
-    }
+    *out = dr_asprintf("%013lld-%s", stamp, encoded);
     return DR_OK;
 }
 
@@ -213,8 +193,7 @@ static enum dr_code sign_payload(const char *master_secret, const char *payload,
     }
     dr_str_add(&s, payload);
     dr_str_addn(&s, mac, sizeof mac);
-    *token_out = dr_token_base64(s.data, s.len, true, true);
-    rc = *token_out == nullptr ? dr_fail_nomem(err) : DR_OK;
+    *token_out = dr_base64_encode(s.data, s.len, DR_BASE64_URL);
 out:
     OPENSSL_cleanse(key, sizeof key);
     return rc;
@@ -227,8 +206,7 @@ static enum dr_code derive_secret(const char *master_secret, const char *salt, c
     DR_AUTO(free) char *info = dr_asprintf("%s%s", INFO_DERIVE, token);
     enum dr_code rc = token_hkdf(master_secret, salt, strlen(salt), info, derived, err);
     if (rc == DR_OK) {
-        *out = dr_token_base64(derived, sizeof derived, true, true);
-        rc = *out == nullptr ? dr_fail_nomem(err) : DR_OK;
+        *out = dr_base64_encode(derived, sizeof derived, DR_BASE64_URL);
     }
     OPENSSL_cleanse(derived, sizeof derived);
     return rc;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What token.c and hawk.c share: MACs and base64. For this folder and its tests. */
+/* What token.c and hawk.c share: MACs and random bytes. For this folder and its tests. */
 #pragma once
 
 #include <stddef.h>
@@ -13,8 +13,6 @@ enum { DR_MAC_BYTES = 32, DR_NONCE_BYTES = 6 };
 /* HMAC-SHA256. */
 DR_MUST enum dr_code dr_token_mac(const void *key, size_t key_bytes, const void *data,
                                   size_t data_bytes, uint8_t out[DR_MAC_BYTES], struct dr_err *err);
-/* Caller frees with dr_free; NULL above 1 GiB. The URL alphabet has - and _. */
-char *dr_token_base64(const void *data, size_t bytes, bool is_url, bool is_padded);
 /* Cryptographically random bytes. */
 DR_MUST enum dr_code dr_token_random(void *out, size_t bytes, struct dr_err *err);
 /* Wipe, then free; accepts NULL. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/json_build.h"
 #include "base/keyed_hash.h"
 #include "base/str.h"

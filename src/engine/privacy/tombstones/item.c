@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "archive/rows/cell.h"
+#include "base/base64.h"
 #include "base/json_form.h"
 #include "base/words.h"
 #include "engine/privacy/subject/store.h"
