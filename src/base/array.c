@@ -13,13 +13,10 @@ void dr_array_grow(struct dr_arena *a, void *items_address, size_t item_bytes, s
     if (count < *room) {
         return;
     }
-    if (count > SIZE_MAX / 2 / item_bytes) {
-        dr_mem_exit();
-    }
-    size_t wanted = count < ROOM_MIN ? ROOM_MIN : count * 2;
+    const size_t wanted = count < ROOM_MIN ? ROOM_MIN : dr_array_bytes(count, 2);
+    const size_t bytes = dr_array_bytes(wanted, item_bytes);
     memcpy(&items, items_address, sizeof items); /* the caller's pointer has another type */
-    void *grown = a == nullptr ? dr_realloc(items, wanted * item_bytes)
-                               : dr_arena_alloc(a, wanted * item_bytes);
+    void *grown = a == nullptr ? dr_realloc(items, bytes) : dr_arena_alloc(a, bytes);
     if (a != nullptr && *room > 0) {
         memcpy(grown, items, *room * item_bytes);
     }

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdatomic.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -180,7 +181,8 @@ enum dr_code dr_file_read_at(int fd, const char *path, uint64_t offset, void *da
                              size_t *got_out, struct dr_err *err)
 {
     *got_out = 0;
-    if (offset > (uint64_t)INT64_MAX - bytes) {
+    off_t end = 0;
+    if (ckd_add(&end, offset, bytes)) {
         return dr_fail(err, DR_INPUT, "%s: cannot read: offset %llu is beyond any file", path,
                        (unsigned long long)offset);
     }

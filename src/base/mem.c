@@ -16,6 +16,7 @@
 /* ASan sees an arena's block as one allocation, so it is told which bytes were handed out. */
 #ifdef DR_HAS_ASAN
 #include <sanitizer/asan_interface.h>
+#include <stdckdint.h>
 enum { ARENA_GAP_BYTES = 1 };
 #else
 #define ASAN_POISON_MEMORY_REGION(at, bytes) ((void)0)
@@ -87,6 +88,12 @@ static void *require(void *p)
     return p;
 }
 
+size_t dr_array_bytes(size_t count, size_t bytes_each)
+{
+    size_t bytes = 0;
+    return ckd_mul(&bytes, count, bytes_each) ? SIZE_MAX : bytes;
+}
+
 /* A sanitizer would abort on an impossible size, so these refuse it themselves. */
 static void *resize(void *old, size_t bytes)
 {
@@ -100,7 +107,7 @@ static void *allocate_zeroed(size_t count, size_t bytes_each)
     if (count == 0 || bytes_each == 0) {
         return calloc(1, 1);
     }
-    return bytes_each > PTRDIFF_MAX / count ? nullptr : calloc(count, bytes_each);
+    return dr_array_bytes(count, bytes_each) > PTRDIFF_MAX ? nullptr : calloc(count, bytes_each);
 }
 
 void *dr_try_malloc(size_t bytes)
@@ -286,6 +293,11 @@ static void *take_from(struct dr_arena *a, size_t bytes)
 void *dr_arena_alloc(struct dr_arena *a, size_t bytes)
 {
     return require(take_from(a, bytes));
+}
+
+void *dr_arena_array(struct dr_arena *a, size_t count, size_t bytes_each)
+{
+    return dr_arena_alloc(a, dr_array_bytes(count, bytes_each));
 }
 
 void *dr_arena_memdup(struct dr_arena *a, const void *data, size_t bytes)

@@ -14,6 +14,9 @@
 
 #include "base/err.h"
 
+/* The size of an array. SIZE_MAX if that overflows, which every allocator refuses. */
+size_t dr_array_bytes(size_t count, size_t bytes_each);
+
 /* dr_free accepts NULL. */
 void *dr_malloc(size_t bytes);
 void *dr_calloc(size_t count, size_t bytes_each);
@@ -69,6 +72,7 @@ void dr_arena_destroy(struct dr_arena *a);
 DR_DEFINE_AUTO(arena, struct dr_arena *, dr_arena_destroy)
 
 void *dr_arena_alloc(struct dr_arena *a, size_t bytes); /* 16-byte aligned, not zeroed */
+void *dr_arena_array(struct dr_arena *a, size_t count, size_t bytes_each); /* the same */
 DR_MUST void *dr_arena_try_memdup(struct dr_arena *a, const void *data, size_t bytes);
 void *dr_arena_memdup(struct dr_arena *a, const void *data, size_t bytes);
 char *dr_arena_strdup(struct dr_arena *a, const char *text);

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -188,11 +189,9 @@ static bool read_digits(const char *text, uint64_t *out, const char **end_out)
     uint64_t value = 0;
     const char *at = text;
     for (; *at >= '0' && *at <= '9'; at++) {
-        uint64_t digit = (uint64_t)(*at - '0');
-        if (value > (UINT64_MAX - digit) / 10) {
+        if (ckd_mul(&value, value, 10) || ckd_add(&value, value, *at - '0')) {
             return false;
         }
-        value = value * 10 + digit;
     }
     *out = value;
     *end_out = at;

@@ -169,9 +169,9 @@ static enum dr_code read_groups(const char *path, const json_t *ages, struct dr_
         return dr_fail(err, DR_INPUT, "%s.ages: expected a map of at most %d tenants to their ages",
                        path, DR_AGE_TENANTS_MAX);
     }
-    struct entry *entry = dr_arena_alloc(a, (count + 1) * sizeof *entry);
-    const char **names = dr_arena_alloc(a, (count + 1) * sizeof *names);
-    age->group = dr_arena_alloc(a, (count + 1) * sizeof *age->group);
+    struct entry *entry = dr_arena_array(a, count + 1, sizeof *entry);
+    const char **names = dr_arena_array(a, count + 1, sizeof *names);
+    age->group = dr_arena_array(a, count + 1, sizeof *age->group);
     DR_TRY(read_entries(path, ages, a, entry, err));
     qsort(entry, count, sizeof *entry, compare_tenants);
     for (size_t i = 1; i < count; i++) {

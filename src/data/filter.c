@@ -35,7 +35,7 @@ static enum dr_code parse_values(const json_t *j, struct dr_arena *a, struct dr_
         return dr_fail(err, DR_INPUT, "%s.in: an array of 1 to %d values is needed", where,
                        DR_FILTER_IN_MAX);
     }
-    struct dr_value *v = dr_arena_alloc(a, count * sizeof *v);
+    struct dr_value *v = dr_arena_array(a, count, sizeof *v);
     for (size_t i = 0; i < count; i++) {
         enum dr_code rc = dr_value_from_json(is_in ? json_array_get(j, i) : j, a, &v[i], err);
         if (rc != DR_OK) {

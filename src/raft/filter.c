@@ -3,6 +3,7 @@
  * contact.c, and keeps libraft away from its own defects. Runs on the node's thread. */
 #include <string.h>
 
+#include "base/mem.h"
 #include "raft/raft_private.h"
 
 static struct dr_node *node_of(const struct raft_io *io)
@@ -38,7 +39,7 @@ static bool split_entries(struct raft_append_entries *rest, unsigned count,
 {
     const char *from = rest->entries[0].buf.base; /* the entries lie in order in one batch */
     size_t bytes = (size_t)((const char *)rest->entries[count].buf.base - from);
-    struct raft_entry *entries = raft_malloc(count * sizeof *entries);
+    struct raft_entry *entries = raft_malloc(dr_array_bytes(count, sizeof *entries));
     char *batch = raft_malloc(bytes);
     if (entries == nullptr || batch == nullptr) {
         raft_free(entries);

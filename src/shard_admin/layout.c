@@ -123,7 +123,7 @@ static enum dr_code sum_layouts(struct comparison *c, struct dr_shard_sum *wante
 {
     const uint32_t sources = c->copy == 0 ? c->from->shard_count : 0;
     const uint32_t count = sources + c->to->shard_count;
-    struct dr_shard_task *task = dr_arena_alloc(c->span.arena, count * sizeof *task);
+    struct dr_shard_task *task = dr_arena_array(c->span.arena, count, sizeof *task);
     for (uint32_t i = 0; i < count; i++) {
         task[i] = (struct dr_shard_task){
             .location = i < sources ? location_of(c->from, i, 0)

@@ -75,7 +75,7 @@ struct dr_shard_task *dr_shard_list_tasks(const struct dr_shard_layout *layout, 
     for (uint32_t s = 0; s < layout->shard_count; s++) {
         room += layout->shard[s].count;
     }
-    struct dr_shard_task *task = dr_arena_alloc(a, room * sizeof *task);
+    struct dr_shard_task *task = dr_arena_array(a, room, sizeof *task);
     *count_out = 0;
     for (uint32_t s = 0; s < layout->shard_count; s++) {
         for (uint32_t i = 0; i < layout->shard[s].count; i++) {

@@ -156,7 +156,7 @@ enum dr_code dr_masks_parse(const json_t *j, const char *path, struct dr_arena *
                        "%s: expected 1 to %d columns with their masks, as in {\"email\": \"hash\"}",
                        path, DR_MASKS_MAX);
     }
-    *out = (struct dr_masks){.mask = dr_arena_alloc(a, count * sizeof *out->mask)};
+    *out = (struct dr_masks){.mask = dr_arena_array(a, count, sizeof *out->mask)};
     DR_JSON_MEMBERS (name, value, j) {
         out->mask[out->count] = (struct dr_mask){.name = name};
         struct dr_mask *m = &out->mask[out->count++];

@@ -180,6 +180,12 @@ static void allocate_in_arena(void)
     (void)dr_arena_alloc(dr_arena_create(1), SIZE_MAX - 4);
 }
 
+/* The product wraps around to 8 bytes. */
+static void allocate_array_in_arena(void)
+{
+    (void)dr_arena_array(dr_arena_create(1), SIZE_MAX / 8 + 2, 8);
+}
+
 static void append_to_text(void)
 {
     dr_str_addn(&(struct dr_str){}, "", SIZE_MAX - 4);
@@ -189,6 +195,7 @@ static void mem_that_runs_out_ends_the_process(void **state)
 {
     assert_ends_the_process(allocate_on_heap);
     assert_ends_the_process(allocate_array);
+    assert_ends_the_process(allocate_array_in_arena);
     assert_ends_the_process(allocate_in_arena);
     assert_ends_the_process(append_to_text);
 }

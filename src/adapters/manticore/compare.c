@@ -306,7 +306,7 @@ static struct page *make_page(struct dr_arena *a, uint64_t table_rows)
     uint64_t wanted = MANTICORE_PAGE_ROWS + table_rows / PAGES;
     struct page *p = dr_arena_alloc(a, sizeof *p);
     p->room = wanted < PAGE_ROWS_MAX ? (uint32_t)wanted : PAGE_ROWS_MAX;
-    p->row = dr_arena_alloc(a, p->room * sizeof *p->row);
+    p->row = dr_arena_array(a, p->room, sizeof *p->row);
     return p;
 }
 

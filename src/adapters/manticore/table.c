@@ -70,7 +70,7 @@ static void read_options(const char *text, struct dr_arena *a, struct manticore_
 {
     const char *option = nullptr;
     t->rest = text;
-    t->part = dr_arena_alloc(a, (strlen(text) / strlen("local=''") + 1) * sizeof *t->part);
+    t->part = dr_arena_array(a, strlen(text) / strlen("local=''") + 1, sizeof *t->part);
     while (next_option(&t->rest, a, &option)) {
         if (strncasecmp(option, "local=", 6) == 0 || strncasecmp(option, "agent=", 6) == 0) {
             t->part[t->part_count++] = option;

@@ -29,7 +29,7 @@ bool search_read_hit(struct dr_json_span hit, struct search_document *out)
 struct search_group search_read_batch(struct search_store *s, const char *index,
                                       const struct dr_batch *batch)
 {
-    struct search_document *d = dr_arena_alloc(s->arena, (batch->count + 1) * sizeof *d);
+    struct search_document *d = dr_arena_array(s->arena, batch->count + 1, sizeof *d);
     for (size_t i = 0; i < batch->count; i++) {
         const struct dr_json_span hit = {batch->item[i].value, batch->item[i].value_len};
         if (!search_read_hit(hit, &d[i])) {

@@ -66,7 +66,7 @@ static enum dr_code count_shards(struct survey *v, struct search_selection sel,
     const bool is_dropped = c->create_text != nullptr;
     const bool is_whole = is_dropped || c->rows_matched == 0;
     const size_t count = is_whole ? 1 : (size_t)sel.index.shards;
-    struct dr_chunk *chunk = dr_arena_alloc(v->out->arena, count * sizeof *chunk);
+    struct dr_chunk *chunk = dr_arena_array(v->out->arena, count, sizeof *chunk);
     c->chunk = chunk;
     for (sel.index.shard = 0; (size_t)sel.index.shard < count; sel.index.shard++) {
         struct dr_chunk *k = &chunk[c->chunk_count];
@@ -386,7 +386,7 @@ static enum dr_code begin(struct search_store *s, struct survey *v, const json_t
     v->restorable = search_lifecycles_begin(s);
     v->out->database = s->engine;
     v->out->collection =
-        dr_arena_alloc(v->out->arena, (json_object_size(listed) + 1) * sizeof *v->out->collection);
+        dr_arena_array(v->out->arena, json_object_size(listed) + 1, sizeof *v->out->collection);
     return DR_OK;
 }
 

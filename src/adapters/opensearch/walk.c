@@ -88,8 +88,7 @@ static enum dr_code take_hits(const struct search_index *x, struct dr_json_span 
     const char *index = dr_json_print(s->arena, search_json(s, "%s", x->name));
     const bool needs_source = budget->with_values && !budget->is_sample;
     DR_AUTO(str) struct dr_str key = {};
-    struct dr_json_span hit,
-        *tied = dr_arena_alloc(s->arena, (budget->items_max + 1) * sizeof *tied);
+    struct dr_json_span hit, *tied = dr_arena_array(s->arena, budget->items_max + 1, sizeof *tied);
     size_t tied_count = 0;
     struct search_document d;
     while (batch->count <= budget->items_max && dr_json_scan_next(hits, nullptr, &hit)) {

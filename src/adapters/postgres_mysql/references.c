@@ -72,7 +72,7 @@ static enum dr_code warn_of_children(struct sql_store *s, const struct sql_store
                                      struct dr_arena *a, struct dr_warnings *warnings,
                                      struct dr_err *err)
 {
-    struct dr_sql_lookup *doubtful = dr_arena_alloc(a, (t->child_count + 1) * sizeof *doubtful);
+    struct dr_sql_lookup *doubtful = dr_arena_array(a, t->child_count + 1, sizeof *doubtful);
     size_t count = 0;
     for (uint32_t i = 0; i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->described->child[i];

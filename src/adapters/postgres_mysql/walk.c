@@ -608,8 +608,8 @@ static enum dr_code read_listed(void *arg, const struct dr_value *position, uint
     const struct sql_store_table *t = w->table;
     bool is_first = true;
     bool is_over = false;
-    struct dr_value *key = dr_arena_alloc(c->arena, (size_t)count * t->key_count * sizeof *key);
-    uint64_t *pick = dr_arena_alloc(c->arena, count * sizeof *pick);
+    struct dr_value *key = dr_arena_array(c->arena, (size_t)count * t->key_count, sizeof *key);
+    uint64_t *pick = dr_arena_array(c->arena, count, sizeof *pick);
     for (uint32_t i = 0; i < count; i++) {
         pick[i] = i;
         for (uint32_t k = 0; k < t->key_count; k++) {

@@ -24,7 +24,7 @@ static enum dr_code count_chunks(const struct survey *s, struct dr_collection *c
                                  struct dr_err *err)
 {
     const size_t count = s->today.is_custom ? json_array_size(s->today.keys) : 1;
-    struct dr_chunk *chunk = dr_arena_alloc(s->arena, (count + 1) * sizeof *chunk);
+    struct dr_chunk *chunk = dr_arena_array(s->arena, count + 1, sizeof *chunk);
     const char *node = dr_arena_strdup(s->arena, s->name);
     enum dr_code rc = DR_OK;
     c->chunk = chunk;

@@ -124,8 +124,8 @@ enum dr_code redis_look_in_bulk(struct redis_store *s, const char *node, const s
                                 struct dr_err *err)
 {
     *out = (struct redis_look){.count = count};
-    out->call = dr_arena_alloc(s->scratch, 2 * count * sizeof *out->call);
-    out->value = dr_arena_alloc(s->scratch, count * sizeof *out->value);
+    out->call = dr_arena_array(s->scratch, 2 * count, sizeof *out->call);
+    out->value = dr_arena_array(s->scratch, count, sizeof *out->value);
     enum dr_code rc =
         are_strings ? read_strings(s, node, item, out, err) : read_dumps(s, node, item, out, err);
     bool may_expire = false;

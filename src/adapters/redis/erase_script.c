@@ -72,7 +72,7 @@ static enum dr_code add_values(struct redis_store *s, struct redis_call *c,
         room += (size_t)item[i].value_len + PACKED_BYTES_MAX;
     }
     uint8_t *start = dr_arena_alloc(s->scratch, room);
-    int64_t *expires_ms = dr_arena_alloc(s->scratch, c->keys * sizeof *expires_ms);
+    int64_t *expires_ms = dr_arena_array(s->scratch, c->keys, sizeof *expires_ms);
     uint8_t *at = pack(start, PACK_ARRAY, c->keys);
     for (size_t i = 0; i < c->keys; i++) {
         struct redis_value was = {.payload = "0", .payload_bytes = 1, .expires_ms = -1};
@@ -108,8 +108,8 @@ static enum dr_code make_call(const struct redis_erase_run *run, struct redis_ca
     const char *expiry = is_relative ? "PTTL" : "PEXPIRETIME";
     *c = (struct redis_call){.keys = count,
                              .slot = redis_slot_of(s, item->key, item->key_len),
-                             .argv = dr_arena_alloc(s->scratch, words * sizeof *c->argv),
-                             .bytes = dr_arena_alloc(s->scratch, words * sizeof *c->bytes)};
+                             .argv = dr_arena_array(s->scratch, words, sizeof *c->argv),
+                             .bytes = dr_arena_array(s->scratch, words, sizeof *c->bytes)};
     DR_TRY(redis_route(s, run->range->node, c->slot, &c->to, err));
     redis_call_text(c, "EVAL");
     redis_call_text(c, run->checks_conditions ? conditional_script : script);

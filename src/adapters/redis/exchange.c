@@ -33,8 +33,8 @@ void redis_call_make(struct redis_store *s, struct redis_call *call, const char 
 {
     enum { SPARE = 6 };
     *call = (struct redis_call){.keys = key_count};
-    call->argv = dr_arena_alloc(s->scratch, (key_count + SPARE) * sizeof *call->argv);
-    call->bytes = dr_arena_alloc(s->scratch, (key_count + SPARE) * sizeof *call->bytes);
+    call->argv = dr_arena_array(s->scratch, key_count + SPARE, sizeof *call->argv);
+    call->bytes = dr_arena_array(s->scratch, key_count + SPARE, sizeof *call->bytes);
     call->argv[0] = name;
     call->bytes[0] = strlen(name);
     for (size_t i = 0; i < key_count; i++) {
@@ -55,8 +55,8 @@ void redis_call_words(struct redis_store *s, struct redis_call *call, const stru
     *call = (struct redis_call){.argc = (int)count,
                                 .keys = 1,
                                 .slot = redis_slot_of(s, item->key, item->key_len),
-                                .argv = dr_arena_alloc(s->scratch, count * sizeof *call->argv),
-                                .bytes = dr_arena_alloc(s->scratch, count * sizeof *call->bytes)};
+                                .argv = dr_arena_array(s->scratch, count, sizeof *call->argv),
+                                .bytes = dr_arena_array(s->scratch, count, sizeof *call->bytes)};
     for (size_t i = 0; i < count; i++) {
         const bool is_key = strcmp(words[i], REDIS_THE_KEY) == 0;
         call->argv[i] = is_key ? item->key : words[i];
@@ -241,7 +241,7 @@ enum dr_code redis_ask_each(struct redis_store *s, const char *node, const char 
                             const struct dr_item *item, size_t count, struct redis_call **call_out,
                             struct dr_err *err)
 {
-    struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
+    struct redis_call *call = dr_arena_array(s->scratch, count, sizeof *call);
     size_t made = 0;
     *call_out = nullptr;
     for (; made < count; made++) {

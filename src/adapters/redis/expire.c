@@ -73,7 +73,7 @@ enum dr_code redis_erase_expire(struct redis_erase_run *run, struct dr_err *err)
     const struct redis_erase_group *all = &run->all;
     const char *last = number_text(s, p->expiry_from_ms + (int64_t)p->expiry_spread_ms);
     const char *conditions = redis_conditions_text(s, all->item->value != nullptr);
-    struct redis_call *call = dr_arena_alloc(s->scratch, all->count * sizeof *call);
+    struct redis_call *call = dr_arena_array(s->scratch, all->count, sizeof *call);
     size_t made = 0;
     for (; made < all->count; made++) {
         const char *at = number_text(s, redis_planned_expiry(p, &all->item[made]));
@@ -148,7 +148,7 @@ static enum dr_code undo_some(struct undo *u, uint64_t first, size_t count, stru
     struct redis_store *s = u->s;
     const struct dr_restore *restore = u->range->restore;
     const bool is_writing = restore == nullptr || restore->mode == DR_RESTORE_WRITE;
-    struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
+    struct redis_call *call = dr_arena_array(s->scratch, count, sizeof *call);
     size_t made = 0;
     for (; made < count; made++) {
         const struct dr_item *item = &u->batch->item[first + made];

@@ -86,7 +86,7 @@ static enum dr_code take_listed(struct census *c, const struct redis_node *n, st
 static enum dr_code take_page(struct census *c, const struct redis_node *n, const redisReply *page,
                               struct dr_err *err)
 {
-    struct dr_item *key = dr_arena_alloc(c->s->scratch, (page->elements + 1) * sizeof *key);
+    struct dr_item *key = dr_arena_array(c->s->scratch, page->elements + 1, sizeof *key);
     size_t count = 0;
     for (size_t i = 0; i < page->elements; i++) {
         const redisReply *name = page->element[i];

@@ -13,7 +13,7 @@ static enum dr_code guess_sizes(struct redis_store *s, const char *node, const s
                                 const char *const *type, size_t count, uint64_t *bytes_out,
                                 struct dr_err *err)
 {
-    struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
+    struct redis_call *call = dr_arena_array(s->scratch, count, sizeof *call);
     size_t made = 0;
     for (; made < count; made++) {
         const struct redis_big_type *t = redis_big_type_of(type[made], strlen(type[made]));

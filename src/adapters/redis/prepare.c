@@ -38,8 +38,8 @@ static enum dr_code shrink_in_place(struct redis_erase_run *run, struct dr_err *
 {
     struct redis_store *s = run->s;
     size_t count = run->all.count;
-    const char **type = dr_arena_alloc(s->scratch, count * sizeof *type);
-    uint64_t *size = dr_arena_alloc(s->scratch, count * sizeof *size);
+    const char **type = dr_arena_array(s->scratch, count, sizeof *type);
+    uint64_t *size = dr_arena_array(s->scratch, count, sizeof *size);
     DR_TRY(redis_types(s, run->range->node, run->spec, run->all.item, count, type, err));
     DR_TRY(redis_sizes(s, run->range->node, run->all.item, type, count, size, err));
     for (size_t i = 0; i < count; i++) {
@@ -125,7 +125,7 @@ static enum dr_code read_logged(struct redis_erase_run *run, struct dr_err *err)
 {
     struct redis_store *s = run->s;
     size_t count = run->all.count;
-    struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
+    struct redis_call *call = dr_arena_array(s->scratch, count, sizeof *call);
     size_t made = 0;
     for (; made < count; made++) {
         redis_call_make(s, &call[made], "GETRANGE", &run->all.item[made], 1);
@@ -150,7 +150,7 @@ enum dr_code redis_erase_prepare(struct redis_erase_run *run, struct dr_err *err
     size_t count = (size_t)run->batch->count;
     struct redis_store *s = run->s;
     run->all.item = dr_arena_memdup(s->scratch, run->batch->item, count * sizeof *run->all.item);
-    run->all.more = dr_arena_alloc(s->scratch, count * sizeof *run->all.more);
+    run->all.more = dr_arena_array(s->scratch, count, sizeof *run->all.more);
     run->all.count = count;
     memset(run->all.more, 0, count * sizeof *run->all.more);
     for (size_t i = 0; i < count; i++) {

@@ -80,8 +80,8 @@ static void send_command(struct building *b, const char *command, const char *ar
 static void begin_transaction(struct building *b, size_t words, struct dr_err *err)
 {
     dr_arena_reset(b->arena);
-    b->argv = dr_arena_alloc(b->arena, (words + FIXED_WORDS) * sizeof *b->argv);
-    b->bytes = dr_arena_alloc(b->arena, (words + FIXED_WORDS) * sizeof *b->bytes);
+    b->argv = dr_arena_array(b->arena, words + FIXED_WORDS, sizeof *b->argv);
+    b->bytes = dr_arena_array(b->arena, words + FIXED_WORDS, sizeof *b->bytes);
     b->commands = 0;
     b->argc = 0;
     b->sending = DR_OK;

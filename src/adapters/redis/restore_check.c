@@ -14,8 +14,8 @@ struct checked {
 
 static void select_open(struct redis_store *s, const struct redis_group *g, struct checked *out)
 {
-    *out = (struct checked){.entry = dr_arena_alloc(s->scratch, g->count * sizeof(void *)),
-                            .item = dr_arena_alloc(s->scratch, g->count * sizeof *out->item)};
+    *out = (struct checked){.entry = dr_arena_array(s->scratch, g->count, sizeof(void *)),
+                            .item = dr_arena_array(s->scratch, g->count, sizeof *out->item)};
     for (size_t i = 0; i < g->count; i++) {
         if (g->entry[i]->state == REDIS_WRITTEN || g->entry[i]->state == REDIS_TAKEN) {
             out->entry[out->count] = g->entry[i];
@@ -93,8 +93,8 @@ static enum dr_code check_in_bulk(struct redis_restoring *run, const struct chec
 static enum dr_code check_sizes(struct redis_restoring *run, const struct checked *c,
                                 struct dr_err *err)
 {
-    uint64_t *bytes = dr_arena_alloc(run->s->scratch, c->count * sizeof *bytes);
-    const char **type = dr_arena_alloc(run->s->scratch, c->count * sizeof *type);
+    uint64_t *bytes = dr_arena_array(run->s->scratch, c->count, sizeof *bytes);
+    const char **type = dr_arena_array(run->s->scratch, c->count, sizeof *type);
     bool has_taken = false;
     for (size_t i = 0; i < c->count; i++) {
         const struct redis_value *v = &c->entry[i]->value;
@@ -199,7 +199,7 @@ enum dr_code redis_check_group(struct redis_restoring *run, const struct redis_g
 enum dr_code redis_find_taken(struct redis_restoring *run, const struct redis_group *g,
                               struct dr_err *err)
 {
-    struct dr_item *item = dr_arena_alloc(run->s->scratch, g->count * sizeof *item);
+    struct dr_item *item = dr_arena_array(run->s->scratch, g->count, sizeof *item);
     struct redis_call *call = nullptr;
     for (size_t i = 0; i < g->count; i++) {
         item[i] = *g->entry[i]->item;

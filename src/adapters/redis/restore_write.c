@@ -45,8 +45,8 @@ static void make_many(struct redis_store *s, struct redis_entry *const *entry, s
     const size_t words = 1 + 2 * count;
     *c = (struct redis_call){.keys = count,
                              .slot = redis_slot_of(s, entry[0]->item->key, entry[0]->item->key_len),
-                             .argv = dr_arena_alloc(s->scratch, words * sizeof *c->argv),
-                             .bytes = dr_arena_alloc(s->scratch, words * sizeof *c->bytes)};
+                             .argv = dr_arena_array(s->scratch, words, sizeof *c->argv),
+                             .bytes = dr_arena_array(s->scratch, words, sizeof *c->bytes)};
     redis_call_text(c, "MSETNX");
     for (size_t i = 0; i < count; i++) {
         redis_call_push(c, entry[i]->item->key, entry[i]->item->key_len);
@@ -184,8 +184,8 @@ enum dr_code redis_write_group(struct redis_restoring *run, const struct redis_g
     struct redis_node *n = first->node;
     const bool is_blind =
         n->room.kind == REDIS_ROOM_UNKNOWN && !n->is_proxy && !first->is_redirected;
-    struct redis_call *all = dr_arena_alloc(s->scratch, (g->count + SIZE_CALLS) * sizeof *all);
-    struct writing w = {.first = dr_arena_alloc(s->scratch, (g->count + 1) * sizeof *w.first)};
+    struct redis_call *all = dr_arena_array(s->scratch, g->count + SIZE_CALLS, sizeof *all);
+    struct writing w = {.first = dr_arena_array(s->scratch, g->count + 1, sizeof *w.first)};
     DR_TRY(check_length(run, first, err));
     if (first->state == REDIS_SETTLED) {
         return DR_OK;
@@ -235,7 +235,7 @@ enum dr_code redis_rehearse_group(struct redis_restoring *run, const struct redi
 {
     struct redis_entry *first = g->entry[0];
     const size_t count = first->value.is_plain ? 1 : g->count; /* strings are all alike */
-    struct redis_call *call = dr_arena_alloc(run->s->scratch, count * sizeof *call);
+    struct redis_call *call = dr_arena_array(run->s->scratch, count, sizeof *call);
     DR_TRY(check_length(run, first, err));
     if (first->state == REDIS_SETTLED) {
         return DR_OK;

@@ -54,9 +54,9 @@ static enum dr_code unwatch_all(struct redis_store *s, struct dr_err *err)
 static void make_picked(struct redis_store *s, size_t count, struct picked *out)
 {
     *out = (struct picked){};
-    out->item = dr_arena_alloc(s->scratch, count * sizeof *out->item);
-    out->type = dr_arena_alloc(s->scratch, count * sizeof *out->type);
-    out->index = dr_arena_alloc(s->scratch, count * sizeof *out->index);
+    out->item = dr_arena_array(s->scratch, count, sizeof *out->item);
+    out->type = dr_arena_array(s->scratch, count, sizeof *out->type);
+    out->index = dr_arena_array(s->scratch, count, sizeof *out->index);
 }
 
 static void pick(struct picked *p, const struct dr_item *item, const char *type, size_t index)
@@ -93,8 +93,8 @@ static enum dr_code pick_existing(struct redis_store *s, const char *node, const
                                   struct dr_err *err)
 {
     const size_t most = redis_pace_of(s, command)->keys;
-    struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
-    size_t *first = dr_arena_alloc(s->scratch, (count + 1) * sizeof *first);
+    struct redis_call *call = dr_arena_array(s->scratch, count, sizeof *call);
+    size_t *first = dr_arena_array(s->scratch, count + 1, sizeof *first);
     size_t calls = 0;
     for (size_t i = 0; i < count;) {
         size_t run = redis_run_length(s, item, i, count, most);
@@ -130,7 +130,7 @@ static enum dr_code keep_zeroes(struct redis_store *s, const char *node, struct 
                                 struct dr_err *err)
 {
     size_t count = all->count;
-    bool *zero = count == 0 ? nullptr : dr_arena_alloc(s->scratch, count * sizeof *zero);
+    bool *zero = count == 0 ? nullptr : dr_arena_array(s->scratch, count, sizeof *zero);
     if (count == 0) {
         return DR_OK;
     }
@@ -148,7 +148,7 @@ static enum dr_code keep_fitting(struct redis_store *s, const char *node, struct
                                  struct dr_err *err)
 {
     const size_t count = all->count;
-    bool *fits = dr_arena_alloc(s->scratch, (count + 1) * sizeof *fits);
+    bool *fits = dr_arena_array(s->scratch, count + 1, sizeof *fits);
     enum dr_code rc = redis_check_conditions(s, node, s->spec->idle_s, all->item, count, fits, err);
     all->count = 0;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
@@ -293,7 +293,7 @@ static enum dr_code read_sizes(struct fetching *f, struct dr_err *err)
     struct redis_store *s = f->s;
     const struct picked *p = f->picked;
     const bool is_needed = p->count > 0 && (!f->are_strings || needs_sizes(s));
-    f->size = dr_arena_alloc(s->scratch, p->count * sizeof *f->size);
+    f->size = dr_arena_array(s->scratch, p->count, sizeof *f->size);
     memset(f->size, 0, p->count * sizeof *f->size);
     s->short_strings += p->count;
     return is_needed ? redis_sizes(s, f->range->node, p->item, f->are_strings ? nullptr : p->type,
@@ -511,7 +511,7 @@ static enum dr_code generate(struct redis_store *s, const struct redis_spec *p, 
                              size_t most, struct dr_item **item_out, size_t *count_out,
                              struct dr_err *err)
 {
-    *item_out = dr_arena_alloc(s->scratch, most * sizeof **item_out);
+    *item_out = dr_arena_array(s->scratch, most, sizeof **item_out);
     *count_out = most;
     return p->keys.generate(p->keys.state, offset, s->scratch, *item_out, count_out)
                ? DR_OK

@@ -56,8 +56,8 @@ static enum dr_code cut_hash(struct redis_node *n, const void *key, size_t key_b
     DR_TRY(ask_key(n, 5, words, key, key_bytes, &page, err));
     bool is_page = page->type == REDIS_REPLY_ARRAY && page->elements == 2;
     size_t fields = is_page ? page->element[1]->elements / 2 : 0;
-    const char **argv = dr_arena_alloc(scratch, (fields + 2) * sizeof *argv);
-    size_t *bytes = dr_arena_alloc(scratch, (fields + 2) * sizeof *bytes);
+    const char **argv = dr_arena_array(scratch, fields + 2, sizeof *argv);
+    size_t *bytes = dr_arena_array(scratch, fields + 2, sizeof *bytes);
     if (fields > 0) {
         argv[0] = "HDEL";
         bytes[0] = 4;

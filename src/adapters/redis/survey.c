@@ -173,7 +173,7 @@ static json_t *list_marked(const struct facts *f, struct dr_arena *a)
 {
     const size_t count = f->marked.count;
     json_t *list = json_array();
-    const char **names = dr_arena_alloc(a, (f->marked.count + 1) * sizeof *names);
+    const char **names = dr_arena_array(a, f->marked.count + 1, sizeof *names);
     for (size_t i = 0; i < count; i++) {
         names[i] = dr_set_key(&f->marked, i, nullptr);
     }
@@ -213,9 +213,9 @@ static enum dr_code survey_nodes(struct redis_store *s, struct facts *f, struct 
     uint16_t index[REDIS_NODES_MAX];
     uint32_t count = redis_primaries(s, index);
     struct dr_arena *a = survey->arena;
-    struct dr_chunk *chunk = dr_arena_alloc(a, (count + 1) * sizeof *chunk);
+    struct dr_chunk *chunk = dr_arena_array(a, count + 1, sizeof *chunk);
     struct dr_collection *c = dr_arena_alloc(a, sizeof *c);
-    survey->node = dr_arena_alloc(a, (count + 1) * sizeof *survey->node);
+    survey->node = dr_arena_array(a, count + 1, sizeof *survey->node);
     survey->database = dr_arena_printf(a, "db%" PRIu32, s->db);
     *c = (struct dr_collection){.sharding = DR_UNSHARDED, .epoch = 1, .chunk = chunk};
     c->name =

@@ -37,7 +37,7 @@ static enum dr_code count_unlink(struct redis_erase_run *run, const struct redis
 static enum dr_code unlink_some(struct redis_erase_run *run, const struct dr_item *item,
                                 size_t count, size_t keys_per_command, struct dr_err *err)
 {
-    struct redis_call *call = dr_arena_alloc(run->s->scratch, count * sizeof *call);
+    struct redis_call *call = dr_arena_array(run->s->scratch, count, sizeof *call);
     size_t calls = 0;
     size_t at = 0;
     for (size_t i = 0; i < count;) {
@@ -174,7 +174,7 @@ static enum dr_code run_stream(struct stream *st, struct dr_err *err)
 static enum dr_code unlink_by_type(struct redis_erase_run *run, struct dr_err *err)
 {
     struct redis_erase_group *all = &run->all;
-    const char **type = dr_arena_alloc(run->s->scratch, all->count * sizeof *type);
+    const char **type = dr_arena_array(run->s->scratch, all->count, sizeof *type);
     size_t kept = 0;
     enum dr_code rc =
         redis_types(run->s, run->range->node, run->spec, all->item, all->count, type, err);

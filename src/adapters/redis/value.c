@@ -283,8 +283,8 @@ enum dr_code redis_look(struct redis_store *s, const char *node, const struct dr
     while (rc == DR_OK && again) { /* twice where a server turns out to be old */
         again = false;
         *out = (struct redis_look){.count = count};
-        out->call = dr_arena_alloc(s->scratch, count * CALLS_PER_KEY * sizeof *out->call);
-        out->value = dr_arena_alloc(s->scratch, count * sizeof *out->value);
+        out->call = dr_arena_array(s->scratch, count * CALLS_PER_KEY, sizeof *out->call);
+        out->value = dr_arena_array(s->scratch, count, sizeof *out->value);
         memset(out->call, 0, count * CALLS_PER_KEY * sizeof *out->call);
         make_look(s, item, count, watch, out);
         rc = exchange_and_read(s, node, out, &again, err);

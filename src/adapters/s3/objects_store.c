@@ -53,7 +53,7 @@ enum dr_code objects_each(size_t count, objects_task task, void *arg, struct dr_
 
 void objects_names(const struct dr_batch *batch, const char ***out)
 {
-    const char **name = *out = dr_arena_alloc(batch->arena, batch->count * sizeof *name);
+    const char **name = *out = dr_arena_array(batch->arena, batch->count, sizeof *name);
     for (size_t i = 0; i < batch->count; i++) {
         const struct dr_item *item = &batch->item[i];
         name[i] =

@@ -99,7 +99,7 @@ enum dr_code dr_objects_select(const json_t *spec, struct dr_arena *arena,
     const char *spared = dr_json_get_text(spec, "spared"),
                *endpoint = dr_json_get_text(spec, "planned_on");
     const size_t room = dr_json_get_length(spec, "keys") + dr_json_get_length(spec, "prefixes") + 1;
-    *out = (struct dr_objects_selection){.entry = dr_arena_alloc(arena, room * sizeof *out->entry),
+    *out = (struct dr_objects_selection){.entry = dr_arena_array(arena, room, sizeof *out->entry),
                                          .has_age = before != nullptr,
                                          .before = json_integer_value(before)};
     if (endpoint != nullptr) {

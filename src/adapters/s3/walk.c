@@ -337,7 +337,7 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
     DR_TRY(objects_begin(s, spec, err));
     const size_t chunks = (s->selection.count + DR_OBJECTS_SLICE - 1) / DR_OBJECTS_SLICE;
     const char *name = dr_arena_printf(c.arena, "s3.%s", s->bucket);
-    c.chunk = dr_arena_alloc(c.arena, chunks * sizeof *c.chunk);
+    c.chunk = dr_arena_array(c.arena, chunks, sizeof *c.chunk);
     c.collection = dr_arena_alloc(c.arena, sizeof *c.collection);
     *c.collection = (struct dr_collection){
         .name = name, .chunk = c.chunk, .chunk_count = chunks, .is_counted = true};

@@ -26,7 +26,7 @@ static enum dr_code decode(struct sharded_store *s, const struct dr_batch *batch
     if (out->shape.key.count == 0) {
         return dr_fail(err, DR_CORRUPT, "%s: the rows have no key", s->table);
     }
-    out->row = dr_arena_alloc(s->arena, (batch->count + 1) * sizeof *out->row);
+    out->row = dr_arena_array(s->arena, batch->count + 1, sizeof *out->row);
     for (uint64_t i = 0; i < batch->count; i++) {
         out->row[i] = (struct dr_sql_row){};
         dr_sql_row_decode(&out->shape, batch->item[i].value, batch->item[i].value_len, s->arena,
@@ -98,7 +98,7 @@ static enum dr_code erase_copies(void *arg, struct dr_err *err)
     const struct erasure *e = arg;
     struct sharded_store *s = e->store;
     const uint32_t count = sharded_copies(s, e->shard);
-    struct sharded_copy *copy = dr_arena_alloc(s->arena, count * sizeof *copy);
+    struct sharded_copy *copy = dr_arena_array(s->arena, count, sizeof *copy);
     enum dr_code rc = sharded_check_map(s, err);
     uint32_t begun = 1;
     for (; rc == DR_OK && begun < count; begun++) {
@@ -201,8 +201,8 @@ static enum dr_code each_part(struct sharded_store *s, const struct dr_range *ra
                               const struct dr_batch *batch, part_fn run, struct dr_tally *tally,
                               struct dr_err *err)
 {
-    uint32_t *shard_of = dr_arena_alloc(s->arena, batch->count * sizeof *shard_of);
-    struct dr_item *item = dr_arena_alloc(s->arena, batch->count * sizeof *item);
+    uint32_t *shard_of = dr_arena_array(s->arena, batch->count, sizeof *shard_of);
+    struct dr_item *item = dr_arena_array(s->arena, batch->count, sizeof *item);
     DR_TRY(find_shards(s, range->collection, batch, shard_of, err));
     enum dr_code rc = DR_OK;
     for (uint32_t shard = 0; rc == DR_OK && shard < sharded_count(s); shard++) {
@@ -259,7 +259,7 @@ static void choose(struct sharded_store *s, const struct dr_batch *part,
 {
     out->arena = part->arena;
     out->schema = part->schema;
-    out->item = dr_arena_alloc(s->arena, part->count * sizeof *out->item);
+    out->item = dr_arena_array(s->arena, part->count, sizeof *out->item);
     for (uint64_t i = 0; i < part->count; i++) {
         if (is_wanted(&part->item[i])) {
             out->item[out->count++] = part->item[i];

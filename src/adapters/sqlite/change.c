@@ -62,9 +62,9 @@ static enum dr_code load_change(struct change *c, struct dr_err *err)
     DR_TRY(sqlite_table_name(c->store, c->range->collection, &name, err));
     DR_TRY(sqlite_table_usable(c->node, name, &c->table, err));
     const struct sqlite_open_table *t = c->table;
-    c->id = dr_arena_alloc(c->sql.arena, t->id_count * sizeof *c->id);
-    c->value = dr_arena_alloc(c->sql.arena, t->column_count * sizeof *c->value);
-    c->row = dr_arena_alloc(c->sql.arena, (t->column_count + 2) * sizeof *c->row);
+    c->id = dr_arena_array(c->sql.arena, t->id_count, sizeof *c->id);
+    c->value = dr_arena_array(c->sql.arena, t->column_count, sizeof *c->value);
+    c->row = dr_arena_array(c->sql.arena, t->column_count + 2, sizeof *c->row);
     return DR_OK;
 }
 
@@ -83,7 +83,7 @@ static enum dr_code find_meeting(struct change *c, const char *condition, bool *
 {
     uint64_t each = VALUES_MAX / c->table->id_count;
     struct dr_value *id = dr_arena_alloc(c->sql.arena, VALUES_MAX * sizeof *id);
-    *out = dr_arena_alloc(c->sql.arena, c->batch->count * sizeof **out);
+    *out = dr_arena_array(c->sql.arena, c->batch->count, sizeof **out);
     for (uint64_t i = 0; i < c->batch->count; i++) {
         uint64_t at = i % each;
         DR_TRY(sqlite_key_decode(c->table, &c->batch->item[i], &id[at * c->table->id_count], err));
@@ -264,7 +264,7 @@ static enum dr_code read_rowids(struct change *c, int64_t **out, bool *is_unique
                                 struct dr_err *err)
 {
     uint64_t count = c->batch->count;
-    int64_t *rowid = dr_arena_alloc(c->sql.arena, count * sizeof *rowid);
+    int64_t *rowid = dr_arena_array(c->sql.arena, count, sizeof *rowid);
     bool is_sorted = true;
     *out = rowid;
     *is_unique_out = true;

@@ -87,7 +87,7 @@ static void list_names(struct search *s, const struct sqlite_open_table *t,
                        const struct dr_fit_location *location, struct dr_arena *a)
 {
     const json_t *drops = json_object_get(location->fit, "drop_column");
-    s->today = dr_arena_alloc(a, t->column_count * sizeof *s->today);
+    s->today = dr_arena_array(a, t->column_count, sizeof *s->today);
     for (uint32_t i = 0; i < t->column_count; i++) {
         if (!t->column[i].is_generated) {
             s->today[s->today_count++] =
@@ -104,7 +104,7 @@ static void list_names(struct search *s, const struct sqlite_open_table *t,
 
 static void make_shape(struct dr_sql_batch *b, const struct search *s)
 {
-    struct dr_sql_column *column = dr_arena_alloc(b->arena, (s->wanted + 1) * sizeof *column);
+    struct dr_sql_column *column = dr_arena_array(b->arena, s->wanted + 1, sizeof *column);
     for (uint32_t i = 0; i < s->wanted; i++) {
         column[i] = (struct dr_sql_column){.name = s->name[i]};
     }
@@ -118,7 +118,7 @@ static void find_shape(struct dr_sql_batch *b, const struct sqlite_open_table *t
                        const struct dr_fit_location *location, int64_t hash, uint32_t count)
 {
     static const char kinds[] = {HAS_ROWID_COLUMN, HAS_HIDDEN_ROWID, HAS_NO_ROWID};
-    struct search s = {.hash = hash, .name = dr_arena_alloc(b->arena, count * sizeof *s.name)};
+    struct search s = {.hash = hash, .name = dr_arena_array(b->arena, count, sizeof *s.name)};
     list_names(&s, t, location, b->arena);
     bool is_found = false;
     for (size_t i = 0; !is_found && i < sizeof kinds; i++) {

@@ -25,7 +25,8 @@ static void make_room(struct sqlite_old_twins *t, const struct dr_range *r, size
         dr_set_fini(&t->hashes);
     }
     t->range = range;
-    t->copies = dr_realloc(t->copies, (t->hashes.count + more + 1) * sizeof *t->copies);
+    t->copies =
+        dr_realloc(t->copies, dr_array_bytes(t->hashes.count + more + 1, sizeof *t->copies));
 }
 
 static int64_t rowid_of(const struct dr_sql_batch *b, uint64_t i)

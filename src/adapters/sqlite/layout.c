@@ -60,8 +60,8 @@ enum dr_code sqlite_hash_column(struct sqlite_store *s, const char *collection, 
 
 static void make_room(struct surveyor *v, size_t collections)
 {
-    v->survey->collection = dr_arena_alloc(v->arena, (collections + 1) * sizeof *v->at);
-    v->listed = dr_arena_alloc(v->arena, (collections + 1) * sizeof *v->listed);
+    v->survey->collection = dr_arena_array(v->arena, collections + 1, sizeof *v->at);
+    v->listed = dr_arena_array(v->arena, collections + 1, sizeof *v->listed);
 }
 
 /* Adds a collection to the survey, and looks at it. */
@@ -92,7 +92,7 @@ static bool begins(const char *text, const char *prefix)
 
 static void copy_indexes(struct surveyor *v, const struct sqlite_open_table *t)
 {
-    struct dr_index *x = dr_arena_alloc(v->arena, (t->index_count + 1) * sizeof *x);
+    struct dr_index *x = dr_arena_array(v->arena, t->index_count + 1, sizeof *x);
     uint32_t count = t->index_count + (t->rowid_column >= 0);
     for (uint32_t i = 0; i < count; i++) {
         x[i] = i < t->index_count ? t->index[i]
@@ -498,7 +498,7 @@ static enum dr_code read_chunks(struct surveyor *v, const char *name, struct dr_
     const struct dr_sql_rows rows = dr_sql_query(
         &x,
         "SELECT node, min, max FROM drover_chunks WHERE database = ? AND name = ? ORDER BY rowid");
-    struct dr_chunk *chunk = dr_arena_alloc(v->arena, (rows.count + 1) * sizeof *chunk);
+    struct dr_chunk *chunk = dr_arena_array(v->arena, rows.count + 1, sizeof *chunk);
     for (size_t i = 0; i < rows.count; i++) {
         chunk[i] = (struct dr_chunk){.node = dr_arena_strdup(v->arena, dr_sql_cell(&rows, i, 0))};
         DR_TRY(read_bound(v, dr_sql_cell(&rows, i, 1), &chunk[i].from, err));
@@ -570,7 +570,7 @@ static enum dr_code list_collections(struct surveyor *v, struct dr_err *err)
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(v->store->layout->db, v->arena, err);
     const struct dr_sql_rows nodes =
         dr_sql_query(&x, "SELECT name FROM drover_shards ORDER BY name");
-    v->survey->node = dr_arena_alloc(v->arena, (nodes.count + 1) * sizeof(const char *));
+    v->survey->node = dr_arena_array(v->arena, nodes.count + 1, sizeof(const char *));
     for (size_t i = 0; i < nodes.count; i++) {
         v->survey->node[v->survey->node_count++] = dr_sql_cell(&nodes, i, 0);
     }

@@ -176,7 +176,8 @@ enum dr_code sqlite_node_find(struct sqlite_store *s, const char *name, struct s
     if (n == nullptr) {
         n = sqlite_node_create(name, path);
         n->guards = s->guards;
-        s->node = dr_realloc(s->node, (s->node_count + 1) * sizeof(struct sqlite_node *));
+        s->node =
+            dr_realloc(s->node, dr_array_bytes(s->node_count + 1, sizeof(struct sqlite_node *)));
         s->node[s->node_count++] = n;
     } else if (strcmp(n->path, path) != 0) {
         disconnect(n); /* the shard has moved to another file */

@@ -189,7 +189,7 @@ enum dr_code sqlite_walk_plan(struct sqlite_store *s, struct sqlite_node *n,
                               struct dr_arena *a, struct sqlite_walk *out, struct dr_err *err)
 {
     *out = (struct sqlite_walk){.table = t, .hashed_column = -1};
-    out->ref = dr_arena_alloc(a, (DR_KEY_PARTS_MAX + t->id_count) * sizeof *out->ref);
+    out->ref = dr_arena_array(a, DR_KEY_PARTS_MAX + t->id_count, sizeof *out->ref);
     DR_TRY(sqlite_filter_check(t, r->filter, r->collection, err));
     DR_TRY(dr_sql_legal_guard(&t->legal, err));
     switch (r->access) {

@@ -402,7 +402,7 @@ static enum dr_code list_records(struct sqlite_node *n, struct dr_arena *a,
         "name, role LIMIT %d",
         RECORDS_MAX);
     DR_TRY(x.rc);
-    *out = dr_arena_alloc(a, (rows.count + 1) * sizeof **out);
+    *out = dr_arena_array(a, rows.count + 1, sizeof **out);
     *count_out = (uint32_t)rows.count;
     for (size_t i = 0; i < rows.count; i++) {
         (*out)[i] = (struct dr_shard_record){.name = dr_sql_cell(&rows, i, 0),

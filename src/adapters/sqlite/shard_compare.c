@@ -37,7 +37,7 @@ static struct summing start_summing(struct sqlite_shard *s, uint32_t first)
     return (struct summing){.rows = sqlite_statement(s->node, &s->sql),
                             .first = (int)first,
                             .count = count,
-                            .value = dr_arena_alloc(s->sql.arena, count * sizeof(struct dr_value))};
+                            .value = dr_arena_array(s->sql.arena, count, sizeof(struct dr_value))};
 }
 
 /* Row hashes are combined by sum and by XOR, which ignore order. XOR alone would cancel equal rows.

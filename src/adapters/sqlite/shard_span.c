@@ -38,7 +38,7 @@ enum dr_code sqlite_span_hash_rows(struct sqlite_shard *s, uint64_t rows_max,
     DR_TRY(s->sql.rc);
     const uint32_t key_count = s->shape.key_count;
     const uint32_t count = (uint32_t)sqlite3_column_count(rows.st);
-    struct dr_value *value = dr_arena_alloc(s->sql.arena, count * sizeof *value);
+    struct dr_value *value = dr_arena_array(s->sql.arena, count, sizeof *value);
     for (uint64_t n = 0; n < rows_max && sqlite_next(&rows); n++) {
         DR_TRY(sqlite_read(&rows, 0, count, value));
         dr_str_clear(&text);

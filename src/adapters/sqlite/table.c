@@ -124,15 +124,15 @@ static struct sqlite_open_table *derive_table(const struct dr_sqldb *db, struct 
         .described = from,
         .name = from->name,
         .quoted = sqlite_quote(a, from->name),
-        .column = dr_arena_alloc(a, room * sizeof *made.column),
+        .column = dr_arena_array(a, room, sizeof *made.column),
         .is_view = from->is_view,
         .is_virtual = from->is_special,
         .is_without_rowid = from->is_without_rowid && !from->is_special,
         .rowid_column = -1,
-        .id = dr_arena_alloc(a, room * sizeof *made.id),
-        .index = dr_arena_alloc(a, (from->index_count + 1) * sizeof *made.index),
+        .id = dr_arena_array(a, room, sizeof *made.id),
+        .index = dr_arena_array(a, from->index_count + 1, sizeof *made.index),
         .schema_text = dr_sql_batch_schema(db, from, a),
-        .declared_key = dr_arena_alloc(a, room * sizeof *made.declared_key)};
+        .declared_key = dr_arena_array(a, room, sizeof *made.declared_key)};
     if (made.schema_text == nullptr) {
         return nullptr;
     }

@@ -267,13 +267,13 @@ static void prepare_scan(struct scan *c)
     uint32_t limit = (uint32_t)sqlite3_limit(c->node->sql.db, SQLITE_LIMIT_COLUMN, -1);
     c->is_wide = c->budget->with_values && t->archived_count + t->id_count + refs + 1 > limit;
     c->stored = c->budget->with_values && !c->is_wide ? t->archived_count : 0;
-    c->more = dr_arena_alloc(a, (t->id_count + refs + 1) * sizeof *c->more);
-    c->id_at = dr_arena_alloc(a, t->id_count * sizeof *c->id_at);
-    c->ref_at = dr_arena_alloc(a, refs * sizeof *c->ref_at);
-    c->id = dr_arena_alloc(a, t->id_count * sizeof *c->id);
-    c->at = dr_arena_alloc(a, refs * sizeof *c->at);
-    c->row = dr_arena_alloc(a, (t->column_count + 2) * sizeof *c->row);
-    c->value = dr_arena_alloc(a, t->column_count * sizeof *c->value);
+    c->more = dr_arena_array(a, t->id_count + refs + 1, sizeof *c->more);
+    c->id_at = dr_arena_array(a, t->id_count, sizeof *c->id_at);
+    c->ref_at = dr_arena_array(a, refs, sizeof *c->ref_at);
+    c->id = dr_arena_array(a, t->id_count, sizeof *c->id);
+    c->at = dr_arena_array(a, refs, sizeof *c->at);
+    c->row = dr_arena_array(a, t->column_count + 2, sizeof *c->row);
+    c->value = dr_arena_array(a, t->column_count, sizeof *c->value);
     for (uint32_t i = 0; i < t->id_count; i++) {
         c->id_at[i] = select_ref(c, &t->id[i]);
     }
@@ -618,7 +618,7 @@ static enum dr_code run_scan(struct sqlite_store *s, struct scan *c, const char 
         sqlite_plan_references(&c->walk, c->range->filter != nullptr, c->sql.arena);
     }
     c->batch->is_layered = c->walk.references.is_tree;
-    struct dr_value *at = dr_arena_alloc(c->sql.arena, c->walk.ref_count * sizeof *at);
+    struct dr_value *at = dr_arena_array(c->sql.arena, c->walk.ref_count, sizeof *at);
     DR_TRY(make_span(&c->walk, c->range, from, at, &c->span, err));
     prepare_scan(c);
     if (c->walk.hashed_column >= 0 && (from == nullptr || from->len == 0)) {

@@ -234,7 +234,7 @@ static enum dr_code start(struct dr_export *x, const struct dr_rows_query *query
 static void keep_query(struct dr_export *x, const struct dr_rows_query *query)
 {
     x->arena = dr_arena_create(KEYS_BLOCK_BYTES);
-    const char **key = dr_arena_alloc(x->arena, (query->key_count + 1) * sizeof *key);
+    const char **key = dr_arena_array(x->arena, query->key_count + 1, sizeof *key);
     for (size_t i = 0; i < query->key_count; i++) {
         key[i] = dr_arena_strdup(x->arena, query->key[i]);
     }

@@ -195,7 +195,7 @@ static enum dr_code remove_below(const struct dr_repository *r, const char *pref
     DR_AUTO(remote_objects) struct remote_objects list = {};
     DR_TRY(remote_client(r->state, &x.request.s3, err));
     DR_TRY(remote_list(x.request.s3, prefix, true, &list, err));
-    x.key = dr_arena_alloc(list.arena, (list.count + 1) * sizeof *x.key);
+    x.key = dr_arena_array(list.arena, list.count + 1, sizeof *x.key);
     DR_TRY(remote_check_mine(err));
     for (size_t i = 0; i < list.count; i++) {
         if (remote_is_claim(list.at[i].name) == wants_claims) {

@@ -17,7 +17,7 @@ void rows_make_shape(const char *schema, const char *table, const struct rows_fi
         .schema = dr_arena_strdup(a, schema),
         .table = dr_arena_strdup(a, table),
         .column_count = column_count,
-        .column = dr_arena_alloc(a, column_count * sizeof *out->column),
+        .column = dr_arena_array(a, column_count, sizeof *out->column),
         .key = {.count = 1, .at = dr_arena_memdup(a, &key, sizeof key)},
     };
     for (uint32_t i = 0; i < column_count; i++) {
@@ -52,7 +52,7 @@ enum dr_code rows_json_create(const struct rows_json_layout *layout, const json_
     s->arena = dr_arena_create(ARENA_BYTES);
     s->layout = layout;
     s->texts = json_array();
-    s->row = dr_arena_alloc(s->arena, layout->column_count * sizeof *s->row);
+    s->row = dr_arena_array(s->arena, layout->column_count, sizeof *s->row);
     const enum dr_code rc =
         filter == nullptr ? DR_OK : dr_filter_parse(filter, s->arena, &s->filter, err);
     *state_out = rc == DR_OK ? s : nullptr;

@@ -53,7 +53,7 @@ void rows_form_complete(struct rows_form *form, struct dr_arena *a)
     const uint32_t count = form->archived.shape.column_count;
     describe_form(form, &text);
     form->hash = rows_hash(text.data, text.len);
-    form->rule = dr_arena_alloc(a, (count + 1) * sizeof *form->rule);
+    form->rule = dr_arena_array(a, count + 1, sizeof *form->rule);
     for (uint32_t i = 0; i < count; i++) {
         form->rule[i] = rows_rule_of(&form->archived, i);
     }
@@ -81,7 +81,7 @@ void rows_contents_reset(struct rows_contents *c, size_t runs_max)
     c->run_count = 0;
     c->is_family = false;
     c->is_valid = false;
-    c->run = dr_arena_alloc(c->arena, runs_max * sizeof *c->run);
+    c->run = dr_arena_array(c->arena, runs_max, sizeof *c->run);
 }
 
 static enum dr_code add_sql_run(struct rows_contents *c, uint64_t entry, uint64_t count,
@@ -212,7 +212,7 @@ uint32_t rows_scratch_decode(struct rows_scratch *s, const void *data, size_t by
     }
     if (count > s->value_room) {
         dr_free(s->value);
-        s->value = dr_malloc(count * sizeof *s->value);
+        s->value = dr_malloc(dr_array_bytes(count, sizeof *s->value));
         s->value_room = count;
     }
     if (s->value == nullptr || dr_values_decode(data, bytes, s->value, (uint32_t)s->value_room,

@@ -28,7 +28,7 @@ static struct rows_form *add_run(struct rows_contents *c, const char *engine, ui
                                  uint64_t count)
 {
     struct rows_form *form = dr_arena_alloc(c->arena, sizeof *form);
-    struct dr_sql_column *column = dr_arena_alloc(c->arena, (columns + 1) * sizeof *column);
+    struct dr_sql_column *column = dr_arena_array(c->arena, columns + 1, sizeof *column);
     memset(column, 0, columns * sizeof *column);
     *form = (struct rows_form){
         .archived = {.engine = engine, .shape = {.column = column, .column_count = columns}}};

@@ -78,7 +78,7 @@ static enum dr_code compile_term(const struct rows_table *table, const json_t *j
             .op = term->op,
             .column = table->form[k]->position[column].column,
             .count = term->value_count,
-            .literal = dr_arena_alloc(a, (term->value_count + 1) * sizeof(struct rows_literal))};
+            .literal = dr_arena_array(a, term->value_count + 1, sizeof(struct rows_literal))};
     }
     for (uint32_t i = 0; i < term->value_count; i++) {
         DR_TRY(compile_value(table, t, i, &term->value[i], is_exact(json, term, i), a, err));
@@ -112,7 +112,7 @@ static enum dr_code compile_terms(const struct rows_table *table, const json_t *
     DR_TRY(dr_filter_parse(json, a, &filter, err));
     for (size_t k = 0; k < table->form_count; k++) {
         struct rows_match *m = table->form[k]->match;
-        m->term = dr_arena_alloc(a, filter->term_count * sizeof *m->term);
+        m->term = dr_arena_array(a, filter->term_count, sizeof *m->term);
     }
     for (uint32_t t = 0; t < filter->term_count; t++) {
         DR_TRY(compile_term(table, json, &filter->term[t], t, a, err));

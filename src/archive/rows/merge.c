@@ -140,7 +140,7 @@ static void lend_key(const struct rows_form *keyed, struct rows_form *form, stru
     if (shape->key.count > 0 || from->key.count == 0) {
         return;
     }
-    uint32_t *at = dr_arena_alloc(a, from->key.count * sizeof *at);
+    uint32_t *at = dr_arena_array(a, from->key.count, sizeof *at);
     for (uint32_t i = 0; i < from->key.count; i++) {
         at[i] = find_column(shape, from->column[from->key.at[i]].name, 0);
         if (at[i] == ROWS_ABSENT) {
@@ -187,15 +187,15 @@ void rows_table_merge(struct rows_table *table, struct dr_arena *a)
     }
     table->shown = last->archived;
     shape->column_count = 0;
-    shape->column = dr_arena_alloc(a, columns_max * sizeof *shape->column);
-    shape->key = (struct dr_sql_columns){.at = dr_arena_alloc(a, columns_max * sizeof(uint32_t))};
+    shape->column = dr_arena_array(a, columns_max, sizeof *shape->column);
+    shape->key = (struct dr_sql_columns){.at = dr_arena_array(a, columns_max, sizeof(uint32_t))};
     for (size_t i = 0; i < table->form_count; i++) {
         merge_columns(&table->shown, table->form[i]);
     }
     merge_key(table);
     for (size_t i = 0; i < table->form_count; i++) {
         struct rows_form *form = table->form[i];
-        form->position = dr_arena_alloc(a, (shape->column_count + 1) * sizeof *form->position);
+        form->position = dr_arena_array(a, shape->column_count + 1, sizeof *form->position);
         lend_key(last, form, a);
         place_columns(shape, form);
     }

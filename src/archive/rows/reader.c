@@ -82,7 +82,7 @@ static enum dr_code find_root(const struct rows_tables *t, struct rows_table **o
 
 static void copy_keys(struct rows_walk *w, const struct dr_rows_query *query)
 {
-    w->typed = dr_arena_alloc(w->arena, (query->key_count + 1) * sizeof *w->typed);
+    w->typed = dr_arena_array(w->arena, query->key_count + 1, sizeof *w->typed);
     w->is_found = dr_arena_alloc(w->arena, query->key_count + 1);
     for (; w->typed_count < query->key_count; w->typed_count++) {
         w->typed[w->typed_count] = dr_arena_strdup(w->arena, query->key[w->typed_count]);

@@ -172,7 +172,7 @@ static enum dr_code add_repository(struct dr_bare_archives *list, const char *pa
     DR_AUTO(objects) struct dr_archive_objects folders = {};
     const struct dr_repository root = dr_repository_single(path);
     DR_TRY(dr_archive_list_folders(&root, &folders, err));
-    list->at = dr_arena_alloc(list->arena, (folders.count + 1) * sizeof *list->at);
+    list->at = dr_arena_array(list->arena, folders.count + 1, sizeof *list->at);
     for (size_t i = 0; i < folders.count; i++) {
         const int64_t id = folders.at[i].id;
         DR_TRY(add_folder(list, dr_arena_printf(list->arena, "%s/op-%" PRId64, path, id), id, err));

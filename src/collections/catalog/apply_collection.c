@@ -133,7 +133,7 @@ enum dr_code dr_apply_create_collection(struct dr_apply *a)
 static enum dr_code keep_aliases(struct dr_apply *a, const char *gone, struct dr_alias_table **out)
 {
     const struct dr_alias_table *t = dr_apply_before(a)->aliases;
-    struct dr_alias *kept = dr_arena_alloc(a->arena, (t->count + 1) * sizeof *kept);
+    struct dr_alias *kept = dr_arena_array(a->arena, t->count + 1, sizeof *kept);
     uint32_t count = 0;
     for (uint32_t i = 0; i < t->count; i++) {
         if (strcmp(t->alias[i].collection, gone) != 0) {
@@ -374,7 +374,7 @@ enum dr_code dr_apply_aliases(struct dr_apply *a)
     }
     size_t room = old->count + json_array_size(actions);
     struct alias_list l = {.count = old->count};
-    l.alias = dr_arena_alloc(a->arena, (room + 1) * sizeof *l.alias);
+    l.alias = dr_arena_array(a->arena, room + 1, sizeof *l.alias);
     memcpy(l.alias, old->alias, old->count * sizeof *l.alias);
     for (size_t i = 0; i < json_array_size(actions); i++) {
         if (!change_alias(a, &l, json_array_get(actions, i))) {

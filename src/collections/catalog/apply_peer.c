@@ -42,7 +42,7 @@ static enum dr_code set_peers(struct dr_apply *a, const struct dr_peer *peer, ui
 static struct dr_peer *copy_others(struct dr_apply *a, uint64_t id, uint32_t *count_out)
 {
     const struct dr_peer_table *t = dr_apply_before(a)->peers;
-    struct dr_peer *copy = dr_arena_alloc(a->arena, ((size_t)t->count + 1) * sizeof *copy);
+    struct dr_peer *copy = dr_arena_array(a->arena, (size_t)t->count + 1, sizeof *copy);
     *count_out = 0;
     for (uint32_t i = 0; i < t->count; i++) {
         if (t->peer[i].id != id) {

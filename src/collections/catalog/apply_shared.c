@@ -91,7 +91,7 @@ static void read_replicas(struct dr_apply *a, const json_t *peers, const json_t 
                         DR_REPLICAS_MAX);
         return;
     }
-    struct dr_replica *replica = dr_arena_alloc(a->arena, count * sizeof *replica);
+    struct dr_replica *replica = dr_arena_array(a->arena, count, sizeof *replica);
     for (size_t i = 0; i < count; i++) {
         const json_t *location = json_array_get(places, i);
         json_int_t at = json_integer_value(location);
@@ -123,7 +123,7 @@ void dr_apply_placement(struct dr_apply *a, const json_t *peers, const json_t *p
         }
     }
     size_t count = json_array_size(placement);
-    struct dr_shard *shard = dr_arena_alloc(a->arena, (count + 1) * sizeof *shard);
+    struct dr_shard *shard = dr_arena_array(a->arena, count + 1, sizeof *shard);
     memset(shard, 0, (count + 1) * sizeof *shard);
     for (size_t i = 0; i < count; i++) {
         read_replicas(a, peers, json_array_get(placement, i), state, &shard[i]);

@@ -45,7 +45,7 @@ static enum dr_code read_shard(struct reading *r, const json_t *j, const struct 
         s->key = key[key_at];
     }
     s->replica_count = (uint32_t)(items / 2 - 1);
-    struct dr_replica *replica = dr_arena_alloc(r->arena, s->replica_count * sizeof *replica);
+    struct dr_replica *replica = dr_arena_array(r->arena, s->replica_count, sizeof *replica);
     for (uint32_t i = 0; i < s->replica_count; i++) {
         const json_t *peer = json_array_get(j, 2 + 2 * (size_t)i);
         const char *state = json_string_value(json_array_get(j, 3 + 2 * (size_t)i));
@@ -63,8 +63,8 @@ static enum dr_code read_shards(struct reading *r, const json_t *keys, const jso
 {
     size_t key_count = json_array_size(keys);
     size_t count = json_array_size(shards);
-    struct dr_shard_key *key = dr_arena_alloc(r->arena, (key_count + 1) * sizeof *key);
-    r->d.shard = dr_arena_alloc(r->arena, (count + 1) * sizeof *r->d.shard);
+    struct dr_shard_key *key = dr_arena_array(r->arena, key_count + 1, sizeof *key);
+    r->d.shard = dr_arena_array(r->arena, count + 1, sizeof *r->d.shard);
     for (size_t i = 0; i < key_count; i++) {
         DR_TRY(dr_shard_key_from_json(json_array_get(keys, i), "keys", &key[i], r->err));
     }
@@ -78,7 +78,7 @@ static enum dr_code read_shards(struct reading *r, const json_t *keys, const jso
 static enum dr_code read_transfers(struct reading *r, const json_t *transfers)
 {
     size_t count = json_array_size(transfers);
-    r->d.transfer = dr_arena_alloc(r->arena, (count + 1) * sizeof *r->d.transfer);
+    r->d.transfer = dr_arena_array(r->arena, count + 1, sizeof *r->d.transfer);
     for (size_t i = 0; i < count; i++) {
         struct dr_transfer *t = &r->d.transfer[i];
         struct dr_jr j;

@@ -226,9 +226,9 @@ static void group_keys(struct dr_catalog_collection *c, const struct dr_shard **
     for (uint32_t i = 0; i < count; i++) {
         groups += i == 0 || !is_same_key(ref[i], ref[i - 1]) ? 1 : 0;
     }
-    struct dr_key_ring *ring = dr_arena_alloc(c->arena, (groups + 1) * sizeof *ring);
-    uint32_t *id = dr_arena_alloc(c->arena, (count + 1) * sizeof *id);
-    c->box = dr_arena_alloc(c->arena, (2 * (size_t)groups + 1) * sizeof(void *));
+    struct dr_key_ring *ring = dr_arena_array(c->arena, groups + 1, sizeof *ring);
+    uint32_t *id = dr_arena_array(c->arena, count + 1, sizeof *id);
+    c->box = dr_arena_array(c->arena, 2 * (size_t)groups + 1, sizeof(void *));
     memset(ring, 0, (groups + 1) * sizeof *ring);
     memset(c->box, 0, (2 * (size_t)groups + 1) * sizeof(void *));
     uint32_t at = 0;
@@ -255,8 +255,8 @@ static void copy_shards(const struct dr_catalog_draft *d, struct dr_catalog_coll
     for (uint32_t i = 0; i < d->shard_count; i++) {
         replicas += d->shard[i].replica_count;
     }
-    struct dr_shard *shard = dr_arena_alloc(c->arena, (d->shard_count + 1) * sizeof *shard);
-    struct dr_replica *replica = dr_arena_alloc(c->arena, (replicas + 1) * sizeof *replica);
+    struct dr_shard *shard = dr_arena_array(c->arena, d->shard_count + 1, sizeof *shard);
+    struct dr_replica *replica = dr_arena_array(c->arena, replicas + 1, sizeof *replica);
     if (d->shard_count > 0) {
         memcpy(shard, d->shard, d->shard_count * sizeof *shard);
     }
@@ -299,8 +299,8 @@ enum dr_code dr_draft_freeze(const struct dr_catalog_draft *d,
     c->info.key_ring_count = 0;
     c->next_shard_id = d->next_shard_id;
     c->arena = dr_arena_create(COLLECTION_BLOCK_BYTES);
-    scratch = dr_malloc((size_t)d->shard_count * sizeof *scratch);
-    ref = dr_malloc((size_t)d->shard_count * sizeof(void *));
+    scratch = dr_malloc(dr_array_bytes((size_t)d->shard_count, sizeof *scratch));
+    ref = dr_malloc(dr_array_bytes((size_t)d->shard_count, sizeof(void *)));
     copy_rest(d, c);
     copy_shards(d, c);
     group_keys(c, ref);

@@ -19,8 +19,8 @@ void dr_draft_begin(struct dr_catalog_draft *d, struct dr_arena *arena,
     d->shard_room = info->shard_count + extra_shards;
     d->transfer_count = info->transfer_count;
     d->next_shard_id = old == nullptr ? 0 : old->next_shard_id;
-    d->shard = dr_arena_alloc(arena, (size_t)d->shard_room * sizeof *d->shard);
-    d->transfer = dr_arena_alloc(arena, ((size_t)d->transfer_count + 1) * sizeof *d->transfer);
+    d->shard = dr_arena_array(arena, (size_t)d->shard_room, sizeof *d->shard);
+    d->transfer = dr_arena_array(arena, (size_t)d->transfer_count + 1, sizeof *d->transfer);
     if (info->shard_count > 0) {
         memcpy(d->shard, info->shard, info->shard_count * sizeof *d->shard);
     }
@@ -96,7 +96,7 @@ const struct dr_replica *dr_shard_replica(const struct dr_shard *s, uint64_t pee
 void dr_draft_set_replica(struct dr_catalog_draft *d, struct dr_shard *s, uint64_t peer_id,
                           enum dr_replica_state state)
 {
-    struct dr_replica *copy = dr_arena_alloc(d->arena, (s->replica_count + 1) * sizeof *copy);
+    struct dr_replica *copy = dr_arena_array(d->arena, s->replica_count + 1, sizeof *copy);
     uint32_t at = 0;
     while (at < s->replica_count && s->replica[at].peer_id < peer_id) {
         copy[at] = s->replica[at];
@@ -117,7 +117,7 @@ void dr_draft_set_replica(struct dr_catalog_draft *d, struct dr_shard *s, uint64
 
 void dr_draft_drop_replica(struct dr_catalog_draft *d, struct dr_shard *s, uint64_t peer_id)
 {
-    struct dr_replica *copy = dr_arena_alloc(d->arena, (s->replica_count + 1) * sizeof *copy);
+    struct dr_replica *copy = dr_arena_array(d->arena, s->replica_count + 1, sizeof *copy);
     uint32_t kept = 0;
     for (uint32_t i = 0; i < s->replica_count; i++) {
         if (s->replica[i].peer_id != peer_id) {

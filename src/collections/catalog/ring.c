@@ -156,9 +156,9 @@ static void build_ring(struct dr_ring *r)
     }
     size_t buckets = (size_t)1 << bits;
     r->shift = 64 - bits;
-    r->node = dr_malloc(((size_t)r->node_count + 1) * sizeof *r->node);
+    r->node = dr_malloc(dr_array_bytes((size_t)r->node_count + 1, sizeof *r->node));
     r->first = dr_calloc(buckets + 1, sizeof *r->first);
-    r->line_memory = dr_malloc((buckets + 1) * sizeof *r->line);
+    r->line_memory = dr_malloc(dr_array_bytes(buckets + 1, sizeof *r->line));
     size_t past = (uintptr_t)r->line_memory % sizeof *r->line;
     r->line = (void *)((char *)r->line_memory + (past == 0 ? 0 : sizeof *r->line - past));
     fill_nodes(r, buckets);

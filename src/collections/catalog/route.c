@@ -126,7 +126,7 @@ enum dr_code dr_selector_from_json(const json_t *j, struct dr_arena *a, struct d
         return dr_fail(err, DR_INPUT, "shard_key: %zu keys; at most %d are possible", count,
                        DR_SELECTOR_KEYS_MAX);
     }
-    out->key = dr_arena_alloc(a, count * sizeof *out->key);
+    out->key = dr_arena_array(a, count, sizeof *out->key);
     if (json_is_object(j)) {
         return read_fallback(j, out, err);
     }

@@ -30,7 +30,7 @@ enum dr_code dr_alias_table_create(const struct dr_alias *alias, uint32_t count,
     t->refs = 1;
     t->count = count;
     t->arena = dr_arena_create(512);
-    t->alias = dr_arena_alloc(t->arena, (count + 1) * sizeof *t->alias);
+    t->alias = dr_arena_array(t->arena, count + 1, sizeof *t->alias);
     for (uint32_t i = 0; i < count; i++) {
         t->alias[i].name = dr_arena_strdup(t->arena, alias[i].name);
         t->alias[i].collection = dr_arena_strdup(t->arena, alias[i].collection);

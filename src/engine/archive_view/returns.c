@@ -132,7 +132,7 @@ static enum dr_code choose_rows(struct attempt *a, const struct dr_rows_query *q
 static enum dr_code select_by_job(struct attempt *a, const json_t *job, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_URL_BYTES);
-    const char **keys = dr_arena_alloc(arena, (dr_json_get_length(job, "keys") + 1) * sizeof *keys);
+    const char **keys = dr_arena_array(arena, dr_json_get_length(job, "keys") + 1, sizeof *keys);
     struct dr_rows_query query = {.filter = json_object_get(job, "filter"), .key = keys};
     DR_JSON_EACH (key, json_object_get(job, "keys")) {
         DR_AUTO(free) char *text = json_is_string(key) ? nullptr : dr_json_text_in_order(key);

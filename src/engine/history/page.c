@@ -74,7 +74,7 @@ enum dr_code history_visit_page(struct dr_history_page *page, history_visit visi
     if (page->ids.count == 0) {
         return DR_OK;
     }
-    DR_AUTO(free) struct dr_op *op = dr_malloc(page->ids.count * sizeof *op);
+    DR_AUTO(free) struct dr_op *op = dr_malloc(dr_array_bytes(page->ids.count, sizeof *op));
     DR_TRY(dr_queue_listed_ops(page->queue, &page->ids, op, &count, err));
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(visit(arg, page, &op[i], err));

@@ -100,7 +100,7 @@ enum dr_code dr_space_measure(struct dr_plan *p, struct dr_store *store, struct 
     if (store == nullptr || p->table_count == 0) {
         return DR_OK;
     }
-    uint64_t *free_bytes = dr_plan_alloc(p, p->table_count * sizeof *free_bytes);
+    uint64_t *free_bytes = dr_plan_alloc(p, dr_array_bytes(p->table_count, sizeof *free_bytes));
     for (size_t i = 0; i < p->table_count; i++) {
         DR_TRY(measure_table(p, &p->table[i], store, &free_bytes[i], err));
     }

@@ -94,7 +94,7 @@ static enum dr_code visit_page(struct dr_queue *q, const struct dr_id_list *ids,
                                void *arg, struct dr_err *err)
 {
     uint32_t count = 0;
-    DR_AUTO(free) struct dr_op *page = dr_malloc(ids->count * sizeof *page);
+    DR_AUTO(free) struct dr_op *page = dr_malloc(dr_array_bytes(ids->count, sizeof *page));
     DR_TRY(dr_queue_listed_ops(q, ids, page, &count, err));
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(each(arg, &page[i], err));

@@ -27,7 +27,7 @@ enum dr_code dr_request_read_collections(struct dr_jr *jr, struct dr_arena *a,
                        jr->path);
     }
     DR_AUTO(set) struct dr_set seen = {};
-    *name_out = dr_arena_alloc(a, count * sizeof **name_out);
+    *name_out = dr_arena_array(a, count, sizeof **name_out);
     for (size_t i = 0; i < count; i++) {
         char where[WHERE_BYTES];
         (void)snprintf(where, sizeof where, "%.460s.collections[%zu]", jr->path, i);

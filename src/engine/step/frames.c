@@ -94,7 +94,7 @@ enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
 static void list_items(struct dr_step_run *run, const struct dr_batch *b)
 {
     if (b->count > run->items_room) {
-        run->items = dr_realloc(run->items, (size_t)b->count * sizeof *run->items);
+        run->items = dr_realloc(run->items, dr_array_bytes((size_t)b->count, sizeof *run->items));
         run->items_room = b->count;
     }
     for (uint64_t i = 0; i < b->count; i++) {

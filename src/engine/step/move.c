@@ -62,7 +62,8 @@ void dr_move_end(struct move *m)
 static void begin_part(struct move *m, const struct dr_batch *whole)
 {
     if (whole->count > m->part_room) {
-        m->part.item = dr_realloc(m->part.item, (size_t)whole->count * sizeof *m->part.item);
+        m->part.item =
+            dr_realloc(m->part.item, dr_array_bytes((size_t)whole->count, sizeof *m->part.item));
         m->part_room = whole->count;
     }
     m->part = (struct dr_batch){.arena = whole->arena,

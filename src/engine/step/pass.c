@@ -46,8 +46,9 @@ static void add_key(struct key_set *set, uint64_t hash)
 {
     if (set->count == set->room) {
         size_t room = set->room == 0 ? KEYS_FIRST : set->room * 2;
-        uint64_t *grown =
-            room > KEYS_MAX ? nullptr : dr_try_realloc(set->hash, room * sizeof *grown);
+        uint64_t *grown = room > KEYS_MAX
+                              ? nullptr
+                              : dr_try_realloc(set->hash, dr_array_bytes(room, sizeof *grown));
         if (grown == nullptr) {
             set->is_everything = true;
             return;

@@ -515,7 +515,7 @@ static void withhold(struct withheld *group, const struct dr_batch *b, uint64_t 
     }
     w->reject = reject;
     if (w->item == nullptr) {
-        w->item = dr_arena_alloc(b->arena, b->count * sizeof *w->item);
+        w->item = dr_arena_array(b->arena, b->count, sizeof *w->item);
     }
     w->item[w->count] = b->item[i];
     w->count++;

@@ -388,7 +388,7 @@ static enum dr_code describe_table(struct planner *g, struct dr_sqldb *db,
     DR_AUTO(sql_table) struct dr_sql_table *table = nullptr;
     DR_TRY(dr_sql_table_describe(db, t->schema, t->table, &table, err));
     struct dr_sql_shape shape = {.schema = table->schema, .table = table->name};
-    shape.column = dr_arena_alloc(table->arena, (table->column_count + 1) * sizeof *shape.column);
+    shape.column = dr_arena_array(table->arena, table->column_count + 1, sizeof *shape.column);
     for (uint32_t i = 0; i < table->column_count; i++) {
         if (table->column[i].is_archived && !table->column[i].is_rowid) {
             shape.column[shape.column_count++] = table->column[i];

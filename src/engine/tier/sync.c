@@ -90,9 +90,9 @@ static enum dr_code add_table(struct sync *s, const struct dr_archived_table *ar
         layout = dr_tier_layout_create(shape, s->settings);
         DR_TRY(dr_json_set(w->layouts, folder, layout, err));
     }
-    int *index = dr_arena_alloc(s->arena, (shape->column_count + 1) * sizeof *index);
+    int *index = dr_arena_array(s->arena, shape->column_count + 1, sizeof *index);
     const struct dr_mask **mask =
-        dr_arena_alloc(s->arena, (shape->column_count + 1) * sizeof(const struct dr_mask *));
+        dr_arena_array(s->arena, shape->column_count + 1, sizeof(const struct dr_mask *));
     dr_tier_layout_fit(layout, archived->engine, shape, s->settings, index);
     apply_settings(s, shape, layout);
     if (!archived->is_root && s->table_count > 0 && s->table[0].archived->is_root) {
@@ -132,7 +132,7 @@ static enum dr_code open_archive(struct sync *s, struct dr_err *err)
     DR_TRY(dr_archive_view_open_whole(q, &s->op, &s->rows, err));
     dr_rows_trust_probes(s->rows);
     const uint32_t count = dr_rows_table_count(s->rows);
-    s->table = dr_arena_alloc(s->arena, (count + 1) * sizeof *s->table);
+    s->table = dr_arena_array(s->arena, count + 1, sizeof *s->table);
     for (uint32_t i = 0; i < count; i++) {
         DR_TRY(add_table(s, dr_rows_table_at(s->rows, i), err));
     }

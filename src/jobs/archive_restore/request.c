@@ -28,7 +28,7 @@ static enum dr_code read_keys(const json_t *keys, struct dr_request *r, struct d
                        "job.keys: may have %d KiB together; restore them in portions",
                        KEYS_BYTES_MAX / 1024);
     }
-    job->key = dr_arena_alloc(r->arena, job->key_count * sizeof *job->key);
+    job->key = dr_arena_array(r->arena, job->key_count, sizeof *job->key);
     for (size_t i = 0; i < job->key_count; i++) {
         const json_t *key = json_array_get(keys, i);
         DR_AUTO(free)

@@ -103,7 +103,7 @@ static void make_span(struct dr_plan *p, const struct dr_term *t, bool is_hashed
     }
     s->is_null = t->op == DR_F_IS_NULL;
     s->point_count = s->is_null ? 1 : t->value_count;
-    s->point = dr_plan_alloc(p, s->point_count * sizeof *s->point);
+    s->point = dr_plan_alloc(p, dr_array_bytes(s->point_count, sizeof *s->point));
     memcpy(s->point, s->is_null ? &null_value : t->value, s->point_count * sizeof *s->point);
     for (uint32_t i = 0; is_hashed && i < s->point_count; i++) {
         s->point[i] = (struct dr_value){.type = DR_V_INT, .i = dr_value_hash(&t->value[i])};
@@ -193,7 +193,8 @@ bool dr_purge_prune(struct dr_plan *p, struct dr_walk *w)
             make_span(p, t, is_hashed, &set[set_count++]);
         }
     }
-    uint64_t *chosen = set_count == 0 ? nullptr : dr_plan_alloc(p, c->chunk_count * sizeof *chosen);
+    uint64_t *chosen =
+        set_count == 0 ? nullptr : dr_plan_alloc(p, dr_array_bytes(c->chunk_count, sizeof *chosen));
     if (chosen == nullptr || p->has_failed) {
         return false;
     }

@@ -67,8 +67,8 @@ static enum dr_code walk_table(struct walk *w, struct dr_err *err)
                                                     .table = t->listed_name,
                                                     .column_count = t->column_count,
                                                     .column = t->column}};
-    w->value = dr_arena_alloc(w->search->arena, t->column_count * sizeof *w->value);
-    w->is_read = dr_arena_alloc(w->search->arena, t->column_count * sizeof *w->is_read);
+    w->value = dr_arena_array(w->search->arena, t->column_count, sizeof *w->value);
+    w->is_read = dr_arena_array(w->search->arena, t->column_count, sizeof *w->is_read);
     memset(w->is_read, 0, t->column_count * sizeof *w->is_read);
     add_select(w, &sql);
     return dr_sqldb_query(w->site->db, sql.data, nullptr, 0, take_row, w, err);

@@ -105,7 +105,8 @@ static enum dr_code guard_job(struct dr_plan *p, struct dr_err *err)
 
 enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)
 {
-    struct dr_walk *walks = dr_plan_alloc(p, p->survey->collection_count * sizeof *walks);
+    struct dr_walk *walks =
+        dr_plan_alloc(p, dr_array_bytes(p->survey->collection_count, sizeof *walks));
     DR_AUTO(linked) struct linked linked = {};
     uint32_t count = 0;
     bool has_data = false;

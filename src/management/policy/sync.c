@@ -241,8 +241,8 @@ static enum dr_code write_changes(struct dr_queue *q, struct sync *s, struct dr_
     struct dr_policy_rows rows = {};
     enum dr_code rc = dr_queue_policies(q, nullptr, 0, a, &rows, err);
     const size_t room = rows.count + s->set->count + 1;
-    s->entry = dr_arena_alloc(a, room * sizeof *s->entry);
-    s->name = dr_arena_alloc(a, room * sizeof *s->name);
+    s->entry = dr_arena_array(a, room, sizeof *s->entry);
+    s->name = dr_arena_array(a, room, sizeof *s->name);
     if (rc == DR_OK && list_changes(s, &rows)) {
         struct dr_policy_changes all = {
             .names = s->name, .count = s->count, .change = apply, .arg = s};

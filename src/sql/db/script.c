@@ -390,7 +390,7 @@ static enum dr_code keep_row(void *arg, const struct dr_value *v, uint32_t count
                              struct dr_err *err)
 {
     struct gathering *g = arg;
-    struct dr_sql_cell *cell = dr_arena_alloc(g->arena, (count + 1) * sizeof *cell);
+    struct dr_sql_cell *cell = dr_arena_array(g->arena, count + 1, sizeof *cell);
     for (uint32_t i = 0; i < count; i++) {
         cell[i] = (struct dr_sql_cell){dr_sql_text(g->arena, &v[i]), dr_sql_int(&v[i]), v[i]};
         if (dr_value_has_bytes(&v[i])) {

@@ -225,8 +225,8 @@ enum dr_code syntax_read_tokens(struct dr_syntax *s, const char *text, struct dr
     for (struct dr_sql_token next = t; next.len > 0 && *next.at != ';'; count++) {
         next = dr_sql_scan_after(s->dialect, next);
     }
-    s->token = dr_arena_alloc(s->arena, (count + 1) * sizeof *s->token);
-    s->end = dr_arena_alloc(s->arena, (count + 1) * sizeof *s->end);
+    s->token = dr_arena_array(s->arena, count + 1, sizeof *s->token);
+    s->end = dr_arena_array(s->arena, count + 1, sizeof *s->end);
     for (s->count = 0; s->count < (long)count; t = dr_sql_scan_after(s->dialect, t)) {
         s->token[s->count++] = t;
     }

@@ -100,7 +100,7 @@ enum dr_code dr_sql_batch_decode(struct dr_sql_batch *b, const char *schema, con
 {
     const struct dr_batch *batch = b->batch;
     b->shape = (struct dr_sql_shape){.schema = schema, .table = table};
-    b->row = dr_arena_alloc(b->arena, (batch->count + 1) * sizeof *b->row);
+    b->row = dr_arena_array(b->arena, batch->count + 1, sizeof *b->row);
     for (uint64_t i = 0; i < batch->count; i++) {
         b->row[i] = (struct dr_sql_row){.outcome = DR_ROW_PENDING};
         if (batch->item[i].value == nullptr) {

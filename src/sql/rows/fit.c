@@ -596,7 +596,7 @@ enum dr_code dr_sql_loader_location(struct dr_sql_loader *loader, const struct d
     sql_rows_begin_call(loader);
     sql_rows_fit(&r, &t, false);
     out->table = t.table;
-    out->column = dr_arena_alloc(a, (shape->column_count + 1) * sizeof(struct dr_sql_column *));
+    out->column = dr_arena_array(a, shape->column_count + 1, sizeof(struct dr_sql_column *));
     for (uint32_t i = 0; i < shape->column_count; i++) {
         out->column[i] = i < t.pair_count ? t.pair[i].to : nullptr;
     }

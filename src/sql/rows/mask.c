@@ -97,7 +97,7 @@ static enum dr_code read_masks(struct masking *m, struct dr_masks *out)
     if (!m->is_update) {
         return dr_masks_read(m->batch->range->mask, m->run.x.arena, out, &m->run.err);
     }
-    out->mask = dr_arena_alloc(m->run.x.arena, (m->shape.column_count + 1) * sizeof *out->mask);
+    out->mask = dr_arena_array(m->run.x.arena, m->shape.column_count + 1, sizeof *out->mask);
     for (uint32_t i = 0; i < m->shape.column_count; i++) {
         const char *name = m->batch->shape.column[i].after;
         out->mask[out->count] = (struct dr_mask){name, DR_MASK_COMPUTED, .text = ""};

@@ -117,7 +117,7 @@ static struct sql_list as_rising(struct masking *m, struct sql_list items)
     if (!m->is_update) {
         return items;
     }
-    struct sql_item **at = dr_arena_alloc(m->run.x.arena, items.count * sizeof(struct sql_item *));
+    struct sql_item **at = dr_arena_array(m->run.x.arena, items.count, sizeof(struct sql_item *));
     for (size_t n = 0; n < items.count; n++) {
         at[n] = items.at[items.count - 1 - n];
     }

@@ -274,7 +274,7 @@ static struct dr_sql_columns pairs_in_update(struct masking *m)
 {
     const struct dr_sql_columns *key = &m->target.key;
     struct dr_sql_columns all = {
-        .at = dr_arena_alloc(m->run.x.arena, (key->count + m->count) * sizeof *all.at)};
+        .at = dr_arena_array(m->run.x.arena, key->count + m->count, sizeof *all.at)};
     for (; all.count < key->count + (m->is_undo ? m->count : 0); all.count++) {
         all.at[all.count] =
             all.count < key->count ? key->at[all.count] : m->column[all.count - key->count].pair;

@@ -95,7 +95,7 @@ static bool lacks_parent(struct lookup *l, const struct dr_value *archived,
 static struct lookup lookup_of(struct dr_sql_script *x, const struct dr_sql_shape *shape,
                                const struct dr_sql_foreign_key *key)
 {
-    uint32_t *at = dr_arena_alloc(x->arena, (key->columns.count + 1) * sizeof *at);
+    uint32_t *at = dr_arena_array(x->arena, key->columns.count + 1, sizeof *at);
     return (struct lookup){.x = x, .shape = shape, .columns.at = at};
 }
 
@@ -160,7 +160,7 @@ enum dr_code dr_sql_find_orphans(struct dr_sqldb *db, const struct dr_sql_table 
     DR_AUTO(str) struct dr_str reads = {};
     DR_AUTO(str) struct dr_str tests = {};
     struct dr_sql_shape shape = {.column =
-                                     dr_arena_alloc(x.arena, t->column_count * sizeof *t->column)};
+                                     dr_arena_array(x.arena, t->column_count, sizeof *t->column)};
     DR_AUTO(set) struct dr_set names = {};
     for (const struct dr_sql_foreign_key *key = t->foreign_key;
          key < t->foreign_key + t->foreign_key_count; key++) {
@@ -181,9 +181,9 @@ enum dr_code dr_sql_find_orphans(struct dr_sqldb *db, const struct dr_sql_table 
     }
     const struct dr_sql_rows found = dr_sql_query(&x, "SELECT %s FROM %s WHERE (%s) AND (%s)",
                                                   reads.data, t->quoted, condition, tests.data);
-    struct dr_sql_row *row = dr_arena_alloc(x.arena, (found.count + 1) * sizeof *row);
+    struct dr_sql_row *row = dr_arena_array(x.arena, found.count + 1, sizeof *row);
     for (size_t n = 0; n < found.count; n++) {
-        struct dr_value *value = dr_arena_alloc(x.arena, shape.column_count * sizeof *value);
+        struct dr_value *value = dr_arena_array(x.arena, shape.column_count, sizeof *value);
         for (uint32_t i = 0; i < shape.column_count; i++) {
             value[i] = found.at[n][i].value;
         }

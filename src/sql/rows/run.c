@@ -52,7 +52,7 @@ enum dr_code sql_rows_run_fini(struct sql_run *r, struct dr_err *err)
 
 void *sql_rows_alloc(struct sql_run *r, size_t count, size_t bytes_each)
 {
-    void *memory = sql_rows_ok(r) ? dr_arena_alloc(r->x.arena, count * bytes_each + 1) : nullptr;
+    void *memory = sql_rows_ok(r) ? dr_arena_array(r->x.arena, count, bytes_each) : nullptr;
     return sql_rows_have(r, memory != nullptr) ? memset(memory, 0, count * bytes_each) : nullptr;
 }
 

@@ -141,8 +141,8 @@ enum dr_code dr_sql_shape_parse(const json_t *entry, struct dr_arena *a, struct 
         .schema = copy_field(&p, entry, "schema", true),
         .table = copy_field(&p, entry, "table", true),
         .identity = copy_field(&p, entry, "identity", false),
-        .column = dr_arena_alloc(a, (count + 1) * sizeof *out->column),
-        .key.at = dr_arena_alloc(a, (json_array_size(key) + 1) * sizeof *out->key.at)};
+        .column = dr_arena_array(a, count + 1, sizeof *out->column),
+        .key.at = dr_arena_array(a, json_array_size(key) + 1, sizeof *out->key.at)};
     for (size_t i = 0; !p.is_malformed && i < count; i++) {
         out->column[out->column_count++] = parse_column(&p, json_array_get(columns, i));
     }
@@ -158,7 +158,7 @@ void dr_sql_row_decode(const struct dr_sql_shape *shape, const void *data, size_
 {
     uint32_t columns = shape->column_count;
     uint32_t count = 0;
-    struct dr_value *v = dr_arena_alloc(a, (columns + 1) * sizeof *v);
+    struct dr_value *v = dr_arena_array(a, columns + 1, sizeof *v);
     bool is_good =
         data != nullptr &&
         dr_values_decode(data, bytes, v, columns + 1, &count, nullptr) == DR_OK &&

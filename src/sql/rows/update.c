@@ -541,8 +541,8 @@ static enum dr_code update_all(struct updating *w, struct dr_err *err)
     }
 
     const uint64_t each = rows_per_statement(w);
-    w->rows = dr_arena_alloc(w->x.arena, each * w->shape.column_count * sizeof *w->rows);
-    w->is_skipped = dr_arena_alloc(w->x.arena, each * sizeof *w->is_skipped);
+    w->rows = dr_arena_array(w->x.arena, each * w->shape.column_count, sizeof *w->rows);
+    w->is_skipped = dr_arena_array(w->x.arena, each, sizeof *w->is_skipped);
     memset(w->is_skipped, 0, each * sizeof *w->is_skipped);
     for (uint64_t from = 0; from < u->count; from += each) {
         const bool is_last = u->count - from < each;

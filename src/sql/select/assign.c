@@ -189,7 +189,7 @@ enum dr_code dr_sql_set_read(struct dr_sql_set *s, const json_t *list, struct dr
 struct dr_masks dr_sql_set_masks(const struct dr_sql_set *s)
 {
     struct dr_masks m = {};
-    m.mask = dr_arena_alloc(s->arena, json_object_size(s->columns) * sizeof *m.mask);
+    m.mask = dr_arena_array(s->arena, json_object_size(s->columns), sizeof *m.mask);
     DR_JSON_MEMBERS (name, value, s->columns) {
         m.mask[m.count++] =
             (struct dr_mask){dr_arena_strdup(s->arena, name), DR_MASK_COMPUTED, .text = ""};

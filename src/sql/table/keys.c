@@ -52,7 +52,7 @@ static void add_unique(struct sql_reading *r, const struct dr_sql_index *x)
 {
     struct dr_sql_table *t = r->table;
     struct dr_sql_columns columns = {
-        .count = x->part_count, .at = dr_arena_alloc(t->arena, x->part_count * sizeof(uint32_t))};
+        .count = x->part_count, .at = dr_arena_array(t->arena, x->part_count, sizeof(uint32_t))};
     int last = x->part[x->part_count - 1].column;
     bool is_key = true;
     if (x->is_primary && columns.count > 1 && last >= 0 && !t->column[last].is_archived) {
@@ -75,7 +75,7 @@ void sql_table_read_indexes(struct sql_reading *r)
 {
     struct dr_sql_table *t = r->table;
     sql_table_ask(r, r->sql->indexes, take_index);
-    t->unique = dr_arena_alloc(t->arena, (t->index_count + 1) * sizeof *t->unique);
+    t->unique = dr_arena_array(t->arena, t->index_count + 1, sizeof *t->unique);
     for (int pass = 0; pass < 2; pass++) {
         for (uint32_t i = 0; r->x.rc == DR_OK && i < t->index_count; i++) {
             const struct dr_sql_index *x = &t->index[i];

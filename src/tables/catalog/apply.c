@@ -218,7 +218,7 @@ static bool read_lists(struct dr_apply *a, struct dr_table_draft *d, const json_
                        const json_t *placement)
 {
     struct dr_err why = {};
-    d->node = dr_arena_alloc(a->arena, (json_array_size(nodes) + 1) * sizeof *d->node);
+    d->node = dr_arena_array(a->arena, json_array_size(nodes) + 1, sizeof *d->node);
     if (!read_nodes(a, nodes, false, d)) {
         return false;
     }
@@ -477,8 +477,8 @@ static void refuse_holders(struct dr_apply *a, const struct dr_table_info *info,
 static void read_switch(struct dr_apply *a, const struct dr_table_info *info, const json_t *from,
                         const json_t *to, uint32_t **from_out, uint32_t **to_out)
 {
-    *from_out = dr_arena_alloc(a->arena, (json_array_size(from) + 1) * sizeof(uint32_t));
-    *to_out = dr_arena_alloc(a->arena, (json_array_size(to) + 1) * sizeof(uint32_t));
+    *from_out = dr_arena_array(a->arena, json_array_size(from) + 1, sizeof(uint32_t));
+    *to_out = dr_arena_array(a->arena, json_array_size(to) + 1, sizeof(uint32_t));
     if (table_apply_read_holders(a, info, "from", from, *from_out)) {
         (void)table_apply_read_holders(a, info, "to", to, *to_out);
     }
@@ -588,7 +588,7 @@ static void end_change(struct dr_apply *a, bool is_cancelled)
         return;
     }
     dr_table_draft_begin(&d, a->arena, t, 0);
-    is_gone = dr_arena_alloc(a->arena, ((size_t)t->info.node_count + 1) * sizeof *is_gone);
+    is_gone = dr_arena_array(a->arena, (size_t)t->info.node_count + 1, sizeof *is_gone);
     for (uint32_t i = 0; i < d.info.node_count; i++) {
         uint32_t shard = 0;
         is_gone[i] = is_cancelled ? d.node[i].is_coming : d.node[i].is_leaving;

@@ -11,7 +11,7 @@ static void remove_holder(struct dr_table_draft *d, uint32_t node)
     for (uint32_t i = 0; i < d->info.shard_count; i++) {
         struct dr_table_shard *s = &d->shard[i];
         uint32_t count = 0;
-        uint32_t *rest = dr_arena_alloc(d->arena, s->holder_count * sizeof *rest);
+        uint32_t *rest = dr_arena_array(d->arena, s->holder_count, sizeof *rest);
         for (uint32_t k = 0; k < s->holder_count; k++) {
             if (s->holder[k] != node) {
                 rest[count++] = s->holder[k];

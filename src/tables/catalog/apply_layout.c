@@ -20,11 +20,11 @@ static uint32_t find_generation(const struct dr_table_info *info, const char *te
 static void replace_shards(struct dr_apply *a, struct dr_table_draft *d, const json_t *holders)
 {
     d->info.shard_count = (uint32_t)json_array_size(holders);
-    d->shard = dr_arena_alloc(a->arena, ((size_t)d->info.shard_count + 1) * sizeof *d->shard);
+    d->shard = dr_arena_array(a->arena, (size_t)d->info.shard_count + 1, sizeof *d->shard);
     for (uint32_t s = 0; s < d->info.shard_count; s++) {
         const json_t *names = json_array_get(holders, s);
         const uint32_t count = (uint32_t)json_array_size(names);
-        uint32_t *holder = dr_arena_alloc(a->arena, ((size_t)count + 1) * sizeof *holder);
+        uint32_t *holder = dr_arena_array(a->arena, (size_t)count + 1, sizeof *holder);
         if (!table_apply_read_holders(a, &d->info, "holders", names, holder)) {
             return;
         }

@@ -163,7 +163,7 @@ void dr_table_set_encode(const void *state, struct dr_str *s)
 
 static enum dr_code decode_nodes(struct dr_table_draft *d, const json_t *list, struct dr_err *err)
 {
-    d->node = dr_arena_alloc(d->arena, (json_array_size(list) + 1) * sizeof *d->node);
+    d->node = dr_arena_array(d->arena, json_array_size(list) + 1, sizeof *d->node);
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *one = json_array_get(list, i);
         const json_t *flags = json_array_get(one, 2);

@@ -26,8 +26,8 @@ enum {
 static void make_plan(struct dr_arena *a, uint32_t shards, struct dr_layout_plan *out)
 {
     out->shard_count = shards;
-    out->count = dr_arena_alloc(a, ((size_t)shards + 1) * sizeof *out->count);
-    out->holder = dr_arena_alloc(a, ((size_t)shards + 1) * sizeof(uint32_t *));
+    out->count = dr_arena_array(a, (size_t)shards + 1, sizeof *out->count);
+    out->holder = dr_arena_array(a, (size_t)shards + 1, sizeof(uint32_t *));
 }
 
 /* --- a new table ------------------------------------------------------------------------------ */
@@ -69,13 +69,13 @@ enum dr_code dr_placement_new(uint32_t nodes, uint32_t shards, uint32_t rf, stru
                        "ask for fewer copies",
                        rf, nodes);
     }
-    uint32_t *load = dr_arena_alloc(a, (size_t)nodes * sizeof *load);
-    uint32_t *candidate = dr_arena_alloc(a, (size_t)nodes * sizeof *candidate);
+    uint32_t *load = dr_arena_array(a, (size_t)nodes, sizeof *load);
+    uint32_t *candidate = dr_arena_array(a, (size_t)nodes, sizeof *candidate);
     memset(load, 0, (size_t)nodes * sizeof *load);
     make_plan(a, shards, out);
     for (uint32_t i = 0; i < shards; i++) {
         out->count[i] = rf;
-        out->holder[i] = dr_arena_alloc(a, (size_t)rf * sizeof(uint32_t));
+        out->holder[i] = dr_arena_array(a, (size_t)rf, sizeof(uint32_t));
         for (uint32_t j = 0; j < rf; j++) {
             uint32_t count = find_least(load, nodes, out->holder[i], j, candidate);
             uint32_t chosen = candidate[(i + j) % count];
@@ -132,7 +132,7 @@ static void take(struct change *c, uint32_t shard, uint32_t node)
 
 static void *alloc_zeroed(struct dr_arena *a, size_t count, size_t bytes_each)
 {
-    void *block = dr_arena_alloc(a, (count + 1) * bytes_each);
+    void *block = dr_arena_array(a, count + 1, bytes_each);
     memset(block, 0, (count + 1) * bytes_each);
     return block;
 }
@@ -537,7 +537,7 @@ static void write_plan(const struct change *c, struct dr_arena *a, struct dr_lay
     make_plan(a, c->shards, out);
     for (uint32_t s = 0; s < c->shards; s++) {
         uint32_t count = 0;
-        out->holder[s] = dr_arena_alloc(a, (size_t)c->target * sizeof(uint32_t));
+        out->holder[s] = dr_arena_array(a, (size_t)c->target, sizeof(uint32_t));
         for (uint32_t k = 0; k < c->now->count[s]; k++) {
             uint32_t n = c->now->holder[s][k];
             if ((*cell(c, s, n) & IS_ON) != 0) {

@@ -182,7 +182,7 @@ enum dr_code dr_table_read_placement(const json_t *list, uint32_t nodes, struct 
                                      struct dr_table_shard **out, struct dr_err *err)
 {
     size_t count = json_array_size(list);
-    struct dr_table_shard *shard = dr_arena_alloc(arena, (count + 1) * sizeof *shard);
+    struct dr_table_shard *shard = dr_arena_array(arena, count + 1, sizeof *shard);
     for (size_t i = 0; i < count; i++) {
         const json_t *places = json_array_get(list, i);
         size_t holders = json_array_size(places);
@@ -190,7 +190,7 @@ enum dr_code dr_table_read_placement(const json_t *list, uint32_t nodes, struct 
             return dr_fail(err, DR_INPUT, "shard %zu: expected a list of 1 to %d numbers of nodes",
                            i, DR_TABLE_HOLDERS_MAX);
         }
-        uint32_t *holder = dr_arena_alloc(arena, holders * sizeof *holder);
+        uint32_t *holder = dr_arena_array(arena, holders, sizeof *holder);
         for (size_t k = 0; k < holders; k++) {
             const json_t *location = json_array_get(places, k);
             json_int_t at = json_integer_value(location);
@@ -211,8 +211,8 @@ void dr_table_draft_begin(struct dr_table_draft *d, struct dr_arena *arena,
     const struct dr_table_info *info = &old->info;
     *d = (struct dr_table_draft){
         .arena = arena, .info = *info, .options = old->options, .creator = old->creator};
-    d->node = dr_arena_alloc(arena, ((size_t)info->node_count + extra_nodes + 1) * sizeof *d->node);
-    d->shard = dr_arena_alloc(arena, ((size_t)info->shard_count + 1) * sizeof *d->shard);
+    d->node = dr_arena_array(arena, (size_t)info->node_count + extra_nodes + 1, sizeof *d->node);
+    d->shard = dr_arena_array(arena, (size_t)info->shard_count + 1, sizeof *d->shard);
     memcpy(d->node, info->node, info->node_count * sizeof *d->node);
     memcpy(d->shard, info->shard, info->shard_count * sizeof *d->shard);
 }
@@ -231,8 +231,8 @@ void dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone)
 {
     uint32_t count = 0;
     struct numbered *sorted =
-        dr_arena_alloc(d->arena, ((size_t)d->info.node_count + 1) * sizeof *sorted);
-    uint32_t *number = dr_arena_alloc(d->arena, ((size_t)d->info.node_count + 1) * sizeof *number);
+        dr_arena_array(d->arena, (size_t)d->info.node_count + 1, sizeof *sorted);
+    uint32_t *number = dr_arena_array(d->arena, (size_t)d->info.node_count + 1, sizeof *number);
     for (uint32_t i = 0; i < d->info.node_count; i++) {
         number[i] = UINT32_MAX;
         if (is_gone == nullptr || !is_gone[i]) {
@@ -247,7 +247,7 @@ void dr_table_draft_sort(struct dr_table_draft *d, const bool *is_gone)
     d->info.node_count = count;
     for (uint32_t i = 0; i < d->info.shard_count; i++) {
         struct dr_table_shard *s = &d->shard[i];
-        uint32_t *holder = dr_arena_alloc(d->arena, ((size_t)s->holder_count + 1) * sizeof *holder);
+        uint32_t *holder = dr_arena_array(d->arena, (size_t)s->holder_count + 1, sizeof *holder);
         for (uint32_t k = 0; k < s->holder_count; k++) {
             holder[k] = number[s->holder[k]];
             assert(holder[k] < count);
@@ -391,7 +391,7 @@ static void copy_lists(struct dr_table *t, const struct dr_table_draft *d)
     }
     struct dr_table_node *node = dr_arena_memdup(t->arena, d->node, nodes * sizeof *node);
     struct dr_table_shard *shard = dr_arena_memdup(t->arena, d->shard, shards * sizeof *shard);
-    uint32_t *holder = dr_arena_alloc(t->arena, (holders + 1) * sizeof *holder);
+    uint32_t *holder = dr_arena_array(t->arena, holders + 1, sizeof *holder);
     for (uint32_t i = 0; i < nodes; i++) {
         node[i].name = dr_arena_strdup(t->arena, node[i].name);
         node[i].url = dr_arena_strdup(t->arena, node[i].url);

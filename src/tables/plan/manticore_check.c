@@ -162,7 +162,8 @@ static enum dr_code check_node_ports(struct table_plan_planner *p, uint32_t node
 
 static enum dr_code check_ports(struct table_plan_planner *p, struct dr_err *err)
 {
-    struct added *added = dr_plan_alloc(p->plan, ((size_t)p->node_count + 1) * sizeof *added);
+    struct added *added =
+        dr_plan_alloc(p->plan, dr_array_bytes((size_t)p->node_count + 1, sizeof *added));
     DR_AUTO(json) json_t *shards = manticore_plan_job_shards(p);
     DR_AUTO(json) json_t *sets = manticore_plan_groups(p, shards, manticore_plan_same_members);
     for (size_t i = 0; i < json_array_size(sets); i++) {

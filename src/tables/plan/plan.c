@@ -39,7 +39,7 @@ uint32_t table_plan_find_node(const struct table_plan_planner *p, const char *na
 static void read_nodes(struct table_plan_planner *p, const json_t *list)
 {
     size_t count = json_array_size(list);
-    p->node = dr_plan_alloc(p->plan, (count + 1) * sizeof *p->node);
+    p->node = dr_plan_alloc(p->plan, dr_array_bytes(count + 1, sizeof *p->node));
     for (size_t i = 0; i < count; i++) {
         const json_t *one = json_array_get(list, i);
         p->node[i] = (struct table_plan_node){.name = dr_json_get_string(one, "name"),
@@ -65,8 +65,10 @@ static enum dr_code read_layout(struct table_plan_planner *p, struct dr_err *err
     const json_t *shards = json_object_get(p->record, "shards");
     uint32_t count = (uint32_t)json_array_size(shards);
     p->from.shard_count = count;
-    p->from.count = dr_plan_alloc(p->plan, ((size_t)count + 1) * sizeof *p->from.count);
-    p->from.holder = dr_plan_alloc(p->plan, ((size_t)count + 1) * sizeof *p->from.holder);
+    p->from.count =
+        dr_plan_alloc(p->plan, dr_array_bytes((size_t)count + 1, sizeof *p->from.count));
+    p->from.holder =
+        dr_plan_alloc(p->plan, dr_array_bytes((size_t)count + 1, sizeof *p->from.holder));
     for (uint32_t s = 0; s < count; s++) {
         const json_t *holders = json_object_get(json_array_get(shards, s), "holders");
         uint32_t copies = (uint32_t)json_array_size(holders);
@@ -75,7 +77,7 @@ static enum dr_code read_layout(struct table_plan_planner *p, struct dr_err *err
                            "%s: the catalog asks for more than %d copies of a shard", p->table,
                            DR_TABLE_NAMES_MAX);
         }
-        uint32_t *row = dr_arena_alloc(p->plan->arena, ((size_t)copies + 1) * sizeof *row);
+        uint32_t *row = dr_arena_array(p->plan->arena, (size_t)copies + 1, sizeof *row);
         for (uint32_t i = 0; i < copies; i++) {
             const char *name = json_string_value(json_array_get(holders, i));
             row[i] = name == nullptr ? UINT32_MAX : table_plan_find_node(p, name);

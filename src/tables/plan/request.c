@@ -121,7 +121,7 @@ static enum dr_code read_nodes(struct dr_jr *jr, struct dr_request *r, const cha
         return jr->rc;
     }
     size_t count = json_array_size(array);
-    t->node = dr_arena_alloc(r->arena, (count + 1) * sizeof *t->node);
+    t->node = dr_arena_array(r->arena, count + 1, sizeof *t->node);
     (void)snprintf(where, sizeof where, "%.460s.%s", jr->path, key);
     if (count == 0 && is_required) {
         return dr_fail(err, DR_INPUT, "%s: expected at least one node", where);
@@ -157,7 +157,7 @@ static enum dr_code read_remove(struct dr_jr *jr, struct dr_request *r, struct d
     if (!dr_jr_array(jr, "remove", false, DR_TABLE_NODES_PER_JOB_MAX, &array)) {
         return jr->rc;
     }
-    t->remove = dr_arena_alloc(r->arena, (json_array_size(array) + 1) * sizeof *t->remove);
+    t->remove = dr_arena_array(r->arena, json_array_size(array) + 1, sizeof *t->remove);
     for (size_t i = 0; i < json_array_size(array); i++) {
         const char *text = json_string_value(json_array_get(array, i));
         if (text == nullptr || text[0] == '\0') {

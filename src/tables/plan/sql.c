@@ -246,7 +246,8 @@ static void add_retire(struct table_plan_planner *p, uint32_t shard)
 static enum dr_code plan_rebalance(struct table_plan_planner *p, struct dr_err *err)
 {
     bool has_moves = false;
-    int64_t *last_switch = dr_plan_alloc(p->plan, p->node_count * sizeof *last_switch);
+    int64_t *last_switch =
+        dr_plan_alloc(p->plan, dr_array_bytes(p->node_count, sizeof *last_switch));
     table_plan_add_first(p);
     add_fronts(p, 0, 1);
     for (uint32_t s = 0; s < p->to.shard_count; s++) {

@@ -55,10 +55,10 @@ static enum dr_code open_layout(struct transfer *t, const json_t *record, const 
     out->route =
         strcmp(dr_json_get_string(record, "routing"), "front") == 0 ? nullptr : dr_table_route;
     out->shard_count = dr_layout_count(layout);
-    out->shard = dr_arena_alloc(t->arena, out->shard_count * sizeof *out->shard);
+    out->shard = dr_arena_array(t->arena, out->shard_count, sizeof *out->shard);
     for (uint32_t s = 0; s < out->shard_count; s++) {
         const uint32_t count = (uint32_t)json_array_size(dr_layout_holders(layout, s));
-        struct dr_shard_location *location = dr_arena_alloc(t->arena, count * sizeof *location);
+        struct dr_shard_location *location = dr_arena_array(t->arena, count, sizeof *location);
         char *name = dr_arena_alloc(t->arena, DR_LAYOUT_NAME_BYTES);
         dr_layout_name(layout, s, name);
         out->shard[s] = (struct dr_shard_copies){.count = count, .location = location};

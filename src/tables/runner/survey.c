@@ -377,8 +377,8 @@ static void fill(const struct prober *p, struct dr_survey *out)
     const json_t *shards = json_object_get(p->record, "shards");
     size_t count = json_array_size(shards);
     out->database = dr_arena_strdup(a, p->table);
-    out->node = dr_arena_alloc(a, (json_array_size(p->nodes) + 1) * sizeof *out->node);
-    out->collection = dr_arena_alloc(a, (count + 1) * sizeof *out->collection);
+    out->node = dr_arena_array(a, json_array_size(p->nodes) + 1, sizeof *out->node);
+    out->collection = dr_arena_array(a, count + 1, sizeof *out->collection);
     DR_JSON_EACH (one, p->nodes) {
         out->node[out->node_count++] = dr_arena_strdup(a, dr_json_get_string(one, "name"));
     }

@@ -350,7 +350,7 @@ static enum dr_code find_held(struct masking *m, struct dr_err *err)
     if (!dr_legal_has_holds(m->s->holds)) {
         return DR_OK;
     }
-    struct dr_batch keys = {.item = dr_arena_alloc(m->arena, m->count * sizeof *keys.item),
+    struct dr_batch keys = {.item = dr_arena_array(m->arena, m->count, sizeof *keys.item),
                             .count = m->count};
     for (uint32_t k = 0; k < m->count; k++) {
         keys.item[k] = (struct dr_item){item_at(m, k)->key, .key_len = item_at(m, k)->key_len};

@@ -141,7 +141,7 @@ static enum dr_code fill_indexes(struct work *w, const bson_t *indexes, struct d
     bson_iter_t it;
     bson_t index;
     uint32_t count = bson_count_keys(indexes);
-    struct dr_index *list = dr_arena_alloc(a, (count + 1) * sizeof *list);
+    struct dr_index *list = dr_arena_array(a, count + 1, sizeof *list);
     (void)bson_iter_init(&it, indexes);
     while (mongodb_next_document(&it, &index)) {
         struct dr_index *x = &list[to->index_count++];
@@ -493,7 +493,7 @@ static enum dr_code survey_all(struct work *w, struct dr_err *err)
     struct dr_survey *survey = w->survey;
     enum dr_code rc = DR_OK;
     survey->collection =
-        dr_arena_alloc(survey->arena, (w->listed_count + 1) * sizeof *survey->collection);
+        dr_arena_array(survey->arena, w->listed_count + 1, sizeof *survey->collection);
     for (uint32_t i = 0; rc == DR_OK && i < w->listed_count; i++) {
         int bytes = snprintf(ns, sizeof ns, "%s.%s", survey->database,
                              mongodb_text(w->listed[i].doc, "name"));
@@ -516,7 +516,7 @@ static enum dr_code fill_nodes(struct work *w, struct dr_err *err)
 {
     struct mongodb_store *s = w->s;
     DR_TRY(mongodb_learn_shards(s, err));
-    w->survey->node = dr_arena_alloc(w->survey->arena, (s->shard_count + 1) * sizeof(char *));
+    w->survey->node = dr_arena_array(w->survey->arena, s->shard_count + 1, sizeof(char *));
     for (uint32_t i = 0; w->survey->node != nullptr && i < s->shard_count; i++) {
         struct dr_health unused = {.is_ok = true};
         w->survey->node[i] = dr_arena_strdup(w->survey->arena, s->shard[i].name);

@@ -71,7 +71,7 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     const json_t *names = json_object_get(extra, "names");
     r->guarded = (struct dr_names){
-        .name = dr_arena_alloc(r->arena, (json_object_size(names) + 1) * sizeof(char *))};
+        .name = dr_arena_array(r->arena, json_object_size(names) + 1, sizeof(char *))};
     DR_JSON_MEMBERS (name, ignored, names) {
         r->guarded.name[r->guarded.count++] = dr_arena_strdup(r->arena, name);
     }

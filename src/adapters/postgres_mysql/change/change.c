@@ -24,11 +24,11 @@ void sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b)
     bool has_doubles = false;
     c->batch = b;
     c->arena = c->arena != nullptr ? c->arena : dr_arena_create(CHANGE_BLOCK_BYTES);
-    c->sorted = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->sorted);
-    c->state = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->state);
+    c->sorted = dr_arena_array(c->arena, b->count + 1, sizeof *c->sorted);
+    c->state = dr_arena_array(c->arena, b->count + 1, sizeof *c->state);
     c->is_double = dr_arena_alloc(c->arena, b->count + 1);
     dr_set_fini(&c->keys);
-    DR_AUTO(free) uint64_t *first = dr_malloc((b->count + 1) * sizeof *first);
+    DR_AUTO(free) uint64_t *first = dr_malloc(dr_array_bytes(b->count + 1, sizeof *first));
     for (uint64_t i = 0; i < b->count; i++) {
         uint64_t *slot = dr_set_put(&c->keys, b->item[i].key, b->item[i].key_len);
         c->sorted[i] = i;
@@ -67,7 +67,7 @@ enum dr_code sql_store_decode_keys(struct sql_store_change *c, struct dr_err *er
 {
     uint64_t count = c->batch->count;
     const struct sql_store_table *t = c->table;
-    c->key = dr_arena_alloc(c->arena, (count * t->key_count + 1) * sizeof *c->key);
+    c->key = dr_arena_array(c->arena, count * t->key_count + 1, sizeof *c->key);
     c->has_values = true;
     for (uint64_t i = 0; i < count; i++) {
         const struct dr_item *item = &c->batch->item[i];
@@ -289,7 +289,7 @@ enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick,
                                enum sql_store_look look, struct dr_err *err)
 {
     uint64_t each = sql_store_keys_each(c);
-    uint64_t *left = dr_arena_alloc(c->arena, (each + 1) * sizeof *left);
+    uint64_t *left = dr_arena_array(c->arena, each + 1, sizeof *left);
     for (uint64_t i = 0; i < count; i++) {
         c->state[pick[i]] = SQL_STORE_ABSENT;
     }
@@ -310,7 +310,7 @@ enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick,
 
 static enum dr_code probe_keys(struct sql_store_change *c, struct dr_err *err)
 {
-    uint64_t *pick = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *pick);
+    uint64_t *pick = dr_arena_array(c->arena, c->batch->count + 1, sizeof *pick);
     const uint64_t count = sql_store_pick(c, SQL_STORE_ABSENT, c->sorted, c->batch->count, pick);
     DR_TRY(sql_store_look_at(c, pick, count, SQL_STORE_LOOK, err));
     settle_doubles(c);

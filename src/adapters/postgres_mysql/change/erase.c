@@ -305,7 +305,7 @@ enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *p
         return sql_store_mask_same(c, pick, count, err);
     }
     const uint64_t per_statement = sql_store_keys_each(c);
-    uint64_t *same = dr_arena_alloc(c->arena, (count + 1) * sizeof *same);
+    uint64_t *same = dr_arena_array(c->arena, count + 1, sizeof *same);
     const uint64_t found = sql_store_pick(c, SQL_STORE_SAME, pick, count, same);
     for (uint64_t from = 0; from < found; from += per_statement) {
         const uint64_t rows = smaller(found - from, per_statement);
@@ -477,7 +477,7 @@ static enum dr_code retry_locked(struct sql_store_change *c, uint64_t *pick, str
 /* Erases a batch of a table with a key. Fills the tally, and sets has_stayed. */
 static enum dr_code erase_keys(struct sql_store_change *c, struct dr_err *err)
 {
-    uint64_t *pick = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *pick);
+    uint64_t *pick = dr_arena_array(c->arena, c->batch->count + 1, sizeof *pick);
     /* Every item counts as absent until its row is seen, so this picks each key once. */
     const uint64_t count = sql_store_pick(c, SQL_STORE_ABSENT, c->sorted, c->batch->count, pick);
     DR_TRY(try_erase(c, pick, count, FIRST_ATTEMPT, err));

@@ -185,7 +185,7 @@ static const struct dr_item *find_ahead(const struct sql_store_change *c, uint64
 
 static struct dr_value *make_row(const struct sql_store_change *c)
 {
-    return dr_arena_alloc(c->arena, (c->table->archived_count + 1) * sizeof(struct dr_value));
+    return dr_arena_array(c->arena, c->table->archived_count + 1, sizeof(struct dr_value));
 }
 
 static enum dr_code count_identical(struct sql_store_change *c, const struct dr_value *stored,

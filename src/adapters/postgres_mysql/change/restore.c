@@ -31,7 +31,7 @@ static uint32_t count_columns(const struct dr_value *v, uint32_t count)
 
 static void take_names(struct dr_sql_batch *b, const struct dr_value *name, uint32_t count)
 {
-    b->shape.column = dr_arena_alloc(b->arena, count * sizeof *b->shape.column);
+    b->shape.column = dr_arena_array(b->arena, count, sizeof *b->shape.column);
     for (uint32_t k = 0; k < count; k++) {
         b->shape.column[k] = (struct dr_sql_column){.name = dr_sql_text(b->arena, &name[k])};
     }
@@ -142,8 +142,8 @@ static void group_rows(struct pieces *p)
     const struct dr_sql_batch *b = p->whole;
     const uint64_t count = b->batch->count;
     DR_AUTO(str) struct dr_str text = {};
-    p->row = dr_arena_alloc(b->arena, count * sizeof *p->row);
-    p->item = dr_arena_alloc(b->arena, count * sizeof *p->item);
+    p->row = dr_arena_array(b->arena, count, sizeof *p->row);
+    p->item = dr_arena_array(b->arena, count, sizeof *p->item);
     for (uint64_t i = 0; i < count; i++) {
         p->row[i] = (struct grouped_row){i, i};
         if (b->shape.key.count == 0 && b->row[i].value != nullptr) {

@@ -32,7 +32,7 @@ enum dr_code sql_store_update_same(struct sql_store_change *c, struct dr_err *er
     const struct sql_store_table *t = c->table;
     const struct sql_store_column *first = &t->column[t->key[0]];
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, nullptr, err);
-    uint64_t *same = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *same);
+    uint64_t *same = dr_arena_array(c->arena, c->batch->count + 1, sizeof *same);
     const bool is_integer = t->key_count == 1 && first->class == SQL_STORE_INT && !first->is_bool;
     const struct dr_purge_spec *spec = &c->walk.spec;
     sql_store_add_from_key(&q, t);

@@ -72,7 +72,7 @@ const char **partition_split(struct dr_partition *p, const char *at)
     for (const char *end = at; *end == '(' || *end == ','; end = skip_item(end + 1, p->x.dialect)) {
         count++;
     }
-    const char **item = dr_arena_alloc(p->x.arena, (count + 1) * sizeof *item);
+    const char **item = dr_arena_array(p->x.arena, count + 1, sizeof *item);
     for (size_t i = 0; i < count; i++) {
         const char *from = at + 1 + strspn(at + 1, " \n");
         at = skip_item(from, p->x.dialect);

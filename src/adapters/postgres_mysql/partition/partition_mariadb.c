@@ -103,7 +103,7 @@ static void list(struct dr_partition *p, const char *id, struct partition_level 
     const char **key = partition_split(p, dr_sql_format(&p->x, "(%s)", dr_sql_cell(&rows, 0, 1)));
     const bool is_range = dr_starts_with(dr_sql_cell(&rows, 0, 2), "RANGE");
     out->key = key[0] != nullptr && (key[1] == nullptr || is_range) ? key[0] : nullptr;
-    out->entry = dr_arena_alloc(p->x.arena, (rows.count + 1) * sizeof *out->entry);
+    out->entry = dr_arena_array(p->x.arena, rows.count + 1, sizeof *out->entry);
     const char **definition = l.partitions;
     for (size_t i = 0; out->entry != nullptr && i < rows.count; i++) {
         const char *name = dr_sql_cell(&rows, i, 0);

@@ -34,7 +34,7 @@ static void list(struct dr_partition *p, const char *id, struct partition_level 
         partition_ask(p, partition_list_sql, id != nullptr ? id : p->table->quoted, nullptr);
     const char *key = dr_sql_cell(&rows, 0, 4);
     out->key = key[0] == '\0' ? nullptr : dr_sql_name(&p->x, key);
-    out->entry = dr_arena_alloc(p->x.arena, (rows.count + 1) * sizeof *out->entry);
+    out->entry = dr_arena_array(p->x.arena, rows.count + 1, sizeof *out->entry);
     for (size_t i = 0; i < rows.count; i++) {
         out->entry[out->count++] =
             (struct partition_entry){.name = dr_sql_cell(&rows, i, 0),

@@ -311,7 +311,7 @@ static struct partition_twin *find_twin(const struct dr_partition *p, const stru
 static void note_twins(struct dr_partition *p, struct dr_batch *batch)
 {
     const uint32_t columns = p->table->column_count;
-    struct dr_value *room = dr_arena_alloc(batch->arena, (columns + 1) * sizeof *room);
+    struct dr_value *room = dr_arena_array(batch->arena, columns + 1, sizeof *room);
     for (uint64_t i = 0; i < batch->count; i++) {
         struct partition_twin *twin = find_twin(p, &batch->item[i]);
         if (twin != nullptr) {

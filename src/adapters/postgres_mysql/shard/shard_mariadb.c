@@ -87,7 +87,7 @@ enum dr_code sql_shard_load_mariadb(struct dr_sql_script *x, const char *table,
                      "c.COLUMN_NAME), 0) FROM information_schema.COLUMNS c WHERE c.TABLE_SCHEMA = "
                      "%s AND c.TABLE_NAME = %s ORDER BY c.ORDINAL_POSITION",
                      schema, name, schema, name);
-    t->column = dr_arena_alloc(x->arena, (rows.count + 1) * sizeof *t->column);
+    t->column = dr_arena_array(x->arena, rows.count + 1, sizeof *t->column);
     for (; t->column_count < rows.count; t->column_count++) {
         take_column(x, rows.at[t->column_count], &t->column[t->column_count]);
     }

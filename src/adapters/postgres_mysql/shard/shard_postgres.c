@@ -10,7 +10,7 @@
 static void take_columns(struct dr_sql_script *x, struct dr_sql_rows rows,
                          struct sql_shard_table *t)
 {
-    t->column = dr_arena_alloc(x->arena, (rows.count + 1) * sizeof *t->column);
+    t->column = dr_arena_array(x->arena, rows.count + 1, sizeof *t->column);
     t->is_binary = t->is_hashed = true;
     for (; t->column_count < rows.count; t->column_count++) {
         const struct dr_sql_cell *v = rows.at[t->column_count];
@@ -33,7 +33,7 @@ static void take_columns(struct dr_sql_script *x, struct dr_sql_rows rows,
 static void take_uniques(struct dr_sql_script *x, struct dr_sql_rows rows,
                          struct sql_shard_table *t)
 {
-    t->unique = dr_arena_alloc(x->arena, (rows.count + 1) * sizeof *t->unique);
+    t->unique = dr_arena_array(x->arena, rows.count + 1, sizeof *t->unique);
     for (; t->unique_count < rows.count; t->unique_count++) {
         const struct dr_sql_cell *v = rows.at[t->unique_count];
         t->unique[t->unique_count] = (struct sql_shard_unique){

@@ -157,7 +157,7 @@ enum dr_code sql_shard_records(void *impl, struct dr_arena *a, struct dr_shard_r
             sql_shard_location(&x, "", SQL_SHARD_RECORDS));
     }
     *count_out = (uint32_t)(rows.count < RECORDS_MAX ? rows.count : RECORDS_MAX);
-    *out = dr_arena_alloc(a, (*count_out + 1) * sizeof **out);
+    *out = dr_arena_array(a, *count_out + 1, sizeof **out);
     for (uint32_t i = 0; i < *count_out; i++) {
         const struct dr_sql_cell *v = rows.at[i];
         (*out)[i] = (struct dr_shard_record){.name = v[0].text,

@@ -28,8 +28,8 @@ struct batch {
 static void list_nodes(struct batch *b)
 {
     const struct dr_shard_layout *to = b->x->to;
-    b->node = dr_arena_alloc(b->m.arena, ((size_t)to->shard_count * DR_SHARD_TARGETS_MAX + 1) *
-                                             sizeof(struct sql_store *));
+    b->node = dr_arena_array(b->m.arena, (size_t)to->shard_count * DR_SHARD_TARGETS_MAX + 1,
+                             sizeof(struct sql_store *));
     for (uint32_t s = 0; s < to->shard_count; s++) {
         for (uint32_t i = 0; i < to->shard[s].count; i++) {
             struct sql_store *node = to->shard[s].location[i].impl;

@@ -16,7 +16,7 @@ enum { BYTES_STEP = 1 << 20 };
 static void copy_indexes(const struct sql_store_table *t, struct dr_arena *a,
                          struct dr_collection *out)
 {
-    struct dr_index *x = dr_arena_alloc(a, (t->index_count + 1) * sizeof *x);
+    struct dr_index *x = dr_arena_array(a, t->index_count + 1, sizeof *x);
     for (uint32_t i = 0; i < t->index_count; i++) {
         x[i] = t->index[i].shown;
         /* A filter compares an ENUM as text, which no index serves. */
@@ -229,7 +229,7 @@ static const char **list_tables(struct dr_sql_script *x, const char *schema, siz
                       "n.nspname = ?::text AND c.relkind IN ('r', 'p', 'v', 'm', "
                       "'f') AND NOT c.relispartition"
                     : "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = ?");
-    const char **name = dr_arena_alloc(x->arena, (rows.count + 1) * sizeof *name);
+    const char **name = dr_arena_array(x->arena, rows.count + 1, sizeof *name);
     for (size_t i = 0; i < rows.count; i++) {
         name[i] = dr_sql_format(x, "%s.%s", schema, dr_sql_cell(&rows, i, 0));
     }
@@ -292,7 +292,7 @@ enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_
     const char **name = list_tables(&x, database, &count);
     DR_TRY(x.rc);
     DR_TRY(sql_store_read_vitals(s, &vitals, err)); /* finds the brakes that cannot be read */
-    survey->collection = dr_arena_alloc(survey->arena, (count + 1) * sizeof *survey->collection);
+    survey->collection = dr_arena_array(survey->arena, count + 1, sizeof *survey->collection);
     for (size_t i = 0; i < count; i++) {
         if (survey->only != nullptr && strcmp(name[i] + strlen(database) + 1, survey->only) != 0) {
             continue;

@@ -301,7 +301,7 @@ static void begin_lookup(struct lookup_reader *l, enum dr_subject_by by, size_t 
     struct dr_subject_place *p = l->place;
     struct dr_arena *a = l->reader->map->arena;
     const size_t terms = by == DR_SUBJECT_BY_FIELDS ? DR_SUBJECT_TERMS_MAX : 1;
-    struct dr_subject_term *term = dr_arena_alloc(a, terms * sizeof *term);
+    struct dr_subject_term *term = dr_arena_array(a, terms, sizeof *term);
     DR_ARRAY_GROW_IN(a, p->lookup, p->lookup_count, l->room);
     l->lookup = &p->lookup[p->lookup_count++];
     *l->lookup = (struct dr_subject_lookup){.by = by, .term = term};

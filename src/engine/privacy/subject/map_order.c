@@ -111,7 +111,7 @@ static void add_key_identity(struct dr_arena *a, struct dr_subject_place *p,
                              struct dr_subject_lookup l)
 {
     const size_t count = p->lookup_count++ + p->lead_count;
-    struct dr_subject_lookup *all = dr_arena_alloc(a, (count + 1) * sizeof l);
+    struct dr_subject_lookup *all = dr_arena_array(a, count + 1, sizeof l);
     l.source = nullptr;
     l.term = dr_arena_memdup(a, l.term, l.term_count * sizeof *l.term);
     l.term[0].piece[0].text = map_name_key_identity(a, p);

@@ -6,7 +6,7 @@
 static enum dr_code read_sent(struct map_reader *r, const json_t *send, struct dr_subject_place *p)
 {
     struct dr_subject_map *m = r->map;
-    p->lookup = dr_arena_alloc(m->arena, json_object_size(send) * sizeof *p->lookup);
+    p->lookup = dr_arena_array(m->arena, json_object_size(send), sizeof *p->lookup);
     DR_JSON_MEMBERS (name, value, send) {
         const struct dr_subject_place *source;
         const char *path;
@@ -33,7 +33,7 @@ enum dr_code map_read_outside(struct map_reader *r, const json_t *places)
 {
     static const struct dr_store_subject no_store = {};
     struct dr_subject_map *m = r->map;
-    m->outside = dr_arena_alloc(m->arena, json_object_size(places) * sizeof *m->outside);
+    m->outside = dr_arena_array(m->arena, json_object_size(places), sizeof *m->outside);
     DR_JSON_MEMBERS (name, node, places) {
         if (json_object_get(node, "outside") == nullptr) {
             continue;

@@ -34,7 +34,7 @@ static enum group group_of(const struct dr_subject_map *m, const struct dr_subje
 enum dr_code map_set_aside(struct dr_subject_map *m, struct dr_err *err)
 {
     const uint32_t count = m->place_count;
-    struct dr_subject_place **sorted = dr_arena_alloc(m->arena, count * sizeof(void *));
+    struct dr_subject_place **sorted = dr_arena_array(m->arena, count, sizeof(void *));
     for (int pass = 0; m->version > 1 && pass < 2; pass++) { /* a lead's source comes later */
         for (uint32_t i = 0; i < count; i++) {
             struct dr_subject_place *p = m->place[i];

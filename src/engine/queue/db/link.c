@@ -175,7 +175,7 @@ static void add_pending(struct queue_link *link, const struct queue_statement *s
     if (link->arena == nullptr) {
         link->arena = dr_arena_create(BLOCK_BYTES);
     }
-    struct dr_value *param = dr_arena_alloc(link->arena, (count + 1) * sizeof *param);
+    struct dr_value *param = dr_arena_array(link->arena, count + 1, sizeof *param);
     const char *sql = st->source != nullptr ? st->text : dr_arena_strdup(link->arena, st->text);
     for (unsigned i = 0; i < count; i++) {
         param[i] = value[i];

@@ -87,7 +87,7 @@ static void leave_out_completed(struct dr_plan *p, struct dr_walk *w)
     if (json_object_size(completed) == 0) {
         return;
     }
-    uint64_t *open = dr_plan_alloc(p, c->chunk_count * sizeof *open);
+    uint64_t *open = dr_plan_alloc(p, dr_array_bytes(c->chunk_count, sizeof *open));
     w->chosen = open;
     w->count = 0;
     for (uint64_t i = 0; i < c->chunk_count; i++) {
@@ -508,7 +508,8 @@ static void describe(struct dr_plan *p)
 
 enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err)
 {
-    struct dr_walk *walks = dr_plan_alloc(p, p->survey->collection_count * sizeof *walks);
+    struct dr_walk *walks =
+        dr_plan_alloc(p, dr_array_bytes(p->survey->collection_count, sizeof *walks));
     uint32_t count = 0;
     bool has_data = false;
     describe(p);

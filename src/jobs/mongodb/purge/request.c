@@ -171,7 +171,7 @@ static enum dr_code resolve_age(struct dr_request *r, const struct dr_survey *s,
 enum dr_code dr_mongodb_purge_resolve(struct dr_request *r, const struct dr_survey *s,
                                       struct dr_err *err)
 {
-    const char **names = dr_arena_alloc(r->arena, (s->collection_count + 1) * sizeof *names);
+    const char **names = dr_arena_array(r->arena, s->collection_count + 1, sizeof *names);
     json_t *all = json_object();
     DR_TRY(dr_json_set(r->json, "selections", all, err));
     size_t bytes = 0;

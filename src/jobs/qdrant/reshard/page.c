@@ -115,7 +115,8 @@ enum dr_code reshard_list_ids(struct reshard_run *run, enum reshard_side side,
     struct dr_str body = {};
     char id[RESHARD_ID_TEXT_BYTES];
     const size_t count_before = page->count;
-    struct reshard_row *row = dr_realloc(page->row, (page->count + limit) * sizeof *row);
+    struct reshard_row *row =
+        dr_realloc(page->row, dr_array_bytes(page->count + limit, sizeof *row));
     page->is_last = page->is_last || page->row == nullptr;
     page->row = row;
     dr_str_addf(&body,

@@ -62,9 +62,9 @@ struct dr_redis_patterns *dr_redis_patterns_index(const struct dr_redis_name *pa
 {
     const size_t slots = count * SLOTS_PER_PATTERN + 1;
     struct dr_redis_patterns *p = dr_arena_alloc(a, sizeof *p);
-    struct entry **slot = dr_arena_alloc(a, slots * sizeof(struct entry *));
-    struct entry *entry = dr_arena_alloc(a, count * sizeof *entry);
-    uint32_t *uses = dr_arena_alloc(a, slots * sizeof *uses);
+    struct entry **slot = dr_arena_array(a, slots, sizeof(struct entry *));
+    struct entry *entry = dr_arena_array(a, count, sizeof *entry);
+    uint32_t *uses = dr_arena_array(a, slots, sizeof *uses);
     memset(slot, 0, slots * sizeof(struct entry *));
     memset(uses, 0, slots * sizeof *uses);
     *p = (struct dr_redis_patterns){.slot_count = slots, .slot = slot, .is_anchored = true};

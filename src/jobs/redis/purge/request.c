@@ -135,7 +135,7 @@ static enum dr_code read_listed(struct dr_request *r, const json_t *keys,
 {
     struct dr_redis_purge *d = r->details;
     size_t count = 0;
-    d->listed = dr_arena_alloc(r->arena, (json_array_size(keys) + 1) * sizeof *d->listed);
+    d->listed = dr_arena_array(r->arena, json_array_size(keys) + 1, sizeof *d->listed);
     for (size_t i = 0; i < json_array_size(keys); i++) {
         struct dr_redis_name key;
         const char *text = dr_arena_strdup(r->arena, json_string_value(json_array_get(keys, i)));

@@ -21,7 +21,7 @@ static enum dr_code read_names(const json_t *job, const char *key, struct dr_are
                                struct names *out, struct dr_err *err)
 {
     const json_t *list = json_object_get(job, key);
-    *out = (struct names){dr_arena_alloc(a, (json_array_size(list) + 1) * sizeof *out->at), 0};
+    *out = (struct names){dr_arena_array(a, json_array_size(list) + 1, sizeof *out->at), 0};
     for (; out->count < json_array_size(list); out->count++) {
         const char *text = json_string_value(json_array_get(list, out->count));
         const enum dr_code rc = text == nullptr ? dr_fail(err, DR_INPUT, "a string is needed")

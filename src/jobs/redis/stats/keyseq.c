@@ -193,7 +193,7 @@ static void make_patterns(struct dr_keyseq *s)
     add_escaped(&text, s->prefix, s->prefix_bytes);
     dr_str_addc(&text, '*');
     s->pattern_all = dr_arena_strdup(s->arena, dr_str_text(&text));
-    s->pattern = dr_arena_alloc(s->arena, ((size_t)count + 1) * sizeof *s->pattern);
+    s->pattern = dr_arena_array(s->arena, (size_t)count + 1, sizeof *s->pattern);
     for (uint32_t i = 0; i < count; i++) {
         dr_str_clear(&text);
         add_pattern(s, i, &text);

@@ -44,7 +44,7 @@ static enum dr_code find_owners(struct dr_plan *p, const struct dr_collection *c
     const uint32_t count = s->want->service_count;
     uint32_t by_slot[SLOTS];
     memset(by_slot, 0xff, sizeof by_slot);
-    uint32_t *owner = dr_arena_alloc(p->arena, count * sizeof *owner);
+    uint32_t *owner = dr_arena_array(p->arena, count, sizeof *owner);
     for (uint32_t i = 0; i < count; i++) {
         struct dr_keyseq_at at;
         const char *key = nullptr;

@@ -112,7 +112,7 @@ static void copy_services(struct dr_request *r, const struct dr_keyseq *seq)
 {
     struct dr_redis_stats *p = r->details;
     const uint32_t count = dr_keyseq_service_count(seq);
-    p->service = dr_arena_alloc(r->arena, ((size_t)count + 1) * sizeof *p->service);
+    p->service = dr_arena_array(r->arena, (size_t)count + 1, sizeof *p->service);
     for (p->service_count = 0; p->service_count < count; p->service_count++) {
         const char *name = dr_arena_strdup(r->arena, dr_keyseq_service(seq, p->service_count));
         p->service[p->service_count] = name;
@@ -210,7 +210,7 @@ static enum dr_code list_marked(const json_t *marked, struct dr_arena *a, const 
                                 size_t *count_out, struct dr_err *err)
 {
     const size_t size = json_array_size(marked);
-    const char **name = dr_arena_alloc(a, (size + 1) * sizeof *name);
+    const char **name = dr_arena_array(a, size + 1, sizeof *name);
     *name_out = name;
     *count_out = 0;
     for (size_t i = 0; i < size; i++) {

@@ -108,7 +108,7 @@ enum dr_code family_result(struct family_db *db, struct dr_err *err)
 
 void *family_alloc(struct family_db *db, size_t count, size_t bytes_each)
 {
-    void *memory = dr_arena_alloc(db->x.arena, count * bytes_each);
+    void *memory = dr_arena_array(db->x.arena, count, bytes_each);
     return memset(memory, 0, count * bytes_each);
 }
 

@@ -164,7 +164,7 @@ enum dr_code dr_sql_family_parse(struct dr_jr *jr, struct dr_request *r, struct 
 static void guard_names(struct dr_request *r, const json_t *names)
 {
     r->guarded = (struct dr_names){
-        .name = dr_arena_alloc(r->arena, (json_array_size(names) + 1) * sizeof(char *))};
+        .name = dr_arena_array(r->arena, json_array_size(names) + 1, sizeof(char *))};
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = dr_arena_strdup(r->arena, json_string_value(json_array_get(names, i)));
         r->guarded.name[r->guarded.count++] = name;

@@ -263,7 +263,7 @@ enum dr_code family_survey_end(struct family_run *r, struct dr_err *err)
 /* A tenant's survey lists only the tables with row security, and whether each shows a row. */
 static void list_hidden(const struct family_model *m, struct dr_survey *s)
 {
-    s->collection = dr_arena_alloc(s->arena, (m->order_count + 1) * sizeof *s->collection);
+    s->collection = dr_arena_array(s->arena, m->order_count + 1, sizeof *s->collection);
     for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
         if (t->described->sight != DR_SEES_ALL) {

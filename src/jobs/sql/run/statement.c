@@ -416,7 +416,7 @@ static enum dr_code read_statement(const struct dr_sql_run_reader *r, const char
 {
     *out = (struct dr_sql_run_statement){.reader = r};
     DR_TRY(dr_syntax_read_statement(r->reading.dialect, text, r->arena, &out->syntax, err));
-    out->text = dr_arena_alloc(r->arena, ((size_t)out->syntax.count + 1) * sizeof(char *));
+    out->text = dr_arena_array(r->arena, (size_t)out->syntax.count + 1, sizeof(char *));
     out->text[out->syntax.count] = "";
     for (long i = 0; i < out->syntax.count; i++) {
         read_token(out, i);

@@ -298,8 +298,8 @@ struct dr_erasure_record subject_record(struct subject_search *s)
     struct recorder r = {.search = s,
                          .record.people = json_array_size(s->people),
                          .arena = s->arena,
-                         .gives = dr_arena_alloc(s->arena, s->site_count * sizeof *r.gives),
-                         .shares = dr_arena_alloc(s->arena, s->site_count * sizeof *r.shares)};
+                         .gives = dr_arena_array(s->arena, s->site_count, sizeof *r.gives),
+                         .shares = dr_arena_array(s->arena, s->site_count, sizeof *r.shares)};
     s->recorded = nullptr;
     for (size_t i = 0; i < s->site_count; i++) {
         r.gives[i] = (struct erasure_fields){};

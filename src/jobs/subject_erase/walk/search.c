@@ -99,7 +99,7 @@ void subject_rowset_fini(struct subject_rowset *set)
 void subject_site_want(struct subject_site *site, const char *path, const char *where)
 {
     (void)dr_set_add_text(&site->wanted, path);
-    site->wanted_by = dr_realloc(site->wanted_by, site->wanted.count * sizeof where);
+    site->wanted_by = dr_realloc(site->wanted_by, dr_array_bytes(site->wanted.count, sizeof where));
     site->wanted_by[dr_set_find(&site->wanted, path, strlen(path))] = where;
 }
 

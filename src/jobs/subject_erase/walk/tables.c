@@ -270,7 +270,7 @@ static uint32_t read_columns(struct subject_search *s, const struct subject_site
                              const struct dr_sql_table *t, const json_t *names, const char ***out)
 {
     const uint32_t count = names != nullptr ? (uint32_t)json_array_size(names) : t->key.count;
-    *out = dr_arena_alloc(s->arena, (count + 1) * sizeof **out);
+    *out = dr_arena_array(s->arena, count + 1, sizeof **out);
     for (uint32_t i = 0; subject_ok(s) && i < count; i++) {
         const char *name = names != nullptr ? json_string_value(json_array_get(names, i))
                                             : t->column[t->key.at[i]].name;
