@@ -28,11 +28,11 @@ struct dr_archive_known {
     const char *context;
 };
 
-enum dr_archive_outcome { DR_ARCHIVE_UNKNOWN, DR_ARCHIVE_DELETED, DR_ARCHIVE_STAYED };
-enum dr_archive_certainty { DR_ARCHIVE_CERTAIN, DR_ARCHIVE_PROBABLE };
+enum dr_archive_outcome : uint32_t { DR_ARCHIVE_UNKNOWN, DR_ARCHIVE_DELETED, DR_ARCHIVE_STAYED };
+enum dr_archive_certainty : uint32_t { DR_ARCHIVE_CERTAIN, DR_ARCHIVE_PROBABLE };
 /* On a frame whose commit nobody saw. VOID: it was never committed, so all its items have stayed.
  * UNDECIDABLE: the items that are in the store from now on prove nothing. */
-enum dr_archive_verdict { DR_ARCHIVE_UNJUDGED, DR_ARCHIVE_VOID, DR_ARCHIVE_UNDECIDABLE };
+enum dr_archive_verdict : uint32_t { DR_ARCHIVE_UNJUDGED, DR_ARCHIVE_VOID, DR_ARCHIVE_UNDECIDABLE };
 
 struct dr_archive_item { /* the archive looks at bytes only */
     const void *key;

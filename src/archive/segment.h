@@ -37,7 +37,7 @@ DR_MUST enum dr_code archive_reserve(struct archive_buffer *b, size_t bytes, str
 
 /* --- codec.c: bytes and nothing else --- */
 
-enum archive_type {
+enum archive_type : uint32_t {
     ARCHIVE_FRAME = 1,
     ARCHIVE_OUTCOMES,
     ARCHIVE_GUESSES,

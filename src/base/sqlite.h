@@ -18,7 +18,7 @@ struct dr_sqlite {
     char *path;
 };
 
-enum {
+enum dr_sqlite_flag : uint32_t {
     DR_SQLITE_READONLY = 1,
     DR_SQLITE_CREATE = 2,
     DR_SQLITE_IMMUTABLE = 4, /* with READONLY: takes no locks, and ignores a WAL file */

@@ -92,7 +92,7 @@ static inline json_t *dr_age_undated(const struct dr_age *age)
 }
 
 /* What a kind's store can do. */
-enum dr_age_ability {
+enum dr_age_ability : uint32_t {
     DR_AGE_COLUMN = 1,         /* a column is required */
     DR_AGE_MAYBE_COLUMN = 2,   /* a column is optional */
     DR_AGE_BY_TENANT = 4,      /* "tenant" and "ages" */

@@ -15,7 +15,7 @@
 #include "base/str.h"
 
 /* The numbers are stored: new types go to the end. */
-enum dr_value_type {
+enum dr_value_type : uint32_t {
     DR_V_MIN,
     DR_V_NULL,
     DR_V_INT,

@@ -29,7 +29,7 @@ enum dr_option_type {
 };
 
 /* Properties of a job key. */
-enum dr_key_trait {
+enum dr_key_trait : uint32_t {
     /* What its value touches (management/access/README.md). Without one of these it needs `admin`.
      */
     DR_KEY_PLAIN = 1 << 0, /* nothing */

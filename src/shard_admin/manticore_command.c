@@ -10,7 +10,16 @@
 #include "base/str.h"
 
 enum { NAME_BYTES_MAX = 120, MEMBERS_MAX = 1000 };
-enum { CLUSTER = 1, TABLE = 2, COLUMNS = 4, AT = 8, NODE = 16, SIZE = 32, ASIDE = 64, NOTE = 128 };
+enum command_field : uint32_t {
+    CLUSTER = 1,
+    TABLE = 2,
+    COLUMNS = 4,
+    AT = 8,
+    NODE = 16,
+    SIZE = 32,
+    ASIDE = 64,
+    NOTE = 128
+};
 
 static const struct {
     const char *name;

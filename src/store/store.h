@@ -21,7 +21,7 @@
 #include "store/restore.h"
 
 /* What the planner may rely on. */
-enum dr_store_can {
+enum dr_store_can : uint32_t {
     DR_CAN_SHARD_RANGE = 1 << 0,  /* walk one chunk of a range-sharded collection */
     DR_CAN_SHARD_HASHED = 1 << 1, /* walk one chunk of a hash-sharded collection */
     DR_CAN_INDEX = 1 << 2,        /* walk a secondary index */

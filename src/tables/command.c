@@ -13,7 +13,7 @@
 enum { LEFT_MAX = 1000000, FENCE_MS_MAX = 600000, SHARDS_MAX = 100000 };
 
 /* Fields of a command besides "fleet". */
-enum {
+enum command_field : uint32_t {
     HAS_ENTRY = 1,
     HAS_SHARD = 2,
     HAS_COLUMNS = 4,

@@ -12,7 +12,7 @@
 #define IMPOSSIBLE_DELETE                                                                          \
     "{\"delete\":{\"_id\":\"0\",\"if_seq_no\":0,\"if_primary_term\":9223372036854775807}}\n"
 
-enum need {
+enum need : uint32_t {
     TO_DELETE = 1,
     TO_RESTORE = 2,
     TO_DROP = 4,

@@ -154,7 +154,7 @@ const char *search_print_note(struct search_store *s, const char *sentence, cons
 #define SEARCH_OBJECTS "object nested flattened flat_object"
 
 /* Types that compare values in the same way. Jobs and holds store these bits. */
-enum search_kind {
+enum search_kind : uint32_t {
     SEARCH_KEYWORD = 1 << 0,
     SEARCH_FOLDED = 1 << 1, /* a keyword with a normalizer */
     SEARCH_TEXT = 1 << 2,

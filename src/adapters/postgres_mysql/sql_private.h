@@ -633,7 +633,7 @@ enum dr_code sql_store_command(void *impl, const char *node, const struct dr_sto
                                struct dr_err *err);
 
 /* ---- health.c, brake.c, clients.c ---- */
-enum sql_store_brake {
+enum sql_store_brake : uint32_t {
     SQL_STORE_BRAKE_LAG = 1 << 0,
     SQL_STORE_BRAKE_HISTORY = 1 << 1,
     SQL_STORE_BRAKE_SLOTS = 1 << 2,

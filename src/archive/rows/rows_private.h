@@ -246,7 +246,7 @@ struct rows_segment {
     bool has_rows;
     uint8_t *flags; /* for each frame */
 };
-enum {
+enum rows_frame_flag : uint32_t {
     ROWS_FRAME_DAMAGED = 1,
     ROWS_FRAME_EMPTY = 2,   /* it gives no rows */
     ROWS_FRAME_COUNTED = 4, /* in sure_count */

@@ -12,7 +12,7 @@
 #include "engine/request/request.h"
 #include "store/store.h"
 
-enum dr_step_kind {
+enum dr_step_kind : uint32_t {
     DR_STEP_ERASE,   /* query: {"range": {...}, "archive": true|false} */
     DR_STEP_VERIFY,  /* query: {"range": {...}}: fails on a match, unless the range is live */
     DR_STEP_COMMAND, /* query and rollback_query: text commands for the node */

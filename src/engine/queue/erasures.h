@@ -6,7 +6,7 @@
 #include "base/keyed_hash.h"
 #include "engine/queue/queue.h"
 
-enum dr_erasure_state {
+enum dr_erasure_state : uint32_t {
     DR_ERASURE_OPEN,
     DR_ERASURE_DONE,
     DR_ERASURE_FINAL,
@@ -16,7 +16,7 @@ enum dr_erasure_state {
 
 /* What the certificate says about the stores, whatever outside parties have yet to do. The numbers
  * are stored. */
-enum dr_erasure_verdict {
+enum dr_erasure_verdict : uint32_t {
     DR_ERASURE_UNJUDGED, /* it has no certificate yet, or one of an older release */
     DR_ERASURE_VERIFIED,
     DR_ERASURE_UNVERIFIED,

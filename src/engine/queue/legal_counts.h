@@ -4,7 +4,7 @@
 
 #include "engine/queue/queue.h"
 
-enum dr_hold_event {
+enum dr_hold_event : uint32_t {
     DR_HOLD_UNSEEN,
     DR_HOLD_BEFORE,   /* until DR_HOLD_AFTER, a later one does not replace it */
     DR_HOLD_AFTER,    /* the operation is at rest, and has lost nothing */

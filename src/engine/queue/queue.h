@@ -45,7 +45,7 @@ enum { DR_BRAKE_NAME_BYTES = 32, DR_UID_BYTES = 33, DR_ARCHIVE_URL_BYTES = 512 }
     X(UNDONE, "undone")             \
     X(UNDO_FAILED, "undo_failed")
 /* clang-format on */
-enum dr_step_status {
+enum dr_step_status : uint32_t {
 #define X(name, text) DR_S_##name,
     DR_STEP_STATUS_MAP(X)
 #undef X
@@ -54,7 +54,7 @@ enum dr_step_status {
 const char *dr_step_status_name(enum dr_step_status s);
 
 /* The state that the operator has asked for. The status shows what has been reached. */
-enum dr_desired_state {
+enum dr_desired_state : uint32_t {
     DR_DESIRED_UNAPPROVED, /* planned and stored, not approved */
     DR_DESIRED_RUN,
     DR_DESIRED_PAUSE,

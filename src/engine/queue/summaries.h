@@ -20,7 +20,7 @@
 
 /* ---- terms ---- */
 
-enum dr_term_kind {
+enum dr_term_kind : uint32_t {
     DR_TERM_DAY,    /* on which it was at work */
     DR_TERM_WEEKS,  /* the same for spans of several weeks, so that a long period has few terms */
     DR_TERM_STORE,  /* a URL without its password */

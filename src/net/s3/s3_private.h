@@ -216,7 +216,7 @@ struct s3_lines {
     const char *content_type; /* or NULL */
 };
 /* What an object can be written without, the least important first. */
-enum { S3_WITH_CLASS = 1, S3_WITH_CHECKSUM = 2, S3_WITH_CONDITION = 4 };
+enum s3_extra : uint32_t { S3_WITH_CLASS = 1, S3_WITH_CHECKSUM = 2, S3_WITH_CONDITION = 4 };
 /* The headers that give a new object these facts, in out->arena. `extras` has S3_WITH_*. */
 DR_MUST enum dr_code s3_lines_from_facts(const struct dr_s3 *s3, const json_t *facts,
                                          unsigned extras, struct s3_lines *out, struct dr_err *err);

@@ -130,7 +130,7 @@ static bool is_same_column(struct inquiry *q, const struct dr_node *a, const str
 
 /* ---- comparisons ---- */
 
-enum { LESS = 1, EQUAL = 2, GREATER = 4 };
+enum ordering : uint32_t { LESS = 1, EQUAL = 2, GREATER = 4 };
 
 struct span {
     long from, upto;

@@ -113,7 +113,7 @@ struct dr_sql_foreign_key {
 };
 
 /* The numbers are those of PostgreSQL's pg_trigger. */
-enum dr_sql_event {
+enum dr_sql_event : uint32_t {
     DR_SQL_ON_INSERT = 4,
     DR_SQL_ON_DELETE = 8,
     DR_SQL_ON_UPDATE = 16,
@@ -214,7 +214,7 @@ struct dr_sql_table {
 };
 
 /* Facts that cost further queries. */
-enum dr_sql_facts {
+enum dr_sql_facts : uint32_t {
     DR_SQL_CHILDREN = 1,
     DR_SQL_STORAGE = 2,
     DR_SQL_PRIVILEGES = 4,

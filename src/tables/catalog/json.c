@@ -105,7 +105,13 @@ json_t *dr_table_to_json(const struct dr_table_info *t, bool with_secrets)
 
 /* --- snapshots --- */
 
-enum { NODE_LEAVES = 1, NODE_COMES = 2, NODE_DOWN = 4, NODE_FRONT = 8, NODE_FLAGS = 15 };
+enum node_flag : uint32_t {
+    NODE_LEAVES = 1,
+    NODE_COMES = 2,
+    NODE_DOWN = 4,
+    NODE_FRONT = 8,
+    NODE_FLAGS = 15
+};
 
 static json_t *encode_nodes(const struct dr_table_info *t)
 {

@@ -270,7 +270,7 @@ static enum dr_code assign(struct manticore_site *s, const struct dr_copies_comm
 
 /* --- all commands --- */
 
-enum {
+enum verb_flag : uint32_t {
     HELD = 1,     /* its operation must hold the table */
     BUILDS = 2,   /* fails if one of its nodes is down, so that the operation rolls back */
     TOLERANT = 4, /* as a job of its own, works with the nodes that answer */

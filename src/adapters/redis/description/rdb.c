@@ -11,7 +11,7 @@
 
 enum { FOOTER_BYTES = 10, VALKEY_VERSION_MIN = 80, PLAIN_NODE = 1, PACKED_NODE = 2 };
 
-enum {
+enum layout_flag : uint32_t {
     IS_COUNTED = 1,         /* the number of nodes comes first; otherwise there is one */
     HAS_NODE_KIND = 2,      /* a list's node is a pack or one element */
     HAS_SCORE = 4,          /* a double after the member */

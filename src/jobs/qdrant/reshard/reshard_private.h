@@ -91,7 +91,7 @@ struct reshard_point reshard_point_read(struct dr_json_span text);
 
 /* NONE -> CREATED -> SWITCHING -> SWITCHED -> RETURNING -> RETURNED -> SWITCHING ...
  * A rollback also goes from SWITCHING to RETURNING. The numbers are stored. */
-enum reshard_stage {
+enum reshard_stage : uint32_t {
     RESHARD_NONE,
     RESHARD_CREATED,   /* the new collection is ours, if it exists */
     RESHARD_SWITCHING, /* the aliases may have moved */

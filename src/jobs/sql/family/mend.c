@@ -18,7 +18,7 @@ struct family_patch {
     bool is_one_to_one;
 };
 
-enum { IS_WHOLE = 1, HAS_WHOLE_PARENTS = 2, HAS_REFERENCE_BACK = 4 };
+enum table_flag : uint32_t { IS_WHOLE = 1, HAS_WHOLE_PARENTS = 2, HAS_REFERENCE_BACK = 4 };
 
 static struct dr_sql_columns parse_positions(struct family_db *db, const json_t *list,
                                              uint32_t upto)
