@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import builds
+import occasional
 import slices
 import times
 from labels import Test, find_tests
@@ -115,6 +116,17 @@ def measure_tests(column):
     return seconds
 
 
+def list_changed_files():
+    return subprocess.check_output(["tools/changed.sh", os.environ.get("BASE", "")], text=True).splitlines()
+
+
+def leave_out_unchanged(runs):
+    chosen = occasional.choose(runs, list_changed_files())
+    if len(chosen) < len(runs):
+        print(f"{len(runs) - len(chosen)} runs are left to make soak, as their code has not changed", file=sys.stderr)
+    return chosen
+
+
 def choose_changed(changed, is_optimised):
     """The short forms of the tests among these files, the cheapest first, as far as a preflight has time for them."""
     measured, runs, spent = measure_tests("cpu_seconds"), [], 0
@@ -208,8 +220,9 @@ def main():
     matches = re.compile("|".join(args.patterns)).search
     runs = choose_runs(size, args.as_shipped)
     if size == "preflight":
-        changed = subprocess.check_output(["tools/changed.sh", os.environ.get("BASE", "")], text=True)
-        runs += choose_changed(changed.splitlines(), args.as_shipped)
+        runs += choose_changed(list_changed_files(), args.as_shipped)
+    if size == "all" and not (args.patterns or args.failed):
+        runs = leave_out_unchanged(runs)
     runs = [each for each in runs if matches(each.name) and (not args.slice or slices.find(each.name) == args.slice)]
     if not runs:
         parser.error(f"no test of the size '{size}' matches; `tests/run.sh SIZE --list` names the tests of a size")

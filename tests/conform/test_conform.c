@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core=!mongodb+qdrant+opensearch+s3+manticore mysql */
+/* labels: core=!mongodb+qdrant+opensearch+s3+manticore plain=mongodb mysql */
+/* labels: asan=!mongodb+mariadb+postgres+redis */
 /* Runs the one list of promises on every store adapter this build has.
  * Usage: test_conform [[!]PART[+PART...]], for the fixtures whose names contain one of the parts,
  * or with ! the others.

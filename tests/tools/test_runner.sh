@@ -127,6 +127,18 @@ assert order[-3:] == ["test_cron", "test_base", "test_set"], order'
 expect 0 "a preflight takes the changed tests that it has time for" '^1 of 3 ' -- with_times '
 changed = ["README.md", "tests/base/test_base.c", "tests/base/test_cron.c", "tests/base/test_set.c"]
 assert [each.test.stem for each in suite.choose_changed(changed, False)] == ["test_set", "test_cron"]'
+expect 0 "costly runs follow the change of their code, and the core always runs" -- in_suite '
+def left_out(*changed):
+    runs = suite.choose_runs("all")
+    return {each.name for each in runs} - {each.name for each in suite.occasional.choose(runs, changed)}
+idle = left_out("README.md")
+assert {"tsan engine/test_queue.c", "asan raft/test_raft.c", "plain e2e/tables/test_table_purge.py"} <= idle
+assert not idle & set(names("core"))
+assert {name.split()[1] for name in idle} <= {name.split()[1] for name in names("soak")}
+assert idle - left_out("src/engine/worker/pool.c") == {name for name in idle if name.startswith("tsan ")}
+assert "plain e2e/tables/test_table_purge.py" in idle - left_out("src/tables/command.c")
+assert "asan raft/test_raft.c" in idle - left_out("src/raft/node.c")
+assert not left_out("CMakeLists.txt")'
 echo '# labels: long cor' >"$top/test_typo.sh"
 expect 1 "an unknown label is refused" "'cor'" -- in_suite "
 labels.TESTS = labels.Path('$top')
