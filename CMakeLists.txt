@@ -7,8 +7,9 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS src/base/version.
 # Line numbers are enough for a backtrace, and compile a fifth faster. A Debug build also describes the variables.
 set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1" CACHE STRING "The compiler's options for the default build type")
 project(drover VERSION ${VERSION_NUMBER} LANGUAGES C)
-set(OLDEST_GNU 16)
-set(OLDEST_Clang 22)
+file(STRINGS tools/versions.sh TOOL_VERSIONS REGEX "=[0-9]+$")
+string(REGEX REPLACE ".*GCC_VERSION=([0-9]+).*" "\\1" OLDEST_GNU "${TOOL_VERSIONS}")
+string(REGEX REPLACE ".*CLANG_VERSION=([0-9]+).*" "\\1" OLDEST_Clang "${TOOL_VERSIONS}")
 if(CMAKE_C_COMPILER_VERSION VERSION_LESS "${OLDEST_${CMAKE_C_COMPILER_ID}}")
     message(FATAL_ERROR "drover needs GCC ${OLDEST_GNU} or Clang ${OLDEST_Clang}, but ${CMAKE_C_COMPILER} has version "
                         "${CMAKE_C_COMPILER_VERSION}. tools/toolchain.sh installs GCC; then run make clean.")
@@ -68,7 +69,7 @@ if(DROVER_SANITIZE STREQUAL "address")
                         -fno-omit-frame-pointer)
     add_link_options(-fsanitize=address,undefined)
     if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
-        # gcc 12 misaligns libbson's types in the stack frames that ASan keeps after a return.
+        # GCC misaligns libbson's types in the stack frames that ASan keeps after a return.
         file(GLOB_RECURSE WITH_BSON src/adapters/mongodb/*.c tests/*.c)
         set_property(SOURCE ${WITH_BSON} APPEND PROPERTY COMPILE_OPTIONS --param=asan-use-after-return=0)
     endif()

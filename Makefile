@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The entry points of the build; README.md lists them. CMake does the work.
+include tools/versions.sh
 JOBS ?= $(shell nproc)
 B ?= build
 CMAKE_FLAGS ?=
@@ -78,7 +79,7 @@ check:
 	@tools/check.sh
 
 format:
-	@clang-format-22 -i $$(git ls-files --cached --others --exclude-standard '*.c' '*.h')
+	@clang-format-$(CLANG_VERSION) -i $$(git ls-files --cached --others --exclude-standard '*.c' '*.h')
 
 # Writes the generated pages of docs/reference. `make check` fails when they are out of date.
 reference:

@@ -39,10 +39,13 @@ make_system() {
     install "$micromamba" "$root/usr/local/bin/micromamba"
     cp /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/"
     cp /etc/hosts "$root/etc/"
-    ln -s /usr/bin/clang-22 "$root/usr/local/bin/aarch64-linux-gnu-clang" # Clang takes its target from its name
+    # Clang takes its target from its name.
+    ln -s "/usr/bin/clang-$CLANG_VERSION" "$root/usr/local/bin/aarch64-linux-gnu-clang"
     mkdir "$root/src" # last, so that an interrupted call is repeated
 }
 
+# shellcheck source=tools/versions.sh
+. "$project/tools/versions.sh"
 mkdir -p "${root%/*}"
 exec 9>"$root.lock"
 flock 9

@@ -10,7 +10,7 @@ TESTS = Path(__file__).resolve().parent
 FOLDER = TESTS.parent / "build" / "reports"
 
 OPTIONS = {
-    # handle_abort: a failed assertion is reported too. intercept_tls_get_addr: gcc 12 guesses the size of a module's
+    # handle_abort: a failed assertion is reported too. intercept_tls_get_addr: ASan guesses the size of a module's
     # thread-local storage, and the leak check crashes on a wrong guess. The last two are for libfaketime, which is
     # loaded before ASan and allocates memory when the allocator asks for the time.
     "ASAN_OPTIONS": "detect_leaks=1:detect_stack_use_after_return=1:handle_abort=1:intercept_tls_get_addr=0:"

@@ -10,6 +10,7 @@
 # With FAILED=1, it runs only the checks that did not pass the last time.
 set -u
 cd "$(dirname "$0")/.." || exit 1
+. tools/versions.sh
 export GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216 # fewer page faults for the linters
 fail=0
 passed=build/check-passed${1:-} # has a file for each check that has passed
@@ -70,10 +71,10 @@ check_reference() {
 }
 run_tidy() { # STATES
     echo "$files" | grep -q '^src/.*\.c$' || return 0
-    CMAKE_GENERATOR=Ninja cmake -S . -B build/check -DCMAKE_C_COMPILER=clang-22 -DDROVER_FAULTS=ON \
+    CMAKE_GENERATOR=Ninja cmake -S . -B build/check -DCMAKE_C_COMPILER="clang-$CLANG_VERSION" -DDROVER_FAULTS=ON \
         -DDROVER_REQUIRE_PARTS=ON -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON >/dev/null &&
         cmake --build build/check --target generated_sources >/dev/null && # headers that clang-tidy has to see
-        on_files '^src/.*\.c$' tools/tidy.py build/check "$1"
+        on_files '^src/.*\.c$' tools/tidy.py "clang-tidy-$CLANG_VERSION" build/check "$1"
 }
 if [ "${1:-}" = --deep ]; then
     files=$(echo "$files" | grep '^src/.*\.c$' | sed -n "${2%/*}~${2#*/}p")
@@ -81,7 +82,7 @@ if [ "${1:-}" = --deep ]; then
     echo "$((1 - fail)) passed, $fail failed"
     exit "$fail"
 fi
-run format on_files '\.[ch]$' clang-format-22 --dry-run --Werror
+run format on_files '\.[ch]$' "clang-format-$CLANG_VERSION" --dry-run --Werror
 run layers tools/check_layers.sh src
 run layers-self tools/check_layers_test.sh
 run store-names tools/check_store_names.py

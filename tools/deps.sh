@@ -8,11 +8,13 @@
 # it checks only for programs, and CMake names the missing libraries. The compiler, CMake, Python and Node.js
 # are not Debian's; see toolchain.sh. With DEB_HOST_ARCH=arm64, `build` installs that architecture's libraries.
 set -eu
+# shellcheck source=tools/versions.sh
+. "${0%/*}/versions.sh"
 want=""
 optional=""
 libraries="libhiredis-dev libmicrohttpd-dev libmongoc-dev libssl-dev libmariadb-dev libpq-dev libcurl4-openssl-dev libexpat1-dev libraft-dev libuv1-dev libgrpc-dev libprotobuf-c-dev protobuf-c-compiler"
 for_tests="ninja-build mold libcmocka-dev libfaketime sqlite3 jq python3 python3-yaml redis-server redis-tools curl mariadb-server mariadb-client postgresql postgresql-client openssl iproute2 git"
-clang="clang-22 libclang-rt-22-dev"
+clang="clang-$CLANG_VERSION libclang-rt-$CLANG_VERSION-dev"
 case $(cat /etc/debian_version 2>/dev/null) in
 12*) repack=postgresql-15-repack ;;
 13*) repack=postgresql-17-repack ;;
@@ -23,7 +25,7 @@ for task in "$@"; do
     build) want="$want gcc libc6-dev make pkg-config libsqlite3-dev libjansson-dev libyaml-dev libzstd-dev libxxhash-dev libsodium-dev libunistring-dev tzdata" ;;
     test) want="$want $for_tests" ;;
     test-all) want="$want $for_tests $repack ccache debootstrap patchelf zsh fish $clang mariadb-plugin-spider nutcracker pgbouncer sysbench chromium fonts-dejavu-core" ;;
-    check) want="$want clang-format-22 clang-tidy-22 shellcheck $clang" ;;
+    check) want="$want clang-format-$CLANG_VERSION clang-tidy-$CLANG_VERSION shellcheck $clang" ;;
     package) want="$want dpkg-dev patchelf" ;;
     release) want="$want mmdebstrap qemu-user-static buildah" ;;
     demo) want="$want sqlite3 ninja-build" ;;
@@ -38,7 +40,7 @@ esac
 
 for_arm64() { echo "$*" | sed -E 's/lib[^ ]*-dev/&:arm64/g'; }
 if [ "${DEB_HOST_ARCH:-}" = arm64 ] && [ "$(uname -m)" != aarch64 ]; then
-    want="$(for_arm64 "$want" libgcc-12-dev) pkgconf:arm64 binutils-aarch64-linux-gnu clang-22"
+    want="$(for_arm64 "$want" libgcc-12-dev) pkgconf:arm64 binutils-aarch64-linux-gnu clang-$CLANG_VERSION"
     want=$(echo "$want" | sed 's/ pkg-config / /')
     optional=$(for_arm64 "$optional")
 fi
@@ -97,13 +99,13 @@ install_optional() {
 
 code=0
 case " $* " in *" build "*)
-    need_program "cmake 4.4 or later, for example by running: tools/toolchain.sh cmake" cmake
+    need_program "cmake, for example by running: tools/toolchain.sh cmake" cmake
     ;;
 esac
 if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
     case " $* " in *" build "*)
         need_program pkg-config "${PKG_CONFIG:-pkg-config}" pkgconf
-        need_program "a C compiler (GCC 16 or Clang 22)" "${CC:-cc}" gcc clang
+        need_program "a C compiler (GCC $GCC_VERSION or Clang $CLANG_VERSION)" "${CC:-cc}" gcc clang
         ;;
     esac
     case " $* " in *" demo "*) need_program "the program sqlite3" sqlite3 ;; esac

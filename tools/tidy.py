@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""clang-tidy on source files, largest first: tidy.py BUILD STATES FILE...
+"""clang-tidy on source files, largest first: tidy.py PROGRAM BUILD STATES FILE...
 
 A clean result is remembered in ~/.cache/drover/tidy under a hash of the file, the compiler's options, the checks and
 clang-tidy's version, with a hash of every header that was read. Findings are never remembered.
@@ -17,7 +17,6 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-PROGRAM = "clang-tidy-22"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "drover/tidy"
 
 
@@ -35,13 +34,13 @@ def is_current(stamp: Path) -> bool:
 
 
 class Tidy:
-    def __init__(self, build: str, states: str) -> None:
+    def __init__(self, program: str, build: str, states: str) -> None:
         self.build, self.begun = Path(build).resolve(), time.time()
         extra = ["-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={states}"]
         # The analyser knows only the older form of va_start, and would take every va_list for uninitialised.
         extra += ["-D__builtin_c23_va_start(list,...)=__builtin_va_start(list,0)"]
-        self.command = [PROGRAM, "--quiet", "-p", build, *(f"--extra-arg={word}" for word in extra)]
-        self.version = subprocess.check_output([PROGRAM, "--version"], text=True)
+        self.command = [program, "--quiet", "-p", build, *(f"--extra-arg={word}" for word in extra)]
+        self.version = subprocess.check_output([program, "--version"], text=True)
         entries = json.loads(Path(build, "compile_commands.json").read_text())
         self.compilers = {Path(entry["file"]).resolve(): shlex.split(entry["command"]) for entry in entries}
 
@@ -76,10 +75,11 @@ class Tidy:
 
 
 def main() -> int:
-    build, states, *sources = sys.argv[1:]
+    program, build, states, *sources = sys.argv[1:]
     CACHE.mkdir(parents=True, exist_ok=True)
+    tidy = Tidy(program, build, states)
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        results = list(pool.map(Tidy(build, states).is_clean, sorted(sources, key=os.path.getsize, reverse=True)))
+        results = list(pool.map(tidy.is_clean, sorted(sources, key=os.path.getsize, reverse=True)))
     return 0 if results and all(results) else 1
 
 

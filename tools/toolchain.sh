@@ -6,6 +6,11 @@
 # commands go to $PREFIX/bin, by default /usr/local/bin. Needs micromamba, unless all are new enough.
 set -eu
 prefix=${PREFIX:-/usr/local}
+project=$(dirname "$0")/..
+# shellcheck source=tools/versions.sh
+. "$project/tools/versions.sh"
+cmake=$(sed -n 's/^cmake_minimum_required(VERSION \(.*\))/\1/p' "$project/CMakeLists.txt")
+python=$(cat "$project/.python-version")
 
 # is_at_least VERSION COMMAND...: whether the first number that the command prints is that high.
 is_at_least() {
@@ -54,10 +59,10 @@ SCRIPT
 [ $# -gt 0 ] || set -- gcc cmake python node
 for tool in "$@"; do
     case $tool in
-    gcc) is_at_least 16 cc -dumpversion || install_gcc 16 ;;
-    cmake) is_at_least 4.4 cmake --version || { install_package cmake=4.4; link_commands cmake ctest; } ;;
-    python) is_at_least 3.15 python3 --version || { install_package python=3.15; link_commands python3; } ;;
-    node) is_at_least 26 node --version || { install_package nodejs=26; link_commands node npm npx; } ;;
+    gcc) is_at_least "$GCC_VERSION" cc -dumpversion || install_gcc "$GCC_VERSION" ;;
+    cmake) is_at_least "$cmake" cmake --version || { install_package "cmake=$cmake"; link_commands cmake ctest; } ;;
+    python) is_at_least "$python" python3 --version || { install_package "python=$python"; link_commands python3; } ;;
+    node) is_at_least "$NODE_VERSION" node --version || { install_package "nodejs=$NODE_VERSION"; link_commands node npm npx; } ;;
     *) echo "toolchain.sh: unknown tool '$tool'" >&2; exit 2 ;;
     esac
 done

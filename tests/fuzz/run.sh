@@ -7,6 +7,7 @@
 # JOBS says how many cores to use.
 set -eu
 cd "$(dirname "$0")/../.."
+. tools/versions.sh
 seconds=${1:-60}
 [ $# = 0 ] || shift
 jobs=${JOBS:-$(nproc)}
@@ -18,7 +19,7 @@ build() {
         export CMAKE_C_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR="$PWD" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
     fi
     # With -O1 the build would take four times as long, and leave too little for the search.
-    cmake -S . -B $folder -DCMAKE_C_COMPILER=clang-22 -DDROVER_FUZZ=ON -DDROVER_FAULTS=ON \
+    cmake -S . -B $folder -DCMAKE_C_COMPILER="clang-$CLANG_VERSION" -DDROVER_FUZZ=ON -DDROVER_FAULTS=ON \
         "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O0 -g1" -DDROVER_STORE_QDRANT=OFF -DDROVER_STORE_OPENSEARCH=OFF -DDROVER_TOKENSERVER=OFF \
         -DDROVER_API=OFF -DDROVER_RAFT=OFF >/dev/null
     cmake --build $folder -j "$jobs" --target fuzzer >$folder/build.log 2>&1 || {

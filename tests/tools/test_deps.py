@@ -164,7 +164,8 @@ def without_cmake_it_names_the_toolchain_and_installs_nothing(machine):
 
 
 def only_the_large_tests_need_a_browser(machine):
-    large = {"chromium", "clang-22", "debootstrap"}
+    clang = (ROOT / "tools/versions.sh").read_text().partition("CLANG_VERSION=")[2].split()[0]
+    large = {"chromium", f"clang-{clang}", "debootstrap"}
     machine.uninstall("postgresql", *large)
     run_command([DEPS, "build", "test"], env=machine.env)
     same(machine.missing(), large)
