@@ -290,7 +290,7 @@ static void set_gauges(struct dr_metrics *m, const struct dr_history_figures *s,
     for (int i = 0; i < DR_O_COUNT; i++) {
         set_gauge(m, &operations, dr_op_status_name((enum dr_op_status)i), (double)s->ops[i]);
     }
-    for (int i = 0; i < DR_S_COUNT; i++) {
+    for (uint32_t i = 0; i < DR_S_COUNT; i++) {
         set_gauge(m, &steps, dr_step_status_name((enum dr_step_status)i), (double)s->steps[i]);
     }
     for (int i = 0; i < WAITS_COUNT; i++) {

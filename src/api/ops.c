@@ -71,7 +71,7 @@ static enum dr_code query_status(const struct dr_call *c, enum dr_step_status *o
 {
     const char *text = dr_call_query(c, "status");
     *out = DR_S_COUNT;
-    for (int s = 0; text != nullptr && s < DR_S_COUNT; s++) {
+    for (uint32_t s = 0; text != nullptr && s < DR_S_COUNT; s++) {
         if (strcmp(dr_step_status_name((enum dr_step_status)s), text) == 0) {
             *out = (enum dr_step_status)s;
         }

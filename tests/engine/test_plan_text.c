@@ -85,7 +85,7 @@ static void spec_that_is_wrong_says_where(void **state)
 static void step_kinds_have_names(void **state)
 {
     (void)state;
-    for (int i = 0; i < DR_STEP_KIND_COUNT; i++) {
+    for (uint32_t i = 0; i < DR_STEP_KIND_COUNT; i++) {
         enum dr_step_kind kind = DR_STEP_KIND_COUNT;
         assert_true(dr_step_kind_parse(dr_step_kind_name((enum dr_step_kind)i), &kind));
         assert_int_equal(kind, i);

@@ -285,7 +285,7 @@ static void the_view_of_steps_names_every_status(void **state)
     add_many(r, 2, "s1", 1);
     r->step[1].wait_for = 1;
     (void)put(r);
-    for (int s = 0; s < DR_S_COUNT; s++) {
+    for (uint32_t s = 0; s < DR_S_COUNT; s++) {
         char sql[160];
         (void)snprintf(sql, sizeof sql, "UPDATE steps SET status=%d WHERE wait_for_id<>0", s);
         raw_exec(r, sql);
@@ -612,7 +612,7 @@ static void steps_are_listed_by_status(void **state)
     run_step(r, id, 1, DR_OUT_DONE);
     run_step(r, id, 2, DR_OUT_QUARANTINE);
     run_step(r, id, 3, DR_OUT_RETRY);
-    for (int status = 0; status <= DR_S_COUNT; status++) {
+    for (uint32_t status = 0; status <= DR_S_COUNT; status++) {
         OK(r, dr_queue_steps(r->q, id, (enum dr_step_status)status, 0, s, 4, &count, &r->err));
         bool is_there = status == DR_S_PROCESSED || status == DR_S_FAILED ||
                         status == DR_S_WAITING || status == DR_S_CREATED;

@@ -300,7 +300,7 @@ static void check_whole(struct dr_queue *q, const struct told *t, int64_t op_id)
     struct dr_op op;
     uint64_t sum = 0;
     assert_int_equal(dr_queue_op(q, op_id, &op, &err), DR_OK);
-    for (int s = 0; s < DR_S_COUNT; s++) {
+    for (uint32_t s = 0; s < DR_S_COUNT; s++) {
         static struct dr_step step[STEPS];
         uint32_t count = 0;
         assert_int_equal(

@@ -57,7 +57,7 @@ static void every_move_is_in_the_table_and_no_other(void **state)
 {
     (void)state;
     int moves = 0;
-    for (int from = 0; from < DR_S_COUNT; from++) {
+    for (uint32_t from = 0; from < DR_S_COUNT; from++) {
         for (int on = 0; on < DR_EVENT_COUNT; on++) {
             for (int undo = 0; undo < 2; undo++) {
                 const char *name = dr_step_status_name((enum dr_step_status)from);

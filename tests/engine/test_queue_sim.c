@@ -211,7 +211,7 @@ static void check_op(struct sim *s, int n)
         undone += real[i].undone;
         expect(s, real[i].done == t->done && real[i].undone == t->undone, "the items", n, i);
     }
-    for (int i = 0; i < DR_S_COUNT; i++) {
+    for (uint32_t i = 0; i < DR_S_COUNT; i++) {
         expect(s, op.count[i] == count[i], "the count by status", n, i);
     }
     expect(s, op.items_done == done && op.items_undone == undone, "the sums", n, -1);

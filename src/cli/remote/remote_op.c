@@ -29,7 +29,7 @@ enum dr_code dr_cli_op_of_json(const json_t *j, struct dr_op *out, struct dr_err
     dr_copy_text(out->waiting_brake, sizeof out->waiting_brake, dr_json_get_string(j, "yielding"));
     dr_copy_text(out->requested_by, sizeof out->requested_by, dr_json_get_string(j, "wish_by"));
     dr_copy_text(out->request_reason, sizeof out->request_reason, dr_json_get_string(j, "reason"));
-    for (int s = 0; s < DR_S_COUNT; s++) {
+    for (uint32_t s = 0; s < DR_S_COUNT; s++) {
         out->count[s] = dr_json_get_count(steps, dr_step_status_name((enum dr_step_status)s));
     }
     for (int s = 0; s < DR_O_COUNT; s++) {

@@ -16,7 +16,7 @@ static void each_figure(struct dr_history_figures *f, json_t *stored,
         (void)snprintf(name, sizeof name, "ops %s", dr_op_status_name((enum dr_op_status)i));
         visit(stored, name, &f->ops[i]);
     }
-    for (int i = 0; i < DR_S_COUNT; i++) {
+    for (uint32_t i = 0; i < DR_S_COUNT; i++) {
         (void)snprintf(name, sizeof name, "steps %s", dr_step_status_name((enum dr_step_status)i));
         visit(stored, name, &f->steps[i]);
     }
@@ -62,7 +62,7 @@ enum dr_code history_figures_of(struct dr_history_page *page, const struct dr_op
     struct dr_history_figures f = {};
     *out = json_object();
     f.ops[op->status] = 1;
-    for (int i = 0; i < DR_S_COUNT; i++) {
+    for (uint32_t i = 0; i < DR_S_COUNT; i++) {
         f.steps[i] = op->count[i];
     }
     if (!op->has_children) { /* whose items it only adds up */

@@ -280,7 +280,7 @@ static json_t *items_json(struct dr_queue *q, const struct dr_op *op, const json
 static json_t *steps_json(const struct dr_op *op)
 {
     json_t *j = json_pack("{s:I}", "total", (json_int_t)op->steps);
-    for (int s = 0; s < DR_S_COUNT; s++) {
+    for (uint32_t s = 0; s < DR_S_COUNT; s++) {
         dr_json_put(&j, dr_step_status_name((enum dr_step_status)s),
                     json_integer((json_int_t)op->count[s]));
     }
@@ -376,7 +376,7 @@ static void add_steps(const struct dr_op *op, struct dr_str *out)
     char count[COUNT_BYTES];
     dr_str_addf(out, "steps:     %s", dr_human_count(op->steps, count, sizeof count));
     const char *separator = " (";
-    for (int s = 0; s < DR_S_COUNT; s++) {
+    for (uint32_t s = 0; s < DR_S_COUNT; s++) {
         if (op->count[s] > 0) {
             dr_str_addf(out, "%s%s %s", separator,
                         dr_human_count(op->count[s], count, sizeof count),

@@ -31,7 +31,7 @@ const char *dr_step_kind_name(enum dr_step_kind kind)
 
 bool dr_step_kind_parse(const char *name, enum dr_step_kind *out)
 {
-    for (int i = 0; i < DR_STEP_KIND_COUNT; i++) {
+    for (uint32_t i = 0; i < DR_STEP_KIND_COUNT; i++) {
         if (strcmp(step_kinds[i], name) == 0) {
             *out = (enum dr_step_kind)i;
             return true;

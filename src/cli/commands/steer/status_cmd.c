@@ -52,7 +52,7 @@ static enum dr_code parse_status(const struct dr_cli *c, enum dr_step_status *ou
     if (text == nullptr) {
         return DR_OK;
     }
-    for (int s = 0; s < DR_S_COUNT; s++) {
+    for (uint32_t s = 0; s < DR_S_COUNT; s++) {
         const char *name = dr_show_step_status((enum dr_step_status)s);
         if (strcmp(name, text) == 0 ||
             strcmp(dr_step_status_name((enum dr_step_status)s), text) == 0) {

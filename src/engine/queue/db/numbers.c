@@ -58,7 +58,7 @@ static void add_op(struct queue_statement *st, void *arg)
     struct dr_queue_facts *out = arg;
     uint64_t n[DR_S_COUNT];
     enum dr_desired_state desired_state = (enum dr_desired_state)dr_q_number(st, 0);
-    for (int i = 0; i < DR_S_COUNT; i++) {
+    for (uint32_t i = 0; i < DR_S_COUNT; i++) {
         n[i] = (uint64_t)dr_q_number(st, 1 + i);
     }
     if (desired_state == DR_DESIRED_RUN || desired_state == DR_DESIRED_ROLLBACK) {

@@ -75,7 +75,7 @@ static void fill_op(struct queue_statement *st, void *row)
     dr_copy_text(op->waiting, sizeof op->waiting, dr_q_text(st, 22));
     op->tuning_version = get_u64(st, 23);
     op->stage = (uint32_t)dr_q_number(st, 25);
-    for (int i = 0; i < DR_S_COUNT; i++) {
+    for (uint32_t i = 0; i < DR_S_COUNT; i++) {
         op->count[i] = get_u64(st, COUNTS_AT + i);
     }
     op->is_atomic = dr_q_number(st, ATOMIC_AT) != 0;
