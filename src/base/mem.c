@@ -6,6 +6,7 @@
 #include <malloc.h>
 #include <stdarg.h>
 #include <stdatomic.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +17,6 @@
 /* ASan sees an arena's block as one allocation, so it is told which bytes were handed out. */
 #ifdef DR_HAS_ASAN
 #include <sanitizer/asan_interface.h>
-#include <stdckdint.h>
 enum { ARENA_GAP_BYTES = 1 };
 #else
 #define ASAN_POISON_MEMORY_REGION(at, bytes) ((void)0)
