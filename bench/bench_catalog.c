@@ -11,7 +11,9 @@
 #include "base/mem.h"
 #include "collections/catalog/catalog.h"
 
-enum { LOOKUPS = 4000000, BATCH = 1000, ROUNDS = 5 };
+constexpr int LOOKUPS = 4000000;
+constexpr int BATCH = 1000;
+constexpr int ROUNDS = 5;
 
 static void must(enum dr_code rc, const struct dr_err *err)
 {

@@ -19,7 +19,8 @@
 #include "base/clock.h"
 #include "base/sqlite.h"
 
-enum { CONTESTANTS = 3, ROUNDS_MAX = 31 };
+constexpr int CONTESTANTS = 3;
+constexpr int ROUNDS_MAX = 31;
 
 static const char *name_of[CONTESTANTS] = {"bare loop", "drover --irreversible",
                                            "drover with archive"};

@@ -18,7 +18,9 @@
 #include "base/clock.h"
 #include "base/str.h"
 
-enum { CLIENTS_MAX = 256, REQUEST_BYTES = 4096, ANSWER_BYTES = 65536 };
+constexpr int CLIENTS_MAX = 256;
+constexpr int REQUEST_BYTES = 4096;
+constexpr size_t ANSWER_BYTES = 65536;
 
 static struct {
     uint16_t port;

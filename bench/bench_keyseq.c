@@ -15,7 +15,10 @@
 #include "engine/plan/plan.h"
 #include "jobs/redis/stats/keyseq.h"
 
-enum { ROUNDS_MAX = 31, SEEKS = 2000000, CLASSIFIED = 2000000, PARTITION_KEYS = 10 };
+constexpr int ROUNDS_MAX = 31;
+constexpr int SEEKS = 2000000;
+constexpr int CLASSIFIED = 2000000;
+constexpr int PARTITION_KEYS = 10;
 
 static struct dr_err err;
 static uint64_t sink; /* what is computed must be used, or nothing is measured */

@@ -17,7 +17,10 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { NODES_MAX = 64, FDS_MAX = 1024, EVENTS = 64, WAITING_MAX = 4096 };
+constexpr int NODES_MAX = 64;
+constexpr int FDS_MAX = 1024;
+constexpr int EVENTS = 64;
+constexpr int WAITING_MAX = 4096;
 
 static const char answer[] = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}";
 

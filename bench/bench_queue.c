@@ -21,7 +21,10 @@
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue/shared.h"
 
-enum { ROUNDS_MAX = 31, LEASE_MAX = 1024, THREADS_MAX = 8, MEMORY_STEPS = 1000000 };
+constexpr int ROUNDS_MAX = 31;
+constexpr int LEASE_MAX = 1024;
+constexpr int THREADS_MAX = 8;
+constexpr int MEMORY_STEPS = 1000000;
 
 static struct dr_err err;
 static const char *state_url; /* NULL: a data folder */
@@ -260,7 +263,7 @@ static void contest(const char *dir, int64_t steps, int rounds)
         {"1 thread, lease 256, posted", 1, 256, false},
         {"4 threads, lease 256, posted", 4, 256, false},
     };
-    enum { WAYS = sizeof way / sizeof way[0] };
+    constexpr int WAYS = sizeof way / sizeof way[0];
     double rate[WAYS][ROUNDS_MAX];
     double put_rate[ROUNDS_MAX];
     for (int r = 0; r < rounds; r++) {

@@ -17,7 +17,8 @@
 
 #include <mongoc/mongoc.h>
 
-enum { KEY_BYTES = 16, DECIMAL = 10 };
+constexpr size_t KEY_BYTES = 16;
+constexpr int DECIMAL = 10;
 
 struct loop {
     mongoc_collection_t *collection;

@@ -10,7 +10,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-enum { EXIT_CANNOT_START = 127, LOADER_WORDS = 3 };
+constexpr int EXIT_CANNOT_START = 127;
+constexpr int LOADER_WORDS = 3;
 
 #if defined(__x86_64__)
 #define MACHINE_LOADER "/lib64/ld-linux-x86-64.so.2"

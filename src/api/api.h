@@ -10,25 +10,27 @@
 #include "management/command_call.h"
 #include "obs/metrics.h"
 
-enum {
-    DR_API_BODY_BYTES_MAX = 1024 * 1024,
-    DR_API_HEADER_BYTES_MAX = 16 * 1024,
-    DR_API_CONNECTIONS_MAX = 400,
-    /* Above this, a client's connection ends with its answer. Idle pools must leave room for other
-     * peers, which take a refused connection for a failed replica. */
-    DR_API_KEEP_ALIVE_MAX = 200,
-    DR_API_TIMEOUT_S = 30,   /* for an idle connection, and for receiving a whole body */
-    DR_API_PLANS_MAX = 8,    /* concurrent surveys; further requests get 503 */
-    DR_API_READS_MAX = 8,    /* the same for requests that read archives, apart from exports */
-    DR_API_EXPORTS_MAX = 4,  /* and for exports, which last as long as their clients take */
-    DR_API_LISTINGS_MAX = 4, /* and for lists of a store's tables */
-    DR_API_KEY_BYTES_MAX = 200,
-    DR_API_JOB_BYTES_MAX = 64 * 1024 * 1024,    /* a job with a list of keys */
-    DR_API_POINTS_BYTES_MAX = 32 * 1024 * 1024, /* a body with points */
-    DR_API_PEER_BYTES_MAX = 48 * 1024 * 1024,   /* the same from another peer, with its frame */
-    /* Total for all large bodies in progress; further requests get 503. */
-    DR_API_LARGE_BYTES_MAX = 256 * 1024 * 1024,
-};
+constexpr size_t DR_API_BODY_BYTES_MAX = 1024 * 1024;
+constexpr size_t DR_API_HEADER_BYTES_MAX = 16 * 1024;
+constexpr int DR_API_CONNECTIONS_MAX = 400;
+/* Above this, a client's connection ends with its answer. Idle pools must leave room for other
+ * peers, which take a refused connection for a failed replica. */
+constexpr int DR_API_KEEP_ALIVE_MAX = 200;
+/* for an idle connection, and for receiving a whole body */
+constexpr int64_t DR_API_TIMEOUT_S = 30;
+constexpr int DR_API_PLANS_MAX = 8; /* concurrent surveys; further requests get 503 */
+/* the same for requests that read archives, apart from exports */
+constexpr int DR_API_READS_MAX = 8;
+/* and for exports, which last as long as their clients take */
+constexpr int DR_API_EXPORTS_MAX = 4;
+constexpr int DR_API_LISTINGS_MAX = 4; /* and for lists of a store's tables */
+constexpr int DR_API_KEY_BYTES_MAX = 200;
+constexpr size_t DR_API_JOB_BYTES_MAX = 64 * 1024 * 1024;    /* a job with a list of keys */
+constexpr size_t DR_API_POINTS_BYTES_MAX = 32 * 1024 * 1024; /* a body with points */
+/* the same from another peer, with its frame */
+constexpr size_t DR_API_PEER_BYTES_MAX = 48 * 1024 * 1024;
+/* Total for all large bodies in progress; further requests get 503. */
+constexpr size_t DR_API_LARGE_BYTES_MAX = 256 * 1024 * 1024;
 
 /* Everything `drover serve` does: HTTP in threads, the pool in this one, until asked to stop. */
 enum dr_code dr_api_serve(const struct dr_serve *s, struct dr_err *err);

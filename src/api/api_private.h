@@ -21,7 +21,9 @@
 #define API_PAGE_HEADER "Drover-Page"
 #define API_HTML "text/html; charset=utf-8"
 
-enum { API_PATH_BYTES = 256, API_TEXT_BYTES = 512, API_FIELD_BYTES = 128 };
+constexpr size_t API_PATH_BYTES = 256;
+constexpr size_t API_TEXT_BYTES = 512;
+constexpr size_t API_FIELD_BYTES = 128;
 
 /* --- tokens.c ------------------------------------------------------------------------------------
  */

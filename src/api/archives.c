@@ -9,7 +9,8 @@
 #include "base/mem.h"
 #include "engine/import/import.h"
 
-enum { ROWS_DEFAULT = 100, ACTION_BYTES = 64 };
+constexpr int ROWS_DEFAULT = 100;
+constexpr size_t ACTION_BYTES = 64;
 
 /* --- the selection ---------------------------------------------------------------------------- */
 

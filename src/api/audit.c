@@ -7,7 +7,8 @@
 #include "base/mem.h"
 #include "engine/queue/watch.h"
 
-enum { LINES_DEFAULT = 50, LINES_MAX = 500 };
+constexpr int LINES_DEFAULT = 50;
+constexpr int LINES_MAX = 500;
 
 struct reading {
     int64_t op_id; /* 0: all lines */

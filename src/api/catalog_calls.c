@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 
-enum { INTERNAL_NAME_BYTES = 128 };
+constexpr size_t INTERNAL_NAME_BYTES = 128;
 
 static bool take_timeout(struct dr_call *c, uint64_t *ms_out)
 {

@@ -14,7 +14,7 @@ struct rule {
     bool is_required;
 };
 
-enum { PATH_BYTES = 64 };
+constexpr size_t PATH_BYTES = 64;
 
 static bool fault(struct dr_fault *f, enum dr_fault_kind kind, const char *prefix, const char *key,
                   const char *what)
@@ -188,7 +188,7 @@ static const struct {
     {"finish_resharding", no_rules},
     {"finish_migrating_points", no_rules},
 };
-enum { OPERATION_COUNT = sizeof operations / sizeof operations[0] };
+constexpr int OPERATION_COUNT = sizeof operations / sizeof operations[0];
 
 bool dr_check_create_key(const json_t *body, struct dr_fault *f)
 {

@@ -5,7 +5,8 @@
 
 #include "api/api_private.h"
 
-enum { DIGITS_MIN = 19, DIGITS_MAX = 20 };
+constexpr int DIGITS_MIN = 19;
+constexpr int DIGITS_MAX = 20;
 
 static const char *const id_keys[] = {"id", "ids", "points", "offset", "next_page_offset", nullptr};
 static const char *const payload_keys[] = {"payload", "payloads", nullptr};

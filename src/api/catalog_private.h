@@ -8,11 +8,9 @@
 #include "api/api.h"
 #include "collections/cluster/cluster.h"
 
-enum {
-    DR_CATALOG_API_TEXT_BYTES = 512,
-    DR_CATALOG_API_TIMEOUT_S_MAX = 3600,
-    DR_CATALOG_API_NAME_BYTES_MAX = 255,
-};
+constexpr size_t DR_CATALOG_API_TEXT_BYTES = 512;
+constexpr int64_t DR_CATALOG_API_TIMEOUT_S_MAX = 3600;
+constexpr size_t DR_CATALOG_API_NAME_BYTES_MAX = 255;
 
 /* Clients warn when this version is far from their own. */
 #define DR_CATALOG_API_TITLE "drover"

@@ -125,7 +125,7 @@ static const struct dr_rest_route routes[] = {
     PEER("/internal/{name}/{part}", "askPeerPart"),
 };
 
-enum { ROUTE_COUNT = sizeof routes / sizeof routes[0] };
+constexpr int ROUTE_COUNT = sizeof routes / sizeof routes[0];
 
 const struct dr_route *dr_rest_route_at(uint32_t n)
 {

@@ -12,13 +12,12 @@
 #include "engine/archive_view/returns.h"
 #include "engine/operation/show.h"
 
-enum {
-    BLOCK_BYTES = 64 * 1024,
-    HEAD_BYTES = 256 * 1024, /* made before the answer, so that an early failure has a message */
-    ACTION_BYTES = 64,
-    WARNING_BYTES_MAX = 2000,
-    WARNINGS_MAX = 500,
-};
+constexpr size_t BLOCK_BYTES = 64 * 1024;
+/* made before the answer, so that an early failure has a message */
+constexpr size_t HEAD_BYTES = 256 * 1024;
+constexpr size_t ACTION_BYTES = 64;
+constexpr size_t WARNING_BYTES_MAX = 2000;
+constexpr int WARNINGS_MAX = 500;
 
 struct download {
     struct dr_api *api;

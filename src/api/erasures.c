@@ -10,7 +10,8 @@
 #include "engine/privacy/subject/subject.h"
 #include "management/access/access.h"
 
-enum { LISTED = 200, LISTED_MAX = 1000 };
+constexpr int LISTED = 200;
+constexpr int LISTED_MAX = 1000;
 
 static enum dr_code read_erasure(struct dr_call *c, int64_t op_id, json_t **out, struct dr_err *err)
 {

@@ -14,8 +14,13 @@
 #include "engine/queue/policies.h"
 #include "engine/queue/watch.h"
 
-enum { STREAMS_MAX = 48, INTERVAL_MS = 1000, BLOCK_BYTES = 16 * 1024, SELECTION_BYTES_MAX = 2048 };
-enum { RECOUNT_EVENTS = 10, WAITS_FOR_MAX = 5, SEARCH_REST_RATIO = 20 };
+constexpr int STREAMS_MAX = 48;
+constexpr int64_t INTERVAL_MS = 1000;
+constexpr size_t BLOCK_BYTES = 16 * 1024;
+constexpr size_t SELECTION_BYTES_MAX = 2048;
+constexpr int RECOUNT_EVENTS = 10;
+constexpr int WAITS_FOR_MAX = 5;
+constexpr int SEARCH_REST_RATIO = 20;
 
 struct stream {
     struct dr_api *api;

@@ -70,10 +70,13 @@ struct usage {
     uint64_t messages, bytes;
 };
 
+constexpr int TEXT_BYTES = 152;
+
 /* Roughly the memory that a field needs, unpacked and as JSON. `f` is NULL for an unknown one. */
 static uint64_t cost_of_field(const ProtobufCFieldDescriptor *f, struct scan inner)
 {
-    enum { NUMBER_BYTES = 44, MESSAGE_BYTES = 112, TEXT_BYTES = 152 };
+    constexpr size_t NUMBER_BYTES = 44;
+    constexpr size_t MESSAGE_BYTES = 112;
     if (f == nullptr || f->type == PROTOBUF_C_TYPE_STRING || f->type == PROTOBUF_C_TYPE_BYTES) {
         return TEXT_BYTES;
     }

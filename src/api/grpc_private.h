@@ -7,11 +7,9 @@
 #include "api/api_private.h"
 #include "api/catalog_private.h"
 
-enum {
-    DR_PB_DEPTH_MAX = 64, /* nesting depth; each level of a payload takes two */
-    DR_PB_MESSAGES_MAX =
-        4 << 20, /* per request; empty ones need far more memory than their encoding */
-};
+constexpr int DR_PB_DEPTH_MAX = 64; /* nesting depth; each level of a payload takes two */
+/* per request; empty ones need far more memory than their encoding */
+constexpr int DR_PB_MESSAGES_MAX = 4 << 20;
 
 /* --- grpc_json.c ---------------------------------------------------------------------------------
  */

@@ -20,16 +20,14 @@
 
 #include "base/mem.h"
 
-enum {
-    SLOTS = 16, /* calls at the same time, each of up to DR_API_POINTS_BYTES_MAX */
-    GRACE_MS = 10 * 1000,
-    TICK_MS = 1000,
-    STREAMS_MAX = 64,
-    KEEPALIVE_MS = 60 * 1000,
-    KEEPALIVE_PATIENCE_MS = 20 * 1000,
-    METHOD_BYTES = 128,
-    TOKEN_TEXT_BYTES = 192,
-};
+constexpr int SLOTS = 16; /* calls at the same time, each of up to DR_API_POINTS_BYTES_MAX */
+constexpr int64_t GRACE_MS = 10 * 1000;
+constexpr int64_t TICK_MS = 1000;
+constexpr int STREAMS_MAX = 64;
+constexpr int64_t KEEPALIVE_MS = 60 * 1000;
+constexpr int64_t KEEPALIVE_PATIENCE_MS = 20 * 1000;
+constexpr size_t METHOD_BYTES = 128;
+constexpr size_t TOKEN_TEXT_BYTES = 192;
 
 enum stage { STAGE_IDLE, STAGE_ACCEPT, STAGE_READ, STAGE_ANSWER };
 

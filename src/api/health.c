@@ -12,7 +12,9 @@
 #include "engine/queue/daemons.h"
 #include "management/health.h"
 
-enum { RUNS_DEFAULT = 50, RUNS_MAX = 200, WHATS_MAX = 8 };
+constexpr int RUNS_DEFAULT = 50;
+constexpr int RUNS_MAX = 200;
+constexpr int WHATS_MAX = 8;
 
 static const json_t *config_of(const struct dr_call *c)
 {

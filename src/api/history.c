@@ -9,7 +9,7 @@
 #include "engine/operation/show.h"
 #include "engine/queue/history.h"
 
-enum { TEXT_BYTES_MAX = 1023 };
+constexpr int TEXT_BYTES_MAX = 1023;
 
 enum dr_code dr_api_filter_read(const struct dr_call *c, struct dr_api_filter *out,
                                 struct dr_err *err)

@@ -9,7 +9,7 @@
 #include "base/backoff.h"
 #include "engine/queue/planning.h"
 
-enum { RETRY_MS = 200 };
+constexpr int64_t RETRY_MS = 200;
 
 enum dr_code dr_api_read_key(const struct dr_call *c, const char **key_out, struct dr_err *err)
 {

@@ -10,7 +10,9 @@
 
 #include "api/api_private.h"
 
-enum { BACKLOG = 128, ADDRESS_BYTES = 64, PORT_MAX = 65535 };
+constexpr int BACKLOG = 128;
+constexpr size_t ADDRESS_BYTES = 64;
+constexpr int PORT_MAX = 65535;
 
 struct address {
     union {

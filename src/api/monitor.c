@@ -13,7 +13,8 @@
 #include "management/health.h"
 #include "management/policy/policy.h"
 
-enum { READY_MS = 500, RUNS_SEEN = 256 };
+constexpr int64_t READY_MS = 500;
+constexpr int RUNS_SEEN = 256;
 
 static const uint64_t disk_free_min = UINT64_C(16) << 20; /* the pool needs this much free space */
 

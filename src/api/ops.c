@@ -14,7 +14,10 @@
 #include "engine/queue/outcome.h"
 #include "engine/rollback/rollback.h"
 
-enum { OPS_DEFAULT = 50, OPS_MAX = 200, STEPS_DEFAULT = 100, STEPS_MAX = 500 };
+constexpr int OPS_DEFAULT = 50;
+constexpr int OPS_MAX = 200;
+constexpr int STEPS_DEFAULT = 100;
+constexpr int STEPS_MAX = 500;
 
 static struct dr_queue *queue_of(const struct dr_call *c)
 {

@@ -6,7 +6,9 @@
 #include "base/secret.h"
 #include "management/policy/report.h"
 
-enum { RUNS_LISTED = 50, RUNS_LISTED_MAX = 1000, EAST_MINUTES_MAX = 18 * 60 };
+constexpr int RUNS_LISTED = 50;
+constexpr int RUNS_LISTED_MAX = 1000;
+constexpr int EAST_MINUTES_MAX = 18 * 60;
 
 /* *out is NULL if the query lacks the key, and otherwise `buf`. */
 static enum dr_code read_query(const struct dr_call *c, const char *key, char buf[API_TEXT_BYTES],

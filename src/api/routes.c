@@ -145,7 +145,8 @@ static const struct dr_route routes[] = {
     OURS("GET", "/metrics", "getMetrics", DR_ROLE_READ, no_query, BODY_NONE, dr_api_metrics),
 };
 
-enum { ROUTE_COUNT = sizeof routes / sizeof routes[0], KIND_ROUTES_MAX = 32 };
+constexpr int ROUTE_COUNT = sizeof routes / sizeof routes[0];
+constexpr int KIND_ROUTES_MAX = 32;
 
 static struct dr_kind_route kind_routes[KIND_ROUTES_MAX];
 static uint32_t kind_route_count;
@@ -210,7 +211,7 @@ static char *decode_segment(const char *text, size_t bytes)
     return is_good ? out : nullptr;
 }
 
-enum { PARAMS_MAX = 2 };
+constexpr int PARAMS_MAX = 2;
 
 struct piece {
     const char *from; /* NULL: the pattern has none */

@@ -17,7 +17,7 @@
 #include "management/policy_start.h"
 #include "management/reloads.h"
 
-enum { RELOAD_POLL_MS = 200 };
+constexpr int64_t RELOAD_POLL_MS = 200;
 
 struct daemon {
     struct dr_api *api;

@@ -12,11 +12,9 @@
 #include "base/yaml.h"
 #include "management/access/access.h"
 
-enum {
-    CONNECTION_BYTES = 32 * 1024, /* libmicrohttpd's own limit, above ours */
-    DISCARD_BYTES_MAX = 8 * 1024 * 1024,
-    ALLOW_BYTES = 128,
-};
+constexpr size_t CONNECTION_BYTES = 32 * 1024; /* libmicrohttpd's own limit, above ours */
+constexpr size_t DISCARD_BYTES_MAX = 8 * 1024 * 1024;
+constexpr size_t ALLOW_BYTES = 128;
 
 /* --- what a call can ask -------------------------------------------------------------------------
  */

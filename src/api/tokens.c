@@ -12,13 +12,11 @@
 #include "base/text.h"
 #include "base/url.h"
 
-enum {
-    TOKENS_MAX = 256,
-    TOKEN_BYTES = 128, /* 127 characters and the NUL */
-    TOKEN_BYTES_MIN = 16,
-    NAME_BYTES = 64,
-    FILE_BYTES_MAX = 256 * 1024,
-};
+constexpr int TOKENS_MAX = 256;
+constexpr int TOKEN_BYTES = 128; /* 127 characters and the NUL */
+constexpr int TOKEN_BYTES_MIN = 16;
+constexpr int NAME_BYTES = 64;
+constexpr size_t FILE_BYTES_MAX = 256 * 1024;
 
 struct token {
     /* Padded with zeros, so that every comparison looks at equally many bytes. */

@@ -15,7 +15,8 @@
 #include "archive/repository/place.h"
 #include "base/mem.h"
 
-enum { DR_ARCHIVE_VERSION = 2, DR_ARCHIVE_FRAME_BYTES_MAX = 256 * 1024 * 1024 };
+constexpr int DR_ARCHIVE_VERSION = 2;
+constexpr int DR_ARCHIVE_FRAME_BYTES_MAX = 256 * 1024 * 1024;
 /* The segment's path or URL, for people. Returns `text`. */
 char *dr_archive_path(const struct dr_archive_location *location, char *text, size_t bytes);
 

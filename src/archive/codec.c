@@ -7,9 +7,10 @@
 
 #include "base/bytes.h"
 
-enum { CHECKED_HEADER_BYTES = ARCHIVE_RECORD_HEADER_BYTES - ARCHIVE_CHECKSUM_BYTES };
+constexpr size_t CHECKED_HEADER_BYTES = ARCHIVE_RECORD_HEADER_BYTES - ARCHIVE_CHECKSUM_BYTES;
 
-enum { PREFETCH_BYTES = 2048 }; /* the walk from one item's header to the next misses the cache */
+/* the walk from one item's header to the next misses the cache */
+constexpr size_t PREFETCH_BYTES = 2048;
 
 static const uint8_t file_magic[8] = {'D', 'R', 'A', 'R', 'C', 'H', '1', '\n'};
 /* 0xF7 and 0xFE never occur in UTF-8, so the file header's text cannot contain this. */

@@ -9,7 +9,8 @@
 #include "base/bytes.h"
 #include "base/json.h"
 
-enum { SEEDS_MAX = 3, SEED_TRIALS_MAX = 64 };
+constexpr int SEEDS_MAX = 3;
+constexpr int SEED_TRIALS_MAX = 64;
 
 char *archive_identity_text(const struct dr_archive_location *location,
                             const struct dr_cipher_key *key, const char *context)

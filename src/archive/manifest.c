@@ -11,7 +11,9 @@
 #include "base/json_build.h"
 #include "base/version.h"
 
-enum { MANIFEST_BYTES_MAX = 1024 * 1024 * 1024, HEX_BYTES = 17, FIRST_FORMAT = 2 };
+constexpr size_t MANIFEST_BYTES_MAX = 1024 * 1024 * 1024;
+constexpr size_t HEX_BYTES = 17;
+constexpr int FIRST_FORMAT = 2;
 
 void dr_manifest_fini(struct dr_manifest *m)
 {

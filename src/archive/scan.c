@@ -10,8 +10,8 @@
 #include "base/array.h"
 #include "base/bytes.h"
 
-enum { MISSING_FRAMES_MAX = 50000000 }; /* each is remembered, so that it can be reported */
-enum { LOST_FRAMES_MAX = 4096 };        /* more than fit into the file and were acknowledged */
+constexpr int MISSING_FRAMES_MAX = 50000000; /* each is remembered, so that it can be reported */
+constexpr int LOST_FRAMES_MAX = 4096;        /* more than fit into the file and were acknowledged */
 
 struct walk {
     struct archive_segment *s;

@@ -6,7 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { NAME_BYTES = 2 * DR_ARCHIVE_ID_BYTES + 64, LABEL_BYTES = NAME_BYTES + ARCHIVE_BOUND_BYTES };
+constexpr size_t NAME_BYTES = 2 * DR_ARCHIVE_ID_BYTES + 64;
+constexpr size_t LABEL_BYTES = NAME_BYTES + ARCHIVE_BOUND_BYTES;
 
 static char *name_part(const struct dr_archive_location *location, const char *part, char *text)
 {

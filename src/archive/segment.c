@@ -11,11 +11,9 @@
 #include "base/str.h"
 #include "base/words.h"
 
-enum {
-    READ_BYTES_MIN = 256, /* enough for a note and the header of the next frame */
-    SEARCH_BYTES = 64 * 1024,
-    MAGIC_OVERLAP_BYTES = 3,
-};
+constexpr size_t READ_BYTES_MIN = 256; /* enough for a note and the header of the next frame */
+constexpr size_t SEARCH_BYTES = 64 * 1024;
+constexpr size_t MAGIC_OVERLAP_BYTES = 3;
 
 enum dr_code archive_reserve(struct archive_buffer *b, size_t bytes, struct dr_err *err)
 {

@@ -10,23 +10,23 @@
 #include "archive/keys/keys.h"
 #include "base/json.h"
 
-enum {
-    ARCHIVE_CHECKSUM_BYTES = 8,
-    ARCHIVE_FIXED_BYTES = 16, /* of the file header, before its text */
-    ARCHIVE_CONTEXT_BYTES_MAX = 64 * 1024,
-    ARCHIVE_TEXT_BYTES_MAX = ARCHIVE_CONTEXT_BYTES_MAX / 3 * 4 + 512, /* may be in base64 */
-    ARCHIVE_HEADER_BYTES_MAX = ARCHIVE_FIXED_BYTES + ARCHIVE_TEXT_BYTES_MAX + 8,
-    ARCHIVE_RECORD_HEADER_BYTES = 56,
-    ARCHIVE_BOUND_BYTES = 40, /* of that header: all but the checksums */
-    ARCHIVE_ENCRYPTED = 1,    /* a flag of a record */
-    ARCHIVE_SEALING_BYTES = 2 * DR_CIPHER_OVERHEAD_BYTES, /* what encryption adds to a record */
-    ARCHIVE_OLD_HEADER_BYTES = 40,                        /* of a frame in format 1 */
-    ARCHIVE_ITEM_HEADER_BYTES = 8,
-    ARCHIVE_SCHEMA_HEADER_BYTES = 4,
-    ARCHIVE_RUN_BYTES = 5,
-    ARCHIVE_SEAL_BODY_BYTES = 16,
-    ARCHIVE_SEAL_BYTES = ARCHIVE_RECORD_HEADER_BYTES + ARCHIVE_SEAL_BODY_BYTES,
-};
+constexpr size_t ARCHIVE_CHECKSUM_BYTES = 8;
+constexpr size_t ARCHIVE_FIXED_BYTES = 16; /* of the file header, before its text */
+constexpr int ARCHIVE_CONTEXT_BYTES_MAX = 64 * 1024;
+/* may be in base64 */
+constexpr size_t ARCHIVE_TEXT_BYTES_MAX = ARCHIVE_CONTEXT_BYTES_MAX / 3 * 4 + 512;
+constexpr size_t ARCHIVE_HEADER_BYTES_MAX = ARCHIVE_FIXED_BYTES + ARCHIVE_TEXT_BYTES_MAX + 8;
+constexpr size_t ARCHIVE_RECORD_HEADER_BYTES = 56;
+constexpr size_t ARCHIVE_BOUND_BYTES = 40; /* of that header: all but the checksums */
+constexpr int ARCHIVE_ENCRYPTED = 1;       /* a flag of a record */
+/* what encryption adds to a record */
+constexpr size_t ARCHIVE_SEALING_BYTES = 2 * DR_CIPHER_OVERHEAD_BYTES;
+constexpr size_t ARCHIVE_OLD_HEADER_BYTES = 40; /* of a frame in format 1 */
+constexpr size_t ARCHIVE_ITEM_HEADER_BYTES = 8;
+constexpr size_t ARCHIVE_SCHEMA_HEADER_BYTES = 4;
+constexpr size_t ARCHIVE_RUN_BYTES = 5;
+constexpr size_t ARCHIVE_SEAL_BODY_BYTES = 16;
+constexpr size_t ARCHIVE_SEAL_BYTES = ARCHIVE_RECORD_HEADER_BYTES + ARCHIVE_SEAL_BODY_BYTES;
 
 /* A block that only grows; its content is lost when it does. */
 struct archive_buffer {

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-enum { ROOM_MIN = 16 };
+constexpr int ROOM_MIN = 16;
 
 void dr_array_grow(struct dr_arena *a, void *items_address, size_t item_bytes, size_t count,
                    size_t *room)

@@ -10,7 +10,9 @@
 #include "base/clock.h"
 
 /* A slice is how late a request to stop may be noticed. Longer ones keep an idle daemon cheap. */
-enum { WAIT_SLICE_MS = 20, LONG_WAIT_MS = 200, LONG_SLICE_MS = 100 };
+constexpr int64_t WAIT_SLICE_MS = 20;
+constexpr int64_t LONG_WAIT_MS = 200;
+constexpr int64_t LONG_SLICE_MS = 100;
 
 uint64_t dr_backoff_ms(const struct dr_backoff *b, uint32_t failures, uint64_t random)
 {

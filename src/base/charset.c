@@ -8,7 +8,7 @@
 #include "base/append.h"
 #include "base/json_write.h"
 
-enum { CHUNK_BYTES = 1024 };
+constexpr size_t CHUNK_BYTES = 1024;
 
 /* MariaDB and MySQL name theirs in lower case, PostgreSQL in upper case. Text in a set that is not
  * listed, such as SQL_ASCII, is taken as it is if it is UTF-8. */

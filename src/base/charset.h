@@ -7,7 +7,7 @@
 
 #include "base/str.h"
 
-enum { DR_CHARSETS_OPEN_MAX = 8 };
+constexpr int DR_CHARSETS_OPEN_MAX = 8;
 
 struct dr_charsets { /* the converters that are open; zeroed it is empty */
     struct dr_charset {

@@ -8,7 +8,9 @@
 
 #include "base/err.h"
 
-enum { DR_CIPHER_KEY_BYTES = 32, DR_CIPHER_NONCE_BYTES = 24, DR_CIPHER_OVERHEAD_BYTES = 40 };
+constexpr size_t DR_CIPHER_KEY_BYTES = 32;
+constexpr size_t DR_CIPHER_NONCE_BYTES = 24;
+constexpr size_t DR_CIPHER_OVERHEAD_BYTES = 40;
 
 struct dr_cipher_key { /* zeroed: no key, and nothing is encrypted */
     bool is_set;

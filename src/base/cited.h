@@ -14,7 +14,7 @@
 
 #include <stddef.h>
 
-enum { DR_CITED_BYTES = 192 };
+constexpr size_t DR_CITED_BYTES = 192;
 
 /* A zeroed list is empty. A key that does not fit is left out, and stays a key in the message. */
 struct dr_cited_keys {

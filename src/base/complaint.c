@@ -11,7 +11,10 @@
 #include "base/text.h"
 #include "base/unicode.h"
 
-enum { STARS_BYTES = 3, RANDOM_BYTES_MIN = 20, RANDOM_CHANGES_MIN = 4, VARIABLE_BYTES_MIN = 6 };
+constexpr size_t STARS_BYTES = 3;
+constexpr size_t RANDOM_BYTES_MIN = 20;
+constexpr int RANDOM_CHANGES_MIN = 4;
+constexpr size_t VARIABLE_BYTES_MIN = 6;
 
 static const char blanks[] = " \t\r\n";
 

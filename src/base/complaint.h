@@ -5,7 +5,7 @@
 
 #include "base/json.h"
 
-enum { DR_COMPLAINT_BYTES_MAX = 240 };
+constexpr size_t DR_COMPLAINT_BYTES_MAX = 240;
 
 /* Returns the end of `text` as one line of at most DR_COMPLAINT_BYTES_MAX bytes (dr_free). It has
  * *** for the words of `output`, for values that are named like secrets there, in `arguments` or in

@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { COUNTED_BYTES_MIN = 1024 * 1024, ESCAPE_BYTES = 6 };
+constexpr size_t COUNTED_BYTES_MIN = 1024 * 1024;
+constexpr size_t ESCAPE_BYTES = 6;
 
 uint64_t dr_cost_limit(size_t bytes, enum dr_cost_factor factor)
 {

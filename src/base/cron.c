@@ -6,7 +6,10 @@
 #include <string.h>
 #include <strings.h>
 
-enum { DAY_S = 86400, DAY_MINUTES = 1440, ALL_HOURS = 0xffffff, NUMBER_MAX = 10000 };
+constexpr int64_t DAY_S = 86400;
+constexpr int DAY_MINUTES = 1440;
+constexpr int ALL_HOURS = 0xffffff;
+constexpr int NUMBER_MAX = 10000;
 
 static const char blanks[] = " \t\n";
 static const char *const months[] = {"january",  "february", "march",  "april",     "may",

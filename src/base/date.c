@@ -8,7 +8,8 @@
 #include "base/str.h"
 #include "base/words.h"
 
-enum { OFFSET_MINUTES_MAX = 18 * 60, DATE_BYTES = 64 };
+constexpr int OFFSET_MINUTES_MAX = 18 * 60;
+constexpr size_t DATE_BYTES = 64;
 
 /* After Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms": years start in March, so
  * that the leap day is the last of its year, and the calendar repeats in eras of 400 years. */

@@ -12,7 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { INTEGER_DIGITS_MAX = 20, SQLITE_MARGIN_BITS = 8 };
+constexpr int INTEGER_DIGITS_MAX = 20;
+constexpr int SQLITE_MARGIN_BITS = 8;
 
 /* Writes the digits so that they end at `end`, and returns where they begin. */
 static char *write_backwards(uint64_t number, char *end)

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { DR_DIGITS_BYTES = 48 };
+constexpr size_t DR_DIGITS_BYTES = 48;
 
 enum dr_digits_reader {
     DR_DIGITS_DOUBLE,

@@ -59,7 +59,9 @@ enum dr_code {
         }                                                                                          \
     } while (0)
 
-enum { DR_ERR_BYTES = 1024, DR_ERR_SUBJECT_BYTES = 144, DR_ERR_MEMBER_BYTES = 128 };
+constexpr size_t DR_ERR_BYTES = 1024;
+constexpr size_t DR_ERR_SUBJECT_BYTES = 144;
+constexpr size_t DR_ERR_MEMBER_BYTES = 128;
 
 /* Where the mistake is, for code that must not read the message. Unknown parts are "" or 0. */
 struct dr_err_place {

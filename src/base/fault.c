@@ -21,7 +21,10 @@
 
 #include "base/words.h"
 
-enum { POINTS_MAX = 32, NAME_BYTES = 64, SEEN_MAX = 512, SPEC_BYTES = 256 };
+constexpr int POINTS_MAX = 32;
+constexpr int NAME_BYTES = 64;
+constexpr int SEEN_MAX = 512;
+constexpr size_t SPEC_BYTES = 256;
 
 enum fault_action { FAULT_KILL, FAULT_STOP, FAULT_ERROR, FAULT_FULL, FAULT_DELAY, FAULT_LIMIT };
 

@@ -19,12 +19,10 @@
 #include "base/fault.h"
 #include "base/mem.h"
 
-enum {
-    LOAD_BYTES_FIRST = 4096,
-    LOCK_TRIES_MAX = 3,
-    LOCK_PROBED_TRIES_MAX = 2000,
-    LOCK_RETRY_MS = 5,
-};
+constexpr size_t LOAD_BYTES_FIRST = 4096;
+constexpr int LOCK_TRIES_MAX = 3;
+constexpr int LOCK_PROBED_TRIES_MAX = 2000;
+constexpr int64_t LOCK_RETRY_MS = 5;
 
 /* Each try_* is one system call that a test can make fail: 0 or an errno. */
 static int try_open(const char *path, int flags, int *fd_out)

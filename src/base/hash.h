@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#define DR_FNV_START UINT64_C(14695981039346656037)
+constexpr uint64_t DR_FNV_START = UINT64_C(14695981039346656037);
 
 /* Continues `hash`, which begins as DR_FNV_START, over more bytes. */
 static inline uint64_t dr_fnv1a(uint64_t hash, const void *data, size_t bytes)

@@ -2,7 +2,8 @@
 /* Hexadecimal digits and UUIDs. Pure. */
 #include "base/hex.h"
 
-enum { UUID_DIGITS = 2 * DR_UUID_BYTES, UUID_TEXT_BYTES = UUID_DIGITS + 4 };
+constexpr int UUID_DIGITS = 2 * DR_UUID_BYTES;
+constexpr size_t UUID_TEXT_BYTES = UUID_DIGITS + 4;
 
 void dr_hex_write(const void *data, size_t bytes, char *digits_out)
 {

@@ -6,7 +6,7 @@
 
 #include "base/str.h"
 
-enum { DR_UUID_BYTES = 16 };
+constexpr size_t DR_UUID_BYTES = 16;
 
 /* 0 to 15 for a digit in either case, otherwise -1. */
 static inline int dr_hex_value(char c)

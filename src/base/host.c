@@ -34,7 +34,7 @@ static bool normalize_name(struct dr_host *h)
 
 static bool normalize_v6(struct dr_host *h)
 {
-    enum { MAPPED_V4_AT = 12 };
+    constexpr int MAPPED_V4_AT = 12;
     struct in6_addr address;
     if (inet_pton(AF_INET6, h->name, &address) != 1) {
         return false;

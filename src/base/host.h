@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-enum { DR_HOST_BYTES = 256 };
+constexpr size_t DR_HOST_BYTES = 256;
 
 struct dr_host {
     /* In lower case, without port, brackets or trailing dot, and with one spelling per address. */

@@ -10,7 +10,9 @@
 #include "base/units.h"
 
 /* The calendar repeats every 400 years, so an early date is read 2000 years later. */
-enum { INSTANT_BYTES = 64, YEAR_DIGITS = 4, DAYS_IN_2000_YEARS = 5 * 146097 };
+constexpr size_t INSTANT_BYTES = 64;
+constexpr int YEAR_DIGITS = 4;
+constexpr int DAYS_IN_2000_YEARS = 5 * 146097;
 
 bool dr_parse_instant(const char *text, dr_wall_ms *out)
 {

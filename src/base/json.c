@@ -16,13 +16,11 @@
 #include "base/text.h"
 #include "base/yaml_private.h"
 
-enum {
-    SHOWN_BYTES = 64,
-    DISTANCE_MAX = 2,
-    DISTANCE_KEY_BYTES_MAX = 48,
-    KNOWN_TEXT_BYTES = 800,
-    EXPECTED_BYTES = 160,
-};
+constexpr size_t SHOWN_BYTES = 64;
+constexpr int DISTANCE_MAX = 2;
+constexpr size_t DISTANCE_KEY_BYTES_MAX = 48;
+constexpr size_t KNOWN_TEXT_BYTES = 800;
+constexpr size_t EXPECTED_BYTES = 160;
 
 /* Refuses too deep nesting with its place. jansson has a limit of its own (2048), but the code that
  * walks a document recursively wants a smaller one. */

@@ -12,7 +12,9 @@
 #include "base/str.h"
 #include "base/units.h"
 
-enum { DR_JSON_KEYS_MAX = 80, DR_JSON_BYTES_MAX = 4 * 1024 * 1024, DR_JSON_DEPTH_MAX = 32 };
+constexpr int DR_JSON_KEYS_MAX = 80;
+constexpr int DR_JSON_BYTES_MAX = 4 * 1024 * 1024;
+constexpr int DR_JSON_DEPTH_MAX = 32;
 
 /* Parses text. DR_INPUT with "name:line:column: what" on a syntax error or a duplicate key. Release
  * with json_decref. */

@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-enum { DR_JSON_CHECK_DEPTH_MAX = 1024 };
+constexpr int DR_JSON_CHECK_DEPTH_MAX = 1024;
 
 bool dr_json_is_number(const char *text, size_t bytes);
 /* Whether valid UTF-8 is exactly one JSON value, nested at most DR_JSON_CHECK_DEPTH_MAX deep. */

@@ -6,7 +6,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { DR_KEYED_HASH_BYTES = 33, DR_HASH_KEY_BYTES = 65 }; /* with the NUL */
+/* with the NUL */
+constexpr size_t DR_KEYED_HASH_BYTES = 33;
+constexpr size_t DR_HASH_KEY_BYTES = 65;
 
 char *dr_hash_key_make(char key_out[DR_HASH_KEY_BYTES]);
 char *dr_keyed_hash(const char key[DR_HASH_KEY_BYTES], const void *data, size_t bytes,

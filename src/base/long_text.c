@@ -12,7 +12,7 @@
 #include "base/spool.h"
 #include "base/text.h"
 
-enum { TICKET_LEN = 32 };
+constexpr int TICKET_LEN = 32;
 
 struct long_text {
     char ticket[TICKET_LEN + 1];

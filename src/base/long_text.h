@@ -10,7 +10,7 @@
 
 #include "base/json.h"
 
-enum { DR_LONG_TEXT_PIECE_BYTES = 1024 * 1024 };
+constexpr size_t DR_LONG_TEXT_PIECE_BYTES = 1024 * 1024;
 
 /* Reads a file as dr_text_load and dr_csv_text_json do. A text of one piece needs no ticket. */
 DR_MUST enum dr_code dr_long_text_load(const char *path, size_t bytes_max, json_t **out,

@@ -17,18 +17,19 @@
 /* ASan sees an arena's block as one allocation, so it is told which bytes were handed out. */
 #ifdef DR_HAS_ASAN
 #include <sanitizer/asan_interface.h>
-enum { ARENA_GAP_BYTES = 1 };
+constexpr size_t ARENA_GAP_BYTES = 1;
 #else
 #define ASAN_POISON_MEMORY_REGION(at, bytes) ((void)0)
 #define ASAN_UNPOISON_MEMORY_REGION(at, bytes) ((void)0)
-enum { ARENA_GAP_BYTES = 0 };
+constexpr size_t ARENA_GAP_BYTES = 0;
 #endif
 
 static _Atomic uint64_t allocations_made; /* only with DROVER_FAULTS */
 static _Atomic uint64_t tries_made;
 static _Atomic uint64_t fail_countdown; /* 0 is off, 1 fails the next allocation */
 
-enum { ARENA_ALIGN = 16, ARENA_BLOCK_BYTES_MIN = 256 };
+constexpr int ARENA_ALIGN = 16;
+constexpr size_t ARENA_BLOCK_BYTES_MIN = 256;
 
 struct arena_block {
     struct arena_block *next;
@@ -209,7 +210,8 @@ void dr_mem_trim(void)
 void dr_mem_keep_for_batches(void)
 {
 #ifdef __GLIBC__
-    enum { MAPPED_BYTES_MIN = 4 * 1024 * 1024, KEPT_BYTES_MAX = 16 * 1024 * 1024 };
+    constexpr size_t MAPPED_BYTES_MIN = 4 * 1024 * 1024;
+    constexpr size_t KEPT_BYTES_MAX = 16 * 1024 * 1024;
     (void)mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN);
     (void)mallopt(M_TRIM_THRESHOLD, KEPT_BYTES_MAX);
 #endif

@@ -20,7 +20,8 @@
 #include "base/url_rules.h"
 #include "base/words.h"
 
-enum { URL_BYTES = 4096, LENT_MAX = 4096 };
+constexpr size_t URL_BYTES = 4096;
+constexpr int LENT_MAX = 4096;
 
 static const char marker[] = DR_URL_STORE_OPTION;
 

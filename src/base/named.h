@@ -11,7 +11,8 @@
 #include "base/err.h"
 #include "base/json.h"
 
-enum { DR_NAMED_NAME_BYTES = 64, DR_NAMED_STORES_MAX = 10000 };
+constexpr int DR_NAMED_NAME_BYTES = 64;
+constexpr int DR_NAMED_STORES_MAX = 10000;
 
 /* Checks the section "stores" of the configuration file `path`, and makes it the list. Relative
  * file names in it are relative to that file's folder. */

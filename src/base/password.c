@@ -14,8 +14,11 @@
 #include "base/str.h"
 #include "base/text.h"
 
-enum { FILE_BYTES_MAX = 16384, COMMAND_MS_MAX = 30000 };
-enum { SHARED_MS = 10000, SHARED_AFTER_FAILURE_MS = 1000, LEASE_S_MAX = 2 * 3600 };
+constexpr size_t FILE_BYTES_MAX = 16384;
+constexpr int64_t COMMAND_MS_MAX = 30000;
+constexpr int64_t SHARED_MS = 10000;
+constexpr int64_t SHARED_AFTER_FAILURE_MS = 1000;
+constexpr int64_t LEASE_S_MAX = 2 * 3600;
 
 struct source {
     struct source *next;

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/json.h"
 
-enum { DR_PASSWORD_PATIENCE_MS = 5 * 60 * 1000 }; /* how long a rotation may take */
+constexpr int64_t DR_PASSWORD_PATIENCE_MS = 5 * 60 * 1000; /* how long a rotation may take */
 
 /* Copies the entry `store` of the configuration, and returns its ticket, which lasts as long as the
  * process. An entry with the same `label` and address replaces the older one, and keeps its ticket.

@@ -19,8 +19,11 @@
 #include "base/file.h"
 #include "base/text.h"
 
-enum { KILL_WAIT_MS = 10000, WHILE_STOPPING_MS = 5000, START_WAIT_MS = 2000, ASKED_MAX = 64 };
-enum { ERRORS_KEPT_BYTES = 8000 };
+constexpr int64_t KILL_WAIT_MS = 10000;
+constexpr int64_t WHILE_STOPPING_MS = 5000;
+constexpr int64_t START_WAIT_MS = 2000;
+constexpr int ASKED_MAX = 64;
+constexpr int ERRORS_KEPT_BYTES = 8000;
 
 static const atomic_bool *is_stop_asked;
 static _Atomic pid_t asked[ASKED_MAX]; /* the programs that print secrets; 0 is a free place */

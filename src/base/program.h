@@ -6,7 +6,8 @@
 
 #include "base/json.h"
 
-enum { DR_PROGRAM_WORDS_MAX = 63, DR_PROGRAM_OUTPUT_BYTES_MAX = 16384 };
+constexpr int DR_PROGRAM_WORDS_MAX = 63;
+constexpr int DR_PROGRAM_OUTPUT_BYTES_MAX = 16384;
 
 /* Whether `words` lists a program and its arguments. */
 bool dr_program_is_valid(const json_t *words);

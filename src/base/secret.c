@@ -20,7 +20,7 @@
 
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
-enum { TEXT_BYTES_MAX = 8192 }; /* longer than any URL; the rest of a text is cut off */
+constexpr size_t TEXT_BYTES_MAX = 8192; /* longer than any URL; the rest of a text is cut off */
 
 static const char stars[] = "***";
 static const char spaces[] = " \t\r\n";

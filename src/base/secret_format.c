@@ -8,7 +8,8 @@
 
 #include "base/secret.h"
 
-enum { SPEC_BYTES = 24, ARGUMENT_BYTES = 4096 };
+constexpr size_t SPEC_BYTES = 24;
+constexpr size_t ARGUMENT_BYTES = 4096;
 
 static void skip_argument(const char *spec, char conversion, va_list *args)
 {

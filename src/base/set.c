@@ -7,7 +7,7 @@
 #include <assert.h>
 #include <xxhash.h>
 
-enum { SLOTS_MIN = 16 };
+constexpr int SLOTS_MIN = 16;
 
 const char *dr_set_key(const struct dr_set *s, size_t index, size_t *bytes_out)
 {

@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 
-#define DR_SET_NONE SIZE_MAX
+constexpr size_t DR_SET_NONE = SIZE_MAX;
 
 struct dr_set {
     size_t count; /* the other fields are private */

@@ -4,7 +4,7 @@
 
 #include "base/str.h"
 
-enum { DR_SHELL_WORD_BYTES = 256 };
+constexpr size_t DR_SHELL_WORD_BYTES = 256;
 
 /* Appends `word`, in single quotes unless it needs none. */
 void dr_shell_add_word(struct dr_str *out, const char *word);

@@ -12,7 +12,7 @@
 #include "base/spool.h"
 #include "base/str.h"
 
-enum { BLOCK_BYTES = 32 * 1024 };
+constexpr size_t BLOCK_BYTES = 32 * 1024;
 
 struct run {
     uint64_t next_block, end_block; /* in the spool */

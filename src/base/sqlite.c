@@ -14,7 +14,8 @@
 #include "base/redact.h"
 #include "base/str.h"
 
-enum { WHAT_BYTES = 80, WHAT_WORDS = 3 };
+constexpr size_t WHAT_BYTES = 80;
+constexpr int WHAT_WORDS = 3;
 
 struct sql_rule {
     int primary; /* SQLite's code without its extension */

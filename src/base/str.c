@@ -11,7 +11,7 @@
 #include "base/hex.h"
 #include "base/units.h"
 
-enum { STR_ROOM_FIRST = 64 };
+constexpr int STR_ROOM_FIRST = 64;
 
 /* Makes room for `more` bytes and the NUL. False if `resize` fails. */
 static bool grow_room(struct dr_str *s, size_t more, void *(*resize)(void *old, size_t bytes))

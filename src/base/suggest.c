@@ -7,7 +7,8 @@
 
 #include "base/str.h"
 
-enum { SUGGEST_BYTES_MAX = 64, STEM_BYTES_MIN = 4 };
+constexpr size_t SUGGEST_BYTES_MAX = 64;
+constexpr size_t STEM_BYTES_MIN = 4;
 
 static unsigned least(unsigned a, unsigned b)
 {

@@ -2,7 +2,10 @@
 /* Finds the names that a person may have meant. Pure. */
 #pragma once
 
-enum { DR_CANDIDATES_MAX = 5, DR_CANDIDATE_BYTES = 132 };
+#include <stddef.h>
+
+constexpr int DR_CANDIDATES_MAX = 5;
+constexpr size_t DR_CANDIDATE_BYTES = 132;
 
 /* Optimal string alignment distance: a swap of neighbours counts one. UINT32_MAX for words of 64
  * bytes and more. */

@@ -13,7 +13,9 @@
 #include "base/str.h"
 
 static const char utf8_marker[] = "\xef\xbb\xbf";
-enum { MARKER_BYTES = sizeof utf8_marker - 1, CTRL_Z = 0x1a, READ_BYTES = 16 * 1024 };
+constexpr size_t MARKER_BYTES = sizeof utf8_marker - 1;
+constexpr int CTRL_Z = 0x1a;
+constexpr size_t READ_BYTES = 16 * 1024;
 
 static const char little_endian[] = "UTF-16LE";
 static const char big_endian[] = "UTF-16BE";

@@ -5,7 +5,7 @@
 
 #include "base/str.h"
 
-enum { DR_COMPOSED_BYTES = 8192 };
+constexpr size_t DR_COMPOSED_BYTES = 8192;
 
 /* Returns the composed form (NFC) of `text`, written into `buf`. Returns `text` itself when that is
  * composed already, is not UTF-8 or does not fit. */

@@ -8,7 +8,7 @@
 
 #include "base/words.h"
 
-enum { SPELLINGS_MAX = 7 };
+constexpr int SPELLINGS_MAX = 7;
 
 /* A table of units ends with a zeroed entry. */
 struct unit {

@@ -7,13 +7,11 @@
 
 #include <stdint.h>
 
-enum {
-    DR_SECOND_MS = 1000,
-    DR_MINUTE_MS = 60 * DR_SECOND_MS,
-    DR_HOUR_MS = 60 * DR_MINUTE_MS,
-    DR_DAY_MS = 24 * DR_HOUR_MS,
-    DR_WEEK_MS = 7 * DR_DAY_MS,
-};
+constexpr int64_t DR_SECOND_MS = 1000;
+constexpr int64_t DR_MINUTE_MS = 60 * DR_SECOND_MS;
+constexpr int64_t DR_HOUR_MS = 60 * DR_MINUTE_MS;
+constexpr int64_t DR_DAY_MS = 24 * DR_HOUR_MS;
+constexpr int64_t DR_WEEK_MS = 7 * DR_DAY_MS;
 
 /* "7d", "1w", "1h30m", "250ms", "2 days", or a bare number of `bare_ms` each -> milliseconds. */
 bool dr_parse_span_ms(const char *text, uint64_t bare_ms, uint64_t *ms_out);

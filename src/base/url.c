@@ -10,7 +10,7 @@
 #include "base/url_rules.h"
 #include <stdio.h>
 
-enum { OPTION_NAME_BYTES = 64 };
+constexpr size_t OPTION_NAME_BYTES = 64;
 
 static const char jdbc[] = "jdbc:";
 

@@ -2,7 +2,7 @@
 /* How the URLs of one store are read. Part of its description (store/description.h). */
 #pragma once
 
-enum { DR_STORES_MAX = 24 };
+constexpr int DR_STORES_MAX = 24;
 
 struct dr_url_rules {
     const char *schemes;           /* separated by spaces */

@@ -12,7 +12,7 @@
 #include "base/words.h"
 #include "base/yaml_private.h"
 
-enum { SHOWN_BYTES = 100 };
+constexpr size_t SHOWN_BYTES = 100;
 
 static bool has_ending(const char *name, const char *ending)
 {

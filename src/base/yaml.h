@@ -6,10 +6,9 @@
 
 #include "base/json.h"
 
-enum {
-    DR_YAML_BYTES_MAX = 16 * 1024 * 1024,
-    DR_YAML_ALIAS_BYTES_MAX = 32 * 1024 * 1024, /* what aliases may add; a value counts 32 more */
-};
+constexpr size_t DR_YAML_BYTES_MAX = 16 * 1024 * 1024;
+/* what aliases may add; a value counts 32 more */
+constexpr size_t DR_YAML_ALIAS_BYTES_MAX = 32 * 1024 * 1024;
 
 struct dr_yaml;
 

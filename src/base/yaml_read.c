@@ -10,9 +10,12 @@
 #include "base/words.h"
 #include "base/yaml_private.h"
 
-enum { VALUE_BYTES = 32, SHOWN_BYTES = 64 };
+constexpr size_t VALUE_BYTES = 32;
+constexpr size_t SHOWN_BYTES = 64;
 /* The memory of a value with its place, and of the copy for each byte that an alias counts. */
-enum { SCALAR_COST_BYTES = 280, COLLECTION_COST_BYTES = 600, ALIAS_COST_BYTES = 16 };
+constexpr size_t SCALAR_COST_BYTES = 280;
+constexpr size_t COLLECTION_COST_BYTES = 600;
+constexpr size_t ALIAS_COST_BYTES = 16;
 
 struct reader {
     yaml_parser_t parser;

@@ -9,7 +9,8 @@
 #include "base/words.h"
 #include "base/yaml_private.h"
 
-enum { RULES_MAX = 128, NUMBER_BYTES = 64 };
+constexpr int RULES_MAX = 128;
+constexpr size_t NUMBER_BYTES = 64;
 
 static bool is_one_of(const char *text, const char *lower, const char *title, const char *upper)
 {

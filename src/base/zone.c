@@ -14,14 +14,12 @@
 
 #define LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
-enum {
-    HOUR_S = 3600,
-    DAY_S = 24 * HOUR_S,
-    PATH_BYTES = 1024,
-    TZIF_BYTES_MAX = 16 * 1024,
-    TZIF_HEADER_BYTES = 44,
-    TZIF_TYPE_BYTES = 6,
-};
+constexpr int HOUR_S = 3600;
+constexpr int64_t DAY_S = 24 * HOUR_S;
+constexpr size_t PATH_BYTES = 1024;
+constexpr size_t TZIF_BYTES_MAX = 16 * 1024;
+constexpr size_t TZIF_HEADER_BYTES = 44;
+constexpr size_t TZIF_TYPE_BYTES = 6;
 
 /* ---- POSIX rules ---- */
 

@@ -8,7 +8,9 @@
 
 #include "base/clock.h"
 
-enum { DR_ZONE_NAME_BYTES = 64, DR_ZONE_CHANGES_MAX = 256, DR_ZONE_TIME_BYTES = 96 };
+constexpr size_t DR_ZONE_NAME_BYTES = 64;
+constexpr int DR_ZONE_CHANGES_MAX = 256;
+constexpr size_t DR_ZONE_TIME_BYTES = 96;
 
 /* A yearly change, such as "the last (5th) Sunday (0) of March at 02:00". */
 struct dr_zone_switch {

@@ -20,7 +20,10 @@
 #include "engine/privacy/subject/map.h"
 #include "tables/map.h"
 
-enum { PATH_BYTES = 4096, HOST_BYTES = 64, USER_BYTES = 60, PASSWD_BYTES = 1024 };
+constexpr size_t PATH_BYTES = 4096;
+constexpr size_t HOST_BYTES = 64;
+constexpr int USER_BYTES = 60;
+constexpr size_t PASSWD_BYTES = 1024;
 
 /* False if the user has no entry. The texts of *entry_out are in `buf`. */
 static bool find_user(char buf[PASSWD_BYTES], struct passwd *entry_out)

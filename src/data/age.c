@@ -9,7 +9,9 @@
 #include "base/instant.h"
 #include "base/zone.h"
 
-enum { HOUR_S = 3600, SEASON_S = 91 * 86400, SEEN_BYTES = 256 };
+constexpr int HOUR_S = 3600;
+constexpr int64_t SEASON_S = 91 * 86400;
+constexpr size_t SEEN_BYTES = 256;
 
 /* Before 1980 lies 253402300799 as milliseconds, which is "never" (the year 9999) in seconds. */
 static const int64_t year_1980_s = 315532800;

@@ -9,21 +9,20 @@
 #include "base/json.h"
 #include "base/mem.h"
 
-enum {
-    DR_AGE_TENANTS_MAX = 20000,
-    DR_AGE_PARENT_PARTS_MAX = 8,
-    DR_AGE_NEWEST_MAX = 1000000,
-    DR_AGE_FIRST_S = 86400, /* 1 January 1970 is a placeholder in every zone */
-    DR_AGE_TEXT_BYTES = 32,
-    DR_AGE_UNDATED_MAX = 100000, /* counting stops here */
-};
+constexpr int DR_AGE_TENANTS_MAX = 20000;
+constexpr int DR_AGE_PARENT_PARTS_MAX = 8;
+constexpr int DR_AGE_NEWEST_MAX = 1000000;
+constexpr int64_t DR_AGE_FIRST_S = 86400; /* 1 January 1970 is a placeholder in every zone */
+constexpr size_t DR_AGE_TEXT_BYTES = 32;
+constexpr int DR_AGE_UNDATED_MAX = 100000; /* counting stops here */
 
 /* Times written as digits: YYYYMMDD and YYYYMMDDHHMMSS. */
-enum { DR_AGE_DAY_DIGITS = 8, DR_AGE_MOMENT_DIGITS = 14 };
+constexpr int DR_AGE_DAY_DIGITS = 8;
+constexpr int DR_AGE_MOMENT_DIGITS = 14;
 
 /* A unit is guessed only from times in this century. */
-#define DR_TIME_PLAUSIBLE_FROM_S INT64_C(946684800)
-#define DR_TIME_PLAUSIBLE_UPTO_S INT64_C(4102444800)
+constexpr int64_t DR_TIME_PLAUSIBLE_FROM_S = 946684800;
+constexpr int64_t DR_TIME_PLAUSIBLE_UPTO_S = 4102444800;
 
 /* ISO 8601 up to its zone, for the regular expressions of every store. */
 #define DR_TIME_DAY_FORM "^[0-9]{4}-[0-9]{2}-[0-9]{2}"

@@ -9,13 +9,11 @@
 #include "base/zone.h"
 #include "data/age.h"
 
-enum {
-    PATH_BYTES = 512,
-    NAME_BYTES_MAX = 120,
-    VALUE_BYTES_MAX = 1000,
-    YEARS_MAX = 200,
-    SEPARATE_DAYS_MAX = 50 * 365,
-};
+constexpr size_t PATH_BYTES = 512;
+constexpr int NAME_BYTES_MAX = 120;
+constexpr int VALUE_BYTES_MAX = 1000;
+constexpr int YEARS_MAX = 200;
+constexpr int SEPARATE_DAYS_MAX = 50 * 365;
 
 #define AGE_FORMS "an age such as 0, 30min, 12h, 30d, 6mo or 7y"
 

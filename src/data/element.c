@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 
-enum { NUMBER_BYTES = 4 };
+constexpr size_t NUMBER_BYTES = 4;
 
 static void add_number(struct dr_str *piece, size_t number)
 {

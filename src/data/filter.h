@@ -20,7 +20,8 @@ enum dr_filter_op {
     DR_F_NOT_NULL
 };
 
-enum { DR_FILTER_TERMS_MAX = 32, DR_FILTER_IN_MAX = 1000 };
+constexpr int DR_FILTER_TERMS_MAX = 32;
+constexpr int DR_FILTER_IN_MAX = 1000;
 
 struct dr_term {
     const char *field;

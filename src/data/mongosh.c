@@ -13,10 +13,8 @@
 #include "base/words.h"
 #include "data/mongosh_private.h"
 
-enum {
-    DEPTH_MAX = DR_JSON_DEPTH_MAX - 4, /* leaves room for the job and for typed values */
-    WORD_BYTES = 64,
-};
+constexpr int DEPTH_MAX = DR_JSON_DEPTH_MAX - 4; /* leaves room for the job and for typed values */
+constexpr size_t WORD_BYTES = 64;
 
 struct parser {
     const char *at; /* after an error, its place */

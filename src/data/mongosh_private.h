@@ -4,7 +4,8 @@
 
 #include "data/mongosh.h"
 
-enum { MONGOSH_OID_DIGITS = 24, MONGOSH_UUID_DIGITS = 32 };
+constexpr int MONGOSH_OID_DIGITS = 24;
+constexpr int MONGOSH_UUID_DIGITS = 32;
 
 struct mongosh_call {
     const char *name; /* with its dots, such as "Date.now" */

@@ -11,7 +11,10 @@
 #include "base/str.h"
 #include "data/mongosh_private.h"
 
-enum { DECIMAL_DIGITS_MAX = 34, DECIMAL_EXPONENT_MAX = 6000, DATE_PARTS = 7, YEAR_MAX = 9999 };
+constexpr int DECIMAL_DIGITS_MAX = 34;
+constexpr int DECIMAL_EXPONENT_MAX = 6000;
+constexpr int DATE_PARTS = 7;
+constexpr int YEAR_MAX = 9999;
 
 static const char hex_digits[] = "0123456789abcdefABCDEF";
 static const dr_wall_ms end_of_year_9999 = 253402300800000;

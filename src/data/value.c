@@ -15,7 +15,9 @@
 #include "base/hex.h"
 #include "base/json_build.h"
 
-enum { CODEC_VERSION = 1, HEAD_BYTES = 5, VALUES_MAX = 1 << 20 };
+constexpr int CODEC_VERSION = 1;
+constexpr size_t HEAD_BYTES = 5;
+constexpr int VALUES_MAX = 1 << 20;
 
 /* Rank of a type in the order of values: INT and REAL share one. */
 static int rank_of(enum dr_value_type type)
@@ -381,7 +383,8 @@ static size_t encode_head(const struct dr_value *v, unsigned char *buf)
 /* Every archived row passes here, so short values are collected and appended together. */
 void dr_values_encode(const struct dr_value *v, uint32_t count, struct dr_str *out)
 {
-    enum { CHUNK_BYTES = 1024, VALUE_HEAD_BYTES_MAX = 9 };
+    constexpr size_t CHUNK_BYTES = 1024;
+    constexpr size_t VALUE_HEAD_BYTES_MAX = 9;
     unsigned char chunk[CHUNK_BYTES + VALUE_HEAD_BYTES_MAX];
     size_t used = HEAD_BYTES;
     assert(count <= VALUES_MAX);

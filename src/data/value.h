@@ -50,7 +50,7 @@ struct dr_value {
     size_t len;
 };
 
-enum { DR_KEY_PARTS_MAX = 8 };
+constexpr int DR_KEY_PARTS_MAX = 8;
 
 /* One end of a half-open range over a (compound) key. parts == 0 means "no bound". */
 struct dr_bound {

@@ -8,7 +8,8 @@
 #include "base/secret.h"
 #include "base/str.h"
 
-enum { WARNINGS_MAX = 1000, TEXT_BYTES = 4096 };
+constexpr int WARNINGS_MAX = 1000;
+constexpr size_t TEXT_BYTES = 4096;
 
 struct dr_warnings {
     struct dr_arena *arena;

@@ -15,7 +15,7 @@
 #include "jobs/jobs.h"
 #include "tables/plan/kinds.h"
 
-enum { EXIT_INTERRUPTED = 130 };
+constexpr int EXIT_INTERRUPTED = 130;
 
 static struct dr_cli_stop stop;
 

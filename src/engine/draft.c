@@ -17,7 +17,8 @@
 
 const char *const dr_option_url_names[] = {"store", "uri", nullptr};
 
-enum { NAME_BYTES = 128, LIST_BYTES_MAX = 128 * 1024 * 1024 };
+constexpr size_t NAME_BYTES = 128;
+constexpr size_t LIST_BYTES_MAX = 128 * 1024 * 1024;
 
 bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_t *out)
 {

@@ -9,7 +9,7 @@
 
 /* A count, size or time span in the unit of the option's type. False if `text` is not one. */
 bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_t *out);
-enum { DR_UNIT_WARNING_BYTES = 256 };
+constexpr size_t DR_UNIT_WARNING_BYTES = 256;
 /* Whether the first `length` bytes of an option's name end in a unit, as archive-days does. */
 bool dr_option_names_unit(const char *name, size_t length);
 /* "--grace-period 7" means seconds or days, by the command, because scripts rely on it. A person

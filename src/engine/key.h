@@ -5,7 +5,7 @@
 
 #include "engine/option.h"
 
-enum { DR_KEY_RANK_MAX = 16 }; /* of dr_option.shown */
+constexpr int DR_KEY_RANK_MAX = 16; /* of dr_option.shown */
 
 /* Row `i` of those of the kind that describe a key; NULL after the last one. */
 const struct dr_option *dr_kind_key_at(const struct dr_kind *kind, size_t i);

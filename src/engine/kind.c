@@ -6,7 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { KINDS_MAX = 48, NAME_BYTES = 32 };
+constexpr int KINDS_MAX = 48;
+constexpr size_t NAME_BYTES = 32;
 
 static const struct dr_kind *kinds[KINDS_MAX];
 static size_t kind_count;

@@ -18,7 +18,10 @@
 #include "engine/plan/layout.h"
 #include "store/description.h"
 
-enum { FACTS = 128, NUMBER_BYTES = 32, PAIR_BYTES = 72, ERROR_BYTES = 640 };
+constexpr int FACTS = 128;
+constexpr size_t NUMBER_BYTES = 32;
+constexpr size_t PAIR_BYTES = 72;
+constexpr size_t ERROR_BYTES = 640;
 
 const char *dr_row_status_name(enum dr_row_status s)
 {

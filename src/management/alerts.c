@@ -9,7 +9,7 @@
 
 #include "management/health_private.h"
 
-enum { COUNT_MAX = 1000000000 };
+constexpr int COUNT_MAX = 1000000000;
 
 static const double rate_default = 0.05;
 static const uint64_t half_hour_ms = 30ULL * 60 * 1000;
@@ -135,7 +135,7 @@ static const struct check {
     {.finding = "unmatched_protect"},
     {.finding = "waiting_tasks"},
 };
-enum { CHECK_COUNT = sizeof checks / sizeof checks[0] };
+constexpr int CHECK_COUNT = sizeof checks / sizeof checks[0];
 
 const char *dr_finding_type_at(size_t n)
 {

@@ -16,7 +16,7 @@
 #include "management/health_private.h"
 #include "management/outbox.h"
 
-enum { HOST_RECORD_BYTES = 4096 };
+constexpr int HOST_RECORD_BYTES = 4096;
 
 static const char host_record[] = "host-alerts.json";
 

@@ -17,7 +17,7 @@
 #include "management/policy/runner.h"
 #include "tables/health/health.h"
 
-enum { RECORDS_MAX = 1024 };
+constexpr int RECORDS_MAX = 1024;
 
 static const uint64_t hour_ms = 3600ULL * 1000;
 

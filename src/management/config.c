@@ -20,7 +20,10 @@
 #include "management/health.h"
 #include "management/notify.h"
 
-enum { THREADS_MAX = 256, HOSTS_MAX = 256, TIERS_MAX = 256, PATH_BYTES = 4096 };
+constexpr int THREADS_MAX = 256;
+constexpr int HOSTS_MAX = 256;
+constexpr int TIERS_MAX = 256;
+constexpr size_t PATH_BYTES = 4096;
 
 static enum dr_code check_tiers(const json_t *list, const char *name, struct dr_err *err)
 {

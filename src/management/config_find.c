@@ -12,7 +12,9 @@
 #include "base/words.h"
 #include "engine/schema/schema.h"
 
-enum { PATH_BYTES = 4096, KEY_BYTES = 64, TYPO_BYTES_MAX = 2 };
+constexpr int PATH_BYTES = 4096;
+constexpr size_t KEY_BYTES = 64;
+constexpr size_t TYPO_BYTES_MAX = 2;
 
 /* Settings that guard data, and something that only drover's have in their values. */
 static const struct {

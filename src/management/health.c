@@ -11,7 +11,10 @@
 #include "engine/queue/neighbours.h"
 #include "management/health_private.h"
 
-enum { LEASED_STEPS_MAX = 64, HEARTBEATS_MAX = 256, DETAILS_MAX = 1000, HOLDER_BYTES = 256 };
+constexpr int LEASED_STEPS_MAX = 64;
+constexpr int HEARTBEATS_MAX = 256;
+constexpr int DETAILS_MAX = 1000;
+constexpr size_t HOLDER_BYTES = 256;
 
 static const dr_wall_ms day_ms = 24LL * 3600 * 1000;
 

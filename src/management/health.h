@@ -132,7 +132,7 @@ struct dr_alert_rules { /* thresholds; 0 switches one off */
 DR_MUST enum dr_code dr_alert_rules_parse(const json_t *j, struct dr_alert_rules *out,
                                           struct dr_err *err);
 void dr_alert_rules_default(struct dr_alert_rules *r);
-enum { DR_ALERT_COUNT = 31 };
+constexpr int DR_ALERT_COUNT = 31;
 struct dr_alert {
     const char *name; /* "rollback_failure_rate" ... */
     bool is_firing;

@@ -24,14 +24,13 @@
 #include "management/health_private.h"
 #include "management/health_rotation.h"
 
-enum {
-    DETAILS_MAX = 1000,
-    REMEMBERED_MAX = 100,
-    BRIEF_COST_BYTES = 8 * 1024 * 1024, /* of opening a segment in a bucket while somebody waits */
-    BRIEF_FRAMES_MAX = 32,              /* opening a segment costs a request for each frame */
-    SPACE_WARNING_BYTES = 256 * 1024 * 1024,
-    WHEN_BYTES = 32,
-};
+constexpr int DETAILS_MAX = 1000;
+constexpr int REMEMBERED_MAX = 100;
+/* of opening a segment in a bucket while somebody waits */
+constexpr size_t BRIEF_COST_BYTES = 8 * 1024 * 1024;
+constexpr int BRIEF_FRAMES_MAX = 32; /* opening a segment costs a request for each frame */
+constexpr size_t SPACE_WARNING_BYTES = 256 * 1024 * 1024;
+constexpr size_t WHEN_BYTES = 32;
 
 static const dr_wall_ms grace_ms = 60LL * 60 * 1000;
 

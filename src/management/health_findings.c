@@ -12,7 +12,8 @@
 #include "management/health_private.h"
 #include "tables/health/health.h"
 
-enum { DETAILS_SHOWN = 10, OTHERS_NAMED = 3 };
+constexpr int DETAILS_SHOWN = 10;
+constexpr int OTHERS_NAMED = 3;
 
 /* The different values of `key` in the details, as keys. Empty if a detail has none, or has a name
  * that would need quotes in a shell. */

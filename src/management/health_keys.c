@@ -6,7 +6,7 @@
 #include "engine/queue/policies.h"
 #include "management/health_private.h"
 
-enum { DETAILS_MAX = 100 };
+constexpr int DETAILS_MAX = 100;
 
 enum dr_code dr_findings_of_keys(struct dr_queue *q, struct dr_health_report *r, struct dr_err *err)
 {

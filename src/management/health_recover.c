@@ -12,7 +12,8 @@
 #include "management/health_private.h"
 #include "tables/health/health.h"
 
-enum { RETRIES_MAX = 3, STEPS_MAX = 256 };
+constexpr int RETRIES_MAX = 3;
+constexpr int STEPS_MAX = 256;
 
 struct recovery {
     struct dr_queue *queue;

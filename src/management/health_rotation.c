@@ -12,14 +12,12 @@
 #include "engine/history/history.h"
 #include "engine/queue/documents.h"
 
-enum {
-    SHARE_ARCHIVES_MIN = 200,
-    BUCKET_SHARE_ARCHIVES_MIN = 1000, /* one listing covers many */
-    NEWEST_ARCHIVES = 32,
-    NOTED_MAX = 200,
-    LEFT_IN_BUCKET_MAX = 1000,
-    SHARE_BYTES_MAX = 1024 * 1024 * 1024,
-};
+constexpr int SHARE_ARCHIVES_MIN = 200;
+constexpr int BUCKET_SHARE_ARCHIVES_MIN = 1000; /* one listing covers many */
+constexpr int NEWEST_ARCHIVES = 32;
+constexpr int NOTED_MAX = 200;
+constexpr int LEFT_IN_BUCKET_MAX = 1000;
+constexpr size_t SHARE_BYTES_MAX = 1024 * 1024 * 1024;
 
 static const dr_wall_ms sizes_rotation_ms = DR_DAY_MS;
 static const dr_wall_ms bytes_rotation_ms = 7LL * DR_DAY_MS;

@@ -11,10 +11,8 @@
 #include "engine/queue/id_set.h"
 #include "management/health.h"
 
-enum {
-    DR_SEGMENT_COST_BYTES = 64 * 1024,  /* opening one counts as reading this much */
-    DR_BUCKET_COST_BYTES = 1024 * 1024, /* the same in a bucket */
-};
+constexpr size_t DR_SEGMENT_COST_BYTES = 64 * 1024;  /* opening one counts as reading this much */
+constexpr size_t DR_BUCKET_COST_BYTES = 1024 * 1024; /* the same in a bucket */
 
 /* Operations are read newest first, and their steps and frames in order. */
 struct dr_rotation_position {

@@ -24,16 +24,14 @@
 #include "management/account.h"
 #include "store/store.h"
 
-enum {
-    INTERVAL_MS = 5000,
-    INTERVAL_TIMES = 50, /* polling takes at most 2% of the time */
-    EVENT_MS = 200,      /* how often the queue is asked whether something ended */
-    SHARED_EVENT_MS = 1000,
-    RETRY_FIRST_MS = 1000,
-    RETRY_MAX_MS = 60000,
-    TAG_BYTES = 17,
-    NOTE_BYTES = 96,
-};
+constexpr int64_t INTERVAL_MS = 5000;
+constexpr int INTERVAL_TIMES = 50; /* polling takes at most 2% of the time */
+constexpr int64_t EVENT_MS = 200;  /* how often the queue is asked whether something ended */
+constexpr int64_t SHARED_EVENT_MS = 1000;
+constexpr int64_t RETRY_FIRST_MS = 1000;
+constexpr int64_t RETRY_MAX_MS = 60000;
+constexpr size_t TAG_BYTES = 17;
+constexpr size_t NOTE_BYTES = 96;
 
 static const char note_by[] = "drover";
 

@@ -21,12 +21,11 @@
 #include "management/outbox.h"
 #include "management/policy/policy.h"
 
-enum {
-    LOOK_MS = 1000,
-    APPROVAL_MS = 60000,  /* whoever stores a plan usually approves it at once */
-    OVERLAP_MS = 600000,  /* an ending becomes visible only when its transaction commits */
-    IDLE_LOOK_MS = 10000, /* while shared state does not change */
-};
+constexpr int64_t LOOK_MS = 1000;
+constexpr int64_t APPROVAL_MS = 60000; /* whoever stores a plan usually approves it at once */
+/* an ending becomes visible only when its transaction commits */
+constexpr int64_t OVERLAP_MS = 600000;
+constexpr int64_t IDLE_LOOK_MS = 10000; /* while shared state does not change */
 
 struct dr_notifier {
     struct dr_queue *queue;

@@ -5,7 +5,7 @@
 #include "base/backoff.h"
 #include "base/mem.h"
 
-enum { SEND_MS_MAX = 10000 };
+constexpr int64_t SEND_MS_MAX = 10000;
 
 void dr_outbox_init(struct dr_outbox *o, const struct dr_receivers *receivers, const char *what,
                     struct dr_log *log)

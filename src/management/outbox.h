@@ -9,7 +9,8 @@
 #include "management/receivers.h"
 #include "obs/log.h"
 
-enum { DR_OUTBOX_MESSAGES_MAX = 500, DR_OUTBOX_SOURCE_BYTES = 64 };
+constexpr int DR_OUTBOX_MESSAGES_MAX = 500;
+constexpr size_t DR_OUTBOX_SOURCE_BYTES = 64;
 
 struct dr_outbox {
     struct dr_outbox_hook {

@@ -11,7 +11,7 @@
 #include "engine/queue/documents.h"
 #include "management/health_private.h"
 
-enum { RETRY_MS = 5000 };
+constexpr int64_t RETRY_MS = 5000;
 
 static const struct dr_metric_family failed_files = {
     .name = "drover_reload_failed_files",

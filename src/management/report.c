@@ -28,7 +28,11 @@
 #include "management/account.h"
 #include "obs/log.h"
 
-enum { PATH_BYTES = 4096, WHEN_BYTES = 40, URL_BYTES = 512, HMS_BYTES = 40, NUMBER_BYTES = 32 };
+constexpr size_t PATH_BYTES = 4096;
+constexpr size_t WHEN_BYTES = 40;
+constexpr size_t URL_BYTES = 512;
+constexpr size_t HMS_BYTES = 40;
+constexpr size_t NUMBER_BYTES = 32;
 
 static const double ms_per_second = 1000.0;
 

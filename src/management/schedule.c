@@ -17,10 +17,15 @@
 #include "obs/metrics.h"
 #include "tables/health/health.h"
 
-enum { SLICE_MS = 500, QUORUM_MS = 2000, MINUTE_MS = 60 * 1000, OFF = -1 };
-enum { HOST_MS = 10000, HOST_REPEATS = 2, LOGIN_REPEATS = DR_PASSWORD_PATIENCE_MS / HOST_MS };
+constexpr int64_t SLICE_MS = 500;
+constexpr int64_t QUORUM_MS = 2000;
+constexpr int64_t MINUTE_MS = 60 * 1000;
+constexpr int OFF = -1;
+constexpr int64_t HOST_MS = 10000;
+constexpr int HOST_REPEATS = 2;
+constexpr int LOGIN_REPEATS = DR_PASSWORD_PATIENCE_MS / HOST_MS;
 
-enum { CATCH_UP_OPS_MAX = 500 };
+constexpr int CATCH_UP_OPS_MAX = 500;
 
 static const char by_drover[] = "drover";
 static const char catch_up_document[] = "maintenance.json";

@@ -11,7 +11,10 @@
 #include "engine/operation/show.h"
 #include "engine/queue/watch.h"
 
-enum { ROWS_MAX = 48, CELLS_MAX = 128, MAPS_KEPT = 16, REUSE_FACTOR = 20 };
+constexpr int ROWS_MAX = 48;
+constexpr int CELLS_MAX = 128;
+constexpr int MAPS_KEPT = 16;
+constexpr int REUSE_FACTOR = 20;
 
 enum tally { TO_DO, ACTIVE, DONE, UNDONE, QUARANTINED, TALLIES };
 

@@ -8,11 +8,10 @@
 #include "management/health_private.h"
 
 /* Receivers count characters, so the same number of bytes always fits. */
-enum {
-    CHAT_TEXT_BYTES = 3000, /* Slack's limit; keeps a card below the 28 KB of Teams too */
-    CHAT_FOOTER_BYTES = 500,
-    PAGERDUTY_SUMMARY_BYTES = 1024,
-};
+/* Slack's limit; keeps a card below the 28 KB of Teams too */
+constexpr size_t CHAT_TEXT_BYTES = 3000;
+constexpr size_t CHAT_FOOTER_BYTES = 500;
+constexpr size_t PAGERDUTY_SUMMARY_BYTES = 1024;
 
 /* Alertmanager resolves an alert at its endsAt. A firing one lasts until the next check, even that
  * of a weekly cron line. A test ends by itself, because Alertmanager does not pass on an alert that

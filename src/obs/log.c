@@ -16,14 +16,13 @@
 #include "base/secret.h"
 #include "base/words.h"
 
-enum {
-    RECENT_MAX = 16,
-    RECENT_BYTES = 1024, /* longer events are written each time */
-    TAIL_BYTES = 64,     /* kept free for "truncated", "repeated" and the end of the line */
-    NUMBER_BYTES = 400,  /* %f of the largest double has 309 digits */
-    WALL_BYTES = 40,
-    EVENT_BYTES_MAX = 256, /* must fit into the line even when each byte is escaped */
-};
+constexpr int RECENT_MAX = 16;
+constexpr size_t RECENT_BYTES = 1024; /* longer events are written each time */
+/* kept free for "truncated", "repeated" and the end of the line */
+constexpr size_t TAIL_BYTES = 64;
+constexpr size_t NUMBER_BYTES = 400; /* %f of the largest double has 309 digits */
+constexpr size_t WALL_BYTES = 40;
+constexpr size_t EVENT_BYTES_MAX = 256; /* must fit into the line even when each byte is escaped */
 
 struct text_buf {
     char *data;

@@ -14,11 +14,11 @@
 /* error: a person must act; warn: drover copes; info: states; debug: batches. */
 enum dr_log_level { DR_LOG_ERROR, DR_LOG_WARN, DR_LOG_INFO, DR_LOG_DEBUG };
 
-enum {
-    DR_LOG_LINE_BYTES_MAX = 8192,  /* fields that do not fit are left out, and the line says so */
-    DR_LOG_VALUE_BYTES_MAX = 2048, /* a longer text value is cut */
-    DR_LOG_REPEAT_MS = 5000,       /* within it the same event is counted instead of written */
-};
+/* fields that do not fit are left out, and the line says so */
+constexpr size_t DR_LOG_LINE_BYTES_MAX = 8192;
+constexpr size_t DR_LOG_VALUE_BYTES_MAX = 2048; /* a longer text value is cut */
+/* within it the same event is counted instead of written */
+constexpr int64_t DR_LOG_REPEAT_MS = 5000;
 
 /* All zero is a good start, apart from the level: standard error, for people, real clocks. */
 struct dr_log_config {

@@ -14,13 +14,11 @@
 #include "base/err.h"
 #include "base/str.h"
 
-enum {
-    DR_METRIC_LABELS_MAX = 4,
-    DR_METRIC_BUCKETS_MAX = 16,
-    DR_METRIC_SERIES_MAX = 256, /* of a family, "other" not counted */
-    DR_METRIC_FAMILIES_MAX = 64,
-    DR_METRIC_VALUE_BYTES_MAX = 96, /* of a label's value; longer ones are cut */
-};
+constexpr int DR_METRIC_LABELS_MAX = 4;
+constexpr int DR_METRIC_BUCKETS_MAX = 16;
+constexpr int DR_METRIC_SERIES_MAX = 256; /* of a family, "other" not counted */
+constexpr int DR_METRIC_FAMILIES_MAX = 64;
+constexpr size_t DR_METRIC_VALUE_BYTES_MAX = 96; /* of a label's value; longer ones are cut */
 
 enum dr_metric_type { DR_METRIC_COUNTER, DR_METRIC_GAUGE, DR_METRIC_HISTOGRAM };
 

@@ -11,7 +11,9 @@
 
 #include "base/str.h"
 
-enum { BAR_CELLS_MAX = 30, BAR_CELLS_MIN = 8, PART_BYTES = 160 };
+constexpr int BAR_CELLS_MAX = 30;
+constexpr int BAR_CELLS_MIN = 8;
+constexpr size_t PART_BYTES = 160;
 
 void dr_progress_init(struct dr_progress *p)
 {

@@ -9,13 +9,11 @@
 
 #include "base/clock.h"
 
-enum {
-    DR_PROGRESS_WINDOW_MS = 30000,
-    DR_PROGRESS_SAMPLE_MS = 1000, /* samples are at least this far apart */
-    DR_PROGRESS_SAMPLES_MAX = 32,
-    DR_PROGRESS_REASON_BYTES = 96,
-    DR_PROGRESS_LINE_BYTES = 512, /* enough for any width up to 120 */
-};
+constexpr int64_t DR_PROGRESS_WINDOW_MS = 30000;
+constexpr int64_t DR_PROGRESS_SAMPLE_MS = 1000; /* samples are at least this far apart */
+constexpr int DR_PROGRESS_SAMPLES_MAX = 32;
+constexpr size_t DR_PROGRESS_REASON_BYTES = 96;
+constexpr size_t DR_PROGRESS_LINE_BYTES = 512; /* enough for any width up to 120 */
 
 struct dr_progress_sample {
     dr_mono_ms at;

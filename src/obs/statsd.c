@@ -12,7 +12,8 @@
 
 #include "base/mem.h"
 
-enum { LINE_BYTES = 512 /* below any path's limit, so that a datagram is never cut in pieces */ };
+/* below any path's limit, so that a datagram is never cut in pieces */
+constexpr size_t LINE_BYTES = 512;
 
 struct dr_statsd {
     int fd;       /* -1: everything is dropped */

@@ -8,7 +8,11 @@
 #include "base/json_build.h"
 #include "base/mem.h"
 
-enum { OPS_MAX = 64, BUCKETS = 150, RESOLUTIONS = 3, SPEED_BUCKETS = 15, SPAN_MS_MIN = 1000 };
+constexpr int OPS_MAX = 64;
+constexpr int BUCKETS = 150;
+constexpr int RESOLUTIONS = 3;
+constexpr int SPEED_BUCKETS = 15;
+constexpr int64_t SPAN_MS_MIN = 1000;
 
 static const int64_t interval_ms[RESOLUTIONS] = {2000, 72000, 1728000}; /* 5 min, 3 h, 3 days */
 

@@ -10,14 +10,13 @@
 #include "base/mem.h"
 #include "base/str.h"
 
-enum {
-    DR_PEERS_MAX = 256,
-    DR_ENTRY_BYTES_MAX = 4 * 1024 * 1024,
-    DR_SNAPSHOT_BYTES_MAX = 1024 * 1024 * 1024,
-    DR_UUID_TEXT_BYTES = 37,
-    DR_EXTRA_BYTES_MAX = 256 * 1024, /* of JSON that is kept as the user gave it */
-    DR_EXTRA_DEPTH_MAX = 24,         /* so that an entry around it stays within DR_JSON_DEPTH_MAX */
-};
+constexpr int DR_PEERS_MAX = 256;
+constexpr int DR_ENTRY_BYTES_MAX = 4 * 1024 * 1024;
+constexpr int DR_SNAPSHOT_BYTES_MAX = 1024 * 1024 * 1024;
+constexpr size_t DR_UUID_TEXT_BYTES = 37;
+constexpr int DR_EXTRA_BYTES_MAX = 256 * 1024; /* of JSON that is kept as the user gave it */
+/* so that an entry around it stays within DR_JSON_DEPTH_MAX */
+constexpr int DR_EXTRA_DEPTH_MAX = 24;
 
 /* The outcome of an entry. With DR_OK, `changed` says whether it had an effect. Otherwise there is
  * a message and one of: DR_INPUT, DR_EXISTS, DR_NOT_FOUND, DR_CONFLICT (state in the way),

@@ -20,16 +20,14 @@
 #include "base/err.h"
 #include "raft/node.h"
 
-enum {
-    HELLO_VERSION = 1,
-    HELLO_HEAD_BYTES = 8, /* mark and version */
-    HELLO_NONCE_BYTES = 32,
-    HELLO_MAC_BYTES = 32, /* HMAC-SHA256 */
-    HELLO_CHALLENGE_BYTES = HELLO_HEAD_BYTES + HELLO_NONCE_BYTES,
-    HELLO_ANSWER_BYTES =
-        HELLO_HEAD_BYTES + 16 + HELLO_NONCE_BYTES + 2 * DR_NODE_ADDRESS_BYTES_MAX + HELLO_MAC_BYTES,
-    HELLO_WELCOME_BYTES = HELLO_HEAD_BYTES + HELLO_MAC_BYTES,
-};
+constexpr int HELLO_VERSION = 1;
+constexpr size_t HELLO_HEAD_BYTES = 8; /* mark and version */
+constexpr size_t HELLO_NONCE_BYTES = 32;
+constexpr size_t HELLO_MAC_BYTES = 32; /* HMAC-SHA256 */
+constexpr size_t HELLO_CHALLENGE_BYTES = HELLO_HEAD_BYTES + HELLO_NONCE_BYTES;
+constexpr size_t HELLO_ANSWER_BYTES =
+    HELLO_HEAD_BYTES + 16 + HELLO_NONCE_BYTES + 2 * DR_NODE_ADDRESS_BYTES_MAX + HELLO_MAC_BYTES;
+constexpr size_t HELLO_WELCOME_BYTES = HELLO_HEAD_BYTES + HELLO_MAC_BYTES;
 
 struct hello_secret {
     const unsigned char *bytes;

@@ -9,11 +9,9 @@
 
 #ifdef RAFT_VERSION_NUMBER /* 0.22 */
 
-enum {
-    LIBRAFT_APPLY_MAX = 1,        /* entries in one raft_apply() */
-    LIBRAFT_ENDS_FAILED_WORK = 0, /* snapshot_finalize follows a failed snapshot_async */
-    LIBRAFT_MISFILES_CHANGES = 1, /* see filter.c */
-};
+constexpr int LIBRAFT_APPLY_MAX = 1;        /* entries in one raft_apply() */
+constexpr int LIBRAFT_ENDS_FAILED_WORK = 0; /* snapshot_finalize follows a failed snapshot_async */
+constexpr int LIBRAFT_MISFILES_CHANGES = 1; /* see filter.c */
 
 /* Turns off two limits that 0.15 does not have. With the first, a leader refuses entries until its
  * files are preallocated. With the second, a message may end before the leader's log does, and
@@ -55,7 +53,9 @@ static inline struct raft_request_vote_result libraft_vote(raft_term term, bool 
 
 #else /* 0.15 */
 
-enum { LIBRAFT_APPLY_MAX = INT_MAX, LIBRAFT_ENDS_FAILED_WORK = 1, LIBRAFT_MISFILES_CHANGES = 0 };
+constexpr int LIBRAFT_APPLY_MAX = INT_MAX;
+constexpr int LIBRAFT_ENDS_FAILED_WORK = 1;
+constexpr int LIBRAFT_MISFILES_CHANGES = 0;
 
 #define RAFT_APPEND_ENTRIES RAFT_IO_APPEND_ENTRIES
 #define RAFT_APPEND_ENTRIES_RESULT RAFT_IO_APPEND_ENTRIES_RESULT

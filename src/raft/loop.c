@@ -13,12 +13,10 @@
 #include "base/str.h"
 #include "raft/raft_private.h"
 
-enum {
-    SNAPSHOT_THRESHOLD = 1024,
-    SNAPSHOT_TRAILING = 128,
-    CONNECT_RETRY_MS = 250,
-    SNAPSHOT_RESEND_ELECTIONS = 5,
-};
+constexpr int SNAPSHOT_THRESHOLD = 1024;
+constexpr int SNAPSHOT_TRAILING = 128;
+constexpr int64_t CONNECT_RETRY_MS = 250;
+constexpr int SNAPSHOT_RESEND_ELECTIONS = 5;
 
 enum dr_code dr_loop_code(int raft_code)
 {

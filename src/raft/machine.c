@@ -7,7 +7,7 @@
 #include "base/str.h"
 #include "raft/raft_private.h"
 
-enum { SNAPSHOT_RETRY_MS = 10000 };
+constexpr int64_t SNAPSHOT_RETRY_MS = 10000;
 
 void dr_node_fail(struct dr_node *n, const struct dr_err *why)
 {

@@ -17,8 +17,10 @@
 #include "base/words.h"
 #include "raft/raft_private.h"
 
-enum { PEER_FORMAT = 1, ELECTION_MS = 1000 };
-#define ID_MAX ((uint64_t)1 << 53) /* the largest integer that every JSON client can hold */
+constexpr int PEER_FORMAT = 1;
+constexpr int64_t ELECTION_MS = 1000;
+constexpr uint64_t ID_MAX = (uint64_t)1
+                            << 53; /* the largest integer that every JSON client can hold */
 
 const char *dr_node_state_name(enum dr_node_state s)
 {

@@ -20,16 +20,14 @@
 #include "obs/log.h"
 #include "raft/entry.h"
 
-enum {
-    DR_NODE_ADDRESS_BYTES_MAX = 64, /* IPv4 and port */
-    DR_NODE_MEMBERS_MAX = DR_PEERS_MAX,
-    DR_NODE_WAITING_MAX = 4096, /* proposals in flight; more are DR_BUSY */
-    DR_NODE_BATCH_MAX = 256,    /* proposals that share one write of the log */
-    DR_NODE_BATCH_BYTES_MAX = 8 * 1024 * 1024,
-    DR_RAFT_FORMAT = 1, /* of the header in front of entries and snapshots */
-    DR_RAFT_SECRET_BYTES_MIN = 16,
-    DR_RAFT_SECRET_BYTES_MAX = 512,
-};
+constexpr int DR_NODE_ADDRESS_BYTES_MAX = 64; /* IPv4 and port */
+constexpr int DR_NODE_MEMBERS_MAX = DR_PEERS_MAX;
+constexpr int DR_NODE_WAITING_MAX = 4096; /* proposals in flight; more are DR_BUSY */
+constexpr int DR_NODE_BATCH_MAX = 256;    /* proposals that share one write of the log */
+constexpr size_t DR_NODE_BATCH_BYTES_MAX = 8 * 1024 * 1024;
+constexpr int DR_RAFT_FORMAT = 1; /* of the header in front of entries and snapshots */
+constexpr int DR_RAFT_SECRET_BYTES_MIN = 16;
+constexpr int DR_RAFT_SECRET_BYTES_MAX = 512;
 
 /* A state machine. All calls but snapshot_encode come from the node's thread, in log order. */
 struct dr_fsm {

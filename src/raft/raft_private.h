@@ -121,7 +121,8 @@ struct dr_node {
 };
 
 /* --- wire.c: headers in front of entries and snapshots; pure --- */
-enum { ENTRY_HEADER_BYTES = 32, SNAPSHOT_HEADER_BYTES = 24 };
+constexpr size_t ENTRY_HEADER_BYTES = 32;
+constexpr size_t SNAPSHOT_HEADER_BYTES = 24;
 struct entry_header {
     uint32_t format;
     uint64_t nonce, token, bytes;

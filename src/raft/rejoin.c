@@ -12,7 +12,8 @@
 #include "raft/hello.h"
 #include "raft/raft_private.h"
 
-enum { BACKLOG = 8, GREETING_MS = 500 };
+constexpr int BACKLOG = 8;
+constexpr int64_t GREETING_MS = 500;
 
 /* Returns -1 on failure; libraft reports the reason when it tries the same address. */
 static int listen_at(const char *address)

@@ -18,13 +18,11 @@
 #include "raft/hello.h"
 #include "raft/raft_private.h"
 
-enum {
-    HANDSHAKE_MS = 3000, /* from the first packet to the proof */
-    SWEEP_MS = 200,
-    INCOMING_MAX = 64, /* connections not yet proved */
-    BACKLOG = 128,
-    WRITES_MAX = 2, /* of one handshake */
-};
+constexpr int64_t HANDSHAKE_MS = 3000; /* from the first packet to the proof */
+constexpr int64_t SWEEP_MS = 200;
+constexpr int INCOMING_MAX = 64; /* connections not yet proved */
+constexpr int BACKLOG = 128;
+constexpr int WRITES_MAX = 2; /* of one handshake */
 
 struct transport;
 struct link { /* one connection before it is libraft's */

@@ -11,15 +11,13 @@
 #include "base/bytes.h"
 #include "raft/hello.h"
 
-enum {
-    LABEL_BYTES = 24,
-    FROM_ID_AT = HELLO_HEAD_BYTES,
-    TO_ID_AT = FROM_ID_AT + 8,
-    NONCE_AT = TO_ID_AT + 8,
-    FROM_ADDRESS_AT = NONCE_AT + HELLO_NONCE_BYTES,
-    TO_ADDRESS_AT = FROM_ADDRESS_AT + DR_NODE_ADDRESS_BYTES_MAX,
-    MAC_AT = TO_ADDRESS_AT + DR_NODE_ADDRESS_BYTES_MAX,
-};
+constexpr size_t LABEL_BYTES = 24;
+constexpr int FROM_ID_AT = HELLO_HEAD_BYTES;
+constexpr int TO_ID_AT = FROM_ID_AT + 8;
+constexpr int NONCE_AT = TO_ID_AT + 8;
+constexpr int FROM_ADDRESS_AT = NONCE_AT + HELLO_NONCE_BYTES;
+constexpr int TO_ADDRESS_AT = FROM_ADDRESS_AT + DR_NODE_ADDRESS_BYTES_MAX;
+constexpr int MAC_AT = TO_ADDRESS_AT + DR_NODE_ADDRESS_BYTES_MAX;
 static_assert(MAC_AT + HELLO_MAC_BYTES == HELLO_ANSWER_BYTES, "the answer has no gaps");
 
 static const char challenge_magic[4] = {'D', 'R', 'R', 'C'};

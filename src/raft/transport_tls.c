@@ -18,7 +18,9 @@
 #include "base/str.h"
 #include "raft/raft_private.h"
 
-enum { KEY_BYTES = 32, RECORD_BYTES = 16 * 1024, HANDSHAKE_S = 5 };
+constexpr size_t KEY_BYTES = 32;
+constexpr size_t RECORD_BYTES = 16 * 1024;
+constexpr int64_t HANDSHAKE_S = 5;
 
 struct tls_relay {
     struct tls_relay *next;

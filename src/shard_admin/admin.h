@@ -114,7 +114,7 @@ DR_MUST enum dr_code dr_front_lock(struct dr_store *s, const struct dr_front *f,
 DR_MUST enum dr_code dr_front_point(struct dr_store *s, const struct dr_front *f,
                                     struct dr_err *err);
 void dr_front_unlock(struct dr_store *s);
-enum { DR_FRONT_COUNTER_WAIT_S = 3 }; /* for a lock, and for each node */
+constexpr int DR_FRONT_COUNTER_WAIT_S = 3; /* for a lock, and for each node */
 /* Has a Spider front read its next number from the shards now, as its first INSERT would. Until
  * then, it asks for that inside the application's transactions, and fails them when it meets a
  * shard whose triggers are being changed. Does nothing to any other table. */

@@ -7,7 +7,7 @@
 #include "shard_admin/front_private.h"
 
 /* For how long a front stays locked, beyond the time planned, if drover or a node hangs. */
-enum { LOCK_GRACE_MS = 10000 };
+constexpr int64_t LOCK_GRACE_MS = 10000;
 
 /* What find_servers does about them. */
 enum upkeep { NAME_ONLY, ADD_MISSING, RENEW_PASSWORDS };

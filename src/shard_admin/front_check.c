@@ -15,7 +15,10 @@
 #define TRIAL "drover_trial"
 #define TRIAL_LOCK "MD5(CONCAT(DATABASE(), ' " TRIAL "'))"
 
-enum { TRIAL_WAIT_S = 2, TRIAL_TIME_S = 10, DEADLOCK_WAIT_S_MAX = 15, SAMPLE_ROWS = 16 };
+constexpr int TRIAL_WAIT_S = 2;
+constexpr int TRIAL_TIME_S = 10;
+constexpr int DEADLOCK_WAIT_S_MAX = 15;
+constexpr int SAMPLE_ROWS = 16;
 
 const json_t *admin_facts(struct admin_script *x, const char *table)
 {

@@ -8,7 +8,7 @@
 
 #include <xxhash.h>
 
-enum { URL_BYTES = 4096 };
+constexpr size_t URL_BYTES = 4096;
 
 static size_t secret_key_length(const char *text)
 {

@@ -27,7 +27,8 @@
     "(pg_identify_object_as_address('pg_class'::regclass, mark, 2)).object_names[3] IS DISTINCT "  \
     "FROM (SELECT oid::text FROM pg_database WHERE datname = current_database())"
 
-enum { DEFAULT_PORT = 5432, NUMBERS_AHEAD = 10000 };
+constexpr int DEFAULT_PORT = 5432;
+constexpr int NUMBERS_AHEAD = 10000;
 
 static void prepare(struct admin_script *x)
 {

@@ -9,7 +9,7 @@
 
 #define ADMIN_PARTITION "drover_part_" /* and the shard's name: a partition on PostgreSQL */
 
-enum { ADMIN_UPDATE_WAIT_S = 20 }; /* for the lock of a front that is brought up to date */
+constexpr int ADMIN_UPDATE_WAIT_S = 20; /* for the lock of a front that is brought up to date */
 
 struct admin_layout {
     const json_t *tables, *servers; /* the names for each shard */

@@ -49,7 +49,7 @@
     "mysql.spider_tables WHERE db_name = BINARY CONVERT(DATABASE() USING filename) AND "           \
     "SUBSTRING_INDEX(table_name, '#', 1) = '{shard}'"
 
-enum { COUNTER_WAIT_S = 2 };
+constexpr int COUNTER_WAIT_S = 2;
 
 static void prepare(struct admin_script *x)
 {

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "shard_admin/front_private.h"
 
-enum { HOSTS_MAX = 8 };
+constexpr int HOSTS_MAX = 8;
 
 struct search {
     const char *url;

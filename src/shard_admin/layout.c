@@ -4,8 +4,10 @@
 
 #include "store/handle.h"
 
-enum { ARENA_BYTES = 256 * 1024, TASK_ARENA_BYTES = 4096 };
-enum { LOG_ENTRIES_MAX = 100000, LATE_ROWS_FACTOR = 2 };
+constexpr size_t ARENA_BYTES = 256 * 1024;
+constexpr size_t TASK_ARENA_BYTES = 4096;
+constexpr int LOG_ENTRIES_MAX = 100000;
+constexpr int LATE_ROWS_FACTOR = 2;
 
 static const struct dr_shard_layout_ops *ops_of(const struct dr_shard_layout *layout)
 {

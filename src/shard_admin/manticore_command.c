@@ -9,7 +9,8 @@
 
 #include "base/str.h"
 
-enum { NAME_BYTES_MAX = 120, MEMBERS_MAX = 1000 };
+constexpr size_t NAME_BYTES_MAX = 120;
+constexpr int MEMBERS_MAX = 1000;
 enum command_field : uint32_t {
     CLUSTER = 1,
     TABLE = 2,
@@ -55,7 +56,7 @@ static const struct {
     [DR_MC_WAIT_APPLIED] = {"wait-applied", NODE, ""},
     [DR_MC_COMPARE_COUNTS] = {"compare-counts", TABLE | NODE, ""},
 };
-enum { VERB_COUNT = sizeof verbs / sizeof verbs[0] };
+constexpr int VERB_COUNT = sizeof verbs / sizeof verbs[0];
 
 static bool put_text(json_t *j, const char *key, const char *text)
 {

@@ -8,7 +8,8 @@
 
 #include <text/shard_admin/sql/postgres_forget.sql.h>
 
-enum { REPLICATION_WAIT_MS = 5000, REPLICATION_PAUSE_MS = 50 };
+constexpr int64_t REPLICATION_WAIT_MS = 5000;
+constexpr int64_t REPLICATION_PAUSE_MS = 50;
 
 enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr_err *err)
 {

@@ -4,7 +4,7 @@
 
 #include "shard_admin/layout.h"
 
-enum { LANES_MAX = 8 };
+constexpr int LANES_MAX = 8;
 
 struct lane {
     struct dr_shard_task *task;

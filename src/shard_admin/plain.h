@@ -76,7 +76,7 @@ DR_MUST enum dr_code dr_front_replication_risk(struct dr_store *s, bool is_new_f
 /* --- swap.c --- */
 
 /* A try to get a lock keeps writers waiting for this part of the time that a switch may take. */
-enum { DR_SWAP_LOCK_SHARE = 4 };
+constexpr int DR_SWAP_LOCK_SHARE = 4;
 
 struct dr_swap {
     struct dr_shard_id id;

@@ -11,7 +11,7 @@
 #include "base/str.h"
 #include "shard_admin/shard.h"
 
-enum { DR_SHARD_ROWS_MAX = 1000 }; /* of a range that is looked at row by row */
+constexpr int DR_SHARD_ROWS_MAX = 1000; /* of a range that is looked at row by row */
 
 struct dr_shard_row {
     const char *key;

@@ -12,7 +12,9 @@
 #include "shard_admin/admin.h"
 #include "store/handle.h"
 
-enum { OWNER_BYTES_MAX = 64, STEM_KEPT_BYTES = 24, LOOKS_MAX = 4 };
+constexpr size_t OWNER_BYTES_MAX = 64;
+constexpr size_t STEM_KEPT_BYTES = 24;
+constexpr int LOOKS_MAX = 4;
 
 /* This prefix is reserved for drover's logs, held tables and records. */
 static const char reserved[] = "drover_";

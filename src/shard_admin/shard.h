@@ -44,9 +44,12 @@
 #include "store/sharded.h"
 #include "store/store.h"
 
-enum { DR_SHARD_NAME_BYTES_MAX = 50, DR_SHARD_FENCE_WAIT_MS = 2000, DR_SHARD_TARGETS_MAX = 16 };
+constexpr int DR_SHARD_NAME_BYTES_MAX = 50;
+constexpr int64_t DR_SHARD_FENCE_WAIT_MS = 2000;
+constexpr int DR_SHARD_TARGETS_MAX = 16;
 /* The longest name of a sharded table, and the longest that derived names repeat in full. */
-enum { DR_SHARD_TABLE_BYTES_MAX = 64, DR_SHARD_STEM_BYTES_MAX = 40 };
+constexpr int DR_SHARD_TABLE_BYTES_MAX = 64;
+constexpr size_t DR_SHARD_STEM_BYTES_MAX = 40;
 
 struct dr_shard_id {
     const char *name;      /* of the shard's table: "users_s0"; [A-Za-z_][A-Za-z0-9_]* */

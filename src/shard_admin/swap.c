@@ -23,13 +23,12 @@
 #define SENTRY "drover sentry"
 #define MIRROR "\"drover_mirror_%s\"()"
 
-enum {
-    SILENCE_MS = 10000,     /* after which the server ends the lock of a drover that hangs */
-    VACUUM_WAIT_MS = 10000, /* autovacuum gives way after deadlock_timeout */
-    LATE_LOCK_MS = 50,      /* so short that the application is never the victim of a deadlock */
-    RENAME_WAIT_S = 10,
-    SNAPSHOT_PAUSE_MS = 5,
-};
+constexpr int SILENCE_MS = 10000; /* after which the server ends the lock of a drover that hangs */
+constexpr int VACUUM_WAIT_MS = 10000; /* autovacuum gives way after deadlock_timeout */
+/* so short that the application is never the victim of a deadlock */
+constexpr int LATE_LOCK_MS = 50;
+constexpr int RENAME_WAIT_S = 10;
+constexpr int64_t SNAPSHOT_PAUSE_MS = 5;
 
 /* One swap. The names of all its tables sort after the application's, so MariaDB's RENAME waits for
  * that one first. */

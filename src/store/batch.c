@@ -3,7 +3,7 @@
 #include "base/array.h"
 #include "store/store.h"
 
-enum { BLOCK_BYTES = 256 * 1024 };
+constexpr size_t BLOCK_BYTES = 256 * 1024;
 
 /* The item array lives outside the arena, so that growing it wastes nothing. */
 struct owned_batch {

@@ -9,7 +9,7 @@
 #include "base/json_scan.h"
 #include "store/handle.h"
 
-enum { DATE_BYTES = 40 };
+constexpr size_t DATE_BYTES = 40;
 
 static const char line_start[] = "{\"action\":";
 

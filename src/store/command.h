@@ -16,7 +16,7 @@
 #define DR_SOFT_DROPPED_SUFFIX "_drover_hold"
 
 /* The longest name of a held table: PostgreSQL would silently cut a longer one. */
-enum { DR_HOLD_NAME_BYTES_MAX = 63 };
+constexpr int DR_HOLD_NAME_BYTES_MAX = 63;
 
 /* The comments name the fields that each action needs. */
 enum dr_store_action {

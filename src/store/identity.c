@@ -11,7 +11,7 @@
 enum { RUN, INSTALLATION, HOST, SERVER_ID, STARTED, MAY_BE_STANDBY };
 enum { WAL_STARTED = 1, WAL_NOW, WAL_WRITABLE_SINCE, WAL_TIMELINE, WAL_POSITION };
 enum { WAL_OID = WAL_POSITION + 1, WAL_RESET, FACT_COUNT }; /* older releases lack these */
-enum { CLOCK_DOUBT_S = 600 };
+constexpr int64_t CLOCK_DOUBT_S = 600;
 
 bool dr_identity_has_id(const char *words)
 {

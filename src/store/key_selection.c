@@ -5,7 +5,9 @@
 #include <assert.h>
 #include <string.h>
 
-enum { SELECTORS_MAX = 8, SLOTS = 16384, POLYNOMIAL = 0x1021 };
+constexpr int SELECTORS_MAX = 8;
+constexpr int SLOTS = 16384;
+constexpr int POLYNOMIAL = 0x1021;
 
 static struct {
     const char *kind;

@@ -11,7 +11,7 @@
 #include "store/description.h"
 #include "store/handle.h"
 
-enum { BLOCK_BYTES = 4096 };
+constexpr size_t BLOCK_BYTES = 4096;
 
 void dr_store_set_legal_holds(struct dr_store *s, json_t *list)
 {

@@ -5,7 +5,7 @@
 #include "base/words.h"
 #include "store/legal_hold.h"
 
-enum { BLOCK_BYTES = 4096 };
+constexpr size_t BLOCK_BYTES = 4096;
 
 /* clang-format off */
 #define AT(member) offsetof(struct dr_legal_hold, member)

@@ -14,7 +14,8 @@
 #include "base/json_scan.h"
 #include "base/keyed_hash.h"
 
-enum { NAME_BYTES_MAX = 256, KINDS = DR_MASK_COMPUTED };
+constexpr int NAME_BYTES_MAX = 256;
+constexpr int KINDS = DR_MASK_COMPUTED;
 
 static const char *const kind_names[] = {"null",     "text", "random",  "hash",
                                          "template", "now",  "computed"};

@@ -11,15 +11,13 @@
 #define DR_MASK_PREFIX "masked-"
 #define DR_MASK_ALPHABET "0123456789bcdfghjkmnpqrstvwxz" /* no vowels, so no word is a token */
 
-enum {
-    DR_MASKS_MAX = 200,
-    DR_MASK_TEXT_BYTES_MAX = 1000,
-    DR_MASK_PREFIX_BYTES = sizeof DR_MASK_PREFIX - 1,
-    DR_MASK_DIGITS = 17,     /* 82 bits */
-    DR_MASK_DIGITS_MIN = 13, /* 63 bits: a random token in a short column */
-    DR_MASK_KEY_ID_BYTES = 17,
-    DR_UPDATE_BYTES_MAX = 4 * 1024 * 1024, /* of a batch with more than one row */
-};
+constexpr int DR_MASKS_MAX = 200;
+constexpr int DR_MASK_TEXT_BYTES_MAX = 1000;
+constexpr int DR_MASK_PREFIX_BYTES = sizeof DR_MASK_PREFIX - 1;
+constexpr int DR_MASK_DIGITS = 17;     /* 82 bits */
+constexpr int DR_MASK_DIGITS_MIN = 13; /* 63 bits: a random token in a short column */
+constexpr size_t DR_MASK_KEY_ID_BYTES = 17;
+constexpr size_t DR_UPDATE_BYTES_MAX = 4 * 1024 * 1024; /* of a batch with more than one row */
 
 /* Only an update has computed masks, and it has no others (sql/rows/update.h). */
 enum dr_mask_kind {

@@ -12,7 +12,8 @@
 #include "store/description.h"
 #include "store/handle.h"
 
-enum { SCHEME_BYTES_MAX = 32, URL_BYTES_MAX = 4096 };
+constexpr size_t SCHEME_BYTES_MAX = 32;
+constexpr size_t URL_BYTES_MAX = 4096;
 
 static const struct dr_store_description *stores[DR_STORES_MAX + 1];
 static size_t store_count;

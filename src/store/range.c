@@ -7,7 +7,7 @@
 #include "store/handle.h"
 
 static const char *const access_names[] = {"shard-range", "shard-hashed", "index", "scan", "keys"};
-enum { ACCESSES = sizeof access_names / sizeof access_names[0] };
+constexpr int ACCESSES = sizeof access_names / sizeof access_names[0];
 
 static json_t *names_json(const struct dr_range *r)
 {

@@ -11,7 +11,8 @@
 #include "store/partition.h"
 #include "store/relational.h"
 
-enum { SURVEY_BLOCK_BYTES = 64 * 1024, COMMAND_BLOCK_BYTES = 4 * 1024 };
+constexpr size_t SURVEY_BLOCK_BYTES = 64 * 1024;
+constexpr size_t COMMAND_BLOCK_BYTES = 4 * 1024;
 
 uint32_t dr_store_can(const struct dr_store *s)
 {

@@ -76,7 +76,7 @@ enum dr_extent {
 };
 
 /* Unless the extent is unknown, a total of up to this many items is never an estimate. */
-enum { DR_SMALL_ITEMS_MAX = 1000 };
+constexpr int DR_SMALL_ITEMS_MAX = 1000;
 
 /* What row security lets a login read. */
 enum dr_sight {
@@ -220,7 +220,7 @@ struct dr_budget {
     uint64_t looked_max; /* about as many candidates at most; 0: no limit */
 };
 
-enum { DR_CURSOR_BYTES_MAX = 16 * 1024 };
+constexpr int DR_CURSOR_BYTES_MAX = 16 * 1024;
 
 /* An opaque position, which only its adapter reads. May contain any bytes. len 0: the start. */
 struct dr_cursor {
@@ -296,7 +296,7 @@ struct dr_tally {
     bool is_undone;     /* an erase that failed: it has certainly removed nothing */
 };
 
-enum { DR_STORE_IDENTITY_BYTES = 2048 };
+constexpr int DR_STORE_IDENTITY_BYTES = 2048;
 
 /* Which database this is. Each field holds words separated by spaces, and is "" if unknown. */
 struct dr_store_identity {

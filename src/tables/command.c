@@ -10,7 +10,9 @@
 #include "tables/catalog/record.h"
 #include "tables/catalog/table.h"
 
-enum { LEFT_MAX = 1000000, FENCE_MS_MAX = 600000, SHARDS_MAX = 100000 };
+constexpr int LEFT_MAX = 1000000;
+constexpr int64_t FENCE_MS_MAX = 600000;
+constexpr int SHARDS_MAX = 100000;
 
 /* Fields of a command besides "fleet". */
 enum command_field : uint32_t {

@@ -8,9 +8,9 @@
 /* The node of steps that are about the catalog, or about no node at all. */
 #define DR_TABLE_CATALOG_NODE "catalog"
 
-enum { DR_TABLE_NAMES_MAX = DR_SHARD_TARGETS_MAX };
+constexpr int DR_TABLE_NAMES_MAX = DR_SHARD_TARGETS_MAX;
 /* The shortest fence that a job may ask for. On Manticore it means that no shard is locked. */
-enum { DR_TABLE_FENCE_MS_MIN = 10 };
+constexpr int64_t DR_TABLE_FENCE_MS_MIN = 10;
 
 enum dr_table_verb {
     DR_TC_CATALOG,

@@ -6,7 +6,7 @@
 #include "shard_admin/shard.h"
 #include "tables/port.h"
 
-enum { DR_IDENTITY_BYTES = 64 };
+constexpr size_t DR_IDENTITY_BYTES = 64;
 
 struct dr_identity {
     char text[DR_IDENTITY_BYTES]; /* "" for a catalog without a folder */

@@ -11,7 +11,7 @@
 #include "base/str.h"
 #include "tokenserver/purge_private.h"
 
-enum { WRITE_TRIES_MAX = 5 };
+constexpr int WRITE_TRIES_MAX = 5;
 
 /* One transaction: the records to delete, and those of them that it found unchanged and locked. */
 struct erasure {

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "tokenserver/purge_private.h"
 
-enum { DELAYED_ROWS_MAX = 256 };
+constexpr int DELAYED_ROWS_MAX = 256;
 
 void dr_purge_list_push(struct dr_purge_list *l, struct dr_purge_row *row)
 {

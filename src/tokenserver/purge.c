@@ -7,17 +7,15 @@
 #include "tokenserver/purge_private.h"
 #include "tokenserver/token_private.h"
 
-enum {
-    RETRY_FIRST_MS = 1000,
-    RETRY_MAX_MS = 60000,
-    TRIES_MAX = 5,
-    PAUSE_MS_MAX = 10 * 60 * 1000,
-    WEEK_S = 7 * 86400,
-    ERASE_WAIT_MS = 20,
-    BREAKER_MS_MAX = 10 * 60 * 1000,
-    OFFSET_MAX = 1000000000,
-    SECONDS_MAX = INT32_MAX,
-};
+constexpr int64_t RETRY_FIRST_MS = 1000;
+constexpr int64_t RETRY_MAX_MS = 60000;
+constexpr int TRIES_MAX = 5;
+constexpr int64_t PAUSE_MS_MAX = 10 * 60 * 1000;
+constexpr int64_t WEEK_S = 7 * 86400;
+constexpr int64_t ERASE_WAIT_MS = 20;
+constexpr int64_t BREAKER_MS_MAX = 10 * 60 * 1000;
+constexpr int OFFSET_MAX = 1000000000;
+constexpr int SECONDS_MAX = INT32_MAX;
 
 void dr_purge_tune(struct dr_tokenserver *t, const struct dr_purge_tuning *tuning)
 {

@@ -14,14 +14,13 @@
 #include "tokenserver/purge.h"
 
 #define DR_PURGE_SERVICE "sync-1.5"
-#define DR_PURGE_RETIRED INT64_MAX /* the generation of a deleted account */
+constexpr int64_t DR_PURGE_RETIRED = INT64_MAX; /* the generation of a deleted account */
 
-enum {
-    DR_PURGE_NO_NODE = -1,
-    DR_PURGE_BATCH_ROWS_MAX = 100,
-    DR_PURGE_ERASE_ROWS_MAX = 64,
-    DR_PURGE_CLAIMS_MAX = 1000, /* PostgreSQL's lock table is shared, and about 6400 by default */
-};
+constexpr int DR_PURGE_NO_NODE = -1;
+constexpr int DR_PURGE_BATCH_ROWS_MAX = 100;
+constexpr int DR_PURGE_ERASE_ROWS_MAX = 64;
+/* PostgreSQL's lock table is shared, and about 6400 by default */
+constexpr int DR_PURGE_CLAIMS_MAX = 1000;
 
 /* Numbers that no option sets; tests make them small. */
 struct dr_purge_tuning {

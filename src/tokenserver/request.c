@@ -10,12 +10,10 @@
 #include "tokenserver/purge_private.h"
 #include "tokenserver/token.h"
 
-enum {
-    HTTP_CONFLICT = 409,
-    HTTP_UNAVAILABLE = 503,
-    TOKEN_LIFETIME_S = 300,  /* beyond the request's own time */
-    SUSPICIOUS_ANSWERS = 20, /* this many initial 404s suggest a wrong host or path */
-};
+constexpr int HTTP_CONFLICT = 409;
+constexpr int HTTP_UNAVAILABLE = 503;
+constexpr int64_t TOKEN_LIFETIME_S = 300; /* beyond the request's own time */
+constexpr int SUSPICIOUS_ANSWERS = 20;    /* this many initial 404s suggest a wrong host or path */
 
 static const char *purge_reason_name(enum dr_purge_reason reason)
 {

@@ -15,12 +15,10 @@
 #include "base/str.h"
 #include "tokenserver/purge_private.h"
 
-enum {
-    PAGE_GROWTH = 16,
-    PAGE_KEYS_MAX = 250000,
-    PARAMS_MAX = 8,
-    FETCH_COLUMNS = 10,
-};
+constexpr int PAGE_GROWTH = 16;
+constexpr int PAGE_KEYS_MAX = 250000;
+constexpr int PARAMS_MAX = 8;
+constexpr int FETCH_COLUMNS = 10;
 
 /* A statement under construction with its parameters. */
 struct statement {

@@ -21,7 +21,8 @@
 #include "base/str.h"
 #include "tokenserver/token_private.h"
 
-enum { SALT_BYTES = 3, SALT_DIGITS = 6 };
+constexpr size_t SALT_BYTES = 3;
+constexpr int SALT_DIGITS = 6;
 
 #define INFO_SIGNING "services.mozilla.com/tokenlib/v1/signing"
 #define INFO_DERIVE "services.mozilla.com/tokenlib/v1/derive/"

@@ -8,7 +8,8 @@
 #include "base/err.h"
 #include "tokenserver/token.h"
 
-enum { DR_MAC_BYTES = 32, DR_NONCE_BYTES = 6 };
+constexpr size_t DR_MAC_BYTES = 32;
+constexpr size_t DR_NONCE_BYTES = 6;
 
 /* HMAC-SHA256. */
 DR_MUST enum dr_code dr_token_mac(const void *key, size_t key_bytes, const void *data,

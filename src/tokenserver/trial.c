@@ -5,7 +5,8 @@
  * trial. One thread. */
 #include "tokenserver/purge_private.h"
 
-enum { WITNESSES = 8, PASSED_TRIALS_COUNTED_MAX = 6 };
+constexpr int WITNESSES = 8;
+constexpr int PASSED_TRIALS_COUNTED_MAX = 6;
 
 /* Each trial that the node has passed doubles the failures that the next one needs. */
 static bool is_too_much(const struct dr_tokenserver *t, const struct dr_purge_node *n)

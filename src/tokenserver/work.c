@@ -6,13 +6,11 @@
 #include "base/mem.h"
 #include "tokenserver/purge_private.h"
 
-enum {
-    QUEUE_SHARES = 4, /* a node's queue limit, in multiples of its concurrency */
-    FETCHES_MAX = 32, /* in a row, before checking for responses and a stop */
-    PASS_WAIT_MS_MIN = 50,
-    PASS_WAIT_MS_MAX = 5000,
-    WAIT_MS_MAX = 100, /* the longest delay before a stop is noticed */
-};
+constexpr int QUEUE_SHARES = 4; /* a node's queue limit, in multiples of its concurrency */
+constexpr int FETCHES_MAX = 32; /* in a row, before checking for responses and a stop */
+constexpr int64_t PASS_WAIT_MS_MIN = 50;
+constexpr int64_t PASS_WAIT_MS_MAX = 5000;
+constexpr int64_t WAIT_MS_MAX = 100; /* the longest delay before a stop is noticed */
 
 static bool is_limit_reached(const struct dr_tokenserver *t)
 {

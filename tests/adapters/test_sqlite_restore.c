@@ -113,7 +113,7 @@ static void format_1_finds_its_columns_through_the_options(void **state)
 static void identical_rows_come_back_as_many_as_they_were(void **state)
 {
     (void)state;
-    enum { BATCHES = 3 };
+    constexpr int BATCHES = 3;
     void *s = open_fresh("f.db", "CREATE TABLE t(a); INSERT INTO t VALUES(1), (1), (2), (1), (1),"
                                  " (2), (1), (1), (2);");
     struct dr_range r = plain_range("main.t");

@@ -56,7 +56,8 @@ static void fill_randomly(const char *name, const char *sql, int columns, int ro
     dr_sqlite_close(&s);
 }
 
-enum { ROWS = 120, FIELDS = 3 };
+constexpr int ROWS = 120;
+constexpr int FIELDS = 3;
 
 /* The row of an item: a, b, c, and perhaps a hidden rowid and a count of twins. */
 static void decode_item(const struct dr_item *item, struct dr_value *v)
@@ -86,7 +87,7 @@ static int order_bounds(const void *a, const void *b)
 /* Chunks over random bounds hold each row exactly once, in the one where its key belongs. */
 static void check_chunks(void *s, uint32_t keys, const struct dr_batch *all)
 {
-    enum { BOUNDS = 7 };
+    constexpr int BOUNDS = 7;
     static const char *const names[] = {"a", "b", "c"};
     struct dr_bound bound[BOUNDS];
     uint64_t seen = 0;
@@ -150,7 +151,7 @@ static void check_chunks(void *s, uint32_t keys, const struct dr_batch *all)
     assert_int_equal(seen, all->count);
 }
 
-enum { TYPES = 8 };
+constexpr int TYPES = 8;
 
 static const char *const table_types[TYPES] = {
     "a, b, c)",

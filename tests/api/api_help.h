@@ -37,7 +37,8 @@
 #define DROP_ACME "{\"kind\":\"tenant.drop\",\"store\":\"memory:api\",\"database\":\"acme\"}"
 #define DROP_GLOBEX "{\"kind\":\"tenant.drop\",\"store\":\"memory:api\",\"database\":\"globex\"}"
 
-enum { ANSWER_BYTES = 512 * 1024, ROWS = 200 };
+constexpr size_t ANSWER_BYTES = 512 * 1024;
+constexpr int ROWS = 200;
 
 struct bench {
     char folder[64];

@@ -85,7 +85,7 @@ static void *race(void *arg)
 
 static void equal_keys_at_the_same_moment_store_one_operation(void **state)
 {
-    enum { RACERS = 6 };
+    constexpr int RACERS = 6;
     pthread_t thread[RACERS];
     struct racer racer[RACERS];
     unsigned fresh = 0;
@@ -492,7 +492,7 @@ static void *run_daemon(void *arg)
 
 static void the_daemon_works_on_what_it_is_given_and_ends_well_when_asked(void **state)
 {
-    enum { PATIENCE_MS = 20000 };
+    constexpr int64_t PATIENCE_MS = 20000;
     pthread_t thread;
     char listen[32];
     struct dr_err err = {};
@@ -541,7 +541,7 @@ static int submit_raw(const struct bench *b)
 
 static void requests_survive_short_memory(void **state)
 {
-    enum { ALLOCATIONS_MAX = 5000 };
+    constexpr int ALLOCATIONS_MAX = 5000;
     struct bench *b = make_bench(nullptr);
     unsigned short_count = 0;
     uint64_t n = 0;

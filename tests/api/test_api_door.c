@@ -252,7 +252,7 @@ static void bodies_need_a_length_and_a_type(void **state)
 
 static void depth_is_limited(void **state)
 {
-    enum { DEPTH = 2000 };
+    constexpr int DEPTH = 2000;
     char body[2 * DEPTH + 16];
     struct bench *b = make_bench(nullptr);
     (void)state;

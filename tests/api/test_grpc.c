@@ -583,7 +583,7 @@ static void without_tokens_only_own_names_are_answered(void **state)
 
 static void gzip_messages_are_inflated(void **state)
 {
-    enum { IDS = 20000 };
+    constexpr int IDS = 20000;
     struct bench *b = start(false);
     Qdrant__PointId id = QDRANT__POINT_ID__INIT;
     Qdrant__PointId **ids = calloc(IDS, sizeof(*ids));
@@ -624,7 +624,7 @@ static void a_malformed_or_missing_message_is_refused(void **state)
 static void a_deeply_nested_message_is_out_of_bounds(void **state)
 {
     (void)state;
-    enum { LEVELS = 20000 };
+    constexpr int LEVELS = 20000;
     /* A list in a list in a list, 20,000 deep, built from the inside out, in a point's payload. */
     size_t room = (size_t)LEVELS * 12;
     uint8_t *data = malloc(room);
@@ -693,7 +693,7 @@ static void *ask_once(void *arg)
 
 static void many_at_once_are_all_answered(void **state)
 {
-    enum { ASKERS = 24 };
+    constexpr int ASKERS = 24;
     pthread_t thread[ASKERS];
     struct asker asker[ASKERS];
     struct bench *b = start(false);

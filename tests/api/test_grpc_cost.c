@@ -14,7 +14,7 @@
 
 static bool takes_many(const ProtobufCMessageDescriptor *d, const char *field, size_t bytes)
 {
-    enum { COUNT = 600000 };
+    constexpr int COUNT = 600000;
     DR_AUTO(str) struct dr_str message = {};
     for (int i = 0; i < COUNT; i++) {
         dr_str_addn(&message, field, bytes);

@@ -25,7 +25,12 @@
 #include "support/archive_verify.h"
 #include "support/asserts.h"
 
-enum { OP = 7, STEP = 41, FRAMES = 3, SEAL_BYTES = 72, IMAGE_BYTES_MAX = 1 << 20, LOOP_MAX = 400 };
+constexpr int OP = 7;
+constexpr int STEP = 41;
+constexpr int FRAMES = 3;
+constexpr size_t SEAL_BYTES = 72;
+constexpr size_t IMAGE_BYTES_MAX = 1 << 20;
+constexpr int LOOP_MAX = 400;
 
 static const char context[] = "{\"store\":\"sqlite:/a/x.db\",\"collection\":\"acme.orders\"}";
 
@@ -70,7 +75,7 @@ static inline int remove_folder(void **state)
 
 /* ---- batches whose content follows from their sequence ---- */
 
-enum { ITEMS_MAX = 8 };
+constexpr int ITEMS_MAX = 8;
 
 struct sample {
     struct dr_archive_item item[ITEMS_MAX];

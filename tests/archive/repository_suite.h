@@ -85,7 +85,7 @@ static void a_missing_object_is_not_found_but_can_be_removed(void **state)
 
 static void a_listing_is_complete_and_stays_in_its_folder(void **state)
 {
-    enum { OBJECTS = 1001 }; /* more than a page of S3 */
+    constexpr int OBJECTS = 1001; /* more than a page of S3 */
     const struct dr_repository *r = *state;
     for (int i = 0; i < OBJECTS; i++) {
         char name[32];

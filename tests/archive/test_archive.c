@@ -156,7 +156,8 @@ static void a_note_costs_one_write_and_is_not_acknowledged(void **state)
 static void a_large_batch_is_read_back(void **state)
 {
     (void)state;
-    enum { COUNT = 20000, BYTES = 300 };
+    constexpr int COUNT = 20000;
+    constexpr size_t BYTES = 300;
     struct dr_archive_item *item = dr_calloc(COUNT, sizeof *item);
     uint8_t *bytes = dr_malloc((size_t)COUNT * BYTES);
     assert_non_null(item);

@@ -167,7 +167,7 @@ static void a_frame_that_is_there_twice_is_read_once(void **state)
 static void a_frame_far_after_damage_is_found(void **state)
 {
     (void)state;
-    enum { WINDOW_BYTES = 64 * 1024 };
+    constexpr size_t WINDOW_BYTES = 64 * 1024;
     struct image image;
     make_image(&image);
     const size_t head = (size_t)image.begin[2];

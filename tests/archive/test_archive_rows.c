@@ -21,7 +21,10 @@
 #define TYPED(engine, type, logical)                                                               \
     SCHEMA(engine, ENTRY("s", "t", "'v'", ID "," COLUMN("v", type, logical)))
 
-enum { TEXT_BYTES = 4096, VALUES_MAX = 8, MANY_FRAMES = 200, MANY_ROWS = 100 };
+constexpr size_t TEXT_BYTES = 4096;
+constexpr int VALUES_MAX = 8;
+constexpr int MANY_FRAMES = 200;
+constexpr int MANY_ROWS = 100;
 
 static struct dr_archive_writer *writer;
 static struct dr_rows *rows;

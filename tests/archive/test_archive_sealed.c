@@ -6,7 +6,8 @@
 #include "archive/keys/keys.h"
 #include "archive/writer/writer.h"
 
-enum { ALL = (1U << FRAMES) - 1, TRIALS_MAX = 1000 };
+constexpr int ALL = (1U << FRAMES) - 1;
+constexpr int TRIALS_MAX = 1000;
 
 static char key_file[sizeof folder + 8];
 

@@ -68,7 +68,7 @@ static void odd_keys_are_written_listed_read_and_removed(void **state)
     static const char *const names[] = {"a b+c",   "b%2Fc%",  "c<&>\"'",   "d=1/e:f@g,;",
                                         "e?x=1#y", "f\r\n\t", "g~*(!)$[]", "h/größe/日本",
                                         "i ",      "j\x01"};
-    enum { COUNT = sizeof names / sizeof names[0] };
+    constexpr int COUNT = sizeof names / sizeof names[0];
     struct dr_str wanted = {};
     for (size_t i = 0; i < COUNT; i++) {
         assert_code(dr_s3_put(s3, names[i], names[i], strlen(names[i]), 0, &err), DR_OK);
@@ -95,7 +95,7 @@ static void upload(const char *name, const char *data, size_t bytes, bool finish
 
 static void an_upload_appears_whole_or_leaves_nothing(void **state)
 {
-    enum { BYTES = 9000000 };
+    constexpr size_t BYTES = 9000000;
     char *data = dr_malloc(2 * (size_t)BYTES);
     size_t got = 0;
     for (size_t i = 0; i < BYTES; i++) {

@@ -142,7 +142,8 @@ static void test_a_segment_is_cut_and_filled_up(void **state)
     expect_bytes(&r, "a\0d", 3);
 }
 
-enum { FRAMES = 40, VALUE_BYTES = 40000 };
+constexpr int FRAMES = 40;
+constexpr size_t VALUE_BYTES = 40000;
 
 /* Frames differ in size and do not compress. */
 static uint32_t fill_value(uint64_t n, uint8_t value[VALUE_BYTES])

@@ -401,10 +401,11 @@ static void sql_full_file_is_full_and_locked_is_busy(void **state)
     dr_sqlite_close(&b);
 }
 
+constexpr int NOBODY = 65534;
+
 static void sql_unwritable_file_is_refused_at_opening(void **state)
 {
     (void)state;
-    enum { NOBODY = 65534 };
     struct dr_err err = {};
     struct dr_sqlite s;
     const char *path = in_folder("x.db");

@@ -156,7 +156,8 @@ static void file_full_disk_says_free_space(void **state)
 static void file_replace_shows_old_or_new_never_half(void **state)
 {
     (void)state;
-    enum { BYTES = 200000, ROUNDS = 60 };
+    constexpr size_t BYTES = 200000;
+    constexpr int ROUNDS = 60;
     const char *path = in_folder("data");
     char *text = dr_malloc(BYTES);
     struct dr_err err = {};

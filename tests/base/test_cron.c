@@ -7,7 +7,9 @@
 #include "base/cron.h"
 #include "support/asserts.h"
 
-enum { MINUTE_S = 60, DAY_S = 86400, YEAR_2031_S = 1924992000 };
+constexpr int64_t MINUTE_S = 60;
+constexpr int64_t DAY_S = 86400;
+constexpr int64_t YEAR_2031_S = 1924992000;
 
 static bool nightly(const struct tm *t)
 {
@@ -46,7 +48,7 @@ static const struct schedule {
     {" 0\t1-3 * * SAT-sun ", early_on_weekends, false},
     {"0 4 31 jan-december/2 Friday", friday_or_last, false},
 };
-enum { SCHEDULES = sizeof schedules / sizeof schedules[0] };
+constexpr int SCHEDULES = sizeof schedules / sizeof schedules[0];
 
 static bool fits_at(const struct schedule *s, time_t clock_s)
 {

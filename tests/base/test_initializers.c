@@ -4,7 +4,7 @@
  * protobuf-c generates relies on it. */
 #include "support/asserts.h"
 
-enum { DIRT_BYTES = 4096 };
+constexpr size_t DIRT_BYTES = 4096;
 
 union choice {
     bool flag;

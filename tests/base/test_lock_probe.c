@@ -18,7 +18,7 @@
 #include "base/fault.h"
 #include "base/file.h"
 
-enum { FILE_OPERATIONS_MIN = 40 }; /* far more than it takes to give up on a real holder */
+constexpr int FILE_OPERATIONS_MIN = 40; /* far more than it takes to give up on a real holder */
 
 struct owner {
     const char *path;

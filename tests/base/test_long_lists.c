@@ -15,7 +15,10 @@
 #include "base/sorter.h"
 #include "base/text.h"
 
-enum { SEEDS = 40, TEXTS_MAX = 20000, TEXT_BYTES = 16, FILE_BYTES_MAX = 1 << 24 };
+constexpr int SEEDS = 40;
+constexpr int TEXTS_MAX = 20000;
+constexpr size_t TEXT_BYTES = 16;
+constexpr size_t FILE_BYTES_MAX = 1 << 24;
 
 static struct dr_err err;
 static char path[] = "/tmp/drover-list-XXXXXX";

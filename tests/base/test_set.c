@@ -11,7 +11,9 @@
 #include "base/json.h"
 #include "base/set.h"
 
-enum { SEEDS = 12, STEPS = 2000, KEY_BYTES = 6 };
+constexpr int SEEDS = 12;
+constexpr int STEPS = 2000;
+constexpr size_t KEY_BYTES = 6;
 
 static void assert_same(const struct dr_set *s, json_t *model)
 {

@@ -502,7 +502,8 @@ static void every_command_has_two_examples_that_parse(void **state)
 
 static void the_overview_fits_a_screen_and_names_real_commands(void **state)
 {
-    enum { NAME_AT = 20, NAME_BYTES = 16 };
+    constexpr int NAME_AT = 20;
+    constexpr size_t NAME_BYTES = 16;
     struct dr_str out = {};
     unsigned lines = 0;
     (void)state;

@@ -12,7 +12,8 @@
 #include "cli/cli.h"
 #include "cli/invocation/exits.h"
 
-enum { OUTPUT_BYTES = 16 * 1024, ARGS_MAX = 24 };
+constexpr size_t OUTPUT_BYTES = 16 * 1024;
+constexpr int ARGS_MAX = 24;
 
 static struct bench *bench;
 static char server[64];

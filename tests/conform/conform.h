@@ -14,15 +14,13 @@
 
 #include "store/store.h"
 
-enum {
-    CONFORM_FIELDS_MAX = 6,
-    CONFORM_ROWS_MAX = 1024,
-    CONFORM_TEXT_BYTES = 32,
-    ORDERS_COUNT = 240,
-    EVENTS_COUNT = 160,
-    PAIRS_COUNT = 60,
-    SETTINGS_COUNT = 30,
-};
+constexpr int CONFORM_FIELDS_MAX = 6;
+constexpr int CONFORM_ROWS_MAX = 1024;
+constexpr size_t CONFORM_TEXT_BYTES = 32;
+constexpr int ORDERS_COUNT = 240;
+constexpr int EVENTS_COUNT = 160;
+constexpr int PAIRS_COUNT = 60;
+constexpr int SETTINGS_COUNT = 30;
 
 /* The collections, by their short names, in order of names. */
 enum conform_collection { C_EVENTS, C_ORDERS, C_PAIRS, C_SETTINGS, C_LIMIT };

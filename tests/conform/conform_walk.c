@@ -8,7 +8,7 @@
 #include "base/json.h"
 #include "conform/conform.h"
 
-enum { BATCHES_MAX = 100000 };
+constexpr int BATCHES_MAX = 100000;
 
 static int64_t (*id_by)(const struct dr_item *item); /* of the fixture in use */
 

@@ -12,7 +12,8 @@
 #include "base/json.h"
 #include "net/http/http.h"
 
-enum { TIMEOUT_MS = 120000, ANSWER_BYTES_MAX = 1 << 20 };
+constexpr int64_t TIMEOUT_MS = 120000;
+constexpr size_t ANSWER_BYTES_MAX = 1 << 20;
 
 static struct {
     FILE *output;

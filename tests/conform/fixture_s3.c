@@ -9,7 +9,7 @@
 #include "net/s3/s3.h"
 #include "support/s3_server.h"
 
-enum { OBJECTS = 20 };
+constexpr int OBJECTS = 20;
 
 static struct {
     struct dr_s3 *client;

@@ -13,7 +13,8 @@
 
 #include "sql/servers/sql_help.h"
 
-enum { SERVERS = 2, EPOCHS_MAX = 64 };
+constexpr int SERVERS = 2;
+constexpr int EPOCHS_MAX = 64;
 
 static struct sql_server server[SERVERS];
 static struct dr_sqldb *db[SERVERS];

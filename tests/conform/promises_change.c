@@ -9,7 +9,7 @@
 #include "conform/conform.h"
 #include "store/identity.h"
 
-enum { ALLOCATIONS_MAX = 20000 };
+constexpr int ALLOCATIONS_MAX = 20000;
 
 static const char other_note[] = "changed since it was read, behind our back";
 

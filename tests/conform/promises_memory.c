@@ -9,7 +9,9 @@
 #include "conform/conform.h"
 #include "store/memory/memory_store.h"
 
-enum { THREADS = 4, STEP_ITEMS = 5, ALLOCATIONS_MAX = 20000 };
+constexpr int THREADS = 4;
+constexpr int STEP_ITEMS = 5;
+constexpr int ALLOCATIONS_MAX = 20000;
 
 static const char store_name[] = "conform";
 

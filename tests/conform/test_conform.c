@@ -12,7 +12,7 @@
 #include "conform/conform.h"
 #include "store/description.h"
 
-enum { TESTS_MAX = 128 };
+constexpr int TESTS_MAX = 128;
 
 static const char *wanted = "";
 static bool is_server_missing;

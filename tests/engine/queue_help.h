@@ -24,7 +24,8 @@
 #include "support/asserts.h"
 #include "support/names.h"
 
-enum { PLAN_MAX = 40, LEASE_MS = 600000 };
+constexpr int PLAN_MAX = 40;
+constexpr int64_t LEASE_MS = 600000;
 
 struct rig {
     char dir[64];

@@ -9,7 +9,8 @@
 #include "engine/expiry/expiry.h"
 #include "management/health.h"
 
-enum { HOUR_MS = 3600 * 1000, FAILURES_MAX = 2000 };
+constexpr int64_t HOUR_MS = 3600 * 1000;
+constexpr int FAILURES_MAX = 2000;
 
 static void only_an_operation_that_has_ended_is_due(void **state)
 {

@@ -13,7 +13,10 @@
 
 #include "engine/worker/worker_private.h"
 
-enum { SEEDS = 50, TARGET_MS = 500, SETTLING = 40, MEASURED = 200 };
+constexpr int SEEDS = 50;
+constexpr int64_t TARGET_MS = 500;
+constexpr int SETTLING = 40;
+constexpr int MEASURED = 200;
 
 /* A batch of n items takes fixed_ms + item_ms * n + square_ms * n * n. */
 struct curve {

@@ -471,9 +471,12 @@ static void same_facts_give_the_same_plan_and_other_facts_another(void **state)
 
 #if defined(DR_IS_SANITIZED)
 /* Fewer, for the time it takes; freed memory stays in quarantine, 256 MB of it. */
-enum { MANY_CHUNKS = 25 * 1000, PEAK_KB_MAX = 400 * 1024 };
+constexpr int MANY_CHUNKS = 25 * 1000;
+constexpr int PEAK_KB_MAX = 400 * 1024;
 #else
-enum { MANY_CHUNKS = 500 * 1000, PEAK_KB_MAX = 4 * 1024 }; /* an erase and a verify step each */
+/* an erase and a verify step each */
+constexpr int MANY_CHUNKS = 500 * 1000;
+constexpr int PEAK_KB_MAX = 4 * 1024;
 #endif
 
 static void a_million_steps_take_the_memory_of_one(void **state)

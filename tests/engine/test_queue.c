@@ -617,7 +617,7 @@ static void steps_are_listed_by_status(void **state)
         bool is_there = status == DR_S_PROCESSED || status == DR_S_FAILED ||
                         status == DR_S_WAITING || status == DR_S_CREATED;
         assert_int_equal(count, status == DR_S_COUNT ? 4 : is_there);
-        assert_true(count != 1 || (int)s[0].status == status);
+        assert_true(count != 1 || s[0].status == status);
     }
     OK(r, dr_queue_steps(r->q, id, DR_S_COUNT, s[1].id, s, 4, &count, &r->err));
     assert_int_equal(count, 2);

@@ -17,13 +17,13 @@
 #include "base/sqlite.h"
 #include "engine/queue/queue.h"
 
-enum { STEPS = 12 };
+constexpr int STEPS = 12;
 
 /* Which failure it is says nothing about threads, and every one of them is tried without TSan. */
 #ifdef __SANITIZE_THREAD__
-enum { THINNED = 7 };
+constexpr int THINNED = 7;
 #else
-enum { THINNED = 1 };
+constexpr int THINNED = 1;
 #endif
 
 /* --- a VFS that fails on purpose

@@ -133,7 +133,7 @@ static void the_audit_knows_who_did_what(void **state)
                                            "bob@host stop: because",
                                            "bob archive expired",
                                            "carl looked at it"};
-    enum { ROWS = 8 };
+    constexpr int ROWS = 8;
     struct rig *r = make_rig();
     struct dr_audit *a = calloc(ROWS + 1, sizeof *a);
     uint64_t redriven = 0;

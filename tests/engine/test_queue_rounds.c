@@ -243,7 +243,7 @@ static void test_the_most_exact_option_wins(void **state)
     json_decref(fit);
 }
 
-enum { AMENDMENTS = 30 };
+constexpr int AMENDMENTS = 30;
 
 static bool amend_often(const char *dir, int first)
 {

@@ -8,7 +8,11 @@
 
 #include "engine/queue/outcome.h"
 
-enum { OPS = 3, STEPS = 9, HELD = 8, EVENTS = 400, ROUNDS = 6 };
+constexpr int OPS = 3;
+constexpr int STEPS = 9;
+constexpr int HELD = 8;
+constexpr int EVENTS = 400;
+constexpr int ROUNDS = 6;
 
 struct model_step {
     int64_t id;
@@ -212,7 +216,7 @@ static void check_op(struct sim *s, int n)
         expect(s, real[i].done == t->done && real[i].undone == t->undone, "the items", n, i);
     }
     for (uint32_t i = 0; i < DR_S_COUNT; i++) {
-        expect(s, op.count[i] == count[i], "the count by status", n, i);
+        expect(s, op.count[i] == count[i], "the count by status", n, (int)i);
     }
     expect(s, op.items_done == done && op.items_undone == undone, "the sums", n, -1);
     expect(s, (op.ended_at > 0) == dr_op_status_is_final(op.status), "ended_at", n, -1);

@@ -362,7 +362,7 @@ static void a_failed_write_does_not_fail_the_others_of_its_commit(void **state)
     free_rig(r);
 }
 
-enum { LIFE_ROUNDS = 6 };
+constexpr int LIFE_ROUNDS = 6;
 
 /* Saves, renews and finishes the lease of this round. Saves and finishes take turns in being
  * posted. Round 4 also asks for a rollback. */
@@ -466,7 +466,8 @@ static void every_commit_may_fail_and_the_queue_stays_whole(void **state)
 
 /* --- many at once ----------------------------------------------------------------------------- */
 
-enum { THREADS = 8, STEPS = 5000 };
+constexpr int THREADS = 8;
+constexpr int STEPS = 5000;
 
 static int step_count(void)
 {

@@ -21,7 +21,7 @@
 #include "support/asserts.h"
 #include "support/names.h"
 
-enum { LOOP_MAX = 500 };
+constexpr int LOOP_MAX = 500;
 
 static json_t *json_of(const char *text)
 {

@@ -11,7 +11,10 @@
 #include "engine/worker/worker_private.h"
 
 /* Each batch looks at 1,000 keys. Finding a key takes 10 us, and erasing one 40 us. */
-enum { BATCHES = 100, LOOKED = 1000, SEARCH_US = 10 * LOOKED, ERASE_US = 40 };
+constexpr int BATCHES = 100;
+constexpr int LOOKED = 1000;
+constexpr int64_t SEARCH_US = 10 * LOOKED;
+constexpr int64_t ERASE_US = 40;
 
 struct scan {
     int matches; /* of a batch */

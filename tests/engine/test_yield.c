@@ -12,7 +12,10 @@
 
 #include "engine/worker/yield.h"
 
-enum { SEEDS = 20, SLICE_MS = 30000, SLICES = 4, PAUSE_MS = 250 };
+constexpr int SEEDS = 20;
+constexpr int64_t SLICE_MS = 30000;
+constexpr int SLICES = 4;
+constexpr int64_t PAUSE_MS = 250;
 
 struct server {
     double trip_ms, trips, overhead_ms, item_ms;

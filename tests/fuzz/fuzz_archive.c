@@ -6,7 +6,9 @@
 #include "support/archive_bytes.h"
 #include "support/archive_verify.h"
 
-enum { INPUT_BYTES_MAX = 1 << 16, RAW_BYTES_MAX = 1 << 20, FRAME = 1 };
+constexpr size_t INPUT_BYTES_MAX = 1 << 16;
+constexpr size_t RAW_BYTES_MAX = 1 << 20;
+constexpr int FRAME = 1;
 
 static const char owner[] = "/1";
 static uint8_t image[4 * INPUT_BYTES_MAX];

@@ -6,7 +6,9 @@
 #include "base/cron.h"
 #include "fuzz/harness.h"
 
-enum { MINUTE_MS = 60000, SEARCHED_MINUTES = 1500, YEARS_S = 20 * 365 * 86400 };
+constexpr int64_t MINUTE_MS = 60000;
+constexpr int SEARCHED_MINUTES = 1500;
+constexpr int64_t YEARS_S = 20 * 365 * 86400;
 
 static bool has(const struct dr_cron *c, enum dr_cron_field field, int value)
 {

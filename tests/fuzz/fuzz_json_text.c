@@ -7,9 +7,8 @@
 #include "base/unicode.h"
 #include "fuzz/harness.h"
 
-enum {
-    FLAGS = JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL | JSON_REJECT_DUPLICATES
-};
+constexpr int FLAGS =
+    JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL | JSON_REJECT_DUPLICATES;
 
 static void check_members(struct dr_json_span rest, json_t *whole)
 {

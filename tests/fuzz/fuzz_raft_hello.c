@@ -8,7 +8,7 @@
 
 static const struct hello_secret secret = {(const unsigned char *)"0123456789abcdef", 16};
 static const char own_address[] = "127.0.0.1:9";
-enum { OWN_ID = 9 };
+constexpr int OWN_ID = 9;
 
 static void check_stranger(const unsigned char *challenge, const unsigned char *answer)
 {

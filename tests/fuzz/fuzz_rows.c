@@ -6,7 +6,9 @@
 #include "archive/rows/rows.h"
 #include "fuzz/harness.h"
 
-enum { LINES_MAX = 12, ITEMS_FROM = 3, VALUES_MAX = 16 };
+constexpr int LINES_MAX = 12;
+constexpr int ITEMS_FROM = 3;
+constexpr int VALUES_MAX = 16;
 
 static struct dr_archive_item make_item(const char *line, struct dr_arena *a)
 {

@@ -15,7 +15,7 @@ static const struct {
                {"mariadb", DR_SQL_MARIADB},
                {"mysql", DR_SQL_MARIADB},
                {"sqlite", DR_SQL_SQLITE}};
-enum { ENGINES = sizeof engines / sizeof *engines };
+constexpr int ENGINES = sizeof engines / sizeof *engines;
 
 static void check_form(enum dr_dialect dialect, const char *sql)
 {

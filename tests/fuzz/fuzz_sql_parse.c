@@ -5,7 +5,8 @@
 #include "fuzz/harness.h"
 #include "sql/parse/parse.h"
 
-enum { NODES_PER_TOKEN_MAX = 5, NODES_PER_LEVEL_MAX = 10 };
+constexpr int NODES_PER_TOKEN_MAX = 5;
+constexpr int NODES_PER_LEVEL_MAX = 10;
 
 static bool is_absent_or_inside(long token, const struct dr_node *n)
 {

@@ -13,7 +13,8 @@
 #include "sql/text/sqlcover.h"
 #include "sql/text/sqlscan.h"
 
-enum { NOT_VALID = -1, STEPS_MAX = 20000 };
+constexpr int NOT_VALID = -1;
+constexpr int STEPS_MAX = 20000;
 
 static const struct dr_sql_reading readings[] = {
     {.dialect = DR_SQL_SQLITE},

@@ -11,7 +11,7 @@
 #include "sql/db/sqldb_url.h"
 
 #define MARK "Zq9x"
-enum { SHOWN_BYTES = 4 * FUZZ_INPUT_BYTES_MAX };
+constexpr size_t SHOWN_BYTES = 4 * FUZZ_INPUT_BYTES_MAX;
 
 static void check_split(const char *text, bool has_options)
 {

@@ -6,7 +6,9 @@
 #include "base/zone.h"
 #include "fuzz/harness.h"
 
-enum { INSTANTS = 8, DAY_S = 86400, YEARS_S = 60 * 365 * DAY_S };
+constexpr int INSTANTS = 8;
+constexpr int64_t DAY_S = 86400;
+constexpr int64_t YEARS_S = 60 * 365 * DAY_S;
 
 static int32_t ask_libc(const char *rule, time_t at_s)
 {

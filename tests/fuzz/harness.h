@@ -10,7 +10,8 @@
 #include "base/mem.h"
 #include "base/str.h"
 
-enum { FUZZ_INPUT_BYTES_MAX = 4096, FUZZ_SEEDS_MAX = 256 };
+constexpr size_t FUZZ_INPUT_BYTES_MAX = 4096;
+constexpr int FUZZ_SEEDS_MAX = 256;
 
 struct fuzz_input {
     const uint8_t *data;

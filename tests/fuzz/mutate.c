@@ -4,7 +4,8 @@
 
 #include "fuzz/harness.h"
 
-enum { WORDS_MAX = 6, REPEATS_MAX = 300 };
+constexpr int WORDS_MAX = 6;
+constexpr int REPEATS_MAX = 300;
 
 static const char *const numbers[] = {
     "0",

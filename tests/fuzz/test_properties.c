@@ -10,7 +10,9 @@
 
 #include "fuzz/harness.h"
 
-enum { CHANGES_MAX = 4, INPUT_SECONDS_MAX = 60, ACCEPTED_PERCENT_MIN = 3 };
+constexpr int CHANGES_MAX = 4;
+constexpr int INPUT_SECONDS_MAX = 60;
+constexpr int ACCEPTED_PERCENT_MIN = 3;
 
 /* Shared with the process that runs a harness, so that it outlives a crash. */
 static struct progress {

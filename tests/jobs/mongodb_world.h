@@ -26,7 +26,7 @@
 #define NO_EXTRA "{\"collections\":{}}"
 
 enum { EVENTS, ORDERS_AT, SETTINGS, EXTRA_AT, COLLECTIONS, CHUNKS = 4 };
-enum { CAN_ALL = 0xffff };
+constexpr int CAN_ALL = 0xffff;
 
 struct world {
     struct dr_request *request;

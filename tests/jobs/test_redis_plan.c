@@ -29,7 +29,8 @@
 #define DAY "\"from\":1576454400,\"to\":1576540799,\"overlapping\":true"
 #define LISTS "\"applications\":[\"a\"],\"metrics\":[\"m\"],"
 
-enum { NODES_MAX = 3, CAN_ALL = 0xffff };
+constexpr int NODES_MAX = 3;
+constexpr int CAN_ALL = 0xffff;
 
 struct world {
     struct dr_request *request;
@@ -435,7 +436,7 @@ static void the_hash_knows_what_is_selected(void **state)
         HEAD "\"services\":[\"s1\"]," LISTS DAY ",\"zero_values\":true}",
         HEAD "\"services\":[\"s1\"]," LISTS DAY ",\"strategy\":\"scan\"}",
     };
-    enum { JOBS = sizeof jobs / sizeof jobs[0] };
+    constexpr int JOBS = sizeof jobs / sizeof jobs[0];
     uint64_t hash[JOBS];
     for (int i = 0; i < JOBS; i++) {
         struct world *w = make_world(jobs[i], 1, 100000, "{}");
@@ -485,9 +486,9 @@ static void print_reads_well(void **state)
 }
 
 #if defined(DR_IS_SANITIZED)
-enum { PEAK_KB_MAX = 400 * 1024 }; /* freed memory stays in quarantine, 256 MB of it */
+constexpr int PEAK_KB_MAX = 400 * 1024; /* freed memory stays in quarantine, 256 MB of it */
 #else
-enum { PEAK_KB_MAX = 2 * 1024 };
+constexpr int PEAK_KB_MAX = 2 * 1024;
 #endif
 
 /* In order and without a gap; every sixteenth is parsed. */

@@ -17,7 +17,11 @@
 #include "engine/request/request.h"
 #include "jobs/redis/stats/keyseq.h"
 
-enum { SEEDS = 60, HOUR_S = 3600, DAY_S = 24 * HOUR_S, KEY_BYTES = 160, NAMES = 2 };
+constexpr int SEEDS = 60;
+constexpr int64_t HOUR_S = 3600;
+constexpr int64_t DAY_S = 24 * HOUR_S;
+constexpr size_t KEY_BYTES = 160;
+constexpr int NAMES = 2;
 
 static const char *const names[NAMES] = {"x", "N/A"};
 

@@ -6,7 +6,7 @@
 
 #include "jobs/subject_erase/walk/search.h"
 
-enum { LONG_BINARY_QUARTETS = 100 }; /* of base64; each has three bytes */
+constexpr int LONG_BINARY_QUARTETS = 100; /* of base64; each has three bytes */
 
 static bool append_text(void *text, const char *value, size_t bytes)
 {

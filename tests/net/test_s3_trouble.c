@@ -199,7 +199,7 @@ static void versions_on_several_pages_go_with_the_latest_last(void **state)
 
 static enum dr_code upload_one_part(void)
 {
-    enum { PART_BYTES = 8 << 20 };
+    constexpr size_t PART_BYTES = 8 << 20;
     struct dr_s3_upload *upload = nullptr;
     char *data = dr_calloc(1, PART_BYTES);
     expect(dr_s3_upload_create(s3, "a", &upload, &err), DR_OK);

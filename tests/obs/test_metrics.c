@@ -160,7 +160,8 @@ static void without_a_registry_nothing_happens(void **state)
     dr_metrics_destroy(nullptr);
 }
 
-enum { THREADS = 4, ROUNDS = 20000 };
+constexpr int THREADS = 4;
+constexpr int ROUNDS = 20000;
 
 static void *count(void *arg)
 {

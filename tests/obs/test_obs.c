@@ -21,7 +21,7 @@
 #include "obs/progress.h"
 #include "support/asserts.h"
 
-enum { OUT_BYTES = 256 * 1024 };
+constexpr size_t OUT_BYTES = 256 * 1024;
 
 /* A log into an unlinked file, with clocks the test moves. */
 struct bench {

@@ -27,7 +27,10 @@
 #include "base/clock.h"
 #include "support/ports.h"
 
-enum { PEERS_MAX = 6, LINE_BYTES = 4096, ANSWER_MS = 90000, TRIES_MAX = 200 };
+constexpr int PEERS_MAX = 6;
+constexpr size_t LINE_BYTES = 4096;
+constexpr int64_t ANSWER_MS = 90000;
+constexpr int TRIES_MAX = 200;
 
 struct peer {
     pid_t pid; /* 0: not running */

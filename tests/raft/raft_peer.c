@@ -190,7 +190,7 @@ static void *run_client(void *arg)
 
 static void run_bench(uint64_t count, uint64_t clients)
 {
-    enum { CLIENTS_MAX = 256 };
+    constexpr int CLIENTS_MAX = 256;
     pthread_t thread[CLIENTS_MAX];
     struct bench b[CLIENTS_MAX];
     _Atomic uint64_t failed = 0;

@@ -226,7 +226,7 @@ static void one_peer_killed_at_every_point_ends_like_one_that_was_not(void **sta
                                          "catalog.mapping-written", "catalog.config-written",
                                          "catalog.config-removed",  "catalog.mapping-removed"};
     static const char *const entries[] = {PEER_1, CREATE, PROMOTE, DELETE};
-    enum { ENTRIES = sizeof entries / sizeof entries[0] };
+    constexpr int ENTRIES = sizeof entries / sizeof entries[0];
     unsigned crash_count = 0;
     for (size_t i = 0; i < 2 * sizeof points / sizeof points[0]; i++) {
         struct cluster c;

@@ -9,7 +9,9 @@
 
 #include <cmocka.h>
 
-enum { ELECTION_MS = 1000, WRITES_MAX = 16, TYPES = RAFT_TIMEOUT_NOW + 1 };
+constexpr int64_t ELECTION_MS = 1000;
+constexpr int WRITES_MAX = 16;
+constexpr int TYPES = RAFT_TIMEOUT_NOW + 1;
 
 static struct dr_node node;
 static struct {

@@ -8,7 +8,7 @@
 #include "collections/peer/machine.h"
 #include "raft/node.h"
 
-enum { LATER = 1000 }; /* an index behind all entries */
+constexpr int LATER = 1000; /* an index behind all entries */
 
 struct machine {
     struct dr_fsm fsm;

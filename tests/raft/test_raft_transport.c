@@ -16,7 +16,8 @@
 #define OTHER_SECRET "secret*stage=answer cause=handshake"
 #define NO_SECRET "--raft-secret-file*stage=head cause=handshake"
 #define OPTIONS "toy election=1000 secret=" SECRET
-enum { UNKNOWN_ITEM_MS = 10000, CROWD = 1000 };
+constexpr int64_t UNKNOWN_ITEM_MS = 10000;
+constexpr int CROWD = 1000;
 
 static const struct hello_secret secret = {(const unsigned char *)SECRET, sizeof SECRET - 1};
 static const struct hello_secret other_secret = {(const unsigned char *)"another-secret-of-16", 20};

@@ -10,7 +10,8 @@
 #include "archive/archive.h"
 #include "base/bytes.h"
 
-enum { OLD_HEADER_BYTES = 40, RECORD_HEADER_BYTES = 56 };
+constexpr size_t OLD_HEADER_BYTES = 40;
+constexpr size_t RECORD_HEADER_BYTES = 56;
 
 static inline size_t put_items(uint8_t *to, const struct dr_archive_item *item, uint64_t count)
 {

@@ -74,7 +74,8 @@ static const struct dump_sample {
      "{\"a\":{\"value\":\"1\",\"expires_at\":\"2096-10-02T07:06:40.123Z\"},\"b\":\"x\""
      "}"},
 };
-enum { DUMP_SAMPLES = sizeof dump_samples / sizeof dump_samples[0], DUMP_BYTES_MAX = 256 };
+constexpr int DUMP_SAMPLES = sizeof dump_samples / sizeof dump_samples[0];
+constexpr size_t DUMP_BYTES_MAX = 256;
 
 static inline size_t dump_sample_bytes(const struct dump_sample *s, uint8_t to[DUMP_BYTES_MAX])
 {

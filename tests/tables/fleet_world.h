@@ -24,7 +24,10 @@
     "\",\"operation\":\"" OPERATION "\"}"
 #define COLUMNS "id INTEGER PRIMARY KEY, n INTEGER, v TEXT"
 
-enum { NODES = 4, WRITERS = 3, IDS_PER_WRITER = 60, ROWS_BEFORE = 120 };
+constexpr int NODES = 4;
+constexpr int WRITERS = 3;
+constexpr int IDS_PER_WRITER = 60;
+constexpr int ROWS_BEFORE = 120;
 
 static const struct dr_shard_id users_s0 = {
     .name = "users_s0", .table = "users", .owner = OWNER, .operation = OPERATION};

@@ -20,7 +20,7 @@ static const struct move {
     {"n0,n1", "n0,n2", "\"n0\",\"n1\"", "\"n0\",\"n2\"", "\"n0\"", "\"n2\""},
     {"n0,n1,n2", "n3,n1,n2", "\"n0\",\"n1\",\"n2\"", "\"n3\",\"n1\",\"n2\"", "\"n0\"", "\"n3\""},
 };
-enum { MOVES = sizeof moves / sizeof moves[0] };
+constexpr int MOVES = sizeof moves / sizeof moves[0];
 
 static void unquote(const char *quoted, char *out)
 {

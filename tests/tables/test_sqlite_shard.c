@@ -149,7 +149,9 @@ static void a_comparison_by_ranges_finds_what_differs(void **state)
         "INSERT INTO users_s0(a, b, c) VALUES(x'ffff', x'ffff', 'more')",
         "DELETE FROM users_s0",
     };
-    enum { CHANGES = sizeof changes / sizeof changes[0], ROWS = 9, STEP = 4 };
+    constexpr int CHANGES = sizeof changes / sizeof changes[0];
+    constexpr int ROWS = 9;
+    constexpr int STEP = 4;
     for (size_t i = 0; i < sizeof shapes / sizeof shapes[0]; i += 2) {
         fresh_nodes();
         for (int n = 0; n < 2; n++) {
@@ -259,7 +261,7 @@ static void digests_differ_where_a_byte_or_a_type_does(void **state)
         "(1, 'a')",           "(1, 'a'), (2, NULL)",  "(1, 'a'), (2, '')",
         "(1, 1), (2, 2)",     "(1, '1'), (2, '2')",   "(1, 'a'), (2, 'a')",
     };
-    enum { OTHERS = sizeof other / sizeof other[0] };
+    constexpr int OTHERS = sizeof other / sizeof other[0];
     struct dr_shard_digest d[OTHERS];
     for (int i = 0; i < OTHERS; i++) {
         char sql[120];

@@ -26,7 +26,7 @@
 #include "base/json.h"
 #include "base/str.h"
 
-enum { NODES_MAX = 16 };
+constexpr int NODES_MAX = 16;
 #define NODE_SECRET "the nodes' secret"
 
 static struct {

@@ -14,7 +14,8 @@
 #include "tokenserver/purge.h"
 #include "tokenserver/purge_private.h"
 
-enum { WORLD_NODES = 10, DAY_S = 86400 };
+constexpr int WORLD_NODES = 10;
+constexpr int64_t DAY_S = 86400;
 
 static struct {
     struct sql_server server;

@@ -9,7 +9,7 @@
 #include "net/http/http.h"
 #include "tokenserver/token.h"
 
-enum { TIMEOUT_MS = 5000 };
+constexpr int64_t TIMEOUT_MS = 5000;
 
 static struct dr_err err;
 static struct dr_http *h;

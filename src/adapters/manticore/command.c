@@ -6,7 +6,8 @@
 
 #include "adapters/manticore/manticore_private.h"
 
-enum { BLOCK_BYTES = 16 * 1024, JOIN_WAIT_MS = 10000 };
+constexpr size_t BLOCK_BYTES = 16 * 1024;
+constexpr int64_t JOIN_WAIT_MS = 10000;
 
 /* DELETE CLUSTER on two nodes at once deadlocks them, and plans in older queues do not prevent it.
  */

@@ -14,18 +14,17 @@
 #include "base/clock.h"
 #include "base/hash.h"
 
-enum {
-    SETTLE_MS = 1500, /* a node shows a write shortly before it counts it as committed */
-    WAIT_MS = 4000,   /* rows that change all the time are waited for so long */
-    STEP_MS = 20,
-    COUNT_TRIES_MIN = 20,
-    DOUBTS_MAX = 20000, /* these are settled before more rows are read */
-    SQL_BYTES = 512,
-    REPEATS_MAX = 4,        /* of one id in a copy that a transfer has damaged */
-    PAGES = 16,             /* the node scans its RAM chunk for each page, so pages are large */
-    PAGE_ROWS_MAX = 250000, /* the node holds a page in memory */
-    GROWTH_MAX = 16,        /* of a range of ids, from one page to the next */
-};
+/* a node shows a write shortly before it counts it as committed */
+constexpr int64_t SETTLE_MS = 1500;
+constexpr int64_t WAIT_MS = 4000; /* rows that change all the time are waited for so long */
+constexpr int64_t STEP_MS = 20;
+constexpr int COUNT_TRIES_MIN = 20;
+constexpr int DOUBTS_MAX = 20000; /* these are settled before more rows are read */
+constexpr size_t SQL_BYTES = 512;
+constexpr int REPEATS_MAX = 4; /* of one id in a copy that a transfer has damaged */
+constexpr int PAGES = 16;      /* the node scans its RAM chunk for each page, so pages are large */
+constexpr int PAGE_ROWS_MAX = 250000; /* the node holds a page in memory */
+constexpr int GROWTH_MAX = 16;        /* of a range of ids, from one page to the next */
 
 struct row {
     int64_t id;

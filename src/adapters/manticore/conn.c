@@ -20,7 +20,9 @@
 #include "base/url.h"
 #include "base/words.h"
 
-enum { LIMIT_S_MAX = 604800, ERROR_NO_TABLE = 1146, ERROR_DENIED = 1045 };
+constexpr int64_t LIMIT_S_MAX = 604800;
+constexpr int ERROR_NO_TABLE = 1146;
+constexpr int ERROR_DENIED = 1045;
 
 static enum dr_code fail_url(struct dr_err *err, const char *what)
 {
@@ -317,7 +319,7 @@ static bool is_alive(struct manticore_store *s)
 static enum dr_code read_rows(MYSQL_RES *result, manticore_row_fn row, void *arg,
                               struct dr_err *err)
 {
-    enum { COLUMNS_MAX = 256 };
+    constexpr int COLUMNS_MAX = 256;
     const char *name[COLUMNS_MAX];
     uint32_t count = mysql_num_fields(result);
     MYSQL_ROW cells;

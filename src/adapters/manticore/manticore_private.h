@@ -11,13 +11,11 @@
 #include "base/str.h"
 #include "shard_admin/manticore_command.h"
 
-enum {
-    MANTICORE_SQL_PORT = 9306,
-    MANTICORE_CONNECT_S = 5,
-    MANTICORE_READ_S = 60,
-    MANTICORE_SHOWN_BYTES = 256,
-    MANTICORE_PAGE_ROWS = 1000, /* as many as a node gives without being told more */
-};
+constexpr int MANTICORE_SQL_PORT = 9306;
+constexpr int64_t MANTICORE_CONNECT_S = 5;
+constexpr int64_t MANTICORE_READ_S = 60;
+constexpr size_t MANTICORE_SHOWN_BYTES = 256;
+constexpr int MANTICORE_PAGE_ROWS = 1000; /* as many as a node gives without being told more */
 
 struct manticore_store {
     MYSQL *mysql; /* NULL: not connected now */

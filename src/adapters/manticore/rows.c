@@ -9,7 +9,8 @@
 #include "base/hash.h"
 #include "base/words.h"
 
-enum { SQL_BYTES = 384, NOTES_MAX = 10000 };
+constexpr size_t SQL_BYTES = 384;
+constexpr int NOTES_MAX = 10000;
 
 /* --- notes --- */
 

@@ -9,8 +9,13 @@
 #include "base/array.h"
 #include "base/words.h"
 
-enum { PREFIX_BYTES = 8, SQL_BYTES = 512, TEXTS = 8, COUNTERS = 11 };
-enum { MAJOR_MIN = 26, MINOR_MIN = 1 }; /* the first release with type='shard' */
+constexpr size_t PREFIX_BYTES = 8;
+constexpr size_t SQL_BYTES = 512;
+constexpr int TEXTS = 8;
+constexpr int COUNTERS = 11;
+/* the first release with type='shard' */
+constexpr int MAJOR_MIN = 26;
+constexpr int MINOR_MIN = 1;
 
 struct clusters {
     struct dr_arena *arena;

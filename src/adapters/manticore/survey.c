@@ -8,7 +8,9 @@
 #include "base/json_build.h"
 #include "base/words.h"
 
-enum { HEALTH_VALID_MS = 2000, HEALTH_WAIT_MS = 500, BLOCK_BYTES = 16 * 1024 };
+constexpr int64_t HEALTH_VALID_MS = 2000;
+constexpr int64_t HEALTH_WAIT_MS = 500;
+constexpr size_t BLOCK_BYTES = 16 * 1024;
 
 /* A node is fit for work when it answers and is not copying whole tables. A cluster without quorum
  * is reported but stops nothing, because the steps that repair it run on this node. */

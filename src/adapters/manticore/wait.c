@@ -10,7 +10,10 @@
 #include "base/clock.h"
 #include "base/words.h"
 
-enum { WAIT_MS = 2000, STEP_MS = 20, TURN_STEP_MS = 100, HTTP_WAIT_MS = 10000 };
+constexpr int64_t WAIT_MS = 2000;
+constexpr int64_t STEP_MS = 20;
+constexpr int64_t TURN_STEP_MS = 100;
+constexpr int64_t HTTP_WAIT_MS = 10000;
 
 /* Stands for the statement of a busy HTTP session, which the node does not show. */
 static const char http_request[] = "an HTTP request";

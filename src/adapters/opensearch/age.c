@@ -2,9 +2,11 @@
 /* Turns "older_than" into a query for one index, whose mapping says how times are kept. */
 #include "adapters/opensearch/opensearch_private.h"
 
-enum { DAY_S = 86400, DAY_BYTES = 10, NO_END = -1 };
+constexpr int64_t DAY_S = 86400;
+constexpr size_t DAY_BYTES = 10;
+constexpr int NO_END = -1;
 /* Seconds that were indexed as milliseconds fall into the first weeks of 1970. */
-enum { FIRST_DATE_S = 60 * DAY_S };
+constexpr int64_t FIRST_DATE_S = 60 * DAY_S;
 
 static json_t *between(const struct search_index *x, const char *field, enum dr_time_type type,
                        int64_t from_s, int64_t upto_s)

@@ -5,7 +5,11 @@
 
 #define BULK "POST /@/_bulk?filter_path=items.%2A.status%2Citems.%2A.error%2Citems.%2A.result"
 
-enum { TRIES_MAX = 7, BAD_REQUEST = 400, DENIED = 403, REJECTED = 429, UNAVAILABLE = 503 };
+constexpr int TRIES_MAX = 7;
+constexpr int BAD_REQUEST = 400;
+constexpr int DENIED = 403;
+constexpr int REJECTED = 429;
+constexpr int UNAVAILABLE = 503;
 
 bool search_read_hit(struct dr_json_span hit, struct search_document *out)
 {

@@ -2,7 +2,7 @@
 /* The memory of one call, and the JSON that lives in it. */
 #include "adapters/opensearch/opensearch_private.h"
 
-enum { BLOCK_BYTES = 16 * 1024 };
+constexpr size_t BLOCK_BYTES = 16 * 1024;
 
 struct search_store *search_begin(void *impl, struct dr_err *err)
 {

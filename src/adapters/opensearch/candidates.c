@@ -10,7 +10,7 @@
 
 #include "adapters/opensearch/opensearch_private.h"
 
-enum { CLAUSES_MAX = 500 };
+constexpr int CLAUSES_MAX = 500;
 
 /* A list of probes is [{"field", "query", "clauses": how many the query has}]. */
 static void add_probe(const struct search_index *x, const char *path, const json_t *clauses,

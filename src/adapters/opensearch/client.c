@@ -4,7 +4,8 @@
 #include "base/password.h"
 #include "base/redact.h"
 
-enum { ANSWER_BYTES_MAX = 128 * 1024 * 1024 }; /* a server takes documents of up to 100 MB */
+/* a server takes documents of up to 100 MB */
+constexpr size_t ANSWER_BYTES_MAX = 128 * 1024 * 1024;
 
 enum dr_code search_fail(struct search_store *s, uint32_t status, const json_t *error,
                          bool is_write)

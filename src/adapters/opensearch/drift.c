@@ -14,7 +14,7 @@
 
 #include "adapters/opensearch/opensearch_private.h"
 
-enum { VALUES_MAX = 200 }; /* each may take a clause, and servers allow 1,024 */
+constexpr int VALUES_MAX = 200; /* each may take a clause, and servers allow 1,024 */
 
 struct leaf {
     struct search_store *store;

@@ -4,7 +4,7 @@
 #include "base/redact.h"
 #include "data/consent.h"
 
-enum { REHEARSED_MAX = 50 };
+constexpr int REHEARSED_MAX = 50;
 
 /* In a new index of the same name, ids and sequence numbers repeat. */
 static enum dr_code check_group(const struct search_group *g, const struct dr_range *range)

@@ -4,7 +4,7 @@
 
 #include "adapters/opensearch/opensearch_private.h"
 
-enum { INDICES_MAX = 5000 };
+constexpr int INDICES_MAX = 5000;
 /* Since 9.2, Elasticsearch leaves vectors out of new indices' sources. OpenSearch sets bit 27. */
 enum { VERSION_WITHOUT_VECTORS = 9035000, FIRST_OPENSEARCH_VERSION = 1 << 27 };
 

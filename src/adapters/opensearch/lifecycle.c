@@ -5,7 +5,7 @@
  * the policy, which later edits do not change, so that copy is read. */
 #include "adapters/opensearch/lifecycle.h"
 
-enum { NAMES_BYTES_MAX = 3000 }; /* encoded; a server takes request lines of 4 kB */
+constexpr size_t NAMES_BYTES_MAX = 3000; /* encoded; a server takes request lines of 4 kB */
 
 static const char *const explain_routes[] = {
     [SEARCH_ISM] = "GET /_plugins/_ism/explain/@?show_policy=true",

@@ -6,7 +6,7 @@
  * time since a rollover and on the calendar count as not yet met. */
 #include "adapters/opensearch/lifecycle.h"
 
-enum { SOON_MS = DR_HOUR_MS };
+constexpr int64_t SOON_MS = DR_HOUR_MS;
 
 /* `span` is a time value such as "30d". */
 static bool is_reached_soon(const char *span, int64_t age_ms)

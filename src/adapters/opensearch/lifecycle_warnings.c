@@ -5,7 +5,7 @@
  * index unmanaged, and says so. */
 #include "adapters/opensearch/lifecycle.h"
 
-enum { NAMED_MAX = 10 };
+constexpr int NAMED_MAX = 10;
 
 /* ---- groups of indices with one policy ---- */
 

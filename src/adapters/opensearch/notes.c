@@ -7,7 +7,8 @@
 
 #include "adapters/opensearch/opensearch_private.h"
 
-enum { NAMED_MAX = 8, SENTENCE_BYTES = 600 };
+constexpr int NAMED_MAX = 8;
+constexpr size_t SENTENCE_BYTES = 600;
 
 json_t *search_note(json_t *notes, const char *index, enum dr_warning_code code, const char *form,
                     ...)

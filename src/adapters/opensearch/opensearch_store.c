@@ -2,7 +2,9 @@
 /* The store's table of functions, with health and identity. */
 #include "adapters/opensearch/opensearch_private.h"
 
-enum { PORT = 9200, HEALTH_VALID_MS = 2000, WAIT_MS = 1000 };
+constexpr int PORT = 9200;
+constexpr int64_t HEALTH_VALID_MS = 2000;
+constexpr int64_t WAIT_MS = 1000;
 
 static void close_store(void *impl)
 {

@@ -5,7 +5,7 @@
 #include "sql/table/outline.h"
 #include "adapters/opensearch/opensearch_private.h"
 
-enum { COUNTER_DIGITS_MIN = 4 };
+constexpr int COUNTER_DIGITS_MIN = 4;
 
 static void add_column(json_t *columns, const char *path, const json_t *field,
                        const char *otherwise)

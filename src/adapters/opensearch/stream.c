@@ -8,7 +8,7 @@
  * between the two leaves an equal document, which the next try recognizes and writes again. */
 #include "adapters/opensearch/opensearch_private.h"
 
-enum { SEARCHED_IDS_MAX = 1000 };
+constexpr int SEARCHED_IDS_MAX = 1000;
 
 enum dr_code search_describe_newest(struct search_store *s, const char *stream,
                                     struct search_index *out)

@@ -4,7 +4,7 @@
 #include "adapters/opensearch/lifecycle.h"
 #include "adapters/opensearch/opensearch_private.h"
 
-enum { SAMPLED = 100 };
+constexpr int SAMPLED = 100;
 
 static const char closed_to_readers[] = "a closed index cannot be searched; open it, and ask again";
 

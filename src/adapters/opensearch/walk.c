@@ -5,10 +5,14 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 
-enum { FIRST_HITS = 50 /* until their size is known */, SHRINK_FACTOR = 8, USUAL_HIT_BYTES = 500 };
-enum { BATCH_BYTES_MAX = 4 * 1024 * 1024 }; /* Amazon's small nodes take requests of 10 MB */
-enum { PART_BYTES = 8, NUMBERS_BYTES = NUMBERS * PART_BYTES };
-enum { HAS_IDS = 1 << 30 }; /* in a cursor's shard: a list of ids follows the numbers */
+constexpr int FIRST_HITS = 50; /* until their size is known */
+constexpr int SHRINK_FACTOR = 8;
+constexpr size_t USUAL_HIT_BYTES = 500;
+/* Amazon's small nodes take requests of 10 MB */
+constexpr size_t BATCH_BYTES_MAX = 4 * 1024 * 1024;
+constexpr size_t PART_BYTES = 8;
+constexpr size_t NUMBERS_BYTES = NUMBERS * PART_BYTES;
+constexpr int HAS_IDS = 1 << 30; /* in a cursor's shard: a list of ids follows the numbers */
 
 int64_t search_cursor_part(const struct dr_cursor *cursor, enum search_cursor i)
 {

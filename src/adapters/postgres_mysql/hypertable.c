@@ -45,7 +45,7 @@ const struct sql_store_index *sql_store_find_time_index(const struct sql_store_t
 bool sql_store_follow_time(const struct sql_store *s, struct sql_store_walk *w,
                            const struct dr_range *r)
 {
-    enum { VERSION_WITH_TIES = 130000 };
+    constexpr int VERSION_WITH_TIES = 130000;
     const struct sql_store_table *t = w->table;
     if (t->time == nullptr || s->info->version < VERSION_WITH_TIES) {
         return false;

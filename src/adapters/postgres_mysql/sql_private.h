@@ -20,15 +20,14 @@
 #include "sql/walk/undo_check.h"
 #include "store/store.h"
 
-enum {
-    SQL_STORE_TABLES_MAX = 8,
-    SQL_STORE_REPLICAS_MAX = 16,
-    SQL_STORE_FACTS_MS = 30000,   /* triggers and references are looked up again after this */
-    SQL_STORE_KEYS_MAX = 1000,    /* keys of one statement */
-    SQL_STORE_PARAMS_MAX = 30000, /* servers take 65535 */
-    SQL_STORE_BRIEF_MS = 5,       /* waits for a lock */
-    SQL_STORE_PATIENT_MS = 50,
-};
+constexpr int SQL_STORE_TABLES_MAX = 8;
+constexpr int SQL_STORE_REPLICAS_MAX = 16;
+/* triggers and references are looked up again after this */
+constexpr int64_t SQL_STORE_FACTS_MS = 30000;
+constexpr int SQL_STORE_KEYS_MAX = 1000;    /* keys of one statement */
+constexpr int SQL_STORE_PARAMS_MAX = 30000; /* servers take 65535 */
+constexpr int64_t SQL_STORE_BRIEF_MS = 5;   /* waits for a lock */
+constexpr int64_t SQL_STORE_PATIENT_MS = 50;
 
 /* How a filter sees a column's values. SQL_STORE_PLAIN is compared as the text that is read of it.
  */
@@ -662,7 +661,7 @@ struct sql_store_vitals {
     bool is_vacuuming;
     int64_t lock_waits; /* sessions that wait for a lock for some seconds */
 };
-enum { SQL_STORE_LOCK_WAITS_MAX = 20 };
+constexpr int SQL_STORE_LOCK_WAITS_MAX = 20;
 /* Pure: may work go on? */
 void sql_store_judge(const struct sql_store_vitals *v, const struct sql_store *limits,
                      struct dr_health *out);

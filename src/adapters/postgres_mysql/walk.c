@@ -9,12 +9,10 @@
 #include "sql/text/sqltext.h"
 #include "sql/walk/sight.h"
 
-enum {
-    SCAN_BLOCK_BYTES = 16 * 1024,
-    CLOCK_EVERY_ROWS = 64,
-    FETCH_ROWS_MAX = 50000,
-    FETCH_ROWS_UNKNOWN = 1000
-};
+constexpr size_t SCAN_BLOCK_BYTES = 16 * 1024;
+constexpr int CLOCK_EVERY_ROWS = 64;
+constexpr int FETCH_ROWS_MAX = 50000;
+constexpr int FETCH_ROWS_UNKNOWN = 1000;
 
 enum dr_code sql_store_find_node(const char *node, struct dr_err *err)
 {
@@ -359,7 +357,7 @@ void sql_store_add_delete_order(struct dr_sql_script *q, const struct sql_store_
 
 /* ---- count ---- */
 
-enum { SERIAL_COUNT_ROWS_MAX = 10000000 };
+constexpr int SERIAL_COUNT_ROWS_MAX = 10000000;
 
 /* Without statistics PostgreSQL guesses that a third of the rows match, and would read them all. An
  * order with a limit that it cannot see through makes it follow the index. */

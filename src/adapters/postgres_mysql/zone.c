@@ -12,7 +12,8 @@
 #include "sql/select/select.h"
 #include "sql/walk/sight.h"
 
-enum { TIME_BYTES = 32, CLOCK_CHANGE_S_MAX = 3 * 3600 };
+constexpr size_t TIME_BYTES = 32;
+constexpr int CLOCK_CHANGE_S_MAX = 3 * 3600;
 
 /* ---- MariaDB: TIMESTAMP columns go by their seconds since 1970 ---- */
 

@@ -17,7 +17,10 @@
 #include "base/url.h"
 #include "net/http/http.h"
 
-enum { TIMEOUT_S = 120, TIMEOUT_S_MAX = 24 * 3600, DEFAULT_PORT = 6333, INT64_DIGITS = 19 };
+constexpr int64_t TIMEOUT_S = 120;
+constexpr int TIMEOUT_S_MAX = 24 * 3600;
+constexpr int DEFAULT_PORT = 6333;
+constexpr int INT64_DIGITS = 19;
 
 struct dr_qdrant {
     struct dr_http *http;

@@ -12,10 +12,8 @@
 #include "base/json.h"
 #include "base/json_scan.h"
 
-enum {
-    DR_QDRANT_ANSWER_BYTES_MAX = 256 * 1024 * 1024,
-    DR_QDRANT_CALLS_MAX = 4, /* at once */
-};
+constexpr size_t DR_QDRANT_ANSWER_BYTES_MAX = 256 * 1024 * 1024;
+constexpr int DR_QDRANT_CALLS_MAX = 4; /* at once */
 
 struct dr_qdrant; /* opaque */
 

@@ -10,7 +10,9 @@
 #include "base/json_build.h"
 #include "base/set.h"
 
-enum { BATCH_POINTS_MAX = 10000, QUEUED_UPDATES_MAX = 100, HEALTH_VALID_MS = 1000 };
+constexpr int BATCH_POINTS_MAX = 10000;
+constexpr int QUEUED_UPDATES_MAX = 100;
+constexpr int64_t HEALTH_VALID_MS = 1000;
 
 static const char *const shard_lists[] = {"local_shards", "remote_shards"};
 

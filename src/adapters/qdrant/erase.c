@@ -11,9 +11,11 @@
 #include "adapters/qdrant/qdrant_private.h"
 #include "base/redact.h"
 
-enum { FIRST_POINTS = 16 /* until their size is known */, BATCH_BYTES_MAX = 8 * 1024 * 1024 };
+constexpr int FIRST_POINTS = 16; /* until their size is known */
+constexpr size_t BATCH_BYTES_MAX = 8 * 1024 * 1024;
 
-enum { LISTED_KEYS_MAX = 256, NAMED_POINTS_MAX = 10 };
+constexpr int LISTED_KEYS_MAX = 256;
+constexpr int NAMED_POINTS_MAX = 10;
 
 struct selection {
     json_t *name, *resolved;

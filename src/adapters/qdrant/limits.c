@@ -12,12 +12,14 @@
 #include "base/mem.h"
 #include "base/words.h"
 
-enum { RATE_SHARE = 3, BURST_SHARE = 10, MINUTE_MS = 60000, TURN_MS = 2000, BUSY_TRIES_MAX = 15 };
-enum {
-    COLLECTIONS_MAX = 256,
-    FRESH_MS = 10000,
-    SAFE_BYTES = 1024 * 1024 /* any server takes it */
-};
+constexpr int RATE_SHARE = 3;
+constexpr int BURST_SHARE = 10;
+constexpr int64_t MINUTE_MS = 60000;
+constexpr int64_t TURN_MS = 2000;
+constexpr int BUSY_TRIES_MAX = 15;
+constexpr int COLLECTIONS_MAX = 256;
+constexpr int64_t FRESH_MS = 10000;
+constexpr size_t SAFE_BYTES = 1024 * 1024; /* any server takes it */
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct entry {

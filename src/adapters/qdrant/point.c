@@ -7,7 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { DEPTH_MAX = 160 /* Qdrant's parser takes 128 */, NUMBER_BYTES_MAX = 64 };
+constexpr int DEPTH_MAX = 160; /* Qdrant's parser takes 128 */
+constexpr size_t NUMBER_BYTES_MAX = 64;
 
 /* Two fractions are equal if they differ by at most `relative` of their size, plus `absolute`. */
 struct tolerance {

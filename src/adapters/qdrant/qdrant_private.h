@@ -7,7 +7,7 @@
 #include "adapters/qdrant/limits_private.h"
 #include "store/legal_hold.h"
 
-enum { QDRANT_BLOCK_BYTES = 16 * 1024 };
+constexpr size_t QDRANT_BLOCK_BYTES = 16 * 1024;
 
 struct qdrant_store {
     struct dr_qdrant *client;

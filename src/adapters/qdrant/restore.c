@@ -7,7 +7,8 @@
 #include "adapters/qdrant/qdrant_private.h"
 #include "base/json_write.h"
 
-enum { PACED_CALL_MS = 5000, VECTOR_NAME_BYTES = 256 };
+constexpr int64_t PACED_CALL_MS = 5000;
+constexpr size_t VECTOR_NAME_BYTES = 256;
 
 struct restore {
     struct qdrant_store *store;

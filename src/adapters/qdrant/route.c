@@ -7,7 +7,9 @@
 
 #include "adapters/qdrant/qdrant_private.h"
 
-enum { SAMPLE_POINTS = 32, SAMPLE_KEYS = 8, DEPTH_MAX = 16 };
+constexpr int SAMPLE_POINTS = 32;
+constexpr int SAMPLE_KEYS = 8;
+constexpr int DEPTH_MAX = 16;
 
 /* Sets found[path] to each value below `value` that names one of the router's keys, or the former
  * one. A list of one is its value. */

@@ -7,7 +7,7 @@
 #include "adapters/qdrant/qdrant_private.h"
 #include "base/json_build.h"
 
-enum { SAMPLE_POINTS = 100 };
+constexpr int SAMPLE_POINTS = 100;
 
 struct survey {
     struct dr_qdrant *client;

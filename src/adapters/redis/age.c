@@ -10,7 +10,10 @@
 #include "base/instant.h"
 #include "base/words.h"
 
-enum { TIME_BYTES_MAX = 40, BLOCK_BYTES = 1024, DAY_S = 86400, NAMED_KEYS = 20 };
+constexpr size_t TIME_BYTES_MAX = 40;
+constexpr size_t BLOCK_BYTES = 1024;
+constexpr int64_t DAY_S = 86400;
+constexpr int NAMED_KEYS = 20;
 
 #define TWO "[0-9][0-9]"
 #define DAY TWO TWO "-" TWO "-" TWO

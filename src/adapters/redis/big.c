@@ -8,11 +8,10 @@
 #include "adapters/redis/big_private.h"
 #include "base/redact.h"
 
-enum {
-    PART_BYTES = 4 * 1024 * 1024,
-    ELEMENT_MIB_MAX = 240, /* it has to fit into a frame of the archive, which holds 256 MiB */
-    SHOWN_KEY_BYTES = 200,
-};
+constexpr size_t PART_BYTES = 4 * 1024 * 1024;
+/* it has to fit into a frame of the archive, which holds 256 MiB */
+constexpr int ELEMENT_MIB_MAX = 240;
+constexpr size_t SHOWN_KEY_BYTES = 200;
 
 enum dr_code redis_read_expiry(struct redis_store *s, const char *node, const struct dr_item *key,
                                int64_t *expires_ms_out, struct dr_err *err)

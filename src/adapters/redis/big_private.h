@@ -10,13 +10,12 @@
 #include "data/element.h"
 #include "store/parts.h"
 
-enum {
-    REDIS_PIECE_BYTES = 128 * 1024, /* a bigger element is a piece of its own */
-    REDIS_PIECE_ELEMENTS = 512,
-    REDIS_CHUNK_BYTES = 64 * 1024, /* an element of a string; stored comparisons depend on it */
-    REDIS_BIG_COMMANDS_MAX = 5,
-    REDIS_TRIAL_WORDS_MAX = 7,
-};
+constexpr size_t REDIS_PIECE_BYTES = 128 * 1024; /* a bigger element is a piece of its own */
+constexpr int REDIS_PIECE_ELEMENTS = 512;
+/* an element of a string; stored comparisons depend on it */
+constexpr size_t REDIS_CHUNK_BYTES = 64 * 1024;
+constexpr int REDIS_BIG_COMMANDS_MAX = 5;
+constexpr int REDIS_TRIAL_WORDS_MAX = 7;
 
 enum redis_big_kind {
     REDIS_BIG_STRING,

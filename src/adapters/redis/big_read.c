@@ -8,7 +8,10 @@
 
 #include "adapters/redis/big_private.h"
 
-enum { PAGE_FIRST = 4, PAGE_MAX = REDIS_PIECE_ELEMENTS, PAGE_GROWTH = 2, TEXT_BYTES = 48 };
+constexpr int PAGE_FIRST = 4;
+constexpr int PAGE_MAX = REDIS_PIECE_ELEMENTS;
+constexpr int PAGE_GROWTH = 2;
+constexpr size_t TEXT_BYTES = 48;
 
 struct reading {
     struct redis_store *s;
@@ -131,7 +134,7 @@ static enum dr_code add_elements(struct reading *r, const redisReply *list,
 /* From Redis 7.4 and Valkey 9 on, each field of a hash may have an expiry. */
 static enum dr_code add_fields(struct reading *r, const redisReply *list, struct dr_err *err)
 {
-    enum { FIXED_WORDS = 4 };
+    constexpr int FIXED_WORDS = 4;
     const size_t fields = list->elements / 2;
     char count[TEXT_BYTES];
     (void)snprintf(count, sizeof count, "%zu", fields);

@@ -6,10 +6,14 @@
 
 #include <ctype.h>
 
-enum { BATCH_KEYS = 2048, CENSUS_MS_MAX = 10 * 1000, TOP = 5, SHOWN_BYTES = 200 };
-enum { PREFIXES_MAX = 10000, PREFIX_PARTS_MAX = 3 };
+constexpr int BATCH_KEYS = 2048;
+constexpr int64_t CENSUS_MS_MAX = 10 * 1000;
+constexpr int TOP = 5;
+constexpr size_t SHOWN_BYTES = 200;
+constexpr int PREFIXES_MAX = 10000;
+constexpr int PREFIX_PARTS_MAX = 3;
 /* Without names, only the sum of the sizes is wanted, for which a few will do. */
-enum { MEASURED_MAX = 1000 };
+constexpr int MEASURED_MAX = 1000;
 
 struct census {
     bool is_routine;

@@ -10,10 +10,10 @@
 #include "base/words.h"
 
 /* Idle times are in whole seconds, on a clock that the server updates now and then. */
-enum { IDLE_SLACK_S = 2 };
+constexpr int64_t IDLE_SLACK_S = 2;
 /* Keys with the same small number share one value and its idle time, which a write does not reset.
  * Such a value has more references than this, and its keys never count as idle. */
-enum { OWN_REFERENCES_MAX = 65535 };
+constexpr int OWN_REFERENCES_MAX = 65535;
 
 bool redis_has_conditions(const struct redis_spec *p)
 {

@@ -141,7 +141,8 @@ static char *put_length(char *at, char kind, size_t length)
 /* As redisAppendCommandArgv, which in hiredis 0.14 takes a fifth of drover's time in a purge. */
 static bool append_command(redisContext *c, int argc, const char **argv, const size_t *bytes)
 {
-    enum { BUFFER_BYTES = 8192, FRAMING_BYTES = 32 };
+    constexpr size_t BUFFER_BYTES = 8192;
+    constexpr size_t FRAMING_BYTES = 32;
     char buf[BUFFER_BYTES];
     char *at = put_length(buf, '*', (size_t)argc);
     for (int i = 0; i < argc; i++) {

@@ -5,7 +5,7 @@
 #include "adapters/redis/redis_private.h"
 #include "base/backoff.h"
 
-enum { DUMP_BYTES_MAX = 256 * 1024 }; /* a bigger one would hold the server for too long */
+constexpr size_t DUMP_BYTES_MAX = 256 * 1024; /* a bigger one would hold the server for too long */
 
 static const char script[] =
     "local ways = {string = {'STRLEN', 'GET'}, list = {'LLEN', 'LRANGE', 0, -1},\n"

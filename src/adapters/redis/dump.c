@@ -7,7 +7,9 @@
 
 #include "adapters/redis/redis_private.h"
 
-enum { FOOTER_BYTES = 10, UNREAD_FACTOR = 12, COMPRESSED_STRING = 3 };
+constexpr size_t FOOTER_BYTES = 10;
+constexpr int UNREAD_FACTOR = 12;
+constexpr int COMPRESSED_STRING = 3;
 enum { EXPIRING_HASH_FIRST = 22, EXPIRING_HASH_LAST = 25 }; /* types of Redis 7.4 and Valkey 9 */
 
 /* clang-format off */

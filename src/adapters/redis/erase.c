@@ -12,7 +12,7 @@
 #include "adapters/redis/erase_private.h"
 #include "base/fault.h"
 
-enum { TRIES_MAX = 3 };
+constexpr int TRIES_MAX = 3;
 
 /* ---- MULTI ... EXEC ---- */
 

@@ -37,7 +37,9 @@ static const char conditional_script[] =
     REDIS_LUA_FITS("8") "local unfit = {}\n"
                         "for i = 1, #K do unfit[i] = not fits(K[i]) end\n" BODY;
 
-enum { FIXED_WORDS = 11, EXCHANGE_KEYS = 4096, INFO_WORTH_KEYS = 8 };
+constexpr int FIXED_WORDS = 11;
+constexpr int EXCHANGE_KEYS = 4096;
+constexpr int INFO_WORTH_KEYS = 8;
 enum {
     PACK_UINT32 = 0xce,
     PACK_UINT64 = 0xcf,
@@ -45,7 +47,7 @@ enum {
     PACK_ARRAY = 0xdd,
     PACK_MAP = 0xdf
 };
-enum { PACKED_BYTES_MAX = 24 }; /* of one key, without its value */
+constexpr size_t PACKED_BYTES_MAX = 24; /* of one key, without its value */
 
 static void add_number(struct redis_store *s, struct redis_call *c, int64_t number)
 {

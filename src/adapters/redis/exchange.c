@@ -31,7 +31,7 @@ void redis_call_add(struct redis_store *s, struct redis_call *call, const void *
 void redis_call_make(struct redis_store *s, struct redis_call *call, const char *name,
                      const struct dr_item *item, size_t key_count)
 {
-    enum { SPARE = 6 };
+    constexpr int SPARE = 6;
     *call = (struct redis_call){.keys = key_count};
     call->argv = dr_arena_array(s->scratch, key_count + SPARE, sizeof *call->argv);
     call->bytes = dr_arena_array(s->scratch, key_count + SPARE, sizeof *call->bytes);

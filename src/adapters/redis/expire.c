@@ -32,7 +32,7 @@ static const char undo_script[] =
     "return 1";
 enum undoing { AS_BEFORE, TAKEN_BACK, OTHER_EXPIRY, EXPIRED, DELETED };
 
-enum { CALLS_MAX = 4096 };
+constexpr int CALLS_MAX = 4096;
 
 static const char *number_text(struct redis_store *s, int64_t number)
 {

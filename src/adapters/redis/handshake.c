@@ -10,7 +10,9 @@
 #include "base/password.h"
 #include "base/text.h"
 
-enum { INFO_TRIES = 2, LONG_VALUE_BYTES = 512, FAILOVER_MS_MAX = 120 * 1000 };
+constexpr int INFO_TRIES = 2;
+constexpr size_t LONG_VALUE_BYTES = 512;
+constexpr int64_t FAILOVER_MS_MAX = 120 * 1000;
 
 static enum dr_code log_in(struct redis_node *n, const char *user, const char *given,
                            struct dr_err *err)

@@ -9,11 +9,9 @@
 
 #include "adapters/redis/redis_private.h"
 
-enum {
-    HEALTH_VALID_MS = 1000,
-    HEALTH_WAIT_MS = 2000,
-    REPLICAS_MAX = 64,
-};
+constexpr int64_t HEALTH_VALID_MS = 1000;
+constexpr int64_t HEALTH_WAIT_MS = 2000;
+constexpr int REPLICAS_MAX = 64;
 
 DR_PRINTF(4, 5)
 static void say(struct dr_health *out, enum dr_brake brake, const struct redis_node *n,

@@ -18,7 +18,7 @@
 #include "adapters/redis/redis_private.h"
 #include "base/hash.h"
 
-enum { WORD_BYTES = 320 };
+constexpr size_t WORD_BYTES = 320;
 
 struct server_facts {
     char run_id[REDIS_RUN_ID_BYTES];

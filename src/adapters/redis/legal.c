@@ -8,7 +8,9 @@
 #include "adapters/redis/redis_private.h"
 #include "base/hash.h"
 
-enum { NAME_BYTES = 24, PAGE_KEYS = 1000, NO_SUCH_KEY = -2 };
+constexpr size_t NAME_BYTES = 24;
+constexpr int PAGE_KEYS = 1000;
+constexpr int NO_SUCH_KEY = -2;
 
 static const char *database_of(const struct redis_store *s, char name[NAME_BYTES])
 {

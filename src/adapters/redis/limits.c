@@ -6,7 +6,8 @@
 
 #include "adapters/redis/big_private.h"
 
-enum { ELEMENT_BYTES_GUESS = 128, FRAMING_BYTES = 1024 };
+constexpr int ELEMENT_BYTES_GUESS = 128;
+constexpr size_t FRAMING_BYTES = 1024;
 
 /* Without MEMORY USAGE, the number of elements has to do. */
 static enum dr_code guess_sizes(struct redis_store *s, const char *node, const struct dr_item *item,

@@ -7,7 +7,11 @@
 
 #include "adapters/redis/redis_private.h"
 
-enum { KEYS_MAX = 20000, PAGES_MAX = 200, ASKED_MAX = 20, PREFIX_BYTES = 64, SHARED_MIN = 10 };
+constexpr int KEYS_MAX = 20000;
+constexpr int PAGES_MAX = 200;
+constexpr int ASKED_MAX = 20;
+constexpr size_t PREFIX_BYTES = 64;
+constexpr int SHARED_MIN = 10;
 
 /* What the group of a prefix counts, in a JSON list. */
 enum { SEEN, ASKED, LASTING };

@@ -8,13 +8,16 @@
 
 #include "adapters/redis/redis_private.h"
 
-enum { KEYS_MIN = 16, KEYS_FIRST = 32, KEYS_MAX = 1024, SMOOTHING = 8 };
-enum { PINGS = 5, PACKETS_PER_MEASUREMENT = 100, JITTER_FACTOR_MAX = 2 };
-enum {
-    ALONE_BLOCK_FACTOR = 20,
-    LISTEN_MS = 20,   /* the shortest silence that counts */
-    SHARED_MS = 60000 /* how long another client is expected to come back */
-};
+constexpr int KEYS_MIN = 16;
+constexpr int KEYS_FIRST = 32;
+constexpr int KEYS_MAX = 1024;
+constexpr int SMOOTHING = 8;
+constexpr int PINGS = 5;
+constexpr int PACKETS_PER_MEASUREMENT = 100;
+constexpr int JITTER_FACTOR_MAX = 2;
+constexpr int ALONE_BLOCK_FACTOR = 20;
+constexpr int64_t LISTEN_MS = 20;    /* the shortest silence that counts */
+constexpr int64_t SHARED_MS = 60000; /* how long another client is expected to come back */
 
 /* The server counts all bytes that it receives. Those that drover did not send are from others. */
 static enum dr_code listen_to(struct redis_store *s, struct redis_node *n, bool is_new_range,

@@ -9,7 +9,9 @@
 #include "base/redact.h"
 
 /* Limits of one call. */
-enum { FOUND_MAX = 2048, PAGES_MAX = 64, SEARCH_US_MAX = 50000 };
+constexpr int FOUND_MAX = 2048;
+constexpr int PAGES_MAX = 64;
+constexpr int64_t SEARCH_US_MAX = 50000;
 
 static int compare_items(const void *a, const void *b)
 {

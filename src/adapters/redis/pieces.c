@@ -6,7 +6,8 @@
 
 #include "adapters/redis/big_private.h"
 
-enum { STRING_SLACK_BYTES = 1024 * 1024, EXPIRING_FIELD_STRINGS = 3 };
+constexpr size_t STRING_SLACK_BYTES = 1024 * 1024;
+constexpr int EXPIRING_FIELD_STRINGS = 3;
 
 #define K REDIS_THE_KEY
 /* clang-format off */

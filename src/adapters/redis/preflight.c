@@ -11,7 +11,8 @@
 #include "base/backoff.h"
 #include "base/words.h"
 
-enum { WORDS_MAX = 6, SEARCH_PAGES_MAX = 400 };
+constexpr int WORDS_MAX = 6;
+constexpr int SEARCH_PAGES_MAX = 400;
 
 struct trial {
     bool is_needed;

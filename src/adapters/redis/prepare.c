@@ -10,7 +10,8 @@
 #include "base/backoff.h"
 #include "base/file.h"
 
-enum { BIG_BYTES = 1024 * 1024, LOGGED_BYTES_MAX = 4096 };
+constexpr size_t BIG_BYTES = 1024 * 1024;
+constexpr size_t LOGGED_BYTES_MAX = 4096;
 
 /* Notes the form of an archived item.
  *

@@ -2,7 +2,7 @@
 /* Finds out which items of a batch are still there, and changes nothing. */
 #include "adapters/redis/big_private.h"
 
-enum { LOOK_KEYS = 64 };
+constexpr int LOOK_KEYS = 64;
 
 static void count_verdict(struct dr_item *item, enum redis_verdict verdict, struct dr_tally *tally)
 {

@@ -12,28 +12,26 @@
 #include "store/key_selection.h"
 #include "store/legal_hold.h"
 
-enum {
-    REDIS_NODES_MAX = 1000,
-    REDIS_SLOTS = 16384,
-    REDIS_DB_MAX = 1000000,
-    REDIS_CONNECT_MS = 2000,
-    REDIS_COMMAND_MS = 5000,
-    REDIS_HOPS_MAX = 8,          /* redirections of one command before it is called busy */
-    REDIS_PIPE_CALLS = 512,      /* commands sent before their replies are read */
-    REDIS_KEYS_PER_COMMAND = 64, /* of a command that is not paced, as in a transaction */
-    REDIS_WATCHED_MAX = 256,     /* a server compares each new WATCH with all earlier ones */
-    REDIS_RUN_ID_BYTES = 41,
-    REDIS_TYPES_MAX = 8,
-    REDIS_SENTINELS_MAX = 16,
-    REDIS_PACES_MAX = 48,
-    REDIS_HASH_BYTES = 17,
-    REDIS_EXPIRY_SLACK_MS = 1500,
-    REDIS_BIG_BYTES = 256 * 1024,   /* a key of this size travels in pieces */
-    REDIS_SAFE_BYTES = 1000 * 1000, /* a command that no server's limits refuse */
-};
+constexpr int REDIS_NODES_MAX = 1000;
+constexpr int REDIS_SLOTS = 16384;
+constexpr int REDIS_DB_MAX = 1000000;
+constexpr int64_t REDIS_CONNECT_MS = 2000;
+constexpr int REDIS_COMMAND_MS = 5000;
+constexpr int REDIS_HOPS_MAX = 8;     /* redirections of one command before it is called busy */
+constexpr int REDIS_PIPE_CALLS = 512; /* commands sent before their replies are read */
+constexpr int REDIS_KEYS_PER_COMMAND = 64; /* of a command that is not paced, as in a transaction */
+constexpr int REDIS_WATCHED_MAX = 256; /* a server compares each new WATCH with all earlier ones */
+constexpr size_t REDIS_RUN_ID_BYTES = 41;
+constexpr int REDIS_TYPES_MAX = 8;
+constexpr int REDIS_SENTINELS_MAX = 16;
+constexpr int REDIS_PACES_MAX = 48;
+constexpr size_t REDIS_HASH_BYTES = 17;
+constexpr int64_t REDIS_EXPIRY_SLACK_MS = 1500;
+constexpr size_t REDIS_BIG_BYTES = 256 * 1024;   /* a key of this size travels in pieces */
+constexpr size_t REDIS_SAFE_BYTES = 1000 * 1000; /* a command that no server's limits refuse */
 
-#define REDIS_WATCH_STRAY UINT64_MAX /* something is WATCHed, but no whole read */
-#define REDIS_THE_KEY "<key>"        /* stands for the key in a list of words */
+constexpr uint64_t REDIS_WATCH_STRAY = UINT64_MAX; /* something is WATCHed, but no whole read */
+#define REDIS_THE_KEY "<key>"                      /* stands for the key in a list of words */
 #define REDIS_WORDS(...) ((const char *const[]){__VA_ARGS__, nullptr})
 /* Defines old(key), as age.c decides it. */
 #define REDIS_LUA_OLD                                                                              \

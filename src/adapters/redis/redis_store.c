@@ -6,7 +6,7 @@
 
 #include "adapters/redis/redis_private.h"
 
-enum { SCRATCH_BLOCK_BYTES = 256 * 1024 };
+constexpr size_t SCRATCH_BLOCK_BYTES = 256 * 1024;
 
 static void close_store(void *impl)
 {

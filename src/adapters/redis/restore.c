@@ -9,13 +9,12 @@
 
 #include "adapters/redis/restore_private.h"
 
-enum {
-    GROUP_BYTES = 768 * 1024, /* below REDIS_SAFE_BYTES, so that a longer value is alone */
-    LOOK_BYTES_MIN = 32 * 1024,
-    KEY_OVERHEAD_BYTES = 64,
-    EXPIRY_OVERHEAD_BYTES = 40,
-    SPARE_DIVISOR = 4, /* others write too: a group uses only this share of the room */
-};
+/* below REDIS_SAFE_BYTES, so that a longer value is alone */
+constexpr size_t GROUP_BYTES = 768 * 1024;
+constexpr size_t LOOK_BYTES_MIN = 32 * 1024;
+constexpr size_t KEY_OVERHEAD_BYTES = 64;
+constexpr size_t EXPIRY_OVERHEAD_BYTES = 40;
+constexpr int SPARE_DIVISOR = 4; /* others write too: a group uses only this share of the room */
 
 /* ---- counting ---- */
 

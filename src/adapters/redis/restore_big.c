@@ -10,7 +10,8 @@
 #include "base/fault.h"
 
 #define TEMPORARY_MS_TEXT "600000"
-enum { TEMPORARY_MS = 600000, FIXED_WORDS = 8 };
+constexpr int64_t TEMPORARY_MS = 600000;
+constexpr int FIXED_WORDS = 8;
 
 struct building {
     struct redis_restoring *run;

@@ -3,7 +3,7 @@
  * and expiry with the archive. */
 #include "adapters/redis/restore_private.h"
 
-enum { GROWN_FACTOR = 4 };
+constexpr int GROWN_FACTOR = 4;
 
 /* Entries, and their items side by side as the reading functions want them. */
 struct checked {

@@ -5,14 +5,12 @@
 #include "adapters/redis/big_private.h"
 
 #define REDIS_POINT_RESTORE_SENT "store.redis.restore.sent"
-#define REDIS_CLOCK_UNKNOWN INT64_MIN
+constexpr int64_t REDIS_CLOCK_UNKNOWN = INT64_MIN;
 
-enum {
-    REDIS_GROUP_KEYS =
-        4096, /* several packets, so that drover and the server work at the same time */
-    REDIS_REASON_BYTES = 512,
-    REDIS_WRITE_TRIES_MAX = 3,
-};
+/* several packets, so that drover and the server work at the same time */
+constexpr int REDIS_GROUP_KEYS = 4096;
+constexpr size_t REDIS_REASON_BYTES = 512;
+constexpr int REDIS_WRITE_TRIES_MAX = 3;
 
 /*     +---------------------------+ it was gone again
  *     v                           |

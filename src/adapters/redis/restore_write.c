@@ -5,7 +5,8 @@
 #include "adapters/redis/restore_private.h"
 #include "base/backoff.h"
 
-enum { SIZE_CALLS = 2, LASTING_MS = 24 * 3600 * 1000 };
+constexpr int SIZE_CALLS = 2;
+constexpr int64_t LASTING_MS = 24 * 3600 * 1000;
 
 /* The calls for a group. Call `i` writes the entries from first[i] up to first[i + 1]. */
 struct writing {

@@ -11,20 +11,18 @@
 #include "adapters/redis/restore_private.h"
 #include "base/backoff.h"
 
-enum {
-    RESERVE_BYTES_MIN = 256 * 1024,
-    RESERVE_BYTES_MAX = 32 * 1024 * 1024,
-    RESERVE_DIVISOR = 100,
-    TABLE_BYTES_PER_KEY = 20, /* of a hash table that has just grown */
-    CAREFUL_KEYS = 32,
-    WAIT_MS = 1000,
-    POLL_MS = 100,
-    GAP_MS_MAX = 25,  /* between two writes whose sizes are compared */
-    MEMORY_MS = 3000, /* how long a shortage or a reading is remembered */
-    /* One miss may be another client's deletion. Two within eight writes are taken for evictions.
-     */
-    SUSPICION_STEP = 8,
-};
+constexpr size_t RESERVE_BYTES_MIN = 256 * 1024;
+constexpr size_t RESERVE_BYTES_MAX = 32 * 1024 * 1024;
+constexpr int RESERVE_DIVISOR = 100;
+constexpr int TABLE_BYTES_PER_KEY = 20; /* of a hash table that has just grown */
+constexpr int CAREFUL_KEYS = 32;
+constexpr int64_t WAIT_MS = 1000;
+constexpr int64_t POLL_MS = 100;
+constexpr int64_t GAP_MS_MAX = 25;  /* between two writes whose sizes are compared */
+constexpr int64_t MEMORY_MS = 3000; /* how long a shortage or a reading is remembered */
+/* One miss may be another client's deletion. Two within eight writes are taken for evictions.
+ */
+constexpr int SUSPICION_STEP = 8;
 
 static uint64_t number_after(const char *text, const char *label)
 {

@@ -10,7 +10,7 @@
 #include "adapters/redis/redis_private.h"
 #include "base/hash.h"
 
-enum { ADDRESS_BYTES = 300 };
+constexpr size_t ADDRESS_BYTES = 300;
 
 /* ---- the table of slots ---- */
 

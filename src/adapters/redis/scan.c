@@ -5,20 +5,20 @@
 #include "adapters/redis/big_private.h"
 #include "base/bytes.h"
 
-enum {
-    PAGE_KEYS = 4096,
-    PAGES_MAX = 64,      /* of one batch in which hardly anything exists */
-    ROOM_MIN = 64,       /* a page for fewer is not worth a round trip once half a batch is there */
-    LOOK_FIRST = 16,     /* values read at once before their size is known */
-    UNCHECKED_MIN = 256, /* a smaller batch is not to be filled with keys that do not exist */
-    LOOK_MOST = 128,
-    LOOK_COUNTERS = 2048,
-    SHORT_STRINGS_TRUSTED = 10000,
-    SPOT_KEYS = 256,      /* of a spot check: generated keys, */
-    SPOT_SCANNED = 20000, /* and scanned ones */
-    CURSOR_VERSION = 1,
-    CURSOR_BYTES = 9,
-};
+constexpr int PAGE_KEYS = 4096;
+constexpr int PAGES_MAX = 64; /* of one batch in which hardly anything exists */
+/* a page for fewer is not worth a round trip once half a batch is there */
+constexpr int ROOM_MIN = 64;
+constexpr int LOOK_FIRST = 16; /* values read at once before their size is known */
+/* a smaller batch is not to be filled with keys that do not exist */
+constexpr int UNCHECKED_MIN = 256;
+constexpr int LOOK_MOST = 128;
+constexpr int LOOK_COUNTERS = 2048;
+constexpr int SHORT_STRINGS_TRUSTED = 10000;
+constexpr int SPOT_KEYS = 256;      /* of a spot check: generated keys, */
+constexpr int SPOT_SCANNED = 20000; /* and scanned ones */
+constexpr int CURSOR_VERSION = 1;
+constexpr size_t CURSOR_BYTES = 9;
 
 /* Candidates that are left after a look at existence, type and value. */
 struct picked {

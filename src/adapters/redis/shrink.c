@@ -7,8 +7,11 @@
 
 #include "adapters/redis/redis_private.h"
 
-enum { STEP = 1000, ROUNDS_MAX = 10000000, TURNS_MAX = 3 };
-enum { SUFFIX_BYTES_MAX = 48, NAME_TRIES_MAX = 1 << 24 };
+constexpr int STEP = 1000;
+constexpr int ROUNDS_MAX = 10000000;
+constexpr int TURNS_MAX = 3;
+constexpr size_t SUFFIX_BYTES_MAX = 48;
+constexpr int NAME_TRIES_MAX = 1 << 24;
 
 /* LEN key, LTRIM key 0 -1001, ... by type. {k} stands for the key. */
 struct way {

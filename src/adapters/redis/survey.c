@@ -11,10 +11,11 @@
 #include "base/set.h"
 #include "base/words.h"
 
-enum { MARKED_MAX = 100000, MARKED_PAGES_MAX = 100000 };
+constexpr int MARKED_MAX = 100000;
+constexpr int MARKED_PAGES_MAX = 100000;
 
 /* Up to so many keys, reading everything again costs too little to be worth saving. */
-enum { ALWAYS_REREAD_KEYS = 100000 };
+constexpr int ALWAYS_REREAD_KEYS = 100000;
 
 struct facts {
     const char *spec;

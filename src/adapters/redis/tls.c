@@ -9,7 +9,7 @@
 
 #include "adapters/redis/redis_private.h"
 
-enum { READ_BYTES = 16 * 1024 };
+constexpr size_t READ_BYTES = 16 * 1024;
 
 static const char *take_reason(void)
 {

@@ -9,7 +9,10 @@
 #include "base/url.h"
 #include "obs/log.h"
 
-enum { SHOWN_BYTES = 512, DEFAULT_PORT = 6379, SENTINEL_PORT = 26379, NAME_BYTES_MAX = 107 };
+constexpr size_t SHOWN_BYTES = 512;
+constexpr int DEFAULT_PORT = 6379;
+constexpr int SENTINEL_PORT = 26379;
+constexpr int NAME_BYTES_MAX = 107;
 
 static enum dr_code fail_url(struct dr_err *err, const char *url, const char *what)
 {

@@ -14,7 +14,8 @@
 
 enum { DUMP_FORM = 1, PLAIN_FORM = 2, BIG_FORM = 3 };
 enum { DUMP_PARTS = 4, PLAIN_PARTS = 3, BIG_PARTS = 10 };
-enum { CALLS_PER_KEY = 3, FOOTER_BYTES = 10 };
+constexpr int CALLS_PER_KEY = 3;
+constexpr size_t FOOTER_BYTES = 10;
 
 #define SCHEMA(table)                                                                              \
     "{\"engine\":\"redis\",\"encoding\":\"redis-key\",\"tables\":[{\"schema\":\"\","               \

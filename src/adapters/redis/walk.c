@@ -14,7 +14,10 @@
 #include "base/backoff.h"
 #include "base/words.h"
 
-enum { POSITION_VERSION = 1, POSITION_PARTS_MIN = 7, POSITION_PARTS = 9, NAME_BYTES = 300 };
+constexpr int POSITION_VERSION = 1;
+constexpr int POSITION_PARTS_MIN = 7;
+constexpr int POSITION_PARTS = 9;
+constexpr size_t NAME_BYTES = 300;
 
 static const char at_start[] = "0";
 static const char at_end[] = "end";
@@ -250,7 +253,7 @@ static enum dr_code read_pages(struct redis_store *s, const struct dr_range *ran
                                const struct redis_spec *p, const struct dr_budget *budget,
                                struct position *at, struct dr_batch *batch, struct dr_err *err)
 {
-    enum { ROUNDS_MAX = 12 };
+    constexpr int ROUNDS_MAX = 12;
     dr_mono_ms start = dr_mono_now();
     for (int i = 0; i < ROUNDS_MAX && strcmp(at->page, at_end) != 0 &&
                     (i == 0 || !is_spent(budget, batch, start));

@@ -16,12 +16,10 @@
 #define DR_OBJECTS_ENCODING "s3-object"
 #define DR_OBJECTS_SCRATCH ".drover-rehearsal"
 
-enum {
-    DR_OBJECTS_LISTED_MAX = 100000, /* keys, and prefixes */
-    DR_OBJECTS_SLICE = 500,
-    DR_OBJECTS_VERSIONS_MAX = 10000, /* of one name */
-    DR_OBJECTS_ARCHIVED_GB_MAX = 100 /* of one name */
-};
+constexpr int DR_OBJECTS_LISTED_MAX = 100000; /* keys, and prefixes */
+constexpr int DR_OBJECTS_SLICE = 500;
+constexpr int DR_OBJECTS_VERSIONS_MAX = 10000;  /* of one name */
+constexpr int DR_OBJECTS_ARCHIVED_GB_MAX = 100; /* of one name */
 
 struct dr_objects_entry {
     const char *text; /* a prefix ends with '/', or is "" for the whole bucket */

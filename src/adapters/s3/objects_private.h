@@ -8,7 +8,8 @@
 #include "store/parts.h"
 
 /* The versions of a name stay in its item if together they fit into one part. */
-enum { OBJECTS_PART_BYTES = 4 << 20, OBJECTS_BLOCK_BYTES = 16384 };
+constexpr size_t OBJECTS_PART_BYTES = 4 << 20;
+constexpr size_t OBJECTS_BLOCK_BYTES = 16384;
 
 struct objects_store {
     struct dr_s3 *s3;

@@ -10,7 +10,7 @@
 #include "adapters/s3/objects_private.h"
 #include "store/identity.h"
 
-enum { THREADS_MAX = 8 };
+constexpr int THREADS_MAX = 8;
 
 struct tasks {
     objects_task task;

@@ -17,7 +17,9 @@
 #define CONTENT "123456789"
 #define CONTENT_CRC32 "y/Q5Jg=="
 
-enum { TRIES = 3, PAUSE_MS_MAX = 500 }; /* another plan may be using the same name */
+/* another plan may be using the same name */
+constexpr int TRIES = 3;
+constexpr int64_t PAUSE_MS_MAX = 500;
 
 struct rehearsal {
     const struct objects_store *store;

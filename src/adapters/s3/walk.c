@@ -9,7 +9,9 @@
 #include "base/array.h"
 #include "base/words.h"
 
-enum { ENTRIES_AT_ONCE = 32, BATCH_NAMES_MAX = 1000, BATCH_BYTES_MAX = 32 << 20 };
+constexpr int ENTRIES_AT_ONCE = 32;
+constexpr int BATCH_NAMES_MAX = 1000;
+constexpr size_t BATCH_BYTES_MAX = 32 << 20;
 
 /* A selected name, with all its versions. */
 struct found {

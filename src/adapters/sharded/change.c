@@ -8,7 +8,8 @@
 #include "sql/rows/rows.h"
 #include "store/relational.h"
 
-enum { KEYS_PER_STATEMENT = 200, NAME_BYTES = 512 };
+constexpr int KEYS_PER_STATEMENT = 200;
+constexpr size_t NAME_BYTES = 512;
 
 /* The rows of a batch. A damaged one has no values. */
 struct rows {

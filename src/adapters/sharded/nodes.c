@@ -10,7 +10,8 @@
 #include "shard_admin/admin.h"
 #include "sql/db/sqldb_guards.h"
 
-enum { BLOCK_BYTES = 16 * 1024, NUMBER_BYTES = 24 };
+constexpr size_t BLOCK_BYTES = 16 * 1024;
+constexpr size_t NUMBER_BYTES = 24;
 
 /* ---- the map ---- */
 

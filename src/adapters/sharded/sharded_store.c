@@ -4,7 +4,7 @@
 
 #include "adapters/sharded/sharded_private.h"
 
-enum { HEALTH_VALID_MS = 1000 };
+constexpr int64_t HEALTH_VALID_MS = 1000;
 
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {

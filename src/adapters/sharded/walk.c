@@ -12,7 +12,7 @@ struct position {
     bool is_done; /* with this shard; the cursor still tells where the last batch came from */
 };
 
-enum { POSITION_BYTES = 13 }; /* the shard, the mark of its layout, is_done */
+constexpr int POSITION_BYTES = 13; /* the shard, the mark of its layout, is_done */
 
 static uint64_t layout_token(const struct sharded_store *s, uint32_t shard)
 {

@@ -11,12 +11,10 @@
 #include "adapters/sqlite/sqlite_private.h"
 #include "store/relational.h"
 
-enum {
-    CHANGE_BLOCK_BYTES = 16 * 1024,
-    RUN_ROWS_MIN = 4,
-    VALUES_MAX = 10000,
-    LONG_WHERE_BYTES = 400
-};
+constexpr size_t CHANGE_BLOCK_BYTES = 16 * 1024;
+constexpr int RUN_ROWS_MIN = 4;
+constexpr int VALUES_MAX = 10000;
+constexpr size_t LONG_WHERE_BYTES = 400;
 
 struct change {
     struct sqlite_store *store;

@@ -5,7 +5,8 @@
 #include "adapters/sqlite/sqlite_private.h"
 #include "sql/text/sqlscan.h"
 
-enum { CACHED_SQL_BYTES_MAX = 8192, STEPS_BETWEEN_CLOCKS = 1000 };
+constexpr size_t CACHED_SQL_BYTES_MAX = 8192;
+constexpr int STEPS_BETWEEN_CLOCKS = 1000;
 
 static enum dr_code open_node(const char *path, void **impl, struct dr_sqldb_info *info,
                               struct dr_err *err)

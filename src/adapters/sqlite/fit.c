@@ -4,7 +4,8 @@
 #include "adapters/sqlite/fit_private.h"
 #include "store/filter_fit.h"
 
-enum { SAMPLE_ROWS = 100, ALL_ROWS = -1 };
+constexpr int SAMPLE_ROWS = 100;
+constexpr int ALL_ROWS = -1;
 
 struct column_facts {
     unsigned classes; /* a bit for each dr_field_class that is stored */

@@ -7,14 +7,12 @@
 #include "adapters/sqlite/sqlite_private.h"
 #include "base/words.h"
 
-enum {
-    VALUES_MAX = 40000,
-    DROPPED_MAX = 3,
-    TRIES_MAX = 200000,
-    HAS_HIDDEN_ROWID = 'r',
-    HAS_ROWID_COLUMN = 'c',
-    HAS_NO_ROWID = 'w',
-};
+constexpr int VALUES_MAX = 40000;
+constexpr int DROPPED_MAX = 3;
+constexpr int TRIES_MAX = 200000;
+constexpr int HAS_HIDDEN_ROWID = 'r';
+constexpr int HAS_ROWID_COLUMN = 'c';
+constexpr int HAS_NO_ROWID = 'w';
 
 struct search {
     int64_t hash;

@@ -8,7 +8,7 @@
 #include "adapters/sqlite/sqlite_private.h"
 
 /* 21 MiB. A full set starts again: identical rows seldom lie half a million rows apart. */
-enum { ROWS_MAX = 1 << 19 };
+constexpr int ROWS_MAX = 1 << 19;
 
 struct copies {
     int64_t lowest, highest; /* rowids; a frame that comes again lies between them */

@@ -13,7 +13,7 @@
 #include "base/words.h"
 #include "data/warning.h"
 
-enum { NAMES_SHOWN_MAX = 5 };
+constexpr int NAMES_SHOWN_MAX = 5;
 
 /* Working state for one collection of the survey. */
 struct listed {

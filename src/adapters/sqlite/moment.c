@@ -12,7 +12,9 @@
 #include "sql/select/select.h"
 #include "sql/text/sqlclock.h"
 
-enum { DAY_S = 86400, GUESSES = 4, JULIAN_DAY_MAX = 5373485 };
+constexpr int64_t DAY_S = 86400;
+constexpr int GUESSES = 4;
+constexpr int JULIAN_DAY_MAX = 5373485;
 
 static const double julian_day_of_1970 = 2440587.5;
 

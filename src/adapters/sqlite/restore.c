@@ -6,7 +6,7 @@
 #include "sql/rows/mask.h"
 #include "sql/rows/trial.h"
 
-enum { REHEARSAL_BUSY_MS = 100 };
+constexpr int64_t REHEARSAL_BUSY_MS = 100;
 
 /* Inside a transaction. Release `b` also after a failure. */
 static enum dr_code decode_batch(struct dr_sql_batch *b, struct sqlite_store *s,

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/fault.h"
 
-enum { RECORDS_MAX = 100000 };
+constexpr int RECORDS_MAX = 100000;
 
 /* ---- looking ---- */
 

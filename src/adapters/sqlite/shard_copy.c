@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/fault.h"
 
-enum { CLOCK_EVERY_ROWS = 64 };
+constexpr int CLOCK_EVERY_ROWS = 64;
 
 /* A target while a batch is written to it. */
 struct side {

@@ -10,7 +10,7 @@
 #include "base/fault.h"
 
 /* The application's writers wait for a batch. */
-enum { BATCH_ROWS_MAX = 5000 };
+constexpr int BATCH_ROWS_MAX = 5000;
 
 struct file {
     const struct dr_shard_location *location; /* one of those in it */

@@ -12,7 +12,7 @@
 #include "sql/walk/index_advice.h"
 #include "sql/walk/tree.h"
 
-enum { SPEC_PLAN_BYTES = 240 };
+constexpr size_t SPEC_PLAN_BYTES = 240;
 
 /* ---- evidence ---- */
 

@@ -14,12 +14,10 @@
 #include "sql/walk/transaction.h"
 #include "store/store.h"
 
-enum {
-    SQLITE_STATEMENTS_MAX = 16,
-    SQLITE_TABLES_MAX = 8,
-    SQLITE_BUSY_MS = 5000,
-    SQLITE_SLICE_COLUMNS = 1000
-};
+constexpr int SQLITE_STATEMENTS_MAX = 16;
+constexpr int SQLITE_TABLES_MAX = 8;
+constexpr int64_t SQLITE_BUSY_MS = 5000;
+constexpr int SQLITE_SLICE_COLUMNS = 1000;
 
 /* How a survey lists an INTEGER PRIMARY KEY, which needs no index. SQLite reserves the prefix. */
 #define SQLITE_ROWID_INDEX "sqlite_rowid"

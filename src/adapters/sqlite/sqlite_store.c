@@ -19,7 +19,9 @@
 #include "sql/select/select.h"
 #include "store/relational.h"
 
-enum { HEALTH_VALID_MS = 1000, HEALTH_WAIT_MS = 5000, GAUGE_MS = 2000 };
+constexpr int64_t HEALTH_VALID_MS = 1000;
+constexpr int64_t HEALTH_WAIT_MS = 5000;
+constexpr int64_t GAUGE_MS = 2000;
 
 static const uint64_t disk_free_bytes_min = UINT64_C(64) << 20;
 static const uint64_t wal_bytes_max = UINT64_C(512) << 20;
@@ -153,7 +155,8 @@ static enum dr_code name_file(const char *path, char out[DR_STORE_IDENTITY_BYTES
 static enum dr_code read_versions(struct sqlite_node *n, struct dr_store_identity *out,
                                   struct dr_err *err)
 {
-    enum { COUNTER_AT = 24, COUNTER_BYTES = 4 };
+    constexpr int COUNTER_AT = 24;
+    constexpr size_t COUNTER_BYTES = 4;
     uint8_t counter[COUNTER_BYTES] = {};
     sqlite3_file *file = nullptr;
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, nullptr, err);

@@ -12,7 +12,7 @@
 #include "base/array.h"
 #include "base/compare.h"
 
-enum { HASHES_MAX = 4 * 1024 * 1024 }; /* 32 MiB */
+constexpr int HASHES_MAX = 4 * 1024 * 1024; /* 32 MiB */
 
 struct twin {
     uint64_t hash; /* first, for dr_compare_uint64 */

@@ -8,7 +8,7 @@
 #include "store/mask.h"
 #include "store/relational.h"
 
-enum { ROWIDS_MAX = 1000 };
+constexpr int ROWIDS_MAX = 1000;
 
 /* IN would search a compound key by its first column only, so such rows get a statement each. */
 static void add_keys(const struct dr_sql_update *u, struct dr_sql_script *x, uint64_t from,

@@ -11,7 +11,8 @@
 #include "sql/rows/orphans.h"
 #include "sql/text/sqltext.h"
 
-enum { SCAN_BLOCK_BYTES = 16 * 1024, CLOCK_EVERY_ROWS = 64 };
+constexpr size_t SCAN_BLOCK_BYTES = 16 * 1024;
+constexpr int CLOCK_EVERY_ROWS = 64;
 
 /* ---- spans ---- */
 

@@ -14,7 +14,10 @@
 
 /* mongorestore takes a name of exactly this length with "%24" in it as cut short, and reads the
  * whole one from the metadata. */
-enum { STEM_BYTES_MAX = 238, HASH_DIGITS = 16, DATABASE_BYTES_MAX = 64, ARENA_BYTES = 16384 };
+constexpr size_t STEM_BYTES_MAX = 238;
+constexpr int HASH_DIGITS = 16;
+constexpr size_t DATABASE_BYTES_MAX = 64;
+constexpr size_t ARENA_BYTES = 16384;
 
 static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows *rows,
                           const struct dr_export_options *options, void **state_out,

@@ -8,7 +8,7 @@
 #include "base/hex.h"
 #include "base/words.h"
 
-enum { SPREADSHEET_DIGITS_MAX = 15 };
+constexpr int SPREADSHEET_DIGITS_MAX = 15;
 
 struct csv {
     struct dr_cells cells;

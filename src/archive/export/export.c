@@ -8,16 +8,15 @@
 
 #include "archive/export/format_private.h"
 
-enum {
-    PIECE_BYTES = 256 * 1024,
-    KEYS_BLOCK_BYTES = 4096,
-    NAME_BYTES_MAX = 200, /* leaves room for a number, the extension and a temporary suffix */
-};
+constexpr size_t PIECE_BYTES = 256 * 1024;
+constexpr size_t KEYS_BLOCK_BYTES = 4096;
+/* leaves room for a number, the extension and a temporary suffix */
+constexpr size_t NAME_BYTES_MAX = 200;
 
 static const struct dr_export_format *const formats[] = {
     &dr_export_jsonl, &dr_export_csv, &dr_export_parquet, &dr_export_sql, &dr_export_bson,
 };
-enum { FORMAT_COUNT = sizeof formats / sizeof formats[0] };
+constexpr int FORMAT_COUNT = sizeof formats / sizeof formats[0];
 
 struct dr_export {
     struct dr_rows *rows;

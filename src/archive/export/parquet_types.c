@@ -10,10 +10,8 @@
 #include "archive/export/parquet_private.h"
 #include "base/words.h"
 
-enum {
-    CANDIDATES_MAX = 3,
-    WIDE_SCALE = 18, /* of a decimal whose declaration Parquet's readers cannot follow */
-};
+constexpr int CANDIDATES_MAX = 3;
+constexpr int WIDE_SCALE = 18; /* of a decimal whose declaration Parquet's readers cannot follow */
 
 struct choice {
     struct parquet_type candidate[CANDIDATES_MAX]; /* STRING and then BINARY follow them */

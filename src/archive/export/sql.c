@@ -8,7 +8,7 @@
 #include "base/append.h"
 #include "sql/rows/create.h"
 
-enum { STATEMENT_BYTES = 512 * 1024 }; /* well below any max_allowed_packet in use */
+constexpr size_t STATEMENT_BYTES = 512 * 1024; /* well below any max_allowed_packet in use */
 
 #define MYSQL_LAX "SET sql_mode = 'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES"
 #define MYSQL_STRICT MYSQL_LAX ",STRICT_ALL_TABLES';\n"

@@ -180,7 +180,8 @@ static void escape_sqlite(char c, struct dr_str *out)
  * a text with many is written in groups. False if that is not enough. */
 static bool add_sqlite_text(struct dr_cell cell, struct dr_str *out)
 {
-    enum { GROUP_CONTROLS = 100, GROUPS_MAX = 500 };
+    constexpr int GROUP_CONTROLS = 100;
+    constexpr int GROUPS_MAX = 500;
     size_t controls = 0;
     for (size_t at = 0; (at += plain_bytes(cell, at)) < cell.len; at++) {
         controls += (unsigned char)cell.data[at] < ' ';

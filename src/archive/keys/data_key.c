@@ -10,13 +10,11 @@
 #include "base/keyed_hash.h"
 #include "base/str.h"
 
-enum {
-    FORMAT = 1,
-    OBJECT_BYTES_MAX = 64 * 1024,
-    BASE64 = sodium_base64_VARIANT_ORIGINAL,
-    HEX_BYTES = 2 * crypto_generichash_BYTES + 1,
-    IDS_SHOWN_MAX = 5,
-};
+constexpr int FORMAT = 1;
+constexpr size_t OBJECT_BYTES_MAX = 64 * 1024;
+constexpr int BASE64 = sodium_base64_VARIANT_ORIGINAL;
+constexpr size_t HEX_BYTES = 2 * crypto_generichash_BYTES + 1;
+constexpr int IDS_SHOWN_MAX = 5;
 
 char *dr_data_key_name(int64_t op_id, char name[DR_REPOSITORY_NAME_BYTES])
 {

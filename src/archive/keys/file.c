@@ -15,14 +15,12 @@
 #include "base/text.h"
 #include "base/words.h"
 
-enum {
-    KEY_BYTES = 32,
-    CHECK_BYTES = 4, /* a mistyped recipient would be a recovery key that nobody has */
-    DIGITS = 2 * (KEY_BYTES + CHECK_BYTES),
-    FILE_BYTES_MAX = 1024 * 1024,
-    ENTRY_BYTES = 512,
-    WHEN_BYTES = 40,
-};
+constexpr size_t KEY_BYTES = 32;
+constexpr size_t CHECK_BYTES = 4; /* a mistyped recipient would be a recovery key that nobody has */
+constexpr int DIGITS = 2 * (KEY_BYTES + CHECK_BYTES);
+constexpr size_t FILE_BYTES_MAX = 1024 * 1024;
+constexpr size_t ENTRY_BYTES = 512;
+constexpr size_t WHEN_BYTES = 40;
 
 static const char public_prefix[] = "drover-public-";
 static const char secret_prefix[] = "drover-secret-";

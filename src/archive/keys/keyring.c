@@ -11,7 +11,8 @@
 #include "base/str.h"
 
 /* Steps can be short and a repository far away, but a key that was destroyed must soon be gone. */
-enum { CACHED_KEYS_MAX = 64, CACHED_MS = 5000 };
+constexpr int CACHED_KEYS_MAX = 64;
+constexpr int64_t CACHED_MS = 5000;
 
 struct cached_key {
     char uid[DR_ARCHIVE_ID_BYTES];

@@ -9,8 +9,10 @@
 #include "base/json.h"
 #include "base/mem.h"
 
-enum { DR_KEYS_MAX = 256 }; /* in a key file, and recipients of an archive */
-enum { DR_PUBLIC_KEY_BYTES = 32, DR_KEY_ID_BYTES = 17, DR_PUBLIC_KEY_TEXT_BYTES = 88 };
+constexpr int DR_KEYS_MAX = 256; /* in a key file, and recipients of an archive */
+constexpr size_t DR_PUBLIC_KEY_BYTES = 32;
+constexpr size_t DR_KEY_ID_BYTES = 17;
+constexpr size_t DR_PUBLIC_KEY_TEXT_BYTES = 88;
 
 struct dr_public_key {
     uint8_t bytes[DR_PUBLIC_KEY_BYTES];

@@ -6,7 +6,7 @@
 
 #include "archive/keys/keys.h"
 
-enum { KEYS_SEALED_BYTES = crypto_box_SEALBYTES + DR_CIPHER_KEY_BYTES };
+constexpr size_t KEYS_SEALED_BYTES = crypto_box_SEALBYTES + DR_CIPHER_KEY_BYTES;
 
 struct key_file {
     struct dr_public_keys public;

@@ -8,7 +8,8 @@
 #include "base/bytes.h"
 
 enum { DATA_PAGE = 0, ENCODING_PLAIN = 0, ENCODING_RLE = 3, CODEC_ZSTD = 6 };
-enum { LENGTH_BYTES = 4, PIECE_BYTES = 32 * 1024 };
+constexpr size_t LENGTH_BYTES = 4;
+constexpr size_t PIECE_BYTES = 32 * 1024;
 
 void parquet_column_fini(struct parquet_column *c)
 {

@@ -9,16 +9,16 @@
 #include "base/bytes.h"
 #include "base/version.h"
 
-enum {
-    MIB = 1024 * 1024,
-    ZSTD_LEVEL = 1,
-    PAGE_BYTES_MAX = MIB / 4,
-    OPEN_PAGES_BYTES_MAX = 8 * MIB,  /* of all columns together */
-    GROUP_RAW_BYTES_MAX = 128 * MIB, /* readers hold a row group in memory */
-    HUGE_ROW_BYTES = 8 * MIB, /* such a row is a row group, and is compressed into the output */
-    STATISTICS_BYTES_MAX = 4 * MIB, /* when the footer has as many, further groups get none */
-    FOOTER_BYTES_MAX = 1024 * MIB,
-};
+constexpr int MIB = 1024 * 1024;
+constexpr int ZSTD_LEVEL = 1;
+constexpr size_t PAGE_BYTES_MAX = MIB / 4;
+constexpr size_t OPEN_PAGES_BYTES_MAX = 8 * MIB;  /* of all columns together */
+constexpr size_t GROUP_RAW_BYTES_MAX = 128 * MIB; /* readers hold a row group in memory */
+/* such a row is a row group, and is compressed into the output */
+constexpr size_t HUGE_ROW_BYTES = 8 * MIB;
+/* when the footer has as many, further groups get none */
+constexpr size_t STATISTICS_BYTES_MAX = 4 * MIB;
+constexpr size_t FOOTER_BYTES_MAX = 1024 * MIB;
 
 static const char magic[] = PARQUET_MAGIC;
 

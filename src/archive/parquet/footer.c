@@ -10,13 +10,13 @@
 #include "base/bytes.h"
 
 /* The ids of fields, one byte for each level below a RowGroup. */
-enum {
-    FIELD_ROWS = 0x03,
-    FIELD_OFFSET = 0x05,
-    FIELD_BYTES = 0x06,
-    FIELD_PAGE_OFFSET = 0x010309, /* columns, meta_data, data_page_offset */
-};
-enum { FILE_ROW_GROUPS = 4, LONG_LIST = 15, VARINT_BITS_MAX = 64 };
+constexpr int FIELD_ROWS = 0x03;
+constexpr int FIELD_OFFSET = 0x05;
+constexpr size_t FIELD_BYTES = 0x06;
+constexpr int FIELD_PAGE_OFFSET = 0x010309; /* columns, meta_data, data_page_offset */
+constexpr int FILE_ROW_GROUPS = 4;
+constexpr int LONG_LIST = 15;
+constexpr int VARINT_BITS_MAX = 64;
 
 struct reader {
     const uint8_t *at, *end;

@@ -25,7 +25,9 @@ enum parquet_kind {
     PARQUET_STRING,
     PARQUET_BINARY,
 };
-enum { PARQUET_INT64_DIGITS = 18, PARQUET_DECIMAL_DIGITS = 38, PARQUET_FIXED_BYTES = 16 };
+constexpr int PARQUET_INT64_DIGITS = 18;
+constexpr int PARQUET_DECIMAL_DIGITS = 38;
+constexpr int PARQUET_FIXED_BYTES = 16;
 
 struct parquet_type {
     enum parquet_kind kind;
@@ -56,7 +58,8 @@ bool parquet_is_spatial(const char *type); /* in MariaDB and MySQL, which give i
 
 /* ---- footer.c: the row groups of a file that this writer has made ---- */
 
-enum { PARQUET_TAIL_BYTES = 8 }; /* a file's last bytes: the footer's length and the magic */
+/* a file's last bytes: the footer's length and the magic */
+constexpr size_t PARQUET_TAIL_BYTES = 8;
 
 struct parquet_group {
     uint64_t offset, bytes; /* in its file */

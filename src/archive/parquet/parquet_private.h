@@ -21,10 +21,9 @@ enum thrift_type {
     THRIFT_LIST = 9,
     THRIFT_STRUCT = 12,
 };
-enum {
-    THRIFT_DEPTH_MAX = 8,
-    THRIFT_ELEMENT = 0, /* in place of a field's id: a list's element, or the outermost struct */
-};
+constexpr int THRIFT_DEPTH_MAX = 8;
+/* in place of a field's id: a list's element, or the outermost struct */
+constexpr int THRIFT_ELEMENT = 0;
 
 struct thrift {
     struct dr_str *out;
@@ -61,10 +60,9 @@ void parquet_add_schema_element(struct thrift *t, const struct parquet_column *c
 
 /* ---- column.c: the pages and statistics of one column in a row group ---- */
 
-enum {
-    PARQUET_PAGE_ROWS_MAX = 16384,
-    PARQUET_BOUND_BYTES_MAX = 64, /* a chunk with a longer value has no minimum and maximum */
-};
+constexpr int PARQUET_PAGE_ROWS_MAX = 16384;
+/* a chunk with a longer value has no minimum and maximum */
+constexpr size_t PARQUET_BOUND_BYTES_MAX = 64;
 
 /* What the columns of a file share. */
 struct parquet_packer {

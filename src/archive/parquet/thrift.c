@@ -5,7 +5,8 @@
 
 #include "archive/parquet/parquet_private.h"
 
-enum { SHORT_DELTA_MAX = 15, SHORT_LIST_MAX = 14 };
+constexpr int SHORT_DELTA_MAX = 15;
+constexpr int SHORT_LIST_MAX = 14;
 
 void thrift_varint(struct dr_str *out, uint64_t n)
 {

@@ -6,7 +6,7 @@
 #include "archive/parquet/parquet.h"
 #include "base/words.h"
 
-enum { DECLARED_DIGITS_MAX = 1000 };
+constexpr int DECLARED_DIGITS_MAX = 1000;
 
 bool parquet_parse_digits(const char *type, long *precision_out, long *scale_out)
 {

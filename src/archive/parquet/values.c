@@ -10,16 +10,14 @@
 #include "archive/parquet/parquet_private.h"
 #include "base/date.h"
 
-enum {
-    FLOAT_TEXT_BYTES = 40,
-    DOUBLE_DIGITS = 15, /* any decimal number with as many survives a double */
-    MICRO_DIGITS = 6,
-    YEAR_DIGITS_MAX = 7,
-    UUID_TEXT_BYTES = 36,
-};
-#define SIGN_BIT (UINT64_C(1) << 63)
-#define DAY_MICROS INT64_C(86400000000)
-#define EXACT_DOUBLE_MAX (INT64_C(1) << 53)
+constexpr size_t FLOAT_TEXT_BYTES = 40;
+constexpr int DOUBLE_DIGITS = 15; /* any decimal number with as many survives a double */
+constexpr int MICRO_DIGITS = 6;
+constexpr int YEAR_DIGITS_MAX = 7;
+constexpr size_t UUID_TEXT_BYTES = 36;
+constexpr uint64_t SIGN_BIT = UINT64_C(1) << 63;
+constexpr int64_t DAY_MICROS = 86400000000;
+constexpr int64_t EXACT_DOUBLE_MAX = INT64_C(1) << 53;
 
 /* ---- results ---- */
 

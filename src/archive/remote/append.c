@@ -7,7 +7,8 @@
 #include "base/fault.h"
 #include "base/str.h"
 
-enum { BRIEF_MS = 1500, NUMBER_SHIFT = 32 };
+constexpr int64_t BRIEF_MS = 1500;
+constexpr int NUMBER_SHIFT = 32;
 
 struct upload {
     struct remote_request request;

@@ -22,7 +22,7 @@
 #include "base/str.h"
 #include "base/words.h"
 
-enum { TEXT_BYTES = 512 };
+constexpr size_t TEXT_BYTES = 512;
 
 #define FILE_PREFIX "mark-"
 

@@ -8,9 +8,11 @@
 #include "archive/remote/remote_private.h"
 #include "base/words.h"
 
-enum { GROUPS_AT_ONCE = 8, PAGE_OBJECTS = 1000, GROUP_OBJECTS_MAX = 8 * PAGE_OBJECTS };
+constexpr int GROUPS_AT_ONCE = 8;
+constexpr int PAGE_OBJECTS = 1000;
+constexpr int GROUP_OBJECTS_MAX = 8 * PAGE_OBJECTS;
 
-enum { SPARSE_NUMBERS_MIN = 100 };
+constexpr int SPARSE_NUMBERS_MIN = 100;
 
 struct group {
     struct remote_request request;

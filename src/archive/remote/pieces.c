@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { DIGITS = 16, FIELDS = 6 };
+constexpr int DIGITS = 16;
+constexpr int FIELDS = 6;
 
 static const uint64_t offset_max = UINT64_C(1) << 50;
 

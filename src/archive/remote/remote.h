@@ -6,7 +6,8 @@
 
 #include "archive/writer/writer.h"
 
-enum { DR_REMOTE_URL_BYTES = 512, DR_REMOTE_UPLOADS_MAX = 8 };
+constexpr int DR_REMOTE_URL_BYTES = 512;
+constexpr int DR_REMOTE_UPLOADS_MAX = 8;
 
 bool dr_remote_is_url(const char *text);
 bool dr_remote_is_repository(const struct dr_repository *r);

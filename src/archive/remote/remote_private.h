@@ -6,8 +6,8 @@
 #include "base/bell.h"
 #include "net/s3/s3.h"
 
-enum { REMOTE_NAME_BYTES = DR_REPOSITORY_FOLDER_BYTES + DR_REPOSITORY_NAME_BYTES };
-enum { REMOTE_KEY_BYTES = REMOTE_NAME_BYTES + 128 };
+constexpr size_t REMOTE_NAME_BYTES = DR_REPOSITORY_FOLDER_BYTES + DR_REPOSITORY_NAME_BYTES;
+constexpr size_t REMOTE_KEY_BYTES = REMOTE_NAME_BYTES + 128;
 
 /* --- request.c: clients, and requests on threads of their own --- */
 

@@ -10,12 +10,10 @@
 #include "base/array.h"
 #include "base/str.h"
 
-enum {
-    LIMIT_MS = 10000,
-    BYTES_PER_MS_MIN = 50,
-    LATE_MS = 1000,
-    ARENA_BLOCK_BYTES = 16 * 1024,
-};
+constexpr int64_t LIMIT_MS = 10000;
+constexpr int64_t BYTES_PER_MS_MIN = 50;
+constexpr int64_t LATE_MS = 1000;
+constexpr size_t ARENA_BLOCK_BYTES = 16 * 1024;
 
 struct remote_bucket {
     struct remote_bucket *next;

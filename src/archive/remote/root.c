@@ -11,7 +11,8 @@
 #include "base/str.h"
 #include "base/words.h"
 
-enum { ID_DIGITS = DR_ARCHIVE_ID_BYTES - 1, NUMBER_DIGITS_MAX = 18 };
+constexpr int ID_DIGITS = DR_ARCHIVE_ID_BYTES - 1;
+constexpr int NUMBER_DIGITS_MAX = 18;
 
 static const char scheme[] = "s3://";
 

@@ -6,13 +6,11 @@
 
 #include <string.h>
 
-enum {
-    HEAD_BYTES = 16 * 1024,
-    HEADS_AT_ONCE = 16,
-    HEADS_KEPT = 24, /* on either side */
-    WHOLE_AHEAD = 3,
-    AHEAD_BYTES_MAX = 16 * 1024 * 1024, /* of a piece */
-};
+constexpr size_t HEAD_BYTES = 16 * 1024;
+constexpr int HEADS_AT_ONCE = 16;
+constexpr int HEADS_KEPT = 24; /* on either side */
+constexpr int WHOLE_AHEAD = 3;
+constexpr size_t AHEAD_BYTES_MAX = 16 * 1024 * 1024; /* of a piece */
 
 struct download {
     struct remote_request request;

@@ -15,7 +15,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 
-enum { PATH_BYTES = DR_REPOSITORY_PATH_BYTES };
+constexpr size_t PATH_BYTES = DR_REPOSITORY_PATH_BYTES;
 
 struct dr_appender {
     int fd;

@@ -4,7 +4,7 @@
 
 #include "archive/repository/repository.h"
 
-enum { DR_ARCHIVE_ID_BYTES = 33 };
+constexpr size_t DR_ARCHIVE_ID_BYTES = 33;
 
 /* Whose segment it is, and where. May be copied, for example to name a sibling step. */
 struct dr_archive_location {

@@ -9,8 +9,9 @@
 
 #include "base/err.h"
 
-enum { DR_REPOSITORY_NAME_BYTES = 320, DR_REPOSITORY_PATH_BYTES = 4096 };
-enum { DR_REPOSITORY_FOLDER_BYTES = 72 };
+constexpr size_t DR_REPOSITORY_NAME_BYTES = 320;
+constexpr size_t DR_REPOSITORY_PATH_BYTES = 4096;
+constexpr size_t DR_REPOSITORY_FOLDER_BYTES = 72;
 
 struct dr_repository { /* may be copied; borrows what it points to */
     const struct dr_repository_ops *ops;

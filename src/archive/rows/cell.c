@@ -12,7 +12,7 @@
 #include "base/json_write.h"
 #include "base/words.h"
 
-enum { DOCUMENT_COLUMN = 1 };
+constexpr int DOCUMENT_COLUMN = 1;
 
 void dr_cells_init(struct dr_cells *c, const struct dr_archived_table *table)
 {
@@ -258,7 +258,8 @@ void dr_cell_add_row_json(const struct dr_archived_row *row, struct dr_str *out)
     dr_cells_fini(&c);
 }
 
-enum { TREE_BYTES_MAX = 2 * 1024 * 1024 }; /* a tree can take 40 times the memory of its text */
+/* a tree can take 40 times the memory of its text */
+constexpr size_t TREE_BYTES_MAX = 2 * 1024 * 1024;
 
 static json_t *value_tree(struct dr_cells *c, uint32_t column, const struct dr_value *value)
 {

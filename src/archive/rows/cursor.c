@@ -7,7 +7,7 @@
 
 #include "base/array.h"
 
-enum { CONTENTS_BYTES_MAX = 1024 }; /* enough for the runs of most frames */
+constexpr size_t CONTENTS_BYTES_MAX = 1024; /* enough for the runs of most frames */
 
 static void close_segment(struct rows_cursor *c)
 {

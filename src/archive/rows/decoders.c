@@ -7,7 +7,8 @@
 #include "base/words.h"
 #include "data/filter.h"
 
-enum { ARENA_BYTES = 4096, DEPTH_MAX = 160 };
+constexpr size_t ARENA_BYTES = 4096;
+constexpr int DEPTH_MAX = 160;
 
 void rows_make_shape(const char *schema, const char *table, const struct rows_fixed_column *column,
                      uint32_t column_count, struct dr_arena *a, struct dr_sql_shape *out)

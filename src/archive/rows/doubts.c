@@ -10,7 +10,7 @@
 
 #include "base/array.h"
 
-enum { WINDOW_DOUBTS = 400 * 1000 };
+constexpr int WINDOW_DOUBTS = 400 * 1000;
 
 /* The identical items of one frame. */
 struct rows_doubt {

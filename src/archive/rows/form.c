@@ -9,7 +9,7 @@
 #include "base/words.h"
 #include "store/description.h"
 
-enum { VALUES_HEAD_BYTES = 5 };
+constexpr size_t VALUES_HEAD_BYTES = 5;
 
 uint64_t rows_number(const json_t *object, const char *key)
 {

@@ -7,7 +7,8 @@
 
 #include <string.h>
 
-enum { VALUES_MAX = 40000, COLLECTED_KEY_BYTES_MAX = 8 };
+constexpr int VALUES_MAX = 40000;
+constexpr size_t COLLECTED_KEY_BYTES_MAX = 8;
 
 const char *rows_engine_of(const char *url)
 {

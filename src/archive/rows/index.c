@@ -9,10 +9,15 @@
 #include "archive/rows/rows_private.h"
 #include "base/bytes.h"
 
-enum { SECTION_CONTENTS = 1, SECTION_KEYS = 2 };
-enum { HEAD_BYTES = 8, CHECKSUM_BYTES = 8, TIME_BYTES = 8, WORD_BYTES = 8 };
+constexpr int SECTION_CONTENTS = 1;
+constexpr int SECTION_KEYS = 2;
+constexpr size_t HEAD_BYTES = 8;
+constexpr size_t CHECKSUM_BYTES = 8;
+constexpr size_t TIME_BYTES = 8;
+constexpr size_t WORD_BYTES = 8;
 /* About one frame in fifty is unpacked in vain. All bits of a key lie in one word. */
-enum { BITS_PER_KEY = 10, BITS_SET = 5 };
+constexpr int BITS_PER_KEY = 10;
+constexpr int BITS_SET = 5;
 
 struct dr_indexer {
     struct rows_contents contents;

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { EXPONENT_MAX = 1000 };
+constexpr int EXPONENT_MAX = 1000;
 
 struct maker {
     const struct rows_rule *rule;

@@ -9,7 +9,9 @@
 
 #include "base/array.h"
 
-enum { FRAME_BYTES_MIN = 48, MISSING_FRAMES_MAX = 1000 * 1000, PARTS_BLOCK_BYTES = 4096 };
+constexpr size_t FRAME_BYTES_MIN = 48;
+constexpr int MISSING_FRAMES_MAX = 1000 * 1000;
+constexpr size_t PARTS_BLOCK_BYTES = 4096;
 
 /* What the frames of one segment tell about each other. */
 struct survey {

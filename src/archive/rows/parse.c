@@ -11,7 +11,10 @@
 
 #include "base/date.h"
 
-enum { DAY_SECONDS = 86400, REAL_BYTES_MAX = 400, YEAR_DIGITS_MAX = 7, OFFSET_HOURS_MAX = 18 };
+constexpr int DAY_SECONDS = 86400;
+constexpr size_t REAL_BYTES_MAX = 400;
+constexpr int YEAR_DIGITS_MAX = 7;
+constexpr int OFFSET_HOURS_MAX = 18;
 
 static bool has_digit(const struct rows_span *s)
 {

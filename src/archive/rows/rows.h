@@ -141,7 +141,7 @@ const struct dr_archived_table *dr_rows_find_attached(const struct dr_rows *r,
 DR_MUST enum dr_code dr_rows_count(struct dr_rows *r, const struct dr_archived_table *table,
                                    uint64_t *count_out, struct dr_err *err);
 
-enum { DR_ROWS_KEYS_MAX = 100000 };
+constexpr int DR_ROWS_KEYS_MAX = 100000;
 
 struct dr_rows_query {
     /* NULL: all tables, or with a filter or keys the only root table. With parts, that is each root

@@ -7,7 +7,8 @@
 #include "base/set.h"
 #include "data/filter.h"
 
-enum { ROWS_ARENA_BYTES = 64 * 1024, ROWS_BAD_ITEMS_MAX = 100000 };
+constexpr size_t ROWS_ARENA_BYTES = 64 * 1024;
+constexpr int ROWS_BAD_ITEMS_MAX = 100000;
 
 /* --- keyset.c --- */
 
@@ -118,7 +119,7 @@ DR_MUST enum dr_code rows_contents_guess(struct rows_contents *c, const json_t *
 
 /* --- index.c --- */
 
-enum { ROWS_INDEX_RUN_BYTES = 12 };
+constexpr size_t ROWS_INDEX_RUN_BYTES = 12;
 
 /* Borrows from a frame's sections. A part that is missing or damaged has a count of 0. */
 struct rows_index {
@@ -136,7 +137,7 @@ bool rows_index_may_contain(const struct rows_index *index, uint64_t form_hash,
 
 /* --- tables.c --- */
 
-#define ROWS_ABSENT UINT32_MAX
+constexpr uint32_t ROWS_ABSENT = UINT32_MAX;
 
 /* Where a table's column is in a form. */
 struct rows_position {

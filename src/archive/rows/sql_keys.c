@@ -7,7 +7,9 @@
 
 #include "base/hex.h"
 
-enum { KEY_PARTS_MAX = 32, MEANINGS_MAX = 4096, HINTS_MAX = 10000 };
+constexpr int KEY_PARTS_MAX = 32;
+constexpr int MEANINGS_MAX = 4096;
+constexpr int HINTS_MAX = 10000;
 
 /* The canonical bytes that one column of a key may have. */
 struct choices {

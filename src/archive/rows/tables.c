@@ -9,7 +9,7 @@
 
 #include "base/array.h"
 
-enum { LISTED_BYTES_MAX = 400 };
+constexpr size_t LISTED_BYTES_MAX = 400;
 
 /* ---- learning ---- */
 

@@ -46,7 +46,8 @@ struct rows_moment {
 
 /* --- parse.c: false if the whole text is not such a value --- */
 
-enum { ROWS_UUID_BYTES = 16, ROWS_DIGITS_BYTES = 32 };
+constexpr size_t ROWS_UUID_BYTES = 16;
+constexpr size_t ROWS_DIGITS_BYTES = 32;
 
 bool rows_parse_decimal(struct rows_span text, struct rows_decimal *out); /* has no exponent */
 bool rows_parse_real(struct rows_span text, double *out);
@@ -74,7 +75,8 @@ struct rows_typed {
     };
 };
 
-enum { ROWS_MEANINGS_MAX = 6, ROWS_CHARSET_BYTES = 32 };
+constexpr int ROWS_MEANINGS_MAX = 6;
+constexpr size_t ROWS_CHARSET_BYTES = 32;
 
 /* What a typed value may mean, the likeliest first. */
 struct rows_literal {

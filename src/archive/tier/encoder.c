@@ -5,7 +5,7 @@
 
 #include "archive/tier/encoder_private.h"
 
-enum { MIB = 1024 * 1024 };
+constexpr int MIB = 1024 * 1024;
 
 /* DuckDB's own size of a row group, which is what it skips and what it gives to one thread. */
 static const struct parquet_limits limits = {.group_rows = 122880, .group_bytes = 6UL * MIB};

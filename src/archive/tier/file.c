@@ -7,7 +7,10 @@
 
 #include "archive/tier/encoder_private.h"
 
-enum { MIB = 1024 * 1024, MAGIC_BYTES = 4, FOOTER_BYTES_MAX = 64 * MIB, DRAIN_BYTES_MIN = MIB / 8 };
+constexpr int MIB = 1024 * 1024;
+constexpr size_t MAGIC_BYTES = 4;
+constexpr size_t FOOTER_BYTES_MAX = 64 * MIB;
+constexpr size_t DRAIN_BYTES_MIN = MIB / 8;
 
 /* ---- the file that is being written ---- */
 

@@ -61,7 +61,7 @@ DR_MUST enum dr_code dr_tier_verify_file(const struct dr_tier_io *io,
 
 /* ---- writers.c ---- */
 
-enum { DR_TIER_WRITERS_MAX = 8 };
+constexpr int DR_TIER_WRITERS_MAX = 8;
 
 struct dr_tier_writing {
     size_t count;   /* of files */

@@ -13,7 +13,9 @@
 #include "base/backoff.h"
 #include "base/file.h"
 
-enum { FOLDER_MODE = 0750, FILE_MODE = 0640, DEPTH_MAX = 4 };
+constexpr int FOLDER_MODE = 0750;
+constexpr int FILE_MODE = 0640;
+constexpr int DEPTH_MAX = 4;
 
 static char *parent_of(const char *path)
 {

@@ -15,7 +15,8 @@
 #include "base/words.h"
 #include "sql/text/dialect.h"
 
-enum { TYPE_BYTES = 32, FOLDER_BYTES_MAX = 200 };
+constexpr size_t TYPE_BYTES = 32;
+constexpr size_t FOLDER_BYTES_MAX = 200;
 
 static const char file_prefix[] = "drover-";
 

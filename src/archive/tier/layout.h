@@ -17,7 +17,7 @@
 /* JSON with the values of a row that their columns' types cannot hold; usually NULL. */
 #define DR_TIER_RAW_COLUMN "drover_raw"
 
-enum { DR_TIER_OMITTED = -1 };
+constexpr int DR_TIER_OMITTED = -1;
 
 json_t *dr_tier_layout_create(const struct dr_sql_shape *shape, const struct dr_tier_settings *s);
 void dr_tier_layout_set_keep(json_t *layout, const char *keep, dr_wall_ms now);

@@ -7,15 +7,14 @@
 
 #include "archive/tier/encoder_private.h"
 
-enum { TASKS = 2 };
+constexpr int TASKS = 2;
 
 /* Sizes, as fractions of the piles' memory. */
-enum {
-    START_FRACTION = 3,        /* with so much in use, a pile is packed */
-    SMALLEST_FRACTION = 12,    /* a smaller pile would make a poor row group */
-    LONG_RECORD_FRACTION = 24, /* several writers of such rows would take too much memory */
-    LOOK_FRACTION = 96,        /* so much is added between two looks at all piles */
-};
+constexpr int START_FRACTION = 3;     /* with so much in use, a pile is packed */
+constexpr int SMALLEST_FRACTION = 12; /* a smaller pile would make a poor row group */
+/* several writers of such rows would take too much memory */
+constexpr int LONG_RECORD_FRACTION = 24;
+constexpr int LOOK_FRACTION = 96; /* so much is added between two looks at all piles */
 
 /* All but the first two fields belong to the thread while there is one. */
 struct task {

@@ -10,8 +10,12 @@
 #include "base/instant.h"
 #include "base/words.h"
 
-enum { YEAR = 10000, MONTH = 100, DAY_S = 86400, DATE_BYTES = 10, TEXT_BYTES = 48 };
-enum { CLOCK_BYTES_MIN = 16 }; /* "2026-03-05 10:00" */
+constexpr int YEAR = 10000;
+constexpr int MONTH = 100;
+constexpr int64_t DAY_S = 86400;
+constexpr size_t DATE_BYTES = 10;
+constexpr size_t TEXT_BYTES = 48;
+constexpr size_t CLOCK_BYTES_MIN = 16; /* "2026-03-05 10:00" */
 
 static const double julian_1970 = 2440587.5;
 

@@ -8,7 +8,8 @@
 #include "data/value.h"
 
 enum dr_tier_unit { DR_TIER_BY_MONTH, DR_TIER_BY_DAY, DR_TIER_BY_YEAR, DR_TIER_BY_NONE };
-enum { DR_TIER_UNDATED = 0, DR_TIER_PERIOD_BYTES = 32 };
+constexpr int DR_TIER_UNDATED = 0;
+constexpr size_t DR_TIER_PERIOD_BYTES = 32;
 
 bool dr_tier_parse_unit(const char *name, enum dr_tier_unit *out);
 

@@ -10,7 +10,7 @@
 #include "base/append.h"
 #include "base/array.h"
 
-enum { CHUNK_BYTES = 250 * 1024 };
+constexpr size_t CHUNK_BYTES = 250 * 1024;
 
 struct dr_tier_chunk {
     char *data;      /* NULL: it is in the spill */

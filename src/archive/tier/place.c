@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "net/s3/s3.h"
 
-enum { PROBE_MS = 10000 };
+constexpr int64_t PROBE_MS = 10000;
 
 struct dr_tier_place {
     char *name;

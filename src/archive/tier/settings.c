@@ -9,7 +9,8 @@
 #include "base/words.h"
 #include "data/age.h"
 
-enum { OMITTED_MAX = 2000, NAME_BYTES_MAX = 512 };
+constexpr int OMITTED_MAX = 2000;
+constexpr size_t NAME_BYTES_MAX = 512;
 
 /* ---- places ---- */
 

@@ -7,7 +7,7 @@
 
 #define DR_TIER_KEYS "tier_to tier_by tier_column tier_keep tier_omit tier_mask"
 
-enum { DR_TIER_PLACE_BYTES = 512 };
+constexpr int DR_TIER_PLACE_BYTES = 512;
 
 struct dr_tier_settings {
     const char *place;     /* as dr_tier_parse_place gives it */

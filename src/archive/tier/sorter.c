@@ -12,8 +12,10 @@
 #include "base/array.h"
 #include "base/hash.h"
 
-enum { WAITING_BYTES_MAX = 8 * 1024 * 1024, PARENTS_MAX = 500000, LINK_COLUMNS_MAX = 32 };
-enum { GENERATIONS_MAX = 1000 };
+constexpr size_t WAITING_BYTES_MAX = 8 * 1024 * 1024;
+constexpr int PARENTS_MAX = 500000;
+constexpr int LINK_COLUMNS_MAX = 32;
+constexpr int GENERATIONS_MAX = 1000;
 
 /* What a waiting row's values begin with. */
 struct mark {

@@ -7,7 +7,7 @@
 #include "base/spool.h"
 #include "base/str.h"
 
-enum { BATCH_BYTES_MAX = 1000 * 1024 };
+constexpr size_t BATCH_BYTES_MAX = 1000 * 1024;
 
 struct batch {
     struct dr_str data;

@@ -11,10 +11,8 @@
 #include "base/array.h"
 #include "base/str.h"
 
-enum {
-    ARENA_BLOCK_BYTES = 4096,
-    PATH_BYTES_MAX = DR_REPOSITORY_PATH_BYTES - DR_REPOSITORY_NAME_BYTES,
-};
+constexpr size_t ARENA_BLOCK_BYTES = 4096;
+constexpr int PATH_BYTES_MAX = DR_REPOSITORY_PATH_BYTES - DR_REPOSITORY_NAME_BYTES;
 
 void dr_bare_archives_fini(struct dr_bare_archives *list)
 {

@@ -12,7 +12,8 @@
 
 #define STAGE "import"
 
-enum { PIECE_BYTES = 4 * 1024 * 1024, NUMBER_BYTES = 32 };
+constexpr size_t PIECE_BYTES = 4 * 1024 * 1024;
+constexpr size_t NUMBER_BYTES = 32;
 
 static enum dr_code remove_entry(void *arg, const struct dr_repository_entry *entry,
                                  struct dr_err *err)

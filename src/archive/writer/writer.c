@@ -12,7 +12,7 @@
 #include "base/bytes.h"
 #include "base/fault.h"
 
-enum { ZSTD_LEVEL = 1 };
+constexpr int ZSTD_LEVEL = 1;
 
 struct dr_archive_writer {
     const struct dr_repository_ops *ops;

@@ -16,7 +16,7 @@
 #include "engine/option_shared.h"
 #include "engine/privacy/subject/map.h"
 
-enum { FORM_WORDS_MAX = 32 };
+constexpr int FORM_WORDS_MAX = 32;
 
 /* clang-format off */
 #define OPT_UNDO_SPEED \

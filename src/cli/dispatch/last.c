@@ -15,7 +15,10 @@
 #include "engine/privacy/subject/subject.h"
 
 /* The pages reach past the parts of the longest file, and those of a restore from it. */
-enum { PATH_BYTES = 64, FIRST_PAGE_OPS = 4, PAGE_OPS = 200, PAGES_MAX = 110 };
+constexpr size_t PATH_BYTES = 64;
+constexpr int FIRST_PAGE_OPS = 4;
+constexpr int PAGE_OPS = 200;
+constexpr int PAGES_MAX = 110;
 
 /* --- what a command can use ------------------------------------------------------------------- */
 

@@ -8,7 +8,7 @@
 #include "cli/output/output.h"
 #include "management/access/access.h"
 
-enum { WHAT_BYTES = 128 };
+constexpr size_t WHAT_BYTES = 128;
 
 static bool find_rule(const struct dr_cli *c, const struct dr_given *given,
                       struct dr_access_rule *out)

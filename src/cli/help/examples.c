@@ -21,7 +21,7 @@ static bool read_pair(const char *text, struct dr_example *example)
 
 bool dr_example_next(struct dr_example *example)
 {
-    enum { FILES = 2 };
+    constexpr int FILES = 2;
     static const char *const files[FILES] = {examples_txt, examples_more_txt};
     const struct dr_store_description *const *stores = dr_store_descriptions();
     for (unsigned i = example->source; i < FILES || stores[i - FILES] != nullptr; i++) {

@@ -12,7 +12,11 @@
 #include "cli/help/tasks.h"
 #include "engine/draft.h"
 
-enum { EXAMPLES_SHOWN = 2, FEW_OPTIONS = 8, TEXT_WIDTH = 76, LINE_WIDTH = 80, NAME_WIDTH = 26 };
+constexpr int EXAMPLES_SHOWN = 2;
+constexpr int FEW_OPTIONS = 8;
+constexpr int TEXT_WIDTH = 76;
+constexpr int LINE_WIDTH = 80;
+constexpr int NAME_WIDTH = 26;
 
 /* A name and its meaning, which begins in the next line if the name is long. */
 static void add_item(const char *name, const char *meaning, struct dr_str *out)

@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 
-enum { INPUT_BYTES_MAX = 16 * 1024 * 1024 };
+constexpr size_t INPUT_BYTES_MAX = 16 * 1024 * 1024;
 
 static enum dr_code add_lines(const char *text, json_t *list, struct dr_err *err)
 {

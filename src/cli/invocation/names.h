@@ -4,7 +4,7 @@
 
 #include "cli/invocation/invocation.h"
 
-enum { DR_CLI_NAMES_MAX = 100000 };
+constexpr int DR_CLI_NAMES_MAX = 100000;
 
 /* Appends the lines of standard input to the JSON array `list`. Input without any name is refused:
  * a failed command before the pipe must not select everything. */

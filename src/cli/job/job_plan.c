@@ -11,7 +11,7 @@
 #include "engine/job/refusals.h"
 #include "engine/job/sample.h"
 
-enum { STEPS_SHOWN_DEFAULT = 20 };
+constexpr int STEPS_SHOWN_DEFAULT = 20;
 
 /* An older client shows only the message. */
 static void collect_refusals(struct dr_cli *c, struct dr_prepared *p, struct dr_err *err)

@@ -10,7 +10,7 @@
 #include "engine/draft.h"
 #include "engine/schema/schema.h"
 
-enum { WARNING_BYTES = 4096 };
+constexpr size_t WARNING_BYTES = 4096;
 
 static enum dr_code read_option(const struct dr_args *a, const struct dr_given *given,
                                 json_t *values, struct dr_err *err)

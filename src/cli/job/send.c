@@ -14,7 +14,7 @@
 #include "engine/operation/show.h"
 #include "sql/db/sqldb_url.h"
 
-enum { WHAT_BYTES = 512 };
+constexpr size_t WHAT_BYTES = 512;
 
 static bool is_header_value(const char *text)
 {

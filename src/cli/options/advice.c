@@ -9,7 +9,8 @@
 #include "base/words.h"
 #include "cli/options/command_table.h"
 
-enum { WORD_BYTES = 64, FIELD_BYTES = 256 };
+constexpr size_t WORD_BYTES = 64;
+constexpr size_t FIELD_BYTES = 256;
 
 /* A line of advice.txt. */
 struct guess {

@@ -6,7 +6,7 @@
 
 #include "cli/options/command_table.h"
 
-enum { COMMANDS_MAX = 160 };
+constexpr int COMMANDS_MAX = 160;
 
 static const struct dr_option global_options[] = {
     {"data", "DIR", "data folder (default $DROVER_DATA, ./drover-data or in ~/.local/state)",

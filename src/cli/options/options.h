@@ -13,7 +13,9 @@
 #include "base/suggest.h"
 #include "engine/option.h"
 
-enum { DR_ARGS_WORDS_MAX = 12000, DR_ARGS_OPTIONS_MAX = 12000, DR_SUGGEST_DISTANCE_MAX = 2 };
+constexpr int DR_ARGS_WORDS_MAX = 12000;
+constexpr int DR_ARGS_OPTIONS_MAX = 12000;
+constexpr int DR_SUGGEST_DISTANCE_MAX = 2;
 
 struct dr_given {
     const struct dr_option *option;

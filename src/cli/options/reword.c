@@ -8,7 +8,7 @@
 #include "base/str.h"
 #include "base/words.h"
 
-enum { KEY_BYTES = 48 };
+constexpr size_t KEY_BYTES = 48;
 
 static const char key_letters[] = "abcdefghijklmnopqrstuvwxyz_";
 

@@ -17,7 +17,8 @@
 #include "engine/plan/warnings.h"
 #include "engine/rollback/effects.h"
 
-enum { ANSWER_BYTES = 512, STEPS_SHOWN = 6 };
+constexpr size_t ANSWER_BYTES = 512;
+constexpr int STEPS_SHOWN = 6;
 
 bool dr_cli_has_terminal(const struct dr_cli *c)
 {
@@ -169,7 +170,8 @@ json_t *dr_cli_examples(struct dr_cli *c, const struct dr_plan *plan)
 
 static void add_examples(const json_t *rows, struct dr_str *out)
 {
-    enum { ROWS_MAX = 3, FORM = JSON_ENCODE_ANY | JSON_REAL_PRECISION(15) };
+    constexpr int ROWS_MAX = 3;
+    constexpr int FORM = JSON_ENCODE_ANY | JSON_REAL_PRECISION(15);
     const char *name;
     json_t *row, *value;
     for (size_t i = 0; i < ROWS_MAX && (row = json_array_get(rows, i)) != nullptr; i++) {

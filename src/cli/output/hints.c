@@ -20,7 +20,8 @@
 #include "base/words.h"
 #include "cli/output/output.h"
 
-enum { NAME_WORDS_MAX = 3, WORD_BYTES = 32 };
+constexpr int NAME_WORDS_MAX = 3;
+constexpr size_t WORD_BYTES = 32;
 
 static const char program[] = "drover ";
 static const char word_ends[] = " ,;:.)`\n";

@@ -6,7 +6,9 @@
 #include "cli/output/output.h"
 #include "engine/plan/columns.h"
 
-enum { LINE_WIDTH_MAX = 160, GAP = 2, COLUMNS_MAX = LINE_WIDTH_MAX / (GAP + 1) };
+constexpr int LINE_WIDTH_MAX = 160;
+constexpr int GAP = 2;
+constexpr int COLUMNS_MAX = LINE_WIDTH_MAX / (GAP + 1);
 
 /* Control characters, and those that reverse the direction of a line, become escapes. */
 void dr_cli_add_visible(const json_t *text, struct dr_str *out)

@@ -8,7 +8,8 @@
 
 #include "cli/output/output.h"
 
-enum { WIDTH_DEFAULT = 80, PAGE_BYTES = 256 * 1024 };
+constexpr int WIDTH_DEFAULT = 80;
+constexpr size_t PAGE_BYTES = 256 * 1024;
 
 static bool is_line_width(uint64_t width)
 {

@@ -5,7 +5,7 @@
 
 #include "cli/remote/remote.h"
 
-enum { PATH_BYTES = 64 };
+constexpr size_t PATH_BYTES = 64;
 
 enum dr_code dr_cli_op_of_json(const json_t *j, struct dr_op *out, struct dr_err *err)
 {

@@ -8,7 +8,7 @@
 #include "management/catalog.h"
 #include "tables/catalog/record.h"
 
-enum { PATH_BYTES = 4096 };
+constexpr size_t PATH_BYTES = 4096;
 
 static bool has_catalog(const struct dr_cli *c)
 {

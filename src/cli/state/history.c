@@ -9,7 +9,10 @@
 #include "engine/plan/columns.h"
 #include "engine/queue/history.h"
 
-enum { TERMINAL_LINES = 100, BACKLOG_MIN = 64, PROGRESS_EVERY_MS = 2000, COUNT_BYTES = 32 };
+constexpr int TERMINAL_LINES = 100;
+constexpr int BACKLOG_MIN = 64;
+constexpr int64_t PROGRESS_EVERY_MS = 2000;
+constexpr size_t COUNT_BYTES = 32;
 
 static const char *get_option(const void *arg, const char *name)
 {

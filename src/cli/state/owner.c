@@ -23,7 +23,9 @@
 #include "management/health.h"
 #include "management/mirror.h"
 
-enum { TURN_MS_MAX = 5 * 60 * 1000, TURN_SILENT_MS = 1000, TURN_PAUSE_MS = 20 };
+constexpr int64_t TURN_MS_MAX = 5 * 60 * 1000;
+constexpr int64_t TURN_SILENT_MS = 1000;
+constexpr int64_t TURN_PAUSE_MS = 20;
 
 /* It may fail to get the lock: owner.lock alone keeps two owners apart. */
 static void await_turn(struct dr_cli *c)

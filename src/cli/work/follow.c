@@ -30,16 +30,14 @@
 #include "management/policy_start.h"
 #include "obs/progress.h"
 
-enum {
-    POLL_MS = 100,
-    POLL_THERE_MS_MAX = 500,
-    LOOK_MS = 1000,        /* look again even if the queue says that nothing changed */
-    PLAIN_FIRST_MS = 1000, /* the first line where there is no terminal to redraw */
-    PLAIN_LINE_MS = 5000,  /* and between the others */
-    WIDTH_DEFAULT = 80,
-    WIDTH_MAX = 120,
-    POLICY_BLOCK_BYTES = 4096,
-};
+constexpr int64_t POLL_MS = 100;
+constexpr int64_t POLL_THERE_MS_MAX = 500;
+constexpr int64_t LOOK_MS = 1000; /* look again even if the queue says that nothing changed */
+constexpr int64_t PLAIN_FIRST_MS = 1000; /* the first line where there is no terminal to redraw */
+constexpr int64_t PLAIN_LINE_MS = 5000;  /* and between the others */
+constexpr int WIDTH_DEFAULT = 80;
+constexpr int WIDTH_MAX = 120;
+constexpr size_t POLICY_BLOCK_BYTES = 4096;
 
 struct watcher {
     struct dr_cli *c;

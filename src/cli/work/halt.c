@@ -12,7 +12,8 @@
 #include "engine/operation/steer.h"
 #include "engine/queue/neighbours.h"
 
-enum { POLL_MS = 50, PATH_BYTES = 64 };
+constexpr int64_t POLL_MS = 50;
+constexpr size_t PATH_BYTES = 64;
 
 /* ---- halting ---- */
 

@@ -11,7 +11,8 @@
 #include "cli/work/work.h"
 #include "engine/archive_registry/generation.h"
 
-enum { POLL_MS = 100, ANSWER_BYTES = 64 };
+constexpr int64_t POLL_MS = 100;
+constexpr size_t ANSWER_BYTES = 64;
 
 enum dr_code dr_cli_fail_interrupted(const struct dr_cli *c, int64_t op_id, struct dr_err *err)
 {

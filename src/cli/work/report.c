@@ -15,7 +15,9 @@
 #include "management/account.h"
 #include "management/report.h"
 
-enum { ROWS_SHOWN = 60, CONFLICTS_SHOWN = 10, HMS_BYTES = 40 };
+constexpr int ROWS_SHOWN = 60;
+constexpr int CONFLICTS_SHOWN = 10;
+constexpr size_t HMS_BYTES = 40;
 
 enum dr_code dr_cli_check_report(struct dr_cli *c, struct dr_err *err)
 {

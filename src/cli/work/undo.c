@@ -9,7 +9,7 @@
 #include "engine/queue/neighbours.h"
 #include "engine/rollback/rollback.h"
 
-enum { TAKE_AGAIN_MS = 100 };
+constexpr int64_t TAKE_AGAIN_MS = 100;
 
 static void say_why_waiting(struct dr_cli *c, int64_t op_id, bool is_attended, const char *why)
 {

@@ -7,7 +7,7 @@
 
 #include "collections/catalog/catalog_private.h"
 
-enum { APPLY_BLOCK_BYTES = 64 * 1024 };
+constexpr size_t APPLY_BLOCK_BYTES = 64 * 1024;
 
 static enum dr_code apply_nothing(struct dr_apply *a)
 {

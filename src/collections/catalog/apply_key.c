@@ -8,7 +8,7 @@
 
 #include "collections/catalog/catalog_private.h"
 
-enum { KEY_PRINT_BYTES = DR_SHARD_KEY_BYTES_MAX + 3 };
+constexpr size_t KEY_PRINT_BYTES = DR_SHARD_KEY_BYTES_MAX + 3;
 
 static void read_create_key(struct dr_apply *a, const struct dr_catalog_collection **c_out,
                             struct dr_shard_key *key, struct dr_shard **shard_out,

@@ -20,16 +20,14 @@
 #include "collections/catalog/ring.h"
 #include "raft/entry.h"
 
-enum {
-    DR_CATALOG_FORMAT = 3,         /* the newest that this program understands */
-    DR_CATALOG_FORMAT_FIRST = 1,   /* of all entries and states without a section */
-    DR_CATALOG_FORMAT_FOLDERS = 3, /* data folders, comparisons, ordered writes */
-    DR_COLLECTION_NAME_BYTES_MAX = 255,
-    DR_SHARDS_MAX = 100000, /* of one collection */
-    DR_COLLECTIONS_PER_CATALOG_MAX = 10000,
-    DR_REPLICAS_MAX = 64, /* of one shard */
-    DR_URI_BYTES_MAX = 512,
-};
+constexpr int DR_CATALOG_FORMAT = 3;         /* the newest that this program understands */
+constexpr int DR_CATALOG_FORMAT_FIRST = 1;   /* of all entries and states without a section */
+constexpr int DR_CATALOG_FORMAT_FOLDERS = 3; /* data folders, comparisons, ordered writes */
+constexpr int DR_COLLECTION_NAME_BYTES_MAX = 255;
+constexpr int DR_SHARDS_MAX = 100000; /* of one collection */
+constexpr int DR_COLLECTIONS_PER_CATALOG_MAX = 10000;
+constexpr int DR_REPLICAS_MAX = 64; /* of one shard */
+constexpr size_t DR_URI_BYTES_MAX = 512;
 
 enum dr_sharding_method { DR_SHARDING_AUTO, DR_SHARDING_CUSTOM };
 
@@ -243,7 +241,7 @@ DR_MUST enum dr_code dr_entry_remove_peer(const struct dr_catalog *c, uint64_t i
                                           char **out, struct dr_err *err);
 
 /* --- routing: which shards a request goes to --- */
-enum { DR_SELECTOR_KEYS_MAX = 256 };
+constexpr int DR_SELECTOR_KEYS_MAX = 256;
 struct dr_selector { /* count 0 and no fallback: no key given */
     uint32_t key_count;
     struct dr_shard_key *key;

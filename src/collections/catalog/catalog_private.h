@@ -7,15 +7,13 @@
 
 #include "collections/catalog/catalog.h"
 
-enum {
-    DR_PROMOTE_FORMAT = 1,   /* the first entry format that knows the promotion */
-    DR_TRANSFERS_MAX = 4096, /* of one collection at a time */
-    DR_ALIASES_MAX = 10000,
-    DR_ALIAS_ACTIONS_MAX = 1000,       /* of one entry */
-    DR_FACTOR_MAX = DR_REPLICAS_MAX,   /* replication and write consistency */
-    DR_PLACED_REPLICAS_MAX = 2000000,  /* of one entry */
-    DR_CATALOG_FIRST_CUSTOM_SHARD = 1, /* auto ones count from 0 */
-};
+constexpr int DR_PROMOTE_FORMAT = 1;   /* the first entry format that knows the promotion */
+constexpr int DR_TRANSFERS_MAX = 4096; /* of one collection at a time */
+constexpr int DR_ALIASES_MAX = 10000;
+constexpr int DR_ALIAS_ACTIONS_MAX = 1000;       /* of one entry */
+constexpr int DR_FACTOR_MAX = DR_REPLICAS_MAX;   /* replication and write consistency */
+constexpr int DR_PLACED_REPLICAS_MAX = 2000000;  /* of one entry */
+constexpr int DR_CATALOG_FIRST_CUSTOM_SHARD = 1; /* auto ones count from 0 */
 
 /* --- hashing ---------------------------------------------------------------------------------- */
 /* dr_siphash of `count` u64 words in little-endian order. */

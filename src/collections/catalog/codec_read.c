@@ -6,7 +6,7 @@
 #include "base/str.h"
 #include "collections/catalog/catalog_private.h"
 
-enum { DECODE_BLOCK_BYTES = 256 * 1024 };
+constexpr size_t DECODE_BLOCK_BYTES = 256 * 1024;
 
 /* Reading one collection: the arena ends with it. */
 struct reading {

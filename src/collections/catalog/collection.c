@@ -8,7 +8,7 @@
 
 #include "collections/catalog/catalog_private.h"
 
-enum { COLLECTION_BLOCK_BYTES = 1024 };
+constexpr size_t COLLECTION_BLOCK_BYTES = 1024;
 
 static struct dr_ring_box *take_box(struct dr_ring_box *box)
 {

@@ -18,7 +18,8 @@
 #include "base/mem.h"
 #include "collections/catalog/files_private.h"
 
-enum { FILES_FORMAT = 1, FILE_BYTES_MAX = DR_JSON_BYTES_MAX };
+constexpr int FILES_FORMAT = 1;
+constexpr size_t FILE_BYTES_MAX = DR_JSON_BYTES_MAX;
 
 /* What the folder of one collection says. */
 struct folder_facts {

@@ -12,7 +12,7 @@
 #include "base/str.h"
 #include "collections/catalog/catalog_private.h"
 
-enum { UUID_TEXT_CHARS = 36 };
+constexpr int UUID_TEXT_CHARS = 36;
 
 int dr_shard_key_compare(const struct dr_shard_key *a, const struct dr_shard_key *b)
 {

@@ -13,7 +13,8 @@
 #include "base/err.h"
 #include "base/json.h"
 
-enum { DR_SHARD_KEY_BYTES_MAX = 255, DR_POINT_TEXT_BYTES_MAX = 1024 };
+constexpr int DR_SHARD_KEY_BYTES_MAX = 255;
+constexpr int DR_POINT_TEXT_BYTES_MAX = 1024;
 
 /* 12 and "12" are two keys. */
 struct dr_shard_key {

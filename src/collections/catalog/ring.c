@@ -17,15 +17,14 @@
 #include "base/mem.h"
 #include "collections/catalog/catalog_private.h"
 
-enum {
-    LINE_NODES = 16,
-    LINE_NODES_MEAN = 8, /* on average, at most; one bucket in a few hundred overflows */
-    BUCKET_BITS_MIN = 4,
-    BUCKET_BITS_MAX = 24,
-    POSITION_UNKNOWN = UINT16_MAX, /* look at the nodes */
-    INSERTION_SORT_MAX = 24,       /* above, a bucket is handed to qsort: hash floods stay cheap */
-    AHEAD = 16,                    /* lookups whose lines are fetched at the same time */
-};
+constexpr int LINE_NODES = 16;
+constexpr int LINE_NODES_MEAN = 8; /* on average, at most; one bucket in a few hundred overflows */
+constexpr int BUCKET_BITS_MIN = 4;
+constexpr int BUCKET_BITS_MAX = 24;
+constexpr int POSITION_UNKNOWN = UINT16_MAX; /* look at the nodes */
+/* above, a bucket is handed to qsort: hash floods stay cheap */
+constexpr int INSERTION_SORT_MAX = 24;
+constexpr int AHEAD = 16; /* lookups whose lines are fetched at the same time */
 
 struct node {
     uint64_t key;

@@ -8,7 +8,7 @@
 
 #include "base/err.h"
 
-enum { DR_RING_NODES_PER_SHARD = 100 };
+constexpr int DR_RING_NODES_PER_SHARD = 100;
 
 struct dr_ring;
 /* ids need no order and hold no duplicates; count 0 gives a ring without owners. */

@@ -13,7 +13,8 @@
 #include "collections/peer/machine.h"
 #include "collections/points/points.h"
 
-enum { ALONE_MS = 5000, DISCOVERY_MS = 1500 };
+constexpr int64_t ALONE_MS = 5000;
+constexpr int64_t DISCOVERY_MS = 1500;
 
 static void note_change(void *arg, const struct dr_catalog *cat)
 {

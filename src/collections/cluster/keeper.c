@@ -7,13 +7,11 @@
 #include "collections/cluster/cluster_private.h"
 #include "collections/points/points.h"
 
-enum {
-    TICK_MS = 1000,
-    START_TICK_MS = 50,
-    JOIN_MS_FIRST = 200,
-    JOIN_MS_MAX = 5000,
-    HEAL_TICKS = 2
-};
+constexpr int64_t TICK_MS = 1000;
+constexpr int64_t START_TICK_MS = 50;
+constexpr int64_t JOIN_MS_FIRST = 200;
+constexpr int64_t JOIN_MS_MAX = 5000;
+constexpr int HEAL_TICKS = 2;
 
 static uint32_t tick_ms(const struct dr_cluster *c)
 {

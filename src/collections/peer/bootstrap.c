@@ -13,7 +13,8 @@
 #include "base/words.h"
 #include "collections/peer/peer.h"
 
-enum { WAIT_MS = 5000, ASK_AGAIN_MS = 100 };
+constexpr int64_t WAIT_MS = 5000;
+constexpr int64_t ASK_AGAIN_MS = 100;
 
 struct other_peers {
     uint32_t count;

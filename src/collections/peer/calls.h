@@ -11,7 +11,7 @@
 #include "obs/metrics.h"
 #include "raft/node.h"
 
-enum { DR_CLUSTER_TIMEOUT_MS = 10 * 1000 };
+constexpr int DR_CLUSTER_TIMEOUT_MS = 10 * 1000;
 
 struct dr_cluster_config {
     const char *dir;         /* DIR/cluster */

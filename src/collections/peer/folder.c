@@ -13,7 +13,7 @@
 #include "base/json_build.h"
 #include "collections/peer/peer.h"
 
-enum { GENERATION_MS = 60 * 1000 }; /* between generations, while points are written */
+constexpr int64_t GENERATION_MS = 60 * 1000; /* between generations, while points are written */
 
 static uint64_t random_id(void)
 {

@@ -8,7 +8,9 @@
 #include "base/words.h"
 #include "collections/peer/peer.h"
 
-enum { ANNOUNCE_MS = 3000, JOIN_MS = 15000, ASK_AGAIN_MS = 100 };
+constexpr int64_t ANNOUNCE_MS = 3000;
+constexpr int64_t JOIN_MS = 15000;
+constexpr int64_t ASK_AGAIN_MS = 100;
 
 static uint32_t format_of(const struct dr_cluster *c)
 {

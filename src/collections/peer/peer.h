@@ -17,19 +17,18 @@
 #include "collections/storage/shards.h"
 #include "net/http/http.h"
 
-enum {
-    PEER_ANSWER_BYTES_MAX = 64 * 1024 * 1024,
-    PEER_LOOK_MS = 3000,           /* for checking that a peer answers */
-    PEER_SETTLE_MS_MAX = 5000,     /* how long a change waits for the slowest peer */
-    PEER_WRITE_MS = 5000,          /* a replica that has not answered by then counts as failed */
-    POINT_BYTES_MAX = 1024 * 1024, /* of one point's vector and payload as JSON */
-    POINTS_CHUNK_BYTES = 2 * 1024 * 1024, /* points in one message between peers */
-    POINTS_CHUNK_MAX = 1000,
-    POINTS_PAGE_MAX = 10000, /* of one scroll */
-    POINTS_IDS_MAX = 100000, /* of one request */
-    ORDER_LOCKS = 16,
-    PROMOTIONS_KEPT = 64,
-};
+constexpr size_t PEER_ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+constexpr int64_t PEER_LOOK_MS = 3000;       /* for checking that a peer answers */
+constexpr int64_t PEER_SETTLE_MS_MAX = 5000; /* how long a change waits for the slowest peer */
+/* a replica that has not answered by then counts as failed */
+constexpr int64_t PEER_WRITE_MS = 5000;
+constexpr int POINT_BYTES_MAX = 1024 * 1024; /* of one point's vector and payload as JSON */
+constexpr size_t POINTS_CHUNK_BYTES = 2 * 1024 * 1024; /* points in one message between peers */
+constexpr int POINTS_CHUNK_MAX = 1000;
+constexpr int POINTS_PAGE_MAX = 10000; /* of one scroll */
+constexpr int POINTS_IDS_MAX = 100000; /* of one request */
+constexpr int ORDER_LOCKS = 16;
+constexpr int PROMOTIONS_KEPT = 64;
 
 /* --- between peers --- */
 /* One question to one peer. */

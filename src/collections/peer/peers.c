@@ -10,7 +10,7 @@
 
 #include "collections/peer/peer.h"
 
-enum { LOOK_MS = 250 }; /* how soon a wait for answers notices that this peer stops */
+constexpr int64_t LOOK_MS = 250; /* how soon a wait for answers notices that this peer stops */
 
 static struct http_spare *borrow_http(struct dr_cluster *c, struct dr_err *err)
 {

@@ -16,7 +16,8 @@
 
 #define RECORD_NAME "promotions.json"
 
-enum { RECORD_FORMAT = 1, RECORD_BYTES_MAX = 1024 * 1024 };
+constexpr int RECORD_FORMAT = 1;
+constexpr size_t RECORD_BYTES_MAX = 1024 * 1024;
 
 static const char *const phase_names[] = {
     [PROMOTION_VALIDATING] = "validating",
@@ -26,7 +27,7 @@ static const char *const phase_names[] = {
     [PROMOTION_UNKNOWN] = "unknown",
     [PROMOTION_FAILED] = "failed",
 };
-enum { PHASE_COUNT = sizeof phase_names / sizeof phase_names[0] };
+constexpr int PHASE_COUNT = sizeof phase_names / sizeof phase_names[0];
 
 static const struct dr_metric_family promotions_running = {.name = "drover_promotions_running",
                                                            .help =

@@ -9,7 +9,9 @@
 #include "base/json_build.h"
 #include "collections/peer/peer.h"
 
-enum { RETRY_MS = 30, RETRY_MS_MAX = 200, ANSWER_GRACE_MS = 500 };
+constexpr int64_t RETRY_MS = 30;
+constexpr int64_t RETRY_MS_MAX = 200;
+constexpr int64_t ANSWER_GRACE_MS = 500;
 
 static uint32_t time_left(dr_mono_ms until)
 {

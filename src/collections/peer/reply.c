@@ -20,7 +20,7 @@ static const struct {
     [DR_CLASS_UNAVAILABLE] = {"unavailable", "Shard temporarily unavailable: "},
     [DR_CLASS_SERVICE] = {"service", "Service internal error: "},
 };
-enum { CLASS_COUNT = sizeof classes / sizeof classes[0] };
+constexpr int CLASS_COUNT = sizeof classes / sizeof classes[0];
 
 const char *dr_class_name(enum dr_cluster_class cls)
 {

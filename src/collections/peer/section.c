@@ -5,7 +5,7 @@
 #include "base/backoff.h"
 #include "collections/peer/peer.h"
 
-enum { ANNOUNCE_PAUSE_MS = 10 };
+constexpr int64_t ANNOUNCE_PAUSE_MS = 10;
 
 static enum dr_code catch_up(struct dr_cluster *c, uint64_t timeout_ms, struct dr_err *err)
 {

@@ -6,7 +6,9 @@
 #include "collections/peer/machine.h"
 #include "collections/peer/peer.h"
 
-enum { CATCH_UP_PAUSE_MS = 10, COUNTER_BITS = 20, SKEW_MS = 1000 };
+constexpr int64_t CATCH_UP_PAUSE_MS = 10;
+constexpr int COUNTER_BITS = 20;
+constexpr int64_t SKEW_MS = 1000;
 
 bool dr_cluster_is_distributed(const struct dr_cluster *c)
 {

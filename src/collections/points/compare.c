@@ -11,7 +11,8 @@
 #include "base/json_build.h"
 #include "collections/points/points.h"
 
-enum { RANGE_ROWS = 1000, CATCH_UP_MS = 2000 };
+constexpr int RANGE_ROWS = 1000;
+constexpr int64_t CATCH_UP_MS = 2000;
 
 static const struct dr_metric_family comparisons_total = {
     .name = "drover_replica_comparisons_total",

@@ -3,13 +3,11 @@
 #include "base/backoff.h"
 #include "collections/points/points.h"
 
-enum {
-    PROPOSE_MS = 5000,
-    HEALS_MAX = 4, /* at a time */
-    PROBE_PAUSE_MS = 1000,
-    PROBE_PAUSE_FACTOR = 4, /* times the probe's duration, which holds up the keeper */
-    MISSES_MAX = 3,         /* then a running copy changes to another source */
-};
+constexpr int64_t PROPOSE_MS = 5000;
+constexpr int HEALS_MAX = 4; /* at a time */
+constexpr int64_t PROBE_PAUSE_MS = 1000;
+constexpr int PROBE_PAUSE_FACTOR = 4; /* times the probe's duration, which holds up the keeper */
+constexpr int MISSES_MAX = 3;         /* then a running copy changes to another source */
 
 static uint32_t count_misses(const struct silent_peers *silent, uint64_t peer_id)
 {

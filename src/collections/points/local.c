@@ -5,11 +5,9 @@
 
 #include "collections/points/points.h"
 
-enum {
-    CATCH_UP_MS = 2000,
-    PAGE_BYTES_MAX = 8 * 1024 * 1024, /* of one answer between peers */
-    GET_BYTES_MAX = 32 * 1024 * 1024,
-};
+constexpr int64_t CATCH_UP_MS = 2000;
+constexpr size_t PAGE_BYTES_MAX = 8 * 1024 * 1024; /* of one answer between peers */
+constexpr int GET_BYTES_MAX = 32 * 1024 * 1024;
 
 struct page_taker {
     json_t *points;

@@ -9,10 +9,9 @@
 #include "base/json_build.h"
 #include "collections/points/points.h"
 
-enum {
-    VERSION_STEP_MAX = 255, /* below one tick of the clock; random, so that two editors differ */
-    EDITED_BYTES_MAX = 64 * 1024 * 1024,
-};
+/* below one tick of the clock; random, so that two editors differ */
+constexpr int VERSION_STEP_MAX = 255;
+constexpr int EDITED_BYTES_MAX = 64 * 1024 * 1024;
 
 struct partial {
     struct dr_cluster *c;

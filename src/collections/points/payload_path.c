@@ -5,7 +5,7 @@
 
 #include "collections/points/points.h"
 
-enum { INDEX_DIGITS_MAX = 9 };
+constexpr int INDEX_DIGITS_MAX = 9;
 
 /* These two return the text after the step, or NULL if it is malformed. */
 static const char *read_name(const char *text, struct path_step *out)

@@ -51,7 +51,7 @@ enum dr_code dr_vectors_check_name(const struct dr_collection_info *info, const 
                                    struct dr_err *err);
 
 /* --- payload_path.c: pure. Results are new references, NULL if a text is not UTF-8. --- */
-enum { PATH_STEPS_MAX = 16 };
+constexpr int PATH_STEPS_MAX = 16;
 struct path_step {
     enum { PATH_END, PATH_NAME, PATH_INDEX, PATH_ALL } kind;
     const char *name; /* borrowed from the text, without a NUL */

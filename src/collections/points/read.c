@@ -11,11 +11,9 @@
 #include "base/words.h"
 #include "collections/points/points.h"
 
-enum {
-    CATCH_UP_MS = 2000,
-    STALE_PAUSE_MS = 5,
-    STARTING_PAUSE_MS = 50,
-};
+constexpr int64_t CATCH_UP_MS = 2000;
+constexpr int64_t STALE_PAUSE_MS = 5;
+constexpr int64_t STARTING_PAUSE_MS = 50;
 
 struct wanted_fields {
     bool is_payload, is_vector;

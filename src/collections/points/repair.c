@@ -6,13 +6,11 @@
 #include "base/backoff.h"
 #include "collections/points/points.h"
 
-enum {
-    PAUSE_S = 5, /* between passes, at least */
-    PAUSE_S_MAX = 24 * 3600,
-    PAUSE_PER_RANGE_MS = 25, /* more data means longer pauses, not more load */
-    FULL_PASS_MS = 3600 * 1000,
-    FIRST_PASS_TRIES = 3,
-};
+constexpr int64_t PAUSE_S = 5; /* between passes, at least */
+constexpr int PAUSE_S_MAX = 24 * 3600;
+constexpr int64_t PAUSE_PER_RANGE_MS = 25; /* more data means longer pauses, not more load */
+constexpr int64_t FULL_PASS_MS = 3600 * 1000;
+constexpr int FIRST_PASS_TRIES = 3;
 
 /* What was true when everything was last compared with a peer. */
 struct checkpoint {

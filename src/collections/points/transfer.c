@@ -16,13 +16,11 @@
 #include "base/json_build.h"
 #include "collections/points/points.h"
 
-enum {
-    PAGE_ROWS = 500,
-    PAGE_BYTES = 1024 * 1024,
-    PAGES_PER_STEP = 64,
-    COPY_MS = 5000,
-    FAILURES_MAX = 20, /* then the transfer is given up */
-};
+constexpr int PAGE_ROWS = 500;
+constexpr size_t PAGE_BYTES = 1024 * 1024;
+constexpr int PAGES_PER_STEP = 64;
+constexpr int64_t COPY_MS = 5000;
+constexpr int FAILURES_MAX = 20; /* then the transfer is given up */
 
 struct shard_copy {
     char uuid[DR_UUID_TEXT_BYTES];

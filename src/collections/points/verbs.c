@@ -9,7 +9,7 @@
 #include "base/json_build.h"
 #include "collections/points/points.h"
 
-enum { OPERATIONS_MAX = 10000 };
+constexpr int OPERATIONS_MAX = 10000;
 
 struct batch {
     struct dr_cluster *c;

@@ -8,12 +8,10 @@
 #include "base/backoff.h"
 #include "collections/points/write_private.h"
 
-enum {
-    STALE_PAUSE_MS = 5,
-    OP_BYTES = 32, /* of an op in a message, without its document */
-    ANSWER_MS_MIN =
-        1000, /* a replica must not be marked Dead because the caller's time is nearly over */
-};
+constexpr int64_t STALE_PAUSE_MS = 5;
+constexpr size_t OP_BYTES = 32; /* of an op in a message, without its document */
+/* a replica must not be marked Dead because the caller's time is nearly over */
+constexpr int64_t ANSWER_MS_MIN = 1000;
 
 struct write_request {
     struct dr_cluster *c;

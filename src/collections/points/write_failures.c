@@ -5,7 +5,8 @@
 #include "base/json_build.h"
 #include "collections/points/write_private.h"
 
-enum { DEAD_MS = 5000, DEAD_SETTLE_MS = 1000 };
+constexpr int64_t DEAD_MS = 5000;
+constexpr int64_t DEAD_SETTLE_MS = 1000;
 
 static bool has_missed(const struct shard_write *w, uint32_t replica)
 {

@@ -9,10 +9,9 @@
 #include "base/json_build.h"
 #include "collections/points/write_private.h"
 
-enum {
-    BATCH_MS = 500,  /* then it is answered, long before the sender gives up */
-    OPEN_SHARE = 16, /* a batch holds at most this fraction of the shards that may be open */
-};
+constexpr int64_t BATCH_MS = 500; /* then it is answered, long before the sender gives up */
+/* a batch holds at most this fraction of the shards that may be open */
+constexpr int OPEN_SHARE = 16;
 
 struct write_guard {
     struct dr_cluster *c;

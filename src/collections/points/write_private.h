@@ -4,7 +4,8 @@
 
 #include "collections/points/points.h"
 
-enum { WRITE_CATCH_UP_MS = 2000, WRITE_PARTS_MAX = 256 };
+constexpr int64_t WRITE_CATCH_UP_MS = 2000;
+constexpr int WRITE_PARTS_MAX = 256;
 
 /* Points for one shard, few enough for one message. */
 struct write_part {

@@ -8,7 +8,7 @@
 #include "base/url.h"
 #include "collections/points/write_private.h"
 
-enum { WAVE_CALLS = 32 };
+constexpr int WAVE_CALLS = 32;
 
 /* The parts of one call. */
 struct packet {

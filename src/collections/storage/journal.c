@@ -14,15 +14,14 @@
 #include "base/json_build.h"
 #include "collections/storage/shards.h"
 
-enum {
-    SHARDS_MIN = 3,
-    SHARD_BYTES_MAX = 64 * 1024, /* on average; above that, writing twice costs more than a sync */
-    TRIM_MS = 30 * 1000,
-    TRIM_BYTES = 32 * 1024 * 1024,
-    BYTES_MAX = 8 * TRIM_BYTES,
-    NAME_BYTES = DR_UUID_TEXT_BYTES + 16,
-    BUSY_MS = 10000,
-};
+constexpr int SHARDS_MIN = 3;
+/* on average; above that, writing twice costs more than a sync */
+constexpr size_t SHARD_BYTES_MAX = 64 * 1024;
+constexpr int64_t TRIM_MS = 30 * 1000;
+constexpr size_t TRIM_BYTES = 32 * 1024 * 1024;
+constexpr size_t BYTES_MAX = 8 * TRIM_BYTES;
+constexpr size_t NAME_BYTES = DR_UUID_TEXT_BYTES + 16;
+constexpr int64_t BUSY_MS = 10000;
 
 struct journal {
     struct shard_set *set;

@@ -8,7 +8,7 @@
 #include "base/file.h"
 #include "collections/storage/shards.h"
 
-enum { BUSY_MS = 10000 };
+constexpr int64_t BUSY_MS = 10000;
 
 static const char layout[] =
     "BEGIN;"

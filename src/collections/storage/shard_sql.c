@@ -12,15 +12,13 @@
 #include "base/fault.h"
 #include "collections/storage/shards.h"
 
-enum {
-    PUT_ROWS = 64, /* of one statement */
-    PUT_BYTES = 1024 * 1024,
-    PUT_COLUMNS = 5,
-    FORGET_ROWS = 100,
-    PAGE_ROWS_FIRST = 32,
-    PAGE_ROWS_MAX = 1024,
-    WRITE_TRIES = 3,
-};
+constexpr int PUT_ROWS = 64; /* of one statement */
+constexpr size_t PUT_BYTES = 1024 * 1024;
+constexpr int PUT_COLUMNS = 5;
+constexpr int FORGET_ROWS = 100;
+constexpr int PAGE_ROWS_FIRST = 32;
+constexpr int PAGE_ROWS_MAX = 1024;
+constexpr int WRITE_TRIES = 3;
 
 static struct dr_value blob_of(const struct point_key *key)
 {

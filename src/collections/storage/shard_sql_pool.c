@@ -16,13 +16,11 @@
 #include "collections/storage/shards.h"
 #include "sql/db/sqldb_url.h"
 
-enum {
-    CONNECTIONS_MAX = 8,
-    LEND_MS = 4000,   /* how long to wait for one of them */
-    REFUSED_MS = 500, /* after a failed connection nobody tries for so long */
-    MARKER_BYTES_MAX = 64 * 1024,
-    DATA_ID_BYTES = 33,
-};
+constexpr int CONNECTIONS_MAX = 8;
+constexpr int64_t LEND_MS = 4000;   /* how long to wait for one of them */
+constexpr int64_t REFUSED_MS = 500; /* after a failed connection nobody tries for so long */
+constexpr size_t MARKER_BYTES_MAX = 64 * 1024;
+constexpr int DATA_ID_BYTES = 33;
 
 /* A peer that waits for its database for longer than this counts as failed for its writes anyway
  * (PEER_WRITE_MS); unless the URL says otherwise. */

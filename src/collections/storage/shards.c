@@ -17,19 +17,17 @@
 #include "base/url.h"
 #include "collections/storage/shards.h"
 
-enum {
-    WALK_ROWS = 5000, /* at a time: writers wait no longer than that takes */
-    CLEAN_ROWS = 1000,
-    /* A deletion is remembered for so long; a replica that was away longer is filled anew. */
-    DELETED_KEPT_DAYS = 30,
-    COUNTER_BITS = 20,
-    LOG_INTERVAL_MS = 30 * 1000,
-    HASH_BATCH = 256,
-    OPEN_MIN = 128,
-    OPEN_MAX = 4096,
-    FILES_PER_SHARD = 3,   /* database, WAL and its index */
-    FILES_RESERVED = 2048, /* for connections and everything else */
-};
+constexpr int WALK_ROWS = 5000; /* at a time: writers wait no longer than that takes */
+constexpr int CLEAN_ROWS = 1000;
+/* A deletion is remembered for so long; a replica that was away longer is filled anew. */
+constexpr int DELETED_KEPT_DAYS = 30;
+constexpr int COUNTER_BITS = 20;
+constexpr int64_t LOG_INTERVAL_MS = 30 * 1000;
+constexpr int HASH_BATCH = 256;
+constexpr int OPEN_MIN = 128;
+constexpr int OPEN_MAX = 4096;
+constexpr int FILES_PER_SHARD = 3;   /* database, WAL and its index */
+constexpr int FILES_RESERVED = 2048; /* for connections and everything else */
 
 /* --- where they are --- */
 

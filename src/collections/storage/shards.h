@@ -29,7 +29,7 @@ struct shard_rows {
     uint64_t used_at;
     struct shard_rows *next;
 };
-enum { SHARD_BUCKETS = 1024 };
+constexpr int SHARD_BUCKETS = 1024;
 struct sql_pool;
 struct journal;
 struct shard_set {
@@ -46,7 +46,7 @@ struct shard_set {
     dr_mono_ms complained_at;
 };
 
-enum { IDKEY_BYTES_MAX = 1 + DR_POINT_TEXT_BYTES_MAX };
+constexpr int IDKEY_BYTES_MAX = 1 + DR_POINT_TEXT_BYTES_MAX;
 /* An id as bytes in its order: numbers, UUIDs, texts. */
 struct point_key {
     size_t len;
@@ -198,5 +198,5 @@ enum dr_dialect dr_sql_pool_dialect(const struct sql_pool *p);
 char *dr_sql_pool_show(const struct sql_pool *p);
 bool dr_sql_pool_is_used(const char *dir); /* have this peer's points been put into a database? */
 /* The name of a shard's table. */
-enum { SHARD_TABLE_BYTES = 64 };
+constexpr size_t SHARD_TABLE_BYTES = 64;
 void dr_shard_table_name(const char *uuid, uint32_t shard_id, char buf[SHARD_TABLE_BYTES]);

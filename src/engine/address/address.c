@@ -14,7 +14,7 @@
 #include "sql/db/identity.h"
 #include "store/sharded.h"
 
-enum { SHOWN_BYTES = 160 };
+constexpr size_t SHOWN_BYTES = 160;
 
 enum dr_code dr_address_read_plan(struct dr_queue *q, int64_t op_id, struct dr_address_plan *out,
                                   struct dr_err *err)

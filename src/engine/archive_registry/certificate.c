@@ -16,7 +16,8 @@
 #include "engine/queue/documents.h"
 #include "engine/queue/erasures.h"
 
-enum { WORD_BYTES = 64, LABEL_WIDTH = 22 };
+constexpr size_t WORD_BYTES = 64;
+constexpr int LABEL_WIDTH = 22;
 
 /* Against other threads and processes, until the result is closed. Without the folder, there is
  * nothing to change. */

@@ -12,8 +12,10 @@
 #include "engine/queue/legal_holds.h"
 #include "engine/queue/policies.h"
 
-enum { BRIEF_MS = 2000, PATIENT_MS = 10000, WRITES_MAX = 4 };
-enum { FACT_BYTES = DR_ARCHIVE_URL_BYTES + DR_NAME_BYTES };
+constexpr int64_t BRIEF_MS = 2000;
+constexpr int64_t PATIENT_MS = 10000;
+constexpr int WRITES_MAX = 4;
+constexpr size_t FACT_BYTES = DR_ARCHIVE_URL_BYTES + DR_NAME_BYTES;
 
 enum writing { NEVER, IF_RESTORED, IF_OUTDATED, ALWAYS };
 

@@ -8,7 +8,7 @@
 #include "archive/remote/remote.h"
 #include "engine/queue/archives.h"
 
-enum { STEPS_PER_PAGE = 256 };
+constexpr int STEPS_PER_PAGE = 256;
 
 void dr_inventory_fini(struct dr_inventory *v)
 {

@@ -14,13 +14,14 @@
 #include "engine/archive_registry/registry.h"
 #include "engine/queue/archives.h"
 
-enum { HIDING_ROOM_BYTES = 64 };
+constexpr size_t HIDING_ROOM_BYTES = 64;
 /* With more steps the manifest would be slow to write, and an import reads the segments' headers.
  * Those of format 1 lack the command. */
-enum { LISTED_STEPS_MAX = 5000, LISTED_OLD_STEPS_MAX = 100000 };
+constexpr int LISTED_STEPS_MAX = 5000;
+constexpr int LISTED_OLD_STEPS_MAX = 100000;
 
 /* Each costs two requests. With more segments, the manifest has the queue's lengths alone. */
-enum { SEALS_IN_BUCKET_MAX = 200 };
+constexpr int SEALS_IN_BUCKET_MAX = 200;
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 

@@ -7,7 +7,7 @@
 #include "engine/queue/queue.h"
 #include "obs/log.h"
 
-enum { DR_REGISTRY_FREE_BYTES_MIN = 16 * 1024 * 1024 }; /* with less, all work waits */
+constexpr size_t DR_REGISTRY_FREE_BYTES_MIN = 16 * 1024 * 1024; /* with less, all work waits */
 
 struct dr_repository dr_registry_repository(const struct dr_queue *q); /* of the data folder */
 /* Where an operation's archive is; set step_id to name a segment. Valid while the queue is open. */
@@ -53,4 +53,4 @@ void registry_lock(void);
 void registry_unlock(void);
 
 /* What is overdue by more than this goes only if a person asks, since the clock may be wrong. */
-#define DR_REGISTRY_OVERDUE_MS_MAX (366LL * DR_DAY_MS)
+constexpr int64_t DR_REGISTRY_OVERDUE_MS_MAX = INT64_C(366) * DR_DAY_MS;

@@ -15,12 +15,10 @@
 #include "engine/queue/documents.h"
 #include "engine/queue/history.h"
 
-enum {
-    OBJECTS_MAX = 100000,
-    OTHERS_MAX = 200,        /* archives that are listed in passing */
-    OBJECTS_PER_FOLDER = 2,  /* the manifest and the key */
-    OBJECTS_PER_SEGMENT = 2, /* a claim and the seal, beside a piece for each frame */
-};
+constexpr int OBJECTS_MAX = 100000;
+constexpr int OTHERS_MAX = 200;        /* archives that are listed in passing */
+constexpr int OBJECTS_PER_FOLDER = 2;  /* the manifest and the key */
+constexpr int OBJECTS_PER_SEGMENT = 2; /* a claim and the seal, beside a piece for each frame */
 
 static const char document[] = "archive-census.json";
 

@@ -5,7 +5,7 @@
 #include "archive/rows/rows.h"
 #include "engine/queue/queue.h"
 
-enum { DR_RETURNS_KEY_BYTES = 72 };
+constexpr size_t DR_RETURNS_KEY_BYTES = 72;
 /* A row's key in `hits`. Returns `buf`. */
 const char *dr_returns_key(const struct dr_archived_row *row, char buf[DR_RETURNS_KEY_BYTES]);
 /* `hits` has an object for each row. Each gets "returned": null if nothing has tried

@@ -13,9 +13,10 @@
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/sieve.h"
 
-enum { CELL_BYTES_MAX = 2000, POSITION_BYTES = 96 };
+constexpr size_t CELL_BYTES_MAX = 2000;
+constexpr size_t POSITION_BYTES = 96;
 /* What JSON takes in memory for each value, beside its bytes. */
-enum { VALUE_OVERHEAD_BYTES = 16 };
+constexpr size_t VALUE_OVERHEAD_BYTES = 16;
 
 static enum dr_code sift(struct dr_queue *q, const struct dr_op *op, struct dr_rows **rows,
                          struct dr_err *err)

@@ -35,7 +35,8 @@ struct dr_archive_view {
     bool wants_text;             /* in a page, "row" is a string of JSON, which keeps every digit */
     const atomic_bool *ask_stop; /* ends a search with DR_STOPPED */
 };
-enum { DR_LOOK_ROWS_MAX = 10000, DR_LOOK_PAGE_BYTES = 2 * 1024 * 1024 };
+constexpr int DR_LOOK_ROWS_MAX = 10000;
+constexpr size_t DR_LOOK_PAGE_BYTES = 2 * 1024 * 1024;
 uint64_t dr_archive_view_limit(const struct dr_archive_view *look);
 
 /* Release out->filter with dr_archive_view_query_fini, also after an error. Borrows look->key. */

@@ -12,7 +12,8 @@
 #include "engine/privacy/tombstones/record.h"
 #include "engine/queue/children.h"
 
-enum { LABEL_BYTES = 48, ARENA_BLOCK_BYTES = 16 * 1024 };
+constexpr size_t LABEL_BYTES = 48;
+constexpr size_t ARENA_BLOCK_BYTES = 16 * 1024;
 
 static char *make_label(const char *what, uint64_t number, char label[LABEL_BYTES])
 {

@@ -29,7 +29,7 @@ DR_MUST enum dr_code dr_encryption_put(struct dr_queue *q, const struct dr_plan 
                                        int64_t *op_id_out, struct dr_err *err);
 /* What a private operation stores for an idempotency key, or for the hash of what was asked. It is
  * "" if there never was one. */
-enum { DR_ENCRYPTION_HASH_BYTES = 48 };
+constexpr size_t DR_ENCRYPTION_HASH_BYTES = 48;
 DR_MUST enum dr_code dr_encryption_hash(struct dr_queue *q, const char *text,
                                         char out[DR_ENCRYPTION_HASH_BYTES], struct dr_err *err);
 /* Seals a step that an import has taken from a segment's header. New texts go into `arena`. */

@@ -14,7 +14,8 @@
 
 static const char error_prefix[] = "sealed:";
 /* So much fits into DR_REASON_BYTES after sealing and base64. */
-enum { ERROR_BYTES = (DR_REASON_BYTES - sizeof error_prefix) / 4 * 3 - DR_CIPHER_OVERHEAD_BYTES };
+constexpr size_t ERROR_BYTES =
+    (DR_REASON_BYTES - sizeof error_prefix) / 4 * 3 - DR_CIPHER_OVERHEAD_BYTES;
 
 /* What a survey adds to a request: the table's greatest key, and the evaluated condition. */
 static const char *const surveyed[] = {"last_key", "moment"};

@@ -22,7 +22,7 @@
 #include "engine/queue/passwords.h"
 #include "engine/tier/tier.h"
 
-enum { WHEN_BYTES = 32 };
+constexpr size_t WHEN_BYTES = 32;
 
 typedef enum dr_code (*family_visit)(struct dr_queue *q, const struct dr_op *op, void *arg,
                                      struct dr_err *err);

@@ -23,7 +23,8 @@
 #include "engine/queue/reserve.h"
 #include "engine/tier/tier.h"
 
-enum { LISTED_FOLDERS_MAX = 1000, RECENT_AUDIT_LINES = 256 };
+constexpr int LISTED_FOLDERS_MAX = 1000;
+constexpr int RECENT_AUDIT_LINES = 256;
 
 static const int64_t jump_ms_min = 60LL * 60 * 1000;
 static const dr_mono_ms distrust_ms = DR_DAY_MS;

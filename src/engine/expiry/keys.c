@@ -11,7 +11,7 @@
 #include "engine/queue/generation.h"
 #include "engine/queue/policies.h"
 
-enum { RETRY_MS = 60 * 60 * 1000 };
+constexpr int64_t RETRY_MS = 60 * 60 * 1000;
 
 struct visit {
     struct dr_queue *queue;

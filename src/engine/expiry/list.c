@@ -9,7 +9,7 @@
 #include "engine/operation/show.h"
 #include "engine/queue/generation.h"
 
-enum { DIGITS = DR_KEYED_HASH_BYTES - 1 };
+constexpr int DIGITS = DR_KEYED_HASH_BYTES - 1;
 
 static const char *state_name(enum dr_erasure_state state)
 {

@@ -8,7 +8,8 @@
 #include "engine/outside/outside.h"
 #include "engine/queue/legal_holds.h"
 
-enum { ATTEMPTS_BEFORE_ALERT = 3, DAYS_BEFORE_ALERT = 7 };
+constexpr int ATTEMPTS_BEFORE_ALERT = 3;
+constexpr int DAYS_BEFORE_ALERT = 7;
 
 /* The people whom active holds name. */
 struct held_people {

@@ -9,7 +9,8 @@
 #include "engine/archive_registry/certificate.h"
 #include "engine/expiry/expiry_private.h"
 
-enum { NOTE_BYTES_MAX = 400, TELLING_BYTES_MIN = 6 };
+constexpr int NOTE_BYTES_MAX = 400;
+constexpr size_t TELLING_BYTES_MIN = 6;
 
 static bool has_unverified_certificate(struct dr_queue *q, const struct dr_erasure *e)
 {

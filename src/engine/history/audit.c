@@ -7,7 +7,8 @@
 #include "engine/operation/show.h"
 #include "obs/log.h"
 
-enum { TIME_BYTES = 40, URL_BYTES = 512 };
+constexpr size_t TIME_BYTES = 40;
+constexpr size_t URL_BYTES = 512;
 
 void dr_audit_filter_fini(struct dr_audit_filter *f)
 {

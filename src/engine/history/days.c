@@ -6,7 +6,8 @@
 #include "base/json_build.h"
 #include "engine/history/history_private.h"
 
-enum { TIME_BYTES = 40, DATE_LENGTH = 10 };
+constexpr size_t TIME_BYTES = 40;
+constexpr int DATE_LENGTH = 10;
 
 static void add_tally(void *by_date, const struct dr_table_tally *tally)
 {

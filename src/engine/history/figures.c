@@ -5,7 +5,7 @@
 
 #include "engine/history/history_private.h"
 
-enum { NAME_BYTES = 48 };
+constexpr size_t NAME_BYTES = 48;
 
 /* Calls `visit` for each figure, with the name under which it is stored. */
 static void each_figure(struct dr_history_figures *f, json_t *stored,

@@ -18,7 +18,7 @@
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 
-enum { STATUS_BYTES = 32 };
+constexpr size_t STATUS_BYTES = 32;
 
 /* ---- reading ---- */
 

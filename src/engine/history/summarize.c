@@ -3,7 +3,7 @@
 #include "engine/history/history_private.h"
 #include "engine/queue/history.h"
 
-enum { BLOCK_BYTES = 65536 };
+constexpr size_t BLOCK_BYTES = 65536;
 
 /* The summaries of one page, for one transaction. */
 struct summaries {

@@ -15,13 +15,11 @@
 #include "engine/operation/selection.h"
 #include "engine/operation/steer.h"
 
-enum {
-    BLOCK_BYTES = 1024,
-    NUMBER_BYTES = 24,
-    SPAN_DAYS = 32,        /* of DR_TERM_WEEKS */
-    DAYS_MAX = 100,        /* that an operation has terms for */
-    RARE_NUMBER_DIGITS = 3 /* a shorter number is a part of many */
-};
+constexpr size_t BLOCK_BYTES = 1024;
+constexpr size_t NUMBER_BYTES = 24;
+constexpr int SPAN_DAYS = 32;         /* of DR_TERM_WEEKS */
+constexpr int DAYS_MAX = 100;         /* that an operation has terms for */
+constexpr int RARE_NUMBER_DIGITS = 3; /* a shorter number is a part of many */
 
 /* In the order of the days. */
 static char *day_text(int64_t day, char text[NUMBER_BYTES])

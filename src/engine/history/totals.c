@@ -14,7 +14,8 @@
 #include "engine/operation/show.h"
 #include "obs/log.h"
 
-enum { BLOCK_BYTES = 4096, URL_BYTES = 512 };
+constexpr size_t BLOCK_BYTES = 4096;
+constexpr size_t URL_BYTES = 512;
 
 /* ---- tallies ---- */
 

@@ -4,7 +4,8 @@
 #include "engine/history/history_private.h"
 #include "engine/queue/history.h"
 
-enum { RECENT_OPS = 4096, FIRST_PAGE_OPS = 64 };
+constexpr int RECENT_OPS = 4096;
+constexpr int FIRST_PAGE_OPS = 64;
 
 struct candidates {
     struct dr_id_set ids;

@@ -11,7 +11,7 @@
 #include "engine/queue/generation.h"
 #include "engine/queue/policies.h"
 
-enum { OPENED_MAX = 8 }; /* each costs a few requests */
+constexpr int OPENED_MAX = 8; /* each costs a few requests */
 
 struct adoption {
     struct dr_queue *queue;

@@ -24,7 +24,8 @@
 #include "engine/queue/archives.h"
 #include "engine/undo/conflicts.h"
 
-enum { WHEN_BYTES = 32, HOLDER_BYTES = 128 };
+constexpr size_t WHEN_BYTES = 32;
+constexpr size_t HOLDER_BYTES = 128;
 
 enum result { WAITING, IMPORTED, KNOWN, FAILED };
 

@@ -18,7 +18,9 @@
 #include "engine/queue/tier.h"
 #include "sql/text/stored_moment.h"
 
-enum { ARENA_BLOCK_BYTES = 16 * 1024, WHEN_BYTES = 40, GRACE_DAYS = 7 };
+constexpr size_t ARENA_BLOCK_BYTES = 16 * 1024;
+constexpr size_t WHEN_BYTES = 40;
+constexpr int GRACE_DAYS = 7;
 
 static const json_int_t count_max = 1000LL * 1000 * 1000 * 1000 * 10;
 static const char stars[] = "***";

@@ -14,12 +14,10 @@
 #include "engine/plan/walk.h"
 #include "sql/text/stored_moment.h"
 
-enum {
-    STAGE_MAX = 100 * 1000, /* each of thousands of indices may have its own */
-    STEP_SPAN_MAX = 100 * 1000 * 1000,
-    LOST_FRAMES_MAX = 1000 * 1000, /* of a segment; each costs a reader memory */
-    FRAME_BYTES_MIN = 40,
-};
+constexpr int STAGE_MAX = 100 * 1000; /* each of thousands of indices may have its own */
+constexpr int STEP_SPAN_MAX = 100 * 1000 * 1000;
+constexpr int LOST_FRAMES_MAX = 1000 * 1000; /* of a segment; each costs a reader memory */
+constexpr size_t FRAME_BYTES_MIN = 40;
 
 static const char undo_restore[] = "{\"do\":\"restore\"}";
 static const char undo_lost[] = "{\"do\":\"lost\"}";

@@ -8,7 +8,7 @@
 
 #include "engine/job/job.h"
 
-enum { DR_CHILD_ROUNDS_MAX = 4 };
+constexpr int DR_CHILD_ROUNDS_MAX = 4;
 
 struct dr_child {
     const char *node;  /* steps of one stage run side by side if their nodes differ */

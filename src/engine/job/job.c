@@ -35,7 +35,9 @@
 #include "sql/text/traits.h"
 #include "store/sharded.h"
 
-enum { URL_BYTES = 512, READINGS_MAX = 2, UNSURE_MS_MAX = 100 };
+constexpr size_t URL_BYTES = 512;
+constexpr int READINGS_MAX = 2;
+constexpr int64_t UNSURE_MS_MAX = 100;
 
 /* ---- parsing ---- */
 

@@ -4,7 +4,7 @@
 
 #include "engine/job/job.h"
 
-enum { JOB_HASH_BYTES = 17 };
+constexpr size_t JOB_HASH_BYTES = 17;
 
 /* Writes the hash that tells two jobs of one sender apart. It is not a cryptographic hash, so on
  * shared state it leaves out the passwords. */

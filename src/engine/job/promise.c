@@ -13,7 +13,7 @@
 #include "engine/store_purge.h"
 #include "store/description.h"
 
-enum { REHEARSED_PARTS_MAX = 25 }; /* a tenant may have hundreds of tables */
+constexpr int REHEARSED_PARTS_MAX = 25; /* a tenant may have hundreds of tables */
 
 struct rehearsals {
     uint32_t asked, done;

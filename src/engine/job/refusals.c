@@ -17,7 +17,7 @@
 #include "data/warning.h"
 #include "engine/operation/show.h"
 
-enum { LISTED_BYTES_MAX = DR_ERR_BYTES - 200 };
+constexpr size_t LISTED_BYTES_MAX = DR_ERR_BYTES - 200;
 
 static const struct {
     const char *key, *consequence;

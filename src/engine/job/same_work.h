@@ -6,7 +6,7 @@
 #include "engine/job/job.h"
 
 #define DR_WORK_KEY "work_hash" /* in a stored summary */
-enum { DR_WORK_HASH_BYTES = 17 };
+constexpr size_t DR_WORK_HASH_BYTES = 17;
 
 struct dr_work {
     const struct dr_kind *kind; /* NULL: it is not the same as any other */

@@ -11,9 +11,11 @@
 #include "engine/request/slices.h"
 #include "store/parts.h"
 
-enum { SCAN_MS = 1000, SCAN_BYTES = 4 * 1024 * 1024, BLOCK_BYTES = 16 * 1024 };
-enum { VISITED_ITEMS = 10000 };
-enum { SAMPLE_BYTES_MAX = 16 * 1024 * 1024 };
+constexpr int64_t SCAN_MS = 1000;
+constexpr size_t SCAN_BYTES = 4 * 1024 * 1024;
+constexpr size_t BLOCK_BYTES = 16 * 1024;
+constexpr int VISITED_ITEMS = 10000;
+constexpr size_t SAMPLE_BYTES_MAX = 16 * 1024 * 1024;
 
 struct dr_sample {
     uint64_t count;

@@ -5,7 +5,8 @@
 #include "archive/rows/rows.h"
 #include "engine/job/job.h"
 
-enum { DR_SAMPLE_ROWS_MAX = 1000, DR_SAMPLE_MS_MAX = 10 * 1000 };
+constexpr int DR_SAMPLE_ROWS_MAX = 1000;
+constexpr int64_t DR_SAMPLE_MS_MAX = 10 * 1000;
 
 /* Reads the first `count` items, spread over the plan's tables:
  *   {"tables": [...], "rows": [...], "timed_out": BOOL}

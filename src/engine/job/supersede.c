@@ -21,7 +21,7 @@
 #include "engine/queue/supersede.h"
 
 /* Operations that one check compares. Those that end later find the unfinished one themselves. */
-enum { SUCCESSORS_MAX = 1000 };
+constexpr int SUCCESSORS_MAX = 1000;
 
 static const char still_running[] = "seemed to be still running";
 

@@ -21,7 +21,8 @@
 #include "engine/legal/legal_private.h"
 #include "engine/queue/policies.h"
 
-enum { ID_AT = DR_ARCHIVE_ID_BYTES, COPY_BYTES_MAX = 1 << 30 };
+constexpr int ID_AT = DR_ARCHIVE_ID_BYTES;
+constexpr size_t COPY_BYTES_MAX = 1 << 30;
 
 #define FOLDER "legal-holds/"
 #define COPY_FORMAT "{s:s, s:s, s:s, s:s, s:s, s:I, s:s, s:I, s:s, s:I, s:s}"

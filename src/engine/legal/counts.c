@@ -16,7 +16,10 @@
 #include "engine/queue/documents.h"
 #include "engine/queue/legal_counts.h"
 
-enum { TRIES_MAX = 3, SLOW_MS = 3000, REST_FACTOR = 100, WHEN_BYTES = 40 };
+constexpr int TRIES_MAX = 3;
+constexpr int64_t SLOW_MS = 3000;
+constexpr int REST_FACTOR = 100;
+constexpr size_t WHEN_BYTES = 40;
 
 /* The mark tells a hold from an earlier one of its name. */
 static void take_active(void *arg, const struct dr_legal_row *row)

@@ -11,7 +11,7 @@
 #include "engine/runner.h"
 #include "store/description.h"
 
-enum { WHEN_BYTES = 40 };
+constexpr size_t WHEN_BYTES = 40;
 
 const struct dr_store_holds *legal_rules(const char *url)
 {

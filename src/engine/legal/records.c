@@ -16,15 +16,13 @@
 #include "obs/log.h"
 #include "store/identity.h"
 
-enum {
-    NAME_BYTES_MAX = 100,
-    REASON_BYTES_MAX = 4000,
-    NAMES_MAX = 1000000,
-    WHEN_BYTES = 40,
-    LINE_BYTES = 512,
-    POLL_MS = 20,
-    WAIT_MS_MAX = 5 * 60 * 1000,
-};
+constexpr int NAME_BYTES_MAX = 100;
+constexpr int REASON_BYTES_MAX = 4000;
+constexpr int NAMES_MAX = 1000000;
+constexpr size_t WHEN_BYTES = 40;
+constexpr int LINE_BYTES = 512;
+constexpr int64_t POLL_MS = 20;
+constexpr int64_t WAIT_MS_MAX = 5 * 60 * 1000;
 
 /* The keys of a selection that people write, in the order in which they are shown. */
 static const struct {
@@ -33,7 +31,7 @@ static const struct {
 } selecting[] = {{"database", JSON_STRING}, {"table", JSON_STRING},      {"where", JSON_STRING},
                  {"filter", JSON_OBJECT},   {"match", JSON_ARRAY},       {"prefixes", JSON_ARRAY},
                  {"keys", JSON_ARRAY},      {"with_children", JSON_TRUE}};
-enum { SELECTING_COUNT = sizeof selecting / sizeof selecting[0] };
+constexpr int SELECTING_COUNT = sizeof selecting / sizeof selecting[0];
 
 static const char person_text[] = "the places of one person";
 
@@ -53,7 +51,7 @@ static json_t *written_part(const json_t *selection)
 
 static json_t *describe(const json_t *selection)
 {
-    enum { KEYS_SHOWN_MAX = 5 };
+    constexpr int KEYS_SHOWN_MAX = 5;
     const char *database = dr_json_get_text(selection, "database");
     const char *table = dr_json_get_text(selection, "table");
     DR_AUTO(str) struct dr_str text = {};

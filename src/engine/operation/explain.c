@@ -16,14 +16,12 @@
 #include "engine/queue/daemons.h"
 #include "engine/queue/neighbours.h"
 
-enum {
-    NOW_SHOWN = 8,
-    NEXT_SHOWN = 3,
-    TROUBLE_SHOWN = 5,
-    TEXT_BYTES = 64,
-    HOLDER_BYTES = 256,
-    DISK_LOW_BYTES = 64 * 1024 * 1024
-};
+constexpr int NOW_SHOWN = 8;
+constexpr int NEXT_SHOWN = 3;
+constexpr int TROUBLE_SHOWN = 5;
+constexpr size_t TEXT_BYTES = 64;
+constexpr size_t HOLDER_BYTES = 256;
+constexpr size_t DISK_LOW_BYTES = 64 * 1024 * 1024;
 
 struct telling {
     struct dr_queue *q;

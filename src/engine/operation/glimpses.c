@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 
-enum { WAITING_MAX = 1000 };
+constexpr int WAITING_MAX = 1000;
 
 static struct {
     int64_t op_id;

@@ -9,7 +9,7 @@
 #include "base/url_rules.h"
 #include "engine/option.h"
 
-enum { URL_BYTES = 4096 };
+constexpr size_t URL_BYTES = 4096;
 
 /* Sets *out (dr_free) to replace `url`. */
 struct visitor {

@@ -9,7 +9,8 @@
 #include "base/file.h"
 #include "engine/queue/erasures.h"
 
-enum { SECRET_BYTES_MIN = 16, SECRET_BYTES_MAX = 4096 };
+constexpr int SECRET_BYTES_MIN = 16;
+constexpr size_t SECRET_BYTES_MAX = 4096;
 
 static enum dr_code read_key_file(const char *path, struct dr_mask_keys *keys, struct dr_err *err)
 {

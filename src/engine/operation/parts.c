@@ -12,7 +12,9 @@
 #include "engine/queue/legal_holds.h"
 #include "obs/log.h"
 
-enum { PLAIN_LINES_MAX = 20, LINES_MAX = 50, COUNT_BYTES = 32 };
+constexpr int PLAIN_LINES_MAX = 20;
+constexpr int LINES_MAX = 50;
+constexpr size_t COUNT_BYTES = 32;
 
 const char *dr_part_title(struct dr_queue *q, const struct dr_op *child,
                           char buf[DR_PART_TITLE_BYTES])

@@ -5,7 +5,7 @@
 #include "base/str.h"
 #include "engine/queue/children.h"
 
-enum { DR_PART_TITLE_BYTES = 128 };
+constexpr size_t DR_PART_TITLE_BYTES = 128;
 
 /* The title of the step that has started the child, such as "line 3". If that cannot be read, it
  * names the child by its number. Returns `buf`. */

@@ -13,7 +13,9 @@
 #include "engine/plan/warnings.h"
 #include "store/description.h"
 
-enum { WHAT_BYTES = 1024, ITEMS_BYTES = 768, FEW_ITEMS = 100 };
+constexpr size_t WHAT_BYTES = 1024;
+constexpr size_t ITEMS_BYTES = 768;
+constexpr int FEW_ITEMS = 100;
 
 json_t *dr_question_create(const char *text, const char *target)
 {

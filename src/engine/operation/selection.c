@@ -12,7 +12,8 @@
 #include "engine/operation/stored.h"
 #include "engine/plan/columns.h"
 
-enum { HIDDEN_BYTES = 8192, PRINTED_ENTRIES_MAX = 100 };
+constexpr size_t HIDDEN_BYTES = 8192;
+constexpr int PRINTED_ENTRIES_MAX = 100;
 
 static json_t *hide_text(const char *key, json_t *text)
 {

@@ -22,7 +22,10 @@
 #include "obs/log.h"
 #include "store/description.h"
 
-enum { COUNT_BYTES = 32, WHEN_BYTES = 40, URL_BYTES = 512, PLAIN_BYTES = 1024 };
+constexpr size_t COUNT_BYTES = 32;
+constexpr size_t WHEN_BYTES = 40;
+constexpr size_t URL_BYTES = 512;
+constexpr size_t PLAIN_BYTES = 1024;
 
 char *dr_show_when(dr_wall_ms at, char *buf, size_t buf_bytes)
 {

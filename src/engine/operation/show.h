@@ -24,7 +24,7 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
 /* A line for its parent, and one for each child. */
 void dr_show_family(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
 /* The table of operations: its columns, and the cells of one row. */
-enum { DR_SHOW_OP_COLUMNS = 7 };
+constexpr int DR_SHOW_OP_COLUMNS = 7;
 extern const struct dr_column dr_show_op_columns[DR_SHOW_OP_COLUMNS];
 void dr_show_op_cells(struct dr_queue *q, const struct dr_op *op, struct dr_str *cell);
 
@@ -39,7 +39,7 @@ const char *dr_show_status(struct dr_queue *q, const struct dr_op *op);
 const char *dr_show_step_status(enum dr_step_status status);
 /* "rows", "keys": what the operation works on. */
 const char *dr_show_noun(const struct dr_op *op);
-enum { DR_SHOW_ITEMS_BYTES = 64 };
+constexpr size_t DR_SHOW_ITEMS_BYTES = 64;
 /* "1 row", "2,000 keys". Returns `buf`. */
 const char *dr_show_items(const struct dr_op *op, uint64_t count, char buf[DR_SHOW_ITEMS_BYTES]);
 /* The time so far or in all; of a rollback, from its own start. */
@@ -62,7 +62,7 @@ void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *t
 
 /* Conflicts, misfits and damaged items together. */
 uint64_t dr_show_not_restored(const struct dr_op *op);
-enum { DR_SHOW_COUNTS_BYTES = 256 };
+constexpr size_t DR_SHOW_COUNTS_BYTES = 256;
 /* ", 5 put back, 1 conflict", with misfits and damage; zeros are left out. Returns `buf`. */
 const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_BYTES]);
 /* It has ended, and every batch is counted. */

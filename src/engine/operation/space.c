@@ -13,7 +13,8 @@
 #include "sql/reclaim/reclaim.h"
 #include "store/relational.h"
 
-enum { WORTH_SAYING_BYTES = 100 * 1000 * 1000, SIZE_TEXT_BYTES = 32 };
+constexpr size_t WORTH_SAYING_BYTES = 100 * 1000 * 1000;
+constexpr size_t SIZE_TEXT_BYTES = 32;
 
 static enum dr_code measure_table(struct dr_plan *p, const struct dr_plan_table *t,
                                   struct dr_store *store, uint64_t *free_bytes_out,

@@ -17,11 +17,9 @@
 #include "net/http/http.h"
 #endif
 
-enum {
-    SECRET_BYTES_MAX = 16 * 1024,
-    SECRET_BYTES_MIN = 4,    /* a shorter value, such as the path "/", is not hidden */
-    SECRET_PIECE_BYTES = 10, /* a piece this long is hidden by itself */
-};
+constexpr size_t SECRET_BYTES_MAX = 16 * 1024;
+constexpr size_t SECRET_BYTES_MIN = 4;    /* a shorter value, such as the path "/", is not hidden */
+constexpr size_t SECRET_PIECE_BYTES = 10; /* a piece this long is hidden by itself */
 
 /* --- secrets --- */
 

@@ -4,7 +4,9 @@
 
 #include "base/json.h"
 
-enum { DR_HOOK_MS = 10000, DR_HOOK_HEADERS_MAX = 32, DR_HOOK_REPLY_BYTES = 256 };
+constexpr int64_t DR_HOOK_MS = 10000;
+constexpr int DR_HOOK_HEADERS_MAX = 32;
+constexpr size_t DR_HOOK_REPLY_BYTES = 256;
 
 struct dr_hook {
     const char *webhook;

@@ -14,8 +14,11 @@
 #include "engine/outside/hook.h"
 #include "engine/privacy/subject/subject.h"
 
-enum { TIMEOUT_S = 30, TIMEOUT_S_MAX = 600 };
-enum { RETRY_MS = 30000, DOUBLINGS_MAX = 7, SWEEP_MS = 30000 };
+constexpr int64_t TIMEOUT_S = 30;
+constexpr int64_t TIMEOUT_S_MAX = 600;
+constexpr int64_t RETRY_MS = 30000;
+constexpr int DOUBLINGS_MAX = 7;
+constexpr int64_t SWEEP_MS = 30000;
 
 static const json_t *_Atomic parties;
 

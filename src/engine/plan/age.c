@@ -4,7 +4,9 @@
 
 #include "engine/plan/plan_private.h"
 
-enum { GROUPS_SHOWN = 8, TENANTS_SHOWN = 3, CLOCK_SLACK_MS = 5 * DR_MINUTE_MS };
+constexpr int GROUPS_SHOWN = 8;
+constexpr int TENANTS_SHOWN = 3;
+constexpr int64_t CLOCK_SLACK_MS = 5 * DR_MINUTE_MS;
 
 static const char *rule_text(struct dr_plan *p, struct dr_age_span span)
 {

@@ -20,12 +20,11 @@
 #include "sql/text/sqlscan.h"
 #include "sql/text/traits.h"
 
-enum {
-    LITERAL_BYTES = 64,
-    ZONE_AHEAD_MS_MAX = 14 * 3600 * 1000, /* a local date may be this far ahead of UTC */
-    EPOCH_S_MIN = 1000000000,             /* September 2001 */
-    EPOCH_UNITS = 4,                      /* seconds to nanoseconds */
-};
+constexpr size_t LITERAL_BYTES = 64;
+/* a local date may be this far ahead of UTC */
+constexpr int64_t ZONE_AHEAD_MS_MAX = 14 * 3600 * 1000;
+constexpr int64_t EPOCH_S_MIN = 1000000000; /* September 2001 */
+constexpr int EPOCH_UNITS = 4;              /* seconds to nanoseconds */
 
 static const char clocks[] = DR_SQL_CLOCKS " " DR_SQL_EPOCH_CLOCKS " 'now' 'today' 'yesterday'";
 

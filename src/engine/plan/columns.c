@@ -6,7 +6,8 @@
 
 #include "base/unicode.h"
 
-enum { TAB_WIDTH = 4, INDENT_MIN = 6 };
+constexpr int TAB_WIDTH = 4;
+constexpr int INDENT_MIN = 6;
 
 size_t dr_print_width_of(const char *text, size_t bytes)
 {

@@ -22,7 +22,10 @@
 
 /* Columns of text are narrowed to ROOMY_WIDTH before any is left out, and further only after that.
  */
-enum { GAP = 2, ROOMY_WIDTH = 24, TIGHT_WIDTH = 12, NARROWEST = 4 };
+constexpr int GAP = 2;
+constexpr int ROOMY_WIDTH = 24;
+constexpr int TIGHT_WIDTH = 12;
+constexpr int NARROWEST = 4;
 
 static thread_local size_t line_width;
 

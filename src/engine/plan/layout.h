@@ -13,7 +13,9 @@ struct dr_column {
     size_t width_min;
     size_t width_max; /* a longer value ends in "...", so never for a name. 0: no limit */
 };
-enum { DR_COLUMNS_MAX = 8, DR_LINE_WIDTH_MIN = 20, DR_LINE_WIDTH_MAX = 10000 };
+constexpr int DR_COLUMNS_MAX = 8;
+constexpr int DR_LINE_WIDTH_MIN = 20;
+constexpr int DR_LINE_WIDTH_MAX = 10000;
 
 /* The width for the tables that this thread prints from now on. 0, the default, is no limit. */
 void dr_layout_set_line_width(size_t width);

@@ -11,7 +11,7 @@
 #include "engine/plan/reclaim.h"
 #include "engine/plan/tier.h"
 
-enum { PLAN_BLOCK_BYTES = 16 * 1024 };
+constexpr size_t PLAN_BLOCK_BYTES = 16 * 1024;
 
 static const char *const step_kinds[DR_STEP_KIND_COUNT] = {[DR_STEP_ERASE] = "erase",
                                                            [DR_STEP_VERIFY] = "verify",

@@ -12,7 +12,8 @@
 #include "store/description.h"
 #include "store/mask.h"
 
-enum { CELL_BYTES = 48, URL_BYTES = 1024 };
+constexpr size_t CELL_BYTES = 48;
+constexpr size_t URL_BYTES = 1024;
 
 void plan_print_line(struct dr_str *out, const char *head, const char *text)
 {

@@ -14,13 +14,19 @@
 #include "store/description.h"
 
 /* The range of bench/README.md, from a purge with children on a slow server to a plain one. */
-enum { SLOW_ITEMS_S = 10000, FAST_ITEMS_S = 200000, TEXT_BYTES = 48, URL_BYTES = 1024 };
+constexpr int64_t SLOW_ITEMS_S = 10000;
+constexpr int64_t FAST_ITEMS_S = 200000;
+constexpr size_t TEXT_BYTES = 48;
+constexpr size_t URL_BYTES = 1024;
 /* The share of that speed beside other clients, and the --max-delay that regains half the rest. */
 static const double yielding_share = 0.2;
-enum { HALFWAY_DELAY_MS = 8, FEW_ITEMS = 20000 };
+constexpr int64_t HALFWAY_DELAY_MS = 8;
+constexpr int FEW_ITEMS = 20000;
 
 /* Hints beyond so many words are left to --verbose. Tables do not count. */
-enum { WORDS_MAX = 80, WORDS_BESIDE_TABLE_MAX = 150, LAST_LINE_WORDS = 5 };
+constexpr int WORDS_MAX = 80;
+constexpr int WORDS_BESIDE_TABLE_MAX = 150;
+constexpr int LAST_LINE_WORDS = 5;
 
 static bool is_detail(const struct dr_plan *p, const json_t *line)
 {

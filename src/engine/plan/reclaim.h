@@ -6,7 +6,7 @@
 
 #include "engine/plan/plan.h"
 
-enum { DR_STAGE_RECLAIM = 20 }; /* after the stages of every kind */
+constexpr int DR_STAGE_RECLAIM = 20; /* after the stages of every kind */
 
 bool dr_plan_reclaims(const struct dr_plan *p);
 bool dr_plan_is_reclaim_command(const char *command);

@@ -15,7 +15,7 @@
 #include "engine/plan/warnings.h"
 #include "engine/request/tier.h"
 
-enum { BLOCK_BYTES = 4096 };
+constexpr size_t BLOCK_BYTES = 4096;
 
 /* Names from a store need not be valid UTF-8; then only their ASCII is kept. */
 static json_t *text_to_json(char *text)

@@ -13,7 +13,10 @@
 #include "engine/plan/warnings.h"
 #include "obs/log.h"
 
-enum { URL_BYTES = 1024, HASH_BYTES = 17, COMMAND_TEXT_BYTES = 8192, BLOCK_BYTES = 4096 };
+constexpr size_t URL_BYTES = 1024;
+constexpr size_t HASH_BYTES = 17;
+constexpr size_t COMMAND_TEXT_BYTES = 8192;
+constexpr size_t BLOCK_BYTES = 4096;
 
 /* Only a text with a URL in it is changed: "password = ..." may be a part of an SQL expression. */
 static json_t *hide_in_text(const char *text)

@@ -4,7 +4,7 @@
 
 #include "engine/plan/plan.h"
 
-enum { DR_STAGE_TIER = 19 }; /* after the stages of every kind, and before DR_STAGE_RECLAIM */
+constexpr int DR_STAGE_TIER = 19; /* after the stages of every kind, and before DR_STAGE_RECLAIM */
 
 #define DR_PLAN_TIER_CLEANUP "{\"tier\":{}}"
 

@@ -23,7 +23,7 @@ struct dr_temporary {
     const char *make, *remove;             /* commands */
     const char *make_title, *remove_title; /* "create temporary index on" */
 };
-enum { DR_WALK_TEMPORARIES_MAX = 2 };
+constexpr int DR_WALK_TEMPORARIES_MAX = 2;
 
 struct dr_walk {
     struct dr_plan_part part;

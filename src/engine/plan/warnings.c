@@ -8,7 +8,8 @@
 #include "engine/plan/columns.h"
 #include "engine/plan/plan_private.h"
 
-enum { BLOCK_BYTES = 4096, COLLECTIONS_NAMED_MAX = 8 };
+constexpr size_t BLOCK_BYTES = 4096;
+constexpr int COLLECTIONS_NAMED_MAX = 8;
 
 /* ---- gathering ---- */
 

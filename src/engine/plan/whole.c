@@ -23,12 +23,10 @@
 #include "engine/request/age.h"
 #include "sql/walk/survey.h"
 
-enum {
-    FEW_ITEMS = 100,
-    GROWTH_MAX = 2,        /* of what falls due by time, since the last run */
-    QUEUE_GROWTH_MAX = 10, /* of a queue, since its fullest night */
-    LARGE_QUEUE_RUNS_MIN = 2,
-};
+constexpr int FEW_ITEMS = 100;
+constexpr int GROWTH_MAX = 2;        /* of what falls due by time, since the last run */
+constexpr int QUEUE_GROWTH_MAX = 10; /* of a queue, since its fullest night */
+constexpr int LARGE_QUEUE_RUNS_MIN = 2;
 
 /* ---- earlier runs ---- */
 

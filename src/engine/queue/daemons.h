@@ -12,12 +12,11 @@
 
 #include "engine/queue/queue.h"
 
-enum {
-    DR_DAEMON_WORK_MS = 7000,
-    DR_DAEMON_IDLE_S = 5, /* then a database ends the open transaction of a silent daemon */
-    DR_DAEMON_LEASE_MS = DR_DAEMON_WORK_MS + 1000 * DR_DAEMON_IDLE_S,
-    DR_DAEMON_OPS_MAX = 100, /* owned by one daemon at a time */
-};
+constexpr int64_t DR_DAEMON_WORK_MS = 7000;
+/* then a database ends the open transaction of a silent daemon */
+constexpr int64_t DR_DAEMON_IDLE_S = 5;
+constexpr int64_t DR_DAEMON_LEASE_MS = DR_DAEMON_WORK_MS + 1000 * DR_DAEMON_IDLE_S;
+constexpr int DR_DAEMON_OPS_MAX = 100; /* owned by one daemon at a time */
 
 /* --- for everybody ---------------------------------------------------------------------------- */
 

@@ -4,7 +4,7 @@
 
 #include "engine/queue/queue.h"
 
-enum { DR_EARLIER_HASHES = 4 };
+constexpr int DR_EARLIER_HASHES = 4;
 
 /* Appends to the array `ids` the newest `max` operations of this kind that have erased items and
  * ended without a rollback, and whose summary has one of the hashes; the newest first. Only the

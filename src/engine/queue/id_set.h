@@ -6,7 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { DR_ID_BLOCK = 64, DR_ID_LIST_MAX = 256 };
+constexpr int DR_ID_BLOCK = 64;
+constexpr int DR_ID_LIST_MAX = 256;
 
 /* Bit n stands for the id DR_ID_BLOCK * number + n. */
 struct dr_id_block {

@@ -27,10 +27,14 @@
 #include "engine/plan/plan.h"
 #include "engine/queue/cause.h"
 
-enum { DR_PAGE = 64 }; /* operations, steps and audit rows read at a time */
+constexpr int DR_PAGE = 64; /* operations, steps and audit rows read at a time */
 
-enum { DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
-enum { DR_BRAKE_NAME_BYTES = 32, DR_UID_BYTES = 33, DR_ARCHIVE_URL_BYTES = 512 };
+constexpr size_t DR_NAME_BYTES = 128;
+constexpr int DR_REASON_BYTES = 512;
+constexpr int DR_URL_BYTES = 4097;
+constexpr size_t DR_BRAKE_NAME_BYTES = 32;
+constexpr size_t DR_UID_BYTES = 33;
+constexpr size_t DR_ARCHIVE_URL_BYTES = 512;
 
 /* clang-format off */
 #define DR_STEP_STATUS_MAP(X)       \

@@ -9,7 +9,7 @@
 
 #include "engine/queue/queue.h"
 
-enum { DR_STATE_PATIENCE_MS = 3000 };
+constexpr int64_t DR_STATE_PATIENCE_MS = 3000;
 
 /* As dr_queue_open, in the schema that `url` names or else in drover_state. `data_dir` is for the
  * files that stay on this machine. DR_INPUT for a bad URL or a schema with other tables. */

@@ -5,7 +5,8 @@
 
 #include "engine/queue/queue.h"
 
-enum { DR_WATCH_OPS = 50, DR_WATCH_STEPS = 1024 };
+constexpr int DR_WATCH_OPS = 50;
+constexpr int DR_WATCH_STEPS = 1024;
 
 struct dr_op_ids {
     uint32_t count;

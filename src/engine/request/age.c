@@ -8,7 +8,7 @@
 #include "base/words.h"
 #include "engine/key.h"
 
-enum { BLOCK_BYTES = 16 * 1024 };
+constexpr size_t BLOCK_BYTES = 16 * 1024;
 
 enum dr_code dr_age_read(struct dr_jr *jr, struct dr_request *r, unsigned abilities,
                          struct dr_err *err)

@@ -5,7 +5,7 @@
 #include "base/set.h"
 #include "engine/request/parse.h"
 
-enum { WHERE_BYTES = 512 };
+constexpr size_t WHERE_BYTES = 512;
 
 enum dr_code dr_request_read_collections(struct dr_jr *jr, struct dr_arena *a,
                                          enum dr_code (*check)(const char *where, const char *name,

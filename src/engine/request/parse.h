@@ -4,9 +4,10 @@
 
 #include "engine/request/request.h"
 
-enum { DR_REQUEST_NAME_BYTES_MAX = 120, DR_REQUEST_NOTE_BYTES_MAX = 1000 };
-enum { DR_ARCHIVE_DAYS_DEFAULT = 30 };
-#define DR_DRIFT_DEFAULT 0.5
+constexpr int DR_REQUEST_NAME_BYTES_MAX = 120;
+constexpr int DR_REQUEST_NOTE_BYTES_MAX = 1000;
+constexpr int DR_ARCHIVE_DAYS_DEFAULT = 30;
+constexpr double DR_DRIFT_DEFAULT = 0.5;
 
 /* Warns about decomposed accents and invisible blanks in what r->json selects by. */
 void dr_request_check_spelling(struct dr_request *r);

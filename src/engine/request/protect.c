@@ -14,7 +14,7 @@
 
 static const char *const built_in[] = {"admin",   "config",   "local",
                                        "system*", "sqlite_*", "drover_*"};
-enum { BUILT_IN_COUNT = sizeof built_in / sizeof built_in[0] };
+constexpr int BUILT_IN_COUNT = sizeof built_in / sizeof built_in[0];
 
 static enum dr_code refuse_name(const char *name, const char *pattern, const char *whose,
                                 struct dr_err *err)

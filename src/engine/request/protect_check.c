@@ -12,7 +12,9 @@
 #include "sql/table/outline.h"
 #include "sql/text/traits.h"
 
-enum { STORES_MAX = 64, BYTES_PER_MISTAKE = 4, MISTAKES_MAX = 2 };
+constexpr int STORES_MAX = 64;
+constexpr int BYTES_PER_MISTAKE = 4;
+constexpr int MISTAKES_MAX = 2;
 
 /* Each row is a database or schema, and a table or NULL. */
 static const char *const name_lists[] = {

@@ -6,12 +6,10 @@
 
 #include <time.h>
 
-enum {
-    DAYS = 7,
-    ALL_DAYS = 0x7f,
-    DAY_MINUTES = 24 * 60,
-    UNION_DAYS_MAX = 7,
-};
+constexpr int DAYS = 7;
+constexpr int ALL_DAYS = 0x7f;
+constexpr int DAY_MINUTES = 24 * 60;
+constexpr int UNION_DAYS_MAX = 7;
 
 static const char *const day_names[DAYS] = {"Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"};
 

@@ -18,15 +18,13 @@
 #include "sql/db/sqldb_guards.h"
 #include "sql/db/sqldb_spare.h"
 
-enum {
-    ARENA_BLOCK_BYTES = 4096,
-    URL_BYTES_MAX = 4096,
-    RUN_TIME_S_MAX = 365 * 24 * 3600,
-    ARCHIVE_DAYS_MAX = 3650,
-    DRIFT_MAX = 1000,
-    PATH_BYTES = 512,
-    SHOWN_BYTES = 64,
-};
+constexpr size_t ARENA_BLOCK_BYTES = 4096;
+constexpr int URL_BYTES_MAX = 4096;
+constexpr int64_t RUN_TIME_S_MAX = 365 * 24 * 3600;
+constexpr int ARCHIVE_DAYS_MAX = 3650;
+constexpr int DRIFT_MAX = 1000;
+constexpr size_t PATH_BYTES = 512;
+constexpr size_t SHOWN_BYTES = 64;
 
 static bool has_control_char(const char *text)
 {

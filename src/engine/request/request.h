@@ -18,7 +18,9 @@ struct dr_age;
 struct dr_spool;
 struct dr_tier_settings;
 
-enum { DR_COLLECTIONS_MAX = 5000, DR_PROTECT_MAX = 64, DR_EARLIER_RUNS_MAX = 9 };
+constexpr int DR_COLLECTIONS_MAX = 5000;
+constexpr int DR_PROTECT_MAX = 64;
+constexpr int DR_EARLIER_RUNS_MAX = 9;
 
 struct dr_names {
     uint32_t count;

@@ -5,7 +5,7 @@
 #include "engine/request/request.h"
 
 /* Stands for "as long as the tier has its rows". Nobody can give so many days. */
-enum { DR_ARCHIVE_DAYS_WITH_TIER = 36500 };
+constexpr int DR_ARCHIVE_DAYS_WITH_TIER = 36500;
 #define DR_WHILE_TIERED "while the cold tier has the rows"
 
 /* clang-format off */

@@ -8,20 +8,20 @@
 #include "base/json_build.h"
 #include "engine/request/tuning_private.h"
 
-enum { FENCE_MS_MIN = 10, FENCE_MS_MAX = 60000 };
-enum {
-    RATE_MAX = 1000 * 1000 * 1000,
-    BATCH_ITEMS_MAX = 1000 * 1000,
-    BATCH_BYTES_MIN = 1024,
-    BATCH_BYTES_MAX = 128 * 1024 * 1024, /* half of what one frame of the archive may hold */
-    BATCH_MS_MAX = 10 * 60 * 1000,
-    SLEEP_RATIO_MAX = 1000,
-    PER_NODE_MAX = 1024,
-    LANES_MAX = 1024,
-    PRIORITY_MAX = 100,
-    SHOWN_BYTES = 64,
-    TINY_BATCH_ITEMS = 50,
-};
+constexpr int64_t FENCE_MS_MIN = 10;
+constexpr int64_t FENCE_MS_MAX = 60000;
+constexpr int RATE_MAX = 1000 * 1000 * 1000;
+constexpr int BATCH_ITEMS_MAX = 1000 * 1000;
+constexpr size_t BATCH_BYTES_MIN = 1024;
+/* half of what one frame of the archive may hold */
+constexpr size_t BATCH_BYTES_MAX = 128 * 1024 * 1024;
+constexpr int64_t BATCH_MS_MAX = 10 * 60 * 1000;
+constexpr int SLEEP_RATIO_MAX = 1000;
+constexpr int PER_NODE_MAX = 1024;
+constexpr int LANES_MAX = 1024;
+constexpr int PRIORITY_MAX = 100;
+constexpr size_t SHOWN_BYTES = 64;
+constexpr int TINY_BATCH_ITEMS = 50;
 
 void dr_tuning_default(struct dr_tuning *t)
 {

@@ -16,7 +16,7 @@
 #include "base/json.h"
 #include "base/zone.h"
 
-enum { DR_QUIET_MAX = 32 };
+constexpr int DR_QUIET_MAX = 32;
 
 struct dr_quiet {
     uint8_t days;      /* bit 0 is Monday */
@@ -24,7 +24,8 @@ struct dr_quiet {
     uint16_t upto_min; /* 1..1440; <= from_min: ends on the next day */
 };
 
-enum { DR_BATCH_TARGET_MS_USUAL = 500, DR_THROTTLE_QUERY_BYTES = 4096 };
+constexpr int DR_BATCH_TARGET_MS_USUAL = 500;
+constexpr int DR_THROTTLE_QUERY_BYTES = 4096;
 
 struct dr_tuning {
     uint64_t rate_items_s;    /* 0: no limit; over the whole operation */

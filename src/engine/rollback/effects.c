@@ -11,7 +11,7 @@
 #include "engine/queue/policies.h"
 #include "engine/queue/tier.h"
 
-enum { BLOCK_BYTES = 4096 };
+constexpr size_t BLOCK_BYTES = 4096;
 
 static enum dr_code warn_of_policy(struct dr_queue *q, int64_t op_id, struct dr_warnings *list,
                                    struct dr_err *err)

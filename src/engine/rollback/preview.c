@@ -20,7 +20,9 @@
 #include "engine/undo/statements.h"
 #include "sql/rows/versions.h"
 
-enum { LINES_MAX = 1000, HEALTH_WAIT_MS = 1000, HEALTH_WAITS_MAX = 60 };
+constexpr int LINES_MAX = 1000;
+constexpr int64_t HEALTH_WAIT_MS = 1000;
+constexpr int HEALTH_WAITS_MAX = 60;
 
 struct preview {
     const struct dr_rollback *rollback;

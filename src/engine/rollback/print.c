@@ -8,7 +8,8 @@
 #include "engine/rollback/rollback.h"
 #include "engine/undo/conflicts.h"
 
-enum { ROWS_SHOWN = 20, COUNT_BYTES = 32 };
+constexpr int ROWS_SHOWN = 20;
+constexpr size_t COUNT_BYTES = 32;
 
 /* Options are written so that they can be pasted into a shell. `value` may be NULL. */
 static void add_option(struct dr_str *line, const json_t *d, const char *option, const char *value)

@@ -25,7 +25,7 @@
 #include "engine/undo/shard.h"
 #include "sql/dest/dest.h"
 
-enum { FIT_BYTES_MAX = 256 * 1024 };
+constexpr int FIT_BYTES_MAX = 256 * 1024;
 
 static bool has_member(const json_t *list, const json_t *wanted)
 {

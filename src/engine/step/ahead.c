@@ -10,9 +10,12 @@
 #include "sql/db/sqldb_guards.h"
 #include "store/legal_hold.h"
 
-enum { SHRINK_MAX = 6 }; /* a yielding step asks for a quarter of a batch now and then */
-enum { DEPTH_MAX = DR_REMOTE_UPLOADS_MAX - 2, LONG_WAIT_US = 1000, OVERSIZE_FACTOR = 2 };
-enum { BATCHES_ALONE = 3, BRAKED_READS_MAX = 2 };
+constexpr int SHRINK_MAX = 6; /* a yielding step asks for a quarter of a batch now and then */
+constexpr int DEPTH_MAX = DR_REMOTE_UPLOADS_MAX - 2;
+constexpr int64_t LONG_WAIT_US = 1000;
+constexpr int OVERSIZE_FACTOR = 2;
+constexpr int BATCHES_ALONE = 3;
+constexpr int BRAKED_READS_MAX = 2;
 
 struct early_batch {
     struct dr_batch *batch;

@@ -17,7 +17,8 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/step/step_private.h"
 
-enum { FINISH_MS = 30000, FINISH_REST_MS = 500 };
+constexpr int64_t FINISH_MS = 30000;
+constexpr int64_t FINISH_REST_MS = 500;
 
 static const char awaits_undo[] = "it waits until the archived items have been put back";
 

@@ -10,7 +10,9 @@
 
 #include "engine/step/step_private.h"
 
-enum { CEILINGS_MAX = 256, BATCHES_BEFORE_GROWTH = 256, SINGLE_TRIES = 3 };
+constexpr int CEILINGS_MAX = 256;
+constexpr int BATCHES_BEFORE_GROWTH = 256;
+constexpr int SINGLE_TRIES = 3;
 
 struct ceiling {
     char op_uid[DR_UID_BYTES];

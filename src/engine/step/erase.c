@@ -17,7 +17,7 @@
 #include "engine/step/step_private.h"
 #include "store/relational.h"
 
-enum { OUTCOME_WAIT_MS_MAX = 10 * 60 * 1000 };
+constexpr int64_t OUTCOME_WAIT_MS_MAX = 10 * 60 * 1000;
 
 /* ---- beginning ---- */
 

@@ -9,7 +9,7 @@
 #include "engine/step/step_private.h"
 
 /* So many rows may be as before for each one that shows the change. */
-enum { REVERTED_PER_WITNESS_MAX = 4 };
+constexpr int REVERTED_PER_WITNESS_MAX = 4;
 
 static enum dr_fate weigh(const struct dr_tally *t)
 {

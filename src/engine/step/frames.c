@@ -16,7 +16,8 @@
 #include "engine/step/verdict.h"
 #include "obs/log.h"
 
-enum { URL_BYTES = 1024, COMMAND_BYTES_MAX = 16 * 1024 };
+constexpr size_t URL_BYTES = 1024;
+constexpr size_t COMMAND_BYTES_MAX = 16 * 1024;
 
 static bool deletes_in_transactions(const struct dr_step_run *run)
 {

@@ -22,7 +22,8 @@
 #include "sql/dest/dest.h"
 #include "store/relational.h"
 
-enum { LOCKED_WAIT_MS_MAX = 250, BACK_OFF_BATCHES_MAX = 63 };
+constexpr int64_t LOCKED_WAIT_MS_MAX = 250;
+constexpr int BACK_OFF_BATCHES_MAX = 63;
 
 struct move {
     struct dr_dest *dest;

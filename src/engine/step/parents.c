@@ -9,7 +9,7 @@
 #include "sql/table/table.h"
 #include "sql/text/traits.h"
 
-enum { NAMED_MAX = 3 };
+constexpr int NAMED_MAX = 3;
 
 struct search {
     const struct dr_step_run *run;

@@ -17,9 +17,13 @@
 #include "base/fault.h"
 #include "engine/step/step_private.h"
 
-enum { COPY_ITEMS = 10000, COPY_BYTES = 8 * 1024 * 1024, COPY_MS = 1000, COPIES_MAX = 3 };
+constexpr int COPY_ITEMS = 10000;
+constexpr size_t COPY_BYTES = 8 * 1024 * 1024;
+constexpr int64_t COPY_MS = 1000;
+constexpr int COPIES_MAX = 3;
 
-enum { LOCK_TRIES_MAX = 300, LOCK_PAUSE_MS = 2000 };
+constexpr int LOCK_TRIES_MAX = 300;
+constexpr int64_t LOCK_PAUSE_MS = 2000;
 
 /* The items of the segment's frames. */
 struct frame_sums {

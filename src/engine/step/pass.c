@@ -12,14 +12,12 @@
 #include "base/compare.h"
 #include "engine/step/step_private.h"
 
-enum {
-    LIVE_PASSES = 3,
-    PASSES_MAX = 20,
-    SWEEP_ITEMS_MIN = 100,
-    SWEEP_DIVISOR = 4,
-    KEYS_FIRST = 1024,
-    KEYS_MAX = 1024 * 1024
-};
+constexpr int LIVE_PASSES = 3;
+constexpr int PASSES_MAX = 20;
+constexpr int SWEEP_ITEMS_MIN = 100;
+constexpr int SWEEP_DIVISOR = 4;
+constexpr int KEYS_FIRST = 1024;
+constexpr int KEYS_MAX = 1024 * 1024;
 
 /* The mark's `pass` is saved together with the cursor, so these facts survive a crash. The keys do
  * not: a new holder assumes that every item is pending. */

@@ -13,7 +13,8 @@
 
 #include "engine/step/step_private.h"
 
-enum { PROOFS_MAX = 64, PROOF_MS_MAX = 5000 };
+constexpr int PROOFS_MAX = 64;
+constexpr int64_t PROOF_MS_MAX = 5000;
 
 struct proof {
     char op_uid[DR_UID_BYTES];

@@ -12,7 +12,7 @@
 #include "sql/db/sqldb_guards.h"
 #include "sql/reclaim/reclaim.h"
 
-enum { TRIES_MAX = 2 };
+constexpr int TRIES_MAX = 2;
 
 static struct dr_reclaim read_command(const char *url, const json_t *command)
 {

@@ -15,7 +15,9 @@
 #include "store/legal_hold.h"
 
 /* Short steps do without, and so do small batches, whose time goes into round trips. */
-enum { ITEMS_LEFT_MIN = 20000, BATCH_ITEMS_MIN = 250, OVERSIZE_FACTOR = 2 };
+constexpr int ITEMS_LEFT_MIN = 20000;
+constexpr int BATCH_ITEMS_MIN = 250;
+constexpr int OVERSIZE_FACTOR = 2;
 
 /*   IDLE -> TAKING -> (CHANGING) -> WAITING -> CLAIMED -> DECIDED -> OVER -> IDLE
  * The states before CLAIMED can also lead to OVER with nothing erased, WAITING through DECIDED. */

@@ -503,7 +503,7 @@ struct withheld {
     uint64_t count;
 };
 
-enum { WITHHELD_GROUPS = DR_WITHHELD_REASONS + 2 }; /* with part_conflict and part_misfit */
+constexpr int WITHHELD_GROUPS = DR_WITHHELD_REASONS + 2; /* with part_conflict and part_misfit */
 
 /* Copies item `i` of the batch to the group that has this reason, or to the first unused one. */
 static void withhold(struct withheld *group, const struct dr_batch *b, uint64_t i,

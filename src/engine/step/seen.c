@@ -5,7 +5,7 @@
 #include "engine/step/step_private.h"
 
 /* 22 MiB. A full set starts again, which at worst reports an older form as a conflict. */
-enum { KEYS_MAX = 3 << 19 };
+constexpr int KEYS_MAX = 3 << 19;
 
 static enum dr_code add_frame(struct seen_keys *s, struct dr_archive_reader *reader, uint64_t n,
                               struct dr_err *err)

@@ -8,7 +8,7 @@
 #include "engine/step/step_private.h"
 #include "engine/undo/later.h"
 
-enum { CHECK_ITEMS = 10000 };
+constexpr int CHECK_ITEMS = 10000;
 
 static const char note_read_again[] = "verified by reading the keys again";
 static const char note_acknowledged[] =

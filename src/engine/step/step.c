@@ -12,7 +12,7 @@
 #include "engine/request/slices.h"
 #include "engine/step/step_private.h"
 
-enum { ARENA_BLOCK_BYTES = 16 * 1024 };
+constexpr size_t ARENA_BLOCK_BYTES = 16 * 1024;
 
 static enum dr_code do_nothing(struct dr_step_run *run, const struct dr_budget *budget,
                                struct dr_step_report *report, struct dr_err *err)

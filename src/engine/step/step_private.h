@@ -55,7 +55,7 @@ DR_MUST enum dr_code dr_seen_add_newer(struct seen_keys *s, struct dr_archive_re
                                        uint64_t n, struct dr_err *err);
 bool dr_seen_has(const struct seen_keys *s, const struct dr_item *item);
 
-enum { SLICE_NUMBER_BYTES = 4 };
+constexpr int SLICE_NUMBER_BYTES = 4;
 
 /* Where a step is in a fixed selection (slices.c). */
 struct slices {

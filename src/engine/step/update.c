@@ -19,7 +19,7 @@
 #include "store/legal_hold.h"
 #include "store/mask.h"
 
-enum { SHRINK_DIVISOR = 4 };
+constexpr int SHRINK_DIVISOR = 4;
 
 /* ---- skipped rows ---- */
 

@@ -7,7 +7,8 @@
 #include "engine/undo/later.h"
 
 /* The application may have inserted a few deleted rows again, exactly as they were. */
-enum { WITNESSES_MIN = 3, SURVIVORS_PER_LOSS = 2 };
+constexpr int WITNESSES_MIN = 3;
+constexpr int SURVIVORS_PER_LOSS = 2;
 
 static bool has_survived(const struct dr_tally *t)
 {

@@ -5,7 +5,10 @@
 #include "base/fault.h"
 #include "engine/tier/tier_private.h"
 
-enum { MIB = 1024 * 1024, LONG_ROW_BYTES = MIB, SMALL_PILE_BYTES = MIB, LARGE_FILE_WRITERS = 2 };
+constexpr int MIB = 1024 * 1024;
+constexpr size_t LONG_ROW_BYTES = MIB;
+constexpr size_t SMALL_PILE_BYTES = MIB;
+constexpr int LARGE_FILE_WRITERS = 2;
 
 void dr_auto_change(struct tier_change *c)
 {

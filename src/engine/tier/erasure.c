@@ -12,7 +12,7 @@
 #include "engine/privacy/erasure/trace.h"
 #include "engine/tier/tier_private.h"
 
-enum { NAMED_FILES_MAX = 1000 };
+constexpr int NAMED_FILES_MAX = 1000;
 
 /* ---- which files an erasure concerns ---- */
 

@@ -21,7 +21,10 @@
 #include "engine/privacy/erasure/sieve.h"
 #include "engine/tier/tier_private.h"
 
-enum { MIB = 1024 * 1024, PILES_BYTES_MAX = 24 * MIB, PILES_TO_PACKS = 2, ARENA_BYTES = 16 * 1024 };
+constexpr int MIB = 1024 * 1024;
+constexpr size_t PILES_BYTES_MAX = 24 * MIB;
+constexpr int PILES_TO_PACKS = 2;
+constexpr size_t ARENA_BYTES = 16 * 1024;
 
 static const uint64_t round_bytes = UINT64_C(256) * MIB; /* of temporary disk space */
 

@@ -9,13 +9,11 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/tier/tier_private.h"
 
-enum {
-    MIB = 1024 * 1024,
-    LARGE_FILE_BYTES = 128 * MIB, /* such a file is never joined again */
-    CHEAP_BYTES = 16 * MIB,
-    CLOSED_FILES_MAX = 8, /* in a period after which a later one has begun */
-    OPEN_FILES_MAX = 40,
-};
+constexpr int MIB = 1024 * 1024;
+constexpr size_t LARGE_FILE_BYTES = 128 * MIB; /* such a file is never joined again */
+constexpr size_t CHEAP_BYTES = 16 * MIB;
+constexpr int CLOSED_FILES_MAX = 8; /* in a period after which a later one has begun */
+constexpr int OPEN_FILES_MAX = 40;
 
 /* ---- age ---- */
 

@@ -6,7 +6,10 @@
 #include "base/fault.h"
 #include "engine/tier/tier_private.h"
 
-enum { ASK_EVERY_MS = 100, EXTEND_EVERY_MS = 5000, POLL_MS = 100, PATIENCE_MS = 70000 };
+constexpr int64_t ASK_EVERY_MS = 100;
+constexpr int64_t EXTEND_EVERY_MS = 5000;
+constexpr int64_t POLL_MS = 100;
+constexpr int64_t PATIENCE_MS = 70000;
 
 static enum dr_code ask_caller(const struct tier_work *w, struct dr_err *err)
 {

@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/compare.h"
 
-enum { WORD_BITS = 64 };
+constexpr int WORD_BITS = 64;
 
 void dr_choice_fini(struct dr_choice *c)
 {

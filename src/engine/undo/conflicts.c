@@ -22,7 +22,8 @@
 #include "engine/plan/columns.h"
 #include "engine/queue/documents.h"
 
-enum { HEAD_BYTES = 256 * 1024, COUNT_BYTES = 32 };
+constexpr size_t HEAD_BYTES = 256 * 1024;
+constexpr size_t COUNT_BYTES = 32;
 
 static const char file_name[] = "conflicts.jsonl";
 static const char line_label[] = "conflict";

@@ -13,7 +13,7 @@
 struct dr_op;
 struct dr_queue;
 
-enum { DR_CONFLICTS_SHOWN_MAX = 100 };
+constexpr int DR_CONFLICTS_SHOWN_MAX = 100;
 
 /* Both return `path`. */
 const char *dr_conflicts_folder(const char *data_dir, int64_t op_id, char path[PATH_MAX]);

@@ -9,7 +9,8 @@
 #include "engine/queue/step_env.h"
 #include "engine/undo/later.h"
 
-enum { LATER_REASON_BYTES = 256, LATER_ID_BYTES = 24 };
+constexpr size_t LATER_REASON_BYTES = 256;
+constexpr size_t LATER_ID_BYTES = 24;
 
 /* What later operations have deleted or masked in one table. */
 struct later_table {

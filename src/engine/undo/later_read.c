@@ -21,7 +21,7 @@
 #include "engine/undo/references.h"
 
 /* 64 MiB for a table. Beyond that, the answer is unknown. */
-enum { KEYS_MAX = 8 * 1024 * 1024 };
+constexpr int KEYS_MAX = 8 * 1024 * 1024;
 
 /* ---- one archive ---- */
 

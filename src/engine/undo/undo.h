@@ -56,7 +56,7 @@ void dr_undo_fini(struct dr_undo *u);
 /* Why this item of the step must not be written, or NULL: it is an orphan, or a later operation has
  * taken it. There are at most DR_WITHHELD_REASONS different results. They have no key, and are
  * valid until the next dr_later_look. */
-enum { DR_WITHHELD_REASONS = 4 };
+constexpr int DR_WITHHELD_REASONS = 4;
 const struct dr_reject *dr_undo_withheld(const struct dr_undo *u, uint64_t frame, uint64_t item);
 bool dr_undo_withholds(const struct dr_undo *u, uint64_t frame); /* any item of it */
 bool dr_undo_is_withheld(const struct dr_reject *reject);        /* a copy of such a result */

@@ -10,7 +10,7 @@
 #include "engine/encryption/encryption.h"
 #include "engine/worker/work_private.h"
 
-enum { TURN_MS = 2000 };
+constexpr int64_t TURN_MS = 2000;
 
 struct batch {
     struct op_control op; /* as it was before the batch */

@@ -11,7 +11,10 @@
 #include "engine/queue/policies.h"
 #include "engine/worker/work_private.h"
 
-enum { HEALTH_RETRY_MS = 1000, WAIT_SLICE_MS = 200, ANSWER_MS_MAX = 120000, BRAKE_LOG_MS = 30000 };
+constexpr int64_t HEALTH_RETRY_MS = 1000;
+constexpr int64_t WAIT_SLICE_MS = 200;
+constexpr int64_t ANSWER_MS_MAX = 120000;
+constexpr int64_t BRAKE_LOG_MS = 30000;
 
 /* ---- the lease and the desired state ---- */
 

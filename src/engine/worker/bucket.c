@@ -3,7 +3,7 @@
 #include "base/str.h"
 #include "engine/worker/worker_private.h"
 
-enum { LINGER_MS = 2500 };
+constexpr int64_t LINGER_MS = 2500;
 
 static enum dr_code still_mine(void *arg, struct dr_err *err)
 {

@@ -7,14 +7,14 @@
 #include "base/fault.h"
 #include "engine/worker/worker_private.h"
 
-enum {
-    UNFAIR_MS = 2000,   /* an offer that nobody has taken for so long is anybody's */
-    UNUSED_MS = 1500,   /* then an operation that gets no thread or node here is released */
-    STALLED_MS = 10000, /* then another daemon may try to reach the store and the bucket */
-    TURN_EVERY_MS = 1000,
-    DOUBTS_MAX = 64,
-    CLEANUP_TASKS_MAX = 16,
-};
+constexpr int64_t UNFAIR_MS = 2000; /* an offer that nobody has taken for so long is anybody's */
+/* then an operation that gets no thread or node here is released */
+constexpr int64_t UNUSED_MS = 1500;
+/* then another daemon may try to reach the store and the bucket */
+constexpr int64_t STALLED_MS = 10000;
+constexpr int64_t TURN_EVERY_MS = 1000;
+constexpr int DOUBTS_MAX = 64;
+constexpr int CLEANUP_TASKS_MAX = 16;
 
 static bool is_held(struct pool *p, int64_t op_id)
 {

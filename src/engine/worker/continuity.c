@@ -12,7 +12,7 @@
 #include "engine/queue/children.h"
 #include "engine/worker/worker_private.h"
 
-enum { UNATTENDED_MS = 5000 };
+constexpr int64_t UNATTENDED_MS = 5000;
 
 static enum dr_code read_node(struct dr_store *store, const struct dr_lease *l,
                               struct dr_store_identity *identity, struct continuity *out,

@@ -13,7 +13,10 @@
 #include "engine/queue/neighbours.h"
 #include "engine/worker/worker_private.h"
 
-enum { DRIFT_SLACK = 1000, LANE_FORGET_MS = 300000, LOOK_BACK_OPS = 32, YIELD_SHOWN_MS = 5000 };
+constexpr int DRIFT_SLACK = 1000;
+constexpr int64_t LANE_FORGET_MS = 300000;
+constexpr int LOOK_BACK_OPS = 32;
+constexpr int64_t YIELD_SHOWN_MS = 5000;
 
 void dr_control_create(struct dr_queue *q, struct dr_log *log, int64_t only_op,
                        struct dr_control **out)

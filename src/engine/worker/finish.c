@@ -6,10 +6,8 @@
 #include "engine/encryption/encryption.h"
 #include "engine/worker/work_private.h"
 
-enum {
-    BRAKED_MS = 10000,
-    CHILD_POLL_MS = 1000 /* for its progress; its end wakes the step at once */
-};
+constexpr int64_t BRAKED_MS = 10000;
+constexpr int64_t CHILD_POLL_MS = 1000; /* for its progress; its end wakes the step at once */
 
 struct ending {
     struct dr_finish finish;

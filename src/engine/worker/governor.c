@@ -9,7 +9,10 @@
 #include "base/text.h"
 #include "engine/worker/worker_private.h"
 
-enum { FEW_TRIPS = 10, PROBE_AFTER_MS = 100, SETTLE_MS = 30, PAUSE_MS = 220 };
+constexpr int FEW_TRIPS = 10;
+constexpr int64_t PROBE_AFTER_MS = 100;
+constexpr int64_t SETTLE_MS = 30;
+constexpr int64_t PAUSE_MS = 220;
 
 void dr_governor_note_health(struct worker *w, struct worker_store *s, const struct dr_health *h)
 {

@@ -6,7 +6,10 @@
 #include "engine/worker/worker_private.h"
 
 /* The interval grows with the number of daemons. New work is still noticed soon by one of them. */
-enum { BEAT_MS_EACH = 100, BEAT_MS_MIN = 200, BEAT_MS_MAX = 1000, REJOIN_MS = 500 };
+constexpr int BEAT_MS_EACH = 100;
+constexpr int64_t BEAT_MS_MIN = 200;
+constexpr int64_t BEAT_MS_MAX = 1000;
+constexpr int64_t REJOIN_MS = 500;
 
 /* Unlike dr_mono_now, this goes on while the machine is suspended, as the lease does. */
 static int64_t boot_ms(void)

@@ -19,8 +19,12 @@
 
 #include "engine/worker/worker_private.h"
 
-enum { ITEMS_FIRST = 500, FAR_TOO_QUICK = 16, RATE_SLICES_S = 4 };
-enum { PROBE_EVERY = 16, PROBE_DIVISOR = 4, NOTABLE_OVERHEAD_MS = 100 };
+constexpr int ITEMS_FIRST = 500;
+constexpr int FAR_TOO_QUICK = 16;
+constexpr int64_t RATE_SLICES_S = 4;
+constexpr int PROBE_EVERY = 16;
+constexpr int PROBE_DIVISOR = 4;
+constexpr int64_t NOTABLE_OVERHEAD_MS = 100;
 
 static uint64_t clamp_items(uint64_t n, const struct dr_tuning *t)
 {

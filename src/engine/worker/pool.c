@@ -19,26 +19,24 @@
 #include "engine/worker/worker_private.h"
 #include "sql/db/sqldb_spare.h"
 
-enum {
-    THREADS_DEFAULT = 4,
-    LEASE_MS_DEFAULT = 8000,
-    TRIES_MAX_DEFAULT = 10,
-    RETRY_FIRST_MS = 200,
-    RETRY_MAX_MS = 60000,
-    TICK_MS = 100,
-    WARN_AGAIN_MS = 60000,
-    QUEUE_PATIENCE_MS = 10000, /* a queue that fails for longer ends the run */
-    CLEANUPS_MAX = 8,
-    CLEANUP_EVERY_MS = 2000,
-    EXPIRY_EVERY_MS = 60000,
-    SUMMARIES_PER_ROUND = 2048,
-    SUMMARIES_AT_END = 64,
-    DISK_EVERY_MS = 1000,
-    DISK_PATIENCE_MS = 30000,
-    BEAT_EVERY_MS = 2000,
-    QUIET_REFRESH_MS = 1000,
-    OWN_COMMAND_FIRST_MS = 1000,
-};
+constexpr int THREADS_DEFAULT = 4;
+constexpr int64_t LEASE_MS_DEFAULT = 8000;
+constexpr int TRIES_MAX_DEFAULT = 10;
+constexpr int64_t RETRY_FIRST_MS = 200;
+constexpr int64_t RETRY_MAX_MS = 60000;
+constexpr int64_t TICK_MS = 100;
+constexpr int64_t WARN_AGAIN_MS = 60000;
+constexpr int64_t QUEUE_PATIENCE_MS = 10000; /* a queue that fails for longer ends the run */
+constexpr int CLEANUPS_MAX = 8;
+constexpr int64_t CLEANUP_EVERY_MS = 2000;
+constexpr int64_t EXPIRY_EVERY_MS = 60000;
+constexpr int SUMMARIES_PER_ROUND = 2048;
+constexpr int SUMMARIES_AT_END = 64;
+constexpr int64_t DISK_EVERY_MS = 1000;
+constexpr int64_t DISK_PATIENCE_MS = 30000;
+constexpr int64_t BEAT_EVERY_MS = 2000;
+constexpr int64_t QUIET_REFRESH_MS = 1000;
+constexpr int64_t OWN_COMMAND_FIRST_MS = 1000;
 
 bool dr_pool_is_over(void *arg)
 {

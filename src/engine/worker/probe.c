@@ -10,7 +10,9 @@
 #include "base/text.h"
 #include "store/store.h"
 
-enum { POLL_EVERY = 12, RETRY_MS = 5000, JOIN_MS = 1000 };
+constexpr int POLL_EVERY = 12;
+constexpr int64_t RETRY_MS = 5000;
+constexpr int64_t JOIN_MS = 1000;
 
 struct dr_probe {
     char *url;

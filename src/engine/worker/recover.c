@@ -10,7 +10,7 @@
 #include "engine/operation/steer.h"
 #include "engine/worker/worker_private.h"
 
-enum { RECOVER_AGAIN_MS = 10000 };
+constexpr int64_t RECOVER_AGAIN_MS = 10000;
 
 enum dr_code dr_worker_check_generation(struct worker *w, const struct dr_lease *l,
                                         struct dr_err *err)

@@ -21,7 +21,7 @@
 #include "sql/db/sqldb_guards.h"
 #include "sql/db/sqldb_spare.h"
 
-enum { READ_ONLY_RETRIES = 2 };
+constexpr int READ_ONLY_RETRIES = 2;
 
 /* ---- what a step may ask its worker ---- */
 

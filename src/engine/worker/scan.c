@@ -11,7 +11,7 @@
 #include "engine/worker/worker_private.h"
 
 /* A sample is good enough with so many matches, or when it is this share of the range. */
-enum { SAMPLE_ITEMS = 200 };
+constexpr int SAMPLE_ITEMS = 200;
 static const double sample_share = 0.05;
 
 /* Older batches fade within about this time, so that the ETA follows a change of speed. */

@@ -7,7 +7,7 @@
 #include "engine/worker/worker_private.h"
 #include "sql/db/sqldb_spare.h"
 
-enum { CONFIRM_EVERY_MS = 1000 };
+constexpr int64_t CONFIRM_EVERY_MS = 1000;
 
 void dr_worker_close_store(struct worker_store *s)
 {

@@ -7,10 +7,10 @@
 #include "engine/job/recount.h"
 #include "engine/worker/worker_private.h"
 
-enum {
-    BREAK_MS = 5000,    /* an operation that has done nothing here for so long is not running */
-    LATE_END_MS = 1000, /* the end of a step is posted, so it is stored a little later */
-};
+/* an operation that has done nothing here for so long is not running */
+constexpr int64_t BREAK_MS = 5000;
+/* the end of a step is posted, so it is stored a little later */
+constexpr int64_t LATE_END_MS = 1000;
 
 static bool is_running(struct pool *p, int64_t op_id)
 {

@@ -4,12 +4,11 @@
 #include "engine/undo/later.h"
 #include "engine/worker/work_private.h"
 
-enum {
-    IDLE_POLLS_BEFORE_BACKOFF = 40, /* without work; then a thread looks less often */
-    IDLE_BACKOFF_MS = 400,
-    SHARED_IDLE_WAIT_MS = 10000, /* the keeper and the heartbeat ring when there is work */
-    QUEUE_RETRY_MS = 4 * WORKER_IDLE_WAIT_MS,
-};
+constexpr int IDLE_POLLS_BEFORE_BACKOFF = 40; /* without work; then a thread looks less often */
+constexpr int64_t IDLE_BACKOFF_MS = 400;
+/* the keeper and the heartbeat ring when there is work */
+constexpr int64_t SHARED_IDLE_WAIT_MS = 10000;
+constexpr int64_t QUEUE_RETRY_MS = 4 * WORKER_IDLE_WAIT_MS;
 
 /* From here until untrack_lease, the keeper thread renews the lease. */
 static void track_lease(struct worker *w, const struct dr_lease *l)

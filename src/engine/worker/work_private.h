@@ -4,7 +4,8 @@
 
 #include "engine/worker/worker_private.h"
 
-enum { WORKER_IDLE_WAIT_MS = 50, WORKER_RANK_EVERY_MS = 250 };
+constexpr int64_t WORKER_IDLE_WAIT_MS = 50;
+constexpr int64_t WORKER_RANK_EVERY_MS = 250;
 
 /* The argument of the callbacks that a worker gives to a step, a bucket or a wait. */
 struct leased_step {

@@ -15,16 +15,14 @@
 #include "sql/db/sqldb_guards.h"
 #include "sql/rows/versions.h"
 
-enum {
-    CONTROL_OPS_MAX = 128,
-    CONTROL_LANES_MAX = 256,
-    CONTROL_UNSEEN_MAX = 256,
-    CONTROL_REFRESH_MS = 200,
-    WORKER_THREADS_MAX = 64,
-    WORKER_STORES_MAX = 8,
-    POOL_PACES_MAX = 64,
-    POOL_CONTINUITIES_MAX = 256,
-};
+constexpr int CONTROL_OPS_MAX = 128;
+constexpr int CONTROL_LANES_MAX = 256;
+constexpr int CONTROL_UNSEEN_MAX = 256;
+constexpr int64_t CONTROL_REFRESH_MS = 200;
+constexpr int WORKER_THREADS_MAX = 64;
+constexpr int WORKER_STORES_MAX = 8;
+constexpr int POOL_PACES_MAX = 64;
+constexpr int POOL_CONTINUITIES_MAX = 256;
 
 #define LOST_REQUEST                                                                               \
     "the state's database has lost a request to pause, stop or roll back this operation; ask "     \

@@ -14,17 +14,19 @@
 
 #include "base/compare.h"
 
-enum { WINDOW_PINGS = 64, PINGS_MIN = 10, WINDOW_MS_MAX = 2000, PAUSE_EVERY = 8, SMALL_EVERY = 16 };
-enum {
-    FIRST_ITEMS_PER_MS = 200,
-    FIRST_ITEMS_MAX = 500,
-    NETWORK_NOISE = 32,
-    NEAR_NETWORK_MS = 15,
-    COLD_BATCHES = 2,
-    SMOOTHING_MS = 200,
-    GUESSED_OVERHEAD_MS_MAX = 30,
-    REST_MS_MAX = 10000
-};
+constexpr int WINDOW_PINGS = 64;
+constexpr int PINGS_MIN = 10;
+constexpr int64_t WINDOW_MS_MAX = 2000;
+constexpr int PAUSE_EVERY = 8;
+constexpr int SMALL_EVERY = 16;
+constexpr int64_t FIRST_ITEMS_PER_MS = 200;
+constexpr int FIRST_ITEMS_MAX = 500;
+constexpr int NETWORK_NOISE = 32;
+constexpr int64_t NEAR_NETWORK_MS = 15;
+constexpr int COLD_BATCHES = 2;
+constexpr int64_t SMOOTHING_MS = 200;
+constexpr int64_t GUESSED_OVERHEAD_MS_MAX = 30;
+constexpr int64_t REST_MS_MAX = 10000;
 
 static const double allowed_usual_ms = 1;
 static const double unfelt_ms = 1.2;     /* of each batch: the scheduler hides that much */

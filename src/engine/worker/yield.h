@@ -5,7 +5,8 @@
 
 #include "engine/request/tuning.h"
 
-enum { DR_TIMES_MAX = 128, DR_PING_EVERY_MS = 10 };
+constexpr int DR_TIMES_MAX = 128;
+constexpr int64_t DR_PING_EVERY_MS = 10;
 
 struct dr_times { /* the latest ones */
     uint64_t count;

@@ -18,7 +18,8 @@
 #include "engine/plan/builder.h"
 #include "engine/plan/warnings.h"
 
-enum { BLOCK_BYTES = 4096, LISTED_MAX = 30 };
+constexpr size_t BLOCK_BYTES = 4096;
+constexpr int LISTED_MAX = 30;
 
 /* ---- one job for each part ---- */
 

@@ -12,7 +12,7 @@
 #include "engine/rollback/rollback.h"
 #include "engine/undo/conflicts.h"
 
-enum { NAMED_MAX = 30 };
+constexpr int NAMED_MAX = 30;
 
 static json_t *preview_of(const struct dr_plan *p)
 {

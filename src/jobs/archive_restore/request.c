@@ -13,7 +13,7 @@
 #include "engine/request/parse.h"
 #include "engine/undo/shard.h"
 
-enum { KEYS_BYTES_MAX = DR_JSON_BYTES_MAX - 64 * 1024 }; /* workers must read the stored job */
+constexpr int KEYS_BYTES_MAX = DR_JSON_BYTES_MAX - 64 * 1024; /* workers must read the stored job */
 
 /* A key is written as on the command line, or as the JSON that such a text would hold. */
 static enum dr_code read_keys(const json_t *keys, struct dr_request *r, struct dr_err *err)

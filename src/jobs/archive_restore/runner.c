@@ -14,8 +14,12 @@
 #include "engine/expiry/erasures.h"
 #include "engine/step/step.h"
 
-enum { RESTARTS_MAX = 8, SKIPPING_MS_MAX = 200, WHEN_BYTES = 40 };
-enum { RECOUNT_ITEMS_MAX = 1000, RECOUNT_BYTES_MAX = 4 * 1024 * 1024, RECOUNT_MS_MAX = 500 };
+constexpr int RESTARTS_MAX = 8;
+constexpr int64_t SKIPPING_MS_MAX = 200;
+constexpr size_t WHEN_BYTES = 40;
+constexpr int RECOUNT_ITEMS_MAX = 1000;
+constexpr size_t RECOUNT_BYTES_MAX = 4 * 1024 * 1024;
+constexpr int64_t RECOUNT_MS_MAX = 500;
 
 struct counts {
     uint64_t restored, conflicts, misfits, damaged;

@@ -16,7 +16,7 @@
 #include "engine/privacy/erasure/sieve.h"
 #include "sql/rows/update.h"
 
-enum { BLOCK_BYTES = 16 * 1024 };
+constexpr size_t BLOCK_BYTES = 16 * 1024;
 
 bool restore_is_named(const struct dr_archived_table *t, const char *collection)
 {

@@ -16,7 +16,7 @@
 #include "engine/rollback/effects.h"
 #include "engine/rollback/rollback.h"
 
-enum { BLOCK_BYTES = 4096 };
+constexpr size_t BLOCK_BYTES = 4096;
 
 struct surveyor {
     const struct dr_request *request;

@@ -8,7 +8,8 @@
 #include "jobs/purge/kind.h"
 
 /* The filter cannot tell zones apart, and no clock is further behind UTC. */
-enum { WESTERNMOST_S = -12 * 3600, DAY_BYTES = 10 };
+constexpr int WESTERNMOST_S = -12 * 3600;
+constexpr size_t DAY_BYTES = 10;
 
 static enum dr_code add_term(struct dr_filter *f, const struct dr_request *r, enum dr_filter_op op,
                              enum dr_time_type type, int64_t seconds, struct dr_err *err)

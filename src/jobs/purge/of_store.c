@@ -9,7 +9,9 @@
 #include "jobs/purge/kind.h"
 #include "store/description.h"
 
-enum { STORES_MAX = 16, NAME_BYTES = 32, SCHEMA_BYTES = 128 };
+constexpr int STORES_MAX = 16;
+constexpr size_t NAME_BYTES = 32;
+constexpr size_t SCHEMA_BYTES = 128;
 
 struct store_kind {
     struct dr_kind kind; /* first, so that a request's kind leads here */

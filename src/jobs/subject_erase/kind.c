@@ -9,7 +9,7 @@
 #include "engine/queue/queue.h"
 #include "jobs/subject_erase/kind_private.h"
 
-enum { TELLING_DIGITS_MIN = 6 };
+constexpr int TELLING_DIGITS_MIN = 6;
 
 enum dr_code subject_read_map(const json_t *given, const char *name, struct dr_subject_map **out,
                               struct dr_err *err)

@@ -8,7 +8,7 @@
 #include "data/warning.h"
 #include "jobs/subject_erase/kind_private.h"
 
-enum { TABLES_SHOWN = 5 };
+constexpr int TABLES_SHOWN = 5;
 
 static void warn(struct subject_search *s, const char *name, const char *what,
                  const json_t *columns, const char *advice)

@@ -14,7 +14,7 @@
 #include "engine/step/step.h"
 #include "jobs/subject_erase/kind_private.h"
 
-enum { BLOCK_BYTES = 1024 };
+constexpr size_t BLOCK_BYTES = 1024;
 
 /* ---- what a step has left ---- */
 

@@ -9,7 +9,7 @@
 #include "engine/privacy/subject/map.h"
 #include "management/access/access_private.h"
 
-enum { WHAT_BYTES = 160 };
+constexpr size_t WHAT_BYTES = 160;
 
 static bool is_admin(const struct dr_command_call *c)
 {

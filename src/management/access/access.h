@@ -5,7 +5,7 @@
 #include "engine/option.h"
 #include "management/command_call.h"
 
-enum { DR_ACCESS_NAME_BYTES = 64 };
+constexpr size_t DR_ACCESS_NAME_BYTES = 64;
 
 struct dr_access_rule {
     char name[DR_ACCESS_NAME_BYTES], touches[DR_ACCESS_NAME_BYTES];

@@ -22,7 +22,8 @@
 #include "sql/text/traits.h"
 #include "store/sharded.h"
 
-enum { WHAT_BYTES = 256, URL_BYTES_MAX = 4096 };
+constexpr size_t WHAT_BYTES = 256;
+constexpr int URL_BYTES_MAX = 4096;
 
 /* What a URL touches. */
 struct reach {

@@ -14,7 +14,7 @@
 #include "management/draft/draft_private.h"
 #include "obs/log.h"
 
-enum { URL_BYTES = 4096 };
+constexpr size_t URL_BYTES = 4096;
 
 struct check {
     const struct dr_coverage_query *query;

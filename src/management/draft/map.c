@@ -14,7 +14,7 @@
 #include "base/named.h"
 #include "management/draft/map_private.h"
 
-enum { BLOCK_BYTES = 16 * 1024 };
+constexpr size_t BLOCK_BYTES = 16 * 1024;
 
 /* Only the links that touch the person's rows are measured, and what is found may touch more. */
 static enum dr_code propose_with_evidence(struct drafter *d, struct dr_err *err)

@@ -7,7 +7,10 @@
 #include "management/draft/map_private.h"
 #include "sql/table/evidence.h"
 
-enum { NAME_BYTES = 200, TEXT_COLUMNS_MAX = 8, ABBREVIATION_MIN = 3, TYPES_MAX = 100 };
+constexpr size_t NAME_BYTES = 200;
+constexpr int TEXT_COLUMNS_MAX = 8;
+constexpr int ABBREVIATION_MIN = 3;
+constexpr int TYPES_MAX = 100;
 
 /* ---- tables ---- */
 

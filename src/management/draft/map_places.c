@@ -40,7 +40,7 @@ void draft_append(json_t *object, const char *key, json_t *value)
 /* Adds a place, and returns its name. */
 static const char *add_place(const struct places *p, const json_t *table)
 {
-    enum { NAME_BYTES = 200 };
+    constexpr int NAME_BYTES = 200;
     const struct drafter *d = p->drafter;
     char *plain = dr_arena_printf(d->arena, "%.*s", NAME_BYTES, name_of(table));
     for (char *at = plain; *at != '\0'; at++) {

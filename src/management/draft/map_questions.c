@@ -4,7 +4,11 @@
 #include "management/draft/map_private.h"
 #include "sql/table/evidence.h"
 
-enum { QUESTIONS_MAX = 25, ALIKE_MIN = 4, SAMPLED_LINKS = 3, SAMPLE_ROWS = 2, SAMPLE_COLUMNS = 3 };
+constexpr int QUESTIONS_MAX = 25;
+constexpr int ALIKE_MIN = 4;
+constexpr int SAMPLED_LINKS = 3;
+constexpr int SAMPLE_ROWS = 2;
+constexpr int SAMPLE_COLUMNS = 3;
 
 const char *draft_question_text(enum question question)
 {

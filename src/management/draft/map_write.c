@@ -4,7 +4,7 @@
 #include "base/named.h"
 #include "management/draft/map_private.h"
 
-enum { LINE_BYTES = 100 };
+constexpr size_t LINE_BYTES = 100;
 
 static const char heading[] =
     "# What has a review does nothing. Correct it if need be, and remove the review to confirm "

@@ -9,8 +9,12 @@
 #include "engine/request/parse.h"
 #include "management/draft/draft_private.h"
 
-enum { NAME_BYTES = 64, NUMBER_BYTES = 32, CHILDREN_SHOWN = 8, FIRST_HOUR = 3, APART_MINUTES = 5 };
-enum { TABLE_BYTES_MAX = 2 * 1024 * 1024 }; /* of its comments and its policy, generously */
+constexpr size_t NAME_BYTES = 64;
+constexpr size_t NUMBER_BYTES = 32;
+constexpr int CHILDREN_SHOWN = 8;
+constexpr int FIRST_HOUR = 3;
+constexpr int APART_MINUTES = 5;
+constexpr size_t TABLE_BYTES_MAX = 2 * 1024 * 1024; /* of its comments and its policy, generously */
 
 static const char heading[] =
     "# A draft by `drover policy suggest`. The ages are placeholders, so every policy is "

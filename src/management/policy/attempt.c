@@ -20,7 +20,7 @@
 #include "engine/request/reloaded.h"
 #include "management/policy/policy_private.h"
 
-enum { TRIES_MAX = 5 };
+constexpr int TRIES_MAX = 5;
 
 static const char *const error_source_names[] = {DR_ERROR_SOURCE_NAMES};
 

@@ -17,7 +17,8 @@
 #include "engine/schema/schema.h"
 #include "management/policy/policy_private.h"
 
-enum { FACTOR_MAX = 1000000, SPAN_DAYS_MAX = 3650 };
+constexpr int FACTOR_MAX = 1000000;
+constexpr int SPAN_DAYS_MAX = 3650;
 
 const char *const dr_policy_own_keys[] = {
     "schedule",      "timezone",    "description",   "enabled",   "approve_factor",
@@ -117,7 +118,7 @@ static void read_span(struct dr_jr *jr, const char *key, uint64_t min_s, uint64_
     }
 }
 
-enum { OWN_PARTS = 3 };
+constexpr int OWN_PARTS = 3;
 
 /* In parts, so that one mistake does not hide the others. */
 static enum dr_code read_own_part(struct dr_policy_set *set, struct dr_policy *p, int part,

@@ -7,7 +7,7 @@
 #include "engine/request/request.h"
 #include "management/policy/policy.h"
 
-#define DR_POLICY_BY_SCHEDULE UINT64_MAX
+constexpr uint64_t DR_POLICY_BY_SCHEDULE = UINT64_MAX;
 
 struct dr_policy {
     const char *name;

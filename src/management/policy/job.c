@@ -20,7 +20,7 @@
 #include "sql/table/table.h"
 #include "store/description.h"
 
-enum { ENGINE_BYTES = 32 };
+constexpr size_t ENGINE_BYTES = 32;
 
 static bool has_any_key(const json_t *job, const char *keys)
 {
@@ -350,7 +350,7 @@ const char *dr_policy_complete_job(const struct dr_policy_row *row, const char *
 /* The job's reader does not know the policy's own keys, so it could not suggest them. */
 static enum dr_code check_spelling(const json_t *keys, struct dr_err *err)
 {
-    enum { TYPO_DISTANCE_MAX = 2 };
+    constexpr int TYPO_DISTANCE_MAX = 2;
     DR_JSON_MEMBERS (key, value, keys) {
         for (const char *const *own = dr_policy_own_keys; *own != nullptr; own++) {
             const unsigned distance = dr_suggest_distance(key, *own);

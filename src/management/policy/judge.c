@@ -9,7 +9,7 @@
 #include "engine/plan/builder.h"
 #include "management/policy/policy_private.h"
 
-enum { UNKNOWN = -1 }; /* as a number of items */
+constexpr int UNKNOWN = -1; /* as a number of items */
 
 static const struct policy_count uncounted = {.due = UNKNOWN};
 

@@ -7,12 +7,11 @@
 #include "base/str.h"
 #include "engine/queue/queue.h"
 
-enum {
-    DR_POLICIES_MAX = 10000,
-    DR_POLICY_NAME_BYTES = 96,
-    DR_POLICY_RUNS_KEPT = 1000, /* of each policy, and always those whose operation is kept */
-    DR_POLICY_RUNS_LISTED_MAX = 100000,
-};
+constexpr int DR_POLICIES_MAX = 10000;
+constexpr int DR_POLICY_NAME_BYTES = 96;
+/* of each policy, and always those whose operation is kept */
+constexpr int DR_POLICY_RUNS_KEPT = 1000;
+constexpr int DR_POLICY_RUNS_LISTED_MAX = 100000;
 
 /* {"file": {"path", "error"}, "policies": [...]}, by name. Release *out with json_decref. Like all
  * that read policies or runs here, except dr_policy_events, it first does what dr_policy_settle

@@ -8,8 +8,11 @@
 #include "engine/queue/policies.h"
 #include "management/policy/runner.h"
 
-enum { POLICY_ARENA_BYTES = 65536, POLICY_ID_BYTES = 9, POLICY_COUNT_BYTES = 32 };
-enum { POLICY_FACTOR_DEFAULT = 5, POLICY_ABOVE_DEFAULT = 1000 };
+constexpr size_t POLICY_ARENA_BYTES = 65536;
+constexpr size_t POLICY_ID_BYTES = 9;
+constexpr size_t POLICY_COUNT_BYTES = 32;
+constexpr int POLICY_FACTOR_DEFAULT = 5;
+constexpr int POLICY_ABOVE_DEFAULT = 1000;
 
 #define POLICY_WIDENED "widened"
 #define POLICY_NEW_CHILD "new_child"

@@ -14,7 +14,10 @@
 #include "engine/request/tier.h"
 #include "management/policy/policy_private.h"
 
-enum { PAGE_RUNS = 2000, TEXT_BYTES = 32, SHOWN_ENTRIES_MAX = 5, EVENTS_MAX = 5000 };
+constexpr int PAGE_RUNS = 2000;
+constexpr size_t TEXT_BYTES = 32;
+constexpr int SHOWN_ENTRIES_MAX = 5;
+constexpr int EVENTS_MAX = 5000;
 
 /* ---- a rule in words ---- */
 

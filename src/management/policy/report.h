@@ -5,7 +5,8 @@
 
 #include "management/policy/policy.h"
 
-enum { DR_POLICY_REPORT_DAYS = 30, DR_POLICY_DAYS_MAX = 400 };
+constexpr int DR_POLICY_REPORT_DAYS = 30;
+constexpr int DR_POLICY_DAYS_MAX = 400;
 
 /* dr_policy_list, with "keeps" and "selects" for each policy: its rule in words. */
 DR_MUST enum dr_code dr_policy_list_explained(struct dr_queue *q, json_t **out, struct dr_err *err);

@@ -8,7 +8,9 @@
 #include "engine/queue/policies.h"
 #include "management/policy/report.h"
 
-enum { PAGE_RUNS = 2000, BLOCK_BYTES = 65536, TEXT_BYTES = 32 };
+constexpr int PAGE_RUNS = 2000;
+constexpr size_t BLOCK_BYTES = 65536;
+constexpr size_t TEXT_BYTES = 32;
 
 struct day {
     json_int_t runs, failed, items, backlog;

@@ -7,7 +7,8 @@
 #include "engine/kind.h"
 #include "management/policy/report.h"
 
-enum { WORD_BYTES = 64, COLUMNS_MAX = 7 };
+constexpr size_t WORD_BYTES = 64;
+constexpr int COLUMNS_MAX = 7;
 
 static const char head[] =
     "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\">\n"

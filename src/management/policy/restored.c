@@ -12,7 +12,7 @@
 #include "engine/queue/generation.h"
 #include "management/policy/policy_private.h"
 
-enum { NUMBER_BYTES = 24 };
+constexpr size_t NUMBER_BYTES = 24;
 
 static enum dr_code suspend(void *arg, struct dr_policy_change *c, struct dr_err *err)
 {

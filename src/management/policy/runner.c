@@ -23,18 +23,16 @@
 #include "engine/queue/daemons.h"
 #include "management/policy/policy_private.h"
 
-enum {
-    DAEMON_ROUND_MS = 1000,
-    COMMAND_ROUND_MS = 100,
-    PLANNERS_MAX = 64,
-    PLANNERS_PER_STORE = 4, /* so that a store that hangs does not take them all */
-    RENEW_MS = 10000,
-    SILENT_MS = 45000, /* then another process takes a plan over */
-    RESYNC_MS = 3000,
-    LOADING_ROUNDS_MAX = 10,
-    STOP_WAIT_MS = 1000,
-    HOLDER_BYTES = 160,
-};
+constexpr int64_t DAEMON_ROUND_MS = 1000;
+constexpr int64_t COMMAND_ROUND_MS = 100;
+constexpr int PLANNERS_MAX = 64;
+constexpr int PLANNERS_PER_STORE = 4; /* so that a store that hangs does not take them all */
+constexpr int64_t RENEW_MS = 10000;
+constexpr int64_t SILENT_MS = 45000; /* then another process takes a plan over */
+constexpr int64_t RESYNC_MS = 3000;
+constexpr int LOADING_ROUNDS_MAX = 10;
+constexpr int64_t STOP_WAIT_MS = 1000;
+constexpr size_t HOLDER_BYTES = 160;
 
 struct planner {
     struct dr_policy_runner *runner;

@@ -11,8 +11,11 @@
 #include "data/age.h"
 #include "management/policy/policy_private.h"
 
-enum { RUNS_COMPARED = 30, RUNS_SEARCHED = 1000, PERIODS_MAX = 10000 };
-enum { LATE_MS = 2 * DR_DAY_MS }; /* a day without a time or a zone is due up to so much later */
+constexpr int RUNS_COMPARED = 30;
+constexpr int RUNS_SEARCHED = 1000;
+constexpr int PERIODS_MAX = 10000;
+/* a day without a time or a zone is due up to so much later */
+constexpr int64_t LATE_MS = 2 * DR_DAY_MS;
 
 struct history {
     const struct dr_policy *policy;

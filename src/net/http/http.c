@@ -21,15 +21,13 @@
 #include "base/mem.h"
 #include "base/version.h"
 
-enum {
-    CONNECTIONS_MAX = 64,
-    PER_HOST_MAX = 4,
-    CONNECT_TIMEOUT_MS = 10000,
-    ANSWER_BYTES_MAX = 1024 * 1024, /* a node answers a deletion with one line */
-    HEAD_BYTES = 160,
-    POLL_MS_MAX = 1000,
-    RETRY_AFTER_S_MAX = 7 * 24 * 3600,
-};
+constexpr int CONNECTIONS_MAX = 64;
+constexpr int PER_HOST_MAX = 4;
+constexpr int64_t CONNECT_TIMEOUT_MS = 10000;
+constexpr size_t ANSWER_BYTES_MAX = 1024 * 1024; /* a node answers a deletion with one line */
+constexpr size_t HEAD_BYTES = 160;
+constexpr int64_t POLL_MS_MAX = 1000;
+constexpr int64_t RETRY_AFTER_S_MAX = 7 * 24 * 3600;
 
 struct open_request {
     CURL *easy;

@@ -12,7 +12,10 @@
 #define LOWER_AND_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
 #define NAME_CHARACTERS LOWER_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ-_"
 
-enum { ATTEMPTS = 8, ATTEMPTS_MAX = 1000, BUCKET_BYTES_MAX = 255, PREFIX_BYTES_MAX = 700 };
+constexpr int ATTEMPTS = 8;
+constexpr int ATTEMPTS_MAX = 1000;
+constexpr size_t BUCKET_BYTES_MAX = 255;
+constexpr int PREFIX_BYTES_MAX = 700;
 
 bool s3_is_region(const char *text)
 {

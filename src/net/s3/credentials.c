@@ -13,21 +13,21 @@
 #include "base/words.h"
 #include "net/s3/s3_private.h"
 
-enum {
-    RENEW_BEFORE_MS = 15 * 60 * 1000,
-    READ_AGAIN_MS = 60 * 1000, /* keys in files may be replaced */
-    RENEW_PAUSE_MS = 1000,
-    AWAIT_SLICE_MS = 50,
-    FETCH_MS_MAX = 10 * 1000,
-    EARLY_FETCH_MS_MAX = 3 * 1000,
-    /* The AWS CLI and botocore wait without limit, and the SDK for Go one minute. This is enough
-     * for a person to sign in, and still ends a process that hangs. */
-    PROCESS_MS_MAX = 10 * 60 * 1000,
-    PROCESS_REST_RATIO = 100, /* keys that do not expire are not worth a slow run every minute */
-    ANSWER_BYTES_MAX = 256 * 1024,
-};
+constexpr int64_t RENEW_BEFORE_MS = 15 * 60 * 1000;
+constexpr int64_t READ_AGAIN_MS = 60 * 1000; /* keys in files may be replaced */
+constexpr int64_t RENEW_PAUSE_MS = 1000;
+constexpr int64_t AWAIT_SLICE_MS = 50;
+constexpr int64_t FETCH_MS_MAX = 10 * 1000;
+constexpr int64_t EARLY_FETCH_MS_MAX = 3 * 1000;
+/* The AWS CLI and botocore wait without limit, and the SDK for Go one minute. This is enough
+ * for a person to sign in, and still ends a process that hangs. */
+constexpr int64_t PROCESS_MS_MAX = 10 * 60 * 1000;
+/* keys that do not expire are not worth a slow run every minute */
+constexpr int PROCESS_REST_RATIO = 100;
+constexpr size_t ANSWER_BYTES_MAX = 256 * 1024;
 
-enum { TOKEN_ATTEMPTS = 3, TOKEN_PAUSE_MS = 200 };
+constexpr int TOKEN_ATTEMPTS = 3;
+constexpr int64_t TOKEN_PAUSE_MS = 200;
 
 struct search {
     struct dr_s3 *s3;

@@ -8,7 +8,8 @@
 #include "base/words.h"
 #include "net/s3/s3_private.h"
 
-enum { ONE_NAME_KEYS = 8, BUCKETS_LIMIT_MS = 3000 };
+constexpr int ONE_NAME_KEYS = 8;
+constexpr int64_t BUCKETS_LIMIT_MS = 3000;
 
 struct walk {
     struct dr_s3 *s3;

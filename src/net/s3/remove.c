@@ -11,7 +11,8 @@
 #include "base/words.h"
 #include "net/s3/s3_private.h"
 
-enum { BULK_MAX = 1000, SETTING_BYTES = 32 };
+constexpr int BULK_MAX = 1000;
+constexpr size_t SETTING_BYTES = 32;
 
 struct versions {
     struct dr_s3_version *items;

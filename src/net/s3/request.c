@@ -9,11 +9,10 @@
 #include "base/redact.h"
 #include "net/s3/s3_private.h"
 
-enum {
-    XML_BYTES_MAX = 16 << 20, /* a page of 1,000 long, encoded keys has 4 MB */
-    ATTEMPT_MS = 10000,       /* then a new connection is more likely to help than waiting */
-    SLOWEST_BYTES_PER_MS = 100,
-};
+constexpr size_t XML_BYTES_MAX = 16 << 20; /* a page of 1,000 long, encoded keys has 4 MB */
+/* then a new connection is more likely to help than waiting */
+constexpr int64_t ATTEMPT_MS = 10000;
+constexpr int64_t SLOWEST_BYTES_PER_MS = 100;
 
 static const struct dr_backoff backoff = {.first_ms = 50, .max_ms = 2000};
 

@@ -21,7 +21,8 @@
 #include "base/err.h"
 #include "base/json.h"
 
-enum { DR_S3_LIMIT_MS = 30000, DR_S3_KEY_BYTES_MAX = 1024 };
+constexpr int64_t DR_S3_LIMIT_MS = 30000;
+constexpr int DR_S3_KEY_BYTES_MAX = 1024;
 
 struct dr_http_request;
 struct dr_s3;

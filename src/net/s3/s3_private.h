@@ -10,15 +10,13 @@
 #include "net/http/http.h"
 #include "net/s3/s3.h"
 
-enum {
-    S3_REGION_BYTES = 64,
-    S3_AMAZON_URL_BYTES = 128,
-    S3_IDLE_MAX = 32,   /* kept connections */
-    S3_LINES_MAX = 400, /* S3 allows 2 kB of metadata */
-    S3_OWN_LINES_MAX = 12,
-    S3_TOKEN_BYTES = 16384,      /* session tokens are usually below 4 kB */
-    S3_FILE_BYTES_MAX = 1 << 22, /* of a file with settings or credentials */
-};
+constexpr size_t S3_REGION_BYTES = 64;
+constexpr size_t S3_AMAZON_URL_BYTES = 128;
+constexpr int S3_IDLE_MAX = 32;   /* kept connections */
+constexpr int S3_LINES_MAX = 400; /* S3 allows 2 kB of metadata */
+constexpr int S3_OWN_LINES_MAX = 12;
+constexpr size_t S3_TOKEN_BYTES = 16384;      /* session tokens are usually below 4 kB */
+constexpr size_t S3_FILE_BYTES_MAX = 1 << 22; /* of a file with settings or credentials */
 
 /* xml.c */
 

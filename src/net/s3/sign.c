@@ -12,7 +12,7 @@
 #include "base/hex.h"
 #include "net/s3/s3_private.h"
 
-enum { DIGEST_BYTES = 32 };
+constexpr size_t DIGEST_BYTES = 32;
 
 /* "name:value", with the name in lower case and single spaces in the value. */
 static char *make_canonical(struct dr_arena *arena, const char *line)

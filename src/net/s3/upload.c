@@ -10,16 +10,14 @@
 
 /* All parts have one size, which some servers require, until the object passes 64 GB. Then the
  * size doubles every 250 parts, so that the 10,000 parts of S3 hold about 1 TB. */
-enum {
-    PART_BYTES = 8 << 20,
-    PART_BYTES_MIN = 5 << 20,
-    PART_BYTES_MAX = 64 << 20, /* a part is held in memory */
-    EVEN_PARTS = 8000,
-    PARTS_PER_DOUBLING = 250,
-    PARTS_MAX = 10000,
-    COMPLETE_MS = 15 * 60 * 1000,
-    ABORT_MS = 5000,
-};
+constexpr size_t PART_BYTES = 8 << 20;
+constexpr size_t PART_BYTES_MIN = 5 << 20;
+constexpr size_t PART_BYTES_MAX = 64 << 20; /* a part is held in memory */
+constexpr int EVEN_PARTS = 8000;
+constexpr int PARTS_PER_DOUBLING = 250;
+constexpr int PARTS_MAX = 10000;
+constexpr int64_t COMPLETE_MS = 15 * 60 * 1000;
+constexpr int64_t ABORT_MS = 5000;
 
 struct dr_s3_upload {
     struct dr_s3 *s3;

@@ -11,8 +11,10 @@
 #include "base/url.h"
 #include "net/s3/s3.h"
 
-enum { BLOCK_BYTES = 1024 };
-enum { TIMEOUT_S = 120, TIMEOUT_S_MAX = 24 * 3600, TLS_PORT = 443 };
+constexpr size_t BLOCK_BYTES = 1024;
+constexpr int64_t TIMEOUT_S = 120;
+constexpr int64_t TIMEOUT_S_MAX = 24 * 3600;
+constexpr int TLS_PORT = 443;
 enum { AUTH, PASSWORD_ENV, CA_FILE, CERT_FILE, KEY_FILE, TIMEOUT, USER, PASSWORD, PARTS };
 
 struct dr_service {

@@ -14,9 +14,12 @@
 #include "sql/select/columns.h"
 #include "sql/select/select.h"
 
-enum { DAY_S = 86400, DAY_BYTES = 10, PROBES_MAX = 8, PLACEHOLDER = DR_TIME_TYPES };
+constexpr int64_t DAY_S = 86400;
+constexpr size_t DAY_BYTES = 10;
+constexpr int PROBES_MAX = 8;
+constexpr int PLACEHOLDER = DR_TIME_TYPES;
 
-enum { DIGITS_SAMPLE_ROWS = 200 };
+constexpr int DIGITS_SAMPLE_ROWS = 200;
 
 static const double julian_day_of_1970 = 2440587.5;
 
@@ -72,7 +75,8 @@ static const struct dialect {
         },
 };
 
-enum { REPEATED_TENANTS_MAX = 999, REPEATED_GROUPS_MAX = 100 };
+constexpr int REPEATED_TENANTS_MAX = 999;
+constexpr int REPEATED_GROUPS_MAX = 100;
 
 struct writing {
     const struct dr_sql_age *x;

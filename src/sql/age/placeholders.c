@@ -16,7 +16,8 @@
 #include "sql/table/table.h"
 #include "sql/text/sqltext.h"
 
-enum { FIRST_DAY_AS_NUMBER = 19700101, NUMBER_BYTES = 40 };
+constexpr int FIRST_DAY_AS_NUMBER = 19700101;
+constexpr size_t NUMBER_BYTES = 40;
 
 /* ---- the tests of an expression ---- */
 

@@ -6,7 +6,7 @@
 #include "data/warning.h"
 #include "sql/db/sqldb.h"
 
-enum { DR_SQL_PLACEHOLDER_COLUMNS_MAX = 4 };
+constexpr int DR_SQL_PLACEHOLDER_COLUMNS_MAX = 4;
 
 /* Set the first four fields. The expressions are checked, and in the form of sqldb.h. */
 struct dr_sql_placeholders {

@@ -11,7 +11,9 @@
 #include "sql/db/identity.h"
 #include "sql/db/probe.h"
 
-enum { UUID_BYTES = 36, WORD_BYTES = 128, SIGNS_VALID_MS = 2000 };
+constexpr size_t UUID_BYTES = 36;
+constexpr size_t WORD_BYTES = 128;
+constexpr int64_t SIGNS_VALID_MS = 2000;
 
 /* The columns of each statement. */
 enum { LASTING_ID, RUNNING_ID, DATABASE_ID, HISTORY, SERVER_FACTS, COLUMN_COUNT };

@@ -15,7 +15,8 @@
 #include "sql/db/sqldb_spare.h"
 #include "sql/text/sqlscan.h"
 
-enum { REMEMBERED_MS = 60000, PARTS_MAX = 16 };
+constexpr int64_t REMEMBERED_MS = 60000;
+constexpr int PARTS_MAX = 16;
 enum { ALL_PARTS = (1 << PARTS_MAX) - 1, WHOLE_QUERY = 1 << PARTS_MAX };
 
 static const char part_mark[] = "/*probe*/", else_mark[] = "/*else ",

@@ -10,7 +10,7 @@
 #include "sql/db/sqldb_memory_private.h"
 #include "sql/text/sqlscan.h"
 
-enum { BLOCK_BYTES = 4096 };
+constexpr size_t BLOCK_BYTES = 4096;
 
 struct dr_sql_script dr_sql_script(struct dr_sqldb *db, struct dr_arena *arena, struct dr_err *err)
 {
@@ -212,7 +212,7 @@ static enum dr_code pass_row(void *arg, const struct dr_value *value, uint32_t c
  * another index that begins alike. */
 static struct dr_sqldb_setting sorting_of(const struct dr_sql_script *x)
 {
-    enum { HAS_INCREMENTAL_SORT = 130000 };
+    constexpr int HAS_INCREMENTAL_SORT = 130000;
     if (!x->must_not_sort) {
         return (struct dr_sqldb_setting){"", ""};
     }

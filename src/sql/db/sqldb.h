@@ -19,7 +19,7 @@
 #include "sql/text/dialect.h"
 
 struct dr_sqldb; /* opaque */
-enum { DR_SQLDB_ZONE_BYTES = 72 };
+constexpr size_t DR_SQLDB_ZONE_BYTES = 72;
 
 /* What a session knows of its server. */
 struct dr_sqldb_info {
@@ -171,7 +171,7 @@ struct dr_sqldb_piped {
     uint64_t warnings_max;
     bool is_over;
 };
-enum { DR_SQLDB_PIPE_MAX = 16 };
+constexpr int DR_SQLDB_PIPE_MAX = 16;
 /* MariaDB: before a statement that may cause such warnings. */
 #define DR_SQLDB_LAX                                                                               \
     "/*M! SET STATEMENT sql_mode = 'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES' FOR "   \

@@ -12,7 +12,9 @@
 #include "base/words.h"
 #include "sql/db/sqldb_memory_private.h"
 
-enum { TABLES_PER_STATEMENT = 200, COLUMNS_MAX = 32, OTHER_PARAMS_MAX = 2 };
+constexpr int TABLES_PER_STATEMENT = 200;
+constexpr int COLUMNS_MAX = 32;
+constexpr int OTHER_PARAMS_MAX = 2;
 
 static const char each_marker[] = "/* each */";
 static const char name_marker[] = "?.?";

@@ -15,8 +15,10 @@
 #include "base/hash.h"
 #include "sql/db/sqldb_memory_private.h"
 
-enum { SPARES_MAX = 16, AGE_MS_MAX = 30000 }; /* statistics change without a new version */
-enum { RECENT_MS_MAX = 5000 };
+/* statistics change without a new version */
+constexpr int SPARES_MAX = 16;
+constexpr int64_t AGE_MS_MAX = 30000;
+constexpr int64_t RECENT_MS_MAX = 5000;
 
 static thread_local json_t *memories; /* by URL */
 static thread_local unsigned depth;

@@ -11,7 +11,8 @@
 #include "sql/text/sqltext.h"
 
 /* After AGE_MS_MAX, the address and the password are looked up again. */
-enum { SPARES_MAX = 4, AGE_MS_MAX = 5000 };
+constexpr int SPARES_MAX = 4;
+constexpr int64_t AGE_MS_MAX = 5000;
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct {

@@ -29,7 +29,8 @@ uint64_t dr_sqldb_own_activity(enum dr_dialect dialect);
 
 /* ---- for sqldb.c ---- */
 
-enum { SQLDB_PREPARED_MAX = 32, SQLDB_PROBED_MAX = 32 };
+constexpr int SQLDB_PREPARED_MAX = 32;
+constexpr int SQLDB_PROBED_MAX = 32;
 
 /* Which parts of a query the server refuses; see probe.c. */
 struct sqldb_probed {

@@ -16,14 +16,12 @@
 #include "base/url.h"
 #include "base/words.h"
 
-enum {
-    PORT_MARIADB = 3306,
-    PORT_POSTGRES = 5432,
-    CONNECT_S_DEFAULT = 5,
-    READ_S_DEFAULT = 60,
-    LIMIT_S_MAX = 7 * 24 * 3600,
-    WORD_BYTES = 64,
-};
+constexpr int PORT_MARIADB = 3306;
+constexpr int PORT_POSTGRES = 5432;
+constexpr int64_t CONNECT_S_DEFAULT = 5;
+constexpr int64_t READ_S_DEFAULT = 60;
+constexpr int64_t LIMIT_S_MAX = 7 * 24 * 3600;
+constexpr size_t WORD_BYTES = 64;
 
 enum action {
     TEXT,  /* into the field at `number` */

@@ -12,7 +12,8 @@
 #include "base/str.h"
 #include "data/value.h"
 
-enum { DR_SQL_STYLE_COUNT = 5, DR_SQL_STYLES_BYTES = 256 };
+constexpr int DR_SQL_STYLE_COUNT = 5;
+constexpr size_t DR_SQL_STYLES_BYTES = 256;
 
 struct dr_sql_style {
     const char *name;

@@ -13,7 +13,8 @@
 #include "sql/rows/batch.h"
 #include "sql/text/stored_moment.h"
 
-enum { BLOCK_BYTES = 64 * 1024, SHOWN_BYTES = 256 };
+constexpr size_t BLOCK_BYTES = 64 * 1024;
+constexpr size_t SHOWN_BYTES = 256;
 
 struct dr_dest {
     uint64_t taken_rows_max; /* in one transaction, since a larger one was rejected; or 0 */

@@ -27,7 +27,7 @@ DR_MUST enum dr_code dest_describe(struct dr_sqldb *db, const char *schema, cons
 /* ---- ledger.c ---- */
 
 #define DEST_LEDGER "drover_moves"
-enum { DEST_MARKER_FRAME = -1 };
+constexpr int DEST_MARKER_FRAME = -1;
 
 struct dest_entry {
     struct dr_sqldb *db;

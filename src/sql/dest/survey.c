@@ -14,7 +14,7 @@
 #include "sql/dest/dest_private.h"
 #include "sql/walk/lookup.h"
 
-enum { SHOWN_BYTES = 256 };
+constexpr size_t SHOWN_BYTES = 256;
 
 struct survey {
     struct dr_dest_survey *s;

@@ -9,7 +9,8 @@
 #include "base/words.h"
 #include "sql/legal/legal_private.h"
 
-enum { DEPTH_MAX = 1000, FRESH_MS = 2000 };
+constexpr int DEPTH_MAX = 1000;
+constexpr int64_t FRESH_MS = 2000;
 
 struct node {
     struct dr_legal_hold found; /* the table's rows to hold */

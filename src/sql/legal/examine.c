@@ -8,12 +8,10 @@
 #include "sql/legal/legal_private.h"
 #include "store/sharded.h"
 
-enum {
-    PINNED_ROWS_MAX = 100000,
-    PINNED_BYTES_MAX = 4 * 1024 * 1024,
-    SAMPLE_ROWS = 200,
-    NAMES_SHOWN_MAX = 20,
-};
+constexpr int PINNED_ROWS_MAX = 100000;
+constexpr size_t PINNED_BYTES_MAX = 4 * 1024 * 1024;
+constexpr int SAMPLE_ROWS = 200;
+constexpr int NAMES_SHOWN_MAX = 20;
 
 struct examining {
     struct dr_sqldb *db;

@@ -6,7 +6,7 @@
 #include "sql/select/select.h"
 #include "sql/text/sqltext.h"
 
-enum { HOLD_BLOCK_BYTES = 4096 };
+constexpr size_t HOLD_BLOCK_BYTES = 4096;
 
 /* A failure that says something about the statement, rather than about the connection. */
 static inline bool hold_is_rejection(enum dr_code rc)

@@ -8,7 +8,7 @@
 
 #include "sql/legal/legal_private.h"
 
-enum { ROUNDS_MAX = 20 };
+constexpr int ROUNDS_MAX = 20;
 
 struct search {
     const char *words;   /* of this round */

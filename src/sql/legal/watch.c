@@ -6,7 +6,7 @@
 #include "sql/legal/legal_private.h"
 #include "sql/text/sqlclock.h"
 
-enum { SUMMED_ROWS_MAX = 100000 };
+constexpr int SUMMED_ROWS_MAX = 100000;
 
 /* ---- counting ---- */
 

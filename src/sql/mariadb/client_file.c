@@ -15,7 +15,10 @@
 #include "base/words.h"
 #include "sql/mariadb/mariadb_private.h"
 
-enum { FILE_BYTES_MAX = 1024 * 1024, INCLUDE_DEPTH_MAX = 10, BLOCK_BYTES = 4096, PORT = 3306 };
+constexpr size_t FILE_BYTES_MAX = 1024 * 1024;
+constexpr int INCLUDE_DEPTH_MAX = 10;
+constexpr size_t BLOCK_BYTES = 4096;
+constexpr int PORT = 3306;
 
 enum key {
     HOST,

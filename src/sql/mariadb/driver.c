@@ -73,7 +73,8 @@ static bool verify_only_authority(MYSQL *mysql, enum dr_sql_tls mode)
  */
 static bool verify_only_authority(MYSQL *mysql, enum dr_sql_tls mode)
 {
-    enum { FIRST_SERVER_VERSION = 100000 }; /* old libraries give the version of their server */
+    /* old libraries give the version of their server */
+    constexpr int FIRST_SERVER_VERSION = 100000;
     const unsigned long version = mysql_get_client_version();
     const bool must_ask = version >= 30400 && version < FIRST_SERVER_VERSION;
     return verify_authority_and_name(mysql, must_ask && mode == DR_SQL_TLS_VERIFY_CA);

@@ -8,10 +8,8 @@
 #include "base/err.h"
 #include "sql/db/sqldb_url.h"
 
-enum {
-    MARIADB_LINK_STATEMENTS_MAX = 16, /* kept prepared per connection */
-    MARIADB_LINK_SHOWN_BYTES = 256,
-};
+constexpr int MARIADB_LINK_STATEMENTS_MAX = 16; /* kept prepared per connection */
+constexpr size_t MARIADB_LINK_SHOWN_BYTES = 256;
 
 struct mariadb_link_statement {
     char *sql;

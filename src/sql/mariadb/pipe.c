@@ -12,12 +12,10 @@
 #include "base/redact.h"
 #include "sql/mariadb/mariadb_private.h"
 
-enum {
-    ER_NOT_ALLOWED = 1148,
-    ER_LOCAL_DISABLED_MYSQL = 3948,
-    ER_LOCAL_DISABLED_MARIADB = 4166,
-    STATEMENT_BYTES = 1024 * 1024,
-};
+constexpr int ER_NOT_ALLOWED = 1148;
+constexpr int ER_LOCAL_DISABLED_MYSQL = 3948;
+constexpr int ER_LOCAL_DISABLED_MARIADB = 4166;
+constexpr size_t STATEMENT_BYTES = 1024 * 1024;
 
 /* ---- the rows on their way ---- */
 

@@ -7,12 +7,10 @@
 
 #include "sql/mariadb/mariadb_private.h"
 
-enum {
-    CHARSET_BINARY = 63,
-    COLUMN_BYTES_FIRST = 128,
-    TIME_TEXT_BYTES = 64,
-    FRACTION_DIGITS = 6,
-};
+constexpr int CHARSET_BINARY = 63;
+constexpr size_t COLUMN_BYTES_FIRST = 128;
+constexpr size_t TIME_TEXT_BYTES = 64;
+constexpr int FRACTION_DIGITS = 6;
 
 struct column {
     enum enum_field_types type; /* what the library is asked for */

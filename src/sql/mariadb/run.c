@@ -8,13 +8,11 @@
 
 #include "sql/mariadb/mariadb_private.h"
 
-enum {
-    ER_PREPARED_TOO_MANY = 1461,
-    PARAMS_MAX = 65535, /* of the protocol */
-    PIECE_BYTES = 8192,
-    LIST_BYTES = 1024,
-    PARAM_HEAD_BYTES = 5, /* its type and length */
-};
+constexpr int ER_PREPARED_TOO_MANY = 1461;
+constexpr int PARAMS_MAX = 65535; /* of the protocol */
+constexpr size_t PIECE_BYTES = 8192;
+constexpr size_t LIST_BYTES = 1024;
+constexpr size_t PARAM_HEAD_BYTES = 5; /* its type and length */
 
 /* ---- prepared statements ---- */
 

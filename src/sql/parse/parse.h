@@ -10,7 +10,8 @@
 #include "sql/text/dialect.h"
 #include "sql/text/sqltext.h"
 
-enum { DR_SYNTAX_DEPTH_MAX = 200, DR_NO_TOKEN = -1 };
+constexpr int DR_SYNTAX_DEPTH_MAX = 200;
+constexpr int DR_NO_TOKEN = -1;
 
 /* Each line names the node's children, in the order of the text. Those in brackets may be absent.
  */

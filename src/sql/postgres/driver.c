@@ -7,12 +7,9 @@
 #include "sql/db/probe.h"
 #include "sql/postgres/postgres_private.h"
 
-enum {
-
-    VERSION_JIT = 110000,
-    VERSION_CHECKS_CLIENT = 140000,
-    IDLE_READS_MAX = 8
-};
+constexpr int VERSION_JIT = 110000;
+constexpr int VERSION_CHECKS_CLIENT = 140000;
+constexpr int IDLE_READS_MAX = 8;
 
 /* A role's statement_timeout would end the same statement on every try; the URL's read_timeout is
  * the limit instead. */

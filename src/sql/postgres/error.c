@@ -9,7 +9,8 @@
 #include "base/words.h"
 #include "sql/postgres/postgres_private.h"
 
-enum { STATE_BYTES = 5, MESSAGE_BYTES = 700 };
+constexpr size_t STATE_BYTES = 5;
+constexpr size_t MESSAGE_BYTES = 700;
 
 /* The longest match wins because whole states stand before classes. */
 static const struct {

@@ -5,7 +5,7 @@
 
 #include "sql/postgres/postgres_private.h"
 
-enum { FLUSH_BYTES = 256 * 1024 };
+constexpr size_t FLUSH_BYTES = 256 * 1024;
 
 /* Sends a COPY and waits until the server is ready for the transfer. */
 static enum dr_code begin_copy(struct pg_conn *c, const char *sql, ExecStatusType wanted,

@@ -9,7 +9,7 @@
 #include "base/err.h"
 #include "sql/db/sqldb_url.h"
 
-enum { POSTGRES_SHOWN_BYTES = 256 };
+constexpr size_t POSTGRES_SHOWN_BYTES = 256;
 
 struct pg_conn {
     PGconn *pq;

@@ -8,16 +8,14 @@
 
 #include "sql/postgres/postgres_private.h"
 
-enum {
-    OID_BOOL = 16,
-    OID_BYTEA = 17,
-    OID_INT8 = 20,
-    OID_INT2 = 21,
-    OID_INT4 = 23,
-    PARAMS_MAX = 65535,       /* of the protocol */
-    NUMBER_BYTES = 32,        /* text of a number */
-    DROPPED_ROWS_MAX = 10000, /* read and dropped before the server is told to stop */
-};
+constexpr int OID_BOOL = 16;
+constexpr int OID_BYTEA = 17;
+constexpr int OID_INT8 = 20;
+constexpr int OID_INT2 = 21;
+constexpr int OID_INT4 = 23;
+constexpr int PARAMS_MAX = 65535;       /* of the protocol */
+constexpr size_t NUMBER_BYTES = 32;     /* text of a number */
+constexpr int DROPPED_ROWS_MAX = 10000; /* read and dropped before the server is told to stop */
 
 struct params {
     const char **text;

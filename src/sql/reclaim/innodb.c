@@ -14,7 +14,8 @@
 #include "sql/db/sqldb_guards.h"
 #include "sql/reclaim/reclaim_private.h"
 
-enum { RESERVE_BYTES = 7 << 20 /* that InnoDB keeps free in any file */, HOST_BYTES = 256 };
+constexpr size_t RESERVE_BYTES = 7 << 20; /* that InnoDB keeps free in any file */
+constexpr size_t HOST_BYTES = 256;
 
 struct size {
     uint64_t bytes, free_bytes, rows;

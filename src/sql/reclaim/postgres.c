@@ -23,7 +23,10 @@ enum {
     FILL,
     PATH
 };
-enum { SAMPLE_BYTES = 32 << 20, ROW_HEAD_BYTES = 32, PADDED_PERCENT = 110, NAME_BYTES = 32 };
+constexpr int SAMPLE_BYTES = 32 << 20;
+constexpr int ROW_HEAD_BYTES = 32;
+constexpr int PADDED_PERCENT = 110;
+constexpr size_t NAME_BYTES = 32;
 
 #define REPACK_LOCK "(16185446, (%s - 2147483648)::int)"
 

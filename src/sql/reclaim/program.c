@@ -18,7 +18,10 @@
 #include "sql/db/sqldb_url.h"
 #include "sql/reclaim/reclaim_private.h"
 
-enum { VARIABLES_MAX = 96, GRACE_S = 3, ENDING_MS = 10000, OUTPUT_BYTES = 16384 };
+constexpr int VARIABLES_MAX = 96;
+constexpr int64_t GRACE_S = 3;
+constexpr int64_t ENDING_MS = 10000;
+constexpr size_t OUTPUT_BYTES = 16384;
 
 /* pg_repack's own clean-up would wait for its lock without a limit, and the application with it.
  * Without row_security=off, the copy could silently lack rows. */

@@ -6,7 +6,9 @@
 
 #include "base/file.h"
 
-enum { GAIN_BYTES_MIN = 1000 * 1000, GAIN_PERCENT_MIN = 20, SIZE_TEXT_BYTES = 32 };
+constexpr size_t GAIN_BYTES_MIN = 1000 * 1000;
+constexpr int GAIN_PERCENT_MIN = 20;
+constexpr size_t SIZE_TEXT_BYTES = 32;
 
 bool dr_reclaim_is_worthwhile(uint64_t gain_bytes, uint64_t bytes)
 {

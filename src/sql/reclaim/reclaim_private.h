@@ -4,7 +4,7 @@
 
 #include "sql/reclaim/reclaim.h"
 
-enum { RECLAIM_QUICK_MS = 1000 }; /* a rebuild that takes longer is shown as a wait */
+constexpr int64_t RECLAIM_QUICK_MS = 1000; /* a rebuild that takes longer is shown as a wait */
 
 struct reclaim_means {
     void (*check)(struct dr_sql_script *x, const struct dr_reclaim *r,

@@ -11,8 +11,10 @@
 #include "sql/rows/update.h"
 #include "sql/walk/transaction.h"
 
-enum { BLOCK_BYTES = 64 * 1024 };
-enum { REHEARSED_ROWS = 5, REHEARSED_BYTES = 1024 * 1024, REHEARSAL_SCAN_MS = 5000 };
+constexpr size_t BLOCK_BYTES = 64 * 1024;
+constexpr int REHEARSED_ROWS = 5;
+constexpr size_t REHEARSED_BYTES = 1024 * 1024;
+constexpr int64_t REHEARSAL_SCAN_MS = 5000;
 
 /* ---- writing ---- */
 

@@ -9,7 +9,7 @@
 #include "store/store.h"
 
 /* Without a key the loader reads the whole table several times, while the rehearsal holds locks. */
-enum { DR_REHEARSED_KEYLESS_ROWS_MAX = 10000 };
+constexpr int DR_REHEARSED_KEYLESS_ROWS_MAX = 10000;
 #define DR_OBSTACLE_KEYLESS "the table is large and has no key"
 
 /* Set the first four fields, and then decode. */

@@ -5,7 +5,7 @@
 #include "sql/rows/rows_private.h"
 
 /* On MariaDB, fewer rows are read back as quickly as the table's engine is looked up. */
-enum { MARIADB_ROWS_MIN = 100 };
+constexpr int MARIADB_ROWS_MIN = 100;
 
 /* FederatedX has transactions too, but the table at its other end may have triggers. */
 static bool is_innodb(struct sql_run *r, struct sql_known *k)

@@ -7,7 +7,7 @@
 #include "data/value.h"
 #include "sql/rows/rows_private.h"
 
-enum { ATTRIBUTES_MAX = 1600 };
+constexpr int ATTRIBUTES_MAX = 1600;
 
 struct field {
     const char *text;

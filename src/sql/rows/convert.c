@@ -11,7 +11,9 @@
 #include "data/value.h"
 #include "sql/rows/rows_private.h"
 
-enum { CHUNK_ITEMS = 500, CHUNK_BYTES = 256 * 1024, LABEL_BYTES_MAX = 1024 };
+constexpr int CHUNK_ITEMS = 500;
+constexpr size_t CHUNK_BYTES = 256 * 1024;
+constexpr size_t LABEL_BYTES_MAX = 1024;
 
 struct conversion {
     struct sql_run *run;

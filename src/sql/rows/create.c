@@ -10,17 +10,15 @@
 #include "base/words.h"
 #include "sql/table/columns.h"
 
-enum {
-    WORDS_BYTES = 64,
-    /* Limits of MariaDB and MySQL. */
-    DECIMAL_DIGITS_MAX = 65,
-    DECIMAL_SCALE_MAX = 30,
-    ROW_BYTES_MAX = 60000,
-    KEY_BYTES_MAX = 3000,
-    KEY_COLUMNS_MAX = 16,
-    FIXED_BYTES = 32, /* no type without a length takes more in a row or a key */
-    CHARACTER_BYTES_MAX = 4,
-};
+constexpr size_t WORDS_BYTES = 64;
+/* Limits of MariaDB and MySQL. */
+constexpr int DECIMAL_DIGITS_MAX = 65;
+constexpr int DECIMAL_SCALE_MAX = 30;
+constexpr int ROW_BYTES_MAX = 60000;
+constexpr int KEY_BYTES_MAX = 3000;
+constexpr int KEY_COLUMNS_MAX = 16;
+constexpr int FIXED_BYTES = 32; /* no type without a length takes more in a row or a key */
+constexpr int CHARACTER_BYTES_MAX = 4;
 
 static const char digits[] = "0123456789";
 static const char name_characters[] =

@@ -8,7 +8,7 @@
 #include "base/charset.h"
 #include "sql/rows/rows_private.h"
 
-enum { NUMBER_BYTES = 40 };
+constexpr size_t NUMBER_BYTES = 40;
 
 static const char utc[] = "+00";
 

@@ -7,12 +7,10 @@
 #include "data/value.h"
 #include "sql/rows/rows_private.h"
 
-enum {
-    STATEMENT_BYTES = 1024 * 1024,
-    STATEMENT_PARAMS_MAX = 2000,
-    LOAD_DATA_ITEMS_MIN = 32,
-    PIECE_BYTES = 60 * 1024
-};
+constexpr size_t STATEMENT_BYTES = 1024 * 1024;
+constexpr int STATEMENT_PARAMS_MAX = 2000;
+constexpr int LOAD_DATA_ITEMS_MIN = 32;
+constexpr size_t PIECE_BYTES = 60 * 1024;
 
 /* ---- COPY and LOAD DATA, which read the same lines ---- */
 

@@ -9,7 +9,9 @@
 #include "data/value.h"
 #include "sql/rows/rows_private.h"
 
-enum { NUMBER_BYTES = 32, REAL_DIGITS_MIN = 15, REAL_DIGITS_MAX = 17 };
+constexpr size_t NUMBER_BYTES = 32;
+constexpr int REAL_DIGITS_MIN = 15;
+constexpr int REAL_DIGITS_MAX = 17;
 
 static const char hex_digits[] = "0123456789abcdef";
 

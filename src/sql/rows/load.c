@@ -253,7 +253,7 @@ static void spare_held(struct sql_run *r, const struct sql_target *t)
  * The second rejects the items that still differ. */
 static void mend_all(struct sql_run *r)
 {
-    enum { PASSES = 2 };
+    constexpr int PASSES = 2;
     bool mutes = false;
     if (r->x.is_pg) {
         mutes = sql_rows_can_mute(r);

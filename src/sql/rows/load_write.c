@@ -7,7 +7,7 @@
  * and the others are written again. Tables without transactions cannot do that, and come last. */
 #include "sql/rows/load_private.h"
 
-enum { RETRIES_MAX = 8 };
+constexpr int RETRIES_MAX = 8;
 
 /* ---- preparing ---- */
 

@@ -4,7 +4,7 @@
 
 #include "sql/rows/rows_private.h"
 
-enum { KNOWN_MAX = 512 };
+constexpr int KNOWN_MAX = 512;
 
 struct dr_sql_loader *dr_sql_loader_create(struct dr_sqldb *db)
 {

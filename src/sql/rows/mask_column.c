@@ -9,7 +9,7 @@
 #include "base/words.h"
 #include "sql/rows/mask_private.h"
 
-enum { TINYTEXT_BYTES = 255 };
+constexpr size_t TINYTEXT_BYTES = 255;
 
 bool sql_mask_contains_text(const struct dr_sql_table *t, const struct dr_sql_column *c)
 {

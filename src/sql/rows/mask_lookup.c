@@ -11,8 +11,11 @@
 
 #include "sql/rows/mask_lookup_private.h"
 
-enum { ROWS_MAX = 5000, BYTES_MAX = 1024 * 1024 };
-enum { BYTES_AROUND_KEY = 24, BYTES_AROUND_VALUE = 48 }; /* a number, and its position */
+constexpr int ROWS_MAX = 5000;
+constexpr size_t BYTES_MAX = 1024 * 1024;
+/* a number, and its position */
+constexpr int BYTES_AROUND_KEY = 24;
+constexpr int BYTES_AROUND_VALUE = 48;
 
 /* ---- which tables ---- */
 

@@ -54,7 +54,7 @@ static inline bool has_gaps(struct sql_list rising)
 /* Whether a scan from the first integer key to the last meets few other rows. */
 static inline bool lie_close(struct sql_list rising)
 {
-    enum { NUMBERS_PER_ROW_MAX = 3 };
+    constexpr int NUMBERS_PER_ROW_MAX = 3;
     return span_of(rising) / NUMBERS_PER_ROW_MAX < rising.count;
 }
 

@@ -13,7 +13,7 @@
 #include "base/words.h"
 #include "sql/rows/mask_lookup_private.h"
 
-enum { POSITION_DIGITS = 4 };
+constexpr int POSITION_DIGITS = 4;
 
 /* ELT returns a string, which means another value to some types. */
 bool sql_mask_can_pick(const struct masking *m)

@@ -5,7 +5,8 @@
 #include "sql/rows/mask_private.h"
 
 /* A CASE takes quadratic time. SQLite runs one prepared statement for each row instead. */
-enum { UPDATE_ROWS_MAX = 100, UPDATE_BYTES_MAX = 256 * 1024 };
+constexpr int UPDATE_ROWS_MAX = 100;
+constexpr size_t UPDATE_BYTES_MAX = 256 * 1024;
 
 /* ---- reading ---- */
 

@@ -12,7 +12,7 @@
 #include "sql/table/guard.h"
 #include "sql/text/sqltext.h"
 
-enum { ID_CHARACTERS_MAX = 64 }; /* with so much room, a template is not measured */
+constexpr int ID_CHARACTERS_MAX = 64; /* with so much room, a template is not measured */
 
 struct surveying {
     struct dr_sqldb *db;

@@ -12,8 +12,12 @@
 #include "base/words.h"
 #include "sql/rows/rows_private.h"
 
-enum { SAMPLE_ROWS = 100, FIRST_ROWS = 10, NEARLY_ALL_PERCENT = 90 };
-enum { UNKNOWN = -1, NO_ROWS = -2 }; /* instead of a percentage */
+constexpr int SAMPLE_ROWS = 100;
+constexpr int FIRST_ROWS = 10;
+constexpr int NEARLY_ALL_PERCENT = 90;
+/* instead of a percentage */
+constexpr int UNKNOWN = -1;
+constexpr int NO_ROWS = -2;
 
 static void warn(struct sql_run *r, const struct sql_target *t, const char *column,
                  const char *text)

@@ -13,7 +13,7 @@
 #include "sql/rows/rows_private.h"
 #include "sql/text/sqltext.h"
 
-enum { POSTGRES_GRANTS_PARAMETERS = 150000 };
+constexpr int POSTGRES_GRANTS_PARAMETERS = 150000;
 enum {
     SWITCH_NAME,
     SWITCH_KIND,
@@ -31,7 +31,7 @@ enum {
  * is an error in the server's log, so it is remembered for a while. */
 bool sql_rows_can_mute(struct sql_run *r)
 {
-    enum { DENIED_MS = 10000 };
+    constexpr int64_t DENIED_MS = 10000;
     struct dr_sql_loader *loader = r->loader;
     if (r->x.dialect != DR_SQL_POSTGRES) {
         return r->x.dialect == DR_SQL_SQLITE;

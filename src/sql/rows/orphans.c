@@ -19,7 +19,8 @@
 #include "sql/rows/batch.h"
 #include "sql/rows/rows_private.h"
 
-enum { HASH_BYTES = 17, PLAN_DETAIL = 3 };
+constexpr size_t HASH_BYTES = 17;
+constexpr int PLAN_DETAIL = 3;
 
 /* Looks up the parents of one foreign key. */
 struct lookup {

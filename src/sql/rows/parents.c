@@ -12,7 +12,7 @@
 #include "sql/rows/rows_private.h"
 #include "sql/text/sqltext.h"
 
-enum { RELATIVES_MAX = 100 };
+constexpr int RELATIVES_MAX = 100;
 
 /* A table on the way from the children. */
 struct sql_relative {

@@ -56,8 +56,8 @@ enum dr_sql_outcome {
     DR_ROW_REJECTED,
 };
 
-#define DR_TWINS_UNKNOWN INT64_C(-1) /* SQLite, format 1: the hidden rowid decides if it can */
-#define DR_TWINS_ABSENT INT64_MAX    /* the caller knows that the row is missing */
+constexpr int64_t DR_TWINS_UNKNOWN = -1; /* SQLite, format 1: the hidden rowid decides if it can */
+constexpr int64_t DR_TWINS_ABSENT = INT64_MAX; /* the caller knows that the row is missing */
 
 struct dr_sql_row {
     const struct dr_value *value; /* one for each column of the shape */

@@ -6,8 +6,9 @@
 #include "sql/rows/rows_private.h"
 #include "sql/table/columns.h"
 
-enum { ZONE_ITEMS_MAX = 500 };
-enum { BLOCK_BYTES = 64 * 1024, LITERAL_BYTES_MAX = 2048 };
+constexpr int ZONE_ITEMS_MAX = 500;
+constexpr size_t BLOCK_BYTES = 64 * 1024;
+constexpr size_t LITERAL_BYTES_MAX = 2048;
 
 #define LENIENT                                                                                    \
     "@drover_mode = @@sql_mode, sql_mode = "                                                       \

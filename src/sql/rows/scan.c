@@ -8,14 +8,12 @@
 #include "sql/rows/rows_private.h"
 #include "sql/rows/times.h"
 
-enum {
-    LIST_KEYS_MAX = 900, /* MariaDB turns a longer list into a subquery */
-    LIST_BYTES_MAX = 256 * 1024,
-    LIST_PARAMS_MAX = 30000,
-    RUN_KEYS_MIN = 20,
-    RANGE_GAP_MAX = 4, /* keys this far apart, on average, are read as a range */
-    FILTER_VALUE_BYTES_MAX = 256,
-};
+constexpr int LIST_KEYS_MAX = 900; /* MariaDB turns a longer list into a subquery */
+constexpr size_t LIST_BYTES_MAX = 256 * 1024;
+constexpr int LIST_PARAMS_MAX = 30000;
+constexpr int RUN_KEYS_MIN = 20;
+constexpr int RANGE_GAP_MAX = 4; /* keys this far apart, on average, are read as a range */
+constexpr size_t FILTER_VALUE_BYTES_MAX = 256;
 
 struct scan {
     struct sql_run *run;
@@ -465,7 +463,7 @@ static void add_time_span(struct sql_run *r, struct sql_list items, uint32_t pai
 /* The conditions only spare reading: they let the server use any index that it has. */
 static void scan_whole(struct scan *s, struct sql_list items)
 {
-    enum { LISTS_MAX = 3 };
+    constexpr int LISTS_MAX = 3;
     struct sql_run *r = s->run;
     const struct sql_target *t = s->target;
     unsigned lists = 0;

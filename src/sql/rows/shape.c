@@ -5,7 +5,9 @@
 #include "base/json_build.h"
 #include "sql/rows/rows_private.h"
 
-enum { COLUMNS_MAX = 32768, SHOWN_COLUMNS_MAX = 3, SHOWN_BYTES_MAX = 3072 };
+constexpr int COLUMNS_MAX = 32768;
+constexpr int SHOWN_COLUMNS_MAX = 3;
+constexpr size_t SHOWN_BYTES_MAX = 3072;
 
 static const char *const logical_names[] = {
 #define X(name, text) text,

@@ -9,7 +9,7 @@
 
 #include "sql/rows/rows_private.h"
 
-enum { BRANCHES_MAX = 100 };
+constexpr int BRANCHES_MAX = 100;
 
 /* The rows of a table that meet a condition. */
 struct branch {

@@ -3,7 +3,7 @@
  * it. So one bad row costs about log n statements, and n bad rows cost about n. */
 #include "sql/rows/rows_private.h"
 
-enum { CHUNK_BYTES = 4 * 1024 * 1024 };
+constexpr size_t CHUNK_BYTES = 4 * 1024 * 1024;
 
 struct sweep {
     struct sql_run *run;

@@ -10,7 +10,7 @@
 #include "sql/text/sqlclock.h"
 #include "sql/text/sqlscan.h"
 
-enum { ON_CALL = 1 }; /* beside enum dr_sql_event */
+constexpr int ON_CALL = 1; /* beside enum dr_sql_event */
 
 /* A trigger with the name of its table, or a routine. */
 struct piece {

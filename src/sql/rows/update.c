@@ -23,10 +23,10 @@
 #include "sql/walk/survey.h"
 
 /* In a batch of so few rows each gets its own statement, so that a refusal names its row. */
-enum { SINGLY_MAX = 5 };
+constexpr int SINGLY_MAX = 5;
 
 /* Integer keys that are spread this thinly are listed, and not named as a range. */
-enum { NUMBERS_PER_ROW_MAX = 6 };
+constexpr int NUMBERS_PER_ROW_MAX = 6;
 
 struct updating {
     struct dr_sql_script x;

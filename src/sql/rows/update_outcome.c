@@ -12,7 +12,7 @@
 #include "sql/rows/mask_private.h"
 #include "sql/rows/update.h"
 
-enum { LISTED_BYTES_MAX = 200 };
+constexpr size_t LISTED_BYTES_MAX = 200;
 
 /* The first column identifies this run of the server. A crash of one backend restarts PostgreSQL
  * under the same postmaster, but resets the statistics. The end of a UUID() is drawn when the

@@ -15,7 +15,8 @@
 #include "sql/db/script.h"
 #include "sql/select/select_private.h"
 
-enum { SLICE_MS_MAX = 500, TRIAL_MS_MAX = 3000 };
+constexpr int64_t SLICE_MS_MAX = 500;
+constexpr int64_t TRIAL_MS_MAX = 3000;
 
 /* From the least to the most. */
 enum effort { ASKS_NOTHING, ASKS_AFTER_NEW_ROWS, ASKS_PROVEN };

@@ -18,7 +18,7 @@
 #include "sql/select/kept.h"
 #include "sql/select/select_private.h"
 
-enum { BRANCHES_MAX = 50 }; /* of one OR, that are compared with each other */
+constexpr int BRANCHES_MAX = 50; /* of one OR, that are compared with each other */
 
 struct inquiry {
     const struct dr_sql_update_selection *update;

@@ -11,7 +11,7 @@
 #include "data/warning.h"
 #include "sql/select/select_private.h"
 
-enum { TITLE_ROWS_MAX = 20 };
+constexpr int TITLE_ROWS_MAX = 20;
 
 /* The part of the file that is in memory. What is not a key is blanked in it, so lines keep their
  * numbers. */

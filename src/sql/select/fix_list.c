@@ -12,7 +12,7 @@
 #include "sql/select/purge_spec.h"
 #include "sql/walk/lookup.h"
 
-enum { SHORT_LIST_MAX = 1000 };
+constexpr int SHORT_LIST_MAX = 1000;
 
 enum dr_code selection_fix_read_list(struct fixing *x, struct dr_err *err)
 {

@@ -10,7 +10,7 @@
 #include "sql/select/fix_private.h"
 #include "sql/table/columns.h"
 
-enum { IF_TOUCHED_BYTES_MAX = 128 * 1024 };
+constexpr size_t IF_TOUCHED_BYTES_MAX = 128 * 1024;
 
 /* Sets x->lookup for a table of PostgreSQL, unless it has foreign partitions. */
 static enum dr_code find_lookup(struct fixing *x, struct dr_err *err)

@@ -5,7 +5,7 @@
 #include "base/set.h"
 #include "sql/select/select_private.h"
 
-enum { SELECTION_FIX_BLOCK_BYTES = 64 * 1024 };
+constexpr size_t SELECTION_FIX_BLOCK_BYTES = 64 * 1024;
 
 struct fixing {
     struct dr_sqldb *db;

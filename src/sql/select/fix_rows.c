@@ -10,7 +10,7 @@
 #include "sql/select/purge_spec.h"
 #include "store/mask.h"
 
-enum { COSTLY_KEYS_MAX = 500 };
+constexpr int COSTLY_KEYS_MAX = 500;
 
 /* ---- queries ---- */
 

@@ -25,12 +25,12 @@
 #include "sql/select/select_private.h"
 #include "sql/text/sqlscan.h"
 
-enum {
-    BRANCHES_MAX = 16,       /* of one CASE, where the key is an integer */
-    LINEAR_ROWS_MAX = 500,   /* of a slice with other keys, where each row tries all branches */
-    SQLITE_VALUES_MAX = 500, /* it compares each constant of a statement with all others */
-    VALUES_BYTES_MAX = 256 * 1024,
-};
+constexpr int BRANCHES_MAX = 16; /* of one CASE, where the key is an integer */
+/* of a slice with other keys, where each row tries all branches */
+constexpr int LINEAR_ROWS_MAX = 500;
+/* it compares each constant of a statement with all others */
+constexpr int SQLITE_VALUES_MAX = 500;
+constexpr size_t VALUES_BYTES_MAX = 256 * 1024;
 
 /* ---- the query ---- */
 

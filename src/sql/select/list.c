@@ -14,9 +14,14 @@
 #include "data/warning.h"
 #include "sql/select/select_private.h"
 
-enum { KEY_BYTES_MAX = 4096, SPREADSHEET_DIGITS = 15, ROUND_IDS_MIN = 3, UUID_DIGITS = 32 };
-enum { RUN_BYTES = 2 * 1024 * 1024 };
-enum { LENGTH_BYTES = 2, LENGTH_BASE = 255 }; /* its digits count from 1, to avoid NUL */
+constexpr size_t KEY_BYTES_MAX = 4096;
+constexpr int SPREADSHEET_DIGITS = 15;
+constexpr int ROUND_IDS_MIN = 3;
+constexpr int UUID_DIGITS = 32;
+constexpr size_t RUN_BYTES = 2 * 1024 * 1024;
+/* its digits count from 1, to avoid NUL */
+constexpr size_t LENGTH_BYTES = 2;
+constexpr int LENGTH_BASE = 255;
 
 static const char digits[] = "0123456789";
 

@@ -9,7 +9,7 @@
 #include "sql/select/select.h"
 #include "sql/text/sqltext.h"
 
-enum { NAME_BYTES_MAX = 256 };
+constexpr size_t NAME_BYTES_MAX = 256;
 
 static enum dr_code add_key(struct dr_purge_spec *spec, const char *name, size_t len,
                             struct dr_arena *a, struct dr_err *err)

@@ -6,7 +6,7 @@
 #include "sql/db/sqldb.h"
 #include "sql/text/stored_moment.h"
 
-enum { DR_PURGE_SLICE_KEYS_MAX = 2500 }; /* each batch sends its whole slice */
+constexpr int DR_PURGE_SLICE_KEYS_MAX = 2500; /* each batch sends its whole slice */
 
 /* A slice with kept values (kept.h) has three parts: its condition, `unchanged` and `assignments`.
  * No checked text has this outside of quotes, so older releases refuse such a slice. */

@@ -10,7 +10,8 @@
 #include "sql/select/select_private.h"
 #include "sql/table/columns.h"
 
-enum { TRIES_MAX = 5000, TIME_BYTES_MAX = 60 };
+constexpr int TRIES_MAX = 5000;
+constexpr size_t TIME_BYTES_MAX = 60;
 
 static bool is_named(const struct dr_syntax *k, long i, const char *name)
 {

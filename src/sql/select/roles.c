@@ -13,7 +13,7 @@
 #include <text/sql/select/postgres_doubts.sql.h>
 #include <text/sql/select/sqlite_doubts.sql.h>
 
-enum { VIEWS_MAX = 16 };
+constexpr int VIEWS_MAX = 16;
 
 /* MariaDB's catalog does not list built-in or loaded functions. Types stand here for CAST. */
 static const char steady_functions[] =

@@ -82,7 +82,7 @@ DR_MUST enum dr_code dr_sql_gauge(struct dr_sqldb *db, const char *query, double
 
 /* ---- fixed keys ---- */
 
-enum { DR_SQL_LISTED_KEYS_MAX = 10000000 };
+constexpr int DR_SQL_LISTED_KEYS_MAX = 10000000;
 
 /* Why a cell of a list cannot be a value of the column, or NULL. Pure. */
 const char *dr_sql_key_doubt(const struct dr_sql_table *t, const struct dr_sql_column *c,

@@ -91,7 +91,7 @@ enum dr_code selection_ask_again(struct dr_sqldb *db, const struct dr_sql_table 
 
 /* ---- newest.c ---- */
 
-enum { SELECTION_RANKED_PARTS_MAX = DR_AGE_PARENT_PARTS_MAX + 1 + DR_KEY_PARTS_MAX };
+constexpr int SELECTION_RANKED_PARTS_MAX = DR_AGE_PARENT_PARTS_MAX + 1 + DR_KEY_PARTS_MAX;
 
 /* The parent's columns, then `by`, then the key. Set the fields up to is_mysql. */
 struct selection_ranking {

@@ -15,14 +15,12 @@
 #include "sql/select/purge_spec.h"
 #include "sql/select/select_private.h"
 
-enum {
-    KEYLESS_MAX = 1000, /* the slice is repeated for each row that is deleted */
-    GROUPS_MAX = 500,
-    GROUPS_IN_A_ROW = 25, /* each OR counts against SQLite's limit of depth */
-    BYTES_MAX = 256 * 1024,
-    MARIADB_GROUP_MAX = 999, /* it makes a join of a longer list */
-    SQLITE_ARGUMENTS_MAX = 100,
-};
+constexpr int KEYLESS_MAX = 1000; /* the slice is repeated for each row that is deleted */
+constexpr int GROUPS_MAX = 500;
+constexpr int GROUPS_IN_A_ROW = 25; /* each OR counts against SQLite's limit of depth */
+constexpr size_t BYTES_MAX = 256 * 1024;
+constexpr int MARIADB_GROUP_MAX = 999; /* it makes a join of a longer list */
+constexpr int SQLITE_ARGUMENTS_MAX = 100;
 
 static void set_text(struct dr_str *s, const char *text)
 {

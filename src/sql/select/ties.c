@@ -24,7 +24,8 @@
 
 #include "base/array.h"
 
-enum { QUERIES_MAX = 128, TIES_MAX = 1024 };
+constexpr int QUERIES_MAX = 128;
+constexpr int TIES_MAX = 1024;
 
 #define ANY_SOURCE nullptr
 

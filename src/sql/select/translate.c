@@ -10,7 +10,9 @@
 #include "sql/select/select_private.h"
 #include "sql/text/sqlscan.h"
 
-enum { VERSION_DIGITS_MIN = 5, MYSQL_ONLY_FROM = 50700, MYSQL_ONLY_UPTO = 100000 };
+constexpr int VERSION_DIGITS_MIN = 5;
+constexpr int MYSQL_ONLY_FROM = 50700;
+constexpr int MYSQL_ONLY_UPTO = 100000;
 
 struct translation {
     const struct dr_sql_reading *reading;

@@ -10,7 +10,7 @@
 #include "sql/table/table.h"
 #include "sql/text/traits.h"
 
-enum { VALUE_BYTES_MAX = 200 };
+constexpr size_t VALUE_BYTES_MAX = 200;
 
 struct counts {
     json_t *link;

@@ -236,7 +236,7 @@ static const struct dr_sql_obstacle *refuse_group(const struct dr_sql_obstacle *
                                                   const struct dr_sql_intent *intent,
                                                   struct dr_err *why)
 {
-    enum { NAMES_BYTES_MAX = 300 };
+    constexpr size_t NAMES_BYTES_MAX = 300;
     const bool is_trigger = first->kind == DR_OBSTACLE_TRIGGER;
     const struct dr_sql_obstacle *o = first;
     DR_AUTO(str) struct dr_str fact = {};

@@ -16,12 +16,10 @@
 #include "store/handle.h"
 #include "store/relational.h"
 
-enum {
-    PARTITIONS_MAX = 8,
-    WORDS_BYTES = 1024,
-    TIME_BYTES = 40,
-    DAY_BYTES = sizeof "2026-01-31" - 1
-};
+constexpr int PARTITIONS_MAX = 8;
+constexpr size_t WORDS_BYTES = 1024;
+constexpr int TIME_BYTES = 40;
+constexpr size_t DAY_BYTES = sizeof "2026-01-31" - 1;
 
 bool dr_outline_has_word(const char *name, const char *words)
 {

@@ -22,7 +22,9 @@
 #include "data/age.h"
 #include "store/store.h"
 
-enum { DR_OUTLINE_TABLES_MAX = 20000, DR_OUTLINE_SAMPLE_ROWS = 100, DR_OUTLINE_LINK_ROWS = 5000 };
+constexpr int DR_OUTLINE_TABLES_MAX = 20000;
+constexpr int DR_OUTLINE_SAMPLE_ROWS = 100;
+constexpr int DR_OUTLINE_LINK_ROWS = 5000;
 
 /* Only reads, and blocks. `url` may be a store's name. Without `database`: all schemas of
  * PostgreSQL, and otherwise the URL's database. Unless `is_measured`, no SQL table is read, so
@@ -31,7 +33,8 @@ enum { DR_OUTLINE_TABLES_MAX = 20000, DR_OUTLINE_SAMPLE_ROWS = 100, DR_OUTLINE_L
 DR_MUST enum dr_code dr_outline_read(const char *url, const char *database, const json_t *named,
                                      bool is_measured, json_t **out, struct dr_err *err);
 
-enum { DR_OUTLINE_LIST_NAMES_MAX = 2000, DR_OUTLINE_LIST_MS = 5000 };
+constexpr int DR_OUTLINE_LIST_NAMES_MAX = 2000;
+constexpr int64_t DR_OUTLINE_LIST_MS = 5000;
 /* The names to offer for a job: {"tables": [as a job names them], "columns": [{"name", "class"}] of
  * `table`, "more": whether a limit may have left names out}. `database` and `table` may be "". The
  * lists are empty for a store without tables. Starts no further table after DR_OUTLINE_LIST_MS; the

@@ -28,7 +28,7 @@
 
 #include "sql/table/table_private.h"
 
-enum { PARAMS_MAX = 6 };
+constexpr int PARAMS_MAX = 6;
 
 const struct sql_catalog *sql_table_catalog(enum dr_dialect dialect)
 {

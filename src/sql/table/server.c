@@ -8,7 +8,7 @@
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table_private.h"
 
-enum { MARIADB_SHOWS_TRIGGERS = 101119 }; /* without the privilege TRIGGER */
+constexpr int MARIADB_SHOWS_TRIGGERS = 101119; /* without the privilege TRIGGER */
 
 static void take_storage(struct sql_reading *r, const struct dr_value *v)
 {

@@ -8,7 +8,7 @@
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table_private.h"
 
-enum { BLOCK_BYTES = 8192 };
+constexpr size_t BLOCK_BYTES = 8192;
 
 static void take_table(struct sql_reading *r, const struct dr_value *v)
 {

@@ -6,7 +6,7 @@
 
 enum dr_dialect { DR_SQL_MARIADB, DR_SQL_POSTGRES, DR_SQL_SQLITE };
 
-enum { DR_SQL_DIALECTS = DR_SQL_SQLITE + 1 };
+constexpr int DR_SQL_DIALECTS = DR_SQL_SQLITE + 1;
 
 /* A whole statement is NULL where the database needs none. */
 struct dr_sql_syntax {

@@ -14,7 +14,10 @@
 #include "base/str.h"
 #include "sql/text/sqltext.h"
 
-enum { SECOND_US = 1000000, DAY_S = 86400, DIGITS_MAX = 6, DEPTH_MAX = 1000 };
+constexpr int64_t SECOND_US = 1000000;
+constexpr int64_t DAY_S = 86400;
+constexpr int DIGITS_MAX = 6;
+constexpr int DEPTH_MAX = 1000;
 
 /* In `constant`, {D} and {T} are the local date and time, {d} and {t} those of UTC, {f} is the
  * fraction of the second, {p} its number of digits, {z} the offset and {s} seconds since 1970. */

@@ -13,7 +13,8 @@
 #include "sql/text/sqlscan.h"
 #include "sql/text/sqltext.h"
 
-enum { DEPTH_MAX = 32, BLOCK_BYTES = 4096 };
+constexpr int DEPTH_MAX = 32;
+constexpr size_t BLOCK_BYTES = 4096;
 
 static const char *const rising_terms[] = {
     "@",

@@ -6,7 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
-enum { MANY_SHARE = 10, ZONE_BYTES_MAX = 128 };
+constexpr int MANY_SHARE = 10;
+constexpr size_t ZONE_BYTES_MAX = 128;
 
 struct scan {
     const char *where;

@@ -9,10 +9,8 @@
 #include "base/mem.h"
 #include "base/str.h"
 
-enum {
-    DR_SQL_EXPRESSION_BYTES_MAX = 1024 * 1024,
-    DR_SQL_SORTED_ROWS_MAX = 10000, /* up to this many may be sorted for each batch */
-};
+constexpr int DR_SQL_EXPRESSION_BYTES_MAX = 1024 * 1024;
+constexpr int DR_SQL_SORTED_ROWS_MAX = 10000; /* up to this many may be sorted for each batch */
 
 /* Can `text` stand as (text) without ending the parentheses, the statement or the line? Refused
  * with DR_INPUT: nothing but blanks; a semicolon, a comment sign (-- # / * ) or a closing

@@ -6,7 +6,9 @@
 #include <string.h>
 #include <xxhash.h>
 
-enum { SLICE_KEYS_MIN = 64, SLICE_KEYS_MAX = 1000, SLICE_VALUES_MAX = 8000 };
+constexpr int SLICE_KEYS_MIN = 64;
+constexpr int SLICE_KEYS_MAX = 1000;
+constexpr int SLICE_VALUES_MAX = 8000;
 
 void dr_key_list_fini(struct dr_key_list *list)
 {

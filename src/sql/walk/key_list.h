@@ -8,7 +8,8 @@
 #include "store/store.h"
 
 /* A longer walk takes several lists. */
-enum { DR_KEY_LIST_KEYS_MAX = 4000000, DR_KEY_LIST_BYTES_MAX = 60 * 1024 * 1024 };
+constexpr int DR_KEY_LIST_KEYS_MAX = 4000000;
+constexpr size_t DR_KEY_LIST_BYTES_MAX = 60 * 1024 * 1024;
 
 /* Belongs to a store's handle. Zero is an empty list. */
 struct dr_key_list {

@@ -19,9 +19,11 @@
 #include "sql/table/table.h"
 #include "sql/text/sqltext.h"
 
-enum { LOOKUPS_AT_ONCE = 100, BLOCK_BYTES = 1024 };
+constexpr int LOOKUPS_AT_ONCE = 100;
+constexpr size_t BLOCK_BYTES = 1024;
 /* An index is too coarse if it gives more rows than this, and so many times more than match. */
-enum { FEW_ROWS = 1000, WASTE_MAX = 10 };
+constexpr int FEW_ROWS = 1000;
+constexpr int WASTE_MAX = 10;
 
 #define ALIAS "drover_lookup"
 

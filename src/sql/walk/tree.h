@@ -6,7 +6,7 @@
 #include "sql/walk/survey.h"
 
 /* About 250 MB. A larger tree is not counted. */
-enum { DR_SQL_TREE_ROWS_MAX = 8 * 1000 * 1000 };
+constexpr int DR_SQL_TREE_ROWS_MAX = 8 * 1000 * 1000;
 
 /* Zero is an empty tree. Rows are known by a hash of their keys. */
 struct dr_sql_tree {

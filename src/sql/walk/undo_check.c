@@ -11,11 +11,9 @@
 #include "sql/table/table.h"
 #include "sql/text/sqltext.h"
 
-enum {
-    PACKET_RESERVE_BYTES = 1024, /* for the protocol's own headers */
-    MARIADB_SKIPS_LOCKS = 100600,
-    MYSQL_SKIPS_LOCKS = 80001,
-};
+constexpr int PACKET_RESERVE_BYTES = 1024; /* for the protocol's own headers */
+constexpr int MARIADB_SKIPS_LOCKS = 100600;
+constexpr int MYSQL_SKIPS_LOCKS = 80001;
 
 static const char without_undo[] = "or use --irreversible, which gives up the undo";
 

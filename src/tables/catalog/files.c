@@ -17,7 +17,8 @@
 #include "base/json_build.h"
 #include "tables/catalog/table_private.h"
 
-enum { TABLE_FILE_FORMAT = 1, TABLE_FILE_BYTES_MAX = 64 * 1024 * 1024 };
+constexpr int TABLE_FILE_FORMAT = 1;
+constexpr size_t TABLE_FILE_BYTES_MAX = 64 * 1024 * 1024;
 
 #define SUFFIX ".json"
 #define DROPPED ".dropped"

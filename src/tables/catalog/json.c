@@ -8,7 +8,8 @@
 #include "base/url.h"
 #include "tables/catalog/table_private.h"
 
-enum { DECODE_BLOCK_BYTES = 64 * 1024, URL_BYTES = 4096 };
+constexpr size_t DECODE_BLOCK_BYTES = 64 * 1024;
+constexpr size_t URL_BYTES = 4096;
 
 /* --- for others --- */
 

@@ -6,7 +6,8 @@
 #include "base/json_build.h"
 #include "tables/catalog/table.h"
 
-enum { ROW_ID_BYTES_MAX = 4096, ROW_IDS_MAX = 100000 };
+constexpr int ROW_ID_BYTES_MAX = 4096;
+constexpr int ROW_IDS_MAX = 100000;
 
 /* The summary of one table in a list. */
 static json_t *shape_line(const struct dr_table_info *t)

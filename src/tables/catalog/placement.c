@@ -12,16 +12,14 @@
 
 #include "tables/catalog/table.h"
 
-#define NOWHERE UINT32_MAX
-enum {
-    IS_ON = 1,  /* the new layout has a copy here */
-    WAS_ON = 2, /* the current layout has one */
-    COST_MAX = INT32_MAX / 2,
-    /* Up to this product of copies and nodes, loads are levelled along paths of any length. Above
+constexpr uint32_t NOWHERE = UINT32_MAX;
+constexpr int IS_ON = 1;  /* the new layout has a copy here */
+constexpr int WAS_ON = 2; /* the current layout has one */
+constexpr int COST_MAX = INT32_MAX / 2;
+/* Up to this product of copies and nodes, loads are levelled along paths of any length. Above
        it single steps are used, which need the same number of moves unless a constraint interferes.
      */
-    PATHS_WORK_MAX = 2048,
-};
+constexpr int PATHS_WORK_MAX = 2048;
 
 static void make_plan(struct dr_arena *a, uint32_t shards, struct dr_layout_plan *out)
 {

@@ -9,7 +9,7 @@
 #include "base/secret.h"
 #include "base/url.h"
 
-enum { SHOWN_BYTES = 128 };
+constexpr size_t SHOWN_BYTES = 128;
 
 const json_t *dr_record_find(const json_t *list, const char *key, const char *value)
 {

@@ -22,7 +22,7 @@ bool dr_record_is_down(const json_t *table, const char *node);
 /* A layout lists tables and the nodes that have them. It is either
  *     {"stem": "users_g1", "holders": [["a"], ["b"]]}   for users_g1_s0, users_g1_s1 and so on, or
  *     {"table": "users", "holders": [["a"]]}            for one table of this name. */
-enum { DR_LAYOUT_NAME_BYTES = 80 };
+constexpr size_t DR_LAYOUT_NAME_BYTES = 80;
 uint32_t dr_layout_count(const json_t *layout);
 const json_t *dr_layout_holders(const json_t *layout, uint32_t shard);
 void dr_layout_name(const json_t *layout, uint32_t shard, char out[DR_LAYOUT_NAME_BYTES]);

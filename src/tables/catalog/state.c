@@ -9,7 +9,7 @@
 #include "shard_admin/shard.h"
 #include "tables/catalog/table_private.h"
 
-enum { TABLE_BLOCK_BYTES = 1024 };
+constexpr size_t TABLE_BLOCK_BYTES = 1024;
 
 static const char *const state_names[] = {
     [DR_TABLE_MAKING] = "making",

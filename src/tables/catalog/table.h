@@ -36,16 +36,14 @@
 
 #include "raft/entry.h"
 
-enum {
-    DR_TABLES_MAX = 10000,
-    DR_TABLE_SHARDS_MAX = 3000,
-    DR_TABLE_NODES_MAX = 256,
-    DR_TABLE_NAME_BYTES_MAX = 64,
-    DR_TABLE_GENERATION_MAX = 9,
-    DR_TABLE_STEM_BYTES = DR_TABLE_NAME_BYTES_MAX + sizeof "_g9",
-    DR_TABLE_NODE_BYTES_MAX = 120, /* of a node's name */
-    DR_TABLE_COLUMNS_BYTES_MAX = 64 * 1024,
-};
+constexpr int DR_TABLES_MAX = 10000;
+constexpr int DR_TABLE_SHARDS_MAX = 3000;
+constexpr int DR_TABLE_NODES_MAX = 256;
+constexpr int DR_TABLE_NAME_BYTES_MAX = 64;
+constexpr int DR_TABLE_GENERATION_MAX = 9;
+constexpr size_t DR_TABLE_STEM_BYTES = DR_TABLE_NAME_BYTES_MAX + sizeof "_g9";
+constexpr int DR_TABLE_NODE_BYTES_MAX = 120; /* of a node's name */
+constexpr int DR_TABLE_COLUMNS_BYTES_MAX = 64 * 1024;
 
 enum dr_table_state { DR_TABLE_MAKING, DR_TABLE_READY, DR_TABLE_CHANGING, DR_TABLE_DROPPING };
 const char *dr_table_state_name(enum dr_table_state s); /* "making" ... */

@@ -6,13 +6,11 @@
 #include "base/str.h"
 #include "tables/catalog/table.h"
 
-enum {
-    DR_TABLE_EXTRA_BYTES_MAX = 16 * 1024,
-    DR_TABLE_OPTIONS_BYTES_MAX = 16 * 1024, /* as text */
-    DR_TABLE_URL_BYTES_MAX = 4096,
-    DR_TABLE_HOLDERS_MAX = 64, /* of one shard */
-};
-#define DR_TABLE_ROUTING "crc32-jump" /* the only supported routing */
+constexpr int DR_TABLE_EXTRA_BYTES_MAX = 16 * 1024;
+constexpr int DR_TABLE_OPTIONS_BYTES_MAX = 16 * 1024; /* as text */
+constexpr size_t DR_TABLE_URL_BYTES_MAX = 4096;
+constexpr int DR_TABLE_HOLDERS_MAX = 64; /* of one shard */
+#define DR_TABLE_ROUTING "crc32-jump"    /* the only supported routing */
 
 /* Immutable once frozen, and shared by all states in which it is unchanged. */
 struct dr_table {

@@ -6,7 +6,7 @@
 #include "tables/health/health_private.h"
 #include "tables/manticore/copies.h"
 
-enum { NODE_WAIT_MS = 5000 };
+constexpr int64_t NODE_WAIT_MS = 5000;
 
 static void keep_manticore(json_t *tables)
 {

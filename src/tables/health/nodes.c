@@ -11,7 +11,8 @@
 #include "shard_admin/admin.h"
 #include "tables/health/health_private.h"
 
-enum { THREADS_MAX = 16, ARENA_BLOCK_BYTES = 16 * 1024 };
+constexpr int THREADS_MAX = 16;
+constexpr size_t ARENA_BLOCK_BYTES = 16 * 1024;
 
 struct one_node {
     char *name, *url;

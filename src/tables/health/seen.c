@@ -15,7 +15,8 @@
 #include "shard_admin/plain.h"
 #include "tables/health/health_private.h"
 
-enum { CLEANUPS_MAX = 256, NAME_BYTES = 256 };
+constexpr int CLEANUPS_MAX = 256;
+constexpr size_t NAME_BYTES = 256;
 
 bool dr_node_has_shard(const json_t *node, const json_t *table, const char *shard)
 {

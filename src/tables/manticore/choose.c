@@ -13,7 +13,7 @@
 #include "base/words.h"
 #include "tables/manticore/site_private.h"
 
-enum { UPTIME_ERROR_MS = 2000 }; /* two nodes, which count whole seconds */
+constexpr int64_t UPTIME_ERROR_MS = 2000; /* two nodes, which count whole seconds */
 
 /* Why one copy may replace another, from weak to strong. */
 enum evidence { NONE, NEVER_RESTARTED, IS_IN_USE_ALONE, HAS_ALL_WRITES };

@@ -10,7 +10,8 @@
 #include "base/words.h"
 #include "tables/manticore/site_private.h"
 
-enum { QUORUM_LOOKS = 20, QUORUM_STEP_MS = 100 };
+constexpr int QUORUM_LOOKS = 20;
+constexpr int64_t QUORUM_STEP_MS = 100;
 
 const char *dr_copies_cluster(const json_t *facts, const char *shard)
 {

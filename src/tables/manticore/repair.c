@@ -9,7 +9,7 @@
 #include "base/json_build.h"
 #include "tables/manticore/site_private.h"
 
-enum { FENCE_MS = DR_SHARD_FENCE_WAIT_MS };
+constexpr int64_t FENCE_MS = DR_SHARD_FENCE_WAIT_MS;
 
 struct repair {
     json_t *records;

@@ -6,7 +6,8 @@
 #include "base/str.h"
 #include "tables/manticore/site_private.h"
 
-enum { FAILURES_UNTIL_DEAD = 4 }; /* until then nodeads keeps choosing a dead mirror at random */
+/* until then nodeads keeps choosing a dead mirror at random */
+constexpr int FAILURES_UNTIL_DEAD = 4;
 
 const json_t *site_wrapper(const struct manticore_site *s, const struct site_node *n)
 {

@@ -10,7 +10,8 @@
 #include "base/file.h"
 #include "tables/manticore/site_private.h"
 
-enum { LOCK_WAIT_MS = 2000, LOCK_STEP_MS = 20 };
+constexpr int64_t LOCK_WAIT_MS = 2000;
+constexpr int64_t LOCK_STEP_MS = 20;
 
 static struct site_name lower_case(const char *text)
 {

@@ -7,7 +7,8 @@
 #include "tables/catalog/record.h"
 #include "tables/manticore/copies.h"
 
-enum { SITE_NAME_BYTES = 112, SITE_SET_MAX = DR_SHARD_TARGETS_MAX + 1 };
+constexpr size_t SITE_NAME_BYTES = 112;
+constexpr int SITE_SET_MAX = DR_SHARD_TARGETS_MAX + 1;
 
 struct site_name {
     char text[SITE_NAME_BYTES];

@@ -11,7 +11,9 @@
 #include "tables/catalog/table.h"
 #include "tables/manticore/site_private.h"
 
-enum { NOTICE_MS = 15000, NOTICE_STEP_MS = 200 }; /* Galera notices a death after about 6 s */
+/* Galera notices a death after about 6 s */
+constexpr int64_t NOTICE_MS = 15000;
+constexpr int64_t NOTICE_STEP_MS = 200;
 
 static bool contains_any(const struct manticore_site *s, const struct site_node *n)
 {

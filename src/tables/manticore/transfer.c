@@ -19,11 +19,9 @@
 #include "tables/command.h"
 #include "tables/manticore/site_private.h"
 
-enum {
-    CLUSTERS_PER_SET_MAX = 32,
-    SENT_ROWS_PER_MS = 50, /* cautious estimates of the speed of ALTER CLUSTER ADD */
-    SENT_BYTES_PER_MS = 20000,
-};
+constexpr int CLUSTERS_PER_SET_MAX = 32;
+constexpr int64_t SENT_ROWS_PER_MS = 50; /* cautious estimates of the speed of ALTER CLUSTER ADD */
+constexpr int64_t SENT_BYTES_PER_MS = 20000;
 
 struct transfer {
     struct manticore_site *site;

@@ -6,7 +6,7 @@
 
 #include "engine/kind.h"
 
-enum { DR_TABLE_NODES_PER_JOB_MAX = 256 };
+constexpr int DR_TABLE_NODES_PER_JOB_MAX = 256;
 struct dr_table_job_node {
     const char *url;
     const char *name;

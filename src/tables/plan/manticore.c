@@ -13,7 +13,8 @@
 #include "tables/plan/manticore_private.h"
 
 enum { WORK = 1, HOLD, CHECK, FINAL, END }; /* stages; FINAL is the point of no return */
-enum { TITLE_SHARDS_MAX = 6, NUMBER_BYTES = 32 };
+constexpr int TITLE_SHARDS_MAX = 6;
+constexpr size_t NUMBER_BYTES = 32;
 
 /* --- commands and steps --- */
 

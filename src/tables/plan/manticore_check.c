@@ -10,7 +10,7 @@
 #include "tables/manticore/copies.h"
 #include "tables/plan/manticore_private.h"
 
-enum { PORTS_PER_CLUSTER = 2 };
+constexpr int PORTS_PER_CLUSTER = 2;
 
 const char *manticore_plan_table_of(struct table_plan_planner *p, uint32_t shard)
 {

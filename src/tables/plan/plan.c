@@ -15,7 +15,7 @@
 #include "data/warning.h"
 #include "tables/catalog/record.h"
 
-enum { ABOUT_HOLDERS_MAX = 40 };
+constexpr int ABOUT_HOLDERS_MAX = 40;
 
 /* --- reading the survey ---------------------------------------------------------------------- */
 

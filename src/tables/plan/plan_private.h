@@ -72,7 +72,7 @@ enum dr_code table_plan_for_node(struct dr_plan *plan, struct dr_err *err);
 /* The layout (record.h) of these holders. The caller releases it. */
 json_t *table_plan_layout(struct table_plan_planner *p, const char *stem,
                           const struct dr_layout_plan *l);
-enum { TABLE_TRANSFER_STAGES = 4 };
+constexpr int TABLE_TRANSFER_STAGES = 4;
 /* Adds the steps that give `to` the rows of `from` and start the logs of both, in
  * TABLE_TRANSFER_STAGES stages. `rows` has an estimate for each shard of `from`. */
 void table_plan_transfer(struct table_plan_planner *p, uint32_t stage, json_t *from, json_t *to,
@@ -91,7 +91,8 @@ enum dr_code table_plan_reshard(struct table_plan_planner *p, struct dr_err *err
 
 /* --- steps.c --- */
 
-#define TABLE_PLAN_WHOLE UINT32_MAX /* in place of a shard: the table itself, as a front has it */
+constexpr uint32_t TABLE_PLAN_WHOLE =
+    UINT32_MAX; /* in place of a shard: the table itself, as a front has it */
 /* What the survey saw of a shard on this node; NULL: nothing. */
 const json_t *table_plan_seen(struct table_plan_planner *p, uint32_t shard, uint32_t node);
 

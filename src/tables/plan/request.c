@@ -13,25 +13,23 @@
 #include "tables/plan/plan_private.h"
 #include "tables/runner/runner.h"
 
-enum {
-    NODE_NAME_BYTES_MAX = 120,
-    NODE_URL_BYTES_MAX = 2000,
-    COLUMNS_BYTES_MAX = 64 * 1024,
-    EXTRA_BYTES_MAX = 4096,
-    SHARDS_MAX = 3000,
-    RF_MAX = 16,
-    ACCEPTED_MAX = 10000,
-    SECONDS_MAX = 365 * 24 * 3600,
-    TIMEOUT_S = 30,
-    REBALANCE_GRACE_S = 3600,
-    DROP_GRACE_S = 24 * 3600,
-    REBALANCE_GIVE_UP_S = 1800,
-    DROP_GIVE_UP_S = 600,
-    FAILOVER_GIVE_UP_S = 1800, /* Spider waits ten minutes for a silent node */
-    FENCE_MS = 2000,
-    FENCE_MS_MAX = 60000,
-    PATH_BYTES = 512,
-};
+constexpr int NODE_NAME_BYTES_MAX = 120;
+constexpr size_t NODE_URL_BYTES_MAX = 2000;
+constexpr size_t COLUMNS_BYTES_MAX = 64 * 1024;
+constexpr int EXTRA_BYTES_MAX = 4096;
+constexpr int SHARDS_MAX = 3000;
+constexpr int RF_MAX = 16;
+constexpr int ACCEPTED_MAX = 10000;
+constexpr int SECONDS_MAX = 365 * 24 * 3600;
+constexpr int64_t TIMEOUT_S = 30;
+constexpr int64_t REBALANCE_GRACE_S = 3600;
+constexpr int64_t DROP_GRACE_S = 24 * 3600;
+constexpr int64_t REBALANCE_GIVE_UP_S = 1800;
+constexpr int64_t DROP_GIVE_UP_S = 600;
+constexpr int64_t FAILOVER_GIVE_UP_S = 1800; /* Spider waits ten minutes for a silent node */
+constexpr int64_t FENCE_MS = 2000;
+constexpr int64_t FENCE_MS_MAX = 60000;
+constexpr size_t PATH_BYTES = 512;
 
 static bool is_table_name(const char *name)
 {

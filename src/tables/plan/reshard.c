@@ -19,7 +19,7 @@ enum {
     STAGE_END
 };
 /* PostgreSQL has 63 bytes for a name, of which "drover_capture_" takes the rest. */
-enum { SHARD_NAME_BYTES_MAX = 48 };
+constexpr int SHARD_NAME_BYTES_MAX = 48;
 
 static uint32_t generation_of(struct table_plan_planner *p)
 {

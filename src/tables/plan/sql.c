@@ -15,7 +15,8 @@
 #include "tables/plan/plan_private.h"
 
 enum { STAGE_WORK = 1, STAGE_GRACE_PERIOD, STAGE_RETIRE, STAGE_END };
-enum { STAGE_READY = STAGE_GRACE_PERIOD, LEFT_MAX = 1000 };
+constexpr int STAGE_READY = STAGE_GRACE_PERIOD;
+constexpr int LEFT_MAX = 1000;
 
 /* A new table may hold rows by the time its creation is rolled back: then it stays. */
 static struct dr_plan_step ensure_step(struct table_plan_planner *p, uint32_t shard, uint32_t node)

@@ -18,15 +18,13 @@
 #include "tables/port.h"
 #include "tables/runner/runner.h"
 
-enum {
-    LEASE_MS = 600000,
-    TRIES_MAX = 12,
-    FIRST_WAIT_MS = 50,
-    MAX_WAIT_MS = 2000,
-    BATCH_ITEMS = 1000,
-    BATCH_MS = 2000,
-    ARENA_BLOCK_BYTES = 16 * 1024
-};
+constexpr int64_t LEASE_MS = 600000;
+constexpr int TRIES_MAX = 12;
+constexpr int64_t FIRST_WAIT_MS = 50;
+constexpr int64_t MAX_WAIT_MS = 2000;
+constexpr int BATCH_ITEMS = 1000;
+constexpr int64_t BATCH_MS = 2000;
+constexpr size_t ARENA_BLOCK_BYTES = 16 * 1024;
 
 static const uint64_t batch_bytes = UINT64_C(8) << 20;
 static const char reason[] = "rehearsal";

@@ -3,7 +3,8 @@
 #include "base/backoff.h"
 #include "tables/runner/fleet_private.h"
 
-enum { AGREE_MS = 5000, AGREE_PAUSE_MS = 50 };
+constexpr int64_t AGREE_MS = 5000;
+constexpr int64_t AGREE_PAUSE_MS = 50;
 
 /* After such a refusal, every earlier proposal has been decided too. */
 static bool is_decided(enum dr_code rc)

@@ -5,13 +5,11 @@
 
 #include "tables/runner/fleet_private.h"
 
-enum {
-    LEFT_ENOUGH = 100,
-    BATCH_ROWS = 10000,
-    BATCH_BYTES = 64 << 20,
-    BATCH_MS = 1000,
-    TRY_MS = 60000, /* after that, a pause or a stop gets its turn */
-};
+constexpr int LEFT_ENOUGH = 100;
+constexpr int BATCH_ROWS = 10000;
+constexpr size_t BATCH_BYTES = 64 << 20;
+constexpr int64_t BATCH_MS = 1000;
+constexpr int64_t TRY_MS = 60000; /* after that, a pause or a stop gets its turn */
 
 /* Under heavy writes, the log stays as long as what arrives during one batch. */
 static bool is_caught_up(uint64_t left, uint64_t left_before)

@@ -15,13 +15,11 @@
 #include "base/fault.h"
 #include "tables/runner/fleet_private.h"
 
-enum {
-    BATCH_ROWS = 1000,
-    BATCH_BYTES = 64 << 20,
-    UNFENCE_WAIT_MS = 10000,
-    LOCK_MS_MIN = 50,
-    ALL_MAX = 2 * DR_TABLE_NAMES_MAX,
-};
+constexpr int BATCH_ROWS = 1000;
+constexpr size_t BATCH_BYTES = 64 << 20;
+constexpr int64_t UNFENCE_WAIT_MS = 10000;
+constexpr int64_t LOCK_MS_MIN = 50;
+constexpr int ALL_MAX = 2 * DR_TABLE_NAMES_MAX;
 
 /* The holders that the catalog names now. */
 enum location { LOCATION_FROM, LOCATION_TO };

@@ -6,7 +6,7 @@
 #include "engine/operation/steer.h"
 #include "tables/runner/fleet_private.h"
 
-enum { HEALTH_VALID_MS = 1000 };
+constexpr int64_t HEALTH_VALID_MS = 1000;
 
 /* ---- nodes that are open ---- */
 

@@ -13,10 +13,10 @@
 
 #define FLEET_INNER_NODE "main" /* what a node's own store calls itself */
 
-enum { FLEET_NODES_OPEN_MAX = 256 };
+constexpr int FLEET_NODES_OPEN_MAX = 256;
 
 /* A shard with up to this many rows is compared whole while its writers are blocked. */
-enum { FLEET_DIGEST_ROWS_MAX = 50000 };
+constexpr int FLEET_DIGEST_ROWS_MAX = 50000;
 
 /* A node whose store is open. */
 struct fleet_node {

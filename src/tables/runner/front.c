@@ -11,10 +11,10 @@
 enum action { MAKE, DROP, LOCK, POINT, ADVANCE, CHECK_ROWS };
 
 /* Statements that try to connect to a dead primary keep the front busy until they time out. */
-enum { UPDATE_WAIT_MS = 20000 };
+constexpr int64_t UPDATE_WAIT_MS = 20000;
 
 /* The work need not wait for the counter, so a server that hangs gets a twentieth of its time. */
-enum { COUNTER_REST_FACTOR = 20 };
+constexpr int COUNTER_REST_FACTOR = 20;
 
 static bool is_front_in_use(const json_t *node)
 {

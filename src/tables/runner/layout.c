@@ -5,18 +5,17 @@
 #include "shard_admin/layout.h"
 #include "tables/runner/fleet_private.h"
 
-enum {
-    ARENA_BYTES = 16 * 1024,
-    BATCH_ROWS = 10000,
-    BATCH_BYTES = 64 << 20,
-    LEFT_ENOUGH = 100,
-    CATCH_UP_MS = 60000, /* after that, a pause or a stop gets its turn */
-    COMPARED_ROWS = 50000,
-    COMPARE_TRIES = 5,
-    SHRINK_BY = 8,
-    FIRST_ROWS = 32, /* of each shard: so many that an emptied shard would have had some */
-    UNFENCE_WAIT_MS = 10000,
-};
+constexpr size_t ARENA_BYTES = 16 * 1024;
+constexpr int BATCH_ROWS = 10000;
+constexpr size_t BATCH_BYTES = 64 << 20;
+constexpr int LEFT_ENOUGH = 100;
+constexpr int64_t CATCH_UP_MS = 60000; /* after that, a pause or a stop gets its turn */
+constexpr int COMPARED_ROWS = 50000;
+constexpr int COMPARE_TRIES = 5;
+constexpr int SHRINK_BY = 8;
+/* of each shard: so many that an emptied shard would have had some */
+constexpr int FIRST_ROWS = 32;
+constexpr int64_t UNFENCE_WAIT_MS = 10000;
 
 /* Two layouts whose nodes are open. */
 struct transfer {

@@ -9,7 +9,7 @@
 #include "shard_admin/plain.h"
 #include "tables/runner/fleet_private.h"
 
-enum { ARENA_BYTES = 16 * 1024 };
+constexpr size_t ARENA_BYTES = 16 * 1024;
 
 struct task {
     struct fleet *f;

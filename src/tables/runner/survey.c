@@ -16,15 +16,13 @@
 #include "tables/manticore/copies.h"
 #include "tables/runner/fleet_private.h"
 
-enum {
-    UUID_BYTES = 37,
-    URL_BYTES = 4096,
-    LEAVING_PATIENCE_MS = 2000,
-    LEAVING_STEP_MS = 250,
-    NAMES_TRIED_MAX = 256, /* of a table that is not there yet, per node */
-    RECORDS_BLOCK_BYTES = 16 * 1024,
-    SHARD_NAME_BYTES = 128,
-};
+constexpr size_t UUID_BYTES = 37;
+constexpr size_t URL_BYTES = 4096;
+constexpr int64_t LEAVING_PATIENCE_MS = 2000;
+constexpr int64_t LEAVING_STEP_MS = 250;
+constexpr int NAMES_TRIED_MAX = 256; /* of a table that is not there yet, per node */
+constexpr size_t RECORDS_BLOCK_BYTES = 16 * 1024;
+constexpr size_t SHARD_NAME_BYTES = 128;
 
 struct prober {
     struct dr_arena *arena; /* the survey's */

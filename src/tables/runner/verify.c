@@ -10,16 +10,14 @@
 #include "shard_admin/rows.h"
 #include "tables/runner/fleet_private.h"
 
-enum {
-    TRIES_MAX = 20,
-    SHRINK_BY = 8,
-    GROW_BY = 2,
-    PAUSE_MS = 5, /* for a writer between two holders; longer each time */
-    FOLLOW_EVERY = 4,
-    FOLLOW_ROWS = 1000,
-    FOLLOW_ENOUGH = 100,
-    LEFT_MAX = 1000,
-};
+constexpr int TRIES_MAX = 20;
+constexpr int SHRINK_BY = 8;
+constexpr int GROW_BY = 2;
+constexpr int64_t PAUSE_MS = 5; /* for a writer between two holders; longer each time */
+constexpr int FOLLOW_EVERY = 4;
+constexpr int FOLLOW_ROWS = 1000;
+constexpr int FOLLOW_ENOUGH = 100;
+constexpr int LEFT_MAX = 1000;
 
 struct verify {
     struct fleet *f;

@@ -17,7 +17,9 @@
 #include "base/str.h"
 #include "support/asserts.h"
 
-enum { SHARDS = 2, URI_BYTES = 128, COMMAND_BYTES = 8192 };
+constexpr int SHARDS = 2;
+constexpr size_t URI_BYTES = 128;
+constexpr size_t COMMAND_BYTES = 8192;
 
 static struct {
     pid_t pid;

@@ -175,7 +175,7 @@ static const char *const ordered[] = {
     "{\"$code\": \"f()\", \"$scope\": {\"a\": 2}}",
     "{\"$maxKey\": 1}",
 };
-enum { ORDERED = sizeof ordered / sizeof ordered[0] };
+constexpr int ORDERED = sizeof ordered / sizeof ordered[0];
 
 static bson_t *document_of(size_t i)
 {

@@ -2,7 +2,7 @@
 /* How batches are made cheap: spans of keys, open cursors, and few commands. */
 #include "adapters/mongodb/walk_help.h"
 
-enum { BATCH = 150 };
+constexpr int BATCH = 150;
 
 static struct dr_range make_ranged(struct world *w, int count)
 {

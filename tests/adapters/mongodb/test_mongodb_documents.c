@@ -109,12 +109,10 @@ static void a_changed_byte_gives_json_or_is_refused(void **state)
 
 static void a_very_deep_document_is_given_as_bytes(void **state)
 {
-    enum {
-        DEPTH = 100000,
-        HEAD_BYTES = 7,
-        LEVEL_BYTES = HEAD_BYTES + 1,
-        BYTES = 5 + DEPTH * LEVEL_BYTES
-    };
+    constexpr int DEPTH = 100000;
+    constexpr size_t HEAD_BYTES = 7;
+    constexpr size_t LEVEL_BYTES = HEAD_BYTES + 1;
+    constexpr size_t BYTES = 5 + DEPTH * LEVEL_BYTES;
     struct dr_str json = {};
     uint8_t *data = dr_calloc(1, BYTES);
     (void)state;

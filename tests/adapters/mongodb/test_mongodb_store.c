@@ -219,7 +219,7 @@ static const char *const every_id[] = {
     "{\"$code\": \"f()\"}",
     "{\"$symbol\": \"s\"}",
 };
-enum { EVERY_ID = sizeof every_id / sizeof every_id[0] };
+constexpr int EVERY_ID = sizeof every_id / sizeof every_id[0];
 
 static void insert_every_id(const char *name)
 {
@@ -596,7 +596,8 @@ static void big_documents_are_sent_in_slices(void **state)
 {
     (void)state;
     struct world *w = begin_with_proxy();
-    enum { BODY = 900 * 1024, COUNT = 24 };
+    constexpr int BODY = 900 * 1024;
+    constexpr int COUNT = 24;
     char *body = malloc(BODY + 1);
     assert_non_null(body);
     memset(body, 'x', BODY);

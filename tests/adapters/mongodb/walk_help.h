@@ -5,7 +5,8 @@
 #include "adapters/mongodb/cluster_help.h"
 #include "store/store.h"
 
-enum { BATCHES_MAX = 20000, CHUNKS_MAX = 16 };
+constexpr int BATCHES_MAX = 20000;
+constexpr int CHUNKS_MAX = 16;
 
 struct world {
     char url[2 * URI_BYTES];

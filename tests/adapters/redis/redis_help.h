@@ -37,7 +37,8 @@
 #include "support/asserts.h"
 #include "support/ports.h"
 
-enum { SERVERS_MAX = 12, WAIT_MS_MAX = 120000 };
+constexpr int SERVERS_MAX = 12;
+constexpr int64_t WAIT_MS_MAX = 120000;
 
 struct server {
     int port;

@@ -168,7 +168,7 @@ static const char *const survivors[] = {
     "stats/service:s1/metric:m1/day:20191216",
     "other",
 };
-enum { SURVIVORS = sizeof survivors / sizeof survivors[0] };
+constexpr int SURVIVORS = sizeof survivors / sizeof survivors[0];
 
 static void set_survivors(struct server *v)
 {

@@ -22,7 +22,8 @@
 #include "collections/catalog/catalog.h"
 #include "collections/catalog/files_check.h"
 
-enum { OPERATIONS_MAX = 400, ALLOCATIONS_MAX = 20000 };
+constexpr int OPERATIONS_MAX = 400;
+constexpr int ALLOCATIONS_MAX = 20000;
 
 static char folder[64];
 static uint64_t last_index;

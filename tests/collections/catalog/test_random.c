@@ -5,7 +5,9 @@
  * sound. Seeds are fixed; DROVER_SEED=n runs another one. */
 #include "collections/catalog/catalog_world.h"
 
-enum { STEPS = 2500, NAMES = 4, PEERS = 5 };
+constexpr int STEPS = 2500;
+constexpr int NAMES = 4;
+constexpr int PEERS = 5;
 
 static uint64_t seed_now;
 

@@ -4,7 +4,7 @@
  * and during a resharding. */
 #include "collections/catalog/catalog_world.h"
 
-enum { ROOM = 64 };
+constexpr int ROOM = 64;
 
 struct answer {
     enum dr_code code;

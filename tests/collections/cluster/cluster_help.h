@@ -27,7 +27,8 @@
 #include "support/ports.h"
 #include "tables/catalog/table.h"
 
-enum { WORLD_PEERS = 4, SOON_MS = 60000 };
+constexpr int WORLD_PEERS = 4;
+constexpr int64_t SOON_MS = 60000;
 
 static bool world_heals; /* dead replicas by themselves */
 

@@ -3,7 +3,7 @@
 /* Read consistency, write ordering and partial updates over three replicas. */
 #include "collections/cluster/cluster_help.h"
 
-enum { EDITS = 15 };
+constexpr int EDITS = 15;
 
 static struct world w;
 

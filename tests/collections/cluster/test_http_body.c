@@ -77,7 +77,7 @@ static void answer_one(int fd, const char *head, const char *body)
 /* Requests of one connection until it closes. */
 static void serve_connection(int fd)
 {
-    enum { ROOM = 8 << 20 };
+    constexpr int ROOM = 8 << 20;
     char *buf = calloc(1, ROOM);
     size_t used = 0;
     assert_non_null(buf);
@@ -193,7 +193,7 @@ static void a_body_goes_and_comes_back_whole_up_to_its_limit(void **state)
     struct dr_err err;
     struct dr_http *h = nullptr;
     const struct dr_http_config config = {};
-    enum { LARGE = 2 << 20 };
+    constexpr int LARGE = 2 << 20;
     char *large = malloc(LARGE + 1);
     assert_non_null(large);
     memset(large, 'x', LARGE);

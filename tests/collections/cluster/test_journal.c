@@ -3,7 +3,7 @@
  */
 #include "collections/cluster/shard_store_help.h"
 
-enum { SHARDS = 4 };
+constexpr int SHARDS = 4;
 
 static void write_all(uint64_t number, uint64_t version, const char *doc)
 {

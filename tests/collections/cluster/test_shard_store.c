@@ -269,7 +269,8 @@ static void what_was_written_is_there_after_a_restart_and_removed_is_gone(void *
 /* --- several at once
  * ----------------------------------------------------------------------------------------- */
 
-enum { ROUNDS = 60, IDS = 40 };
+constexpr int ROUNDS = 60;
+constexpr int IDS = 40;
 struct writer {
     struct shard_rows *r;
     uint64_t odd;

@@ -10,7 +10,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { SLOW_US = 40000 };
+constexpr int64_t SLOW_US = 40000;
 
 static bool has_trouble(const char *name)
 {

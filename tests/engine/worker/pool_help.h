@@ -6,7 +6,7 @@
 
 #include "engine/worker/worker_help.h"
 
-enum { PATIENCE_MS = 20000 }; /* for what must come, on the slowest machine */
+constexpr int64_t PATIENCE_MS = 20000; /* for what must come, on the slowest machine */
 
 struct pool_run {
     struct bed *b;

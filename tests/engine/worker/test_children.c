@@ -11,7 +11,8 @@
 #include "engine/undo/conflicts.h"
 #include "engine/worker/pool_help.h"
 
-enum { ROWS = 200, STORES = 3 };
+constexpr int ROWS = 200;
+constexpr int STORES = 3;
 
 /* ---- a kind whose job lists [stage, repeats, job] ---- */
 

@@ -4,7 +4,10 @@
  * goes, later writes are reported, and the walk ends. */
 #include "engine/worker/step_hand.h"
 
-enum { ROWS = 30, BATCH = 10, BATCHES_MAX = 500, NEW_ID = 1000 };
+constexpr int ROWS = 30;
+constexpr int BATCH = 10;
+constexpr int BATCHES_MAX = 500;
+constexpr int NEW_ID = 1000;
 
 static void start(struct bed *b, struct hand *h, const char *more, void (*meddle)(struct hand *))
 {

@@ -13,7 +13,10 @@
 #include "store/fault/fault_store.h"
 #include "store/memory/memory_store.h"
 
-enum { PATIENCE_MS = 20000, SHORT_MS = 20, NEVER_MS = 3600000, QUIET_MS = 300 };
+constexpr int64_t PATIENCE_MS = 20000;
+constexpr int64_t SHORT_MS = 20;
+constexpr int64_t NEVER_MS = 3600000;
+constexpr int64_t QUIET_MS = 300;
 
 static const char request[] =
     "{\"database\":\"acme\",\"kind\":\"tenant.drop\",\"status_database\":\"st\","

@@ -26,7 +26,8 @@ static void make_rules(uint64_t *seed, char *rules, size_t bytes)
     }
 }
 
-enum { SEEDS = 20, ROWS = 300 };
+constexpr int SEEDS = 20;
+constexpr int ROWS = 300;
 
 /* Many operations with faults of their own, side by side because each mostly waits. */
 struct trial {

@@ -27,7 +27,8 @@
 
 #define ORDERS "acme.orders"
 
-enum { LEASE_LONG_MS = 60000, OPS_MAX = 4 };
+constexpr int64_t LEASE_LONG_MS = 60000;
+constexpr int OPS_MAX = 4;
 
 struct bed {
     char dir[64];

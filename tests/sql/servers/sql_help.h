@@ -20,7 +20,8 @@
 #include "base/err.h"
 #include "sql/db/sqldb.h"
 
-enum { SQL_URL_BYTES = 256, SQL_COMMAND_BYTES = 1024 };
+constexpr size_t SQL_URL_BYTES = 256;
+constexpr size_t SQL_COMMAND_BYTES = 1024;
 
 struct sql_server {
     char kind[16]; /* "mariadb", "postgres"; "" is not started */

@@ -10,7 +10,7 @@
 
 enum engine { POSTGRES = 1, MARIADB = 2, MYSQL = 4, SQLITE = 8 };
 enum { BOTH_MYSQL = MARIADB | MYSQL, SERVERS = POSTGRES | BOTH_MYSQL, ALL = SERVERS | SQLITE };
-enum { STATEMENT_BYTES = 4096 };
+constexpr size_t STATEMENT_BYTES = 4096;
 
 static enum engine engine;
 static struct sql_server server;

@@ -3,14 +3,12 @@
  * killed in the middle of whatever drover does: every acknowledged change is at the target. */
 #include "sql/servers/shard_help.h"
 
-enum {
-    WRITERS = 4,
-    IDS_EACH = 400,
-    ROWS_FIRST = 3000,
-    TRIES_MAX = 2000,
-    WRITES_MIN = 20,
-    KILLS_MIN = 6
-};
+constexpr int WRITERS = 4;
+constexpr int IDS_EACH = 400;
+constexpr int ROWS_FIRST = 3000;
+constexpr int TRIES_MAX = 2000;
+constexpr int WRITES_MIN = 20;
+constexpr int KILLS_MIN = 6;
 
 struct writer {
     struct dr_sqldb *connection;

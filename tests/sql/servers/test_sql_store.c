@@ -75,7 +75,8 @@ static void see_id(void *arg, const struct dr_item *item)
     s->ids |= UINT64_C(1) << v.i;
 }
 
-enum { F_ROWS = 10, F_COLUMNS = 5 };
+constexpr int F_ROWS = 10;
+constexpr int F_COLUMNS = 5;
 
 struct oracle {
     struct dr_value v[F_ROWS][F_COLUMNS];
@@ -632,7 +633,9 @@ static void a_replica_that_does_not_replicate_is_a_reason_to_wait(void **state)
 
 /* ---- other clients ---- */
 
-enum { READINGS = 6, READINGS_MAX = 1000, BURST_STATEMENTS = 200 };
+constexpr int READINGS = 6;
+constexpr int READINGS_MAX = 1000;
+constexpr int BURST_STATEMENTS = 200;
 
 /* A session of another process, because drover leaves out the statements of its own. */
 struct client {

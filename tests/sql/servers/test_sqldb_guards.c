@@ -8,7 +8,8 @@
 #include "sql/db/sqldb_guards.h"
 #include "sql/db/sqldb_spare.h"
 
-enum { SERVERS = 2, IDLE_S = 60 };
+constexpr int SERVERS = 2;
+constexpr int64_t IDLE_S = 60;
 
 static struct sql_server server[SERVERS]; /* by enum dr_dialect */
 static struct dr_err err;

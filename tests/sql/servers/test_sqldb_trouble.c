@@ -6,7 +6,7 @@
 
 #include "sql/servers/sql_help.h"
 
-enum { WAIT_MS_MAX = 20000 };
+constexpr int64_t WAIT_MS_MAX = 20000;
 
 static struct sql_server server[2]; /* by enum dr_dialect */
 static struct dr_sqldb *admin[2];

@@ -17,7 +17,8 @@
 #include "base/mem.h"
 #include "tables/catalog/table.h"
 
-enum { NODES_MAX = 64, TEXT_BYTES = 16 * 1024 };
+constexpr int NODES_MAX = 64;
+constexpr size_t TEXT_BYTES = 16 * 1024;
 
 static struct dr_arena *arena;
 

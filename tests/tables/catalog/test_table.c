@@ -280,7 +280,7 @@ static void undoing_what_was_refused_changes_nothing(void **state)
     static const char *const undo[] = {
         MOVE("table_cancel", "t", U1, OP2), MOVE("table_undrop", "t", U1, OP2),
         MOVE("table_cancel", "t", U2, OP1), MOVE("table_undrop", "t", U2, OP1)};
-    enum { UNDO = sizeof undo / sizeof undo[0] };
+    constexpr int UNDO = sizeof undo / sizeof undo[0];
     for (size_t i = 0; i < UNDO; i++) {
         changes_nothing(undo[i]);
     }

@@ -36,7 +36,7 @@ DR_MUST enum dr_code mongodb_remove_orphans(struct mongodb_store *s, const char 
                                             struct dr_err *err);
 
 /* --- create_text.c ---------------------------------------------------------------------------- */
-enum { MONGODB_PLACED_CHUNKS_MAX = 50000 };
+constexpr int MONGODB_PLACED_CHUNKS_MAX = 50000;
 
 /* Commands that create s->coll again, a line each: options, indexes, shard key, and `with_layout`
  * also primary shard, chunks and zones. `listed` as listCollections gives it. Arena-owned. */

@@ -8,7 +8,9 @@
 #include "adapters/mongodb/admin/admin.h"
 #include "adapters/mongodb/cluster/cluster.h"
 
-enum { WHAT_BYTES = 256, UNAUTHORIZED = 13, SHARD_NOT_FOUND = 70 };
+constexpr size_t WHAT_BYTES = 256;
+constexpr int UNAUTHORIZED = 13;
+constexpr int SHARD_NOT_FOUND = 70;
 
 static bool is_one_of(const char *name, const char *const *list)
 {

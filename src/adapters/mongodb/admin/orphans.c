@@ -9,7 +9,9 @@
 #include "adapters/mongodb/admin/admin.h"
 #include "adapters/mongodb/cluster/cluster.h"
 
-enum { CLEANUP_MS = 2000, RANGES_MAX = 1000 * 1000, TIME_EXPIRED = 50 };
+constexpr int64_t CLEANUP_MS = 2000;
+constexpr int RANGES_MAX = 1000 * 1000;
+constexpr int TIME_EXPIRED = 50;
 
 struct counter {
     struct mongodb_store *s;

@@ -10,7 +10,8 @@
 #include "base/named.h"
 #include "base/text.h"
 
-enum { UPDATES_MAX = 500, DUPLICATE_KEY = 11000 };
+constexpr int UPDATES_MAX = 500;
+constexpr int DUPLICATE_KEY = 11000;
 
 struct location {
     mongoc_client_t *client; /* NULL: the request wants no status documents */

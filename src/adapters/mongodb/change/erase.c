@@ -18,14 +18,14 @@
 #include "adapters/mongodb/walk/reader.h"
 #include "adapters/mongodb/walk/walk.h"
 
-enum {
-    POINTS_MAX = 4096, /* combinations of shard key values that a router has to look up at once */
-    ROUNDS_MAX = 3,
-    SLICE_ITEMS = 10000,
-    STATEMENTS_MAX = 1000,
-    FILTER_BYTES_MAX = 4 * 1024 * 1024, /* per command; each statement repeats the filter */
-    COMPARED_MAX = 100, /* the server compares each document with all in its statement */
-};
+/* combinations of shard key values that a router has to look up at once */
+constexpr int POINTS_MAX = 4096;
+constexpr int ROUNDS_MAX = 3;
+constexpr int SLICE_ITEMS = 10000;
+constexpr int STATEMENTS_MAX = 1000;
+/* per command; each statement repeats the filter */
+constexpr size_t FILTER_BYTES_MAX = 4 * 1024 * 1024;
+constexpr int COMPARED_MAX = 100; /* the server compares each document with all in its statement */
 
 struct eraser {
     struct mongodb_store *s;

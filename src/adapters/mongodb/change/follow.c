@@ -15,7 +15,7 @@
 #include "adapters/mongodb/walk/walk.h"
 #include "base/words.h"
 
-enum { TURN_MS = 30000 };
+constexpr int64_t TURN_MS = 30000;
 
 /* Two lanes would archive the same documents, so one at a time has the turn. */
 static struct {

@@ -11,7 +11,10 @@
 #include "adapters/mongodb/items/items.h"
 #include "base/redact.h"
 
-enum { SLICE_BYTES = 2 * 1024 * 1024, ROUNDS_MAX = 5, BLOCK_BYTES = 4096, DUPLICATE = 11000 };
+constexpr size_t SLICE_BYTES = 2 * 1024 * 1024;
+constexpr int ROUNDS_MAX = 5;
+constexpr size_t BLOCK_BYTES = 4096;
+constexpr int DUPLICATE = 11000;
 
 /* One slice of a batch at a time. */
 struct masking {

@@ -12,7 +12,7 @@
 #include "adapters/mongodb/walk/walk.h"
 #include "base/words.h"
 
-enum { TAIL_KEYS = 100 }; /* how far back a span may end, to avoid ending among equal keys */
+constexpr int TAIL_KEYS = 100; /* how far back a span may end, to avoid ending among equal keys */
 
 struct span {
     bson_iter_t first; /* points into the batch */

@@ -11,11 +11,10 @@
 
 #include "adapters/mongodb/cluster/cluster.h"
 
-enum {
-    WTIMEOUT_MS = 30000, /* below the socket's limit, so that the server says what is wrong */
-    UNKNOWN_CONCERN = 79,
-    UNSATISFIABLE_CONCERN = 100,
-};
+/* below the socket's limit, so that the server says what is wrong */
+constexpr int64_t WTIMEOUT_MS = 30000;
+constexpr int UNKNOWN_CONCERN = 79;
+constexpr int UNSATISFIABLE_CONCERN = 100;
 
 /* Shared by all threads, because another one may retry the step. */
 static atomic_uint_fast64_t failed_writes;

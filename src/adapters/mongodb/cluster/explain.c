@@ -5,10 +5,9 @@
 
 #include "adapters/mongodb/cluster/cluster.h"
 
-enum {
-    EXPLAIN_DEPTH = 32,
-    TRIAL_MS = 1000, /* to choose between plans, the server runs them on up to 30% of the data */
-};
+constexpr int EXPLAIN_DEPTH = 32;
+/* to choose between plans, the server runs them on up to 30% of the data */
+constexpr int64_t TRIAL_MS = 1000;
 
 static bool has_open_bounds(const bson_t *stage)
 {
@@ -63,7 +62,7 @@ static void read_stages(const bson_iter_t *at, unsigned depth, struct mongodb_ex
 enum dr_code mongodb_explain(struct mongodb_store *s, const bson_t *query, const char *hint,
                              const bson_t *sort, struct mongodb_explained *out, struct dr_err *err)
 {
-    enum { TIME_EXCEEDED = 50 };
+    constexpr int TIME_EXCEEDED = 50;
     bson_t reply, planner;
     bson_iter_t it;
     *out = (struct mongodb_explained){};

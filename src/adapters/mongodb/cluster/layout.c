@@ -13,7 +13,7 @@
 #include "base/json_build.h"
 #include "base/words.h"
 
-enum { CHUNK_PAGE = 1000 };
+constexpr int CHUNK_PAGE = 1000;
 
 /* A field's type and bytes; a field that is missing counts as well. */
 static uint64_t mix_field(uint64_t h, const bson_t *doc, const char *field)

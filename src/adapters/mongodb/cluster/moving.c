@@ -8,7 +8,7 @@
 
 #include "adapters/mongodb/cluster/cluster.h"
 
-enum { LOCK_TAKEN = 2 };
+constexpr int LOCK_TAKEN = 2;
 
 typedef enum dr_code (*take_move)(void *arg, const struct mongodb_move *move, struct dr_err *err);
 

@@ -13,14 +13,12 @@
 #include "base/text.h"
 #include "base/url.h"
 
-enum {
-    SELECTION_MS = 5000,
-    SOCKET_MS = 60000,
-    DIRECT_SELECTION_MS = 2000,
-    DIRECT_CONNECT_MS = 1000,
-    DIRECT_SOCKET_MS = 5000,
-    SCRATCH_BLOCK_BYTES = 64 * 1024,
-};
+constexpr int64_t SELECTION_MS = 5000;
+constexpr int64_t SOCKET_MS = 60000;
+constexpr int64_t DIRECT_SELECTION_MS = 2000;
+constexpr int64_t DIRECT_CONNECT_MS = 1000;
+constexpr int64_t DIRECT_SOCKET_MS = 5000;
+constexpr size_t SCRATCH_BLOCK_BYTES = 64 * 1024;
 
 /* The library would take a part of such a password for a host, and name it in its messages. */
 static bool has_unclear_password(const char *text)

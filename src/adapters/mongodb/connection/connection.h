@@ -6,13 +6,12 @@
 #include "adapters/mongodb/documents/documents.h"
 #include "store/legal_hold.h"
 
-enum {
-    MONGODB_SHARDS_MAX = 1000,
-    MONGODB_VERSION_BYTES = 32,
-    MONGODB_REBALANCE_S = 2,
-    MONGODB_STATEMENT_BYTES = 8 * 1024 * 1024, /* of one delete statement: servers take 16 MiB */
-    MONGODB_STATEMENT_ITEMS = 1000,
-};
+constexpr int MONGODB_SHARDS_MAX = 1000;
+constexpr size_t MONGODB_VERSION_BYTES = 32;
+constexpr int64_t MONGODB_REBALANCE_S = 2;
+/* of one delete statement: servers take 16 MiB */
+constexpr size_t MONGODB_STATEMENT_BYTES = 8 * 1024 * 1024;
+constexpr int MONGODB_STATEMENT_ITEMS = 1000;
 
 /* The only node of a cluster whose config database the login may not read. */
 #define MONGODB_WHOLE_CLUSTER "cluster"

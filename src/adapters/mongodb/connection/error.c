@@ -9,7 +9,7 @@
 #include "base/password.h"
 #include "base/redact.h"
 
-enum { TEXT_BYTES = 512 };
+constexpr size_t TEXT_BYTES = 512;
 
 /* `written`: the code for writes, where a shard may have done its part before the error. */
 struct meaning {

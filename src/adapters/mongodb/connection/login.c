@@ -7,7 +7,7 @@
 #include "adapters/mongodb/connection/connection.h"
 #include "base/hash.h"
 
-enum { REMEMBERED_MS = 60 * 60 * 1000 };
+constexpr int64_t REMEMBERED_MS = 60 * 60 * 1000;
 
 static struct {
     pthread_mutex_t lock;

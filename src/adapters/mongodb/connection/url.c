@@ -10,7 +10,7 @@
 #include "base/url.h"
 #include "base/words.h"
 
-enum { DAY_MS = 24 * 60 * 60 * 1000 };
+constexpr int64_t DAY_MS = 24 * 60 * 60 * 1000;
 
 static bool is_mongodb_uri(const char *text)
 {

@@ -14,7 +14,10 @@
 #include "adapters/mongodb/documents/number.h"
 #include "base/bytes.h"
 
-enum { OID_BYTES = 12, LONG_BYTES = 8, DECIMAL_BYTES = 16, BINARY_HEAD = 5 };
+constexpr size_t OID_BYTES = 12;
+constexpr size_t LONG_BYTES = 8;
+constexpr size_t DECIMAL_BYTES = 16;
+constexpr int BINARY_HEAD = 5;
 
 static void put_u64(uint8_t *to, uint64_t n)
 {

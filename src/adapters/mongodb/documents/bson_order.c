@@ -11,7 +11,7 @@
 #include "adapters/mongodb/documents/documents.h"
 #include "adapters/mongodb/documents/number.h"
 
-enum { NUMBER_BYTES = 64 };
+constexpr size_t NUMBER_BYTES = 64;
 
 /* The class under which the server sorts a type. */
 int mongodb_canonical(bson_type_t type)

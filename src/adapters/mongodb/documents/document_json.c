@@ -75,7 +75,7 @@ static void write_double(double number, struct dr_str *out)
 
 static void write_binary(const bson_iter_t *it, struct dr_str *out)
 {
-    enum { CHUNK_GROUPS = 1024 };
+    constexpr int CHUNK_GROUPS = 1024;
     unsigned char text[4 * CHUNK_GROUPS + 1];
     bson_subtype_t subtype = BSON_SUBTYPE_BINARY;
     const uint8_t *data = nullptr;

@@ -9,7 +9,7 @@
 #include "base/instant.h"
 #include "base/json_write.h"
 
-enum { CALL_BYTES = 128 };
+constexpr size_t CALL_BYTES = 128;
 
 /* ---- canonical keys; archives store their hashes, so they never change ---- */
 

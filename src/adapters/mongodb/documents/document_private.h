@@ -5,7 +5,7 @@
 #include "adapters/mongodb/documents/documents.h"
 #include "adapters/mongodb/documents/number.h"
 
-enum { MONGODB_DOCUMENT_DEPTH_MAX = 250 }; /* servers stop at 200 */
+constexpr int MONGODB_DOCUMENT_DEPTH_MAX = 250; /* servers stop at 200 */
 
 /* --- mask_values.c ---------------------------------------------------------------------------- */
 void mongodb_document_add_cleared(const void *document, size_t bytes, const json_t *paths,

@@ -9,7 +9,9 @@
 #include "store/mask.h"
 #include "store/store.h"
 
-enum { MONGODB_NS_BYTES = 384, MONGODB_NAME_BYTES = 128, MONGODB_UUID_TEXT_BYTES = 33 };
+constexpr int MONGODB_NS_BYTES = 384;
+constexpr int MONGODB_NAME_BYTES = 128;
+constexpr size_t MONGODB_UUID_TEXT_BYTES = 33;
 
 enum mongodb_kind {
     MONGODB_PLAIN,

@@ -15,7 +15,7 @@
 #include "adapters/mongodb/documents/number.h"
 #include "base/bytes.h"
 
-enum { DEPTH_MAX = 200 };
+constexpr int DEPTH_MAX = 200;
 
 /* Hashing can fail only if the library runs out of memory. */
 static void add(EVP_MD_CTX *ctx, const void *data, size_t bytes)

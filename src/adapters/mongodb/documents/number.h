@@ -12,7 +12,8 @@ bool mongodb_has_plain_order(const bson_iter_t *value);
 /* The value's own bytes in its document, without type and name. */
 const uint8_t *mongodb_value_bytes(const bson_iter_t *it, size_t *bytes_out);
 
-enum { MONGODB_DECIMAL_DIGITS = 34, MONGODB_DECIMAL_BIAS = 6176 };
+constexpr int MONGODB_DECIMAL_DIGITS = 34;
+constexpr int MONGODB_DECIMAL_BIAS = 6176;
 
 __extension__ typedef unsigned __int128 mongodb_u128;
 

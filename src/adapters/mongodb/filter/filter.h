@@ -62,7 +62,7 @@ DR_MUST enum dr_code mongodb_legal_query_of(const struct dr_legal_hold *hold, bs
                                             struct dr_err *err);
 
 /* --- gridfs.c --------------------------------------------------------------------------------- */
-enum { MONGODB_FILES_MAX = 40000 }; /* their ids must fit into a stored job twice */
+constexpr int MONGODB_FILES_MAX = 40000; /* their ids must fit into a stored job twice */
 
 /* Appends up to MONGODB_FILES_MAX + 1 ids of files to the array `ids`. `ns` has files or chunks. */
 DR_MUST enum dr_code mongodb_gridfs_read_ids(struct mongodb_store *s, const char *ns,

@@ -9,7 +9,7 @@
 #include "base/hex.h"
 #include "base/words.h"
 
-enum { KEY_BYTES = 16 };
+constexpr size_t KEY_BYTES = 16;
 
 struct mongodb_legal_entry mongodb_legal_entry_of(const bson_t *listed)
 {

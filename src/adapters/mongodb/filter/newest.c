@@ -11,7 +11,8 @@
 #include "base/json_build.h"
 #include "base/json_scan.h"
 
-enum { PARENTS_KEPT = 4096, BLOCK_BYTES = 4096 };
+constexpr int PARENTS_KEPT = 4096;
+constexpr size_t BLOCK_BYTES = 4096;
 
 struct mongodb_newest {
     struct dr_arena *arena;

@@ -14,18 +14,17 @@
 #include "adapters/mongodb/walk/walk.h"
 #include "base/hash.h"
 
-enum {
-    HEALTH_VALID_MS = 1000,
-    HEALTH_WAIT_MS = 5000,
-    DENIED_WAIT_MS = 60000,
-    LAG_MS_MAX = 10000,
-    DIRTY_PERCENT_MAX = 20,   /* the server's eviction trigger: behind it clients must evict */
-    TICKETS_PERCENT_MAX = 90, /* of the write tickets in use */
-    QUEUED_WRITES_MAX = 32,
-    UNAUTHORIZED = 13,
-    STATE_PRIMARY = 1,
-    STATE_SECONDARY = 2,
-};
+constexpr int64_t HEALTH_VALID_MS = 1000;
+constexpr int64_t HEALTH_WAIT_MS = 5000;
+constexpr int64_t DENIED_WAIT_MS = 60000;
+constexpr int LAG_MS_MAX = 10000;
+/* the server's eviction trigger: behind it clients must evict */
+constexpr int DIRTY_PERCENT_MAX = 20;
+constexpr int TICKETS_PERCENT_MAX = 90; /* of the write tickets in use */
+constexpr int QUEUED_WRITES_MAX = 32;
+constexpr int UNAUTHORIZED = 13;
+constexpr int STATE_PRIMARY = 1;
+constexpr int STATE_SECONDARY = 2;
 
 DR_PRINTF(4, 5)
 static void say(struct dr_health *out, enum dr_brake brake, const struct mongodb_shard *shard,

@@ -8,12 +8,10 @@
 
 #include "adapters/mongodb/health/health.h"
 
-enum {
-    DATABASES_MAX = 12,
-    COLLECTIONS_PER_DATABASE = 3,
-    ROUTERS_MAX = 16,
-    ROUTER_SILENCE_MS_MAX = 5 * 60 * 1000, /* a router reports every ten seconds */
-};
+constexpr int DATABASES_MAX = 12;
+constexpr int COLLECTIONS_PER_DATABASE = 3;
+constexpr int ROUTERS_MAX = 16;
+constexpr int64_t ROUTER_SILENCE_MS_MAX = 5 * 60 * 1000; /* a router reports every ten seconds */
 
 /* A word that does not fit is left out. */
 static void add_word(char *words, const char *prefix, const char *text)

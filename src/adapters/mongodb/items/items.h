@@ -36,7 +36,8 @@ uint64_t mongodb_slice_end(const struct dr_batch *batch, uint64_t from, uint32_t
                            uint64_t bytes_max);
 
 /* --- restorer.c ------------------------------------------------------------------------------- */
-enum { MONGODB_RESTORE_ITEMS = 5000, MONGODB_REASON_BYTES = 1024 };
+constexpr int MONGODB_RESTORE_ITEMS = 5000;
+constexpr size_t MONGODB_REASON_BYTES = 1024;
 
 /* The server's error codes. */
 enum {

@@ -9,7 +9,7 @@
 #include "adapters/mongodb/items/items.h"
 #include "base/words.h"
 
-enum { ITEM_OVERHEAD_BYTES = 64 };
+constexpr size_t ITEM_OVERHEAD_BYTES = 64;
 
 static bool is_valid_doc(const void *data, size_t length, bson_t *out)
 {

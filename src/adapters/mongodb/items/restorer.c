@@ -4,7 +4,7 @@
 #include "base/hex.h"
 
 /* The first of the codes that the server numbers by their place in its source. */
-enum { LOCATION_CODE_MIN = 10000 };
+constexpr int LOCATION_CODE_MIN = 10000;
 
 static json_t *hex_key(const struct dr_item *item)
 {

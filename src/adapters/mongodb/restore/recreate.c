@@ -18,7 +18,7 @@
 #include "adapters/mongodb/restore/restore_private.h"
 #include "base/words.h"
 
-enum { REASON_BYTES = 1024 };
+constexpr size_t REASON_BYTES = 1024;
 
 struct recreation {
     struct mongodb_store *s;

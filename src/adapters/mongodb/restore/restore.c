@@ -12,7 +12,7 @@
 #include "adapters/mongodb/series/series.h"
 
 enum { UNAUTHORIZED = 13, UNKNOWN_FIELD = 40415 };
-enum { SLICE_BYTES = 2 * 1024 * 1024 }; /* the command and the reply each hold copies */
+constexpr size_t SLICE_BYTES = 2 * 1024 * 1024; /* the command and the reply each hold copies */
 
 static bool is_duplicate(int32_t code)
 {

@@ -12,10 +12,9 @@
 #include "adapters/mongodb/walk/walk.h"
 #include "base/set.h"
 
-enum {
-    SPAN_ITEMS_MIN = 20,
-    SPAN_SLACK = 2, /* a scan reads at most so many documents for each one that it looks for */
-};
+constexpr int SPAN_ITEMS_MIN = 20;
+/* a scan reads at most so many documents for each one that it looks for */
+constexpr int SPAN_SLACK = 2;
 
 struct span {
     bson_iter_t first, last;

@@ -8,7 +8,9 @@
 #include "adapters/mongodb/items/items.h"
 #include "adapters/mongodb/restore/restore_private.h"
 
-enum { CLAUSES_MAX = 200, BAD_VALUE = 2, SHARD_KEY_NOT_FOUND = 61 };
+constexpr int CLAUSES_MAX = 200;
+constexpr int BAD_VALUE = 2;
+constexpr int SHARD_KEY_NOT_FOUND = 61;
 
 static void pick_all(struct mongodb_restorer *r)
 {

@@ -9,7 +9,7 @@
 #include "adapters/mongodb/items/items.h"
 #include "adapters/mongodb/series/series.h"
 
-enum { SLICE_BYTES = 4 * 1024 * 1024 };
+constexpr size_t SLICE_BYTES = 4 * 1024 * 1024;
 
 /* A sum over the fields, so that their order does not matter. */
 static void hash_document(const bson_t *doc, uint8_t out[MONGODB_SERIES_HASH_BYTES])

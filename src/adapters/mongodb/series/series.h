@@ -6,7 +6,8 @@
 
 #include "adapters/mongodb/items/items.h"
 
-enum { MONGODB_SERIES_ITEMS = 1000, MONGODB_SERIES_HASH_BYTES = 16 };
+constexpr int MONGODB_SERIES_ITEMS = 1000;
+constexpr size_t MONGODB_SERIES_HASH_BYTES = 16;
 
 struct mongodb_measurement {
     uint8_t hash[MONGODB_SERIES_HASH_BYTES];

@@ -9,7 +9,7 @@
 #include "adapters/mongodb/items/items.h"
 #include "adapters/mongodb/series/series.h"
 
-enum { COPIES_MAX = 10000 }; /* of one measurement that a single item may bring back */
+constexpr int COPIES_MAX = 10000; /* of one measurement that a single item may bring back */
 
 static bool is_there(const struct mongodb_measurement *m)
 {

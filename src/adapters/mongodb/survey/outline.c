@@ -10,7 +10,10 @@
 #include "adapters/mongodb/survey/survey.h"
 #include "base/json_build.h"
 
-enum { FIELDS_MAX = 2000, DEPTH_MAX = 6, PATH_BYTES = 512, LINK_MS_MAX = 5000 };
+constexpr int FIELDS_MAX = 2000;
+constexpr int DEPTH_MAX = 6;
+constexpr size_t PATH_BYTES = 512;
+constexpr int64_t LINK_MS_MAX = 5000;
 
 static const char *class_of(const bson_iter_t *it)
 {

@@ -127,7 +127,7 @@ static bool is_there(const struct selector *w, const char *name)
 /* Counts the documents without a time among those of the tenant and the filter (or NULL). */
 static void count_undated(const struct mongodb_scope *c, json_t *tenant, json_t *filter)
 {
-    enum { COUNT_MS_MAX = 2000 };
+    constexpr int64_t COUNT_MS_MAX = 2000;
     struct dr_err ignored = {};
     double count = 0;
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;

@@ -7,12 +7,11 @@
 #include "adapters/mongodb/survey/select_private.h"
 #include "base/json_build.h"
 
-enum {
-    UNCLEAR_PART = 10,       /* at most one sampled value in ten may lack a plausible time */
-    YEAR_1973_S = 100000000, /* smaller numbers are more likely codes, or days such as 20240131 */
-    DAY_S = 86400,
-    DAY_BYTES = 10,
-};
+constexpr int UNCLEAR_PART = 10; /* at most one sampled value in ten may lack a plausible time */
+/* smaller numbers are more likely codes, or days such as 20240131 */
+constexpr int64_t YEAR_1973_S = 100000000;
+constexpr int64_t DAY_S = 86400;
+constexpr size_t DAY_BYTES = 10;
 
 /* ---- how the field is read ---- */
 

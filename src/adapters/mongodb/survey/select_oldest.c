@@ -10,7 +10,8 @@
 #include "adapters/mongodb/survey/select_private.h"
 #include "adapters/mongodb/survey/survey_private.h"
 
-enum { OLDEST_MS_MAX = 10000, TENANT_BYTES = 64 };
+constexpr int64_t OLDEST_MS_MAX = 10000;
+constexpr size_t TENANT_BYTES = 64;
 
 static dr_wall_ms time_of(const struct dr_age *age, enum dr_time_type type, const bson_iter_t *v)
 {

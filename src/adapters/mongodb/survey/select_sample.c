@@ -10,14 +10,13 @@
 #include "adapters/mongodb/survey/survey_private.h"
 #include "base/instant.h"
 
-enum {
-    SAMPLE_DOCUMENTS = 1000,
-    SEARCH_DOCUMENTS = 20000, /* read to find a field that neither the sample nor an index has */
-    TEXT_CHARACTERS = 40,
-    NAMED_DOCUMENTS = 100,
-    NAMED_DEPTH = 3,
-    CLOCK_SLACK_S = 366 * 86400,
-};
+constexpr int SAMPLE_DOCUMENTS = 1000;
+/* read to find a field that neither the sample nor an index has */
+constexpr int SEARCH_DOCUMENTS = 20000;
+constexpr int TEXT_CHARACTERS = 40;
+constexpr int NAMED_DOCUMENTS = 100;
+constexpr int NAMED_DEPTH = 3;
+constexpr int64_t CLOCK_SLACK_S = 366 * 86400;
 
 static enum mongodb_shape shape_of_number(double n)
 {

@@ -17,7 +17,7 @@
 #include "base/array.h"
 #include "data/warning.h"
 
-enum { COLLECTIONS_MAX = 20000 };
+constexpr int COLLECTIONS_MAX = 20000;
 
 /* One entry of listCollections. */
 struct listed {

@@ -10,12 +10,10 @@
 #include "base/array.h"
 #include "data/warning.h"
 
-enum {
-    CHUNKS_MAX = 10 * 1000 * 1000,
-    REASON_BYTES = 256,
-    KEYS_MAX = 250000,      /* that one dataSize reads */
-    ALL_KEYS_MAX = 2000000, /* after these, no further chunk is measured */
-};
+constexpr int CHUNKS_MAX = 10 * 1000 * 1000;
+constexpr size_t REASON_BYTES = 256;
+constexpr int KEYS_MAX = 250000;      /* that one dataSize reads */
+constexpr int ALL_KEYS_MAX = 2000000; /* after these, no further chunk is measured */
 
 struct table {
     struct mongodb_store *s;

@@ -7,20 +7,19 @@
 #include "adapters/mongodb/survey/survey_private.h"
 #include "adapters/mongodb/walk/walk.h"
 
-enum {
-    COUNT_MS = 1500,
-    COUNT_ITEMS_MAX = 250000,
-    SEARCH_MS = 500,
-    SAMPLE_ITEMS = 4000,
-    SAMPLE_PART = 25, /* $sample reads everything if it is asked for a twentieth or more */
-    SAMPLE_TRIES = 3, /* it fails if it draws duplicates too often */
-    NEWEST_ITEMS = 1000,
-    GLANCE_ITEMS = MONGODB_WINDOW_ITEMS / SAMPLE_PART,
-    /* Few hits may be far too few. With this margin, the default drift limit holds the true number
-     * in 999 of 1,000 plans. */
-    FEW_HITS = 50,
-    MARGIN_HITS = 5,
-};
+constexpr int64_t COUNT_MS = 1500;
+constexpr int COUNT_ITEMS_MAX = 250000;
+constexpr int64_t SEARCH_MS = 500;
+constexpr int SAMPLE_ITEMS = 4000;
+/* $sample reads everything if it is asked for a twentieth or more */
+constexpr int SAMPLE_PART = 25;
+constexpr int SAMPLE_TRIES = 3; /* it fails if it draws duplicates too often */
+constexpr int NEWEST_ITEMS = 1000;
+constexpr int GLANCE_ITEMS = MONGODB_WINDOW_ITEMS / SAMPLE_PART;
+/* Few hits may be far too few. With this margin, the default drift limit holds the true number
+ * in 999 of 1,000 plans. */
+constexpr int FEW_HITS = 50;
+constexpr int MARGIN_HITS = 5;
 
 /* Runs `stages`, the filter and the stage `last`. Takes both. */
 static enum dr_code aggregate(struct mongodb_store *s, bson_t *stages, const bson_t *query,

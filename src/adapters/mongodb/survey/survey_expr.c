@@ -6,7 +6,8 @@
 #include "adapters/mongodb/survey/survey_private.h"
 #include "data/warning.h"
 
-enum { FIELDS_MAX = 8, DEPTH_MAX = 64 };
+constexpr int FIELDS_MAX = 8;
+constexpr int DEPTH_MAX = 64;
 
 struct fields {
     uint32_t count;

@@ -11,7 +11,7 @@
 #include "adapters/mongodb/walk/walk.h"
 #include "base/words.h"
 
-enum { WIRE_OF_SHARDED_LOOKUP = 14 };
+constexpr int WIRE_OF_SHARDED_LOOKUP = 14;
 
 /* ---- counting one hold ---- */
 

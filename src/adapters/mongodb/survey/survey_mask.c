@@ -10,7 +10,9 @@
 #include "adapters/mongodb/survey/survey_private.h"
 #include "adapters/mongodb/walk/walk.h"
 
-enum { SEARCH_MS = 2000, SAMPLE_ITEMS = 20, SAMPLE_BYTES = 1024 * 1024 };
+constexpr int64_t SEARCH_MS = 2000;
+constexpr int SAMPLE_ITEMS = 20;
+constexpr size_t SAMPLE_BYTES = 1024 * 1024;
 
 static enum dr_code refuse(const struct mongodb_coll *c, const struct dr_mask *m, const char *why,
                            struct dr_err *err)

@@ -7,7 +7,7 @@
 #include "adapters/mongodb/survey/survey_private.h"
 #include "data/warning.h"
 
-enum { SEARCH_MS = 5000 };
+constexpr int64_t SEARCH_MS = 5000;
 
 struct promise {
     struct mongodb_store *s;

@@ -5,7 +5,8 @@
 
 #include "adapters/mongodb/walk/reader.h"
 
-enum { AHEAD_ITEMS_MAX = 10000, AHEAD_BYTES_MAX = 8 * 1024 * 1024 };
+constexpr int AHEAD_ITEMS_MAX = 10000;
+constexpr size_t AHEAD_BYTES_MAX = 8 * 1024 * 1024;
 
 struct mongodb_reader {
     mongoc_cursor_t *cursor;

@@ -23,7 +23,9 @@
 #include "adapters/mongodb/walk/walk_private.h"
 #include "base/redact.h"
 
-enum { REPLY_ITEMS_MAX = 2000, COUNT_ITEMS_MAX = 10000, LIVE_TRIES = 2 };
+constexpr int REPLY_ITEMS_MAX = 2000;
+constexpr int COUNT_ITEMS_MAX = 10000;
+constexpr int LIVE_TRIES = 2;
 
 static void close_cursor(struct mongodb_walk *w)
 {

@@ -4,11 +4,9 @@
 
 #include "adapters/mongodb/connection/connection.h"
 
-enum {
-    MONGODB_WINDOW_ITEMS = 10000, /* keys that one filtered find looks at */
-};
+constexpr int MONGODB_WINDOW_ITEMS = 10000; /* keys that one filtered find looks at */
 
-enum { MONGODB_IDS_MAX = 1500 };
+constexpr int MONGODB_IDS_MAX = 1500;
 
 enum mongodb_position_kind {
     MONGODB_AT_START, /* nothing given yet */

@@ -11,7 +11,9 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 
-enum { VERSION = 1, HEAD_BYTES = 2, KEY_BYTES_MAX = 3 * 1024 };
+constexpr int VERSION = 1;
+constexpr size_t HEAD_BYTES = 2;
+constexpr size_t KEY_BYTES_MAX = 3 * 1024;
 
 static_assert(HEAD_BYTES + 4 + KEY_BYTES_MAX + 5 + 8 * MONGODB_IDS_MAX <= DR_CURSOR_BYTES_MAX,
               "the longest position fits a cursor");

@@ -7,7 +7,7 @@
 #include "adapters/mongodb/walk/walk.h"
 #include "adapters/mongodb/walk/walk_private.h"
 
-enum { PATHS_MAX = 2 * DR_KEY_PARTS_MAX + 33 };
+constexpr int PATHS_MAX = 2 * DR_KEY_PARTS_MAX + 33;
 
 /* ---- which index ---- */
 

@@ -13,7 +13,9 @@
 #include "adapters/mongodb/walk/walk_private.h"
 #include "base/words.h"
 
-enum { TERMS_MAX = 128, DEPTH_MAX = 16, WINDOW_BYTES = 4 * 1024 * 1024 };
+constexpr int TERMS_MAX = 128;
+constexpr int DEPTH_MAX = 16;
+constexpr size_t WINDOW_BYTES = 4 * 1024 * 1024;
 
 struct mongodb_sieve {
     mongoc_cursor_t *candidates;

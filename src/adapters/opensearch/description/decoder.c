@@ -6,7 +6,7 @@
 static const struct rows_fixed_column columns[] = {{"_id", "text", DR_LOGICAL_TEXT},
                                                    {"_source", "json", DR_LOGICAL_JSON},
                                                    {"_routing", "text", DR_LOGICAL_TEXT}};
-enum { COLUMNS = sizeof columns / sizeof columns[0] };
+constexpr int COLUMNS = sizeof columns / sizeof columns[0];
 
 static enum dr_code describe(const json_t *schema, const json_t *context, struct dr_arena *a,
                              struct dr_archived_table *out, struct dr_err *err)

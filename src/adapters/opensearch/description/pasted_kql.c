@@ -11,7 +11,7 @@
 
 #define SPECIALS "\\():<>\"*{}"
 /* Leaves room for the job around the query, and for a policy's comparison of two queries. */
-enum { RESULT_DEPTH_MAX = DR_JSON_DEPTH_MAX - 6 };
+constexpr int RESULT_DEPTH_MAX = DR_JSON_DEPTH_MAX - 6;
 
 struct parser {
     const char *at; /* never at a blank */

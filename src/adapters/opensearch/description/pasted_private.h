@@ -8,7 +8,7 @@
 #include "base/words.h"
 
 #define PASTED_BLANKS " \t\n"
-enum { PASTED_GROUP_DEPTH_MAX = 16 };
+constexpr int PASTED_GROUP_DEPTH_MAX = 16;
 
 struct pasted_reader {
     const char *index; /* that a request must name, or NULL */

@@ -8,7 +8,8 @@
 
 #include "adapters/opensearch/description/pasted_private.h"
 
-enum { SEARCH_BYTES_MAX = 64 * 1024, QUOTED_BYTES_MAX = 40 };
+constexpr int SEARCH_BYTES_MAX = 64 * 1024;
+constexpr size_t QUOTED_BYTES_MAX = 40;
 
 struct signs {
     bool has_kql_operator;    /* and, or, not, or FIELD > VALUE */

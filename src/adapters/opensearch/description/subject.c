@@ -8,8 +8,9 @@
 #include "jobs/subject_erase/walk/selection.h"
 #include "store/description.h"
 
-enum { TUPLES_MAX = 120 }; /* of up to eight clauses each, where a server allows 1,024 */
-enum { JOINED_CLAUSES_MAX = 400, CLAUSES_PER_DOCUMENT = 3 };
+constexpr int TUPLES_MAX = 120; /* of up to eight clauses each, where a server allows 1,024 */
+constexpr int JOINED_CLAUSES_MAX = 400;
+constexpr int CLAUSES_PER_DOCUMENT = 3;
 
 static json_t *condition(const struct dr_subject_selection *sel, uint32_t term, size_t from,
                          size_t upto)

@@ -7,7 +7,7 @@
 
 #include "adapters/postgres_mysql/sql_private.h"
 
-enum { CHANGE_BLOCK_BYTES = 64 * 1024 };
+constexpr size_t CHANGE_BLOCK_BYTES = 64 * 1024;
 
 /* ---- items by their keys ---- */
 

@@ -24,7 +24,10 @@
 #include "base/fault.h"
 #include "store/relational.h"
 
-enum { LOCK_TRIES_MAX = 5, LOCK_WAIT_MS = 20, RETRY_ROWS_FIRST = 256, UNLOCKED_RETRY_MS = 2000 };
+constexpr int LOCK_TRIES_MAX = 5;
+constexpr int64_t LOCK_WAIT_MS = 20;
+constexpr int RETRY_ROWS_FIRST = 256;
+constexpr int64_t UNLOCKED_RETRY_MS = 2000;
 
 /* The first attempt is for the whole batch. A retry is for some of its locked rows. */
 enum attempt { FIRST_ATTEMPT, RETRY };

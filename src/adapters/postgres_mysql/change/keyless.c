@@ -14,7 +14,9 @@
 
 #include "adapters/postgres_mysql/sql_private.h"
 
-enum { AHEAD_ROWS_MAX = 500000, AHEAD_BYTES_MAX = 48 * 1024 * 1024, UNLOCKED_TRIES_MAX = 8 };
+constexpr int AHEAD_ROWS_MAX = 500000;
+constexpr size_t AHEAD_BYTES_MAX = 48 * 1024 * 1024;
+constexpr int UNLOCKED_TRIES_MAX = 8;
 
 struct sql_store_ahead {
     struct dr_batch *rows; /* a row is its key; the value is PostgreSQL's tableoid and ctid */

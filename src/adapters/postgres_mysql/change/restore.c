@@ -8,7 +8,8 @@
 #include "base/hash.h"
 #include "sql/rows/mask.h"
 
-enum { NAMES_MAX = 4096, VALUES_MAX = 2 + 2 * NAMES_MAX };
+constexpr int NAMES_MAX = 4096;
+constexpr int VALUES_MAX = 2 + 2 * NAMES_MAX;
 
 /* ---- format 1 ---- */
 

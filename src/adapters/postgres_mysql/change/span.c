@@ -3,7 +3,7 @@
  * connection's thread. */
 #include "adapters/postgres_mysql/change/span_private.h"
 
-enum { SPAN_KEYS_PER_ROW = 8 }; /* passing over so many rows costs more than looking one up */
+constexpr int SPAN_KEYS_PER_ROW = 8; /* passing over so many rows costs more than looking one up */
 
 static bool has_duplicate_keys(const struct sql_store_change *c)
 {

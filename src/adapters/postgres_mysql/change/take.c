@@ -18,13 +18,11 @@
 #include "sql/walk/sight.h"
 #include "store/mask.h"
 
-enum {
-    ROWS_MIN = 33,         /* a smaller batch is scanned */
-    UNRETURNED_MIN = 1000, /* a smaller span returns all its keys */
-    SPANS_MAX = 16,        /* that one take tries, if they are empty */
-    BACK_OFF_BATCHES = 8,  /* that are scanned after a take has failed */
-    BLOCK_BYTES = 4096
-};
+constexpr int ROWS_MIN = 33;         /* a smaller batch is scanned */
+constexpr int UNRETURNED_MIN = 1000; /* a smaller span returns all its keys */
+constexpr int SPANS_MAX = 16;        /* that one take tries, if they are empty */
+constexpr int BACK_OFF_BATCHES = 8;  /* that are scanned after a take has failed */
+constexpr size_t BLOCK_BYTES = 4096;
 
 struct taking {
     struct sql_store_change change; /* first, because the phases get its address */

@@ -16,7 +16,7 @@
 
 extern const struct dr_store_holds dr_mysql_holds, dr_postgres_holds;
 
-enum { PASSWD_BYTES = 4096 };
+constexpr size_t PASSWD_BYTES = 4096;
 
 static bool lacks_galera_uuid(const char *words)
 {

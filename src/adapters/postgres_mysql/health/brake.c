@@ -5,7 +5,9 @@
 
 #include "adapters/postgres_mysql/sql_private.h"
 
-enum { VALID_MS = 1000, WAIT_MS = 2000, WAIT_LONG_MS = 10000 };
+constexpr int64_t VALID_MS = 1000;
+constexpr int64_t WAIT_MS = 2000;
+constexpr int64_t WAIT_LONG_MS = 10000;
 
 static void brake(struct dr_health *out, enum dr_brake which, uint64_t wait_ms)
 {

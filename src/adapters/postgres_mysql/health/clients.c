@@ -9,7 +9,11 @@
 #include "sql/db/probe.h"
 #include "sql/db/sqldb_spare.h"
 
-enum { SOON_MS = 40, RECENT_MS = 100, ACTIVE_PER_S = 20, ACTIVE_MIN = 4, OWN_SHARE = 16 };
+constexpr int64_t SOON_MS = 40;
+constexpr int64_t RECENT_MS = 100;
+constexpr int64_t ACTIVE_PER_S = 20;
+constexpr int ACTIVE_MIN = 4;
+constexpr int OWN_SHARE = 16;
 
 /* The counter, and the milliseconds since another session has begun or ended a statement. The
  * second is -1 if there is no other session, and NULL if the server does not tell. */

@@ -13,7 +13,7 @@
 #include "sql/db/sqldb_catalog.h"
 #include "sql/db/sqldb_url.h"
 
-enum { NAMED_REPLICA = 1 << 16 }; /* in `blind`, beside enum sql_store_brake */
+constexpr int NAMED_REPLICA = 1 << 16; /* in `blind`, beside enum sql_store_brake */
 
 /* A name and a number. */
 struct reading {

@@ -16,11 +16,12 @@
 #include "sql/text/sqlscan.h"
 #include "sql/text/sqltext.h"
 
-enum { LEVELS_MAX = 8 };
+constexpr int LEVELS_MAX = 8;
 
 /* Each replacement reads the catalog and locks the table. For many small partitions, batches are
  * faster and disturb less. */
-enum { SMALL_ROWS = 10000, SMALL_PARTITIONS_MAX = 16 };
+constexpr int SMALL_ROWS = 10000;
+constexpr int SMALL_PARTITIONS_MAX = 16;
 
 /* Expressions that MariaDB partitions by, and the first value of the column that gives @. */
 static const struct {

@@ -17,11 +17,9 @@
 #include "sql/dest/dest.h"
 #include "sql/text/sqltext.h"
 
-enum {
-    LOCK_MS = 200,    /* while drover waits for the table, the application waits too */
-    VACUUM_MS = 3000, /* autovacuum gives way to a lock after deadlock_timeout */
-    SLOW_MS = 500,    /* a search that kept writers out for longer is not repeated */
-};
+constexpr int LOCK_MS = 200; /* while drover waits for the table, the application waits too */
+constexpr int64_t VACUUM_MS = 3000; /* autovacuum gives way to a lock after deadlock_timeout */
+constexpr int64_t SLOW_MS = 500;    /* a search that kept writers out for longer is not repeated */
 
 static const char *member(const struct dr_partition *p, const char *key)
 {

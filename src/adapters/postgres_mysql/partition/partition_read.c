@@ -15,13 +15,13 @@
 #include "base/array.h"
 #include "base/compare.h"
 
-enum {
-    VERSION_WITH_PAGE_RANGES = 140000,
-    PAGE_SLOTS = 2048, /* no page holds more rows */
-    KEY_PARTS_MAX = 32,
-    KEYLESS_ROWS_MAX = 50 * 1000 * 1000,   /* each takes 8 bytes while its twins are counted */
-    TRANSACTIONS_MAX = 1000 * 1000 * 1000, /* so many later, a row's age would be misread */
-};
+constexpr int VERSION_WITH_PAGE_RANGES = 140000;
+constexpr int PAGE_SLOTS = 2048; /* no page holds more rows */
+constexpr int KEY_PARTS_MAX = 32;
+/* each takes 8 bytes while its twins are counted */
+constexpr int KEYLESS_ROWS_MAX = 50 * 1000 * 1000;
+/* so many later, a row's age would be misread */
+constexpr int TRANSACTIONS_MAX = 1000 * 1000 * 1000;
 
 /* The values of a cursor. The last key that was read follows them. */
 enum field { ROWS, DIGEST, FILES, HORIZON, SOURCE, AT, END, WIDTH, FIELDS };

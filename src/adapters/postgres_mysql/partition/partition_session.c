@@ -8,7 +8,7 @@
 #include "sql/text/sqltext.h"
 #include "store/restore.h"
 
-enum { LOCKED_SEARCH_S = 2 };
+constexpr int LOCKED_SEARCH_S = 2;
 
 /* ---- statements ---- */
 

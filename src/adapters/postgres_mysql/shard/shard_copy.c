@@ -6,7 +6,9 @@
 
 #include "adapters/postgres_mysql/shard/shard_private.h"
 
-enum { ROWS_FIRST = 5000, ROW_BYTES_GUESS = 1024, ROUNDS_MAX = 64 };
+constexpr int ROWS_FIRST = 5000;
+constexpr int ROW_BYTES_GUESS = 1024;
+constexpr int ROUNDS_MAX = 64;
 
 /* ---- the cursor: a JSON array of the last key's texts ---- */
 

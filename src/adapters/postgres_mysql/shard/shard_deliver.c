@@ -3,7 +3,9 @@
 #include "adapters/postgres_mysql/shard/shard_packet_private.h"
 
 /* Both servers plan a long list of composite keys badly. */
-enum { KEYS_MAX = 900, COMPOSITE_KEYS_MAX = 100, PIECE_BYTES = 256 * 1024 };
+constexpr int KEYS_MAX = 900;
+constexpr int COMPOSITE_KEYS_MAX = 100;
+constexpr size_t PIECE_BYTES = 256 * 1024;
 
 /* ---- deleting ---- */
 

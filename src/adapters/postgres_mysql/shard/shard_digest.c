@@ -11,7 +11,7 @@
 #include "adapters/postgres_mysql/shard/shard_private.h"
 #include "shard_admin/rows.h"
 
-enum { PIECE_ROWS = 500000 };
+constexpr int PIECE_ROWS = 500000;
 
 /* The last 64 bits of a decimal number of any length. */
 static uint64_t parse_wrapped(const char *text, size_t bytes)

@@ -5,7 +5,7 @@
 #include "adapters/postgres_mysql/shard/shard_private.h"
 
 /* Writers queue up behind the attempt to drop the triggers, so it gets a part of their time. */
-enum { TIDY_SHARE = 4 };
+constexpr int TIDY_SHARE = 4;
 
 #define OBEYING_TRIGGERS                                                                           \
     "SELECT COUNT(*) FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE() AND " \

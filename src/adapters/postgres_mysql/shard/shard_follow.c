@@ -4,7 +4,9 @@
  * a batch is harmless. */
 #include "adapters/postgres_mysql/shard/shard_private.h"
 
-enum { ROUNDS_MAX = 40, LEFT_EXACT_MAX = 100000, ENTRIES_MAX = 50000 };
+constexpr int ROUNDS_MAX = 40;
+constexpr int LEFT_EXACT_MAX = 100000;
+constexpr int ENTRIES_MAX = 50000;
 
 /* ---- what differs: how entries are taken ---- */
 

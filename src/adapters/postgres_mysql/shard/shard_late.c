@@ -5,7 +5,7 @@
 #include "adapters/postgres_mysql/shard/shard_private.h"
 #include "shard_admin/rows.h"
 
-enum { LOG_ENTRIES_MAX = 20000 };
+constexpr int LOG_ENTRIES_MAX = 20000;
 
 struct taker {
     struct dr_shard_rows *rows;

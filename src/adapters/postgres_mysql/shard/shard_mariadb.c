@@ -124,7 +124,8 @@ const char *sql_shard_flaw_mariadb(struct dr_sql_script *x, const char *table)
 /* ---- triggers ---- */
 
 static const char *const event_of[] = {"INSERT", "UPDATE", "DELETE"};
-enum { EVENTS = 3, LOOK_MS_MAX = 250 };
+constexpr int EVENTS = 3;
+constexpr int64_t LOOK_MS_MAX = 250;
 
 /* Trigger names are unique in a schema. The hash includes the operation, so that a held copy and a
  * new one do not collide. Triggers are looked up by their table. */

@@ -11,7 +11,8 @@
 
 #include <xxhash.h>
 
-enum { ROWS_EXACT_MAX = 1000000, MADE_OF_BYTES = 40 };
+constexpr int ROWS_EXACT_MAX = 1000000;
+constexpr size_t MADE_OF_BYTES = 40;
 
 static struct dr_sql_script begin_ddl(const struct sql_store *s, struct dr_err *err)
 {

@@ -17,9 +17,10 @@
 #define SQL_SHARD_STAMP DR_SHARD_STAMP
 #define SQL_SHARD_REFUSAL "drover: shard moved, ask the catalog"
 
-enum { SQL_SHARD_NAME_BYTES = 64, SQL_SHARD_KEYS_MAX = 16 };
+constexpr size_t SQL_SHARD_NAME_BYTES = 64;
+constexpr int SQL_SHARD_KEYS_MAX = 16;
 /* How long to wait for readers while writers are held. A dump does not end that soon. */
-enum { SQL_SHARD_READERS_WAIT_MS = 100 };
+constexpr int SQL_SHARD_READERS_WAIT_MS = 100;
 
 /* ---- shard_names.c ---- */
 /* MariaDB: a statement that may wait for a lock. DR_BUSY after `wait_ms`, which MySQL rounds up to

@@ -133,7 +133,7 @@ enum dr_code sql_shard_record_drop(struct dr_sql_script *x, const struct dr_shar
 
 /* ---- all of them ---- */
 
-enum { RECORDS_MAX = 100000 };
+constexpr int RECORDS_MAX = 100000;
 
 #define THING                                                                                      \
     "CONCAT(CASE r.role WHEN 'log' THEN '" SQL_SHARD_LOG                                           \

@@ -14,7 +14,8 @@
 #define PARTITION_ADDEND 5305509591434766563
 
 /* The longest keys fit the default max_heap_table_size, and the statement max_allowed_packet. */
-enum { ROUTED_KEYS_MAX = 4000, STATEMENT_BYTES = 1024 * 1024 };
+constexpr int ROUTED_KEYS_MAX = 4000;
+constexpr size_t STATEMENT_BYTES = 1024 * 1024;
 
 const char *shard_read_field(const char *at, struct dr_str *out)
 {

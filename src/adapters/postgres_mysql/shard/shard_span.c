@@ -2,7 +2,9 @@
 /* Reads the tables of a layout range by range, for shard_admin/layout.c. */
 #include "adapters/postgres_mysql/shard/shard_private.h"
 
-enum { RECORD_HASH_VERSION = 140000, LOGGED_KEYS_MAX = 200, LOGGED_BYTES_MAX = 16 * 1024 };
+constexpr int RECORD_HASH_VERSION = 140000;
+constexpr int LOGGED_KEYS_MAX = 200;
+constexpr size_t LOGGED_BYTES_MAX = 16 * 1024;
 
 struct view {
     struct dr_sql_script sql;

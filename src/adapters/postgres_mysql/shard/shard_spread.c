@@ -7,8 +7,11 @@
 #include "adapters/postgres_mysql/shard/shard_packet_private.h"
 #include "base/fault.h"
 
-enum { ARENA_BYTES = 64 * 1024, BATCH_BYTES_MAX = 16 << 20, ENTRIES_MAX = 20000, LOCK_WAIT_S = 10 };
-enum { PLACE_ARENA_BYTES = 4096 };
+constexpr size_t ARENA_BYTES = 64 * 1024;
+constexpr size_t BATCH_BYTES_MAX = 16 << 20;
+constexpr int ENTRIES_MAX = 20000;
+constexpr int LOCK_WAIT_S = 10;
+constexpr size_t PLACE_ARENA_BYTES = 4096;
 
 struct batch {
     struct dr_shard_spread *x;

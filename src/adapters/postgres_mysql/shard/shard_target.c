@@ -7,7 +7,7 @@
 
 #include "adapters/postgres_mysql/shard/shard_private.h"
 
-enum { ARENA_BYTES = 64 * 1024 };
+constexpr size_t ARENA_BYTES = 64 * 1024;
 
 struct dr_sql_script sql_shard_script(const struct sql_shard_move *m, const struct sql_store *node,
                                       struct dr_err *err)

@@ -9,7 +9,7 @@
 #include "adapters/postgres_mysql/sql_private.h"
 #include "sql/text/sqltext.h"
 
-enum { COUNTED_PER_SELECTED = 11 }; /* enough to tell whether a tenth is selected */
+constexpr int COUNTED_PER_SELECTED = 11; /* enough to tell whether a tenth is selected */
 
 typedef void add_terms_fn(struct dr_sql_script *q, const struct sql_store_walk *w, bool *is_first);
 

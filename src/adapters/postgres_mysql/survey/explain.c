@@ -8,7 +8,9 @@
 #include "base/words.h"
 #include "sql/text/sqltext.h"
 
-enum { SAMPLE_ROWS = 1000, SMALL_TABLE_ROWS = 50000, EMPTY_PARTITION_COST = 50 };
+constexpr int SAMPLE_ROWS = 1000;
+constexpr int SMALL_TABLE_ROWS = 50000;
+constexpr int EMPTY_PARTITION_COST = 50;
 
 static void make_query(struct dr_sql_script *q, const struct sql_store_walk *w,
                        const struct dr_value *at, const char *head)

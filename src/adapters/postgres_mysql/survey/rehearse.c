@@ -6,7 +6,7 @@
 #include "base/words.h"
 #include "sql/rows/trial.h"
 
-enum { BLOCK_BYTES = 1024 };
+constexpr size_t BLOCK_BYTES = 1024;
 
 struct rehearsal {
     struct sql_store_change change; /* first, because the phases get its address */

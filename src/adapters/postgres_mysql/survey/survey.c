@@ -9,7 +9,7 @@
 #include "data/warning.h"
 #include "store/filter_fit.h"
 
-enum { BYTES_STEP = 1 << 20 };
+constexpr int BYTES_STEP = 1 << 20;
 
 /* ---- one table ---- */
 

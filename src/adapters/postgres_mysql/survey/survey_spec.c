@@ -11,8 +11,12 @@
 #include "sql/walk/index_advice.h"
 #include "sql/walk/tree.h"
 
-enum { UNFORCED_ROWS_MAX = 500000, UNFORCED_GAIN = 4 }; /* the list of keys stays small */
-enum { PARTITIONS_MAX = 200, SAMPLE_ROWS = 2000, EQUAL_ROWS_MAX = 500 };
+/* the list of keys stays small */
+constexpr int UNFORCED_ROWS_MAX = 500000;
+constexpr int UNFORCED_GAIN = 4;
+constexpr int PARTITIONS_MAX = 200;
+constexpr int SAMPLE_ROWS = 2000;
+constexpr int EQUAL_ROWS_MAX = 500;
 
 /* ---- ends of the walk ---- */
 
@@ -591,7 +595,7 @@ static enum dr_code warn_of_brake(struct sql_store *s, struct dr_warnings *warni
 
 /* The plan of a large job asks whether the server has clients. With a first reading before the
  * count, it need not wait for a second one. */
-enum { WATCHED_ROWS_MIN = 20000 };
+constexpr int WATCHED_ROWS_MIN = 20000;
 
 static enum dr_code gather(struct sql_store *s, const char *text, struct facts *f,
                            struct dr_survey *survey, struct dr_err *err)

@@ -7,7 +7,7 @@
 #include "data/warning.h"
 #include "sql/walk/sight.h"
 
-enum { CHECK_BLOCK_BYTES = 8 * 1024 };
+constexpr size_t CHECK_BLOCK_BYTES = 8 * 1024;
 
 struct checking {
     struct sql_store *store;

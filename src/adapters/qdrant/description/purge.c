@@ -19,7 +19,7 @@
 #include "engine/store_purge.h"
 #include "store/legal_hold.h"
 
-enum { SCANNED_POINTS_MAX = 100000 }; /* without a payload index and without allow_scan */
+constexpr int SCANNED_POINTS_MAX = 100000; /* without a payload index and without allow_scan */
 
 struct dr_qdrant_purge {
     const char *collection;
@@ -50,7 +50,10 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 
 /* ---- "older_than" becomes a part of the filter, stored as "planned_filter" ---- */
 
-enum { DAY_S = 86400, DAY_BYTES = 10, MICROSECONDS_IN_A_MS = 1000, PAGE_POINTS = 100 };
+constexpr int64_t DAY_S = 86400;
+constexpr size_t DAY_BYTES = 10;
+constexpr int64_t MICROSECONDS_IN_A_MS = 1000;
+constexpr int PAGE_POINTS = 100;
 
 struct aging {
     struct dr_qdrant *client;

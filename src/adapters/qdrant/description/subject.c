@@ -15,7 +15,8 @@
 #include "engine/operation/stored.h"
 #include "jobs/subject_erase/walk/selection.h"
 
-enum { SPELLINGS_MAX = 256, READ_POINTS_MAX = 10000 };
+constexpr int SPELLINGS_MAX = 256;
+constexpr int READ_POINTS_MAX = 10000;
 
 /* Plans a purge by `filter`, whose reference it takes. Release *out in any case. */
 static enum dr_code plan_purge(const struct dr_subject_place *p, json_t *filter,

@@ -5,7 +5,8 @@
 #include "adapters/redis/description/keys_private.h"
 
 enum { KEY, TYPE, VALUE, EXPIRES_AT, PART, COLUMNS };
-enum { ARENA_BYTES = 1024, INSTANT_BYTES = 48 };
+constexpr size_t ARENA_BYTES = 1024;
+constexpr size_t INSTANT_BYTES = 48;
 
 static const struct rows_fixed_column columns[COLUMNS] = {
     [KEY] = {.name = "key", .type = "text", .logical = DR_LOGICAL_TEXT},

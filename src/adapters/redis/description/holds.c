@@ -3,7 +3,7 @@
 #include "base/url.h"
 #include "store/legal_hold.h"
 
-enum { REDIS_PORT = 6379 };
+constexpr int REDIS_PORT = 6379;
 
 static uint32_t next_redis_port(struct dr_url_part *hosts)
 {

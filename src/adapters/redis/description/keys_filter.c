@@ -12,7 +12,9 @@
 #include "base/words.h"
 #include "data/filter.h"
 
-enum { ARENA_BYTES = 4096, MODULE_TYPE_BYTES = 9, NUMBER_BYTES_MAX = 64 };
+constexpr size_t ARENA_BYTES = 4096;
+constexpr size_t MODULE_TYPE_BYTES = 9;
+constexpr size_t NUMBER_BYTES_MAX = 64;
 
 enum column { KEY, TYPE, EXPIRY, VALUE };
 

@@ -7,7 +7,8 @@
 #include "adapters/redis/description/keys_private.h"
 #include "base/json_write.h"
 
-enum { INSTANT_BYTES = 48, UTF8_BYTES_MAX = 4 };
+constexpr size_t INSTANT_BYTES = 48;
+constexpr size_t UTF8_BYTES_MAX = 4;
 
 static void write_hex(struct dr_str *out, const char *before, struct dr_span bytes,
                       const char *after)

@@ -53,7 +53,7 @@ bool keys_parse_number(struct dr_span text, struct dr_value *out);
 /* ---- keys_json.c ---- */
 
 /* A row's value ends with the element that takes it past this size. */
-enum { KEYS_ROW_BYTES = 1024 * 1024 };
+constexpr size_t KEYS_ROW_BYTES = 1024 * 1024;
 
 void keys_write_bytes(struct dr_str *out, struct dr_span bytes); /* "text" or {"$text": "hex"} */
 void keys_write_instant(struct dr_str *out, int64_t ms);         /* null if it is negative */

@@ -8,7 +8,8 @@
 #include "adapters/redis/description/keys_private.h"
 
 enum { DUMP_VALUES = 4, PLAIN_VALUES = 3, BIG_VALUES = 10 };
-enum { CHUNK_BYTES = 64 * 1024, NUMBER_BYTES_MAX = 64 };
+constexpr size_t CHUNK_BYTES = 64 * 1024;
+constexpr size_t NUMBER_BYTES_MAX = 64;
 
 static const struct {
     const char *name;

@@ -9,7 +9,10 @@
 #include "base/array.h"
 #include "base/bytes.h"
 
-enum { FOOTER_BYTES = 10, VALKEY_VERSION_MIN = 80, PLAIN_NODE = 1, PACKED_NODE = 2 };
+constexpr size_t FOOTER_BYTES = 10;
+constexpr int VALKEY_VERSION_MIN = 80;
+constexpr int PLAIN_NODE = 1;
+constexpr int PACKED_NODE = 2;
 
 enum layout_flag : uint32_t {
     IS_COUNTED = 1,         /* the number of nodes comes first; otherwise there is one */
@@ -52,7 +55,7 @@ static const struct rdb_layout {
     {27, 0, 5, IS_COUNTED,                                       RDB_LISTPACK, "stream"},
 };
 /* clang-format on */
-enum { FIRST_VENDOR_TYPE = 22 };
+constexpr int FIRST_VENDOR_TYPE = 22;
 
 static const struct rdb_layout *find_layout(struct dr_span payload)
 {

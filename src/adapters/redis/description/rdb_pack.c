@@ -6,8 +6,13 @@
 #include "adapters/redis/description/rdb_private.h"
 #include "base/bytes.h"
 
-enum { LZF_STRING = 3, LZF_LITERALS_MAX = 32, LZF_LONG_MATCH = 7, LZF_MATCH_BYTES_MAX = 264 };
-enum { PACK_END = 0xff, ZIPLIST_HEADER_BYTES = 10, LISTPACK_HEADER_BYTES = 6 };
+constexpr int LZF_STRING = 3;
+constexpr int LZF_LITERALS_MAX = 32;
+constexpr int LZF_LONG_MATCH = 7;
+constexpr size_t LZF_MATCH_BYTES_MAX = 264;
+constexpr int PACK_END = 0xff;
+constexpr size_t ZIPLIST_HEADER_BYTES = 10;
+constexpr size_t LISTPACK_HEADER_BYTES = 6;
 
 struct dr_span rdb_take(struct rdb_input *in, uint64_t bytes)
 {

@@ -7,8 +7,8 @@
 #include "data/element.h"
 
 /* Of a decompressed string, and of the elements of one packed node. */
-enum { RDB_UNPACKED_BYTES_MAX = 64 * 1024 * 1024 };
-enum { RDB_DIGITS_BYTES = 48 };
+constexpr size_t RDB_UNPACKED_BYTES_MAX = 64 * 1024 * 1024;
+constexpr size_t RDB_DIGITS_BYTES = 48;
 
 /* Reading past the end gives zeros, and sets is_broken. */
 struct rdb_input {

@@ -9,7 +9,9 @@
 
 #include "adapters/redis/description/keys_private.h"
 
-enum { ID_BYTES = 16, IS_DELETED = 1, HAS_SAME_FIELDS = 2 };
+constexpr size_t ID_BYTES = 16;
+constexpr int IS_DELETED = 1;
+constexpr int HAS_SAME_FIELDS = 2;
 
 struct stream_id {
     uint64_t ms, sequence;

@@ -18,7 +18,8 @@
 #include "engine/runner.h"
 #include "engine/store_purge.h"
 
-enum { SHOWN_MAX = 5, NUMBER_BYTES = 32 };
+constexpr int SHOWN_MAX = 5;
+constexpr size_t NUMBER_BYTES = 32;
 
 static const char expected_url[] = "a bucket, such as s3://uploads";
 

@@ -20,7 +20,10 @@
 #include "engine/privacy/subject/subject.h"
 #include "management/access/access.h"
 
-enum { DAY_BYTES = 10, WHAT_BYTES = 256, WHEN_BYTES = 40, BACKUP_BYTES_MAX = 1024 * 1024 * 1024 };
+constexpr int DAY_BYTES = 10;
+constexpr size_t WHAT_BYTES = 256;
+constexpr size_t WHEN_BYTES = 40;
+constexpr size_t BACKUP_BYTES_MAX = 1024 * 1024 * 1024;
 
 const struct dr_option dr_cli_finalize_options[] = {
     {"due", nullptr, "all erasures whose undo period has ended", .type = DR_OPT_FLAG},

@@ -11,7 +11,10 @@
 #include "cli/state/state.h"
 #include "engine/operation/show.h"
 
-enum { SECONDS_PER_HOUR = 3600, SECONDS_PER_MINUTE = 60, WHEN_BYTES = 40, URL_BYTES = 512 };
+constexpr int SECONDS_PER_HOUR = 3600;
+constexpr int SECONDS_PER_MINUTE = 60;
+constexpr size_t WHEN_BYTES = 40;
+constexpr size_t URL_BYTES = 512;
 
 static enum dr_code load_config(const char *path, json_t **out, struct dr_err *err)
 {

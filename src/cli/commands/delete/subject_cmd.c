@@ -16,7 +16,8 @@
 #include "engine/plan/columns.h"
 #include "engine/privacy/subject/subject.h"
 
-enum { WHEN_BYTES = 40, FORMAT_COUNT = 2 };
+constexpr size_t WHEN_BYTES = 40;
+constexpr int FORMAT_COUNT = 2;
 
 static const char *const formats[FORMAT_COUNT] = {"json", "html"};
 

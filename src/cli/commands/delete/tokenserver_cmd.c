@@ -25,7 +25,9 @@ static enum dr_code purge_records(struct dr_cli *c, int *exit_out, struct dr_err
 }
 #else
 
-enum { SECRET_BYTES_MAX = 4096, STATSD_PORT = 8125, PORT_MAX = 65535 };
+constexpr size_t SECRET_BYTES_MAX = 4096;
+constexpr int STATSD_PORT = 8125;
+constexpr int PORT_MAX = 65535;
 
 struct given {
     struct dr_tokenserver_options options;
@@ -222,7 +224,7 @@ struct hold_watch {
 
 static enum dr_code look_at_holds(struct hold_watch *w)
 {
-    enum { LOOK_EVERY_MS = 100 };
+    constexpr int64_t LOOK_EVERY_MS = 100;
     struct dr_cli *c = w->cli;
     struct dr_err err = {};
     int64_t version = 0;

@@ -10,7 +10,9 @@
 #include "cli/output/output.h"
 #include "engine/plan/columns.h"
 
-enum { ANSWER_BYTES = 64, VALUE_WIDTH = 40, LINE_WIDTH = 79 };
+constexpr size_t ANSWER_BYTES = 64;
+constexpr int VALUE_WIDTH = 40;
+constexpr int LINE_WIDTH = 79;
 
 static void add_samples(const json_t *samples, struct dr_str *out)
 {

@@ -16,7 +16,8 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { TABLES_DEFAULT = 20, FILES_MAX = 256 };
+constexpr int TABLES_DEFAULT = 20;
+constexpr int FILES_MAX = 256;
 
 /* clang-format off */
 #define OPT_SOURCE \

@@ -25,8 +25,10 @@
 #include "engine/queue/documents.h"
 #include "engine/queue/import.h"
 
-enum { WHEN_BYTES = 40, COUNT_BYTES = 32, WHAT_BYTES = DR_NAME_BYTES + 160 };
-enum { OPENED_MAX = 8 }; /* with more archives in buckets, the list is made from the census */
+constexpr size_t WHEN_BYTES = 40;
+constexpr size_t COUNT_BYTES = 32;
+constexpr size_t WHAT_BYTES = DR_NAME_BYTES + 160;
+constexpr int OPENED_MAX = 8; /* with more archives in buckets, the list is made from the census */
 
 struct segments {
     struct dr_cli *c;

@@ -9,7 +9,10 @@
 #include "base/json_build.h"
 #include "cli/remote/remote.h"
 
-enum { LENGTH_DIGITS = 8, SUMMARY_BYTES_MAX = 1024 * 1024, PATH_BYTES = 64, WHEN_BYTES = 40 };
+constexpr int LENGTH_DIGITS = 8;
+constexpr size_t SUMMARY_BYTES_MAX = 1024 * 1024;
+constexpr size_t PATH_BYTES = 64;
+constexpr size_t WHEN_BYTES = 40;
 
 struct reader {
     const struct dr_download *download;

@@ -26,7 +26,7 @@
 #include "engine/operation/show.h"
 #include "net/s3/s3.h"
 
-enum { PARTIAL_NAME_BYTES_MAX = 240 };
+constexpr int PARTIAL_NAME_BYTES_MAX = 240;
 
 struct job {
     struct dr_cli *c;

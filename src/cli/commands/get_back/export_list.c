@@ -17,7 +17,7 @@
 #include "engine/archive_view/returns.h"
 #include "engine/operation/show.h"
 
-enum { DAY_BYTES = sizeof "2026-01-01" - 1 };
+constexpr size_t DAY_BYTES = sizeof "2026-01-01" - 1;
 
 /* ---- one archive ---- */
 

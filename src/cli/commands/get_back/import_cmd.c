@@ -11,7 +11,7 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/plan/columns.h"
 
-enum { DAY_BYTES = 10 };
+constexpr int DAY_BYTES = 10;
 
 static void print_number(struct dr_str *out, long long number, const char *otherwise)
 {

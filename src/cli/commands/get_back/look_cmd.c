@@ -10,7 +10,9 @@
 #include "cli/output/output.h"
 #include "cli/state/state.h"
 
-enum { ROWS_SHOWN_DEFAULT = 20, HITS_SHOWN_DEFAULT = 100, COUNT_BYTES = 32 };
+constexpr int ROWS_SHOWN_DEFAULT = 20;
+constexpr int HITS_SHOWN_DEFAULT = 100;
+constexpr size_t COUNT_BYTES = 32;
 
 void dr_cli_read_look(const struct dr_cli *c, struct dr_cli_rows *out)
 {

@@ -7,7 +7,8 @@
 #include "engine/encryption/encryption.h"
 #include "engine/operation/show.h"
 
-enum { RUNS_PAGE = 64, WHEN_BYTES = 40 };
+constexpr int RUNS_PAGE = 64;
+constexpr size_t WHEN_BYTES = 40;
 
 static json_t *run_json(const struct dr_rollback_run *r)
 {

@@ -11,7 +11,8 @@
 #include "engine/request/tier.h"
 #include "engine/tier/report.h"
 
-enum { NUMBER_BYTES = 32, PROBLEMS_SHOWN_MAX = 50 };
+constexpr size_t NUMBER_BYTES = 32;
+constexpr int PROBLEMS_SHOWN_MAX = 50;
 
 const struct dr_option dr_cli_tier_options[] = {
     {"table", "NAME", "only this table", .type = DR_OPT_TEXT},

@@ -19,7 +19,8 @@
 #include "engine/queue/policies.h"
 #include "management/policy/runner.h"
 
-enum { RUNS_DEFAULT = 20, TEXT_BYTES = 64 };
+constexpr int RUNS_DEFAULT = 20;
+constexpr size_t TEXT_BYTES = 64;
 
 /* --- the file and the queue ------------------------------------------------------------------- */
 

@@ -10,7 +10,7 @@
 #include "cli/output/output.h"
 #include "cli/remote/remote.h"
 
-enum { KEY_TEXT_BYTES = 300 };
+constexpr size_t KEY_TEXT_BYTES = 300;
 
 /* "/collections/NAME" and what follows it. */
 static void make_path(const struct dr_cli *c, const char *behind, char **out)

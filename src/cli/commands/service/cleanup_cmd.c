@@ -12,7 +12,7 @@
 #include "engine/address/address.h"
 #include "engine/job/cleanup.h"
 
-enum { CLEANUPS_MAX = 256 };
+constexpr int CLEANUPS_MAX = 256;
 
 static const uint64_t older_than_ms_default = 30ULL * 24 * 3600 * 1000;
 

@@ -6,7 +6,7 @@
 #include "engine/plan/columns.h"
 #include "engine/queue/daemons.h"
 
-enum { TIME_BYTES = 32 };
+constexpr size_t TIME_BYTES = 32;
 
 static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 {

@@ -21,7 +21,10 @@
 #include "collections/cluster/cluster.h"
 #endif
 
-enum { SERVE_THREADS_MAX = 256, PATH_BYTES = 4096, URI_BYTES = 512, PEM_BYTES_MAX = 1 << 20 };
+constexpr int SERVE_THREADS_MAX = 256;
+constexpr size_t PATH_BYTES = 4096;
+constexpr size_t URI_BYTES = 512;
+constexpr size_t PEM_BYTES_MAX = 1 << 20;
 
 /* Options that need the catalog. */
 static const char *const catalog_options[] = {

@@ -12,10 +12,8 @@
 #include "cli/work/work.h"
 #include "engine/plan/layout.h"
 
-enum {
-    OUTPUT_BYTES_MAX = 24 * 1024 * 1024,
-    ARGUMENTS_MAX = DR_ARGS_WORDS_MAX + DR_ARGS_OPTIONS_MAX,
-};
+constexpr int OUTPUT_BYTES_MAX = 24 * 1024 * 1024;
+constexpr int ARGUMENTS_MAX = DR_ARGS_WORDS_MAX + DR_ARGS_OPTIONS_MAX;
 
 /* All other global options concern the client's machine. */
 static const struct dr_option client_options[] = {

@@ -18,7 +18,8 @@
 #include "engine/queue/neighbours.h"
 #include "engine/queue/recount.h"
 
-enum { HOLDER_BYTES = 256, UNDO_BYTES = 80 };
+constexpr size_t HOLDER_BYTES = 256;
+constexpr size_t UNDO_BYTES = 80;
 
 static bool is_halting(const struct dr_op *op)
 {

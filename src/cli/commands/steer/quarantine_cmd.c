@@ -11,7 +11,7 @@
 #include "engine/queue/neighbours.h"
 #include "engine/queue/outcome.h"
 
-enum { HOLDER_BYTES = 256 };
+constexpr size_t HOLDER_BYTES = 256;
 
 struct quarantine {
     struct dr_cli *c;

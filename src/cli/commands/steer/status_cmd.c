@@ -15,7 +15,10 @@
 #include "engine/plan/columns.h"
 #include "engine/queue/neighbours.h"
 
-enum { STEPS_DEFAULT = 100, WHEN_BYTES = 40, LIST_BYTES = 256, HOLDER_BYTES = 256 };
+constexpr int STEPS_DEFAULT = 100;
+constexpr size_t WHEN_BYTES = 40;
+constexpr size_t LIST_BYTES = 256;
+constexpr size_t HOLDER_BYTES = 256;
 
 enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {

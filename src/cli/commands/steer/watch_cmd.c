@@ -19,7 +19,9 @@
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 
-enum { LOOK_MS = 1000, PLAIN_TABLE_MS = 5000, FLUSH_BYTES = 256 * 1024 };
+constexpr int64_t LOOK_MS = 1000;
+constexpr int64_t PLAIN_TABLE_MS = 5000;
+constexpr size_t FLUSH_BYTES = 256 * 1024;
 
 enum dr_code dr_cli_conclude_watch(struct dr_cli *c, int64_t op_id, int *exit_out,
                                    struct dr_err *err)

@@ -77,7 +77,8 @@ DR_MUST enum dr_code erasure_find_orphans(const struct dr_step_env *env, const s
 
 /* ---- release.c ---- */
 
-#define ERASURE_RESTORED INT64_MAX /* the time in `shared` of a restored person's values */
+constexpr int64_t ERASURE_RESTORED =
+    INT64_MAX; /* the time in `shared` of a restored person's values */
 
 /* Adds to the list the people whose own item is in `lost` (see dr_undo), because its key is taken.
  * Their other items would go to the new owner. */

@@ -10,7 +10,7 @@
 #include "engine/queue/later.h"
 
 #define LASTED "\nlasted" /* after a token in `bound`, with the time of the row that has */
-#define UNBOUND INT64_MAX
+constexpr int64_t UNBOUND = INT64_MAX;
 
 bool erasure_row_is_masked(const struct dr_archived_row *row, const char *column)
 {

@@ -13,7 +13,10 @@
 #include "engine/queue/summaries.h"
 
 /* A shorter word, or a shorter number, could just as well be a count or a name of drover's. */
-enum { WORD_BYTES_MIN = 6, WORD_BYTES_MAX = 320, NUMBER_DIGITS_MIN = 14, PIECES_MAX = 12 };
+constexpr size_t WORD_BYTES_MIN = 6;
+constexpr size_t WORD_BYTES_MAX = 320;
+constexpr int NUMBER_DIGITS_MIN = 14;
+constexpr int PIECES_MAX = 12;
 
 struct redaction {
     struct dr_queue *queue;

@@ -7,7 +7,7 @@
 #include "engine/privacy/erasure/erasure_private.h"
 #include "engine/undo/conflicts.h"
 
-enum { TRIES_MAX = 8 };
+constexpr int TRIES_MAX = 8;
 
 static bool leads_to_items(const struct erasure_place *place)
 {

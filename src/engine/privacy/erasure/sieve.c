@@ -17,7 +17,9 @@
 #include "engine/queue/step_env.h"
 #include "engine/undo/undo.h"
 
-enum { NAME_BYTES = 32, DIGEST_BYTES = 16, LISTED_BYTES_MAX = 200 };
+constexpr size_t NAME_BYTES = 32;
+constexpr size_t DIGEST_BYTES = 16;
+constexpr size_t LISTED_BYTES_MAX = 200;
 
 struct sieve {
     struct dr_queue *queue;

@@ -12,7 +12,7 @@
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/erasure_private.h"
 
-enum { REST_FACTOR = 10 };
+constexpr int REST_FACTOR = 10;
 
 enum pass {
     PASS_OWN,    /* finds the people's further identifiers */

@@ -293,7 +293,7 @@ static bool is_loose(const json_t *table, const json_t *column)
 /* Such as a history table: it has nearly all columns of `people`. */
 static bool is_copy_of(const json_t *table, const json_t *people)
 {
-    enum { COLUMNS_MIN = 3 };
+    constexpr int COLUMNS_MIN = 3;
     const json_t *own = json_object_get(table, "columns"),
                  *all = json_object_get(people, "columns");
     size_t count = 0;

@@ -9,7 +9,7 @@
     "user customer member person employee patient client contact subscriber student guest "        \
     "applicant candidate buyer"
 
-enum { DR_GUESS_WORD_BYTES = 64 };
+constexpr size_t DR_GUESS_WORD_BYTES = 64;
 
 /* "user" for "auth_users". */
 const char *dr_guess_singular(const char *table, char buf[DR_GUESS_WORD_BYTES]);

@@ -14,7 +14,8 @@
 #include "engine/privacy/subject/review.h"
 #include "engine/schema/schema.h"
 
-enum { BLOCK_BYTES = 16 * 1024, FAIL_ON_MAX = 64 };
+constexpr size_t BLOCK_BYTES = 16 * 1024;
+constexpr int FAIL_ON_MAX = 64;
 
 static char default_path[PATH_MAX], default_folder[PATH_MAX];
 

@@ -7,14 +7,12 @@
 #include "base/mem.h"
 #include "base/set.h"
 
-enum {
-    DR_SUBJECT_IDENTITIES_MAX = 32,
-    DR_SUBJECT_PLACES_MAX = 2000,
-    DR_SUBJECT_LINKS_MAX = 20000,
-    DR_SUBJECT_VERSION_OF_LINKS = 3,
-    DR_SUBJECT_TERMS_MAX = 8,   /* fields that one lookup compares, with those of "when" */
-    DR_SUBJECT_PIECES_MAX = 16, /* texts and references in one template */
-};
+constexpr int DR_SUBJECT_IDENTITIES_MAX = 32;
+constexpr int DR_SUBJECT_PLACES_MAX = 2000;
+constexpr int DR_SUBJECT_LINKS_MAX = 20000;
+constexpr int DR_SUBJECT_VERSION_OF_LINKS = 3;
+constexpr int DR_SUBJECT_TERMS_MAX = 8; /* fields that one lookup compares, with those of "when" */
+constexpr int DR_SUBJECT_PIECES_MAX = 16; /* texts and references in one template */
 
 enum dr_subject_action { DR_SUBJECT_DELETE, DR_SUBJECT_MASK, DR_SUBJECT_KEEP };
 const char *dr_subject_action_name(enum dr_subject_action action); /* "delete" */

@@ -9,7 +9,7 @@
 #include "base/str.h"
 #include "engine/privacy/subject/map_private.h"
 
-enum { CHOICES_MAX = 100 };
+constexpr int CHOICES_MAX = 100;
 
 struct lookup_reader {
     struct map_reader *reader;

@@ -14,7 +14,10 @@
 #include "store/description.h"
 #include "store/mask.h"
 
-enum { URL_BYTES = 512, NAME_BYTES_MAX = 240, REASON_BYTES_MAX = 1000, PRECEDENCE_MAX = 9 };
+constexpr size_t URL_BYTES = 512;
+constexpr size_t NAME_BYTES_MAX = 240;
+constexpr size_t REASON_BYTES_MAX = 1000;
+constexpr int PRECEDENCE_MAX = 9;
 
 bool map_is_name(const char *text)
 {

@@ -9,7 +9,9 @@
 #include "engine/draft.h"
 #include "engine/privacy/subject/subject.h"
 
-enum { TITLE_ROWS_MAX = 20, HEADING_BYTES = 256, NOT_THERE = -1 };
+constexpr int TITLE_ROWS_MAX = 20;
+constexpr size_t HEADING_BYTES = 256;
+constexpr int NOT_THERE = -1;
 
 struct people {
     const struct dr_subject_map *map;

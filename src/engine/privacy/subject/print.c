@@ -7,7 +7,8 @@
 #include "engine/plan/columns.h"
 #include "engine/privacy/subject/subject.h"
 
-enum { POSITIONS_SHOWN = 10, TEXT_BYTES = 40 };
+constexpr int POSITIONS_SHOWN = 10;
+constexpr size_t TEXT_BYTES = 40;
 
 /* ---- the terminal ---- */
 

@@ -23,7 +23,8 @@
 
 #define REFERS ", refers to "
 
-enum { NAME_BYTES = 1024, DIGITS_IN_NAME_MAX = 3 };
+constexpr size_t NAME_BYTES = 1024;
+constexpr int DIGITS_IN_NAME_MAX = 3;
 
 /* ---- the file ---- */
 

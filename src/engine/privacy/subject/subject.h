@@ -9,7 +9,8 @@
 
 struct dr_queue;
 
-enum { DR_SUBJECT_PEOPLE_MAX = 100000, DR_SUBJECT_VALUE_BYTES_MAX = 1000 };
+constexpr int DR_SUBJECT_PEOPLE_MAX = 100000;
+constexpr size_t DR_SUBJECT_VALUE_BYTES_MAX = 1000;
 
 enum dr_subject_detail {
     DR_SUBJECT_COUNTS,

@@ -15,7 +15,9 @@
 #include "engine/privacy/tombstones/item_private.h"
 #include "store/description.h"
 
-enum { NUMBER_BYTES = 40, UUID_BYTES = 16, BINARY_BYTES_MAX = 512 };
+constexpr size_t NUMBER_BYTES = 40;
+constexpr size_t UUID_BYTES = 16;
+constexpr size_t BINARY_BYTES_MAX = 512;
 
 enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err)
 {

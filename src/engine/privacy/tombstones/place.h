@@ -26,7 +26,7 @@ enum erasure_action {
     ERASURE_KEEP,
     ERASURE_CLEAR
 };
-#define ERASURE_NO_DISTANCE INT64_MAX /* the item has no other owner */
+constexpr int64_t ERASURE_NO_DISTANCE = INT64_MAX; /* the item has no other owner */
 
 /* What an older record lacks is zero, or ERASURE_NO_DISTANCE. */
 struct erasure_place {

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#define BIAS (UINT64_C(1) << 63)
+constexpr uint64_t BIAS = UINT64_C(1) << 63;
 
 bool erasure_set_next(const struct erasure_set *set, struct erasure_member *m)
 {

@@ -13,9 +13,11 @@
 #include "engine/privacy/tombstones/tombstones.h"
 #include "store/description.h"
 
-enum { UUID_TEXT_BYTES = 36 };
+constexpr size_t UUID_TEXT_BYTES = 36;
 
-enum { DIGITS = DR_KEYED_HASH_BYTES - 1, MONTHS = 12, FEBRUARY = 1 };
+constexpr int DIGITS = DR_KEYED_HASH_BYTES - 1;
+constexpr int MONTHS = 12;
+constexpr int FEBRUARY = 1;
 
 char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR_KEYED_HASH_BYTES])
 {
@@ -80,7 +82,7 @@ static const struct {
     {"unowned", offsetof(struct tombstones, unowned)},
     {"asked", offsetof(struct tombstones, asked)},
 };
-enum { PARTS = sizeof parts / sizeof parts[0] };
+constexpr int PARTS = sizeof parts / sizeof parts[0];
 
 static struct erasure_sets *part_of(const struct tombstones *m, size_t i)
 {

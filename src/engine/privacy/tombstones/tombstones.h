@@ -7,7 +7,7 @@
 #include "base/str.h"
 #include "engine/privacy/tombstones/record.h"
 
-enum { ERASURE_VALUE_BYTES_MAX = 4096 }; /* a longer text is not an identifier */
+constexpr size_t ERASURE_VALUE_BYTES_MAX = 4096; /* a longer text is not an identifier */
 
 #define ERASURE_OTHERS "/others" /* the member of the stored hashes with all but `sets` */
 

@@ -28,7 +28,7 @@ enum dr_code dr_queue_segments(struct dr_queue *q, int64_t op_id, int64_t after,
 static json_t *step_json(struct queue_statement *st)
 {
     static const char *const numbers[] = {"step", "stage", "estimated", "done", "undone", "frames"};
-    enum { KIND_AT = sizeof numbers / sizeof numbers[0] };
+    constexpr int KIND_AT = sizeof numbers / sizeof numbers[0];
     json_t *j = json_object();
     for (int i = 0; i < KIND_AT; i++) {
         dr_json_put(&j, numbers[i], json_integer(dr_q_number(st, i)));

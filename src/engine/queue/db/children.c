@@ -13,7 +13,8 @@
 /* With the last term, the partial index is used. */
 #define CHILDREN_OF_1 "parent_id=?1 AND parent_id>0"
 
-enum { CONDITION_BYTES = 64, NEAR_IDS = 32 };
+constexpr size_t CONDITION_BYTES = 64;
+constexpr int NEAR_IDS = 32;
 
 /* The index has the children by step. Among all of them, the next one by id is usually near, which
  * saves a file of many statements from reading them all for each. */

@@ -11,7 +11,9 @@
 #include "engine/queue/daemons.h"
 #include "engine/queue/db/queue_private.h"
 
-enum { DECLINE_MS = 60000, PASS_MS = 3000, CLEANUP_TASK_RETRY_MS = 10000 };
+constexpr int64_t DECLINE_MS = 60000;
+constexpr int64_t PASS_MS = 3000;
+constexpr int64_t CLEANUP_TASK_RETRY_MS = 10000;
 
 /* A step that is still leased belongs to nobody any more. */
 static enum dr_code set_owner(struct dr_queue *q, int64_t op_id, int64_t owner, struct dr_err *err)

@@ -10,7 +10,7 @@
 #include "base/fault.h"
 #include "engine/queue/db/queue_private.h"
 
-enum { TRIES_MAX = 3 }; /* of a group whose connection is lost */
+constexpr int TRIES_MAX = 3; /* of a group whose connection is lost */
 
 /* These wait for their answer, so that a failure of the job's last statements is the job's own. */
 static enum dr_code run_now(struct dr_queue *q, const char *sql, struct dr_err *err)

@@ -15,7 +15,9 @@
 #include "engine/queue/db/queue_private.h"
 #include "sql/db/probe.h"
 
-enum { DEAD_SHOWN_MS = 3600 * 1000, FORGET_MS = 24 * 3600 * 1000, WHEN_BYTES = 32 };
+constexpr int64_t DEAD_SHOWN_MS = 3600 * 1000;
+constexpr int64_t FORGET_MS = 24 * 3600 * 1000;
+constexpr size_t WHEN_BYTES = 32;
 
 void dr_q_host_name(char name[DR_NAME_BYTES / 2])
 {

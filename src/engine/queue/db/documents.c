@@ -14,7 +14,7 @@
 #include "base/file.h"
 #include "engine/queue/db/queue_private.h"
 
-enum { COPY_BYTES_MAX = 1024 * 1024 * 1024 };
+constexpr size_t COPY_BYTES_MAX = 1024 * 1024 * 1024;
 
 struct document {
     const char *name;

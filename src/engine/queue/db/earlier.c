@@ -7,7 +7,7 @@
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue/history.h"
 
-enum { LOOK_BACK_OPS = 10000 };
+constexpr int LOOK_BACK_OPS = 10000;
 
 static void take_id(struct queue_statement *st, void *ids)
 {

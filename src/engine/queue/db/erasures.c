@@ -7,7 +7,7 @@
 
 #include "engine/queue/db/queue_private.h"
 
-enum { PAGE_RECORDS = 64 };
+constexpr int PAGE_RECORDS = 64;
 enum { ENDED_DONE, ENDED_ROLLED_BACK, ENDED_STOPPED }; /* erasures.rolled_back */
 
 #define ERASURE_COLUMNS                                                                            \

@@ -9,7 +9,7 @@
 #include "base/fault.h"
 #include "engine/queue/db/queue_private.h"
 
-enum { SWEEP_MAX = 256 };
+constexpr int SWEEP_MAX = 256;
 
 /* A save or finish as data, so that it can outlive the call. The texts follow the struct. */
 struct checkpoint_work {

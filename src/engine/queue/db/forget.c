@@ -3,7 +3,7 @@
  * are gone, and workers that were last seen long ago. */
 #include "engine/queue/db/queue_private.h"
 
-enum { SLICE_ROWS = 10000 };
+constexpr int SLICE_ROWS = 10000;
 
 struct trace {
     const char *count;  /* rows older than ?1 that nothing of the queue belongs to any more */

@@ -12,7 +12,7 @@
 #include "engine/queue/policies.h"
 #include "engine/queue/recount.h"
 
-enum { ACTIVE_MAX = 64 };
+constexpr int ACTIVE_MAX = 64;
 
 struct active_op {
     int64_t id;

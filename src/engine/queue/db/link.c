@@ -8,21 +8,20 @@
 #include "engine/queue/db/link_private.h"
 #include "engine/queue/shared.h"
 
-enum {
-    PENDING_BYTES_MAX = 1 << 20,
-    BLOCK_BYTES = 4096,
-    RETRY_MS = 100,
-    SLOW_FAILURE_KEPT_MS = 1000,
-    BULK_SILENCE_S = 300,
-    READ_TRIES = 3,
-};
+constexpr size_t PENDING_BYTES_MAX = 1 << 20;
+constexpr size_t BLOCK_BYTES = 4096;
+constexpr int64_t RETRY_MS = 100;
+constexpr int64_t SLOW_FAILURE_KEPT_MS = 1000;
+constexpr int64_t BULK_SILENCE_S = 300;
+constexpr int READ_TRIES = 3;
 
 /* ---- texts ---- */
 
 /* PostgreSQL takes only valid UTF-8, but a title may be cut inside a character and a path may be
  * anything. A byte that does not fit is stored as this plus its value, as are the bytes of these
  * code points themselves. */
-enum { ESCAPES = 0x10FF00, ESCAPE_BYTES = 4 };
+constexpr int ESCAPES = 0x10FF00;
+constexpr size_t ESCAPE_BYTES = 4;
 
 static bool is_plain(const struct dr_value *v)
 {

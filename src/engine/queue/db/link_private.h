@@ -5,7 +5,7 @@
 #include "engine/queue/db/queue_private.h"
 #include "sql/db/sqldb.h"
 
-enum { LINK_PENDING_MAX = 256 };
+constexpr int LINK_PENDING_MAX = 256;
 
 struct queue_link {
     struct dr_sqldb *db; /* NULL: not connected */

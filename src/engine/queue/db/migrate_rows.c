@@ -6,7 +6,7 @@
 #include "base/words.h"
 #include "engine/queue/db/queue_private.h"
 
-enum { COLUMNS_MAX = 128 };
+constexpr int COLUMNS_MAX = 128;
 
 #define OP(column) "CASE WHEN " column ">0 THEN " column "+?1 ELSE 0 END"
 #define STEP(column) "CASE WHEN " column ">0 THEN " column "+?2 ELSE 0 END"

@@ -21,12 +21,10 @@
 #include "engine/queue/db/queue_private.h"
 
 /* A number is random, with the process id in its low bits. */
-enum {
-    PID_BITS = 22,
-    NUMBER_MIN = 1 << PID_BITS,
-    EXCLUSIVE_TASK_MS_MAX = 60000,
-    EXCLUSIVE_TASK_PAUSE_MS = 10
-};
+constexpr int PID_BITS = 22;
+constexpr int NUMBER_MIN = 1 << PID_BITS;
+constexpr int64_t EXCLUSIVE_TASK_MS_MAX = 60000;
+constexpr int64_t EXCLUSIVE_TASK_PAUSE_MS = 10;
 
 static char *commands_path(const struct dr_queue *q)
 {

@@ -4,7 +4,8 @@
 #include "base/str.h"
 #include "engine/queue/db/queue_private.h"
 
-enum { HEARTBEATS_KEPT_MS = 24 * 3600 * 1000, HOUR_MS = 3600 * 1000 };
+constexpr int64_t HEARTBEATS_KEPT_MS = 24 * 3600 * 1000;
+constexpr int64_t HOUR_MS = 3600 * 1000;
 
 struct beat_work {
     struct queue_job job; /* first: freed by the committer */
@@ -59,7 +60,7 @@ static void add_op(struct queue_statement *st, void *arg)
     uint64_t n[DR_S_COUNT];
     enum dr_desired_state desired_state = (enum dr_desired_state)dr_q_number(st, 0);
     for (uint32_t i = 0; i < DR_S_COUNT; i++) {
-        n[i] = (uint64_t)dr_q_number(st, 1 + i);
+        n[i] = (uint64_t)dr_q_number(st, 1 + (int)i);
     }
     if (desired_state == DR_DESIRED_RUN || desired_state == DR_DESIRED_ROLLBACK) {
         out->depth +=

@@ -10,7 +10,8 @@
 
 /* A key may name a person, so the stored hash is too short to identify anybody. Two keys with one
  * hash are only planned one after the other. */
-enum { HASH_COUNT = 1 << 20, NAME_BYTES = 32 };
+constexpr int HASH_COUNT = 1 << 20;
+constexpr size_t NAME_BYTES = 32;
 
 struct key_claim {
     char name[NAME_BYTES];

@@ -13,7 +13,7 @@
 #include "base/words.h"
 #include "engine/queue/db/queue_private.h"
 
-enum { ARENA_BLOCK_BYTES = 16384 };
+constexpr size_t ARENA_BLOCK_BYTES = 16384;
 
 #define POLICY_COLUMNS                                                                             \
     "name, source, definition, job, accepted, halt, halt_by, halt_reason, lineage, is_removed,"    \

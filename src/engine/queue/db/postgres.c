@@ -23,14 +23,12 @@
 #include "engine/queue/shared.h"
 #include "sql/db/sqldb_url.h"
 
-enum {
-    SCHEMA_BYTES_MAX = 63,
-    UPGRADE_POLL_MS = 200,
-    COMMITS_KEPT_MS = 24 * 3600 * 1000,
-    /* After a failover. More than the commits that it has lost can have used. */
-    SKIPPED_OPERATIONS = 1000,
-    SKIPPED_STEPS = 100 * 1000 * 1000,
-};
+constexpr int SCHEMA_BYTES_MAX = 63;
+constexpr int64_t UPGRADE_POLL_MS = 200;
+constexpr int64_t COMMITS_KEPT_MS = 24 * 3600 * 1000;
+/* After a failover. More than the commits that it has lost can have used. */
+constexpr int SKIPPED_OPERATIONS = 1000;
+constexpr int SKIPPED_STEPS = 100 * 1000 * 1000;
 
 #define SERVER_START "extract(epoch from pg_postmaster_start_time())::text"
 

@@ -3,7 +3,9 @@
 #include "base/fault.h"
 #include "engine/queue/db/queue_private.h"
 
-enum { IDS_PER_SLICE = 512, OPS_PER_SLICE = 128, STEPS_PER_SLICE = 10000 };
+constexpr int IDS_PER_SLICE = 512;
+constexpr int OPS_PER_SLICE = 128;
+constexpr int STEPS_PER_SLICE = 10000;
 
 /* Ended, old, nothing left to clean up, and no archive that could still bring data back. An erase
  * step that has begun may have erased more than it has counted. */

@@ -14,15 +14,14 @@
 #include "engine/queue/queue.h"
 #include "engine/queue/summaries.h"
 
-enum {
-    QUEUE_APPLICATION_ID = 0x44525651, /* "DRVQ" */
-    QUEUE_BUSY_MS = 60000,             /* a million steps put by another process take seconds */
-    QUEUE_CLOSED = 1000000, /* added to the version of a file that has moved to shared state */
-    QUEUE_POSTED_MAX = 8192,
-    QUEUE_LOST_MAX = 256,
-    QUEUE_WAITS_MAX = 64,
-    QUEUE_WAITS_AGAIN_MS = 500, /* a request from any process may have cleared it */
-};
+constexpr int QUEUE_APPLICATION_ID = 0x44525651; /* "DRVQ" */
+constexpr int QUEUE_BUSY_MS = 60000; /* a million steps put by another process take seconds */
+/* added to the version of a file that has moved to shared state */
+constexpr int QUEUE_CLOSED = 1000000;
+constexpr int QUEUE_POSTED_MAX = 8192;
+constexpr int QUEUE_LOST_MAX = 256;
+constexpr int QUEUE_WAITS_MAX = 64;
+constexpr int64_t QUEUE_WAITS_AGAIN_MS = 500; /* a request from any process may have cleared it */
 
 /* What began a rollback. */
 enum queue_trigger { QUEUE_BY_PERSON, QUEUE_BY_FAILURE, QUEUE_BY_CLEANUP };

@@ -76,7 +76,7 @@ static void fill_op(struct queue_statement *st, void *row)
     op->tuning_version = get_u64(st, 23);
     op->stage = (uint32_t)dr_q_number(st, 25);
     for (uint32_t i = 0; i < DR_S_COUNT; i++) {
-        op->count[i] = get_u64(st, COUNTS_AT + i);
+        op->count[i] = get_u64(st, COUNTS_AT + (int)i);
     }
     op->is_atomic = dr_q_number(st, ATOMIC_AT) != 0;
     op->rollback_to = dr_q_number(st, ATOMIC_AT + 1);

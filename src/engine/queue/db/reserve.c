@@ -17,13 +17,12 @@
 
 #include "engine/queue/db/queue_private.h"
 
-enum {
-    RESERVE_BYTES = 4 * 1024 * 1024,
-    SLICE_BYTES = 256 * 1024,
-    SMALL_SLICE_BYTES = 64 * 1024, /* for an ordinary write */
-    FULL_BELOW_BYTES = SLICE_BYTES / 2,
-    SPARED_BYTES = 4 * SLICE_BYTES, /* a pool leaves these free for those who have taken a slice */
-};
+constexpr size_t RESERVE_BYTES = 4 * 1024 * 1024;
+constexpr size_t SLICE_BYTES = 256 * 1024;
+constexpr size_t SMALL_SLICE_BYTES = 64 * 1024; /* for an ordinary write */
+constexpr size_t FULL_BELOW_BYTES = SLICE_BYTES / 2;
+/* a pool leaves these free for those who have taken a slice */
+constexpr size_t SPARED_BYTES = 4 * SLICE_BYTES;
 
 static char *reserve_path(const char *dir)
 {

@@ -8,7 +8,7 @@
 #include "base/str.h"
 #include "engine/queue/db/queue_private.h"
 
-enum { FAILURES_KEPT_MS = 7 * 24 * 3600 * 1000 };
+constexpr int64_t FAILURES_KEPT_MS = 7 * 24 * 3600 * 1000;
 
 enum dr_code dr_q_rollback_begin(struct dr_queue *q, int64_t op_id, int64_t to_step,
                                  enum queue_trigger trigger, const char *by, const char *reason,

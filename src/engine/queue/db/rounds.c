@@ -13,7 +13,8 @@
 #include "engine/queue/db/queue_private.h"
 #include "obs/log.h"
 
-enum { RECHECKS_MAX = 8, CONDITION_BYTES = 64 };
+constexpr int RECHECKS_MAX = 8;
+constexpr size_t CONDITION_BYTES = 64;
 
 /* Steps before the first erase step only prepare it, and their undo has no data to bring back. */
 static enum dr_code find_first_repeated(struct queue_conn *c, int64_t op_id, int64_t *step_out,

@@ -15,7 +15,7 @@
 #include "engine/queue/db/queue_private.h"
 
 /* The last version that kept facts in sentences. */
-enum { SCHEMA_WITH_SENTENCES = 4 };
+constexpr int SCHEMA_WITH_SENTENCES = 4;
 
 /* Another process may create the schema between these reads. Counting the tables first means that
  * its tables are never seen without its application id. */
@@ -129,7 +129,7 @@ static enum dr_code migrate(struct dr_queue *q, struct dr_err *err)
 /* SQLite does not wait when two processes switch a new file to WAL at the same moment. */
 static enum dr_code switch_to_wal(struct dr_queue *q, struct dr_err *err)
 {
-    enum { PAUSE_MS = 5 };
+    constexpr int64_t PAUSE_MS = 5;
     const dr_mono_ms until = dr_mono_now() + QUEUE_BUSY_MS;
     for (;;) {
         enum dr_code rc = dr_sqlite_exec(&q->w.file, "PRAGMA journal_mode=WAL", err);

@@ -12,7 +12,8 @@
 #include "base/str.h"
 #include "data/value.h"
 
-enum { QUEUE_STATEMENT_SLOTS = 512, QUEUE_PARAMS_MAX = 32 };
+constexpr int QUEUE_STATEMENT_SLOTS = 512;
+constexpr int QUEUE_PARAMS_MAX = 32;
 
 struct dr_queue;
 

@@ -147,7 +147,7 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
     enum dr_desired_state desired_state = (enum dr_desired_state)dr_q_number(st, 0);
     bool has_ended = dr_q_number(st, 1) != 0;
     for (uint32_t i = 0; i < DR_S_COUNT; i++) {
-        count[i] = (uint64_t)dr_q_number(st, 3 + i);
+        count[i] = (uint64_t)dr_q_number(st, 3 + (int)i);
     }
     int64_t to = dr_q_number(st, 3 + DR_S_COUNT);
     bool is_recheck_due = dr_q_number(st, 4 + DR_S_COUNT) != 0;

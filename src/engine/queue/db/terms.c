@@ -6,7 +6,7 @@
 #include "base/words.h"
 #include "engine/queue/db/queue_private.h"
 
-enum { TERM_BYTES_MAX = 2000 }; /* PostgreSQL's indexes take 2,700 */
+constexpr size_t TERM_BYTES_MAX = 2000; /* PostgreSQL's indexes take 2,700 */
 
 static const char *const kind_names[] = {
     [DR_TERM_DAY] = "day",       [DR_TERM_STORE] = "store",   [DR_TERM_TABLE] = "table",

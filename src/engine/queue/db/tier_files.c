@@ -20,7 +20,8 @@
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue/tier.h"
 
-enum { LOCK_MS = 60000, ARENA_BYTES = 64 * 1024 };
+constexpr int64_t LOCK_MS = 60000;
+constexpr size_t ARENA_BYTES = 64 * 1024;
 
 #define FILE_COLUMNS "name, folder, period, columns_json, row_count, bytes, checksum"
 #define FILE_ORDER " ORDER BY folder, period, changed_at, name"

@@ -9,7 +9,9 @@
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue/history.h"
 
-enum { SHORT_SPAN_DAYS = 32, LONG_SPAN_DAYS = 1024 }; /* as in sql/add_totals.sql */
+/* as in sql/add_totals.sql */
+constexpr int SHORT_SPAN_DAYS = 32;
+constexpr int LONG_SPAN_DAYS = 1024;
 
 /* ---- totals ---- */
 
@@ -91,7 +93,7 @@ enum dr_code dr_queue_totals_complete_from(struct dr_queue *q, dr_wall_ms *out, 
 enum dr_code dr_queue_was_pruned(struct dr_queue *q, const struct dr_origin *origin, bool *was_out,
                                  struct dr_err *err)
 {
-    enum { BLOCK = 32 }; /* as in sql/note_pruned.sql */
+    constexpr int BLOCK = 32; /* as in sql/note_pruned.sql */
     int64_t bits = 0;
     if (strcmp(origin->installation, q->installation) == 0) {
         DR_TRY(dr_q_int(&q->r, &bits, 0, err, "SELECT bits FROM pruned_numbers WHERE block=?", "i",

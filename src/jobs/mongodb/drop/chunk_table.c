@@ -10,7 +10,9 @@
 #include "engine/plan/columns.h"
 #include "jobs/mongodb/drop/chunk_table.h"
 
-enum { NUMBER_BYTES = 40, BOUND_WIDTH_MAX = 40, BYTES_PER_MB = 1024 * 1024 };
+constexpr size_t NUMBER_BYTES = 40;
+constexpr int BOUND_WIDTH_MAX = 40;
+constexpr int BYTES_PER_MB = 1024 * 1024;
 
 struct sum {
     const char *shard; /* NULL: all */

@@ -14,16 +14,14 @@
 #include "base/words.h"
 #include "jobs/mongodb/drop/config.h"
 
-enum {
-    PER_BATCH_DEFAULT = 10000,
-    PER_BATCH_MAX = 1000 * 1000,
-    REBALANCE_S_MAX = 24 * 3600,
-    SECRET_BYTES_MAX = 16 * 1024,
-    WTIMEOUT_MS_MAX = 24 * 3600 * 1000,
-    WHERE_BYTES = 256,
-    NUMBER_BYTES = 64,
-    NAMES = 2, /* the first keys in copy_keys, which name databases */
-};
+constexpr int PER_BATCH_DEFAULT = 10000;
+constexpr int PER_BATCH_MAX = 1000 * 1000;
+constexpr int64_t REBALANCE_S_MAX = 24 * 3600;
+constexpr size_t SECRET_BYTES_MAX = 16 * 1024;
+constexpr int64_t WTIMEOUT_MS_MAX = 24 * 3600 * 1000;
+constexpr size_t WHERE_BYTES = 256;
+constexpr size_t NUMBER_BYTES = 64;
+constexpr int NAMES = 2; /* the first keys in copy_keys, which name databases */
 
 /* --- URIs, which hold secrets ---------------------------------------------------------------- */
 

@@ -9,7 +9,7 @@
 #include "engine/option_shared.h"
 #include "jobs/mongodb/drop/config.h"
 
-enum { SECONDS_PER_DAY = 86400 };
+constexpr int SECONDS_PER_DAY = 86400;
 
 /* With a configuration file nothing is erased unless that file, or --live, says so. */
 static const struct dr_option options[] = {

@@ -17,7 +17,7 @@
 #include "jobs/mongodb/drop/kind.h"
 #include "jobs/mongodb/drop/remains.h"
 
-enum { NAMES_SHOWN = 6 };
+constexpr int NAMES_SHOWN = 6;
 
 static const struct dr_mongodb_drop *wants(const struct dr_plan *p)
 {

@@ -8,7 +8,9 @@
 #include "data/warning.h"
 #include "jobs/mongodb/drop/kind.h"
 
-enum { NAMES_SHOWN = 20, STORAGE_BYTES_MIN = 1024 * 1024, NUMBER_BYTES = 32 };
+constexpr int NAMES_SHOWN = 20;
+constexpr size_t STORAGE_BYTES_MIN = 1024 * 1024;
+constexpr size_t NUMBER_BYTES = 32;
 
 static bool is_emptied(const struct dr_plan *p, const struct dr_walk *w, const json_t *facts)
 {

@@ -8,7 +8,9 @@
 #include "engine/request/parse.h"
 #include "jobs/mongodb/drop/kind.h"
 
-enum { WHERE_BYTES = 512, DATABASE_BYTES_MAX = 63, DEPTH_MAX = 64 };
+constexpr size_t WHERE_BYTES = 512;
+constexpr int DATABASE_BYTES_MAX = 63;
+constexpr int DEPTH_MAX = 64;
 
 /* --- names ----------------------------------------------------------------------------------- */
 

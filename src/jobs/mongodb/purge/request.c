@@ -9,7 +9,7 @@
 #include "engine/request/parse.h"
 #include "jobs/mongodb/purge/kind.h"
 
-enum { TENANT_BYTES_MAX = 1000 };
+constexpr int TENANT_BYTES_MAX = 1000;
 
 static bool has(const struct dr_request *r, const char *key)
 {

@@ -16,7 +16,7 @@
 #include "base/json_build.h"
 #include "base/json_scan.h"
 
-enum { TIME_BYTES = 32 };
+constexpr size_t TIME_BYTES = 32;
 
 static enum dr_code put_text(const struct promote_folder *f, const char *folder, const char *name,
                              const struct dr_str *text, struct dr_err *err)

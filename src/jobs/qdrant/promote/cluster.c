@@ -11,8 +11,11 @@
 #include "base/json_build.h"
 #include "base/set.h"
 
-enum { TRIES_MAX = 10, RETRY_MS = 300, URL_BYTES = 512, PLACE_BYTES = 64 };
-enum { COMPACTED_ENTRIES = 130 /* by default, Qdrant itself has cut its log by then */ };
+constexpr int TRIES_MAX = 10;
+constexpr int64_t RETRY_MS = 300;
+constexpr size_t URL_BYTES = 512;
+constexpr size_t PLACE_BYTES = 64;
+constexpr int COMPACTED_ENTRIES = 130; /* by default, Qdrant itself has cut its log by then */
 
 #define AFTER_RESTORE                                                                              \
     ", as when a peer has joined one that was restored from a snapshot; remove the peer that "     \

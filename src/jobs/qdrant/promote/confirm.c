@@ -11,7 +11,7 @@
 
 #define DO_NOT_START "; start no peer yet"
 
-enum { TIME_BYTES = 32 };
+constexpr size_t TIME_BYTES = 32;
 
 static enum dr_code read_folder(const struct promote_question *q, const char *storage, json_t **out,
                                 struct dr_err *err)

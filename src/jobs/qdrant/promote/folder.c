@@ -15,7 +15,9 @@
 #include "base/json_build.h"
 #include "base/words.h"
 
-enum { MINOR_MIN = 14, MINOR_MAX = 19, NAME_BYTES = 64 };
+constexpr int MINOR_MIN = 14;
+constexpr int MINOR_MAX = 19;
+constexpr size_t NAME_BYTES = 64;
 
 #define RUN_AGAIN                                                                                  \
     "bring all peers to the same sharding method, start them, wait until they are idle, and stop " \

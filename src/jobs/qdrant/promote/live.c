@@ -11,7 +11,7 @@
 #include "base/json_build.h"
 #include "base/shell.h"
 
-enum { COUNT_BYTES = 32 };
+constexpr size_t COUNT_BYTES = 32;
 
 static enum dr_code open_peer(const struct promote_question *q, size_t i, struct dr_qdrant **out,
                               struct dr_err *err)

@@ -7,7 +7,9 @@
 #include "base/build.h"
 #include "net/http/http.h"
 
-enum { CONNECT_MS = 400, PROBE_MS = 600, PEERS_SHOWN = 12 };
+constexpr int64_t CONNECT_MS = 400;
+constexpr int64_t PROBE_MS = 600;
+constexpr int PEERS_SHOWN = 12;
 
 static bool has_same_members(const json_t *a, const json_t *b)
 {

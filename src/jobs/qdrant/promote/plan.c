@@ -5,7 +5,7 @@
 #include "data/warning.h"
 #include "engine/plan/builder.h"
 
-enum { GIVE_UP_S = 5 };
+constexpr int64_t GIVE_UP_S = 5;
 
 static void add_peers(struct dr_plan *p)
 {

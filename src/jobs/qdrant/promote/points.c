@@ -8,7 +8,7 @@
 #include "adapters/qdrant/collection.h"
 #include "base/json_build.h"
 
-enum { SAMPLE_POINTS = 1000 };
+constexpr int SAMPLE_POINTS = 1000;
 
 /* An id above 2^63 - 1 is held as a string of digits, and must be sent as a number. */
 static void add_ids(struct dr_str *out, const char *name, const json_t *ids)

@@ -31,14 +31,12 @@
     "storage snapshot "                                                                            \
     "must be promoted again before another joins"
 
-enum {
-    PROMOTE_PEERS_MAX = 1000,
-    PROMOTE_SHARDS_MAX = 100000,
-    PROMOTE_STORAGE_BYTES_MAX = 2048, /* so that every path below it fits PATH_MAX */
-    PROMOTE_KEY_BYTES_MAX = 255,
-    PROMOTE_FILE_BYTES_MAX = 64 * 1024 * 1024,
-    PROMOTE_ID_BYTES = 24,
-};
+constexpr int PROMOTE_PEERS_MAX = 1000;
+constexpr int PROMOTE_SHARDS_MAX = 100000;
+constexpr int PROMOTE_STORAGE_BYTES_MAX = 2048; /* so that every path below it fits PATH_MAX */
+constexpr int PROMOTE_KEY_BYTES_MAX = 255;
+constexpr size_t PROMOTE_FILE_BYTES_MAX = 64 * 1024 * 1024;
+constexpr size_t PROMOTE_ID_BYTES = 24;
 
 /* ---- request.c, kind.c, plan.c, runner.c ---- */
 

@@ -19,10 +19,17 @@
 #include "base/bytes.h"
 #include "base/file.h"
 
-enum { HEADER_BYTES = 8, MAGIC_BYTES = 4, CRC_BYTES = 4, BYTE_VALUES = 256 };
-enum { FIELD_TYPE = 1, FIELD_INDEX = 3, FIELD_DATA = 4, WIRE_NUMBER = 0, WIRE_BYTES = 2 };
+constexpr int HEADER_BYTES = 8;
+constexpr size_t MAGIC_BYTES = 4;
+constexpr size_t CRC_BYTES = 4;
+constexpr int BYTE_VALUES = 256;
+constexpr int FIELD_TYPE = 1;
+constexpr int FIELD_INDEX = 3;
+constexpr int FIELD_DATA = 4;
+constexpr int WIRE_NUMBER = 0;
+constexpr size_t WIRE_BYTES = 2;
 
-#define CRC32C_POLYNOMIAL 0x82f63b78U
+constexpr uint32_t CRC32C_POLYNOMIAL = 0x82f63b78U;
 
 struct segment {
     const uint8_t *data;

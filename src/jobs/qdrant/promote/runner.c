@@ -14,7 +14,7 @@
 #include "base/json_scan.h"
 #include "engine/step/step.h"
 
-enum { ARENA_BLOCK_BYTES = 4096 };
+constexpr size_t ARENA_BLOCK_BYTES = 4096;
 
 struct folder_set {
     const json_t *facts;

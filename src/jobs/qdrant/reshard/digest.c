@@ -7,7 +7,8 @@
 #include <stdio.h>
 #include <xxhash.h>
 
-enum { DEPTH_MAX = 160 /* Qdrant's parser takes 128 */, UUID_TEXT_BYTES = 38 };
+constexpr int DEPTH_MAX = 160; /* Qdrant's parser takes 128 */
+constexpr size_t UUID_TEXT_BYTES = 38;
 
 bool reshard_id_read(struct dr_json_span text, struct reshard_id *out)
 {

@@ -6,7 +6,7 @@
 
 #include "engine/option_shared.h"
 
-enum { GRACE_S_MAX = 365 * 24 * 3600 };
+constexpr int64_t GRACE_S_MAX = 365 * 24 * 3600;
 
 static const struct dr_option options[] = {
     {"url", "URL", "a peer of Qdrant, as http://localhost:6333", DR_OPT_TEXT, .key = "store",

@@ -10,7 +10,7 @@
 
 #include "base/file.h"
 
-enum { BUSY_MS = 10000 };
+constexpr int64_t BUSY_MS = 10000;
 
 static enum dr_code begin(struct reshard_ledger *l, struct dr_err *err)
 {

@@ -7,7 +7,8 @@
 #include "base/json_build.h"
 
 /* A description can come from a peer that has not applied the last change yet. */
-enum { ROUNDS_MAX = 5, ROUND_MS = 100 };
+constexpr int ROUNDS_MAX = 5;
+constexpr int64_t ROUND_MS = 100;
 
 static json_t *config_of(const json_t *settings)
 {

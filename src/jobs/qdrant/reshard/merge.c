@@ -8,7 +8,8 @@
 #include "base/json_write.h"
 #include "engine/step/step.h"
 
-enum { PAGE_POINTS_FIRST = 64, PAGE_GROWTH = 4 };
+constexpr int PAGE_POINTS_FIRST = 64;
+constexpr int PAGE_GROWTH = 4;
 
 static struct dr_json_span choose_key(const struct reshard_run *run, const struct reshard_row *row)
 {

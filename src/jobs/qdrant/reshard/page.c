@@ -12,7 +12,8 @@
 #include "adapters/qdrant/point.h"
 #include "base/fault.h"
 
-enum { CALL_POINTS_MIN = 16, UPSERT_BYTES = 4 * 1024 * 1024 };
+constexpr int CALL_POINTS_MIN = 16;
+constexpr size_t UPSERT_BYTES = 4 * 1024 * 1024;
 
 /* Requests that are sent together. */
 struct calls {

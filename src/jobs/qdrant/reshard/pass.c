@@ -10,7 +10,8 @@
 #include "engine/step/step.h"
 
 enum { PART_POINTS, PART_SOURCE_REPEATS, PART_TARGET_REPEATS, PART_END };
-enum { DESCRIPTION_VALID_MS = 1000, QUEUE_WAITS_MAX = 10 };
+constexpr int64_t DESCRIPTION_VALID_MS = 1000;
+constexpr int QUEUE_WAITS_MAX = 10;
 
 static bool is_at_start(const struct reshard_pass *pass)
 {

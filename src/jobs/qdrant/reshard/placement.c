@@ -10,7 +10,8 @@
 #include "base/json_build.h"
 #include "engine/step/step.h"
 
-enum { ID_BYTES = 24, TRANSFER_TRIES_MAX = 5 };
+constexpr size_t ID_BYTES = 24;
+constexpr int TRANSFER_TRIES_MAX = 5;
 
 /* An id above 2^63 - 1 is a string of digits. */
 static const char *id_text(const json_t *id, char buf[ID_BYTES])

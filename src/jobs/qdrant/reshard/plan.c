@@ -5,7 +5,7 @@
 #include "data/warning.h"
 #include "engine/plan/builder.h"
 
-enum { NAMED_MAX = 30 };
+constexpr int NAMED_MAX = 30;
 
 static const char *list_text(struct dr_plan *p, const json_t *list)
 {

@@ -4,8 +4,10 @@
 
 #include "engine/request/parse.h"
 
-enum { GRACE_S = 24 * 3600, SHARDS_MAX = 10000 };
-enum { BATCH_POINTS_MIN = 256, BATCH_TARGET_MS = 2000 };
+constexpr int64_t GRACE_S = 24 * 3600;
+constexpr int SHARDS_MAX = 10000;
+constexpr int BATCH_POINTS_MIN = 256;
+constexpr int64_t BATCH_TARGET_MS = 2000;
 
 /* Qdrant refuses these characters in a new name, and a URL's path loses "." and "..". */
 static enum dr_code check_new_name(const char *path, const char *key, const char *name,

@@ -13,12 +13,11 @@
 #define RESHARD_RUNNER "qdrant_reshard"
 #define RESHARD_CONSENSUS_WAIT "?timeout=60" /* the default is only 10 seconds */
 
-enum {
-    RESHARD_KEYS_MAX = 1000, /* each key costs at least one shard on every replica */
-    RESHARD_PASSES_MAX = 5,  /* then the operation pauses, because the writers have not stopped */
-    RESHARD_CALLS = DR_QDRANT_CALLS_MAX,
-    RESHARD_ID_TEXT_BYTES = 40,
-};
+constexpr int RESHARD_KEYS_MAX = 1000; /* each key costs at least one shard on every replica */
+/* then the operation pauses, because the writers have not stopped */
+constexpr int RESHARD_PASSES_MAX = 5;
+constexpr int RESHARD_CALLS = DR_QDRANT_CALLS_MAX;
+constexpr size_t RESHARD_ID_TEXT_BYTES = 40;
 
 /* --- the job (request.c, survey.c, plan.c, kind.c) ---------------------------------------- */
 
@@ -237,7 +236,7 @@ struct reshard_row {
     struct dr_json_span key; /* where it belongs in the target */
 };
 
-enum { RESHARD_ANSWERS_MAX = 3 * RESHARD_CALLS }; /* source, target, and the target again */
+constexpr int RESHARD_ANSWERS_MAX = 3 * RESHARD_CALLS; /* source, target, and the target again */
 
 struct reshard_page {
     struct reshard_row *row; /* ordered by id */

@@ -8,7 +8,8 @@
 #include "base/fault.h"
 #include "engine/step/step.h"
 
-enum { CHECK_VALID_MS = 30 * 1000, DATE_BYTES = 40 };
+constexpr int64_t CHECK_VALID_MS = 30 * 1000;
+constexpr size_t DATE_BYTES = 40;
 
 static bool is_before_switch(const struct reshard_run *run)
 {

@@ -8,7 +8,7 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/step/step.h"
 
-enum { PAGE_POINTS = 256 };
+constexpr int PAGE_POINTS = 256;
 
 static enum dr_code send_json(struct reshard_run *run, struct dr_qdrant_call call, json_t *body,
                               struct dr_err *err)

@@ -11,7 +11,9 @@
 #include "base/set.h"
 #include "engine/request/parse.h"
 
-enum { BLOCK_BYTES = 4096, SAMPLE_POINTS = 100000, SUFFIX_MAX = 1000 };
+constexpr size_t BLOCK_BYTES = 4096;
+constexpr int SAMPLE_POINTS = 100000;
+constexpr int SUFFIX_MAX = 1000;
 
 struct surveyor {
     const struct dr_request *request;

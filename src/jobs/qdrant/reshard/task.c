@@ -4,7 +4,7 @@
 
 #include "engine/request/parse.h"
 
-enum { U64_BYTES = 21 };
+constexpr size_t U64_BYTES = 21;
 
 enum dr_code reshard_task_read(json_t *command, struct reshard_task *out, struct dr_err *err)
 {

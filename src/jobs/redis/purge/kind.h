@@ -6,7 +6,8 @@
 #include "engine/option.h"
 #include "engine/request/request.h"
 
-enum { DR_REDIS_LISTED_MAX = 2000000, DR_REDIS_PATTERNS_MAX = 100000 };
+constexpr int DR_REDIS_LISTED_MAX = 2000000;
+constexpr int DR_REDIS_PATTERNS_MAX = 100000;
 
 struct dr_redis_listed {
     const char *text; /* as the job has it */

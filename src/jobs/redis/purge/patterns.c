@@ -6,7 +6,8 @@
 #include "base/hash.h"
 #include "jobs/redis/purge/names.h"
 
-enum { RUN_BYTES_MAX = 255, SLOTS_PER_PATTERN = 8 };
+constexpr size_t RUN_BYTES_MAX = 255;
+constexpr int SLOTS_PER_PATTERN = 8;
 
 struct entry {
     struct dr_redis_name pattern;

@@ -10,7 +10,10 @@
 #include "engine/plan/whole.h"
 #include "jobs/redis/purge/servers.h"
 
-enum { SLICE_KEYS = 5000, SLICE_BYTES = 512 * 1024, PRIORITY_LOW = -10, NEARLY_ALL_PERCENT = 95 };
+constexpr int SLICE_KEYS = 5000;
+constexpr size_t SLICE_BYTES = 512 * 1024;
+constexpr int PRIORITY_LOW = -10;
+constexpr int NEARLY_ALL_PERCENT = 95;
 
 struct slice {
     size_t first, count;

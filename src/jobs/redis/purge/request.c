@@ -14,11 +14,17 @@
 #include "jobs/redis/purge/names.h"
 #include "jobs/redis/purge/servers.h"
 
-enum { TYPES_MAX = 6, SPREAD_DIVISOR = 10, SPREAD_MS_MIN = 5000, KEY_BYTES_MAX = 64 * 1024 };
+constexpr int TYPES_MAX = 6;
+constexpr int SPREAD_DIVISOR = 10;
+constexpr int64_t SPREAD_MS_MIN = 5000;
+constexpr int KEY_BYTES_MAX = 64 * 1024;
 /* Redis keeps idle times in 24 bits of seconds, which is 194 days. */
-enum { IDLE_DAYS_MAX = 180, EXPIRE_DAYS_MAX = 36500 };
+constexpr int IDLE_DAYS_MAX = 180;
+constexpr int EXPIRE_DAYS_MAX = 36500;
 /* What the survey looks at. A dry run may take longer, since it exists for these figures. */
-enum { CENSUS_KEYS = 10000, CENSUS_KEYS_DRY = 2000000, CENSUS_LISTED_BYTES = 2 * 1024 * 1024 };
+constexpr int CENSUS_KEYS = 10000;
+constexpr int CENSUS_KEYS_DRY = 2000000;
+constexpr size_t CENSUS_LISTED_BYTES = 2 * 1024 * 1024;
 
 static bool is_expiring(const struct dr_request *r)
 {

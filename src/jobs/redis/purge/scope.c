@@ -4,7 +4,7 @@
 
 #include "engine/plan/builder.h"
 
-enum { TEXT_BYTES = 40 };
+constexpr size_t TEXT_BYTES = 40;
 
 static void add_list(struct dr_plan *p, const char *label, const char *key)
 {

@@ -4,7 +4,8 @@
 
 #include "jobs/redis/purge/names.h"
 
-enum { BLOCK_BYTES = 16 * 1024, INDEXED_PATTERNS_MIN = 16 };
+constexpr size_t BLOCK_BYTES = 16 * 1024;
+constexpr int INDEXED_PATTERNS_MIN = 16;
 
 struct names {
     struct dr_redis_name *at;

@@ -9,7 +9,7 @@
 #include "base/url.h"
 #include "data/warning.h"
 
-enum { DATABASE_MAX = 65535 };
+constexpr int DATABASE_MAX = 65535;
 
 /* One store of several servers: redis://[user:password@]host:port,host:port[/db]. */
 static enum dr_code join_urls(const json_t *urls, struct dr_str *out, struct dr_err *err)

@@ -10,7 +10,8 @@
 #include "base/str.h"
 #include "jobs/redis/stats/keyseq_private.h"
 
-enum { WHERE_BYTES = 512, ARENA_BLOCK_BYTES = 16 * 1024 };
+constexpr size_t WHERE_BYTES = 512;
+constexpr size_t ARENA_BLOCK_BYTES = 16 * 1024;
 
 static const int64_t at_max = 253402300799; /* the last second of the year 9999 */
 

@@ -35,9 +35,11 @@
 
 enum dr_period { DR_P_ETERNITY, DR_P_YEAR, DR_P_MONTH, DR_P_WEEK, DR_P_DAY, DR_P_HOUR };
 
-enum { DR_KEYSEQ_KEY_BYTES_MAX = 1024, DR_KEYSEQ_VALUES_MAX = 100000, DR_KEYSEQ_SECTIONS_MAX = 32 };
+constexpr int DR_KEYSEQ_KEY_BYTES_MAX = 1024;
+constexpr int DR_KEYSEQ_VALUES_MAX = 100000;
+constexpr int DR_KEYSEQ_SECTIONS_MAX = 32;
 
-enum { DR_KEYSEQ_VERSION = 2 };
+constexpr int DR_KEYSEQ_VERSION = 2;
 #define DR_KEYSEQ_VERSION_KEY "selection_version"
 
 struct dr_keyseq;

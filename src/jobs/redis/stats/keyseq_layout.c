@@ -8,7 +8,8 @@
 
 #include "jobs/redis/stats/keyseq_private.h"
 
-enum { WHERE_BYTES = 512, DIM_BYTES_MAX = 32 };
+constexpr size_t WHERE_BYTES = 512;
+constexpr size_t DIM_BYTES_MAX = 32;
 
 #define HEAD "{\"path\":\"stats/{service:$service}"
 #define NO_YEARS "\",\"periods\":[\"eternity\",\"month\",\"week\",\"day\",\"hour\"]}"

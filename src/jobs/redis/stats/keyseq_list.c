@@ -7,7 +7,8 @@
 
 #include "jobs/redis/stats/keyseq_private.h"
 
-enum { WHERE_BYTES = 512, VALUE_BYTES_MAX = 512 };
+constexpr size_t WHERE_BYTES = 512;
+constexpr int VALUE_BYTES_MAX = 512;
 
 enum dr_code dr_keyseq_copy_text(const json_t *j, const char *where, struct dr_arena *a,
                                  const char **out, struct dr_err *err)

@@ -7,7 +7,10 @@
 #include "base/date.h"
 #include "jobs/redis/stats/keyseq_private.h"
 
-enum { HOUR_S = 3600, DAY_S = 86400, MONDAY_SHIFT = 3 }; /* 1970-01-01 was a Thursday */
+/* 1970-01-01 was a Thursday */
+constexpr int64_t HOUR_S = 3600;
+constexpr int64_t DAY_S = 86400;
+constexpr int MONDAY_SHIFT = 3;
 
 static const char *const names[KEYSEQ_PERIODS] = {
     [DR_P_ETERNITY] = "eternity", [DR_P_YEAR] = "year", [DR_P_MONTH] = "month",

@@ -9,14 +9,13 @@
 #include "base/set.h"
 #include "jobs/redis/stats/keyseq.h"
 
-enum {
-    KEYSEQ_DIMS_MAX = 8, /* of one section; struct dr_keyseq_at has room for as many */
-    KEYSEQ_LISTS_MAX = 16,
-    KEYSEQ_SEGMENTS_MAX = 16,
-    KEYSEQ_EXCLUDES_MAX = 16,
-    KEYSEQ_PERIODS = DR_P_HOUR + 1,
-    KEYSEQ_PERIOD_BYTES_MAX = 32, /* "/eternity", "/month:20191216172422" and the NUL */
-};
+constexpr int KEYSEQ_DIMS_MAX = 8; /* of one section; struct dr_keyseq_at has room for as many */
+constexpr int KEYSEQ_LISTS_MAX = 16;
+constexpr int KEYSEQ_SEGMENTS_MAX = 16;
+constexpr int KEYSEQ_EXCLUDES_MAX = 16;
+constexpr int KEYSEQ_PERIODS = DR_P_HOUR + 1;
+/* "/eternity", "/month:20191216172422" and the NUL */
+constexpr size_t KEYSEQ_PERIOD_BYTES_MAX = 32;
 
 /* The lists every job can give; "values" of the layout follow them. */
 enum { LIST_SERVICE, LIST_APPLICATION, LIST_METRIC, LIST_USER, LIST_OF_LAYOUT };

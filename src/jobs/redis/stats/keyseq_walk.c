@@ -7,7 +7,9 @@
 #include "jobs/redis/stats/keyseq_private.h"
 
 /* Digits of the calendar day in a key; hours follow them. */
-enum { DAY_DIGITS = 8, DAY_S = 86400, HOUR_S = 3600 };
+constexpr int DAY_DIGITS = 8;
+constexpr int64_t DAY_S = 86400;
+constexpr int64_t HOUR_S = 3600;
 
 static size_t add_text(char *key, size_t at, const char *text, size_t bytes)
 {

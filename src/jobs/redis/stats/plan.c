@@ -14,10 +14,12 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { ASKED_FACTOR = 2, STEPS_MAX = 10 * 1000 * 1000, SLOTS = 16384 };
+constexpr int ASKED_FACTOR = 2;
+constexpr int STEPS_MAX = 10 * 1000 * 1000;
+constexpr int SLOTS = 16384;
 
 /* Up to this many keys are generated where a scan would be cheaper but is not allowed. */
-enum { ASKED_WITHOUT_SCAN_MAX = 10 * 1000 * 1000 };
+constexpr int ASKED_WITHOUT_SCAN_MAX = 10 * 1000 * 1000;
 
 /* What the survey says in the adapter's own words. */
 struct facts {

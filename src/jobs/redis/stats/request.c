@@ -15,14 +15,12 @@
 #include "jobs/redis/stats/kind.h"
 #include "jobs/redis/stats/wrapper.h"
 
-enum {
-    PARTITION_KEYS_DEFAULT = 10000,
-    FILE_BYTES_MAX = 4095,
-    TARGET_NAMES_MAX = 3,
-    DAY_S = 86400,
-    DATE_NUMBER_MIN = 19000000, /* numbers in this range are meant as YYYYMMDD */
-    DATE_NUMBER_MAX = 20999999,
-};
+constexpr int PARTITION_KEYS_DEFAULT = 10000;
+constexpr size_t FILE_BYTES_MAX = 4095;
+constexpr int TARGET_NAMES_MAX = 3;
+constexpr int64_t DAY_S = 86400;
+constexpr int DATE_NUMBER_MIN = 19000000; /* numbers in this range are meant as YYYYMMDD */
+constexpr int DATE_NUMBER_MAX = 20999999;
 
 static const char *const lists[] = {"services", "applications", "metrics", "users"};
 

@@ -4,7 +4,8 @@
 #include "data/warning.h"
 #include "jobs/redis/stats/plan_private.h"
 
-enum { NAMES_SHOWN_MAX = 20, TIME_BYTES = 32 };
+constexpr int NAMES_SHOWN_MAX = 20;
+constexpr size_t TIME_BYTES = 32;
 
 /* "a1, a2", or the first names of a long list and "and 980 more". */
 static void add_names(struct dr_str *out, const json_t *list)

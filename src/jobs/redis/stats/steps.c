@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { PRIORITY_LOW = -10 };
+constexpr int PRIORITY_LOW = -10;
 
 /* Step k: service, slice within the service, server; the last changes fastest, so that a few
  * workers keep all servers busy. */

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-enum { WHERE_BYTES = 512 };
+constexpr size_t WHERE_BYTES = 512;
 
 static enum dr_code move_key(struct dr_jr *wrapper, const char *key, json_t *job)
 {

@@ -11,7 +11,7 @@
 #include "sql/db/sqldb_catalog.h"
 #include "sql/rows/orphans.h"
 
-#define HASH_SUM_MODULUS (UINT64_C(1) << 62)
+constexpr uint64_t HASH_SUM_MODULUS = UINT64_C(1) << 62;
 
 struct recording {
     struct family_run *run;

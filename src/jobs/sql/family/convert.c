@@ -8,7 +8,7 @@
 
 #include "base/words.h"
 
-enum { INTEGER_BYTES_MAX = 20 };
+constexpr size_t INTEGER_BYTES_MAX = 20;
 
 static bool is_text(const struct family_column *c)
 {

@@ -8,9 +8,12 @@
 #include "base/url.h"
 #include "sql/table/table.h"
 
-enum { BLOCK_BYTES = 256 * 1024, SKIP_LOCKED_MARIADB = 100600, SKIP_LOCKED_MYSQL = 80001 };
-enum { LONG_LIST_ITEMS = 10 };
-enum { UNSHARED_TURN_MS = 150, WAKE_UP_MS = 2 };
+constexpr size_t BLOCK_BYTES = 256 * 1024;
+constexpr int SKIP_LOCKED_MARIADB = 100600;
+constexpr int SKIP_LOCKED_MYSQL = 80001;
+constexpr int LONG_LIST_ITEMS = 10;
+constexpr int64_t UNSHARED_TURN_MS = 150;
+constexpr int64_t WAKE_UP_MS = 2;
 
 /* MariaDB and MySQL should not look up each key of a long list. Without the setting, the connection
  * can serve the next part of an erasure. */

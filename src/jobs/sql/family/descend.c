@@ -8,7 +8,8 @@
 
 #include <inttypes.h>
 
-enum { CYCLE_ROWS_MAX = 1000000, TRIES_PER_LIMIT = 16 };
+constexpr int CYCLE_ROWS_MAX = 1000000;
+constexpr int TRIES_PER_LIMIT = 16;
 
 static bool is_going(const struct family_run *r)
 {

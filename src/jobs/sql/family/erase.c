@@ -13,16 +13,14 @@
 #include "base/json_build.h"
 #include "sql/text/sqltext.h"
 
-enum {
-    ROOTS_FIRST = 16,
-    ROWS_MAX = 100000,
-    SHRINK_FACTOR = 4,
-    TRIPS_PER_TABLE = 8,
-    FILL_PERCENT = 85, /* of the budget, since families differ in size */
-    PATIENT_PASS = 2,  /* from this pass on, locked chosen rows are waited for */
-    TRIES_BEFORE_WAITING = 3,
-    SWEEP_SAVE_EVERY = 64, /* batches that found nothing */
-};
+constexpr int ROOTS_FIRST = 16;
+constexpr int ROWS_MAX = 100000;
+constexpr int SHRINK_FACTOR = 4;
+constexpr int TRIPS_PER_TABLE = 8;
+constexpr int FILL_PERCENT = 85; /* of the budget, since families differ in size */
+constexpr int PATIENT_PASS = 2;  /* from this pass on, locked chosen rows are waited for */
+constexpr int TRIES_BEFORE_WAITING = 3;
+constexpr int SWEEP_SAVE_EVERY = 64; /* batches that found nothing */
 
 static uint64_t clamp(uint64_t n, uint64_t max)
 {

@@ -4,7 +4,7 @@
 
 #include "sql/walk/lookup.h"
 
-enum { MISSING_SHOWN = 5 };
+constexpr int MISSING_SHOWN = 5;
 
 static struct dr_sql_lookup lookup_of(struct family_db *db, const struct family_link *l)
 {

@@ -8,12 +8,10 @@
 
 #include <string.h>
 
-enum {
-    KEYS_MAX = 10000,
-    SELECTS_MAX = 60, /* MariaDB nests at most 63 */
-    SET_BYTES_MAX = 2 * 1024 * 1024,
-    TOTAL_BYTES_MAX = 32 * 1024 * 1024,
-};
+constexpr int KEYS_MAX = 10000;
+constexpr int SELECTS_MAX = 60; /* MariaDB nests at most 63 */
+constexpr size_t SET_BYTES_MAX = 2 * 1024 * 1024;
+constexpr size_t TOTAL_BYTES_MAX = 32 * 1024 * 1024;
 
 static const char joint[] = " UNION ALL ";
 

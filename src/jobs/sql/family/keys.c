@@ -15,7 +15,9 @@
 #include "sql/text/sqltext.h"
 #include "sql/text/stored_moment.h"
 
-enum { NUMBER_BYTES = 8, POSITION_BYTES = 2, SLICE_BYTES = 4 };
+constexpr size_t NUMBER_BYTES = 8;
+constexpr size_t POSITION_BYTES = 2;
+constexpr size_t SLICE_BYTES = 4;
 
 /* ---- keys that the plan has fixed ---- */
 

@@ -11,7 +11,8 @@
 #include "engine/privacy/subject/guess.h"
 #include "sql/text/sqltext.h"
 
-enum { LOOKS_MAX = 200, SCANNED_ROWS_MAX = 100000 };
+constexpr int LOOKS_MAX = 200;
+constexpr int SCANNED_ROWS_MAX = 100000;
 
 struct search {
     struct family_model *model;

@@ -13,7 +13,7 @@
 #include "sql/select/purge_spec.h"
 #include "sql/text/sqltext.h"
 
-enum { BLOCK_BYTES = 64 * 1024 };
+constexpr size_t BLOCK_BYTES = 64 * 1024;
 
 /* A table with a dot in its name wins. */
 struct family_table *family_model_table(struct family_model *m, const char *name)

@@ -14,7 +14,7 @@ struct dr_request;
 struct dr_spool;
 struct dr_step_env;
 
-enum { FAMILY_TABLES_MAX = 2000 };
+constexpr int FAMILY_TABLES_MAX = 2000;
 
 struct family_column {
     const struct dr_sql_table *table;

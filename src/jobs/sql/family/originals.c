@@ -11,7 +11,9 @@
 #include "base/hash.h"
 #include "base/json_build.h"
 
-enum { SPARE_ROWS = 16, BATCHES_READ = 3 }; /* at most, since some of the rows will stay */
+/* at most, since some of the rows will stay */
+constexpr int SPARE_ROWS = 16;
+constexpr int BATCHES_READ = 3;
 
 struct family_original {
     const struct family_table *table;

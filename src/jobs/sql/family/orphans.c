@@ -6,7 +6,7 @@
  * to the journal, and so is swept in turn. */
 #include "jobs/sql/family/run_private.h"
 
-enum { VALUES_PER_STATEMENT = 500 };
+constexpr int VALUES_PER_STATEMENT = 500;
 
 /* SQLite enforces foreign keys only for the connections that ask for it. */
 static bool allows_orphans(const struct family_run *r, const struct family_link *l)

@@ -12,7 +12,9 @@
 #include "jobs/sql/family/model_private.h"
 #include "jobs/sql/purge/kind.h"
 
-enum { INDENT_MAX = 16, TABLES_NAMED_MAX = 30, KEYS_NAMED_MAX = 5 };
+constexpr int INDENT_MAX = 16;
+constexpr int TABLES_NAMED_MAX = 30;
+constexpr int KEYS_NAMED_MAX = 5;
 
 static bool has_action(const json_t *line, const char *action)
 {

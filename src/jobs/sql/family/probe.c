@@ -3,7 +3,10 @@
  * have none, and need no statement of their own. */
 #include "jobs/sql/family/model_private.h"
 
-enum { LINKS_MIN = 3, LINKS_MAX = 1000, PARENTS_MAX = 8, CHILDREN_MAX = 100 };
+constexpr int LINKS_MIN = 3;
+constexpr int LINKS_MAX = 1000;
+constexpr int PARENTS_MAX = 8;
+constexpr int CHILDREN_MAX = 100;
 
 /* Only then does a lock on the parent's row keep new children out, in every database. */
 static bool can_probe(const struct family_link *l)

@@ -14,7 +14,10 @@
 #include "sql/rows/orphans.h"
 #include "sql/rows/trial.h"
 
-enum { FAMILIES_MAX = 3, ROWS_MAX = 200, BYTES_MAX = 4 * 1024 * 1024, ROUNDS_MAX = 50 };
+constexpr int FAMILIES_MAX = 3;
+constexpr int ROWS_MAX = 200;
+constexpr size_t BYTES_MAX = 4 * 1024 * 1024;
+constexpr int ROUNDS_MAX = 50;
 
 struct rehearsal {
     struct family_run *run;

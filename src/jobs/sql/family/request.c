@@ -13,7 +13,9 @@
 #include "jobs/sql/purge/kind.h"
 #include "sql/text/stored_moment.h"
 
-enum { PATH_BYTES = 512, RELATIONS_MAX = 2000, VALUE_BYTES_MAX = 1000 };
+constexpr size_t PATH_BYTES = 512;
+constexpr int RELATIONS_MAX = 2000;
+constexpr int VALUE_BYTES_MAX = 1000;
 
 static bool is_name(const json_t *name)
 {

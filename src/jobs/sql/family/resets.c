@@ -6,7 +6,7 @@
  * from its archived copy, and must not be taken for another row. */
 #include "jobs/sql/family/restore_private.h"
 
-enum { ROWS_PER_STATEMENT = 200 };
+constexpr int ROWS_PER_STATEMENT = 200;
 
 struct undoing {
     struct family_restorer *restorer;

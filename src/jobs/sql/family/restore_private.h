@@ -36,7 +36,7 @@ struct family_sections {
 };
 
 /* In family_restorer.lost: a parent that a restore has not chosen, and that is still deleted. */
-enum { FAMILY_LOST_UNCHOSEN = 2 + DR_DISPOSITION_DAMAGED };
+constexpr int FAMILY_LOST_UNCHOSEN = 2 + DR_DISPOSITION_DAMAGED;
 
 struct family_restorer {
     struct family_db *db;

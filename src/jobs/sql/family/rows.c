@@ -10,7 +10,7 @@
 #include "base/hash.h"
 #include "data/value.h"
 
-enum { NUMBER_BYTES = 32 };
+constexpr size_t NUMBER_BYTES = 32;
 
 void family_rows_add(struct family_db *db, struct family_rows *rows, struct dr_value *row)
 {

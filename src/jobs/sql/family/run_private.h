@@ -8,7 +8,7 @@
 
 /* In the order of the plan. */
 enum family_step { FAMILY_COLLECT, FAMILY_ERASE, FAMILY_VERIFY };
-enum { FAMILY_KEYS_PER_FRAME = 10000 };
+constexpr int FAMILY_KEYS_PER_FRAME = 10000;
 
 /* Progress, as each frame of the journal records it. The types are those of json_unpack. */
 struct family_state {

@@ -9,7 +9,8 @@
 #include "sql/db/sqldb_catalog.h"
 
 /* The catalog is read again after 5 s, or after 50 times as long as reading it took. */
-enum { MODEL_VALID_MS = 5000, MODEL_VALID_FACTOR = 50 };
+constexpr int64_t MODEL_VALID_MS = 5000;
+constexpr int MODEL_VALID_FACTOR = 50;
 
 static enum dr_code open_runner(const struct dr_context *context, struct dr_store *store,
                                 void **impl_out, struct dr_err *err)

@@ -14,7 +14,7 @@
 #include "sql/text/sqltext.h"
 #include "sql/text/stored_moment.h"
 
-enum { BLOCK_BYTES = 4096 };
+constexpr size_t BLOCK_BYTES = 4096;
 
 struct tree {
     struct family_model *model;

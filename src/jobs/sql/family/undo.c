@@ -19,7 +19,9 @@
 #include "engine/undo/later.h"
 #include "sql/rows/orphans.h"
 
-enum { TRIED_ROWS_MAX = 5000, TRIED_FRAMES_MAX = 50, SPLIT_FACTOR = 4 };
+constexpr int TRIED_ROWS_MAX = 5000;
+constexpr int TRIED_FRAMES_MAX = 50;
+constexpr int SPLIT_FACTOR = 4;
 
 static bool is_writing(const struct family_run *r)
 {

@@ -14,7 +14,8 @@
 #include "sql/text/stored_moment.h"
 #include "sql/walk/sight.h"
 
-enum { WHEN_BYTES = 40, KEYS_PER_BATCH = 2500 };
+constexpr size_t WHEN_BYTES = 40;
+constexpr int KEYS_PER_BATCH = 2500;
 
 static void check_keys(struct family_run *r, const struct family_rows *keys)
 {

@@ -9,7 +9,8 @@
 #include "engine/step/verdict.h"
 #include "sql/rows/batch.h"
 
-enum { VALUE_BYTES_MAX = 256, SPACING = 8 };
+constexpr size_t VALUE_BYTES_MAX = 256;
+constexpr int SPACING = 8;
 
 static void add_equal(const struct family_column *c, const struct dr_value *v, struct dr_str *out)
 {

@@ -11,7 +11,7 @@
 #include "sql/db/sqldb.h"
 #include "sql/table/table.h"
 
-enum { TABLES_MAX = 20000 };
+constexpr int TABLES_MAX = 20000;
 
 static void list_tables(struct dr_sqldb *db, const char *schema, bool is_denied,
                         struct dr_candidates *names)

@@ -11,7 +11,7 @@
 #include "sql/select/purge_spec.h"
 #include "store/sharded.h"
 
-enum { BLOCK_BYTES = 1024 };
+constexpr size_t BLOCK_BYTES = 1024;
 
 enum dr_code dr_sql_purge_read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {

@@ -8,7 +8,7 @@
 #include "jobs/sql/purge/access.h"
 #include "jobs/sql/purge/kind.h"
 
-enum { URL_BYTES_MAX = 2000 };
+constexpr int URL_BYTES_MAX = 2000;
 
 bool dr_sql_purge_is_move(const struct dr_request *r)
 {

@@ -18,7 +18,9 @@
 #include "store/legal_hold.h"
 #include "store/mask.h"
 
-enum { SCAN_ITEMS = 10000, SCAN_BYTES = 4 * 1024 * 1024, SCAN_MS = 1000 };
+constexpr int SCAN_ITEMS = 10000;
+constexpr size_t SCAN_BYTES = 4 * 1024 * 1024;
+constexpr int64_t SCAN_MS = 1000;
 
 /* ---- the job ---- */
 

@@ -19,7 +19,8 @@
 #include "obs/log.h"
 #include "sql/text/sqltext.h"
 
-enum { URL_BYTES = 512, TREE_LEVELS_MANY = 100 };
+constexpr size_t URL_BYTES = 512;
+constexpr int TREE_LEVELS_MANY = 100;
 
 static const struct dr_sql_purge *purge_of(const struct dr_plan *p)
 {

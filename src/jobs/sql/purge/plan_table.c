@@ -9,7 +9,7 @@
 #include "jobs/sql/purge/kind.h"
 #include "jobs/sql/purge/plan_private.h"
 
-enum { DATE_BYTES = 40 };
+constexpr size_t DATE_BYTES = 40;
 
 struct command_step {
     uint32_t stage;

@@ -20,7 +20,10 @@
 #include "store/command.h"
 #include "store/sharded.h"
 
-enum { REPLICAS_MAX = 16, GRACE_DAYS_MAX = 3650, PATH_BYTES = 512, OFFSET_BYTES = 16 };
+constexpr int REPLICAS_MAX = 16;
+constexpr int GRACE_DAYS_MAX = 3650;
+constexpr size_t PATH_BYTES = 512;
+constexpr size_t OFFSET_BYTES = 16;
 
 static bool has_engine(const char *url, const char *engines)
 {

@@ -9,7 +9,9 @@
 #include "jobs/sql/run/variables.h"
 #include "sql/parse/parse.h"
 
-enum { ROWS_MAX = 20, CELL_BYTES_MAX = 200, VALUE_BYTES_MAX = 512 * 1024 };
+constexpr int ROWS_MAX = 20;
+constexpr size_t CELL_BYTES_MAX = 200;
+constexpr size_t VALUE_BYTES_MAX = 512 * 1024;
 
 static void add_hex(const struct dr_value *v, size_t bytes, struct dr_str *out)
 {

@@ -12,7 +12,8 @@
 #include "sql/db/sqldb_url.h"
 #include "sql/text/sqlscan.h"
 
-enum { NAMED_LINES_MAX = 12, STEPS_MAX = 3 * DR_SQL_RUN_STATEMENTS_MAX };
+constexpr int NAMED_LINES_MAX = 12;
+constexpr int STEPS_MAX = 3 * DR_SQL_RUN_STATEMENTS_MAX;
 
 /* ---- for the readers of lines ---- */
 

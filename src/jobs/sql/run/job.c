@@ -12,12 +12,15 @@
 #include "sql/text/sqlscan.h"
 
 /* The smallest batch of a job whose partners are computed from many rows. */
-enum { GROUPED_ROWS = 5000 };
+constexpr int GROUPED_ROWS = 5000;
 /* Lookups are slow if TRIED_ROWS of them take TRIED_MS_MAX in each of TRIES tries. They are then
  * refused if all of them would take more than LOOKUPS_MS_MAX. */
-enum { TRIED_ROWS = 100, TRIES = 3, TRIED_MS_MAX = 50, LOOKUPS_MS_MAX = 30000 };
+constexpr int TRIED_ROWS = 100;
+constexpr int TRIES = 3;
+constexpr int64_t TRIED_MS_MAX = 50;
+constexpr int64_t LOOKUPS_MS_MAX = 30000;
 /* A refusal names so many child tables, and counts the rest. */
-enum { NAMED_CHILDREN_MAX = 8 };
+constexpr int NAMED_CHILDREN_MAX = 8;
 
 /* Makes a statement in the client's form the next one of run->x. Fails that script if the statement
  * cannot be translated. */

@@ -8,7 +8,7 @@
 #include "base/unicode.h"
 #include "jobs/sql/run/run_private.h"
 
-enum { CTRL_Z = 0x1a };
+constexpr int CTRL_Z = 0x1a;
 
 /* The same byte is another letter in each of the old code pages, so drover does not guess. */
 static enum dr_code check_utf8(const char *name, const char *text, struct dr_err *err)

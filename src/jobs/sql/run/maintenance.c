@@ -5,7 +5,7 @@
 #include "jobs/sql/run/file_private.h"
 
 /* SQLite's ANALYZE holds the write lock, so it looks at only so many rows of each index. */
-enum { ANALYZED_ROWS = 1000 };
+constexpr int ANALYZED_ROWS = 1000;
 
 /* Looks after the first token, and also inside parentheses, as in VACUUM (FULL). */
 static bool has_word(const struct dr_syntax *s, const char *words)

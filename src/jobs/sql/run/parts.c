@@ -16,7 +16,7 @@
 
 /* Each later part has a slot: the parent's slices from number slot << SLOT_SHIFT on. The first is
  * {"slices", "rows"}, and the part's own slices follow. The first part has no slot. */
-enum { SLOT_SHIFT = 32 };
+constexpr int SLOT_SHIFT = 32;
 
 /* ---- planning ---- */
 

@@ -11,7 +11,8 @@
 #include "jobs/sql/run/file_private.h"
 #include "jobs/sql/run/variables.h"
 
-enum { TRIAL_MS = 2000, ABOUT_BYTES = 160 };
+constexpr int64_t TRIAL_MS = 2000;
+constexpr size_t ABOUT_BYTES = 160;
 
 /* PostgreSQL's own volatile functions that change nothing. Others may, even if read-only. */
 #define HARMLESS                                                                                   \

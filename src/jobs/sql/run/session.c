@@ -7,7 +7,7 @@
 #include "jobs/sql/run/run_private.h"
 #include "sql/db/sqldb_guards.h"
 
-enum { SECOND_US = 1000000 };
+constexpr int64_t SECOND_US = 1000000;
 
 /* Takes back the styles that drover's connections have, and sets the file's zone and path. */
 static void enter_postgres(struct run_session *s, const json_t *settings)

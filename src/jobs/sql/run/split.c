@@ -16,7 +16,7 @@
 #define BLANKS " \t\r\n\f\v"
 #define BYTE_ORDER_MARK "\xEF\xBB\xBF"
 
-enum { HEAD_TOKENS_MAX = 12 };
+constexpr int HEAD_TOKENS_MAX = 12;
 
 struct splitter {
     const struct dr_sql_reading *reading;

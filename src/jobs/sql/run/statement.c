@@ -11,7 +11,7 @@
 #include "base/words.h"
 #include "jobs/sql/run/statement_private.h"
 
-enum { PARTS_MAX = 64 };
+constexpr int PARTS_MAX = 64;
 
 static void refuse_if(struct dr_sql_run_statement *s, bool is_wrong, const char *why)
 {
@@ -491,7 +491,7 @@ static bool is_plain_limit(const struct dr_syntax *s, const struct dr_node *n)
 /* Whether the node is part of a query after NOT IN or NOT EXISTS. */
 static bool is_in_negated_query(const struct dr_syntax *s, const struct dr_node *n)
 {
-    enum { TOKENS_BEFORE_QUERY = 3 }; /* NOT IN ( */
+    constexpr int TOKENS_BEFORE_QUERY = 3; /* NOT IN ( */
     for (const struct dr_node *up = n; up != nullptr; up = up->parent) {
         if (up->kind == DR_NODE_QUERY && dr_syntax_is(s, up->from - TOKENS_BEFORE_QUERY, "not")) {
             return true;

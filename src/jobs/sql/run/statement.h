@@ -6,7 +6,8 @@
 #include "sql/parse/parse.h"
 #include "sql/select/select.h"
 
-enum { DR_SQL_RUN_BYTES_MAX = 2 * 1024 * 1024, DR_SQL_RUN_STATEMENTS_MAX = 10000 };
+constexpr size_t DR_SQL_RUN_BYTES_MAX = 2 * 1024 * 1024;
+constexpr int DR_SQL_RUN_STATEMENTS_MAX = 10000;
 
 struct dr_sql_run_reader {
     struct dr_sql_reading reading;

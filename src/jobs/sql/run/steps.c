@@ -13,7 +13,7 @@
 
 #define DOCUMENT DR_DOCUMENTS_OF_OP "variables.json"
 
-enum { CHECK_MS_MAX = 30000 };
+constexpr int64_t CHECK_MS_MAX = 30000;
 
 static int line_of(const struct run_turn *turn)
 {

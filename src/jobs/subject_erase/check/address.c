@@ -5,7 +5,7 @@
 
 #include "jobs/subject_erase/check/check.h"
 
-enum { LOCAL_PART_BYTES_MAX = 256 };
+constexpr size_t LOCAL_PART_BYTES_MAX = 256;
 
 static bool is_letter(char c)
 {

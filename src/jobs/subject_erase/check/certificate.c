@@ -20,7 +20,7 @@
 #include "engine/tier/tier.h"
 #include "jobs/subject_erase/check/check.h"
 
-enum { WHEN_BYTES = 40 };
+constexpr size_t WHEN_BYTES = 40;
 
 static const char *const counts[] = {"deleted", "masked", "kept", "held", "shared"};
 

@@ -17,7 +17,7 @@ bool subject_has_address(const json_t *set, const char *text);
 
 /* ---- certificate.c ---- */
 
-enum { SUBJECT_NAME_BYTES = 96 };
+constexpr size_t SUBJECT_NAME_BYTES = 96;
 struct dr_lease;
 
 /* The name of the document in which a step notes what it has left. */

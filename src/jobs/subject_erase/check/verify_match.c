@@ -10,7 +10,8 @@
 #include "base/words.h"
 #include "jobs/subject_erase/check/verify_private.h"
 
-enum { UUID_DIGITS = 32, UUID_BYTES = 36 };
+constexpr int UUID_DIGITS = 32;
+constexpr size_t UUID_BYTES = 36;
 
 /* Whether an id cannot occur by chance, such as a UUID, an ObjectId or a long random text. */
 static bool is_rare(const char *id)

@@ -11,10 +11,8 @@
 #include "jobs/subject_erase/check/check.h"
 #include "sql/table/outline.h"
 
-enum {
-    VALUES_PER_STEP = 25000, /* of each kind */
-    KEPT_IDS_MAX = 25000,    /* further rows that stay are only counted */
-};
+constexpr int VALUES_PER_STEP = 25000; /* of each kind */
+constexpr int KEPT_IDS_MAX = 25000;    /* further rows that stay are only counted */
 
 struct planner {
     struct subject_search *search;

@@ -4,9 +4,13 @@
 
 #include "jobs/subject_erase/check/check.h"
 
-enum { SAMPLE_ROWS = 10000, FREE_TEXT_ROWS_MAX = 1000000, TABLES_PER_SAMPLE = 16 };
-enum { RARE_BYTES_MIN = 16, RARE_BYTES_MAX = 128 };
-enum { NARROWED_VALUES_MAX = 20 }; /* with more values, a store does not narrow the items down */
+constexpr int SAMPLE_ROWS = 10000;
+constexpr int FREE_TEXT_ROWS_MAX = 1000000;
+constexpr int TABLES_PER_SAMPLE = 16;
+constexpr int RARE_BYTES_MIN = 16;
+constexpr size_t RARE_BYTES_MAX = 128;
+/* with more values, a store does not narrow the items down */
+constexpr int NARROWED_VALUES_MAX = 20;
 
 /* The parsed command. It borrows from the JSON. */
 struct command {

@@ -10,7 +10,7 @@
 #include "engine/privacy/erasure/recall.h"
 #include "jobs/subject_erase/walk/search.h"
 
-enum { ZONE_AHEAD_S_MAX = 14 * 3600 };
+constexpr int64_t ZONE_AHEAD_S_MAX = 14 * 3600;
 
 /* Sets `database_id` of the places, since an older archive may have reached the same database by
  * another URL. Connects to each store that `known` lacks, and adds it there: as "" if that

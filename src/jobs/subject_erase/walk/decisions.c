@@ -8,7 +8,7 @@
 #include "data/warning.h"
 #include "jobs/subject_erase/walk/search.h"
 
-enum { LINKS_SHOWN = 5 };
+constexpr int LINKS_SHOWN = 5;
 
 static const char shared_and_undecided[] =
     "they also belong to somebody else; give the link \"shared: keep\" or \"shared: erase\"";

@@ -10,8 +10,9 @@
 #include "base/words.h"
 #include "jobs/subject_erase/walk/search.h"
 
-enum { OBJECT_ID_DIGITS = 24, UUID_DIGITS = 32 };
-#define EXACT_DOUBLE_MAX 9007199254740992.0
+constexpr int OBJECT_ID_DIGITS = 24;
+constexpr int UUID_DIGITS = 32;
+constexpr double EXACT_DOUBLE_MAX = 9007199254740992.0;
 
 /* ---- types ---- */
 

@@ -3,7 +3,7 @@
 #include "engine/privacy/subject/review.h"
 #include "jobs/subject_erase/walk/search.h"
 
-enum { FIELDS_MAX = 2000 };
+constexpr int FIELDS_MAX = 2000;
 
 /* A member that begins with "$" is a value in Extended JSON. */
 // NOLINTNEXTLINE(misc-no-recursion)

@@ -5,7 +5,7 @@
 #include "jobs/subject_erase/walk/search.h"
 #include "sql/select/select.h"
 
-enum { DEPTH_MAX = 4 }; /* of subqueries */
+constexpr int DEPTH_MAX = 4; /* of subqueries */
 
 /* Appends " OR ... (COLUMNS) IN (", which is false for a row with NULL there. */
 static void begin_term(const struct dr_sql_table *t, const char *const *column, size_t count,

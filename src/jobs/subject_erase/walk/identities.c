@@ -9,7 +9,7 @@
 #include "base/words.h"
 #include "jobs/subject_erase/walk/search.h"
 
-enum { NOBODY = -1 };
+constexpr int NOBODY = -1;
 
 bool subject_is_confirmed(const json_t *row, const char *column)
 {

@@ -10,7 +10,7 @@
 #include "jobs/subject_erase/walk/search.h"
 #include "store/description.h"
 
-enum { BLOCK_BYTES = 1024 };
+constexpr size_t BLOCK_BYTES = 1024;
 
 struct reading {
     struct subject_search *search;

@@ -7,7 +7,8 @@
 #include "jobs/subject_erase/walk/search.h"
 
 /* A job stays well below the 4 MiB of a JSON text. */
-enum { JOB_BYTES_MAX = 2 * 1024 * 1024, TUPLES_MAX = 100000 };
+constexpr size_t JOB_BYTES_MAX = 2 * 1024 * 1024;
+constexpr int TUPLES_MAX = 100000;
 
 struct writer {
     struct subject_search *search;
@@ -177,10 +178,12 @@ uint32_t dr_subject_count_varying(const struct dr_subject_lookup *l)
 
 /* ---- choosing ---- */
 
+constexpr int CONDITION_BYTES = 400;
+
 /* At least the bytes that a tuple takes in a job. */
 static size_t weigh(const struct writer *w, const json_t *tuple)
 {
-    enum { PUNCTUATION = 8, CONDITION_BYTES = 400 };
+    constexpr int PUNCTUATION = 8;
     const bool has_forms =
         w->site->place->traits->key_field != nullptr; /* a filter tries each type */
     size_t bytes = 0;

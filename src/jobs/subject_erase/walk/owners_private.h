@@ -6,7 +6,7 @@
 
 #include "jobs/subject_erase/walk/search.h"
 
-enum { FAR = INT_MAX / (2 * SUBJECT_RANKS) };
+constexpr int FAR = INT_MAX / (2 * SUBJECT_RANKS);
 
 /* An owning reference: a link, or a lookup by a unique value. */
 struct edge {

@@ -10,7 +10,7 @@
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/walk/search.h"
 
-enum { NOTE_BYTES = 300 };
+constexpr size_t NOTE_BYTES = 300;
 
 struct mismatch {
     const char *identity; /* a given one that the person's item has with another value, or NULL */

@@ -11,7 +11,9 @@
 #include "engine/privacy/subject/review.h"
 #include "jobs/subject_erase/walk/search.h"
 
-enum { LETTERS_MIN = 4, VALUES_MAX = 100 }; /* numbers and short words match by chance */
+/* numbers and short words match by chance */
+constexpr int LETTERS_MIN = 4;
+constexpr int VALUES_MAX = 100;
 
 struct comparison {
     struct subject_search *search;

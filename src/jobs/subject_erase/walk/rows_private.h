@@ -5,7 +5,7 @@
 #include "archive/rows/cell.h"
 #include "jobs/subject_erase/walk/search.h"
 
-enum { NO_LOOKUP = -1 };
+constexpr int NO_LOOKUP = -1;
 
 /* A column that is read, and its name in the row. */
 struct output {

@@ -10,7 +10,8 @@
 #include "jobs/subject_erase/walk/rows_private.h"
 #include "sql/select/select.h"
 
-enum { VALUES_PER_QUERY = 5000, TUPLES_PER_QUERY = 200 };
+constexpr int VALUES_PER_QUERY = 5000;
+constexpr int TUPLES_PER_QUERY = 200;
 
 /* ---- the columns ---- */
 

@@ -11,7 +11,8 @@
 #include "sql/db/sqldb_catalog.h"
 #include "store/description.h"
 
-enum { BLOCK_BYTES = 64 * 1024, SITES_MAX = 10000 };
+constexpr size_t BLOCK_BYTES = 64 * 1024;
+constexpr int SITES_MAX = 10000;
 
 void subject_fail(struct subject_search *s, enum dr_code code, const char *fmt, ...)
 {

@@ -8,7 +8,7 @@
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/walk/search.h"
 
-enum { THIRD_PARTIES_MAX = 10000 };
+constexpr int THIRD_PARTIES_MAX = 10000;
 
 bool subject_is_placeholder(const char *text)
 {

@@ -9,7 +9,7 @@
 #include "jobs/subject_erase/walk/search.h"
 #include "sql/db/sqldb_catalog.h"
 
-enum { NAME_BYTES = 256 };
+constexpr size_t NAME_BYTES = 256;
 
 /* ---- descriptions ---- */
 

@@ -13,7 +13,8 @@
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/outline.h"
 
-enum { THIRD_PARTIES_PER_ROUND = 1000, MENTIONS_MAX = 10000 };
+constexpr int THIRD_PARTIES_PER_ROUND = 1000;
+constexpr int MENTIONS_MAX = 10000;
 
 /* ---- choosing columns ---- */
 

@@ -7,7 +7,7 @@
 #include "base/words.h"
 #include "jobs/subject_erase/walk/values_private.h"
 
-enum { TERM_SEPARATOR = 0x1f };
+constexpr int TERM_SEPARATOR = 0x1f;
 
 /* Lower case for the letters in a binary value: the bytes 41 to 5a become 61 to 7a. */
 static void fold_hex_letters(char *digits, size_t bytes)

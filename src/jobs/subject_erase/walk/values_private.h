@@ -4,7 +4,7 @@
 
 #include "jobs/subject_erase/walk/search.h"
 
-enum { NO_PERSON = -1 };
+constexpr int NO_PERSON = -1;
 
 /* Makes the tuples of a site, one lookup after the other. */
 struct maker {

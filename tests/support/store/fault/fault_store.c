@@ -11,7 +11,9 @@
 #include "base/mem.h"
 #include "base/str.h"
 
-enum { RULES_MAX = 64, RULE_BYTES_MAX = 128, DELAY_MS_MAX = 600000 };
+constexpr int RULES_MAX = 64;
+constexpr size_t RULE_BYTES_MAX = 128;
+constexpr int64_t DELAY_MS_MAX = 600000;
 
 /* The ops, in the order of op_names; ANY counts every call. */
 enum fault_op {

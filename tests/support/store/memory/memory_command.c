@@ -7,7 +7,8 @@
 #include "base/str.h"
 #include "store/memory/memory_private.h"
 
-enum { WORDS_MAX = 32, WORD_BYTES = 256 };
+constexpr int WORDS_MAX = 32;
+constexpr size_t WORD_BYTES = 256;
 
 struct command {
     char word[WORDS_MAX][WORD_BYTES];

@@ -5,10 +5,8 @@
 
 #include "store/memory/memory_store.h"
 
-enum {
-    DR_MEMORY_FIELDS_MAX = 64, /* of one row, the id aside */
-    DR_MEMORY_ROW_VALUES_MAX = 1 + 2 * DR_MEMORY_FIELDS_MAX,
-};
+constexpr int DR_MEMORY_FIELDS_MAX = 64; /* of one row, the id aside */
+constexpr int DR_MEMORY_ROW_VALUES_MAX = 1 + 2 * DR_MEMORY_FIELDS_MAX;
 
 /* A row as it is archived: id, then name and value of each field. `value` borrows from `bytes`. */
 struct dr_memory_row {

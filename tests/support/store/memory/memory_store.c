@@ -11,7 +11,9 @@
 #include "base/str.h"
 #include "store/memory/memory_private.h"
 
-enum { HEALTH_VALID_MS = 1000, HEALTH_WAIT_MS = 200, CLOCK_EVERY = 64 };
+constexpr int64_t HEALTH_VALID_MS = 1000;
+constexpr int64_t HEALTH_WAIT_MS = 200;
+constexpr int CLOCK_EVERY = 64;
 
 static const char scheme_text[] = "memory";
 
