@@ -45,6 +45,14 @@ LC_ALL=C awk '
         complain(FNR, "use dr_json_get_text, _integer or _flag")
     }
     /strncmp\([^,]*, "sqlite:"/ { complain(FNR, "use dr_url_is_file") }
+    /^ *enum [{] [A-Z_0-9]*_(BYTES|MS|S|MAX|MIN) = / { complain(FNR, "use constexpr for sizes and times") }
+    {
+        code = in_comment ? "/*" $0 : $0
+        gsub(/"(\\.|[^"\\])*"|\/\*([^*]|\*+[^*\/])*\*+\/|\/\/.*/, "", code)
+        in_comment = sub(/\/\*.*/, "", code)
+    }
+    code ~ /(^|[^_a-zA-Z0-9])NULL([^_a-zA-Z0-9]|$)/ { complain(FNR, "write nullptr") }
+    code ~ /[{]0[}]/ { complain(FNR, "write {}") }
     /^#ifndef DR_[A-Z0-9_]*_H$/ { complain(FNR, "use #pragma once") }
     { previous = $0 }
     /^extern [^"(]*[;=]/ && !/^extern const / { complain(FNR, "no extern variables") }
