@@ -11,7 +11,6 @@
 
 constexpr int THREADS = 4;
 constexpr int STEP_ITEMS = 5;
-constexpr int ALLOCATIONS_MAX = 20000;
 
 static const char store_name[] = "conform";
 

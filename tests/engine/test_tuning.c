@@ -20,8 +20,6 @@
 #include "support/asserts.h"
 #include "support/names.h"
 
-constexpr int LOOP_MAX = 500;
-
 static json_t *json_of(const char *text)
 {
     struct dr_err err = {};

@@ -23,7 +23,6 @@
 #include "collections/catalog/files_check.h"
 
 constexpr int OPERATIONS_MAX = 400;
-constexpr int ALLOCATIONS_MAX = 20000;
 
 static char folder[64];
 static uint64_t last_index;

@@ -27,7 +27,6 @@ constexpr int64_t POLL_MS = 50;
 constexpr int64_t OWNER_POLL_MS = 250;
 constexpr int64_t QUEUED_MS_MAX = 60000;
 constexpr int RUNS_SEARCHED = 100;
-constexpr size_t COUNT_BYTES = 32;
 
 struct session {
     struct dr_cli *c;
