@@ -13,7 +13,6 @@
 #include <string.h>
 
 constexpr int INTEGER_DIGITS_MAX = 20;
-constexpr int SQLITE_MARGIN_BITS = 8;
 
 /* Writes the digits so that they end at `end`, and returns where they begin. */
 static char *write_backwards(uint64_t number, char *end)
@@ -65,6 +64,9 @@ static size_t print_real(double number, enum dr_digits_reader reader, char *text
 }
 
 #ifdef __SIZEOF_INT128__
+
+constexpr int SQLITE_MARGIN_BITS = 8;
+
 __extension__ typedef unsigned __int128 wide;
 
 /* Writes digits / 10^places. */

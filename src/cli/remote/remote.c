@@ -21,16 +21,6 @@
 constexpr int TOKEN_BYTES_MIN = 16;
 constexpr int TOKEN_BYTES_MAX = 127;
 constexpr size_t TOKEN_FILE_BYTES = 64 * 1024;
-constexpr int64_t REQUEST_MS = 60 * 1000;
-constexpr int64_t SLOW_REQUEST_MS = 6 * 3600 * 1000;
-constexpr int64_t OUTAGE_S_DEFAULT = 5 * 60;
-constexpr int64_t AGAIN_MS_MIN = 50;
-constexpr int64_t AGAIN_MS_MAX = 1000;
-constexpr int64_t WAIT_MS = 200;
-constexpr size_t KEY_BYTES = 48;
-constexpr size_t TIME_BYTES = 32;
-constexpr size_t ANSWER_BYTES_MAX = 64 * 1024 * 1024;
-constexpr int SHOWN_BYTES = 900;
 
 enum dr_code dr_cli_read_token(const char *option, const char *path, char **out, struct dr_err *err)
 {
@@ -62,6 +52,17 @@ enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *reque
     return dr_fail(err, DR_UNSUPPORTED, "%s", dr_build_advice("http"));
 }
 #else
+
+constexpr int64_t REQUEST_MS = 60 * 1000;
+constexpr int64_t SLOW_REQUEST_MS = 6 * 3600 * 1000;
+constexpr int64_t OUTAGE_S_DEFAULT = 5 * 60;
+constexpr int64_t AGAIN_MS_MIN = 50;
+constexpr int64_t AGAIN_MS_MAX = 1000;
+constexpr int64_t WAIT_MS = 200;
+constexpr size_t KEY_BYTES = 48;
+constexpr size_t TIME_BYTES = 32;
+constexpr size_t ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+constexpr int SHOWN_BYTES = 900;
 
 /* "Bearer TOKEN", or NULL without a token. */
 static enum dr_code make_authorization(const struct dr_cli *c, char **out, struct dr_err *err)

@@ -18,8 +18,6 @@
 #endif
 
 constexpr size_t SECRET_BYTES_MAX = 16 * 1024;
-constexpr size_t SECRET_BYTES_MIN = 4;    /* a shorter value, such as the path "/", is not hidden */
-constexpr size_t SECRET_PIECE_BYTES = 10; /* a piece this long is hidden by itself */
 
 /* --- secrets --- */
 
@@ -63,6 +61,10 @@ enum dr_code dr_hook_read_secret(const json_t *secret, const char *name, char **
 /* --- sending --- */
 
 #ifdef DROVER_HTTP
+
+constexpr size_t SECRET_BYTES_MIN = 4;    /* a shorter value, such as the path "/", is not hidden */
+constexpr size_t SECRET_PIECE_BYTES = 10; /* a piece this long is hidden by itself */
+
 /* Overwrites in `shown`, a copy of `text`, what that quotes of `secret`. It looks for pieces,
  * because a server may quote only a part, or encode some characters. */
 static void hide(char *shown, const char *text, const char *secret, size_t secret_bytes)

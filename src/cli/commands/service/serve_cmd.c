@@ -22,8 +22,6 @@
 #endif
 
 constexpr int SERVE_THREADS_MAX = 256;
-constexpr size_t PATH_BYTES = 4096;
-constexpr size_t URI_BYTES = 512;
 constexpr size_t PEM_BYTES_MAX = 1 << 20;
 
 /* Options that need the catalog. */
@@ -42,6 +40,10 @@ static const char *given_of(const struct dr_args *a, const char *const *names, s
 }
 
 #ifdef DROVER_RAFT
+
+constexpr size_t PATH_BYTES = 4096;
+constexpr size_t URI_BYTES = 512;
+
 static const uint64_t raft_id_max = UINT64_C(1) << 53; /* exact in every client's number type */
 
 static bool ends_with_port_0(const char *listen)

@@ -7,8 +7,6 @@
 #include "base/build.h"
 #include "net/http/http.h"
 
-constexpr int64_t CONNECT_MS = 400;
-constexpr int64_t PROBE_MS = 600;
 constexpr int PEERS_SHOWN = 12;
 
 static bool has_same_members(const json_t *a, const json_t *b)
@@ -93,6 +91,10 @@ void promote_print_peers(const json_t *peers, struct dr_str *out)
 }
 
 #ifdef DROVER_HTTP
+
+constexpr int64_t CONNECT_MS = 400;
+constexpr int64_t PROBE_MS = 600;
+
 /* The port speaks gRPC, perhaps with TLS. All that matters is whether it takes a connection. */
 static enum dr_code start_probe(struct dr_http *http, const char *id, const char *address,
                                 struct dr_err *err)
