@@ -79,7 +79,7 @@ BEGIN {
     library("jansson.h", "base/json[.]")
     library("yaml.h", "base/yaml_read.c")
     library("zstd.h", "archive/")
-    library("sodium.h", "base/cipher.c|archive/keys/")
+    library("sodium.h", "base/base64.c|base/cipher.c|archive/keys/")
     library("grpc/|protobuf-c/|microhttpd.h", "api/")
     library("raft.h|raft/|uv.h", "raft/")
     library("openssl/", "tokenserver/|adapters/mongodb/|net/s3/|adapters/redis/tls.c|raft/transport")
